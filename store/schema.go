@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"signalbox/appliance/fault"
 )
@@ -17,15 +18,22 @@ func compareSchema(ctx context.Context, c *conn, schema string) error {
 	if err != nil {
 		return fmt.Errorf("read the live schema: %w", err)
 	}
-	want, err := wantedSchema(ctx, schema)
-	if err != nil {
-		return fmt.Errorf("schema.sql: %w", err)
+	want, known := wanted.Load(schema)
+	if !known {
+		made, err := wantedSchema(ctx, schema)
+		if err != nil {
+			return fmt.Errorf("schema.sql: %w", err)
+		}
+		want, _ = wanted.LoadOrStore(schema, made)
 	}
-	if diff := diffSchemas(want, live); diff != "" {
+	if diff := diffSchemas(want.(map[string]string), live); diff != "" {
 		return fault.New(fault.Conflict, "the schema of the database differs from schema.sql (- expected, + found):\n%s", diff)
 	}
 	return nil
 }
+
+// wanted caches wantedSchema by its text, for processes that open many databases.
+var wanted sync.Map
 
 // wantedSchema applies the text to an empty database in memory.
 func wantedSchema(ctx context.Context, schema string) (map[string]string, error) {

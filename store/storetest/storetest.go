@@ -52,9 +52,44 @@ func Open(t testing.TB, opts ...Option) *store.DB {
 	}
 	if o.Schema == "" {
 		o.Schema = Schema(t)
+		if _, err := os.Stat(o.Path); errors.Is(err, os.ErrNotExist) && o.Migrations == nil && o.ApplicationID == 0 {
+			blank, err := template()
+			if err == nil {
+				err = os.WriteFile(o.Path, blank, 0o600)
+			}
+			if err != nil {
+				t.Fatalf("empty database: %v", err)
+			}
+		}
 	}
 	return open(t, o)
 }
+
+// template is the file of an empty database with the real schema, without an epoch: each copy makes its own.
+var template = sync.OnceValues(func() ([]byte, error) {
+	schema, err := readSchema()
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "sbt")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	path := filepath.Join(dir, "x.db")
+	db, err := store.Open(context.Background(), store.Options{Path: path, Schema: schema})
+	if err != nil {
+		return nil, err
+	}
+	err = db.Update(context.Background(), "template", func(tx *store.Tx) error {
+		_, err := tx.Exec("DELETE FROM meta WHERE key = 'epoch'")
+		return err
+	})
+	if err := errors.Join(err, db.Close()); err != nil {
+		return nil, err
+	}
+	return os.ReadFile(path)
+})
 
 // Reopen closes db and opens its file again, as a restart of the appliance would. Options are not carried over.
 func Reopen(t testing.TB, db *store.DB, opts ...Option) *store.DB {
