@@ -152,6 +152,11 @@ CREATE TABLE tasks (
   tags           TEXT    NOT NULL DEFAULT '[]',
   created_at     INTEGER NOT NULL,
   updated_at     INTEGER NOT NULL,
+  -- Tells a 'normal' that an event carried from the one that stands for none; the other priorities always come from an event.
+  priority_reported INTEGER NOT NULL DEFAULT 0 CHECK (priority_reported IN (0, 1)),
+  reconcile_run     INTEGER,                    -- the started_at that the next two hold for
+  reconcile_answers INTEGER NOT NULL DEFAULT 0, -- answers to reconcile_task that left the task started
+  reconcile_next_at INTEGER,                    -- it is not asked about before this
   UNIQUE (project_no, id)
 ) STRICT;
 
