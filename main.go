@@ -6,6 +6,9 @@ import (
 	_ "embed"
 	"os"
 
+	// Public root certificates, for machines and images that have none.
+	_ "golang.org/x/crypto/x509roots/fallback"
+
 	"signalbox/commands"
 )
 
