@@ -20,6 +20,9 @@ func (a *Appliance) Run(ctx context.Context, ready func()) error {
 	if err := writeAddresses(a.cfg.DataDir, a.Addresses()); err != nil {
 		return errors.Join(err, a.shutdown(served))
 	}
+	if err := a.db.Started(); err != nil {
+		return errors.Join(err, a.shutdown(served))
+	}
 	a.readiness.Ready()
 	if err := a.notifier.Ready(); err != nil {
 		a.log.Warn().Err(err).Msg("service manager not told that we are ready")

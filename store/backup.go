@@ -16,12 +16,8 @@ import (
 	"signalbox/appliance/fault"
 )
 
-const (
-	// backupSlicePages is how much of the database one slice copies: 1 MiB, one or two milliseconds of the writer.
-	backupSlicePages = 256
-	// keptSnapshots is how many files from before migrations stay beside the database.
-	keptSnapshots = 3
-)
+// backupSlicePages is how much of the database one slice copies: 1 MiB, one or two milliseconds of the writer.
+const backupSlicePages = 256
 
 // onConn runs fn on the connection that a backup reads from, between commits.
 type onConn func(ctx context.Context, fn func(*conn) error) error
@@ -128,14 +124,14 @@ func copyPages(ctx context.Context, tmp string, on onConn) (err error) {
 	return err
 }
 
-// standAlone makes a copied file whole by itself: no log beside it, no epoch, on disk.
+// standAlone makes a copied file whole by itself: no log beside it, no epoch, no tie to a snapshot, on disk.
 func standAlone(tmp string) error {
 	db, err := sql.Open("sqlite", dsnPlain(tmp))
 	if err != nil {
 		return err
 	}
 	_, err1 := db.ExecContext(background, "PRAGMA journal_mode = DELETE")
-	_, err2 := db.ExecContext(background, "DELETE FROM meta WHERE key = ?", metaEpoch)
+	_, err2 := db.ExecContext(background, "DELETE FROM meta WHERE key IN (?, ?)", metaEpoch, metaSnapshot)
 	if err := errors.Join(mapError(err1), mapError(err2), db.Close()); err != nil {
 		return err
 	}
@@ -172,70 +168,4 @@ func syncFile(path string) error {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close())
-}
-
-// snapshot copies the database before a migration, to <path>.pre-v<version>-<time>.bak beside it, and removes all but
-// the newest snapshots. Nobody else uses the database yet, so one VACUUM INTO will do.
-func (u *upgrade) snapshot(ctx context.Context, from int) error {
-	stamp := u.clock.Now().UTC().Format("20060102T150405.000000Z")
-	path := fmt.Sprintf("%s.pre-v%d-%s.bak", u.path, from+1, stamp)
-	tmp := path + ".tmp"
-	removeCopy(tmp)
-	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
-	if err != nil {
-		return err
-	}
-	if err := f.Close(); err != nil {
-		return err
-	}
-	_, err = u.conn.sc.ExecContext(ctx, "VACUUM INTO ?", tmp)
-	if err == nil {
-		err = standAlone(tmp)
-	}
-	if err == nil {
-		err = publish(tmp, path)
-	}
-	if err != nil {
-		removeCopy(tmp)
-		return mapError(err)
-	}
-	u.log.Info().Str("file", path).Msg("snapshot taken before migrating")
-	return u.pruneSnapshots()
-}
-
-func (u *upgrade) pruneSnapshots() error {
-	entries, err := os.ReadDir(filepath.Dir(u.path))
-	if err != nil {
-		return err
-	}
-	type kept struct {
-		name string
-		when string
-	}
-	var found []kept
-	prefix := filepath.Base(u.path) + ".pre-v"
-	for _, e := range entries {
-		name := e.Name()
-		if len(name) <= len(prefix) || name[:len(prefix)] != prefix || filepath.Ext(name) != ".bak" {
-			continue
-		}
-		// The time is the part behind the version: it sorts, the version does not.
-		if i := slices.Index([]byte(name[len(prefix):]), '-'); i >= 0 {
-			found = append(found, kept{name: name, when: name[len(prefix)+i:]})
-		}
-	}
-	slices.SortFunc(found, func(a, b kept) int {
-		if a.when < b.when {
-			return 1
-		}
-		return -1
-	})
-	for i, k := range found {
-		if i >= keptSnapshots {
-			if err := os.Remove(filepath.Join(filepath.Dir(u.path), k.name)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

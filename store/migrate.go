@@ -91,7 +91,8 @@ func inspect(ctx context.Context, file string, id uint32, newest int) (fileState
 	defer func() { _ = c.close() }()
 	app, err1 := c.int64("PRAGMA application_id")
 	version, err2 := c.int64("PRAGMA user_version")
-	objects, err3 := c.int64("SELECT count(*) FROM sqlite_schema")
+	// Litestream may reach a new file before our schema does.
+	objects, err3 := c.int64("SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB '_litestream_*'")
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return fileState{}, fmt.Errorf("inspect %s: %w", file, mapError(err))
 	}
@@ -162,7 +163,7 @@ func (u *upgrade) run(ctx context.Context, state fileState) error {
 			return fmt.Errorf("migrate database %s: %w", u.path, err)
 		}
 	}
-	if err := compareSchema(ctx, u.conn, u.schema); err != nil {
+	if err := compareSchema(ctx, u.conn, u.schema, u.log); err != nil {
 		return fmt.Errorf("database %s: %w", u.path, err)
 	}
 	return nil

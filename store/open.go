@@ -128,6 +128,8 @@ type DB struct {
 	version int // of the schema
 	viewed  func()
 
+	snapshot string // suffix of the snapshot of the upgrade that Open found or began; "" without one
+
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -141,8 +143,8 @@ var processSettings = sync.OnceFunc(func() {
 })
 
 // Open locks the file, creates or migrates it, checks it against the schema and starts the writer. The caller owns the
-// DB and must Close it. An error leaves nothing open; a file that is foreign, newer than this program or in use by
-// another process is refused unchanged.
+// DB, calls Started once it is up, and must Close it. An error leaves nothing open; a file that is foreign, newer than
+// this program or in use by another process is refused unchanged.
 func Open(ctx context.Context, o Options) (db *DB, err error) {
 	o.defaults()
 	processSettings()
@@ -201,7 +203,11 @@ func start(ctx context.Context, o Options, c *conn, lock *fileLock) (*DB, error)
 	if err != nil {
 		return nil, err
 	}
-	db := &DB{path: o.Path, clock: o.Clock, log: o.Log, lock: lock, epoch: epoch, viewed: o.Hooks.Viewed}
+	snapshot, err := pendingSnapshot(c)
+	if err != nil {
+		return nil, err
+	}
+	db := &DB{path: o.Path, clock: o.Clock, log: o.Log, lock: lock, epoch: epoch, snapshot: snapshot, viewed: o.Hooks.Viewed}
 	w, err := newWriter(c, &o)
 	if err != nil {
 		return nil, err

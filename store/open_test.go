@@ -12,9 +12,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
-	"time"
 
-	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 )
 
@@ -226,26 +224,6 @@ func snapshots(t *testing.T, path string) []string {
 		t.Fatal(err)
 	}
 	return got
-}
-
-func TestOnlyTheNewestSnapshotsAreKept(t *testing.T) {
-	t.Parallel()
-	path := oldDatabase(t)
-	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	fake := clock.NewFake(start)
-	stop := errors.New("stop here")
-	for range keptSnapshots + 2 {
-		fake.Advance(time.Second)
-		_, err := Open(context.Background(), Options{Path: path, Schema: schemaV3, Migrations: scriptFS(scriptV2, scriptV3), Clock: fake,
-			Hooks: Hooks{BeforeMigrationCommit: func(int) error { return stop }}})
-		if !errors.Is(err, stop) {
-			t.Fatalf("open: %v", err)
-		}
-	}
-	got := snapshots(t, path)
-	if len(got) != keptSnapshots || !strings.Contains(got[0], "T000003.") {
-		t.Fatalf("kept %v", got)
-	}
 }
 
 func TestBadMigrationsLeaveTheOldVersion(t *testing.T) {

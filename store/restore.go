@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -185,13 +184,13 @@ func finishRestore(path string) error {
 
 // pendingRestores lists the times of restores that a crash interrupted, oldest first.
 func pendingRestores(path string) ([]string, error) {
-	entries, err := os.ReadDir(filepath.Dir(path))
+	suffixes, err := suffixesBeside(path)
 	if err != nil {
 		return nil, fmt.Errorf("look for restores: %w", err)
 	}
 	var stamps []string
-	for _, e := range entries {
-		stamp, ok := strings.CutPrefix(e.Name(), filepath.Base(path)+suffixRestore)
+	for _, suffix := range suffixes {
+		stamp, ok := strings.CutPrefix(suffix, suffixRestore)
 		if !ok {
 			continue
 		}
@@ -199,7 +198,6 @@ func pendingRestores(path string) ([]string, error) {
 			stamps = append(stamps, stamp)
 		}
 	}
-	slices.Sort(stamps)
 	return stamps, nil
 }
 

@@ -8,12 +8,15 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/rs/zerolog"
+
 	"signalbox/appliance/fault"
 )
 
 // compareSchema refuses a live schema that differs from schema.sql, with a diff: a script that was forgotten, or a
-// hand at work in the file, is found at the start and not by the first statement that trips over it.
-func compareSchema(ctx context.Context, c *conn, schema string) error {
+// hand at work in the file, is found at the start and not by the first statement that trips over it. Tables and
+// indexes that schema.sql does not know only get a warning: tools such as Litestream keep their own in our file.
+func compareSchema(ctx context.Context, c *conn, schema string, log zerolog.Logger) error {
 	live, err := readSchema(ctx, c.sc)
 	if err != nil {
 		return fmt.Errorf("read the live schema: %w", err)
@@ -26,7 +29,11 @@ func compareSchema(ctx context.Context, c *conn, schema string) error {
 		}
 		want, _ = wanted.LoadOrStore(schema, made)
 	}
-	if diff := diffSchemas(want.(map[string]string), live); diff != "" {
+	diff, unknown := diffSchemas(want.(map[string]string), live)
+	if len(unknown) > 0 {
+		log.Warn().Strs("objects", unknown).Msg("the database has tables or indexes that are not Signalbox's; they are ignored")
+	}
+	if diff != "" {
 		return fault.New(fault.Conflict, "the schema of the database differs from schema.sql (- expected, + found):\n%s", diff)
 	}
 	return nil
@@ -71,8 +78,8 @@ func readSchema(ctx context.Context, c *sql.Conn) (map[string]string, error) {
 	return out, mapError(rows.Err())
 }
 
-// diffSchemas lists every object that is missing, unexpected or different, sorted; "" when there is none.
-func diffSchemas(want, live map[string]string) string {
+// diffSchemas names the tables and indexes that only live has, and describes every other difference in diff. Both are sorted.
+func diffSchemas(want, live map[string]string) (diff string, unknown []string) {
 	names := map[string]bool{}
 	for n := range want {
 		names[n] = true
@@ -92,6 +99,10 @@ func diffSchemas(want, live map[string]string) string {
 		if inWant == inLive && w == l {
 			continue
 		}
+		if kind, _, _ := strings.Cut(n, " "); !inWant && (kind == "table" || kind == "index") {
+			unknown = append(unknown, n)
+			continue
+		}
 		fmt.Fprintf(&b, "%s\n", n)
 		if inWant {
 			fmt.Fprintf(&b, "  - %s\n", w)
@@ -100,7 +111,7 @@ func diffSchemas(want, live map[string]string) string {
 			fmt.Fprintf(&b, "  + %s\n", l)
 		}
 	}
-	return b.String()
+	return b.String(), unknown
 }
 
 // normaliseSQL removes what does not change a definition: comments, white space, and the quotes that ALTER TABLE puts
