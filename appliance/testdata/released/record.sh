@@ -1,0 +1,111 @@
+#!/bin/bash
+# Usage: record.sh BINARY DIRECTORY
+# Has a released binary fill the databases of a server and two daemons, and stores them in DIRECTORY. See README.md.
+set -euo pipefail
+binary=$(realpath "$1")
+out=$(realpath -m "$2")
+listen=127.0.0.1:${PORT:-17741}
+work=/tmp/signalbox-example # ends up in the databases
+mkdir "$work"
+cd "$work"
+trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
+
+sb() { "$binary" "$@"; }
+shows() { sb "${@:2}" | grep -iE "$1"; }
+kept() { sb "$@" || [ $? = 8 ]; } # 8: stored for an agent that is away
+await() {
+  for _ in $(seq 120); do
+    "$@" && return
+    sleep 1
+  done
+  return 1
+}
+
+mkdir -m 700 signalbox-data
+(umask 077 && echo 'the-master-secret-of-the-released-fixtures' >signalbox-data/secret.key)
+"$binary" serve --listen "$listen" &
+server=$!
+await test -e signalbox-data/addresses.json
+
+# Notifications. The webhook is a path that the server itself refuses.
+sb notifications channels create ops --kind webhook --url "http://$listen/hook"
+sb notifications channels create mail --kind email --host mail.invalid --from bot@example.com --to ops@example.com
+sb notifications rules create failures --trigger task_failed --pattern 'tasks.*' --channel ops
+
+# Task queues, with a real worker.
+cat >tasks.py <<PYTHON
+import z4j_celery
+from celery import Celery
+
+app = Celery("tasks", broker="redis+socket://$work/redis.sock", backend="redis+socket://$work/redis.sock")
+app.conf.update(worker_send_task_events=True, result_extended=True)
+
+@app.task
+def add(a, b):
+    return a + b
+PYTHON
+python3 -m venv venv
+venv/bin/pip install --quiet --no-compile 'z4j-celery==1.13.*' 'celery[redis]' packaging
+redis-server --port 0 --unixsocket "$work/redis.sock" --save '' &
+await test -e redis.sock
+sb agents mint web-1 --out web-1.env
+(. ./web-1.env && HOME=$work exec venv/bin/celery -A tasks worker -n web@example --concurrency 1) &
+worker=$!
+await shows online agents list
+venv/bin/python -c '
+from tasks import add
+add.apply_async((2, 3), task_id="plain")
+add.apply_async(("Grüße ", "🚂"), task_id="urgent", priority=9)
+add.apply_async((1, "x"), task_id="broken")'
+await shows failure tasks list
+sb commands issue retry-task --agent web-1 --engine celery --task-id plain
+await shows completed commands list
+sb bulk-retries start --engine celery --yes
+sb schedules create nightly --engine celery --task tasks.add --cron '30 1 * * *' --timezone Europe/Berlin --args '[4,5]'
+sb schedules create launch --engine celery --task tasks.add --at 2999-06-01T08:00:00Z --disabled
+sb schedules trigger nightly
+
+# Rooms.
+sb people create ben@example.com --name Ben
+sb roomagents register build-bot --open --out build-bot.env
+sb roomagents keys mint ci --out ci.key
+sb rooms create plaza --agent build-bot --person ben@example.com --instructions 'Be brief.'
+sb rooms create annex
+sb rooms links add plaza annex --label 'next door'
+sb rooms roles define plaza reviewer --instructions 'Review each change.' --exclusive
+sb rooms say plaza '@build-bot status?' --request-id r-1
+sb rooms say plaza 'Grüße 🚂' --as ben@example.com
+
+# Archive: a completed transfer, and an eviction that waits in its retention.
+mkdir -p nas/media/holiday attic/media
+seq 1000 >nas/media/holiday/numbers.txt
+echo 'two weeks at the sea' >nas/media/holiday/notes.txt
+daemons=()
+daemon() {
+  sb daemon init --config "$1.toml" --name "$1" --control "ws://$listen/daemon/v2" --token-file signalbox-data/daemon.token \
+    --content "media=$1/media" "${@:2}"
+  "$binary" daemon run --config "$1.toml" &
+  daemons+=($!)
+  await shows "$1 *online" daemons list
+}
+daemon nas --role source --outbox outbox=nas/out
+daemon attic --role target --receive receive=attic/in --shared outbox=nas/out
+sb routes create nas-to-attic --from nas --to attic
+await sb inventory tree nas holiday --refresh
+sb jobs transfer nas holiday attic --keep-free 1KiB --yes --watch
+await sb jobs evict nas holiday --allow-library-links --retention 168h --yes
+await shows "waiting|purge" jobs list --open
+
+kill "$worker"
+wait "$worker"
+kept commands issue retry-task --agent web-1 --engine celery --task-id urgent
+# A server started on these files must call nobody.
+sb notifications channels disable ops
+sb notifications channels disable mail
+kill "${daemons[@]}" "$server"
+wait "${daemons[@]}" "$server"
+
+mkdir -p "$out"
+gzip -9n <signalbox-data/signalbox.db >"$out/server.db.gz"
+gzip -9n <nas-state/daemon.db >"$out/daemon-source.db.gz"
+gzip -9n <attic-state/daemon.db >"$out/daemon-target.db.gz"
