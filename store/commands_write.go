@@ -51,27 +51,6 @@ func (tx *Tx) InsertTransition(projectNo int64, t agent.Transition) error {
 	return err
 }
 
-// CommandReconcileTask corrects the state of a stored task.
-func (tx *Tx) CommandReconcileTask(projectNo int64, engine, taskID, state string, asked time.Time, finishedAt *time.Time,
-	exception *string) (from string, changed bool, err error) {
-	var heard time.Time
-	err = noRowIsZero(tx.QueryRow(`SELECT state, updated_at FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`,
-		projectNo, engine, taskID).Scan(&from, &heard))
-	if err != nil || from == "" || from == state {
-		return from, false, err
-	}
-	// A task that runs or waits has not finished, whatever was stored before; what was heard since may be its end.
-	running := state == "pending" || state == "started"
-	if running && heard.After(asked) {
-		return from, false, nil
-	}
-	res, err := tx.Exec(`UPDATE tasks SET state = ?, finished_at = CASE WHEN ? THEN NULL ELSE coalesce(?, finished_at) END,
-		exception = CASE WHEN ? = 'failure' THEN coalesce(?, exception) ELSE NULL END, updated_at = ?
-		WHERE project_no = ? AND engine = ? AND task_id = ?`,
-		state, running, orNull(finishedAt), state, exception, tx.Now(), projectNo, engine, taskID)
-	return from, res.RowsAffected() == 1, err
-}
-
 // metaTransitionsPruned names a project's watermark: the highest transition that retention removed.
 const metaTransitionsPruned = "transitions_pruned:"
 

@@ -8,6 +8,7 @@ import (
 )
 
 const sqlTasksStarted = `SELECT t.task_no, t.project_no, t.engine, t.task_id, t.started_at,
+		t.reconcile_run, t.reconcile_answers, t.reconcile_next_at,
 		(SELECT e.agent_no FROM events e WHERE e.task_no = t.task_no ORDER BY e.event_no DESC LIMIT 1) AS reporter,
 		coalesce((SELECT a.revoked_at IS NOT NULL FROM agents a WHERE a.agent_no =
 			(SELECT e.agent_no FROM events e WHERE e.task_no = t.task_no ORDER BY e.event_no DESC LIMIT 1)), 0)
@@ -29,7 +30,8 @@ func (r *reader) CommandTasksStarted(before, at time.Time, after int64, limit in
 	for rows.Next() {
 		var t agent.StartedTask
 		var reporter sql.NullInt64
-		if err := rows.Scan(&t.No, &t.ProjectNo, &t.Engine, &t.TaskID, &t.StartedAt, &reporter, &t.Revoked); err != nil {
+		if err := rows.Scan(&t.No, &t.ProjectNo, &t.Engine, &t.TaskID, &t.StartedAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until,
+			&reporter, &t.Revoked); err != nil {
 			return nil, err
 		}
 		t.ReporterNo = reporter.Int64
@@ -62,4 +64,27 @@ func (r *reader) CommandsOpenTargets(action string) (map[string]bool, error) {
 		out[agent.OpenTarget(project, target)] = true
 	}
 	return out, rows.Err()
+}
+
+// CommandAskedTask finds the task that a reconcile_task command asks about.
+func (r *reader) CommandAskedTask(projectNo int64, engine, taskID string) (t agent.AskedTask, err error) {
+	err = r.QueryRow(`SELECT task_no, state, started_at, updated_at, reconcile_run, reconcile_answers, reconcile_next_at
+		FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
+		Scan(&t.No, &t.State, &t.StartedAt, &t.HeardAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until)
+	return t, err
+}
+
+// CommandCorrectTask gives a task the state that its engine knows.
+func (tx *Tx) CommandCorrectTask(taskNo int64, c agent.TaskCorrection) error {
+	_, err := tx.Exec(`UPDATE tasks SET state = ?1, started_at = coalesce(?2, started_at), finished_at = coalesce(?3, finished_at),
+		exception = CASE WHEN ?1 = 'failure' THEN coalesce(?4, exception) END, updated_at = ?5 WHERE task_no = ?6`,
+		c.State, orNull(c.StartedAt), orNull(c.FinishedAt), c.Exception, tx.Now(), taskNo)
+	return err
+}
+
+// CommandSetReconcileWait stores when a task is asked about again.
+func (tx *Tx) CommandSetReconcileWait(taskNo int64, w agent.ReconcileWait) error {
+	_, err := tx.Exec(`UPDATE tasks SET reconcile_run = ?, reconcile_answers = ?, reconcile_next_at = ? WHERE task_no = ?`,
+		w.Run, w.Answers, w.Until, taskNo)
+	return err
 }

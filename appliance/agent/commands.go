@@ -72,7 +72,6 @@ type Commands struct {
 	hooks    []CommandHook
 	flight   flight
 	started  startedPlace
-	asked    askedTasks
 	woken    atomic.Int64 // agent that the last WakePending ended with; 0: the next one begins anew
 }
 

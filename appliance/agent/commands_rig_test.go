@@ -118,6 +118,14 @@ func newCommandRig(t testing.TB, opts ...storetest.Option) *commandRig {
 		counts:   &commandCounts{ended: map[agent.Status]int{}, late: map[agent.Status]int{}},
 		by:       agent.Principal{Kind: "local", ID: "local", Name: "local", Role: agent.Admin}}
 	r.db = storetest.Open(t, append(opts, storetest.Option(func(o *store.Options) { o.Clock = r.clock }))...)
+	r.startService()
+	r.project = r.addProject("plant")
+	r.agent = r.addAgent(r.project, "worker-1", agent.Online)
+	return r
+}
+
+// startService makes the service anew, with nothing but the database to go by.
+func (r *commandRig) startService() {
 	r.st = &watchedStore{Store: store.Bind[agent.CommandTx, agent.CommandReadTx](r.db)}
 	master := secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))
 	r.cmds = agent.NewCommands(r.st, r.presence, audit.New(audit.NewKeys(master)), r.hub, agent.CommandOptions{
@@ -125,9 +133,6 @@ func newCommandRig(t testing.TB, opts ...storetest.Option) *commandRig {
 		PurgeToken: func(project uuid.UUID, queue string, depth int64) string {
 			return secret.PurgeToken(secret.ProjectSecret(master.Reveal(), project), queue, depth)
 		}})
-	r.project = r.addProject("plant")
-	r.agent = r.addAgent(r.project, "worker-1", agent.Online)
-	return r
 }
 
 func (r *commandRig) setup(fn func(tx *store.Tx) error) {

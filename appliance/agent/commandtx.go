@@ -203,10 +203,12 @@ type CommandTx interface {
 	FinishDelivery(deliveryNo int64, at time.Time, outcome DeliveryOutcome, reason *string) (bool, error)
 	// FinishDeliveries ends every open attempt of a command.
 	FinishDeliveries(commandNo int64, at time.Time, outcome DeliveryOutcome, reason *string) error
-	// CommandReconcileTask corrects the state of a stored task. It returns the state it had and whether it changed;
-	// an unknown task changes nothing, and neither does an answer that the task waits or runs when more was heard of the
-	// task after asked.
-	CommandReconcileTask(projectNo int64, engine, taskID, state string, asked time.Time, finishedAt *time.Time, exception *string) (from string, changed bool, err error)
+	// CommandAskedTask finds the task that a reconcile_task command asks about; NotFound when it is not stored.
+	CommandAskedTask(projectNo int64, engine, taskID string) (AskedTask, error)
+	// CommandCorrectTask gives a task the state that its engine knows.
+	CommandCorrectTask(taskNo int64, c TaskCorrection) error
+	// CommandSetReconcileWait stores when a task is asked about again. That is no news of the task: updated_at stays.
+	CommandSetReconcileWait(taskNo int64, w ReconcileWait) error
 	// PruneCommands removes terminal commands that ended before the cutoff among the scan rows after afterNo, with
 	// their ledger and timeline, and raises the projects' watermarks. next is where to go on; 0 when nothing is left.
 	PruneCommands(afterNo int64, cutoff time.Time, scan int) (removed int, next int64, err error)

@@ -1,85 +1,35 @@
 package agent
 
-import (
-	"sync"
-	"time"
-)
+import "time"
 
-// How long a task that truly runs is left alone after its agent said so: the time doubles with each such answer.
+// How long a task is left alone after an answer that did not end it: the time doubles with each such answer.
 const (
 	reconcileAgain    = 10 * time.Minute
 	reconcileAgainMax = 6 * time.Hour
 )
 
-// maxAsked bounds how many tasks are remembered; those beyond are asked about at each sweep.
-const maxAsked = 10000
-
-// askedTasks remembers which started tasks were asked about and answered as unknown or still started, so that each is
-// asked about more and more seldom. It is kept in memory alone: after a restart each is asked about once more, which changes
-// nothing and costs a command. A task that began anew, and a question that nobody answered, start over. The zero value is
-// ready. Safe for concurrent use.
-type askedTasks struct {
-	mu   sync.Mutex
-	walk int64 // walks over all started tasks so far
-	of   map[string]*askedTask
+// ReconcileWait is how long a started task is not asked about. It is stored with the task, so a restart does not begin it
+// anew. The zero value is a task that nobody has answered for.
+type ReconcileWait struct {
+	Run     time.Time // the start of the task that it holds for: a task that begins anew starts over
+	Answers int
+	Until   time.Time
 }
 
-type askedTask struct {
-	startedAt time.Time
-	wait      time.Duration // 0: not answered yet
-	until     time.Time
-	walk      int64 // in which it was last seen
-}
-
-// due tells whether a started task may be asked about, and notes that it was seen.
-func (a *askedTasks) due(t *StartedTask, now time.Time) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	e := a.of[t.key()]
-	if e == nil {
-		return true
-	}
-	e.walk = a.walk
+// over tells whether the task may be asked about.
+func (w ReconcileWait) over(startedAt, now time.Time) bool {
 	// A time that lies beyond the longest wait was set by a clock that was ahead.
-	return !e.startedAt.Equal(t.StartedAt) || !e.until.After(now) || e.until.After(now.Add(reconcileAgainMax))
+	return !w.Run.Equal(startedAt) || !w.Until.After(now) || w.Until.After(now.Add(reconcileAgainMax))
 }
 
-// ask notes that a task is asked about.
-func (a *askedTasks) ask(t *StartedTask) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	e := a.of[t.key()]
-	switch {
-	case e != nil && e.startedAt.Equal(t.StartedAt):
-		return
-	case e == nil && len(a.of) >= maxAsked:
-		return
-	case a.of == nil:
-		a.of = map[string]*askedTask{}
+// next is the wait after one more answer that left the task started.
+func (w ReconcileWait) next(startedAt, now time.Time) ReconcileWait {
+	if !w.Run.Equal(startedAt) {
+		w.Answers = 0
 	}
-	a.of[t.key()] = &askedTask{startedAt: t.StartedAt, walk: a.walk}
-}
-
-// answered notes that the answer about a task left it as it is.
-func (a *askedTasks) answered(key string, now time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if e := a.of[key]; e != nil {
-		e.wait = min(max(2*e.wait, reconcileAgain), reconcileAgainMax)
-		e.until = now.Add(e.wait)
+	wait := reconcileAgain
+	for n := 0; n < w.Answers && wait < reconcileAgainMax; n++ {
+		wait = min(2*wait, reconcileAgainMax)
 	}
+	return ReconcileWait{Run: startedAt, Answers: w.Answers + 1, Until: now.Add(wait)}
 }
-
-// walked forgets the tasks that were not seen in a walk over all that are started: they have ended.
-func (a *askedTasks) walked() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for key, e := range a.of {
-		if e.walk < a.walk {
-			delete(a.of, key)
-		}
-	}
-	a.walk++
-}
-
-func (t *StartedTask) key() string { return OpenTarget(t.ProjectNo, t.Engine+":"+t.TaskID) }

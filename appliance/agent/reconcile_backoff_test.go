@@ -42,6 +42,9 @@ func (r *commandRig) begin(ago time.Duration, ids ...string) {
 	})
 }
 
+// refuses stands in place of a state for an agent that fails the question.
+const refuses = "refuses"
+
 // asks sweeps, answers every question with the state, and returns the tasks that were asked about; "" leaves them open.
 func (r *commandRig) asks(state string) (tasks []string) {
 	r.t.Helper()
@@ -52,7 +55,9 @@ func (r *commandRig) asks(state string) (tasks []string) {
 	p := r.peer(agent.WebSocket)
 	for _, c := range r.claim(p, 500).Claimed {
 		tasks = append(tasks, (*c.Command.TargetID)[len("celery:"):])
-		if state != "" {
+		if state == refuses {
+			r.apply(p, c.Command.ID.String(), `{"status":"failed","error":"no result backend"}`)
+		} else if state != "" {
 			r.apply(p, c.Command.ID.String(), `{"status":"success","result":{"engine_state":"`+state+`","finished_at":null,"exception":null}}`)
 		}
 	}
@@ -62,16 +67,17 @@ func (r *commandRig) asks(state string) (tasks []string) {
 	return tasks
 }
 
-// A task that truly runs is asked about more and more seldom: after 10 minutes, then after twice as long each time, up to
-// six hours.
+// A task that runs or is lost is asked about more and more seldom: after 10 minutes, then after twice as long each time, up to
+// six hours. A restart before each sweep changes nothing.
 func TestStartedTasksAreAskedAboutMoreAndMoreSeldom(t *testing.T) {
 	t.Parallel()
-	for _, state := range []string{"started", "unknown"} {
+	for _, state := range []string{"started", "unknown", "pending", refuses} {
 		r := reconciler(t)
 		r.begin(startedFor+time.Second, "long")
 		var gaps []time.Duration
 		last := time.Time{}
 		for until := r.clock.Now().Add(36 * time.Hour); r.clock.Now().Before(until); r.clock.Advance(5 * time.Minute) {
+			r.startService()
 			if len(r.asks(state)) == 0 {
 				continue
 			}
@@ -88,8 +94,7 @@ func TestStartedTasksAreAskedAboutMoreAndMoreSeldom(t *testing.T) {
 	}
 }
 
-// A question that nobody answers is put again at the next sweep after its end; a task that began anew starts over; a new
-// service, as after a restart, asks once more.
+// A question that nobody answers is put again at the next sweep after its end; a task that began anew starts over.
 func TestWhatEndsTheWait(t *testing.T) {
 	t.Parallel()
 	r := reconciler(t)
@@ -158,5 +163,40 @@ func TestASweepLooksPastTasksThatAreLeftAlone(t *testing.T) {
 	}
 	if len(asked) != len(old) {
 		t.Errorf("asked about %d of %d tasks", len(asked), len(old))
+	}
+}
+
+// A task whose start only an answer told of is asked about like any other, and questions by hand do not put that off.
+func TestATaskFoundStartedIsAskedAbout(t *testing.T) {
+	t.Parallel()
+	r := reconciler(t)
+	r.begin(time.Minute, "t")
+	r.setup(func(tx *store.Tx) error {
+		_, err := tx.Exec(`UPDATE tasks SET state = 'received', started_at = NULL`)
+		return err
+	})
+	for range 5 {
+		c := r.issue("reconcile_task", cancelPayload)
+		r.apply(r.peer(agent.WebSocket), c.ID.String(), `{"status":"success","result":{"engine_state":"started"}}`)
+	}
+	r.clock.Advance(startedFor + time.Second)
+	if got := r.asks("started"); len(got) != 1 {
+		t.Errorf("asked about %v", got)
+	}
+}
+
+func TestAWaitFromAClockThatWasAheadIsOver(t *testing.T) {
+	t.Parallel()
+	r := reconciler(t)
+	r.begin(2*startedFor, "t")
+	r.asks("unknown")
+	r.setup(func(tx *store.Tx) error {
+		_, err := tx.Exec(`UPDATE tasks SET reconcile_next_at = ?`, tx.Now().AddDate(1, 0, 0))
+		return err
+	})
+	for _, want := range []int{1, 0} {
+		if got := r.asks("unknown"); len(got) != want {
+			t.Errorf("asked about %v, want %d tasks", got, want)
+		}
 	}
 }

@@ -24,6 +24,7 @@ type StartedTask struct {
 	Engine    string
 	TaskID    string
 	StartedAt time.Time
+	Wait      ReconcileWait
 	// ReporterNo is the agent that last told of the task; 0: no event of it is kept. Revoked tells that it is not to come back.
 	ReporterNo int64
 	Revoked    bool
@@ -39,9 +40,8 @@ type startedPlace struct {
 
 // SweepStarted asks about tasks that began before the cutoff and are still `started`: each gets a reconcile_task command,
 // whose answer corrects the task (agent protocol E.2, K). It asks about no more than 100 tasks and looks at no more than
-// 1000, goes on behind them the next time, and returns how many commands it issued. A task whose agent answers that it is
-// still started, or that it does not know, is asked about again after 10 minutes, and then after twice the time before, up to
-// 6 hours.
+// 1000, goes on behind them the next time, and returns how many commands it issued. A task that the answer leaves started is
+// asked about again after its ReconcileWait.
 //
 // The agent asked is the one that last told of the task: another one's result store may not know it. Where that agent is
 // revoked or unknown, it is the only one that can answer for the engine, if there is just one. A task that nobody can
@@ -49,7 +49,7 @@ type startedPlace struct {
 func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, err error) {
 	c.started.mu.Lock()
 	defer c.started.mu.Unlock()
-	var due []question
+	var due []IssueRequest
 	able := ableAgents{}
 	for range reconcilePages {
 		limit := maxReconcile - len(due)
@@ -72,7 +72,6 @@ func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, e
 		due = append(due, more...)
 		if len(tasks) < limit {
 			c.started.at, c.started.after = time.Time{}, 0
-			c.asked.walked()
 			break
 		}
 		last := tasks[len(tasks)-1]
@@ -86,12 +85,11 @@ func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, e
 	by := Principal{Kind: "sweep", Name: "the appliance", Role: Operator}
 	err = c.st.Update(ctx, "ask about started tasks", func(tx CommandTx) error {
 		n = 0
-		for _, q := range due {
-			_, err := c.IssueIn(tx, by, q.request)
+		for _, question := range due {
+			_, err := c.IssueIn(tx, by, question)
 			switch {
 			case err == nil:
 				n++
-				tx.AfterCommit(func() { c.asked.ask(q.task) })
 			case fault.Is(err, fault.NotFound), fault.Is(err, fault.Invalid): // it changed since: the next sweep sees
 			default:
 				return err
@@ -102,22 +100,16 @@ func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, e
 	return n, err
 }
 
-// question is a task and the command that asks about it.
-type question struct {
-	task    *StartedTask
-	request IssueRequest
-}
-
 // ableAgents are the agents that can be asked, by project and engine.
 type ableAgents map[[2]string][]Standing
 
 // answerable makes the commands for the tasks that somebody can answer for and that are due.
-func (c *Commands) answerable(ctx context.Context, tasks []StartedTask, open map[string]bool, known ableAgents) ([]question, error) {
-	var due []question
+func (c *Commands) answerable(ctx context.Context, tasks []StartedTask, open map[string]bool, known ableAgents) ([]IssueRequest, error) {
+	var due []IssueRequest
 	now := c.opts.Clock.Now()
 	for i := range tasks {
 		t := &tasks[i]
-		if !c.asked.due(t, now) || open[t.key()] {
+		if !t.Wait.over(t.StartedAt, now) || open[OpenTarget(t.ProjectNo, t.Engine+":"+t.TaskID)] {
 			continue
 		}
 		key := [2]string{strconv.FormatInt(t.ProjectNo, 10), t.Engine}
@@ -135,7 +127,7 @@ func (c *Commands) answerable(ctx context.Context, tasks []StartedTask, open map
 		}
 		payload := rawjson.AppendString([]byte(`{"engine":`), t.Engine)
 		payload = append(rawjson.AppendString(append(payload, `,"task_id":`...), t.TaskID), '}')
-		due = append(due, question{t, IssueRequest{ProjectNo: t.ProjectNo, AgentID: target.ID, Action: "reconcile_task", Payload: payload}})
+		due = append(due, IssueRequest{ProjectNo: t.ProjectNo, AgentID: target.ID, Action: "reconcile_task", Payload: payload})
 	}
 	return due, nil
 }

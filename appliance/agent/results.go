@@ -1,8 +1,6 @@
 package agent
 
 import (
-	"time"
-
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
@@ -107,7 +105,10 @@ func (c *Commands) ApplyResult(tx CommandTx, p Peer, frameID string, payload raw
 		if err != nil {
 			return err
 		}
-		return c.finish(tx, cmd, next, DeliveryFailed, next.Error)
+		if err := c.finish(tx, cmd, next, DeliveryFailed, next.Error); err != nil {
+			return err
+		}
+		return c.reconcile(tx, next, rawjson.Value{})
 	}
 	next, err := cmd.Complete(body, now)
 	if err != nil {
@@ -143,54 +144,4 @@ func (c *Commands) finish(tx CommandTx, before, after Command, outcome DeliveryO
 	meta = append(meta, '}')
 	return c.log.Append(tx, audit.Entry{ProjectNo: after.ProjectNo, Action: "command." + string(after.Status),
 		TargetType: "command", TargetID: &id, Result: result, Outcome: auditOutcome, Metadata: meta})
-}
-
-// reconcileStates maps engine_state of a reconcile_task result to the state of a task. What is missing corrects
-// nothing (agent protocol E.2).
-var reconcileStates = map[string]string{"pending": "pending", "started": "started", "success": "success", "failure": "failure"}
-
-// reconcile corrects the stored task with what a reconcile_task result says, and audits the correction.
-func (c *Commands) reconcile(tx CommandTx, cmd Command, result rawjson.Value) error {
-	if cmd.Action != "reconcile_task" {
-		return nil
-	}
-	engineState, _ := result.Get("engine_state").Str()
-	state, known := reconcileStates[engineState]
-	if !known || state == TaskStarted {
-		key, now := OpenTarget(cmd.ProjectNo, textOf(cmd.TargetID)), tx.Now()
-		tx.AfterCommit(func() { c.asked.answered(key, now) })
-	}
-	if !known {
-		return nil
-	}
-	doc, err := rawjson.Parse(cmd.Payload)
-	if err != nil {
-		return fault.Wrap(fault.Internal, err, "stored payload of command %s is not JSON", cmd.ID)
-	}
-	defer doc.Release()
-	engine, _ := doc.Root().Get("engine").Str()
-	taskID, _ := doc.Root().Get("task_id").Str()
-	var finishedAt *time.Time
-	if at, ok := result.Get("finished_at").Time(); ok {
-		finishedAt = &at
-	}
-	var exception *string
-	if text, ok := result.Get("exception").Str(); ok && state == "failure" {
-		cut := cutRunes(text, maxResultError)
-		exception = &cut
-	}
-	asked := cmd.IssuedAt
-	if cmd.DispatchedAt != nil {
-		asked = *cmd.DispatchedAt
-	}
-	from, changed, err := tx.CommandReconcileTask(cmd.ProjectNo, engine, taskID, state, asked, finishedAt, exception)
-	if err != nil || !changed {
-		return err
-	}
-	target := engine + ":" + taskID
-	meta := []byte(`{"command_id":"` + cmd.ID.String() + `","from":`)
-	meta = append(rawjson.AppendString(meta, from), `,"to":`...)
-	meta = append(rawjson.AppendString(meta, state), '}')
-	return c.log.Append(tx, audit.Entry{ProjectNo: cmd.ProjectNo, Action: "task.reconciled", TargetType: "task",
-		TargetID: &target, Result: audit.Success, Outcome: audit.Allow, Metadata: meta})
 }

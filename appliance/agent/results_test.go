@@ -156,7 +156,20 @@ func TestReconcileCorrectsTheTask(t *testing.T) {
 	}{
 		{"started", `{"engine_state":"success","finished_at":"2026-03-01T11:00:00Z"}`, "success", true},
 		{"started", `{"engine_state":"failure","exception":"Boom"}`, "failure", true},
-		{"success", `{"engine_state":"pending"}`, "pending", true},
+		{"started", `{"engine_state":"pending"}`, "started", false},
+		{"received", `{"engine_state":"pending"}`, "received", false},
+		{"retry", `{"engine_state":"pending"}`, "retry", false},
+		{"success", `{"engine_state":"pending"}`, "success", false},
+		{"failure", `{"engine_state":"pending"}`, "failure", false},
+		{"success", `{"engine_state":"started"}`, "success", false},
+		{"failure", `{"engine_state":"started"}`, "failure", false},
+		{"revoked", `{"engine_state":"started"}`, "revoked", false},
+		{"revoked", `{"engine_state":"failure"}`, "revoked", false},
+		{"success", `{"engine_state":"unknown"}`, "success", false},
+		{"received", `{"engine_state":"started"}`, "started", true},
+		{"retry", `{"engine_state":"started"}`, "started", true},
+		{"failure", `{"engine_state":"success"}`, "success", true},
+		{"revoked", `{"engine_state":"success"}`, "success", true},
 		{"started", `{"engine_state":"started"}`, "started", false},
 		{"started", `{"engine_state":"unknown"}`, "started", false},
 		{"started", `{"engine_state":7}`, "started", false},
@@ -178,7 +191,7 @@ func TestReconcileCorrectsTheTask(t *testing.T) {
 			return tx.QueryRow(`SELECT state, exception, finished_at FROM tasks WHERE task_id = ?`, taskID).Scan(&state, &exception, &finished)
 		})
 		if err != nil || state != tc.want {
-			t.Errorf("%s: state %s, %v", tc.result, state, err)
+			t.Errorf("%s and %s: state %s, %v", tc.stored, tc.result, state, err)
 		}
 		if strings.Contains(tc.result, "Boom") && (exception == nil || *exception != "Boom") {
 			t.Errorf("%s: exception %v", tc.result, exception)
@@ -206,17 +219,17 @@ func TestReconcileDoesNotUndoWhatCameAfterTheQuestion(t *testing.T) {
 	}
 	put(`INSERT INTO tasks (id, project_no, engine, task_id, name, state, priority, created_at, updated_at)
 		VALUES (?, ?, 'celery', 't1', 'n', 'started', 'normal', 0, 0)`, uuid.New(), r.project.No)
-	c := r.issue("reconcile_task", `{"engine":"celery","task_id":"t1"}`)
-	if _, err := r.cmds.ClaimPending(context.Background(), p, agent.ClaimRequest{Limit: 1}); err != nil {
-		t.Fatal(err)
-	}
-	put(`UPDATE tasks SET state = 'success', updated_at = ?, finished_at = ?`, rigStart.Add(time.Hour), rigStart.Add(time.Hour))
-	r.apply(p, c.ID.String(), `{"status":"success","result":{"engine_state":"started"}}`)
-	var state string
-	if err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
-		return tx.QueryRow(`SELECT state FROM tasks`).Scan(&state)
-	}); err != nil || state != "success" {
-		t.Errorf("state %s, %v", state, err)
+	for _, tc := range []struct{ heard, answer string }{{"success", "started"}, {"retry", "started"}, {"success", "failure"}} {
+		c := r.issue("reconcile_task", `{"engine":"celery","task_id":"t1"}`)
+		r.claimOne(p)
+		put(`UPDATE tasks SET state = ?, updated_at = ?`, tc.heard, rigStart.Add(time.Hour))
+		r.apply(p, c.ID.String(), `{"status":"success","result":{"engine_state":"`+tc.answer+`"}}`)
+		var state string
+		if err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
+			return tx.QueryRow(`SELECT state FROM tasks`).Scan(&state)
+		}); err != nil || state != tc.heard {
+			t.Errorf("%+v: state %s, %v", tc, state, err)
+		}
 	}
 }
 

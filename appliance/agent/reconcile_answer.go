@@ -1,0 +1,104 @@
+package agent
+
+import (
+	"time"
+
+	"signalbox/appliance/audit"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/rawjson"
+)
+
+// AskedTask is the stored task that an answer to reconcile_task is held against.
+type AskedTask struct {
+	No        int64
+	State     string
+	StartedAt time.Time // zero: no start is known
+	HeardAt   time.Time // when it last changed
+	Wait      ReconcileWait
+}
+
+// TaskCorrection is what an answer changes of a task. Nil leaves what is stored.
+type TaskCorrection struct {
+	State      string
+	StartedAt  *time.Time
+	FinishedAt *time.Time
+	Exception  *string // of a failure; any other state has none
+}
+
+// correctedBy tells whether the engine_state of an answer is evidence against the stored state (agent protocol E.2).
+func (t *AskedTask) correctedBy(answer string, asked time.Time) bool {
+	overtaken := t.HeardAt.After(asked)
+	switch {
+	case answer == t.State:
+		return false
+	case answer == TaskStarted:
+		// A result store goes on saying started of a task whose worker was killed.
+		return !TaskTerminal(t.State) && !overtaken
+	case answer == TaskFailure && t.State == TaskRevoked:
+		return false // agents have no other word for revoked
+	case answer == TaskSuccess, answer == TaskFailure:
+		return !TaskTerminal(t.State) || !overtaken
+	}
+	// Pending says no more than unknown: Celery and taskiq say it of every task without a result, be it waiting, running, lost
+	// or long over.
+	return false
+}
+
+// reconcile acts on the answer to a reconcile_task command: it corrects the task, or puts off the next question about one
+// that stays started. A command that failed has no result, which counts as unknown.
+func (c *Commands) reconcile(tx CommandTx, cmd Command, result rawjson.Value) error {
+	if cmd.Action != "reconcile_task" {
+		return nil
+	}
+	doc, err := rawjson.Parse(cmd.Payload)
+	if err != nil {
+		return fault.Wrap(fault.Internal, err, "stored payload of command %s is not JSON", cmd.ID)
+	}
+	defer doc.Release()
+	engine, _ := doc.Root().Get("engine").Str()
+	taskID, _ := doc.Root().Get("task_id").Str()
+	task, err := tx.CommandAskedTask(cmd.ProjectNo, engine, taskID)
+	if fault.Is(err, fault.NotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	asked := cmd.IssuedAt
+	if cmd.DispatchedAt != nil {
+		asked = *cmd.DispatchedAt
+	}
+	state, _ := result.Get("engine_state").Str()
+	if !task.correctedBy(state, asked) {
+		// Questions by hand during a wait do not make it longer.
+		if task.State == TaskStarted && task.Wait.over(task.StartedAt, tx.Now()) {
+			return tx.CommandSetReconcileWait(task.No, task.Wait.next(task.StartedAt, tx.Now()))
+		}
+		return nil
+	}
+	if err := tx.CommandCorrectTask(task.No, task.correction(state, result, asked)); err != nil {
+		return err
+	}
+	target := engine + ":" + taskID
+	meta := []byte(`{"command_id":"` + cmd.ID.String() + `","from":`)
+	meta = append(rawjson.AppendString(meta, task.State), `,"to":`...)
+	meta = append(rawjson.AppendString(meta, state), '}')
+	return c.log.Append(tx, audit.Entry{ProjectNo: cmd.ProjectNo, Action: "task.reconciled", TargetType: "task",
+		TargetID: &target, Result: audit.Success, Outcome: audit.Allow, Metadata: meta})
+}
+
+// correction reads from a result what goes with the new state.
+func (t *AskedTask) correction(state string, result rawjson.Value, asked time.Time) TaskCorrection {
+	c := TaskCorrection{State: state}
+	if state == TaskStarted && t.StartedAt.IsZero() {
+		c.StartedAt = &asked // the sweep finds tasks by their start
+	}
+	if at, ok := result.Get("finished_at").Time(); ok && TaskTerminal(state) {
+		c.FinishedAt = &at
+	}
+	if text, ok := result.Get("exception").Str(); ok && state == TaskFailure {
+		text = cutRunes(text, maxResultError)
+		c.Exception = &text
+	}
+	return c
+}
