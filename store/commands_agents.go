@@ -56,8 +56,8 @@ func (r *reader) CommandAgentAlive(agentNo int64) (revoked, archived bool, err e
 // CommandTask finds what a retry tells the agent of the task it retries.
 func (r *reader) CommandTask(projectNo int64, engine, taskID string) (t agent.CommandTask, err error) {
 	var args, kwargs *string
-	err = r.QueryRow(`SELECT name, priority, args, kwargs FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`,
-		projectNo, engine, taskID).Scan(&t.Name, &t.Priority, &args, &kwargs)
+	err = r.QueryRow(`SELECT name, priority, priority_reported, args, kwargs FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`,
+		projectNo, engine, taskID).Scan(&t.Name, &t.Priority, &t.PriorityReported, &args, &kwargs)
 	t.HadArgs = holdsArguments(args, "[]") || holdsArguments(kwargs, "{}")
 	return t, err
 }

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/agent"
 )
 
-const sqlFindTask = `SELECT task_no, name, state, priority, received_at, started_at, finished_at FROM tasks
+const sqlFindTask = `SELECT task_no, name, state, priority, priority_reported, received_at, started_at, finished_at FROM tasks
 WHERE project_no = ? AND engine = ? AND task_id = ?`
 
 // FindTask reads what the projection needs; the zero TaskHead when there is no such task.
@@ -25,7 +25,7 @@ func (r *reader) FindTask(projectNo int64, engine, taskID string) (h agent.TaskH
 		return h, rows.Err()
 	}
 	var received, started, finished sql.NullInt64
-	err = rows.Scan(&h.No, &h.Name, &h.State, &h.Priority, &received, &started, &finished)
+	err = rows.Scan(&h.No, &h.Name, &h.State, &h.Priority, &h.PriorityReported, &received, &started, &finished)
 	h.ReceivedAt, h.StartedAt, h.FinishedAt = optionalTime(received), optionalTime(started), optionalTime(finished)
 	return h, err
 }
@@ -38,15 +38,15 @@ func (r *reader) NextTaskNo() (int64, error) {
 
 const sqlInsertTask = `INSERT INTO tasks (task_no, id, project_no, engine, task_id, name, queue, state, priority, args, kwargs,
 result, exception, traceback, retry_count, eta, received_at, started_at, finished_at, runtime_ms, worker_name,
-parent_task_id, root_task_id, created_at, updated_at)
-VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`
+parent_task_id, root_task_id, created_at, updated_at, priority_reported)
+VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`
 
 // InsertTask stores a task under t.No.
 func (tx *Tx) InsertTask(projectNo int64, t *agent.Task) error {
 	_, err := tx.Exec(sqlInsertTask, t.No, t.ID[:], projectNo, t.Engine, t.TaskID, t.Name, t.Queue, t.State, t.Priority,
 		taskJSON(t.Args), taskJSON(t.Kwargs), taskJSON(t.Result), t.Exception, t.Traceback, t.RetryCount, timeArg(t.ETA),
 		timeArg(t.ReceivedAt), timeArg(t.StartedAt), timeArg(t.FinishedAt), t.RuntimeMS, t.WorkerName, t.ParentTaskID,
-		t.RootTaskID, t.CreatedAt.UnixMicro(), t.UpdatedAt.UnixMicro())
+		t.RootTaskID, t.CreatedAt.UnixMicro(), t.UpdatedAt.UnixMicro(), t.PriorityReported)
 	return err
 }
 
@@ -74,7 +74,8 @@ queue = coalesce(?, queue), name = ?, parent_task_id = coalesce(?, parent_task_i
 	{agent.TaskFieldException, "exception = ?, traceback = ?",
 		func(t *agent.Task, a []any) []any { return append(a, t.Exception, t.Traceback) }},
 	{agent.TaskFieldRetry, "retry_count = ?", func(t *agent.Task, a []any) []any { return append(a, t.RetryCount) }},
-	{agent.TaskFieldPriority, "priority = ?", func(t *agent.Task, a []any) []any { return append(a, t.Priority) }},
+	{agent.TaskFieldPriority, "priority = ?, priority_reported = ?",
+		func(t *agent.Task, a []any) []any { return append(a, t.Priority, t.PriorityReported) }},
 }
 
 // taskUpdates holds the statement of every combination of groups, without and with a guard; the texts must be few and
@@ -124,8 +125,8 @@ func (tx *Tx) RelinkEvents(from, to int64) error {
 	return err
 }
 
-const sqlTaskSelect = `SELECT t.task_no, t.id, p.id, t.engine, t.task_id, t.name, t.queue, t.state, t.priority, t.args, t.kwargs,
-t.result, t.exception, t.traceback, t.retry_count, t.eta, t.received_at, t.started_at, t.finished_at, t.runtime_ms,
+const sqlTaskSelect = `SELECT t.task_no, t.id, p.id, t.engine, t.task_id, t.name, t.queue, t.state, t.priority, t.priority_reported,
+t.args, t.kwargs, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.received_at, t.started_at, t.finished_at, t.runtime_ms,
 t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at
 FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
 
@@ -294,7 +295,7 @@ type scanner interface{ Scan(dest ...any) error }
 
 func scanTask(s scanner) (t agent.Task, err error) {
 	var eta, received, started, finished sql.NullInt64
-	err = s.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.Args,
+	err = s.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.PriorityReported, &t.Args,
 		&t.Kwargs, &t.Result, &t.Exception, &t.Traceback, &t.RetryCount, &eta, &received, &started, &finished, &t.RuntimeMS,
 		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt)
 	t.ETA, t.ReceivedAt, t.StartedAt, t.FinishedAt = optionalTime(eta), optionalTime(received), optionalTime(started),

@@ -79,7 +79,7 @@ var actionTable = []ActionSpec{
 			{Name: "original_had_args", Kind: KindBool, Default: "null", Doc: "whether the original had arguments; taken from the stored task when absent"},
 			{Name: "eta", Kind: KindNumber, Default: "null", Doc: "POSIX seconds at which to run it; computed from eta_seconds when that is given"},
 			{Name: "eta_seconds", Kind: KindInt, Default: "null", Max: 86400, Doc: "delay in seconds"},
-			{Name: "priority", Kind: KindString, Default: "null", Max: 40, Doc: "priority; taken from the stored task when absent"},
+			{Name: "priority", Kind: KindString, Default: "null", Max: 40, Doc: "priority; when absent, the one that the task was reported with, if any"},
 		}},
 	{Name: "cancel_task", TargetType: "task", TargetField: "task", Route: "cancel-task", Role: Operator, EnginePath: "engine",
 		EngineRequired: true, Capability: "cancel_task", Redeliverable: true,

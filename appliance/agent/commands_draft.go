@@ -142,7 +142,11 @@ func (c *Commands) normalise(tx CommandReadTx, d *draft, target *CommandAgent) (
 		drop = "observed_depth"
 		c.confirmPurge(d, target, set)
 	case "bulk_retry":
-		set["filter"] = d.keepFilter()
+		priorities, err := d.taskPriorities(tx, target.ProjectNo)
+		if err != nil {
+			return nil, err
+		}
+		set["filter"] = d.keepFilter(priorities)
 	}
 	return rawjson.AppendCanonicalObject(nil, root, drop, members(set)), nil
 }
@@ -187,7 +191,7 @@ func (d *draft) describeTask(tx CommandReadTx, projectNo int64, set map[string][
 		case "original_had_args":
 			set[name] = strconv.AppendBool(nil, task.HadArgs)
 		case "priority":
-			set[name] = rawjson.AppendString(nil, task.Priority)
+			set[name] = appendOptional(nil, textOrNil(task.retryPriority(engine)))
 		}
 	}
 	return nil
@@ -204,9 +208,12 @@ func (c *Commands) confirmPurge(d *draft, target *CommandAgent, set map[string][
 	set["confirm_token"] = rawjson.AppendString(nil, c.opts.PurgeToken(target.ProjectID, queue, depth))
 }
 
-// keepFilter is the canonical bulk-retry filter of accepted keys; it notes the others.
-func (d *draft) keepFilter() []byte {
+// keepFilter is the canonical bulk-retry filter of accepted keys, with the tasks' priorities unless nil; it notes the other keys.
+func (d *draft) keepFilter(priorities []byte) []byte {
 	keep := map[string][]byte{}
+	if priorities != nil {
+		keep[taskPrioritiesKey] = priorities
+	}
 	d.rejectedKeys = nil
 	for key, v := range d.doc.Root().Get("filter").EachMember() {
 		if name := string(key); bulkFilterKeys[name] {
@@ -254,6 +261,9 @@ func comparablePayload(payload []byte, derived []string) ([]byte, error) {
 	set := map[string][]byte{}
 	if !root.Get("eta_seconds").IsAbsent() {
 		set["eta"] = []byte("null")
+	}
+	if filter := root.Get("filter"); !filter.Get(taskPrioritiesKey).IsAbsent() {
+		set["filter"] = rawjson.AppendCanonicalObject(nil, filter, taskPrioritiesKey, nil)
 	}
 	for _, name := range derived {
 		set[name] = []byte("null")

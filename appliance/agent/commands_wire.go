@@ -16,7 +16,11 @@ func appendTarget(dst []byte, cmd Command, payload rawjson.Value) []byte {
 		dst = append(rawjson.AppendString(dst, engine), ',')
 	}
 	dst = append(dst, `"id":`...)
-	dst = appendOptional(dst, cmd.TargetID)
+	id := cmd.TargetID
+	if cmd.Action == "rate_limit" {
+		id = nil // the record names the task, but agents would take that for the one worker to limit
+	}
+	dst = appendOptional(dst, id)
 	if scheduler, ok := payload.Get("scheduler").Str(); ok {
 		dst = append(dst, `,"scheduler":`...)
 		dst = rawjson.AppendString(dst, scheduler)

@@ -36,9 +36,10 @@ type CommandProject struct {
 
 // CommandTask is what a retry tells the agent about the task it retries, from its projection.
 type CommandTask struct {
-	Name     string
-	Priority string
-	HadArgs  bool // arguments of the original were reported
+	Name             string
+	Priority         string
+	PriorityReported bool // see Task
+	HadArgs          bool // arguments of the original were reported
 }
 
 // BulkStanding is where a bulk retry stands, as an explanation of its parent or of one of its children tells it.

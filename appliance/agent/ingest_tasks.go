@@ -49,8 +49,8 @@ func (h *taskHints) shrink() {
 }
 
 func headOf(t *Task) TaskHead {
-	return TaskHead{No: t.No, Name: t.Name, State: t.State, Priority: t.Priority, ReceivedAt: t.ReceivedAt,
-		StartedAt: t.StartedAt, FinishedAt: t.FinishedAt}
+	return TaskHead{No: t.No, Name: t.Name, State: t.State, Priority: t.Priority, PriorityReported: t.PriorityReported,
+		ReceivedAt: t.ReceivedAt, StartedAt: t.StartedAt, FinishedAt: t.FinishedAt}
 }
 
 // taskRow is a task in a transaction: read at most once, written at most once at its end.
@@ -65,7 +65,7 @@ type taskRow struct {
 
 func (row *taskRow) load(h TaskHead) {
 	t := &row.task
-	t.No, t.Name, t.State, t.Priority = h.No, h.Name, h.State, h.Priority
+	t.No, t.Name, t.State, t.Priority, t.PriorityReported = h.No, h.Name, h.State, h.Priority, h.PriorityReported
 	t.ReceivedAt, t.StartedAt, t.FinishedAt = h.ReceivedAt, h.StartedAt, h.FinishedAt
 }
 

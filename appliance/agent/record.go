@@ -48,6 +48,9 @@ type Task struct {
 	Tags         []byte
 	CreatedAt    time.Time
 	UpdatedAt    time.Time
+
+	// PriorityReported tells a "normal" that an event carried from the one that stands for no priority.
+	PriorityReported bool
 }
 
 // Worker is a process that executes tasks, as events and heartbeats describe it (agent protocol D.7).

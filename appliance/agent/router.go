@@ -59,13 +59,14 @@ type WorkerTouch struct {
 
 // TaskHead is what the projection has to know of a stored task.
 type TaskHead struct {
-	No         int64 // 0: there is no such task
-	Name       string
-	State      string
-	Priority   string
-	ReceivedAt *time.Time
-	StartedAt  *time.Time
-	FinishedAt *time.Time
+	No               int64 // 0: there is no such task
+	Name             string
+	State            string
+	Priority         string
+	PriorityReported bool
+	ReceivedAt       *time.Time
+	StartedAt        *time.Time
+	FinishedAt       *time.Time
 }
 
 // RouterReadTx is what the Router reads.

@@ -38,6 +38,8 @@ const (
 	maxTaskNameChars = 500
 	// unknownName is the name of a task nobody has named.
 	unknownName = "unknown"
+	// defaultPriority is shown for a task that has none.
+	defaultPriority = "normal"
 	// maxExactInt is the largest integer that every JSON reader keeps exactly.
 	maxExactInt = 1<<53 - 1
 )
@@ -74,7 +76,7 @@ const (
 	TaskFieldOutcome                          // result, runtime_ms
 	TaskFieldException                        // exception, traceback
 	TaskFieldRetry                            // retry_count
-	TaskFieldPriority                         // priority
+	TaskFieldPriority                         // priority, priority_reported
 )
 
 // TaskTerminal tells whether the state is of the terminal tier.
@@ -84,7 +86,7 @@ func TaskTerminal(state string) bool {
 
 // NewTask is the row an event creates when its task has none.
 func NewTask(e TaskEvent) Task {
-	t := Task{Name: unknownName, State: TaskPending, Priority: "normal"}
+	t := Task{Name: unknownName, State: TaskPending, Priority: defaultPriority}
 	if e.Name != "" {
 		t.Name = e.Name
 	}
@@ -148,8 +150,8 @@ func ProjectTask(t Task, e TaskEvent, now time.Time) (Task, TaskFields) {
 		t.FinishedAt = &at
 		set |= TaskFieldFinished
 	}
-	if e.Priority != "" && e.Priority != t.Priority {
-		t.Priority = e.Priority
+	if e.Priority != "" && (e.Priority != t.Priority || !t.PriorityReported) {
+		t.Priority, t.PriorityReported = e.Priority, true
 		set |= TaskFieldPriority
 	}
 	return t, set

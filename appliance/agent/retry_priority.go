@@ -1,0 +1,48 @@
+package agent
+
+import (
+	"signalbox/appliance/fault"
+	"signalbox/appliance/rawjson"
+)
+
+// taskPrioritiesKey is where the filter of a bulk_retry command tells the agent the priority of each task.
+const taskPrioritiesKey = "task_priorities"
+
+// retryPriority is the priority that a retry takes over from its task; "" when there is none. To agents "normal" is a
+// priority like the others: on Redis it puts a Celery task behind all that have none (agent protocol E.2).
+func (t *CommandTask) retryPriority(engine string) string {
+	if t.Priority == defaultPriority && !t.PriorityReported {
+		return ""
+	}
+	if engine == "dramatiq" { // its agent reports priorities, yet refuses every retry that has one
+		return ""
+	}
+	return t.Priority
+}
+
+// taskPriorities is the canonical object of the priorities of the tasks that a bulk_retry command names; nil when none has one.
+func (d *draft) taskPriorities(tx CommandReadTx, projectNo int64) ([]byte, error) {
+	engine, found := d.retryEngine(), map[string][]byte{}
+	for _, v := range d.doc.Root().Get("filter").Get("task_ids").Each() {
+		id, _ := v.Str()
+		task, err := tx.CommandTask(projectNo, engine, id)
+		if fault.Is(err, fault.NotFound) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		if priority := task.retryPriority(engine); priority != "" {
+			found[id] = rawjson.AppendString(nil, priority)
+		}
+	}
+	if len(found) == 0 {
+		return nil, nil
+	}
+	object := rawjson.AppendCanonicalObject(nil, rawjson.Value{}, "", members(found))
+	if len(d.req.Payload)+len(object) > maxPayload {
+		return nil, fault.Field("filter.task_ids", "must fit into %d bytes together with the tasks' priorities: name fewer, or start a bulk retry",
+			maxPayload)
+	}
+	return object, nil
+}
