@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -345,9 +346,10 @@ func (r *rig) drive(request, answer any) {
 
 // celeryTask is a task to send.
 type celeryTask struct {
-	ID   string `json:"id"`
-	Name string `json:"name"`
-	Args []any  `json:"args"`
+	ID    string `json:"id"`
+	Name  string `json:"name"`
+	Args  []any  `json:"args"`
+	Queue string `json:"queue,omitempty"`
 }
 
 func newTask(name string, args ...any) celeryTask {
@@ -409,6 +411,12 @@ type execution struct {
 // executions returns how often, and with which arguments, the task ran.
 func (r *rig) executions(taskID string) []execution {
 	r.t.Helper()
+	return slices.DeleteFunc(r.allExecutions(), func(e execution) bool { return e.ID != taskID })
+}
+
+// allExecutions returns what ran, in its order.
+func (r *rig) allExecutions() []execution {
+	r.t.Helper()
 	content, err := os.ReadFile(filepath.Join(r.dir, "ran"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		r.t.Fatal(err)
@@ -419,9 +427,7 @@ func (r *rig) executions(taskID string) []execution {
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			r.t.Fatalf("%v: %s", err, line)
 		}
-		if e.ID == taskID {
-			found = append(found, e)
-		}
+		found = append(found, e)
 	}
 	return found
 }

@@ -73,3 +73,9 @@ def slow(self, seconds):
     ran(self, seconds)
     time.sleep(seconds)
     return seconds
+
+
+@app.task(name="app.held", bind=True, track_started=False)  # Celery's default: the backend says PENDING while it runs
+def held(self):
+    while not app.backend.client.blpop(f"release:{self.request.id}", timeout=1):
+        pass

@@ -8,7 +8,7 @@ from app import app
 
 def send(request):
     for task in request["tasks"]:
-        app.send_task(task["name"], args=task["args"], task_id=task["id"])
+        app.send_task(task["name"], args=task["args"], task_id=task["id"], queue=task.get("queue"))
     return {}
 
 
@@ -28,7 +28,18 @@ def runs(request):
     return {"runs": {key.decode(): int(n) for key, n in app.backend.client.hgetall("runs").items()}}
 
 
+def registered(request):
+    return app.control.inspect(timeout=5, limit=request["workers"]).registered("rate_limit") or {}
+
+
+def release(request):
+    app.backend.client.rpush(f"release:{request['id']}", 1)
+    return {}
+
+
+OPERATIONS = {op.__name__: op for op in (send, results, runs, registered, release)}
+
 for line in sys.stdin:
     request = json.loads(line)
-    answer = {"send": send, "results": results, "runs": runs}[request["op"]](request)
+    answer = OPERATIONS[request["op"]](request)
     print(json.dumps(answer), flush=True)
