@@ -295,6 +295,7 @@ func TestConformanceFindsViolations(t *testing.T) {
 		{17, "a stranger's room is not found", "F.6", lie{answer: restatus("/placements", http.StatusForbidden, http.StatusNotFound)}},
 		{20, "no gap", "E.5", lie{frame: without("gap")}},
 		{20, "all rooms", "E.5", lie{frame: with("gap", func(d fields) { d["all_rooms"] = true })}},
+		{20, "a number for a position", "D.3", lie{frame: with("gap", func(d fields) { d["resumed_position"] = d["resumed_at"] })}},
 		{20, "resumed elsewhere", "E.5", lie{frame: with("gap", func(d fields) { d["resumed_at"] = 0 })}},
 		{21, "no filter", "D.9", lie{query: func(q url.Values) { q.Del("filter") }}},
 		{22, "another remedy", "B.4", lie{frame: with("refused", func(d fields) { d["detail"].(fields)["remedy"] = "upgrade" })}},

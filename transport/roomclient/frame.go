@@ -71,12 +71,12 @@ type State struct {
 
 // Gap says that events are missing (D.3).
 type Gap struct {
-	From      int64    `json:"from_sequence"`
-	ResumedAt int64    `json:"resumed_at"`
-	Position  int64    `json:"resumed_position"`
-	Rooms     []string `json:"rooms"`
-	AllRooms  bool     `json:"all_rooms"`
-	Reason    string   `json:"reason"`
+	From      int64           `json:"from_sequence"`
+	ResumedAt int64           `json:"resumed_at"`
+	Position  json.RawMessage `json:"resumed_position"` // an object, from older servers a number; we resume by ResumedAt
+	Rooms     []string        `json:"rooms"`
+	AllRooms  bool            `json:"all_rooms"`
+	Reason    string          `json:"reason"`
 }
 
 // Evicted is the last frame of a stream that the server ended (C.7).

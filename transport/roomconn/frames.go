@@ -61,10 +61,26 @@ type stateData struct {
 type gapData struct {
 	From            int64       `json:"from_sequence"`
 	ResumedAt       int64       `json:"resumed_at"`
-	ResumedPosition int64       `json:"resumed_position"`
+	ResumedPosition position    `json:"resumed_position"`
 	Rooms           []uuid.UUID `json:"rooms"`
 	AllRooms        bool        `json:"all_rooms"`
 	Reason          string      `json:"reason"`
+}
+
+// position is a place in the stream, by source; all our events are the agent's own. It is an object whatever the client
+// declared: the runtime of revision 9 throws on a number, opens again where it was and meets the same gap for ever.
+type position struct {
+	Own int64 `json:"s"`
+}
+
+// gapOf is a gap as every transport tells it.
+func gapOf(g *feed.Gap) gapData {
+	data := gapData{From: g.From, ResumedAt: g.ResumedAt, ResumedPosition: position{g.ResumedAt}, Rooms: someRooms(g.Rooms),
+		AllRooms: g.AllRooms, Reason: reasonRetained}
+	if g.Reset {
+		data.Reason = reasonReset
+	}
+	return data
 }
 
 type evictedData struct {

@@ -92,12 +92,7 @@ func (v *Server) poll(ctx context.Context, a room.Agent, reader *feed.Reader, wa
 	}
 	var frames []json.RawMessage
 	add := func(g *feed.Gap) error {
-		data := gapData{From: g.From, ResumedAt: g.ResumedAt, ResumedPosition: g.ResumedAt, Rooms: someRooms(g.Rooms),
-			AllRooms: g.AllRooms, Reason: reasonRetained}
-		if g.Reset {
-			data.Reason = reasonReset
-		}
-		frame, err := socketFrames{}.control(frameGap, data)
+		frame, err := socketFrames{}.control(frameGap, gapOf(g))
 		frames = append(frames, frame)
 		v.metrics.Gap(g.Reset)
 		return err
@@ -128,7 +123,6 @@ func (v *Server) poll(ctx context.Context, a room.Agent, reader *feed.Reader, wa
 			}
 		}
 		if len(frames) > 0 {
-
 			return frames, nil
 		}
 		if len(read.Events) > 0 {

@@ -115,10 +115,9 @@ func (p *pump) control(w *page, name string, data any) error {
 
 // gap writes one and reads on behind it.
 func (p *pump) gap(w *page, g *feed.Gap) error {
-	data := gapData{From: g.From, ResumedAt: g.ResumedAt, ResumedPosition: g.ResumedAt, Rooms: someRooms(g.Rooms),
-		AllRooms: g.AllRooms, Reason: reasonRetained}
+	data := gapOf(g)
 	if g.Reset {
-		data.Rooms, data.Reason = someRooms(p.stream.Info().Rooms), reasonReset
+		data.Rooms = someRooms(p.stream.Info().Rooms)
 		p.srv.registry.ResetBaselines(p.info.AgentNo)
 	} else {
 		p.stream.Skipped(g.From+1, g.ResumedAt, connection.SkipGap)

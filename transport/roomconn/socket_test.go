@@ -402,7 +402,8 @@ func TestGapAtOpenAndWhileOpen(t *testing.T) {
 	s, st := r.ws(a, asks("c", from(1), in(x)))
 	var g roomclient.Gap
 	r.next(s, roomclient.FrameGap, &g)
-	if g.From != 1 || g.ResumedAt != 2 || g.Position != 2 || g.AllRooms || !slices.Equal(g.Rooms, ids(x)) || st.Cursor != 2 {
+	if g.From != 1 || g.ResumedAt != 2 || string(g.Position) != `{"s":2}` ||
+		g.AllRooms || !slices.Equal(g.Rooms, ids(x)) || st.Cursor != 2 {
 		t.Errorf("gap %+v, cursor %d", g, st.Cursor)
 	}
 	r.hears(s, "3", "4", "5")
@@ -412,8 +413,8 @@ func TestGapAtOpenAndWhileOpen(t *testing.T) {
 	held, _ := r.ws(a, asks("held"))
 	for i := range 4 {
 		r.say(x, fmt.Sprint(i+6))
+		r.hears(s, fmt.Sprint(i+6)) // one by one: four behind, this stream would have a gap too
 	}
-	r.hears(s, "6", "7", "8", "9")
 	if _, err := r.reg.Connect(a.No, "held", "", x); err != nil {
 		t.Fatal(err)
 	}

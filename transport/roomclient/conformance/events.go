@@ -37,6 +37,11 @@ func (t *trial) retention() {
 	t.check(!alone || len(g.Rooms) == 1, "E.5", "the gap names %d rooms, and one lost events", len(g.Rooms))
 	t.check(g.ResumedAt == head-retained, "E.5", "resumed_at is %d, want the highest sequence that was dropped, %d",
 		g.ResumedAt, head-retained)
+	if g.Position != nil { // without one, clients take resumed_at
+		var at map[string]int64
+		t.check(json.Unmarshal(g.Position, &at) == nil && at["s"] == g.ResumedAt, "D.3",
+			"resumed_position is %s, want an object whose s is resumed_at, %d", g.Position, g.ResumedAt)
+	}
 	t.check(s.state.Cursor == g.ResumedAt, "D.2", "the cursor is %d, want it after the gap, %d", s.state.Cursor, g.ResumedAt)
 	for want := g.ResumedAt + 1; want <= head; want++ {
 		f := s.frame("E.4", roomclient.FrameMessage, nil)
