@@ -133,16 +133,23 @@ func (a *feed) run() {
 	}
 }
 
-// pause waits before another try, and reports whether the agent still has a session to try for.
+// pause waits before another try, and reports whether the agent still has a session to try for. No claim would find
+// the agent revoked meanwhile, so that is looked at here.
 func (a *feed) pause(d time.Duration) bool {
 	t := a.feeds.ws.clock.NewTimer(d)
 	defer t.Stop()
-	select {
-	case <-t.C():
-	case <-a.feeds.over:
-		return false
+	watch := a.feeds.hub.Watch(agent.AgentKey(a.no))
+	defer watch.Stop()
+	for {
+		a.expel()
+		select {
+		case <-watch.C():
+		case <-t.C():
+			return len(a.feeds.ws.slots.newestFirst(a.id)) > 0
+		case <-a.feeds.over:
+			return false
+		}
 	}
-	return len(a.feeds.ws.slots.newestFirst(a.id)) > 0
 }
 
 // look offers what waits to the sessions, the newest first; an older one is asked only when it states a retry contract
@@ -159,7 +166,7 @@ func (a *feed) look() (retry time.Duration) {
 			continue
 		}
 		if !c.proven.Load() { // its proof kicks this feed again
-			a.expel(ctx, c)
+			a.expel()
 			continue
 		}
 		welcome, err := a.offer(ctx, c)
@@ -174,9 +181,7 @@ func (a *feed) look() (retry time.Duration) {
 			return feedRetry
 		}
 		if !welcome {
-			for _, c := range a.feeds.ws.slots.newestFirst(a.id) {
-				c.session.Close(session.Revoked)
-			}
+			a.closeRevoked()
 			return 0
 		}
 		if c.closing() { // it went meanwhile
@@ -190,10 +195,18 @@ func (a *feed) look() (retry time.Duration) {
 	return 0
 }
 
-// expel closes a session that is not offered anything yet when it is no longer welcome.
-func (a *feed) expel(ctx context.Context, c *wsConn) {
+// expel closes the sessions of an agent that is no longer welcome, for when nothing is offered to them.
+func (a *feed) expel() {
+	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
+	defer cancel()
 	err := a.feeds.ws.directory.CheckAlive(ctx, a.no)
 	if fault.Is(err, fault.Unauthenticated) || fault.Is(err, fault.ProjectInactive) {
+		a.closeRevoked()
+	}
+}
+
+func (a *feed) closeRevoked() {
+	for _, c := range a.feeds.ws.slots.newestFirst(a.id) {
 		c.session.Close(session.Revoked)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,6 +31,7 @@ type oneAgent struct {
 	offline  chan time.Time
 	dispatch func(frames []agent.Frame) []agent.Outcome // nil: all are durable
 	ws       *WebSocket                                 // set by serve
+	revoked  atomic.Bool
 
 	mu      sync.Mutex
 	hellos  int
@@ -51,7 +53,12 @@ func (o *oneAgent) MarkOnline(context.Context, agent.Peer, agent.Hello) (time.Ti
 	return o.online(nth), nil
 }
 
-func (o *oneAgent) CheckAlive(context.Context, int64) error { return nil }
+func (o *oneAgent) CheckAlive(context.Context, int64) error {
+	if o.revoked.Load() {
+		return errBadToken
+	}
+	return nil
+}
 
 func (o *oneAgent) WorkerOffline(_ context.Context, _ agent.Peer, _ bool, connectedAt time.Time) error {
 	o.offline <- connectedAt

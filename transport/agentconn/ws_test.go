@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/transport/agentclient"
+	"signalbox/transport/session"
 	"signalbox/transport/wire"
 )
 
@@ -245,6 +246,25 @@ func TestBacklogWaitsForASlowPeer(t *testing.T) {
 	}
 	if got := o.failures(); len(got) != 0 {
 		t.Errorf("%d commands could not be sent", len(got))
+	}
+}
+
+// Nothing is claimed for a peer with a backlog, so it is not a claim that finds it revoked.
+func TestRevocationReachesASlowPeer(t *testing.T) {
+	o := newOneAgent(now)
+	o.pending = slices.Repeat([]agent.Claimed{{TimeoutSeconds: 60, Command: agent.Command{ID: uuid.New(), Action: "restart_worker",
+		TargetType: "worker", Payload: []byte(`{"x":"` + strings.Repeat("x", 8<<10) + `"}`)}}}, 2500)
+	f, err := connect(t, o.serve(t)).Receive()
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Release()
+	s := o.ws.slots.newestFirst(o.identity.Agent.ID)[0].session
+	o.revoked.Store(true)
+	o.ws.feeds.hub.Wake(agent.AgentKey(o.identity.Agent.No))
+	<-s.Context().Done()
+	if s.Reason() != session.Revoked {
+		t.Errorf("the session ended as %s", s.Reason())
 	}
 }
 
