@@ -17,6 +17,7 @@ var forbidden = []struct {
 	{"signalbox/appliance/rawjson", true, []string{"signalbox/", "github.com/"}},
 	{"signalbox/appliance/clock", true, []string{"signalbox/", "github.com/"}},
 	{"signalbox/appliance/wake", true, []string{"signalbox/", "github.com/"}},
+	{"signalbox/appliance/right", true, domainMustNot},
 	{"signalbox/appliance/secret", true, []string{"signalbox/store", "signalbox/transport", "signalbox/commands"}},
 	{"signalbox/appliance/agent", true, domainMustNot},
 	{"signalbox/appliance/agent", true, []string{"signalbox/appliance/room"}},

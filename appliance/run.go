@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/config"
 )
 
@@ -177,6 +178,7 @@ func (a *Appliance) Reload(next *config.Config) (waiting []string, err error) {
 	}
 	a.allowAgent.Set(merged.Server.AgentIPAllowlist)
 	a.allowAPI.Set(merged.Server.APIIPAllowlist)
+	a.hub.Wake(agent.AccessKey{})
 	a.metricsHandler.SetToken(merged.Metrics.AuthToken.Reveal())
 	if a.opts.LogLevel != nil {
 		a.opts.LogLevel.Set(merged.Log.Level)

@@ -142,8 +142,8 @@ func newRoomAgentsRotateCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rotate AGENT",
 		Short: "Give an agent a new key; the old one is refused at once",
-		Long: `Give an agent a new key and print its environment, this once. The old key is refused at once; connections that are open stay
-open until they end. Profile, rooms and policy stay.`,
+		Long: `Give an agent a new key and print its environment, this once. The old key is refused at once, and its event streams and waits
+end. An open WebSocket stays until it ends or is evicted. Profile, rooms and policy stay.`,
 		Example: `  signalbox roomagents rotate build-bot --yes
   signalbox roomagents rotate build-bot --yes --write`,
 		Args:              cobra.ExactArgs(1),

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/appliance/secret"
 )
 
@@ -139,6 +140,7 @@ func (d *Directory) RevokeAPIKey(ctx context.Context, who Principal, id uuid.UUI
 			}
 			project = p.No
 		}
+		right.Changing(tx, d.hub, AccessKey{})
 		meta := map[string]any{"name": k.Name, "prefix": k.Prefix}
 		return d.record(tx, who, "api_key.revoked", project, "api_key", id.String(), meta)
 	})

@@ -127,8 +127,11 @@ func (d *Directory) AuthenticateAPIKey(ctx context.Context, authorizationHeader 
 			d.opts.Trouble("touch api key", err)
 		}
 	}
-	return Principal{Kind: "api_key", ID: k.ID.String(), Name: k.Name, Role: k.Role, Scopes: k.Scopes,
-		ProjectID: k.ProjectID}, nil
+	who := Principal{Kind: "api_key", ID: k.ID.String(), Name: k.Name, Role: k.Role, Scopes: k.Scopes, ProjectID: k.ProjectID}
+	if k.ExpiresAt != nil {
+		who.ExpiresAt = *k.ExpiresAt
+	}
+	return who, nil
 }
 
 func invalidKey() error { return fault.New(fault.Unauthenticated, "invalid API key") }

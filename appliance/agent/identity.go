@@ -131,6 +131,7 @@ type Principal struct {
 	Role      Role       // within ProjectID, or everywhere
 	Scopes    []string   // H.1 scopes, e.g. "agents:write"; "admin:*" implies all
 	ProjectID *uuid.UUID // nil: every project
+	ExpiresAt time.Time  // of the API key; zero: never
 	SourceIP  string     // resolved client address; "" on the unix socket
 	UserAgent string
 }

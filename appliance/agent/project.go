@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 )
 
 // Defaults of a new project (agent protocol A.1).
@@ -316,6 +317,7 @@ func (d *Directory) UpdateProject(ctx context.Context, who Principal, slug strin
 		meta := map[string]any{"slug": p.Slug, "fields": patch.fields()}
 		if before.Slug != p.Slug {
 			meta["previous_slug"] = before.Slug
+			right.Changing(tx, d.hub, AccessKey{})
 		}
 		return d.record(tx, who, "project.updated", p.No, "project", p.ID.String(), meta)
 	})
@@ -340,6 +342,7 @@ func (d *Directory) ArchiveProject(ctx context.Context, who Principal, slug stri
 		if active <= 1 {
 			return fault.New(fault.Conflict, "the last active project cannot be archived").With("slug", p.Slug)
 		}
+		right.Changing(tx, d.hub, AccessKey{})
 		_, err = d.setActive(tx, who, p, false, "project.archived")
 		return err
 	})

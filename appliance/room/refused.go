@@ -43,3 +43,6 @@ func RefusedCode(err error) string {
 	}
 	return ""
 }
+
+// ErrAgentDeleted ends what a deleted agent had open (A.4).
+var ErrAgentDeleted = fault.New(fault.Unauthenticated, "the agent was deleted")

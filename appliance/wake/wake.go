@@ -9,12 +9,15 @@ import "sync"
 
 // Hub joins keys to their watchers. The zero value is not usable; call New. Safe for concurrent use.
 type Hub struct {
-	mu       sync.Mutex
-	watchers map[any]map[*Watch]struct{}
+	mu        sync.Mutex
+	watchers  map[any]map[*Watch]struct{}
+	announced map[any]bool
 }
 
 // New returns an empty hub.
-func New() *Hub { return &Hub{watchers: map[any]map[*Watch]struct{}{}} }
+func New() *Hub {
+	return &Hub{watchers: map[any]map[*Watch]struct{}{}, announced: map[any]bool{}}
+}
 
 // Watch is one watcher of one key. It must be stopped.
 type Watch struct {
@@ -61,6 +64,27 @@ func (w *Watch) Stop() {
 	if len(set) == 0 {
 		delete(w.hub.watchers, w.key)
 	}
+}
+
+// Announce says, before a COMMIT, that the key will be woken after it, by a call of wake. Only the store's writer announces, so
+// that call settles every announcement of the key, also those of transactions that failed: they stand until then.
+func (h *Hub) Announce(key any) (wake func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.announced[key] = true
+	return func() {
+		h.Wake(key)
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		delete(h.announced, key)
+	}
+}
+
+// Announced tells whether the database may hold a change of which the watcher has had no hint yet.
+func (w *Watch) Announced() bool {
+	w.hub.mu.Lock()
+	defer w.hub.mu.Unlock()
+	return w.hub.announced[w.key]
 }
 
 // Wake hints every watcher of the key. It never blocks.

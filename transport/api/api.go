@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/transport"
 )
 
@@ -76,22 +77,41 @@ type call struct {
 	route   route
 	who     agent.Principal
 	project agent.Project // of routes inside a project
+	right   *right.Right  // of routes that are held
 }
 
 // handler serves one route.
 func (a *API) handler(rt route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c, err := a.admit(rt, r)
-		if err == nil {
-			err = rt.handle(a, w, c)
-		}
-		if err != nil {
+		if c, err := a.serve(rt, w, r); err != nil {
 			if rt.changesSchedules() {
 				a.recordScheduleRefusal(r, c, err)
 			}
 			a.fail(w, r, err)
 		}
 	})
+}
+
+// serve admits a request and answers it. The call is nil when it is not known who asks.
+func (a *API) serve(rt route, w http.ResponseWriter, r *http.Request) (*call, error) {
+	if rt.held() {
+		return a.serveHeld(rt, w, r)
+	}
+	c, err := a.admit(rt, r)
+	if err != nil {
+		return c, err
+	}
+	return c, a.handle(w, c)
+}
+
+// handle answers an admitted request.
+func (a *API) handle(w http.ResponseWriter, c *call) error {
+	if c.route.bulk {
+		if err := a.countBulk(c); err != nil {
+			return err
+		}
+	}
+	return c.route.handle(a, w, c)
 }
 
 // fail answers with an error.

@@ -67,9 +67,7 @@ func (a *API) streamJob(w http.ResponseWriter, c *call) error {
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set(cursorHeader, a.streamCursor(js.pos))
 		w.WriteHeader(http.StatusOK)
-		if err := js.run(ctx, watch, change); err != nil && ctx.Err() == nil {
-			a.cutOff(c, err)
-		}
+		js.finish(ctx, js.run(ctx, watch, change))
 		return nil
 	})
 }

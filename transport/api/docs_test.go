@@ -40,7 +40,7 @@ func renderDocs() string {
 		fmt.Fprintf(&b, "\n## %s\n\n| Route | Right | Query | Body | Answer |\n|---|---|---|---|---|\n", group)
 		for _, rt := range rts {
 			if rt.doc.group == group {
-				fmt.Fprintf(&b, "| `%s %s` | %s | %s | %s | %s |\n", rt.method, rt.path, right(rt), cell(rt.doc.query),
+				fmt.Fprintf(&b, "| `%s %s` | %s | %s | %s | %s |\n", rt.method, rt.path, rightOf(rt), cell(rt.doc.query),
 					cell(rt.doc.body), cell(rt.doc.answer))
 			}
 		}
@@ -63,7 +63,7 @@ func cell(s string) string {
 	return strings.ReplaceAll(s, "|", `\|`)
 }
 
-func right(rt route) string {
+func rightOf(rt route) string {
 	if rt.where == anywhere {
 		return "any credential"
 	}

@@ -31,13 +31,7 @@ func (a *API) admit(rt route, r *http.Request) (*call, error) {
 	if rt.local && !transport.IsLocalAdmin(r.Context()) {
 		return c, errNotLocal
 	}
-	if err := a.place(rt, c); err != nil {
-		return c, err
-	}
-	if rt.bulk {
-		return c, a.countBulk(c)
-	}
-	return c, nil
+	return c, a.place(rt, c)
 }
 
 // principal finds who asks: the machine's own administrator on the local socket, else whose API key it is.

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// heartbeat is the longest silence of a followed stream, and how often its caller's right is checked again.
+	// heartbeat is the longest silence of a followed stream, and how often its caller's key is presented again.
 	heartbeat = 15 * time.Second
 	// streamPage is how many records are in memory at once: what a stream costs, however far behind its reader is.
 	streamPage = 50
@@ -73,7 +73,7 @@ type stream struct {
 	known  int64 // the client has been told of everything that retention removed up to here
 	reason string
 	timer  clock.Timer
-	proved time.Time // when the caller's right was last checked
+	proved time.Time // when the caller's key was last presented
 }
 
 // serveStream answers with the log from the position that the query names, as NDJSON (one record a line).
@@ -106,10 +106,15 @@ func (a *API) serveStream(w http.ResponseWriter, c *call, at position, follow bo
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set(cursorHeader, a.streamCursor(s.pos))
 	w.WriteHeader(http.StatusOK)
-	if err := s.run(ctx, watch, page); err != nil && ctx.Err() == nil {
-		a.cutOff(c, err)
-	}
+	s.finish(ctx, s.run(ctx, watch, page))
 	return nil
+}
+
+// finish cuts off a stream that failed or lost its right. One that is whole, or that a drain ended, ends cleanly.
+func (s *stream) finish(ctx context.Context, err error) {
+	if err != nil && (ctx.Err() == nil || s.call.right.Lost() != nil) {
+		s.api.cutOff(s.call, err)
+	}
 }
 
 // first reads the page at the position, before anything is answered.
@@ -238,7 +243,8 @@ func (s *stream) wait(ctx context.Context, hint <-chan struct{}) error {
 	}
 }
 
-// prove checks once a heartbeat that the caller may still read: keys are revoked and projects archived meanwhile.
+// prove presents the caller's key once a heartbeat, so that a key which only follows a stream still shows as in use. The
+// end of the right does not wait for it: see serveHeld.
 func (s *stream) prove(ctx context.Context) error {
 	now := s.api.opts.Clock.Now()
 	if now.Sub(s.proved) < heartbeat {

@@ -114,7 +114,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, p room.Person) e
 	defer leave()
 	ctx, cancel := transport.Parked(r.Context())
 	defer cancel()
-	e := &eventStream{srv: s, who: p, cookie: cookieOf(r), w: w, rc: http.NewResponseController(w), hint: make(chan struct{}, 1),
+	e := &eventStream{srv: s, who: p, w: w, rc: http.NewResponseController(w), hint: make(chan struct{}, 1),
 		rooms: map[int64]*followed{}, dirty: map[int64]bool{}, after: after}
 	defer e.close()
 	e.person = s.svc.Hub.Notify(timeline.PersonKey{PersonNo: p.No}, e.roomsChanged)
@@ -136,7 +136,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, p room.Person) e
 // logStream notes why a stream ended that could have gone on. The browser comes back.
 func (s *Server) logStream(r *http.Request, err error) {
 	level := zerolog.WarnLevel
-	if errors.Is(err, errGone) || fault.Is(err, fault.Unauthenticated) || fault.Is(err, fault.Forbidden) {
+	if errors.Is(err, errGone) {
 		level = zerolog.DebugLevel
 	}
 	s.opts.Log.WithLevel(level).Err(err).Str("request", transport.RequestID(r.Context())).Msg("an event stream of a person broke off")
@@ -149,7 +149,6 @@ var errGone = errors.New("the client is gone")
 type eventStream struct {
 	srv    *Server
 	who    room.Person
-	cookie string
 	w      http.ResponseWriter
 	rc     *http.ResponseController
 	person *wake.Watch
@@ -216,7 +215,7 @@ func (e *eventStream) take() (dirty []int64, changed bool) {
 	return dirty, changed
 }
 
-// run tells everything up to now, then what comes, until the client is gone, its session over, or ctx done.
+// run tells everything up to now, then what comes, until the client is gone or ctx done.
 func (e *eventStream) run(ctx context.Context) error {
 	if err := e.pass(ctx, nil, true); err != nil {
 		return err
@@ -238,18 +237,15 @@ func (e *eventStream) run(ctx context.Context) error {
 				return err
 			}
 		case <-timer.C():
-			if err := e.ping(ctx, timer); err != nil {
+			if err := e.ping(timer); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// ping keeps the stream open, and ends it when the cookie is no longer good.
-func (e *eventStream) ping(ctx context.Context, timer clock.Timer) error {
-	if _, err := e.srv.svc.Identity.AuthenticatePerson(ctx, e.cookie); err != nil {
-		return err
-	}
+// ping keeps the stream open.
+func (e *eventStream) ping(timer clock.Timer) error {
 	e.buf = append(e.buf, ": ping\n\n"...)
 	timer.Reset(pingEvery)
 	return e.flush()
@@ -298,7 +294,7 @@ func (e *eventStream) refresh(ctx context.Context, dirty []int64) error {
 		case slices.Contains(dirty, r.No):
 			err = e.look(ctx, r, f)
 		}
-		if err != nil && !fault.Is(err, fault.NotFound) { // deleted in between: the next hint is on its way
+		if err != nil && !fault.Is(err, fault.NotFound) { // deleted or left in between: the next hint is on its way
 			return err
 		}
 	}
@@ -326,7 +322,7 @@ func (e *eventStream) removed(id uuid.UUID) {
 func (e *eventStream) follow(ctx context.Context, r room.Room) error {
 	no := r.No
 	f := &followed{id: r.ID, watch: e.srv.svc.Hub.Notify(timeline.RoomKey{RoomNo: no}, func() { e.roomTouched(no) })}
-	c, err := e.srv.chatOf(ctx, r, e.who)
+	c, err := e.chat(ctx, r)
 	if err != nil {
 		f.watch.Stop()
 		return err
@@ -345,7 +341,7 @@ func (e *eventStream) follow(ctx context.Context, r room.Room) error {
 
 // look tells of a room again when it looks different.
 func (e *eventStream) look(ctx context.Context, r room.Room, f *followed) error {
-	c, err := e.srv.chatOf(ctx, r, e.who)
+	c, err := e.chat(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -355,6 +351,25 @@ func (e *eventStream) look(ctx context.Context, r room.Room, f *followed) error 
 		e.event("chat", "", c)
 	}
 	return nil
+}
+
+// chat reads a room as it is told, with its last message.
+func (e *eventStream) chat(ctx context.Context, r room.Room) (chat, error) {
+	c, err := e.srv.chatOf(ctx, r, e.who)
+	if err != nil {
+		return c, err
+	}
+	return c, e.stillIn(ctx, r.No)
+}
+
+// stillIn is asked after reading a room and before telling of it, since the read may be ahead of the hint that the person
+// was removed. NotFound when that is so.
+func (e *eventStream) stillIn(ctx context.Context, roomNo int64) error {
+	in, err := e.srv.svc.Directory.PersonIn(ctx, roomNo, e.who.No)
+	if err == nil && !in {
+		return fault.New(fault.NotFound, "the person has left the room")
+	}
+	return err
 }
 
 // looks is a chat without what is told by messages.
@@ -368,7 +383,10 @@ func looks(c chat) string {
 func (e *eventStream) catchUp(ctx context.Context, no int64, f *followed) error {
 	for {
 		items, head, err := e.srv.svc.Timeline.Since(ctx, no, f.seq, eventPage)
-		if fault.Is(err, fault.NotFound) { // the room is gone, which comes as a change of the person's rooms
+		if err == nil && len(items) > 0 {
+			err = e.stillIn(ctx, no)
+		}
+		if fault.Is(err, fault.NotFound) { // the room is gone or was left, which comes as a change of the person's rooms
 			return nil
 		}
 		if err != nil {

@@ -204,6 +204,21 @@ func TestChangeOfARoomInTwoHints(t *testing.T) {
 	}
 }
 
+// The hint of a post may reach the stream before that of a removal which was committed first.
+func TestRemovedPersonHearsNothingBeforeTheHint(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	left, kept := r.chat(r.ann, "one", r.fox), r.chat(r.ann, "two", r.owl)
+	l := r.listen(r.ann, "")
+	l.until("ready")
+	r.ok("remove", r.silent.RemovePerson(t.Context(), r.ann.Actor(), left, r.ann.ID))
+	r.reports(r.fox, left, "too late")
+	r.reports(r.owl, kept, "elsewhere")
+	if e := l.wants("message"); !strings.Contains(e.data, "elsewhere") {
+		t.Errorf("%+v", e)
+	}
+}
+
 // What is said while nobody listens, and while a listener comes back, is told exactly once and in order.
 func TestEventsResumeWithoutLoss(t *testing.T) {
 	t.Parallel()
@@ -293,13 +308,11 @@ func TestPingsAndTheEndOfASession(t *testing.T) {
 	l := r.listen(r.ann, "")
 	l.wants("ready")
 	for range 3 {
-		r.clk.BlockUntil(1)
+		r.clk.BlockUntil(2) // the ping and the expiry of the cookie
 		r.clk.Advance(20 * time.Second)
 		l.wants(":")
 	}
 	r.ok("password", r.people.SetPassword(t.Context(), r.ann.Actor(), r.ann.ID, secret.NewText("another password")))
-	r.clk.BlockUntil(1)
-	r.clk.Advance(20 * time.Second)
 	l.ends()
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
@@ -29,6 +30,7 @@ import (
 type Identity interface {
 	Login(ctx context.Context, email string, password secret.Text, addr string) (identity.Session, error)
 	AuthenticatePerson(ctx context.Context, cookie string) (room.Person, error)
+	HoldSession(ctx context.Context, cookie string) (*right.Right, error)
 	Refresh(ctx context.Context, cookie string) (identity.Session, error)
 	Logout(ctx context.Context, by room.Person) error
 	People(ctx context.Context) ([]room.Person, error)
@@ -169,7 +171,7 @@ func (s *Server) Routes(mux *http.ServeMux) {
 		"POST /rooms/{room}/media":              s.upload,
 		"GET /chats":                            s.chats,
 		"POST /chats":                           s.createChat,
-		"GET /chats/events":                     s.events,
+		"GET /chats/events":                     s.whileSignedIn(s.events),
 		"GET /chats/{room}/messages":            s.messages,
 		"POST /chats/{room}/messages":           s.post,
 		"POST /chats/{room}/members":            s.addMember,
@@ -205,6 +207,18 @@ func (s *Server) person(h handler) http.HandlerFunc {
 		}
 		return h(w, r, p)
 	})
+}
+
+// whileSignedIn ends a handler that lasts when the session does.
+func (s *Server) whileSignedIn(h handler) handler {
+	return func(w http.ResponseWriter, r *http.Request, p room.Person) error {
+		held, err := s.svc.Identity.HoldSession(r.Context(), cookieOf(r))
+		if err != nil {
+			return err
+		}
+		defer held.Release()
+		return transport.Guarded(w, r, held, func(w http.ResponseWriter, r *http.Request) error { return h(w, r, p) })
+	}
 }
 
 // sameOrigin refuses a change that a browser says another site asked for: the cookie would come along.

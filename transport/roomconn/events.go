@@ -49,11 +49,11 @@ func (v *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 		return &room.Refused{Class: fault.Gone, Code: codeRemoved,
 			Message: "this server no longer streams over HTTP: open /agents/{agent_id}/connection/ws"}
 	}
+	if !wantsStream(r.Header) {
+		return v.longPoll(w, r, c)
+	}
 	ctx, cancel := transport.Parked(r.Context())
 	defer cancel()
-	if !wantsStream(r.Header) {
-		return v.longPoll(ctx, w, r)
-	}
 	if ctx.Err() != nil {
 		return errDraining
 	}
@@ -113,6 +113,9 @@ func (s *eventStream) run(ctx context.Context, first *page) session.Reason {
 	}
 	for ctx.Err() == nil {
 		w, end, wait, err := s.pump.next(ctx, pageBytes)
+		if fault.Is(err, fault.Unauthenticated) { // no frame: the client opens again, with the new key or to be refused
+			return session.Unauthenticated
+		}
 		if err != nil {
 			if ctx.Err() == nil {
 				s.srv.logFailure(err, "a stream of a room agent broke off: delivery failed")

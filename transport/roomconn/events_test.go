@@ -404,6 +404,44 @@ func TestLongPoll(t *testing.T) {
 	}
 }
 
+// With only an announcement, the poll finds a message before it has had the hint of the rotation.
+func TestLongPollEndsWithItsKey(t *testing.T) {
+	for _, hinted := range []bool{true, false} {
+		r := newRig(t)
+		a := r.agent("bot")
+		x := r.room("x", a)
+		answer := make(chan int)
+		go func() {
+			status, _ := r.status(a, http.MethodGet, "/events", "")
+			answer <- status
+		}()
+		r.clock.BlockUntil(1)
+		hint := r.rights.Announce(a.No)
+		r.rotated.Store(true)
+		if hinted {
+			hint()
+		} else {
+			r.say(x, "@bot too late")
+		}
+		if status := <-answer; status != http.StatusUnauthorized {
+			t.Errorf("hinted %t: answered %d", hinted, status)
+		}
+	}
+}
+
+func TestStreamThatIsAheadOfTheHintDeliversNothing(t *testing.T) {
+	r := newRig(t)
+	a := r.agent("bot")
+	x := r.room("x", a)
+	s, _ := r.sse(a, asks("c", in(x)))
+	r.rights.Announce(a.No)
+	r.rotated.Store(true)
+	r.say(x, "@bot too late")
+	if f, err := s.Next(r.ctx); err == nil || r.ctx.Err() != nil {
+		t.Errorf("got %s %s, %v; want the end", f.Event, f.Data, err)
+	}
+}
+
 // TestStalledStreamIsCutOff lets a client of SSE take no bytes.
 func TestStalledStreamIsCutOff(t *testing.T) {
 	r := newRig(t, func(r *rig) { r.opts.WriteTimeout = 200 * time.Millisecond })

@@ -24,8 +24,8 @@ const (
 // longPoll answers once with the events behind start_from, or 204 when none came in time (G.1). It has no connection: it
 // claims and proves nothing, and reads what the agent is told of in all its rooms. Frames are those of the socket, a gap
 // among them.
-func (v *Server) longPoll(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
-	a, err := v.authenticate(ctx, callerOf(r))
+func (v *Server) longPoll(w http.ResponseWriter, r *http.Request, c caller) error {
+	a, err := v.authenticate(r.Context(), c)
 	if err != nil {
 		return err
 	}
@@ -33,6 +33,17 @@ func (v *Server) longPoll(ctx context.Context, w http.ResponseWriter, r *http.Re
 	if err != nil {
 		return err
 	}
+	held, err := v.agents.HoldAgentKey(r.Context(), a.No, c.authorization)
+	if err != nil {
+		return err
+	}
+	defer held.Release()
+	return transport.Guarded(w, r, held, func(w http.ResponseWriter, r *http.Request) error { return v.answerPoll(w, r, a, q) })
+}
+
+func (v *Server) answerPoll(w http.ResponseWriter, r *http.Request, a room.Agent, q pollQuery) error {
+	ctx, cancel := transport.Parked(r.Context())
+	defer cancel()
 	wake := make(chan struct{}, 1)
 	reader := v.feed.NewReader(a.No, func() {
 		select {

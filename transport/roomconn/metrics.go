@@ -54,7 +54,7 @@ func (m *Metrics) opened(t connection.Transport) { m.streams.WithLabelValues(str
 
 // streamReasons are what a stream of SSE ends for; sockets end for any.
 var streamReasons = []session.Reason{session.PeerGone, session.WriteFailed, session.Draining, session.Internal, session.Replaced,
-	session.Lapsed, session.Evicted}
+	session.Unauthenticated, session.Lapsed, session.Evicted}
 
 func (m *Metrics) closed(t connection.Transport, why session.Reason) {
 	m.streams.WithLabelValues(string(t)).Dec()

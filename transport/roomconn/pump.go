@@ -3,11 +3,14 @@ package roomconn
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
 )
@@ -59,6 +62,9 @@ type pump struct {
 	reader *feed.Reader
 	enc    encoder
 	info   connection.Info
+
+	right   *right.Right
+	unwatch func() bool // stops the wake at the end of the right
 
 	cursor  int64        // read cursor
 	pending []feed.Event // rest of the page that was read last
@@ -139,6 +145,13 @@ func (p *pump) next(ctx context.Context, maxBytes int) (w *page, end *connection
 	for {
 		held := p.stream.Held() // before the pass: the claim that ends it is told before what it lets through
 		pass := p.stream.Pass()
+		if lost := p.right.Lost(); lost != nil && pass.End == nil {
+			if !errors.Is(lost, room.ErrAgentDeleted) {
+				return w, nil, 0, lost
+			}
+			// The registry has not heard of it yet, and never will when the outcome of the commit was unknown.
+			pass.End = &connection.End{Code: room.CodeClosed, Reason: room.ErrAgentDeleted.Msg}
+		}
 		if pass.End != nil {
 			return w, pass.End, 0, p.control(w, frameEvicted, evicted(pass.End))
 		}
@@ -183,6 +196,8 @@ func (p *pump) deliver(ctx context.Context, w *page, maxBytes int) (drained bool
 			return true, nil
 		case err != nil:
 			return false, err
+		case (len(read.Events) > 0 || read.Gap != nil) && p.right.Check() != nil: // the next pass ends the stream
+			return false, nil
 		}
 		if read.Gap != nil {
 			if err := p.gap(w, read.Gap); err != nil {
@@ -267,6 +282,8 @@ func (p *pump) missed(ctx context.Context, e *feed.Event) (*feed.Missed, error) 
 
 // close ends the attach; the connection stays, detached, unless another stream holds it by now.
 func (p *pump) close() {
+	p.unwatch()
+	p.right.Release()
 	p.reader.Close()
 	p.stream.Detach()
 }

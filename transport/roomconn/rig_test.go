@@ -20,10 +20,12 @@ import (
 
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
 	"signalbox/appliance/secret"
+	"signalbox/appliance/wake"
 	"signalbox/store"
 	"signalbox/store/storetest"
 	"signalbox/transport"
@@ -37,22 +39,24 @@ var begin = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 
 // rig is a server on a real database, behind a real HTTP server. Its clock stands still unless moved.
 type rig struct {
-	t      testing.TB
-	ctx    context.Context
-	clock  *clock.Fake
-	db     *store.DB
-	feed   *feed.Feed
-	reg    *connection.Registry
-	group  *session.Group
-	server *Server
-	http   *httptest.Server
-	broken atomic.Bool  // reads fail
-	reads  atomic.Int64 // of the feed, that have ended
-	agents map[string]room.Agent
-	casts  map[uuid.UUID]*room.Cast
-	posts  int
-	opts   Options
-	feedO  feed.Options
+	t       testing.TB
+	ctx     context.Context
+	clock   *clock.Fake
+	db      *store.DB
+	feed    *feed.Feed
+	reg     *connection.Registry
+	group   *session.Group
+	server  *Server
+	http    *httptest.Server
+	broken  atomic.Bool  // reads fail
+	reads   atomic.Int64 // of the feed, that have ended
+	agents  map[string]room.Agent
+	casts   map[uuid.UUID]*room.Cast
+	rights  *wake.Hub
+	rotated atomic.Bool // every key was replaced
+	posts   int
+	opts    Options
+	feedO   feed.Options
 }
 
 // breakable is the feed's store, whose reads can be made to fail.
@@ -94,7 +98,7 @@ func newRig(t testing.TB, opts ...option) *rig {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	t.Cleanup(cancel)
 	r := &rig{t: t, ctx: ctx, clock: clock.NewFake(begin), agents: map[string]room.Agent{}, casts: map[uuid.UUID]*room.Cast{},
-		opts: Options{Version: "1.2.3"}}
+		opts: Options{Version: "1.2.3"}, rights: wake.New()}
 	for _, o := range opts {
 		o(r)
 	}
@@ -131,6 +135,19 @@ func (r *rig) AuthenticateAgent(_ context.Context, authorization string) (room.A
 		return a, nil
 	}
 	return room.Agent{}, fault.New(fault.Unauthenticated, "missing or invalid agent key")
+}
+
+func (r *rig) HoldAgent(ctx context.Context, no int64) (*right.Right, error) {
+	return right.Hold(ctx, r.rights, r.clock, no, func(context.Context) (time.Time, error) { return time.Time{}, nil })
+}
+
+func (r *rig) HoldAgentKey(ctx context.Context, no int64, _ string) (*right.Right, error) {
+	return right.Hold(ctx, r.rights, r.clock, no, func(context.Context) (never time.Time, err error) {
+		if r.rotated.Load() {
+			err = fault.New(fault.Unauthenticated, "the key was replaced")
+		}
+		return never, err
+	})
 }
 
 func (r *rig) update(fn func(tx *store.Tx) error) {

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
@@ -22,6 +23,9 @@ import (
 type Authenticator interface {
 	// AuthenticateAgent proves an Authorization header (A.1). What proves nothing is Unauthenticated.
 	AuthenticateAgent(ctx context.Context, authorization string) (room.Agent, error)
+	// HoldAgent holds a right that ends with the agent, HoldAgentKey one that also ends with its key.
+	HoldAgent(ctx context.Context, agentNo int64) (*right.Right, error)
+	HoldAgentKey(ctx context.Context, agentNo int64, authorization string) (*right.Right, error)
 }
 
 // Registry is who is connected; *connection.Registry is one.
@@ -184,13 +188,19 @@ func (v *Server) attach(ctx context.Context, c caller, t connection.Transport, e
 	if err != nil {
 		return nil, nil, err
 	}
+	held, err := v.hold(ctx, a, c, t)
+	if err != nil {
+		return nil, nil, err
+	}
 	stream, err := v.registry.Attach(ctx, connection.Request{AgentNo: a.No, AgentID: a.ID, AgentName: a.Name,
 		ConnectionID: o.connectionID, Transport: t, Scope: o.scope, Filter: o.filter, StartHead: o.startHead, After: o.after,
 		SpawnCapable: o.spawnCapable, Rooms: o.rooms.ids, ExpectedGeneration: o.expected, Declared: o.declared}, wake)
 	if err != nil {
+		held.Release()
 		return nil, nil, o.rooms.respell(err)
 	}
-	p := &pump{srv: v, stream: stream, enc: enc, reader: v.feed.NewReader(a.No, wake)}
+	p := &pump{srv: v, stream: stream, enc: enc, reader: v.feed.NewReader(a.No, wake), right: held,
+		unwatch: context.AfterFunc(held.Context(), wake)}
 	first, err := p.open(ctx, feed.Start{Head: o.startHead, After: o.after}, t == connection.SSE)
 	if err != nil {
 		p.close()
@@ -199,11 +209,21 @@ func (v *Server) attach(ctx context.Context, c caller, t connection.Transport, e
 	return p, first, nil
 }
 
+// hold holds the right to a stream until its pump is closed. The protocol promises that the key of a socket is checked once,
+// when it opens (A.2), so a socket outlives a rotation.
+func (v *Server) hold(ctx context.Context, a room.Agent, c caller, t connection.Transport) (*right.Right, error) {
+	ctx = context.WithoutCancel(ctx)
+	if t == connection.WebSocket {
+		return v.agents.HoldAgent(ctx, a.No)
+	}
+	return v.agents.HoldAgentKey(ctx, a.No, c.authorization)
+}
+
 // failedOpen is a reading that did not begin after the attach did. It is ours, whatever the code says, unless the agent
 // is gone.
 func failedOpen(err error) error {
 	if fault.Is(err, fault.NotFound) {
-		return fault.Wrap(fault.Unauthenticated, err, "the agent was deleted")
+		return room.ErrAgentDeleted
 	}
 	return err
 }

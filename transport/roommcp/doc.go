@@ -18,7 +18,9 @@
 // Sessions are bounded in number; the one idle longest makes way for a newcomer of the same agent.
 //
 // Sessions need a version of the protocol that has them: newer clients fall back to it when they ask. The key is checked
-// at every request, and a session belongs to the agent that opened it. A request that names an Origin, which only browsers
+// at every request; a wait and the GET stream end when theirs is replaced.
+//
+// A session belongs to the agent that opened it. A request that names an Origin, which only browsers
 // do, must come from the host it is sent to or from a listed one, and on a loopback address that host must be the
 // loopback's own (DNS rebinding).
 package roommcp

@@ -9,6 +9,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
@@ -62,7 +63,7 @@ func (c *session) meet(g *feed.Gap) {
 
 // take reads what is there for the agent, and moves on behind it. after, when it is not negative, goes back to an
 // earlier answer. everything takes messages that are not addressed to the agent too.
-func (c *session) take(ctx context.Context, after int64, everything bool) (*delivery, error) {
+func (c *session) take(ctx context.Context, held *right.Right, after int64, everything bool) (*delivery, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stream == nil {
@@ -89,7 +90,7 @@ func (c *session) take(ctx context.Context, after int64, everything bool) (*deli
 	if after >= 0 && after < cursor {
 		cursor = after
 	}
-	if err := c.fill(ctx, d, cursor, everything); err != nil {
+	if err := c.fill(ctx, held, d, cursor, everything); err != nil {
 		return nil, err
 	}
 	d.Gap, c.gap = c.gap, nil
@@ -99,13 +100,16 @@ func (c *session) take(ctx context.Context, after int64, everything bool) (*deli
 }
 
 // fill reads page after page until the answer is full or nothing is left.
-func (c *session) fill(ctx context.Context, d *delivery, cursor int64, everything bool) error {
+func (c *session) fill(ctx context.Context, held *right.Right, d *delivery, cursor int64, everything bool) error {
 	size := 0
 	for {
 		if ctx.Err() != nil {
 			return fault.Wrap(fault.Canceled, context.Cause(ctx), "the call was given up")
 		}
 		page, err := c.reader.Next(ctx, cursor, readBatch)
+		if err == nil {
+			err = held.Check() // before the cursor moves: the events wait for whoever has the new key
+		}
 		if err != nil {
 			return err
 		}
@@ -185,7 +189,7 @@ func (c *session) missed(ctx context.Context, e *feed.Event) (*feed.Missed, erro
 }
 
 // wait is take that lasts until there is something, or the time is over.
-func (c *session) wait(ctx context.Context, after int64, everything bool, limit time.Duration) (*delivery, error) {
+func (c *session) wait(ctx context.Context, held *right.Right, after int64, everything bool, limit time.Duration) (*delivery, error) {
 	select {
 	case c.waiting <- struct{}{}:
 		defer func() { <-c.waiting }()
@@ -196,7 +200,7 @@ func (c *session) wait(ctx context.Context, after int64, everything bool, limit 
 	timer := c.srv.opts.Clock.NewTimer(limit)
 	defer timer.Stop()
 	for {
-		d, err := c.take(ctx, after, everything)
+		d, err := c.take(ctx, held, after, everything)
 		if err != nil {
 			return nil, err
 		}

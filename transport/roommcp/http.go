@@ -13,7 +13,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
+	"signalbox/appliance/secret"
 	"signalbox/transport"
 	"signalbox/transport/roomhttp"
 )
@@ -23,8 +25,9 @@ const headerSession = "Mcp-Session-Id"
 
 // caller is who a request comes from; it reaches handlers through the SDK's token info.
 type caller struct {
-	agent  room.Agent
-	origin room.Origin
+	agent         room.Agent
+	origin        room.Origin
+	authorization secret.Text // the header that proved the agent
 }
 
 type callerKey struct{}
@@ -43,17 +46,40 @@ func verified(ctx context.Context, _ string, _ *http.Request) (*auth.TokenInfo, 
 
 // serve checks where a request comes from and whose it is, counts it, and passes it to the SDK.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
-	c, done, err := s.admit(r)
-	if err != nil {
+	if err := s.pass(w, r); err != nil {
 		if fault.Is(err, fault.Unauthenticated) {
 			w.Header().Set("WWW-Authenticate", "Bearer")
 		}
 		s.log(err).Str("request", transport.RequestID(r.Context())).Str("path", r.URL.Path).Msg("MCP request refused")
 		roomhttp.WriteError(w, r, err)
-		return
+	}
+}
+
+// pass hands an admitted request to the SDK. The stream of notifications lasts as long as the key that opened it.
+func (s *Server) pass(w http.ResponseWriter, r *http.Request) error {
+	c, done, err := s.admit(r)
+	if err != nil {
+		return err
 	}
 	defer done()
-	s.handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
+	sdk := func(w http.ResponseWriter, r *http.Request) error {
+		s.handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
+		return nil
+	}
+	if r.Method != http.MethodGet {
+		return sdk(w, r)
+	}
+	held, err := s.hold(r.Context(), c)
+	if err != nil {
+		return err
+	}
+	defer held.Release()
+	return transport.Guarded(w, r, held, sdk)
+}
+
+// hold holds the right that the caller's key gives.
+func (s *Server) hold(ctx context.Context, c caller) (*right.Right, error) {
+	return s.svc.Identity.HoldAgentKey(ctx, c.agent.No, c.authorization.Reveal())
 }
 
 // log begins a line of the level that the error deserves.
@@ -73,7 +99,8 @@ func (s *Server) admit(r *http.Request) (c caller, done func(), err error) {
 	if err := s.checkOrigin(r); err != nil {
 		return c, nil, err
 	}
-	if c.agent, err = s.svc.Identity.AuthenticateAgent(r.Context(), r.Header.Get("Authorization")); err != nil {
+	c.authorization = secret.NewText(r.Header.Get("Authorization"))
+	if c.agent, err = s.svc.Identity.AuthenticateAgent(r.Context(), c.authorization.Reveal()); err != nil {
 		return c, nil, err
 	}
 	if path := r.PathValue("agent_id"); path != "" {

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/clock"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
@@ -22,6 +23,7 @@ import (
 // Identity is who calls; *identity.Identity is one.
 type Identity interface {
 	AuthenticateAgent(ctx context.Context, authorization string) (room.Agent, error)
+	HoldAgentKey(ctx context.Context, agentNo int64, authorization string) (*right.Right, error)
 }
 
 // Connections is who is connected; *connection.Registry is one.

@@ -435,3 +435,20 @@ func TestRotatedKeyEndsAccess(t *testing.T) {
 	}
 	r.host("fox", false)
 }
+
+func TestWaitEndsWithItsKey(t *testing.T) {
+	r := newRig(t)
+	h := r.host("fox", false)
+	h.enter(r.room)
+	done := make(chan string, 1)
+	go func() {
+		defer close(done)
+		_, text := h.call("wait_for_messages", map[string]any{})
+		done <- text
+	}()
+	r.clk.BlockUntil(2)
+	r.rotate("fox")
+	if text := <-done; text != "unknown or revoked agent key" {
+		t.Errorf("the wait answered %q", text)
+	}
+}

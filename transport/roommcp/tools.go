@@ -2,6 +2,7 @@ package roommcp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -105,7 +106,7 @@ func (s *Server) operation(ctx context.Context, c *session, who caller, p *mcp.C
 		Args: args})
 }
 
-func (s *Server) waitForMessages(ctx context.Context, c *session, _ caller, p *mcp.CallToolParamsRaw) (any, error) {
+func (s *Server) waitForMessages(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
 	in := struct {
 		Timeout     *int   `json:"timeout_seconds"`
 		Unaddressed bool   `json:"include_unaddressed"`
@@ -130,5 +131,14 @@ func (s *Server) waitForMessages(ctx context.Context, c *session, _ caller, p *m
 			return nil, fault.Field("after", "must not be negative")
 		}
 	}
-	return c.wait(ctx, after, in.Unaddressed, time.Duration(limit)*time.Second)
+	held, err := s.hold(ctx, who)
+	if err != nil {
+		return nil, err
+	}
+	defer held.Release()
+	d, err := c.wait(held.Context(), held, after, in.Unaddressed, time.Duration(limit)*time.Second)
+	if err != nil {
+		return nil, cmp.Or(held.Lost(), err)
+	}
+	return d, nil
 }

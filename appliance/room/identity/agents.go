@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
 )
@@ -90,7 +91,7 @@ func (d *Identity) register(ctx context.Context, tx Tx, by Registrant, n *NewAge
 	out.Rotated = true
 	n.replace(&out.Agent, parent)
 	out.Agent.KeySetAt, out.Agent.UpdatedAt = tx.Now(), tx.Now()
-	if err := tx.SetRoomAgentKey(out.Agent.No, hash); err != nil {
+	if err := d.replaceKey(tx, out.Agent.No, hash); err != nil {
 		return Registered{}, err
 	}
 	if err := d.updateAgent(tx, &out.Agent); err != nil {
@@ -200,7 +201,8 @@ func (d *Identity) DeleteAgent(ctx context.Context, by room.Actor, id uuid.UUID)
 		}
 		no := a.No
 		tx.Hint(func() { d.cache.drop(no) })
-		tx.AfterCommit(func() { d.opts.Closed(no, "the agent was deleted") })
+		tx.AfterCommit(func() { d.opts.Closed(no, room.ErrAgentDeleted.Msg) })
+		right.Changing(tx, d.rights, keyOf(no))
 		return d.recordAgent(ctx, tx, by, "room_agent.deleted", *a, nil)
 	})
 }

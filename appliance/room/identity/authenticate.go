@@ -39,6 +39,15 @@ func (d *Identity) AuthenticateAgent(ctx context.Context, authorization string) 
 	if ok {
 		return a, nil
 	}
+	if a, err = d.agentByHash(ctx, hash); err != nil {
+		return room.Agent{}, err
+	}
+	d.cache.put(hash, a, version)
+	return a, nil
+}
+
+// agentByHash asks the database whose key has the hash.
+func (d *Identity) agentByHash(ctx context.Context, hash string) (a room.Agent, err error) {
 	var stored string
 	err = d.st.View(ctx, func(tx ReadTx) (err error) {
 		a, stored, err = tx.RoomAgentByHash(hash)
@@ -50,7 +59,6 @@ func (d *Identity) AuthenticateAgent(ctx context.Context, authorization string) 
 	case err != nil:
 		return room.Agent{}, err
 	}
-	d.cache.put(hash, a, version)
 	return a, nil
 }
 

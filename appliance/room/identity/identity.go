@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
+	"signalbox/appliance/wake"
 )
 
 // ReadTx is what the Identity reads. Single-row methods fail with NotFound when there is no row.
@@ -115,6 +116,7 @@ type Identity struct {
 	hasher   *hasher
 	attempts *attempts
 	cache    *keyCache
+	rights   *wake.Hub // of the rights that are held
 }
 
 // New returns an Identity on the store.
@@ -132,7 +134,7 @@ func New(st room.Store[Tx, ReadTx], log *audit.Log, keys Keys, o Options) *Ident
 		o.Trouble = func(string, error) {}
 	}
 	return &Identity{st: st, log: log, clock: o.Clock, opts: o, sessions: newSessions(keys),
-		hasher: newHasher(o.Hashers), attempts: newAttempts(o.Clock), cache: newKeyCache(o.Clock)}
+		hasher: newHasher(o.Hashers), attempts: newAttempts(o.Clock), cache: newKeyCache(o.Clock), rights: wake.New()}
 }
 
 // record audits a change.

@@ -18,7 +18,7 @@ func (d *Identity) RotateKey(ctx context.Context, by room.Actor, id uuid.UUID) (
 		if err := mayManage(by, *a, false); err != nil {
 			return err
 		}
-		if err := tx.SetRoomAgentKey(a.No, hash); err != nil {
+		if err := d.replaceKey(tx, a.No, hash); err != nil {
 			return err
 		}
 		a.KeySetAt = tx.Now()

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
 )
@@ -66,10 +67,10 @@ func (s sessions) issue(p room.Person, since, now time.Time) (Session, error) {
 	return out, nil
 }
 
-// check returns whom a token names, and its Since. Any key of ours may have signed it.
-func (s sessions) check(token string, now time.Time) (id uuid.UUID, since int64, ok bool) {
+// check returns whom a token names, and its claims: nil when it is no good. Any key of ours may have signed it.
+func (s sessions) check(token string, now time.Time) (uuid.UUID, *claims) {
 	if token == "" || len(token) > maxCookie {
-		return uuid.Nil, 0, false
+		return uuid.Nil, nil
 	}
 	for _, key := range s.keys {
 		var c claims
@@ -79,12 +80,13 @@ func (s sessions) check(token string, now time.Time) (id uuid.UUID, since int64,
 		}
 		// A clock that was put back does not void what was issued before; the end counts alone.
 		if c.ExpiresAt == nil || c.IssuedAt == nil || !now.Before(c.ExpiresAt.Time) {
-			return uuid.Nil, 0, false
+			return uuid.Nil, nil
 		}
-		id, err = uuid.Parse(c.Subject)
-		return id, c.Since, err == nil
+		if id, err := uuid.Parse(c.Subject); err == nil {
+			return id, &c
+		}
 	}
-	return uuid.Nil, 0, false
+	return uuid.Nil, nil
 }
 
 // Login proves a person by e-mail address and password. addr is the client's address, for the limit on failures.
@@ -178,8 +180,8 @@ func (d *Identity) AuthenticatePerson(ctx context.Context, cookie string) (room.
 }
 
 func (d *Identity) authenticatePerson(ctx context.Context, cookie string) (p room.Person, since time.Time, err error) {
-	id, stated, ok := d.sessions.check(cookie, d.clock.Now())
-	if !ok {
+	id, stated := d.sessions.check(cookie, d.clock.Now())
+	if stated == nil {
 		return p, since, noSession()
 	}
 	err = d.st.View(ctx, func(tx ReadTx) error {
@@ -193,7 +195,7 @@ func (d *Identity) authenticatePerson(ctx context.Context, cookie string) (p roo
 		return room.Person{}, since, err
 	case p.DisabledAt != nil:
 		return room.Person{}, since, disabled()
-	case since.UnixMicro() != stated:
+	case since.UnixMicro() != stated.Since:
 		return room.Person{}, since, noSession()
 	}
 	return p, since, nil
@@ -229,6 +231,7 @@ func (d *Identity) endSessions(tx Tx, p *room.Person) error {
 	if !at.After(since) {
 		at = since.Add(time.Microsecond)
 	}
+	right.Changing(tx, d.rights, sessionsOf(p.ID))
 	return tx.SetRoomPersonSessions(p.No, at)
 }
 

@@ -1,0 +1,44 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/right"
+	"signalbox/transport"
+)
+
+// waitingWrites are the routes that start something and then wait for daemons.
+var waitingWrites = []string{"/daemons/{id}/inventory", "/routes/{id}/test", "/job-previews"}
+
+// held tells whether a request lasts only as long as its caller's right: every read, since streams, exports and waits are
+// among them. A write that does not wait is answered whatever happens meanwhile; it may be what revokes its own key.
+func (rt route) held() bool {
+	return rt.method == http.MethodGet || slices.Contains(waitingWrites, rt.path)
+}
+
+// serveHeld is serve for a route that is held. The admission is the first proof of the right, so holding costs no read.
+func (a *API) serveHeld(rt route, w http.ResponseWriter, r *http.Request) (*call, error) {
+	var c *call
+	held, err := right.Hold(r.Context(), a.Hub, a.opts.Clock, agent.AccessKey{}, func(ctx context.Context) (time.Time, error) {
+		admitted, err := a.admit(rt, r.WithContext(ctx))
+		if c == nil {
+			c = admitted
+		}
+		if err != nil {
+			return time.Time{}, err
+		}
+		return admitted.who.ExpiresAt, nil
+	})
+	if err != nil {
+		return c, err
+	}
+	defer held.Release()
+	return c, transport.Guarded(w, r, held, func(w http.ResponseWriter, r *http.Request) error {
+		c.Request, c.right = r, held
+		return a.handle(w, c)
+	})
+}

@@ -1,0 +1,68 @@
+package transport
+
+import (
+	"maps"
+	"net/http"
+	"sync/atomic"
+
+	"signalbox/appliance/right"
+)
+
+// Guarded serves a request for as long as a right lasts, which must be held under the request's context. When it ends, so
+// does the context of the request that serve is given, and every further write fails. If nothing was answered by then,
+// Guarded returns why the right ended, to be the answer; else it returns what serve does.
+func Guarded(w http.ResponseWriter, r *http.Request, held *right.Right, serve func(http.ResponseWriter, *http.Request) error) error {
+	before := w.Header().Clone()
+	g := &guardedResponse{ResponseWriter: w, right: held}
+	err := serve(g, r.WithContext(held.Context()))
+	if !g.begun.Load() && held.Check() != nil {
+		clear(w.Header()) // type and length are those of the answer that was withheld
+		maps.Copy(w.Header(), before)
+		return held.Lost()
+	}
+	return err
+}
+
+// guardedResponse checks the right before every write, which is after whatever is written was read.
+type guardedResponse struct {
+	http.ResponseWriter
+	right *right.Right
+	begun atomic.Bool
+}
+
+func (g *guardedResponse) pass() error {
+	err := g.right.Check()
+	if err == nil {
+		g.begun.Store(true)
+	}
+	return err
+}
+
+// Unwrap is for http.ResponseController.
+func (g *guardedResponse) Unwrap() http.ResponseWriter { return g.ResponseWriter }
+
+// WriteHeader begins the answer while the right lasts.
+func (g *guardedResponse) WriteHeader(status int) {
+	if g.pass() == nil {
+		g.ResponseWriter.WriteHeader(status)
+	}
+}
+
+// Write fails once the right has ended.
+func (g *guardedResponse) Write(p []byte) (int, error) {
+	if err := g.pass(); err != nil {
+		return 0, err
+	}
+	return g.ResponseWriter.Write(p)
+}
+
+// FlushError sends what is buffered while the right lasts.
+func (g *guardedResponse) FlushError() error {
+	if err := g.pass(); err != nil {
+		return err
+	}
+	return http.NewResponseController(g.ResponseWriter).Flush()
+}
+
+// Flush is FlushError for those who ask for an http.Flusher.
+func (g *guardedResponse) Flush() { _ = g.FlushError() }
