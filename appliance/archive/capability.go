@@ -20,6 +20,7 @@ const (
 	CapV2                   = "content.v2"
 	CapPaddingSynthesis     = "content.padding_synthesis"
 	CapEviction             = "resource.eviction"
+	CapRestore              = "resource.restore"
 	CapExportMetainfo       = "backend.export_metainfo"
 	CapAddVerified          = "backend.add_verified"
 	CapVerifyPieces         = "verify.pieces"
@@ -27,7 +28,7 @@ const (
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
-	CapAddVerified, CapVerifyPieces}
+	CapAddVerified, CapVerifyPieces, CapRestore}
 
 // Capabilities returns every capability that this version knows: a new slice.
 func Capabilities() []string { return slices.Clone(capabilities) }

@@ -32,8 +32,11 @@ func StepAt(op pb.JobOperation, position int) pb.JobStep {
 	return pb.JobStep_JOB_STEP_UNSPECIFIED
 }
 
-// Position returns the place of a step in the plan of an operation.
+// Position returns the place of a step in the plan of an operation. RESTORE takes the place of PURGE.
 func Position(op pb.JobOperation, step pb.JobStep) (int, bool) {
+	if step == pb.JobStep_JOB_STEP_RESTORE {
+		step = pb.JobStep_JOB_STEP_PURGE
+	}
 	for i, p := range plans[op] {
 		if p.Step == step {
 			return i, true
@@ -57,7 +60,7 @@ func Carrier(kind pb.RouteKind) pb.ParticipantRole {
 // Executor returns the participant that executes a step (daemon protocol 3.1); kind matters for TRANSFER only.
 func Executor(step pb.JobStep, kind pb.RouteKind) pb.ParticipantRole {
 	switch step {
-	case pb.JobStep_JOB_STEP_STAGE, pb.JobStep_JOB_STEP_RELEASE, pb.JobStep_JOB_STEP_PURGE:
+	case pb.JobStep_JOB_STEP_STAGE, pb.JobStep_JOB_STEP_RELEASE, pb.JobStep_JOB_STEP_PURGE, pb.JobStep_JOB_STEP_RESTORE:
 		return pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE
 	case pb.JobStep_JOB_STEP_TRANSFER:
 		return Carrier(kind)

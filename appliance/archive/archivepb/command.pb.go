@@ -547,6 +547,7 @@ type ExecuteStepCommand struct {
 	//	*ExecuteStepCommand_Commit
 	//	*ExecuteStepCommand_Release
 	//	*ExecuteStepCommand_Purge
+	//	*ExecuteStepCommand_Restore
 	Params        isExecuteStepCommand_Params `protobuf_oneof:"params"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -666,6 +667,15 @@ func (x *ExecuteStepCommand) GetPurge() *PurgeParams {
 	return nil
 }
 
+func (x *ExecuteStepCommand) GetRestore() *RestoreParams {
+	if x != nil {
+		if x, ok := x.Params.(*ExecuteStepCommand_Restore); ok {
+			return x.Restore
+		}
+	}
+	return nil
+}
+
 type isExecuteStepCommand_Params interface {
 	isExecuteStepCommand_Params()
 }
@@ -705,6 +715,11 @@ type ExecuteStepCommand_Purge struct {
 	Purge *PurgeParams `protobuf:"bytes,22,opt,name=purge,proto3,oneof"`
 }
 
+type ExecuteStepCommand_Restore struct {
+	// Of RESTORE.
+	Restore *RestoreParams `protobuf:"bytes,23,opt,name=restore,proto3,oneof"`
+}
+
 func (*ExecuteStepCommand_Stage) isExecuteStepCommand_Params() {}
 
 func (*ExecuteStepCommand_Transfer) isExecuteStepCommand_Params() {}
@@ -718,6 +733,8 @@ func (*ExecuteStepCommand_Commit) isExecuteStepCommand_Params() {}
 func (*ExecuteStepCommand_Release) isExecuteStepCommand_Params() {}
 
 func (*ExecuteStepCommand_Purge) isExecuteStepCommand_Params() {}
+
+func (*ExecuteStepCommand_Restore) isExecuteStepCommand_Params() {}
 
 // StageParams are the parameters of STAGE.
 type StageParams struct {
@@ -1104,6 +1121,43 @@ func (x *PurgeParams) GetNotBefore() *timestamppb.Timestamp {
 	return nil
 }
 
+// RestoreParams are the parameters of RESTORE. It needs none: everything in the job's trash goes back.
+type RestoreParams struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreParams) Reset() {
+	*x = RestoreParams{}
+	mi := &file_archive_control_v1_command_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreParams) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreParams) ProtoMessage() {}
+
+func (x *RestoreParams) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_command_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreParams.ProtoReflect.Descriptor instead.
+func (*RestoreParams) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_command_proto_rawDescGZIP(), []int{12}
+}
+
 // CancelJobCommand closes an open step lease and ends the job at this client if it is not committed. STEP_CANCELLED
 // ends it.
 type CancelJobCommand struct {
@@ -1118,7 +1172,7 @@ type CancelJobCommand struct {
 
 func (x *CancelJobCommand) Reset() {
 	*x = CancelJobCommand{}
-	mi := &file_archive_control_v1_command_proto_msgTypes[12]
+	mi := &file_archive_control_v1_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1130,7 +1184,7 @@ func (x *CancelJobCommand) String() string {
 func (*CancelJobCommand) ProtoMessage() {}
 
 func (x *CancelJobCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_command_proto_msgTypes[12]
+	mi := &file_archive_control_v1_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1143,7 +1197,7 @@ func (x *CancelJobCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobCommand.ProtoReflect.Descriptor instead.
 func (*CancelJobCommand) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_command_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CancelJobCommand) GetReason() string {
@@ -1180,7 +1234,7 @@ type ReconcileJobCommand struct {
 
 func (x *ReconcileJobCommand) Reset() {
 	*x = ReconcileJobCommand{}
-	mi := &file_archive_control_v1_command_proto_msgTypes[13]
+	mi := &file_archive_control_v1_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1246,7 @@ func (x *ReconcileJobCommand) String() string {
 func (*ReconcileJobCommand) ProtoMessage() {}
 
 func (x *ReconcileJobCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_command_proto_msgTypes[13]
+	mi := &file_archive_control_v1_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1259,7 @@ func (x *ReconcileJobCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileJobCommand.ProtoReflect.Descriptor instead.
 func (*ReconcileJobCommand) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_command_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReconcileJobCommand) GetAuthoritative() *JobCursor {
@@ -1256,7 +1310,7 @@ type CloseJob struct {
 
 func (x *CloseJob) Reset() {
 	*x = CloseJob{}
-	mi := &file_archive_control_v1_command_proto_msgTypes[14]
+	mi := &file_archive_control_v1_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1322,7 @@ func (x *CloseJob) String() string {
 func (*CloseJob) ProtoMessage() {}
 
 func (x *CloseJob) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_command_proto_msgTypes[14]
+	mi := &file_archive_control_v1_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1335,7 @@ func (x *CloseJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseJob.ProtoReflect.Descriptor instead.
 func (*CloseJob) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_command_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CloseJob) GetFinalState() JobState {
@@ -1311,7 +1365,7 @@ type RequestJobSnapshot struct {
 
 func (x *RequestJobSnapshot) Reset() {
 	*x = RequestJobSnapshot{}
-	mi := &file_archive_control_v1_command_proto_msgTypes[15]
+	mi := &file_archive_control_v1_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1323,7 +1377,7 @@ func (x *RequestJobSnapshot) String() string {
 func (*RequestJobSnapshot) ProtoMessage() {}
 
 func (x *RequestJobSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_command_proto_msgTypes[15]
+	mi := &file_archive_control_v1_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1336,7 +1390,7 @@ func (x *RequestJobSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJobSnapshot.ProtoReflect.Descriptor instead.
 func (*RequestJobSnapshot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_command_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RequestJobSnapshot) GetFromSequence() uint64 {
@@ -1399,7 +1453,7 @@ const file_archive_control_v1_command_proto_rawDesc = "" +
 	"definition\x18\x01 \x01(\v2!.archive_control.v1.JobDefinitionR\n" +
 	"definition\x127\n" +
 	"\x04role\x18\x02 \x01(\x0e2#.archive_control.v1.ParticipantRoleR\x04role\x12+\n" +
-	"\x11definition_sha256\x18\x03 \x01(\tR\x10definitionSha256J\x06\b\x84\a\x10\xe8\a\"\xb0\x04\n" +
+	"\x11definition_sha256\x18\x03 \x01(\tR\x10definitionSha256J\x06\b\x84\a\x10\xe8\a\"\xef\x04\n" +
 	"\x12ExecuteStepCommand\x12/\n" +
 	"\x04step\x18\x01 \x01(\x0e2\x1b.archive_control.v1.JobStepR\x04step\x12!\n" +
 	"\fstep_attempt\x18\x02 \x01(\rR\vstepAttempt\x127\n" +
@@ -1409,7 +1463,8 @@ const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\x06verify\x18\x13 \x01(\v2 .archive_control.v1.VerifyParamsH\x00R\x06verify\x12:\n" +
 	"\x06commit\x18\x14 \x01(\v2 .archive_control.v1.CommitParamsH\x00R\x06commit\x12=\n" +
 	"\arelease\x18\x15 \x01(\v2!.archive_control.v1.ReleaseParamsH\x00R\arelease\x127\n" +
-	"\x05purge\x18\x16 \x01(\v2\x1f.archive_control.v1.PurgeParamsH\x00R\x05purgeB\b\n" +
+	"\x05purge\x18\x16 \x01(\v2\x1f.archive_control.v1.PurgeParamsH\x00R\x05purge\x12=\n" +
+	"\arestore\x18\x17 \x01(\v2!.archive_control.v1.RestoreParamsH\x00R\arestoreB\b\n" +
 	"\x06paramsJ\x06\b\x84\a\x10\xe8\a\"Q\n" +
 	"\vStageParams\x12:\n" +
 	"\x19expected_content_revision\x18\x01 \x01(\tR\x17expectedContentRevisionJ\x06\b\x84\a\x10\xe8\a\"Z\n" +
@@ -1432,7 +1487,8 @@ const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\vPurgeParams\x126\n" +
 	"\x17release_evidence_sha256\x18\x01 \x01(\tR\x15releaseEvidenceSha256\x129\n" +
 	"\n" +
-	"not_before\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBeforeJ\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"not_before\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBeforeJ\x06\b\x84\a\x10\xe8\a\"\x17\n" +
+	"\rRestoreParamsJ\x06\b\x84\a\x10\xe8\a\"o\n" +
 	"\x10CancelJobCommand\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12;\n" +
 	"\acleanup\x18\x02 \x01(\x0e2!.archive_control.v1.CleanupPolicyR\acleanupJ\x06\b\x84\a\x10\xe8\a\"\xd8\x02\n" +
@@ -1464,7 +1520,7 @@ func file_archive_control_v1_command_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_command_proto_rawDescData
 }
 
-var file_archive_control_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_archive_control_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_archive_control_v1_command_proto_goTypes = []any{
 	(*Command)(nil),               // 0: archive_control.v1.Command
 	(*CommandPrecondition)(nil),   // 1: archive_control.v1.CommandPrecondition
@@ -1478,47 +1534,48 @@ var file_archive_control_v1_command_proto_goTypes = []any{
 	(*CommitParams)(nil),          // 9: archive_control.v1.CommitParams
 	(*ReleaseParams)(nil),         // 10: archive_control.v1.ReleaseParams
 	(*PurgeParams)(nil),           // 11: archive_control.v1.PurgeParams
-	(*CancelJobCommand)(nil),      // 12: archive_control.v1.CancelJobCommand
-	(*ReconcileJobCommand)(nil),   // 13: archive_control.v1.ReconcileJobCommand
-	(*CloseJob)(nil),              // 14: archive_control.v1.CloseJob
-	(*RequestJobSnapshot)(nil),    // 15: archive_control.v1.RequestJobSnapshot
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
-	(*InventoryQuery)(nil),        // 17: archive_control.v1.InventoryQuery
-	(*CreateRoute)(nil),           // 18: archive_control.v1.CreateRoute
-	(*UpdateRoute)(nil),           // 19: archive_control.v1.UpdateRoute
-	(*RemoveRoute)(nil),           // 20: archive_control.v1.RemoveRoute
-	(AckStatus)(0),                // 21: archive_control.v1.AckStatus
-	(*ErrorDetail)(nil),           // 22: archive_control.v1.ErrorDetail
-	(*JobCursor)(nil),             // 23: archive_control.v1.JobCursor
-	(*JobDefinition)(nil),         // 24: archive_control.v1.JobDefinition
-	(ParticipantRole)(0),          // 25: archive_control.v1.ParticipantRole
-	(JobStep)(0),                  // 26: archive_control.v1.JobStep
-	(*CommitEvidence)(nil),        // 27: archive_control.v1.CommitEvidence
-	(CleanupPolicy)(0),            // 28: archive_control.v1.CleanupPolicy
-	(ReconcileDisposition)(0),     // 29: archive_control.v1.ReconcileDisposition
-	(JobState)(0),                 // 30: archive_control.v1.JobState
+	(*RestoreParams)(nil),         // 12: archive_control.v1.RestoreParams
+	(*CancelJobCommand)(nil),      // 13: archive_control.v1.CancelJobCommand
+	(*ReconcileJobCommand)(nil),   // 14: archive_control.v1.ReconcileJobCommand
+	(*CloseJob)(nil),              // 15: archive_control.v1.CloseJob
+	(*RequestJobSnapshot)(nil),    // 16: archive_control.v1.RequestJobSnapshot
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*InventoryQuery)(nil),        // 18: archive_control.v1.InventoryQuery
+	(*CreateRoute)(nil),           // 19: archive_control.v1.CreateRoute
+	(*UpdateRoute)(nil),           // 20: archive_control.v1.UpdateRoute
+	(*RemoveRoute)(nil),           // 21: archive_control.v1.RemoveRoute
+	(AckStatus)(0),                // 22: archive_control.v1.AckStatus
+	(*ErrorDetail)(nil),           // 23: archive_control.v1.ErrorDetail
+	(*JobCursor)(nil),             // 24: archive_control.v1.JobCursor
+	(*JobDefinition)(nil),         // 25: archive_control.v1.JobDefinition
+	(ParticipantRole)(0),          // 26: archive_control.v1.ParticipantRole
+	(JobStep)(0),                  // 27: archive_control.v1.JobStep
+	(*CommitEvidence)(nil),        // 28: archive_control.v1.CommitEvidence
+	(CleanupPolicy)(0),            // 29: archive_control.v1.CleanupPolicy
+	(ReconcileDisposition)(0),     // 30: archive_control.v1.ReconcileDisposition
+	(JobState)(0),                 // 31: archive_control.v1.JobState
 }
 var file_archive_control_v1_command_proto_depIdxs = []int32{
-	16, // 0: archive_control.v1.Command.issued_at:type_name -> google.protobuf.Timestamp
+	17, // 0: archive_control.v1.Command.issued_at:type_name -> google.protobuf.Timestamp
 	1,  // 1: archive_control.v1.Command.precondition:type_name -> archive_control.v1.CommandPrecondition
 	3,  // 2: archive_control.v1.Command.assign_job:type_name -> archive_control.v1.AssignJob
 	4,  // 3: archive_control.v1.Command.execute_step:type_name -> archive_control.v1.ExecuteStepCommand
-	12, // 4: archive_control.v1.Command.cancel_job:type_name -> archive_control.v1.CancelJobCommand
-	13, // 5: archive_control.v1.Command.reconcile_job:type_name -> archive_control.v1.ReconcileJobCommand
-	17, // 6: archive_control.v1.Command.inventory_query:type_name -> archive_control.v1.InventoryQuery
-	15, // 7: archive_control.v1.Command.request_job_snapshot:type_name -> archive_control.v1.RequestJobSnapshot
-	18, // 8: archive_control.v1.Command.create_route:type_name -> archive_control.v1.CreateRoute
-	19, // 9: archive_control.v1.Command.update_route:type_name -> archive_control.v1.UpdateRoute
-	20, // 10: archive_control.v1.Command.remove_route:type_name -> archive_control.v1.RemoveRoute
-	14, // 11: archive_control.v1.Command.close_job:type_name -> archive_control.v1.CloseJob
-	21, // 12: archive_control.v1.CommandAck.status:type_name -> archive_control.v1.AckStatus
-	21, // 13: archive_control.v1.CommandAck.stored_status:type_name -> archive_control.v1.AckStatus
-	22, // 14: archive_control.v1.CommandAck.error:type_name -> archive_control.v1.ErrorDetail
-	23, // 15: archive_control.v1.CommandAck.cursor:type_name -> archive_control.v1.JobCursor
-	16, // 16: archive_control.v1.CommandAck.decided_at:type_name -> google.protobuf.Timestamp
-	24, // 17: archive_control.v1.AssignJob.definition:type_name -> archive_control.v1.JobDefinition
-	25, // 18: archive_control.v1.AssignJob.role:type_name -> archive_control.v1.ParticipantRole
-	26, // 19: archive_control.v1.ExecuteStepCommand.step:type_name -> archive_control.v1.JobStep
+	13, // 4: archive_control.v1.Command.cancel_job:type_name -> archive_control.v1.CancelJobCommand
+	14, // 5: archive_control.v1.Command.reconcile_job:type_name -> archive_control.v1.ReconcileJobCommand
+	18, // 6: archive_control.v1.Command.inventory_query:type_name -> archive_control.v1.InventoryQuery
+	16, // 7: archive_control.v1.Command.request_job_snapshot:type_name -> archive_control.v1.RequestJobSnapshot
+	19, // 8: archive_control.v1.Command.create_route:type_name -> archive_control.v1.CreateRoute
+	20, // 9: archive_control.v1.Command.update_route:type_name -> archive_control.v1.UpdateRoute
+	21, // 10: archive_control.v1.Command.remove_route:type_name -> archive_control.v1.RemoveRoute
+	15, // 11: archive_control.v1.Command.close_job:type_name -> archive_control.v1.CloseJob
+	22, // 12: archive_control.v1.CommandAck.status:type_name -> archive_control.v1.AckStatus
+	22, // 13: archive_control.v1.CommandAck.stored_status:type_name -> archive_control.v1.AckStatus
+	23, // 14: archive_control.v1.CommandAck.error:type_name -> archive_control.v1.ErrorDetail
+	24, // 15: archive_control.v1.CommandAck.cursor:type_name -> archive_control.v1.JobCursor
+	17, // 16: archive_control.v1.CommandAck.decided_at:type_name -> google.protobuf.Timestamp
+	25, // 17: archive_control.v1.AssignJob.definition:type_name -> archive_control.v1.JobDefinition
+	26, // 18: archive_control.v1.AssignJob.role:type_name -> archive_control.v1.ParticipantRole
+	27, // 19: archive_control.v1.ExecuteStepCommand.step:type_name -> archive_control.v1.JobStep
 	5,  // 20: archive_control.v1.ExecuteStepCommand.stage:type_name -> archive_control.v1.StageParams
 	6,  // 21: archive_control.v1.ExecuteStepCommand.transfer:type_name -> archive_control.v1.TransferParams
 	7,  // 22: archive_control.v1.ExecuteStepCommand.materialize:type_name -> archive_control.v1.MaterializeParams
@@ -1526,19 +1583,20 @@ var file_archive_control_v1_command_proto_depIdxs = []int32{
 	9,  // 24: archive_control.v1.ExecuteStepCommand.commit:type_name -> archive_control.v1.CommitParams
 	10, // 25: archive_control.v1.ExecuteStepCommand.release:type_name -> archive_control.v1.ReleaseParams
 	11, // 26: archive_control.v1.ExecuteStepCommand.purge:type_name -> archive_control.v1.PurgeParams
-	27, // 27: archive_control.v1.ReleaseParams.target_commit:type_name -> archive_control.v1.CommitEvidence
-	16, // 28: archive_control.v1.PurgeParams.not_before:type_name -> google.protobuf.Timestamp
-	28, // 29: archive_control.v1.CancelJobCommand.cleanup:type_name -> archive_control.v1.CleanupPolicy
-	23, // 30: archive_control.v1.ReconcileJobCommand.authoritative:type_name -> archive_control.v1.JobCursor
-	29, // 31: archive_control.v1.ReconcileJobCommand.disposition:type_name -> archive_control.v1.ReconcileDisposition
-	22, // 32: archive_control.v1.ReconcileJobCommand.reason:type_name -> archive_control.v1.ErrorDetail
-	24, // 33: archive_control.v1.ReconcileJobCommand.definition:type_name -> archive_control.v1.JobDefinition
-	30, // 34: archive_control.v1.CloseJob.final_state:type_name -> archive_control.v1.JobState
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	12, // 27: archive_control.v1.ExecuteStepCommand.restore:type_name -> archive_control.v1.RestoreParams
+	28, // 28: archive_control.v1.ReleaseParams.target_commit:type_name -> archive_control.v1.CommitEvidence
+	17, // 29: archive_control.v1.PurgeParams.not_before:type_name -> google.protobuf.Timestamp
+	29, // 30: archive_control.v1.CancelJobCommand.cleanup:type_name -> archive_control.v1.CleanupPolicy
+	24, // 31: archive_control.v1.ReconcileJobCommand.authoritative:type_name -> archive_control.v1.JobCursor
+	30, // 32: archive_control.v1.ReconcileJobCommand.disposition:type_name -> archive_control.v1.ReconcileDisposition
+	23, // 33: archive_control.v1.ReconcileJobCommand.reason:type_name -> archive_control.v1.ErrorDetail
+	25, // 34: archive_control.v1.ReconcileJobCommand.definition:type_name -> archive_control.v1.JobDefinition
+	31, // 35: archive_control.v1.CloseJob.final_state:type_name -> archive_control.v1.JobState
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_command_proto_init() }
@@ -1571,6 +1629,7 @@ func file_archive_control_v1_command_proto_init() {
 		(*ExecuteStepCommand_Commit)(nil),
 		(*ExecuteStepCommand_Release)(nil),
 		(*ExecuteStepCommand_Purge)(nil),
+		(*ExecuteStepCommand_Restore)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1578,7 +1637,7 @@ func file_archive_control_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_command_proto_rawDesc), len(file_archive_control_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -196,6 +196,8 @@ const (
 	JobStep_JOB_STEP_COMMIT      JobStep = 50
 	JobStep_JOB_STEP_RELEASE     JobStep = 60
 	JobStep_JOB_STEP_PURGE       JobStep = 70
+	// In the place of PURGE when a person wants the content back. Only for a client that announces resource.restore.
+	JobStep_JOB_STEP_RESTORE JobStep = 80
 )
 
 // Enum value maps for JobStep.
@@ -209,6 +211,7 @@ var (
 		50: "JOB_STEP_COMMIT",
 		60: "JOB_STEP_RELEASE",
 		70: "JOB_STEP_PURGE",
+		80: "JOB_STEP_RESTORE",
 	}
 	JobStep_value = map[string]int32{
 		"JOB_STEP_UNSPECIFIED": 0,
@@ -219,6 +222,7 @@ var (
 		"JOB_STEP_COMMIT":      50,
 		"JOB_STEP_RELEASE":     60,
 		"JOB_STEP_PURGE":       70,
+		"JOB_STEP_RESTORE":     80,
 	}
 )
 
@@ -2469,7 +2473,7 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\x19JOB_OPERATION_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16JOB_OPERATION_TRANSFER\x10\x01\x12\x17\n" +
 	"\x13JOB_OPERATION_ADOPT\x10\x02\x12\x17\n" +
-	"\x13JOB_OPERATION_EVICT\x10\x03*\xbc\x01\n" +
+	"\x13JOB_OPERATION_EVICT\x10\x03*\xd2\x01\n" +
 	"\aJobStep\x12\x18\n" +
 	"\x14JOB_STEP_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eJOB_STEP_STAGE\x10\n" +
@@ -2479,7 +2483,8 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\x0fJOB_STEP_VERIFY\x10(\x12\x13\n" +
 	"\x0fJOB_STEP_COMMIT\x102\x12\x14\n" +
 	"\x10JOB_STEP_RELEASE\x10<\x12\x12\n" +
-	"\x0eJOB_STEP_PURGE\x10F*\xc3\x02\n" +
+	"\x0eJOB_STEP_PURGE\x10F\x12\x14\n" +
+	"\x10JOB_STEP_RESTORE\x10P*\xc3\x02\n" +
 	"\bJobState\x12\x19\n" +
 	"\x15JOB_STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11JOB_STATE_PENDING\x10\n" +

@@ -895,6 +895,7 @@ type StepEvidence struct {
 	//	*StepEvidence_Commit
 	//	*StepEvidence_Release
 	//	*StepEvidence_Purge
+	//	*StepEvidence_Restore
 	Evidence      isStepEvidence_Evidence `protobuf_oneof:"evidence"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1000,6 +1001,15 @@ func (x *StepEvidence) GetPurge() *PurgeEvidence {
 	return nil
 }
 
+func (x *StepEvidence) GetRestore() *RestoreEvidence {
+	if x != nil {
+		if x, ok := x.Evidence.(*StepEvidence_Restore); ok {
+			return x.Restore
+		}
+	}
+	return nil
+}
+
 type isStepEvidence_Evidence interface {
 	isStepEvidence_Evidence()
 }
@@ -1039,6 +1049,11 @@ type StepEvidence_Purge struct {
 	Purge *PurgeEvidence `protobuf:"bytes,22,opt,name=purge,proto3,oneof"`
 }
 
+type StepEvidence_Restore struct {
+	// Of RESTORE.
+	Restore *RestoreEvidence `protobuf:"bytes,23,opt,name=restore,proto3,oneof"`
+}
+
 func (*StepEvidence_Stage) isStepEvidence_Evidence() {}
 
 func (*StepEvidence_Transfer) isStepEvidence_Evidence() {}
@@ -1052,6 +1067,8 @@ func (*StepEvidence_Commit) isStepEvidence_Evidence() {}
 func (*StepEvidence_Release) isStepEvidence_Evidence() {}
 
 func (*StepEvidence_Purge) isStepEvidence_Evidence() {}
+
+func (*StepEvidence_Restore) isStepEvidence_Evidence() {}
 
 // StageEvidence proves a staged job directory.
 type StageEvidence struct {
@@ -1744,6 +1761,61 @@ func (x *PurgeEvidence) GetEntriesSkippedChanged() uint32 {
 	return 0
 }
 
+// RestoreEvidence proves that released content is in its place again.
+type RestoreEvidence struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Files that are in their place.
+	Files uint32 `protobuf:"varint,1,opt,name=files,proto3" json:"files,omitempty"`
+	// Their sizes.
+	LogicalBytes  uint64 `protobuf:"varint,2,opt,name=logical_bytes,json=logicalBytes,proto3" json:"logical_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreEvidence) Reset() {
+	*x = RestoreEvidence{}
+	mi := &file_archive_control_v1_job_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreEvidence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreEvidence) ProtoMessage() {}
+
+func (x *RestoreEvidence) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_job_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreEvidence.ProtoReflect.Descriptor instead.
+func (*RestoreEvidence) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *RestoreEvidence) GetFiles() uint32 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *RestoreEvidence) GetLogicalBytes() uint64 {
+	if x != nil {
+		return x.LogicalBytes
+	}
+	return 0
+}
+
 // JobSnapshot is one part of what a client has stored of a job. The parts count only together.
 type JobSnapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1775,7 +1847,7 @@ type JobSnapshot struct {
 
 func (x *JobSnapshot) Reset() {
 	*x = JobSnapshot{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[17]
+	mi := &file_archive_control_v1_job_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1787,7 +1859,7 @@ func (x *JobSnapshot) String() string {
 func (*JobSnapshot) ProtoMessage() {}
 
 func (x *JobSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[17]
+	mi := &file_archive_control_v1_job_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1800,7 +1872,7 @@ func (x *JobSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSnapshot.ProtoReflect.Descriptor instead.
 func (*JobSnapshot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobSnapshot) GetCommandId() string {
@@ -1899,7 +1971,7 @@ type CommandRecord struct {
 
 func (x *CommandRecord) Reset() {
 	*x = CommandRecord{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[18]
+	mi := &file_archive_control_v1_job_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +1983,7 @@ func (x *CommandRecord) String() string {
 func (*CommandRecord) ProtoMessage() {}
 
 func (x *CommandRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[18]
+	mi := &file_archive_control_v1_job_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +1996,7 @@ func (x *CommandRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandRecord.ProtoReflect.Descriptor instead.
 func (*CommandRecord) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CommandRecord) GetCommandId() string {
@@ -1981,7 +2053,7 @@ type JournalSummary struct {
 
 func (x *JournalSummary) Reset() {
 	*x = JournalSummary{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[19]
+	mi := &file_archive_control_v1_job_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2065,7 @@ func (x *JournalSummary) String() string {
 func (*JournalSummary) ProtoMessage() {}
 
 func (x *JournalSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[19]
+	mi := &file_archive_control_v1_job_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2078,7 @@ func (x *JournalSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalSummary.ProtoReflect.Descriptor instead.
 func (*JournalSummary) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JournalSummary) GetIntents() uint32 {
@@ -2125,7 +2197,7 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12+\n" +
 	"\x11persisted_through\x18\x02 \x01(\x04R\x10persistedThrough\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x19\n" +
-	"\bgo_ahead\x18\x04 \x01(\bR\agoAheadJ\x06\b\x84\a\x10\xe8\a\"\xe6\x03\n" +
+	"\bgo_ahead\x18\x04 \x01(\bR\agoAheadJ\x06\b\x84\a\x10\xe8\a\"\xa7\x04\n" +
 	"\fStepEvidence\x129\n" +
 	"\x05stage\x18\x10 \x01(\v2!.archive_control.v1.StageEvidenceH\x00R\x05stage\x12B\n" +
 	"\btransfer\x18\x11 \x01(\v2$.archive_control.v1.TransferEvidenceH\x00R\btransfer\x12K\n" +
@@ -2133,7 +2205,8 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x06verify\x18\x13 \x01(\v2\".archive_control.v1.VerifyEvidenceH\x00R\x06verify\x12<\n" +
 	"\x06commit\x18\x14 \x01(\v2\".archive_control.v1.CommitEvidenceH\x00R\x06commit\x12?\n" +
 	"\arelease\x18\x15 \x01(\v2#.archive_control.v1.ReleaseEvidenceH\x00R\arelease\x129\n" +
-	"\x05purge\x18\x16 \x01(\v2!.archive_control.v1.PurgeEvidenceH\x00R\x05purgeB\n" +
+	"\x05purge\x18\x16 \x01(\v2!.archive_control.v1.PurgeEvidenceH\x00R\x05purge\x12?\n" +
+	"\arestore\x18\x17 \x01(\v2#.archive_control.v1.RestoreEvidenceH\x00R\arestoreB\n" +
 	"\n" +
 	"\bevidenceJ\x06\b\x84\a\x10\xe8\a\"\xc2\x03\n" +
 	"\rStageEvidence\x12\x17\n" +
@@ -2205,7 +2278,10 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x0fentries_removed\x18\x01 \x01(\rR\x0eentriesRemoved\x12\x1f\n" +
 	"\vbytes_freed\x18\x02 \x01(\x04R\n" +
 	"bytesFreed\x126\n" +
-	"\x17entries_skipped_changed\x18\x03 \x01(\rR\x15entriesSkippedChangedJ\x06\b\x84\a\x10\xe8\a\"\xa0\x04\n" +
+	"\x17entries_skipped_changed\x18\x03 \x01(\rR\x15entriesSkippedChangedJ\x06\b\x84\a\x10\xe8\a\"T\n" +
+	"\x0fRestoreEvidence\x12\x14\n" +
+	"\x05files\x18\x01 \x01(\rR\x05files\x12#\n" +
+	"\rlogical_bytes\x18\x02 \x01(\x04R\flogicalBytesJ\x06\b\x84\a\x10\xe8\a\"\xa0\x04\n" +
 	"\vJobSnapshot\x12\x1d\n" +
 	"\n" +
 	"command_id\x18\x01 \x01(\tR\tcommandId\x12\x1f\n" +
@@ -2251,7 +2327,7 @@ func file_archive_control_v1_job_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_job_proto_rawDescData
 }
 
-var file_archive_control_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_archive_control_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_archive_control_v1_job_proto_goTypes = []any{
 	(*JobDefinition)(nil),         // 0: archive_control.v1.JobDefinition
 	(*EvictionBasis)(nil),         // 1: archive_control.v1.EvictionBasis
@@ -2270,65 +2346,66 @@ var file_archive_control_v1_job_proto_goTypes = []any{
 	(*CommitEvidence)(nil),        // 14: archive_control.v1.CommitEvidence
 	(*ReleaseEvidence)(nil),       // 15: archive_control.v1.ReleaseEvidence
 	(*PurgeEvidence)(nil),         // 16: archive_control.v1.PurgeEvidence
-	(*JobSnapshot)(nil),           // 17: archive_control.v1.JobSnapshot
-	(*CommandRecord)(nil),         // 18: archive_control.v1.CommandRecord
-	(*JournalSummary)(nil),        // 19: archive_control.v1.JournalSummary
-	nil,                           // 20: archive_control.v1.StageEvidence.MethodsEntry
-	nil,                           // 21: archive_control.v1.MaterializeEvidence.MethodsEntry
-	(JobOperation)(0),             // 22: archive_control.v1.JobOperation
-	(*ResourceRef)(nil),           // 23: archive_control.v1.ResourceRef
-	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
-	(*FilesystemProfile)(nil),     // 26: archive_control.v1.FilesystemProfile
-	(VerifyLevel)(0),              // 27: archive_control.v1.VerifyLevel
-	(SparsePolicy)(0),             // 28: archive_control.v1.SparsePolicy
-	(PartfileMode)(0),             // 29: archive_control.v1.PartfileMode
-	(ConflictPolicy)(0),           // 30: archive_control.v1.ConflictPolicy
-	(MaterializeMethod)(0),        // 31: archive_control.v1.MaterializeMethod
-	(QuiescePolicy)(0),            // 32: archive_control.v1.QuiescePolicy
-	(ActivationPolicy)(0),         // 33: archive_control.v1.ActivationPolicy
-	(CleanupPolicy)(0),            // 34: archive_control.v1.CleanupPolicy
-	(JobEventKind)(0),             // 35: archive_control.v1.JobEventKind
-	(JobStep)(0),                  // 36: archive_control.v1.JobStep
-	(JobState)(0),                 // 37: archive_control.v1.JobState
-	(*Progress)(nil),              // 38: archive_control.v1.Progress
-	(*ErrorDetail)(nil),           // 39: archive_control.v1.ErrorDetail
-	(BackendState)(0),             // 40: archive_control.v1.BackendState
-	(*JobCursor)(nil),             // 41: archive_control.v1.JobCursor
-	(AckStatus)(0),                // 42: archive_control.v1.AckStatus
-	(LeaseState)(0),               // 43: archive_control.v1.LeaseState
+	(*RestoreEvidence)(nil),       // 17: archive_control.v1.RestoreEvidence
+	(*JobSnapshot)(nil),           // 18: archive_control.v1.JobSnapshot
+	(*CommandRecord)(nil),         // 19: archive_control.v1.CommandRecord
+	(*JournalSummary)(nil),        // 20: archive_control.v1.JournalSummary
+	nil,                           // 21: archive_control.v1.StageEvidence.MethodsEntry
+	nil,                           // 22: archive_control.v1.MaterializeEvidence.MethodsEntry
+	(JobOperation)(0),             // 23: archive_control.v1.JobOperation
+	(*ResourceRef)(nil),           // 24: archive_control.v1.ResourceRef
+	(*timestamppb.Timestamp)(nil), // 25: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 26: google.protobuf.Duration
+	(*FilesystemProfile)(nil),     // 27: archive_control.v1.FilesystemProfile
+	(VerifyLevel)(0),              // 28: archive_control.v1.VerifyLevel
+	(SparsePolicy)(0),             // 29: archive_control.v1.SparsePolicy
+	(PartfileMode)(0),             // 30: archive_control.v1.PartfileMode
+	(ConflictPolicy)(0),           // 31: archive_control.v1.ConflictPolicy
+	(MaterializeMethod)(0),        // 32: archive_control.v1.MaterializeMethod
+	(QuiescePolicy)(0),            // 33: archive_control.v1.QuiescePolicy
+	(ActivationPolicy)(0),         // 34: archive_control.v1.ActivationPolicy
+	(CleanupPolicy)(0),            // 35: archive_control.v1.CleanupPolicy
+	(JobEventKind)(0),             // 36: archive_control.v1.JobEventKind
+	(JobStep)(0),                  // 37: archive_control.v1.JobStep
+	(JobState)(0),                 // 38: archive_control.v1.JobState
+	(*Progress)(nil),              // 39: archive_control.v1.Progress
+	(*ErrorDetail)(nil),           // 40: archive_control.v1.ErrorDetail
+	(BackendState)(0),             // 41: archive_control.v1.BackendState
+	(*JobCursor)(nil),             // 42: archive_control.v1.JobCursor
+	(AckStatus)(0),                // 43: archive_control.v1.AckStatus
+	(LeaseState)(0),               // 44: archive_control.v1.LeaseState
 }
 var file_archive_control_v1_job_proto_depIdxs = []int32{
-	22, // 0: archive_control.v1.JobDefinition.operation:type_name -> archive_control.v1.JobOperation
-	23, // 1: archive_control.v1.JobDefinition.source:type_name -> archive_control.v1.ResourceRef
+	23, // 0: archive_control.v1.JobDefinition.operation:type_name -> archive_control.v1.JobOperation
+	24, // 1: archive_control.v1.JobDefinition.source:type_name -> archive_control.v1.ResourceRef
 	2,  // 2: archive_control.v1.JobDefinition.requested:type_name -> archive_control.v1.IndexSet
 	4,  // 3: archive_control.v1.JobDefinition.baseline:type_name -> archive_control.v1.TargetBaseline
 	5,  // 4: archive_control.v1.JobDefinition.destination:type_name -> archive_control.v1.Destination
 	6,  // 5: archive_control.v1.JobDefinition.policies:type_name -> archive_control.v1.JobPolicies
-	24, // 6: archive_control.v1.JobDefinition.created_at:type_name -> google.protobuf.Timestamp
+	25, // 6: archive_control.v1.JobDefinition.created_at:type_name -> google.protobuf.Timestamp
 	1,  // 7: archive_control.v1.JobDefinition.eviction:type_name -> archive_control.v1.EvictionBasis
 	14, // 8: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
-	25, // 9: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
+	26, // 9: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
 	3,  // 10: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
 	2,  // 11: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
-	26, // 12: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
-	27, // 13: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
-	28, // 14: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
-	29, // 15: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
-	30, // 16: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
-	31, // 17: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
-	31, // 18: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
-	32, // 19: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
-	33, // 20: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
-	25, // 21: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
-	34, // 22: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
-	35, // 23: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
-	36, // 24: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
-	37, // 25: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
-	38, // 26: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
-	39, // 27: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
+	27, // 12: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
+	28, // 13: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
+	29, // 14: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
+	30, // 15: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
+	31, // 16: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
+	32, // 17: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
+	32, // 18: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
+	33, // 19: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
+	34, // 20: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
+	26, // 21: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
+	35, // 22: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
+	36, // 23: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
+	37, // 24: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
+	38, // 25: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
+	39, // 26: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
+	40, // 27: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
 	9,  // 28: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
-	24, // 29: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
+	25, // 29: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
 	10, // 30: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
 	11, // 31: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
 	12, // 32: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
@@ -2336,29 +2413,30 @@ var file_archive_control_v1_job_proto_depIdxs = []int32{
 	14, // 34: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
 	15, // 35: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
 	16, // 36: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
-	20, // 37: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
-	21, // 38: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
-	29, // 39: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
-	27, // 40: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
-	24, // 41: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
-	23, // 42: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
-	24, // 43: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
-	40, // 44: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
-	24, // 45: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
-	41, // 46: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
-	7,  // 47: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
-	18, // 48: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
-	9,  // 49: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
-	19, // 50: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
-	39, // 51: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
-	42, // 52: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
-	43, // 53: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
-	36, // 54: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	17, // 37: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
+	21, // 38: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
+	22, // 39: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
+	30, // 40: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
+	28, // 41: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
+	25, // 42: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
+	24, // 43: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
+	25, // 44: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
+	41, // 45: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
+	25, // 46: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
+	42, // 47: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
+	7,  // 48: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
+	19, // 49: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
+	9,  // 50: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
+	20, // 51: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
+	40, // 52: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
+	43, // 53: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
+	44, // 54: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
+	37, // 55: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_job_proto_init() }
@@ -2376,6 +2454,7 @@ func file_archive_control_v1_job_proto_init() {
 		(*StepEvidence_Commit)(nil),
 		(*StepEvidence_Release)(nil),
 		(*StepEvidence_Purge)(nil),
+		(*StepEvidence_Restore)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2383,7 +2462,7 @@ func file_archive_control_v1_job_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_job_proto_rawDesc), len(file_archive_control_v1_job_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

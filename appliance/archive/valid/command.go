@@ -126,6 +126,9 @@ func (c *checker) executeStep(m *pb.ExecuteStepCommand) {
 	case *pb.ExecuteStepCommand_Purge:
 		step = pb.JobStep_JOB_STEP_PURGE
 		required(c, "purge", p.Purge, (*checker).purgeParams)
+	case *pb.ExecuteStepCommand_Restore:
+		step = pb.JobStep_JOB_STEP_RESTORE
+		required(c, "restore", p.Restore, (*checker).restoreParams)
 	}
 	c.must(step == m.Step, "params", "must be those of the step")
 }
@@ -181,6 +184,11 @@ func (c *checker) releaseParams(m *pb.ReleaseParams) {
 	c.hash("reverify_evidence_sha256", m.ReverifyEvidenceSha256)
 	c.hash("expected_content_revision", m.ExpectedContentRevision)
 }
+
+// RestoreParams checks the parameters of RESTORE, which have no fields.
+func RestoreParams(m *pb.RestoreParams) error { return run(m, (*checker).restoreParams) }
+
+func (c *checker) restoreParams(*pb.RestoreParams) {}
 
 // PurgeParams checks the parameters of PURGE. Without not_before nothing may be purged, so it is required.
 func PurgeParams(m *pb.PurgeParams) error { return run(m, (*checker).purgeParams) }

@@ -22,6 +22,8 @@ func EvidenceStep(m *pb.StepEvidence) pb.JobStep {
 		return pb.JobStep_JOB_STEP_RELEASE
 	case *pb.StepEvidence_Purge:
 		return pb.JobStep_JOB_STEP_PURGE
+	case *pb.StepEvidence_Restore:
+		return pb.JobStep_JOB_STEP_RESTORE
 	}
 	return pb.JobStep_JOB_STEP_UNSPECIFIED
 }
@@ -45,6 +47,8 @@ func (c *checker) evidence(m *pb.StepEvidence) {
 		required(c, "release", e.Release, (*checker).releaseEvidence)
 	case *pb.StepEvidence_Purge:
 		required(c, "purge", e.Purge, (*checker).purgeEvidence)
+	case *pb.StepEvidence_Restore:
+		required(c, "restore", e.Restore, (*checker).restoreEvidence)
 	default:
 		c.fail("evidence", "is required")
 	}
@@ -127,3 +131,8 @@ func (c *checker) releaseEvidence(m *pb.ReleaseEvidence) {
 func PurgeEvidence(m *pb.PurgeEvidence) error { return run(m, (*checker).purgeEvidence) }
 
 func (c *checker) purgeEvidence(*pb.PurgeEvidence) {}
+
+// RestoreEvidence checks the evidence of RESTORE; every value of its fields is valid.
+func RestoreEvidence(m *pb.RestoreEvidence) error { return run(m, (*checker).restoreEvidence) }
+
+func (c *checker) restoreEvidence(*pb.RestoreEvidence) {}

@@ -38,6 +38,8 @@ func Message(m proto.Message) error {
 		return ReleaseParams(m)
 	case *pb.PurgeParams:
 		return PurgeParams(m)
+	case *pb.RestoreParams:
+		return RestoreParams(m)
 	case *pb.CancelJobCommand:
 		return CancelJobCommand(m)
 	case *pb.ReconcileJobCommand:
@@ -126,6 +128,8 @@ func Message(m proto.Message) error {
 		return ReleaseEvidence(m)
 	case *pb.PurgeEvidence:
 		return PurgeEvidence(m)
+	case *pb.RestoreEvidence:
+		return RestoreEvidence(m)
 	case *pb.JobSnapshot:
 		return JobSnapshot(m)
 	case *pb.CommandRecord:

@@ -83,6 +83,7 @@ func Executes() []*pb.ExecuteStepCommand {
 		{Step: pb.JobStep_JOB_STEP_COMMIT, Params: &pb.ExecuteStepCommand_Commit{Commit: &pb.CommitParams{VerifyEvidenceSha256: Hash(8)}}},
 		{Step: pb.JobStep_JOB_STEP_RELEASE, Params: &pb.ExecuteStepCommand_Release{Release: &pb.ReleaseParams{TargetCommit: commit(), ReverifyEvidenceSha256: Hash(8), ExpectedContentRevision: Hash(7)}}},
 		{Step: pb.JobStep_JOB_STEP_PURGE, Params: &pb.ExecuteStepCommand_Purge{Purge: &pb.PurgeParams{ReleaseEvidenceSha256: Hash(15), NotBefore: at(10)}}},
+		{Step: pb.JobStep_JOB_STEP_RESTORE, Params: &pb.ExecuteStepCommand_Restore{Restore: &pb.RestoreParams{}}},
 	}
 	for _, e := range out {
 		e.StepAttempt = 1
@@ -144,7 +145,7 @@ func Kinds() []pb.JobEventKind {
 // Steps returns the steps in ascending order.
 func Steps() []pb.JobStep {
 	return []pb.JobStep{pb.JobStep_JOB_STEP_STAGE, pb.JobStep_JOB_STEP_TRANSFER, pb.JobStep_JOB_STEP_MATERIALIZE, pb.JobStep_JOB_STEP_VERIFY,
-		pb.JobStep_JOB_STEP_COMMIT, pb.JobStep_JOB_STEP_RELEASE, pb.JobStep_JOB_STEP_PURGE}
+		pb.JobStep_JOB_STEP_COMMIT, pb.JobStep_JOB_STEP_RELEASE, pb.JobStep_JOB_STEP_PURGE, pb.JobStep_JOB_STEP_RESTORE}
 }
 
 // Envelopes returns an envelope of every payload, with every variant of commands, events and chunks, by name.
