@@ -122,7 +122,8 @@ func newDaemonStatusCommand(opts *options, load func() (*daemonconfig.Config, er
 directory. Exit code 6 when it does not run.
 
 Directories that jobs have left are listed too: those of jobs that this daemon does not work on, and those that it put aside
-below .archive-control/leftovers of a root because a database that was lost had made them. Nothing removes them by itself.`,
+below .archive-control/leftovers of a root because a database that was lost had made them. So is trash that this daemon has
+forgotten. Nothing removes any of them by itself.`,
 		Example: `  signalbox daemon status --config nas.toml
   signalbox daemon status --config nas.toml --json`,
 		Args: cobra.NoArgs,
@@ -201,13 +202,21 @@ func (o *options) showDaemonStatus(s daemonhost.Status) error {
 			return err
 		}
 	}
-	if len(s.Leftovers) > 0 {
-		rows := make([][]string, 0, len(s.Leftovers))
-		for _, l := range s.Leftovers {
-			rows = append(rows, []string{l.Path, l.RootID})
-		}
-		fmt.Fprintln(o.stdio.Out)
-		return o.out.table([]string{"LEFT BY A JOB", "ROOT"}, rows)
+	if err := o.leftoverTable("LEFT BY A JOB", s.Leftovers); err != nil || len(s.ForgottenTrash) == 0 {
+		return err
 	}
-	return nil
+	defer o.out.say("forgotten trash is never purged, and may be the last copy: `signalbox jobs restore JOB` at control puts it back; JOB is the directory's name")
+	return o.leftoverTable("FORGOTTEN TRASH", s.ForgottenTrash)
+}
+
+func (o *options) leftoverTable(title string, list []daemonhost.Leftover) error {
+	if len(list) == 0 {
+		return nil
+	}
+	rows := make([][]string, 0, len(list))
+	for _, l := range list {
+		rows = append(rows, []string{l.Path, l.RootID})
+	}
+	fmt.Fprintln(o.stdio.Out)
+	return o.out.table([]string{title, "ROOT"}, rows)
 }

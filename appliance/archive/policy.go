@@ -16,6 +16,9 @@ const (
 	DefaultMaxVerifyAge   time.Duration = 24 * time.Hour
 )
 
+// PurgeDelay is how long a PURGE may wait, to be sent or between two files, before the target's copy has to be proven again.
+const PurgeDelay = time.Minute
+
 // StepAttempts is how often a step may fail with a retryable error before a person is asked (daemon protocol 3.4).
 const StepAttempts = 5
 

@@ -239,7 +239,7 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 		clone = clone || m.Profile.GetSupportsReflink()
 	}
 	for name, there := range map[string]bool{archive.CapSparse: sparse, archive.CapHardlink: hard, archive.CapReflink: clone,
-		archive.CapEviction: h.o.Config.Role != "target"} {
+		archive.CapEviction: h.o.Config.Role != "target", archive.CapRestore: h.o.Config.Role != "target"} {
 		if there {
 			list = append(list, name)
 		}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/layout"
 	"signalbox/appliance/daemonconfig"
@@ -43,6 +44,9 @@ type Status struct {
 	// Leftovers are directories of jobs that this daemon does not work on, and what it put aside because it has no record of
 	// it: a database that was lost made them, or a job left them for a person. At most 100.
 	Leftovers []Leftover `json:"leftovers"`
+	// ForgottenTrash is released content that no job here will purge: the database is older than the release, or a person
+	// ended the job. It may be the last copy. At most 100.
+	ForgottenTrash []Leftover `json:"forgotten_trash"`
 	// Refused tells which torrent files the backend does not use, and why; at most 100.
 	Refused []string `json:"refused"`
 }
@@ -81,12 +85,37 @@ func (s Status) owned() map[string]bool {
 	return at
 }
 
-// leftovers lists them: what belongs to no job of at. A root that cannot be read has none to show.
+// knowsTrash reports whether the trash of a job is no surprise to the daemon. An old copy of the database may have the job
+// and not its release; a target has one for a moment while it undoes its part.
+func (s Status) knowsTrash(job string) bool {
+	return slices.ContainsFunc(s.Jobs, func(j JobStatus) bool { return j.JobID == job && (j.Committed || j.Role == "target") })
+}
+
+// leftovers lists them: what belongs to no job of at.
 func (r *roots) leftovers(at map[string]bool) []Leftover {
+	return r.find(func(root *beneath.Root, each func(id, name string) error) error {
+		return layout.Leftovers(root, func(id string) bool { return at[id] }, each)
+	})
+}
+
+// forgottenTrash lists the trash that a daemon with the status does not know.
+func (r *roots) forgottenTrash(s Status) []Leftover {
+	return r.find(func(root *beneath.Root, each func(id, name string) error) error {
+		return layout.Trashes(root, func(id, name string) error {
+			if s.knowsTrash(id) {
+				return nil
+			}
+			return each(id, name)
+		})
+	})
+}
+
+// find gathers directories of jobs from all roots. A root that cannot be read has none to show.
+func (r *roots) find(list func(root *beneath.Root, each func(id, name string) error) error) []Leftover {
 	out := []Leftover{}
 	full := errors.New("enough")
 	for _, o := range r.list {
-		_ = layout.Leftovers(o.dir, func(id string) bool { return at[id] }, func(id, name string) error {
+		_ = list(o.dir, func(id, name string) error {
 			if len(out) == maxLeftovers {
 				return full
 			}
@@ -164,10 +193,12 @@ func serveStatus(ctx context.Context, path string, d *daemon.Daemon, control str
 		out := statusOf(s, control, refused())
 		if err == nil {
 			at := out.owned()
-			out.Leftovers = own.leftovers(at)
+			out.Leftovers, out.ForgottenTrash = own.leftovers(at), own.forgottenTrash(out)
 			// A job that began meanwhile is no leftover either.
 			s, err = d.Status(r.Context())
-			maps.Copy(at, statusOf(s, control, nil).owned())
+			after := statusOf(s, control, nil)
+			maps.Copy(at, after.owned())
+			out.ForgottenTrash = slices.DeleteFunc(out.ForgottenTrash, func(l Leftover) bool { return after.knowsTrash(l.job) })
 			out.Leftovers = slices.DeleteFunc(out.Leftovers, func(l Leftover) bool { return at[l.job] })
 		}
 		if err != nil {

@@ -6,7 +6,7 @@
 //   - Every call has a timeout of its own beside ctx where it talks to another program, tries again only reads, and
 //     reads back after each change before it reports success.
 //   - Nothing moves, renames, overwrites or deletes content, whatever is asked (product rules P1, P3).
-//   - Nothing starts a torrent but Activate and Unquiesce, and nothing lets one download (P3).
+//   - Nothing starts a torrent but Activate, Unquiesce and RestoreEntry, and nothing lets one download (P3).
 //   - Errors are fault errors with the daemon protocol's code in their details, or errors of beneath and pathrule;
 //     Detail turns all of them into an ErrorDetail. None holds an announce URL or a credential (8.7).
 package backend
@@ -58,6 +58,11 @@ type Backend interface {
 	// RemoveEntry forgets the torrent, never the data. job names the directory that the backend's own files go to in
 	// its trash, if it has any; they are returned. Repeating it, also for a resource that is gone, is harmless.
 	RemoveEntry(ctx context.Context, resourceID, job string) ([]Trashed, error)
+
+	// TrashedEntry lists the files that RemoveEntry has put into the trash of the job, and changes nothing.
+	TrashedEntry(ctx context.Context, resourceID, job string) ([]Trashed, error)
+	// RestoreEntry takes RemoveEntry back, once the data is in its place again. It replaces nothing. Repeating it is harmless.
+	RestoreEntry(ctx context.Context, resourceID, job string) error
 
 	// MapPath turns a path as the backend names it into a content root and a path below it. The longest configured
 	// prefix wins; no mapping is PATH_UNMAPPED.

@@ -129,6 +129,11 @@ func (d *Daemon) register(ctx context.Context, conn Conn) (*pb.Envelope, error) 
 	if err != nil {
 		return nil, err
 	}
+	for _, c := range q.ActiveJobs {
+		if c.ActiveStep == pb.JobStep_JOB_STEP_RESTORE { // every control must be able to read the first message (2.1)
+			c.ActiveStep = pb.JobStep_JOB_STEP_UNSPECIFIED
+		}
+	}
 	return conn.Register(ctx, &pb.Envelope{EnvelopeId: uuid.NewString(), Version: ownVersion(), SentAt: timestamppb.New(d.o.Clock.Now()),
 		ClientId: d.machine.ClientID, Payload: &pb.Envelope_RegisterRequest{RegisterRequest: q}})
 }

@@ -88,8 +88,9 @@ func (d *Daemon) run(job uuid.UUID, r *runner) {
 
 // work is what a job has to do now.
 type work struct {
-	row   JobRow
-	lease Lease
+	row      JobRow
+	lease    Lease
+	accepted time.Time // when the lease was
 	// execute is set for a step, cancel for a clean-up after CancelJob; neither is for one after CloseJob.
 	execute *pb.ExecuteStepCommand
 	cancel  *pb.CancelJobCommand
@@ -148,7 +149,7 @@ func (w *work) findLease(tx ReadTx) (bool, error) {
 		if err := proto.Unmarshal(c.Payload, &m); err != nil {
 			return false, fmt.Errorf("command %s: %w", l.CommandID, err)
 		}
-		w.lease, w.execute, w.cancel = l, m.GetExecuteStep(), m.GetCancelJob()
+		w.lease, w.accepted, w.execute, w.cancel = l, c.DecidedAt, m.GetExecuteStep(), m.GetCancelJob()
 		return true, nil
 	}
 	return false, nil

@@ -1,6 +1,8 @@
 package daemon
 
 import (
+	"slices"
+
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
@@ -95,7 +97,7 @@ func readJob(tx ReadTx, job uuid.UUID, q *pb.RequestJobSnapshot) (*jobView, erro
 		v.leases[l.CommandID] = l
 	}
 	if q.GetIncludeEvidence() {
-		for _, p := range archive.Plan(row.Definition.GetOperation()) {
+		for _, p := range append(slices.Clone(archive.Plan(row.Definition.GetOperation())), archive.Planned{Step: pb.JobStep_JOB_STEP_RESTORE}) {
 			e, err := tx.StepEvidence(job, p.Step)
 			if err != nil {
 				return nil, err

@@ -28,7 +28,7 @@ func (d *Daemon) performStep(ctx context.Context, w *work) error {
 	}
 	m := newMeter(d, w, made)
 	t := &Task{Job: d.job(w), CommandID: w.lease.CommandID, Execute: w.execute, Resumed: resumed, Progress: m.report,
-		Confirmed: func(ctx context.Context) error { return d.awaitConfirmed(ctx, w.lease) },
+		Confirmed: d.confirmation(w),
 		Commit:    func(ctx context.Context, r CommitRecord) error { return d.commit(ctx, w, r) }}
 	measured := make(chan struct{})
 	measuring, stop := context.WithCancel(ctx)
@@ -131,27 +131,27 @@ func (d *Daemon) finish(ctx context.Context, w *work, last *pb.Progress, evidenc
 
 // checkEvidence holds the worker to the step it was given.
 func checkEvidence(step pb.JobStep, e *pb.StepEvidence) error {
-	var of pb.JobStep
-	switch e.GetEvidence().(type) {
-	case *pb.StepEvidence_Stage:
-		of = pb.JobStep_JOB_STEP_STAGE
-	case *pb.StepEvidence_Transfer:
-		of = pb.JobStep_JOB_STEP_TRANSFER
-	case *pb.StepEvidence_Materialize:
-		of = pb.JobStep_JOB_STEP_MATERIALIZE
-	case *pb.StepEvidence_Verify:
-		of = pb.JobStep_JOB_STEP_VERIFY
-	case *pb.StepEvidence_Commit:
-		of = pb.JobStep_JOB_STEP_COMMIT
-	case *pb.StepEvidence_Release:
-		of = pb.JobStep_JOB_STEP_RELEASE
-	case *pb.StepEvidence_Purge:
-		of = pb.JobStep_JOB_STEP_PURGE
-	}
-	if of != step {
+	if of := valid.EvidenceStep(e); of != step {
 		return fmt.Errorf("step %s ended with evidence of %s", step, of)
 	}
 	return nil
+}
+
+// confirmation is Task.Confirmed. A PURGE rests on what control saw at the target just before it sent the command. One that
+// has waited since, for this machine's clock, its turn or its disk, fails: control looks again and sends another.
+func (d *Daemon) confirmation(w *work) func(context.Context) error {
+	last := w.accepted
+	return func(ctx context.Context) error {
+		if err := d.awaitConfirmed(ctx, w.lease); err != nil || w.lease.Step != pb.JobStep_JOB_STEP_PURGE {
+			return err
+		}
+		now := d.o.Clock.Now().Round(0) // the date: the monotonic clock stands still while a machine sleeps
+		if now.Sub(last).Abs() > archive.PurgeDelay {
+			return &StepError{Detail: valid.Detail(pb.ErrorCode_ERROR_CODE_TIMEOUT, "the purge had to wait; it goes on when the target's copy is proven again")}
+		}
+		last = now
+		return nil
+	}
 }
 
 // awaitConfirmed blocks until control has confirmed the lease: to this process for COMMIT, over the present connection for

@@ -69,7 +69,7 @@ type Task struct {
 	// Confirmed blocks until control has confirmed the lease: for COMMIT to this process, for RELEASE and PURGE over
 	// the present connection, so that a source gives up nothing while control is out of reach (3.5, 3.6). It is
 	// called before the step's irreversible point, by PURGE before every entry. It costs nothing once confirmed. The
-	// error is that of ctx.
+	// error is that of ctx, or of a PURGE that has waited too long; it is returned from Run as it is.
 	Confirmed func(ctx context.Context) error
 	// Commit writes the commit record and sets the commit flag in one fully synchronous transaction, only while the
 	// lease is open and confirmed; COMMIT and RELEASE call it before their first irreversible effect (3.7). It calls

@@ -85,6 +85,16 @@ func Leftovers(root *beneath.Root, active func(jobID string) bool, each func(job
 	return nil
 }
 
+// Trashes calls each for the trash directory of every job below the root, in no order.
+func Trashes(root *beneath.Root, each func(jobID, name string) error) error {
+	return list(root, trash, func(id string) error {
+		if !valid.IsUUID(id) {
+			return nil
+		}
+		return each(id, TrashDir(id))
+	})
+}
+
 // list calls each for the directories of a directory, which need not exist.
 func list(root *beneath.Root, dir string, each func(name string) error) error {
 	err := root.ReadDir(dir, func(e beneath.Entry) error {

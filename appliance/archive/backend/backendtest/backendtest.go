@@ -227,6 +227,7 @@ func life(t *testing.T, f Fixture) {
 		if summaryOf(list(t, f), id) != nil {
 			t.Error("the entry is still listed")
 		}
+		restoreEntry(t, f, id, first)
 		if now := stat(t, f); now != disk {
 			t.Errorf("content was touched:\n%s\nwas\n%s", now, disk)
 		}

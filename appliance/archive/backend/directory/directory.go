@@ -23,7 +23,7 @@
 //
 // Symbolic links are not followed. Names beginning with .archive-control at the top of a root are not content. Content is
 // only read. What this package writes is: torrent files, sidecars and markers of its own, by the atomic procedure, and
-// renames of torrent files into a trash area by RemoveEntry.
+// renames of torrent files into a trash area by RemoveEntry and back by RestoreEntry.
 package directory
 
 import (

@@ -3,7 +3,6 @@ package directory
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"path"
@@ -285,14 +284,14 @@ func (b *Backend) UndoAdd(ctx context.Context, id, job string) ([]backend.Trashe
 
 // remove puts the files of an entry aside that are chosen. remains tells that some of them are still there.
 func (b *Backend) remove(ctx context.Context, id, job string, chosen func(entryFile) bool, remains func(*resource) bool) ([]backend.Trashed, error) {
-	if err := pathrule.Check(job); err != nil || strings.Contains(job, "/") {
-		return nil, backend.Fail("INVALID_ARGUMENT", "job: must be one path component")
+	if err := checkJob(job); err != nil {
+		return nil, err
 	}
 	b.change.Lock()
 	defer b.change.Unlock()
 	r, err := b.find(ctx, id, true)
 	if backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_NOT_FOUND {
-		return b.trashed(id, job)
+		return b.TrashedEntry(ctx, id, job)
 	}
 	if err != nil {
 		return nil, err
@@ -312,7 +311,7 @@ func (b *Backend) remove(ctx context.Context, id, job string, chosen func(entryF
 	if left := ix.resources[id]; left != nil && remains(left) {
 		return nil, backend.Fail("WRITE_ERROR", "the %s is still there", left.torrent.files[0])
 	}
-	return b.trashed(id, job)
+	return b.TrashedEntry(ctx, id, job)
 }
 
 // entryFile is a file that belongs to an entry.
@@ -355,8 +354,8 @@ func (b *Backend) trashFile(r *resource, e entryFile, id, job string) error {
 	}
 	// The name ends differently, so that nothing that watches a directory takes it for a torrent file.
 	base := entryPrefix(id) + e.from.String() + "-" + path.Base(e.name)
-	if len(base) > 230 {
-		base = base[:230]
+	if len(base) > maxTrashBase {
+		base = base[:maxTrashBase]
 	}
 	dirs := []*beneath.Root{e.dir}
 	if r.root >= 0 && b.o.Roots[r.root].Dir != e.dir {
@@ -391,37 +390,4 @@ func moveTo(from *beneath.Root, name string, to *beneath.Root, dir, base string)
 		_, err = from.SyncDir(path.Dir(name))
 		return err
 	}
-}
-
-// trashed lists what an entry left in the trash of a job.
-func (b *Backend) trashed(id, job string) ([]backend.Trashed, error) {
-	if !strings.Contains(id, ":") {
-		return nil, nil
-	}
-	var out []backend.Trashed
-	read := func(rootID string, dir *beneath.Root) error {
-		err := dir.ReadDir(trashDir+"/"+job, func(e beneath.Entry) error {
-			if strings.HasPrefix(e.Name, entryPrefix(id)) {
-				out = append(out, backend.Trashed{RootID: rootID, Name: trashDir + "/" + job + "/" + e.Name})
-			}
-			return nil
-		})
-		if beneath.IsNotFound(err) {
-			return nil
-		}
-		return err
-	}
-	var errs []error
-	for _, r := range b.o.Roots {
-		errs = append(errs, read(r.ID, r.Dir))
-	}
-	for _, d := range []*beneath.Root{b.o.Metainfo, b.o.Library} {
-		if d != nil {
-			errs = append(errs, read("", d))
-		}
-	}
-	sort.Slice(out, func(i, j int) bool {
-		return out[i].RootID < out[j].RootID || (out[i].RootID == out[j].RootID && out[i].Name < out[j].Name)
-	})
-	return out, errors.Join(errs...)
 }

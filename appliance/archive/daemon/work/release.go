@@ -127,16 +127,26 @@ func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon
 			"resource_id", shared[0])
 	}
 	files, err = w.toRelease(t.Job, tree)
-	if err == nil {
-		var root *beneath.Root
-		if root, err = w.root(tree.Location.RootID, "content root of the resource"); err == nil {
-			err = w.notKept(t.Job, root, files)
-		}
-	}
 	if err != nil {
 		return nil, at, err
 	}
-	return files, tree.Location, putAll(ctx, t.Job, files)
+	return files, tree.Location, w.intend(ctx, t.Job, tree.Location.RootID, files)
+}
+
+// intend journals the files that are to be moved, and the directories that a RESTORE would have to make again.
+func (w *Worker) intend(ctx context.Context, job *daemon.Job, rootID string, files []daemon.JournalEntry) error {
+	root, err := w.root(rootID, "content root of the resource")
+	if err != nil {
+		return err
+	}
+	if err := w.notKept(job, root, files); err != nil {
+		return err
+	}
+	dirs, err := describeDirs(root, files)
+	if err != nil {
+		return err
+	}
+	return putAll(ctx, job, append(dirs, files...))
 }
 
 // begunEntry is the name of the journal entry that keeps when an attempt at RELEASE began: before each, control has the

@@ -1,5 +1,5 @@
-// Package work does the steps of archive jobs: it stages, transfers, materializes, verifies, commits, releases and purges
-// content, beneath the daemon's roots and through its backend (daemon protocol 3.2, 7).
+// Package work does the steps of archive jobs: it stages, transfers, materializes, verifies, commits, releases, purges and
+// restores content, beneath the daemon's roots and through its backend (daemon protocol 3.2, 7).
 //
 // Every effect on the disk is journaled before and after (7.6). A step that is called again goes on from the journal: a
 // name that stands where an entry says, as the inode that it says, is ours; a name without an entry is somebody else's,
@@ -100,6 +100,8 @@ func (w *Worker) Run(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, err
 		e, err = w.release(ctx, t)
 	case pb.JobStep_JOB_STEP_PURGE:
 		e, err = w.purge(ctx, t)
+	case pb.JobStep_JOB_STEP_RESTORE:
+		e, err = w.restore(ctx, t)
 	default:
 		err = failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, fmt.Sprintf("step %v is not known here", step))
 	}

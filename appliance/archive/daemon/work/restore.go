@@ -1,0 +1,287 @@
+package work
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/layout"
+)
+
+// restore puts released content back. It goes by what lies in the job's trash and not by the journal, which may have been
+// lost with the database; so it needs no journal of its own either. It only renames, and never over another name.
+func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
+	resource, job := t.Job.Definition.GetSource().GetResourceId(), t.Job.ID.String()
+	journal, err := load(ctx, t.Job, pb.JobStep_JOB_STEP_RELEASE)
+	if err != nil {
+		return nil, err
+	}
+	bins, err := w.trashOf(ctx, resource, job)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range bins {
+		if err := w.putBack(ctx, t, b, journal); err != nil {
+			return nil, err
+		}
+	}
+	// Before the entry: a client that is given the torrent would download what is missing (product rule P3).
+	e, err := w.allBack(ctx, t.Job)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.o.Backend.RestoreEntry(ctx, resource, job); err != nil {
+		return nil, err
+	}
+	w.o.Reached("restore: entry")
+	for _, b := range bins {
+		if err := b.remove(); err != nil {
+			return nil, err
+		}
+	}
+	if e.Files == 0 {
+		e, err = w.readBack(ctx, t)
+	}
+	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Restore{Restore: e}}, err
+}
+
+// bin is the trash of a job below one content root. Names in it are those that things had below the root.
+type bin struct {
+	root  *beneath.Root
+	dir   string
+	dirs  []string // "." first, and each before what is in it
+	files []string
+}
+
+// trashOf lists the content in a job's trash. It fails when the place of any of it is taken, before anything has moved.
+func (w *Worker) trashOf(ctx context.Context, resource, job string) ([]*bin, error) {
+	own, err := w.o.Backend.TrashedEntry(ctx, resource, job)
+	if err != nil {
+		return nil, err
+	}
+	var bins []*bin
+	for _, id := range w.o.Roots.ContentRoots() {
+		root, err := w.root(id, "content root of the trash")
+		if err != nil {
+			return nil, err
+		}
+		b := &bin{root: root, dir: layout.TrashDir(job), dirs: []string{"."}}
+		if _, there, err := found(root, b.dir); err != nil {
+			return nil, err
+		} else if !there {
+			continue
+		}
+		if err := b.list(ctx, func(name string) bool { return slices.Contains(own, backend.Trashed{RootID: id, Name: name}) }); err != nil {
+			return nil, err
+		}
+		bins = append(bins, b)
+	}
+	return bins, nil
+}
+
+func (b *bin) list(ctx context.Context, skip func(name string) bool) error {
+	for i := 0; i < len(b.dirs); i++ {
+		err := b.root.ReadDir(path.Join(b.dir, b.dirs[i]), func(e beneath.Entry) error {
+			name := path.Join(b.dirs[i], e.Name)
+			switch {
+			case ctx.Err() != nil:
+				return ctx.Err()
+			case skip(path.Join(b.dir, name)):
+				return nil
+			case e.Type.IsDir():
+				b.dirs = append(b.dirs, name)
+			default:
+				b.files = append(b.files, name)
+			}
+			_, err := b.inPlace(name)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inPlace reports whether the place of a name has a directory for a directory, or the very same file, as a crash leaves it
+// where a rename is a link and an unlink. Anything else there is PATH_CONFLICT.
+func (b *bin) inPlace(name string) (bool, error) {
+	placed, there, err := found(b.root, name)
+	if err != nil || !there {
+		return false, err
+	}
+	trashed, err := b.root.Lstat(path.Join(b.dir, name))
+	if err != nil {
+		return false, err
+	}
+	if placed.SameFile(trashed) || placed.Mode.IsDir() && trashed.Mode.IsDir() {
+		return true, nil
+	}
+	return false, failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("something else has the name %s now, and it is not replaced; "+
+		"move it away and restore again", name), "path", name)
+}
+
+func (w *Worker) putBack(ctx context.Context, t *daemon.Task, b *bin, journal entries) error {
+	var made []daemon.JournalEntry
+	for _, dir := range b.dirs[1:] {
+		there, err := b.inPlace(dir)
+		if err == nil && !there {
+			made = append(made, journal[dir])
+			err = w.remakeDir(b.root, dir, journal[dir])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	var size uint64
+	for _, name := range b.files {
+		size += journal[name].Size
+	}
+	meter := newMeter(t, len(b.files), size, 0)
+	for _, name := range b.files {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := b.move(name); err != nil {
+			return err
+		}
+		w.o.Reached("restore: effect")
+		meter.file(journal[name].Size, 0)
+	}
+	for _, was := range made {
+		if was.MtimeNs != 0 {
+			_ = b.root.SetMtime(was.Name, was.MtimeNs) // see remakeDir
+		}
+	}
+	return syncDirs(b.root, func(each func(string)) {
+		for _, dir := range b.dirs {
+			each(dir)
+			each(path.Join(b.dir, dir))
+		}
+	})
+}
+
+func (b *bin) move(name string) error {
+	there, err := b.inPlace(name)
+	if err != nil {
+		return err
+	}
+	if there {
+		return b.root.Unlink(path.Join(b.dir, name))
+	}
+	return b.root.RenameNoReplace(path.Join(b.dir, name), b.root, name)
+}
+
+// remove removes the directories of the trash that are empty now.
+func (b *bin) remove() error {
+	dirs := make(map[string]bool, len(b.dirs))
+	for _, dir := range b.dirs {
+		dirs[path.Join(b.dir, dir)] = true
+	}
+	return removeEmpty(b.root, dirs)
+}
+
+// dirDetail is the detail of the entry about a directory of released content: its mode, owner and group.
+const dirDetail = "dir %o %d %d"
+
+// describeDirs makes the entries about the directories that hold the files: RELEASE removes those that it empties.
+func describeDirs(root *beneath.Root, files []daemon.JournalEntry) ([]daemon.JournalEntry, error) {
+	var out []daemon.JournalEntry
+	seen := map[string]bool{".": true}
+	for _, f := range files {
+		for dir := path.Dir(f.Name); !seen[dir]; dir = path.Dir(dir) {
+			seen[dir] = true
+			st, err := root.Lstat(dir)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_RELEASE, Index: thing, RootID: f.RootID, Name: dir,
+				State: daemon.Intent, Detail: fmt.Appendf(nil, dirDetail, uint32(st.Mode.Perm()), st.UID, st.GID)}, st))
+		}
+	}
+	return out, nil
+}
+
+// remakeDir makes a directory as it was, or like a published one where the journal does not know it. A file system or an
+// account that cannot set modes, owners or times is no reason to leave the content in the trash.
+func (w *Worker) remakeDir(root *beneath.Root, name string, was daemon.JournalEntry) error {
+	var mode fs.FileMode
+	var uid, gid int
+	if _, err := fmt.Sscanf(string(was.Detail), dirDetail, &mode, &uid, &gid); err != nil {
+		mode, uid, gid = w.o.DirMode, -1, -1
+	}
+	if err := root.Mkdir(name, mode); err != nil {
+		return err
+	}
+	st, err := root.Lstat(name)
+	if err != nil {
+		return err
+	}
+	if st.Mode.Perm() != mode { // by the umask; a chmod without need would clear an inherited set-group-ID bit
+		_ = root.Chmod(name, mode)
+	}
+	if root.Chown(name, uid, gid) != nil {
+		_ = root.Chown(name, -1, gid)
+	}
+	return nil
+}
+
+// allBack makes sure that every file that the journal knows to be released is in its place. Inodes are not compared: a
+// person may have brought it back, and the disk may have another number by now.
+func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (*pb.RestoreEvidence, error) {
+	files, err := recorded(ctx, job)
+	if err != nil || len(files) == 0 {
+		return &pb.RestoreEvidence{}, err
+	}
+	root, err := w.root(files[0].RootID, "content root of the resource")
+	if err != nil {
+		return nil, err
+	}
+	files = slices.DeleteFunc(files, func(f daemon.JournalEntry) bool { return f.State == daemon.RolledBack })
+	var missing []string
+	for _, f := range files {
+		st, there, err := found(root, f.Name)
+		if err != nil {
+			return nil, err
+		}
+		if !there || uint64(st.Size) != f.Size {
+			missing = append(missing, f.Name)
+		}
+	}
+	if len(missing) > 0 {
+		return nil, failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, fmt.Sprintf("all that was in the trash is back, but %d of %d files are "+
+			"missing or have another size, %s for one", len(missing), len(files), missing[0]), "path", missing[0])
+	}
+	return &pb.RestoreEvidence{Files: uint32(len(files)), LogicalBytes: total(files)}, nil
+}
+
+// readBack is allBack without a journal: the backend reads the content, which must be that of the job.
+func (w *Worker) readBack(ctx context.Context, t *daemon.Task) (*pb.RestoreEvidence, error) {
+	source := t.Job.Definition.GetSource()
+	want, err := requestedSet(t.Job)
+	if err != nil {
+		return nil, err
+	}
+	tree, err := w.treeOf(ctx, t, source.GetResourceId())
+	if err != nil {
+		return nil, err
+	}
+	e := &pb.RestoreEvidence{}
+	for i := range tree.Files.Len() {
+		if f := tree.Files.Entry(i); want.Contains(f.GetIndex()) && f.GetCompletedBytes() == f.GetLogicalBytes() {
+			e.Files++
+			e.LogicalBytes += f.GetLogicalBytes()
+		}
+	}
+	if uint64(e.Files) != want.Count() || !archive.IdentityMatch(source.GetIdentity(), tree.Header.GetResource().GetIdentity()) {
+		return nil, failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "all that was in the trash is back, but the content is not what was released")
+	}
+	return e, nil
+}
