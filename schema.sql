@@ -793,7 +793,8 @@ CREATE TABLE archive_jobs (
   created_by        TEXT    NOT NULL DEFAULT '',
   created_at        INTEGER NOT NULL,
   started_at        INTEGER,
-  ended_at          INTEGER
+  ended_at          INTEGER,
+  restore           INTEGER NOT NULL DEFAULT 0 CHECK (restore IN (0, 1, 2)) -- EVICT: 1 a person wants the content back, 2 it is back
 ) STRICT;
 
 CREATE INDEX archive_jobs_open ON archive_jobs (state, job_no) WHERE state < 90;

@@ -68,9 +68,8 @@ func sceneMove(r *archiveRig) {
 	if n := len(trash(r.t, r.nas)); n != 2 {
 		r.t.Errorf("%d files in the trash", n)
 	}
-	r.clock.By(2 * time.Hour)
-	r.nas.clock.By(2 * time.Hour)
-	next = r.await(next.ID, "completed")
+	r.endRetention()
+	next = r.hurry(next.ID, "completed")
 	if _, e := next.step("purge"); e["entries_removed"] != 2.0 {
 		r.t.Errorf("purge: %v", e)
 	}
@@ -98,9 +97,8 @@ func sceneLibraryLinks(r *archiveRig) {
 	if text, err := os.ReadFile(library); err != nil || string(text) != string(noise(1, 1000)) {
 		r.t.Errorf("the library's name: %v", err)
 	}
-	r.clock.By(2 * time.Hour)
-	r.nas.clock.By(2 * time.Hour)
-	r.await(j.ID, "completed")
+	r.endRetention()
+	r.hurry(j.ID, "completed")
 	if _, err := os.Stat(library); err != nil {
 		r.t.Error(err)
 	}
@@ -130,9 +128,12 @@ func sceneStaleVerification(r *archiveRig) {
 	if n, _ := j.step("verify"); n != 2 {
 		r.t.Errorf("verified %d times", n)
 	}
-	r.clock.By(2 * time.Hour)
-	r.nas.clock.By(4 * time.Hour) // it has not been moved with control's
-	r.await(j.ID, "completed")
+	r.nas.clock.By(2 * time.Hour) // it has not been moved with control's
+	r.endRetention()
+	j = r.hurry(j.ID, "completed")
+	if n, _ := j.step("verify"); n < 3 {
+		r.t.Errorf("verified %d times: not again before the purge", n)
+	}
 }
 
 // TestArchiveSharedTorrents: row 40. Two torrents use the same files: they cannot be given up.

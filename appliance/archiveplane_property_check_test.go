@@ -30,6 +30,7 @@ type propRow struct {
 	Error     string
 	ByPerson  bool
 	Committed bool
+	Restores  bool
 }
 
 func (j propRow) ended() bool { return j.State >= pb.JobState_JOB_STATE_COMPLETED }
@@ -71,11 +72,11 @@ func (f *propFleet) unread(path string) {
 // jobs are all jobs, placeholders too.
 func (f *propFleet) jobs() (list []propRow) {
 	f.t.Helper()
-	f.read(f.DatabasePath(), `SELECT job_no, id, operation, state, wait_reason, wait_detail, error, ended_by_person, committed
+	f.read(f.DatabasePath(), `SELECT job_no, id, operation, state, wait_reason, wait_detail, error, ended_by_person, committed, restore > 0
 		FROM archive_jobs ORDER BY job_no`, func(scan func(...any) error) error {
 		var j propRow
 		var id, detail []byte
-		if err := scan(&j.No, &id, &j.Operation, &j.State, &j.Wait, &j.Detail, &detail, &j.ByPerson, &j.Committed); err != nil {
+		if err := scan(&j.No, &id, &j.Operation, &j.State, &j.Wait, &j.Detail, &detail, &j.ByPerson, &j.Committed, &j.Restores); err != nil {
 			return err
 		}
 		copy(j.ID[:], id)
@@ -202,6 +203,9 @@ func (f *propFleet) judge() {
 	for _, j := range f.jobs() {
 		ends[strings.TrimPrefix(j.State.String(), "JOB_STATE_")]++
 		p := f.world.effects(j.ID)
+		if p.purged() {
+			ends["of these purged"]++
+		}
 		committing := pb.JobStep_JOB_STEP_COMMIT
 		if j.Operation == pb.JobOperation_JOB_OPERATION_EVICT {
 			committing = pb.JobStep_JOB_STEP_RELEASE
@@ -209,6 +213,10 @@ func (f *propFleet) judge() {
 		_, stands := p.stands[committing]
 		switch {
 		case j.ByPerson:
+		case j.Restores:
+			if ends["of these restored"]++; j.State != pb.JobState_JOB_STATE_CANCELLED || !p.restored() || p.purged() {
+				f.t.Errorf("job %s was to restore, is %s and left %v\n%s", j.ID, j.State, p.stands, f.storyOf(j.ID))
+			}
 		case j.State == pb.JobState_JOB_STATE_COMPLETED:
 			for _, s := range archive.Plan(j.Operation) {
 				if _, there := p.stands[s.Step]; !there || p.times[s.Step] != 1 && !f.tampered.Load() {

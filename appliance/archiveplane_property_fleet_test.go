@@ -200,7 +200,7 @@ func (d *propDaemon) start() {
 	}
 	engine, err := daemon.New(context.Background(), daemon.Options{Name: d.name, Software: "test/1",
 		Role:         pb.ClientRole_CLIENT_ROLE_SOURCE_AND_TARGET,
-		Capabilities: []string{archive.CapEviction, archive.CapHardlink, archive.CapSparse}, Store: db, Dialer: d, Steps: &d.steps,
+		Capabilities: []string{archive.CapEviction, archive.CapRestore, archive.CapHardlink, archive.CapSparse}, Store: db, Dialer: d, Steps: &d.steps,
 		Inventory: &d.items, Roots: d.roots, Routes: map[pb.RouteKind]daemon.RouteKind{pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY: propRoute{}},
 		Workers: daemon.Workers{TransfersPerRoot: 3, VerifiesPerRoot: 3}, Clock: d.fleet.Clock, Hooks: daemon.Hooks{At: d.at}})
 	if err != nil {
@@ -311,9 +311,14 @@ func (f *propFleet) begin() {
 	for i := range propTransfers {
 		name := fmt.Sprintf("content %02d", i)
 		nas.items.names = append(nas.items.names, name)
-		requests = append(requests, map[string]any{"operation": "transfer", "source": map[string]any{"daemon": nas.id, "resource": name},
-			"target": map[string]any{"daemon": vault.id}, "destination": map[string]any{"root": propContent}, "evict_after": i%2 == 0,
-			"policies": map[string]any{"keep_free_bytes": 1, "trash_retention_seconds": 10}})
+		verifyAge := 86400
+		if i%2 == 1 {
+			verifyAge = propRetention - 1
+		}
+		requests = append(requests, map[string]any{"operation": "transfer", "max_verify_age_seconds": verifyAge,
+			"source": map[string]any{"daemon": nas.id, "resource": name},
+			"target": map[string]any{"daemon": vault.id}, "destination": map[string]any{"root": propContent}, "evict_after": i != 1,
+			"policies": map[string]any{"keep_free_bytes": 1, "trash_retention_seconds": propRetention}})
 	}
 	for i := range propAdoptions {
 		name := fmt.Sprintf("found %02d", i)

@@ -18,15 +18,17 @@ import (
 
 // What every run has to do.
 const (
-	propTransfers = 5 // every second one a move
+	propTransfers = 5  // all but one are moves
+	propRetention = 90 // seconds
 	propAdoptions = 2
 	propTroubles  = 18
 )
 
 // TestArchivePlaneProperties lets two daemons work for one control, all of them real but for the work on files, while
 // messages are lost, repeated, delayed and reordered, connections end, processes die between any two writes, databases
-// fail and jobs are cancelled; in every third run a daemon's database is also deleted or replaced by an older copy. Then
-// there is peace, and every job must come to its end with each effect brought about once.
+// fail, targets lose content and jobs are cancelled or restored; in every third run a daemon's database is also
+// deleted or replaced by an older copy. Then there is peace. No job may have left fewer than one complete copy, and every
+// job must come to its end with each effect brought about once.
 //
 // ARCHIVE_PROPERTY_SEED sets the first seed, ARCHIVE_PROPERTY_RUNS how many follow.
 func TestArchivePlaneProperties(t *testing.T) {
@@ -96,6 +98,7 @@ func (f *propFleet) trouble(tamper bool) {
 			d.halt()
 			f.replaceSome(d, tamper)
 		}
+		f.mishap()
 		f.attend()
 		if f.rng.IntN(3) > 0 {
 			f.Faults.LoseReplies(nil)
@@ -154,7 +157,9 @@ func (f *propFleet) attend() {
 		switch {
 		case j.State == pb.JobState_JOB_STATE_WAITING && (j.Wait == pb.WaitReason_WAIT_REASON_COMMAND_UNACKED || j.Wait == pb.WaitReason_WAIT_REASON_OPERATOR_HOLD):
 			f.Attempt("POST", "/jobs/"+j.ID.String()+"/retry")
-		case j.State == pb.JobState_JOB_STATE_MANUAL && !f.tampered.Load():
+		case j.State == pb.JobState_JOB_STATE_MANUAL && f.wantedBack(j):
+			f.Attempt("POST", "/jobs/"+j.ID.String()+"/restore")
+		case j.State == pb.JobState_JOB_STATE_MANUAL && !f.tampered.Load() && !j.Restores:
 			f.t.Errorf("job %s is held, and no database was replaced: %s\n%s", j.ID, j.Error, f.storyOf(j.ID))
 			f.t.FailNow()
 		}
@@ -212,6 +217,9 @@ func (f *propFleet) resolve() {
 		}
 		if j.Error == "" {
 			f.t.Errorf("job %s is held and nothing says why\n%s", j.ID, f.storyOf(j.ID))
+		}
+		if f.wantedBack(j) && !f.tampered.Load() {
+			continue // held just now: attend restores it
 		}
 		decision := "abandon"
 		if f.world.effective(j.ID) {

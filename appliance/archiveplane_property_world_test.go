@@ -34,6 +34,7 @@ type propWorld struct {
 	jobs    map[uuid.UUID]*propJob
 	changes int // of the content
 	faults  []string
+	lost    map[string]bool // content that the target had and has no more
 }
 
 // propJob is the ledger of one job.
@@ -47,10 +48,11 @@ type propJob struct {
 	closed     map[uuid.UUID]bool
 	failed     map[pb.JobStep]int
 	ledger     []string
+	shown      uint32 // how often the target has shown its copy since the RELEASE
 }
 
 func newPropWorld(seed uint64, c clock.Clock, moved func()) *propWorld {
-	return &propWorld{clock: c, moved: moved, rng: rand.New(rand.NewPCG(seed, 2)), jobs: map[uuid.UUID]*propJob{}}
+	return &propWorld{clock: c, moved: moved, rng: rand.New(rand.NewPCG(seed, 2)), jobs: map[uuid.UUID]*propJob{}, lost: map[string]bool{}}
 }
 
 // job finds the ledger of a job; the caller holds mu.
@@ -104,7 +106,9 @@ func (s *propSteps) enter(j *daemon.Job, what string) (*propJob, func()) {
 	p := s.w.job(j)
 	p.note(s.d, "%s begins", what)
 	for at, other := range p.atWork {
-		if at == s.d.id || !propTampered(s.d) {
+		// A restore does not wait for a target that reads, and each daemon closes the job when it hears of its end.
+		restores := what == pb.JobStep_JOB_STEP_RESTORE.String() || other == pb.JobStep_JOB_STEP_RESTORE.String() || p.restored()
+		if at == s.d.id || !propTampered(s.d) && !restores {
 			s.w.fault(p, "%s begins at %s while %s goes on", what, s.d.name, other)
 		}
 	}
@@ -135,6 +139,9 @@ func (s *propSteps) Run(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 		return nil, held
 	}
 	if err := s.pause(ctx, t); err != nil {
+		return nil, err
+	}
+	if err := s.keepsACopy(p, t); err != nil {
 		return nil, err
 	}
 	if err := s.fails(p, step, known); err != nil {
@@ -168,7 +175,7 @@ func (s *propSteps) look(p *propJob, j *daemon.Job, step pb.JobStep, known bool)
 		s.w.fault(p, "%s runs after the job ended at %s", step, s.d.name)
 	}
 	for _, before := range archive.Plan(j.Definition.GetOperation()) {
-		if before.Step == step {
+		if before.Step == step || step == pb.JobStep_JOB_STEP_RESTORE {
 			break
 		}
 		if p.times[before.Step] == 0 {
@@ -257,6 +264,9 @@ func (s *propSteps) bringAbout(ctx context.Context, p *propJob, step pb.JobStep)
 	p.times[step]++
 	s.w.changes++
 	p.note(s.d, "%s takes effect", step)
+	if step == pb.JobStep_JOB_STEP_RELEASE && s.w.rng.IntN(3) == 0 {
+		s.w.lost[p.name()] = true
+	}
 	if p.times[step] > 1 && (archive.Irreversible(step) || !propTampered(s.d)) {
 		s.w.fault(p, "%s took effect %d times", step, p.times[step])
 	}
@@ -343,6 +353,8 @@ func (s *propSteps) evidence(t *daemon.Task) *pb.StepEvidence {
 	case pb.JobStep_JOB_STEP_RELEASE:
 		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Release{Release: &pb.ReleaseEvidence{ReleasedResourceId: name, TrashEntries: 1,
 			ReleasedAt: def.GetCreatedAt()}}}
+	case pb.JobStep_JOB_STEP_RESTORE:
+		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Restore{Restore: &pb.RestoreEvidence{Files: 1}}}
 	default:
 		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Purge{Purge: &pb.PurgeEvidence{EntriesRemoved: 1}}}
 	}
@@ -371,11 +383,11 @@ func (v *propInventory) present() ([]string, string) {
 		there[name] = true
 	}
 	for _, p := range v.w.jobs {
-		name := p.definition.GetSource().GetResourceId()
-		if p.stands[pb.JobStep_JOB_STEP_COMMIT] == v.d.id {
+		name := p.name()
+		if p.stands[pb.JobStep_JOB_STEP_COMMIT] == v.d.id && !v.w.lost[name] {
 			there[name] = true
 		}
-		if p.stands[pb.JobStep_JOB_STEP_RELEASE] == v.d.id {
+		if p.stands[pb.JobStep_JOB_STEP_RELEASE] == v.d.id && !p.restored() {
 			delete(there, name)
 		}
 	}
@@ -404,6 +416,7 @@ func (v *propInventory) ContentTree(_ context.Context, name string, _ backend.Tr
 	if names, _ := v.present(); !slices.Contains(names, name) {
 		return nil, backend.Fail("NOT_FOUND", "there is no resource %q", name)
 	}
+	v.w.show(name)
 	return &backend.Tree{Header: &pb.ContentTree{Resource: propResource(v.d.id, name), ContentRevision: propRevision(name),
 		BackendState: pb.BackendState_BACKEND_STATE_NOT_MANAGED,
 		Totals:       &pb.ContentTotals{Logical: 1, Selected: 1, CompletedSelected: 1, Allocated: 1, FileCount: 1}},

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/google/uuid"
+	"github.com/rs/zerolog"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -16,6 +17,7 @@ import (
 	"signalbox/appliance/archive/preflight"
 	"signalbox/appliance/archive/registry"
 	"signalbox/appliance/archive/route"
+	"signalbox/appliance/notify"
 	"signalbox/appliance/secret"
 	"signalbox/store"
 	"signalbox/transport/api"
@@ -93,7 +95,7 @@ func (a *Appliance) buildArchive(ctx context.Context) error {
 		Hub: a.hub, Upkeep: store.BindUpkeep[preflight.Tx, preflight.ReadTx](a.db),
 		Trouble: func(err error) { p.metrics.Trouble("preview", err) }})
 	p.jobs = job.New(job.Parts{Store: store.Bind[job.Tx, job.ReadTx](a.db), Commands: p.commands, Daemons: p.registry, Audit: a.auditLog,
-		Hub: a.hub, Preflight: p.preflight, Storage: p.preflight, Routes: jobRoutes{p.routes}},
+		Hub: a.hub, Preflight: p.preflight, Storage: p.preflight, Routes: jobRoutes{p.routes}, People: jobPeople{a.notify.service, log}},
 		job.Options{Clock: a.clock, Observer: p.metrics, CommandRetry: c.CommandRetry.Std()})
 	p.handleCommands()
 	p.registry.SetHooks(p.hooks())
@@ -171,6 +173,18 @@ func (p *archivePlane) hooks() registry.Hooks {
 			func(tx registry.Tx, no int64) error { return p.routes.OnForget(any(tx).(route.Tx), no) },
 		},
 	}
+}
+
+// jobPeople are told of jobs by notifications, and by the log where no rule is set.
+type jobPeople struct {
+	notify *notify.Service
+	log    zerolog.Logger
+}
+
+// Tell implements job.People.
+func (p jobPeople) Tell(tx job.Tx, id uuid.UUID, title, text string) error {
+	tx.AfterCommit(func() { p.log.Warn().Stringer("job", id).Str("next", text).Msg(title) })
+	return p.notify.ArchiveTrouble(any(tx).(notify.CollectTx), id, title, text)
 }
 
 // jobRoutes are the routes as the job engine asks about them.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/job"
 )
@@ -29,6 +30,20 @@ func (r *reader) JobPeerByID(id uuid.UUID) (job.Peer, bool, error) {
 	p, err := peerScan(r.QueryRow(`SELECT `+peerColumns+` FROM daemons WHERE id = ? AND forgotten_at IS NULL`, id).Scan)
 	ok, err := jobFound(err)
 	return p, ok, err
+}
+
+// JobPeerHas implements job.ReadTx.
+func (r *reader) JobPeerHas(daemonNo int64, capability string) (has bool, err error) {
+	err = r.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, capability).Scan(&has)
+	return has, err
+}
+
+// JobAlerted implements job.ReadTx.
+func (r *reader) JobAlerted(kind archive.AlertKind, daemonNo, jobNo int64) (open bool, err error) {
+	err = r.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_alerts
+		WHERE kind = ? AND coalesce(daemon_no, 0) = ? AND coalesce(job_no, 0) = ? AND cleared_at IS NULL)`,
+		string(kind), daemonNo, jobNo).Scan(&open)
+	return open, err
 }
 
 // JobRouteNo implements job.ReadTx.

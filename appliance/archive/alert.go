@@ -18,4 +18,6 @@ const (
 	AlertRouteQuarantine   AlertKind = "route_quarantine"    // a gap or conflict in a route's updates
 	AlertClockSkew         AlertKind = "clock_skew"          // the daemon's clock is far off
 	AlertMoveUnfinished    AlertKind = "move_unfinished"     // the copy of a move is made, and giving up the source copy failed
+	AlertPurgeWaits        AlertKind = "purge_waits"         // the retention is over and the purge cannot begin
+	AlertLastCopy          AlertKind = "last_copy"           // the target's copy is absent or changed: the trash may hold the last one
 )

@@ -106,3 +106,6 @@ func KindOf(c *pb.Command) CommandKind {
 	}
 	return 0
 }
+
+// BothRoles is what to do about a daemon whose role is in the way.
+const BothRoles = `to move content both ways, give it role = "source_and_target", an outbox root and a receive root in its configuration, and restart it`

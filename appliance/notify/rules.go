@@ -87,7 +87,7 @@ func (r *Rule) validate() error {
 
 // checkPattern refuses a pattern that fits none of the names that a trigger can ever have, where these are known.
 func (r *Rule) checkPattern() error {
-	troubles := []string{TroubleDisk, TroubleDatabase, TroubleDamage}
+	troubles := []string{TroubleDisk, TroubleDatabase, TroubleDamage, TroubleArchive}
 	if r.Trigger != SystemTrouble || slices.ContainsFunc(troubles, func(name string) bool { return matches(r.Pattern, name) }) {
 		return nil
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 // The names of troubles of the appliance, which patterns of rules about system_trouble are held against.
@@ -12,6 +14,7 @@ const (
 	TroubleDisk     = "disk"     // space runs out
 	TroubleDatabase = "database" // writes fail
 	TroubleDamage   = "damage"   // the database is damaged or its disk fails; the appliance stops
+	TroubleArchive  = "archive"  // a purge waits, or the copy that it rests on is lost
 )
 
 // Probe tells whether the appliance is in one kind of trouble.
@@ -69,22 +72,37 @@ func (s *Service) Trouble(ctx context.Context, name, text string) {
 		return
 	}
 	at := s.opts.Clock.Now()
-	projects := map[int64]bool{}
-	for _, r := range rules {
-		projects[r.ProjectNo] = true
-	}
-	err := s.st.Update(write, "system trouble", func(tx Tx) error {
-		for no := range projects {
-			if err := s.Collect(tx, troubleOf(no, name, text, at)); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	err := s.st.Update(write, "system trouble", func(tx Tx) error { return s.collectForProjects(tx, rules, troubleOf(0, name, text, at)) })
 	if err != nil && ctx.Err() == nil {
 		s.opts.Observer.NotifyTrouble("collect a trouble", err)
 		s.Direct(name, text)
 	}
+}
+
+// ArchiveTrouble collects a trouble of an archive job for every project that has a rule about it, in the transaction that
+// stores its cause.
+func (s *Service) ArchiveTrouble(tx CollectTx, job uuid.UUID, title, text string) error {
+	rules, err := tx.NotifyIndex()
+	if err != nil {
+		return err
+	}
+	return s.collectForProjects(tx, rules, Occurrence{Trigger: SystemTrouble, Name: TroubleArchive, GroupKey: title,
+		Title: "Signalbox: " + title, Detail: text, At: tx.Now(), Links: map[string]string{"trouble": TroubleArchive, "job_id": job.String()}})
+}
+
+// collectForProjects collects an occurrence once for each project that has one of the rules.
+func (s *Service) collectForProjects(tx CollectTx, rules []IndexRow, o Occurrence) error {
+	done := map[int64]bool{}
+	for _, r := range rules {
+		if done[r.ProjectNo] {
+			continue
+		}
+		done[r.ProjectNo], o.ProjectNo = true, r.ProjectNo
+		if err := s.Collect(tx, o); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func troubleOf(projectNo int64, name, text string, at time.Time) Occurrence {

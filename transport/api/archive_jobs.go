@@ -132,6 +132,13 @@ func (a *API) cancelJob(w http.ResponseWriter, c *call) error {
 	})
 }
 
+func (a *API) restoreJob(w http.ResponseWriter, c *call) error {
+	return a.decide(w, c, []string{"reason"}, func(b *body) decision {
+		reason := orEmpty(b.text("reason"))
+		return func(s *Archive, id uuid.UUID) error { return s.Jobs.Restore(c.Context(), id, reason, by(c)) }
+	})
+}
+
 func (a *API) retryJob(w http.ResponseWriter, c *call) error {
 	return a.decide(w, c, []string{"attempts"}, func(b *body) decision {
 		attempts := 0

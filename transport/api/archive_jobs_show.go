@@ -89,12 +89,13 @@ type jobPublic struct {
 	Revision   int64          `json:"revision"`
 	Sequence   int64          `json:"sequence"`
 	// Foreign: control did not know the job until a daemon reported it.
-	Foreign     bool   `json:"foreign"`
-	RetainUntil *stamp `json:"retain_until"` // EVICT: earliest time that the trash is emptied
-	CreatedBy   string `json:"created_by"`
-	CreatedAt   stamp  `json:"created_at"`
-	StartedAt   *stamp `json:"started_at"`
-	EndedAt     *stamp `json:"ended_at"`
+	Foreign     bool    `json:"foreign"`
+	RetainUntil *stamp  `json:"retain_until"` // EVICT: earliest time that the trash is emptied
+	Restore     *string `json:"restore"`      // EVICT: asked or done, when a person wants the content back
+	CreatedBy   string  `json:"created_by"`
+	CreatedAt   stamp   `json:"created_at"`
+	StartedAt   *stamp  `json:"started_at"`
+	EndedAt     *stamp  `json:"ended_at"`
 }
 
 func showJob(l *job.Listed) jobPublic {
@@ -104,7 +105,7 @@ func showJob(l *job.Listed) jobPublic {
 		Steps: l.Steps, Attempt: j.Attempt, Failures: j.Failures, Allowance: j.Allowance, Committed: j.Committed, Progress: showProgress(j),
 		Error: showStoredError(j.Error), Revision: j.Revision, Sequence: j.Sequence, Foreign: j.Placeholder,
 		RetainUntil: instant(j.RetainUntil), CreatedBy: j.CreatedBy, CreatedAt: stamp(j.CreatedAt), StartedAt: instant(j.StartedAt),
-		EndedAt: instant(j.EndedAt)}
+		EndedAt: instant(j.EndedAt), Restore: orNull(j.Restore.String())}
 	switch j.State {
 	case pb.JobState_JOB_STATE_WAITING:
 		out.Waiting = &waitPublic{enumText(j.Wait), j.WaitDetail, enumText(j.Kept), instant(j.RetryAt)}

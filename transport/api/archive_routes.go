@@ -88,6 +88,7 @@ func jobRoutes() []route {
 			"of a job or not. `generation` is of the connection that an attempt was made on"}),
 		read("/jobs/{id}/explain", (*API).explainJob, doc{answer: "200 `{summary, sentences, waits_for, next_action, commands}`: every command of the job, as above"}),
 		write("POST", "/jobs/{id}/cancel", (*API).cancelJob, doc{body: "optional `reason`", answer: "200 JobDetail; 409 in a state that does not allow it"}),
+		write("POST", "/jobs/{id}/restore", (*API).restoreJob, doc{body: "optional `reason`", answer: "200 JobDetail of an eviction that puts its content back from the trash: `restore` is `asked`, later `done`, and the job ends as cancelled; 409 when there is nothing to put back"}),
 		write("POST", "/jobs/{id}/retry", (*API).retryJob, doc{body: "optional `attempts` to grant, of the step or of sends, 1..100", answer: "200 JobDetail; 409 in a state that does not allow it"}),
 		write("POST", "/jobs/{id}/resolve", (*API).resolveJob, doc{body: "`decision` resume, complete or abandon; `reason`, which the audit log keeps", answer: "200 JobDetail; 409 when the job is not held"}),
 	}

@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/valid"
 )
 
 func refuseEvent(code pb.ErrorCode, reason string) Verdict { return Verdict{Refuse, code, reason} }
@@ -21,6 +22,12 @@ func Judge(j *Job, a Arrival) Verdict {
 	if !p.Decided || j.reconciling(a.Role) { // 4.1
 		return dropEvent("the job is not decided at the daemon")
 	}
+	if j.leftOut(a.Role) {
+		return dropEvent("the job restores and goes on without its target")
+	}
+	if j.ClaimsOtherCommit(a.Role, commitDigest(m)) {
+		return Verdict{Clash, codeCommit, OtherCommit}
+	}
 	if v, done := repeated(a); done {
 		return v
 	}
@@ -33,6 +40,9 @@ func Judge(j *Job, a Arrival) Verdict {
 	v := judgeLease(j, p, a)
 	if v.Ruling == Refuse && j.State == manual { // nothing is commanded
 		return dropEvent("held for a person: " + v.Reason)
+	}
+	if v.Ruling == Clash && j.State == manual && j.Code == v.Code { // the daemon repeats what is not acknowledged
+		return dropEvent("held for a person already")
 	}
 	return v
 }
@@ -93,7 +103,7 @@ func judgeCursor(j *Job, p *Participant, r *Command, m *pb.JobEvent, sequence ui
 	case m.GetCommitted() && !p.Committed && !j.commitSent(r.Role):
 		return Verdict{Clash, codeCommit, "the daemon commits and was never told to"}
 	}
-	return Verdict{Ruling: Accept}
+	return j.Record.judge(m)
 }
 
 // revisionStep is how far an event moves the revision (2.8, field 4).
@@ -133,25 +143,4 @@ func judgeKind(j *Job, r *Command, m *pb.JobEvent) Verdict {
 }
 
 // proves reports whether evidence is of the step.
-func proves(e *pb.StepEvidence, step pb.JobStep) bool { return evidenceStep(e) == step }
-
-// evidenceStep returns the step that evidence belongs to.
-func evidenceStep(e *pb.StepEvidence) pb.JobStep {
-	switch e.GetEvidence().(type) {
-	case *pb.StepEvidence_Stage:
-		return pb.JobStep_JOB_STEP_STAGE
-	case *pb.StepEvidence_Transfer:
-		return pb.JobStep_JOB_STEP_TRANSFER
-	case *pb.StepEvidence_Materialize:
-		return pb.JobStep_JOB_STEP_MATERIALIZE
-	case *pb.StepEvidence_Verify:
-		return pb.JobStep_JOB_STEP_VERIFY
-	case *pb.StepEvidence_Commit:
-		return pb.JobStep_JOB_STEP_COMMIT
-	case *pb.StepEvidence_Release:
-		return pb.JobStep_JOB_STEP_RELEASE
-	case *pb.StepEvidence_Purge:
-		return pb.JobStep_JOB_STEP_PURGE
-	}
-	return noStep
-}
+func proves(e *pb.StepEvidence, step pb.JobStep) bool { return valid.EvidenceStep(e) == step }

@@ -42,7 +42,7 @@ func (c *change) acked(e Acked) error {
 			c.closeLease(r)
 			return nil
 		}
-		if !over { // a lease that is settled or retired by now has nothing more to say
+		if !over && !c.job.leftOut(r.Role) { // a lease that is settled or retired by now has nothing more to say
 			c.accepted(r, p, e.Cursor)
 		}
 	case pb.AckStatus_ACK_STATUS_REJECTED:
@@ -150,6 +150,7 @@ func (c *change) rejected(r *Command, p *Participant) {
 	j := &c.job
 	refused := &Refused{Kind: r.Kind, Disposition: r.Disposition, Expected: r.Expected, Retires: r.Retires, Code: r.Code}
 	switch s := j.effective(); {
+	case j.leftOut(r.Role):
 	case terminal(s):
 		if r.Code == codeNotFound { // nothing is left to end there
 			c.closed(p)

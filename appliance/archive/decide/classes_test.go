@@ -382,7 +382,7 @@ func stuck(j *Job, role pb.ParticipantRole) string {
 			}
 		}
 	case running, stalled:
-		if executing(j) != 1 {
+		if executing(j) != 1 && !j.AwaitsTargetCheck() {
 			return "RUNNING without an ExecuteStep"
 		}
 	case cancelling:

@@ -111,6 +111,8 @@ func (d *decision) stray() []uuid.UUID {
 		switch {
 		case r == nil || r.Role != d.p.Role || !r.isLease(): // 4.3: unknown to control
 			out = append(out, id)
+		case r.Step == purge && open: // a go-ahead would let it go on, on a proof from before the interruption
+			out = append(out, id)
 		case r.open(): // 4.3: acknowledged, open: keep, or wait for the event
 		case r.Lease == leaseSettled && (!open || undoing): // 4.3: closed | settled; a CancelJob closed it
 		default: // 4.3: retired or superseded; rejected, or closed here and open there
@@ -124,7 +126,10 @@ func (d *decision) stray() []uuid.UUID {
 // goes out by itself; withdrawn rows stay as they are; rows without attempts make the job wait.
 func (d *decision) inFlight() {
 	d.each(d.p.Role, func(r *Command) {
-		if r.Status == Sent && (r.isLease() || r.Kind == archive.AssignJob) {
+		switch {
+		case r.Step == purge && r.unacked(): // its proof is from before the interruption
+			d.withdraw(r)
+		case r.Status == Sent && (r.isLease() || r.Kind == archive.AssignJob):
 			d.do(Resend{r.ID})
 		}
 	})

@@ -21,6 +21,8 @@ type (
 	OperatorResume  struct{}
 	OperatorAccept  struct{}
 	OperatorAbandon struct{}
+	// OperatorRestore: a person wants released content back from the trash.
+	OperatorRestore struct{}
 
 	// ChecksPassed: the preflight passed; Definition is the digest of the definition to write.
 	ChecksPassed struct{ Definition string }
@@ -29,6 +31,12 @@ type (
 		Code pb.ErrorCode
 		Wait pb.WaitReason
 	}
+
+	// TargetChecked answers CheckTarget. Without a Code the target holds the content, complete and as it was last read; a
+	// retryable one means that it could not tell.
+	TargetChecked struct{ Code pb.ErrorCode }
+	// TimePassed: a fact of the job that depends on time may have changed.
+	TimePassed struct{}
 
 	// Acked: an acknowledgement was stored. Status is ACCEPTED, REJECTED or CONFLICT; a DUPLICATE counts as what was
 	// answered first.
@@ -86,6 +94,9 @@ func (OperatorGrant) event()   {}
 func (OperatorResume) event()  {}
 func (OperatorAccept) event()  {}
 func (OperatorAbandon) event() {}
+func (OperatorRestore) event() {}
+func (TargetChecked) event()   {}
+func (TimePassed) event()      {}
 func (ChecksPassed) event()    {}
 func (ChecksFailed) event()    {}
 func (Acked) event()           {}

@@ -17,9 +17,7 @@ func EventOf(role pb.ParticipantRole, m *pb.JobEvent, before *pb.Progress) (Happ
 	}
 	h := Happened{Role: role, Command: id, Kind: m.GetKind(), Step: m.GetStep(), Position: Position{m.GetResultingRevision(), m.GetSequence()},
 		Committed: m.GetCommitted(), Code: m.GetError().GetCode(), Moved: m.GetProgress() != nil && archive.Moved(before, m.GetProgress())}
-	if m.GetKind() == stepCompleted && archive.Commits(m.GetStep()) {
-		h.CommitEvidence = archive.EvidenceDigest(m.GetEvidence())
-	}
+	h.CommitEvidence = commitDigest(m)
 	return h, nil
 }
 
@@ -92,10 +90,13 @@ func (c *change) stepCompleted(r *Command) {
 	j := &c.job
 	c.closeLease(r)
 	c.do(StoreEvidence{r.Step})
-	if r.Step == j.Step() {
+	switch r.Step { // neither: the VERIFY before a PURGE
+	case restoreStep:
+		j.Restore = Restored
+	case archive.StepAt(j.Operation, j.Completed):
 		j.Completed++
-		j.StepAttempt, j.Failures, j.Allowance = 0, 0, archive.StepAttempts
 	}
+	j.StepAttempt, j.Failures, j.Allowance = 0, 0, archive.StepAttempts
 	switch j.effective() {
 	case cancelling, manual: // events of an open lease | stored, no next step
 	default:
@@ -107,6 +108,8 @@ func (c *change) stepFailed(e Happened) {
 	j := &c.job
 	switch s := j.effective(); {
 	case s == cancelling || s == manual: // stored; no next step
+	case !archive.Retryable(e.Code) && e.Step == verify && j.Step() == purge:
+		c.holdLastCopy(e.Code)
 	case !archive.Retryable(e.Code) && j.Committed:
 		// RUNNING, STALLED | STEP_FAILED permanent, committed | MANUAL | reservation kept
 		c.conflict(e.Role, e.Code)

@@ -35,6 +35,10 @@ func (c *change) advance(e Event) error {
 		return c.endByPerson(completed, AcceptedAs)
 	case OperatorAbandon:
 		return c.endByPerson(failed, Abandoned)
+	case OperatorRestore:
+		return c.restoreJob()
+	case TargetChecked:
+		return c.targetChecked(e)
 	case ChecksPassed:
 		return c.checksPassed(e)
 	case ChecksFailed:
@@ -55,7 +59,7 @@ func (c *change) advance(e Event) error {
 		return c.offline(e)
 	case Cleared:
 		return c.cleared()
-	case RouteLost:
+	case RouteLost, TimePassed:
 		return nil // settle looks at it
 	case Displaced:
 		return c.displaced()
@@ -99,6 +103,8 @@ func (c *change) cancelJob() error {
 		return fault.New(fault.Conflict, "the job is being cancelled already")
 	case j.State == manual || terminal(j.State):
 		return c.refuse("cancelled")
+	case j.Committed && j.Operation == pb.JobOperation_JOB_OPERATION_EVICT && j.Restore == NoRestore:
+		return fault.New(fault.Conflict, "the job is committed: the content is in the trash, and `signalbox jobs restore %s` puts it back", j.ID)
 	case j.Committed:
 		return fault.New(fault.Conflict, "the job is committed: it can only go forward")
 	}
@@ -166,6 +172,8 @@ func (c *change) resumeJob() error {
 	switch {
 	case j.State != manual:
 		return c.refuse("resumed")
+	case j.Restore != NoRestore:
+		return c.restoreJob()
 	case j.Definition == "":
 		return fault.New(fault.Conflict, "the job has no definition here: it can be accepted as completed or abandoned")
 	case j.Undone:
@@ -303,6 +311,9 @@ func (c *change) offline(e Offline) error {
 	}
 	// any active | the client that must act next is offline | WAITING(CLIENT_OFFLINE) | nothing resent
 	p.Online, p.Decided, p.Expecting = false, false, false
+	if j := &c.job; j.PurgeDue() && j.Wait == waitBackoff { // people are told of this wait: let it show its true reason
+		c.unwait()
+	}
 	return nil
 }
 
@@ -347,11 +358,7 @@ func (c *change) eventRefused(e EventRefused) error {
 	case j.reconciling(e.Role):
 		return nil // its answer decides
 	}
-	a := Reconcile{Role: e.Role, Disposition: resume, Authoritative: c.authoritativeOf(p, assigned), Expected: j.Position,
-		Definition: j.Definition, Code: e.Code}
-	if k := p.Reported; k != nil {
-		a.Expected = a.Expected.Max(k.Position)
-	}
+	a := c.resumption(p, e.Code)
 	c.each(e.Role, func(r *Command) {
 		if r.open() {
 			a.Retire = append(a.Retire, r.ID)

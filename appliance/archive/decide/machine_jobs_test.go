@@ -124,6 +124,8 @@ func show(actions []Action) string {
 			out = append(out, "reserve again")
 		case RunChecks:
 			out = append(out, "check")
+		case CheckTarget:
+			out = append(out, "check target")
 		case StoreDefinition:
 			out = append(out, "define")
 		case FollowUp:

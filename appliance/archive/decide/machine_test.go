@@ -80,7 +80,7 @@ func TestEveryRowOfTheMachine(t *testing.T) {
 		{"RUNNING | STEP_COMPLETED, last step", jobIn(running).with(lastStep), happened(stepCompleted, commits), "COMPLETED",
 			"evidence, release, close source, close target, follow up"},
 		{"RUNNING | STEP_COMPLETED, PURGE next", evicting(false), happenedAt(source, release), "WAITING(RETENTION) of RUNNING", "evidence"},
-		{"RUNNING | STEP_COMPLETED, PURGE next, retention over", evicting(true), happenedAt(source, release), "RUNNING", "evidence, execute PURGE 1"},
+		{"RUNNING | STEP_COMPLETED, PURGE next, retention over", evicting(true), happenedAt(source, release), "RUNNING", "evidence, check target"},
 		{"RUNNING | STEP_FAILED retryable, attempts left", jobIn(running), happened(stepFailed, withCode(codeTimeout)), "WAITING(RETRY_BACKOFF) of RUNNING", ""},
 		{"RUNNING | STEP_FAILED retryable, its own reason", jobIn(running), happened(stepFailed, withCode(pb.ErrorCode_ERROR_CODE_ROUTE_NOT_READY)),
 			"WAITING(ROUTE_NOT_READY) of RUNNING", ""},

@@ -21,10 +21,12 @@ const (
 	failed     = pb.JobState_JOB_STATE_FAILED
 	cancelled  = pb.JobState_JOB_STATE_CANCELLED
 
-	noStep   = pb.JobStep_JOB_STEP_UNSPECIFIED
-	transfer = pb.JobStep_JOB_STEP_TRANSFER
-	release  = pb.JobStep_JOB_STEP_RELEASE
-	purge    = pb.JobStep_JOB_STEP_PURGE
+	noStep      = pb.JobStep_JOB_STEP_UNSPECIFIED
+	transfer    = pb.JobStep_JOB_STEP_TRANSFER
+	verify      = pb.JobStep_JOB_STEP_VERIFY
+	release     = pb.JobStep_JOB_STEP_RELEASE
+	purge       = pb.JobStep_JOB_STEP_PURGE
+	restoreStep = pb.JobStep_JOB_STEP_RESTORE
 
 	waitOffline    = pb.WaitReason_WAIT_REASON_CLIENT_OFFLINE
 	waitUnacked    = pb.WaitReason_WAIT_REASON_COMMAND_UNACKED

@@ -35,6 +35,7 @@ const (
 	Row18       Row = "4.2/18"
 	Row19       Row = "4.2/19"
 	RowSnapshot Row = "4.4"
+	RowRestore  Row = "restore" // a person wants released content back, whatever the daemon remembers
 )
 
 // Decide decides about one job at one participant: 4.1, then the rows of 4.3 that record acknowledgements, then the rows
@@ -102,6 +103,10 @@ func (d *decision) decide() Row {
 	d.report()
 	j, p, k := &d.job, d.p, d.k
 	d.endSnapshots()
+	if j.leftOut(p.Role) {
+		p.Decided = true
+		return RowRestore
+	}
 
 	// 4.1: an unacknowledged ReconcileJob is first sent again, not to a new or rolled-back database; without attempts left
 	// the new decision takes its place.
@@ -115,6 +120,9 @@ func (d *decision) decide() Row {
 		d.supersede(r)
 	}
 	d.record()
+	if d.rejoins() {
+		return RowRestore
+	}
 
 	if row := d.conflicts(); row != "" { // rows 1 to 7b
 		return row
@@ -123,7 +131,7 @@ func (d *decision) decide() Row {
 		return d.unlisted() // rows 9 to 11, and 13 for a job that is over on both sides
 	}
 	switch {
-	case k.State == manual && !j.EndedByPerson && !p.Resuming: // row 12
+	case k.State == manual && !j.EndedByPerson && !p.Resuming && j.Restore != Restored: // row 12
 		d.hold(codeManual)
 		return Row12
 	case terminal(j.State): // row 13
@@ -201,7 +209,7 @@ func (d *decision) conflicts() Row {
 		case undefined && !known && !(j.Placeholder && j.State == manual):
 			return d.placeholder() // rows 2 and 3
 		case known: // a person has decided about this claim
-		case k.Committed && (j.State == cancelled || j.State == failed || !j.commitSent(p.Role)):
+		case k.Committed && (j.told() == cancelled || j.State == failed || !j.commitSent(p.Role)):
 			d.claim()
 			d.hold(codeCommit)
 			return Row4
@@ -337,7 +345,7 @@ func (d *decision) over() {
 	var same *Command
 	d.each(p.Role, func(r *Command) {
 		if r.Kind == archive.CloseJob && r.unacked() {
-			if r.Expected == expected && r.Final == j.State && r.Status != Parked {
+			if r.Expected == expected && r.Final == j.told() && r.Status != Parked {
 				same = r
 			} else {
 				d.supersede(r)
@@ -378,8 +386,7 @@ func (d *decision) resume(retire []uuid.UUID, code pb.ErrorCode) {
 		p.Decided = true
 		return
 	}
-	a := Reconcile{Role: p.Role, Disposition: resume, Authoritative: d.authoritative(assigned), Retire: retire,
-		Expected: d.job.Position.Max(k.Position), Definition: d.job.Definition, Code: code}
+	a := d.resumption(p, code, retire...)
 	if d.refusedAgain(resume, a.Expected, retire) {
 		d.hold(d.in.Refused.Code) // no answer to it would be another
 		return
@@ -394,7 +401,7 @@ func (d *decision) abandon(code pb.ErrorCode) {
 
 func (c *change) abandon(p *Participant, code pb.ErrorCode) {
 	final := failed
-	if c.job.State == completed {
+	if c.job.told() == completed {
 		final = completed
 	}
 	a := Reconcile{Role: p.Role, Disposition: abandon, Authoritative: c.authoritativeOf(p, final), Retire: nil,

@@ -47,11 +47,11 @@ func (j *Job) effective() pb.JobState {
 	return j.State
 }
 
-// roles returns the participants of the job in order.
+// roles returns the participants of the job in order, without one that is left out.
 func (j *Job) roles() []pb.ParticipantRole {
 	var out []pb.ParticipantRole
 	for i := range j.Parties {
-		if r := j.Parties[i].Role; r != 0 {
+		if r := j.Parties[i].Role; r != 0 && !j.leftOut(r) {
 			out = append(out, r)
 		}
 	}
@@ -147,7 +147,8 @@ func (j *Job) lastAttempt(step pb.JobStep) uint32 {
 // its terminal event.
 func (j *Job) executing() *Command {
 	for i := range j.Commands {
-		if r := &j.Commands[i]; r.Kind == archive.ExecuteStep && !r.closed() && (r.unacked() || r.EverSent || r.Status == Accepted) {
+		if r := &j.Commands[i]; r.Kind == archive.ExecuteStep && !r.closed() && !j.leftOut(r.Role) &&
+			(r.unacked() || r.EverSent || r.Status == Accepted) {
 			return r
 		}
 	}
@@ -217,12 +218,16 @@ func (c *change) dropRows(role pb.ParticipantRole, kinds ...archive.CommandKind)
 	})
 }
 
+func (c *change) withdraw(r *Command) {
+	r.Status = Withdrawn
+	c.do(Withdraw{r.ID})
+}
+
 // withdrawSteps withdraws the unacknowledged ExecuteStep rows.
 func (c *change) withdrawSteps() {
 	c.each(0, func(r *Command) {
 		if r.Kind == archive.ExecuteStep && r.unacked() {
-			r.Status = Withdrawn
-			c.do(Withdraw{r.ID})
+			c.withdraw(r)
 		}
 	})
 }
@@ -262,7 +267,7 @@ func (c *change) cancel(role pb.ParticipantRole) {
 }
 
 func (c *change) closeJob(role pb.ParticipantRole, expected Position) {
-	a := Close{Role: role, Final: c.job.State, Discard: c.job.State == completed || c.job.Cleanup == discardFiles, Expected: expected}
+	a := Close{Role: role, Final: c.job.told(), Discard: c.job.told() == completed || c.job.Cleanup == discardFiles, Expected: expected}
 	c.do(a)
 	c.add(Command{Role: role, Kind: archive.CloseJob, Final: a.Final, Expected: expected})
 }
@@ -273,6 +278,16 @@ func (c *change) reconcile(a Reconcile) {
 	c.do(a)
 	c.add(Command{Role: a.Role, Kind: archive.ReconcileJob, Disposition: a.Disposition, Position: a.Authoritative.Position,
 		Retires: a.Retire, Expected: a.Expected, Final: a.Authoritative.State})
+}
+
+// resumption is a ReconcileJob RESUME that gives a daemon control's job cursor and retires the leases.
+func (c *change) resumption(p *Participant, code pb.ErrorCode, retire ...uuid.UUID) Reconcile {
+	a := Reconcile{Role: p.Role, Disposition: resume, Authoritative: c.authoritativeOf(p, assigned), Retire: retire,
+		Expected: c.job.Position, Definition: c.job.Definition, Code: code}
+	if k := p.Reported; k != nil {
+		a.Expected = a.Expected.Max(k.Position)
+	}
+	return a
 }
 
 // retireSet returns the ids that a ReconcileJob names: all in the lists of K and every unclosed lease of the daemon.

@@ -12,8 +12,8 @@ import (
 func derived(r pb.WaitReason) bool { return r == waitOffline || r == waitUnacked || r == waitReconcile }
 
 // settle brings the job to rest after a change: it leaves and enters WAITING, commands what comes next and ends the job.
-// Every state that control acts in (ASSIGNING, RUNNING, CANCELLING) either has a command on its way, an open lease, or a
-// reason to wait.
+// Every state that control acts in (ASSIGNING, RUNNING, CANCELLING) either has a command on its way, an open lease, a check
+// of the target under way, or a reason to wait.
 func (c *change) settle() {
 	for c.settleOnce() {
 	}
@@ -88,6 +88,9 @@ func (c *change) actors(state pb.JobState) []pb.ParticipantRole {
 	case running, stalled:
 		if r := j.executing(); r != nil {
 			return []pb.ParticipantRole{r.Role}
+		}
+		if j.PurgeDue() {
+			return j.roles()
 		}
 		if _, role, ok := NextStep(j); ok {
 			return []pb.ParticipantRole{role}
@@ -182,6 +185,11 @@ func (c *change) settleAssigning() bool {
 func (c *change) settleRunning() bool {
 	j := &c.job
 	step, role, more := NextStep(j)
+	if j.Restore == Restored {
+		j.Code = codeNone
+		c.end(cancelled)
+		return false
+	}
 	if !more {
 		c.end(completed)
 		return false
@@ -194,16 +202,8 @@ func (c *change) settleRunning() bool {
 			c.wait(waitRoute, codeNone)
 			return false
 		}
-		if r.unconfirmed() {
-			// It may have arrived: another ExecuteStep is allowed only once its retirement is acknowledged (2.6).
-			p := j.Party(r.Role)
-			a := Reconcile{Role: r.Role, Disposition: resume, Authoritative: c.authoritativeOf(p, assigned), Expected: j.Position,
-				Definition: j.Definition, Code: codeLease}
-			if k := p.Reported; k != nil {
-				a.Expected = a.Expected.Max(k.Position)
-			}
-			a.Retire = append(a.Retire, r.ID)
-			c.reconcile(a)
+		if r.unconfirmed() || r.Step == purge && (j.Restore != NoRestore || !j.Party(target).Online) {
+			c.takeBack(r)
 			return true
 		}
 		return false
@@ -211,7 +211,7 @@ func (c *change) settleRunning() bool {
 	switch {
 	case step == release && !j.VerifyFresh && !j.Committed:
 		// 3.2: the evidence expired before RELEASE started; VERIFY comes again first.
-		j.Completed, _ = archive.Position(j.Operation, pb.JobStep_JOB_STEP_VERIFY)
+		j.Completed, _ = archive.Position(j.Operation, verify)
 		j.Failures, j.Allowance = 0, archive.StepAttempts
 		return true
 	case step == transfer && j.RouteDown: // 3.2, 6.3: running ones go on; new ones wait
@@ -220,9 +220,22 @@ func (c *change) settleRunning() bool {
 	case step == purge && !j.RetentionOver:
 		c.wait(waitRetention, codeNone)
 		return false
+	case step == purge:
+		c.proveTarget()
+		return false
 	}
 	c.execute(role, step)
 	return false
+}
+
+// takeBack ends an ExecuteStep. If it may have arrived, another one is allowed only once its retirement is acknowledged (2.6).
+func (c *change) takeBack(r *Command) {
+	if r.unacked() {
+		c.withdraw(r)
+	}
+	if r.unclosed() {
+		c.reconcile(c.resumption(c.party(r.Role), codeLease, r.ID))
+	}
 }
 
 // routeAwaited reports whether the row is a TRANSFER that waits for the route: one that was sent is not taken back.

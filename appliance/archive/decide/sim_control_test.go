@@ -107,6 +107,9 @@ func (c *control) advance(e Event) bool {
 		return false
 	}
 	c.log("  event %T%+v in %s(%s) -> %s(%s,%s)", e, e, stateText(j.State), stateText(j.Kept), stateText(next.State), stateText(next.Kept), next.Wait)
+	if e != (TargetChecked{}) || j.Restore != NoRestore {
+		c.noPurge(actions)
+	}
 	c.apply(next, actions)
 	return true
 }
@@ -124,6 +127,7 @@ func (c *control) decide(in Input) {
 	c.log("  decide role %d K=%+v new=%v rolled=%v refused=%+v: row %s -> %s(%s,%s)", in.Role, in.K, in.NewEpoch, in.RolledBack, in.Refused, out.Row,
 		stateText(out.Job.State), stateText(out.Job.Kept), out.Job.Wait)
 	c.rows[out.Row]++
+	c.noPurge(out.Actions)
 	if out.Row == Row19 || out.Row == RowForeign && in.K != nil {
 		c.problem("row %s", out.Row)
 	}
@@ -132,6 +136,15 @@ func (c *control) decide(in Input) {
 	}
 	if out.Row != RowForeign {
 		c.apply(out.Job, out.Actions)
+	}
+}
+
+// noPurge is the first invariant: nothing but a copy that was just found at the target has the trash emptied.
+func (c *control) noPurge(actions []Action) {
+	for _, a := range actions {
+		if x, ok := a.(Execute); ok && x.Step == purge {
+			c.problem("a PURGE without a proof")
+		}
 	}
 }
 

@@ -444,6 +444,8 @@ func modelEvidence(l *modelLease) *pb.StepEvidence {
 		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Commit{Commit: &pb.CommitEvidence{CommitId: id}}}
 	case pb.JobStep_JOB_STEP_RELEASE:
 		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Release{Release: &pb.ReleaseEvidence{ReleasedResourceId: id}}}
+	case restoreStep:
+		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Restore{Restore: &pb.RestoreEvidence{}}}
 	}
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Purge{Purge: &pb.PurgeEvidence{}}}
 }

@@ -111,10 +111,21 @@ func (s *sim) step(faults bool) {
 			s.checks(faults)
 		} else if j != nil && j.State == pending {
 			s.control.advance(OperatorStart{})
+		} else if j != nil && j.State == running && j.Step() == purge {
+			s.checkTarget(faults)
 		}
 	case faults:
 		s.fault(d, l)
 	}
+}
+
+// checkTarget answers for the copy that stays, which may be lost at any time.
+func (s *sim) checkTarget(faults bool) {
+	found := codeNone
+	if faults {
+		found = []pb.ErrorCode{codeNone, codeBusy, codeNotFound}[s.rng.IntN(3)]
+	}
+	s.control.advance(TargetChecked{found})
 }
 
 func (s *sim) checks(faults bool) {
@@ -191,6 +202,8 @@ func (s *sim) fault(d *model, l *link) {
 		c.restart()
 	case n == 22 && s.rng.IntN(6) == 0:
 		c.advance(OperatorCancel{})
+	case n == 33:
+		c.advance(OperatorRestore{})
 	case n == 23:
 		if j := c.db.job; j != nil && j.State == waiting {
 			c.advance(OperatorGrant{2})
@@ -226,6 +239,9 @@ func (s *sim) fault(d *model, l *link) {
 // person takes one of the decisions that end MANUAL.
 func (s *sim) person() {
 	if j := s.control.db.job; j == nil || j.State != manual {
+		return
+	}
+	if s.rng.IntN(3) == 0 && s.control.advance(OperatorRestore{}) {
 		return
 	}
 	switch s.rng.IntN(3) {
@@ -423,7 +439,7 @@ func TestSimulation(t *testing.T) {
 			t.Errorf("no job ended %s: the simulation tries too little", stateText(state))
 		}
 	}
-	for _, row := range []Row{RowResend, Row1a, Row3, Row4, Row5, Row7a, Row7b, Row9, Row10, Row11, Row12, Row13, Row13a, Row14, Row16, Row17} {
+	for _, row := range []Row{RowResend, Row1a, Row3, Row4, Row5, Row7a, Row7b, Row9, Row10, Row11, Row12, Row13, Row13a, Row14, Row16, Row17, RowRestore} {
 		if rows[row] == 0 {
 			t.Errorf("row %s was never reached: the simulation tries too little", row)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/valid"
 )
 
 // ValidateSnapshot checks a snapshot of a participant whose cursor is ahead of control's (4.4). The events of a valid one
@@ -185,7 +186,7 @@ func (v *snapshotCheck) lease(id uuid.UUID) string {
 // evidence compares the snapshot's latest evidence of a step with that of the event, and with what control has stored.
 func (v *snapshotCheck) evidence(m *pb.JobEvent) string {
 	for _, e := range v.s.Evidence {
-		if evidenceStep(e) == m.GetStep() && archive.EvidenceDigest(e) != archive.EvidenceDigest(m.GetEvidence()) && v.latest(m) {
+		if valid.EvidenceStep(e) == m.GetStep() && archive.EvidenceDigest(e) != archive.EvidenceDigest(m.GetEvidence()) && v.latest(m) {
 			return "the evidence of a step is not that of its event"
 		}
 	}
@@ -217,7 +218,7 @@ func (v *snapshotCheck) finish(p *Participant, fresh int) string {
 			continue
 		}
 		for _, e := range v.s.Evidence {
-			if evidenceStep(e) == step && !v.completedAnew(step) && archive.EvidenceDigest(e) != archive.EvidenceDigest(stored) {
+			if valid.EvidenceStep(e) == step && !v.completedAnew(step) && archive.EvidenceDigest(e) != archive.EvidenceDigest(stored) {
 				return "the evidence of a step differs from control's copy"
 			}
 		}

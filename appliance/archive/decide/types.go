@@ -121,20 +121,22 @@ type Job struct {
 	Outcome pb.JobState   // CANCELLING: CANCELLED or FAILED
 	Code    pb.ErrorCode  // why FAILED, CANCELLING or MANUAL; the last failure while WAITING
 
-	Position             // the job's own revision and last event sequence
-	Completed     int    // completed steps; the index of the active one
-	StepAttempt   uint32 // highest step_attempt of the active step
-	Failures      uint32 // of the active step, counted against the allowance
-	Allowance     uint32 // archive.StepAttempts unless a person granted more
-	Committed     bool   // any participant's flag; never goes back to false
-	Undone        bool   // a participant has undone its part, or may have
-	EndedByPerson bool   // terminal by an operator's decision
+	Position              // the job's own revision and last event sequence
+	Completed     int     // completed steps; the index of the active one
+	StepAttempt   uint32  // highest step_attempt of the active step
+	Failures      uint32  // of the active step, counted against the allowance
+	Allowance     uint32  // archive.StepAttempts unless a person granted more
+	Committed     bool    // any participant's flag; never goes back to false
+	Undone        bool    // a participant has undone its part, or may have
+	EndedByPerson bool    // terminal by an operator's decision
+	Restore       Restore // EVICT: whether a person wants the content back
 
 	// Facts that the caller looks up before each call.
-	RetentionOver bool // EVICT: the time before PURGE is over
-	VerifyFresh   bool // EVICT: the VERIFY evidence is younger than max_verify_age
-	RouteDown     bool // the step TRANSFER is still to come and the route is not ready for it
-	OldCopy       bool // control found that it runs an old copy of its database (4.6)
+	RetentionOver bool   // EVICT: the time before PURGE is over
+	VerifyFresh   bool   // EVICT: the VERIFY evidence is younger than max_verify_age
+	RouteDown     bool   // the step TRANSFER is still to come and the route is not ready for it
+	OldCopy       bool   // control found that it runs an old copy of its database (4.6)
+	Record        Record // needed to judge evidence only
 
 	Parties  [2]Participant // by role: source, target
 	Commands []Command      // all of the job, in the order they were made
@@ -166,7 +168,7 @@ func (j *Job) Command(id uuid.UUID) *Command {
 }
 
 // Step returns the active step, UNSPECIFIED when all are completed.
-func (j *Job) Step() pb.JobStep { return archive.StepAt(j.Operation, j.Completed) }
+func (j *Job) Step() pb.JobStep { return j.Restore.Step(archive.StepAt(j.Operation, j.Completed)) }
 
 // Action is one thing to write in the transaction of a decision, in the order of the list. The concrete types follow.
 type Action interface{ action() }
@@ -249,6 +251,8 @@ type (
 	StoreDefinition struct{}
 	// RunChecks: the preflight is to run (again).
 	RunChecks struct{}
+	// CheckTarget: fetch the content tree of the copy that stays, and answer with TargetChecked.
+	CheckTarget struct{}
 	// Reserve: take the reservations of the job.
 	Reserve struct{}
 	// ReserveAgain: a terminal job became MANUAL: take its reservations back. A job that holds one since gets the event
@@ -291,6 +295,7 @@ func (DropAside) action()       {}
 func (MakePlaceholder) action() {}
 func (StoreDefinition) action() {}
 func (RunChecks) action()       {}
+func (CheckTarget) action()     {}
 func (Reserve) action()         {}
 func (ReserveAgain) action()    {}
 func (Release) action()         {}
@@ -311,6 +316,7 @@ const (
 	AcceptedAs      Decision = "job.complete" // accepted as completed
 	Abandoned       Decision = "job.abandon"
 	Granted         Decision = "job.grant"
+	RestoreAsked    Decision = "job.restore"
 )
 
 // Refused is the ReconcileJob or other command whose rejection made a new decision necessary.

@@ -56,6 +56,9 @@ func (e *Engine) CommandAcked(ctx command.Tx, link archive.Link, row command.Row
 	if err := b.advance(what, c); err != nil {
 		return err
 	}
+	if err := b.compareCommit(b.at(row.Daemon.No).Role, ack.GetCursor().GetCommitEvidenceSha256()); err != nil {
+		return err
+	}
 	if row.Kind == archive.RequestJobSnapshot && row.State == command.Accepted && b.row.State == stateWaiting &&
 		b.row.Wait == waitReconcile {
 		b.row.RetryAt = tx.Now().Add(e.o.SnapshotWait)
@@ -72,6 +75,17 @@ func (e *Engine) CommandAcked(ctx command.Tx, link archive.Link, row command.Row
 	}
 	b.done()
 	return nil
+}
+
+// compareCommit holds the job when the cursor of an acknowledgement names another commit than control has stored.
+func (b *book) compareCommit(role pb.ParticipantRole, digest string) error {
+	if digest == "" {
+		return nil
+	}
+	if err := b.current(); err != nil || !b.view.ClaimsOtherCommit(role, digest) {
+		return err
+	}
+	return b.contradicted(role, pb.ErrorCode_ERROR_CODE_COMMIT_CONFLICT, decide.OtherCommit)
 }
 
 // calm reports whether actions do nothing but let things go on as they were.

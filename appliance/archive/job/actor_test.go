@@ -57,7 +57,7 @@ func (a *actor) tryRegister() error {
 	req := &pb.RegisterRequest{ProtocolVersion: &pb.ProtocolVersion{Major: 2}, ClientId: a.id.String(), ClientName: a.name,
 		Role: pb.ClientRole_CLIENT_ROLE_SOURCE_AND_TARGET, ConnectionInstanceId: uuid.NewString(), StateEpoch: a.epoch.String(),
 		OfferedLimits: &pb.Limits{MaxEnvelopeBytes: 1 << 20, MaxChunkEntries: 500, MaxOutboundEnvelopes: 256, MaxOutboundBytes: 8 << 20,
-			MaxActiveCursors: 256}, Software: "test", LastGeneration: a.last}
+			MaxActiveCursors: 256}, Software: "test", LastGeneration: a.last, Capabilities: []string{archive.CapRestore}}
 	for _, p := range a.jobs {
 		if !p.ended {
 			req.ActiveJobs = append(req.ActiveJobs, proto.CloneOf(p.cursor))
@@ -344,6 +344,8 @@ func (a *actor) evidence(jobID uuid.UUID, step pb.JobStep) *pb.StepEvidence {
 		e.Evidence = &pb.StepEvidence_Release{Release: &pb.ReleaseEvidence{ReleasedResourceId: "film", TrashEntries: 1}}
 	case pb.JobStep_JOB_STEP_PURGE:
 		e.Evidence = &pb.StepEvidence_Purge{Purge: &pb.PurgeEvidence{EntriesRemoved: 1}}
+	case pb.JobStep_JOB_STEP_RESTORE:
+		e.Evidence = &pb.StepEvidence_Restore{Restore: &pb.RestoreEvidence{Files: 1}}
 	}
 	return e
 }

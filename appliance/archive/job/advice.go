@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/decide"
 )
 
 // advice names the one next action of a person for a job (product rule P6), with a command line that works as it stands, but
@@ -24,7 +25,11 @@ func (b *book) advice(d Detail) (string, error) {
 		return b.does("Look at the daemon, its disk and its mounts: %s. The job goes on when bytes move again.", "daemons show",
 			b.daemonIn(stateRunning)), nil
 	case stateWaiting:
-		return b.adviceWait(d)
+		advice, err := b.adviceWait(d)
+		if j.Restore == decide.NoRestore && b.view.MayRestore() == nil {
+			advice += b.does(" To have the content back instead: %s.", "jobs restore")
+		}
+		return advice, err
 	case stateManual:
 		return b.adviceManual(d), nil
 	case stateCompleted, stateCancelled:
@@ -118,6 +123,14 @@ func (b *book) adviceManual(d Detail) string {
 		resumes = resumes && !s.Closed && !isTerminal(at) && at != stateCancelling && s.State != stateCancelled && s.State != stateCancelling
 	}
 	id := b.row.ID.String()
+	switch restores := b.view.MayRestore() == nil; {
+	case restores && b.row.Restore != decide.NoRestore:
+		return b.does("Put right what is in the way, then: %s.", "jobs restore") +
+			b.does(" Or end the job and leave every file where it is: %s.", "jobs resolve", id, "--abandon --reason 'WHY'")
+	case restores && resumes:
+		return b.does("Put the content back at the source: %s.", "jobs restore") + b.does(" Or put right what is wrong, then go on with "+
+			"the eviction: %s; --complete or --abandon in the place of --resume end it and leave the trash to you.", "jobs resolve", id, "--resume --reason 'WHY'")
+	}
 	if !resumes {
 		return b.does("Look at the content on both sides, then decide: %s, or --complete in the place of --abandon if the job's work is there.",
 			"jobs resolve", id, "--abandon --reason 'WHY'")

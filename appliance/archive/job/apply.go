@@ -63,6 +63,9 @@ func (b *book) apply(out decide.Outcome, c cause) error {
 			return err
 		}
 	}
+	if err := b.alertPurge(out); err != nil {
+		return err
+	}
 	if err := b.writeRows(before); err != nil {
 		return err
 	}
@@ -91,7 +94,7 @@ func (b *book) take(v decide.Job, c cause) error {
 	j.State, j.Kept, j.Wait, j.Outcome = v.State, v.Kept, v.Wait, v.Outcome
 	j.Revision, j.Sequence = int64(v.Revision), int64(v.Sequence)
 	j.Position, j.Attempt, j.Failures, j.Allowance = v.Completed, int(v.StepAttempt), int(v.Failures), int(v.Allowance)
-	j.Committed, j.Undone, j.ByPerson = v.Committed, v.Undone, v.EndedByPerson
+	j.Committed, j.Undone, j.ByPerson, j.Restore = v.Committed, v.Undone, v.EndedByPerson, v.Restore
 	switch {
 	case v.Code == codeNone:
 		j.Error = nil
@@ -173,7 +176,11 @@ func (b *book) timeOf(was Job, c cause) error {
 	j.RetryAt, j.WaitDetail = time.Time{}, waitText(c.detail)
 	switch j.Wait {
 	case waitBackoff, waitBackend, waitRoute:
-		j.RetryAt = now.Add(max(b.e.delay(j.Failures, b.e.o.RetryCap), c.detail.GetRetryAfter().AsDuration()))
+		pause := b.e.delay(j.Failures, b.e.o.RetryCap)
+		if b.view.AwaitsTargetCheck() { // no step has failed, so nothing is counted: the pause grows with the time
+			pause = max(pause, min(now.Sub(b.row.RetainUntil)/2, b.e.o.RetryCap))
+		}
+		j.RetryAt = now.Add(max(pause, c.detail.GetRetryAfter().AsDuration()))
 	case waitSpace:
 		j.RetryAt = now.Add(max(b.e.o.SpaceEvery, b.e.delay(max(j.Attempt, j.Failures), b.e.o.SpaceCap)))
 	case waitRetention:
@@ -246,6 +253,9 @@ func (b *book) act(a decide.Action, c cause) error {
 		return nil // done before the rows were written
 	case decide.RunChecks:
 		b.ends = append(b.ends, b.runChecks)
+		return nil
+	case decide.CheckTarget:
+		b.askTarget()
 		return nil
 	case decide.Reserve:
 		return nil // runChecks does it, since it may find that it has to wait
@@ -429,6 +439,9 @@ func (b *book) alert(a decide.Alert, c cause) error {
 	}
 	if words == "" {
 		words = c.what
+	}
+	if a.Kind == archive.AlertLastCopy {
+		return b.alertLastCopy(words)
 	}
 	return b.e.daemons.RaiseAlert(b.tx, a.Kind, daemonNo, b.row.No, words)
 }

@@ -144,6 +144,7 @@ func (b *book) refresh() (err error) {
 	v.Position = decide.Position{Revision: uint64(j.Revision), Sequence: uint64(j.Sequence)}
 	v.Completed, v.StepAttempt, v.Failures, v.Allowance = j.Position, uint32(j.Attempt), uint32(j.Failures), uint32(j.Allowance)
 	v.Committed, v.Undone, v.EndedByPerson = j.Committed, j.Undone, j.ByPerson
+	v.Restore = j.Restore
 	v.OldCopy = !b.hold.IsZero()
 	if v.Carrier, err = b.carrier(); err != nil {
 		return err
@@ -196,10 +197,13 @@ func (b *book) lookUp(v *decide.Job) error {
 	verified, ok, err := b.rtx.JobProof(b.row.No, int32(pb.JobStep_JOB_STEP_VERIFY))
 	age := now.Sub(verified.At)
 	v.VerifyFresh = ok && age >= 0 && age < verifyAge(b.def) // of the future: by a clock that was set back since
+	if v.Step() == pb.JobStep_JOB_STEP_PURGE && b.doubted(verified) {
+		v.VerifyFresh = false
+	}
 	return err
 }
 
-// verifyAge is how long the verification before a RELEASE counts.
+// verifyAge is how long the verification before a RELEASE or a PURGE counts.
 func verifyAge(def *pb.JobDefinition) time.Duration {
 	if d := def.GetEviction().GetMaxVerifyAge(); d != nil {
 		return d.AsDuration()

@@ -47,6 +47,12 @@ type Routes interface {
 	Reconciled(tx ReadTx, routeNo, daemonNo int64) (bool, error)
 }
 
+// People are those who do not look at alerts. It is implemented above this package.
+type People interface {
+	// Tell has a message about the job sent once the transaction has committed.
+	Tell(tx Tx, job uuid.UUID, title, text string) error
+}
+
 // Observer counts. Its methods are called after COMMIT and must not block.
 type Observer interface {
 	Accepted(kind pb.JobEventKind)
@@ -83,6 +89,7 @@ type Parts struct {
 	Preflight Preflight
 	Storage   StorageCheck
 	Routes    Routes
+	People    People
 }
 
 // Options of an Engine. Zero fields take the defaults.
@@ -141,6 +148,7 @@ type Engine struct {
 	preflight Preflight
 	storage   StorageCheck
 	routes    Routes
+	people    People
 	clock     clock.Clock
 	observer  Observer
 	o         Options
@@ -160,7 +168,7 @@ type Engine struct {
 func New(p Parts, o Options) *Engine {
 	o.setDefaults()
 	e := &Engine{st: p.Store, commands: p.Commands, daemons: p.Daemons, audit: p.Audit, hub: p.Hub, preflight: p.Preflight,
-		storage: p.Storage, routes: p.Routes, clock: o.Clock, observer: o.Observer, o: o, started: o.Clock.Now()}
+		storage: p.Storage, routes: p.Routes, people: p.People, clock: o.Clock, observer: o.Observer, o: o, started: o.Clock.Now()}
 	e.acks.init()
 	e.parts.init()
 	e.timer.init()

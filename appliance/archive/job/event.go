@@ -103,6 +103,11 @@ func (b *book) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, error
 		return decide.Verdict{}, err
 	}
 	a.Aside = len(asides)
+	if m.GetEvidence() != nil {
+		if err := b.readRecord(); err != nil {
+			return decide.Verdict{}, err
+		}
+	}
 	v := decide.Judge(&b.view, a)
 	switch v.Ruling {
 	case decide.Accept:
@@ -117,6 +122,14 @@ func (b *book) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, error
 		return v, b.clashed(p, m, v)
 	}
 	return v, nil
+}
+
+// readRecord adds to the view what evidence is held against. Few decisions need it, so refresh does not read it.
+func (b *book) readRecord() error {
+	proofs, err := b.proofs()
+	b.view.Record = decide.Record{Definition: b.def, Staged: proofs[pb.JobStep_JOB_STEP_STAGE].evidence.GetStage(),
+		Verified: proofs[pb.JobStep_JOB_STEP_VERIFY].evidence}
+	return err
 }
 
 func isProgress(k pb.JobEventKind) bool {
@@ -199,7 +212,11 @@ func (b *book) progressed(m *pb.JobEvent) (before *pb.Progress, err error) {
 	if archive.Moved(before, next) {
 		b.row.MovedAt = b.tx.Now()
 	}
-	b.row.Permille = int(archive.OverallPermille(b.row.Operation, b.row.Position, next.GetFractionComplete()))
+	fraction := next.GetFractionComplete()
+	if m.GetStep() == pb.JobStep_JOB_STEP_VERIFY && b.view.PurgeDue() && !isProgress(m.GetKind()) {
+		fraction = 0 // the reading before the PURGE has ended, and the step itself is still to come
+	}
+	b.row.Permille = int(archive.OverallPermille(b.row.Operation, b.row.Position, fraction))
 	return before, nil
 }
 
@@ -291,6 +308,11 @@ func (b *book) clashed(p *Participant, m *pb.JobEvent, v decide.Verdict) error {
 		"command": m.GetCommandId(), "code": codeText(v.Code), "because": v.Reason}); err != nil {
 		return err
 	}
-	detail := &pb.ErrorDetail{Code: v.Code, Retryable: archive.Retryable(v.Code), Message: v.Reason}
-	return b.advance(decide.ConflictSeen{Role: p.Role, Code: v.Code}, cause{what: v.Reason, detail: detail})
+	return b.contradicted(p.Role, v.Code, v.Reason)
+}
+
+// contradicted holds the job for a person.
+func (b *book) contradicted(role pb.ParticipantRole, code pb.ErrorCode, reason string) error {
+	detail := &pb.ErrorDetail{Code: code, Retryable: archive.Retryable(code), Message: reason}
+	return b.advance(decide.ConflictSeen{Role: role, Code: code}, cause{what: reason, detail: detail})
 }

@@ -65,8 +65,19 @@ func (b *book) followUp() error {
 	return nil
 }
 
-// expire takes an unanswered RELEASE back whose verification has become too old; the job verifies again (daemon protocol
-// 3.2).
+// expired reports whether a command gives something up on a proof that has become too old. A RELEASE past its commit point
+// only rolls forward; a PURGE is issued at the moment of its proof.
+func (b *book) expired(c command.Row) bool {
+	switch c.Step {
+	case pb.JobStep_JOB_STEP_RELEASE:
+		return !b.view.VerifyFresh && !b.row.Committed
+	case pb.JobStep_JOB_STEP_PURGE:
+		return b.rtx.Now().Sub(c.IssuedAt).Abs() > archive.PurgeDelay
+	}
+	return false
+}
+
+// expire takes an unanswered command back that has expired; the job proves the target's copy again (daemon protocol 3.2).
 func (e *Engine) expire(ctx context.Context, jobNo int64) error {
 	return e.update(ctx, "job_expire", func(tx Tx) error {
 		row, err := tx.JobByNo(jobNo)
@@ -74,12 +85,11 @@ func (e *Engine) expire(ctx context.Context, jobNo int64) error {
 			return err
 		}
 		b, err := e.load(tx, row)
-		if err != nil || b.view.VerifyFresh {
+		if err != nil {
 			return err
 		}
 		for _, c := range b.cmds {
-			if c.Kind != archive.ExecuteStep || c.Step != pb.JobStep_JOB_STEP_RELEASE || !c.State.Unanswered() ||
-				c.State == command.Parked {
+			if !b.expired(c) || !c.State.Unanswered() || c.State == command.Parked {
 				continue
 			}
 			if err := e.commands.Supersede(tx, c.No); err != nil {
@@ -92,8 +102,7 @@ func (e *Engine) expire(ctx context.Context, jobNo int64) error {
 			if err := b.refresh(); err != nil {
 				return err
 			}
-			// The row is nobody's any more: the machine looks at the job anew and commands VERIFY.
-			if err := b.advance(decide.Exhausted{ID: c.ID}, cause{what: "the verification is too old"}); err != nil {
+			if err := b.advance(decide.TimePassed{}, cause{what: "the verification is too old"}); err != nil {
 				return err
 			}
 			break

@@ -63,6 +63,7 @@ func TestMoveEvictsTheSource(t *testing.T) {
 	r.vault.register()
 	r.run()
 	r.in(id, running)
+	r.proves(id)
 	c := r.nas.one(archive.ExecuteStep)
 	if p := c.GetExecuteStep().GetPurge(); p.GetNotBefore().AsTime() != d.RetainUntil || len(p.GetReleaseEvidenceSha256()) != 64 {
 		t.Fatalf("%v", p)
@@ -81,6 +82,7 @@ func TestPermanentFailureAfterReleaseIsHeld(t *testing.T) {
 	r.nas.step(id, release)
 	r.clk.Advance(archive.DefaultTrashRetention)
 	r.run()
+	r.proves(id)
 	r.nas.accept(r.nas.one(archive.ExecuteStep))
 	r.nas.does(id, startedEvent)
 	r.nas.does(id, failedEvent, failing(pb.ErrorCode_ERROR_CODE_READ_ERROR))
@@ -135,6 +137,7 @@ func TestVerificationExpiresWhileReleaseWaits(t *testing.T) {
 	r.nas.nothing()
 	r.vault.step(id, verify)
 	r.nas.step(id, release)
+	r.run()
 	r.nas.step(id, purge) // nothing is retained
 	r.in(id, completed)
 }

@@ -2,6 +2,7 @@ package job
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,9 @@ func (b *book) explain(d Detail) (x Explanation, err error) {
 		if c := heldBack(d); c != nil {
 			x.Summary = fmt.Sprintf("Step %s is to begin (%d of %d), and its command is held back.", step, j.Position+1, max(len(d.Steps), 1))
 		}
+		if b.view.PurgeDue() && slices.Contains(b.actors(stateRunning), roleTarget) {
+			x.Summary = "The retention is over: the target proves its copy again before the trash is emptied."
+		}
 		if j.State == stateStalled {
 			x.Summary = fmt.Sprintf("Step %s makes no progress.", step)
 			if !j.MovedAt.IsZero() {
@@ -44,12 +48,23 @@ func (b *book) explain(d Detail) (x Explanation, err error) {
 		x.Summary = fmt.Sprintf("The job is being wound down, one daemon at a time; it ends as %s.", stateText(j.Outcome))
 		x.WaitsFor = b.waitsFor(stateCancelling)
 	case stateManual:
-		b.explainManual(&x, say, d)
+		lastCopy, err := b.rtx.JobAlerted(archive.AlertLastCopy, j.TargetNo, j.No)
+		if err != nil {
+			return x, err
+		}
+		b.explainManual(&x, say, d, lastCopy)
 	case stateCompleted, stateFailed, stateCancelled:
 		x.Summary, x.WaitsFor = fmt.Sprintf("The job is %s.", stateText(j.State)), "nothing"
+		if j.Restore == decide.Restored {
+			say("The content is back in its place at daemon %s.", b.peers[j.SourceNo].Name)
+		}
 		if j.Placeholder {
 			say("Control does not know this job: only a daemon had it. It was abandoned there, and its files were left.")
 		}
+	}
+	if b.view.PurgeDue() && (j.State == stateWaiting || j.State == stateManual) {
+		say("The purge waits: nothing is deleted from the trash of daemon %s before the copy at daemon %s is proven again.",
+			b.peers[j.SourceNo].Name, b.peers[j.TargetNo].Name)
 	}
 	if x.NextAction, err = b.advice(d); err != nil {
 		return x, err
@@ -87,6 +102,9 @@ func (b *book) explainWait(x *Explanation, say func(string, ...any), d Detail, n
 	switch j.Wait {
 	case waitOffline:
 		x.Summary, x.WaitsFor = "The job waits for a daemon that is offline.", b.waitsFor(j.Kept)
+		if b.view.PurgeDue() { // it needs both
+			x.WaitsFor = b.waitsFor(stateUnknown)
+		}
 	case waitUnacked:
 		x.Summary, x.WaitsFor = "A command was sent as often as allowed and never acknowledged.", b.waitsFor(j.Kept)
 	case waitRoute:
@@ -118,8 +136,16 @@ func (b *book) explainWait(x *Explanation, say func(string, ...any), d Detail, n
 	say("It goes on as %s.", stateText(j.Kept))
 }
 
-func (b *book) explainManual(x *Explanation, say func(string, ...any), d Detail) {
+func (b *book) explainManual(x *Explanation, say func(string, ...any), d Detail, lastCopy bool) {
 	x.Summary, x.WaitsFor = "The job is held: control cannot decide it, and neither side cleans anything up.", "a person"
+	switch {
+	case b.row.Restore == decide.Restoring:
+		x.Summary = "The job is held: the content could not be put back. Nothing is purged."
+		return
+	case lastCopy:
+		x.Summary = "The job is held: the copy at the target is missing or changed, so the trash may hold the last one."
+		return
+	}
 	for _, s := range d.Participants {
 		words := "control holds it as not committed"
 		if s.Committed {
@@ -172,9 +198,12 @@ func (b *book) actors(state pb.JobState) []pb.ParticipantRole {
 			}
 		}
 	case stateRunning, stateStalled:
-		role := b.executor(archive.StepAt(b.row.Operation, b.row.Position))
+		role := b.executor(b.view.Step())
+		if b.view.AwaitsTargetCheck() {
+			role = roleTarget
+		}
 		for _, c := range b.view.Commands {
-			if c.Kind == archive.ExecuteStep && c.Status == decide.Accepted && c.Lease == pb.LeaseState_LEASE_STATE_OPEN {
+			if c.Kind == archive.ExecuteStep && (command.State(c.Status).Unanswered() || c.Status == decide.Accepted && c.Lease == pb.LeaseState_LEASE_STATE_OPEN) {
 				role = c.Role
 			}
 		}

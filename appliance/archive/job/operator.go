@@ -214,6 +214,28 @@ func (e *Engine) Cancel(ctx context.Context, id uuid.UUID, reason string, by By)
 	return e.decision(ctx, id, decide.OperatorCancel{}, cause{what: "cancelled by an operator", reason: reason, by: by})
 }
 
+// Restore has the source of an EVICT put the content back from its trash; the job then ends as CANCELLED. The target is not
+// needed for it. Conflict says why there is nothing to put back.
+func (e *Engine) Restore(ctx context.Context, id uuid.UUID, reason string, by By) error {
+	if len(reason) > maxReason {
+		return fault.Field("reason", "must have at most %d bytes", maxReason)
+	}
+	return e.decision(ctx, id, decide.OperatorRestore{}, cause{what: "an operator wants the content back", reason: reason, by: by})
+}
+
+// mayRestore is decide's MayRestore with what the source has announced.
+func (b *book) mayRestore() error {
+	if err := b.view.MayRestore(); err != nil {
+		return err
+	}
+	can, err := b.rtx.JobPeerHas(b.row.SourceNo, archive.CapRestore)
+	if err != nil || can {
+		return err
+	}
+	return fault.New(fault.Conflict, "daemon %s does not offer %s: upgrade it, and ask again once it has connected",
+		b.peers[b.row.SourceNo].Name, archive.CapRestore)
+}
+
 // Retry grants attempts: of the step, to a job that has used up its own (WAITING, OPERATOR_HOLD), or of sends, to one whose
 // command got no answer (WAITING, COMMAND_UNACKED). 0 attempts means as many as a new job has. A job that is to be tried again
 // later (NO_SPACE, RETRY_BACKOFF, BACKEND_UNAVAILABLE) is tried at once; what it has of attempts stays.
@@ -261,6 +283,11 @@ func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c 
 		b, err := e.load(tx, row)
 		if err != nil {
 			return err
+		}
+		if ev == (decide.OperatorRestore{}) {
+			if err := b.mayRestore(); err != nil {
+				return err
+			}
 		}
 		if err := b.advance(ev, c); err != nil {
 			return err
@@ -313,7 +340,7 @@ func (b *book) alertsOfEnd(was Job) error {
 // clearAlerts closes what the job's hold had raised: a person has looked at it.
 func (b *book) clearAlerts() error {
 	for _, kind := range []archive.AlertKind{archive.AlertManual, archive.AlertCommitConflict, archive.AlertStateLost,
-		archive.AlertCommandConflict, archive.AlertPlaceholder, archive.AlertUndecided} {
+		archive.AlertCommandConflict, archive.AlertPlaceholder, archive.AlertUndecided, archive.AlertLastCopy, archive.AlertPurgeWaits} {
 		for no := range b.peers {
 			if err := b.e.daemons.ClearAlert(b.tx, kind, no, b.row.No); err != nil {
 				return err

@@ -82,6 +82,8 @@ func executeStep(def *pb.JobDefinition, step pb.JobStep, attempt uint32, proofs 
 		}
 		c.Params = &pb.ExecuteStepCommand_Purge{Purge: &pb.PurgeParams{ReleaseEvidenceSha256: released.digest,
 			NotBefore: timestamppb.New(notBefore)}}
+	case pb.JobStep_JOB_STEP_RESTORE:
+		c.Params = &pb.ExecuteStepCommand_Restore{Restore: &pb.RestoreParams{}}
 	default:
 		return nil, fault.New(fault.Internal, "no parameters for step %v", step)
 	}

@@ -19,6 +19,10 @@ type Preflight interface {
 	// It blocks as long as queries to daemons take, looks at ctx, keeps no locks, and may be called again for the same
 	// job after a restart. Error is for what is no outcome: ctx ended, or the database failed; the engine tries again.
 	Check(ctx context.Context, c Check) (Outcome, error)
+	// CheckKept fetches the content tree of the copy that an EVICT leaves at its target. It returns nil when that copy is
+	// complete and has the revision at which it was last read; a retryable detail when the daemon cannot tell now. It
+	// blocks as Check does.
+	CheckKept(ctx context.Context, target Peer, def *pb.JobDefinition, revision string) (*pb.ErrorDetail, error)
 }
 
 // Check is the job that a fresh preflight is for.

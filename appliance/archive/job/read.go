@@ -132,7 +132,7 @@ func listed(tx ReadTx, j Job) (l Listed, err error) {
 	plan := stepsOf(j.Operation)
 	l.Steps = len(plan)
 	if j.Position < len(plan) && j.Definition != nil {
-		l.Step = plan[j.Position]
+		l.Step = j.Restore.Step(plan[j.Position])
 	}
 	return l, nil
 }

@@ -65,6 +65,7 @@ type counts struct {
 	aside    int
 	rows     []string
 	failed   []string
+	told     []string
 }
 
 func (c *counts) Accepted(k pb.JobEventKind) { c.lock(func() { c.accepted[k]++ }) }
@@ -85,6 +86,8 @@ type preflight struct {
 	out   []job.Outcome
 	calls []job.Check
 	def   *pb.JobDefinition
+	lost  *pb.ErrorDetail // what a look at the copy that stays finds
+	looks int
 }
 
 func (p *preflight) Check(_ context.Context, c job.Check) (job.Outcome, error) {
@@ -101,6 +104,19 @@ func (p *preflight) Check(_ context.Context, c job.Check) (job.Outcome, error) {
 		def = evictOf(def, c.Commit)
 	}
 	return job.Outcome{Definition: def}, nil
+}
+
+func (p *preflight) CheckKept(context.Context, job.Peer, *pb.JobDefinition, string) (*pb.ErrorDetail, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.looks++
+	return p.lost, nil
+}
+
+// Tell implements job.People.
+func (c *counts) Tell(tx job.Tx, _ uuid.UUID, title, _ string) error {
+	tx.AfterCommit(func() { c.lock(func() { c.told = append(c.told, title) }) })
+	return nil
 }
 
 type storage struct {
@@ -163,7 +179,7 @@ func (r *rig) boot() {
 	r.queue = command.NewQueue(store.Bind[command.Tx, command.ReadTx](r.db), r.reg, command.Options{Clock: r.clk, Hub: r.hub})
 	r.eng = job.New(job.Parts{Store: store.Bind[job.Tx, job.ReadTx](r.db), Commands: r.queue, Daemons: r.reg,
 		Audit: audit.New(audit.NewKeys(secret.NewBytes([]byte(strings.Repeat("m", 32))))), Hub: r.hub, Preflight: r.checks,
-		Storage: r.stor, Routes: r.routes}, job.Options{Clock: r.clk, Observer: r.seen, KeepProgress: 100})
+		Storage: r.stor, Routes: r.routes, People: r.seen}, job.Options{Clock: r.clk, Observer: r.seen, KeepProgress: 100})
 	r.reg.SetHooks(registry.Hooks{OnRegister: r.eng.OnRegister, OnOffline: []func(registry.Tx, int64) error{r.eng.OnOffline}})
 	for _, k := range job.Kinds() {
 		r.queue.Handle(k, r.eng)
@@ -412,6 +428,7 @@ const (
 	commit      = pb.JobStep_JOB_STEP_COMMIT
 	release     = pb.JobStep_JOB_STEP_RELEASE
 	purge       = pb.JobStep_JOB_STEP_PURGE
+	restoreStep = pb.JobStep_JOB_STEP_RESTORE
 )
 
 // routeChanged tells the engine that the route may be ready.

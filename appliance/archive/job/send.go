@@ -83,10 +83,10 @@ func (b *book) heldStep(row command.Row) (string, error) {
 	if row.Kind != archive.ExecuteStep {
 		return "", nil
 	}
-	if row.Step == pb.JobStep_JOB_STEP_RELEASE && !b.view.VerifyFresh {
+	if b.expired(row) {
 		e, no := b.e, b.row.No
 		e.work.add(task{jobNo: no, kind: taskExpire})
-		return "The verification at the target is too old: it is made again before the source copy is released.", nil
+		return "The verification at the target is too old: it is made again before the source gives anything up.", nil
 	}
 	if b.row.RouteNo == 0 {
 		return "", nil

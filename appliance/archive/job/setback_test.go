@@ -68,6 +68,7 @@ func TestRetentionAfterTheClockWasSetBack(t *testing.T) {
 	r.nas.nothing()
 	r.clk.Advance(time.Second)
 	r.run()
+	r.proves(id)
 	r.nas.step(id, purge)
 	r.in(id, completed)
 }

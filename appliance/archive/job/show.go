@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/command"
+	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/archive/registry"
 )
 
@@ -152,6 +153,13 @@ func (b *book) steps() ([]Step, error) {
 	for i, planned := range archive.Plan(b.row.Operation) {
 		s := Step{Step: planned.Step, Weight: planned.Weight, State: StepPending, Role: b.executor(planned.Step)}
 		switch {
+		case s.Step == pb.JobStep_JOB_STEP_PURGE && b.row.Restore != decide.NoRestore:
+			s.Step = pb.JobStep_JOB_STEP_RESTORE
+			if b.row.Restore == decide.Restored {
+				s.State = StepDone
+			} else if !isTerminal(b.row.State) {
+				s.State = StepActive
+			}
 		case i < b.row.Position:
 			s.State = StepDone
 		case i == b.row.Position && b.row.Definition != nil && !isTerminal(b.row.State):

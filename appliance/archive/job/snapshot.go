@@ -180,6 +180,9 @@ func (b *book) snapshot(link archive.Link, request command.Row, c *collected) er
 	if err != nil {
 		return err
 	}
+	if err := b.readRecord(); err != nil {
+		return err
+	}
 	checked := decide.ValidateSnapshot(&b.view, role, snap, known)
 	if c.broken != "" {
 		checked.Defect = c.broken

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/audit"
@@ -42,6 +43,10 @@ type ReadTx interface {
 
 	JobPeer(daemonNo int64) (Peer, error)
 	JobPeerByID(id uuid.UUID) (Peer, bool, error)
+	// JobPeerHas reports whether the daemon announced the capability when it registered last.
+	JobPeerHas(daemonNo int64, capability string) (bool, error)
+	// JobAlerted reports whether the job has an open alert of the kind about the daemon.
+	JobAlerted(kind archive.AlertKind, daemonNo, jobNo int64) (bool, error)
 	JobRouteNo(id uuid.UUID) (int64, bool, error)
 	JobRouteKind(routeNo int64) (pb.RouteKind, error)
 

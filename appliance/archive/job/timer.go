@@ -47,6 +47,7 @@ const (
 	taskCheck  taskKind = iota + 1 // run the preflight
 	taskRoom                       // look at the storage
 	taskExpire                     // the verification of an eviction is too old
+	taskKept                       // look at the copy that stays, before a PURGE
 )
 
 // worker holds the tasks that wait for one of a few goroutines. They are lost with the process, and found again in the
@@ -152,6 +153,8 @@ func (e *Engine) do(ctx context.Context, t task) {
 		what, err = "storage", e.room(ctx, t.jobNo)
 	case taskExpire:
 		what, err = "verification", e.expire(ctx, t.jobNo)
+	case taskKept:
+		what, err = "target", e.checkTarget(ctx, t.jobNo)
 	}
 	if err == nil || ctx.Err() != nil {
 		return
@@ -304,11 +307,15 @@ func (e *Engine) due(ctx context.Context, jobNo int64) error {
 		if err != nil || row.RetryAt.IsZero() || row.RetryAt.After(tx.Now()) {
 			return err
 		}
+		if row.State == stateRunning { // the check of the target has not ended, or was lost
+			return e.move(tx, row, decide.TimePassed{}, "its time has come")
+		}
 		if row.State != stateWaiting {
 			row.RetryAt = time.Time{}
 			return tx.JobUpdate(&row)
 		}
-		if row.Wait == waitSpace && row.Kept != statePreflight {
+		// An EVICT has no destination whose room could be asked for: it is just tried again.
+		if row.Wait == waitSpace && row.Kept != statePreflight && row.Operation != pb.JobOperation_JOB_OPERATION_EVICT {
 			row.RetryAt = tx.Now().Add(e.o.SpaceEvery)
 			tx.Hint(func() { e.work.add(task{jobNo: jobNo, kind: taskRoom}) })
 			return tx.JobUpdate(&row)
@@ -369,12 +376,17 @@ func (e *Engine) askAgain(tx Tx, row Job) error {
 
 // cleared tells the job that what it waits for has come.
 func (e *Engine) cleared(tx Tx, row Job, what string) error {
+	return e.move(tx, row, decide.Cleared{}, what)
+}
+
+// move gives a job an event that makes its time obsolete.
+func (e *Engine) move(tx Tx, row Job, ev decide.Event, what string) error {
 	b, err := e.load(tx, row)
 	if err != nil {
 		return err
 	}
 	b.row.RetryAt = time.Time{}
-	if err := b.advance(decide.Cleared{}, cause{what: what}); err != nil {
+	if err := b.advance(ev, cause{what: what}); err != nil {
 		return err
 	}
 	b.done()

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/decide"
 )
 
 // Job is one row of jobs. Numbers of other rows are 0 and times are zero where the column is NULL.
@@ -46,7 +47,8 @@ type Job struct {
 	Permille    int    // overall progress as displayed
 	MovedAt     time.Time
 	RetainUntil time.Time // EVICT: earliest PURGE
-	ByPerson    bool      // a person ended it
+	Restore     decide.Restore
+	ByPerson    bool // a person ended it
 	CreatedBy   string
 	CreatedAt   time.Time
 	StartedAt   time.Time
@@ -175,6 +177,7 @@ const (
 	EntrySnapshot  = "snapshot"
 	EntryDecision  = "decision"
 	EntryMove      = "move"
+	EntryKept      = "kept"
 	EntryManual    = "manual"
 )
 

@@ -346,6 +346,7 @@ func TestFailedEndOfAMoveIsAnAlert(t *testing.T) {
 	d := r.in(second, waiting, pb.WaitReason_WAIT_REASON_RETENTION)
 	r.clk.Advance(d.RetryAt.Sub(r.clk.Now()))
 	r.run()
+	r.proves(second)
 	r.nas.step(second, purge)
 	r.in(second, completed)
 	if n := r.number(`SELECT count(*) FROM archive_alerts WHERE kind = ? AND cleared_at IS NULL`, string(archive.AlertMoveUnfinished)); n != 0 {

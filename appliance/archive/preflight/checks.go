@@ -70,7 +70,7 @@ func checkParticipants(f *Facts) *pb.ErrorDetail {
 			return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "start it, or wait until it is back",
 				fmt.Sprintf("daemon %s is offline", p.Name), "daemon", p.Name)
 		case p.Role == wrong:
-			return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "choose another daemon, or give it the role in its configuration",
+			return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, archive.BothRoles,
 				fmt.Sprintf("daemon %s cannot be the %s", p.Name, what), "daemon", p.Name)
 		case p.Paused:
 			return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "stop the other daemon that runs with its ID",

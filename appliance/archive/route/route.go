@@ -154,7 +154,7 @@ func daemonFor(tx Tx, field string, id uuid.UUID, wrong pb.ClientRole, k kind) (
 	case !ok:
 		return d, fault.New(fault.NotFound, "%s: there is no daemon %s", field, id)
 	case d.Role == wrong:
-		return d, fault.Field(field, "daemon %s has the role %s only", d.Name, trimEnum(d.Role.String(), "CLIENT_ROLE_"))
+		return d, fault.Field(field, "daemon %s has the role %s only; %s", d.Name, trimEnum(d.Role.String(), "CLIENT_ROLE_"), archive.BothRoles)
 	}
 	for _, c := range []string{"route.provisioning", k.capability} {
 		if !has(d.Capabilities, c) {

@@ -1,0 +1,47 @@
+package preflight
+
+import (
+	"context"
+	"fmt"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/job"
+)
+
+// CheckKept implements job.Preflight.
+func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobDefinition, revision string) (*pb.ErrorDetail, error) {
+	requested, err := archive.ReadIndexSet("requested", def.GetRequested())
+	if err != nil {
+		return nil, err
+	}
+	kept := def.GetEviction().GetTargetCommit().GetResource()
+	peer := Peer{Ref: archive.DaemonRef{No: target.No, ID: target.ID}, Name: target.Name}
+	tree, d, err := (&collector{Preflight: p}).tree(ctx, &peer, kept.GetResourceId())
+	switch {
+	case d.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND:
+		return failure(d.GetCode(), "", fmt.Sprintf("daemon %s no longer has the content", peer.Name)), nil
+	case d != nil || err != nil:
+		return d, err
+	}
+	return stillKept(peer.Name, tree, kept.GetIdentity(), requested, revision), nil
+}
+
+// stillKept compares a tree with the copy that was verified. A daemon need not name the revision that it verified.
+func stillKept(daemon string, tree *Tree, id *pb.ResourceIdentity, requested archive.IndexSet, revision string) *pb.ErrorDetail {
+	for index := range requested.All() {
+		switch f, ok := tree.find(index); {
+		case !ok:
+			return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "", fmt.Sprintf("daemon %s has %d files of the content, and had %d",
+				daemon, len(tree.Files), requested.Count()))
+		case !f.complete():
+			return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "", fmt.Sprintf("file %s is no longer complete at daemon %s",
+				quote(f.Path), daemon), "path", f.Path)
+		}
+	}
+	found := tree.Header.GetResource().GetIdentity()
+	if !archive.IdentityMatch(id, found) || archive.IdentityConflict(id, found) || revision != "" && revision != tree.Revision {
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("the content at daemon %s has changed since it was verified", daemon))
+	}
+	return nil
+}

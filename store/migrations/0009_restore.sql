@@ -1,0 +1,1 @@
+ALTER TABLE archive_jobs ADD COLUMN restore INTEGER NOT NULL DEFAULT 0 CHECK (restore IN (0, 1, 2));
