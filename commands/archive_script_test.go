@@ -12,7 +12,7 @@ import (
 )
 
 // TestArchiveScripts runs testdata/archive against a real server with two real daemons, nas and attic, which are started by
-// `machine start NAME`. attic sees the outbox of nas. `put NAME PATH TEXT` makes a file of content, and `eventually ARG…`
+// `machine start NAME`. Each sees the other's outbox. `put NAME PATH TEXT` makes a file of content, and `eventually ARG…`
 // repeats a command until it succeeds. $NAS and $ATTIC are the directories of the machines.
 func TestArchiveScripts(t *testing.T) {
 	t.Parallel()
@@ -51,6 +51,7 @@ func TestArchiveScripts(t *testing.T) {
 			w := &world{Server: appliancetest.Start(env.T().(testing.TB))}
 			nas := w.NewMachine("nas")
 			w.machines = map[string]*appliancetest.Machine{"nas": nas, "attic": w.NewMachine("attic", appliancetest.SeesOutboxOf(nas))}
+			appliancetest.SeesOutboxOf(w.machines["attic"])(nas)
 			env.Values[worldKey{}] = w
 			env.Setenv("SIGNALBOX_DATA_DIR", w.Config.DataDir)
 			for name, m := range w.machines {

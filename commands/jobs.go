@@ -25,7 +25,7 @@ preview that changes nothing. A job is named by its id or a unique beginning of 
 	}
 	cmd.AddCommand(newJobsPreviewCommand(opts), newJobsTransferCommand(opts, false), newJobsAdoptCommand(opts, false), newJobsEvictCommand(opts, false),
 		newJobsListCommand(opts), newJobsShowCommand(opts), newJobsWatchCommand(opts), newJobsExplainCommand(opts), newJobsCancelCommand(opts),
-		newJobsRetryCommand(opts), newJobsResolveCommand(opts))
+		newJobsRetryCommand(opts), newJobsRestoreCommand(opts), newJobsResolveCommand(opts))
 	return cmd
 }
 
@@ -143,14 +143,17 @@ func newJobsShowCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) showJob(j *jobDetail) error {
-	moved := ""
+	moved, kept := "", ""
+	if j.Restore == nil {
+		kept = o.out.when(j.RetainUntil)
+	}
 	if !j.ended() {
 		moved = o.out.when(j.Progress.MovedAt)
 	}
 	err := o.out.facts([2]string{"id", j.ID}, [2]string{"operation", j.Operation}, [2]string{"title", j.Title}, [2]string{"daemons", j.way()},
 		[2]string{"state", j.stateText()}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", yesNo(j.Committed)},
 		[2]string{"resource", j.ResourceID}, [2]string{"route", text(j.RouteID)}, [2]string{"parent", text(j.ParentID)},
-		[2]string{"preview", text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", o.out.when(j.RetainUntil)},
+		[2]string{"preview", text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", kept},
 		[2]string{"last movement", moved}, [2]string{"created", o.out.when(j.CreatedAt)}, [2]string{"by", j.CreatedBy},
 		[2]string{"started", o.out.when(j.StartedAt)}, [2]string{"ended", o.out.when(j.EndedAt)})
 	if err != nil {
@@ -241,7 +244,7 @@ func newJobsCancelCommand(opts *options) *cobra.Command {
 		Use:   "cancel JOB",
 		Short: "End a job that is not committed, and have the daemons undo their parts",
 		Long: `End a job that is not committed, and have the daemons undo their parts, one after the other. The source stays as it was, and of
-what the job made at the target nothing is left. A job that is committed cannot be cancelled.`,
+what the job made at the target nothing is left. A job that is committed cannot be cancelled; jobs restore takes an eviction back.`,
 		Example: `  signalbox jobs cancel 0193a2b4c5d6 --reason 'wrong target' --yes
   signalbox jobs cancel 0193a2b4c5d6 --yes --json`,
 		Args:              cobra.ExactArgs(1),
@@ -322,7 +325,9 @@ commit. Nothing is cleaned up before you decide. Read jobs show and jobs explain
 
   --resume    go on from where control stands; the daemons follow, or the job is held again
   --complete  take the job as completed, without further proof; every file stays where it is, also in a trash
-  --abandon   end the job as failed; its files stay, for you to look at and remove`,
+  --abandon   end the job as failed; its files stay, for you to look at and remove
+
+For an eviction there is a fourth way: jobs restore puts the content back from the trash.`,
 		Example: `  signalbox jobs resolve 0193a2b4c5d6 --resume --reason 'database of nas was restored' --yes
   signalbox jobs resolve 0193a2b4c5d6 --abandon --reason 'disk lost' --yes --json`,
 		Args:              cobra.ExactArgs(1),

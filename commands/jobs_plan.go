@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/fault"
 )
 
@@ -22,6 +23,7 @@ type jobPlan struct {
 	retention, maxVerifyAge, wait                         time.Duration
 	listFiles, watch                                      bool
 	confirm                                               confirmation
+	given                                                 func(flag string) bool
 }
 
 // jobRequest is what is asked for, with the names a person knows.
@@ -48,11 +50,12 @@ func newJobsPreviewCommand(opts *options) *cobra.Command {
 
 func (p *jobPlan) addCommon(cmd *cobra.Command, preview bool) {
 	f := cmd.Flags()
+	p.given = f.Changed
 	f.BoolVar(&p.listFiles, "list-files", false, "show what happens to every file")
 	durationVar(f, &p.wait, "wait", 5*time.Minute, "longest wait for the preview: daemons may have to read large trees first")
 	if !preview {
 		p.confirm.add(cmd)
-		f.BoolVar(&p.watch, "watch", false, "follow the job to its end; the exit code tells the outcome")
+		f.BoolVar(&p.watch, "watch", false, "follow the job until its work is done; the exit code tells the outcome")
 	}
 }
 
@@ -67,6 +70,30 @@ func (p *jobPlan) addFiles(cmd *cobra.Command) {
 	p.word(cmd, &p.verify, "verify", "how much a verification reads", "quick", "standard", "strict")
 	p.word(cmd, &p.conflict, "on-conflict", "when a file's name is taken at the target", "fail", "adopt_identical")
 	cmd.MarkFlagsMutuallyExclusive("files", "indices")
+}
+
+// addEviction adds the flags that say how a source's copy is given up.
+func (p *jobPlan) addEviction(cmd *cobra.Command) {
+	f := cmd.Flags()
+	durationVar(f, &p.retention, "retention", 0, "how long the files stay in the source's trash, from 0s to 90d (default 7d)")
+	durationVar(f, &p.maxVerifyAge, "max-verify-age", 0, "oldest reading of the target's copy that counts for release and purge, from 1s to 24h (default 24h)")
+	f.BoolVar(&p.libraryLinks, "allow-library-links", false, "also give up files that have further names elsewhere; those names stay")
+}
+
+// checkEviction refuses those flags where they are out of range, or where nothing is given up.
+func (p *jobPlan) checkEviction(evicts bool) error {
+	for _, flag := range []string{"retention", "max-verify-age", "allow-library-links"} {
+		if p.given(flag) && !evicts {
+			return usagef("--%s: is for a move; add --evict-after", flag)
+		}
+	}
+	switch {
+	case p.retention < 0 || p.retention > archive.MaxTrashRetention:
+		return usagef("--retention: must be from 0s to 90d, got %s", shortDuration(p.retention))
+	case p.given("max-verify-age") && (p.maxVerifyAge < time.Second || p.maxVerifyAge > archive.DefaultMaxVerifyAge):
+		return usagef("--max-verify-age: must be from 1s to 24h, got %s", shortDuration(p.maxVerifyAge))
+	}
+	return nil
 }
 
 // word adds a flag that takes one of some words; without it the server's default counts.
@@ -89,7 +116,7 @@ a file, read back and verified, and only then committed. The source stays as it 
 the source's copy is given up once the target's is verified and committed.` + confirmLong,
 		Example: `  signalbox jobs transfer nas ubuntu-24.04 attic
   signalbox jobs transfer nas ubuntu-24.04 attic --files '*.iso' --dir linux --yes --watch
-  signalbox jobs transfer nas 'holiday 2019' attic --root archive --evict-after --yes --json`,
+  signalbox jobs transfer nas 'holiday 2019' attic --root archive --evict-after --retention 30d --yes --json`,
 		Args:              cobra.ExactArgs(3),
 		ValidArgsFunction: opts.then(opts.completeResources, opts.completeResources, opts.completeDaemons()),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -108,6 +135,7 @@ the source's copy is given up once the target's is verified and committed.` + co
 	f.StringVar(&p.route, "route", "", "route: name, id or unique id prefix (default: the only one between the daemons)")
 	f.StringVar(&p.root, "root", "", "content root at the target (default: its only one)")
 	f.BoolVar(&p.evictAfter, "evict-after", false, "give up the source's copy afterwards")
+	p.addEviction(cmd)
 	f.BoolVar(&p.copies, "copy", false, "copy the bytes also where source and target share a file system and links would do")
 	f.BoolVar(&p.acceptDrop, "accept-drop", false, "accept pieces at the edges of the files that nobody can verify")
 	f.StringVar(&p.keepFree, "keep-free", "", "space to leave free at the target, such as 10GiB (default 1GiB)")
@@ -154,8 +182,9 @@ func newJobsEvictCommand(opts *options, preview bool) *cobra.Command {
 		Use:   "evict JOB|SOURCE [RESOURCE]",
 		Short: "Give up a source's copy of what a completed job has verified at its target",
 		Long: `Give up a source's copy of what a completed job has verified at its target. The target's copy is verified again first; then the
-source's files go to its trash, and are deleted when the retention is over. Files that changed meanwhile, or that other
-content shares, stay.
+source's files go to its trash. They are deleted when the retention is over and the target has proven its copy once more; until
+then jobs restore puts them back. Files that changed meanwhile, or that other content shares, stay. --watch returns when the
+files are in the trash, and says when the purge is due.
 
 Name the completed job, or the daemon and the resource: then the newest completed transfer of it is meant. For content that
 was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
@@ -178,9 +207,7 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
 	}
 	f := cmd.Flags()
 	f.StringVar(&p.parent, "job", "", "the completed job that made the copy which stays")
-	durationVar(f, &p.retention, "retention", 0, "how long the files stay in the source's trash, up to 90d (default 7d)")
-	durationVar(f, &p.maxVerifyAge, "max-verify-age", 0, "oldest verification of the target's copy that counts, up to 24h (default 24h)")
-	f.BoolVar(&p.libraryLinks, "allow-library-links", false, "also give up files that have further names elsewhere; those names stay")
+	p.addEviction(cmd)
 	p.addCommon(cmd, preview)
 	_ = cmd.RegisterFlagCompletionFunc("job", opts.completeJobs("state=completed"))
 	return cmd
@@ -211,7 +238,7 @@ func (p *jobPlan) fill(body map[string]any) error {
 		}
 		policies["keep_free_bytes"] = n
 	}
-	if p.retention != 0 {
+	if p.given("retention") {
 		policies["trash_retention_seconds"] = int64(p.retention / time.Second)
 	}
 	if len(policies) > 0 {
@@ -248,6 +275,9 @@ func (p *jobPlan) destination(root, dir string) map[string]any {
 }
 
 func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
+	if err := p.checkEviction(p.evictAfter); err != nil {
+		return nil, err
+	}
 	r := &jobRequest{}
 	var err error
 	if r.source, err = c.named(ctx, kindDaemon, args[0], nil); err != nil {
@@ -345,6 +375,9 @@ func (c *client) resourceRow(ctx context.Context, daemon, resource idName) (reso
 }
 
 func (o *options) evictRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
+	if err := p.checkEviction(true); err != nil {
+		return nil, err
+	}
 	r := &jobRequest{}
 	parent, err := o.evictParent(ctx, c, p, r, args)
 	if err != nil {

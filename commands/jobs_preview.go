@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"signalbox/appliance/archive"
 )
 
 // plan makes the preview, shows it, and starts the job that it is for unless only the preview is wanted.
@@ -71,7 +73,7 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 		if !o.json {
 			o.out.say("job %s", j.V.ID)
 		}
-		return o.watchJob(ctx, c, j.V.ID, "0", true)
+		return o.watchJob(ctx, c, j.V.ID, "0", true, givenUp)
 	}
 	if o.json {
 		return o.out.document(append(fields, field{"job", j})...)
@@ -123,19 +125,26 @@ func question(r *jobRequest, p *jobPlan, v *previewRow) string {
 	case "adopt":
 		return fmt.Sprintf("Verify and take over %s at %s?", what, r.target.Name)
 	case "evict":
-		retention := 7 * 24 * time.Hour
-		if p.retention != 0 {
-			retention = p.retention
-		}
-		return fmt.Sprintf("Give up the copy of %s at %s? The copy at %s is verified first and stays; the files at %s go to its trash and are deleted after %s.",
-			what, r.source.Name, r.target.Name, r.source.Name, roughly(retention))
+		return fmt.Sprintf("Give up the copy of %s at %s? The copy at %s is verified first and stays; the files at %s go to its trash and are deleted %s.",
+			what, r.source.Name, r.target.Name, r.source.Name, p.deleted())
 	}
 	q := fmt.Sprintf("Copy %s from %s to %s?", what, r.source.Name, r.target.Name)
 	if p.evictAfter {
-		q = fmt.Sprintf("Move %s from %s to %s? The copy at %s is given up when the one at %s is verified and committed.", what, r.source.Name, r.target.Name,
-			r.source.Name, r.target.Name)
+		q = fmt.Sprintf("Move %s from %s to %s? The copy at %s is given up when the one at %s is verified and committed. It is deleted %s.", what,
+			r.source.Name, r.target.Name, r.source.Name, r.target.Name, p.deleted())
 	}
 	return q
+}
+
+// deleted says when what is given up leaves the trash.
+func (p *jobPlan) deleted() string {
+	switch {
+	case !p.given("retention"):
+		return "after " + roughly(archive.DefaultTrashRetention)
+	case p.retention == 0:
+		return "at once"
+	}
+	return "after " + roughly(p.retention)
 }
 
 func countOf(n uint64, what string) string {

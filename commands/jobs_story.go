@@ -129,6 +129,8 @@ func (e *jobEntry) words() string {
 			s += ", because: " + d.Reason
 		}
 		return s
+	case "kept":
+		s = strings.TrimSpace(at) + " holds its copy, complete and unchanged"
 	case "move":
 		s = "goes on with job " + d.EvictJob + ", which gives up the source copy"
 	default:

@@ -53,6 +53,7 @@ type jobRow struct {
 	Error       *archiveFault `json:"error"`
 	Foreign     bool          `json:"foreign"`
 	RetainUntil *time.Time    `json:"retain_until"`
+	Restore     *string       `json:"restore"`
 	CreatedBy   string        `json:"created_by"`
 	CreatedAt   *time.Time    `json:"created_at"`
 	StartedAt   *time.Time    `json:"started_at"`
@@ -69,11 +70,21 @@ func (j *jobRow) held() bool {
 	return j.State == "manual" || j.Waiting != nil && j.Waiting.Reason == "operator_hold"
 }
 
+// restored reports whether the job is an eviction that has ended with its content back in place.
+func (j *jobRow) restored() bool { return j.ended() && text(j.Restore) == "done" }
+
+// inTrash reports whether the job is an eviction that has given its content up and has a long wait ahead.
+func (j *jobRow) inTrash() bool {
+	return text(j.Step) == "purge" && j.Waiting != nil && (j.Waiting.Reason == "retention" || j.Waiting.Reason == "client_offline")
+}
+
 // stateText is the state with the reason of a wait.
 func (j *jobRow) stateText() string {
 	switch {
 	case j.Waiting != nil:
 		return "waiting: " + words(j.Waiting.Reason)
+	case j.restored():
+		return j.State + ": restored"
 	case j.Outcome != nil:
 		return "cancelling, ends as " + *j.Outcome
 	}

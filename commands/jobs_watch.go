@@ -38,7 +38,7 @@ normal end, too: exit code 0, and the job goes on.`,
 			if err != nil {
 				return err
 			}
-			return opts.watchJob(cmd.Context(), c, id.ID, cursor, follow)
+			return opts.watchJob(cmd.Context(), c, id.ID, cursor, follow, noGoal)
 		},
 	}
 	cmd.Flags().StringVar(&cursor, "cursor", "", "go on after this cursor; 0 starts with the job's beginning (default: from now on)")
@@ -46,8 +46,22 @@ normal end, too: exit code 0, and the job goes on.`,
 	return cmd
 }
 
-// watchJob follows a job until it has ended or is held, and returns its outcome as the exit.
-func (o *options) watchJob(ctx context.Context, c *client, id, cursor string, follow bool) error {
+// goal says in a sentence that a job has done what its watcher waits for; "" while it has not.
+type goal func(*jobRow) string
+
+func noGoal(*jobRow) string { return "" }
+
+// givenUp is the goal of an eviction: nobody watches a retention of days.
+func givenUp(j *jobRow) string {
+	if !j.inTrash() || j.RetainUntil == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s is given up at %s; the purge is due at %s, once %s has proven its copy again. Until then `signalbox jobs restore %s` puts it back",
+		j.Title, j.Source.Name, j.RetainUntil.UTC().Format(time.RFC3339), j.Target.Name, j.ID)
+}
+
+// watchJob follows a job until it has reached the goal, has ended or is held, and returns its outcome as the exit.
+func (o *options) watchJob(ctx context.Context, c *client, id, cursor string, follow bool, reached goal) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	show := o.watcher()
@@ -66,13 +80,16 @@ func (o *options) watchJob(ctx context.Context, c *client, id, cursor string, fo
 		if err := show.record(rec, &r); err != nil {
 			return err
 		}
-		if rec.Type == "end" || last.held() && !rec.More {
+		if rec.Type == "end" || !rec.More && (last.held() || !last.ended() && reached(&last) != "") {
 			return errStop
 		}
 		return nil
 	})
 	show.close()
 	switch {
+	case err == nil && reached(&last) != "":
+		o.out.say("%s", oneLine(reached(&last)))
+		return nil
 	case errors.Is(err, context.Canceled) && follow && last.ID != "":
 		o.out.say("job %s goes on", id)
 		fallthrough
@@ -95,6 +112,8 @@ func jobOutcome(j *jobRow) error {
 		}
 		exit.hint = "`signalbox jobs show " + j.ID + "` tells its story; put right what failed, then make a new job"
 		return exit
+	case j.restored():
+		return exitf(ExitFailed, "job %s was cancelled: %s", j.ID, oneLine(contentBack(j)))
 	case j.State == "cancelled":
 		return exitf(ExitFailed, "job %s was cancelled", j.ID)
 	case j.held():
