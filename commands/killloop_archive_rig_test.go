@@ -255,7 +255,7 @@ func (a *archiveLoop) begin(ctx context.Context, c *archiveCase) bool {
 		var p struct{ ID, State string }
 		status, ok := a.ask("POST", "/job-previews?wait=10", map[string]any{"operation": "transfer", "source": map[string]any{"daemon": a.nas.id(), "resource": resource},
 			"target": map[string]any{"daemon": a.vault.id()}, "route": route.ID, "destination": map[string]any{"root": "vault-content"}, "evict_after": c.evict,
-			"policies": map[string]any{"keep_free_bytes": 1, "trash_retention_seconds": 1}}, &p)
+			"policies": c.policies()}, &p)
 		if !ok || status >= 300 || p.State != "passed" {
 			continue
 		}

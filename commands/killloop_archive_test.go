@@ -19,7 +19,8 @@ import (
 const archiveKillPart = 1.5
 
 // TestKillLoopArchive kills control and both daemons with SIGKILL at random instants while content is copied, moved and
-// cancelled. In the end every job is completed with a copy that is byte-identical, or ended without one, or held for a
+// cancelled, and the target loses copies. There is never fewer than one complete copy.
+// In the end every job is completed with a copy that is byte-identical, or ended without one, or held for a
 // person; what was not given up is untouched at its source, and no token is in any log or database.
 func TestKillLoopArchive(t *testing.T) {
 	kills := int(archiveKillPart * float64(killCount(t)))
@@ -33,12 +34,13 @@ func TestKillLoopArchive(t *testing.T) {
 		p := a.processes[rand.IntN(len(a.processes))]
 		p.kill(time.Duration(rand.Int64N(int64(300 * time.Millisecond))))
 		p.start()
+		a.oneCopyAtLeast()
 		if (n+1)%50 == 0 {
 			t.Logf("%d kills: %s", n+1, a)
 		}
 	}
-	// On a busy machine the kills may be over before the first job is.
-	for deadline := time.Now().Add(2 * time.Minute); a.completed.Load() == 0 && time.Now().Before(deadline); {
+	// On a busy machine the kills may be over before the first copy is lost.
+	for deadline := time.Now().Add(2 * time.Minute); a.lost.Load() == 0 && time.Now().Before(deadline); {
 		pause(ctx)
 	}
 	a.enough.Store(true)
@@ -46,14 +48,16 @@ func TestKillLoopArchive(t *testing.T) {
 	cancel()
 	quiet := time.Now()
 	a.settle()
+	a.settleEvictions()
 	t.Logf("%d kills: %s; what was open then ended within %v", kills, a, time.Since(quiet).Round(time.Millisecond))
+	a.oneCopyAtLeast()
 	a.check()
 	for _, p := range a.processes {
 		p.stop()
 	}
 	a.noToken()
-	if a.completed.Load() == 0 {
-		t.Error("no job was completed: the loop shows nothing")
+	if a.lost.Load() == 0 {
+		t.Error("no copy was made and lost: the loop shows nothing")
 	}
 }
 
@@ -73,6 +77,7 @@ type archiveLoop struct {
 	enough     atomic.Bool
 	started    atomic.Int64
 	completed  atomic.Int64
+	lost       atomic.Int64
 
 	mu    sync.Mutex
 	named int
@@ -87,10 +92,12 @@ type archiveCase struct {
 	evict   bool
 	cancels bool
 	state   string
+	loses   bool // the target is to lose its copy of a move
+	lost    bool // it has; guarded by the loop's mu
 }
 
 func (a *archiveLoop) String() string {
-	return fmt.Sprintf("%d jobs started, %d completed", a.started.Load(), a.completed.Load())
+	return fmt.Sprintf("%d jobs started, %d completed, %d of their copies lost", a.started.Load(), a.completed.Load(), a.lost.Load())
 }
 
 func newArchiveLoop(t *testing.T) *archiveLoop {
@@ -117,6 +124,10 @@ func (a *archiveLoop) drive(ctx context.Context, seed int) {
 		if a.begin(ctx, c) {
 			a.follow(ctx, c)
 		}
+		if c.loses && c.state == "completed" {
+			a.lose(c, time.Duration(g.Int64N(int64(loopRetention))))
+		}
+		a.restoreHeld()
 	}
 }
 
@@ -125,7 +136,8 @@ func (a *archiveLoop) newCase(g *rand.Rand) *archiveCase {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.named++
-	c := &archiveCase{name: fmt.Sprintf("set-%04d", a.named), files: map[string][]byte{}, evict: g.IntN(3) == 0, cancels: g.IntN(6) == 0}
+	c := &archiveCase{name: fmt.Sprintf("set-%04d", a.named), files: map[string][]byte{}, evict: a.named%2 == 1, loses: a.named%4 == 1,
+		cancels: g.IntN(6) == 0}
 	for i := range 1 + g.IntN(6) {
 		content := make([]byte, g.IntN(200_000))
 		for j := 0; j+8 <= len(content); j += 8 {
@@ -166,6 +178,8 @@ func (a *archiveLoop) check() {
 			continue
 		}
 		switch {
+		case c.lost:
+			a.same(c, a.nas, "source, lost at the target")
 		case c.state == "completed":
 			a.same(c, a.vault, "target, completed")
 			if !c.evict {
