@@ -33,8 +33,8 @@ Roots are given as ID=PATH, or as PATH alone: the ID is then the kind. Keep rece
 the content, then jobs can link and rename instead of copying.`,
 		Example: `  signalbox daemon init --config nas.toml --control ws://127.0.0.1:7700/daemon/v2 --name nas --content media=/srv/media \
       --receive /srv/in --outbox /srv/out --token-file daemon.token
-  signalbox daemon init --config pi.toml --control wss://box.example/daemon/v2 --name pi --role target --content /srv/archive \
-      --receive /srv/in --shared nas-out=/mnt/nas/out`,
+  signalbox daemon init --config pi.toml --control wss://box.example/daemon/v2 --name pi --content /srv/archive \
+      --receive /srv/in --outbox /srv/out --shared nas-out=/mnt/nas/out`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			path, err := opts.daemonFile(*file)
@@ -47,7 +47,7 @@ the content, then jobs can link and rename instead of copying.`,
 	f := cmd.Flags()
 	f.StringVar(&in.control, "control", "", "URL of Archive Control: wss://HOST/daemon/v2, or ws:// on loopback")
 	f.StringVar(&in.name, "name", "", "name of this machine; default: its host name")
-	f.StringVar(&in.role, "role", "source_and_target", "source, target or source_and_target")
+	f.StringVar(&in.role, "role", "source_and_target", "source, target or source_and_target; content can be brought back only between daemons that are both")
 	f.StringVar(&in.dataDir, "state-dir", "", "directory of the daemon's database; default: the configuration file's name with -state")
 	f.StringVar(&in.tokenFile, "token-file", "daemon.token", "file with the token of Archive Control, mode 0600 (daemon.token in control's data directory)")
 	f.StringVar(&in.pin, "certificate-sha256", "", "pin control's certificate: 64 hex digits")
