@@ -265,6 +265,9 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 		return err
 	}
 	defer h.status.close()
+	if err := h.db.Started(); err != nil {
+		return err
+	}
 	go func() {
 		select {
 		case err := <-h.fatal:

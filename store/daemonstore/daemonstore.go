@@ -110,6 +110,9 @@ func (d *DB) View(ctx context.Context, fn func(daemon.ReadTx) error) error {
 // Path is the absolute path of the file.
 func (d *DB) Path() string { return d.db.Path() }
 
+// Started ends an upgrade; see store.DB.Started.
+func (d *DB) Started() error { return d.db.Started() }
+
 // Close ends the database; see store.DB.Close.
 func (d *DB) Close() error { return d.db.Close() }
 
