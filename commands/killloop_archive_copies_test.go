@@ -3,6 +3,8 @@ package commands
 import (
 	"bytes"
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,13 +39,27 @@ func (a *archiveLoop) evictions(query string) []loopEviction {
 	return nil
 }
 
+// awaitRelease waits until the source has given up a case's content, or never will, or the loop is over.
+func (a *archiveLoop) awaitRelease(ctx context.Context, c *archiveCase) {
+	for ; !a.enough.Load(); pause(ctx) {
+		open := a.evictions("&open=true")
+		i := slices.IndexFunc(open, func(e loopEviction) bool { return e.Title == c.name })
+		if i < 0 || open[i].RetainUntil != nil || open[i].State == "manual" {
+			return
+		}
+		a.ask("POST", "/jobs/"+open[i].ID+"/retry", map[string]any{}, nil) // pauses grow with the kills
+	}
+}
+
 // lose takes the copy of a move from the target after a while. If the retention turns out to have been over by then, the
 // purge may rightly have seen the copy, and it is put back.
 func (a *archiveLoop) lose(c *archiveCase, after time.Duration) {
 	<-time.After(after)
 	place, away := a.vault.path("content", c.name), a.vault.path("", c.name)
+	_, err := os.Stat(a.nas.path("content", c.name))
+	released := errors.Is(err, fs.ErrNotExist)
 	a.mu.Lock()
-	err := os.Rename(place, away)
+	err = os.Rename(place, away)
 	a.mu.Unlock()
 	if err != nil {
 		a.t.Error(err)
@@ -59,6 +75,9 @@ func (a *archiveLoop) lose(c *archiveCase, after time.Duration) {
 		err = os.Rename(away, place)
 	} else {
 		a.lost.Add(1)
+		if released {
+			a.onlyInTrash.Add(1)
+		}
 		err = os.RemoveAll(away)
 	}
 	if err != nil {

@@ -40,7 +40,7 @@ func TestKillLoopArchive(t *testing.T) {
 		}
 	}
 	// On a busy machine the kills may be over before the first copy is lost.
-	for deadline := time.Now().Add(2 * time.Minute); a.lost.Load() == 0 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(2 * time.Minute); a.onlyInTrash.Load() == 0 && time.Now().Before(deadline); {
 		pause(ctx)
 	}
 	a.enough.Store(true)
@@ -56,8 +56,8 @@ func TestKillLoopArchive(t *testing.T) {
 		p.stop()
 	}
 	a.noToken()
-	if a.lost.Load() == 0 {
-		t.Error("no copy was made and lost: the loop shows nothing")
+	if a.onlyInTrash.Load() == 0 {
+		t.Error("no copy was lost after its source was given up: the loop shows nothing")
 	}
 }
 
@@ -70,14 +70,15 @@ type stoppable interface {
 
 // archiveLoop is control with two machines, and what became of every resource.
 type archiveLoop struct {
-	t          *testing.T
-	control    *process
-	nas, vault *daemonProcess
-	processes  []stoppable
-	enough     atomic.Bool
-	started    atomic.Int64
-	completed  atomic.Int64
-	lost       atomic.Int64
+	t           *testing.T
+	control     *process
+	nas, vault  *daemonProcess
+	processes   []stoppable
+	enough      atomic.Bool
+	started     atomic.Int64
+	completed   atomic.Int64
+	lost        atomic.Int64
+	onlyInTrash atomic.Int64 // of the lost: after the source had given its copy up
 
 	mu    sync.Mutex
 	named int
@@ -97,7 +98,8 @@ type archiveCase struct {
 }
 
 func (a *archiveLoop) String() string {
-	return fmt.Sprintf("%d jobs started, %d completed, %d of their copies lost", a.started.Load(), a.completed.Load(), a.lost.Load())
+	return fmt.Sprintf("%d jobs started, %d completed, %d of their copies lost, %d of those after the release", a.started.Load(), a.completed.Load(),
+		a.lost.Load(), a.onlyInTrash.Load())
 }
 
 func newArchiveLoop(t *testing.T) *archiveLoop {
@@ -125,6 +127,9 @@ func (a *archiveLoop) drive(ctx context.Context, seed int) {
 			a.follow(ctx, c)
 		}
 		if c.loses && c.state == "completed" {
+			if g.IntN(4) > 0 {
+				a.awaitRelease(ctx, c)
+			}
 			a.lose(c, time.Duration(g.Int64N(int64(loopRetention))))
 		}
 		a.restoreHeld()
