@@ -98,7 +98,7 @@ func TestArchiveKeepsTheLastCopy(t *testing.T) {
 					r.hurry(id, "manual")
 					r.alerted("last_copy")
 					r.explained(id, "the trash may hold the last one", "signalbox jobs restore "+id)
-					told("missing or changed", id)
+					told("missing or changed", id, "alert:last_copy")
 					r.restores(id, had)
 				})
 			}
@@ -117,7 +117,7 @@ func TestArchiveRestoresWithoutItsTarget(t *testing.T) {
 	r.awaitWait(id, "client_offline")
 	r.alerted("purge_waits")
 	r.explained(id, "The purge waits", "Daemon vault is offline")
-	told("a purge waits", id)
+	told("a purge waits", id, "alert:purge_waits")
 	r.restores(id, had)
 	r.vault.Start()
 	r.clean()

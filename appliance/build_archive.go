@@ -182,9 +182,9 @@ type jobPeople struct {
 }
 
 // Tell implements job.People.
-func (p jobPeople) Tell(tx job.Tx, id uuid.UUID, title, text string) error {
+func (p jobPeople) Tell(tx job.Tx, id uuid.UUID, alert archive.AlertKind, title, text string) error {
 	tx.AfterCommit(func() { p.log.Warn().Stringer("job", id).Str("next", text).Msg(title) })
-	return p.notify.ArchiveTrouble(any(tx).(notify.CollectTx), id, title, text)
+	return p.notify.ArchiveTrouble(any(tx).(notify.CollectTx), id, string(alert), title, text)
 }
 
 // jobRoutes are the routes as the job engine asks about them.

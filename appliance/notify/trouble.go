@@ -81,13 +81,14 @@ func (s *Service) Trouble(ctx context.Context, name, text string) {
 
 // ArchiveTrouble collects a trouble of an archive job for every project that has a rule about it, in the transaction that
 // stores its cause.
-func (s *Service) ArchiveTrouble(tx CollectTx, job uuid.UUID, title, text string) error {
+func (s *Service) ArchiveTrouble(tx CollectTx, job uuid.UUID, alert, title, text string) error {
 	rules, err := tx.NotifyIndex()
 	if err != nil {
 		return err
 	}
-	return s.collectForProjects(tx, rules, Occurrence{Trigger: SystemTrouble, Name: TroubleArchive, GroupKey: title,
-		Title: "Signalbox: " + title, Detail: text, At: tx.Now(), Links: map[string]string{"trouble": TroubleArchive, "job_id": job.String()}})
+	return s.collectForProjects(tx, rules, Occurrence{Trigger: SystemTrouble, Name: TroubleArchive, GroupKey: alert,
+		Title: "Signalbox: " + title, Detail: text, At: tx.Now(),
+		Links: map[string]string{"trouble": TroubleArchive, "alert": alert, "job_id": job.String()}})
 }
 
 // collectForProjects collects an occurrence once for each project that has one of the rules.

@@ -50,7 +50,7 @@ type Routes interface {
 // People are those who do not look at alerts. It is implemented above this package.
 type People interface {
 	// Tell has a message about the job sent once the transaction has committed.
-	Tell(tx Tx, job uuid.UUID, title, text string) error
+	Tell(tx Tx, job uuid.UUID, alert archive.AlertKind, title, text string) error
 }
 
 // Observer counts. Its methods are called after COMMIT and must not block.

@@ -121,5 +121,6 @@ func (b *book) alarm(kind archive.AlertKind, daemonNo int64, title, detail strin
 	if err := b.e.daemons.RaiseAlert(b.tx, kind, daemonNo, b.row.No, detail); err != nil || open {
 		return err
 	}
-	return b.e.people.Tell(b.tx, b.row.ID, title, b.does("%s says why; ", "jobs explain")+b.does("%s puts the content back.", "jobs restore"))
+	return b.e.people.Tell(b.tx, b.row.ID, kind, title, b.does("%s says why; ", "jobs explain")+b.does("%s puts the content back.", "jobs restore")+
+		" `signalbox daemons alerts list` names the content and its machines, also of other jobs.")
 }

@@ -114,7 +114,7 @@ func (p *preflight) CheckKept(context.Context, job.Peer, *pb.JobDefinition, stri
 }
 
 // Tell implements job.People.
-func (c *counts) Tell(tx job.Tx, _ uuid.UUID, title, _ string) error {
+func (c *counts) Tell(tx job.Tx, _ uuid.UUID, _ archive.AlertKind, title, _ string) error {
 	tx.AfterCommit(func() { c.lock(func() { c.told = append(c.told, title) }) })
 	return nil
 }
