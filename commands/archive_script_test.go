@@ -3,12 +3,14 @@ package commands
 import (
 	"bytes"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/daemonconfig"
 )
 
 // TestArchiveScripts runs testdata/archive against a real server with two real daemons, nas and attic, which are started by
@@ -19,6 +21,7 @@ func TestArchiveScripts(t *testing.T) {
 	type world struct {
 		*appliancetest.Server
 		machines map[string]*appliancetest.Machine
+		roots    map[string][]daemonconfig.Root // that each has in both roles
 	}
 	type worldKey struct{}
 	commands := scriptCommands()
@@ -34,6 +37,8 @@ func TestArchiveScripts(t *testing.T) {
 			})
 		case "stop":
 			m.Stop()
+		case "role":
+			giveRole(m, args[2], of(ts).roots[m.Name])
 		default:
 			ts.Fatalf("unknown verb %s", args[0])
 		}
@@ -48,7 +53,7 @@ func TestArchiveScripts(t *testing.T) {
 		Dir:  "testdata/archive",
 		Cmds: commands,
 		Setup: func(env *testscript.Env) error {
-			w := &world{Server: appliancetest.Start(env.T().(testing.TB))}
+			w := &world{Server: appliancetest.Start(env.T().(testing.TB)), roots: map[string][]daemonconfig.Root{}}
 			nas := w.NewMachine("nas")
 			w.machines = map[string]*appliancetest.Machine{"nas": nas, "attic": w.NewMachine("attic", appliancetest.SeesOutboxOf(nas))}
 			appliancetest.SeesOutboxOf(w.machines["attic"])(nas)
@@ -56,8 +61,16 @@ func TestArchiveScripts(t *testing.T) {
 			env.Setenv("SIGNALBOX_DATA_DIR", w.Config.DataDir)
 			for name, m := range w.machines {
 				env.Setenv(strings.ToUpper(name), m.Dir)
+				w.roots[name] = m.Config.Roots
 			}
 			return nil
 		},
 	})
+}
+
+// giveRole is `machine role NAME ROLE`: from its next start on the daemon has that role, and only the roots that it needs.
+func giveRole(m *appliancetest.Machine, role string, roots []daemonconfig.Root) {
+	needless := map[string]daemonconfig.RootKind{"source": daemonconfig.Receive, "target": daemonconfig.Outbox}[role]
+	m.Config.Role = role
+	m.Config.Roots = slices.DeleteFunc(slices.Clone(roots), func(r daemonconfig.Root) bool { return r.Kind == needless })
 }

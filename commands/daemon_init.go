@@ -34,7 +34,7 @@ the content, then jobs can link and rename instead of copying.`,
 		Example: `  signalbox daemon init --config nas.toml --control ws://127.0.0.1:7700/daemon/v2 --name nas --content media=/srv/media \
       --receive /srv/in --outbox /srv/out --token-file daemon.token
   signalbox daemon init --config pi.toml --control wss://box.example/daemon/v2 --name pi --content /srv/archive \
-      --receive /srv/in --outbox /srv/out --shared nas-out=/mnt/nas/out`,
+      --receive /srv/in --outbox /srv/out --shared outbox=/mnt/nas/out`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			path, err := opts.daemonFile(*file)

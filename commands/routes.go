@@ -42,6 +42,17 @@ func notReady(r *routeRow, code int) error {
 	return exit
 }
 
+// learnRoots brings control's list of a daemon's roots up to date: the root of a new route may be new itself. Of a daemon
+// that does not answer the last list must do, or none if the root is named.
+func (o *options) learnRoots(ctx context.Context, c *client, daemon idName, root string, wait time.Duration) error {
+	wait = max(wait, time.Minute)
+	if _, err := o.storage(ctx, c, daemon, &freshness{refresh: true, wait: wait}); err == nil || root != "" {
+		return nil
+	}
+	_, err := o.storage(ctx, c, daemon, &freshness{wait: wait})
+	return err
+}
+
 func newRoutesCreateCommand(opts *options) *cobra.Command {
 	var (
 		from, to, sourceRoot, targetRoot, marker string
@@ -70,15 +81,11 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 			if err != nil {
 				return err
 			}
-			for _, end := range []struct {
-				daemon idName
-				root   string
-			}{{source, sourceRoot}, {target, targetRoot}} {
-				if end.root == "" { // the server takes the only one that it knows of
-					if _, err := opts.storage(ctx, c, end.daemon, &freshness{wait: max(wait, time.Minute)}); err != nil {
-						return err
-					}
-				}
+			if err := opts.learnRoots(ctx, c, source, sourceRoot, wait); err != nil {
+				return err
+			}
+			if err := opts.learnRoots(ctx, c, target, targetRoot, wait); err != nil {
+				return err
 			}
 			body := map[string]any{"name": args[0], "source": source.ID, "target": target.ID}
 			for key, value := range map[string]string{"source_root": sourceRoot, "target_root": targetRoot, "shared_marker": marker} {

@@ -78,8 +78,8 @@ func (r *Root) Verify() error {
 		return &Error{Code: Unavailable, Op: OpVerify, Err: fmt.Errorf("root %s: %w", r.dir, err)}
 	}
 	if uint64(st.Dev) != r.dev || st.Ino != r.ino {
-		return &Error{Code: Unavailable, Op: OpVerify, Err: fmt.Errorf("root %s is now another directory: device %d inode %d, opened as device %d inode %d",
-			r.dir, uint64(st.Dev), st.Ino, r.dev, r.ino)}
+		return &Error{Code: Unavailable, Op: OpVerify, Err: fmt.Errorf(
+			"root %s is now another directory than at the daemon's start: mount the file system that belongs there, and restart the daemon", r.dir)}
 	}
 	r.mu.Lock()
 	owner := r.owner
