@@ -205,7 +205,8 @@ func (o *options) showDaemonStatus(s daemonhost.Status) error {
 	if err := o.leftoverTable("LEFT BY A JOB", s.Leftovers); err != nil || len(s.ForgottenTrash) == 0 {
 		return err
 	}
-	defer o.out.say("forgotten trash is never purged, and may be the last copy: `signalbox jobs restore JOB` at control puts it back; JOB is the directory's name")
+	defer o.out.say("forgotten trash is never purged, and may be the last copy: `signalbox jobs restore JOB` at control puts it back " +
+		"(JOB is the directory's name); if the job has ended, move the files back by hand")
 	return o.leftoverTable("FORGOTTEN TRASH", s.ForgottenTrash)
 }
 

@@ -20,6 +20,7 @@ type Stat struct {
 	Nlink     uint32
 	UID, GID  uint32
 	Mode      fs.FileMode
+	Special   fs.FileMode // ModeSetgid and ModeSticky
 }
 
 // Unchanged reports whether both describe the same file with the same size and modification time.
@@ -39,6 +40,12 @@ func (s Stat) Executable() bool { return s.Mode.IsRegular() && s.Mode&0o100 != 0
 func statOf(st *unix.Stat_t) Stat {
 	s := Stat{Dev: uint64(st.Dev), Ino: st.Ino, Size: st.Size, Allocated: st.Blocks * 512, MtimeNS: nanos(st.Mtim),
 		CtimeNS: nanos(st.Ctim), Nlink: uint32(st.Nlink), UID: st.Uid, GID: st.Gid, Mode: fs.FileMode(st.Mode & 0o777)}
+	if st.Mode&unix.S_ISGID != 0 {
+		s.Special |= fs.ModeSetgid
+	}
+	if st.Mode&unix.S_ISVTX != 0 {
+		s.Special |= fs.ModeSticky
+	}
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFDIR:
 		s.Mode |= fs.ModeDir
@@ -225,8 +232,15 @@ func (r *Root) Rmdir(name string) error {
 
 // Chmod sets the permission bits of a name that is not a symbolic link.
 func (r *Root) Chmod(name string, mode fs.FileMode) error {
+	bits := uint32(mode.Perm())
+	if mode&fs.ModeSetgid != 0 {
+		bits |= unix.S_ISGID
+	}
+	if mode&fs.ModeSticky != 0 {
+		bits |= unix.S_ISVTX
+	}
 	return r.named(OpChmod, name, func(fd int, base string) error {
-		err := unix.Fchmodat(fd, base, uint32(mode.Perm()), unix.AT_SYMLINK_NOFOLLOW)
+		err := unix.Fchmodat(fd, base, bits, unix.AT_SYMLINK_NOFOLLOW)
 		if err != unix.EOPNOTSUPP && err != unix.ENOSYS {
 			return err
 		}
@@ -238,7 +252,7 @@ func (r *Root) Chmod(name string, mode fs.FileMode) error {
 			return err
 		}
 		defer unix.Close(h)
-		return unix.Chmod(fmt.Sprintf("/proc/self/fd/%d", h), uint32(mode.Perm()))
+		return unix.Chmod(fmt.Sprintf("/proc/self/fd/%d", h), bits)
 	})
 }
 

@@ -124,6 +124,9 @@ func (b *book) adviceManual(d Detail) string {
 	}
 	id := b.row.ID.String()
 	switch restores := b.view.MayRestore() == nil; {
+	case restores && b.row.Restore != decide.NoRestore && b.view.Code == pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE:
+		return b.does("The trash has no more to give. End the job: %s. Then transfer the content back from the target.", "jobs resolve", id,
+			"--abandon --reason 'WHY'") + b.does(" Or put the files in their place yourself, then: %s.", "jobs restore")
 	case restores && b.row.Restore != decide.NoRestore:
 		return b.does("Put right what is in the way, then: %s.", "jobs restore") +
 			b.does(" Or end the job and leave every file where it is: %s.", "jobs resolve", id, "--abandon --reason 'WHY'")

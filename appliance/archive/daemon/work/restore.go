@@ -46,8 +46,13 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 			return nil, err
 		}
 	}
-	if e.Files == 0 {
+	if e == nil {
 		e, err = w.readBack(ctx, t)
+	} else if _, err = w.o.Backend.ContentTree(ctx, resource, backend.TreeOptions{CachedOnly: true}); backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_NOT_FOUND {
+		err = nil // the files need no reading; this only asks whether the entry is back
+	}
+	if err != nil && backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
+		err = failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "all that was in the trash is back, but the content or its torrent file is missing")
 	}
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Restore{Restore: e}}, err
 }
@@ -188,7 +193,7 @@ func (b *bin) remove() error {
 	return removeEmpty(b.root, dirs)
 }
 
-// dirDetail is the detail of the entry about a directory of released content: its mode, owner and group.
+// dirDetail is the detail of the entry about a directory of released content: its fs.FileMode, owner and group.
 const dirDetail = "dir %o %d %d"
 
 // describeDirs makes the entries about the directories that hold the files: RELEASE removes those that it empties.
@@ -203,7 +208,7 @@ func describeDirs(root *beneath.Root, files []daemon.JournalEntry) ([]daemon.Jou
 				return nil, err
 			}
 			out = append(out, identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_RELEASE, Index: thing, RootID: f.RootID, Name: dir,
-				State: daemon.Intent, Detail: fmt.Appendf(nil, dirDetail, uint32(st.Mode.Perm()), st.UID, st.GID)}, st))
+				State: daemon.Intent, Detail: fmt.Appendf(nil, dirDetail, uint32(st.Mode.Perm()|st.Special), st.UID, st.GID)}, st))
 		}
 	}
 	return out, nil
@@ -224,21 +229,21 @@ func (w *Worker) remakeDir(root *beneath.Root, name string, was daemon.JournalEn
 	if err != nil {
 		return err
 	}
-	if st.Mode.Perm() != mode { // by the umask; a chmod without need would clear an inherited set-group-ID bit
-		_ = root.Chmod(name, mode)
-	}
 	if root.Chown(name, uid, gid) != nil {
 		_ = root.Chown(name, -1, gid)
+	}
+	if st.Mode.Perm() != mode { // a chmod without need would clear an inherited set-group-ID bit
+		_ = root.Chmod(name, mode)
 	}
 	return nil
 }
 
-// allBack makes sure that every file that the journal knows to be released is in its place. Inodes are not compared: a
-// person may have brought it back, and the disk may have another number by now.
+// allBack makes sure that every file that the journal knows to be released is in its place. It has no evidence unless
+// all are the very files, unchanged; their disk may have another number by now.
 func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (*pb.RestoreEvidence, error) {
 	files, err := recorded(ctx, job)
 	if err != nil || len(files) == 0 {
-		return &pb.RestoreEvidence{}, err
+		return nil, err
 	}
 	root, err := w.root(files[0].RootID, "content root of the resource")
 	if err != nil {
@@ -246,6 +251,7 @@ func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (*pb.RestoreEvide
 	}
 	files = slices.DeleteFunc(files, func(f daemon.JournalEntry) bool { return f.State == daemon.RolledBack })
 	var missing []string
+	unchanged := len(files) > 0
 	for _, f := range files {
 		st, there, err := found(root, f.Name)
 		if err != nil {
@@ -254,15 +260,19 @@ func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (*pb.RestoreEvide
 		if !there || uint64(st.Size) != f.Size {
 			missing = append(missing, f.Name)
 		}
+		unchanged = unchanged && st.Ino == f.Inode && st.MtimeNS == f.MtimeNs
 	}
 	if len(missing) > 0 {
 		return nil, failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, fmt.Sprintf("all that was in the trash is back, but %d of %d files are "+
 			"missing or have another size, %s for one", len(missing), len(files), missing[0]), "path", missing[0])
 	}
+	if !unchanged {
+		return nil, nil
+	}
 	return &pb.RestoreEvidence{Files: uint32(len(files)), LogicalBytes: total(files)}, nil
 }
 
-// readBack is allBack without a journal: the backend reads the content, which must be that of the job.
+// readBack gives the evidence where the journal cannot: the backend reads the content, which must be that of the job.
 func (w *Worker) readBack(ctx context.Context, t *daemon.Task) (*pb.RestoreEvidence, error) {
 	source := t.Job.Definition.GetSource()
 	want, err := requestedSet(t.Job)

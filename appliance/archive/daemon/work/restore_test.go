@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/torrent/torrenttest"
@@ -109,5 +110,41 @@ func TestRestoreOfALongTorrentName(t *testing.T) {
 		if got := fileNames(listing(t, r.src.paths["metainfo"])); len(got) != 1 || strings.TrimLeft(got[0], "n") != ".torrent" {
 			t.Errorf("%d: %v", n, got)
 		}
+	}
+}
+
+func TestRestoreReadsFilesThatWereWrittenTo(t *testing.T) {
+	for version, name := range map[torrenttest.Version]string{0: "shows/one.mkv", torrenttest.V1: "shows/a/first.bin"} {
+		r := evicting(t, version)
+		r.steps(verifying, release)
+		good, err := os.ReadFile(r.inTrash(name))
+		must(t, err)
+		must(t, os.WriteFile(r.inTrash(name), make([]byte, len(good)), 0o644))
+		must(t, os.Chtimes(r.inTrash(name), time.Time{}, time.Unix(1e9, 0)))
+		r.fails(restore, pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE)
+		must(t, os.WriteFile(r.src.at("content", name), good, 0o644))
+		r.steps(restore)
+	}
+}
+
+func TestRestoreTellsOfAMissingTorrentFile(t *testing.T) {
+	r := evicting(t, torrenttest.V1)
+	r.steps(verifying, release)
+	entries, err := filepath.Glob(r.inTrash("*.released"))
+	must(t, err)
+	for _, name := range entries {
+		must(t, os.Remove(name))
+	}
+	r.fails(restore, pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE)
+}
+
+func TestRestoreKeepsADirectoryShared(t *testing.T) {
+	const mode = os.ModeDir | os.ModeSetgid | os.ModeSticky | 0o777
+	r := evicting(t, 0)
+	must(t, os.Chmod(r.src.at("content", "shows"), mode))
+	r.steps(verifying, release, restore)
+	st, err := os.Stat(r.src.at("content", "shows"))
+	if must(t, err); st.Mode() != mode {
+		t.Errorf("%v, was %v", st.Mode(), mode)
 	}
 }
