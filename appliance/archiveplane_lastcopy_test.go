@@ -116,7 +116,10 @@ func TestArchiveRestoresWithoutItsTarget(t *testing.T) {
 	r.endRetention()
 	r.awaitWait(id, "client_offline")
 	r.alerted("purge_waits")
-	r.explained(id, "The purge waits", "Daemon vault is offline")
+	r.Eventually("vault as the reason", func() bool { // the jump of the clock takes nas away for a moment too
+		_, x := r.Admin("GET", "/jobs/"+id+"/explain", nil)
+		return strings.Contains(string(x), "The purge waits") && strings.Contains(string(x), "Daemon vault is offline")
+	})
 	told("a purge waits", id, "alert:purge_waits")
 	r.restores(id, had)
 	r.vault.Start()
@@ -136,6 +139,20 @@ func TestArchivePurgeThatWaitedIsProvenAgain(t *testing.T) {
 	r.wipe(r.vault)
 	r.nas.clock.By(31 * time.Minute)
 	r.hurry(id, "manual")
+	r.restores(id, had)
+}
+
+// TestArchivePurgeStopsWithItsTargetsSocket: the source is inside the PURGE, waiting for its clock, when the target dies.
+// It would be found offline only in an hour.
+func TestArchivePurgeStopsWithItsTargetsSocket(t *testing.T) {
+	t.Parallel()
+	r := newArchiveRig(t)
+	r.start()
+	id, had := r.givenUp(map[string]any{"policies": map[string]any{"trash_retention_seconds": 1800}})
+	r.clock.By(31 * time.Minute)
+	r.nas.awaitTimes("purge: waiting", 1)
+	r.vault.Stop()
+	r.Eventually("the end of the PURGE", func() bool { return r.nas.status().BusyWorkers == 0 })
 	r.restores(id, had)
 }
 

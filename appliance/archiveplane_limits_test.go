@@ -18,7 +18,7 @@ import (
 )
 
 // TestArchiveClockBehind: row 8. Both daemons' clocks are days behind control's, and retention is over by control's alone: the
-// jobs end as with right clocks, and PURGE waits for the source's own clock rather than fail.
+// jobs end as with right clocks, and PURGE waits for the source's own clock, and then for a new proof of the target.
 func TestArchiveClockBehind(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t)
@@ -44,8 +44,8 @@ func TestArchiveClockBehind(t *testing.T) {
 	j = r.awaitJob(j.ID, "at purge", func(j archiveJob) bool { return j.State == "running" && j.Step != nil && *j.Step == "purge" })
 	sameListing(t, trash(t, r.nas), held)
 	r.nas.clock.By(48 * time.Hour)
-	j = r.await(j.ID, "completed")
-	if n, e := j.step("purge"); n != 1 || e["entries_removed"] != 1.0 {
+	j = r.hurry(j.ID, "completed")
+	if n, e := j.step("purge"); n < 2 || e["entries_removed"] != 1.0 {
 		t.Errorf("purge, attempt %d: %v", n, e)
 	}
 	if left := trash(t, r.nas); len(left) > 0 {

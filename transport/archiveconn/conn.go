@@ -212,6 +212,9 @@ func (c *conn) OnClose(ctx context.Context, closed session.Closed) {
 	c.watch.Stop()
 	c.srv.svc.Registry.Detach(c.link)
 	c.srv.svc.Inventory.OnDetach(c.link)
+	if err := c.srv.svc.Jobs.StopPurges(ctx, c.link); err != nil {
+		c.srv.svc.Log.Warn().Err(err).Str("daemon", c.client).Msg("purges that rest on the daemon go on until it is found offline")
+	}
 	if err := c.sending.Close(ctx, "the connection ended ("+closed.Reason.String()+") before the bytes were known to have left"); err != nil {
 		c.srv.svc.Log.Warn().Err(err).Str("daemon", c.client).Msg("the end of a delivery was not stored")
 	}

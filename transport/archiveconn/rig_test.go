@@ -192,6 +192,8 @@ func (r *rig) Acks(context.Context, archive.Link) ([]*pb.JobEventAck, error) {
 
 func (r *rig) Chunk(_ context.Context, _ archive.Link, c *pb.InventoryChunk) error { return r.take(c) }
 
+func (r *rig) StopPurges(context.Context, archive.Link) error { return nil }
+
 func (r *rig) OnDetach(link archive.Link) { r.detached <- link }
 
 func (r *rig) Update(_ context.Context, _ archive.Link, u *pb.RouteUpdate) (*pb.RouteUpdateAck, error) {

@@ -55,6 +55,8 @@ type Jobs interface {
 	// Acks returns the acknowledgements to be sent now, the go-aheads of daemon protocol 4.5. It is asked whenever the
 	// connection is woken, must be cheap, and gives each only once.
 	Acks(ctx context.Context, link archive.Link) ([]*pb.JobEventAck, error)
+	// StopPurges is for a closed socket: no purge may rest on that daemon's copies any more.
+	StopPurges(ctx context.Context, link archive.Link) error
 }
 
 // Inventory takes the answers to queries.

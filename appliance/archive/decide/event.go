@@ -35,6 +35,8 @@ type (
 	// TargetChecked answers CheckTarget. Without a Code the target holds the content, complete and as it was last read; a
 	// retryable one means that it could not tell.
 	TargetChecked struct{ Code pb.ErrorCode }
+	// TargetDisconnected: the socket of the target has closed. It counts as online for a while yet.
+	TargetDisconnected struct{}
 	// TimePassed: a fact of the job that depends on time may have changed.
 	TimePassed struct{}
 
@@ -88,24 +90,25 @@ type (
 	Displaced struct{}
 )
 
-func (OperatorStart) event()   {}
-func (OperatorCancel) event()  {}
-func (OperatorGrant) event()   {}
-func (OperatorResume) event()  {}
-func (OperatorAccept) event()  {}
-func (OperatorAbandon) event() {}
-func (OperatorRestore) event() {}
-func (TargetChecked) event()   {}
-func (TimePassed) event()      {}
-func (ChecksPassed) event()    {}
-func (ChecksFailed) event()    {}
-func (Acked) event()           {}
-func (Exhausted) event()       {}
-func (Happened) event()        {}
-func (CommitSeen) event()      {}
-func (EventRefused) event()    {}
-func (ConflictSeen) event()    {}
-func (Offline) event()         {}
-func (Cleared) event()         {}
-func (RouteLost) event()       {}
-func (Displaced) event()       {}
+func (OperatorStart) event()      {}
+func (OperatorCancel) event()     {}
+func (OperatorGrant) event()      {}
+func (OperatorResume) event()     {}
+func (OperatorAccept) event()     {}
+func (OperatorAbandon) event()    {}
+func (OperatorRestore) event()    {}
+func (TargetChecked) event()      {}
+func (TargetDisconnected) event() {}
+func (TimePassed) event()         {}
+func (ChecksPassed) event()       {}
+func (ChecksFailed) event()       {}
+func (Acked) event()              {}
+func (Exhausted) event()          {}
+func (Happened) event()           {}
+func (CommitSeen) event()         {}
+func (EventRefused) event()       {}
+func (ConflictSeen) event()       {}
+func (Offline) event()            {}
+func (Cleared) event()            {}
+func (RouteLost) event()          {}
+func (Displaced) event()          {}

@@ -39,6 +39,9 @@ func (c *change) advance(e Event) error {
 		return c.restoreJob()
 	case TargetChecked:
 		return c.targetChecked(e)
+	case TargetDisconnected:
+		c.targetDisconnected()
+		return nil
 	case ChecksPassed:
 		return c.checksPassed(e)
 	case ChecksFailed:

@@ -17,9 +17,10 @@ func (j *Job) AwaitsTargetCheck() bool {
 	return j.State == running && j.PurgeDue() && j.executing() == nil
 }
 
-// proveTarget has the target read its copy when the last reading is too old, and then asks for its content tree.
+// proveTarget has the target read its copy when the last reading is too old, and then asks for its content tree. After a
+// failure the tree comes first as well: asking for it uses up no attempts, and a disk may be away for weeks.
 func (c *change) proveTarget() {
-	if !c.job.VerifyFresh {
+	if !c.job.VerifyFresh && c.job.Failures == 0 {
 		c.execute(target, verify)
 		return
 	}
@@ -30,14 +31,24 @@ func (c *change) targetChecked(e TargetChecked) error {
 	switch {
 	case !c.job.AwaitsTargetCheck():
 		return c.refuse("purged")
-	case e.Code == codeNone:
-		c.execute(source, purge)
 	case archive.Retryable(e.Code):
 		c.wait(waitBackoff, e.Code)
+	case !c.job.VerifyFresh && c.job.Failures > 0:
+		c.execute(target, verify)
+	case e.Code == codeNone:
+		c.execute(source, purge)
 	default:
 		c.holdLastCopy(e.Code)
 	}
 	return nil
+}
+
+// targetDisconnected stops a PURGE: most would be over before a target that has died is found offline.
+func (c *change) targetDisconnected() {
+	j := &c.job
+	if r := j.executing(); r != nil && r.Step == purge && (j.State == running || j.State == stalled) {
+		c.takeBack(r)
+	}
 }
 
 // holdLastCopy holds a job whose target no longer has the content.

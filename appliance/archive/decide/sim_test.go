@@ -187,6 +187,9 @@ func (s *sim) fault(d *model, l *link) {
 	case n < 8: // the connection breaks
 		if l != nil {
 			l.open = false
+			if d.role == target && c.db.job != nil && c.db.job.PurgeDue() {
+				c.advance(TargetDisconnected{})
+			}
 		}
 	case n < 12: // and stays away too long
 		if l == nil && c.db.daemons[d.role-1].online {

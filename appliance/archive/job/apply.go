@@ -177,7 +177,7 @@ func (b *book) timeOf(was Job, c cause) error {
 	switch j.Wait {
 	case waitBackoff, waitBackend, waitRoute:
 		pause := b.e.delay(j.Failures, b.e.o.RetryCap)
-		if b.view.AwaitsTargetCheck() { // no step has failed, so nothing is counted: the pause grows with the time
+		if b.view.AwaitsTargetCheck() { // looks at the tree are not counted: the pause grows with the time
 			pause = max(pause, min(now.Sub(b.row.RetainUntil)/2, b.e.o.RetryCap))
 		}
 		j.RetryAt = now.Add(max(pause, c.detail.GetRetryAfter().AsDuration()))

@@ -131,7 +131,13 @@ func (b *book) explainWait(x *Explanation, say func(string, ...any), d Detail, n
 		say("The next look is %s.", archive.TimeText(j.RetryAt, now))
 	}
 	if j.Failures > 0 && j.Kept != statePreflight && d.Step != 0 {
-		say("Step %s has failed %d of %d times.", strings.ToUpper(stepText(d.Step)), j.Failures, j.Allowance)
+		step := d.Step
+		for _, c := range b.view.Commands { // before a PURGE it may be the target's VERIFY
+			if c.Kind == archive.ExecuteStep && b.view.PurgeDue() {
+				step = c.Step
+			}
+		}
+		say("Step %s has failed %d of %d times.", strings.ToUpper(stepText(step)), j.Failures, j.Allowance)
 	}
 	say("It goes on as %s.", stateText(j.Kept))
 }

@@ -74,6 +74,26 @@ func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 	})
 }
 
+// StopPurges stops the purges that rest on the copies of a daemon whose socket has closed.
+func (e *Engine) StopPurges(ctx context.Context, link archive.Link) error {
+	return e.update(ctx, "job_target_disconnected", func(tx Tx) error {
+		jobs, err := tx.JobsAt(link.Daemon.No)
+		if err != nil {
+			return err
+		}
+		for _, no := range jobs {
+			row, err := tx.JobByNo(no)
+			if err == nil && row.TargetNo == link.Daemon.No && !row.RetainUntil.IsZero() && (row.State == stateRunning || row.State == stateStalled) {
+				err = e.move(tx, row, decide.TargetDisconnected{}, "the connection to the target has ended")
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // alertPurge keeps the alert about a purge that is due and cannot begin: it is raised by a wait that needs a person or has
 // lasted, and closed when the job gets on.
 func (b *book) alertPurge(out decide.Outcome) error {

@@ -109,6 +109,28 @@ func TestTargetThatCannotTellIsAskedAgain(t *testing.T) {
 	r.nas.step(id, purge)
 }
 
+func TestDiskThatIsAwayUsesUpNoReadings(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	id := r.released(48 * time.Hour)
+	r.checks.lost = valid.Detail(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "the disk is not mounted")
+	r.pass(48 * time.Hour)
+	r.vault.accept(r.vault.one(archive.ExecuteStep))
+	r.vault.does(id, failedEvent, failing(pb.ErrorCode_ERROR_CODE_UNAVAILABLE))
+	for range 2 * archive.StepAttempts {
+		r.pass(5 * time.Minute)
+		r.vault.nothing()
+	}
+	if x := r.in(id, waiting, pb.WaitReason_WAIT_REASON_RETRY_BACKOFF).Explanation; !slices.Contains(x.Sentences, "Step VERIFY has failed 1 of 5 times.") {
+		t.Fatalf("%+v", x)
+	}
+	r.alerted(id, 1, archive.AlertPurgeWaits)
+	r.checks.lost = nil
+	r.pass(5 * time.Minute)
+	r.proves(id)
+	r.nas.step(id, purge)
+}
+
 func TestLostCopyIsHeldAndReadAgainWhenResumed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
