@@ -68,9 +68,10 @@ func (r *reader) CommandsOpenTargets(action string) (map[string]bool, error) {
 
 // CommandAskedTask finds the task that a reconcile_task command asks about.
 func (r *reader) CommandAskedTask(projectNo int64, engine, taskID string) (t agent.AskedTask, err error) {
-	err = r.QueryRow(`SELECT task_no, state, started_at, updated_at, reconcile_run, reconcile_answers, reconcile_next_at
+	err = r.QueryRow(`SELECT task_no, state, started_at, updated_at, reconcile_run, reconcile_answers, reconcile_next_at,
+		retry_count > 0 OR state = 'retry' OR EXISTS (SELECT 1 FROM events e WHERE e.task_no = tasks.task_no AND e.kind = 'task.retried')
 		FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
-		Scan(&t.No, &t.State, &t.StartedAt, &t.HeardAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until)
+		Scan(&t.No, &t.State, &t.StartedAt, &t.HeardAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until, &t.Retried)
 	return t, err
 }
 

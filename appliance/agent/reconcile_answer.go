@@ -14,6 +14,7 @@ type AskedTask struct {
 	State     string
 	StartedAt time.Time // zero: no start is known
 	HeardAt   time.Time // when it last changed
+	Retried   bool      // its engine has retried it under the same id
 	Wait      ReconcileWait
 }
 
@@ -23,6 +24,20 @@ type TaskCorrection struct {
 	StartedAt  *time.Time
 	FinishedAt *time.Time
 	Exception  *string // of a failure; any other state has none
+}
+
+// answeredState is the engine_state of a result; unknown when it may be about an earlier attempt. Huey keeps the error of one
+// attempt, without a time, while the next runs. A success needs no time: no attempt follows it.
+func (t *AskedTask) answeredState(result rawjson.Value) string {
+	state, _ := result.Get("engine_state").Str()
+	if !t.Retried || !TaskTerminal(state) {
+		return state
+	}
+	finished, dated := result.Get("finished_at").Time()
+	if (dated && finished.Before(t.StartedAt)) || (!dated && state != TaskSuccess) {
+		return TaskUnknown
+	}
+	return state
 }
 
 // correctedBy tells whether the engine_state of an answer is evidence against the stored state (agent protocol E.2).
@@ -68,7 +83,7 @@ func (c *Commands) reconcile(tx CommandTx, cmd Command, result rawjson.Value) er
 	if cmd.DispatchedAt != nil {
 		asked = *cmd.DispatchedAt
 	}
-	state, _ := result.Get("engine_state").Str()
+	state := task.answeredState(result)
 	if !task.correctedBy(state, asked) {
 		// Questions by hand during a wait do not make it longer.
 		if task.State == TaskStarted && task.Wait.over(task.StartedAt, tx.Now()) {

@@ -242,3 +242,47 @@ func TestReconcileOfAnUnknownTask(t *testing.T) {
 		t.Errorf("%s, %d tasks", got.Status, r.rows("tasks"))
 	}
 }
+
+// Huey keeps the error of an attempt in its result store while the next one runs, and counts no retries.
+func TestReconcileIgnoresAnEarlierAttempt(t *testing.T) {
+	t.Parallel()
+	r := newCommandRig(t)
+	p := r.peer(agent.WebSocket)
+	const before, after = `"2026-03-01T10:59:59Z"`, `"2026-03-01T11:00:01Z"`
+	for i, tc := range []struct {
+		event                  string
+		retries                int
+		answer, finished, want string
+	}{
+		{"task.retried", 0, "failure", "null", "started"},
+		{"task.retried", 0, "failure", before, "started"},
+		{"task.retried", 0, "failure", after, "failure"},
+		{"task.retried", 0, "success", before, "started"},
+		{"task.retried", 0, "success", "null", "success"},
+		{"task.started", 1, "failure", "null", "started"},
+		{"task.started", 0, "failure", "null", "failure"},
+		{"task.started", 0, "failure", before, "failure"},
+	} {
+		id := fmt.Sprint("t", i)
+		c := r.issue("reconcile_task", `{"engine":"huey","task_id":"`+id+`"}`)
+		r.setup(func(tx *store.Tx) error {
+			if _, err := tx.Exec(`INSERT INTO tasks (id, project_no, engine, task_id, name, state, priority, retry_count, started_at,
+				created_at, updated_at) VALUES (?, ?, 'huey', ?, 'n', 'started', 'normal', ?, ?, 0, 0)`,
+				uuid.New(), r.project.No, id, tc.retries, rigStart.Add(-time.Hour)); err != nil {
+				return err
+			}
+			_, err := tx.Exec(`INSERT INTO events (id, project_no, agent_no, task_no, engine, task_id, kind, occurred_at, payload)
+				SELECT id, project_no, ?, task_no, engine, task_id, ?, 0, '{}' FROM tasks WHERE task_id = ?`, c.AgentNo, tc.event, id)
+			return err
+		})
+		r.apply(p, c.ID.String(), `{"status":"success","result":{"engine_state":"`+tc.answer+`","finished_at":`+tc.finished+`}}`)
+		var state string
+		var putOff bool
+		err := r.db.View(t.Context(), func(tx *store.ReadTx) error {
+			return tx.QueryRow(`SELECT state, reconcile_next_at IS NOT NULL FROM tasks WHERE task_id = ?`, id).Scan(&state, &putOff)
+		})
+		if err != nil || state != tc.want || putOff != (tc.want == "started") {
+			t.Errorf("%+v: state %s, next question put off %v, %v", tc, state, putOff, err)
+		}
+	}
+}
