@@ -79,6 +79,12 @@ func TestUpgradeMendsWaitingRetriesAndTasksSetBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	db := storetest.Reopen(t, old)
+	if err := db.Update(t.Context(), "break a CHECK", func(tx *store.Tx) error {
+		_, err := tx.Exec(`UPDATE tasks SET priority_reported = 2`)
+		return err
+	}); err == nil {
+		t.Error("the upgrade left CHECK constraints switched off")
+	}
 	expect := func(want, query string, key any) {
 		t.Helper()
 		var got string

@@ -1,7 +1,11 @@
+-- SQLite checks every row of a STRICT table after each ADD COLUMN, whatever the column. Most of that time goes into the
+-- table's CHECK constraints, which the stored rows and these defaults are known to meet.
+PRAGMA ignore_check_constraints = ON;
 ALTER TABLE tasks ADD COLUMN priority_reported INTEGER NOT NULL DEFAULT 0 CHECK (priority_reported IN (0, 1));
 ALTER TABLE tasks ADD COLUMN reconcile_run INTEGER;
 ALTER TABLE tasks ADD COLUMN reconcile_answers INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE tasks ADD COLUMN reconcile_next_at INTEGER;
+PRAGMA ignore_check_constraints = OFF;
 
 -- Retries that still wait were given "normal" for tasks that had no priority. Where the stored task says something else, or
 -- there is none, the word was the user's and stays. CASE keeps the JSON functions away from what they would fail on.
