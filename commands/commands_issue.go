@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/url"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -52,7 +54,8 @@ const issueLong = `Issue a command to an agent. The command is stored before thi
 
 Without --wait the exit code says how it was taken: 0 when the agent is online; 8 when the agent is offline and the
 command stays pending (its id is printed). With --wait it says how the command ended: 0 completed, 1 failed or cancelled,
-7 not finished within --timeout, or the server gave the agent up (state timeout).
+7 not finished within --timeout, or the server gave the agent up (state timeout). A bulk-retry that completed exits
+with 1 when the agent could not retry one of its tasks.
 
 --agent may be left out when the project has one agent. Repeating a request with the same --idempotency-key never issues
 it twice.`
@@ -226,6 +229,9 @@ func (s *scope) recheck(ctx context.Context, c *record[commandRow]) error {
 func outcome(c commandRow, waited time.Duration) error {
 	switch c.Status {
 	case "completed":
+		if c.Action == "bulk_retry" {
+			return failedRetries(c)
+		}
 		return nil
 	case "failed":
 		return exitf(ExitFailed, "command %s failed: %s", c.ID, oneLine(text(c.Error)))
@@ -236,6 +242,30 @@ func outcome(c commandRow, waited time.Duration) error {
 	}
 	exit := exitf(ExitTimeout, "command %s is still %s after %s", c.ID, c.Status, waited)
 	exit.hint = "`signalbox commands explain " + c.ID + "` says what it waits for"
+	return exit
+}
+
+// failedRetries is the exit of a completed bulk_retry: agents report success even when they could retry no task at all.
+func failedRetries(c commandRow) error {
+	var result struct {
+		Failed   int               `json:"failed"`
+		Failures map[string]string `json:"failures"` // Celery's reasons, by task id
+		Errors   map[string]string `json:"errors"`   // RQ's
+	}
+	_ = json.Unmarshal(c.Result, &result) // the form is the adapter's own: what fits is read
+	reasons := result.Failures
+	if len(reasons) == 0 {
+		reasons = result.Errors
+	}
+	failed := max(result.Failed, len(reasons))
+	if failed == 0 {
+		return nil
+	}
+	exit := exitf(ExitFailed, "command %s completed, but %d of its retries failed", c.ID, failed)
+	if ids := slices.Sorted(maps.Keys(reasons)); len(ids) > 0 {
+		exit.msg += oneLine("; task " + ids[0] + ": " + reasons[ids[0]])
+	}
+	exit.hint = "repeat it only for the tasks that were not retried; Celery needs result_extended to keep their names and arguments"
 	return exit
 }
 

@@ -137,3 +137,25 @@ func TestPayloadTokensAreKept(t *testing.T) {
 		t.Errorf("args are %s, want %s", got.Payload.Args, want)
 	}
 }
+
+func TestWaitFailsWhenABulkRetryLeftTasksOut(t *testing.T) {
+	t.Parallel()
+	for result, want := range map[string]string{
+		`{"succeeded":0,"failed":1,"failures":{"slow":"no name"}}`:   "1 of its retries failed; task slow: no name",
+		`{"retried":1,"errors":{"b":"gone too","a":"gone"}}`:         "2 of its retries failed; task a: gone",
+		`{"failed":3,"failures":[]}`:                                 "3 of its retries failed",
+		`{"succeeded":2,"failed":0,"failures":{},"capped":true}`:     "",
+		`{"retried":1,"skipped":1,"errors":{},"new_task_ids":["n"]}`: "",
+		`null`: "",
+	} {
+		c := commandRow{ID: "c", Action: "bulk_retry", Status: "completed", Result: json.RawMessage(result)}
+		err := outcome(c, 0)
+		if (err == nil) != (want == "") || err != nil && (exitCode(err) != ExitFailed || !strings.HasSuffix(err.Error(), want)) {
+			t.Errorf("%s: got %v, want %q", result, err, want)
+		}
+		c.Action = "dlq.list"
+		if err := outcome(c, 0); err != nil {
+			t.Errorf("%s of another action: %v", result, err)
+		}
+	}
+}
