@@ -1,12 +1,32 @@
 package agent
 
 import (
+	"slices"
+	"strings"
+
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
 )
 
 // taskPrioritiesKey is where the filter of a bulk_retry command tells the agent the priority of each task.
 const taskPrioritiesKey = "task_priorities"
+
+// checkRetryPriority refuses a requested priority that the engine's agent would drop without a word. Other agents hand it to
+// their engine or fail the command: Huey on SQLite takes "5".
+func checkRetryPriority(payload rawjson.Value) error {
+	given, _ := payload.Get("priority").Str()
+	label := strings.ToLower(strings.TrimSpace(given)) // as Celery's agent reads it
+	if label == "" {
+		return nil
+	}
+	switch engine := payloadEngine(payload); {
+	case engine == "celery" && !slices.Contains([]string{"critical", "high", "normal", "low"}, label):
+		return fault.Field("priority", "must be critical, high, normal or low for celery: its agent ignores any other text")
+	case engine == "rq" && label != defaultPriority:
+		return fault.Field("priority", "must be normal or absent for rq, whose jobs have no priorities")
+	}
+	return nil
+}
 
 // retryPriority is the priority that a retry takes over from its task; "" when there is none. To agents "normal" is a
 // priority like the others: on Redis it puts a Celery task behind all that have none (agent protocol E.2).

@@ -78,3 +78,27 @@ func TestRetryPrioritiesMustFitIntoTheCommand(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestRetryPriorityThatTheAgentWouldDropIsRefused(t *testing.T) {
+	t.Parallel()
+	r := newCommandRig(t)
+	for _, tc := range []struct {
+		engine, priority string
+		refused          bool
+	}{
+		{"celery", "5", true},
+		{"celery", "urgent", true},
+		{"celery", "critical", false},
+		{"celery", " High ", false},
+		{"celery", "", false},
+		{"rq", "high", true},
+		{"rq", "normal", false},
+		{"huey", "5", false},
+	} {
+		_, err := r.cmds.Issue(t.Context(), r.by, r.request("retry_task",
+			fmt.Sprintf(`{"engine":%q,"task_id":"t","priority":%q,"override_args":[],"override_kwargs":{}}`, tc.engine, tc.priority)))
+		if (err != nil) != tc.refused || tc.refused && fault.Details(err)["field"] != "priority" {
+			t.Errorf("%+v: %v", tc, err)
+		}
+	}
+}
