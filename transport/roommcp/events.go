@@ -66,6 +66,9 @@ func (c *session) meet(g *feed.Gap) {
 func (c *session) take(ctx context.Context, held *right.Right, after int64, everything bool) (*delivery, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if cause := context.Cause(c.ctx); cause != nil {
+		return nil, cause
+	}
 	if c.stream == nil {
 		return nil, fault.New(fault.Unavailable, "not connected any more: try again")
 	}

@@ -112,7 +112,7 @@ func (s *Server) admit(r *http.Request) (c caller, done func(), err error) {
 	if addr := transport.ClientAddr(r.Context()); addr.IsValid() {
 		c.origin.SourceIP = addr.String()
 	}
-	return c, s.enter(r.Header.Get(headerSession)), nil
+	return c, s.enter(r.Header.Get(headerSession), r.Method == http.MethodPost), nil
 }
 
 // checkOrigin refuses other sites' pages (see the package comment).
@@ -147,11 +147,14 @@ func isLoopback(host string) bool {
 }
 
 // enter counts a request of a session.
-func (s *Server) enter(id string) (done func()) {
+func (s *Server) enter(id string, post bool) (done func()) {
 	s.mu.Lock()
 	c := s.sessions[id]
 	if c != nil {
 		c.inFlight++
+		if post {
+			c.posts.Add(1)
+		}
 	}
 	s.mu.Unlock()
 	if c == nil {
@@ -161,6 +164,9 @@ func (s *Server) enter(id string) (done func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		c.inFlight--
+		if post && c.posts.Add(-1) == 0 {
+			kick(c.answered)
+		}
 		c.lastSeen = s.opts.Clock.Now()
 	}
 }

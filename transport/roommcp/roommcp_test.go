@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -450,5 +451,33 @@ func TestWaitEndsWithItsKey(t *testing.T) {
 	r.rotate("fox")
 	if text := <-done; text != "unknown or revoked agent key" {
 		t.Errorf("the wait answered %q", text)
+	}
+}
+
+func TestWaitIsAnsweredWhenItsSessionEnds(t *testing.T) {
+	for want, end := range map[string]func(*rig){
+		"deleted|revoked agent key": func(r *rig) { r.ok("delete", r.people.DeleteAgent(r.ctx, r.operator, r.fox.ID)) },
+		"by the operator":           func(r *rig) { r.conns.Evict(r.only(r.fox).ConnectionID, "by the operator") },
+		"the server is stopping":    func(r *rig) { r.ok("drain", r.server.Drain(r.ctx)) },
+	} {
+		t.Run(want, func(t *testing.T) {
+			r := newRig(t)
+			h := r.host("fox", false)
+			h.enter(r.room)
+			var res *mcp.CallToolResult
+			done := make(chan error, 1)
+			go func() {
+				var err error
+				res, err = h.CallTool(r.ctx, &mcp.CallToolParams{Name: "wait_for_messages"})
+				done <- err
+			}()
+			r.clk.BlockUntil(2)
+			end(r)
+			r.ok("wait", <-done)
+			if text := res.Content[0].(*mcp.TextContent).Text; !res.IsError || !regexp.MustCompile(want).MatchString(text) {
+				t.Errorf("the wait answered %q", text)
+			}
+			r.eventually("closed", func() bool { return r.server.Sessions() == 0 })
+		})
 	}
 }

@@ -23,6 +23,9 @@ var (
 	errGone     = errors.New("the client ended the session")
 )
 
+// answerGrace is how long an ending session waits for its last answers: a stalled request must not keep it open.
+const answerGrace = time.Second
+
 // session is one MCP session and the connection it owns.
 type session struct {
 	srv     *Server
@@ -35,6 +38,9 @@ type session struct {
 	woken   chan struct{} // for run
 	news    chan struct{} // for a waiting call
 	waiting chan struct{} // held by the one waiting call
+
+	posts    atomic.Int32  // POST requests under way
+	answered chan struct{} // the last of them is over
 
 	started  atomic.Bool // it has what keeps it
 	inFlight int         // under the server's lock
@@ -119,7 +125,7 @@ func (s *Server) open(req mcp.Request) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &session{srv: s, mcp: ss, id: "mcp-" + id.String(), agentNo: who.agent.No, agent: who.agent,
+	c := &session{srv: s, mcp: ss, id: "mcp-" + id.String(), agentNo: who.agent.No, agent: who.agent, answered: make(chan struct{}, 1),
 		woken: make(chan struct{}, 1), news: make(chan struct{}, 1), waiting: make(chan struct{}, 1), lastSeen: s.opts.Clock.Now()}
 	if p, ok := req.GetParams().(*mcp.InitializeParams); ok {
 		c.client = p.ClientInfo
@@ -198,10 +204,25 @@ func (c *session) end() {
 	c.mu.Lock()
 	c.detach("the MCP session ended")
 	c.mu.Unlock()
+	c.awaitAnswers()
 	_ = c.mcp.Close() // waits for calls under way, which see that ctx has ended
 	c.srv.mu.Lock()
 	delete(c.srv.sessions, c.mcp.ID())
 	c.srv.mu.Unlock()
+}
+
+// awaitAnswers lets the calls under way be answered: the SDK drops what is written once Close has begun. Like a socket's
+// deadline, the bound is in real time.
+func (c *session) awaitAnswers() {
+	grace, cancel := context.WithTimeout(context.Background(), answerGrace)
+	defer cancel()
+	for c.posts.Load() > 0 {
+		select {
+		case <-c.answered:
+		case <-grace.Done():
+			return
+		}
+	}
 }
 
 // present tells whether the host counts as there, and whether the session has been idle for too long.
