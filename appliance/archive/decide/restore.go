@@ -56,7 +56,7 @@ func (j *Job) MayRestore() error {
 	case j.Restore == Restored && terminal(j.State):
 		return fault.New(fault.Conflict, "the content is restored already")
 	case j.State == completed && !j.EndedByPerson:
-		return fault.New(fault.Conflict, "the trash is purged: copy the content back from the target with `signalbox jobs transfer`")
+		return fault.New(fault.Conflict, "the trash is purged: copy the content back from the target with `signalbox jobs transfer SOURCE RESOURCE TARGET`")
 	case !j.Committed && terminal(j.State) && !j.EndedByPerson:
 		return fault.New(fault.Conflict, "the job has ended without putting anything into the trash")
 	case terminal(j.State) || j.Placeholder || j.Undone || j.Party(source) != nil && j.Party(source).Closed:
