@@ -43,13 +43,12 @@ func notReady(r *routeRow, code int) error {
 }
 
 // learnRoots brings control's list of a daemon's roots up to date: the root of a new route may be new itself. Of a daemon
-// that does not answer the last list must do, or none if the root is named.
+// that does not answer soon the last list must do, or none if the root is named.
 func (o *options) learnRoots(ctx context.Context, c *client, daemon idName, root string, wait time.Duration) error {
-	wait = max(wait, time.Minute)
-	if _, err := o.storage(ctx, c, daemon, &freshness{refresh: true, wait: wait}); err == nil || root != "" {
+	if _, err := o.storage(ctx, c, daemon, &freshness{refresh: true, wait: 10 * time.Second}); err == nil || root != "" {
 		return nil
 	}
-	_, err := o.storage(ctx, c, daemon, &freshness{wait: wait})
+	_, err := o.storage(ctx, c, daemon, &freshness{wait: max(wait, time.Minute)})
 	return err
 }
 
