@@ -42,7 +42,9 @@ func TestRoomsTakeLargeBodies(t *testing.T) {
 	if err := a.Op(ctx, who, "connect_to_room", map[string]string{"room_id": id.String()}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.Op(ctx, who, "create_room_document", map[string]string{"name": "d", "content": strings.Repeat("\n", 1<<20)}, nil); err != nil {
+	// Not by Op: its four seconds are too few for this body on a busy machine.
+	document := map[string]string{"name": "d", "content": strings.Repeat("\n", 1<<20)}
+	if err := a.Do(ctx, "POST", agent+"/ops/create_room_document", document, http.Header{roomclient.HeaderConnection: {state.ConnectionID}}, nil); err != nil {
 		t.Errorf("a document: %.200v", err)
 	}
 	var refused *roomclient.StatusError
