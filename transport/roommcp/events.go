@@ -1,6 +1,7 @@
 package roommcp
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"time"
@@ -205,7 +206,7 @@ func (c *session) wait(ctx context.Context, held *right.Right, after int64, ever
 	for {
 		d, err := c.take(ctx, held, after, everything)
 		if err != nil {
-			return nil, err
+			return nil, cmp.Or(held.Check(), err) // reading for a deleted agent only says "not found"
 		}
 		unread += d.Unread
 		d.Unread, after = unread, -1
