@@ -764,7 +764,8 @@ CREATE TABLE archive_previews (
   error                   BLOB,             -- ErrorDetail
   job_no                  INTEGER REFERENCES archive_jobs (job_no),
   created_at              INTEGER NOT NULL,
-  finished_at             INTEGER
+  finished_at             INTEGER,
+  plan_sha256             TEXT    NOT NULL DEFAULT '' -- digest of what it stated; empty for a job without a TreePlan
 ) STRICT;
 
 CREATE TABLE archive_preview_files (
@@ -775,6 +776,8 @@ CREATE TABLE archive_preview_files (
   method        INTEGER NOT NULL,           -- MaterializeMethod expected at the target; 0: none
   logical_bytes INTEGER NOT NULL,
   warning       TEXT    NOT NULL DEFAULT '',
+  kind          INTEGER NOT NULL DEFAULT 0, -- FileKind
+  change        TEXT    NOT NULL DEFAULT '', -- new, changed, gone, attributes, left_out or empty
   PRIMARY KEY (preview_no, file_index)
 ) STRICT, WITHOUT ROWID;
 

@@ -77,7 +77,7 @@ func (r *reader) PreflightParent(id uuid.UUID) (*pb.JobDefinition, *pb.CommitEvi
 
 const previewSelect = `SELECT preview_no, id, operation, request, state, created_by, coalesce(source_content_revision, ''),
 		coalesce(target_content_revision, ''), draft, summary, warnings, error, coalesce(job_no, 0),
-		(SELECT j.id FROM archive_jobs j WHERE j.job_no = archive_previews.job_no), created_at, finished_at
+		(SELECT j.id FROM archive_jobs j WHERE j.job_no = archive_previews.job_no), created_at, finished_at, plan_sha256
 	FROM archive_previews WHERE `
 
 func scanPreview(scan func(...any) error) (p preflight.Preview, err error) {
@@ -87,7 +87,7 @@ func scanPreview(scan func(...any) error) (p preflight.Preview, err error) {
 		job               uuid.NullUUID
 	)
 	if err := scan(&p.No, &p.ID, &p.Operation, &p.Request, &p.State, &p.By, &p.SourceRev, &p.TargetRev, &draft, &summary, &warnings,
-		&detail, &p.JobNo, &job, &p.CreatedAt, &p.FinishedAt); err != nil {
+		&detail, &p.JobNo, &job, &p.CreatedAt, &p.FinishedAt, &p.PlanSHA256); err != nil {
 		return p, err
 	}
 	if err := fromJSON(summary, &p.Summary); err != nil {
@@ -152,9 +152,14 @@ func (r *reader) PreviewsRunning() ([]preflight.Preview, error) {
 }
 
 // PreviewFiles implements preflight.ReadTx.
-func (r *reader) PreviewFiles(previewNo, after int64, limit int) ([]preflight.PlannedFile, error) {
-	rows, err := r.Query(`SELECT file_index, path, action, method, logical_bytes, warning FROM archive_preview_files
-		WHERE preview_no = ? AND file_index > ? ORDER BY file_index LIMIT ?`, previewNo, after, limit)
+func (r *reader) PreviewFiles(previewNo, after int64, limit int, changes ...preflight.Change) ([]preflight.PlannedFile, error) {
+	only, err := jsonText(changes)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := r.Query(`SELECT file_index, path, action, method, logical_bytes, warning, kind, change FROM archive_preview_files
+		WHERE preview_no = ? AND file_index > ? AND (? = 0 OR change IN (SELECT value FROM json_each(?))) ORDER BY file_index LIMIT ?`,
+		previewNo, after, len(changes), only, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +170,7 @@ func (r *reader) PreviewFiles(previewNo, after int64, limit int) ([]preflight.Pl
 			f       preflight.PlannedFile
 			logical int64
 		)
-		if err := rows.Scan(&f.Index, &f.Path, &f.Action, &f.Method, &logical, &f.Warning); err != nil {
+		if err := rows.Scan(&f.Index, &f.Path, &f.Action, &f.Method, &logical, &f.Warning, &f.Kind, &f.Change); err != nil {
 			return nil, err
 		}
 		f.Logical = uint64(logical)
@@ -208,22 +213,22 @@ func (tx *Tx) PreviewUpdate(p *preflight.Preview) error {
 		return err
 	}
 	_, err = tx.Exec(`UPDATE archive_previews SET request = ?, state = ?, source_content_revision = ?, target_content_revision = ?,
-		draft = ?, summary = ?, warnings = ?, error = ?, finished_at = ? WHERE preview_no = ?`, p.Request, string(p.State),
-		stringOrNull(p.SourceRev), stringOrNull(p.TargetRev), draft, summary, warnings, detail, p.FinishedAt, p.No)
+		draft = ?, summary = ?, warnings = ?, error = ?, finished_at = ?, plan_sha256 = ? WHERE preview_no = ?`, p.Request, string(p.State),
+		stringOrNull(p.SourceRev), stringOrNull(p.TargetRev), draft, summary, warnings, detail, p.FinishedAt, p.PlanSHA256, p.No)
 	return err
 }
 
 // previewRows inserts n planned files; 8 a statement save half of the time.
 func previewRows(n int) string {
-	return `INSERT INTO archive_preview_files (preview_no, file_index, path, action, method, logical_bytes, warning)
-		VALUES (?,?,?,?,?,?,?)` + strings.Repeat(`,(?,?,?,?,?,?,?)`, n-1)
+	return `INSERT INTO archive_preview_files (preview_no, file_index, path, action, method, logical_bytes, warning, kind, change)
+		VALUES (?,?,?,?,?,?,?,?,?)` + strings.Repeat(`,(?,?,?,?,?,?,?,?,?)`, n-1)
 }
 
 var previewInserts = map[int]string{1: previewRows(1), 8: previewRows(8)}
 
 // PreviewInsertFiles implements preflight.Tx.
 func (tx *Tx) PreviewInsertFiles(previewNo int64, files []preflight.PlannedFile) error {
-	args := make([]any, 0, 7*8)
+	args := make([]any, 0, 9*8)
 	for len(files) > 0 {
 		n := 8
 		if len(files) < n {
@@ -231,7 +236,7 @@ func (tx *Tx) PreviewInsertFiles(previewNo int64, files []preflight.PlannedFile)
 		}
 		args = args[:0]
 		for _, f := range files[:n] {
-			args = append(args, previewNo, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning)
+			args = append(args, previewNo, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change))
 		}
 		if _, err := tx.Exec(previewInserts[n], args...); err != nil {
 			return err

@@ -68,7 +68,7 @@ type ArchivePreviews interface {
 	PreviewFiles(ctx context.Context, req job.Request, patterns []string, by string) (uuid.UUID, error)
 	Wait(ctx context.Context, id uuid.UUID) (preflight.Preview, error)
 	Show(ctx context.Context, id uuid.UUID) (preflight.Preview, error)
-	Files(ctx context.Context, id uuid.UUID, after int64, limit int) ([]preflight.PlannedFile, error)
+	Files(ctx context.Context, id uuid.UUID, after int64, limit int, changes ...preflight.Change) ([]preflight.PlannedFile, error)
 }
 
 var (

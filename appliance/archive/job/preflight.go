@@ -89,6 +89,10 @@ type Request struct {
 	EvictAfter bool
 	// AcceptDrop says that the operator accepts boundary pieces that nobody can verify (PartfileMode DROP).
 	AcceptDrop bool
+	// LeaveOut is the consent to a TRANSFER without what cannot be carried, or what the target cannot hold.
+	LeaveOut bool
+	// Refresh has a TRANSFER make the copy at its destination equal to the source. Old versions go to the target's trash.
+	Refresh bool
 }
 
 // requestJSON is the stored form of a Request.
@@ -106,13 +110,15 @@ type requestJSON struct {
 	AllowLibraryLinks bool            `json:"allow_library_links,omitempty"`
 	EvictAfter        bool            `json:"evict_after,omitempty"`
 	AcceptDrop        bool            `json:"accept_drop,omitempty"`
+	LeaveOut          bool            `json:"leave_out,omitempty"`
+	Refresh           bool            `json:"refresh,omitempty"`
 }
 
 // MarshalJSON makes the stored form: snake case keys, enums by name, messages in the protobuf mapping.
 func (r Request) MarshalJSON() ([]byte, error) {
 	out := requestJSON{Operation: r.Operation.String(), Source: r.Source, Target: r.Target, ResourceID: r.ResourceID,
 		Route: idOrNil(r.Route), Parent: idOrNil(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
-		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop}
+		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh}
 	var err error
 	if r.Requested != nil {
 		if out.Requested, err = protojson.Marshal(r.Requested); err != nil {
@@ -144,7 +150,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	}
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks,
-		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop}
+		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh}
 	if in.Route != nil {
 		r.Route = *in.Route
 	}

@@ -7,14 +7,40 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// PlannedFile is what is planned for one file of the source's tree.
+// Change is how an entry of a plan differs between source and target.
+type Change string
+
+// The changes. All but LeftOut are of a refresh.
+const (
+	Added      Change = "new"
+	Changed    Change = "changed"    // the old version goes to the target's trash
+	Gone       Change = "gone"       // at the source; the target's goes to its trash
+	Attributes Change = "attributes" // mode, owner or time alone
+	LeftOut    Change = "left_out"   // cannot be carried, or the target cannot hold it
+)
+
+// PlannedFile is what is planned for one entry of the source's tree. What is gone there follows, with the next indices.
 type PlannedFile struct {
 	Index   uint32
 	Path    string
 	Action  pb.DeltaAction
 	Method  pb.MaterializeMethod // expected at the target; 0: none
 	Logical uint64
-	Warning string
+	Warning string      // for LeftOut the reason
+	Kind    pb.FileKind // 0 in previews of earlier releases
+	Change  Change      // "": none
+}
+
+// RefreshSummary counts the entries of a refresh by their change, directories too.
+type RefreshSummary struct {
+	New          uint64 `json:"new"`
+	NewBytes     uint64 `json:"new_bytes"`
+	Changed      uint64 `json:"changed"`
+	ChangedBytes uint64 `json:"changed_bytes"`
+	Gone         uint64 `json:"gone"`
+	GoneBytes    uint64 `json:"gone_bytes"`
+	Attributes   uint64 `json:"attributes"`
+	TrashBytes   uint64 `json:"trash_bytes"` // of the old versions of what is changed or gone
 }
 
 // Summary is what a preview tells beside the files. Sizes are in bytes.
@@ -35,6 +61,12 @@ type Summary struct {
 	SharesBytes    bool     `json:"shares_bytes,omitempty"` // the files of both sides will be names of the same bytes, by hard links
 	Needs          []Need   `json:"needs,omitempty"`
 	Patterns       []string `json:"patterns,omitempty"` // by which files were chosen
+
+	Directories uint64          `json:"directories,omitempty"`
+	Symlinks    uint64          `json:"symlinks,omitempty"`   // of the requested ones
+	HardLinks   uint64          `json:"hard_links,omitempty"` // of Transfer: further names of a file, for which no bytes are carried
+	LeftOut     uint64          `json:"left_out,omitempty"`
+	Refresh     *RefreshSummary `json:"refresh,omitempty"`
 }
 
 // plan lists what happens to every file, in the order of the tree. The checks have passed.

@@ -50,8 +50,9 @@ func (p *Preflight) List(ctx context.Context, before int64, limit int) ([]Previe
 	return out, err
 }
 
-// Files reads a page of a preview's plan, the files after the index; -1 for the first page.
-func (p *Preflight) Files(ctx context.Context, id uuid.UUID, after int64, limit int) ([]PlannedFile, error) {
+// Files reads a page of a preview's plan, the files after the index; -1 for the first page. With changes, it reads
+// only the files that have one of them.
+func (p *Preflight) Files(ctx context.Context, id uuid.UUID, after int64, limit int, changes ...Change) ([]PlannedFile, error) {
 	var out []PlannedFile
 	err := p.store.View(ctx, func(tx ReadTx) error {
 		v, ok, err := tx.PreviewByID(id)
@@ -61,7 +62,7 @@ func (p *Preflight) Files(ctx context.Context, id uuid.UUID, after int64, limit 
 		if err != nil {
 			return err
 		}
-		out, err = tx.PreviewFiles(v.No, after, min(max(limit, 1), inventory.MaxPage))
+		out, err = tx.PreviewFiles(v.No, after, min(max(limit, 1), inventory.MaxPage), changes...)
 		return err
 	})
 	return out, err

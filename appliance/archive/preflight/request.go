@@ -39,6 +39,8 @@ func validRequest(r job.Request, patterns []string) error {
 		return fault.Field("destination", "an eviction has none")
 	case r.EvictAfter && r.Operation != transfer:
 		return fault.Field("evict_after", "only a transfer can be followed by an eviction")
+	case r.Refresh && r.Operation != transfer:
+		return fault.Field("refresh", "only a transfer can refresh a copy")
 	case r.Requested != nil && len(patterns) > 0:
 		return fault.Field("files", "choose files by index or by pattern, not by both")
 	case r.MaxVerifyAge < 0 || r.MaxVerifyAge > 24*time.Hour:

@@ -31,6 +31,7 @@ type Preview struct {
 	By         string
 	SourceRev  string // content revisions that it was made from; empty: not known, or absent
 	TargetRev  string
+	PlanSHA256 string            // digest of what it stated; empty for a job without a TreePlan
 	Draft      *pb.JobDefinition // when it passed
 	Summary    Summary
 	Warnings   []string
@@ -58,8 +59,8 @@ type ReadTx interface {
 	// Previews returns up to limit previews below the number, newest first; before 0 means from the newest.
 	Previews(before int64, limit int) ([]Preview, error)
 	PreviewsRunning() ([]Preview, error)
-	// PreviewFiles returns up to limit planned files after the index.
-	PreviewFiles(previewNo, after int64, limit int) ([]PlannedFile, error)
+	// PreviewFiles returns up to limit planned files after the index; with changes, only those that have one of them.
+	PreviewFiles(previewNo, after int64, limit int, changes ...Change) ([]PlannedFile, error)
 }
 
 // Tx is the write transaction of previews.

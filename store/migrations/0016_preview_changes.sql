@@ -1,0 +1,3 @@
+ALTER TABLE archive_previews ADD COLUMN plan_sha256 TEXT NOT NULL DEFAULT '';
+ALTER TABLE archive_preview_files ADD COLUMN kind INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE archive_preview_files ADD COLUMN change TEXT NOT NULL DEFAULT '';
