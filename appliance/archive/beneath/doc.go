@@ -7,4 +7,7 @@
 //
 // Paths are relative and separated by "/"; "" and "." name the root itself. Names are bytes: nothing is normalized.
 // All failures are *Error with a code of the protocol. Operations block for as long as the file system does.
+//
+// Names and the texts of links are taken and given as pathrule.Spell writes them, so no other package sees a name that is
+// not text.
 package beneath

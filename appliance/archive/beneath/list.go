@@ -8,6 +8,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/archive/pathrule"
 )
 
 // Entry is one name in a directory. Type holds only type bits: 0 for a regular file, fs.ModeDir, fs.ModeSymlink, or
@@ -64,6 +66,7 @@ func (r *Root) ReadDir(name string, each func(Entry) error) error {
 				}
 				entry.Type = statOf(&st).Mode.Type()
 			}
+			entry.Name = pathrule.Spell(entry.Name)
 			if err := each(entry); err != nil {
 				return err
 			}

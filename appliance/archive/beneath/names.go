@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/archive/pathrule"
 )
 
 // Stat is what the file system says about one name. Two names with equal Dev and Ino are one file.
@@ -22,6 +24,7 @@ type Stat struct {
 	UID, GID  uint32
 	Mode      fs.FileMode
 	Special   fs.FileMode // ModeSetgid and ModeSticky
+	UnixMode  uint32      // st_mode: the exact type, and all that chmod takes in its low twelve bits
 }
 
 // Unchanged reports whether both describe the same file with the same size and modification time.
@@ -43,7 +46,7 @@ func (s Stat) Executable() bool { return s.Mode.IsRegular() && s.Mode&0o100 != 0
 
 func statOf(st *unix.Stat_t) Stat {
 	s := Stat{Dev: uint64(st.Dev), Ino: st.Ino, Size: st.Size, Allocated: st.Blocks * 512, MtimeNS: nanos(st.Mtim), mtimeSec: int64(st.Mtim.Sec),
-		CtimeNS: nanos(st.Ctim), Nlink: uint32(st.Nlink), UID: st.Uid, GID: st.Gid, Mode: fs.FileMode(st.Mode & 0o777)}
+		CtimeNS: nanos(st.Ctim), Nlink: uint32(st.Nlink), UID: st.Uid, GID: st.Gid, UnixMode: st.Mode, Mode: fs.FileMode(st.Mode & 0o777)}
 	if st.Mode&unix.S_ISGID != 0 {
 		s.Special |= fs.ModeSetgid
 	}
@@ -105,8 +108,7 @@ func (r *Root) Mkdir(name string, mode fs.FileMode) error {
 // MkdirAll makes a directory and those above it. It returns the ones it made, outermost first, also beside an error, so
 // that a rollback removes those and no other.
 func (r *Root) MkdirAll(name string, mode fs.FileMode) (created []string, err error) {
-	name, err = check(OpMkdir, name)
-	if err != nil || name == "." {
+	if checked, err := check(OpMkdir, name); err != nil || checked == "." {
 		return nil, err
 	}
 	for i := 0; i <= len(name); i++ {
@@ -200,7 +202,7 @@ func (r *Root) pair(op Op, old string, dst *Root, name string, call func(fd int,
 
 // Symlink makes a symbolic link with this text. Nothing in this package follows it.
 func (r *Root) Symlink(target, name string) error {
-	if target == "" || strings.IndexByte(target, 0) >= 0 {
+	if target = pathrule.Raw(target); target == "" || strings.IndexByte(target, 0) >= 0 {
 		return unsafePath(OpSymlink, name, "link target is empty or has a NUL")
 	}
 	return r.named(OpSymlink, name, func(fd int, base string) error { return unix.Symlinkat(target, fd, base) })
@@ -218,7 +220,7 @@ func (r *Root) Readlink(name string) (string, error) {
 		if n == len(buf) {
 			return unix.ENAMETOOLONG
 		}
-		text = string(buf[:n])
+		text = pathrule.Spell(string(buf[:n]))
 		return nil
 	})
 	return text, err

@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/archive/pathrule"
 )
 
 // Root is an open directory handle. It is safe for concurrent use, except Close, which must come last.
@@ -97,7 +99,7 @@ func (r *Root) before(op Op, name string) error {
 	return r.hook(op, name)
 }
 
-// check refuses names that could leave the root, before the kernel sees them.
+// check refuses names that could leave the root, before the kernel sees them, and returns the name as the kernel takes it.
 func check(op Op, name string) (string, error) {
 	if name == "" || name == "." {
 		return ".", nil
@@ -105,7 +107,8 @@ func check(op Op, name string) (string, error) {
 	if strings.HasPrefix(name, "/") {
 		return "", unsafePath(op, name, "absolute path")
 	}
-	if strings.IndexByte(name, 0) >= 0 {
+	raw := pathrule.Raw(name)
+	if strings.IndexByte(raw, 0) >= 0 {
 		return "", unsafePath(op, name, "NUL in path")
 	}
 	for part := range strings.SplitSeq(name, "/") {
@@ -113,7 +116,7 @@ func check(op Op, name string) (string, error) {
 			return "", unsafePath(op, name, "empty, . or .. component")
 		}
 	}
-	return name, nil
+	return raw, nil
 }
 
 const resolve = unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_MAGICLINKS

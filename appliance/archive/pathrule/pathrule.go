@@ -3,6 +3,7 @@
 //
 // A path is relative, separated by "/", and named byte for byte as in the torrent: nothing here changes a name. Check is
 // the syntax that holds everywhere; CheckTarget and Conflicts ask whether one file system can hold the names.
+// Plain trees have names that no torrent may have: Spell writes them as text, and CheckSpelled is their syntax.
 package pathrule
 
 import (
@@ -62,6 +63,7 @@ func text(s string) string {
 }
 
 func quote(s string) string {
+	s = Raw(s) // or its escapes would be escaped again
 	if len(s) > 200 {
 		return fmt.Sprintf("%q...", strings.ToValidUTF8(s[:200], ""))
 	}
@@ -74,11 +76,10 @@ func unsafe(path, format string, args ...any) error {
 
 // Check holds a path to the syntax rules. The error is an *Error with PATH_UNSAFE.
 func Check(path string) error {
+	if err := checkLength(path); err != nil {
+		return err
+	}
 	switch {
-	case path == "":
-		return unsafe(path, "must not be empty")
-	case len(path) > MaxPath:
-		return unsafe(path, "must be at most %d bytes long, is %d", MaxPath, len(path))
 	case !utf8.ValidString(path):
 		return unsafe(path, "must be valid UTF-8")
 	case path[0] == '/':
@@ -91,6 +92,20 @@ func Check(path string) error {
 	if i := strings.IndexFunc(path, unicode.IsControl); i >= 0 {
 		return unsafe(path, "must not contain control characters, has one at byte %d", i)
 	}
+	return checkComponents(path)
+}
+
+func checkLength(path string) error {
+	switch {
+	case path == "":
+		return unsafe(path, "must not be empty")
+	case len(path) > MaxPath:
+		return unsafe(path, "must be at most %d bytes long, is %d", MaxPath, len(path))
+	}
+	return nil
+}
+
+func checkComponents(path string) error {
 	first := true
 	for part := range strings.SplitSeq(path, "/") {
 		switch {
@@ -98,8 +113,8 @@ func Check(path string) error {
 			return unsafe(path, "must not have an empty component")
 		case part == "." || part == "..":
 			return unsafe(path, "must not have the component %q", part)
-		case len(part) > MaxComponent:
-			return unsafe(path, "components must be at most %d bytes long, one has %d", MaxComponent, len(part))
+		case len(Raw(part)) > MaxComponent:
+			return unsafe(path, "components must be at most %d bytes long, one has %d", MaxComponent, len(Raw(part)))
 		case first && part == ControlDir:
 			return unsafe(path, "must not begin with %s", ControlDir)
 		}

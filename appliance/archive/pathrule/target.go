@@ -21,9 +21,9 @@ func CheckTarget(path string, size uint64, profile *pb.FilesystemProfile) error 
 	}
 	first := true
 	for part := range strings.SplitSeq(path, "/") {
-		if most := profile.GetMaxNameBytes(); most > 0 && uint64(len(part)) > uint64(most) {
+		if most := profile.GetMaxNameBytes(); most > 0 && uint64(len(Raw(part))) > uint64(most) {
 			return &Error{Code: pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, Path: path,
-				Rule: fmt.Sprintf("name of %d bytes, the target holds names of at most %d", len(part), most)}
+				Rule: fmt.Sprintf("name of %d bytes, the target holds names of at most %d", len(Raw(part)), most)}
 		}
 		if profile.GetWindowsNames() {
 			if rule := windowsRule(part); rule != "" {
@@ -40,6 +40,9 @@ func CheckTarget(path string, size uint64, profile *pb.FilesystemProfile) error 
 
 // windowsRule returns why Windows refuses a name, or "".
 func windowsRule(name string) string {
+	if Odd(name) {
+		return "the target does not allow backslashes, control characters and bytes that are no UTF-8 in names"
+	}
 	if i := strings.IndexAny(name, `<>:"|?*`); i >= 0 {
 		return fmt.Sprintf("the target does not allow %q in names", name[i])
 	}
