@@ -27,11 +27,12 @@ const (
 	CapAnyDate              = "content.any_date"     // dates of files before EarliestClock
 	CapStartsWhole          = "backend.starts_whole" // a torrent is started only with all its files
 	CapNotes                = "inventory.notes"      // the fields of the inventory that previews and messages draw on
+	CapTree                 = "content.tree"         // directories, links, ownership and odd names of plain trees; refresh
 )
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
-	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes}
+	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree}
 
 // EarliestClock is 2000-01-01 in Unix seconds. No clock may tell an earlier time, and for a peer without CapAnyDate no file.
 const EarliestClock = 946_684_800

@@ -36,3 +36,12 @@ func IdentityConflict(a, b *pb.ResourceIdentity) bool {
 	}
 	return false
 }
+
+// LinkIdentity is what stands for a symbolic link in a tree fingerprint: its target inside the tree, or else its text behind
+// a slash, with which no target begins.
+func LinkIdentity(target, text string) string {
+	if target != "" {
+		return target
+	}
+	return "/" + text
+}

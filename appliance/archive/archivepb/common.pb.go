@@ -1276,6 +1276,10 @@ const (
 	FileKind_FILE_KIND_REGULAR     FileKind = 1
 	FileKind_FILE_KIND_PADDING     FileKind = 2
 	FileKind_FILE_KIND_SYMLINK     FileKind = 3
+	// Only with content.tree. Never requested.
+	FileKind_FILE_KIND_DIRECTORY FileKind = 4
+	// What cannot be carried, such as a socket or a file that cannot be read. Only with content.tree. Never requested.
+	FileKind_FILE_KIND_UNCARRIED FileKind = 5
 )
 
 // Enum value maps for FileKind.
@@ -1285,12 +1289,16 @@ var (
 		1: "FILE_KIND_REGULAR",
 		2: "FILE_KIND_PADDING",
 		3: "FILE_KIND_SYMLINK",
+		4: "FILE_KIND_DIRECTORY",
+		5: "FILE_KIND_UNCARRIED",
 	}
 	FileKind_value = map[string]int32{
 		"FILE_KIND_UNSPECIFIED": 0,
 		"FILE_KIND_REGULAR":     1,
 		"FILE_KIND_PADDING":     2,
 		"FILE_KIND_SYMLINK":     3,
+		"FILE_KIND_DIRECTORY":   4,
+		"FILE_KIND_UNCARRIED":   5,
 	}
 )
 
@@ -2392,6 +2400,70 @@ func (x *FilesystemProfile) GetSupportsNoreplaceRename() bool {
 	return false
 }
 
+// Ownership is whose a file, link or directory is, and who may use it.
+type Ownership struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Permission, set-ID and sticky bits as chmod takes them: at most 07777.
+	Mode uint32 `protobuf:"varint,1,opt,name=mode,proto3" json:"mode,omitempty"`
+	// Number of the owner.
+	Uid uint32 `protobuf:"varint,2,opt,name=uid,proto3" json:"uid,omitempty"`
+	// Number of the group.
+	Gid           uint32 `protobuf:"varint,3,opt,name=gid,proto3" json:"gid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ownership) Reset() {
+	*x = Ownership{}
+	mi := &file_archive_control_v1_common_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ownership) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ownership) ProtoMessage() {}
+
+func (x *Ownership) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_common_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ownership.ProtoReflect.Descriptor instead.
+func (*Ownership) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Ownership) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *Ownership) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *Ownership) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
 var File_archive_control_v1_common_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_common_proto_rawDesc = "" +
@@ -2458,7 +2530,11 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\x0fsupports_sparse\x18\x06 \x01(\bR\x0esupportsSparse\x12+\n" +
 	"\x11supports_hardlink\x18\a \x01(\bR\x10supportsHardlink\x12)\n" +
 	"\x10supports_reflink\x18\b \x01(\bR\x0fsupportsReflink\x12:\n" +
-	"\x19supports_noreplace_rename\x18\t \x01(\bR\x17supportsNoreplaceRenameJ\x06\b\x84\a\x10\xe8\a*|\n" +
+	"\x19supports_noreplace_rename\x18\t \x01(\bR\x17supportsNoreplaceRenameJ\x06\b\x84\a\x10\xe8\a\"K\n" +
+	"\tOwnership\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x10\n" +
+	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\x03 \x01(\rR\x03gidJ\x06\b\x84\a\x10\xe8\a*|\n" +
 	"\n" +
 	"ClientRole\x12\x1b\n" +
 	"\x17CLIENT_ROLE_UNSPECIFIED\x10\x00\x12\x16\n" +
@@ -2608,12 +2684,14 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\x14ROUTE_STATE_DEGRADED\x10(\x12\x16\n" +
 	"\x12ROUTE_STATE_FAILED\x102\x12\x18\n" +
 	"\x14ROUTE_STATE_REMOVING\x10<\x12\x17\n" +
-	"\x13ROUTE_STATE_REMOVED\x10F*j\n" +
+	"\x13ROUTE_STATE_REMOVED\x10F*\x9c\x01\n" +
 	"\bFileKind\x12\x19\n" +
 	"\x15FILE_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11FILE_KIND_REGULAR\x10\x01\x12\x15\n" +
 	"\x11FILE_KIND_PADDING\x10\x02\x12\x15\n" +
-	"\x11FILE_KIND_SYMLINK\x10\x03*\x9e\x01\n" +
+	"\x11FILE_KIND_SYMLINK\x10\x03\x12\x17\n" +
+	"\x13FILE_KIND_DIRECTORY\x10\x04\x12\x17\n" +
+	"\x13FILE_KIND_UNCARRIED\x10\x05*\x9e\x01\n" +
 	"\vDeltaAction\x12\x1c\n" +
 	"\x18DELTA_ACTION_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15DELTA_ACTION_TRANSFER\x10\x01\x12\"\n" +
@@ -2669,7 +2747,7 @@ func file_archive_control_v1_common_proto_rawDescGZIP() []byte {
 }
 
 var file_archive_control_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 28)
-var file_archive_control_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_archive_control_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_archive_control_v1_common_proto_goTypes = []any{
 	(ClientRole)(0),               // 0: archive_control.v1.ClientRole
 	(ParticipantRole)(0),          // 1: archive_control.v1.ParticipantRole
@@ -2707,12 +2785,13 @@ var file_archive_control_v1_common_proto_goTypes = []any{
 	(*JobCursor)(nil),             // 33: archive_control.v1.JobCursor
 	(*Limits)(nil),                // 34: archive_control.v1.Limits
 	(*FilesystemProfile)(nil),     // 35: archive_control.v1.FilesystemProfile
-	(*timestamppb.Timestamp)(nil), // 36: google.protobuf.Timestamp
+	(*Ownership)(nil),             // 36: archive_control.v1.Ownership
+	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
 }
 var file_archive_control_v1_common_proto_depIdxs = []int32{
 	29, // 0: archive_control.v1.ResourceRef.identity:type_name -> archive_control.v1.ResourceIdentity
 	31, // 1: archive_control.v1.Progress.bytes:type_name -> archive_control.v1.ByteCounters
-	36, // 2: archive_control.v1.Progress.last_content_movement_at:type_name -> google.protobuf.Timestamp
+	37, // 2: archive_control.v1.Progress.last_content_movement_at:type_name -> google.protobuf.Timestamp
 	4,  // 3: archive_control.v1.JobCursor.state:type_name -> archive_control.v1.JobState
 	1,  // 4: archive_control.v1.JobCursor.role:type_name -> archive_control.v1.ParticipantRole
 	3,  // 5: archive_control.v1.JobCursor.active_step:type_name -> archive_control.v1.JobStep
@@ -2734,7 +2813,7 @@ func file_archive_control_v1_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_common_proto_rawDesc), len(file_archive_control_v1_common_proto_rawDesc)),
 			NumEnums:      28,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -67,8 +67,19 @@ type FileEntry struct {
 	Present DiskPresence `protobuf:"varint,19,opt,name=present,proto3,enum=archive_control.v1.DiskPresence" json:"present,omitempty"`
 	// Revision of the resource the entry belongs to: 64 lowercase hex digits, equal to the part's.
 	ContentRevision string `protobuf:"bytes,20,opt,name=content_revision,json=contentRevision,proto3" json:"content_revision,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Digest of a regular file of a plain tree: empty or 64 lowercase hex digits. This and the following fields are sent only
+	// to a control that accepts content.tree.
+	Sha256 string `protobuf:"bytes,21,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// Of what is on disk.
+	Ownership *Ownership `protobuf:"bytes,22,opt,name=ownership,proto3" json:"ownership,omitempty"`
+	// What a symbolic link of a plain tree says, spelled like a path. symlink_target is empty if it leads out of the tree.
+	LinkText string `protobuf:"bytes,23,opt,name=link_text,json=linkText,proto3" json:"link_text,omitempty"`
+	// Regular files of a plain tree with equal values share one inode; 0 for none.
+	LinkGroup uint32 `protobuf:"varint,24,opt,name=link_group,json=linkGroup,proto3" json:"link_group,omitempty"`
+	// What a person should know of it, at most 256 bytes; for UNCARRIED the reason.
+	Note          string `protobuf:"bytes,25,opt,name=note,proto3" json:"note,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FileEntry) Reset() {
@@ -241,6 +252,41 @@ func (x *FileEntry) GetContentRevision() string {
 	return ""
 }
 
+func (x *FileEntry) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *FileEntry) GetOwnership() *Ownership {
+	if x != nil {
+		return x.Ownership
+	}
+	return nil
+}
+
+func (x *FileEntry) GetLinkText() string {
+	if x != nil {
+		return x.LinkText
+	}
+	return ""
+}
+
+func (x *FileEntry) GetLinkGroup() uint32 {
+	if x != nil {
+		return x.LinkGroup
+	}
+	return 0
+}
+
+func (x *FileEntry) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
 // ContentTree is the full file list of one resource.
 type ContentTree struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -268,7 +314,10 @@ type ContentTree struct {
 	// How many such files there are.
 	FilesBesideCount uint32 `protobuf:"varint,11,opt,name=files_beside_count,json=filesBesideCount,proto3" json:"files_beside_count,omitempty"`
 	// The file whose bytes or attributes were changed last.
-	TouchedLast   string `protobuf:"bytes,12,opt,name=touched_last,json=touchedLast,proto3" json:"touched_last,omitempty"`
+	TouchedLast string `protobuf:"bytes,12,opt,name=touched_last,json=touchedLast,proto3" json:"touched_last,omitempty"`
+	// Hash over what content_revision leaves out of a plain tree: directories without their times, what cannot be carried,
+	// ownership, link texts and link groups. Empty or 64 lowercase hex digits; only with content.tree.
+	ShapeRevision string `protobuf:"bytes,13,opt,name=shape_revision,json=shapeRevision,proto3" json:"shape_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -383,6 +432,13 @@ func (x *ContentTree) GetFilesBesideCount() uint32 {
 func (x *ContentTree) GetTouchedLast() string {
 	if x != nil {
 		return x.TouchedLast
+	}
+	return ""
+}
+
+func (x *ContentTree) GetShapeRevision() string {
+	if x != nil {
+		return x.ShapeRevision
 	}
 	return ""
 }
@@ -697,7 +753,13 @@ type ResourceSummary struct {
 	// Not every file is selected.
 	PartialSelection bool `protobuf:"varint,12,opt,name=partial_selection,json=partialSelection,proto3" json:"partial_selection,omitempty"`
 	// When the backend got it.
-	AddedAt       *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=added_at,json=addedAt,proto3" json:"added_at,omitempty"`
+	AddedAt *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=added_at,json=addedAt,proto3" json:"added_at,omitempty"`
+	// Entries that cannot be carried. This and the following fields are sent only to a control that accepts content.tree.
+	UncarriedCount uint32 `protobuf:"varint,14,opt,name=uncarried_count,json=uncarriedCount,proto3" json:"uncarried_count,omitempty"`
+	// Entries with a note, those that cannot be carried included.
+	NotedCount uint32 `protobuf:"varint,15,opt,name=noted_count,json=notedCount,proto3" json:"noted_count,omitempty"`
+	// Why the resource is in state ERROR, at most 1024 bytes.
+	Problem       string `protobuf:"bytes,16,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -823,6 +885,27 @@ func (x *ResourceSummary) GetAddedAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *ResourceSummary) GetUncarriedCount() uint32 {
+	if x != nil {
+		return x.UncarriedCount
+	}
+	return 0
+}
+
+func (x *ResourceSummary) GetNotedCount() uint32 {
+	if x != nil {
+		return x.NotedCount
+	}
+	return 0
+}
+
+func (x *ResourceSummary) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // StorageEntry is one configured directory of a client.
 type StorageEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -843,7 +926,9 @@ type StorageEntry struct {
 	// What is wrong with it.
 	Error *ErrorDetail `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
 	// Why no torrent in this content root can be started now. Sent only to a control that accepts inventory.notes.
-	CannotStart   string `protobuf:"bytes,9,opt,name=cannot_start,json=cannotStart,proto3" json:"cannot_start,omitempty"`
+	CannotStart string `protobuf:"bytes,9,opt,name=cannot_start,json=cannotStart,proto3" json:"cannot_start,omitempty"`
+	// For a content root. Sent only to a control that accepts content.tree.
+	Publishing    *Publishing `protobuf:"bytes,10,opt,name=publishing,proto3" json:"publishing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -941,6 +1026,122 @@ func (x *StorageEntry) GetCannotStart() string {
 	return ""
 }
 
+func (x *StorageEntry) GetPublishing() *Publishing {
+	if x != nil {
+		return x.Publishing
+	}
+	return nil
+}
+
+// Publishing is what becomes of ownership and links in a content root.
+type Publishing struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The mode that the configuration gives to every file; 0: each keeps its own.
+	FileMode uint32 `protobuf:"varint,1,opt,name=file_mode,json=fileMode,proto3" json:"file_mode,omitempty"`
+	// The same for directories.
+	DirectoryMode uint32 `protobuf:"varint,2,opt,name=directory_mode,json=directoryMode,proto3" json:"directory_mode,omitempty"`
+	// The client's user.
+	Uid uint32 `protobuf:"varint,3,opt,name=uid,proto3" json:"uid,omitempty"`
+	// The groups that it can give files to, at most 256; the first is that of a file whose own is not among them.
+	Gids []uint32 `protobuf:"varint,4,rep,packed,name=gids,proto3" json:"gids,omitempty"`
+	// It can give files to any user and group.
+	SetsOwner bool `protobuf:"varint,5,opt,name=sets_owner,json=setsOwner,proto3" json:"sets_owner,omitempty"`
+	// The configuration gives everything to the first of gids.
+	FixedGroup bool `protobuf:"varint,6,opt,name=fixed_group,json=fixedGroup,proto3" json:"fixed_group,omitempty"`
+	// The file system keeps modes.
+	KeepsModes bool `protobuf:"varint,7,opt,name=keeps_modes,json=keepsModes,proto3" json:"keeps_modes,omitempty"`
+	// The file system has symbolic links.
+	SupportsSymlink bool `protobuf:"varint,8,opt,name=supports_symlink,json=supportsSymlink,proto3" json:"supports_symlink,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Publishing) Reset() {
+	*x = Publishing{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Publishing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Publishing) ProtoMessage() {}
+
+func (x *Publishing) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Publishing.ProtoReflect.Descriptor instead.
+func (*Publishing) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Publishing) GetFileMode() uint32 {
+	if x != nil {
+		return x.FileMode
+	}
+	return 0
+}
+
+func (x *Publishing) GetDirectoryMode() uint32 {
+	if x != nil {
+		return x.DirectoryMode
+	}
+	return 0
+}
+
+func (x *Publishing) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *Publishing) GetGids() []uint32 {
+	if x != nil {
+		return x.Gids
+	}
+	return nil
+}
+
+func (x *Publishing) GetSetsOwner() bool {
+	if x != nil {
+		return x.SetsOwner
+	}
+	return false
+}
+
+func (x *Publishing) GetFixedGroup() bool {
+	if x != nil {
+		return x.FixedGroup
+	}
+	return false
+}
+
+func (x *Publishing) GetKeepsModes() bool {
+	if x != nil {
+		return x.KeepsModes
+	}
+	return false
+}
+
+func (x *Publishing) GetSupportsSymlink() bool {
+	if x != nil {
+		return x.SupportsSymlink
+	}
+	return false
+}
+
 // InventoryQuery asks for a part of the inventory.
 type InventoryQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -968,7 +1169,7 @@ type InventoryQuery struct {
 
 func (x *InventoryQuery) Reset() {
 	*x = InventoryQuery{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -980,7 +1181,7 @@ func (x *InventoryQuery) String() string {
 func (*InventoryQuery) ProtoMessage() {}
 
 func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -993,7 +1194,7 @@ func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryQuery.ProtoReflect.Descriptor instead.
 func (*InventoryQuery) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InventoryQuery) GetQueryId() string {
@@ -1078,7 +1279,7 @@ type ResourceFilter struct {
 
 func (x *ResourceFilter) Reset() {
 	*x = ResourceFilter{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1291,7 @@ func (x *ResourceFilter) String() string {
 func (*ResourceFilter) ProtoMessage() {}
 
 func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1304,7 @@ func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceFilter.ProtoReflect.Descriptor instead.
 func (*ResourceFilter) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ResourceFilter) GetText() string {
@@ -1178,7 +1379,7 @@ type InventoryChunk struct {
 
 func (x *InventoryChunk) Reset() {
 	*x = InventoryChunk{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1391,7 @@ func (x *InventoryChunk) String() string {
 func (*InventoryChunk) ProtoMessage() {}
 
 func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1404,7 @@ func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryChunk.ProtoReflect.Descriptor instead.
 func (*InventoryChunk) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InventoryChunk) GetQueryId() string {
@@ -1371,7 +1572,7 @@ type ResourceList struct {
 
 func (x *ResourceList) Reset() {
 	*x = ResourceList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1584,7 @@ func (x *ResourceList) String() string {
 func (*ResourceList) ProtoMessage() {}
 
 func (x *ResourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1597,7 @@ func (x *ResourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceList.ProtoReflect.Descriptor instead.
 func (*ResourceList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ResourceList) GetEntries() []*ResourceSummary {
@@ -1421,7 +1622,7 @@ type ContentTreePart struct {
 
 func (x *ContentTreePart) Reset() {
 	*x = ContentTreePart{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1433,7 +1634,7 @@ func (x *ContentTreePart) String() string {
 func (*ContentTreePart) ProtoMessage() {}
 
 func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1446,7 +1647,7 @@ func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTreePart.ProtoReflect.Descriptor instead.
 func (*ContentTreePart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ContentTreePart) GetHeader() *ContentTree {
@@ -1481,7 +1682,7 @@ type JobCursorList struct {
 
 func (x *JobCursorList) Reset() {
 	*x = JobCursorList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1694,7 @@ func (x *JobCursorList) String() string {
 func (*JobCursorList) ProtoMessage() {}
 
 func (x *JobCursorList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1707,7 @@ func (x *JobCursorList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCursorList.ProtoReflect.Descriptor instead.
 func (*JobCursorList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *JobCursorList) GetEntries() []*JobCursor {
@@ -1527,7 +1728,7 @@ type RouteSnapshotList struct {
 
 func (x *RouteSnapshotList) Reset() {
 	*x = RouteSnapshotList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1539,7 +1740,7 @@ func (x *RouteSnapshotList) String() string {
 func (*RouteSnapshotList) ProtoMessage() {}
 
 func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1552,7 +1753,7 @@ func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshotList.ProtoReflect.Descriptor instead.
 func (*RouteSnapshotList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RouteSnapshotList) GetEntries() []*RouteSnapshot {
@@ -1573,7 +1774,7 @@ type StorageList struct {
 
 func (x *StorageList) Reset() {
 	*x = StorageList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1585,7 +1786,7 @@ func (x *StorageList) String() string {
 func (*StorageList) ProtoMessage() {}
 
 func (x *StorageList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1598,7 +1799,7 @@ func (x *StorageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageList.ProtoReflect.Descriptor instead.
 func (*StorageList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StorageList) GetEntries() []*StorageEntry {
@@ -1612,7 +1813,7 @@ var File_archive_control_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcb\x05\n" +
+	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf0\x06\n" +
 	"\tFileEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -1641,7 +1842,13 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x06hidden\x18\x11 \x01(\bR\x06hidden\x12%\n" +
 	"\x0esymlink_target\x18\x12 \x01(\tR\rsymlinkTarget\x12:\n" +
 	"\apresent\x18\x13 \x01(\x0e2 .archive_control.v1.DiskPresenceR\apresent\x12)\n" +
-	"\x10content_revision\x18\x14 \x01(\tR\x0fcontentRevisionJ\x06\b\x84\a\x10\xe8\a\"\xf3\x04\n" +
+	"\x10content_revision\x18\x14 \x01(\tR\x0fcontentRevision\x12\x16\n" +
+	"\x06sha256\x18\x15 \x01(\tR\x06sha256\x12;\n" +
+	"\townership\x18\x16 \x01(\v2\x1d.archive_control.v1.OwnershipR\townership\x12\x1b\n" +
+	"\tlink_text\x18\x17 \x01(\tR\blinkText\x12\x1d\n" +
+	"\n" +
+	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
+	"\x04note\x18\x19 \x01(\tR\x04noteJ\x06\b\x84\a\x10\xe8\a\"\x9a\x05\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +
@@ -1656,7 +1863,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\ffiles_beside\x18\n" +
 	" \x03(\tR\vfilesBeside\x12,\n" +
 	"\x12files_beside_count\x18\v \x01(\rR\x10filesBesideCount\x12!\n" +
-	"\ftouched_last\x18\f \x01(\tR\vtouchedLastJ\x06\b\x84\a\x10\xe8\a\"\x95\x02\n" +
+	"\ftouched_last\x18\f \x01(\tR\vtouchedLast\x12%\n" +
+	"\x0eshape_revision\x18\r \x01(\tR\rshapeRevisionJ\x06\b\x84\a\x10\xe8\a\"\x95\x02\n" +
 	"\fTorrentFacts\x12!\n" +
 	"\fmeta_version\x18\x01 \x01(\rR\vmetaVersion\x12\x1f\n" +
 	"\vpiece_bytes\x18\x02 \x01(\x04R\n" +
@@ -1685,7 +1893,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xd0\x04\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xb4\x05\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12#\n" +
@@ -1701,7 +1909,11 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	" \x01(\tR\bcategory\x12\x16\n" +
 	"\x06labels\x18\v \x03(\tR\x06labels\x12+\n" +
 	"\x11partial_selection\x18\f \x01(\bR\x10partialSelection\x125\n" +
-	"\badded_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aaddedAtJ\x06\b\x84\a\x10\xe8\a\"\x8f\x03\n" +
+	"\badded_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aaddedAt\x12'\n" +
+	"\x0funcarried_count\x18\x0e \x01(\rR\x0euncarriedCount\x12\x1f\n" +
+	"\vnoted_count\x18\x0f \x01(\rR\n" +
+	"notedCount\x12\x18\n" +
+	"\aproblem\x18\x10 \x01(\tR\aproblemJ\x06\b\x84\a\x10\xe8\a\"\xcf\x03\n" +
 	"\fStorageEntry\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x129\n" +
 	"\troot_kind\x18\x02 \x01(\x0e2\x1c.archive_control.v1.RootKindR\brootKind\x12\x1f\n" +
@@ -1713,7 +1925,24 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x12same_filesystem_as\x18\x06 \x03(\tR\x10sameFilesystemAs\x12\x1a\n" +
 	"\bwritable\x18\a \x01(\bR\bwritable\x125\n" +
 	"\x05error\x18\b \x01(\v2\x1f.archive_control.v1.ErrorDetailR\x05error\x12!\n" +
-	"\fcannot_start\x18\t \x01(\tR\vcannotStartJ\x06\b\x84\a\x10\xe8\a\"\xb1\x03\n" +
+	"\fcannot_start\x18\t \x01(\tR\vcannotStart\x12>\n" +
+	"\n" +
+	"publishing\x18\n" +
+	" \x01(\v2\x1e.archive_control.v1.PublishingR\n" +
+	"publishingJ\x06\b\x84\a\x10\xe8\a\"\x8a\x02\n" +
+	"\n" +
+	"Publishing\x12\x1b\n" +
+	"\tfile_mode\x18\x01 \x01(\rR\bfileMode\x12%\n" +
+	"\x0edirectory_mode\x18\x02 \x01(\rR\rdirectoryMode\x12\x10\n" +
+	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x12\n" +
+	"\x04gids\x18\x04 \x03(\rR\x04gids\x12\x1d\n" +
+	"\n" +
+	"sets_owner\x18\x05 \x01(\bR\tsetsOwner\x12\x1f\n" +
+	"\vfixed_group\x18\x06 \x01(\bR\n" +
+	"fixedGroup\x12\x1f\n" +
+	"\vkeeps_modes\x18\a \x01(\bR\n" +
+	"keepsModes\x12)\n" +
+	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xb1\x03\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +
@@ -1778,7 +2007,7 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_inventory_proto_rawDescData
 }
 
-var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*FileEntry)(nil),             // 0: archive_control.v1.FileEntry
 	(*ContentTree)(nil),           // 1: archive_control.v1.ContentTree
@@ -1787,66 +2016,70 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*ContentTotals)(nil),         // 4: archive_control.v1.ContentTotals
 	(*ResourceSummary)(nil),       // 5: archive_control.v1.ResourceSummary
 	(*StorageEntry)(nil),          // 6: archive_control.v1.StorageEntry
-	(*InventoryQuery)(nil),        // 7: archive_control.v1.InventoryQuery
-	(*ResourceFilter)(nil),        // 8: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 9: archive_control.v1.InventoryChunk
-	(*ResourceList)(nil),          // 10: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 11: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 12: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 13: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 14: archive_control.v1.StorageList
-	(FileKind)(0),                 // 15: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 17: archive_control.v1.DiskPresence
-	(*ResourceRef)(nil),           // 18: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 19: archive_control.v1.BackendState
-	(RootKind)(0),                 // 20: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 21: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 22: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 23: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 24: archive_control.v1.InventoryPurpose
-	(*ResourceIdentity)(nil),      // 25: archive_control.v1.ResourceIdentity
-	(*JobCursor)(nil),             // 26: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 27: archive_control.v1.RouteSnapshot
+	(*Publishing)(nil),            // 7: archive_control.v1.Publishing
+	(*InventoryQuery)(nil),        // 8: archive_control.v1.InventoryQuery
+	(*ResourceFilter)(nil),        // 9: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 10: archive_control.v1.InventoryChunk
+	(*ResourceList)(nil),          // 11: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 12: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 13: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 14: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 15: archive_control.v1.StorageList
+	(FileKind)(0),                 // 16: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 18: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 19: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 20: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 21: archive_control.v1.BackendState
+	(RootKind)(0),                 // 22: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 23: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 24: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 25: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 26: archive_control.v1.InventoryPurpose
+	(*ResourceIdentity)(nil),      // 27: archive_control.v1.ResourceIdentity
+	(*JobCursor)(nil),             // 28: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 29: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	15, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	16, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	17, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	18, // 3: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
-	2,  // 4: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
-	0,  // 5: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
-	3,  // 6: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
-	4,  // 7: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	19, // 8: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
-	18, // 9: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	19, // 10: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	16, // 11: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	20, // 12: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	21, // 13: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	22, // 14: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	23, // 15: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	24, // 16: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	8,  // 17: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	19, // 18: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	25, // 19: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	22, // 20: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	10, // 21: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	11, // 22: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	12, // 23: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	13, // 24: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	14, // 25: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	5,  // 26: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	1,  // 27: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	0,  // 28: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	26, // 29: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	27, // 30: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	6,  // 31: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	16, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	17, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	18, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	19, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	20, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	2,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
+	0,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
+	3,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
+	4,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
+	21, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	20, // 10: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	21, // 11: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	17, // 12: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	22, // 13: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	23, // 14: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	24, // 15: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	7,  // 16: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	25, // 17: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	26, // 18: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	9,  // 19: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	21, // 20: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	27, // 21: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	24, // 22: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	11, // 23: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	12, // 24: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	13, // 25: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	14, // 26: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	15, // 27: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	5,  // 28: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	1,  // 29: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	0,  // 30: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	28, // 31: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	29, // 32: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	6,  // 33: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -1857,7 +2090,7 @@ func file_archive_control_v1_inventory_proto_init() {
 	file_archive_control_v1_common_proto_init()
 	file_archive_control_v1_errors_proto_init()
 	file_archive_control_v1_route_proto_init()
-	file_archive_control_v1_inventory_proto_msgTypes[9].OneofWrappers = []any{
+	file_archive_control_v1_inventory_proto_msgTypes[10].OneofWrappers = []any{
 		(*InventoryChunk_Resources)(nil),
 		(*InventoryChunk_ContentTree)(nil),
 		(*InventoryChunk_Jobs)(nil),
@@ -1870,7 +2103,7 @@ func file_archive_control_v1_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

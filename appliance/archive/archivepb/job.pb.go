@@ -55,7 +55,9 @@ type JobDefinition struct {
 	// When the job was defined.
 	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	// Required for EVICT.
-	Eviction      *EvictionBasis `protobuf:"bytes,14,opt,name=eviction,proto3" json:"eviction,omitempty"`
+	Eviction *EvictionBasis `protobuf:"bytes,14,opt,name=eviction,proto3" json:"eviction,omitempty"`
+	// Set when all participants announce content.tree. Without it a job knows nothing of directories, ownership and hard links.
+	Tree          *TreePlan `protobuf:"bytes,15,opt,name=tree,proto3" json:"tree,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -188,6 +190,150 @@ func (x *JobDefinition) GetEviction() *EvictionBasis {
 	return nil
 }
 
+func (x *JobDefinition) GetTree() *TreePlan {
+	if x != nil {
+		return x.Tree
+	}
+	return nil
+}
+
+// TreePlan is what a job does beyond the bytes of its files.
+type TreePlan struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// shape_revision of the source that the preview was made from; empty for a torrent.
+	SourceShapeRevision string `protobuf:"bytes,1,opt,name=source_shape_revision,json=sourceShapeRevision,proto3" json:"source_shape_revision,omitempty"`
+	// Every directory is part of the job; otherwise those above requested files.
+	AllDirectories bool `protobuf:"varint,2,opt,name=all_directories,json=allDirectories,proto3" json:"all_directories,omitempty"`
+	// Only for a TRANSFER of a plain tree.
+	Refresh       *Refresh `protobuf:"bytes,3,opt,name=refresh,proto3" json:"refresh,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TreePlan) Reset() {
+	*x = TreePlan{}
+	mi := &file_archive_control_v1_job_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TreePlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TreePlan) ProtoMessage() {}
+
+func (x *TreePlan) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_job_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TreePlan.ProtoReflect.Descriptor instead.
+func (*TreePlan) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *TreePlan) GetSourceShapeRevision() string {
+	if x != nil {
+		return x.SourceShapeRevision
+	}
+	return ""
+}
+
+func (x *TreePlan) GetAllDirectories() bool {
+	if x != nil {
+		return x.AllDirectories
+	}
+	return false
+}
+
+func (x *TreePlan) GetRefresh() *Refresh {
+	if x != nil {
+		return x.Refresh
+	}
+	return nil
+}
+
+// Refresh makes an earlier copy equal to its source. What is in the way goes to the target's trash and stays there.
+type Refresh struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The copy at the target; required.
+	ResourceId string `protobuf:"bytes,1,opt,name=resource_id,json=resourceId,proto3" json:"resource_id,omitempty"`
+	// Its content_revision that the preview was made from: 64 lowercase hex digits.
+	ContentRevision string `protobuf:"bytes,2,opt,name=content_revision,json=contentRevision,proto3" json:"content_revision,omitempty"`
+	// Its shape_revision: 64 lowercase hex digits.
+	ShapeRevision string `protobuf:"bytes,3,opt,name=shape_revision,json=shapeRevision,proto3" json:"shape_revision,omitempty"`
+	// Entries that are changed or gone at the source, directories too, by their index in the tree of the copy.
+	Retired       *IndexSet `protobuf:"bytes,4,opt,name=retired,proto3" json:"retired,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Refresh) Reset() {
+	*x = Refresh{}
+	mi := &file_archive_control_v1_job_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Refresh) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Refresh) ProtoMessage() {}
+
+func (x *Refresh) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_job_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Refresh.ProtoReflect.Descriptor instead.
+func (*Refresh) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Refresh) GetResourceId() string {
+	if x != nil {
+		return x.ResourceId
+	}
+	return ""
+}
+
+func (x *Refresh) GetContentRevision() string {
+	if x != nil {
+		return x.ContentRevision
+	}
+	return ""
+}
+
+func (x *Refresh) GetShapeRevision() string {
+	if x != nil {
+		return x.ShapeRevision
+	}
+	return ""
+}
+
+func (x *Refresh) GetRetired() *IndexSet {
+	if x != nil {
+		return x.Retired
+	}
+	return nil
+}
+
 // EvictionBasis is what the release of a source copy rests on.
 type EvictionBasis struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -203,7 +349,7 @@ type EvictionBasis struct {
 
 func (x *EvictionBasis) Reset() {
 	*x = EvictionBasis{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[1]
+	mi := &file_archive_control_v1_job_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -215,7 +361,7 @@ func (x *EvictionBasis) String() string {
 func (*EvictionBasis) ProtoMessage() {}
 
 func (x *EvictionBasis) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[1]
+	mi := &file_archive_control_v1_job_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -228,7 +374,7 @@ func (x *EvictionBasis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvictionBasis.ProtoReflect.Descriptor instead.
 func (*EvictionBasis) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{1}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *EvictionBasis) GetTargetCommit() *CommitEvidence {
@@ -263,7 +409,7 @@ type IndexSet struct {
 
 func (x *IndexSet) Reset() {
 	*x = IndexSet{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[2]
+	mi := &file_archive_control_v1_job_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -275,7 +421,7 @@ func (x *IndexSet) String() string {
 func (*IndexSet) ProtoMessage() {}
 
 func (x *IndexSet) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[2]
+	mi := &file_archive_control_v1_job_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -288,7 +434,7 @@ func (x *IndexSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexSet.ProtoReflect.Descriptor instead.
 func (*IndexSet) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *IndexSet) GetRanges() []*IndexRange {
@@ -311,7 +457,7 @@ type IndexRange struct {
 
 func (x *IndexRange) Reset() {
 	*x = IndexRange{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[3]
+	mi := &file_archive_control_v1_job_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +469,7 @@ func (x *IndexRange) String() string {
 func (*IndexRange) ProtoMessage() {}
 
 func (x *IndexRange) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[3]
+	mi := &file_archive_control_v1_job_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +482,7 @@ func (x *IndexRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexRange.ProtoReflect.Descriptor instead.
 func (*IndexRange) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *IndexRange) GetFirst() uint32 {
@@ -372,7 +518,7 @@ type TargetBaseline struct {
 
 func (x *TargetBaseline) Reset() {
 	*x = TargetBaseline{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[4]
+	mi := &file_archive_control_v1_job_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -384,7 +530,7 @@ func (x *TargetBaseline) String() string {
 func (*TargetBaseline) ProtoMessage() {}
 
 func (x *TargetBaseline) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[4]
+	mi := &file_archive_control_v1_job_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -397,7 +543,7 @@ func (x *TargetBaseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TargetBaseline.ProtoReflect.Descriptor instead.
 func (*TargetBaseline) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{4}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TargetBaseline) GetTargetContentRevision() string {
@@ -454,7 +600,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[5]
+	mi := &file_archive_control_v1_job_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -466,7 +612,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[5]
+	mi := &file_archive_control_v1_job_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -479,7 +625,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{5}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Destination) GetContentRootId() string {
@@ -548,7 +694,7 @@ type JobPolicies struct {
 
 func (x *JobPolicies) Reset() {
 	*x = JobPolicies{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[6]
+	mi := &file_archive_control_v1_job_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +706,7 @@ func (x *JobPolicies) String() string {
 func (*JobPolicies) ProtoMessage() {}
 
 func (x *JobPolicies) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[6]
+	mi := &file_archive_control_v1_job_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +719,7 @@ func (x *JobPolicies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPolicies.ProtoReflect.Descriptor instead.
 func (*JobPolicies) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *JobPolicies) GetVerifyLevel() VerifyLevel {
@@ -689,7 +835,7 @@ type JobEvent struct {
 
 func (x *JobEvent) Reset() {
 	*x = JobEvent{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[7]
+	mi := &file_archive_control_v1_job_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +847,7 @@ func (x *JobEvent) String() string {
 func (*JobEvent) ProtoMessage() {}
 
 func (x *JobEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[7]
+	mi := &file_archive_control_v1_job_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +860,7 @@ func (x *JobEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEvent.ProtoReflect.Descriptor instead.
 func (*JobEvent) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JobEvent) GetEventId() string {
@@ -825,7 +971,7 @@ type JobEventAck struct {
 
 func (x *JobEventAck) Reset() {
 	*x = JobEventAck{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[8]
+	mi := &file_archive_control_v1_job_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +983,7 @@ func (x *JobEventAck) String() string {
 func (*JobEventAck) ProtoMessage() {}
 
 func (x *JobEventAck) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[8]
+	mi := &file_archive_control_v1_job_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +996,7 @@ func (x *JobEventAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEventAck.ProtoReflect.Descriptor instead.
 func (*JobEventAck) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *JobEventAck) GetJobId() string {
@@ -903,7 +1049,7 @@ type StepEvidence struct {
 
 func (x *StepEvidence) Reset() {
 	*x = StepEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[9]
+	mi := &file_archive_control_v1_job_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -915,7 +1061,7 @@ func (x *StepEvidence) String() string {
 func (*StepEvidence) ProtoMessage() {}
 
 func (x *StepEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[9]
+	mi := &file_archive_control_v1_job_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -928,7 +1074,7 @@ func (x *StepEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepEvidence.ProtoReflect.Descriptor instead.
 func (*StepEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StepEvidence) GetEvidence() isStepEvidence_Evidence {
@@ -1095,7 +1241,7 @@ type StageEvidence struct {
 
 func (x *StageEvidence) Reset() {
 	*x = StageEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[10]
+	mi := &file_archive_control_v1_job_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1107,7 +1253,7 @@ func (x *StageEvidence) String() string {
 func (*StageEvidence) ProtoMessage() {}
 
 func (x *StageEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[10]
+	mi := &file_archive_control_v1_job_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1120,7 +1266,7 @@ func (x *StageEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageEvidence.ProtoReflect.Descriptor instead.
 func (*StageEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StageEvidence) GetJobDir() string {
@@ -1200,7 +1346,7 @@ type TransferEvidence struct {
 
 func (x *TransferEvidence) Reset() {
 	*x = TransferEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[11]
+	mi := &file_archive_control_v1_job_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1212,7 +1358,7 @@ func (x *TransferEvidence) String() string {
 func (*TransferEvidence) ProtoMessage() {}
 
 func (x *TransferEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[11]
+	mi := &file_archive_control_v1_job_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1225,7 +1371,7 @@ func (x *TransferEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferEvidence.ProtoReflect.Descriptor instead.
 func (*TransferEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TransferEvidence) GetJobDir() string {
@@ -1288,14 +1434,18 @@ type MaterializeEvidence struct {
 	// Files that kept their holes.
 	SparseKept uint32 `protobuf:"varint,7,opt,name=sparse_kept,json=sparseKept,proto3" json:"sparse_kept,omitempty"`
 	// Files that lost holes.
-	SparseLost    uint32 `protobuf:"varint,8,opt,name=sparse_lost,json=sparseLost,proto3" json:"sparse_lost,omitempty"`
+	SparseLost uint32 `protobuf:"varint,8,opt,name=sparse_lost,json=sparseLost,proto3" json:"sparse_lost,omitempty"`
+	// Files and links that a refresh put into the trash.
+	FilesRetired uint32 `protobuf:"varint,9,opt,name=files_retired,json=filesRetired,proto3" json:"files_retired,omitempty"`
+	// Their sizes.
+	RetiredBytes  uint64 `protobuf:"varint,10,opt,name=retired_bytes,json=retiredBytes,proto3" json:"retired_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MaterializeEvidence) Reset() {
 	*x = MaterializeEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[12]
+	mi := &file_archive_control_v1_job_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1457,7 @@ func (x *MaterializeEvidence) String() string {
 func (*MaterializeEvidence) ProtoMessage() {}
 
 func (x *MaterializeEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[12]
+	mi := &file_archive_control_v1_job_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1470,7 @@ func (x *MaterializeEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaterializeEvidence.ProtoReflect.Descriptor instead.
 func (*MaterializeEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MaterializeEvidence) GetProvenanceSha256() string {
@@ -1379,6 +1529,20 @@ func (x *MaterializeEvidence) GetSparseLost() uint32 {
 	return 0
 }
 
+func (x *MaterializeEvidence) GetFilesRetired() uint32 {
+	if x != nil {
+		return x.FilesRetired
+	}
+	return 0
+}
+
+func (x *MaterializeEvidence) GetRetiredBytes() uint64 {
+	if x != nil {
+		return x.RetiredBytes
+	}
+	return 0
+}
+
 // VerifyEvidence proves a verification.
 type VerifyEvidence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1408,7 +1572,7 @@ type VerifyEvidence struct {
 
 func (x *VerifyEvidence) Reset() {
 	*x = VerifyEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[13]
+	mi := &file_archive_control_v1_job_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1420,7 +1584,7 @@ func (x *VerifyEvidence) String() string {
 func (*VerifyEvidence) ProtoMessage() {}
 
 func (x *VerifyEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[13]
+	mi := &file_archive_control_v1_job_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1433,7 +1597,7 @@ func (x *VerifyEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyEvidence.ProtoReflect.Descriptor instead.
 func (*VerifyEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *VerifyEvidence) GetLevel() VerifyLevel {
@@ -1531,7 +1695,7 @@ type CommitEvidence struct {
 
 func (x *CommitEvidence) Reset() {
 	*x = CommitEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[14]
+	mi := &file_archive_control_v1_job_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1707,7 @@ func (x *CommitEvidence) String() string {
 func (*CommitEvidence) ProtoMessage() {}
 
 func (x *CommitEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[14]
+	mi := &file_archive_control_v1_job_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1720,7 @@ func (x *CommitEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitEvidence.ProtoReflect.Descriptor instead.
 func (*CommitEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CommitEvidence) GetCommitId() string {
@@ -1634,7 +1798,7 @@ type ReleaseEvidence struct {
 
 func (x *ReleaseEvidence) Reset() {
 	*x = ReleaseEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[15]
+	mi := &file_archive_control_v1_job_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1810,7 @@ func (x *ReleaseEvidence) String() string {
 func (*ReleaseEvidence) ProtoMessage() {}
 
 func (x *ReleaseEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[15]
+	mi := &file_archive_control_v1_job_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1823,7 @@ func (x *ReleaseEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseEvidence.ProtoReflect.Descriptor instead.
 func (*ReleaseEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReleaseEvidence) GetReleasedResourceId() string {
@@ -1712,7 +1876,7 @@ type PurgeEvidence struct {
 
 func (x *PurgeEvidence) Reset() {
 	*x = PurgeEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[16]
+	mi := &file_archive_control_v1_job_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1724,7 +1888,7 @@ func (x *PurgeEvidence) String() string {
 func (*PurgeEvidence) ProtoMessage() {}
 
 func (x *PurgeEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[16]
+	mi := &file_archive_control_v1_job_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1737,7 +1901,7 @@ func (x *PurgeEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeEvidence.ProtoReflect.Descriptor instead.
 func (*PurgeEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PurgeEvidence) GetEntriesRemoved() uint32 {
@@ -1774,7 +1938,7 @@ type RestoreEvidence struct {
 
 func (x *RestoreEvidence) Reset() {
 	*x = RestoreEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[17]
+	mi := &file_archive_control_v1_job_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +1950,7 @@ func (x *RestoreEvidence) String() string {
 func (*RestoreEvidence) ProtoMessage() {}
 
 func (x *RestoreEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[17]
+	mi := &file_archive_control_v1_job_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1799,7 +1963,7 @@ func (x *RestoreEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreEvidence.ProtoReflect.Descriptor instead.
 func (*RestoreEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RestoreEvidence) GetFiles() uint32 {
@@ -1847,7 +2011,7 @@ type JobSnapshot struct {
 
 func (x *JobSnapshot) Reset() {
 	*x = JobSnapshot{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[18]
+	mi := &file_archive_control_v1_job_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +2023,7 @@ func (x *JobSnapshot) String() string {
 func (*JobSnapshot) ProtoMessage() {}
 
 func (x *JobSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[18]
+	mi := &file_archive_control_v1_job_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +2036,7 @@ func (x *JobSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSnapshot.ProtoReflect.Descriptor instead.
 func (*JobSnapshot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobSnapshot) GetCommandId() string {
@@ -1971,7 +2135,7 @@ type CommandRecord struct {
 
 func (x *CommandRecord) Reset() {
 	*x = CommandRecord{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[19]
+	mi := &file_archive_control_v1_job_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1983,7 +2147,7 @@ func (x *CommandRecord) String() string {
 func (*CommandRecord) ProtoMessage() {}
 
 func (x *CommandRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[19]
+	mi := &file_archive_control_v1_job_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1996,7 +2160,7 @@ func (x *CommandRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandRecord.ProtoReflect.Descriptor instead.
 func (*CommandRecord) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CommandRecord) GetCommandId() string {
@@ -2053,7 +2217,7 @@ type JournalSummary struct {
 
 func (x *JournalSummary) Reset() {
 	*x = JournalSummary{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[20]
+	mi := &file_archive_control_v1_job_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2229,7 @@ func (x *JournalSummary) String() string {
 func (*JournalSummary) ProtoMessage() {}
 
 func (x *JournalSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[20]
+	mi := &file_archive_control_v1_job_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2242,7 @@ func (x *JournalSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalSummary.ProtoReflect.Descriptor instead.
 func (*JournalSummary) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JournalSummary) GetIntents() uint32 {
@@ -2120,7 +2284,7 @@ var File_archive_control_v1_job_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\n" +
-	"\x1carchive_control/v1/job.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf3\x05\n" +
+	"\x1carchive_control/v1/job.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x06\n" +
 	"\rJobDefinition\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12>\n" +
 	"\toperation\x18\x02 \x01(\x0e2 .archive_control.v1.JobOperationR\toperation\x12\"\n" +
@@ -2137,7 +2301,18 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x15required_capabilities\x18\f \x03(\tR\x14requiredCapabilities\x129\n" +
 	"\n" +
 	"created_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12=\n" +
-	"\beviction\x18\x0e \x01(\v2!.archive_control.v1.EvictionBasisR\bevictionJ\x06\b\x84\a\x10\xe8\a\"\xd1\x01\n" +
+	"\beviction\x18\x0e \x01(\v2!.archive_control.v1.EvictionBasisR\beviction\x120\n" +
+	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04treeJ\x06\b\x84\a\x10\xe8\a\"\xa6\x01\n" +
+	"\bTreePlan\x122\n" +
+	"\x15source_shape_revision\x18\x01 \x01(\tR\x13sourceShapeRevision\x12'\n" +
+	"\x0fall_directories\x18\x02 \x01(\bR\x0eallDirectories\x125\n" +
+	"\arefresh\x18\x03 \x01(\v2\x1b.archive_control.v1.RefreshR\arefreshJ\x06\b\x84\a\x10\xe8\a\"\xbc\x01\n" +
+	"\aRefresh\x12\x1f\n" +
+	"\vresource_id\x18\x01 \x01(\tR\n" +
+	"resourceId\x12)\n" +
+	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12%\n" +
+	"\x0eshape_revision\x18\x03 \x01(\tR\rshapeRevision\x126\n" +
+	"\aretired\x18\x04 \x01(\v2\x1c.archive_control.v1.IndexSetR\aretiredJ\x06\b\x84\a\x10\xe8\a\"\xd1\x01\n" +
 	"\rEvictionBasis\x12G\n" +
 	"\rtarget_commit\x18\x01 \x01(\v2\".archive_control.v1.CommitEvidenceR\ftargetCommit\x12?\n" +
 	"\x0emax_verify_age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fmaxVerifyAge\x12.\n" +
@@ -2227,7 +2402,7 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x05files\x18\x03 \x01(\rR\x05files\x12#\n" +
 	"\rlogical_bytes\x18\x04 \x01(\x04R\flogicalBytes\x12'\n" +
 	"\x0fallocated_bytes\x18\x05 \x01(\x04R\x0eallocatedBytes\x12%\n" +
-	"\x0ecarrier_detail\x18\x06 \x01(\tR\rcarrierDetailJ\x06\b\x84\a\x10\xe8\a\"\xed\x03\n" +
+	"\x0ecarrier_detail\x18\x06 \x01(\tR\rcarrierDetailJ\x06\b\x84\a\x10\xe8\a\"\xb7\x04\n" +
 	"\x13MaterializeEvidence\x12+\n" +
 	"\x11provenance_sha256\x18\x01 \x01(\tR\x10provenanceSha256\x12N\n" +
 	"\amethods\x18\x02 \x03(\v24.archive_control.v1.MaterializeEvidence.MethodsEntryR\amethods\x12#\n" +
@@ -2238,7 +2413,10 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\vsparse_kept\x18\a \x01(\rR\n" +
 	"sparseKept\x12\x1f\n" +
 	"\vsparse_lost\x18\b \x01(\rR\n" +
-	"sparseLost\x1a:\n" +
+	"sparseLost\x12#\n" +
+	"\rfiles_retired\x18\t \x01(\rR\ffilesRetired\x12#\n" +
+	"\rretired_bytes\x18\n" +
+	" \x01(\x04R\fretiredBytes\x1a:\n" +
 	"\fMethodsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01J\x06\b\x84\a\x10\xe8\a\"\xd5\x03\n" +
@@ -2327,116 +2505,121 @@ func file_archive_control_v1_job_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_job_proto_rawDescData
 }
 
-var file_archive_control_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_archive_control_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_archive_control_v1_job_proto_goTypes = []any{
 	(*JobDefinition)(nil),         // 0: archive_control.v1.JobDefinition
-	(*EvictionBasis)(nil),         // 1: archive_control.v1.EvictionBasis
-	(*IndexSet)(nil),              // 2: archive_control.v1.IndexSet
-	(*IndexRange)(nil),            // 3: archive_control.v1.IndexRange
-	(*TargetBaseline)(nil),        // 4: archive_control.v1.TargetBaseline
-	(*Destination)(nil),           // 5: archive_control.v1.Destination
-	(*JobPolicies)(nil),           // 6: archive_control.v1.JobPolicies
-	(*JobEvent)(nil),              // 7: archive_control.v1.JobEvent
-	(*JobEventAck)(nil),           // 8: archive_control.v1.JobEventAck
-	(*StepEvidence)(nil),          // 9: archive_control.v1.StepEvidence
-	(*StageEvidence)(nil),         // 10: archive_control.v1.StageEvidence
-	(*TransferEvidence)(nil),      // 11: archive_control.v1.TransferEvidence
-	(*MaterializeEvidence)(nil),   // 12: archive_control.v1.MaterializeEvidence
-	(*VerifyEvidence)(nil),        // 13: archive_control.v1.VerifyEvidence
-	(*CommitEvidence)(nil),        // 14: archive_control.v1.CommitEvidence
-	(*ReleaseEvidence)(nil),       // 15: archive_control.v1.ReleaseEvidence
-	(*PurgeEvidence)(nil),         // 16: archive_control.v1.PurgeEvidence
-	(*RestoreEvidence)(nil),       // 17: archive_control.v1.RestoreEvidence
-	(*JobSnapshot)(nil),           // 18: archive_control.v1.JobSnapshot
-	(*CommandRecord)(nil),         // 19: archive_control.v1.CommandRecord
-	(*JournalSummary)(nil),        // 20: archive_control.v1.JournalSummary
-	nil,                           // 21: archive_control.v1.StageEvidence.MethodsEntry
-	nil,                           // 22: archive_control.v1.MaterializeEvidence.MethodsEntry
-	(JobOperation)(0),             // 23: archive_control.v1.JobOperation
-	(*ResourceRef)(nil),           // 24: archive_control.v1.ResourceRef
-	(*timestamppb.Timestamp)(nil), // 25: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 26: google.protobuf.Duration
-	(*FilesystemProfile)(nil),     // 27: archive_control.v1.FilesystemProfile
-	(VerifyLevel)(0),              // 28: archive_control.v1.VerifyLevel
-	(SparsePolicy)(0),             // 29: archive_control.v1.SparsePolicy
-	(PartfileMode)(0),             // 30: archive_control.v1.PartfileMode
-	(ConflictPolicy)(0),           // 31: archive_control.v1.ConflictPolicy
-	(MaterializeMethod)(0),        // 32: archive_control.v1.MaterializeMethod
-	(QuiescePolicy)(0),            // 33: archive_control.v1.QuiescePolicy
-	(ActivationPolicy)(0),         // 34: archive_control.v1.ActivationPolicy
-	(CleanupPolicy)(0),            // 35: archive_control.v1.CleanupPolicy
-	(JobEventKind)(0),             // 36: archive_control.v1.JobEventKind
-	(JobStep)(0),                  // 37: archive_control.v1.JobStep
-	(JobState)(0),                 // 38: archive_control.v1.JobState
-	(*Progress)(nil),              // 39: archive_control.v1.Progress
-	(*ErrorDetail)(nil),           // 40: archive_control.v1.ErrorDetail
-	(BackendState)(0),             // 41: archive_control.v1.BackendState
-	(*JobCursor)(nil),             // 42: archive_control.v1.JobCursor
-	(AckStatus)(0),                // 43: archive_control.v1.AckStatus
-	(LeaseState)(0),               // 44: archive_control.v1.LeaseState
+	(*TreePlan)(nil),              // 1: archive_control.v1.TreePlan
+	(*Refresh)(nil),               // 2: archive_control.v1.Refresh
+	(*EvictionBasis)(nil),         // 3: archive_control.v1.EvictionBasis
+	(*IndexSet)(nil),              // 4: archive_control.v1.IndexSet
+	(*IndexRange)(nil),            // 5: archive_control.v1.IndexRange
+	(*TargetBaseline)(nil),        // 6: archive_control.v1.TargetBaseline
+	(*Destination)(nil),           // 7: archive_control.v1.Destination
+	(*JobPolicies)(nil),           // 8: archive_control.v1.JobPolicies
+	(*JobEvent)(nil),              // 9: archive_control.v1.JobEvent
+	(*JobEventAck)(nil),           // 10: archive_control.v1.JobEventAck
+	(*StepEvidence)(nil),          // 11: archive_control.v1.StepEvidence
+	(*StageEvidence)(nil),         // 12: archive_control.v1.StageEvidence
+	(*TransferEvidence)(nil),      // 13: archive_control.v1.TransferEvidence
+	(*MaterializeEvidence)(nil),   // 14: archive_control.v1.MaterializeEvidence
+	(*VerifyEvidence)(nil),        // 15: archive_control.v1.VerifyEvidence
+	(*CommitEvidence)(nil),        // 16: archive_control.v1.CommitEvidence
+	(*ReleaseEvidence)(nil),       // 17: archive_control.v1.ReleaseEvidence
+	(*PurgeEvidence)(nil),         // 18: archive_control.v1.PurgeEvidence
+	(*RestoreEvidence)(nil),       // 19: archive_control.v1.RestoreEvidence
+	(*JobSnapshot)(nil),           // 20: archive_control.v1.JobSnapshot
+	(*CommandRecord)(nil),         // 21: archive_control.v1.CommandRecord
+	(*JournalSummary)(nil),        // 22: archive_control.v1.JournalSummary
+	nil,                           // 23: archive_control.v1.StageEvidence.MethodsEntry
+	nil,                           // 24: archive_control.v1.MaterializeEvidence.MethodsEntry
+	(JobOperation)(0),             // 25: archive_control.v1.JobOperation
+	(*ResourceRef)(nil),           // 26: archive_control.v1.ResourceRef
+	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
+	(*FilesystemProfile)(nil),     // 29: archive_control.v1.FilesystemProfile
+	(VerifyLevel)(0),              // 30: archive_control.v1.VerifyLevel
+	(SparsePolicy)(0),             // 31: archive_control.v1.SparsePolicy
+	(PartfileMode)(0),             // 32: archive_control.v1.PartfileMode
+	(ConflictPolicy)(0),           // 33: archive_control.v1.ConflictPolicy
+	(MaterializeMethod)(0),        // 34: archive_control.v1.MaterializeMethod
+	(QuiescePolicy)(0),            // 35: archive_control.v1.QuiescePolicy
+	(ActivationPolicy)(0),         // 36: archive_control.v1.ActivationPolicy
+	(CleanupPolicy)(0),            // 37: archive_control.v1.CleanupPolicy
+	(JobEventKind)(0),             // 38: archive_control.v1.JobEventKind
+	(JobStep)(0),                  // 39: archive_control.v1.JobStep
+	(JobState)(0),                 // 40: archive_control.v1.JobState
+	(*Progress)(nil),              // 41: archive_control.v1.Progress
+	(*ErrorDetail)(nil),           // 42: archive_control.v1.ErrorDetail
+	(BackendState)(0),             // 43: archive_control.v1.BackendState
+	(*JobCursor)(nil),             // 44: archive_control.v1.JobCursor
+	(AckStatus)(0),                // 45: archive_control.v1.AckStatus
+	(LeaseState)(0),               // 46: archive_control.v1.LeaseState
 }
 var file_archive_control_v1_job_proto_depIdxs = []int32{
-	23, // 0: archive_control.v1.JobDefinition.operation:type_name -> archive_control.v1.JobOperation
-	24, // 1: archive_control.v1.JobDefinition.source:type_name -> archive_control.v1.ResourceRef
-	2,  // 2: archive_control.v1.JobDefinition.requested:type_name -> archive_control.v1.IndexSet
-	4,  // 3: archive_control.v1.JobDefinition.baseline:type_name -> archive_control.v1.TargetBaseline
-	5,  // 4: archive_control.v1.JobDefinition.destination:type_name -> archive_control.v1.Destination
-	6,  // 5: archive_control.v1.JobDefinition.policies:type_name -> archive_control.v1.JobPolicies
-	25, // 6: archive_control.v1.JobDefinition.created_at:type_name -> google.protobuf.Timestamp
-	1,  // 7: archive_control.v1.JobDefinition.eviction:type_name -> archive_control.v1.EvictionBasis
-	14, // 8: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
-	26, // 9: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
-	3,  // 10: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
-	2,  // 11: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
-	27, // 12: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
-	28, // 13: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
-	29, // 14: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
-	30, // 15: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
-	31, // 16: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
-	32, // 17: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
-	32, // 18: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
-	33, // 19: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
-	34, // 20: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
-	26, // 21: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
-	35, // 22: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
-	36, // 23: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
-	37, // 24: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
-	38, // 25: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
-	39, // 26: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
-	40, // 27: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
-	9,  // 28: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
-	25, // 29: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
-	10, // 30: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
-	11, // 31: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
-	12, // 32: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
-	13, // 33: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
-	14, // 34: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
-	15, // 35: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
-	16, // 36: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
-	17, // 37: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
-	21, // 38: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
-	22, // 39: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
-	30, // 40: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
-	28, // 41: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
-	25, // 42: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
-	24, // 43: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
-	25, // 44: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
-	41, // 45: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
-	25, // 46: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
-	42, // 47: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
-	7,  // 48: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
-	19, // 49: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
-	9,  // 50: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
-	20, // 51: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
-	40, // 52: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
-	43, // 53: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
-	44, // 54: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
-	37, // 55: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	25, // 0: archive_control.v1.JobDefinition.operation:type_name -> archive_control.v1.JobOperation
+	26, // 1: archive_control.v1.JobDefinition.source:type_name -> archive_control.v1.ResourceRef
+	4,  // 2: archive_control.v1.JobDefinition.requested:type_name -> archive_control.v1.IndexSet
+	6,  // 3: archive_control.v1.JobDefinition.baseline:type_name -> archive_control.v1.TargetBaseline
+	7,  // 4: archive_control.v1.JobDefinition.destination:type_name -> archive_control.v1.Destination
+	8,  // 5: archive_control.v1.JobDefinition.policies:type_name -> archive_control.v1.JobPolicies
+	27, // 6: archive_control.v1.JobDefinition.created_at:type_name -> google.protobuf.Timestamp
+	3,  // 7: archive_control.v1.JobDefinition.eviction:type_name -> archive_control.v1.EvictionBasis
+	1,  // 8: archive_control.v1.JobDefinition.tree:type_name -> archive_control.v1.TreePlan
+	2,  // 9: archive_control.v1.TreePlan.refresh:type_name -> archive_control.v1.Refresh
+	4,  // 10: archive_control.v1.Refresh.retired:type_name -> archive_control.v1.IndexSet
+	16, // 11: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
+	28, // 12: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
+	5,  // 13: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
+	4,  // 14: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
+	29, // 15: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
+	30, // 16: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
+	31, // 17: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
+	32, // 18: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
+	33, // 19: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
+	34, // 20: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
+	34, // 21: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
+	35, // 22: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
+	36, // 23: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
+	28, // 24: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
+	37, // 25: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
+	38, // 26: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
+	39, // 27: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
+	40, // 28: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
+	41, // 29: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
+	42, // 30: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
+	11, // 31: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
+	27, // 32: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
+	12, // 33: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
+	13, // 34: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
+	14, // 35: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
+	15, // 36: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
+	16, // 37: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
+	17, // 38: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
+	18, // 39: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
+	19, // 40: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
+	23, // 41: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
+	24, // 42: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
+	32, // 43: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
+	30, // 44: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
+	27, // 45: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
+	26, // 46: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
+	27, // 47: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
+	43, // 48: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
+	27, // 49: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
+	44, // 50: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
+	9,  // 51: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
+	21, // 52: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
+	11, // 53: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
+	22, // 54: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
+	42, // 55: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
+	45, // 56: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
+	46, // 57: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
+	39, // 58: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
+	59, // [59:59] is the sub-list for method output_type
+	59, // [59:59] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_job_proto_init() }
@@ -2446,7 +2629,7 @@ func file_archive_control_v1_job_proto_init() {
 	}
 	file_archive_control_v1_common_proto_init()
 	file_archive_control_v1_errors_proto_init()
-	file_archive_control_v1_job_proto_msgTypes[9].OneofWrappers = []any{
+	file_archive_control_v1_job_proto_msgTypes[11].OneofWrappers = []any{
 		(*StepEvidence_Stage)(nil),
 		(*StepEvidence_Transfer)(nil),
 		(*StepEvidence_Materialize)(nil),
@@ -2462,7 +2645,7 @@ func file_archive_control_v1_job_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_job_proto_rawDesc), len(file_archive_control_v1_job_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -58,7 +58,9 @@ type TransferManifest struct {
 	// Equal to the sums.
 	Totals *ManifestTotals `protobuf:"bytes,15,opt,name=totals,proto3" json:"totals,omitempty"`
 	// When the job directory was staged.
-	CreatedAt     *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	// Only for a job with a TreePlan; sorted by path, each once.
+	Directories   []*ManifestDirectory `protobuf:"bytes,17,rep,name=directories,proto3" json:"directories,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -205,6 +207,77 @@ func (x *TransferManifest) GetCreatedAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *TransferManifest) GetDirectories() []*ManifestDirectory {
+	if x != nil {
+		return x.Directories
+	}
+	return nil
+}
+
+// ManifestDirectory is one directory of a manifest.
+type ManifestDirectory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Relative, separated by slashes.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Required.
+	Ownership *Ownership `protobuf:"bytes,2,opt,name=ownership,proto3" json:"ownership,omitempty"`
+	// Time of the last change.
+	Mtime         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=mtime,proto3" json:"mtime,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ManifestDirectory) Reset() {
+	*x = ManifestDirectory{}
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ManifestDirectory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ManifestDirectory) ProtoMessage() {}
+
+func (x *ManifestDirectory) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ManifestDirectory.ProtoReflect.Descriptor instead.
+func (*ManifestDirectory) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ManifestDirectory) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ManifestDirectory) GetOwnership() *Ownership {
+	if x != nil {
+		return x.Ownership
+	}
+	return nil
+}
+
+func (x *ManifestDirectory) GetMtime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Mtime
+	}
+	return nil
+}
+
 // EndpointIdentity is one end of a transfer.
 type EndpointIdentity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -222,7 +295,7 @@ type EndpointIdentity struct {
 
 func (x *EndpointIdentity) Reset() {
 	*x = EndpointIdentity{}
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[1]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -234,7 +307,7 @@ func (x *EndpointIdentity) String() string {
 func (*EndpointIdentity) ProtoMessage() {}
 
 func (x *EndpointIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[1]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -247,7 +320,7 @@ func (x *EndpointIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointIdentity.ProtoReflect.Descriptor instead.
 func (*EndpointIdentity) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{1}
+	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *EndpointIdentity) GetClientId() string {
@@ -291,7 +364,7 @@ type RouteIdentity struct {
 
 func (x *RouteIdentity) Reset() {
 	*x = RouteIdentity{}
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[2]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -303,7 +376,7 @@ func (x *RouteIdentity) String() string {
 func (*RouteIdentity) ProtoMessage() {}
 
 func (x *RouteIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[2]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -316,7 +389,7 @@ func (x *RouteIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteIdentity.ProtoReflect.Descriptor instead.
 func (*RouteIdentity) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RouteIdentity) GetRouteId() string {
@@ -365,14 +438,18 @@ type ManifestFile struct {
 	// Only for SYMLINK.
 	SymlinkTarget string `protobuf:"bytes,14,opt,name=symlink_target,json=symlinkTarget,proto3" json:"symlink_target,omitempty"`
 	// Equal values share one inode; 0 for none.
-	LinkGroup     uint32 `protobuf:"varint,15,opt,name=link_group,json=linkGroup,proto3" json:"link_group,omitempty"`
+	LinkGroup uint32 `protobuf:"varint,15,opt,name=link_group,json=linkGroup,proto3" json:"link_group,omitempty"`
+	// Only for a job with a TreePlan.
+	Ownership *Ownership `protobuf:"bytes,16,opt,name=ownership,proto3" json:"ownership,omitempty"`
+	// As in FileEntry.
+	LinkText      string `protobuf:"bytes,17,opt,name=link_text,json=linkText,proto3" json:"link_text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ManifestFile) Reset() {
 	*x = ManifestFile{}
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[3]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -384,7 +461,7 @@ func (x *ManifestFile) String() string {
 func (*ManifestFile) ProtoMessage() {}
 
 func (x *ManifestFile) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[3]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -397,7 +474,7 @@ func (x *ManifestFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestFile.ProtoReflect.Descriptor instead.
 func (*ManifestFile) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ManifestFile) GetIndex() uint32 {
@@ -505,6 +582,20 @@ func (x *ManifestFile) GetLinkGroup() uint32 {
 	return 0
 }
 
+func (x *ManifestFile) GetOwnership() *Ownership {
+	if x != nil {
+		return x.Ownership
+	}
+	return nil
+}
+
+func (x *ManifestFile) GetLinkText() string {
+	if x != nil {
+		return x.LinkText
+	}
+	return ""
+}
+
 // ManifestArtifact is one auxiliary file of a job directory.
 type ManifestArtifact struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -524,7 +615,7 @@ type ManifestArtifact struct {
 
 func (x *ManifestArtifact) Reset() {
 	*x = ManifestArtifact{}
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[4]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -536,7 +627,7 @@ func (x *ManifestArtifact) String() string {
 func (*ManifestArtifact) ProtoMessage() {}
 
 func (x *ManifestArtifact) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[4]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -549,7 +640,7 @@ func (x *ManifestArtifact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestArtifact.ProtoReflect.Descriptor instead.
 func (*ManifestArtifact) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{4}
+	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ManifestArtifact) GetKind() ArtifactKind {
@@ -602,7 +693,7 @@ type PartfileFormat struct {
 
 func (x *PartfileFormat) Reset() {
 	*x = PartfileFormat{}
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[5]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -614,7 +705,7 @@ func (x *PartfileFormat) String() string {
 func (*PartfileFormat) ProtoMessage() {}
 
 func (x *PartfileFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[5]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -627,7 +718,7 @@ func (x *PartfileFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartfileFormat.ProtoReflect.Descriptor instead.
 func (*PartfileFormat) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{5}
+	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PartfileFormat) GetFormat() string {
@@ -664,7 +755,7 @@ type ManifestFingerprints struct {
 
 func (x *ManifestFingerprints) Reset() {
 	*x = ManifestFingerprints{}
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[6]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +767,7 @@ func (x *ManifestFingerprints) String() string {
 func (*ManifestFingerprints) ProtoMessage() {}
 
 func (x *ManifestFingerprints) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[6]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +780,7 @@ func (x *ManifestFingerprints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestFingerprints.ProtoReflect.Descriptor instead.
 func (*ManifestFingerprints) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ManifestFingerprints) GetTreeSha256() string {
@@ -725,7 +816,7 @@ type ManifestTotals struct {
 
 func (x *ManifestTotals) Reset() {
 	*x = ManifestTotals{}
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[7]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -737,7 +828,7 @@ func (x *ManifestTotals) String() string {
 func (*ManifestTotals) ProtoMessage() {}
 
 func (x *ManifestTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[7]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -750,7 +841,7 @@ func (x *ManifestTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestTotals.ProtoReflect.Descriptor instead.
 func (*ManifestTotals) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ManifestTotals) GetFiles() uint32 {
@@ -813,7 +904,7 @@ type ReadyMarker struct {
 
 func (x *ReadyMarker) Reset() {
 	*x = ReadyMarker{}
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[8]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +916,7 @@ func (x *ReadyMarker) String() string {
 func (*ReadyMarker) ProtoMessage() {}
 
 func (x *ReadyMarker) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_manifest_proto_msgTypes[8]
+	mi := &file_archive_control_v1_manifest_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +929,7 @@ func (x *ReadyMarker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadyMarker.ProtoReflect.Descriptor instead.
 func (*ReadyMarker) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_manifest_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReadyMarker) GetFormat() uint32 {
@@ -901,7 +992,7 @@ var File_archive_control_v1_manifest_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_manifest_proto_rawDesc = "" +
 	"\n" +
-	"!archive_control/v1/manifest.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\"archive_control/v1/inventory.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf2\x06\n" +
+	"!archive_control/v1/manifest.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\"archive_control/v1/inventory.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbb\a\n" +
 	"\x10TransferManifest\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12\x18\n" +
@@ -920,7 +1011,12 @@ const file_archive_control_v1_manifest_proto_rawDesc = "" +
 	"\ffingerprints\x18\x0e \x01(\v2(.archive_control.v1.ManifestFingerprintsR\ffingerprints\x12:\n" +
 	"\x06totals\x18\x0f \x01(\v2\".archive_control.v1.ManifestTotalsR\x06totals\x129\n" +
 	"\n" +
-	"created_at\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAtJ\x06\b\x84\a\x10\xe8\a\"\xc2\x01\n" +
+	"created_at\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12G\n" +
+	"\vdirectories\x18\x11 \x03(\v2%.archive_control.v1.ManifestDirectoryR\vdirectoriesJ\x06\b\x84\a\x10\xe8\a\"\x9e\x01\n" +
+	"\x11ManifestDirectory\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12;\n" +
+	"\townership\x18\x02 \x01(\v2\x1d.archive_control.v1.OwnershipR\townership\x120\n" +
+	"\x05mtime\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05mtimeJ\x06\b\x84\a\x10\xe8\a\"\xc2\x01\n" +
 	"\x10EndpointIdentity\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12;\n" +
 	"\bresource\x18\x02 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
@@ -928,7 +1024,7 @@ const file_archive_control_v1_manifest_proto_rawDesc = "" +
 	"\fbackend_kind\x18\x04 \x01(\tR\vbackendKindJ\x06\b\x84\a\x10\xe8\a\"e\n" +
 	"\rRouteIdentity\x12\x19\n" +
 	"\broute_id\x18\x01 \x01(\tR\arouteId\x121\n" +
-	"\x04kind\x18\x02 \x01(\x0e2\x1d.archive_control.v1.RouteKindR\x04kindJ\x06\b\x84\a\x10\xe8\a\"\xc8\x04\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x1d.archive_control.v1.RouteKindR\x04kindJ\x06\b\x84\a\x10\xe8\a\"\xa2\x05\n" +
 	"\fManifestFile\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -948,7 +1044,9 @@ const file_archive_control_v1_manifest_proto_rawDesc = "" +
 	"\fstage_method\x18\r \x01(\x0e2%.archive_control.v1.MaterializeMethodR\vstageMethod\x12%\n" +
 	"\x0esymlink_target\x18\x0e \x01(\tR\rsymlinkTarget\x12\x1d\n" +
 	"\n" +
-	"link_group\x18\x0f \x01(\rR\tlinkGroupJ\x06\b\x84\a\x10\xe8\a\"\xd8\x01\n" +
+	"link_group\x18\x0f \x01(\rR\tlinkGroup\x12;\n" +
+	"\townership\x18\x10 \x01(\v2\x1d.archive_control.v1.OwnershipR\townership\x12\x1b\n" +
+	"\tlink_text\x18\x11 \x01(\tR\blinkTextJ\x06\b\x84\a\x10\xe8\a\"\xd8\x01\n" +
 	"\x10ManifestArtifact\x124\n" +
 	"\x04kind\x18\x01 \x01(\x0e2 .archive_control.v1.ArtifactKindR\x04kind\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\tR\apayload\x12\x14\n" +
@@ -995,55 +1093,61 @@ func file_archive_control_v1_manifest_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_manifest_proto_rawDescData
 }
 
-var file_archive_control_v1_manifest_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_archive_control_v1_manifest_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_archive_control_v1_manifest_proto_goTypes = []any{
 	(*TransferManifest)(nil),      // 0: archive_control.v1.TransferManifest
-	(*EndpointIdentity)(nil),      // 1: archive_control.v1.EndpointIdentity
-	(*RouteIdentity)(nil),         // 2: archive_control.v1.RouteIdentity
-	(*ManifestFile)(nil),          // 3: archive_control.v1.ManifestFile
-	(*ManifestArtifact)(nil),      // 4: archive_control.v1.ManifestArtifact
-	(*PartfileFormat)(nil),        // 5: archive_control.v1.PartfileFormat
-	(*ManifestFingerprints)(nil),  // 6: archive_control.v1.ManifestFingerprints
-	(*ManifestTotals)(nil),        // 7: archive_control.v1.ManifestTotals
-	(*ReadyMarker)(nil),           // 8: archive_control.v1.ReadyMarker
-	(*TorrentFacts)(nil),          // 9: archive_control.v1.TorrentFacts
-	(*IndexSet)(nil),              // 10: archive_control.v1.IndexSet
-	(*TargetBaseline)(nil),        // 11: archive_control.v1.TargetBaseline
-	(*timestamppb.Timestamp)(nil), // 12: google.protobuf.Timestamp
-	(*ResourceRef)(nil),           // 13: archive_control.v1.ResourceRef
-	(RouteKind)(0),                // 14: archive_control.v1.RouteKind
-	(FileKind)(0),                 // 15: archive_control.v1.FileKind
-	(DeltaAction)(0),              // 16: archive_control.v1.DeltaAction
-	(MaterializeMethod)(0),        // 17: archive_control.v1.MaterializeMethod
-	(ArtifactKind)(0),             // 18: archive_control.v1.ArtifactKind
+	(*ManifestDirectory)(nil),     // 1: archive_control.v1.ManifestDirectory
+	(*EndpointIdentity)(nil),      // 2: archive_control.v1.EndpointIdentity
+	(*RouteIdentity)(nil),         // 3: archive_control.v1.RouteIdentity
+	(*ManifestFile)(nil),          // 4: archive_control.v1.ManifestFile
+	(*ManifestArtifact)(nil),      // 5: archive_control.v1.ManifestArtifact
+	(*PartfileFormat)(nil),        // 6: archive_control.v1.PartfileFormat
+	(*ManifestFingerprints)(nil),  // 7: archive_control.v1.ManifestFingerprints
+	(*ManifestTotals)(nil),        // 8: archive_control.v1.ManifestTotals
+	(*ReadyMarker)(nil),           // 9: archive_control.v1.ReadyMarker
+	(*TorrentFacts)(nil),          // 10: archive_control.v1.TorrentFacts
+	(*IndexSet)(nil),              // 11: archive_control.v1.IndexSet
+	(*TargetBaseline)(nil),        // 12: archive_control.v1.TargetBaseline
+	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
+	(*Ownership)(nil),             // 14: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 15: archive_control.v1.ResourceRef
+	(RouteKind)(0),                // 16: archive_control.v1.RouteKind
+	(FileKind)(0),                 // 17: archive_control.v1.FileKind
+	(DeltaAction)(0),              // 18: archive_control.v1.DeltaAction
+	(MaterializeMethod)(0),        // 19: archive_control.v1.MaterializeMethod
+	(ArtifactKind)(0),             // 20: archive_control.v1.ArtifactKind
 }
 var file_archive_control_v1_manifest_proto_depIdxs = []int32{
-	1,  // 0: archive_control.v1.TransferManifest.source:type_name -> archive_control.v1.EndpointIdentity
-	1,  // 1: archive_control.v1.TransferManifest.target:type_name -> archive_control.v1.EndpointIdentity
-	2,  // 2: archive_control.v1.TransferManifest.route:type_name -> archive_control.v1.RouteIdentity
-	9,  // 3: archive_control.v1.TransferManifest.torrent:type_name -> archive_control.v1.TorrentFacts
-	10, // 4: archive_control.v1.TransferManifest.requested:type_name -> archive_control.v1.IndexSet
-	11, // 5: archive_control.v1.TransferManifest.baseline:type_name -> archive_control.v1.TargetBaseline
-	10, // 6: archive_control.v1.TransferManifest.delta:type_name -> archive_control.v1.IndexSet
-	3,  // 7: archive_control.v1.TransferManifest.files:type_name -> archive_control.v1.ManifestFile
-	4,  // 8: archive_control.v1.TransferManifest.artifacts:type_name -> archive_control.v1.ManifestArtifact
-	6,  // 9: archive_control.v1.TransferManifest.fingerprints:type_name -> archive_control.v1.ManifestFingerprints
-	7,  // 10: archive_control.v1.TransferManifest.totals:type_name -> archive_control.v1.ManifestTotals
-	12, // 11: archive_control.v1.TransferManifest.created_at:type_name -> google.protobuf.Timestamp
-	13, // 12: archive_control.v1.EndpointIdentity.resource:type_name -> archive_control.v1.ResourceRef
-	14, // 13: archive_control.v1.RouteIdentity.kind:type_name -> archive_control.v1.RouteKind
-	15, // 14: archive_control.v1.ManifestFile.kind:type_name -> archive_control.v1.FileKind
-	16, // 15: archive_control.v1.ManifestFile.action:type_name -> archive_control.v1.DeltaAction
-	12, // 16: archive_control.v1.ManifestFile.mtime:type_name -> google.protobuf.Timestamp
-	17, // 17: archive_control.v1.ManifestFile.stage_method:type_name -> archive_control.v1.MaterializeMethod
-	18, // 18: archive_control.v1.ManifestArtifact.kind:type_name -> archive_control.v1.ArtifactKind
-	5,  // 19: archive_control.v1.ManifestArtifact.partfile:type_name -> archive_control.v1.PartfileFormat
-	12, // 20: archive_control.v1.ReadyMarker.written_at:type_name -> google.protobuf.Timestamp
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	2,  // 0: archive_control.v1.TransferManifest.source:type_name -> archive_control.v1.EndpointIdentity
+	2,  // 1: archive_control.v1.TransferManifest.target:type_name -> archive_control.v1.EndpointIdentity
+	3,  // 2: archive_control.v1.TransferManifest.route:type_name -> archive_control.v1.RouteIdentity
+	10, // 3: archive_control.v1.TransferManifest.torrent:type_name -> archive_control.v1.TorrentFacts
+	11, // 4: archive_control.v1.TransferManifest.requested:type_name -> archive_control.v1.IndexSet
+	12, // 5: archive_control.v1.TransferManifest.baseline:type_name -> archive_control.v1.TargetBaseline
+	11, // 6: archive_control.v1.TransferManifest.delta:type_name -> archive_control.v1.IndexSet
+	4,  // 7: archive_control.v1.TransferManifest.files:type_name -> archive_control.v1.ManifestFile
+	5,  // 8: archive_control.v1.TransferManifest.artifacts:type_name -> archive_control.v1.ManifestArtifact
+	7,  // 9: archive_control.v1.TransferManifest.fingerprints:type_name -> archive_control.v1.ManifestFingerprints
+	8,  // 10: archive_control.v1.TransferManifest.totals:type_name -> archive_control.v1.ManifestTotals
+	13, // 11: archive_control.v1.TransferManifest.created_at:type_name -> google.protobuf.Timestamp
+	1,  // 12: archive_control.v1.TransferManifest.directories:type_name -> archive_control.v1.ManifestDirectory
+	14, // 13: archive_control.v1.ManifestDirectory.ownership:type_name -> archive_control.v1.Ownership
+	13, // 14: archive_control.v1.ManifestDirectory.mtime:type_name -> google.protobuf.Timestamp
+	15, // 15: archive_control.v1.EndpointIdentity.resource:type_name -> archive_control.v1.ResourceRef
+	16, // 16: archive_control.v1.RouteIdentity.kind:type_name -> archive_control.v1.RouteKind
+	17, // 17: archive_control.v1.ManifestFile.kind:type_name -> archive_control.v1.FileKind
+	18, // 18: archive_control.v1.ManifestFile.action:type_name -> archive_control.v1.DeltaAction
+	13, // 19: archive_control.v1.ManifestFile.mtime:type_name -> google.protobuf.Timestamp
+	19, // 20: archive_control.v1.ManifestFile.stage_method:type_name -> archive_control.v1.MaterializeMethod
+	14, // 21: archive_control.v1.ManifestFile.ownership:type_name -> archive_control.v1.Ownership
+	20, // 22: archive_control.v1.ManifestArtifact.kind:type_name -> archive_control.v1.ArtifactKind
+	6,  // 23: archive_control.v1.ManifestArtifact.partfile:type_name -> archive_control.v1.PartfileFormat
+	13, // 24: archive_control.v1.ReadyMarker.written_at:type_name -> google.protobuf.Timestamp
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_manifest_proto_init() }
@@ -1060,7 +1164,7 @@ func file_archive_control_v1_manifest_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_manifest_proto_rawDesc), len(file_archive_control_v1_manifest_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -121,6 +121,9 @@ type Tree struct {
 	// Location is where the content lies. RootID is empty when its place is not known.
 	Location Location
 	Files    FileList
+	// Others are the directories and what cannot be carried, sorted by path, with the indices that follow those of Files. They
+	// are no part of identity, content revision and totals. nil: the backend tells of none.
+	Others FileList
 	// Digest gives the SHA-256 that a file had when the backend read it, by its place in Files; nil: it keeps none.
 	Digest func(i int) (sum [32]byte, known bool)
 }

@@ -1,6 +1,7 @@
 package valid_test
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ func samples() map[string]proto.Message {
 		out[name] = e
 	}
 	out["manifest"], out["marker"] = validtest.Manifest(), validtest.Marker()
+	maps.Copy(out, treeSamples())
 	return out
 }
 

@@ -8,13 +8,15 @@ const (
 	MaxPageSize       = 10_000
 	MaxPageToken      = 256
 	MaxFilesBeside    = 10
+	MaxNote           = 256
+	MaxGroups         = 256
 )
 
 // FileEntry checks one file of a resource (daemon protocol 2.10).
 func FileEntry(m *pb.FileEntry) error { return run(m, (*checker).file) }
 
 func (c *checker) file(m *pb.FileEntry) {
-	c.path("path", m.Path)
+	c.spelled("path", m.Path)
 	chosen(c, "kind", m.Kind, pb.FileKind_name)
 	c.must(m.CompletedBytes <= m.LogicalBytes, "completed_bytes", "must be at most logical_bytes")
 	c.must(m.Padding == (m.Kind == pb.FileKind_FILE_KIND_PADDING), "padding", "must be true for PADDING only")
@@ -22,18 +24,12 @@ func (c *checker) file(m *pb.FileEntry) {
 	c.fileTime("mtime", m.Mtime)
 	c.must(m.FirstPiece <= m.LastPiece, "last_piece", "must be at least first_piece")
 	c.hashOrEmpty("pieces_root", m.PiecesRoot)
-	c.symlink(m.Kind, m.SymlinkTarget)
+	c.symlink(m.Kind, m.SymlinkTarget, m.LinkText)
+	c.hashOrEmpty("sha256", m.Sha256)
+	optional(c, "ownership", m.Ownership, (*checker).ownership)
+	c.size("note", m.Note, 0, MaxNote)
 	known(c, "present", m.Present, pb.DiskPresence_name)
 	c.hash("content_revision", m.ContentRevision)
-}
-
-// symlink checks symlink_target: a path inside the torrent's root, of a SYMLINK only.
-func (c *checker) symlink(kind pb.FileKind, target string) {
-	if kind == pb.FileKind_FILE_KIND_SYMLINK {
-		c.path("symlink_target", target)
-		return
-	}
-	c.must(target == "", "symlink_target", "must be set for SYMLINK only")
 }
 
 // ContentTree checks a tree. The files of a whole tree have indices in ascending order.
@@ -50,7 +46,10 @@ func (c *checker) tree(m *pb.ContentTree) {
 	c.sizes("shared_with", m.SharedWith, 1, MaxResourceID)
 	c.must(len(m.FilesBeside) <= MaxFilesBeside, "files_beside", "must have at most "+itoa(MaxFilesBeside)+" elements")
 	c.sizes("files_beside", m.FilesBeside, 1, MaxDetailValue)
-	c.pathOrEmpty("touched_last", m.TouchedLast)
+	if m.TouchedLast != "" {
+		c.spelled("touched_last", m.TouchedLast)
+	}
+	c.hashOrEmpty("shape_revision", m.ShapeRevision)
 }
 
 // files checks the files of one revision.
@@ -92,6 +91,7 @@ func (c *checker) summary(m *pb.ResourceSummary) {
 	known(c, "backend_state", m.BackendState, pb.BackendState_name)
 	c.pathOrEmpty("relative_dir", m.RelativeDir)
 	c.fileTime("added_at", m.AddedAt)
+	c.size("problem", m.Problem, 0, MaxDetailValue)
 }
 
 // StorageEntry checks one root.
@@ -100,6 +100,7 @@ func StorageEntry(m *pb.StorageEntry) error { return run(m, (*checker).storage) 
 func (c *checker) storage(m *pb.StorageEntry) {
 	c.must(m.RootId != "", "root_id", "is required")
 	chosen(c, "root_kind", m.RootKind, pb.RootKind_name)
+	optional(c, "publishing", m.Publishing, (*checker).publishing)
 	optional(c, "error", m.Error, (*checker).detail)
 }
 

@@ -102,7 +102,6 @@ func TestFileEntry(t *testing.T) {
 	hold(t, func() *pb.FileEntry { return validtest.File(1) }, []rule[*pb.FileEntry]{
 		{"no path", "path", func(m *pb.FileEntry) { m.Path = "" }, unsafe},
 		{"backslash", "path", func(m *pb.FileEntry) { m.Path = `a\b` }, unsafe},
-		{"drive", "path", func(m *pb.FileEntry) { m.Path = "C:/a" }, unsafe},
 		{"dot", "path", func(m *pb.FileEntry) { m.Path = "a/./b" }, unsafe},
 		{"empty component", "path", func(m *pb.FileEntry) { m.Path = "a//b" }, unsafe},
 		{"component of 256", "path", func(m *pb.FileEntry) { m.Path = strings.Repeat("x", 256) }, unsafe},

@@ -46,6 +46,8 @@ func (c *checker) definition(m *pb.JobDefinition) {
 		required(c, "eviction", m.Eviction, (*checker).eviction)
 	}
 	optional(c, "eviction", m.Eviction, (*checker).eviction)
+	optional(c, "tree", m.Tree, (*checker).treePlan)
+	c.must(m.Tree.GetRefresh() == nil || m.Operation == transfer, "tree.refresh", "must be set for TRANSFER only")
 }
 
 // EvictionBasis checks what an EVICT rests on.

@@ -29,6 +29,7 @@ func (c *checker) manifest(m *pb.TransferManifest) {
 	required(c, "baseline", m.Baseline, (*checker).baseline)
 	optional(c, "delta", m.Delta, (*checker).indices)
 	each(c, "files", m.Files, (*checker).manifestFile)
+	each(c, "directories", m.Directories, (*checker).manifestDirectory)
 	each(c, "artifacts", m.Artifacts, (*checker).artifact)
 	optional(c, "fingerprints", m.Fingerprints, (*checker).fingerprints)
 	required(c, "totals", m.Totals, (*checker).totals)
@@ -122,10 +123,11 @@ func (c *checker) routeIdentity(m *pb.RouteIdentity) {
 func ManifestFile(m *pb.ManifestFile) error { return run(m, (*checker).manifestFile) }
 
 func (c *checker) manifestFile(m *pb.ManifestFile) {
-	c.path("path", m.Path)
+	c.spelled("path", m.Path)
 	chosen(c, "kind", m.Kind, pb.FileKind_name)
 	chosen(c, "action", m.Action, pb.DeltaAction_name)
-	c.symlink(m.Kind, m.SymlinkTarget)
+	c.symlink(m.Kind, m.SymlinkTarget, m.LinkText)
+	optional(c, "ownership", m.Ownership, (*checker).ownership)
 	c.fileTime("mtime", m.Mtime)
 	known(c, "stage_method", m.StageMethod, pb.MaterializeMethod_name)
 	if m.Payload == "" {

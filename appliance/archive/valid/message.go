@@ -186,6 +186,16 @@ func Message(m proto.Message) error {
 		return RouteUpdateAck(m)
 	case *pb.RouteSnapshot:
 		return RouteSnapshot(m)
+	case *pb.Ownership:
+		return run(m, (*checker).ownership)
+	case *pb.Publishing:
+		return run(m, (*checker).publishing)
+	case *pb.TreePlan:
+		return run(m, (*checker).treePlan)
+	case *pb.Refresh:
+		return run(m, (*checker).refresh)
+	case *pb.ManifestDirectory:
+		return run(m, (*checker).manifestDirectory)
 	case *pb.FilesystemProfile, *pb.ContentTotals, *pb.JournalSummary, *pb.PartfileFormat, *pb.ManifestTotals:
 		return nil // every value of their fields is valid
 	}

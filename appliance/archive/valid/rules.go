@@ -183,9 +183,14 @@ func (c *checker) duration(field string, d *durationpb.Duration, longest time.Du
 }
 
 // path checks the syntax of a relative path (daemon protocol 7.4).
-func (c *checker) path(field, s string) {
+func (c *checker) path(field, s string) { c.pathRule(field, pathrule.Check(s)) }
+
+// spelled checks the path of a file that may belong to a plain tree.
+func (c *checker) spelled(field, s string) { c.pathRule(field, pathrule.CheckSpelled(s)) }
+
+func (c *checker) pathRule(field string, err error) {
 	var broken *pathrule.Error
-	if err := pathrule.Check(s); errors.As(err, &broken) {
+	if errors.As(err, &broken) {
 		c.failAs(broken.Code, field, broken.Rule)
 	}
 }
