@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/torrent"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
@@ -45,6 +46,7 @@ func Run(ctx context.Context, c Content, open Opener, o Options) (*Result, error
 	if err := r.readAll(ctx); err != nil {
 		return nil, err
 	}
+	r.shareReadings()
 	r.conclude()
 	return r.result, nil
 }
@@ -63,6 +65,8 @@ type run struct {
 
 	mu       sync.Mutex
 	progress Progress
+	inodes   map[beneath.Stat]int // files with several names, and the name that is read
+	sameAs   map[int]int          // the other names, and that one
 }
 
 // largest is the size of a buffer: no more than the largest file that is read needs.
@@ -223,7 +227,11 @@ func (r *reader) files(ctx context.Context, s segment) error {
 			continue
 		}
 		if err := r.file(ctx, i); err != nil {
-			return err
+			if !r.options.PassUnreadable || r.content.Torrent != nil || !IsUnreadable(err) {
+				return err
+			}
+			r.result.Files[i].Err = err
+			r.blame(i, Unreadable)
 		}
 		r.advance(0, 0, 1)
 	}
@@ -257,6 +265,10 @@ func (r *reader) file(ctx context.Context, i int) error {
 	if res.Stat.Size > size {
 		// None of it counts: what lies here is not a beginning of the file.
 		r.missing(i, SizeDiffers, size)
+		return nil
+	}
+	if r.readAlready(i) {
+		r.advance(size, 0, 0)
 		return nil
 	}
 	done, err := r.bytes(ctx, i, f, min(size, res.Stat.Size), size)

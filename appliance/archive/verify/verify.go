@@ -67,6 +67,9 @@ type Options struct {
 	// StopAtFirstBad ends the run at the first bad file instead of looking at all of them. Every file before it has been
 	// checked when it is found.
 	StopAtFirstBad bool
+	// PassUnreadable makes a file that cannot be read a finding instead of the end of the run. It holds only for content
+	// without a torrent.
+	PassUnreadable bool
 	// Progress is told how far the work is, after every read and every file. Calls do not overlap; the readers wait
 	// for it.
 	Progress func(Progress)
@@ -108,6 +111,8 @@ const (
 	DigestDiffers
 	// PieceDiffers: a piece with its bytes does not match the torrent.
 	PieceDiffers
+	// Unreadable: it could not be opened or read; only with Options.PassUnreadable.
+	Unreadable
 )
 
 // Bad tells whether the state is a fault of the content.
@@ -127,6 +132,8 @@ type FileResult struct {
 	OpenedAt time.Time
 	// BadPiece is the first bad piece with bytes of the file, when State is PieceDiffers.
 	BadPiece int
+	// Err is the cause, when State is Unreadable.
+	Err error
 }
 
 // Result is what a run found.
@@ -154,6 +161,8 @@ func (r *Result) Err(c Content) error {
 	f, path, size := r.Files[i], c.path(i), c.bytes(i)
 	code, fact := "INTEGRITY_FAILURE", "is wrong"
 	switch f.State {
+	case Unreadable:
+		return f.Err
 	case Absent:
 		fact = "is missing"
 	case Changed:
@@ -243,6 +252,13 @@ func readFailed(path string, err error) error {
 		return err
 	}
 	return fault.Wrap(fault.Internal, err, "the file %s cannot be read", path).With("error_code", "READ_ERROR").With("path", path)
+}
+
+// IsUnreadable reports a failure of package beneath that is about one file or directory, not about the whole file system
+// or the process.
+func IsUnreadable(err error) bool {
+	code := beneath.CodeOf(err)
+	return code == beneath.PermissionDenied || code == beneath.ReadError || code == beneath.FilesystemLimit
 }
 
 func absent(err error) bool { return errors.Is(err, fs.ErrNotExist) || beneath.IsNotFound(err) }
