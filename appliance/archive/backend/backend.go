@@ -101,6 +101,8 @@ type Listing struct {
 	// Resources are sorted by resource ID. client_id is empty: the daemon fills it in. A resource that is content without
 	// a torrent and has not been hashed yet has an identity with nothing but a display name; see TreeOptions.
 	Resources []*archivepb.ResourceSummary
+	// Odd has the IDs of the resources whose Tree.Odd is set.
+	Odd map[string]bool
 }
 
 // TreeOptions say how much work ContentTree may do.
@@ -124,6 +126,8 @@ type Tree struct {
 	// Others are the directories and what cannot be carried, sorted by path, with the indices that follow those of Files. They
 	// are no part of identity, content revision and totals. nil: the backend tells of none.
 	Others FileList
+	// Odd is why a peer without archive.CapTree cannot be told of this tree; nil if it can.
+	Odd error
 	// Digest gives the SHA-256 that a file had when the backend read it, by its place in Files; nil: it keeps none.
 	Digest func(i int) (sum [32]byte, known bool)
 }

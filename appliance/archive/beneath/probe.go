@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"strings"
 	"time"
@@ -17,6 +18,9 @@ import (
 type Measured struct {
 	Profile       *pb.FilesystemProfile // shared: do not change it
 	DurableRename bool                  // a directory can be flushed
+	Symlinks      bool                  // symbolic links can be made
+	KeepsModes    bool                  // a file has the mode that it is given
+	SetsOwner     bool                  // this process can give a file away, and still change and read it
 }
 
 const (
@@ -71,7 +75,7 @@ func (r *Root) probe(ctx context.Context) (m *Measured, err error) {
 	if err := r.removeStaleProbes(ctx, dir); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{p.letterCase, p.normalForm, p.windowsNames, p.nameLength, p.links, p.rename, p.files} {
+	for _, step := range []func() error{p.letterCase, p.normalForm, p.windowsNames, p.nameLength, p.links, p.symbolicLinks, p.ownership, p.rename, p.files} {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -79,8 +83,9 @@ func (r *Root) probe(ctx context.Context) (m *Measured, err error) {
 			return nil, err
 		}
 	}
-	durable, err := r.SyncDir(dir)
-	return &Measured{Profile: &p.found, DurableRename: durable}, err
+	p.Profile = &p.found
+	p.DurableRename, err = r.SyncDir(dir)
+	return &p.Measured, err
 }
 
 // removeStaleProbes removes what a process that was killed during a probe left, by the age of the directory on the file
@@ -104,6 +109,7 @@ func (r *Root) removeStaleProbes(ctx context.Context, own string) error {
 }
 
 type prober struct {
+	Measured
 	root  *Root
 	dir   string
 	found pb.FilesystemProfile
@@ -227,6 +233,39 @@ func (p *prober) links() error {
 		return nil
 	}
 	return err
+}
+
+// symbolicLinks and ownership take nearly every failure for a no: network and FUSE file systems refuse with all kinds of
+// errors, and are good roots all the same.
+func (p *prober) symbolicLinks() error {
+	err := p.root.Symlink("link-old", p.dir+"symlink")
+	if p.Symlinks = err == nil; CodeOf(err) == NoSpace {
+		return err
+	}
+	return nil
+}
+
+func (p *prober) ownership() error {
+	if err := p.put("owned"); err != nil {
+		return err
+	}
+	name := p.dir + "owned"
+	takes := func(mode fs.FileMode) bool {
+		refused := p.root.Chmod(name, mode)
+		st, err := p.root.Lstat(name)
+		return refused == nil && err == nil && st.Mode == mode
+	}
+	p.KeepsModes = takes(0o751) && takes(0o640)
+	was, err := p.root.Lstat(name)
+	if err != nil {
+		return err
+	}
+	uid, gid := was.UID^1, was.GID^1 // any other
+	if p.root.Chown(name, int(uid), int(gid)) == nil && takes(ownPerm) {
+		_, st, err := p.root.ReadFileStat(name, 0)
+		p.SetsOwner = err == nil && st.UID == uid && st.GID == gid
+	}
+	return nil
 }
 
 func (p *prober) rename() error {

@@ -205,3 +205,13 @@ func TestProbesAtATime(t *testing.T) {
 		t.Errorf("the probes left %v (%v)", left, err)
 	}
 }
+
+func TestProbeOfLinksAndOwnership(t *testing.T) {
+	for _, op := range []beneath.Op{beneath.OpSymlink, beneath.OpChmod, beneath.OpChown} {
+		m, err := beneathtest.Open(t, t.TempDir(), beneathtest.Always(op, "", syscall.EPERM)).Probe(t.Context())
+		if err != nil || m.Symlinks == (op == beneath.OpSymlink) || m.KeepsModes == (op == beneath.OpChmod) ||
+			m.SetsOwner != (op == beneath.OpSymlink && os.Geteuid() == 0) {
+			t.Errorf("without %s: %+v, %v", op, m, err)
+		}
+	}
+}

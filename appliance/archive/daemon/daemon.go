@@ -31,10 +31,12 @@ type Options struct {
 	Capabilities []string
 	// CannotStart tells why no torrent can be started now, "" if one can. It may be nil.
 	CannotStart func() string
-	Store       Store
-	Dialer      Dialer
-	Steps       Steps
-	Inventory   Inventory
+	// Publishing is what holds for all content roots; what each file system can do is added. It may be nil.
+	Publishing *pb.Publishing
+	Store      Store
+	Dialer     Dialer
+	Steps      Steps
+	Inventory  Inventory
 	// Roots are the configured directories, for STORAGE answers.
 	Roots []Root
 	// Routes are the kinds of routes that this daemon has.

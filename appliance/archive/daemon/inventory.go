@@ -119,12 +119,15 @@ func (t *stream) answer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	t.s.fit(l.header)
+	if place.revision != 0 && place.shape != l.header.GetShapeRevision() {
+		return refuse(pb.ErrorCode_ERROR_CODE_STALE_REVISION, "the tree has changed since the page before")
+	}
 	if place.offset > l.n {
 		return refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "page_token: is beyond the end")
 	}
 	end := min(l.n, place.offset+int(max(t.query.GetPageSize(), 1)))
 	t.header = l.header
-	t.s.fit(t.header)
 	for i := place.offset; i < end; i++ {
 		entry := l.entry(i)
 		t.s.fit(entry)
@@ -134,31 +137,9 @@ func (t *stream) answer(ctx context.Context) error {
 	}
 	next := ""
 	if end < l.n {
-		next = pageToken(t.query, t.revision, end)
+		next = pageToken(t.query, t.revision, end, l.header.GetShapeRevision())
 	}
 	return t.finish(ctx, next)
-}
-
-// fit takes out of a message what an older control would end the connection for.
-func (s *session) fit(m proto.Message) {
-	switch m := m.(type) {
-	case *pb.FileEntry:
-		if m.GetMtime().GetSeconds() < archive.EarliestClock && !slices.Contains(s.accepted, archive.CapAnyDate) {
-			m.Mtime = nil
-		}
-	case *pb.ResourceSummary:
-		if m.GetAddedAt().GetSeconds() < archive.EarliestClock && !slices.Contains(s.accepted, archive.CapAnyDate) {
-			m.AddedAt = nil
-		}
-	case *pb.StorageEntry:
-		if !slices.Contains(s.accepted, archive.CapNotes) {
-			m.CannotStart = ""
-		}
-	case *pb.ContentTree:
-		if m != nil && !slices.Contains(s.accepted, archive.CapNotes) {
-			m.FilesBeside, m.FilesBesideCount, m.TouchedLast = nil, 0, ""
-		}
-	}
 }
 
 // view fixes the inventory revision. The first page of a query about content looks at the content anew.
@@ -210,10 +191,10 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing) (listing,
 	d := t.s.d
 	switch t.query.GetScope() {
 	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
-		list := d.matching(resources.Resources, t.query)
-		return listing{n: len(list), entry: func(i int) proto.Message { return d.owned(list[i]) }}, nil
+		list, err := d.matching(resources, t.query, t.s.accepts(archive.CapTree))
+		return listing{n: len(list), entry: func(i int) proto.Message { return d.owned(list[i]) }}, err
 	case pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE:
-		return d.tree(ctx, t.query)
+		return d.tree(ctx, t.query, t.s.accepts(archive.CapTree))
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
 		list := d.storage(ctx)
 		return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, nil
@@ -233,25 +214,30 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing) (listing,
 	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
 }
 
-// matching filters the resources. Those that have no identity yet are left out: control takes none without, and they are
-// identified in the background.
-func (d *Daemon) matching(all []*pb.ResourceSummary, q *pb.InventoryQuery) []*pb.ResourceSummary {
+// matching filters the resources; trees tells that control accepts archive.CapTree. Those that have no identity yet are
+// identified in the background and left out, unless something is wrong with them. A preview that looks for one by its name
+// is BUSY, or it would take the place for free.
+func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool) (out []*pb.ResourceSummary, err error) {
 	f := q.GetFilter()
 	text := strings.ToLower(f.GetText())
-	var out []*pb.ResourceSummary
-	for _, r := range all {
+	for _, r := range all.Resources {
 		id := r.GetResource()
-		if !archive.Identified(id.GetIdentity()) {
+		unread := !archive.Identified(id.GetIdentity())
+		if unread {
 			d.identify(Reading{ResourceID: id.GetResourceId(), Name: id.GetIdentity().GetDisplayName(), Bytes: r.GetLogicalBytes()})
-			continue
 		}
 		switch {
+		case !trees && (unread || all.Odd[id.GetResourceId()]):
 		case len(q.GetResourceIds()) > 0 && !slices.Contains(q.GetResourceIds(), id.GetResourceId()):
 		case text != "" && !strings.Contains(strings.ToLower(id.GetIdentity().GetDisplayName()), text):
 		case len(f.GetCategories()) > 0 && !slices.Contains(f.GetCategories(), r.GetCategory()):
 		case len(f.GetStates()) > 0 && !slices.Contains(f.GetStates(), r.GetBackendState()):
 		case len(f.GetContentRootIds()) > 0 && !slices.Contains(f.GetContentRootIds(), r.GetContentRootId()):
 		case f.GetIdentity() != nil && !archive.IdentityMatch(f.GetIdentity(), id.GetIdentity()):
+		case unread && r.GetProblem() == "":
+			if q.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT && f.GetText() == id.GetIdentity().GetDisplayName() {
+				err = refuse(pb.ErrorCode_ERROR_CODE_BUSY, "%s is being read", f.GetText())
+			}
 		default:
 			out = append(out, r)
 			if r.GetContentRevision() == "" && r.GetBackendState() == pb.BackendState_BACKEND_STATE_STOPPED_INCOMPLETE {
@@ -259,18 +245,22 @@ func (d *Daemon) matching(all []*pb.ResourceSummary, q *pb.InventoryQuery) []*pb
 			}
 		}
 	}
-	return out
+	return out, err
 }
 
-// owned is the summary with this daemon's ID.
+// owned is the summary with this daemon's ID. The protocol has no resource without an identity, so one that could not be read
+// gets a fingerprint that no content and no other resource has.
 func (d *Daemon) owned(r *pb.ResourceSummary) *pb.ResourceSummary {
 	r = proto.CloneOf(r)
 	r.Resource.ClientId = d.machine.ClientID
+	if id := r.Resource.Identity; !archive.Identified(id) {
+		id.TreeFingerprint = fmt.Sprintf("%x", sha256.Sum256([]byte("unread "+r.Resource.ClientId+r.Resource.ResourceId)))
+	}
 	return r
 }
 
 // tree reads one content tree. Content that would have to be hashed first is BUSY: it is hashed in the background.
-func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery) (listing, error) {
+func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery, trees bool) (listing, error) {
 	id := q.GetResourceIds()[0]
 	tree, err := d.o.Inventory.ContentTree(ctx, id, backend.TreeOptions{CachedOnly: true})
 	if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_BUSY {
@@ -281,6 +271,8 @@ func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery) (listing, error
 	}
 	revision := tree.Header.GetContentRevision()
 	switch want := q.GetExpectedContentRevision(); {
+	case !trees && tree.Odd != nil:
+		return listing{}, tree.Odd
 	case want != "" && want != revision:
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content is at revision %s, the query expects %s", revision, want)
 	case tree.Files.Len() > valid.MaxFilesPerTree:
@@ -291,18 +283,29 @@ func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery) (listing, error
 	}
 	header := proto.CloneOf(tree.Header)
 	header.Resource.ClientId = d.machine.ClientID
-	return listing{n: tree.Files.Len(), entry: func(i int) proto.Message { return tree.Files.Entry(i) }, header: header}, nil
+	files := tree.Files.Len()
+	l := listing{n: files, header: header, entry: func(i int) proto.Message {
+		if i < files {
+			return tree.Files.Entry(i)
+		}
+		return tree.Others.Entry(i - files)
+	}}
+	if trees && tree.Others != nil {
+		l.n += tree.Others.Len()
+	}
+	return l, nil
 }
 
 // place is where a page begins. revision 0: the first page of any.
 type place struct {
 	revision uint64
 	offset   int
+	shape    string // of a tree
 }
 
-// pageToken names the place of the next page. It is bound to the revision and to the question.
-func pageToken(q *pb.InventoryQuery, revision uint64, offset int) string {
-	return fmt.Sprintf("%d.%d.%s", revision, offset, question(q))
+// pageToken names the place of the next page. It is bound to the revision, the question and the shape of a tree.
+func pageToken(q *pb.InventoryQuery, revision uint64, offset int, shape string) string {
+	return fmt.Sprintf("%d.%d.%s%s", revision, offset, question(q), shape)
 }
 
 // question is a short digest of what is asked, without how it is paged.
@@ -320,8 +323,9 @@ func parseToken(q *pb.InventoryQuery) (place, error) {
 	}
 	var p place
 	var of string
-	if n, err := fmt.Sscanf(token, "%d.%d.%16s", &p.revision, &p.offset, &of); n != 3 || err != nil || p.revision == 0 || p.offset < 0 ||
-		token != pageToken(q, p.revision, p.offset) {
+	_, err := fmt.Sscanf(token, "%d.%d.%s", &p.revision, &p.offset, &of)
+	p.shape = strings.TrimPrefix(of, question(q))
+	if err != nil || p.revision == 0 || p.offset < 0 || token != pageToken(q, p.revision, p.offset, p.shape) {
 		return place{}, refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "page_token: is not one of this question")
 	}
 	return p, nil

@@ -87,6 +87,9 @@ func (r *rig) startWith(steps daemon.Steps) {
 	}
 	o := r.options
 	o.Store, o.Steps, o.Inventory, o.Clock, o.Notify = db, steps, r.content, r.clock, r.notices.add
+	if r.options.Inventory != nil {
+		o.Inventory = r.options.Inventory
+	}
 	o.Dialer = dialFunc(func(ctx context.Context) (daemon.Conn, error) {
 		if r.away.Load() {
 			return nil, errors.New("nobody is there")
@@ -156,7 +159,8 @@ func (r *rig) register(w *wire) *wire {
 	w.generation = r.control.generation
 	w.answers <- w.envelope(&pb.Envelope{Payload: &pb.Envelope_RegisterResponse{RegisterResponse: &pb.RegisterResponse{
 		NegotiatedVersion: &pb.ProtocolVersion{Major: 2}, ConnectionGeneration: w.generation, ServerId: uuid.NewString(),
-		ServerEpoch: uuid.NewString(), ServerTime: timestamppb.New(r.clock.Now()), Limits: r.limits(), Liveness: &pb.LivenessSettings{
+		ServerEpoch: uuid.NewString(), ServerTime: timestamppb.New(r.clock.Now()), Capabilities: r.control.capabilities,
+		Limits: r.limits(), Liveness: &pb.LivenessSettings{
 			HeartbeatInterval: durationpb.New(15 * time.Second), OfflineThreshold: durationpb.New(45 * time.Second),
 			StableReset: durationpb.New(time.Minute), ReconnectInitial: durationpb.New(time.Second), ReconnectCap: durationpb.New(time.Minute),
 			CommandRetry: durationpb.New(15 * time.Second), CommandAttempts: 3, RegistrationDeadline: durationpb.New(10 * time.Second)}}}})
@@ -198,6 +202,7 @@ type control struct {
 	generation    uint64
 	sawGeneration uint64
 	limits        *pb.Limits
+	capabilities  []string
 	silent        atomic.Bool // heartbeats are not acknowledged
 }
 

@@ -3,6 +3,8 @@ package daemon
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/beneath"
@@ -36,6 +38,11 @@ func (d *Daemon) storage(ctx context.Context) []*pb.StorageEntry {
 			var m *beneath.Measured
 			if m, err = open[i].Probe(ctx); err == nil {
 				e.Profile, e.Writable = m.Profile, true
+				if r.Kind == pb.RootKind_ROOT_KIND_CONTENT && d.o.Publishing != nil {
+					p := proto.CloneOf(d.o.Publishing)
+					p.SetsOwner, p.KeepsModes, p.SupportsSymlink = m.SetsOwner, m.KeepsModes, m.Symlinks
+					e.Publishing = p
+				}
 			}
 		}
 		if err != nil {

@@ -50,7 +50,7 @@ func DisplayName(name string) string {
 //	8 bytes  length of the path in bytes, big-endian
 //	n bytes  the path: relative to the save directory, "/"-separated, beginning with the resource's own name
 //	8 bytes  size in bytes, big-endian; all ones for a symbolic link
-//	32 bytes SHA-256 of the content; for a symbolic link, of its target's path written in the same form as a path
+//	32 bytes SHA-256 of the content; for a symbolic link, of archive.LinkIdentity
 //
 // There is nothing before, between or after the files. Empty directories, times, modes and padding have no part in it.
 type TreeFingerprint struct {

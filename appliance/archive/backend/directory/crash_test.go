@@ -185,13 +185,13 @@ func TestNothingIsOverwritten(t *testing.T) {
 	foreign := filepath.Join(d.library, hashOf(id)+".torrent")
 	write(t, foreign, []byte("not ours"))
 	_, err = d.Activate(t.Context(), id)
-	if got := backend.CodeOf(err); got != archivepb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT {
-		t.Errorf("%v (%v)", got, err)
+	if err != nil {
+		t.Error(err)
 	}
 	if got, _ := os.ReadFile(foreign); string(got) != "not ours" {
 		t.Errorf("the file is now %q", got)
 	}
-	wantList(t, d, "torrent s main: STOPPED_COMPLETE")
+	wantList(t, d, "torrent s main: SEEDING")
 }
 
 func TestActivateNoticesChangesAfterTheProof(t *testing.T) {

@@ -19,6 +19,9 @@
 // fingerprint; it needs the digest of every file, so it is known once ContentTree or Check has read them, and as long as
 // the hash cache knows the files. A top-level directory with torrents somewhere below is not a resource.
 //
+// Only regular files and symbolic links count for the identity. Directories, and what cannot be carried (special files, and
+// whatever cannot be read), are listed beside them, so that no single entry keeps a tree from being used.
+//
 // # What is never done
 //
 // Symbolic links are not followed. Names beginning with .archive-control at the top of a root are not content. Content is
@@ -83,6 +86,7 @@ type Backend struct {
 	change   sync.Mutex // held while files of the backend's own are written or moved
 	hashing  keyLock    // by resource: content is hashed by one call at a time
 	restless restless
+	failures failures
 
 	mu      sync.Mutex
 	index   *index             // of the last scan; nil: none yet
@@ -138,7 +142,7 @@ func New(o Options) (*Backend, error) {
 	}
 	o.Verify = verify.Options{BytesPerSecond: o.Verify.BytesPerSecond, Readers: o.Verify.Readers,
 		BufferBytes: o.Verify.BufferBytes, Clock: o.Clock}
-	return &Backend{o: o, torrents: newTorrentCache(), memo: map[string]summary{}}, nil
+	return &Backend{o: o, torrents: newTorrentCache(), memo: map[string]summary{}, failures: failures{of: map[string]failure{}}}, nil
 }
 
 // Describe implements backend.Backend. It fails with UNAVAILABLE when a root is not what it was when it was opened.

@@ -119,13 +119,13 @@ func (b *Backend) writeEntry(dir *beneath.Root, hash string, s *Sidecar, raw []b
 // sidecar.
 func (b *Backend) addTree(ctx context.Context, root Root, a backend.Addition) (string, error) {
 	top := join(a.Location.Dir, a.Name)
-	if err := pathrule.Check(a.Name); err != nil {
+	if err := pathrule.CheckSpelled(a.Name); err != nil {
 		return "", err
 	}
 	if strings.Contains(a.Name, "/") {
 		return "", backend.Fail("INVALID_ARGUMENT", "name: must be one path component")
 	}
-	if err := pathrule.Check(top); err != nil {
+	if err := pathrule.CheckSpelled(top); err != nil {
 		return "", err
 	}
 	if a.Selected != nil {
@@ -213,11 +213,8 @@ func (b *Backend) learnDigests(ctx context.Context, s *snapshot, r *verify.Resul
 // download the others (product rule P3).
 func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendState, error) {
 	none := archivepb.BackendState_BACKEND_STATE_UNSPECIFIED
-	proven, err := b.current(ctx, id, true)
+	proven, err := b.completed(ctx, id, backend.TreeOptions{}) // may take hours
 	if err != nil {
-		return none, err
-	}
-	if err := b.complete(ctx, proven, backend.TreeOptions{}); err != nil { // may take hours
 		return none, err
 	}
 	b.o.proven()
@@ -251,7 +248,7 @@ func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendSta
 					With("path", shown(f.path))
 			}
 		}
-		if err := handOver(b.o.Library, hashOf(id)+".torrent", raw, fs.FileMode(b.o.LibraryMode)); err != nil {
+		if err := handOverTorrent(b.o.Library, hashOf(id), raw, fs.FileMode(b.o.LibraryMode)); err != nil {
 			return none, err
 		}
 	}

@@ -1,11 +1,14 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 	"time"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
@@ -112,6 +115,8 @@ func (o opener) OpenFile(_ context.Context, i int) (verify.File, error) {
 // hash reads the files and puts what they prove into the cache and the snapshot. Long work is cut into parts, so that
 // what is done survives an interruption; an unaligned torrent can only be proven as a whole.
 func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, progress func(verify.Progress)) error {
+	missing, sameAs := s.oneNameEach(missing)
+	var stale error
 	total := verify.Progress{TotalFiles: len(missing)}
 	for _, i := range missing {
 		total.TotalBytes += s.files[i].logical
@@ -120,6 +125,7 @@ func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, progress
 	done.Bytes, done.Files = 0, 0
 	for _, part := range s.parts(missing, total.TotalBytes) {
 		o := b.o.Verify
+		o.PassUnreadable = s.m == nil
 		o.Progress = func(p verify.Progress) {
 			if progress != nil {
 				p.Bytes, p.Files = p.Bytes+done.Bytes, p.Files+done.Files
@@ -127,7 +133,10 @@ func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, progress
 				progress(p)
 			}
 		}
-		if _, err := b.verifyPart(ctx, s, part, o); err != nil {
+		_, err := b.verifyPart(ctx, s, part, o)
+		if s.m == nil && backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT {
+			stale = cmp.Or(stale, err) // the other files need not wait for this one
+		} else if err != nil {
 			return err
 		}
 		for _, i := range part {
@@ -135,7 +144,28 @@ func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, progress
 		}
 		done.Files += len(part)
 	}
-	return nil
+	for i, first := range sameAs {
+		s.files[i].known, s.files[i].digest = s.files[first].known, s.files[first].digest
+	}
+	return stale
+}
+
+// oneNameEach leaves one name of each inode of a plain tree to be read, and tells for the others which it is.
+func (s *snapshot) oneNameEach(missing []int) (read []int, sameAs map[int]int) {
+	sameAs = map[int]int{}
+	first := map[hashcache.Key]int{}
+	for _, i := range missing {
+		if f := &s.files[i]; f.group != 0 {
+			key := hashcache.KeyOf(f.stat)
+			if j, seen := first[key]; seen {
+				sameAs[i] = j
+				continue
+			}
+			first[key] = i
+		}
+		read = append(read, i)
+	}
+	return read, sameAs
 }
 
 const partBytes = 4 << 30
@@ -234,43 +264,62 @@ func (b *Backend) waitForAge(ctx context.Context, s *snapshot, part []int) (stoo
 	}
 }
 
-// learn takes over what reading has proven. Files that are not as they were in the snapshot end it: a proof about a mix
-// of states is worth nothing. stood tells that the snapshot is older than any tick by the time it was read.
-func (b *Backend) learn(ctx context.Context, s *snapshot, part []int, r *verify.Result, stood bool) error {
-	for k, i := range part {
-		got, f := &r.Files[s.at(k, i)], &s.files[i]
-		if got.State == verify.Changed || hashcache.KeyOf(got.Stat) != hashcache.KeyOf(f.stat) {
-			return changed(f.path)
+// outdated is the error of a reading after which a new snapshot will do: files are gone, or cannot be read.
+type outdated struct{ error }
+
+func (o outdated) Unwrap() error { return o.error }
+
+// spoilt tells why the reading of a file proves nothing about the snapshot, nil if it does.
+func (s *snapshot) spoilt(f *diskFile, got *verify.FileResult) error {
+	switch {
+	case got.State == verify.Unreadable:
+		if s.unreadable == nil {
+			s.unreadable = map[hashcache.Key]error{}
 		}
+		s.unreadable[hashcache.KeyOf(f.stat)] = got.Err
+		return outdated{changed(f.path)}
+	case s.m == nil && got.State == verify.Absent:
+		return outdated{changed(f.path)}
+	case got.State == verify.Changed, hashcache.KeyOf(got.Stat) != hashcache.KeyOf(f.stat), s.m == nil && got.State != verify.Complete:
+		return changed(f.path)
 	}
+	return nil
+}
+
+// learn takes over what reading has proven. A file that is not as it was in the snapshot is an error. Of a torrent nothing
+// is kept then, for a proof about a mix of states is worth nothing; in a plain tree each file stands for itself. stood tells
+// that the snapshot is older than any tick by the time it was read.
+func (b *Backend) learn(ctx context.Context, s *snapshot, part []int, r *verify.Result, stood bool) error {
 	var scope func(int) [sha256.Size]byte
 	if s.m != nil {
 		scope = s.scopes()
 	}
-	var batch []hashcache.Entry
+	var proven []hashcache.Entry
+	var stale error
 	for k, i := range part {
 		got, f := &r.Files[s.at(k, i)], &s.files[i]
+		if err := s.spoilt(f, got); err != nil {
+			stale = cmp.Or(stale, err)
+			continue
+		}
 		v := hashcache.Value{SHA256: got.SHA256, Digested: got.Digested}
+		f.completed, f.known, f.digest = f.logical, true, got.SHA256
 		if scope != nil {
-			v.Proofs = []hashcache.Proof{{Scope: scope(i), GoodBytes: got.GoodBytes}}
-			f.completed, f.known, f.digest = got.GoodBytes, true, got.SHA256
-		} else {
-			if got.State != verify.Complete {
-				return changed(f.path)
-			}
-			f.completed, f.known, f.digest = f.logical, true, got.SHA256
+			v.Proofs, f.completed = []hashcache.Proof{{Scope: scope(i), GoodBytes: got.GoodBytes}}, got.GoodBytes
 		}
 		if key := hashcache.KeyOf(f.stat); stood || youth(key, got.OpenedAt) == 0 {
-			batch = append(batch, hashcache.Entry{Key: key, Value: v})
-		}
-		if len(batch) == hashcache.MaxBatch || k == len(part)-1 {
-			if err := b.o.Cache.Put(ctx, batch); err != nil {
-				return err
-			}
-			batch = batch[:0]
+			proven = append(proven, hashcache.Entry{Key: key, Value: v})
 		}
 	}
-	return nil
+	if stale != nil && s.m != nil {
+		return stale
+	}
+	for batch := range slices.Chunk(proven, hashcache.MaxBatch) {
+		if err := b.o.Cache.Put(ctx, batch); err != nil {
+			return err
+		}
+	}
+	return stale
 }
 
 // at is the place of a file in a result.
@@ -288,13 +337,16 @@ func changed(p string) error {
 // fingerprint is the tree fingerprint, "" if a digest is not known.
 func (s *snapshot) fingerprint() (string, error) {
 	t := torrent.NewTreeFingerprint()
+	if len(s.files) == 0 {
+		t.Symlink(s.res.name, "") // which no link gives; or all trees without files would be the same content
+	}
 	for i := range s.files {
 		f := &s.files[i]
 		switch {
 		case !f.known:
 			return "", nil
 		case f.kind == archivepb.FileKind_FILE_KIND_SYMLINK:
-			t.Symlink(f.path, f.target)
+			t.Symlink(f.path, archive.LinkIdentity(f.target, f.text))
 		default:
 			t.File(f.path, uint64(f.logical), f.digest)
 		}

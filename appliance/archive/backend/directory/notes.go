@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/valid"
 )
@@ -15,6 +16,11 @@ import (
 // What the backend finds out so that messages can name a file.
 
 const letItRest = "stop what writes to it, or wait until it is finished"
+
+func keepsChanging(f *diskFile) error {
+	return backend.Fail("UNSAFE_STATE", "the file %s keeps changing and has %d bytes now; %s", shown(f.path), f.stat.Size, letItRest).
+		With("path", shown(f.path))
+}
 
 // digest implements backend.Tree.Digest.
 func (s *snapshot) digest(i int) ([sha256.Size]byte, bool) {

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/pathrule"
+	"signalbox/appliance/archive/verify"
 )
 
 // resource is one unit of content and where it lies.
@@ -92,7 +93,7 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 		if ix.resources[r.id] != nil || occupied[place{r.root, r.top()}] {
 			continue
 		}
-		if _, err := b.o.Roots[t.root].Dir.Lstat(r.top()); err != nil {
+		if _, err := b.o.Roots[t.root].Dir.Lstat(r.top()); err != nil && !verify.IsUnreadable(err) {
 			continue // the content is gone; its sidecar may stay
 		}
 		if err := add(r, nil, nil); err != nil {
@@ -162,7 +163,7 @@ func (b *Backend) walkRoots(ctx context.Context, f *found) (map[string][]place, 
 				if err := ctx.Err(); err != nil {
 					return err
 				}
-				if err := walk(d, depth+1); err != nil && !beneath.IsNotFound(err) && beneath.CodeOf(err) != beneath.PermissionDenied {
+				if err := walk(d, depth+1); err != nil && !beneath.IsNotFound(err) && !verify.IsUnreadable(err) {
 					return err
 				}
 			}
@@ -263,17 +264,23 @@ func (b *Backend) ambiguous(t *torrentRef, ties []place) error {
 
 // ListResources implements backend.Backend.
 func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
-	out := &backend.Listing{}
+	out := &backend.Listing{Odd: map[string]bool{}}
 	b.mu.Lock()
 	memo := b.memo
 	b.mu.Unlock()
 	fresh := map[string]summary{}
-	_, err := b.scan(ctx, func(r *resource, s *snapshot, err error) error {
+	ix, err := b.scan(ctx, func(r *resource, s *snapshot, err error) error {
+		if r.torrent == nil && (beneath.IsNotFound(err) || r.top() == "lost+found" && len(s.files) == 0) {
+			return nil // gone since the root was read, or the file system's own
+		}
 		sum, err := b.summarize(ctx, r, s, err, memo[r.id])
 		if err != nil {
 			return err
 		}
 		fresh[r.id] = sum
+		if sum.odd {
+			out.Odd[r.id] = true
+		}
 		out.Resources = append(out.Resources, sum.message)
 		return nil
 	})
@@ -287,12 +294,13 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	var n [8]byte
 	for _, m := range out.Resources {
 		sum := fresh[m.GetResource().GetResourceId()]
-		for _, part := range []string{m.GetResource().GetResourceId(), sum.revision, m.GetContentRevision(), m.GetBackendState().String(), m.GetCategory(), strings.Join(m.GetLabels(), "\x00"), sum.trouble} {
+		for _, part := range []string{m.GetResource().GetResourceId(), sum.revision, m.GetContentRevision(), m.GetBackendState().String(), m.GetCategory(), strings.Join(m.GetLabels(), "\x00"), m.GetProblem(), sum.shape} {
 			binary.BigEndian.PutUint64(n[:], uint64(len(part)))
 			h.Write(n[:])
 			h.Write([]byte(part))
 		}
 	}
+	b.failures.keepOnly(ix)
 	out.Token = hexSum(h)
 	b.mu.Lock()
 	b.memo = fresh

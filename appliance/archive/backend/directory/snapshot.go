@@ -5,15 +5,11 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"io/fs"
-	"path"
-	"sort"
 	"strings"
 
 	"signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/pathrule"
 	"signalbox/appliance/archive/torrent"
 )
 
@@ -23,10 +19,13 @@ type diskFile struct {
 	kind      archivepb.FileKind
 	logical   int64
 	selected  bool
-	there     bool // a regular file or the right link stands under the name
+	there     bool // stat is known; in a torrent, it is that of a regular file or the right link
 	sparse    bool
 	stat      beneath.Stat
 	target    string
+	text      string // of a link in a plain tree
+	group     uint32 // of hard links in a plain tree; 0: none
+	reason    string // why it is not carried, or not what it leads to
 	completed int64
 	known     bool // completed, and for a tree digest, are known
 	digest    [sha256.Size]byte
@@ -41,6 +40,10 @@ type snapshot struct {
 	m     *torrent.Metainfo // nil for a tree
 	root  *beneath.Root     // nil if the place is not known
 	files []diskFile
+	// others are the directories and what cannot be carried.
+	others []diskFile
+	// unreadable are the files that hashing found so. The next snapshot has them among the others.
+	unreadable map[hashcache.Key]error
 }
 
 // snapshot looks at all files of a resource at a place.
@@ -53,7 +56,7 @@ func (b *Backend) snapshot(ctx context.Context, r *resource) (*snapshot, error) 
 		s.root = b.o.Roots[r.root].Dir
 	}
 	if r.torrent == nil {
-		return s, s.readTree(ctx)
+		return s, s.readTree(ctx, b.failures.get(r.id).files)
 	}
 	m, err := b.metainfo(r.torrent)
 	if err != nil {
@@ -114,116 +117,6 @@ func (s *snapshot) look(f *diskFile) error {
 	}
 	f.there, f.stat = true, stat
 	return nil
-}
-
-// maxTreeDepth bounds the directories below a top-level entry: no deeper path could be named anyway.
-const maxTreeDepth = pathrule.MaxPath / 2
-
-// readTree lists a top-level entry without following links, sorted by path.
-func (s *snapshot) readTree(ctx context.Context) error {
-	top := join(s.res.dir, s.res.name)
-	stat, err := s.root.Lstat(top)
-	if err != nil {
-		return err
-	}
-	if !stat.Mode.IsDir() {
-		err = s.addTreeFile(s.res.name, stat)
-	} else {
-		err = s.readDir(ctx, s.res.name, 0)
-	}
-	if err != nil {
-		return err
-	}
-	if len(s.files) == 0 {
-		return backend.Fail("RESOURCE_INCOMPLETE", "the directory %q holds no files", s.res.name).With("path", shown(s.res.name))
-	}
-	sort.Slice(s.files, func(i, j int) bool { return s.files[i].path < s.files[j].path })
-	return nil
-}
-
-func (s *snapshot) readDir(ctx context.Context, dir string, depth int) error {
-	if depth > maxTreeDepth {
-		return backend.Fail("PATH_UNSAFE", "the directory %q is too deep", shown(dir)).With("path", shown(dir))
-	}
-	var names []beneath.Entry
-	err := s.root.ReadDir(join(s.res.dir, dir), func(e beneath.Entry) error {
-		if len(s.files)+len(names) > torrent.MaxFiles {
-			return tooManyFiles(s.res.name)
-		}
-		names = append(names, e)
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	for _, e := range names {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		p := dir + "/" + e.Name
-		if e.Type.IsDir() {
-			if err := s.readDir(ctx, p, depth+1); err != nil {
-				return err
-			}
-			continue
-		}
-		stat, err := s.root.Lstat(join(s.res.dir, p))
-		if err != nil {
-			if beneath.IsNotFound(err) {
-				continue
-			}
-			return err
-		}
-		if err := s.addTreeFile(p, stat); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func tooManyFiles(name string) error {
-	return backend.Fail("LIMIT_EXCEEDED", "%q has more than %d files", shown(name), torrent.MaxFiles).With("path", shown(name))
-}
-
-func (s *snapshot) addTreeFile(p string, stat beneath.Stat) error {
-	if err := pathrule.Check(p); err != nil {
-		return err
-	}
-	if len(s.files) >= torrent.MaxFiles {
-		return tooManyFiles(s.res.name)
-	}
-	f := diskFile{path: p, selected: true, there: true, stat: stat}
-	switch {
-	case stat.Mode.IsRegular():
-		f.kind, f.logical, f.completed = archivepb.FileKind_FILE_KIND_REGULAR, stat.Size, stat.Size
-	case stat.Mode&fs.ModeSymlink != 0:
-		f.kind = archivepb.FileKind_FILE_KIND_SYMLINK
-		text, err := s.root.Readlink(join(s.res.dir, p))
-		if err != nil {
-			return err
-		}
-		f.target = resolveLink(p, text)
-		if err := pathrule.CheckSymlink(p, f.target); err != nil {
-			return backend.Fail("PATH_UNSAFE", "the symbolic link %q leads out of its tree", shown(p)).With("path", shown(p))
-		}
-		f.known = true
-	default:
-		return backend.Fail("UNSUPPORTED_FORMAT", "%q is neither a file nor a directory", shown(p)).With("path", shown(p))
-	}
-	s.files = append(s.files, f)
-	return nil
-}
-
-// resolveLink turns a link's text into a path from the save directory; "" if it leaves it.
-func resolveLink(link, text string) string {
-	if strings.HasPrefix(text, "/") {
-		return ""
-	}
-	target := path.Join(path.Dir(link), text)
-	if target == ".." || strings.HasPrefix(target, "../") {
-		return ""
-	}
-	return target
 }
 
 func shown(p string) string {

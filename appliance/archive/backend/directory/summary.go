@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/torrent"
 )
 
@@ -23,8 +24,18 @@ type summary struct {
 	totals   *archivepb.ContentTotals
 	revision string // of the tree as far as it is known
 
+	shape   string
+	odd     bool
+	newest  beneath.Stat // of an unread plain tree: the file that was touched last
+	changes int          // and how many listings in a row found it written to
 	message *archivepb.ResourceSummary
-	trouble string // code and message where there is no tree
+}
+
+// fail puts the resource into state ERROR, if there is an error.
+func (s *summary) fail(err error) {
+	if err != nil {
+		s.message.BackendState, s.message.Problem = archivepb.BackendState_BACKEND_STATE_ERROR, backend.Detail(err).GetMessage()
+	}
 }
 
 func hexSum(h hash.Hash) string { return hex.EncodeToString(h.Sum(nil)) }
@@ -48,9 +59,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		m.AddedAt = timestamppb.New(r.torrent.files[0].stat.Mtime())
 	}
 	if trouble != nil {
-		m.BackendState = archivepb.BackendState_BACKEND_STATE_ERROR
-		d := backend.Detail(trouble)
-		sum.trouble = d.GetCode().String() + " " + d.GetMessage()
+		sum.fail(trouble)
 		return sum, nil
 	}
 	sum.stamp = s.stamp()
@@ -73,8 +82,23 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	m.FileCount = uint32(t.FileCount)
 	m.BackendState = r.state(sum.complete)
 	m.PartialSelection = t.Selected < t.Logical
+	m.NotedCount, m.UncarriedCount = s.countNotes()
+	sum.shape, sum.odd = s.shape(), s.odd() != nil
 	if sum.known {
 		m.ContentRevision = sum.revision
+		return sum, nil
+	}
+	sum.fail(b.failures.ended(s))
+	if s.m == nil {
+		// A tree that is written to between any two listings never has an identity, and would never be seen.
+		f := s.touchedLast()
+		sum.newest = f.stat
+		if last.newest != (beneath.Stat{}) && !last.newest.Unchanged(f.stat) && last.newest.CtimeNS <= f.stat.CtimeNS && last.revision != sum.revision {
+			sum.changes = last.changes + 1
+		}
+		if sum.changes > 1 { // once is an edit
+			sum.fail(keepsChanging(f))
+		}
 	}
 	return sum, nil
 }

@@ -51,7 +51,7 @@ func parseSidecar(b []byte) (*Sidecar, error) {
 		return nil, err
 	}
 	if s.Name != "" {
-		if err := pathrule.Check(join(s.RelativeDir, s.Name)); err != nil {
+		if err := pathrule.CheckSpelled(join(s.RelativeDir, s.Name)); err != nil {
 			return nil, err
 		}
 	}

@@ -3,6 +3,7 @@ package directory
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -16,15 +17,30 @@ import (
 
 // ContentTree implements backend.Backend.
 func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOptions) (*backend.Tree, error) {
-	// A fresh scan, so that shared_with knows every torrent that there is.
-	s, err := b.current(ctx, id, true)
+	if o.CachedOnly {
+		b.failures.expire(id, b.o.Clock.Now())
+	}
+	s, err := b.completed(ctx, id, o)
 	if err != nil {
 		return nil, err
 	}
-	if err := b.complete(ctx, s, o); err != nil {
-		return nil, err
-	}
 	return b.tree(ctx, s)
+}
+
+// maxLooks bounds how often one call lists a tree from which files vanish.
+const maxLooks = 4
+
+// completed is the snapshot of a resource now, with all completion known.
+func (b *Backend) completed(ctx context.Context, id string, o backend.TreeOptions) (*snapshot, error) {
+	for looks := 1; ; looks++ {
+		s, err := b.current(ctx, id, looks == 1) // a fresh scan, so that shared_with knows every torrent that there is
+		if err != nil {
+			return nil, err
+		}
+		if err := b.complete(ctx, s, o); !errors.As(err, new(outdated)) || looks == maxLooks {
+			return s, err
+		}
+	}
 }
 
 // current is the snapshot of a resource now. If the last scan's place has nothing of it any more, it is looked for anew.
@@ -58,9 +74,12 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 		return err
 	}
 	if o.CachedOnly {
+		if err := b.failures.ended(s); err != nil {
+			b.failures.record(s, nil, b.o.Clock.Now()) // the next one to ask has it tried again
+			return err
+		}
 		if f := s.touchedLast(); b.restless.look(s.res.id, f.stat, b.o.Clock.Now()) {
-			return backend.Fail("UNSAFE_STATE", "the file %s keeps changing and has %d bytes now; %s", shown(f.path), f.stat.Size, letItRest).
-				With("path", shown(f.path))
+			return keepsChanging(f)
 		}
 		return backend.Fail("BUSY", "%d of %d files of %q have not been hashed in their present state", len(missing), len(s.files), shown(s.res.name)).
 			With("files", len(missing))
@@ -73,7 +92,13 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 	if missing, err = b.recall(ctx, s); err != nil || len(missing) == 0 { // another call may have done it
 		return err
 	}
-	return b.hash(ctx, s, missing, o.Progress)
+	err = b.hash(ctx, s, missing, o.Progress)
+	var whole error
+	if errors.As(err, new(*beneath.Error)) {
+		whole = err
+	}
+	b.failures.record(s, whole, b.o.Clock.Now())
+	return err
 }
 
 // tree makes the answer from a snapshot with all completion known.
@@ -96,14 +121,19 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 		BackendState:      s.res.state(s.incomplete() < 0),
 		SharedWith:        shared,
 		MetainfoAvailable: s.m != nil,
+		ShapeRevision:     s.shape(),
 		TouchedLast:       s.touchedLast().path,
 	}
 	if s.m != nil {
 		h.Torrent = s.m.Facts()
 		h.FilesBeside, h.FilesBesideCount = s.beside(ctx)
+		if err := s.readDirectories(); err != nil {
+			return nil, err
+		}
 	}
-	return &backend.Tree{Header: h, Location: b.location(s.res), Files: &fileList{s: s, revision: h.ContentRevision},
-		Digest: s.digest}, nil
+	return &backend.Tree{Header: h, Location: b.location(s.res), Digest: s.digest, Odd: s.odd(),
+		Files:  &fileList{s: s, list: s.files, revision: h.ContentRevision},
+		Others: &fileList{s: s, list: s.others, first: len(s.files), revision: h.ContentRevision}}, nil
 }
 
 // findHoles looks at the hole maps of files that use less than their size (daemon protocol 7.5: the block count alone
@@ -143,22 +173,24 @@ func (s *snapshot) hasHole(name string) (bool, error) {
 // fileList makes entries from a snapshot.
 type fileList struct {
 	s        *snapshot
+	list     []diskFile
+	first    int // index of list[0]
 	revision string
 }
 
-func (l *fileList) Len() int { return len(l.s.files) }
+func (l *fileList) Len() int { return len(l.list) }
 
 func (l *fileList) DiskPath(i int) string {
 	if l.s.root == nil {
 		return ""
 	}
-	return join(l.s.res.dir, l.s.files[i].path)
+	return join(l.s.res.dir, l.list[i].path)
 }
 
 func (l *fileList) Entry(i int) *archivepb.FileEntry {
-	f := &l.s.files[i]
+	f := &l.list[i]
 	e := &archivepb.FileEntry{
-		Index:           uint32(i),
+		Index:           uint32(l.first + i),
 		Path:            f.path,
 		Kind:            f.kind,
 		LogicalBytes:    uint64(f.logical),
@@ -170,21 +202,27 @@ func (l *fileList) Entry(i int) *archivepb.FileEntry {
 		SymlinkTarget:   f.target,
 		Present:         f.presence(),
 		ContentRevision: l.revision,
+		LinkText:        f.text,
+		LinkGroup:       f.group,
+		Note:            f.note(),
+	}
+	if f.there {
+		e.Mtime = timestamppb.New(f.stat.Mtime())
+		e.Ownership = &archivepb.Ownership{Mode: f.stat.UnixMode & 0o7777, Uid: f.stat.UID, Gid: f.stat.GID}
 	}
 	if f.there && f.stat.Mode.IsRegular() {
 		e.AllocatedBytes = uint64(f.stat.Allocated)
-		e.Mtime = timestamppb.New(f.stat.Mtime())
 		e.LinkCount = f.stat.Nlink
 	}
-	if m := l.s.m; m != nil {
+	if m := l.s.m; m != nil && f.kind != archivepb.FileKind_FILE_KIND_DIRECTORY {
 		t, span := &m.Files[i], m.Span(i)
 		e.FirstPiece, e.LastPiece = uint32(span.First), uint32(span.Last)
 		e.Executable, e.Hidden = t.Executable, t.Hidden
 		if t.HasRoot {
 			e.PiecesRoot = hex.EncodeToString(t.Root[:])
 		}
-	} else {
-		e.Executable = f.stat.Executable()
+	} else if f.kind == archivepb.FileKind_FILE_KIND_REGULAR {
+		e.Executable, e.Sha256 = f.stat.Executable(), hex.EncodeToString(f.digest[:])
 	}
 	return e
 }

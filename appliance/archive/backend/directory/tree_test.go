@@ -90,44 +90,6 @@ func TestTreeFingerprintIsKnownOnceHashed(t *testing.T) {
 	}
 }
 
-func TestHostileTrees(t *testing.T) {
-	t.Parallel()
-	outside := t.TempDir()
-	write(t, filepath.Join(outside, "secret"), []byte("secret"))
-	for name, c := range map[string]struct {
-		make func(dir string) error
-		code archivepb.ErrorCode
-	}{
-		"link up":       {func(dir string) error { return os.Symlink("../../x", dir+"/l") }, archivepb.ErrorCode_ERROR_CODE_PATH_UNSAFE},
-		"link absolute": {func(dir string) error { return os.Symlink(outside, dir+"/l") }, archivepb.ErrorCode_ERROR_CODE_PATH_UNSAFE},
-		"link sideways": {func(dir string) error { return os.Symlink("../other/f", dir+"/l") }, archivepb.ErrorCode_ERROR_CODE_PATH_UNSAFE},
-		"pipe":          {func(dir string) error { return syscall.Mkfifo(dir+"/p", 0o600) }, archivepb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT},
-		"newline":       {func(dir string) error { return os.WriteFile(dir+"/a\nb", nil, 0o600) }, archivepb.ErrorCode_ERROR_CODE_PATH_UNSAFE},
-		"not UTF-8":     {func(dir string) error { return os.WriteFile(dir+"/\xff", nil, 0o600) }, archivepb.ErrorCode_ERROR_CODE_PATH_UNSAFE},
-		"backslash":     {func(dir string) error { return os.WriteFile(dir+`/..\x`, nil, 0o600) }, archivepb.ErrorCode_ERROR_CODE_PATH_UNSAFE},
-	} {
-		d := setup(t, nil)
-		write(t, filepath.Join(d.root, "t/f"), []byte("x"))
-		if err := c.make(filepath.Join(d.root, "t")); err != nil {
-			t.Fatal(err)
-		}
-		write(t, filepath.Join(d.root, "fine"), []byte("x"))
-		wantList(t, d, "tree fine main: NOT_MANAGED", "tree t main: ERROR")
-		_, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{})
-		if got := backend.CodeOf(err); got != c.code {
-			t.Errorf("%s: %v (%v)", name, got, err)
-		}
-	}
-	d := setup(t, nil)
-	if err := os.Symlink(outside, filepath.Join(d.root, "toplink")); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(d.root, "\xff"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	wantList(t, d, "tree \uFFFD main: ERROR")
-}
-
 // TestPlantedLinks puts links where a torrent has directories and files.
 func TestPlantedLinks(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/hex"
+	"fmt"
 	"io/fs"
 	"path"
 
@@ -52,6 +53,19 @@ func handOver(dir *beneath.Root, name string, data []byte, mode fs.FileMode) err
 	}
 	_, err = sameFile(dir, name, data)
 	return err
+}
+
+// handOverTorrent gives a torrent file to the library. A client goes by what a file holds, so a name that something else
+// has taken is passed over.
+func handOverTorrent(library *beneath.Root, hash string, raw []byte, mode fs.FileMode) error {
+	name := hash + ".torrent"
+	for n := 2; ; n++ {
+		_, err := library.Lstat(name)
+		if same, _ := sameFile(library, name, raw); same || err != nil {
+			return handOver(library, name, raw, mode)
+		}
+		name = fmt.Sprintf("%s-%d.torrent", hash, n)
+	}
 }
 
 // makeDir makes a directory of the backend's own and those above it, durably.

@@ -29,3 +29,19 @@ func TestTorrentFileThatIsPickedUpHasArrived(t *testing.T) {
 		}
 	}
 }
+
+func TestTakenNamesInTheLibraryArePassedOver(t *testing.T) {
+	dir := t.TempDir()
+	library := openRoot(t, dir)
+	write(t, dir+"/x.torrent", []byte("other"))
+	must(t, os.Mkdir(dir+"/x-2.torrent", 0o700))
+	for range 2 {
+		must(t, handOverTorrent(library, "x", []byte("ours"), 0o600))
+	}
+	names, _ := os.ReadDir(dir)
+	other, _ := os.ReadFile(dir + "/x.torrent")
+	ours, _ := os.ReadFile(dir + "/x-3.torrent")
+	if len(names) != 3 || string(other) != "other" || string(ours) != "ours" {
+		t.Errorf("%v: %q, %q", names, other, ours)
+	}
+}

@@ -1,0 +1,50 @@
+package daemon
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+// accepts reports whether the control of this connection knows a capability.
+func (s *session) accepts(capability string) bool { return slices.Contains(s.accepted, capability) }
+
+// fit takes out of a message what an older control would end the connection for.
+func (s *session) fit(m proto.Message) {
+	switch m := m.(type) {
+	case *pb.FileEntry:
+		if m.GetMtime().GetSeconds() < archive.EarliestClock && !s.accepts(archive.CapAnyDate) {
+			m.Mtime = nil
+		}
+		if !s.accepts(archive.CapTree) {
+			m.Sha256, m.Ownership, m.LinkText, m.LinkGroup, m.Note = "", nil, "", 0, ""
+			if m.Kind == pb.FileKind_FILE_KIND_SYMLINK {
+				m.Mtime = nil
+			}
+		}
+	case *pb.ResourceSummary:
+		if m.GetAddedAt().GetSeconds() < archive.EarliestClock && !s.accepts(archive.CapAnyDate) {
+			m.AddedAt = nil
+		}
+		if !s.accepts(archive.CapTree) {
+			m.UncarriedCount, m.NotedCount, m.Problem = 0, 0, ""
+		}
+	case *pb.StorageEntry:
+		if !s.accepts(archive.CapNotes) {
+			m.CannotStart = ""
+		}
+		if !s.accepts(archive.CapTree) {
+			m.Publishing = nil
+		}
+	case *pb.ContentTree:
+		if m != nil && !s.accepts(archive.CapNotes) {
+			m.FilesBeside, m.FilesBesideCount, m.TouchedLast = nil, 0, ""
+		}
+		if m != nil && !s.accepts(archive.CapTree) {
+			m.ShapeRevision = ""
+		}
+	}
+}
