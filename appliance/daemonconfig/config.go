@@ -95,9 +95,12 @@ type Work struct {
 	WriteRate config.Size `toml:"write_rate"`
 }
 
+// KeepMode as a mode of Publish gives each file or directory the mode that it has at the source.
+const KeepMode = "keep"
+
 // Publish is the [publish] section: what published files look like.
 type Publish struct {
-	// FileMode and DirectoryMode are octal permission bits.
+	// FileMode and DirectoryMode are KeepMode or octal permission bits.
 	FileMode      string `toml:"file_mode"`
 	DirectoryMode string `toml:"directory_mode"`
 	// Group owns published files when set: a name or a number.
@@ -136,7 +139,7 @@ func Default() *Config {
 		Log:     Log{Level: config.LevelInfo, Format: config.FormatAuto},
 		Backend: Backend{Kind: "directory", LibraryMode: "0600", SearchDepth: 3, QuietTime: config.Duration(5 * time.Second)},
 		Work:    Work{TransfersPerRoot: 1, VerifiesPerRoot: 1},
-		Publish: Publish{FileMode: "0644", DirectoryMode: "0755"},
+		Publish: Publish{FileMode: KeepMode, DirectoryMode: KeepMode},
 	}
 }
 

@@ -94,9 +94,9 @@ func TestRules(t *testing.T) {
 		{"no room for the socket", change(`data_dir = "state"`, `data_dir = "`+strings.Repeat("long/", 20)+`"`), []string{"data_dir: is too long: the status " +
 			"socket daemon.sock in it would have a path of 126 bytes, and at most 107 are possible"}},
 		{"workers", change("verifies_per_root = 1", "verifies_per_root = 0"), []string{"work.verifies_per_root: must be 1 to 16, got 0"}},
-		{"mode", change(`"0644"`, `"4755"`), []string{`publish.file_mode: must be octal permission bits up to 0777 that hold at least 0400, got "4755"`}},
-		{"unreadable mode", change(`"0755"`, `"0055"`),
-			[]string{`publish.directory_mode: must be octal permission bits up to 0777 that hold at least 0700, got "0055"`}},
+		{"mode", change(`file_mode = "keep"`, `file_mode = "4755"`), []string{`publish.file_mode: must be "keep" or octal permission bits up to 0777 that hold at least 0400, got "4755"`}},
+		{"unreadable mode", change(`directory_mode = "keep"`, `directory_mode = "0055"`),
+			[]string{`publish.directory_mode: must be "keep" or octal permission bits up to 0777 that hold at least 0700, got "0055"`}},
 		{"root id", change(`id = "media"`, `id = "Media!"`), []string{"root 1 (Media!): id must be 1 to 63 characters of a-z, 0-9, '.', '_' and '-', " +
 			"beginning with a letter or digit"}},
 		{"root id twice", change(`id = "in"`, `id = "media"`), []string{"root 2 (media): id is taken by another root"}},

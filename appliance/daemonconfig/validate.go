@@ -52,8 +52,8 @@ func (c *Config) problems() []config.Problem {
 	v.rate("work.write_rate", c.Work.WriteRate)
 	v.between("work.transfers_per_root", c.Work.TransfersPerRoot, 1, 16)
 	v.between("work.verifies_per_root", c.Work.VerifiesPerRoot, 1, 16)
-	v.mode("publish.file_mode", c.Publish.FileMode, 0o400)
-	v.mode("publish.directory_mode", c.Publish.DirectoryMode, 0o700)
+	v.publishMode("publish.file_mode", c.Publish.FileMode, 0o400)
+	v.publishMode("publish.directory_mode", c.Publish.DirectoryMode, 0o700)
 	if s := c.TLS.CertificateSHA256; s != "" {
 		if b, err := hex.DecodeString(s); err != nil || len(b) != 32 {
 			v.add("tls.certificate_sha256", "must be 64 hex digits")
@@ -97,10 +97,20 @@ func (v *validator) rate(path string, n config.Size) {
 }
 
 // mode checks permission bits: readable by the owner, and never setuid, setgid or sticky.
-func (v *validator) mode(path, text string, least uint64) {
+func isMode(text string, least uint64) bool {
 	n, err := strconv.ParseUint(text, 8, 32)
-	if err != nil || n > 0o777 || n&least != least {
+	return err == nil && n <= 0o777 && n&least == least
+}
+
+func (v *validator) mode(path, text string, least uint64) {
+	if !isMode(text, least) {
 		v.add(path, "must be octal permission bits up to 0777 that hold at least %#o, got %q", least, text)
+	}
+}
+
+func (v *validator) publishMode(path, text string, least uint64) {
+	if text != KeepMode && !isMode(text, least) {
+		v.add(path, "must be %q or octal permission bits up to 0777 that hold at least %#o, got %q", KeepMode, least, text)
 	}
 }
 

@@ -72,5 +72,18 @@ func (h *Host) cannotStart() string {
 	if err := unix.Faccessat(unix.AT_FDCWD, dir, unix.W_OK|unix.X_OK, unix.AT_EACCESS); err != nil {
 		return fmt.Sprintf("it cannot write to its library_dir %q: %v", dir, err)
 	}
+	var st unix.Statfs_t
+	if unix.Statfs(dir, &st) == nil && full(&st) {
+		return fmt.Sprintf("the disk of its library_dir %q is full", dir)
+	}
 	return ""
+}
+
+// libraryRoom is the free space that a library must have, in bytes: enough for all but very large torrent files.
+const libraryRoom = 1 << 20
+
+// full reports a file system without room for a torrent file. Some tell no totals, and a tiny one may hold nothing else.
+func full(st *unix.Statfs_t) bool {
+	size := uint64(st.Bsize)
+	return st.Bavail*size < min(libraryRoom, st.Blocks*size/2) || st.Files > 0 && st.Ffree == 0
 }

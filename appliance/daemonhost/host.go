@@ -108,7 +108,7 @@ func (h *Host) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	worker, err := h.worker(content)
+	publish, err := publishing(c.Publish)
 	if err != nil {
 		return err
 	}
@@ -120,10 +120,10 @@ func (h *Host) open(ctx context.Context) error {
 	}
 	list, shares := h.roots.engineRoots()
 	h.engine, err = daemon.New(ctx, daemon.Options{Name: c.Name, Software: "signalbox/" + h.o.Version, Role: roles[c.Role], Capabilities: capabilities,
-		Store: h.db, Dialer: dialer, Steps: worker, Inventory: h.content, Roots: list,
+		Store: h.db, Dialer: dialer, Steps: h.worker(content, publish), Inventory: h.content, Roots: list,
 		Routes:  map[pb.RouteKind]daemon.RouteKind{pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY: daemon.NewSharedDirectory(list, shares)},
 		Workers: daemon.Workers{TransfersPerRoot: c.Work.TransfersPerRoot, VerifiesPerRoot: c.Work.VerifiesPerRoot}, Clock: h.o.Clock,
-		CannotStart: h.cannotStart, Notify: h.notice, Hooks: h.o.Hooks})
+		CannotStart: h.cannotStart, Publishing: publish, Notify: h.notice, Hooks: h.o.Hooks})
 	return err
 }
 
@@ -181,19 +181,11 @@ func (h *Host) backend() (*directory.Backend, error) {
 }
 
 // worker makes what does the steps.
-func (h *Host) worker(content *directory.Backend) (*work.Worker, error) {
+func (h *Host) worker(content *directory.Backend, p *pb.Publishing) *work.Worker {
 	c := h.o.Config
-	file, err := bits("publish.file_mode", c.Publish.FileMode)
-	if err != nil {
-		return nil, err
-	}
-	dir, err := bits("publish.directory_mode", c.Publish.DirectoryMode)
-	if err != nil {
-		return nil, err
-	}
-	group, err := groupID(c.Publish.Group)
-	if err != nil {
-		return nil, fmt.Errorf("publish.group: %w", err)
+	file, dir, group := fs.FileMode(p.FileMode), fs.FileMode(p.DirectoryMode), -1
+	if p.FixedGroup {
+		group = int(p.Gids[0])
 	}
 	rate := c.Work.WriteRate.Bytes()
 	if rate == 0 {
@@ -201,11 +193,14 @@ func (h *Host) worker(content *directory.Backend) (*work.Worker, error) {
 	}
 	return work.New(work.Options{Name: c.Name, Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: h.db.HashCache(),
 		Read: copyfile.NewBucket(h.o.Clock, c.Work.ReadRate.Bytes()), ReadRate: c.Work.ReadRate.Bytes(), Write: copyfile.NewBucket(h.o.Clock, rate),
-		FileMode: file, DirMode: dir, Group: group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached}), nil
+		FileMode: file, DirMode: dir, Group: group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached})
 }
 
-// bits reads octal permission bits.
+// bits reads octal permission bits; 0 for daemonconfig.KeepMode.
 func bits(key, text string) (fs.FileMode, error) {
+	if text == daemonconfig.KeepMode {
+		return 0, nil
+	}
 	n, err := strconv.ParseUint(text, 8, 32)
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", key, err)
@@ -243,7 +238,7 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 		clone = clone || m.Profile.GetSupportsReflink()
 	}
 	for name, there := range map[string]bool{archive.CapSparse: sparse, archive.CapHardlink: hard, archive.CapReflink: clone,
-		archive.CapAnyDate: true, archive.CapNotes: true, archive.CapStartsWhole: h.o.Config.Backend.LibraryDir != "",
+		archive.CapAnyDate: true, archive.CapNotes: true, archive.CapTree: true, archive.CapStartsWhole: h.o.Config.Backend.LibraryDir != "",
 		archive.CapEviction: h.o.Config.Role != "target", archive.CapRestore: h.o.Config.Role != "target"} {
 		if there {
 			list = append(list, name)
