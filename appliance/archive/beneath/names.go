@@ -23,7 +23,7 @@ type Stat struct {
 	Nlink     uint32
 	UID, GID  uint32
 	Mode      fs.FileMode
-	Special   fs.FileMode // ModeSetgid and ModeSticky
+	Special   fs.FileMode // ModeSetuid, ModeSetgid and ModeSticky
 	UnixMode  uint32      // st_mode: the exact type, and all that chmod takes in its low twelve bits
 }
 
@@ -47,6 +47,9 @@ func (s Stat) Executable() bool { return s.Mode.IsRegular() && s.Mode&0o100 != 0
 func statOf(st *unix.Stat_t) Stat {
 	s := Stat{Dev: uint64(st.Dev), Ino: st.Ino, Size: st.Size, Allocated: st.Blocks * 512, MtimeNS: nanos(st.Mtim), mtimeSec: int64(st.Mtim.Sec),
 		CtimeNS: nanos(st.Ctim), Nlink: uint32(st.Nlink), UID: st.Uid, GID: st.Gid, UnixMode: st.Mode, Mode: fs.FileMode(st.Mode & 0o777)}
+	if st.Mode&unix.S_ISUID != 0 {
+		s.Special |= fs.ModeSetuid
+	}
 	if st.Mode&unix.S_ISGID != 0 {
 		s.Special |= fs.ModeSetgid
 	}
@@ -236,9 +239,12 @@ func (r *Root) Rmdir(name string) error {
 	return r.named(OpRmdir, name, func(fd int, base string) error { return unix.Unlinkat(fd, base, unix.AT_REMOVEDIR) })
 }
 
-// Chmod sets the permission bits of a name that is not a symbolic link.
+// Chmod sets the permission, set-ID and sticky bits of a name that is not a symbolic link.
 func (r *Root) Chmod(name string, mode fs.FileMode) error {
 	bits := uint32(mode.Perm())
+	if mode&fs.ModeSetuid != 0 {
+		bits |= unix.S_ISUID
+	}
 	if mode&fs.ModeSetgid != 0 {
 		bits |= unix.S_ISGID
 	}
@@ -270,9 +276,12 @@ func (r *Root) Chown(name string, uid, gid int) error {
 	})
 }
 
-// SetMtime sets the modification time of a name, in Unix ns, without following it; the access time stays.
-func (r *Root) SetMtime(name string, ns int64) error {
-	times, err := mtimeOnly(time.Unix(0, ns))
+// SetMtime is SetTime in Unix ns.
+func (r *Root) SetMtime(name string, ns int64) error { return r.SetTime(name, time.Unix(0, ns)) }
+
+// SetTime sets the modification time of a name without following it; the access time stays.
+func (r *Root) SetTime(name string, t time.Time) error {
+	times, err := mtimeOnly(t)
 	if err != nil {
 		return r.fail(OpSetTime, name, err)
 	}

@@ -35,6 +35,8 @@ type Options struct {
 
 	Mode  fs.FileMode // permission bits of the new file; 0: 0600, and 0100 where the source is executable
 	Mtime time.Time   // zero: that of the source
+	// Dress may change the attributes of the new file before it is flushed. It is not called for a hard link.
+	Dress func() error
 	// Dense writes every byte and reserves the blocks first. It is what SparsePolicy DENSE asks for.
 	Dense bool
 	// Resume lets a copy go on with what an earlier one left under the new name, as far as its bytes are the source's.
@@ -244,6 +246,11 @@ func settle(f *beneath.File, r *Result, o Options) error {
 	}
 	if err := f.SetMtime(o.Mtime); err != nil {
 		return err
+	}
+	if o.Dress != nil {
+		if err := o.Dress(); err != nil {
+			return err
+		}
 	}
 	if err := f.Sync(); err != nil {
 		return err

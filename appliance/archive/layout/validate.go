@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/bencode"
 	"signalbox/appliance/archive/frame"
@@ -50,7 +51,8 @@ func ValidateManifest(m *pb.TransferManifest, exp Expect) error {
 		}
 		return failure(code, ManifestFile, "%w", err)
 	}
-	for _, check := range []func(*pb.TransferManifest, Expect) error{checkIdentity, checkDefinition, checkActions, checkPaths, checkFingerprints} {
+	for _, check := range []func(*pb.TransferManifest, Expect) error{checkIdentity, checkDefinition, checkActions, checkTreeFields, checkPaths,
+		checkInside, checkLinkGroups, checkFingerprints} {
 		if err := check(m, exp); err != nil {
 			return err
 		}
@@ -132,11 +134,16 @@ func has(s *pb.IndexSet, index uint32) bool {
 }
 
 // checkPaths asks whether the target can hold the names that would be made, by the profile of the baseline.
-func checkPaths(m *pb.TransferManifest, _ Expect) error {
+func checkPaths(m *pb.TransferManifest, exp Expect) error {
 	profile := m.Baseline.FilesystemProfile
 	var paths []string
 	for _, f := range m.Files {
-		if f.Kind == pb.FileKind_FILE_KIND_SYMLINK {
+		if strict(m, exp) {
+			if err := pathrule.Check(f.Path); err != nil {
+				return err
+			}
+		}
+		if f.Kind == pb.FileKind_FILE_KIND_SYMLINK && f.LinkText == "" {
 			if err := pathrule.CheckSymlink(f.Path, f.SymlinkTarget); err != nil {
 				return err
 			}
@@ -155,6 +162,15 @@ func checkPaths(m *pb.TransferManifest, _ Expect) error {
 	}
 	if profile == nil {
 		profile = &pb.FilesystemProfile{CaseSensitive: true, NormalizationPreserving: true}
+	}
+	merged := map[string]bool{} // directories that the target does not tell apart become one
+	for _, d := range m.Directories {
+		if err := pathrule.CheckTarget(d.Path, 0, profile); err != nil {
+			return err
+		}
+		if folded := pathrule.Fold(d.Path, profile); !merged[folded] {
+			merged[folded], paths = true, append(paths, d.Path+"/") // as if a file lay in it
+		}
 	}
 	if found := pathrule.Conflicts(paths, profile); len(found) > 0 {
 		return found[0]
@@ -203,7 +219,7 @@ func TreeFingerprint(files []*pb.ManifestFile) string {
 	t := torrent.NewTreeFingerprint()
 	for _, f := range list {
 		if f.Kind == pb.FileKind_FILE_KIND_SYMLINK {
-			t.Symlink(f.Path, f.SymlinkTarget)
+			t.Symlink(f.Path, archive.LinkIdentity(f.SymlinkTarget, f.LinkText))
 			continue
 		}
 		var sum [32]byte

@@ -38,7 +38,7 @@ func (c *checker) manifest(m *pb.TransferManifest) {
 	c.manifestSums(m)
 }
 
-// manifestSets checks delta, and that files is sorted and has every requested index.
+// manifestSets checks delta, that files has every requested index, and that files and directories are sorted.
 func (c *checker) manifestSets(m *pb.TransferManifest) {
 	if c.err != nil {
 		return
@@ -55,6 +55,12 @@ func (c *checker) manifestSets(m *pb.TransferManifest) {
 		files = append(files, span{uint64(f.Index), uint64(f.Index) + 1})
 	}
 	c.must(len(minus(requested, files)) == 0, "files", "must have every requested index")
+	for i := 1; i < len(m.Directories); i++ {
+		if m.Directories[i].Path <= m.Directories[i-1].Path {
+			c.fail("directories["+itoa(i)+"].path", "must sort after the one before")
+			return
+		}
+	}
 }
 
 // manifestSums checks totals, and that no two payloads have one name.
@@ -125,13 +131,15 @@ func ManifestFile(m *pb.ManifestFile) error { return run(m, (*checker).manifestF
 func (c *checker) manifestFile(m *pb.ManifestFile) {
 	c.spelled("path", m.Path)
 	chosen(c, "kind", m.Kind, pb.FileKind_name)
+	c.must(m.Kind != pb.FileKind_FILE_KIND_DIRECTORY && m.Kind != pb.FileKind_FILE_KIND_UNCARRIED, "kind", "must be REGULAR, PADDING or SYMLINK")
 	chosen(c, "action", m.Action, pb.DeltaAction_name)
 	c.symlink(m.Kind, m.SymlinkTarget, m.LinkText)
 	optional(c, "ownership", m.Ownership, (*checker).ownership)
 	c.fileTime("mtime", m.Mtime)
 	known(c, "stage_method", m.StageMethod, pb.MaterializeMethod_name)
 	if m.Payload == "" {
-		c.must(m.Action != pb.DeltaAction_DELTA_ACTION_TRANSFER || m.Kind != pb.FileKind_FILE_KIND_REGULAR, "payload", "is required for TRANSFER")
+		c.must(m.Action != pb.DeltaAction_DELTA_ACTION_TRANSFER || m.Kind != pb.FileKind_FILE_KIND_REGULAR || m.LinkGroup != 0, "payload",
+			"is required for TRANSFER outside a link group")
 		c.hashOrEmpty("sha256", m.Sha256)
 		return
 	}

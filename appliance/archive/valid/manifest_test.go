@@ -40,7 +40,7 @@ func TestManifest(t *testing.T) {
 		{"not sorted", "files[1].index", func(m *pb.TransferManifest) { m.Files[1].Index = 0 }, 0},
 		{"requested file missing", "files", func(m *pb.TransferManifest) { m.Files = m.Files[:4] }, 0},
 		{"path", "files[2].path", func(m *pb.TransferManifest) { m.Files[2].Path = ".." }, unsafe},
-		{"payload missing", "files[0].payload", func(m *pb.TransferManifest) { m.Files[0].Payload = "" }, 0},
+		{"payload missing", "files[0].payload", func(m *pb.TransferManifest) { m.Files[0].Payload, m.Files[0].LinkGroup = "", 0 }, 0},
 		{"payload of another index", "files[0].payload", func(m *pb.TransferManifest) { m.Files[0].Payload = "payload/00000002" }, 0},
 		{"payload outside", "files[0].payload", func(m *pb.TransferManifest) { m.Files[0].Payload = "payload/../ready.json" }, 0},
 		{"payload of a file that is there", "files[1].payload", func(m *pb.TransferManifest) { m.Files[1].Payload = "payload/00000001" }, 0},

@@ -3,7 +3,6 @@ package work
 import (
 	"context"
 	"fmt"
-	"io/fs"
 	"path"
 	"slices"
 
@@ -11,7 +10,6 @@ import (
 	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/copyfile"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/torrent"
 )
 
 // buildBatch builds a few files under their names in the work area, with two writes of the journal.
@@ -92,7 +90,7 @@ func (m *build) ready(f *target) (bool, error) {
 	return false, m.to.Unlink(f.built)
 }
 
-// dress gives a file in the work area its mode, time and group, and flushes it. An inode with other names is left as it is:
+// dress gives a file in the work area its mode, time and owner, and flushes it. An inode with other names is left as it is:
 // it is also somebody else's.
 func (m *build) dress(f *target, st beneath.Stat) (beneath.Stat, error) {
 	if st.Nlink > 1 {
@@ -103,10 +101,10 @@ func (m *build) dress(f *target, st beneath.Stat) (beneath.Stat, error) {
 		return st, err
 	}
 	defer func() { _ = file.Close() }()
-	if err := file.Chmod(m.w.modeOf(f.file.GetExecutable())); err != nil && !beneath.IsUnsupported(err) {
+	if err := file.Chmod(m.w.fileMode(f.file.GetExecutable())); err != nil && !beneath.IsUnsupported(err) {
 		return st, err
 	}
-	if err := m.w.own(m.to, f.built, st); err != nil {
+	if _, err := m.w.dress(m.to, f.built, f.file.GetOwnership(), nil); err != nil {
 		return st, err
 	}
 	if err := file.SetMtime(f.file.GetMtime().AsTime()); err != nil {
@@ -123,11 +121,14 @@ func (m *build) one(ctx context.Context, f *target) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
 	}
-	if err := m.makeWorkDirs(path.Dir(f.built)); err != nil {
+	if err := m.makeWorkDir(path.Dir(f.file.GetPath())); err != nil {
 		return err
 	}
 	if f.file.GetKind() == pb.FileKind_FILE_KIND_SYMLINK {
 		return m.symlink(f)
+	}
+	if origin := m.origins[f.file.GetLinkGroup()]; origin != nil {
+		return m.hardlink(ctx, f, origin)
 	}
 	payload := path.Join(m.jobDir, f.file.GetPayload())
 	st, err := m.from.Lstat(payload)
@@ -135,6 +136,18 @@ func (m *build) one(ctx context.Context, f *target) error {
 		return err
 	}
 	methods := m.methods()
+	if source := f.file.GetOwnership(); source != nil && !(m.w.dressed(st, source) && st.Mtime().Equal(f.file.GetMtime().AsTime())) {
+		if st.Nlink > 1 {
+			// The attributes must change, and not on an inode that may be the source's.
+			return m.place(ctx, f, m.from, payload, copying(methods))
+		}
+		if methods[0] != pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME && slices.Contains(methods, pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK) {
+			// A link takes the payload as it is.
+			if _, err := m.w.dress(m.from, payload, source, f.file.GetMtime()); err != nil {
+				return err
+			}
+		}
+	}
 	if st.Nlink > 1 {
 		// The inode is also somebody else's, of the source's content for one: it is linked or copied as the policy says, and
 		// not renamed, for that would change its mode and time.
@@ -145,9 +158,18 @@ func (m *build) one(ctx context.Context, f *target) error {
 			return m.rename(f, payload, st)
 		}
 	}
+	return m.place(ctx, f, m.from, payload, methods)
+}
+
+// place builds a file from another one by the first of the methods that works.
+func (m *build) place(ctx context.Context, f *target, from *beneath.Root, name string, methods []pb.MaterializeMethod) error {
+	dress := func() error {
+		_, err := m.w.dress(m.to, f.built, f.file.GetOwnership(), nil)
+		return err
+	}
 	// The proof of renamed and linked files is left to VERIFY, which reads every byte; copies are compared at once.
-	r, err := copyfile.Place(ctx, m.from, payload, m.to, f.built, methods, copyfile.Options{Limit: m.w.o.Write, SkipDigest: true,
-		Progress: m.meter.within, Mtime: f.file.GetMtime().AsTime(), Mode: m.w.modeOf(f.file.GetExecutable()),
+	r, err := copyfile.Place(ctx, from, name, m.to, f.built, methods, copyfile.Options{Limit: m.w.o.Write, SkipDigest: true, Dress: dress,
+		Progress: m.meter.within, Mtime: f.file.GetMtime().AsTime(), Mode: m.w.fileMode(f.file.GetExecutable()),
 		Dense: m.job.Definition.GetPolicies().GetSparsePolicy() == pb.SparsePolicy_SPARSE_POLICY_DENSE})
 	if err != nil {
 		return err
@@ -155,9 +177,6 @@ func (m *build) one(ctx context.Context, f *target) error {
 	if want := digestOf(f.file.GetSha256()); r.Digested && want != nil && r.SHA256 != *want {
 		return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, fmt.Sprintf("the received file %s has SHA-256 %x, the manifest says %x",
 			f.file.GetPath(), r.SHA256, *want), "path", f.file.GetPath())
-	}
-	if err := m.w.own(m.to, f.built, r.Target); err != nil {
-		return err
 	}
 	return m.build(f, r.Method, r.Target)
 }
@@ -192,66 +211,9 @@ func (m *build) methods() []pb.MaterializeMethod {
 	return defaults.GetMaterializeMethods()
 }
 
-// symlink makes a link whose target was checked to lie inside the content; nothing ever follows it.
-func (m *build) symlink(f *target) error {
-	if err := m.to.Symlink(torrent.LinkText(f.file.GetPath(), f.file.GetSymlinkTarget()), f.built); err != nil {
-		return err
-	}
-	st, err := m.to.Lstat(f.built)
-	if err != nil {
-		return err
-	}
-	return m.build(f, symlinked, st)
-}
-
-func isLink(st beneath.Stat) bool { return st.Mode&fs.ModeSymlink != 0 }
-
-// makeWorkDirs makes a directory of the tree in the work area and those above it, with the mode and group of published
-// ones.
-func (m *build) makeWorkDirs(dir string) error {
-	if m.made[dir] {
-		return nil
-	}
-	created, err := m.to.MkdirAll(dir, m.w.o.DirMode)
-	if err != nil {
-		return err
-	}
-	for _, d := range created {
-		if err := m.w.dressDir(m.to, d); err != nil {
-			return err
-		}
-	}
-	m.made[dir] = true
-	return nil
-}
-
-// dressDir gives a directory that the job made its mode, whatever the umask is, and its group.
-func (w *Worker) dressDir(r *beneath.Root, name string) error {
-	st, err := r.Lstat(name)
-	if err != nil {
-		return err
-	}
-	if st.Mode.Perm() != w.o.DirMode.Perm() {
-		if err := r.Chmod(name, w.o.DirMode); err != nil && !beneath.IsUnsupported(err) {
-			return err
-		}
-	}
-	return w.own(r, name, st)
-}
-
-// modeOf is the permission bits of a published file.
-func (w *Worker) modeOf(executable bool) fs.FileMode {
-	mode := w.o.FileMode
-	if executable {
-		mode |= (mode & 0o444) >> 2
-	}
-	return mode
-}
-
-// own gives a name that the job made to the configured group. An inode with other names stays as it is.
-func (w *Worker) own(r *beneath.Root, name string, st beneath.Stat) error {
-	if w.o.Group < 0 || int64(st.GID) == int64(w.o.Group) || st.Mode.IsRegular() && st.Nlink > 1 {
-		return nil
-	}
-	return r.Chown(name, -1, w.o.Group)
+// copying keeps the methods that make a new inode; one is needed even if the policy lists none.
+func copying(methods []pb.MaterializeMethod) []pb.MaterializeMethod {
+	return append(slices.DeleteFunc(slices.Clone(methods), func(method pb.MaterializeMethod) bool {
+		return method == pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME || method == pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK
+	}), pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE)
 }

@@ -95,6 +95,9 @@ func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) err
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since it was verified"+touched(tree), "expected", verified,
 			"found", tree.Header.GetContentRevision())
 	}
+	if err := w.stillInShape(ctx, t.Job, evidence.GetVerify().GetManifestSha256()); err != nil {
+		return err
+	}
 	if t.Job.Definition.GetPolicies().GetActivation() == pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED {
 		return nil
 	}

@@ -49,6 +49,8 @@ type build struct {
 	known    entries         // about directories
 	made     map[string]bool // directories of the work area that this run has made or seen
 	files    []*target
+	dirs     map[string]*pb.ManifestDirectory // by final name
+	origins  map[uint32]*target               // by link group: what further members are linked to
 	meter    *meter
 	dropped  bool // pieces that files share with unselected ones cannot be had, and the job accepts it
 }
@@ -74,7 +76,8 @@ func finalName(job *daemon.Job, file string) string {
 const maxPath = 4095
 
 func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) {
-	m := &build{w: w, t: t, job: t.Job, work: workTree(t.Job), known: entries{}, made: map[string]bool{}}
+	m := &build{w: w, t: t, job: t.Job, work: workTree(t.Job), known: entries{}, made: map[string]bool{},
+		dirs: map[string]*pb.ManifestDirectory{}, origins: map[uint32]*target{}}
 	params := t.Execute.GetMaterialize()
 	var err error
 	if m.from, m.fromID, err = w.receiveRoot(t.Job); err != nil {
@@ -122,6 +125,14 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 		}
 		data += f.GetAllocatedBytes()
 		m.files = append(m.files, to)
+	}
+	for _, d := range m.manifest.GetDirectories() {
+		final := finalName(t.Job, d.GetPath())
+		if n := max(len(final), len(path.Join(m.work, d.GetPath()))); n > maxPath {
+			return nil, failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, fmt.Sprintf("the name of a directory is too long below this destination: %d bytes "+
+				"with its work area, at most %d can be used", n, maxPath), "path", d.GetPath())
+		}
+		m.dirs[final] = d
 	}
 	m.meter = newMeter(t, len(m.files), m.manifest.GetTotals().GetLogicalBytes(), data)
 	return m, nil
@@ -202,6 +213,7 @@ func (m *build) settle(ctx context.Context) error {
 }
 
 func (m *build) finished(f *target) {
+	m.offer(f)
 	m.meter.file(f.file.GetLogicalBytes(), f.file.GetAllocatedBytes())
 }
 
@@ -227,7 +239,7 @@ func (m *build) identical(ctx context.Context, f *target, st beneath.Stat) error
 		if err != nil {
 			return err
 		}
-		if text != torrent.LinkText(f.file.GetPath(), f.file.GetSymlinkTarget()) {
+		if text != linkText(f.file) {
 			return conflict("and leads elsewhere")
 		}
 		return nil
@@ -238,6 +250,9 @@ func (m *build) identical(ctx context.Context, f *target, st beneath.Stat) error
 		return conflict("and is no regular file")
 	case uint64(st.Size) != f.file.GetLogicalBytes() || want == nil:
 		return conflict("with other content")
+	}
+	if origin := m.origins[f.file.GetLinkGroup()]; origin != nil && same(origin.entry, st) {
+		return nil // read under its other name
 	}
 	got, err := copyfile.Digest(ctx, m.to, f.final, copyfile.Options{Limit: m.w.o.Read, Progress: m.meter.within})
 	if err != nil {

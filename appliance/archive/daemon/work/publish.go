@@ -42,6 +42,9 @@ func (m *build) publish(ctx context.Context) error {
 			}
 		}
 	}
+	if err := m.finishDirs(ctx); err != nil {
+		return err
+	}
 	return m.flush()
 }
 
@@ -65,6 +68,9 @@ func (m *build) publishWhole(ctx context.Context, name string, files []*target) 
 		e.State = daemon.Published
 		m.known[final] = e
 		return false, m.job.Journal.Put(ctx, e)
+	}
+	if err := m.buildDirs(ctx); err != nil {
+		return false, err
 	}
 	st, built1, err := found(m.to, built)
 	if err != nil || !built1 {
@@ -114,6 +120,9 @@ func (m *build) published(ctx context.Context, e daemon.JournalEntry, files []*t
 // publishFiles moves file by file into directories that exist or that it makes.
 func (m *build) publishFiles(ctx context.Context, files []*target) error {
 	dirs := map[string]bool{}
+	for name := range m.dirs {
+		dirs[name] = true
+	}
 	for _, f := range files {
 		if !f.done {
 			dirs[path.Dir(f.final)] = true
@@ -207,13 +216,10 @@ func (m *build) someDirs(ctx context.Context, some []daemon.JournalEntry) error 
 	}
 	for i := range some {
 		some[i].TempName = path.Join(aside, uuid.NewString())
-		if err := m.to.Mkdir(some[i].TempName, m.w.o.DirMode); err != nil {
+		if err := m.to.Mkdir(some[i].TempName, m.w.dirMode()); err != nil {
 			return err
 		}
-		if err := m.w.dressDir(m.to, some[i].TempName); err != nil {
-			return err
-		}
-		st, err := m.to.Lstat(some[i].TempName)
+		st, err := m.dressDir(some[i].TempName, some[i].Name)
 		if err != nil {
 			return err
 		}
@@ -248,19 +254,19 @@ func (m *build) someDirs(ctx context.Context, some []daemon.JournalEntry) error 
 
 // plainDir makes a directory where it belongs, on a file system that cannot rename one without replacing another.
 func (m *build) plainDir(e daemon.JournalEntry) (daemon.JournalEntry, error) {
-	if err := m.to.Mkdir(e.Name, m.w.o.DirMode); err != nil {
+	if err := m.to.Mkdir(e.Name, m.w.dirMode()); err != nil {
 		return e, err
 	}
-	if err := m.w.dressDir(m.to, e.Name); err != nil {
-		return e, err
-	}
-	st, err := m.to.Lstat(e.Name)
+	st, err := m.dressDir(e.Name, e.Name)
 	return identify(e, st), err
 }
 
-// syncBelow flushes the directories in the work area that hold the files.
+// syncBelow flushes the directories of the content in the work area.
 func (m *build) syncBelow(files []*target) error {
 	return syncDirs(m.to, func(each func(string)) {
+		for _, d := range m.manifest.GetDirectories() {
+			each(path.Join(m.work, d.GetPath()))
+		}
 		for _, f := range files {
 			for d := path.Dir(f.built); d != "." && len(d) >= len(m.work); d = path.Dir(d) {
 				each(d)
@@ -273,6 +279,9 @@ func (m *build) syncBelow(files []*target) error {
 func (m *build) flush() error {
 	return syncDirs(m.to, func(each func(string)) {
 		each(".")
+		for name := range m.dirs {
+			each(name)
+		}
 		for _, f := range m.files {
 			for d := path.Dir(f.final); d != "." && d != "/"; d = path.Dir(d) {
 				each(d)

@@ -4,10 +4,9 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"io/fs"
 	"path"
 	"strconv"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -18,7 +17,7 @@ import (
 	"signalbox/appliance/archive/layout"
 )
 
-// stage makes the job directory in the outbox (daemon protocol 3.2, 7.1, 7.3). Every requested file is read once from its
+// stage makes the job directory in the outbox (daemon protocol 3.2, 7.1, 7.3). Every requested inode is read once from its
 // first to its last byte; those that the target lacks are linked, cloned or copied under neutral names; manifest and
 // marker come last. The source's content is only read.
 func (w *Worker) stage(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
@@ -53,6 +52,7 @@ type staging struct {
 	written  layout.Written
 	meter    *meter
 	linked   inodes
+	firsts   map[uint32]*pb.ManifestFile // of each link group: the one member that is read
 }
 
 func (s *staging) run(ctx context.Context) error {
@@ -103,6 +103,9 @@ func (s *staging) run(ctx context.Context) error {
 	}
 	if again.Header.GetContentRevision() != s.tree.Header.GetContentRevision() {
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content changed while it was staged"+between(s.tree, again)+"; make a new preview")
+	}
+	if err := s.asPreviewed(again); err != nil {
+		return err
 	}
 	s.finish()
 	s.w.o.Reached("stage: before the manifest")
@@ -163,9 +166,22 @@ func (s *staging) source(ctx context.Context) error {
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since the preview"+touched(tree)+"; make a new one", "expected", want,
 			"found", tree.Header.GetContentRevision())
 	}
+	if err := s.asPreviewed(tree); err != nil {
+		return err
+	}
 	s.tree = tree
 	s.content, err = s.w.root(tree.Location.RootID, "content root of the resource")
 	return err
+}
+
+// asPreviewed refuses a tree of which the job would lose something that its preview did not name.
+func (s *staging) asPreviewed(tree *backend.Tree) error {
+	want, got := s.job.Definition.GetTree().GetSourceShapeRevision(), tree.Header.GetShapeRevision()
+	if want == "" || got == want {
+		return nil
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "directories, links, modes, owners or special files of the content have changed since "+
+		"the preview; make a new one", "expected", want, "found", got)
 }
 
 // defaults are the policies of a definition that leaves them open.
@@ -186,51 +202,6 @@ func restful(state pb.BackendState) error {
 		pb.BackendState_BACKEND_STATE_ERROR:
 		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend is at work on the content, or reports an error", "state", state.String())
 	}
-	return nil
-}
-
-// describe begins the manifest.
-func (s *staging) describe(ctx context.Context) error {
-	def := s.job.Definition
-	requested, err := requestedSet(s.job)
-	if err != nil {
-		return err
-	}
-	present, err := archive.ReadIndexSet("baseline.present", def.GetBaseline().GetPresent())
-	if err != nil {
-		return err
-	}
-	about, err := s.w.o.Backend.Describe(ctx)
-	if err != nil {
-		return err
-	}
-	s.manifest = &pb.TransferManifest{Format: 1, JobId: s.job.ID.String(), Attempt: s.attempt, DefinitionSha256: s.job.Digest,
-		Source: &pb.EndpointIdentity{ClientId: def.GetSource().GetClientId(), Resource: def.GetSource(),
-			ContentRevision: def.GetSourceContentRevision(), BackendKind: about.Kind},
-		Target:  &pb.EndpointIdentity{ClientId: def.GetTargetClientId(), ContentRevision: def.GetBaseline().GetTargetContentRevision()},
-		Route:   &pb.RouteIdentity{RouteId: def.GetRouteId(), Kind: s.job.Route.GetKind()},
-		Torrent: s.tree.Header.GetTorrent(), Requested: def.GetRequested(), Baseline: def.GetBaseline(),
-		Delta: requested.Minus(present).Message(), CreatedAt: timestamppb.New(s.w.o.Clock.Now()), Fingerprints: &pb.ManifestFingerprints{}}
-	delta := requested.Minus(present)
-	var total, data uint64
-	for i := range s.tree.Files.Len() {
-		f := s.tree.Files.Entry(i)
-		if !requested.Contains(f.GetIndex()) {
-			continue
-		}
-		m := &pb.ManifestFile{Index: f.GetIndex(), Path: f.GetPath(), Kind: f.GetKind(), LogicalBytes: f.GetLogicalBytes(), Mtime: f.GetMtime(),
-			Executable: f.GetExecutable(), SymlinkTarget: f.GetSymlinkTarget(), Action: pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET}
-		if delta.Contains(f.GetIndex()) {
-			m.Action = pb.DeltaAction_DELTA_ACTION_TRANSFER
-			if f.GetKind() == pb.FileKind_FILE_KIND_REGULAR {
-				m.Payload = layout.PayloadName(f.GetIndex())
-			}
-		}
-		s.manifest.Files = append(s.manifest.Files, m)
-		total += f.GetLogicalBytes()
-		data += dataOf(f)
-	}
-	s.meter = newMeter(s.t, len(s.manifest.Files), total, data)
 	return nil
 }
 
@@ -273,6 +244,9 @@ func (s *staging) stageBatch(ctx context.Context, files []*pb.ManifestFile, plac
 	}
 	s.w.o.Reached("stage: intent")
 	for _, f := range files {
+		if first := s.firsts[f.GetLinkGroup()]; first != nil && first != f {
+			s.fill(f, first.GetSha256(), 0, first.GetAllocatedBytes(), first.GetDataExtents())
+		}
 		if f.GetSha256() == "" && f.GetKind() == pb.FileKind_FILE_KIND_REGULAR {
 			e, err := s.one(ctx, f, s.tree.Files.DiskPath(place[f.GetIndex()]), methods)
 			if err != nil {
@@ -323,6 +297,10 @@ func (s *staging) one(ctx context.Context, f *pb.ManifestFile, disk string, meth
 		}
 		return nil
 	}}
+	if source := f.GetOwnership(); source != nil {
+		// A target on this file system can then link the copy as it is. The job directory keeps other users out.
+		o.Mode = fs.FileMode(source.GetMode()).Perm() | 0o400
+	}
 	var r copyfile.Result
 	var err error
 	name := path.Join(s.dir, f.GetPayload())
@@ -367,22 +345,6 @@ func (s *staging) artifacts(ctx context.Context) error {
 	s.manifest.Artifacts = append(s.manifest.Artifacts, &pb.ManifestArtifact{Kind: pb.ArtifactKind_ARTIFACT_KIND_METAINFO, Payload: layout.Metainfo,
 		Bytes: w.Bytes, Sha256: w.SHA256})
 	return nil
-}
-
-// finish fills in what is computed over all files.
-func (s *staging) finish() {
-	totals := &pb.ManifestTotals{}
-	for _, f := range s.manifest.Files {
-		totals.Files++
-		totals.LogicalBytes += f.GetLogicalBytes()
-		if f.GetPayload() != "" {
-			totals.PayloadFiles++
-			totals.PayloadLogicalBytes += f.GetLogicalBytes()
-			totals.PayloadAllocatedBytes += f.GetAllocatedBytes()
-		}
-	}
-	s.manifest.Totals = totals
-	s.manifest.Fingerprints.TreeSha256 = layout.TreeFingerprint(s.manifest.Files)
 }
 
 func (s *staging) evidence() *pb.StepEvidence {

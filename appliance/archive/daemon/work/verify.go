@@ -64,6 +64,9 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	if err != nil {
 		return nil, explained(err, got.Manifest)
 	}
+	if err := w.proveShape(ctx, t.Job, to, got.Manifest); err != nil {
+		return nil, explained(err, got.Manifest)
+	}
 	w.o.Reached("verify: read")
 	add := addition(t.Job, got.Manifest, metainfo)
 	add.Proven = result
@@ -95,7 +98,8 @@ func listed(tree *backend.Tree, m *pb.TransferManifest) error {
 		i, there := at[f.GetPath()]
 		if there {
 			e := tree.Files.Entry(i)
-			there = e.GetKind() == f.GetKind() && e.GetLogicalBytes() == f.GetLogicalBytes() && e.GetSymlinkTarget() == f.GetSymlinkTarget()
+			there = e.GetKind() == f.GetKind() && e.GetLogicalBytes() == f.GetLogicalBytes() &&
+				(f.GetLinkText() != "" && e.GetLinkText() == f.GetLinkText() || f.GetLinkText() == "" && e.GetSymlinkTarget() == f.GetSymlinkTarget())
 		}
 		if !there {
 			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, fmt.Sprintf("the backend does not hold %s as it was published", f.GetPath()), "path", f.GetPath())
@@ -266,7 +270,7 @@ func sameTree(job *daemon.Job, root *beneath.Root, tree *backend.Tree, r *verify
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)
 		files = append(files, &pb.ManifestFile{Path: f.GetPath(), Kind: f.GetKind(), Action: pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET,
-			LogicalBytes: f.GetLogicalBytes(), SymlinkTarget: f.GetSymlinkTarget(), Sha256: fmt.Sprintf("%x", r.Files[i].SHA256)})
+			LogicalBytes: f.GetLogicalBytes(), SymlinkTarget: f.GetSymlinkTarget(), LinkText: f.GetLinkText(), Sha256: fmt.Sprintf("%x", r.Files[i].SHA256)})
 	}
 	if got := layout.TreeFingerprint(files); got != want {
 		name, clause := sinceProven(job, root, tree, r)

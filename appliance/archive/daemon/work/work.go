@@ -50,9 +50,9 @@ type Options struct {
 	// Readers is how many places of one content VERIFY reads at once; 0: one.
 	Readers int
 	// FileMode and DirMode are the permission bits of published files and directories; an executable file gets the
-	// matching execute bits beside. Zero: 0644 and 0755.
+	// matching execute bits beside. Zero: each keeps its own, or gets 0644 or 0755 in a job that does not tell it.
 	FileMode, DirMode fs.FileMode
-	// Group owns published files; below zero: the daemon's own.
+	// Group owns published files; below zero: each keeps its own if the daemon may give it.
 	Group int
 	// StartsWhole says that the backend starts only content of which every file is selected, as the directory backend does
 	// with a library that a torrent client watches (product rule P3). A COMMIT that has to start anything else is then
@@ -64,23 +64,18 @@ type Options struct {
 
 // Worker implements daemon.Steps. It is safe for concurrent use, one call per job at a time.
 type Worker struct {
-	o Options
+	o       Options
+	account account
 }
 
 var _ daemon.Steps = (*Worker)(nil)
 
 // New makes a worker.
 func New(o Options) *Worker {
-	if o.FileMode == 0 {
-		o.FileMode = 0o644
-	}
-	if o.DirMode == 0 {
-		o.DirMode = 0o755
-	}
 	if o.Reached == nil {
 		o.Reached = func(string) {}
 	}
-	return &Worker{o}
+	return &Worker{o, ownAccount()}
 }
 
 // Run implements daemon.Steps.
