@@ -54,6 +54,16 @@ func (r *reader) PreflightHolder(names []preflight.Name, jobNo int64) (h preflig
 	return h, false, nil
 }
 
+// PreflightEviction implements preflight.ReadTx.
+func (r *reader) PreflightEviction(daemonNo int64, resourceID string) (e preflight.Eviction, ok bool, err error) {
+	ok, err = oneRow(r.QueryRow(`SELECT j.id, v.released_at IS NULL AS active FROM archive_jobs j JOIN archive_reservations v ON v.job_no = j.job_no
+		WHERE j.operation = ?1 AND j.target_daemon_no = ?2 AND v.daemon_no = ?2 AND v.kind = 'resource' AND v.name = ?3
+			AND (v.released_at IS NULL OR j.state = ?4)
+		ORDER BY active DESC, j.job_no DESC LIMIT 1`, int32(pb.JobOperation_JOB_OPERATION_EVICT), daemonNo, resourceID,
+		int32(pb.JobState_JOB_STATE_COMPLETED)).Scan(&e.Job, &e.Active))
+	return e, ok, err
+}
+
 // PreflightParent implements preflight.ReadTx.
 func (r *reader) PreflightParent(id uuid.UUID) (*pb.JobDefinition, *pb.CommitEvidence, bool, error) {
 	var definition, evidence []byte

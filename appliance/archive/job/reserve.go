@@ -41,6 +41,7 @@ func reservations(def *pb.JobDefinition, sourceNo, targetNo int64) []Reservation
 	}
 	add(sourceNo, reserveResource, def.GetSource().GetResourceId())
 	add(targetNo, reserveResource, def.GetEviction().GetTargetCommit().GetResource().GetResourceId())
+	add(targetNo, reserveResource, def.GetTree().GetRefresh().GetResourceId())
 	if d := def.GetDestination(); d != nil && def.GetSource().GetIdentity().GetDisplayName() != "" {
 		name := path.Join(d.GetContentRootId(), d.GetRelativeDir(), def.GetSource().GetIdentity().GetDisplayName())
 		if p := def.GetBaseline().GetFilesystemProfile(); p != nil && !p.GetCaseSensitive() {

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	pb "signalbox/appliance/archive/archivepb"
 )
 
 // some lists the first of total names.
@@ -35,7 +33,7 @@ func (t *Tree) blame(s *File) (damaged *File, doubt string) {
 		f := &t.Files[i]
 		start := end
 		end += f.Logical
-		if f.Kind != pb.FileKind_FILE_KIND_REGULAR || f.complete() || f.Last < s.First || f.First > s.Last {
+		if f.Kind != kindRegular || f.complete() || f.Last < s.First || f.First > s.Last {
 			continue
 		}
 		shared := (piece-start%piece)%piece + end%piece
@@ -70,7 +68,7 @@ func (t *Tree) difference(was *Tree, dates bool) (path, how string) {
 	for i := range was.Files {
 		w := &was.Files[i]
 		switch f := left[w.Path]; {
-		case w.Kind != pb.FileKind_FILE_KIND_REGULAR || !w.Selected:
+		case w.Kind != kindRegular || !w.Selected:
 		case f == nil:
 			return w.Path, "is gone"
 		case f.Disk != w.Disk:

@@ -42,6 +42,8 @@ var contentChecks = []check{
 	{16, "dates", []pb.JobOperation{transfer}, checkDates},
 	{17, "start", []pb.JobOperation{transfer, adopt}, checkStart},
 	{18, "selection at the target", []pb.JobOperation{transfer}, checkSelection},
+	{19, "move", []pb.JobOperation{transfer}, checkMove},
+	{20, "consent", all, checkConsent},
 }
 
 // requestedCheck is check 7 alone.
@@ -100,7 +102,10 @@ func needed(f *Facts) (both, sourceOnly, targetOnly []string) {
 	if f.Operation == transfer && f.Policies.GetSparsePolicy() == pb.SparsePolicy_SPARSE_POLICY_REQUIRE {
 		both = append(both, archive.CapSparse)
 	}
-	if f.Operation == evict {
+	if f.WithTree || f.Refresh {
+		both = append(both, archive.CapTree)
+	}
+	if f.Operation == evict || f.EvictAfter {
 		sourceOnly = append(sourceOnly, archive.CapEviction)
 	}
 	if f.Operation == transfer {
@@ -149,7 +154,11 @@ func checkCapabilities(f *Facts) *pb.ErrorDetail {
 		for _, list := range side.list {
 			for _, c := range list {
 				if !side.p.Has(c) {
-					return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "use other options, or a daemon that has it",
+					next := "use other options, or a daemon that has it"
+					if c == archive.CapTree {
+						next = "upgrade that daemon"
+					}
+					return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, next,
 						fmt.Sprintf("daemon %s does not announce %s, which this job needs", side.p.Name, c), "daemon", side.p.Name, "capability", c)
 				}
 			}
@@ -174,6 +183,10 @@ func checkRoute(f *Facts) *pb.ErrorDetail {
 }
 
 func checkReservations(f *Facts) *pb.ErrorDetail {
+	if e := f.Eviction; e != nil && e.Active && f.Refresh {
+		return failure(pb.ErrorCode_ERROR_CODE_BUSY, "wait until it has emptied its trash, or take it back (signalbox jobs restore)",
+			fmt.Sprintf("job %s gives up a source for the copy at daemon %s, which must stay as it is meanwhile", e.Job, f.Target.Name), "job_id", e.Job.String())
+	}
 	if h := f.Holder; h != nil {
 		return failure(pb.ErrorCode_ERROR_CODE_BUSY, "wait until it has ended", fmt.Sprintf("job %s holds %s", h.Job, h.What), "job_id", h.Job.String())
 	}
@@ -199,7 +212,11 @@ func checkSource(f *Facts) *pb.ErrorDetail {
 	if !archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "", fmt.Sprintf("daemon %s gives the resource no identity", f.Source.Name))
 	}
-	return nil
+	if len(f.SourceTree.Files) == 0 {
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "",
+			fmt.Sprintf("%s at daemon %s holds no files that can be carried", quote(f.SourceTree.top()), f.Source.Name), "daemon", f.Source.Name)
+	}
+	return checkOutdated(f)
 }
 
 func checkTarget(f *Facts) *pb.ErrorDetail {
@@ -211,6 +228,9 @@ func checkTarget(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "make a new preview",
 			fmt.Sprintf("what daemon %s has of the content has changed since the preview%s", f.Target.Name, f.TargetTree.touched()), "expected", f.PreviewedTarget, "found", found)
 	}
+	if d := checkStated(f); d != nil {
+		return d
+	}
 	source := f.SourceTree.Header.GetResource().GetIdentity()
 	if f.TargetTree != nil && archive.IdentityConflict(source, f.TargetTree.Header.GetResource().GetIdentity()) {
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "compare the torrent files of both daemons",
@@ -219,8 +239,14 @@ func checkTarget(f *Facts) *pb.ErrorDetail {
 	}
 	switch f.Operation {
 	case transfer:
+		if f.Refresh {
+			return checkRefresh(f)
+		}
 		if d := checkExisting(f); d != nil {
 			return d
+		}
+		if f.compared != nil {
+			return checkCompared(f)
 		}
 		return checkOccupant(f)
 	case evict:
@@ -262,8 +288,12 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 			}
 		}
 	}
-	if f.delta().Empty() && !f.Requested.Empty() {
-		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "adopt it there instead of copying it",
+	if f.delta().Empty() && !f.Requested.Empty() && !f.lacksDirectory() {
+		next := "adopt it there instead of copying it"
+		if f.compared != nil {
+			next += ", or refresh it (signalbox jobs refresh) for modes, owners, times and hard links"
+		}
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, next,
 			fmt.Sprintf("daemon %s has every requested file already", f.Target.Name), "resource_id", r.GetResource().GetResourceId())
 	}
 	return nil
@@ -291,54 +321,19 @@ func checkOccupant(f *Facts) *pb.ErrorDetail {
 		if size == s.Logical && f.Policies.GetConflictPolicy() == pb.ConflictPolicy_CONFLICT_POLICY_ADOPT_IDENTICAL {
 			continue // its digest decides; nothing is written over it
 		}
-		return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, "choose another destination, or move that file away",
-			fmt.Sprintf("daemon %s has another file under the name %s: %d bytes of %s there, %d bytes of %s at the source", f.Target.Name,
-				quote(s.Path), size, dateText(t.Mtime), s.Logical, dateText(s.Mtime)),
-			"path", s.Path, "expected", fmt.Sprint(s.Logical), "found", fmt.Sprint(size),
-			"expected_mtime", dateText(s.Mtime), "found_mtime", dateText(t.Mtime))
-	}
-	return nil
-}
-
-// checkKept makes sure that what the source gives up is at the target.
-func checkKept(f *Facts) *pb.ErrorDetail {
-	switch {
-	case f.Commit == nil:
-		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "name a completed job", "an eviction rests on the commit of a transfer or an adoption")
-	case f.Commit.GetClientId() != f.Target.Ref.ID.String():
-		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "name the daemon that keeps the content",
-			fmt.Sprintf("the commit is not of daemon %s", f.Target.Name))
-	case !archive.IdentityMatch(f.Commit.GetResource().GetIdentity(), f.SourceTree.Header.GetResource().GetIdentity()):
-		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "compare both resources",
-			fmt.Sprintf("what daemon %s would give up is not what the job has brought to daemon %s", f.Source.Name, f.Target.Name))
-	case f.TargetTree == nil:
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "copy it again first",
-			fmt.Sprintf("daemon %s no longer has the content", f.Target.Name))
-	}
-	for i := range f.SourceTree.Files {
-		s := &f.SourceTree.Files[i]
-		if s.Kind == pb.FileKind_FILE_KIND_PADDING || s.Completed == 0 && s.Disk == 0 {
-			continue
-		}
-		if !s.Selected && !s.complete() {
-			continue // fragments of pieces that it shares with selected files
-		}
-		t, ok := f.TargetTree.find(s.Index)
-		if s.Kind == pb.FileKind_FILE_KIND_REGULAR && f.Requested.Contains(s.Index) && ok && t.Path == s.Path && t.Logical == s.Logical && t.complete() {
-			continue
-		}
-		if ok && t.Path == s.Path && t.Disk > 0 && !t.complete() && f.Requested.Contains(s.Index) {
-			t, doubt := f.TargetTree.blame(t)
-			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "move what is there of it away, and copy it again first",
-				fmt.Sprintf("file %s is not complete at daemon %s%s: it would be lost", quote(t.Path), f.Target.Name, doubt), "path", t.Path)
-		}
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "copy it too, or remove it at the source by hand",
-			fmt.Sprintf("daemon %s has file %s, which daemon %s does not keep: it would be lost", f.Source.Name, quote(s.Path), f.Target.Name), "path", s.Path)
+		return nameTaken(f, s, t, "choose another destination, or move that file away")
 	}
 	return nil
 }
 
 func checkRequested(f *Facts) *pb.ErrorDetail {
+	if first, text := f.omissions(); first != nil && f.Requested.Empty() {
+		next := "choose other files, or another destination"
+		if f.Operation == evict {
+			next = "they would be lost: refresh the copy first (signalbox jobs refresh)"
+		}
+		return failure(f.leftOut[first.Index].code, next, fmt.Sprintf("daemon %s would keep none of the files: %s", f.Target.Name, text), "path", first.Path)
+	}
 	if f.Requested.Empty() {
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "choose files that are there", "no file is requested")
 	}
@@ -348,10 +343,19 @@ func checkRequested(f *Facts) *pb.ErrorDetail {
 		case !ok:
 			return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "choose files of the tree", fmt.Sprintf("the resource has no file %d", index),
 				"index", fmt.Sprint(index))
-		case s.Kind == pb.FileKind_FILE_KIND_PADDING:
+		case s.Kind == kindPadding:
 			return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "leave it out", fmt.Sprintf("file %d is padding", index), "path", s.Path)
-		case s.Kind != pb.FileKind_FILE_KIND_REGULAR:
-			return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "leave it out: symbolic links are not copied",
+		case s.Kind == kindSymlink && f.WithTree:
+			if f.Operation == transfer && !f.holdsSymlinks() {
+				return failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, "leave it out",
+					fmt.Sprintf("file %s is a symbolic link, which the file system of daemon %s cannot hold", quote(s.Path), f.Target.Name), "path", s.Path)
+			}
+			if s.Present != pb.DiskPresence_DISK_PRESENCE_FINAL_NAME {
+				return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "leave it out",
+					fmt.Sprintf("the symbolic link %s is missing at daemon %s", quote(s.Path), f.Source.Name), "path", s.Path)
+			}
+		case s.Kind != kindRegular:
+			return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "leave it out: symbolic links are not copied by older daemons",
 				fmt.Sprintf("file %s is a symbolic link", quote(s.Path)), "path", s.Path)
 		case f.Operation == adopt && (s.Present != pb.DiskPresence_DISK_PRESENCE_FINAL_NAME && s.Logical > 0 || s.Disk != s.Logical):
 			return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "leave it out, or complete it first",
@@ -386,19 +390,7 @@ func checkBackend(f *Facts) *pb.ErrorDetail {
 	if f.Operation != evict {
 		return nil
 	}
-	if shared := f.SourceTree.Header.GetSharedWith(); len(shared) > 0 {
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "remove the other entry first",
-			fmt.Sprintf("resource %s of daemon %s uses the same files", quote(shared[0]), f.Source.Name), "resource_id", shared[0])
-	}
-	if !f.AllowLibraryLinks {
-		for i := range f.SourceTree.Files {
-			if s := &f.SourceTree.Files[i]; s.Links > 1 && s.Kind == pb.FileKind_FILE_KIND_REGULAR {
-				return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "allow library links (--allow-library-links) if the other names are to stay",
-					fmt.Sprintf("file %s has %d names at daemon %s", quote(s.Path), s.Links, f.Source.Name), "path", s.Path)
-			}
-		}
-	}
-	return nil
+	return checkRelease(f)
 }
 
 func stateText(s pb.BackendState) string {

@@ -2,11 +2,9 @@ package preflight
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"strings"
-	"time"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
@@ -41,7 +39,8 @@ type collector struct {
 // now; an error is none of the job's.
 func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.ErrorDetail, err error) {
 	f = &Facts{Operation: o.request.Operation, AcceptDrop: o.request.AcceptDrop, Parent: o.parent, Commit: o.commit,
-		MaxVerifyAge: o.request.MaxVerifyAge, AllowLibraryLinks: o.request.AllowLibraryLinks}
+		MaxVerifyAge: o.request.MaxVerifyAge, AllowLibraryLinks: o.request.AllowLibraryLinks, LeaveOut: o.request.LeaveOut,
+		Refresh: o.request.Refresh, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge
 	}
@@ -50,13 +49,15 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	}
 	if o.previewed != nil {
 		f.Previewed, f.PreviewedSource, f.PreviewedTarget = true, o.previewed.SourceRev, o.previewed.TargetRev
+		f.PreviewedShape, f.PreviewedPlan = o.previewed.Draft.GetTree().GetSourceShapeRevision(), o.previewed.PlanSHA256
 	}
 	if err := p.store.View(ctx, func(tx ReadTx) error { return p.registryFacts(tx, f, o) }); err != nil {
 		return f, asDetail(err), notOfJob(err)
 	}
 	asked := o.request.Policies
+	f.WithTree = f.outdated() == nil
 	if o.previewed != nil {
-		asked = o.previewed.Draft.GetPolicies()
+		asked, f.WithTree = o.previewed.Draft.GetPolicies(), o.previewed.Draft.GetTree() != nil
 	}
 	completePolicies(f, asked)
 	if d := run(registryChecks, f); d != nil {
@@ -65,6 +66,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if d, err := p.contents(ctx, f, o); d != nil || err != nil {
 		return f, d, err
 	}
+	f.resolve()
 	if err := p.store.View(ctx, func(tx ReadTx) error { return p.holder(tx, f, o) }); err != nil {
 		return f, nil, err
 	}
@@ -121,6 +123,15 @@ func (p *collector) holder(tx ReadTx, f *Facts, o order) error {
 	if o.jobNo != 0 {
 		return nil
 	}
+	if c := f.compared; c != nil {
+		e, ok, err := tx.PreflightEviction(f.Target.Ref.No, c.tree.Header.GetResource().GetResourceId())
+		if err != nil {
+			return err
+		}
+		if ok {
+			f.Eviction = &e
+		}
+	}
 	h, ok, err := tx.PreflightHolder(names(f), o.jobNo)
 	if ok {
 		f.Holder = &h
@@ -136,6 +147,9 @@ func names(f *Facts) (out []Name) {
 			Name{no, "tree", id.GetTreeFingerprint()})
 	}
 	out = append(out, Name{f.Source.Ref.No, "resource", f.SourceTree.Header.GetResource().GetResourceId()})
+	if f.Refresh && f.compared != nil {
+		out = append(out, Name{f.Target.Ref.No, "resource", f.compared.tree.Header.GetResource().GetResourceId()})
+	}
 	if f.Destination != nil && id.GetDisplayName() != "" {
 		name := path.Join(f.Destination.GetContentRootId(), f.Destination.GetRelativeDir(), id.GetDisplayName())
 		out = append(out, Name{f.Target.Ref.No, "destination", name}, Name{f.Target.Ref.No, "destination", strings.ToLower(name)})
@@ -154,10 +168,8 @@ func (p *collector) contents(ctx context.Context, f *Facts, o order) (*pb.ErrorD
 	if d := p.requested(f, o); d != nil {
 		return d, nil
 	}
-	if f.Operation != evict {
-		if d, err := p.storage(ctx, f, o); d != nil || err != nil {
-			return d, err
-		}
+	if d, err := p.storage(ctx, f, o); d != nil || err != nil {
+		return d, err
 	}
 	if f.Operation == adopt {
 		return nil, nil
@@ -172,14 +184,19 @@ func (p *collector) contents(ctx context.Context, f *Facts, o order) (*pb.ErrorD
 }
 
 func (p *collector) requested(f *Facts, o order) (d *pb.ErrorDetail) {
-	named := o.request.Requested
-	switch {
-	case o.previewed != nil:
-		named = o.previewed.Draft.GetRequested()
-	case named == nil && len(o.patterns) == 0 && f.Operation == evict:
-		named = o.parent.GetRequested()
+	named, patterns := o.request.Requested, o.patterns
+	switch v := o.previewed; {
+	case v == nil:
+	case f.WithTree && !v.Summary.ByIndex:
+		named, patterns = nil, v.Summary.Patterns // chosen anew, and held against the preview by checkStated
+	default:
+		named = v.Draft.GetRequested()
 	}
-	f.Requested, d = choose(f.SourceTree, named, o.patterns)
+	f.Choice = Choice{ByIndex: named != nil, patterns: splitPatterns(patterns)}
+	if f.Operation == evict && f.Choice.everything() && (!f.byDigest() || f.asInParent()) {
+		named = f.Parent.GetRequested()
+	}
+	f.Requested, d = choose(f.SourceTree, named, patterns, f.WithTree)
 	if d == nil && f.Requested.Count() > uint64(len(f.SourceTree.Files)) {
 		// Some index names no file. Said now: what follows looks at every index, and there may be billions.
 		d = run(requestedCheck, f)
@@ -235,7 +252,7 @@ func (p *Preflight) storedTree(ctx context.Context, daemon uuid.UUID, resourceID
 	}
 	t := &Tree{Header: stored.Header, Revision: stored.ContentRevision, Files: make([]File, 0, stored.Files)}
 	err = p.o.Inventory.EachFile(ctx, stored, func(e *pb.FileEntry) error {
-		t.Files = append(t.Files, fileOf(e))
+		t.add(e)
 		return nil
 	})
 	return t, err
@@ -243,6 +260,10 @@ func (p *Preflight) storedTree(ctx context.Context, daemon uuid.UUID, resourceID
 
 // storage fetches the roots and decides where the content goes.
 func (p *collector) storage(ctx context.Context, f *Facts, o order) (d *pb.ErrorDetail, err error) {
+	if f.Operation == evict {
+		f.SourceStorage, d, err = p.roots(ctx, &f.Source)
+		return d, err
+	}
 	if f.TargetStorage, d, err = p.roots(ctx, &f.Target); d != nil || err != nil {
 		return d, err
 	}
@@ -394,87 +415,6 @@ func (p *collector) seen(ctx context.Context, peer *Peer, filter *pb.ResourceFil
 		if token = page.Next; token == "" {
 			return out, nil, nil
 		}
-	}
-}
-
-const (
-	// askTimes is how often a question is asked whose answer was cut off.
-	askTimes = 2
-	// patience is how long a preview waits in all for a daemon that reads content before it can answer, and longestWait
-	// how long at a time.
-	patience    = 10 * time.Minute
-	longestWait = 15 * time.Second
-)
-
-// ask asks a daemon for the preflight and waits. A cut-off answer is asked for once more.
-func (p *collector) ask(ctx context.Context, peer *Peer, q *pb.InventoryQuery) (inventory.Result, *pb.ErrorDetail, error) {
-	waited := time.Duration(0)
-	for n, delay := 1, time.Second; ; {
-		res, failed, err := p.once(ctx, peer, q)
-		if failed == nil || err != nil {
-			return res, nil, err
-		}
-		switch code := failed.GetCode(); {
-		case n < askTimes && code == pb.ErrorCode_ERROR_CODE_TIMEOUT:
-			n++
-			continue
-		case p.patient && waited < patience && code == pb.ErrorCode_ERROR_CODE_BUSY:
-			if err := p.rest(ctx, delay); err != nil {
-				return res, nil, err
-			}
-			waited += delay
-			delay = min(2*delay, longestWait)
-			continue
-		}
-		return res, failed, nil
-	}
-}
-
-// once asks one time.
-func (p *collector) once(ctx context.Context, peer *Peer, q *pb.InventoryQuery) (inventory.Result, *pb.ErrorDetail, error) {
-	_, wait, err := p.o.Inventory.Query(ctx, peer.Ref.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
-	if fault.Is(err, fault.Unavailable) {
-		code := pb.ErrorCode_ERROR_CODE_UNAVAILABLE
-		if errors.Is(err, inventory.ErrBusy) {
-			code = pb.ErrorCode_ERROR_CODE_BUSY
-		}
-		return inventory.Result{}, failure(code, "try again later", fault.Message(err), "daemon", peer.Name), nil
-	}
-	if err != nil {
-		return inventory.Result{}, nil, err
-	}
-	res, err := wait(ctx)
-	var failed *inventory.QueryError
-	if !errors.As(err, &failed) {
-		return res, nil, err
-	}
-	d := proto.CloneOf(failed.Detail)
-	d.Message = clip(fmt.Sprintf("daemon %s: %s", peer.Name, d.GetMessage()))
-	return res, d, nil
-}
-
-// rest is pause without the preview's slot, so that a daemon that reads for long keeps no other preview waiting.
-func (p *collector) rest(ctx context.Context, d time.Duration) error {
-	select {
-	case p.resting <- struct{}{}:
-	default:
-		return p.pause(ctx, d) // many rest already, each with a tree in memory
-	}
-	<-p.slots
-	err := p.pause(ctx, d)
-	p.slots <- struct{}{} // also after an error: whoever runs the preview gives it back
-	<-p.resting
-	return err
-}
-
-func (p *collector) pause(ctx context.Context, d time.Duration) error {
-	timer := p.o.Clock.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C():
-		return nil
-	case <-ctx.Done():
-		return fault.Wrap(fault.Canceled, context.Cause(ctx), "the preflight was ended")
 	}
 }
 

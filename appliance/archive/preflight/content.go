@@ -22,7 +22,7 @@ func (f *Facts) built(yield func(*File) bool) {
 	padding := f.synthesizes()
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]
-		if f.Requested.Contains(s.Index) || padding && s.Kind == pb.FileKind_FILE_KIND_PADDING {
+		if f.Requested.Contains(s.Index) || padding && s.Kind == kindPadding {
 			if !yield(s) {
 				return
 			}
@@ -52,7 +52,19 @@ func pathFailure(err error, next string) *pb.ErrorDetail {
 	return d
 }
 
-func checkPaths(f *Facts) *pb.ErrorDetail {
+// checkName asks whether the destination can hold a file of the source.
+func (f *Facts) checkName(path string, size uint64) error {
+	syntax := pathrule.Check
+	if f.WithTree && f.SourceTree.plain() {
+		syntax = pathrule.CheckSpelled
+	}
+	if err := cmp.Or(syntax(path), syntax(f.destinationPath(path))); err != nil {
+		return err
+	}
+	return pathrule.CheckTarget(f.destinationPath(path), size, f.profile())
+}
+
+func checkRoot(f *Facts) *pb.ErrorDetail {
 	dest := f.Destination
 	entry := root(f.TargetStorage, dest.GetContentRootId())
 	switch {
@@ -66,32 +78,31 @@ func checkPaths(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, "let the daemon write there, or choose another root",
 			fmt.Sprintf("daemon %s cannot write to content root %s", f.Target.Name, dest.GetContentRootId()), "root_id", dest.GetContentRootId())
 	}
-	if err := pathrule.CheckDir(dest.GetRelativeDir()); err != nil {
+	return nil
+}
+
+func checkPaths(f *Facts) *pb.ErrorDetail {
+	if d := checkRoot(f); d != nil {
+		return d
+	}
+	if err := pathrule.CheckDir(f.Destination.GetRelativeDir()); err != nil {
 		return pathFailure(err, "choose another directory")
 	}
 	const next = "leave the file out, or choose a target that can hold it"
 	var paths []string
 	var broken *pb.ErrorDetail
 	f.built(func(s *File) bool {
-		path := f.destinationPath(s.Path)
-		err := pathrule.Check(s.Path)
-		if err == nil {
-			err = pathrule.Check(path)
-		}
-		if err == nil {
-			err = pathrule.CheckTarget(path, 0, entry.GetProfile())
-		}
-		if err != nil {
+		if err := f.checkName(s.Path, 0); err != nil {
 			broken = pathFailure(err, next)
 			return false
 		}
-		paths = append(paths, path)
+		paths = append(paths, f.destinationPath(s.Path))
 		return true
 	})
 	if broken != nil {
 		return broken
 	}
-	if found := pathrule.Conflicts(paths, entry.GetProfile()); len(found) > 0 {
+	if found := pathrule.Conflicts(paths, f.profile()); len(found) > 0 {
 		return pathFailure(found[0], "leave one of them out, or choose a target that tells them apart")
 	}
 	return nil
@@ -127,7 +138,7 @@ func (f *Facts) gaps() []torrent.Gap {
 	spans := make([]torrent.PieceSpan, len(f.SourceTree.Files))
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]
-		spans[i] = torrent.PieceSpan{Bytes: s.Logical, First: s.First, Last: s.Last, Padding: s.Kind == pb.FileKind_FILE_KIND_PADDING,
+		spans[i] = torrent.PieceSpan{Bytes: s.Logical, First: s.First, Last: s.Last, Padding: s.Kind == kindPadding,
 			Requested: f.Requested.Contains(s.Index)}
 	}
 	return torrent.Coverage(spans, nil)
@@ -185,7 +196,7 @@ func (f *Facts) dropped(list []torrent.Gap, why string) (pb.PartfileMode, int, *
 func (f *Facts) neighboursComplete(list []torrent.Gap) bool {
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]
-		if s.Kind == pb.FileKind_FILE_KIND_PADDING || s.Logical == 0 || f.Requested.Contains(s.Index) || s.complete() {
+		if s.Kind == kindPadding || s.Logical == 0 || f.Requested.Contains(s.Index) || s.complete() {
 			continue
 		}
 		at, _ := slices.BinarySearchFunc(list, s.First, func(g torrent.Gap, piece uint32) int { return cmp.Compare(g.Piece, piece) })

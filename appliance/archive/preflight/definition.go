@@ -39,6 +39,16 @@ func draft(f *Facts) *pb.JobDefinition {
 		def.Eviction = &pb.EvictionBasis{TargetCommit: proto.CloneOf(f.Commit), MaxVerifyAge: durationpb.New(f.MaxVerifyAge),
 			AllowLibraryLinks: f.AllowLibraryLinks}
 	}
+	if f.WithTree {
+		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories}
+	}
+	if c := f.compared; c != nil {
+		def.Baseline.BackendHasResource, def.Baseline.TargetContentRevision = true, c.tree.Revision
+		if f.Refresh {
+			def.Tree.Refresh = &pb.Refresh{ResourceId: c.tree.Header.GetResource().GetResourceId(), ContentRevision: c.tree.Revision,
+				ShapeRevision: c.tree.Header.GetShapeRevision(), Retired: c.retired.Message()}
+		}
+	}
 	return def
 }
 
@@ -62,6 +72,8 @@ func required(f *Facts) []string {
 // envelopeRoom is what an envelope holds beside a definition: IDs, digests, a cursor and a reason.
 const envelopeRoom = 4 << 10
 
+func definitionLimit(p *Peer) uint64 { return uint64(p.Limits.GetMaxEnvelopeBytes()) * 9 / 10 }
+
 // checkDefinitionSize makes sure that the definition fits one envelope of every participant: 90 % of its limit, as JSON
 // (daemon protocol 2.7).
 func checkDefinitionSize(f *Facts, def *pb.JobDefinition) *pb.ErrorDetail {
@@ -73,7 +85,7 @@ func checkDefinitionSize(f *Facts, def *pb.JobDefinition) *pb.ErrorDetail {
 	}
 	size := uint64(len(b)) + envelopeRoom
 	for _, p := range []*Peer{&f.Source, &f.Target} {
-		limit := uint64(p.Limits.GetMaxEnvelopeBytes()) * 9 / 10
+		limit := definitionLimit(p)
 		if limit > 0 && size > limit {
 			return failure(pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED, "request fewer or more of the files, so that they form fewer ranges",
 				fmt.Sprintf("the definition of the job takes %d bytes, and daemon %s takes %d", size, p.Name, limit), "daemon", p.Name,

@@ -1,8 +1,7 @@
 package preflight
 
 import (
-	"cmp"
-	"fmt"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -50,87 +49,16 @@ type RouteFacts struct {
 	Why     string // why it is not
 }
 
-// File is one entry of a content tree, without what no check looks at: a tree of 200,000 files stays in tens of megabytes.
-type File struct {
-	Path        string
-	Logical     uint64
-	Allocated   uint64
-	Completed   uint64
-	Disk        uint64
-	Mtime       int64 // microseconds since 1970; 0: not known
-	Index       uint32
-	First, Last uint32 // pieces
-	Links       uint32
-	Kind        pb.FileKind
-	Present     pb.DiskPresence
-	Selected    bool
-	Sparse      bool
-}
-
-// fileOf keeps what checks look at.
-func fileOf(e *pb.FileEntry) File {
-	f := File{Path: e.GetPath(), Logical: e.GetLogicalBytes(), Allocated: e.GetAllocatedBytes(), Completed: e.GetCompletedBytes(),
-		Disk: e.GetDiskBytes(), Index: e.GetIndex(), First: e.GetFirstPiece(), Last: e.GetLastPiece(), Links: e.GetLinkCount(),
-		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse()}
-	if e.GetPadding() {
-		f.Kind = pb.FileKind_FILE_KIND_PADDING
-	}
-	if e.GetMtime() != nil {
-		f.Mtime = cmp.Or(e.GetMtime().AsTime().UnixMicro(), 1) // the start of 1970 is a known date
-	}
-	return f
-}
-
-// complete reports whether all bytes of the file are there and proven.
-func (f *File) complete() bool {
-	return f.Completed == f.Logical && (f.Logical == 0 || f.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME)
-}
-
-// footprint is what a copy of the file takes on disk: its data without holes where these survive.
-func (f *File) footprint(sparse bool) uint64 {
-	if sparse && f.Sparse {
-		return min(f.Allocated, f.Logical)
-	}
-	return f.Logical
-}
-
-// Tree is a content tree.
-type Tree struct {
-	Header   *pb.ContentTree // without files
-	Revision string
-	Files    []File // ascending by index
-}
-
-// find returns the file of an index.
-func (t *Tree) find(index uint32) (*File, bool) {
-	lo, hi := 0, len(t.Files)
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		if t.Files[mid].Index < index {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	if lo < len(t.Files) && t.Files[lo].Index == index {
-		return &t.Files[lo], true
-	}
-	return nil, false
-}
-
-// top is the name under which the content stands in its directory: the first component of its paths.
-func (t *Tree) top() string {
-	if len(t.Files) == 0 {
-		return ""
-	}
-	name, _, _ := strings.Cut(t.Files[0].Path, "/")
-	return name
-}
-
 // Holder is a job that holds a name which this one needs.
 type Holder struct {
 	Job  uuid.UUID
 	What string // the name, in words
+}
+
+// Eviction is a job that gives up, or has given up, a source for a copy.
+type Eviction struct {
+	Job    uuid.UUID
+	Active bool
 }
 
 // Facts are everything that checks look at.
@@ -149,34 +77,78 @@ type Facts struct {
 	// Occupant is another resource that stands at the destination's name, OccupantTree its tree; nil: there is none.
 	Occupant      *pb.ResourceSummary
 	OccupantTree  *Tree
+	Eviction      *Eviction // the latest one for the plain tree at the destination
 	SourceStorage []*pb.StorageEntry
 	TargetStorage []*pb.StorageEntry
 
+	Choice      Choice
 	Requested   archive.IndexSet
 	Destination *pb.Destination // TRANSFER and ADOPT
 	Policies    *pb.JobPolicies // complete
 	// ChoseStage and ChoseMaterialize: the operator named the methods, so all of them must be possible.
-	ChoseStage, ChoseMaterialize bool
-	AcceptDrop                   bool
+	ChoseStage, ChoseMaterialize  bool
+	AcceptDrop                    bool
+	LeaveOut, Refresh, EvictAfter bool
+	WithTree                      bool // the job gets a TreePlan
 
 	// PreviewedSource and PreviewedTarget are the content revisions of the preview that the job was started from;
 	// Previewed tells whether there was one.
 	Previewed                        bool
 	PreviewedSource, PreviewedTarget string
+	PreviewedShape, PreviewedPlan    string
+	Unattended                       bool // the eviction of a move, which has no preview
 
 	Parent            *pb.JobDefinition // EVICT
 	ParentID          string
 	Commit            *pb.CommitEvidence
 	MaxVerifyAge      time.Duration
 	AllowLibraryLinks bool
+
+	// Set by resolve.
+	leftOut        map[uint32]omission // by index at the source
+	allDirectories bool
+	directories    archive.IndexSet
+	compared       *comparison // nil: no plain tree stands at the destination
+}
+
+func (f *Facts) requestedFiles(yield func(*File) bool) {
+	for i := range f.SourceTree.Files {
+		if s := &f.SourceTree.Files[i]; f.Requested.Contains(s.Index) && !yield(s) {
+			return
+		}
+	}
+}
+
+// linked are the files of the delta that need no payload, for another name of theirs is present or carried.
+func (f *Facts) linked() archive.IndexSet {
+	if !f.WithTree || f.Operation != transfer {
+		return archive.IndexSet{}
+	}
+	present, have := f.present(), map[uint32]bool{}
+	for s := range f.requestedFiles {
+		if present.Contains(s.Index) {
+			have[s.LinkGroup] = true
+		}
+	}
+	var list []uint32
+	for s := range f.requestedFiles {
+		if s.LinkGroup != 0 && have[s.LinkGroup] && !present.Contains(s.Index) {
+			list = append(list, s.Index)
+		}
+		have[s.LinkGroup] = true
+	}
+	return archive.Indices(list...)
 }
 
 // delta are the requested files that the job has to bring.
 func (f *Facts) delta() archive.IndexSet { return f.Requested.Minus(f.present()) }
 
-// present are the requested files that the target is proven to have: of a resource of the same identity, complete, and at
-// the destination under the same name.
+// present are the requested files that the target is proven to have: complete, at the destination under the same name, and
+// with the same digest or of a resource of the same identity.
 func (f *Facts) present() archive.IndexSet {
+	if f.compared != nil {
+		return f.compared.present
+	}
 	if f.Operation != transfer || f.TargetTree == nil || f.TargetResource == nil ||
 		!archive.IdentityMatch(f.SourceTree.Header.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()) ||
 		!f.atDestination(f.TargetResource) {
@@ -260,10 +232,11 @@ func clip(s string) string {
 	return s[:cut] + "..."
 }
 
-// quote shows a path in a message.
+// quote shows a path in a message, spelled as everywhere else.
 func quote(path string) string {
+	more := ""
 	if len(path) > 200 {
-		return fmt.Sprintf("%q...", strings.ToValidUTF8(path[:200], ""))
+		path, more = strings.ToValidUTF8(path[:200], ""), "..."
 	}
-	return fmt.Sprintf("%q", path)
+	return strings.ReplaceAll(strconv.Quote(path), `\\x`, `\x`) + more
 }

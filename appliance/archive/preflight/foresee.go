@@ -37,7 +37,7 @@ func (f *Facts) starts() bool {
 func (f *Facts) unselected() *File {
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]
-		if s.Kind == pb.FileKind_FILE_KIND_REGULAR && (f.Operation == adopt && !s.Selected || f.Operation == transfer && !f.Requested.Contains(s.Index)) {
+		if s.Kind == kindRegular && (f.Operation == adopt && !s.Selected || f.Operation == transfer && !f.Requested.Contains(s.Index)) {
 			return s
 		}
 	}
@@ -70,7 +70,7 @@ func checkStart(f *Facts) *pb.ErrorDetail {
 		}
 		for i := range f.SourceTree.Files {
 			// Damage to a file that can be proven is left to VERIFY, which reads it anew.
-			if s := &f.SourceTree.Files[i]; s.Kind == pb.FileKind_FILE_KIND_REGULAR && s.Selected && !s.complete() && (gaps > 0 || !f.Requested.Contains(s.Index)) {
+			if s := &f.SourceTree.Files[i]; s.Kind == kindRegular && s.Selected && !s.complete() && (gaps > 0 || !f.Requested.Contains(s.Index)) {
 				return refuse(s, "is not complete")
 			}
 		}

@@ -27,6 +27,10 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 	case d != nil || err != nil:
 		return d, err
 	}
+	if def.GetTree() != nil && tree.plain() {
+		// The indices are the source's. That this fingerprint holds every released file was proven before the job began.
+		requested = archive.Span(0, uint32(max(requested.Count(), uint64(len(tree.Files)))))
+	}
 	d = stillKept(peer.Name, tree, kept.GetIdentity(), requested, revision)
 	if d == nil || d.GetDetails()["path"] != "" {
 		return d, nil
@@ -47,6 +51,9 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 func (p *Preflight) earlier(ctx context.Context, target uuid.UUID, def *pb.JobDefinition, revision string) (was *Tree, dates bool) {
 	if t, err := p.storedTree(ctx, target, def.GetEviction().GetTargetCommit().GetResource().GetResourceId()); err == nil && t.Revision == revision {
 		return t, true
+	}
+	if !archive.IdentityMatch(def.GetSource().GetIdentity(), def.GetEviction().GetTargetCommit().GetResource().GetIdentity()) {
+		return nil, false
 	}
 	source, _ := uuid.Parse(def.GetSource().GetClientId())
 	if t, err := p.storedTree(ctx, source, def.GetSource().GetResourceId()); err == nil && t.Revision == def.GetSourceContentRevision() {

@@ -2,6 +2,8 @@ package preflight
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -61,6 +63,7 @@ type Summary struct {
 	SharesBytes    bool     `json:"shares_bytes,omitempty"` // the files of both sides will be names of the same bytes, by hard links
 	Needs          []Need   `json:"needs,omitempty"`
 	Patterns       []string `json:"patterns,omitempty"` // by which files were chosen
+	ByIndex        bool     `json:"by_index,omitempty"` // they were chosen by index
 
 	Directories uint64          `json:"directories,omitempty"`
 	Symlinks    uint64          `json:"symlinks,omitempty"`   // of the requested ones
@@ -69,9 +72,10 @@ type Summary struct {
 	Refresh     *RefreshSummary `json:"refresh,omitempty"`
 }
 
-// plan lists what happens to every file, in the order of the tree. The checks have passed.
+// plan lists what happens to every file, in the order of the tree, and to the directories that have a change. The
+// checks have passed.
 func plan(f *Facts, yield func(PlannedFile) bool) {
-	present := f.present()
+	present, linked := f.present(), f.linked()
 	var made pb.MaterializeMethod
 	switch f.Operation {
 	case transfer:
@@ -79,56 +83,119 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 	case adopt:
 		made = pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT
 	}
-	occupied := map[string]bool{}
-	if f.OccupantTree != nil {
-		for i := range f.OccupantTree.Files {
-			occupied[f.OccupantTree.Files[i].Path] = true
-		}
+	var occupied map[string]*File
+	if f.OccupantTree != nil && f.compared == nil {
+		occupied = f.OccupantTree.byPath()
 	}
-	for i := range f.SourceTree.Files {
-		s := &f.SourceTree.Files[i]
-		p := PlannedFile{Index: s.Index, Path: s.Path, Logical: s.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT}
-		switch {
-		case s.Kind == pb.FileKind_FILE_KIND_PADDING:
-			if f.Operation != evict && f.synthesizes() {
-				p.Action, p.Method = pb.DeltaAction_DELTA_ACTION_SYNTHESIZE, pb.MaterializeMethod_MATERIALIZE_METHOD_SYNTHESIZED
-			}
-		case !f.Requested.Contains(s.Index):
-			if s.Kind == pb.FileKind_FILE_KIND_SYMLINK {
+	var next uint32
+	for s := range f.SourceTree.entries {
+		next = max(next, s.Index+1)
+		p := PlannedFile{Index: s.Index, Path: s.Path, Kind: s.Kind, Logical: s.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT}
+		if f.Refresh && f.takes(s) {
+			p.Change = f.compared.change(f, s)
+		}
+		switch o, omitted := f.leftOut[s.Index]; {
+		case omitted:
+			p.Change, p.Warning = LeftOut, o.why
+		case s.Kind == kindDirectory && p.Change == "":
+			continue
+		case s.Kind == kindDirectory && p.Change != Attributes, s.Kind == kindPadding && f.Operation != evict && f.synthesizes():
+			p.Action, p.Method = pb.DeltaAction_DELTA_ACTION_SYNTHESIZE, pb.MaterializeMethod_MATERIALIZE_METHOD_SYNTHESIZED
+		case s.Kind == kindUncarried:
+			p.Warning = s.Note
+		case !f.takes(s):
+			if s.Kind == kindSymlink && !f.WithTree {
 				p.Warning = "symbolic links are not copied"
 			}
-		case f.Operation != transfer || present.Contains(s.Index):
+		case f.Operation != transfer || present.Contains(s.Index) || s.Kind == kindDirectory:
 			p.Action, p.Method = pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET, pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT
 			if f.Operation == evict {
 				p.Method = 0
 			}
+			if p.Change == Attributes {
+				p.Warning = f.modeWarning(s)
+			}
 		default:
-			p.Action, p.Method = pb.DeltaAction_DELTA_ACTION_TRANSFER, made
-			p.Warning = f.fileWarning(s, occupied[s.Path])
+			p.Action, p.Method = pb.DeltaAction_DELTA_ACTION_TRANSFER, f.fileMethod(s, made, linked.Contains(s.Index))
+			p.Warning = f.fileWarning(s, occupied[s.Path] != nil)
 		}
 		if !yield(p) {
 			return
 		}
 	}
+	for i := 0; f.Refresh && i < len(f.compared.gone); i++ {
+		t := f.compared.gone[i]
+		if !yield(PlannedFile{Index: next + uint32(i), Path: t.Path, Kind: t.Kind, Logical: t.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT, Change: Gone}) {
+			return
+		}
+	}
+}
+
+// fileMethod is how a file of the delta is made at the target; usual is the method for payloads.
+func (f *Facts) fileMethod(s *File, usual pb.MaterializeMethod, linked bool) pb.MaterializeMethod {
+	switch {
+	case s.Kind == kindSymlink:
+		return pb.MaterializeMethod_MATERIALIZE_METHOD_SYNTHESIZED
+	case !linked:
+		return usual
+	case f.profile().GetSupportsHardlink():
+		return pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK
+	}
+	return pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE
 }
 
 func (f *Facts) fileWarning(s *File, occupied bool) string {
+	list := []string{s.Note, f.modeWarning(s)}
+	if f.compared != nil {
+		list = append(list, f.compared.again[s.Index])
+	}
 	switch {
 	case occupied:
-		return "a file of this name and size is there already; it is used if its digest is the same"
+		list = append(list, "a file of this name and size is there already; it is used if its digest is the same")
 	case s.Sparse && !f.sparseKept(f.contentRoot()):
-		return fmt.Sprintf("it has holes, and takes all of its %s at the target", archive.SizeText(s.Logical))
+		list = append(list, fmt.Sprintf("it has holes, and takes all of its %s at the target", archive.SizeText(s.Logical)))
 	}
-	return ""
+	return strings.Join(slices.DeleteFunc(list, func(text string) bool { return text == "" }), "; ")
+}
+
+// summarizeRefresh adds the changes up.
+func summarizeRefresh(f *Facts) *RefreshSummary {
+	r := &RefreshSummary{}
+	plan(f, func(p PlannedFile) bool {
+		switch p.Change {
+		case Added:
+			r.New++
+			r.NewBytes += p.Logical
+		case Changed:
+			r.Changed++
+			r.ChangedBytes += p.Logical
+			r.TrashBytes += f.compared.at[p.Path].Logical
+		case Gone:
+			r.Gone++
+			r.GoneBytes += p.Logical
+			r.TrashBytes += p.Logical
+		case Attributes:
+			r.Attributes++
+		}
+		return true
+	})
+	return r
 }
 
 // summarize adds the plan up.
 func summarize(f *Facts) Summary {
-	s := Summary{Files: len(f.SourceTree.Files), Requested: f.Requested.Count()}
-	present := f.present()
+	present, linked := f.present(), f.linked()
+	s := Summary{Files: len(f.SourceTree.Files), Requested: f.Requested.Count(), ByIndex: f.Choice.ByIndex, Directories: f.directories.Count(),
+		HardLinks: linked.Count(), LeftOut: uint64(len(f.leftOut))}
 	plan(f, func(p PlannedFile) bool {
+		if _, file := f.SourceTree.find(p.Index); !file {
+			return false // the files come first
+		}
 		if f.Requested.Contains(p.Index) {
 			s.RequestedBytes += p.Logical
+			if p.Kind == kindSymlink {
+				s.Symlinks++
+			}
 		}
 		if present.Contains(p.Index) {
 			s.Present++
@@ -137,7 +204,9 @@ func summarize(f *Facts) Summary {
 		switch p.Action {
 		case pb.DeltaAction_DELTA_ACTION_TRANSFER:
 			s.Transfer++
-			s.TransferBytes += p.Logical
+			if !linked.Contains(p.Index) {
+				s.TransferBytes += p.Logical
+			}
 		case pb.DeltaAction_DELTA_ACTION_SYNTHESIZE:
 			s.Synthesized++
 		case pb.DeltaAction_DELTA_ACTION_OMIT:
@@ -145,6 +214,9 @@ func summarize(f *Facts) Summary {
 		}
 		return true
 	})
+	if f.Refresh {
+		s.Refresh = summarizeRefresh(f)
+	}
 	if f.Operation == transfer {
 		s.Needs = append(f.sourceNeeds(), f.targetNeeds()...)
 		s.StageMethod, s.Materialize = methodText(f.stageMethod()), methodText(f.materializeMethod())
@@ -176,12 +248,16 @@ func trimPrefix(s, prefix string) string {
 func warnings(f *Facts) []string {
 	out := []string{}
 	add := func(format string, args ...any) { out = append(out, clip(fmt.Sprintf(format, args...))) }
-	if n := countFiles(f.SourceTree, func(s *File) bool { return s.Kind == pb.FileKind_FILE_KIND_SYMLINK }); n > 0 && f.Operation != evict {
+	for _, text := range losses(f) {
+		add("%s", text)
+	}
+	unasked := func(s *File) bool { return !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} }
+	if n := countFiles(f.SourceTree, func(s *File) bool { return s.Kind == kindSymlink && unasked(s) }); n > 0 && f.Operation != evict {
 		add("%d symbolic links are left out", n)
 	}
 	if n := countFiles(f.SourceTree, func(s *File) bool {
-		return s.Kind == pb.FileKind_FILE_KIND_REGULAR && s.Selected && !f.Requested.Contains(s.Index)
-	}); n > 0 {
+		return s.Kind == kindRegular && s.Selected && unasked(s)
+	}); n > 0 && (f.Operation != evict || !f.byDigest()) {
 		add("%d files that are selected at daemon %s are not requested", n, f.Source.Name)
 	}
 	if h := f.SourceTree.Header; h.GetFilesBesideCount() > 0 {
@@ -204,7 +280,10 @@ func warnings(f *Facts) []string {
 		if sparse := countFiles(f.SourceTree, func(s *File) bool { return s.Sparse && f.Requested.Contains(s.Index) }); sparse > 0 && !f.sparseKept(f.contentRoot()) {
 			add("%d files have holes, which the target does not keep", sparse)
 		}
-		if f.OccupantTree != nil {
+		if f.OccupantTree != nil && f.compared != nil && !f.Refresh {
+			add("the name %s is taken at daemon %s; what is missing there is added, and nothing is written over", quote(f.SourceTree.top()), f.Target.Name)
+		}
+		if f.OccupantTree != nil && f.compared == nil {
 			add("the name %s is taken at daemon %s; files of the same size are compared, and nothing is written over", quote(f.SourceTree.top()), f.Target.Name)
 		}
 		if f.SourceTree.Header.GetTorrent() != nil && !f.SourceTree.Header.GetMetainfoAvailable() {
@@ -222,7 +301,7 @@ func warnings(f *Facts) []string {
 		}
 	}
 	if f.Operation == evict {
-		if n := countFiles(f.SourceTree, func(s *File) bool { return s.Links > 1 }); n > 0 {
+		if n := len(f.libraryLinks()); n > 0 {
 			add("%d files have other names, which stay", n)
 		}
 		if f.Commit.GetContentRevision() != "" && f.TargetTree != nil && f.Commit.GetContentRevision() != f.TargetTree.Revision {

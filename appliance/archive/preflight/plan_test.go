@@ -163,12 +163,12 @@ func TestChooseFiles(t *testing.T) {
 		{[]string{"a/*.mkv", "x/*"}, archive.IndexSet{}, `"x/*" fits no file`},
 		{[]string{".pad/*"}, archive.IndexSet{}, "fits no file"},
 	} {
-		got, d := choose(tree, nil, test.patterns)
+		got, d := choose(tree, nil, test.patterns, false)
 		if !got.Equal(test.want) || (d == nil) != (test.fails == "") || !strings.Contains(d.GetMessage(), test.fails) {
 			t.Errorf("%q: %v, %v", test.patterns, got.Message(), d)
 		}
 	}
-	if got, d := choose(tree, archive.Indices(3).Message(), nil); d != nil || !got.Equal(archive.Indices(3)) {
+	if got, d := choose(tree, archive.Indices(3).Message(), nil, false); d != nil || !got.Equal(archive.Indices(3)) {
 		t.Errorf("named: %v, %v", got, d)
 	}
 	// A pattern of many "**" costs no more than the product of both lengths.

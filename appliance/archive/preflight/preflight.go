@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -244,16 +245,24 @@ func (p *Preflight) make(ctx context.Context, t task) error {
 		detail = failure(pb.ErrorCode_ERROR_CODE_INTERNAL, "try again", "the preview could not be made: "+fault.Message(err))
 	}
 	var def *pb.JobDefinition
-	if detail == nil {
+	if hasPlan(detail) {
 		def = draft(f)
-		if detail = checkDefinitionSize(f, def); detail == nil {
-			if err := p.storeFiles(ctx, t.no, f); err != nil {
-				return err
-			}
-		}
+		detail = cmp.Or(checkDefinitionSize(f, def), detail)
 	}
-	return p.finish(ctx, t, f, def, detail)
+	var stated Preview
+	if hasPlan(detail) {
+		if err := p.storeFiles(ctx, t.no, f); err != nil {
+			return err
+		}
+		stated.Summary, stated.Warnings, stated.PlanSHA256 = summarize(f), warnings(f), planDigest(f)
+	}
+	stated.Summary.Patterns = t.o.patterns
+	stated.SourceRev, stated.TargetRev = f.revisions()
+	return p.finish(ctx, t, &stated, def, detail)
 }
+
+// hasPlan reports whether a preview has a plan to show: it passed, or lacks only consent.
+func hasPlan(d *pb.ErrorDetail) bool { return d == nil || d.GetDetails()[consentKey] != "" }
 
 // storeFiles stores the plan in slices, so that a plan of 200,000 files keeps nobody waiting.
 func (p *Preflight) storeFiles(ctx context.Context, no int64, f *Facts) (err error) {
@@ -273,20 +282,19 @@ func (p *Preflight) storeFiles(ctx context.Context, no int64, f *Facts) (err err
 	return err
 }
 
-func (p *Preflight) finish(ctx context.Context, t task, f *Facts, def *pb.JobDefinition, detail *pb.ErrorDetail) error {
+func (p *Preflight) finish(ctx context.Context, t task, stated *Preview, def *pb.JobDefinition, detail *pb.ErrorDetail) error {
 	return p.store.Update(ctx, "preview ends", func(tx Tx) error {
 		v, ok, err := tx.PreviewByNo(t.no)
 		if err != nil || !ok || v.State != Running {
 			return err
 		}
 		v.FinishedAt = tx.Now()
-		v.SourceRev, v.TargetRev = f.revisions()
+		v.SourceRev, v.TargetRev, v.PlanSHA256 = stated.SourceRev, stated.TargetRev, stated.PlanSHA256
+		v.Summary, v.Warnings = stated.Summary, stated.Warnings
 		if detail != nil {
 			v.State, v.Error = Failed, detail
 		} else {
-			v.State, v.Draft, v.Warnings = Passed, def, warnings(f)
-			v.Summary = summarize(f)
-			v.Summary.Patterns = t.o.patterns
+			v.State, v.Draft = Passed, def
 			req := t.o.request
 			req.Requested, req.Destination = def.GetRequested(), def.GetDestination()
 			text, err := json.Marshal(req)

@@ -292,7 +292,7 @@ func (d *daemon) answer(c *pb.Command) []*pb.InventoryChunk {
 // chunks splits a tree as a daemon would.
 func (d *daemon) chunks(chunk func() *pb.InventoryChunk, t *pb.ContentTree) (out []*pb.InventoryChunk) {
 	header := proto.CloneOf(&pb.ContentTree{Resource: t.Resource, ContentRevision: t.ContentRevision, Torrent: t.Torrent, Partfile: t.Partfile,
-		BackendState: t.BackendState, SharedWith: t.SharedWith, MetainfoAvailable: t.MetainfoAvailable})
+		BackendState: t.BackendState, SharedWith: t.SharedWith, MetainfoAvailable: t.MetainfoAvailable, ShapeRevision: t.ShapeRevision})
 	for at := 0; at == 0 || at < len(t.Files); at += 500 {
 		c := chunk()
 		part := &pb.ContentTreePart{Header: header, ContentRevision: t.ContentRevision, Files: t.Files[at:min(at+500, len(t.Files))]}

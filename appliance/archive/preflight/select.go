@@ -1,12 +1,16 @@
 package preflight
 
 import (
+	"encoding/hex"
 	"fmt"
 	"path"
+	"regexp"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/pathrule"
 	"signalbox/appliance/fault"
 )
 
@@ -68,10 +72,42 @@ func fits(pattern, name []string) bool {
 	return matches(pattern, name) || len(name) > 1 && matches(pattern, name[1:])
 }
 
+// Choice is how the operator chose files. The zero value takes everything.
+type Choice struct {
+	ByIndex  bool
+	patterns [][]string
+}
+
+func (c Choice) everything() bool { return !c.ByIndex && len(c.patterns) == 0 }
+
+// covers reports whether the operator meant a path that cannot be requested.
+func (c Choice) covers(path string) bool {
+	name := splitName(path)
+	return c.everything() || slices.ContainsFunc(c.patterns, func(p []string) bool { return fits(p, name) })
+}
+
+func splitName(spelled string) []string { return strings.Split(pathrule.Raw(spelled), "/") }
+
+var escape = regexp.MustCompile(`\\x[0-9a-f]{2}|\\.`)
+
+// splitPatterns splits patterns at slashes. In them as in a path, \xNN stands for one byte.
+func splitPatterns(patterns []string) [][]string {
+	split := make([][]string, len(patterns))
+	for i, p := range patterns {
+		split[i] = strings.Split(escape.ReplaceAllStringFunc(p, func(e string) string {
+			if b, _ := hex.DecodeString(e[2:]); len(b) == 1 {
+				return `\` + string(b)
+			}
+			return e
+		}), "/")
+	}
+	return split
+}
+
 // choose resolves what is requested: the set that was named, the files that fit a pattern, or every selected file. Padding
-// and symbolic links are never among the files that a pattern or the default chooses. A pattern that fits no file is an
-// error: it was meant to.
-func choose(t *Tree, named *pb.IndexSet, patterns []string) (archive.IndexSet, *pb.ErrorDetail) {
+// is never among the files that a pattern or the default chooses, and symbolic links only with links. A pattern that fits no
+// file is an error: it was meant to.
+func choose(t *Tree, named *pb.IndexSet, patterns []string, links bool) (archive.IndexSet, *pb.ErrorDetail) {
 	if named != nil {
 		set, err := archive.ReadIndexSet("requested", named)
 		if err != nil {
@@ -79,27 +115,23 @@ func choose(t *Tree, named *pb.IndexSet, patterns []string) (archive.IndexSet, *
 		}
 		return set, nil
 	}
-	split := make([][]string, len(patterns))
-	used := make([]bool, len(patterns))
-	for i, p := range patterns {
-		split[i] = strings.Split(p, "/")
-	}
+	split, used := splitPatterns(patterns), make([]bool, len(patterns))
 	var list []uint32
-	for i := range t.Files {
-		f := &t.Files[i]
-		if f.Kind != pb.FileKind_FILE_KIND_REGULAR {
+	for f := range t.entries {
+		link := links && f.Kind == kindSymlink && f.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME
+		if f.Kind != kindRegular && f.Kind != kindUncarried && !link {
 			continue
 		}
 		want := len(patterns) == 0 && f.Selected
 		if len(patterns) > 0 {
-			name := strings.Split(f.Path, "/")
+			name := splitName(f.Path)
 			for j := range split {
 				if fits(split[j], name) {
 					want, used[j] = true, true
 				}
 			}
 		}
-		if want {
+		if want && f.Kind != kindUncarried {
 			list = append(list, f.Index)
 		}
 	}

@@ -28,7 +28,8 @@ func (f *Facts) sparseKept(e *pb.StorageEntry) bool {
 // links, carried by hard links where outbox and receive root are on one file system, and not copied into their place. No
 // message says whether roots of two daemons are on one file system; the same size with the same room left does.
 func (f *Facts) sharesBytes() bool {
-	if f.Operation != transfer || f.stageMethod() != pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK || f.delta().Count() == 0 {
+	if f.Operation != transfer || f.stageMethod() != pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK || f.delta().Empty() ||
+		f.Route.Message.GetKind() != pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY {
 		return false
 	}
 	switch f.materializeMethod() {
@@ -41,10 +42,14 @@ func (f *Facts) sharesBytes() bool {
 	return from.GetTotalBytes() != 0 && from.GetTotalBytes() == to.GetTotalBytes() && apart <= max(from.GetTotalBytes()/1000, 64<<20)
 }
 
-// deltaBytes is what the files to bring take below the root.
+// deltaBytes is what the files to bring take below the root, each inode once.
 func (f *Facts) deltaBytes(e *pb.StorageEntry) uint64 {
+	return f.bytesOf(f.delta().Minus(f.linked()), e)
+}
+
+func (f *Facts) bytesOf(files archive.IndexSet, e *pb.StorageEntry) uint64 {
 	var sum uint64
-	for index := range f.delta().All() {
+	for index := range files.All() {
 		if s, ok := f.SourceTree.find(index); ok {
 			sum += s.footprint(f.sparseKept(e))
 		}
@@ -119,6 +124,9 @@ func (f *Facts) targetNeeds() []Need {
 	second := Need{Daemon: f.Target.Name, RootID: content.GetRootId(), Kind: "content", KeepFree: keep, FreeBytes: content.GetFreeBytes()}
 	if copies(f.materializeMethod()) {
 		second.Bytes = f.deltaBytes(content)
+	}
+	if !content.GetProfile().GetSupportsHardlink() {
+		second.Bytes += f.bytesOf(f.linked(), content)
 	}
 	if !sameFilesystem(receive, content) {
 		return []Need{first, second}

@@ -51,6 +51,8 @@ type ReadTx interface {
 	PreflightPeer(id uuid.UUID, jobNo int64) (Peer, bool, error)
 	// PreflightHolder finds an active job other than jobNo that holds one of the names at a daemon.
 	PreflightHolder(names []Name, jobNo int64) (Holder, bool, error)
+	// PreflightEviction finds the latest EVICT that rests on a resource of a daemon, or has given up its source for it.
+	PreflightEviction(daemonNo int64, resourceID string) (Eviction, bool, error)
 	// PreflightParent reads the definition and the commit of a completed job.
 	PreflightParent(id uuid.UUID) (def *pb.JobDefinition, commit *pb.CommitEvidence, ok bool, err error)
 

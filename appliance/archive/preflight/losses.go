@@ -1,0 +1,124 @@
+package preflight
+
+import (
+	"fmt"
+	"slices"
+)
+
+// tally gathers entries under what is to be said of them.
+type tally []remark
+
+type remark struct {
+	text  string
+	count int
+	paths []string // the first ones
+}
+
+func (t *tally) add(s *File, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	i := slices.IndexFunc(*t, func(r remark) bool { return r.text == text })
+	if i < 0 {
+		i, *t = len(*t), append(*t, remark{text: text})
+	}
+	r := &(*t)[i]
+	if r.count++; r.count <= 5 {
+		r.paths = append(r.paths, s.Path)
+	}
+}
+
+// losses tells where the result of a job will differ from its source.
+func losses(f *Facts) (out []string) {
+	if old := f.outdated(); old != nil && f.Operation == transfer && f.SourceTree.plain() {
+		out = append(out, fmt.Sprintf("daemon %s is too old to keep empty directories, links, modes, owners and the times of directories; "+
+			"upgrade it to keep them", old.Name))
+	}
+	if !f.WithTree {
+		return out
+	}
+	if first, text := f.omissions(); first != nil {
+		out = append(out, fmt.Sprintf("%s will be left out and stay at daemon %s: %s", entryCount(len(f.leftOut)), f.Source.Name, text))
+	}
+	var t tally
+	present, linked := f.present(), f.linked()
+	for s := range f.SourceTree.entries {
+		switch _, omitted := f.leftOut[s.Index]; {
+		case omitted:
+		case s.Kind == kindUncarried:
+			t.add(s, "what cannot be carried is no part of the job and stays at daemon %s", f.Source.Name)
+		case f.Operation == evict && !f.takes(s) && s.Kind != kindPadding && f.SourceTree.plain():
+			t.add(s, "what is not requested stays at daemon %s", f.Source.Name)
+		case f.Operation != transfer || !f.takes(s):
+		case !f.Refresh && f.compared != nil && f.compared.has(s):
+			if s.Kind != kindDirectory && f.attributesDiffer(s, f.compared.at[s.Path]) {
+				t.add(s, "files that are there already keep their own mode, owner and time until a refresh")
+			}
+		case f.Refresh || !present.Contains(s.Index):
+			t.addLosses(f, s, linked.Contains(s.Index))
+		}
+	}
+	t.addClosed(f)
+	for _, r := range t {
+		out = append(out, fmt.Sprintf("%s (%s): %s", r.text, entryCount(r.count), some(r.paths, r.count)))
+	}
+	switch e := f.Eviction; {
+	case e == nil:
+	case e.Active && !f.delta().Empty():
+		out = append(out, fmt.Sprintf("job %s rests on the copy at daemon %s as it is now: once files are added, it will not empty its trash "+
+			"and will wait for a person", e.Job, f.Target.Name))
+	case !f.compared.retired.Empty():
+		out = append(out, fmt.Sprintf("job %s has moved files to this copy, so what is gone or changed may exist nowhere else; it stays in the "+
+			"trash of daemon %s. A copy adds new files and takes none away", e.Job, f.Target.Name))
+	}
+	return out
+}
+
+// addClosed notes the directories that a step may find closed. It is no refusal: an access control list may open them.
+func (t *tally) addClosed(f *Facts) {
+	const text = "daemon %s may be unable to write into directories of another user, which would stop the job"
+	for d := range f.SourceTree.directories {
+		if (f.Operation == evict || f.EvictAfter) && f.takes(d) && d.closedTo(f.sourceRoot().GetPublishing()) {
+			t.add(d, text, f.Source.Name)
+		}
+		if c := f.compared; c != nil && f.takes(d) && c.has(d) && c.at[d.Path].closedTo(f.contentRoot().GetPublishing()) {
+			t.add(d, text, f.Target.Name)
+		}
+	}
+}
+
+// addLosses notes what an entry loses on its way to the target.
+func (t *tally) addLosses(f *Facts, s *File, linked bool) {
+	target, p := f.Target.Name, f.contentRoot().GetPublishing()
+	if s.LeadsOut {
+		t.add(s, "symbolic links that lead out of the content are copied as links, without what they lead to")
+	}
+	if linked && !f.profile().GetSupportsHardlink() {
+		t.add(s, "the file system of daemon %s has no hard links, so further names of a file become copies", target)
+	}
+	if p != nil && !p.GetKeepsModes() {
+		t.add(s, "the file system of daemon %s keeps neither modes nor owners", target)
+	}
+	o, setting := f.published(s)
+	if !o.known {
+		return
+	}
+	was := s.Ownership
+	if setting != "" && o.mode != was.mode {
+		t.add(s, "%s of daemon %s changes the mode to %04o", setting, target, o.mode)
+	}
+	if setting == "" && was.mode&^o.mode != 0 {
+		t.add(s, "set-ID bits are dropped where owner or group cannot be kept")
+	}
+	if setting == "" && o.mode&^was.mode != 0 {
+		t.add(s, "the owner gets the right to read, which daemon %s needs", target)
+	}
+	if o.uid != was.uid {
+		t.add(s, "daemon %s may not give files to other users, so the owner becomes user %d", target, o.uid)
+	}
+	switch {
+	case o.gid == was.gid:
+	case p.GetFixedGroup():
+		t.add(s, "publish.group of daemon %s changes the group to %d", target, o.gid)
+	default:
+		t.add(s, "daemon %s may give files only to its own groups, so the group becomes %d", target, o.gid)
+	}
+}

@@ -1,0 +1,179 @@
+package preflight
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"strings"
+
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+const (
+	kindRegular   = pb.FileKind_FILE_KIND_REGULAR
+	kindPadding   = pb.FileKind_FILE_KIND_PADDING
+	kindSymlink   = pb.FileKind_FILE_KIND_SYMLINK
+	kindDirectory = pb.FileKind_FILE_KIND_DIRECTORY
+	kindUncarried = pb.FileKind_FILE_KIND_UNCARRIED
+)
+
+// File is one entry of a content tree, without what no check looks at: a tree of 200,000 files stays in tens of megabytes.
+type File struct {
+	Path        string
+	Logical     uint64
+	Allocated   uint64
+	Completed   uint64
+	Disk        uint64
+	Mtime       int64 // microseconds since 1970; 0: not known
+	Index       uint32
+	First, Last uint32 // pieces
+	Links       uint32
+	Kind        pb.FileKind
+	Present     pb.DiskPresence
+	Selected    bool
+	Sparse      bool
+
+	// Told by daemons with archive.CapTree.
+	LeadsOut  bool // a symbolic link that leaves its tree
+	LinkGroup uint32
+	Ownership ownership
+	SHA256    [32]byte // zero: not known
+	LinkText  string
+	Note      string
+}
+
+// fileOf keeps what checks look at.
+func fileOf(e *pb.FileEntry) File {
+	f := File{Path: e.GetPath(), Logical: e.GetLogicalBytes(), Allocated: e.GetAllocatedBytes(), Completed: e.GetCompletedBytes(),
+		Disk: e.GetDiskBytes(), Index: e.GetIndex(), First: e.GetFirstPiece(), Last: e.GetLastPiece(), Links: e.GetLinkCount(),
+		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(),
+		LinkGroup: e.GetLinkGroup(), LinkText: e.GetLinkText(), Note: e.GetNote(), LeadsOut: e.GetLinkText() != "" && e.GetSymlinkTarget() == ""}
+	if sum, err := hex.DecodeString(e.GetSha256()); err == nil {
+		copy(f.SHA256[:], sum)
+	}
+	if o := e.GetOwnership(); o != nil {
+		f.Ownership = ownership{o.GetMode(), o.GetUid(), o.GetGid(), true}
+	}
+	if e.GetPadding() {
+		f.Kind = kindPadding
+	}
+	if e.GetMtime() != nil {
+		f.Mtime = cmp.Or(e.GetMtime().AsTime().UnixMicro(), 1) // the start of 1970 is a known date
+	}
+	return f
+}
+
+// complete reports whether all bytes of the file are there and proven.
+func (f *File) complete() bool {
+	return f.Completed == f.Logical && (f.Logical == 0 || f.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME)
+}
+
+// footprint is what a copy of the file takes on disk: its data without holes where these survive.
+func (f *File) footprint(sparse bool) uint64 {
+	if sparse && f.Sparse {
+		return min(f.Allocated, f.Logical)
+	}
+	return f.Logical
+}
+
+// other reports whether the entry is one of Tree.Others.
+func (f *File) other() bool { return f.Kind == kindDirectory || f.Kind == kindUncarried }
+
+// inode is equal for the names of one file in a tree, and never 0.
+func (f *File) inode() uint64 { return cmp.Or(uint64(f.LinkGroup), 1<<32|uint64(f.Index)) }
+
+// outsideNames is how many names a file has beyond those that are counted for its link group.
+func (f *File) outsideNames(counted map[uint32]uint32) uint32 {
+	inside := uint32(1)
+	if f.LinkGroup != 0 {
+		inside = counted[f.LinkGroup]
+	}
+	return f.Links - min(f.Links, inside)
+}
+
+func (f *File) describe() string {
+	switch f.Kind {
+	case kindSymlink:
+		return "a symbolic link to " + quote(f.LinkText)
+	case kindDirectory:
+		return "a directory"
+	case kindUncarried:
+		return "something that cannot be compared (" + f.Note + ")"
+	}
+	return fmt.Sprintf("%d bytes of %s", max(f.Disk, f.Logical), dateText(f.Mtime))
+}
+
+// Tree is a content tree.
+type Tree struct {
+	Header   *pb.ContentTree // without files
+	Revision string
+	Files    []File // ascending by index
+	Others   []File // directories and what cannot be carried, with the indices that follow
+}
+
+// find returns the file of an index.
+func (t *Tree) find(index uint32) (*File, bool) {
+	lo, hi := 0, len(t.Files)
+	for lo < hi {
+		mid := int(uint(lo+hi) >> 1)
+		if t.Files[mid].Index < index {
+			lo = mid + 1
+		} else {
+			hi = mid
+		}
+	}
+	if lo < len(t.Files) && t.Files[lo].Index == index {
+		return &t.Files[lo], true
+	}
+	return nil, false
+}
+
+// top is the name under which the content stands in its directory: the first component of its paths.
+func (t *Tree) top() string {
+	for f := range t.entries {
+		name, _, _ := strings.Cut(f.Path, "/")
+		return name
+	}
+	return ""
+}
+
+// plain reports whether there is a tree, and it is of no torrent.
+func (t *Tree) plain() bool {
+	return t != nil && t.Header.GetTorrent() == nil && t.Header.GetResource().GetIdentity().GetTreeFingerprint() != ""
+}
+
+// add appends an entry as a daemon told it.
+func (t *Tree) add(e *pb.FileEntry) {
+	if f := fileOf(e); f.other() {
+		t.Others = append(t.Others, f)
+	} else {
+		t.Files = append(t.Files, f)
+	}
+}
+
+// entries yields the files, then the others.
+func (t *Tree) entries(yield func(*File) bool) {
+	for _, list := range [][]File{t.Files, t.Others} {
+		for i := range list {
+			if !yield(&list[i]) {
+				return
+			}
+		}
+	}
+}
+
+func (t *Tree) directories(yield func(*File) bool) {
+	for i := range t.Others {
+		if d := &t.Others[i]; d.Kind == kindDirectory && !yield(d) {
+			return
+		}
+	}
+}
+
+func (t *Tree) byPath() map[string]*File {
+	at := make(map[string]*File, len(t.Files)+len(t.Others))
+	for f := range t.entries {
+		at[f.Path] = f
+	}
+	return at
+}

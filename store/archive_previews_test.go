@@ -1,0 +1,36 @@
+package store_test
+
+import (
+	"slices"
+	"testing"
+
+	"signalbox/appliance/archive/preflight"
+	"signalbox/store"
+	"signalbox/store/storetest"
+)
+
+func TestUpgradeKeepsPreviews(t *testing.T) {
+	t.Parallel()
+	old := storetest.Open(t, atSchema7(t))
+	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
+		_, err := tx.Exec(`INSERT INTO archive_previews (id, operation, request, state, created_at) VALUES (randomblob(16), 1, '{}', 'passed', 1)`)
+		if err == nil {
+			_, err = tx.Exec(`INSERT INTO archive_preview_files VALUES (1, 0, 'a', 1, 2, 3, 'holes')`)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if err := storetest.Reopen(t, old).View(t.Context(), func(tx *store.ReadTx) error {
+		if v, _, err := tx.PreviewByNo(1); err != nil || v.State != preflight.Passed {
+			t.Errorf("%+v, %v", v, err)
+		}
+		files, err := tx.PreviewFiles(1, -1, 10)
+		if !slices.Equal(files, []preflight.PlannedFile{{Path: "a", Action: 1, Method: 2, Logical: 3, Warning: "holes"}}) {
+			t.Errorf("%+v", files)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
