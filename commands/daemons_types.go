@@ -93,6 +93,9 @@ type resourceRow struct {
 	SelectedBytes          uint64          `json:"selected_bytes"`
 	CompletedSelectedBytes uint64          `json:"completed_selected_bytes"`
 	FileCount              int64           `json:"file_count"`
+	UncarriedCount         int64           `json:"uncarried_count"`
+	NotedCount             int64           `json:"noted_count"`
+	Problem                *string         `json:"problem"`
 	BackendState           string          `json:"backend_state"`
 	Root                   string          `json:"root"`
 	RelativeDir            string          `json:"relative_dir"`
@@ -119,15 +122,16 @@ type treeDoc struct {
 }
 
 type treeEntry struct {
-	Index          int64  `json:"index"`
-	Path           string `json:"path"`
-	Kind           string `json:"kind"`
-	LogicalBytes   uint64 `json:"logical_bytes"`
-	AllocatedBytes uint64 `json:"allocated_bytes"`
-	CompletedBytes uint64 `json:"completed_bytes"`
-	Selected       bool   `json:"selected"`
-	Sparse         bool   `json:"sparse"`
-	Present        string `json:"present"`
+	Index          int64   `json:"index"`
+	Path           string  `json:"path"`
+	Kind           string  `json:"kind"`
+	LogicalBytes   uint64  `json:"logical_bytes"`
+	AllocatedBytes uint64  `json:"allocated_bytes"`
+	CompletedBytes uint64  `json:"completed_bytes"`
+	Selected       bool    `json:"selected"`
+	Sparse         bool    `json:"sparse"`
+	Present        string  `json:"present"`
+	Note           *string `json:"note"`
 }
 
 type queryAnswer struct {

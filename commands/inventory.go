@@ -2,16 +2,11 @@ package commands
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"signalbox/appliance/fault"
 )
 
 func newInventoryCommand(opts *options) *cobra.Command {
@@ -120,6 +115,9 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 			if err := opts.out.table([]string{"NAME", "SIZE", "COMPLETE", "FILES", "STATE", "ROOT", "ID"}, table); err != nil {
 				return err
 			}
+			for _, r := range rows {
+				opts.remark(daemon, &r.V)
+			}
 			if next != nil {
 				opts.out.say("there are more; --limit shows more at once")
 			}
@@ -137,6 +135,18 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 	f.addCursor(cmd, "go on after this cursor of an earlier list")
 	cmd.Flags().BoolVar(&absent, "absent", false, "include those that are no longer there")
 	return cmd
+}
+
+// remark says what is wrong or odd about a resource.
+func (o *options) remark(daemon idName, r *resourceRow) {
+	switch {
+	case r.Absent:
+	case r.Problem != nil:
+		o.out.say("%s: %s", oneLine(r.Name), oneLine(*r.Problem))
+	case r.NotedCount > 0:
+		o.out.say("%s has odd entries (%d, of which %d cannot be carried): `signalbox inventory tree %s %s --entries noted --refresh` names them",
+			oneLine(r.Name), r.NotedCount, r.UncarriedCount, shellQuote(oneLine(daemon.Name)), shellQuote(oneLine(r.Name)))
+	}
 }
 
 // resourceView tells how fresh a daemon's list of resources is; nil: it never gave one.
@@ -180,165 +190,6 @@ func (r *resourceRow) unread() bool {
 
 // placeless reports a torrent file whose content is in no root.
 func (r *resourceRow) placeless() bool { return r.BackendState == "stopped_incomplete" && r.Root == "" }
-
-func newInventoryTreeCommand(opts *options) *cobra.Command {
-	var (
-		fresh freshness
-		limit int
-	)
-	cmd := &cobra.Command{
-		Use:   "tree DAEMON RESOURCE",
-		Short: "List the files of a resource",
-		Long: `List the files of a resource. RESOURCE is its id, its exact name, or a unique part of its name.
-
-The number before a file is its index, which --indices of jobs takes.`,
-		Example: `  signalbox inventory tree nas ubuntu-24.04
-  signalbox inventory tree nas ubuntu-24.04 --refresh --json`,
-		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: opts.then(opts.completeResources, opts.completeResources),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if limit < 1 {
-				return usagef("--limit: must be at least 1, got %d", limit)
-			}
-			ctx := cmd.Context()
-			c, daemon, err := opts.archiveClient(ctx, kindDaemon, args[0])
-			if err != nil {
-				return err
-			}
-			resource, err := opts.resource(ctx, c, daemon, args[1], fresh.wait)
-			if err != nil {
-				return err
-			}
-			ask := map[string]any{"scope": "content_tree", "resource": resource.ID}
-			if err := fresh.ask(ctx, opts, c, daemon, ask); err != nil {
-				return err
-			}
-			tree, err := readTree(ctx, c, daemon, resource, limit)
-			if fault.Is(err, fault.NotFound) && !fresh.refresh {
-				if _, err := opts.askInventory(ctx, c, daemon, ask, fresh.wait); err != nil {
-					return err
-				}
-				tree, err = readTree(ctx, c, daemon, resource, limit)
-			}
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				doc, err := tree.shown()
-				if err != nil {
-					return err
-				}
-				return opts.out.object("tree", doc)
-			}
-			return opts.showContent(tree)
-		},
-	}
-	fresh.add(cmd)
-	cmd.Flags().IntVar(&limit, "limit", 1000, "most files to show; pages are fetched as needed")
-	return cmd
-}
-
-// tree is a content tree of all pages that were asked for.
-type tree struct {
-	first record[treeDoc]
-	files []record[treeEntry]
-	next  *string
-}
-
-// shown is the tree as one document: the fields of its first page and all files.
-func (t *tree) shown() (map[string]any, error) {
-	fields := map[string]json.RawMessage{}
-	if err := json.Unmarshal(t.first.raw, &fields); err != nil {
-		return nil, fmt.Errorf("read tree: %w", err)
-	}
-	doc := make(map[string]any, len(fields))
-	for name, value := range fields {
-		doc[name] = value
-	}
-	doc["files"], doc["next_cursor"] = nonNil(t.files), t.next
-	return doc, nil
-}
-
-var errTreeMoved = errors.New("the content changes while it is read; try again")
-
-func readTree(ctx context.Context, c *client, daemon, resource idName, limit int) (*tree, error) {
-	path := roomPath("daemons", daemon.ID, "tree")
-	for range 3 { // a tree that is replaced between two pages is read from its beginning
-		t := &tree{}
-		query := url.Values{"resource": {resource.ID}}
-		again := false
-		for {
-			query.Set("limit", itoa(min(limit-len(t.files), 500)))
-			var p record[treeDoc]
-			if err := c.get(ctx, path, query, &p); err != nil {
-				if again = len(t.files) > 0 && (fault.Is(err, fault.Conflict) || fault.Is(err, fault.Stale)); again {
-					break
-				}
-				return nil, err
-			}
-			if len(t.files) == 0 {
-				t.first = p
-			}
-			t.files, t.next = append(t.files, p.V.Files...), p.V.NextCursor
-			if t.next == nil || len(p.V.Files) == 0 || len(t.files) >= limit {
-				return t, nil
-			}
-			query.Set("cursor", *t.next)
-		}
-	}
-	return nil, errTreeMoved
-}
-
-func (o *options) showContent(t *tree) error {
-	d := &t.first.V
-	torrent := "none"
-	if d.MetaVersion != nil {
-		torrent = "version " + itoa(*d.MetaVersion)
-		if d.PieceBytes != nil {
-			torrent += ", pieces of " + sizeText(*d.PieceBytes)
-		}
-		if !d.MetainfoAvailable {
-			torrent += ", its file is not available"
-		}
-	}
-	err := o.out.facts([2]string{"name", d.Name}, [2]string{"id", d.ResourceID}, [2]string{"state", words(d.BackendState)},
-		[2]string{"size", sizeText(d.LogicalBytes)}, [2]string{"on disk", sizeText(d.AllocatedBytes)}, [2]string{"files", itoa(d.FileCount)},
-		[2]string{"torrent", torrent}, [2]string{"infohash v1", text(d.Identity.InfohashV1)}, [2]string{"infohash v2", text(d.Identity.InfohashV2)},
-		[2]string{"tree fingerprint", text(d.Identity.TreeFingerprint)}, [2]string{"revision", d.ContentRevision},
-		[2]string{"shares files with", strings.Join(d.SharedWith, ", ")}, [2]string{"as of", o.out.when(d.FetchedAt)})
-	if err != nil {
-		return err
-	}
-	o.out.text("")
-	rows := make([][]string, 0, len(t.files))
-	for _, f := range t.files {
-		rows = append(rows, []string{itoa(f.V.Index), sizeText(f.V.LogicalBytes), fileState(&f.V), f.V.Path})
-	}
-	if err := o.out.table([]string{"INDEX", "SIZE", "STATE", "PATH"}, rows); err != nil {
-		return err
-	}
-	if t.next != nil {
-		o.out.say("there are more files; --limit shows more")
-	}
-	return nil
-}
-
-func fileState(f *treeEntry) string {
-	state := "complete"
-	switch {
-	case f.Kind != "regular":
-		state = f.Kind
-	case f.CompletedBytes < f.LogicalBytes:
-		state = percent(float64(f.CompletedBytes)/float64(f.LogicalBytes)) + " there"
-	}
-	if !f.Selected {
-		state += ", not selected"
-	}
-	if f.Sparse {
-		state += ", sparse"
-	}
-	return state
-}
 
 func newInventoryStorageCommand(opts *options) *cobra.Command {
 	var fresh freshness

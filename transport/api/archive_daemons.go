@@ -243,6 +243,14 @@ func (a *API) resourceView(c *call, s *Archive, daemon uuid.UUID) (*viewPublic, 
 	return nil, err
 }
 
+// treeEntries are the selections from a tree, by the word that asks for them.
+var treeEntries = map[string]func(*pb.FileEntry) bool{
+	"":      inventory.IsFile,
+	"files": inventory.IsFile,
+	"noted": func(f *pb.FileEntry) bool { return f.GetNote() != "" },
+	"all":   func(*pb.FileEntry) bool { return true },
+}
+
 func (a *API) showTree(w http.ResponseWriter, c *call) error {
 	id, err := c.pathID("id")
 	if err != nil {
@@ -254,6 +262,10 @@ func (a *API) showTree(w http.ResponseWriter, c *call) error {
 		q.bad("resource", "is required")
 	}
 	limit := q.count("limit", 1, int64(a.opts.DefaultPage))
+	keep := treeEntries[q.text("entries", 64)]
+	if keep == nil {
+		q.bad("entries", "must be one of files, noted, all")
+	}
 	revision, from, ok := strings.Cut(q.values.Get("cursor"), ".")
 	var index int64
 	if ok {
@@ -272,13 +284,13 @@ func (a *API) showTree(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	p, err := s.Inventory.Files(c.Context(), id, resource, revision, index, int(min(limit, int64(a.opts.MaxPage))))
+	p, err := s.Inventory.Files(c.Context(), id, resource, revision, index, int(min(limit, int64(a.opts.MaxPage))), keep)
 	if err != nil {
 		return err
 	}
 	var next *string
 	if p.Next >= 0 {
-		next = orNull(p.Tree.ContentRevision + "." + strconv.FormatInt(p.Next, 10))
+		next = orNull(p.Tree.Version() + "." + strconv.FormatInt(p.Next, 10))
 	}
 	h := p.Tree.Header
 	return reply(w, c, http.StatusOK, struct {

@@ -44,7 +44,8 @@ func daemonRoutes() []route {
 			"daemon is offline or has too many open"}),
 		read("/daemons/{id}/resources", (*API).listResources, doc{query: "`text`: part of the name; `absent=true` also those that are no longer there; " + archivePage,
 			answer: "200 list of Resource, by name, as the daemon told last, and `view: null | {scope, revision, entries, committed_at}`: when that was"}),
-		read("/daemons/{id}/tree", (*API).showTree, doc{query: "`resource` id; " + archivePage, answer: "200 `{resource_id, name, identity, content_revision, backend_state, logical_bytes, " +
+		read("/daemons/{id}/tree", (*API).showTree, doc{query: "`resource` id; `entries` files (the default: files and links), noted (those with a note, and " +
+			"what cannot be carried) or all (directories too); " + archivePage, answer: "200 `{resource_id, name, identity, content_revision, backend_state, logical_bytes, " +
 			"allocated_bytes, file_count, meta_version, piece_bytes, metainfo_available, shared_with, fetched_at, files: [File], next_cursor}`; 404 until the tree was asked for; 409 when it was " +
 			"replaced between two pages"}),
 		read("/daemons/{id}/storage", (*API).listStorage, doc{answer: "200 array of Storage"}),

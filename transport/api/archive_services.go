@@ -35,7 +35,7 @@ type ArchiveInventory interface {
 	Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
 		id uuid.UUID, wait func(context.Context) (inventory.Result, error), err error)
 	Resources(ctx context.Context, f inventory.Filter, token string, limit int) (inventory.Page, error)
-	Files(ctx context.Context, daemon uuid.UUID, resourceID, revision string, from int64, limit int) (inventory.FilePage, error)
+	Files(ctx context.Context, daemon uuid.UUID, resourceID, revision string, from int64, limit int, keep func(*pb.FileEntry) bool) (inventory.FilePage, error)
 	Storage(ctx context.Context, daemon uuid.UUID) ([]inventory.Storage, error)
 	Views(ctx context.Context, daemon uuid.UUID) ([]inventory.View, error)
 }

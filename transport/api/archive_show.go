@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -156,6 +157,9 @@ type resourcePublic struct {
 	SelectedBytes          uint64         `json:"selected_bytes"`
 	CompletedSelectedBytes uint64         `json:"completed_selected_bytes"`
 	FileCount              uint32         `json:"file_count"`
+	UncarriedCount         uint32         `json:"uncarried_count"`
+	NotedCount             uint32         `json:"noted_count"`
+	Problem                *string        `json:"problem"`
 	BackendState           string         `json:"backend_state"`
 	Root                   string         `json:"root"`
 	RelativeDir            string         `json:"relative_dir"`
@@ -172,29 +176,45 @@ func showResource(r *inventory.Resource) resourcePublic {
 		ContentRevision: s.GetContentRevision(), LogicalBytes: s.GetLogicalBytes(), SelectedBytes: s.GetSelectedBytes(),
 		CompletedSelectedBytes: s.GetCompletedSelectedBytes(), FileCount: s.GetFileCount(), BackendState: enumText(s.GetBackendState()),
 		Root: s.GetContentRootId(), RelativeDir: s.GetRelativeDir(), Category: s.GetCategory(), Labels: texts(s.GetLabels()),
+		UncarriedCount: s.GetUncarriedCount(), NotedCount: s.GetNotedCount(), Problem: orNull(s.GetProblem()),
 		PartialSelection: s.GetPartialSelection(), Absent: r.Absent, SeenAt: stamp(r.SeenAt)}
 }
 
 type filePublic struct {
-	Index          uint32 `json:"index"`
-	Path           string `json:"path"`
-	Kind           string `json:"kind"`
-	LogicalBytes   uint64 `json:"logical_bytes"`
-	AllocatedBytes uint64 `json:"allocated_bytes"`
-	CompletedBytes uint64 `json:"completed_bytes"`
-	Selected       bool   `json:"selected"`
-	Sparse         bool   `json:"sparse"`
-	Executable     bool   `json:"executable"`
-	LinkCount      uint32 `json:"link_count"`
-	Present        string `json:"present"`
-	ModifiedAt     *stamp `json:"modified_at"`
+	Index          uint32           `json:"index"`
+	Path           string           `json:"path"`
+	Kind           string           `json:"kind"`
+	LogicalBytes   uint64           `json:"logical_bytes"`
+	AllocatedBytes uint64           `json:"allocated_bytes"`
+	CompletedBytes uint64           `json:"completed_bytes"`
+	Selected       bool             `json:"selected"`
+	Sparse         bool             `json:"sparse"`
+	Executable     bool             `json:"executable"`
+	LinkCount      uint32           `json:"link_count"`
+	Present        string           `json:"present"`
+	ModifiedAt     *stamp           `json:"modified_at"`
+	Ownership      *ownershipPublic `json:"ownership"`
+	SHA256         *string          `json:"sha256"`
+	LinkText       *string          `json:"link_text"`
+	LinkGroup      uint32           `json:"link_group"`
+	Note           *string          `json:"note"`
+}
+
+type ownershipPublic struct {
+	Mode string `json:"mode"` // octal
+	UID  uint32 `json:"uid"`
+	GID  uint32 `json:"gid"`
 }
 
 func showFile(f **pb.FileEntry) filePublic {
 	e := *f
 	out := filePublic{Index: e.GetIndex(), Path: e.GetPath(), Kind: enumText(e.GetKind()), LogicalBytes: e.GetLogicalBytes(),
 		AllocatedBytes: e.GetAllocatedBytes(), CompletedBytes: e.GetCompletedBytes(), Selected: e.GetSelected(), Sparse: e.GetSparse(),
-		Executable: e.GetExecutable(), LinkCount: e.GetLinkCount(), Present: enumText(e.GetPresent())}
+		Executable: e.GetExecutable(), LinkCount: e.GetLinkCount(), Present: enumText(e.GetPresent()), SHA256: orNull(e.GetSha256()),
+		LinkText: orNull(e.GetLinkText()), LinkGroup: e.GetLinkGroup(), Note: orNull(e.GetNote())}
+	if o := e.GetOwnership(); o != nil {
+		out.Ownership = &ownershipPublic{fmt.Sprintf("%04o", o.GetMode()), o.GetUid(), o.GetGid()}
+	}
 	if e.GetMtime() != nil {
 		at := e.GetMtime().AsTime() // the zero time is a date like any other here
 		out.ModifiedAt = maybe(&at)

@@ -71,7 +71,7 @@ func accept(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) step {
 	q.Chunks++
 	q.Entries += int64(entries)
 	out.entries = entries
-	if limit := limitOf(r.Scope); r.Entries+q.Entries > limit {
+	if limit := limitOf(c, r.Entries+q.Entries-int64(entries)); r.Entries+q.Entries > limit {
 		out.verdict = fail
 		out.error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED,
 			Message: fmt.Sprintf("the answer has more than %d entries", limit)}
@@ -118,9 +118,13 @@ func acceptError(c *pb.InventoryChunk) step {
 	return step{verdict: fail, error: c.GetError()}
 }
 
-func limitOf(scope pb.InventoryScope) int64 {
-	if scope == pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE {
-		return MaxTreeFiles
+// limitOf is the most entries that the answer may have, of which some came before this chunk. A tree sends its files first,
+// and its directories do not count against their limit.
+func limitOf(c *pb.InventoryChunk, before int64) int64 {
+	for n, f := range c.GetContentTree().GetFiles() {
+		if IsFile(f) && before+int64(n) >= MaxTreeFiles {
+			return MaxTreeFiles
+		}
 	}
 	return MaxEntries
 }

@@ -158,7 +158,7 @@ func TestTreeIsReplacedAtOnce(t *testing.T) {
 	all := func(limit int) (out []uint32) {
 		t.Helper()
 		for from, revision := int64(0), ""; from >= 0; {
-			p, err := r.inv.Files(ctx, d.link.Daemon.ID, "r", revision, from, limit)
+			p, err := r.inv.Files(ctx, d.link.Daemon.ID, "r", revision, from, limit, inventory.IsFile)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -182,7 +182,7 @@ func TestTreeIsReplacedAtOnce(t *testing.T) {
 	if n := r.count(`SELECT count(*) FROM inventory_staging`); n != 3 {
 		t.Errorf("%d chunks are kept, want the 3 of the new tree", n)
 	}
-	if _, err := r.inv.Files(ctx, d.link.Daemon.ID, "r", treeRevision, 5, 10); !fault.Is(err, fault.Stale) {
+	if _, err := r.inv.Files(ctx, d.link.Daemon.ID, "r", treeRevision, 5, 10, inventory.IsFile); !fault.Is(err, fault.Stale) {
 		t.Errorf("a page of the replaced tree: %v", err)
 	}
 	tree, err := r.inv.Tree(ctx, d.link.Daemon.ID, "r")

@@ -112,10 +112,11 @@ type FilePage struct {
 	Next int64
 }
 
-// Files reads a page of a stored tree, from the file index. revision is the content_revision of the pages before, so that
-// no two trees are mixed: Stale when the tree is another one by now; empty for the first page. NotFound: no tree is
-// stored.
-func (i *Inventory) Files(ctx context.Context, daemon uuid.UUID, resourceID, revision string, from int64, limit int) (FilePage, error) {
+// Files reads a page of a stored tree, from the file index, with the entries that keep selects. revision is the Version of
+// the pages before, so that no two trees are mixed: Stale when the tree is another one by now; empty for the first page.
+// NotFound: no tree is stored.
+func (i *Inventory) Files(ctx context.Context, daemon uuid.UUID, resourceID, revision string, from int64, limit int,
+	keep func(*pb.FileEntry) bool) (FilePage, error) {
 	limit = pageLimit(limit)
 	p := FilePage{Next: -1}
 	err := i.store.View(ctx, func(tx ReadTx) error {
@@ -136,7 +137,7 @@ func (i *Inventory) Files(ctx context.Context, daemon uuid.UUID, resourceID, rev
 				return err
 			}
 			for _, f := range files {
-				if int64(f.GetIndex()) < from {
+				if int64(f.GetIndex()) < from || !keep(f) {
 					continue
 				}
 				if len(p.Files) == limit {
@@ -158,7 +159,7 @@ func treeOf(tx ReadTx, d Daemon, resourceID, revision string) (Tree, error) {
 		return t, err
 	case !ok:
 		return t, fault.New(fault.NotFound, "no content tree of resource %q of daemon %s is stored", resourceID, d.Name)
-	case revision != "" && revision != t.ContentRevision:
+	case revision != "" && revision != t.Version():
 		return t, fault.New(fault.Stale, "the content tree has been replaced; read it from the beginning")
 	}
 	return t, nil
@@ -172,7 +173,7 @@ func filesOf(chunk []byte) ([]*pb.FileEntry, error) {
 	return c.GetContentTree().GetFiles(), nil
 }
 
-// EachFile calls fn for every file of the tree that the request fetched, in order. It holds one part in memory and no
+// EachFile calls fn for every entry of the tree that the request fetched, in order. It holds one part in memory and no
 // snapshot while fn runs. Stale: the tree was replaced meanwhile.
 func (i *Inventory) EachFile(ctx context.Context, t Tree, fn func(*pb.FileEntry) error) error {
 	from, seen := int64(0), int64(0)

@@ -95,7 +95,7 @@ func TestOldRequestsArePruned(t *testing.T) {
 	if n := r.count(`SELECT count(*) FROM inventory_requests`); n != 1 {
 		t.Errorf("%d requests are kept, want the one of the tree", n)
 	}
-	if p, err := r.inv.Files(ctx, d.link.Daemon.ID, "r", "", 0, 10); err != nil || len(p.Files) != 4 {
+	if p, err := r.inv.Files(ctx, d.link.Daemon.ID, "r", "", 0, 10, inventory.IsFile); err != nil || len(p.Files) != 4 {
 		t.Errorf("the tree: %v, %v", p.Files, err)
 	}
 	if n := r.count(`SELECT count(*) FROM inventory_staging`); n != 1 {

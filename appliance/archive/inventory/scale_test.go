@@ -93,7 +93,7 @@ func TestTreeOf200000Files(t *testing.T) {
 	if peak > 16 {
 		t.Errorf("%.1f MiB are in use while a tree is read", peak)
 	}
-	if p, err := r.inv.Files(ctx, d.link.Daemon.ID, "r", "", 199_990, 100); err != nil || len(p.Files) != 10 || p.Next != -1 {
+	if p, err := r.inv.Files(ctx, d.link.Daemon.ID, "r", "", 199_990, 100, inventory.IsFile); err != nil || len(p.Files) != 10 || p.Next != -1 {
 		t.Errorf("the last page: %d files, %v", len(p.Files), err)
 	}
 }

@@ -21,7 +21,7 @@ const (
 	// FirstChunk is the longest time between the acceptance of a query and its first chunk: a daemon may have to read a
 	// large tree first.
 	FirstChunk = 10 * time.Minute
-	// MaxEntries is the most entries of a view of other scopes, over all its pages.
+	// MaxEntries is the most entries of a view, over all its pages.
 	MaxEntries = 1_000_000
 	// DefaultPage is the page size of queries that do not name one. A page of resources is stored in one transaction.
 	DefaultPage = 2000
@@ -154,11 +154,19 @@ type Tree struct {
 	ResourceID      string
 	ContentRevision string
 	Header          *pb.ContentTree
-	Files           int64
+	Files           int64 // all entries, directories too
 	Epoch           uuid.UUID
 	Revision        uint64
 	RequestNo       int64
 	FetchedAt       time.Time
+}
+
+// Version changes whenever an index of the tree may mean another entry.
+func (t *Tree) Version() string { return t.ContentRevision + t.Header.GetShapeRevision() }
+
+// IsFile reports whether an entry counts as a file of its tree. Directories and what cannot be carried do not.
+func IsFile(f *pb.FileEntry) bool {
+	return f.GetKind() != pb.FileKind_FILE_KIND_DIRECTORY && f.GetKind() != pb.FileKind_FILE_KIND_UNCARRIED
 }
 
 // Storage is one stored root of a daemon.

@@ -1,0 +1,211 @@
+package commands
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/fault"
+)
+
+func newInventoryTreeCommand(opts *options) *cobra.Command {
+	var (
+		fresh   freshness
+		limit   int
+		entries string
+	)
+	cmd := &cobra.Command{
+		Use:   "tree DAEMON RESOURCE",
+		Short: "List the files of a resource",
+		Long: `List the files of a resource. RESOURCE is its id, its exact name, or a unique part of its name.
+
+The number before a file is its index, which --indices of jobs takes. Odd entries follow the files, each with its reason: names that
+are no plain text, links that lead out, and what cannot be carried, such as sockets and unreadable files.`,
+		Example: `  signalbox inventory tree nas ubuntu-24.04
+  signalbox inventory tree nas ubuntu-24.04 --refresh --json`,
+		Args:              cobra.ExactArgs(2),
+		ValidArgsFunction: opts.then(opts.completeResources, opts.completeResources),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if limit < 1 {
+				return usagef("--limit: must be at least 1, got %d", limit)
+			}
+			ctx := cmd.Context()
+			c, daemon, err := opts.archiveClient(ctx, kindDaemon, args[0])
+			if err != nil {
+				return err
+			}
+			resource, err := opts.resource(ctx, c, daemon, args[1], fresh.wait)
+			if err != nil {
+				return err
+			}
+			ask := map[string]any{"scope": "content_tree", "resource": resource.ID}
+			if err := fresh.ask(ctx, opts, c, daemon, ask); err != nil {
+				return err
+			}
+			tree, err := readTree(ctx, c, daemon, resource, entries, limit)
+			if fault.Is(err, fault.NotFound) && !fresh.refresh {
+				if _, err := opts.askInventory(ctx, c, daemon, ask, fresh.wait); err != nil {
+					return err
+				}
+				tree, err = readTree(ctx, c, daemon, resource, entries, limit)
+			}
+			if err != nil {
+				return err
+			}
+			if opts.json {
+				doc, err := tree.shown()
+				if err != nil {
+					return err
+				}
+				return opts.out.object("tree", doc)
+			}
+			if entries == "noted" {
+				return opts.showNoted(tree)
+			}
+			if err := opts.showContent(tree); err != nil {
+				return err
+			}
+			noted, err := readTree(ctx, c, daemon, resource, "noted", limit)
+			// An older server knows no notes: it refuses the selection, or answers with all files.
+			if fault.Is(err, fault.Invalid) {
+				return nil
+			}
+			if err != nil || len(noted.files) == 0 || noted.files[0].V.Note == nil {
+				return err
+			}
+			opts.out.text("")
+			return opts.showNoted(noted)
+		},
+	}
+	fresh.add(cmd)
+	selections := []string{"files", "noted", "all"}
+	cmd.Flags().Var(&oneOf{into: &entries, words: selections}, "entries", "what to list: files (the default), noted (odd entries only), all (directories too)")
+	_ = cmd.RegisterFlagCompletionFunc("entries", cobra.FixedCompletions(selections, cobra.ShellCompDirectiveNoFileComp))
+	cmd.Flags().IntVar(&limit, "limit", 1000, "most files to show; pages are fetched as needed")
+	return cmd
+}
+
+// tree is a content tree of all pages that were asked for.
+type tree struct {
+	first record[treeDoc]
+	files []record[treeEntry]
+	next  *string
+}
+
+// shown is the tree as one document: the fields of its first page and all files.
+func (t *tree) shown() (map[string]any, error) {
+	fields := map[string]json.RawMessage{}
+	if err := json.Unmarshal(t.first.raw, &fields); err != nil {
+		return nil, fmt.Errorf("read tree: %w", err)
+	}
+	doc := make(map[string]any, len(fields))
+	for name, value := range fields {
+		doc[name] = value
+	}
+	doc["files"], doc["next_cursor"] = nonNil(t.files), t.next
+	return doc, nil
+}
+
+var errTreeMoved = errors.New("the content changes while it is read; try again")
+
+func readTree(ctx context.Context, c *client, daemon, resource idName, entries string, limit int) (*tree, error) {
+	path := roomPath("daemons", daemon.ID, "tree")
+	for range 3 { // a tree that is replaced between two pages is read from its beginning
+		t := &tree{}
+		query := url.Values{"resource": {resource.ID}}
+		setNonEmpty(query, "entries", entries)
+		again := false
+		for {
+			query.Set("limit", itoa(min(limit-len(t.files), 500)))
+			var p record[treeDoc]
+			if err := c.get(ctx, path, query, &p); err != nil {
+				if again = len(t.files) > 0 && (fault.Is(err, fault.Conflict) || fault.Is(err, fault.Stale)); again {
+					break
+				}
+				return nil, err
+			}
+			if len(t.files) == 0 {
+				t.first = p
+			}
+			t.files, t.next = append(t.files, p.V.Files...), p.V.NextCursor
+			if t.next == nil || len(p.V.Files) == 0 || len(t.files) >= limit {
+				return t, nil
+			}
+			query.Set("cursor", *t.next)
+		}
+	}
+	return nil, errTreeMoved
+}
+
+func (o *options) showContent(t *tree) error {
+	d := &t.first.V
+	torrent := "none"
+	if d.MetaVersion != nil {
+		torrent = "version " + itoa(*d.MetaVersion)
+		if d.PieceBytes != nil {
+			torrent += ", pieces of " + sizeText(*d.PieceBytes)
+		}
+		if !d.MetainfoAvailable {
+			torrent += ", its file is not available"
+		}
+	}
+	err := o.out.facts([2]string{"name", d.Name}, [2]string{"id", d.ResourceID}, [2]string{"state", words(d.BackendState)},
+		[2]string{"size", sizeText(d.LogicalBytes)}, [2]string{"on disk", sizeText(d.AllocatedBytes)}, [2]string{"files", itoa(d.FileCount)},
+		[2]string{"torrent", torrent}, [2]string{"infohash v1", text(d.Identity.InfohashV1)}, [2]string{"infohash v2", text(d.Identity.InfohashV2)},
+		[2]string{"tree fingerprint", text(d.Identity.TreeFingerprint)}, [2]string{"revision", d.ContentRevision},
+		[2]string{"shares files with", strings.Join(d.SharedWith, ", ")}, [2]string{"as of", o.out.when(d.FetchedAt)})
+	if err != nil {
+		return err
+	}
+	o.out.text("")
+	rows := make([][]string, 0, len(t.files))
+	for _, f := range t.files {
+		rows = append(rows, []string{itoa(f.V.Index), sizeText(f.V.LogicalBytes), fileState(&f.V), f.V.Path})
+	}
+	if err := o.out.table([]string{"INDEX", "SIZE", "STATE", "PATH"}, rows); err != nil {
+		return err
+	}
+	if t.next != nil {
+		o.out.say("there are more files; --limit shows more")
+	}
+	return nil
+}
+
+// showNoted lists odd entries with their reasons.
+func (o *options) showNoted(t *tree) error {
+	rows := make([][]string, 0, len(t.files))
+	for _, f := range t.files {
+		rows = append(rows, []string{f.V.Path, yesNo(f.V.Kind != "uncarried"), text(f.V.Note)})
+	}
+	if err := o.out.table([]string{"ODD ENTRY", "CARRIED", "NOTE"}, rows); err != nil {
+		return err
+	}
+	if t.next != nil {
+		o.out.say("there are more odd entries; --limit shows more")
+	}
+	return nil
+}
+
+func fileState(f *treeEntry) string {
+	state := "complete"
+	switch {
+	case f.Kind == "directory", f.Kind == "uncarried":
+		return f.Kind
+	case f.Kind != "regular":
+		state = f.Kind
+	case f.CompletedBytes < f.LogicalBytes:
+		state = percent(float64(f.CompletedBytes)/float64(f.LogicalBytes)) + " there"
+	}
+	if !f.Selected {
+		state += ", not selected"
+	}
+	if f.Sparse {
+		state += ", sparse"
+	}
+	return state
+}
