@@ -136,7 +136,7 @@ bench:
 
 ## interop: published agents in a real Celery worker against the real binary, room clients behind nginx and Caddy, archive
 ## daemons across a network that loses packets, notifications through a real mail server; needs python3 with venv,
-## redis-server, nginx, caddy, opensmtpd, dovecot-submissiond, transmission-daemon,
+## redis-server, nginx, caddy, opensmtpd, dovecot-submissiond, transmission-daemon, rsync, git,
 ## iproute2, strace, systemd-analyze and, for namespaces, root
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) $(GOTEST) -tags interop -count=1 -parallel 8 \

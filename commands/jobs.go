@@ -15,16 +15,16 @@ func newJobsCommand(opts *options) *cobra.Command {
 		Short: "Preview, run, watch, explain, cancel and resolve archive jobs",
 		Long: `Preview, run, watch, explain, cancel and resolve archive jobs.
 
-A transfer copies a resource from one daemon to another and leaves the source as it is. An adoption takes over what is
-already there. An eviction gives up the source's copy of what a completed job has verified elsewhere. Each begins with a
-preview that changes nothing. A job is named by its id or a unique beginning of its id.`,
+A transfer copies a resource from one daemon to another and leaves the source as it is. A refresh brings such a copy up to
+date. An adoption takes over what is already there. An eviction gives up the source's copy of what a completed job has
+verified elsewhere. Each begins with a preview that changes nothing. A job is named by its id or a unique beginning of its id.`,
 		Example: `  signalbox jobs preview transfer nas ubuntu-24.04 attic
   signalbox jobs transfer nas ubuntu-24.04 attic --watch
   signalbox jobs show 0193a2b4c5d6
   signalbox jobs explain 0193a2b4c5d6`,
 	}
 	cmd.AddCommand(newJobsPreviewCommand(opts), newJobsTransferCommand(opts, false), newJobsAdoptCommand(opts, false), newJobsEvictCommand(opts, false),
-		newJobsListCommand(opts), newJobsShowCommand(opts), newJobsWatchCommand(opts), newJobsExplainCommand(opts), newJobsCancelCommand(opts),
+		newJobsRefreshCommand(opts, false), newJobsListCommand(opts), newJobsShowCommand(opts), newJobsWatchCommand(opts), newJobsExplainCommand(opts), newJobsCancelCommand(opts),
 		newJobsRetryCommand(opts), newJobsRestoreCommand(opts), newJobsResolveCommand(opts))
 	return cmd
 }
@@ -154,6 +154,7 @@ func (o *options) showJob(j *jobDetail) error {
 		[2]string{"state", j.stateText()}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", yesNo(j.Committed)},
 		[2]string{"resource", j.ResourceID}, [2]string{"route", text(j.RouteID)}, [2]string{"parent", text(j.ParentID)},
 		[2]string{"preview", text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", kept},
+		[2]string{"old versions", j.OldVersions.String()},
 		[2]string{"last movement", moved}, [2]string{"created", o.out.when(j.CreatedAt)}, [2]string{"by", j.CreatedBy},
 		[2]string{"started", o.out.when(j.StartedAt)}, [2]string{"ended", o.out.when(j.EndedAt)})
 	if err != nil {

@@ -2,15 +2,12 @@ package commands
 
 import (
 	"context"
-	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/fault"
 )
 
 // jobPlan is what the flags ask for: a preview, and perhaps the job that it is for.
@@ -21,7 +18,7 @@ type jobPlan struct {
 	evictAfter, acceptDrop, stopped, libraryLinks, copies bool
 	parent                                                string
 	retention, maxVerifyAge, wait                         time.Duration
-	listFiles, watch                                      bool
+	listFiles, watch, leaveOut, refresh                   bool
 	confirm                                               confirmation
 	given                                                 func(flag string) bool
 }
@@ -44,7 +41,7 @@ func newJobsPreviewCommand(opts *options) *cobra.Command {
   signalbox jobs preview show 8e3de780-fab3-41f0-ace4-82794e6d850b`,
 	}
 	cmd.AddCommand(newJobsTransferCommand(opts, true), newJobsAdoptCommand(opts, true), newJobsEvictCommand(opts, true),
-		newJobsPreviewShowCommand(opts))
+		newJobsRefreshCommand(opts, true), newJobsPreviewShowCommand(opts))
 	return cmd
 }
 
@@ -59,9 +56,13 @@ func (p *jobPlan) addCommon(cmd *cobra.Command, preview bool) {
 	}
 }
 
+func (p *jobPlan) addPatterns(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&p.files, "files", nil, "only files whose path fits the pattern, as of a shell; ** stands for any directories; repeatable")
+}
+
 func (p *jobPlan) addFiles(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArrayVar(&p.files, "files", nil, "only files whose path fits the pattern, as of a shell; ** stands for any directories; repeatable")
+	p.addPatterns(cmd)
 	f.StringVar(&p.indices, "indices", "", "only files of these indices, such as 0-3,7; inventory tree shows them")
 	f.StringVar(&p.dir, "dir", "", "directory below the target's content root")
 	f.StringVar(&p.category, "category", "", "category in the target's torrent client")
@@ -70,6 +71,20 @@ func (p *jobPlan) addFiles(cmd *cobra.Command) {
 	p.word(cmd, &p.verify, "verify", "how much a verification reads", "quick", "standard", "strict")
 	p.word(cmd, &p.conflict, "on-conflict", "when a file's name is taken at the target", "fail", "adopt_identical")
 	cmd.MarkFlagsMutuallyExclusive("files", "indices")
+}
+
+// addCarrying adds the flags of jobs that carry content over a route.
+func (p *jobPlan) addCarrying(cmd *cobra.Command, opts *options) {
+	f := cmd.Flags()
+	f.StringVar(&p.route, "route", "", "route: name, id or unique id prefix (default: the only one between the daemons)")
+	f.StringVar(&p.root, "root", "", "content root at the target (default: its only one)")
+	f.BoolVar(&p.evictAfter, "evict-after", false, "give up the source's copy afterwards")
+	p.addEviction(cmd)
+	f.BoolVar(&p.copies, "copy", false, "copy the bytes also where source and target share a file system and links would do")
+	f.BoolVar(&p.leaveOut, "leave-out", false, "go on without what cannot be carried, such as sockets and unreadable files; it stays at the source")
+	f.StringVar(&p.keepFree, "keep-free", "", "space to leave free at the target, such as 10GiB (default 1GiB)")
+	p.word(cmd, &p.sparse, "sparse", "what to do with holes in files", "prefer", "require", "dense")
+	_ = cmd.RegisterFlagCompletionFunc("route", opts.completeRoutes())
 }
 
 // addEviction adds the flags that say how a source's copy is given up.
@@ -131,19 +146,11 @@ the source's copy is given up once the target's is verified and committed.` + co
   signalbox jobs preview transfer nas ubuntu-24.04 attic --files '*.iso' --list-files --json`
 		cmd.Long = "Find out what a transfer would do, and whether it can be done."
 	}
-	f := cmd.Flags()
-	f.StringVar(&p.route, "route", "", "route: name, id or unique id prefix (default: the only one between the daemons)")
-	f.StringVar(&p.root, "root", "", "content root at the target (default: its only one)")
-	f.BoolVar(&p.evictAfter, "evict-after", false, "give up the source's copy afterwards")
-	p.addEviction(cmd)
-	f.BoolVar(&p.copies, "copy", false, "copy the bytes also where source and target share a file system and links would do")
-	f.BoolVar(&p.acceptDrop, "accept-drop", false, "accept pieces at the edges of the files that nobody can verify")
-	f.StringVar(&p.keepFree, "keep-free", "", "space to leave free at the target, such as 10GiB (default 1GiB)")
-	p.word(cmd, &p.sparse, "sparse", "what to do with holes in files", "prefer", "require", "dense")
+	p.addCarrying(cmd, opts)
+	cmd.Flags().BoolVar(&p.acceptDrop, "accept-drop", false, "accept pieces at the edges of the files that nobody can verify")
 	p.word(cmd, &p.partfile, "partfile", "what to do with pieces shared with files that are left out", "auto", "copy", "explode", "drop")
 	p.addFiles(cmd)
 	p.addCommon(cmd, preview)
-	_ = cmd.RegisterFlagCompletionFunc("route", opts.completeRoutes())
 	return cmd
 }
 
@@ -207,256 +214,10 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
 	}
 	f := cmd.Flags()
 	f.StringVar(&p.parent, "job", "", "the completed job that made the copy which stays")
+	f.BoolVar(&p.leaveOut, "leave-out", false, "go on without what the target does not hold; it stays at the source")
+	p.addPatterns(cmd)
 	p.addEviction(cmd)
 	p.addCommon(cmd, preview)
 	_ = cmd.RegisterFlagCompletionFunc("job", opts.completeJobs("state=completed"))
 	return cmd
-}
-
-// fill adds what all operations share to a request.
-func (p *jobPlan) fill(body map[string]any) error {
-	set := func(m map[string]any, key, value string) {
-		if value != "" {
-			m[key] = value
-		}
-	}
-	policies := map[string]any{}
-	set(policies, "verify_level", p.verify)
-	set(policies, "sparse", p.sparse)
-	set(policies, "partfile", p.partfile)
-	set(policies, "conflict", p.conflict)
-	if p.copies {
-		policies["stage_methods"] = []string{"copy_sparse"}
-	}
-	if p.stopped {
-		policies["activation"] = "leave_stopped"
-	}
-	if p.keepFree != "" {
-		n, err := parseSize(p.keepFree)
-		if err != nil {
-			return usagef("--keep-free: %w", err)
-		}
-		policies["keep_free_bytes"] = n
-	}
-	if p.given("retention") {
-		policies["trash_retention_seconds"] = int64(p.retention / time.Second)
-	}
-	if len(policies) > 0 {
-		body["policies"] = policies
-	}
-	if len(p.files) > 0 {
-		body["files"] = p.files
-	}
-	set(body, "indices", p.indices)
-	for key, on := range map[string]bool{"evict_after": p.evictAfter, "accept_drop": p.acceptDrop, "allow_library_links": p.libraryLinks} {
-		if on {
-			body[key] = true
-		}
-	}
-	if p.maxVerifyAge != 0 {
-		body["max_verify_age_seconds"] = int64(p.maxVerifyAge / time.Second)
-	}
-	return nil
-}
-
-// destination is where content goes at the target.
-func (p *jobPlan) destination(root, dir string) map[string]any {
-	d := map[string]any{"root": root}
-	if dir != "" {
-		d["dir"] = dir
-	}
-	if p.category != "" {
-		d["category"] = p.category
-	}
-	if len(p.labels) > 0 {
-		d["labels"] = p.labels
-	}
-	return d
-}
-
-func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
-	if err := p.checkEviction(p.evictAfter); err != nil {
-		return nil, err
-	}
-	r := &jobRequest{}
-	var err error
-	if r.source, err = c.named(ctx, kindDaemon, args[0], nil); err != nil {
-		return nil, err
-	}
-	if r.target, err = c.named(ctx, kindDaemon, args[2], nil); err != nil {
-		return nil, err
-	}
-	route, err := c.theRoute(ctx, p.route, r.source, r.target)
-	if err != nil {
-		return nil, err
-	}
-	if r.resource, err = o.resource(ctx, c, r.source, args[1], p.wait); err != nil {
-		return nil, err
-	}
-	root, err := o.contentRoot(ctx, c, r.target, p)
-	if err != nil {
-		return nil, err
-	}
-	r.body = map[string]any{"operation": "transfer", "source": daemonResource(r.source, r.resource), "target": map[string]any{"daemon": r.target.ID},
-		"route": route.ID, "destination": p.destination(root, p.dir)}
-	return r, p.fill(r.body)
-}
-
-func daemonResource(daemon, resource idName) map[string]any {
-	return map[string]any{"daemon": daemon.ID, "resource": resource.ID}
-}
-
-// contentRoot is the root that --root names. Without it, the only content root of the daemon is meant.
-func (o *options) contentRoot(ctx context.Context, c *client, daemon idName, p *jobPlan) (string, error) {
-	if p.root != "" {
-		return p.root, nil
-	}
-	rows, err := o.storage(ctx, c, daemon, &freshness{wait: p.wait})
-	if err != nil {
-		return "", err
-	}
-	var roots, shown []string
-	for _, s := range rows {
-		if s.V.Kind == "content" {
-			roots = append(roots, s.V.RootID)
-			shown = append(shown, fmt.Sprintf("%s, %s free", oneLine(s.V.RootID), sizeText(s.V.FreeBytes)))
-		}
-	}
-	switch len(roots) {
-	case 0:
-		return "", notFound("daemon %s has no content root", daemon.Name)
-	case 1:
-		return roots[0], nil
-	}
-	return "", usagef("--root: daemon %s has %d content roots, name one of\n  %s", daemon.Name, len(roots), strings.Join(shown, "\n  "))
-}
-
-func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
-	r := &jobRequest{}
-	var err error
-	if r.target, err = c.named(ctx, kindDaemon, args[0], nil); err != nil {
-		return nil, err
-	}
-	r.source = r.target
-	if r.resource, err = o.resource(ctx, c, r.target, args[1], p.wait); err != nil {
-		return nil, err
-	}
-	root, dir := p.root, p.dir
-	if root == "" {
-		known, err := c.resourceRow(ctx, r.target, r.resource)
-		if err != nil {
-			return nil, err
-		}
-		if root = known.Root; dir == "" {
-			dir = known.RelativeDir
-		}
-	}
-	if root == "" {
-		if root, err = o.contentRoot(ctx, c, r.target, p); err != nil {
-			return nil, err
-		}
-	}
-	r.body = map[string]any{"operation": "adopt", "source": daemonResource(r.target, r.resource), "target": map[string]any{"daemon": r.target.ID},
-		"destination": p.destination(root, dir)}
-	return r, p.fill(r.body)
-}
-
-// resourceRow reads what is known of a resource; zero when it is not in the list.
-func (c *client) resourceRow(ctx context.Context, daemon, resource idName) (resourceRow, error) {
-	query := url.Values{}
-	setNonEmpty(query, "text", resource.Name)
-	rows, _, err := list[resourceRow](ctx, c, roomPath("daemons", daemon.ID, "resources"), query, 1000)
-	for _, r := range rows {
-		if r.V.ResourceID == resource.ID {
-			return r.V, nil
-		}
-	}
-	return resourceRow{}, err
-}
-
-func (o *options) evictRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
-	if err := p.checkEviction(true); err != nil {
-		return nil, err
-	}
-	r := &jobRequest{}
-	parent, err := o.evictParent(ctx, c, p, r, args)
-	if err != nil {
-		return nil, err
-	}
-	if parent.Target == nil {
-		return nil, usagef("job %s has no target", parent.ID)
-	}
-	r.target = idName{parent.Target.DaemonID, parent.Target.Name}
-	r.body = map[string]any{"operation": "evict", "source": daemonResource(r.source, r.resource), "target": map[string]any{"daemon": r.target.ID},
-		"parent_job": parent.ID}
-	return r, p.fill(r.body)
-}
-
-// evictParent finds the completed job that an eviction rests on, and sets what is given up.
-func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *jobRequest, args []string) (parent jobRow, err error) {
-	read := func(arg string) error {
-		id, err := c.jobID(ctx, arg)
-		if err != nil {
-			return err
-		}
-		return c.get(ctx, roomPath("jobs", id), nil, &parent)
-	}
-	if len(args) == 1 {
-		if p.parent != "" {
-			return parent, usagef("--job: name the resource, too: evict SOURCE RESOURCE --job JOB")
-		}
-		if err := read(args[0]); err != nil {
-			return parent, err
-		}
-		if parent.Operation != "transfer" || parent.Source == nil {
-			return parent, usagef("job %s is no transfer: name what is given up: evict SOURCE RESOURCE --job %s", parent.ID, shortID(parent.ID))
-		}
-		r.source, r.resource = idName{parent.Source.DaemonID, parent.Source.Name}, idName{parent.ResourceID, parent.Title}
-		return parent, nil
-	}
-	if r.source, err = c.named(ctx, kindDaemon, args[0], nil); err != nil {
-		return parent, err
-	}
-	if r.resource, err = o.resource(ctx, c, r.source, args[1], p.wait); err != nil {
-		return parent, err
-	}
-	if p.parent != "" {
-		return parent, read(p.parent)
-	}
-	query := url.Values{"state": {"completed"}, "operation": {"transfer"}, "daemon": {r.source.ID}}
-	rows, _, err := list[jobRow](ctx, c, "/jobs", query, 1_000_000)
-	if err != nil {
-		return parent, err
-	}
-	unproven := ""
-	for _, j := range rows { // newest first
-		if j.V.Source != nil && j.V.Source.DaemonID == r.source.ID && j.V.ResourceID == r.resource.ID {
-			if j.V.Committed {
-				return j.V, nil
-			}
-			unproven = j.V.ID
-		}
-	}
-	return parent, noParent(r, unproven)
-}
-
-// noParent says why nothing of a resource can be given up.
-func noParent(r *jobRequest, unproven string) error {
-	why := "no transfer of it is completed"
-	if unproven != "" {
-		why = fmt.Sprintf("job %s was taken as completed by a person, and its target has not reported that the copy is in effect", unproven)
-	}
-	return &apiError{fault: fault.New(fault.NotFound, "%s cannot be given up at %s: %s; a copy is given up only when another one was verified",
-		r.resource.Name, r.source.Name, why), wireCode: string(fault.NotFound),
-		hint: fmt.Sprintf("copy it with `signalbox jobs transfer %s %s TARGET`, or take over what is elsewhere with `signalbox jobs adopt MACHINE RESOURCE` and name that job with --job",
-			shellQuote(oneLine(r.source.Name)), shellQuote(oneLine(r.resource.Name)))}
-}
-
-// jobID resolves a job.
-func (c *client) jobID(ctx context.Context, arg string) (string, error) {
-	if id, ok := fullID(arg); ok {
-		return id, nil
-	}
-	n, err := c.named(ctx, kindJob, arg, nil)
-	return n.ID, err
 }

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -29,9 +30,15 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 	if err != nil {
 		return err
 	}
+	// --yes is no consent to a loss, and whoever gives it wants no questions.
+	if preview.V.wantsConsent() && !only && !p.confirm.yes && o.stdio.InIsTerminal {
+		if preview, err = o.consent(ctx, c, p, r, &preview.V); err != nil {
+			return err
+		}
+	}
 	fields := []field{{"preview", preview}}
-	if p.listFiles && preview.V.State == "passed" {
-		files, _, err := list[plannedFile](ctx, c, roomPath("job-previews", preview.V.ID, "files"), url.Values{}, 1_000_000)
+	if p.listFiles && preview.V.planned() {
+		files, _, err := list[plannedFile](ctx, c, roomPath("job-previews", preview.V.ID, "files"), url.Values{}, allPlanned)
 		if err != nil {
 			return err
 		}
@@ -41,6 +48,10 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 				return err
 			}
 			o.out.text("")
+		}
+	} else if !o.json {
+		if err := o.showChanges(ctx, c, &preview.V); err != nil {
+			return err
 		}
 	}
 	if !o.json {
@@ -73,7 +84,14 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 		if !o.json {
 			o.out.say("job %s", j.V.ID)
 		}
-		return o.watchJob(ctx, c, j.V.ID, "0", true, givenUp)
+		if err := o.watchJob(ctx, c, j.V.ID, "0", true, givenUp); err != nil {
+			return err
+		}
+		// The job is done, whether or not this can still be told.
+		if p.refresh && c.get(ctx, roomPath("jobs", j.V.ID), nil, &j) == nil && j.V.OldVersions != nil {
+			o.out.say("old versions: %s", j.V.OldVersions)
+		}
+		return nil
 	}
 	if o.json {
 		return o.out.document(append(fields, field{"job", j})...)
@@ -129,7 +147,14 @@ func question(r *jobRequest, p *jobPlan, v *previewRow) string {
 			what, r.source.Name, r.target.Name, r.source.Name, p.deleted())
 	}
 	q := fmt.Sprintf("Copy %s from %s to %s?", what, r.source.Name, r.target.Name)
-	if p.evictAfter {
+	switch {
+	case s.Refresh != nil:
+		q = fmt.Sprintf("Refresh the copy of %s at %s (%d new, %d changed, %d gone)? Old versions stay in its trash.", r.resource.Name, r.target.Name,
+			s.Refresh.New, s.Refresh.Changed, s.Refresh.Gone)
+		if p.evictAfter {
+			q += fmt.Sprintf(" Then the copy at %s is given up. It is deleted %s.", r.source.Name, p.deleted())
+		}
+	case p.evictAfter:
 		q = fmt.Sprintf("Move %s from %s to %s? The copy at %s is given up when the one at %s is verified and committed. It is deleted %s.", what,
 			r.source.Name, r.target.Name, r.source.Name, r.target.Name, p.deleted())
 	}
@@ -157,7 +182,8 @@ func countOf(n uint64, what string) string {
 func (o *options) plannedTable(files []record[plannedFile]) error {
 	rows := make([][]string, 0, len(files))
 	for _, f := range files {
-		rows = append(rows, []string{itoa(f.V.Index), words(f.V.Action), dash(words(text(f.V.Method))), sizeText(f.V.Bytes), f.V.Path, text(f.V.Warning)})
+		rows = append(rows, []string{itoa(f.V.Index), words(cmp.Or(text(f.V.Change), f.V.Action)), dash(words(text(f.V.Method))), sizeText(f.V.Bytes),
+			f.V.shownPath(), text(f.V.Warning)})
 	}
 	return o.out.table([]string{"INDEX", "ACTION", "HOW", "SIZE", "PATH", "WARNING"}, rows)
 }
@@ -188,9 +214,11 @@ func (o *options) previewFacts(facts [][2]string, v *previewRow) error {
 		}
 		return countOf(n, "file")
 	}
-	if v.State == "passed" {
+	if v.planned() {
+		facts = append(facts, s.Refresh.facts()...)
 		facts = append(facts, [2]string{"requested", amount(s.Requested, s.RequestedBytes)}, [2]string{"to carry", amount(s.Transfer, s.TransferBytes)},
 			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{"made anew", count(s.Synthesized)},
+			[2]string{"symbolic links", count(s.Symlinks)}, [2]string{"as hard links", count(s.HardLinks)}, [2]string{"stays behind", count(s.LeftOut)},
 			[2]string{"left out", count(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
 		if s.DroppedPieces > 0 {
 			facts = append(facts, [2]string{"pieces dropped", itoa(s.DroppedPieces)})

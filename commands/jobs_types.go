@@ -153,6 +153,7 @@ type jobDetail struct {
 	StepList     []jobStep      `json:"step_list"`
 	Alerts       []alertRow     `json:"alerts"`
 	Explanation  jobExplanation `json:"explanation"`
+	OldVersions  *oldVersions   `json:"old_versions"`
 }
 
 // jobEntry is one line of a job's story.
@@ -187,19 +188,23 @@ type previewRow struct {
 	Operation string `json:"operation"`
 	State     string `json:"state"`
 	Summary   struct {
-		Files          int64         `json:"files"`
-		Requested      uint64        `json:"requested"`
-		RequestedBytes uint64        `json:"requested_bytes"`
-		Present        uint64        `json:"present"`
-		PresentBytes   uint64        `json:"present_bytes"`
-		Transfer       uint64        `json:"transfer"`
-		TransferBytes  uint64        `json:"transfer_bytes"`
-		Synthesized    uint64        `json:"synthesized"`
-		Omitted        uint64        `json:"omitted"`
-		DroppedPieces  int64         `json:"dropped_pieces"`
-		StageMethod    string        `json:"stage_method"`
-		Materialize    string        `json:"materialize_method"`
-		Needs          []previewNeed `json:"needs"`
+		Files          int64           `json:"files"`
+		Requested      uint64          `json:"requested"`
+		RequestedBytes uint64          `json:"requested_bytes"`
+		Present        uint64          `json:"present"`
+		PresentBytes   uint64          `json:"present_bytes"`
+		Transfer       uint64          `json:"transfer"`
+		TransferBytes  uint64          `json:"transfer_bytes"`
+		Synthesized    uint64          `json:"synthesized"`
+		Omitted        uint64          `json:"omitted"`
+		DroppedPieces  int64           `json:"dropped_pieces"`
+		StageMethod    string          `json:"stage_method"`
+		Materialize    string          `json:"materialize_method"`
+		Needs          []previewNeed   `json:"needs"`
+		Symlinks       uint64          `json:"symlinks"`
+		HardLinks      uint64          `json:"hard_links"`
+		LeftOut        uint64          `json:"left_out"`
+		Refresh        *refreshSummary `json:"refresh"`
 	} `json:"summary"`
 	Warnings   []string      `json:"warnings"`
 	Error      *archiveFault `json:"error"`
@@ -216,4 +221,6 @@ type plannedFile struct {
 	Method  *string `json:"method"`
 	Bytes   uint64  `json:"bytes"`
 	Warning *string `json:"warning"`
+	Kind    *string `json:"kind"`
+	Change  *string `json:"change"`
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/google/uuid"
@@ -141,8 +142,11 @@ func scriptRun(ts *testscript.TestScript, args []string) int {
 	if last := len(args) - 1; last >= 0 && strings.HasPrefix(args[last], "<") { // the last argument may name the input
 		in, args = ts.ReadFile(args[last][1:]), args[:last]
 	}
-	opts := newOptions(Stdio{In: strings.NewReader(in), Out: &out, Err: &talk, Env: env},
-		Assets{Version: "1.2.3", ExampleConfig: "data_dir = \"signalbox-data\"\n"})
+	stdio := Stdio{In: strings.NewReader(in), Out: &out, Err: &talk, Env: env}
+	if typed := ts.Getenv("TYPED"); typed != "" { // answers at a terminal, where nothing can be read ahead
+		stdio.In, stdio.InIsTerminal = iotest.OneByteReader(strings.NewReader(strings.ReplaceAll(typed, ",", "\n"))), true
+	}
+	opts := newOptions(stdio, Assets{Version: "1.2.3", ExampleConfig: "data_dir = \"signalbox-data\"\n"})
 	opts.retryDelay = time.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()

@@ -10,6 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/job"
+	"signalbox/appliance/archive/layout"
 )
 
 type peerPublic struct {
@@ -77,6 +78,7 @@ type jobPublic struct {
 	RouteID    *string        `json:"route_id"`
 	ParentID   *string        `json:"parent_id"`
 	EvictAfter bool           `json:"evict_after"`
+	Refresh    bool           `json:"refresh"`
 	Step       *string        `json:"step"` // the active one
 	StepNumber int            `json:"step_number"`
 	Steps      int            `json:"steps"`
@@ -113,7 +115,7 @@ func showJob(l *job.Listed) jobPublic {
 		out.Outcome = orNull(enumText(j.Outcome))
 	}
 	req := j.Asked()
-	out.ResourceID, out.RouteID, out.EvictAfter = req.ResourceID, orNoID(req.Route), req.EvictAfter
+	out.ResourceID, out.RouteID, out.EvictAfter, out.Refresh = req.ResourceID, orNoID(req.Route), req.EvictAfter, req.Refresh
 	return out
 }
 
@@ -258,12 +260,39 @@ type jobDetailPublic struct {
 	Reservations []reservationPublic    `json:"reservations"`
 	Alerts       []alertPublic          `json:"alerts"`
 	Explanation  archiveExplanation     `json:"explanation"`
+	OldVersions  *oldVersionsPublic     `json:"old_versions"`
+}
+
+// oldVersionsPublic is where a refresh has put what it took out of the target's copy.
+type oldVersionsPublic struct {
+	Daemon string `json:"daemon"`
+	Root   string `json:"root"`
+	Dir    string `json:"dir"`
+	Files  uint32 `json:"files"`
+	Bytes  uint64 `json:"bytes"`
+}
+
+// showOldVersions is nil until the job is committed or taken as completed: before that, a failure puts the old versions back.
+func showOldVersions(d *job.Detail) *oldVersionsPublic {
+	if !d.Job.Committed && d.Job.State != pb.JobState_JOB_STATE_COMPLETED {
+		return nil
+	}
+	for _, s := range d.Steps {
+		if s.Evidence == nil {
+			continue
+		}
+		if m := s.Evidence.Message.GetMaterialize(); m.GetFilesRetired() > 0 {
+			return &oldVersionsPublic{d.Target.Name, d.Definition.GetDestination().GetContentRootId(), layout.TrashDir(d.Job.ID.String()),
+				m.GetFilesRetired(), m.GetRetiredBytes()}
+		}
+	}
+	return nil
 }
 
 func showDetail(d *job.Detail) jobDetailPublic {
 	out := jobDetailPublic{jobPublic: showJob(&d.Listed), PreviewID: orNoID(d.Preview), Participants: each(d.Participants, showParticipant),
 		StepList: each(d.Steps, showStep), Commands: showCommands(d), Alerts: each(d.Alerts, showAlert),
-		Explanation: showExplained(&d.Explanation)}
+		Explanation: showExplained(&d.Explanation), OldVersions: showOldVersions(d)}
 	if d.Definition != nil {
 		out.Definition = showMessage(d.Definition)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -89,8 +90,26 @@ func (a *API) replyPreview(w http.ResponseWriter, c *call, s *Archive, id uuid.U
 	return reply(w, c, status, showPreview(&p))
 }
 
+// changes reads a list of changes with commas between them.
+func (q *query) changes() (out []preflight.Change) {
+	text := q.text("change", 256)
+	if text == "" {
+		return nil
+	}
+	known := []preflight.Change{preflight.Added, preflight.Changed, preflight.Gone, preflight.Attributes, preflight.LeftOut}
+	for word := range strings.SplitSeq(text, ",") {
+		if !slices.Contains(known, preflight.Change(word)) {
+			q.bad("change", "must be a list of new, changed, gone, attributes, left_out, separated by commas")
+			return nil
+		}
+		out = append(out, preflight.Change(word))
+	}
+	return out
+}
+
 func (a *API) listPreviewFiles(w http.ResponseWriter, c *call) error {
 	q := c.query()
+	changes := q.changes()
 	after := q.count("cursor", 0, -1)
 	limit := q.count("limit", 1, int64(a.opts.DefaultPage))
 	if err := q.err(); err != nil {
@@ -98,7 +117,7 @@ func (a *API) listPreviewFiles(w http.ResponseWriter, c *call) error {
 	}
 	limit = min(limit, int64(a.opts.MaxPage))
 	return a.onJob(c, func(s *Archive, id uuid.UUID) error {
-		files, err := s.Previews.Files(c.Context(), id, after, int(limit))
+		files, err := s.Previews.Files(c.Context(), id, after, int(limit), changes...)
 		if err != nil {
 			return err
 		}
@@ -114,10 +133,10 @@ func (a *API) listPreviewFiles(w http.ResponseWriter, c *call) error {
 // jobRequest reads what an operator asks for.
 func jobRequest(b *body) (req job.Request, patterns []string) {
 	b.only("operation", "source", "target", "route", "files", "indices", "destination", "policies", "parent_job", "evict_after",
-		"max_verify_age_seconds", "allow_library_links", "accept_drop")
+		"max_verify_age_seconds", "allow_library_links", "accept_drop", "leave_out", "refresh")
 	word := oneWord(b, "operation", enumWords(pb.JobOperation(0).Descriptor()))
 	r := job.Request{Operation: pb.JobOperation(enumValue(pb.JobOperation(0).Descriptor(), word)), EvictAfter: b.is("evict_after"),
-		AllowLibraryLinks: b.is("allow_library_links"), AcceptDrop: b.is("accept_drop")}
+		AllowLibraryLinks: b.is("allow_library_links"), AcceptDrop: b.is("accept_drop"), LeaveOut: b.is("leave_out"), Refresh: b.is("refresh")}
 	patterns = b.texts("files", preflight.MaxPatterns)
 	if source := b.within("source", "daemon", "resource"); source != nil {
 		r.Source, r.ResourceID = orNilID(source.id("daemon")), source.required("resource")
@@ -308,6 +327,8 @@ type plannedPublic struct {
 	Method  *string `json:"method"` // expected at the target
 	Bytes   uint64  `json:"bytes"`
 	Warning *string `json:"warning"`
+	Kind    *string `json:"kind"`
+	Change  *string `json:"change"`
 }
 
 func showPreview(p *preflight.Preview) previewPublic {
@@ -316,5 +337,6 @@ func showPreview(p *preflight.Preview) previewPublic {
 }
 
 func showPlanned(f *preflight.PlannedFile) plannedPublic {
-	return plannedPublic{f.Index, f.Path, enumText(f.Action), orNull(enumText(f.Method)), f.Logical, orNull(f.Warning)}
+	return plannedPublic{f.Index, f.Path, enumText(f.Action), orNull(enumText(f.Method)), f.Logical, orNull(f.Warning),
+		orNull(enumText(f.Kind)), orNull(string(f.Change))}
 }

@@ -73,10 +73,12 @@ func jobRoutes() []route {
 		write("POST", "/job-previews", (*API).previewJob, doc{query: "`wait` 0..120 seconds (0)", body: "`operation` transfer, adopt or evict; `source: {daemon, resource}`; `target: {daemon}` (adopt: default the " +
 			"source); `route` id (transfer); `destination: {root, dir?, category?, labels?, preserve_layout?}` (transfer, adopt); `parent_job` (evict: the completed job that made the copy which stays); " +
 			"optional `files` (patterns as of a shell over whole paths, `**` for any directories; ≤100) or `indices` (such as `0-3,7`), `evict_after`, `max_verify_age_seconds`, `allow_library_links`, " +
+			"`leave_out` (consent to what a preview refuses with `error.details.consent` = `leave_out`), `refresh` (a transfer makes the copy at its destination equal to the source), " +
 			"`accept_drop`, `policies: {verify_level, sparse, partfile, conflict, stage_methods, materialize_methods, quiesce, activation, keep_free_bytes, trash_retention_seconds, cleanup}`",
 			answer: "202 Preview while it runs, 200 when it is done"}),
 		read("/job-previews/{id}", (*API).getPreview, doc{query: "`wait` 0..120 seconds (0)", answer: "202 or 200 Preview"}),
-		read("/job-previews/{id}/files", (*API).listPreviewFiles, doc{query: archivePage, answer: "200 list of `{index, path, action: transfer|present_at_target|synthesize|omit, method, bytes, warning}`, by index"}),
+		read("/job-previews/{id}/files", (*API).listPreviewFiles, doc{query: "`change`: only these, separated by commas; " + archivePage,
+			answer: "200 list of `{index, path, action: transfer|present_at_target|synthesize|omit, method, bytes, warning, kind, change: null|new|changed|gone|attributes|left_out}`, by index"}),
 		write("POST", "/jobs", (*API).startJob, doc{body: "`preview_id`; optional `evict_after` (a transfer becomes a move: the source copy is given up when the target's is verified)",
 			answer: "201 JobDetail; 409 when the preview runs, did not pass, or was started before"}),
 		read("/jobs", (*API).listJobs, doc{query: "`state`, or `open=true`; `daemon` id, `operation`; " + archivePage, answer: "200 list of Job, newest first"}),

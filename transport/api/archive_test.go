@@ -438,3 +438,16 @@ func TestShowMessage(t *testing.T) {
 		t.Error("a message that is not there is shown")
 	}
 }
+
+func TestSelectionsOfEntriesAreChecked(t *testing.T) {
+	t.Parallel()
+	g, _ := archiveRig(t)
+	for field, path := range map[string]string{
+		"entries": "/daemons/" + uuid.NewString() + "/tree?resource=r&entries=odd",
+		"change":  "/job-previews/" + uuid.NewString() + "/files?change=new,,gone",
+	} {
+		if a := g.do(g.admin, "GET", path, ""); a.status != http.StatusUnprocessableEntity || !strings.Contains(a.body, `"field":"`+field+`"`) {
+			t.Errorf("%s: %d %s", path, a.status, a.body)
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+)
+
+const (
+	// changesShown is how many entries of each kind of change a preview names without --list-files.
+	changesShown = 20
+	// allPlanned is more rows than any plan has.
+	allPlanned = 2_000_000
+)
+
+// wantsConsent reports a preview that was refused only because something would be left out.
+func (v *previewRow) wantsConsent() bool {
+	return v.Error != nil && v.Error.Details["consent"] == "leave_out"
+}
+
+// planned reports whether the preview has its sums and files.
+func (v *previewRow) planned() bool { return v.State == "passed" || v.wantsConsent() }
+
+// shownPath tells a directory from a file.
+func (f *plannedFile) shownPath() string {
+	if text(f.Kind) == "directory" {
+		return f.Path + "/"
+	}
+	return f.Path
+}
+
+// changed reads the entries of a preview that have the change.
+func (c *client) changed(ctx context.Context, preview, change string, limit int) ([]plannedFile, error) {
+	rows, _, err := list[plannedFile](ctx, c, roomPath("job-previews", preview, "files"), url.Values{"change": {change}}, limit)
+	return values(rows), err
+}
+
+// changeRows are the first entries of one kind of change as a table.
+func changeRows(preview string, files []plannedFile) (rows [][]string) {
+	for i, f := range files {
+		if i == changesShown {
+			return append(rows, []string{words(text(f.Change)), "", "…", "`signalbox jobs preview show " + preview + "` lists all"})
+		}
+		rows = append(rows, []string{words(text(f.Change)), sizeText(f.Bytes), f.shownPath(), text(f.Warning)})
+	}
+	return rows
+}
+
+var changeColumns = []string{"CHANGE", "SIZE", "PATH", "NOTE"}
+
+// showChanges states the plan of a refresh, and what is left out. Each kind has a limit of its own, so that many new files
+// do not hide one that is gone.
+func (o *options) showChanges(ctx context.Context, c *client, v *previewRow) error {
+	if !v.planned() || v.Summary.Refresh == nil && v.Summary.LeftOut == 0 {
+		return nil
+	}
+	var rows [][]string
+	for _, change := range []string{"new", "attributes", "changed", "gone", "left_out"} {
+		files, err := c.changed(ctx, v.ID, change, changesShown+1)
+		if err != nil {
+			return err
+		}
+		rows = append(rows, changeRows(v.ID, files)...)
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	if err := o.out.table(changeColumns, rows); err != nil {
+		return err
+	}
+	o.out.text("")
+	return nil
+}
+
+// consent asks whether what the preview names may be left out, and makes the preview that does so. The answer holds for
+// those entries only.
+func (o *options) consent(ctx context.Context, c *client, p *jobPlan, r *jobRequest, refused *previewRow) (v record[previewRow], err error) {
+	named, err := c.changed(ctx, refused.ID, "left_out", allPlanned)
+	if err != nil {
+		return v, err
+	}
+	if err := writeTable(o.stdio.Err, changeColumns, changeRows(refused.ID, named)); err != nil {
+		return v, err
+	}
+	if err := p.confirm.ask(o, fmt.Sprintf("Go on without %s? What is left out stays at %s.", countOf(uint64(len(named)), "file"), r.source.Name)); err != nil {
+		return v, err
+	}
+	r.body["leave_out"] = true
+	if v, err = o.preview(ctx, c, r.body, p.wait); err != nil || v.V.State != "passed" {
+		return v, err
+	}
+	now, err := c.changed(ctx, v.V.ID, "left_out", allPlanned)
+	if err == nil && !slices.EqualFunc(named, now, func(a, b plannedFile) bool { return a.Path == b.Path }) {
+		err = exitf(ExitDegraded, "what would be left out has changed since the question; nothing was started: try again")
+	}
+	return v, err
+}

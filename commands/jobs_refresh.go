@@ -1,0 +1,79 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+)
+
+func newJobsRefreshCommand(opts *options, preview bool) *cobra.Command {
+	p := &jobPlan{refresh: true}
+	cmd := &cobra.Command{
+		Use:   "refresh SOURCE RESOURCE TARGET",
+		Short: "Make an earlier copy equal to its source again; old versions stay in the target's trash",
+		Long: `Make an earlier copy equal to its source again. Only new and changed files are carried. What is changed or gone at the source goes
+to the target's trash and stays there until you remove it; jobs show tells where. Give --root and --dir as for the transfer that
+made the copy. Torrents cannot be refreshed.` + confirmLong,
+		Example: `  signalbox jobs refresh nas holiday attic
+  signalbox jobs refresh nas holiday attic --dir photos --yes --watch --json`,
+		Args:              cobra.ExactArgs(3),
+		ValidArgsFunction: opts.then(opts.completeResources, opts.completeResources, opts.completeDaemons()),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return opts.plan(cmd.Context(), p, preview, func(ctx context.Context, c *client) (*jobRequest, error) {
+				return opts.transferRequest(ctx, c, p, args)
+			})
+		},
+	}
+	if preview {
+		cmd.Short = "Preview a refresh"
+		cmd.Example = `  signalbox jobs preview refresh nas holiday attic
+  signalbox jobs preview refresh nas holiday attic --list-files --json`
+		cmd.Long = "Find out what is new, changed or gone at the source of a copy."
+	}
+	cmd.Flags().StringVar(&p.dir, "dir", "", "directory below the target's content root that holds the copy")
+	p.addCarrying(cmd, opts)
+	p.addPatterns(cmd)
+	p.addCommon(cmd, preview)
+	return cmd
+}
+
+type refreshSummary struct {
+	New          uint64 `json:"new"`
+	NewBytes     uint64 `json:"new_bytes"`
+	Changed      uint64 `json:"changed"`
+	ChangedBytes uint64 `json:"changed_bytes"`
+	Gone         uint64 `json:"gone"`
+	GoneBytes    uint64 `json:"gone_bytes"`
+	Attributes   uint64 `json:"attributes"`
+	TrashBytes   uint64 `json:"trash_bytes"`
+}
+
+// facts are the sums of a refresh; none for another job.
+func (s *refreshSummary) facts() [][2]string {
+	switch {
+	case s == nil:
+		return nil
+	case *s == refreshSummary{}:
+		return [][2]string{{"changes", "none: the copy is up to date, and a job only verifies it"}}
+	}
+	amount := func(n, bytes uint64) string { return fmt.Sprintf("%d (%s)", n, sizeText(bytes)) }
+	return [][2]string{{"new", amount(s.New, s.NewBytes)}, {"changed", amount(s.Changed, s.ChangedBytes)}, {"gone", amount(s.Gone, s.GoneBytes)},
+		{"attributes only", fmt.Sprint(s.Attributes)}, {"to the target's trash", sizeText(s.TrashBytes)}}
+}
+
+// oldVersions is where a refresh has put what it took out of the copy.
+type oldVersions struct {
+	Daemon string `json:"daemon"`
+	Root   string `json:"root"`
+	Dir    string `json:"dir"`
+	Files  uint64 `json:"files"`
+	Bytes  uint64 `json:"bytes"`
+}
+
+func (v *oldVersions) String() string {
+	if v == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s, %s, in %s of root %s at %s, until you remove them", countOf(v.Files, "file"), sizeText(v.Bytes), v.Dir, v.Root, v.Daemon)
+}
