@@ -67,6 +67,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 		return f, d, err
 	}
 	f.resolve()
+	f.copyToMove()
 	if err := p.store.View(ctx, func(tx ReadTx) error { return p.holder(tx, f, o) }); err != nil {
 		return f, nil, err
 	}

@@ -3,6 +3,7 @@ package preflight
 import (
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -156,6 +157,16 @@ func checkTrashName(p *Peer, dir string, s *File) *pb.ErrorDetail {
 	}
 	return failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, "give it a shorter one",
 		fmt.Sprintf("the path of %s is too long for the trash of daemon %s", quote(s.Path), p.Name), "path", s.Path)
+}
+
+// copyToMove has a move within one file system copy its files, unless the operator chose otherwise: linked ones would have two
+// names, and not be given up. A refusal would also hit two mounts of one file system, between which no link can be made.
+func (f *Facts) copyToMove() {
+	if f.copiesToMove = f.EvictAfter && !f.ChoseStage && !f.AllowLibraryLinks && f.sharesBytes(); f.copiesToMove {
+		f.Policies.StageMethods = slices.DeleteFunc(f.Policies.StageMethods, func(m pb.MaterializeMethod) bool {
+			return m == pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK
+		})
+	}
 }
 
 // checkMove refuses a move whose eviction would be refused when all has been carried.

@@ -104,6 +104,8 @@ type Facts struct {
 	MaxVerifyAge      time.Duration
 	AllowLibraryLinks bool
 
+	copiesToMove bool // copyToMove has changed the policies
+
 	// Set by resolve.
 	leftOut        map[uint32]omission // by index at the source
 	allDirectories bool

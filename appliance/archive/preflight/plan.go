@@ -271,6 +271,10 @@ func warnings(f *Facts) []string {
 	if f.starts() && f.unselected() != nil && f.Target.Has(archive.CapExportMetainfo) && !f.Target.Has(archive.CapNotes) {
 		add("daemon %s is too old to tell whether it has a library_dir; if so, this job fails at its end without --leave-stopped", f.Target.Name)
 	}
+	if f.copiesToMove {
+		add("daemons %s and %s seem to share a file system: the files are copied, for linked ones are given up only with --allow-library-links",
+			f.Source.Name, f.Target.Name)
+	}
 	if f.sharesBytes() {
 		add("the outbox of daemon %s and the receive root of daemon %s are on one file system, it seems: the files are linked, not copied, and both "+
 			"sides share their bytes; a disk that fails takes both, and who writes into one changes the other. Copy them instead with "+

@@ -42,7 +42,7 @@ func (f *Facts) resolve() {
 	for d := range f.SourceTree.directories {
 		// A definition names all directories or those above its files, and nothing between.
 		if _, out := f.leftOut[d.Index]; !out && f.SourceTree.plain() && f.Choice.everything() && !f.directories.Contains(d.Index) {
-			f.leftOut[d.Index] = omission{pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, "empty directories are carried only if the target can hold every directory"}
+			f.leftOut[d.Index] = omission{pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, "empty directories are carried only if the target tells all directories apart"}
 		}
 	}
 	if there := f.standing(); there != nil {
@@ -58,7 +58,7 @@ func (f *Facts) takenDirectories() archive.IndexSet {
 	}
 	var list []uint32
 	for d := range f.SourceTree.directories {
-		if f.allDirectories || above[d.Path] {
+		if _, out := f.leftOut[d.Index]; f.allDirectories && !out || above[d.Path] {
 			list = append(list, d.Index)
 		}
 	}
@@ -122,7 +122,11 @@ func (f *Facts) omitUnfit() {
 		}
 		f.leftOut[s.Index] = o
 		if s.Kind == kindDirectory {
-			lost[s.Path], f.allDirectories = o, false
+			lost[s.Path] = o
+			// STAGE skips a directory whose name the target cannot hold, but not one that it would take for another.
+			if pathrule.CheckTarget(s.Path, 0, f.profile()) == nil {
+				f.allDirectories = false
+			}
 		}
 	}
 }

@@ -31,8 +31,8 @@ func (r *rig) arrange(names string) job.Request {
 			req.AllowLibraryLinks = true
 		case "first":
 			req.Requested = archive.Span(0, 1).Message()
-		case "copy":
-			req.Policies = &pb.JobPolicies{StageMethods: []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}}
+		case "link":
+			req.Policies = &pb.JobPolicies{StageMethods: []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK}}
 		case "fat":
 			root.Profile, root.Publishing = &pb.FilesystemProfile{WindowsNames: true, MaxFileBytes: 4}, &pb.Publishing{}
 		case "file_mode":
@@ -91,7 +91,9 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "not asked for", source: "a=1 s!socket", files: "a", delta: "a", bytes: 1, warning: `"T/s"`},
 		{name: "other refusals come first", source: "a=1 s!socket", target: "a=2", refusal: "another file"},
 		{name: "what FAT cannot hold", source: "A=1 a=1 big=12345 d:/f=1 l>A d:/ e/", with: "fat consent", delta: "A", bytes: 1,
-			changes: "left_out:a left_out:big left_out:d:/f left_out:l left_out:d: left_out:e"},
+			changes: "left_out:a left_out:big left_out:d:/f left_out:l left_out:d:"},
+		{name: "directories that FAT confuses", source: "D/a=1 d/b=1 D/ d/ e/", with: "fat consent", delta: "D/a", bytes: 1,
+			changes: "left_out:d/b left_out:d left_out:e"},
 		{name: "nothing would be left", source: "l>a", with: "fat consent", refusal: "no symbolic links"},
 		{name: "old daemon", source: "a=1 l>a", with: "old", delta: "a", bytes: 1, warning: "nas is too old"},
 		{name: "old daemon, odd tree", source: "a=1 s!socket", with: "old consent", refusal: "upgrade"},
@@ -122,8 +124,8 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "adding under an evict", source: "a=1", target: "b=2", with: "evicting", delta: "a", bytes: 1, warning: "rests on the copy"},
 		{name: "gone because it was moved", source: "a=1", target: "a=1 b=2", with: "refresh evicted", changes: "gone:b", retired: "b", warning: "nowhere else"},
 
-		{name: "move on one disk", source: "a=1", with: "move one-disk", refusal: "--copy"},
-		{name: "move on one disk by copying", source: "a=1", with: "move one-disk copy", delta: "a", bytes: 1},
+		{name: "move on one disk that must link", source: "a=1", with: "move one-disk link", refusal: "--copy"},
+		{name: "move on one disk", source: "a=1", with: "move one-disk", warning: "files are copied", delta: "a", bytes: 1},
 		{name: "move on one disk by links", source: "a=1,n1", with: "move one-disk library", delta: "a", bytes: 1},
 		{name: "move of half a link group", source: "a=1,h1 b=1,h1", files: "a", with: "move", refusal: "--allow-library-links"},
 		{name: "move from a read-only root", source: "a=1", with: "move read-only", refusal: "cannot write"},
