@@ -126,7 +126,7 @@ directory. Exit code 6 when it does not run.
 
 Directories that jobs have left are listed too: those of jobs that this daemon does not work on, and those that it put aside
 below .archive-control/leftovers of a root because a database that was lost had made them. So is trash that this daemon has
-forgotten. Nothing removes any of them by itself.`,
+forgotten, and so are the old versions that refreshes have kept. Nothing removes any of them by itself.`,
 		Example: `  signalbox daemon status --config nas.toml
   signalbox daemon status --config nas.toml --json`,
 		Args: cobra.NoArgs,
@@ -204,6 +204,13 @@ func (o *options) showDaemonStatus(s daemonhost.Status) error {
 		if err := o.out.table([]string{"TO BE LISTED", "SIZE", "STATE"}, rows); err != nil {
 			return err
 		}
+	}
+	if err := o.leftoverTable("OLD VERSIONS", s.OldVersions); err != nil {
+		return err
+	}
+	if len(s.OldVersions) > 0 {
+		o.out.say("old versions are what a refresh replaced or found gone at the source; nothing purges them: once the job has ended, " +
+			"remove the directory when you need them no more")
 	}
 	if err := o.leftoverTable("LEFT BY A JOB", s.Leftovers); err != nil || len(s.ForgottenTrash) == 0 {
 		return err

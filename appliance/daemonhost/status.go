@@ -47,6 +47,8 @@ type Status struct {
 	// ForgottenTrash is released content that no job here will purge: the database is older than the release, or a person
 	// ended the job. It may be the last copy. At most 100.
 	ForgottenTrash []Leftover `json:"forgotten_trash"`
+	// OldVersions is the trash of refreshes: files that were changed or gone at the source. Nothing purges it. At most 100.
+	OldVersions []Leftover `json:"old_versions"`
 	// Refused tells which torrent files the backend does not use, and why; at most 100.
 	Refused []string `json:"refused"`
 }
@@ -102,12 +104,29 @@ func (r *roots) leftovers(at map[string]bool) []Leftover {
 func (r *roots) forgottenTrash(s Status) []Leftover {
 	return r.find(func(root *beneath.Root, each func(id, name string) error) error {
 		return layout.Trashes(root, func(id, name string) error {
-			if s.knowsTrash(id) {
+			if s.knowsTrash(id) || ofRefresh(root, id) {
 				return nil
 			}
 			return each(id, name)
 		})
 	})
+}
+
+// oldVersions lists the trash of refreshes.
+func (r *roots) oldVersions() []Leftover {
+	return r.find(func(root *beneath.Root, each func(id, name string) error) error {
+		return layout.Trashes(root, func(id, name string) error {
+			if !ofRefresh(root, id) {
+				return nil
+			}
+			return each(id, name)
+		})
+	})
+}
+
+func ofRefresh(root *beneath.Root, job string) bool {
+	_, err := root.Lstat(layout.RefreshMark(job))
+	return err == nil
 }
 
 // find gathers directories of jobs from all roots. A root that cannot be read has none to show.
@@ -193,7 +212,7 @@ func serveStatus(ctx context.Context, path string, d *daemon.Daemon, control str
 		out := statusOf(s, control, refused())
 		if err == nil {
 			at := out.owned()
-			out.Leftovers, out.ForgottenTrash = own.leftovers(at), own.forgottenTrash(out)
+			out.Leftovers, out.ForgottenTrash, out.OldVersions = own.leftovers(at), own.forgottenTrash(out), own.oldVersions()
 			// A job that began meanwhile is no leftover either.
 			s, err = d.Status(r.Context())
 			after := statusOf(s, control, nil)

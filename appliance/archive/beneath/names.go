@@ -276,9 +276,6 @@ func (r *Root) Chown(name string, uid, gid int) error {
 	})
 }
 
-// SetMtime is SetTime in Unix ns.
-func (r *Root) SetMtime(name string, ns int64) error { return r.SetTime(name, time.Unix(0, ns)) }
-
 // SetTime sets the modification time of a name without following it; the access time stays.
 func (r *Root) SetTime(name string, t time.Time) error {
 	times, err := mtimeOnly(t)

@@ -14,8 +14,10 @@ import (
 // ControlDir is the directory of this product's own files in every root (daemon protocol 7.1).
 const ControlDir = ".archive-control"
 
+// OwnerFile says whose a root is.
+const OwnerFile = ControlDir + "/owner"
+
 const (
-	ownerFile  = ControlDir + "/owner"
 	maxOwner   = 512 // bytes of an owner file
 	maxOwnerID = 255
 	ownPerm    = 0o600
@@ -82,7 +84,7 @@ func (r *Root) Accept(o Owner) (was Owner, err error) {
 func (o Owner) check() error {
 	for _, f := range []struct{ what, id string }{{"root ID", o.Root}, {"daemon ID", o.Daemon}} {
 		if f.id == "" || len(f.id) > maxOwnerID || strings.ContainsFunc(f.id, func(c rune) bool { return c < 0x20 || c == 0x7f }) {
-			return &Error{Code: InvalidArgument, Op: OpVerify, Path: ownerFile,
+			return &Error{Code: InvalidArgument, Op: OpVerify, Path: OwnerFile,
 				Err: fmt.Errorf("%s must be 1 to %d bytes without control characters", f.what, maxOwnerID)}
 		}
 	}
@@ -91,7 +93,7 @@ func (o Owner) check() error {
 
 // Owner returns what the owner file says; the zero Owner when there is no such file.
 func (r *Root) Owner() (Owner, error) {
-	b, err := r.ReadFile(ownerFile, maxOwner)
+	b, err := r.ReadFile(OwnerFile, maxOwner)
 	if err != nil {
 		if IsNotFound(err) {
 			err = nil
@@ -125,7 +127,7 @@ func (r *Root) checkOwner(o Owner) error {
 	default:
 		return nil
 	}
-	return &Error{Code: Unavailable, Op: OpVerify, Path: ownerFile, Err: err}
+	return &Error{Code: Unavailable, Op: OpVerify, Path: OwnerFile, Err: err}
 }
 
 // writeOwner writes the file whole: the temporary one is flushed before it gets the name.
@@ -133,7 +135,7 @@ func (r *Root) writeOwner(o Owner, replace bool) error {
 	if _, err := r.MkdirAll(ControlDir, ownDirPerm); err != nil {
 		return err
 	}
-	temp := ownerFile + ".tmp-" + random()
+	temp := OwnerFile + ".tmp-" + random()
 	f, err := r.Create(temp, ownPerm)
 	if err != nil {
 		return err
@@ -148,9 +150,9 @@ func (r *Root) writeOwner(o Owner, replace bool) error {
 	switch {
 	case err != nil:
 	case replace:
-		err = r.pair(OpRename, temp, r, ownerFile, unix.Renameat)
+		err = r.pair(OpRename, temp, r, OwnerFile, unix.Renameat)
 	default:
-		err = r.RenameNoReplace(temp, r, ownerFile)
+		err = r.RenameNoReplace(temp, r, OwnerFile)
 	}
 	if err != nil {
 		return errors.Join(err, ignoreNotFound(r.Unlink(temp)))

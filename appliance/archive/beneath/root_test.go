@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -77,7 +78,7 @@ func TestNamesAreHandledBeneathTheRoot(t *testing.T) {
 		}
 		must(t, r.RenameNoReplace("a/b", r, "top"))
 		must(t, r.Chmod("top/c/moved", 0o755))
-		must(t, r.SetMtime("top/c/moved", 1_500_000_000_123_456_789))
+		must(t, r.SetTime("top/c/moved", time.Unix(1_500_000_000, 123_456_789)))
 		moved, err = r.Lstat("top/c/moved")
 		must(t, err)
 		if moved.MtimeNS != 1_500_000_000_123_456_789 || !moved.Executable() || moved.Unchanged(st) {
@@ -150,7 +151,7 @@ func every(r *beneath.Root, name string) map[string]error {
 	_, all["readlink"] = r.Readlink(name)
 	all["chmod"] = r.Chmod(name, 0o700)
 	all["chown"] = r.Chown(name, -1, -1)
-	all["mtime"] = r.SetMtime(name, 0)
+	all["mtime"] = r.SetTime(name, time.Unix(0, 0))
 	_, all["syncdir"] = r.SyncDir(name)
 	all["unlink"] = r.Unlink(name)
 	all["rmdir"] = r.Rmdir(name)

@@ -70,7 +70,8 @@ func (w *Worker) writeKept(ctx context.Context, job *daemon.Job, root *beneath.R
 	return err
 }
 
-// firstFile is where the first file of the job's content is on the disk.
+// firstFile is where the first file of the job's content is on the disk. Without a torrent the job's indices are the
+// source's, and may mean none of the copy's files; any name of the copy does then.
 func firstFile(job *daemon.Job, tree *backend.Tree) (string, error) {
 	want, err := requestedSet(job)
 	if err != nil {
@@ -81,13 +82,16 @@ func firstFile(job *daemon.Job, tree *backend.Tree) (string, error) {
 			return tree.Files.DiskPath(i), nil
 		}
 	}
-	return "", nil
+	if tree.Header.GetMetainfoAvailable() || tree.Files.Len() == 0 {
+		return "", nil
+	}
+	return tree.Files.DiskPath(0), nil
 }
 
 // notKept refuses to give up the files when they are the copy that stays. The target's root may be the source's own, lie in
 // it around the content, or hold it: so the mark is looked for in every directory above the files, below the root and above
 // it. A place that cannot be looked at is no place without a mark.
-func (w *Worker) notKept(job *daemon.Job, root *beneath.Root, files []daemon.JournalEntry) error {
+func (w *Worker) notKept(job *daemon.Job, root *beneath.Root, tree *backend.Tree, files []daemon.JournalEntry) error {
 	names := make(map[string]bool, len(files))
 	dirs := map[string]bool{}
 	for _, f := range files {
@@ -95,6 +99,11 @@ func (w *Worker) notKept(job *daemon.Job, root *beneath.Root, files []daemon.Jou
 		for d := path.Dir(f.Name); !dirs[d]; d = path.Dir(d) {
 			dirs[d] = true
 		}
+	}
+	// Two daemons that may not read the same files count them differently: any name in a directory without a torrent tells.
+	inside := func(name string) bool {
+		return !tree.Header.GetMetainfoAvailable() && tree.Files.Len() > 0 &&
+			strings.HasPrefix(name, path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath()))+"/")
 	}
 	mark := keeps(job)
 	look := func(r *beneath.Root, dir string, name func(place string) string) error {
@@ -105,7 +114,7 @@ func (w *Worker) notKept(job *daemon.Job, root *beneath.Root, files []daemon.Jou
 		case err != nil:
 			return fmt.Errorf("whether the content is the copy that is to stay cannot be seen, so nothing was given up: %w", err)
 		}
-		if own := name(string(place)); names[own] {
+		if own := name(string(place)); names[own] || inside(own) {
 			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s is the copy that is to stay: both machines see the same files; nothing "+
 				"was given up", own), "path", own)
 		}

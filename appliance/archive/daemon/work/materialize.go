@@ -20,6 +20,9 @@ func (w *Worker) materialize(ctx context.Context, t *daemon.Task) (*pb.StepEvide
 	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT {
 		return w.adopt(ctx, t)
 	}
+	if err := w.startOver(ctx, t.Job); err != nil {
+		return nil, err
+	}
 	m, err := w.openBuild(ctx, t)
 	if err != nil {
 		return nil, err
@@ -51,6 +54,7 @@ type build struct {
 	files    []*target
 	dirs     map[string]*pb.ManifestDirectory // by final name
 	origins  map[uint32]*target               // by link group: what further members are linked to
+	refresh  refresh
 	meter    *meter
 	dropped  bool // pieces that files share with unselected ones cannot be had, and the job accepts it
 }
@@ -161,6 +165,9 @@ func (m *build) covered(dir string) error {
 }
 
 func (m *build) run(ctx context.Context) error {
+	if err := m.openRefresh(ctx); err != nil {
+		return err
+	}
 	if err := m.settle(ctx); err != nil {
 		return err
 	}
@@ -174,6 +181,9 @@ func (m *build) run(ctx context.Context) error {
 		}
 	}
 	m.w.o.Reached("materialize: built")
+	if err := m.retire(ctx); err != nil {
+		return err
+	}
 	return m.publish(ctx)
 }
 
@@ -185,7 +195,7 @@ func (m *build) settle(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		st, there, err := found(m.to, f.final)
+		st, there, err := m.standing(f)
 		if err != nil {
 			return err
 		}
@@ -279,7 +289,7 @@ func (m *build) entryOf(f *target, method pb.MaterializeMethod) daemon.JournalEn
 
 // evidence proves what was made, from the journal and the published files.
 func (m *build) evidence() (*pb.StepEvidence, error) {
-	e := &pb.MaterializeEvidence{Methods: map[string]uint32{}}
+	e := &pb.MaterializeEvidence{Methods: map[string]uint32{}, FilesRetired: uint32(len(m.refresh.files)), RetiredBytes: m.refresh.bytes}
 	if m.dropped {
 		e.PartfileResult = pb.PartfileMode_PARTFILE_MODE_DROP
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"sort"
@@ -20,6 +21,9 @@ import (
 // appears whole, by one rename; otherwise file by file.
 func (m *build) publish(ctx context.Context) error {
 	if err := m.makeDirs(ctx, []string{m.job.Definition.GetDestination().GetRelativeDir()}); err != nil {
+		return err
+	}
+	if err := m.w.unlock(ctx, m.job, m.to, m.toID, slices.Collect(maps.Keys(m.dirs))); err != nil {
 		return err
 	}
 	groups := map[string][]*target{}
@@ -42,7 +46,13 @@ func (m *build) publish(ctx context.Context) error {
 			}
 		}
 	}
+	if err := m.w.relock(ctx, m.job); err != nil {
+		return err
+	}
 	if err := m.finishDirs(ctx); err != nil {
+		return err
+	}
+	if err := m.finishRefresh(ctx); err != nil {
 		return err
 	}
 	return m.flush()

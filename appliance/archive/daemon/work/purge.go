@@ -27,7 +27,7 @@ func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 	if err != nil {
 		return nil, err
 	}
-	e := &pb.PurgeEvidence{}
+	e, sizes := &pb.PurgeEvidence{}, counted{}
 	meter := newMeter(t, len(files), total(files), 0)
 	for _, f := range files {
 		if err := t.Confirmed(ctx); err != nil {
@@ -37,12 +37,12 @@ func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 		if err != nil {
 			return nil, err
 		}
-		if err := w.purgeOne(ctx, t, r, f, e); err != nil {
+		if err := w.purgeOne(ctx, t, r, f, sizes, e); err != nil {
 			return nil, err
 		}
 		meter.file(f.Size, 0)
 	}
-	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Purge{Purge: e}}, w.purgeDirs(t.Job, files)
+	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Purge{Purge: e}}, w.purgeDirs(ctx, t.Job, files)
 }
 
 // until waits for the end of the retention by this machine's clock: for not_before, and for the whole retention after the
@@ -85,10 +85,10 @@ func retained(t *daemon.Task, e *pb.ReleaseEvidence, now time.Time) time.Duratio
 // purging is the detail of an entry that PURGE is about to remove.
 const purging = "purging"
 
-func (w *Worker) purgeOne(ctx context.Context, t *daemon.Task, r *beneath.Root, entry daemon.JournalEntry, e *pb.PurgeEvidence) error {
+func (w *Worker) purgeOne(ctx context.Context, t *daemon.Task, r *beneath.Root, entry daemon.JournalEntry, sizes counted, e *pb.PurgeEvidence) error {
 	if entry.State == daemon.Removed {
 		e.EntriesRemoved++
-		e.BytesFreed += entry.Size
+		e.BytesFreed += sizes.once(entry)
 		return nil
 	}
 	st, there, err := found(r, entry.TempName)
@@ -113,12 +113,12 @@ func (w *Worker) purgeOne(ctx context.Context, t *daemon.Task, r *beneath.Root, 
 	w.o.Reached("purge: effect")
 	entry.State = daemon.Removed
 	e.EntriesRemoved++
-	e.BytesFreed += entry.Size
+	e.BytesFreed += sizes.once(entry)
 	return t.Job.Journal.Put(ctx, entry)
 }
 
 // purgeDirs removes the emptied directories of the trash area.
-func (w *Worker) purgeDirs(job *daemon.Job, files []daemon.JournalEntry) error {
+func (w *Worker) purgeDirs(ctx context.Context, job *daemon.Job, files []daemon.JournalEntry) error {
 	trash := layout.TrashDir(job.ID.String())
 	dirs := map[string]map[string]bool{}
 	for _, f := range files {
@@ -128,6 +128,16 @@ func (w *Worker) purgeDirs(job *daemon.Job, files []daemon.JournalEntry) error {
 		for d := path.Dir(f.TempName); len(d) > len(trash) && !dirs[f.RootID][d]; d = path.Dir(d) {
 			dirs[f.RootID][d] = true
 		}
+	}
+	released, err := formers(ctx, job, pb.JobStep_JOB_STEP_RELEASE, true)
+	if err != nil {
+		return err
+	}
+	for _, d := range released {
+		if dirs[d.RootID] == nil {
+			dirs[d.RootID] = map[string]bool{trash: true}
+		}
+		dirs[d.RootID][path.Join(trash, d.Name)] = true
 	}
 	for id, set := range dirs {
 		r, err := w.root(id, "content root of the trash")

@@ -74,6 +74,15 @@ func found(r *beneath.Root, name string) (beneath.Stat, bool, error) {
 	return st, err == nil, err
 }
 
+// reached is found for a name above which a link or a file may stand by now: it is not there then.
+func reached(r *beneath.Root, name string) (beneath.Stat, bool, error) {
+	st, there, err := found(r, name)
+	if code := beneath.CodeOf(err); code == beneath.PathUnsafe || code == beneath.PathConflict {
+		return st, false, nil
+	}
+	return st, there, err
+}
+
 // makeTree makes a directory that will be the job's with all below it, journaled as one thing. One that is there without
 // an entry was made by a database that is gone (daemon protocol 9, row 13), for its name holds the job's ID: nobody knows
 // what it is worth, so it is put aside, whole, for a person.

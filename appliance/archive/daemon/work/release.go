@@ -3,8 +3,9 @@ package work
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -118,6 +119,10 @@ func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon
 		return nil, at, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since the preview"+touched(tree)+"; nothing was given up",
 			"expected", revision, "found", tree.Header.GetContentRevision())
 	}
+	if shape := def.GetTree().GetSourceShapeRevision(); shape != "" && shape != tree.Header.GetShapeRevision() {
+		return nil, at, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "directories, links, modes or owners of the content have changed since the "+
+			"preview; nothing was given up", "expected", shape, "found", tree.Header.GetShapeRevision())
+	}
 	switch tree.Header.GetBackendState() {
 	case pb.BackendState_BACKEND_STATE_CHECKING, pb.BackendState_BACKEND_STATE_MOVING, pb.BackendState_BACKEND_STATE_DOWNLOADING:
 		return nil, at, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend is at work on the content", "state", tree.Header.GetBackendState().String())
@@ -130,23 +135,49 @@ func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon
 	if err != nil {
 		return nil, at, err
 	}
-	return files, tree.Location, w.intend(ctx, t.Job, tree.Location.RootID, files)
+	return files, tree.Location, w.intend(ctx, t.Job, tree, files)
 }
 
 // intend journals the files that are to be moved, and the directories that a RESTORE would have to make again.
-func (w *Worker) intend(ctx context.Context, job *daemon.Job, rootID string, files []daemon.JournalEntry) error {
-	root, err := w.root(rootID, "content root of the resource")
+func (w *Worker) intend(ctx context.Context, job *daemon.Job, tree *backend.Tree, files []daemon.JournalEntry) error {
+	root, err := w.root(tree.Location.RootID, "content root of the resource")
 	if err != nil {
 		return err
 	}
-	if err := w.notKept(job, root, files); err != nil {
+	if err := w.notKept(job, root, tree, files); err != nil {
 		return err
 	}
-	dirs, err := describeDirs(root, files)
+	dirs, err := describeDirs(job, root, tree, files)
 	if err != nil {
 		return err
 	}
 	return putAll(ctx, job, append(dirs, files...))
+}
+
+// describeDirs makes the entries about the directories that hold the files, and about the others that are part of the job.
+func describeDirs(job *daemon.Job, root *beneath.Root, tree *backend.Tree, files []daemon.JournalEntry) ([]daemon.JournalEntry, error) {
+	dirs := dirsAbove(files)
+	if job.Definition.GetTree().GetAllDirectories() && tree.Others != nil {
+		for i := range tree.Others.Len() {
+			if d := tree.Others.Entry(i); d.GetKind() == pb.FileKind_FILE_KIND_DIRECTORY {
+				dirs[path.Join(tree.Location.Dir, d.GetPath())] = true
+			}
+		}
+	}
+	var out []daemon.JournalEntry
+	for _, dir := range slices.Sorted(maps.Keys(dirs)) {
+		if _, err := trashName(job, dir); err != nil {
+			return nil, err
+		}
+		st, there, err := found(root, dir)
+		if err != nil {
+			return nil, err
+		}
+		if there {
+			out = append(out, described(pb.JobStep_JOB_STEP_RELEASE, tree.Location.RootID, dir, st))
+		}
+	}
+	return out, nil
 }
 
 // begunEntry is the name of the journal entry that keeps when an attempt at RELEASE began: before each, control has the
@@ -175,7 +206,6 @@ func (w *Worker) toRelease(job *daemon.Job, tree *backend.Tree) ([]daemon.Journa
 	if err != nil {
 		return nil, err
 	}
-	trash := layout.TrashDir(job.ID.String())
 	var list []released
 	moved := map[uint64]uint32{} // names of an inode that are moved
 	for i := range tree.Files.Len() {
@@ -190,12 +220,16 @@ func (w *Worker) toRelease(job *daemon.Job, tree *backend.Tree) ([]daemon.Journa
 			return nil, err
 		case !there:
 			return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s is gone since the preview; nothing was given up", name), "path", name)
-		case len(trash)+1+len(name) > maxPath:
-			return nil, failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, fmt.Sprintf("the name of %s is too long to be moved into the trash area; "+
-				"nothing was given up", name), "path", name)
+		}
+		trashed, err := trashName(job, name)
+		if err != nil {
+			return nil, err
+		}
+		if isLink(st) {
+			st.Nlink = 1 // it has no bytes that a library could share
 		}
 		list = append(list, released{inode: st.Ino, names: st.Nlink, entry: identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_RELEASE,
-			Index: int64(f.GetIndex()), RootID: tree.Location.RootID, Name: name, TempName: path.Join(trash, name),
+			Index: int64(f.GetIndex()), RootID: tree.Location.RootID, Name: name, TempName: trashed,
 			Method: pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME, State: daemon.Intent}, st)})
 		moved[st.Ino]++
 	}
@@ -251,7 +285,22 @@ func (w *Worker) forget(ctx context.Context, job *daemon.Job, resource string, e
 // trash renames the files into the job's trash area, one by one, and removes the directories that this emptied.
 func (w *Worker) trash(ctx context.Context, t *daemon.Task, r *beneath.Root, saveDir string, files []daemon.JournalEntry, e *pb.ReleaseEvidence) error {
 	meter := newMeter(t, len(files), total(files), 0)
-	dirs, made := map[string]bool{}, map[string]bool{}
+	all, err := formers(ctx, t.Job, pb.JobStep_JOB_STEP_RELEASE, true)
+	if err != nil {
+		return err
+	}
+	own := slices.DeleteFunc(slices.Clone(all), func(d daemon.JournalEntry) bool { return len(d.Name) <= len(saveDir) })
+	// The trash first: RESTORE looks for unlocked directories only in a root that has one.
+	if _, err := r.MkdirAll(layout.TrashDir(t.Job.ID.String()), usable); err != nil {
+		return err
+	}
+	if err := w.visit(own, unlockDir); err != nil {
+		return err
+	}
+	dirs, made, sizes := map[string]bool{}, map[string]bool{}, counted{}
+	for _, d := range own {
+		dirs[d.Name] = true
+	}
 	for start := 0; start < len(files); start += batch {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -264,7 +313,7 @@ func (w *Worker) trash(ctx context.Context, t *daemon.Task, r *beneath.Root, sav
 			}
 			if f.State == daemon.Trashed {
 				e.TrashEntries++
-				e.TrashBytes += f.Size
+				e.TrashBytes += sizes.once(*f)
 				if kept, err := strconv.ParseUint(string(f.Detail), 10, 32); err == nil {
 					e.SharedNamesKept += uint32(kept)
 				}
@@ -279,7 +328,15 @@ func (w *Worker) trash(ctx context.Context, t *daemon.Task, r *beneath.Root, sav
 			return err
 		}
 	}
+	if t.Job.Definition.GetTree() != nil {
+		if err := mirrorDirs(t.Job, r, all); err != nil {
+			return err
+		}
+	}
 	if err := removeEmpty(r, dirs); err != nil {
+		return err
+	}
+	if err := w.leaveDirs(ctx, t.Job, own); err != nil {
 		return err
 	}
 	return syncDirs(r, func(each func(string)) {
@@ -293,21 +350,42 @@ func (w *Worker) trash(ctx context.Context, t *daemon.Task, r *beneath.Root, sav
 	})
 }
 
-// removeEmpty removes the directories that hold nothing, deepest first. One that is in use, or may not be removed, stays.
-func removeEmpty(r *beneath.Root, dirs map[string]bool) error {
-	names := make([]string, 0, len(dirs))
-	for d := range dirs {
-		names = append(names, d)
-	}
-	sort.Sort(sort.Reverse(sort.StringSlice(names)))
-	for _, d := range names {
-		switch err := r.Rmdir(d); beneath.CodeOf(err) {
-		case 0, beneath.NotFound, beneath.PathConflict, beneath.Busy, beneath.PermissionDenied:
-		default:
+// mirrorDirs gives the trash every directory, the empty ones too, with its attributes: they outlive the database there. Only
+// read-only they are not, so that the trash can be emptied.
+func mirrorDirs(job *daemon.Job, r *beneath.Root, dirs []daemon.JournalEntry) error {
+	for _, d := range slices.Backward(dirs) {
+		name := path.Join(layout.TrashDir(job.ID.String()), d.Name)
+		st, err := r.Lstat(name)
+		if isNotFound(err) {
+			if _, err = r.MkdirAll(name, usable); err == nil {
+				st, err = r.Lstat(name)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		was, _ := formerIn(d)
+		was.mode |= usable
+		if err := was.giveTo(r, name, st); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// leaveDirs relocks the directories that stay because they hold something else, and journals the time that they are left with:
+// by it RESTORE tells whether anybody has used them since.
+func (w *Worker) leaveDirs(ctx context.Context, job *daemon.Job, dirs []daemon.JournalEntry) error {
+	var left []daemon.JournalEntry
+	err := w.visit(dirs, func(r *beneath.Root, d daemon.JournalEntry, was former, st beneath.Stat) error {
+		d.State, d.MtimeNs, d.Detail = daemon.Published, st.MtimeNS, was.detail()
+		left = append(left, d)
+		return relockDir(r, d, was, st)
+	})
+	if err != nil {
+		return err
+	}
+	return putAll(ctx, job, left)
 }
 
 // trashOne moves one file, or finds that it was moved.
@@ -340,7 +418,7 @@ func (w *Worker) trashOne(r *beneath.Root, f *daemon.JournalEntry, made map[stri
 		}
 		made[dir] = true
 	}
-	if err := r.RenameNoReplace(f.Name, r, f.TempName); err != nil {
+	if err := move(r, f.Name, f.TempName); err != nil {
 		return err
 	}
 	f.State = daemon.Trashed

@@ -3,7 +3,6 @@ package work
 import (
 	"context"
 	"fmt"
-	"io/fs"
 	"path"
 	"slices"
 
@@ -16,7 +15,7 @@ import (
 )
 
 // restore puts released content back. It goes by what lies in the job's trash and not by the journal, which may have been
-// lost with the database; so it needs no journal of its own either. It only renames, and never over another name.
+// lost with the database. It only renames, and never over another name.
 func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	resource, job := t.Job.Definition.GetSource().GetResourceId(), t.Job.ID.String()
 	journal, err := load(ctx, t.Job, pb.JobStep_JOB_STEP_RELEASE)
@@ -59,10 +58,11 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 
 // bin is the trash of a job below one content root. Names in it are those that things had below the root.
 type bin struct {
-	root  *beneath.Root
-	dir   string
-	dirs  []string // "." first, and each before what is in it
-	files []string
+	root   *beneath.Root
+	rootID string
+	dir    string
+	dirs   []string // "." first, and each before what is in it
+	files  []string
 }
 
 // trashOf lists the content in a job's trash. It fails when the place of any of it is taken, before anything has moved.
@@ -77,7 +77,7 @@ func (w *Worker) trashOf(ctx context.Context, resource, job string) ([]*bin, err
 		if err != nil {
 			return nil, err
 		}
-		b := &bin{root: root, dir: layout.TrashDir(job), dirs: []string{"."}}
+		b := &bin{root: root, rootID: id, dir: layout.TrashDir(job), dirs: []string{"."}}
 		if _, there, err := found(root, b.dir); err != nil {
 			return nil, err
 		} else if !there {
@@ -105,8 +105,7 @@ func (b *bin) list(ctx context.Context, skip func(name string) bool) error {
 			default:
 				b.files = append(b.files, name)
 			}
-			_, err := b.inPlace(name)
-			return err
+			return b.free(name)
 		})
 		if err != nil {
 			return err
@@ -115,35 +114,27 @@ func (b *bin) list(ctx context.Context, skip func(name string) bool) error {
 	return nil
 }
 
-// inPlace reports whether the place of a name has a directory for a directory, or the very same file, as a crash leaves it
+// free accepts at the place of a name nothing, a directory for a directory, or the very same file, as a crash leaves it
 // where a rename is a link and an unlink. Anything else there is PATH_CONFLICT.
-func (b *bin) inPlace(name string) (bool, error) {
+func (b *bin) free(name string) error {
 	placed, there, err := found(b.root, name)
 	if err != nil || !there {
-		return false, err
+		return err
 	}
 	trashed, err := b.root.Lstat(path.Join(b.dir, name))
 	if err != nil {
-		return false, err
+		return err
 	}
 	if placed.SameFile(trashed) || placed.Mode.IsDir() && trashed.Mode.IsDir() {
-		return true, nil
+		return nil
 	}
-	return false, failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("something else has the name %s now, and it is not replaced; "+
+	return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("something else has the name %s now, and it is not replaced; "+
 		"move it away and restore again", name), "path", name)
 }
 
 func (w *Worker) putBack(ctx context.Context, t *daemon.Task, b *bin, journal entries) error {
-	var made []daemon.JournalEntry
-	for _, dir := range b.dirs[1:] {
-		there, err := b.inPlace(dir)
-		if err == nil && !there {
-			made = append(made, journal[dir])
-			err = w.remakeDir(b.root, dir, journal[dir])
-		}
-		if err != nil {
-			return err
-		}
+	if err := w.remakeDirs(ctx, t.Job, b, journal); err != nil {
+		return err
 	}
 	var size uint64
 	for _, name := range b.files {
@@ -154,16 +145,14 @@ func (w *Worker) putBack(ctx context.Context, t *daemon.Task, b *bin, journal en
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := b.move(name); err != nil {
+		if err := move(b.root, path.Join(b.dir, name), name); err != nil {
 			return err
 		}
 		w.o.Reached("restore: effect")
 		meter.file(journal[name].Size, 0)
 	}
-	for _, was := range made {
-		if was.MtimeNs != 0 {
-			_ = b.root.SetMtime(was.Name, was.MtimeNs) // see remakeDir
-		}
+	if err := w.revert(ctx, t.Job, true); err != nil {
+		return err
 	}
 	return syncDirs(b.root, func(each func(string)) {
 		for _, dir := range b.dirs {
@@ -171,17 +160,6 @@ func (w *Worker) putBack(ctx context.Context, t *daemon.Task, b *bin, journal en
 			each(path.Join(b.dir, dir))
 		}
 	})
-}
-
-func (b *bin) move(name string) error {
-	there, err := b.inPlace(name)
-	if err != nil {
-		return err
-	}
-	if there {
-		return b.root.Unlink(path.Join(b.dir, name))
-	}
-	return b.root.RenameNoReplace(path.Join(b.dir, name), b.root, name)
 }
 
 // remove removes the directories of the trash that are empty now.
@@ -193,49 +171,76 @@ func (b *bin) remove() error {
 	return removeEmpty(b.root, dirs)
 }
 
-// dirDetail is the detail of the entry about a directory of released content: its fs.FileMode, owner and group.
-const dirDetail = "dir %o %d %d"
-
-// describeDirs makes the entries about the directories that hold the files: RELEASE removes those that it empties.
-func describeDirs(root *beneath.Root, files []daemon.JournalEntry) ([]daemon.JournalEntry, error) {
-	var out []daemon.JournalEntry
-	seen := map[string]bool{".": true}
-	for _, f := range files {
-		for dir := path.Dir(f.Name); !seen[dir]; dir = path.Dir(dir) {
-			seen[dir] = true
-			st, err := root.Lstat(dir)
-			if err != nil {
-				return nil, err
-			}
-			out = append(out, identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_RELEASE, Index: thing, RootID: f.RootID, Name: dir,
-				State: daemon.Intent, Detail: fmt.Appendf(nil, dirDetail, uint32(st.Mode.Perm()|st.Special), st.UID, st.GID)}, st))
-		}
-	}
-	return out, nil
-}
-
-// remakeDir makes a directory as it was, or like a published one where the journal does not know it. A file system or an
-// account that cannot set modes, owners or times is no reason to leave the content in the trash.
-func (w *Worker) remakeDir(root *beneath.Root, name string, was daemon.JournalEntry) error {
-	var mode fs.FileMode
-	var uid, gid int
-	if _, err := fmt.Sscanf(string(was.Detail), dirDetail, &mode, &uid, &gid); err != nil {
-		mode, uid, gid = w.o.DirMode, -1, -1
-	}
-	if err := root.Mkdir(name, mode); err != nil {
-		return err
-	}
-	st, err := root.Lstat(name)
+// remakeDirs makes the missing directories and unlocks the others. What each is to look like in the end is journaled first, for
+// after a crash one that was made here looks like one that stayed.
+func (w *Worker) remakeDirs(ctx context.Context, job *daemon.Job, b *bin, released entries) error {
+	begun, err := load(ctx, job, formerStep)
 	if err != nil {
 		return err
 	}
-	if root.Chown(name, uid, gid) != nil {
-		_ = root.Chown(name, -1, gid)
+	dirs := slices.Clone(b.dirs[1:])
+	for name, e := range released { // a RELEASE that was cut short has unlocked more than its trash shows
+		if was, ok := formerIn(e); ok && e.RootID == b.rootID && was.mode&usable != usable {
+			for ; name != "."; name = path.Dir(name) {
+				dirs = append(dirs, name)
+			}
+		}
 	}
-	if st.Mode.Perm() != mode { // a chmod without need would clear an inherited set-group-ID bit
-		_ = root.Chmod(name, mode)
+	slices.Sort(dirs)
+	var list []daemon.JournalEntry
+	for _, dir := range slices.Compact(dirs) {
+		e := begun[dir]
+		if e.State != daemon.Intent {
+			want, err := w.restoredDir(job, b, dir, released[dir])
+			if err != nil {
+				return err
+			}
+			e = daemon.JournalEntry{Step: formerStep, Index: thing, RootID: b.rootID, Name: dir, State: daemon.Intent, Detail: want.detail()}
+		}
+		list = append(list, e)
+	}
+	if err := putAll(ctx, job, list); err != nil {
+		return err
+	}
+	if err := w.visit(list, unlockDir); err != nil {
+		return err
+	}
+	for _, e := range list {
+		want, _ := formerIn(e)
+		if err := b.root.Mkdir(e.Name, want.mode|usable); err != nil && !isTaken(err) {
+			return err
+		}
 	}
 	return nil
+}
+
+// restoredDir tells the attributes that a directory has after RESTORE. One that stayed keeps its own, and gets its time back if
+// nobody has used it. A missing one is as the journal says, or else as its like in the trash, or else like a published one.
+func (w *Worker) restoredDir(job *daemon.Job, b *bin, dir string, released daemon.JournalEntry) (former, error) {
+	was, known := formerIn(released)
+	st, there, err := found(b.root, dir)
+	switch {
+	case err != nil:
+		return was, err
+	case there:
+		now := formerOf(st)
+		now.mtime = nil
+		if known && released.Inode == st.Ino {
+			if released.MtimeNs == st.MtimeNS {
+				now.mtime = was.mtime
+			}
+			if released.State == daemon.Intent && was.unlocked(st) {
+				now.mode = was.mode
+			}
+		}
+		return now, nil
+	case known:
+		return was, nil
+	case job.Definition.GetTree() != nil:
+		st, err := b.root.Lstat(path.Join(b.dir, dir))
+		return formerOf(st), err
+	}
+	return former{dir: true, mode: w.dirMode(), uid: -1, gid: -1}, nil
 }
 
 // allBack makes sure that every file that the journal knows to be released is in its place. It has no evidence unless
@@ -251,6 +256,7 @@ func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (*pb.RestoreEvide
 	}
 	files = slices.DeleteFunc(files, func(f daemon.JournalEntry) bool { return f.State == daemon.RolledBack })
 	var missing []string
+	var size uint64
 	unchanged := len(files) > 0
 	for _, f := range files {
 		st, there, err := found(root, f.Name)
@@ -259,6 +265,9 @@ func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (*pb.RestoreEvide
 		}
 		if !there || uint64(st.Size) != f.Size {
 			missing = append(missing, f.Name)
+		}
+		if !isLink(st) {
+			size += f.Size
 		}
 		unchanged = unchanged && st.Ino == f.Inode && st.MtimeNS == f.MtimeNs
 	}
@@ -269,7 +278,7 @@ func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (*pb.RestoreEvide
 	if !unchanged {
 		return nil, nil
 	}
-	return &pb.RestoreEvidence{Files: uint32(len(files)), LogicalBytes: total(files)}, nil
+	return &pb.RestoreEvidence{Files: uint32(len(files)), LogicalBytes: size}, nil
 }
 
 // readBack gives the evidence where the journal cannot: the backend reads the content, which must be that of the job.

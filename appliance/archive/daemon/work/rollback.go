@@ -94,9 +94,35 @@ func (w *Worker) dropTree(ctx context.Context, r *beneath.Root, e daemon.Journal
 	return nil
 }
 
-// rollback takes back the names of MATERIALIZE. A payload that was renamed goes back to the job directory, so that a
-// further attempt finds it.
+// rollback takes back what MATERIALIZE did: to the attributes of what was there, with names of its own, and to old versions.
 func (w *Worker) rollback(ctx context.Context, job *daemon.Job) error {
+	refreshed, err := w.refreshBegun(ctx, job)
+	if err != nil {
+		return err
+	}
+	dirs, err := formers(ctx, job, formerStep, true)
+	if err != nil {
+		return err
+	}
+	if err := w.visit(dirs, unlockDir); err != nil {
+		return err
+	}
+	// Files first: a name that the job linked to one of them is known by the time that it had then.
+	if err := w.revert(ctx, job, false); err != nil {
+		return err
+	}
+	if err := w.rollbackNames(ctx, job); err != nil {
+		return err
+	}
+	if refreshed {
+		return w.unretire(ctx, job)
+	}
+	return w.revert(ctx, job, true)
+}
+
+// rollbackNames takes back the names of MATERIALIZE. A payload that was renamed goes back to the job directory, so that a
+// further attempt finds it.
+func (w *Worker) rollbackNames(ctx context.Context, job *daemon.Job) error {
 	var files, dirs []daemon.JournalEntry
 	holding := map[string]bool{} // directories that files of the job are or were in
 	err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
@@ -123,13 +149,20 @@ func (w *Worker) rollback(ctx context.Context, job *daemon.Job) error {
 	if err != nil {
 		return err
 	}
+	old, err := unretired(ctx, job, to)
+	if err != nil {
+		return err
+	}
+	if err := w.unlockMade(ctx, job, to, dirs); err != nil {
+		return err
+	}
 	for start := 0; start < len(files); start += batch {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		some := files[start:min(start+batch, len(files))]
 		for i, e := range some {
-			if err := takeBack(e, from, to); err != nil {
+			if err := takeBack(e, old[e.Name], from, to); err != nil {
 				return err
 			}
 			some[i].State = daemon.RolledBack
@@ -140,6 +173,21 @@ func (w *Worker) rollback(ctx context.Context, job *daemon.Job) error {
 		}
 	}
 	return w.rollbackDirs(ctx, job, to, dirs, holding)
+}
+
+// unlockMade unlocks the directories that the job has published read-only.
+func (w *Worker) unlockMade(ctx context.Context, job *daemon.Job, to *beneath.Root, dirs []daemon.JournalEntry) error {
+	var locked []string
+	for _, d := range dirs {
+		st, mine, err := ours(to, d.Name, d)
+		if err != nil {
+			return err
+		}
+		if mine && st.Mode&usable != usable {
+			locked = append(locked, d.Name)
+		}
+	}
+	return w.unlock(ctx, job, to, job.Definition.GetDestination().GetContentRootId(), locked)
 }
 
 // receivedFrom is the root that the job's payload came to. The route may be gone by now: the journal knows it.
@@ -162,21 +210,18 @@ func (w *Worker) receivedFrom(ctx context.Context, job *daemon.Job) (*beneath.Ro
 // ours describes a name, and whether it still has what the entry says. Where something else stands in the way of the name
 // now, a link for one, it is not ours.
 func ours(r *beneath.Root, name string, e daemon.JournalEntry) (beneath.Stat, bool, error) {
-	st, there, err := found(r, name)
-	if code := beneath.CodeOf(err); code == beneath.PathUnsafe || code == beneath.PathConflict {
-		return st, false, nil
-	}
+	st, there, err := reached(r, name)
 	return st, err == nil && there && holds(e, st), err
 }
 
 // takeBack removes both names that a file of the job may have: the final one when it still is the job's, and the one in the
-// work area.
-func takeBack(e daemon.JournalEntry, from, to *beneath.Root) error {
+// work area. old says that the final name has the version from before a refresh.
+func takeBack(e daemon.JournalEntry, old bool, from, to *beneath.Root) error {
 	st, mine, err := ours(to, e.Name, e)
 	if err != nil {
 		return err
 	}
-	if mine {
+	if mine && !old {
 		if err := giveBack(e, st, e.Name, from, to); err != nil {
 			return err
 		}

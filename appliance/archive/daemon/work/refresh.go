@@ -1,0 +1,312 @@
+package work
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/layout"
+)
+
+// retiredStep is the step under which a refresh journals what it retires. The entries stay intents: the disk tells where each
+// name is, and PURGE takes only entries that say TRASHED.
+const retiredStep = pb.JobStep_JOB_STEP_RELEASE
+
+// refreshEntry names the entry that is an intent from the first change of the copy until all of it is taken back.
+const refreshEntry = beneath.ControlDir + "/refresh"
+
+// refresh is what one run of MATERIALIZE does to an earlier copy. It is empty for other jobs.
+type refresh struct {
+	files  []daemon.JournalEntry // retired, links too
+	dirs   []daemon.JournalEntry // retired
+	kept   []string              // the other directories of the copy
+	names  map[string]bool       // of files
+	inodes map[uint64]uint32     // how many names of each are retired
+	bytes  uint64
+}
+
+func refreshOf(job *daemon.Job) *pb.Refresh { return job.Definition.GetTree().GetRefresh() }
+
+func staleCopy(name, what string) error {
+	return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, what+"; the copy is not refreshed: make a new preview", "path", name)
+}
+
+// earlierCopy reads the tree that is to be refreshed, which must be the one that the preview spoke of.
+func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
+	plan := refreshOf(m.job)
+	tree, err := m.w.o.Backend.ContentTree(ctx, plan.GetResourceId(), backend.TreeOptions{})
+	if err != nil {
+		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
+			err = staleCopy("", "the copy is gone since the preview")
+		}
+		return nil, err
+	}
+	switch h := tree.Header; {
+	case h.GetContentRevision() != plan.GetContentRevision() || h.GetShapeRevision() != plan.GetShapeRevision():
+		return nil, staleCopy(h.GetTouchedLast(), "the copy has changed since the preview"+touched(tree))
+	case h.GetMetainfoAvailable() || tree.Location.RootID != m.toID || tree.Files.Len() > 0 && len(m.files) > 0 &&
+		path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath())) != finalName(m.job, top(m.files[0].file.GetPath())):
+		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.resource_id must name the content without a torrent that stands at "+
+			"the job's destination", "resource_id", plan.GetResourceId())
+	}
+	return tree, m.placeNotShared(ctx, tree)
+}
+
+// placeNotShared refuses a copy in which another resource has its files, a torrent for one. One that only has hard links to
+// them, as a snapshot has, loses nothing.
+func (m *build) placeNotShared(ctx context.Context, tree *backend.Tree) error {
+	shared := tree.Header.GetSharedWith()
+	if len(shared) == 0 {
+		return nil
+	}
+	list, err := m.w.o.Backend.ListResources(ctx)
+	if err != nil {
+		return err
+	}
+	own := path.Join(tree.Location.Dir, tree.Header.GetResource().GetIdentity().GetDisplayName()) + "/"
+	for _, r := range list.Resources {
+		id, name := r.GetResource().GetResourceId(), r.GetResource().GetIdentity().GetDisplayName()
+		place := path.Join(r.GetRelativeDir(), name) + "/"
+		if slices.Contains(shared, id) && r.GetContentRootId() == m.toID && (strings.HasPrefix(place, own) || strings.HasPrefix(own, place)) {
+			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s also uses files of the copy, so it is not refreshed", name), "resource_id", id)
+		}
+	}
+	return nil
+}
+
+// openRefresh finds and journals what is to be retired. Nothing changes yet.
+func (m *build) openRefresh(ctx context.Context) error {
+	if refreshOf(m.job) == nil {
+		return nil
+	}
+	retired, err := archive.ReadIndexSet("tree.refresh.retired", refreshOf(m.job).GetRetired())
+	if err != nil {
+		return err
+	}
+	tree, err := m.earlierCopy(ctx)
+	if err != nil {
+		return err
+	}
+	m.refresh = refresh{names: map[string]bool{}, inodes: map[uint64]uint32{}}
+	for _, list := range []backend.FileList{tree.Files, tree.Others} {
+		for i := 0; list != nil && i < list.Len(); i++ {
+			f := list.Entry(i)
+			name := finalName(m.job, f.GetPath())
+			if retired.Contains(f.GetIndex()) {
+				if err := m.toRetire(f, name); err != nil {
+					return err
+				}
+			} else if f.GetKind() == pb.FileKind_FILE_KIND_DIRECTORY {
+				m.refresh.kept = append(m.refresh.kept, name)
+			}
+		}
+	}
+	all := slices.Concat(m.refresh.files, m.refresh.dirs)
+	if uint64(len(all)) != retired.Count() {
+		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.retired must hold only indices that the copy has")
+	}
+	if err := m.noOtherRoot(all); err != nil {
+		return err
+	}
+	return putAll(ctx, m.job, all)
+}
+
+func (m *build) toRetire(f *pb.FileEntry, name string) error {
+	st, there, err := reached(m.to, name)
+	if err != nil {
+		return err
+	}
+	if !there {
+		return staleCopy(name, name+" is gone since the preview")
+	}
+	e, r := described(retiredStep, m.toID, name, st), &m.refresh
+	if e.TempName, err = trashName(m.job, name); err != nil {
+		return err
+	}
+	r.inodes[st.Ino]++
+	if f.GetKind() == pb.FileKind_FILE_KIND_DIRECTORY {
+		r.dirs = append(r.dirs, e)
+		return nil
+	}
+	e.Index, e.Detail = int64(f.GetIndex()), nil
+	r.files, r.names[name] = append(r.files, e), true
+	if r.inodes[st.Ino] == 1 {
+		r.bytes += f.GetLogicalBytes()
+	}
+	return nil
+}
+
+// noOtherRoot refuses to retire what lies in another root inside the copy. Two daemons may see one directory, and what seems
+// to be gone at the source can then be the source itself.
+func (m *build) noOtherRoot(retired []daemon.JournalEntry) error {
+	for dir := range dirsAbove(retired) {
+		_, there, err := reached(m.to, path.Join(dir, beneath.OwnerFile))
+		if err != nil {
+			return err
+		}
+		if there {
+			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s is a root of another daemon, perhaps of the source, and the refresh would "+
+				"take files out of it; move it out of the copy, or remove its %s if no daemon uses it", dir, beneath.OwnerFile), "path", dir)
+		}
+	}
+	return nil
+}
+
+// standing describes what will be at a file's final name once the retired names are gone.
+func (m *build) standing(f *target) (beneath.Stat, bool, error) {
+	for name := f.final; len(m.refresh.names) > 0 && name != "."; name = path.Dir(name) {
+		if m.refresh.names[name] {
+			return beneath.Stat{}, false, nil
+		}
+	}
+	st, there, err := found(m.to, f.final)
+	if there && m.refresh.inodes[st.Ino] > 0 && f.file.GetAction() != pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET {
+		return st, false, nil // a retired directory, or a retired name that this file system does not tell from the new one
+	}
+	return st, there, err
+}
+
+// retire moves the old versions to the trash. Building may have taken hours, so the copy is checked once more.
+func (m *build) retire(ctx context.Context) error {
+	if refreshOf(m.job) == nil {
+		return nil
+	}
+	if _, err := m.earlierCopy(ctx); err != nil {
+		return err
+	}
+	m.w.o.Reached("refresh: checked")
+	r := &m.refresh
+	intents := []daemon.JournalEntry{{Step: retiredStep, Index: thing, RootID: m.toID, Name: refreshEntry, State: daemon.Intent}}
+	gone, dirs := map[string]bool{}, slices.Clone(r.kept)
+	for _, d := range r.dirs {
+		d.Step, d.Inode = formerStep, 0
+		intents, dirs, gone[d.Name] = append(intents, d), append(dirs, d.Name), true
+	}
+	if err := putAll(ctx, m.job, intents); err != nil {
+		return err
+	}
+	if err := m.w.unlock(ctx, m.job, m.to, m.toID, dirs); err != nil || len(r.inodes) == 0 {
+		return err
+	}
+	all := slices.Concat(r.files, r.dirs)
+	for _, dir := range slices.Sorted(maps.Keys(refreshTrash(m.job, all))) {
+		if _, err := m.to.MkdirAll(dir, usable); err != nil {
+			return err
+		}
+	}
+	for _, f := range r.files {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if _, unchanged, err := ours(m.to, f.Name, f); err != nil {
+			return err
+		} else if !unchanged {
+			return staleCopy(f.Name, f.Name+" has changed since the preview")
+		}
+		if err := m.to.RenameNoReplace(f.Name, m.to, f.TempName); err != nil {
+			return err
+		}
+	}
+	// The old versions are durable under their new names before anything takes their place.
+	if err := syncRetired(m.job, m.to, all); err != nil {
+		return err
+	}
+	m.w.o.Reached("refresh: retired")
+	return removeEmpty(m.to, gone)
+}
+
+// refreshTrash lists the directories that the trash of a refresh consists of.
+func refreshTrash(job *daemon.Job, retired []daemon.JournalEntry) map[string]bool {
+	trash, mark := layout.TrashDir(job.ID.String()), layout.RefreshMark(job.ID.String())
+	dirs := map[string]bool{trash: true, path.Dir(mark): true, mark: true}
+	for dir := range dirsAbove(retired) {
+		dirs[path.Join(trash, dir)] = true
+	}
+	for _, e := range retired {
+		if e.Index == thing {
+			dirs[e.TempName] = true
+		}
+	}
+	return dirs
+}
+
+// syncRetired flushes the directories between which old versions move.
+func syncRetired(job *daemon.Job, r *beneath.Root, retired []daemon.JournalEntry) error {
+	return syncDirs(r, func(each func(string)) {
+		each(beneath.ControlDir)
+		each(path.Dir(layout.TrashDir(job.ID.String())))
+		for dir := range refreshTrash(job, retired) {
+			each(dir)
+		}
+		each(".")
+		for dir := range dirsAbove(retired) {
+			each(dir)
+		}
+	})
+}
+
+// finishRefresh gives the files and directories that stayed the mode, owner and time of the source.
+func (m *build) finishRefresh(ctx context.Context) error {
+	if refreshOf(m.job) == nil {
+		return nil
+	}
+	files, before, err := m.toRedress()
+	if err != nil {
+		return err
+	}
+	if err := putAll(ctx, m.job, before); err != nil {
+		return err
+	}
+	for _, f := range files {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if _, err := m.w.dress(m.to, f.final, f.file.GetOwnership(), f.file.GetMtime()); err != nil {
+			return err
+		}
+	}
+	for _, d := range slices.Backward(m.manifest.GetDirectories()) {
+		if _, err := m.w.dress(m.to, finalName(m.job, d.GetPath()), d.GetOwnership(), d.GetMtime()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// toRedress lists one name of each inode that stayed and whose attributes differ, with the entries that can revert them. An
+// inode that has got a name outside the copy since the preview is also somebody else's, and is left to the next refresh.
+func (m *build) toRedress() (files []*target, before []daemon.JournalEntry, err error) {
+	names := maps.Clone(m.refresh.inodes)
+	for _, f := range m.files {
+		names[f.entry.Inode]++
+	}
+	for _, f := range m.files {
+		if f.entry.Method != pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT {
+			continue
+		}
+		st, unchanged, err := ours(m.to, f.final, f.entry)
+		if err != nil {
+			return nil, nil, err
+		}
+		if !unchanged {
+			return nil, nil, staleCopy(f.final, f.final+" has changed since the preview")
+		}
+		mtime := f.file.GetMtime().AsTime()
+		if st.Nlink > names[st.Ino] || m.w.dressed(st, f.file.GetOwnership()) && st.Mtime().Equal(mtime) {
+			continue
+		}
+		delete(names, st.Ino)
+		e := described(formerStep, m.toID, f.final, st)
+		e.MtimeNs = mtime.Unix()*1e9 + int64(mtime.Nanosecond()) // wraps as that of a Stat does
+		files, before = append(files, f), append(before, e)
+	}
+	return files, before, nil
+}
