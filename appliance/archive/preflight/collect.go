@@ -179,7 +179,10 @@ func (p *collector) contents(ctx context.Context, f *Facts, o order) (*pb.ErrorD
 		return d, err
 	}
 	if f.Operation == transfer {
-		return p.occupant(ctx, f)
+		if d, err := p.occupant(ctx, f); d != nil || err != nil {
+			return d, err
+		}
+		return p.sharers(ctx, f)
 	}
 	return nil, nil
 }

@@ -78,6 +78,7 @@ type Facts struct {
 	Occupant      *pb.ResourceSummary
 	OccupantTree  *Tree
 	Eviction      *Eviction // the latest one for the plain tree at the destination
+	PlaceShared   bool      // another resource has its files in the copy that is to be refreshed
 	SourceStorage []*pb.StorageEntry
 	TargetStorage []*pb.StorageEntry
 

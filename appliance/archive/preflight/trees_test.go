@@ -43,7 +43,12 @@ func (r *rig) arrange(names string) job.Request {
 			r.s.roots[1].TotalBytes = root.TotalBytes
 		case "read-only":
 			r.s.roots[0].Writable = false
-		case "shared":
+		case "shared", "snapshot":
+			at, dir := r.n.held["r1"].summary, "snapshots"
+			if name == "shared" {
+				dir = at.GetResource().GetIdentity().GetDisplayName()
+			}
+			r.n.put("other", at.GetContentRootId(), dir, tree("other", 1))
 			r.n.held["r1"].tree.SharedWith = []string{"other"}
 		case "torrent":
 			r.s.put("r1", "data", "", tree("T", 2))
@@ -118,6 +123,7 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "an empty source empties nothing", target: "a=1", with: "refresh", refusal: "holds no files"},
 		{name: "no copy", source: "a=1", with: "refresh", refusal: "no copy to refresh"},
 		{name: "refresh of a torrent", with: "torrent refresh", refusal: "is a torrent"},
+		{name: "a snapshot has links to the copy", source: "a=1", target: "a=1", with: "refresh snapshot"},
 		{name: "a torrent uses the copy", source: "a=1", target: "a=2", with: "refresh shared", refusal: "uses the files"},
 		{name: "refresh at an old daemon", source: "a=1", target: "a=2", with: "refresh old", refusal: "upgrade"},
 		{name: "an evict rests on the copy", source: "a=1", target: "b=2", with: "refresh evicting", refusal: "must stay as it is"},

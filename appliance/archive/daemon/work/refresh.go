@@ -6,7 +6,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -63,20 +62,17 @@ func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 // placeNotShared refuses a copy in which another resource has its files, a torrent for one. One that only has hard links to
 // them, as a snapshot has, loses nothing.
 func (m *build) placeNotShared(ctx context.Context, tree *backend.Tree) error {
-	shared := tree.Header.GetSharedWith()
-	if len(shared) == 0 {
+	if len(tree.Header.GetSharedWith()) == 0 {
 		return nil
 	}
 	list, err := m.w.o.Backend.ListResources(ctx)
 	if err != nil {
 		return err
 	}
-	own := path.Join(tree.Location.Dir, tree.Header.GetResource().GetIdentity().GetDisplayName()) + "/"
 	for _, r := range list.Resources {
-		id, name := r.GetResource().GetResourceId(), r.GetResource().GetIdentity().GetDisplayName()
-		place := path.Join(r.GetRelativeDir(), name) + "/"
-		if slices.Contains(shared, id) && r.GetContentRootId() == m.toID && (strings.HasPrefix(place, own) || strings.HasPrefix(own, place)) {
-			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s also uses files of the copy, so it is not refreshed", name), "resource_id", id)
+		if archive.SharesPlace(r, tree.Header, m.toID, tree.Location.Dir) {
+			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, r.GetResource().GetIdentity().GetDisplayName()+" also uses files of the copy, so it is "+
+				"not refreshed", "resource_id", r.GetResource().GetResourceId())
 		}
 	}
 	return nil

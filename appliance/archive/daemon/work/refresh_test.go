@@ -204,6 +204,28 @@ func TestRefreshLeavesASourceInsideTheCopy(t *testing.T) {
 	same(t, "refused", r.dst.portrait(), had)
 }
 
+func TestRefreshOfASingleFile(t *testing.T) {
+	r := newRig(t)
+	r.src.put("t", []byte("new"), 0o644)
+	r.dst.put("t", []byte("old"), 0o600)
+	had := r.dst.portrait()
+	r.refresh(nil, []string{"t"})
+	r.steps(materialize, verifying)
+	same(t, "refreshed", r.dst.portrait(), r.src.portrait())
+	r.cancelledTo(had)
+}
+
+func TestRefreshOfAttributesMakesNoTrash(t *testing.T) {
+	r := newRig(t)
+	r.src.plant(old.Add(time.Hour), "a=a")
+	r.dst.plant(old, "a=a")
+	r.refresh([]string{"a"}, nil)
+	r.steps(materialize, verifying, commit)
+	r.close()
+	same(t, "refreshed", r.dst.portrait(), r.src.portrait())
+	r.noLeftovers()
+}
+
 func TestRefreshLeavesAnInodeWithNamesOutside(t *testing.T) {
 	r, _ := refreshing(t)
 	must(t, os.Link(r.dst.at("content", "t/same"), r.dst.at("content", "snapshot")))

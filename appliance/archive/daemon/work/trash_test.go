@@ -62,8 +62,8 @@ func (s *side) plant(date time.Time, names ...string) {
 		s.t.Skip("this system cannot set the date")
 	}
 	for name, l := range listing(s.t, s.paths["content"]) {
-		if !l.mode.IsDir() && date.After(time.Now()) {
-			continue // the backend would wait for such a file to come to rest
+		if !l.mode.IsDir() && date.Year() != old.Year() {
+			continue // the backend waits before it reads a file of a far date
 		}
 		must(s.t, unix.UtimesNanoAt(unix.AT_FDCWD, s.at("content", name), []unix.Timespec{ts, ts}, unix.AT_SYMLINK_NOFOLLOW))
 		if filepath.Base(name) == "ro" {
