@@ -344,7 +344,7 @@ func FuzzManifest(f *testing.F) {
 			return
 		}
 		for _, file := range m.Files {
-			if err := pathrule.Check(file.Path); err != nil {
+			if err := pathrule.CheckSpelled(file.Path); err != nil {
 				t.Fatal(err)
 			}
 			if file.Payload != "" && file.Payload != layout.PayloadName(file.Index) {

@@ -81,6 +81,7 @@ func inForce(e daemon.JournalEntry) bool {
 // and a read-only directory takes none. A directory that was there before keeps its mode and owner; it gets the source's time
 // only if the job has changed its own by adding a name.
 func (m *build) finishDirs(ctx context.Context) error {
+	inPlace := !m.job.Definition.GetBaseline().GetFilesystemProfile().GetSupportsNoreplaceRename()
 	changed := map[string]bool{}
 	for _, f := range m.files {
 		if f.entry.Method != pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT {
@@ -103,6 +104,12 @@ func (m *build) finishDirs(ctx context.Context) error {
 			err = failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s is no directory", name), "path", name)
 		case inForce(e) && sameInode(e, st):
 			_, err = m.w.dress(m.to, name, d.GetOwnership(), d.GetMtime())
+		case e.State == daemon.Built && inPlace:
+			// The name was free when it was journaled, and the process ended between plainDir and the entry about it.
+			e.State = daemon.Published
+			if err = m.job.Journal.Put(ctx, identify(e, st)); err == nil {
+				_, err = m.w.dress(m.to, name, d.GetOwnership(), d.GetMtime())
+			}
 		case changed[name]:
 			err = setTime(m.to, name, st, d.GetMtime())
 		}

@@ -264,7 +264,11 @@ func (m *build) someDirs(ctx context.Context, some []daemon.JournalEntry) error 
 
 // plainDir makes a directory where it belongs, on a file system that cannot rename one without replacing another.
 func (m *build) plainDir(e daemon.JournalEntry) (daemon.JournalEntry, error) {
-	if err := m.to.Mkdir(e.Name, m.w.dirMode()); err != nil {
+	mode := m.w.dirMode()
+	if m.dirs[e.Name] != nil {
+		mode = usable // until it has its own, which may be as private
+	}
+	if err := m.to.Mkdir(e.Name, mode); err != nil {
 		return e, err
 	}
 	st, err := m.dressDir(e.Name, e.Name)

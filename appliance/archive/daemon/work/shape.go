@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"time"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -84,6 +83,15 @@ func (p *shapeProof) made(name string) bool {
 	return inForce(e) && e.Method != pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT
 }
 
+// refreshed reports a name that a refresh must have given the source's attributes: the daemon may change it, and its inode
+// cannot be somebody else's.
+func (p *shapeProof) refreshed(st beneath.Stat) bool {
+	if refreshOf(p.job) == nil || !st.Mode.IsDir() && st.Nlink > 1 {
+		return false
+	}
+	return st.UID == p.w.account.uid || p.w.account.privileged
+}
+
 func (p *shapeProof) stat(name string, kind fs.FileMode, what string) (beneath.Stat, error) {
 	st, there, err := found(p.root, name)
 	if err == nil && (!there || st.Mode.Type() != kind) {
@@ -100,7 +108,7 @@ func (p *shapeProof) directories(ctx context.Context, dirs []*pb.ManifestDirecto
 		}
 		name := finalName(p.job, d.GetPath())
 		st, err := p.stat(name, fs.ModeDir, "directory")
-		if err == nil && p.made(name) && p.known[name].Inode == st.Ino && !seen[st.Ino] {
+		if err == nil && (p.made(name) && p.known[name].Inode == st.Ino || p.refreshed(st)) && !seen[st.Ino] {
 			err = p.attributes(name, st, d.GetOwnership(), nil)
 		}
 		if err != nil {
@@ -120,7 +128,7 @@ func (p *shapeProof) file(f *pb.ManifestFile, adopted bool) error {
 		check = p.symlink
 	}
 	st, err := check(name, f)
-	if err != nil || adopted || !p.made(name) || f.GetOwnership() == nil {
+	if err != nil || f.GetOwnership() == nil || (adopted || !p.made(name)) && !p.refreshed(st) {
 		return err
 	}
 	return p.attributes(name, st, f.GetOwnership(), f.GetMtime())
@@ -156,7 +164,7 @@ func (p *shapeProof) regular(name string, f *pb.ManifestFile) (beneath.Stat, err
 // attributes takes a difference for a fault only if a sample shows that the file system could have kept that attribute.
 func (p *shapeProof) attributes(name string, st beneath.Stat, source *pb.Ownership, mtime *timestamppb.Timestamp) error {
 	onTime := func(st beneath.Stat) bool {
-		return mtime == nil || st.Mtime().Sub(mtime.AsTime()).Abs() <= 2*time.Second
+		return mtime == nil || st.Mtime().Sub(mtime.AsTime()).Abs() <= coarsestTime
 	}
 	if onTime(st) {
 		if p.w.dressed(st, source) {
@@ -169,6 +177,7 @@ func (p *shapeProof) attributes(name string, st beneath.Stat, source *pb.Ownersh
 	switch mode := p.w.modeFor(st, source); {
 	case err != nil:
 		return err
+	case !p.made(name) && st.UID != sample.UID && sample.UID != uid: // another user's, on a share that knows no privileges
 	case st.UID != uid && sample.UID == uid, st.GID != gid && sample.GID == gid:
 		return misshapen(name, "belongs to %d:%d and must belong to %d:%d", st.UID, st.GID, uid, gid)
 	case modeOf(st) != mode && modeOf(sample) == mode && (st.GID == sample.GID || st.Mode.Perm() != mode.Perm()): // set-group-ID depends on the group

@@ -300,6 +300,11 @@ func (s *staging) one(ctx context.Context, f *pb.ManifestFile, disk string, meth
 	if source := f.GetOwnership(); source != nil {
 		// A target on this file system can then link the copy as it is. The job directory keeps other users out.
 		o.Mode = fs.FileMode(source.GetMode()).Perm() | 0o400
+		o.Dress = func() error {
+			keeping := Worker{o: Options{Group: -1}, account: s.w.account} // the configured group is for what this daemon publishes
+			_, err := keeping.own(s.root, path.Join(s.dir, f.GetPayload()), source)
+			return err
+		}
 	}
 	var r copyfile.Result
 	var err error
