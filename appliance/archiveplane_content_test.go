@@ -164,8 +164,8 @@ func sceneSourceChangesThroughLink(r *archiveRig) {
 	sameListing(t, listing(t, r.nas.Path("content", "")), map[string]string{"films/a": string(noise(2, 1000))})
 }
 
-// sceneNameTaken: row 20. Another size shows in the preview, with both sizes and dates; another content of the same
-// size shows when the job compares it. Nothing is written over.
+// sceneNameTaken: row 20. Another file shows in the preview, with both sizes and dates; one that comes later
+// shows when the job compares it. Nothing is written over.
 func sceneNameTaken(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -183,9 +183,15 @@ func sceneNameTaken(r *archiveRig) {
 	}
 	r.refused(r.preview(r.transfer("films", nil)), "path_conflict", "films/a", "2000 bytes", "1000 bytes", "2020-02-03 04:05:06",
 		st.ModTime().UTC().Format("2006-01-02 15:04:05"))
-	j := r.await(r.run("shows", nil).ID, "failed")
-	r.fails(j, "path_conflict", "shows/a")
+	r.refused(r.preview(r.transfer("shows", nil)), "path_conflict", "shows/a", "their bytes differ", "jobs refresh")
 	foreign()
+	had := listing(t, r.vault.Path("content", ""))
+	if err := os.RemoveAll(r.vault.Path("content", "shows")); err != nil {
+		t.Fatal(err)
+	}
+	r.nas.once("stage: intent", func() { r.vault.Put("content", "shows/a", noise(2, 1000)) })
+	r.fails(r.await(r.run("shows", nil).ID, "failed"), "path_conflict", "shows/a")
+	sameListing(t, listing(t, r.vault.Path("content", "")), had)
 	kept()
 }
 

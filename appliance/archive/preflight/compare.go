@@ -223,6 +223,9 @@ func checkCompared(f *Facts) *pb.ErrorDetail {
 		if f.Refresh || t.Kind == kindUncarried {
 			next = "move it away there"
 		}
+		if s.Kind == kindRegular && t.Kind == kindRegular && s.Logical == t.Logical && !sameContent(s, t) {
+			next = "their bytes differ; " + next
+		}
 		return nameTaken(f, s, t, next)
 	}
 	return nil
