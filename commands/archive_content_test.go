@@ -14,6 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/archive/beneath/beneathtest"
 )
 
 // TestContentScripts runs testdata/content: trees as people have them are copied, refreshed, moved and restored.
@@ -23,7 +24,7 @@ func TestContentScripts(t *testing.T) {
 }
 
 // runContentScripts adds `same DIR COPY [NAME…]` to the commands of TestArchiveScripts: it fails when the trees differ in more
-// than the entries of these names.
+// than the entries of these names. `disk DIR SIZE` mounts a file system, or skips the script where that is not allowed.
 func runContentScripts(t *testing.T, differences func(dir, copied string, except []string) (string, error)) {
 	commands := scriptCommands()
 	commands["same"] = func(ts *testscript.TestScript, neg bool, args []string) {
@@ -32,6 +33,9 @@ func runContentScripts(t *testing.T, differences func(dir, copied string, except
 		if (found != "") != neg {
 			ts.Fatalf("differences:\n%s", found)
 		}
+	}
+	commands["disk"] = func(ts *testscript.TestScript, _ bool, args []string) {
+		beneathtest.MountTmpfs(ts.Value(servedKey{}).(testing.TB), args[0], "mode=0755,size="+args[1])
 	}
 	runArchiveScripts(t, "testdata/content", commands, func(_, _ *appliancetest.Machine) {})
 }

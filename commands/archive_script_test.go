@@ -62,7 +62,7 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 			w.machines = map[string]*appliancetest.Machine{"nas": nas, "attic": w.NewMachine("attic", appliancetest.SeesOutboxOf(nas))}
 			appliancetest.SeesOutboxOf(w.machines["attic"])(nas)
 			prepare(nas, w.machines["attic"])
-			env.Values[worldKey{}] = w
+			env.Values[worldKey{}], env.Values[servedKey{}] = w, env.T()
 			env.Setenv("SIGNALBOX_DATA_DIR", w.Config.DataDir)
 			for name, m := range w.machines {
 				env.Setenv(strings.ToUpper(name), m.Dir)
