@@ -121,15 +121,12 @@ func acceptError(c *pb.InventoryChunk) step {
 // limitOf is the most entries that the answer may have, of which some came before this chunk. A tree sends its files first,
 // and its directories do not count against their limit.
 func limitOf(c *pb.InventoryChunk, before int64) int64 {
-	if c.GetContentTree() == nil {
-		return MaxEntries
-	}
 	for n, f := range c.GetContentTree().GetFiles() {
 		if IsFile(f) && before+int64(n) >= MaxTreeFiles {
 			return MaxTreeFiles
 		}
 	}
-	return MaxTreeFiles + MaxEntries
+	return MaxEntries
 }
 
 // entriesOf counts the entries of a chunk, whatever its scope.

@@ -142,7 +142,7 @@ func TestAcceptLimitsTheEntries(t *testing.T) {
 
 func TestDirectoriesDoNotCountAsFiles(t *testing.T) {
 	t.Parallel()
-	for before, want := range map[int64]verdict{MaxTreeFiles: stage, MaxTreeFiles + MaxEntries - 1: stage, MaxTreeFiles + MaxEntries: fail} {
+	for before, want := range map[int64]verdict{MaxTreeFiles: stage, MaxEntries - 1: stage, MaxEntries: fail} {
 		q, c := under(1), treeChunk(1, false, files(1))
 		q.Entries, c.GetContentTree().Files[0].Kind = before, pb.FileKind_FILE_KIND_DIRECTORY
 		if got := accept(treeRequest(), q, client, c); got.verdict != want {

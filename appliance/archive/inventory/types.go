@@ -21,7 +21,7 @@ const (
 	// FirstChunk is the longest time between the acceptance of a query and its first chunk: a daemon may have to read a
 	// large tree first.
 	FirstChunk = 10 * time.Minute
-	// MaxEntries is the most entries of a view, over all its pages; for a tree, beside its files.
+	// MaxEntries is the most entries of a view, over all its pages.
 	MaxEntries = 1_000_000
 	// DefaultPage is the page size of queries that do not name one. A page of resources is stored in one transaction.
 	DefaultPage = 2000
