@@ -391,6 +391,12 @@ func (p *collector) occupant(ctx context.Context, f *Facts) (*pb.ErrorDetail, er
 		if s.GetContentRootId() != rootID || pathrule.Fold(at, f.profile()) != want {
 			continue
 		}
+		// A copy that its daemon had still to read was not found by its identity. The start of the job will find it so.
+		if f.atDestination(s) && archive.IdentityMatch(s.GetResource().GetIdentity(), f.SourceTree.Header.GetResource().GetIdentity()) {
+			f.TargetResource = s
+			f.TargetTree, d, err = p.tree(ctx, &f.Target, s.GetResource().GetResourceId())
+			return gone(d, func() { f.TargetResource = nil }), err
+		}
 		f.Occupant = s
 		f.OccupantTree, d, err = p.tree(ctx, &f.Target, s.GetResource().GetResourceId())
 		return gone(d, func() { f.Occupant = nil }), err
