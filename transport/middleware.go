@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/fault"
+	"signalbox/transport/session"
 )
 
 // Middleware wraps a handler.
@@ -112,6 +113,8 @@ const writeTimeout = 30 * time.Second
 type response struct {
 	http.ResponseWriter
 	control  *http.ResponseController
+	info     *requestInfo
+	conn     net.Conn // nil outside a Server
 	status   int
 	bytes    int64
 	hijacked bool
@@ -137,13 +140,21 @@ func (w *response) Write(p []byte) (int, error) {
 	w.renew()
 	n, err := w.ResponseWriter.Write(p)
 	w.bytes += int64(n)
-	return n, err
+	return n, w.wrote(err)
 }
 
 // FlushError sends what is buffered.
 func (w *response) FlushError() error {
 	w.renew()
-	return w.control.Flush()
+	return w.wrote(w.control.Flush())
+}
+
+// wrote cuts off a client that has failed to take a write during a drain.
+func (w *response) wrote(err error) error {
+	if err != nil && w.conn != nil && w.info.hurried.Load() {
+		session.Cut(w.conn)
+	}
+	return err
 }
 
 // Flush sends what is buffered.
@@ -162,6 +173,10 @@ func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 func (w *response) renew() {
 	if !w.hijacked {
 		_ = w.control.SetWriteDeadline(time.Now().Add(writeTimeout)) // not every writer in tests has one
+		// Asked last, so that the line above cannot undo the deadline of a drain that begins meanwhile.
+		if w.info.hurried.Load() {
+			_ = w.control.SetWriteDeadline(time.Now().Add(session.DrainWriteWait))
+		}
 	}
 }
 
@@ -171,7 +186,7 @@ func Observe(log zerolog.Logger, m *Metrics) Middleware {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			r, info := withInfo(r)
 			start := time.Now()
-			rw := &response{ResponseWriter: w, control: http.NewResponseController(w)}
+			rw := &response{ResponseWriter: w, control: http.NewResponseController(w), info: info, conn: Conn(r.Context())}
 			rw.renew()
 			defer func() {
 				rw.renew() // the server flushes after us, and a kept connection must not inherit a passed deadline

@@ -5,6 +5,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"signalbox/transport/session"
 )
 
 // requestInfo is what middleware learns of a request: one value in the context, filled on the way in by one goroutine
@@ -14,6 +18,8 @@ type requestInfo struct {
 	addr  netip.Addr
 	local bool
 	drain context.Context
+
+	hurried atomic.Bool // set later, by a drain that finds the request parked
 }
 
 type requestKey struct{}
@@ -58,13 +64,20 @@ func IsLocalAdmin(ctx context.Context) bool {
 
 // Parked returns a context for a request that waits: it ends as the request's does, and also, with cause ErrDraining,
 // as soon as the server drains. Work that has begun stays on the request's own context, which a drain lets finish.
+// From then on, a client that does not take what is written to it is cut off.
 func Parked(ctx context.Context) (context.Context, context.CancelFunc) {
 	parked, cancel := context.WithCancelCause(ctx)
 	info := infoOf(ctx)
 	if info == nil || info.drain == nil {
 		return parked, func() { cancel(context.Canceled) }
 	}
-	stop := context.AfterFunc(info.drain, func() { cancel(ErrDraining) })
+	stop := context.AfterFunc(info.drain, func() {
+		info.hurried.Store(true)
+		if c := Conn(ctx); c != nil { // for a write that is stuck already
+			_ = c.SetWriteDeadline(time.Now().Add(session.DrainWriteWait))
+		}
+		cancel(ErrDraining)
+	})
 	return parked, func() {
 		stop()
 		cancel(context.Canceled)

@@ -163,7 +163,7 @@ func (s *Session) begin(ws *websocket.Conn, conn *socket) {
 	s.ws, s.conn = ws, conn
 	ws.SetPingHandler(s.onPing)
 	ws.SetPongHandler(s.onPong)
-	ws.SetCloseHandler(func(int, string) error { return nil }) // the answer is the writer's business
+	ws.SetCloseHandler(func(int, string) error { s.farewell.Store(true); return nil }) // the answer is the writer's business
 	s.opened = g.clock.Now()
 	now := g.sweep.now()
 	s.heard.Store(now)
@@ -264,6 +264,7 @@ func (g *Group) Drain(ctx context.Context, spread time.Duration) error {
 			at += rand.Int64N(int64(spread))
 		}
 		s.drainAt.Store(at)
+		s.allowWrite(DrainWriteWait) // for a write that is stuck already
 		g.sweep.schedule(s, at)
 	}
 	select {

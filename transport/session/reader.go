@@ -27,7 +27,7 @@ func (s *Session) run(open OpenFunc) {
 	}
 	s.awaitPeer()
 	<-s.flushed
-	s.kill()
+	s.hangUp()
 	s.finish(handler)
 }
 
@@ -219,7 +219,7 @@ func (s *Session) awaitPeer() {
 func (s *Session) finish(h Handler) {
 	s.mu.Lock()
 	closed := Closed{Reason: s.reason, PeerCode: s.peerCode, Err: s.cause,
-		Age: s.plane.group.clock.Now().Sub(s.opened)}
+		Answered: s.farewell.Load() && s.reason != PeerClosed && s.closedAt.Load() != 0, Age: s.plane.group.clock.Now().Sub(s.opened)}
 	s.mu.Unlock()
 	if h != nil {
 		s.cleanUp(h, closed)

@@ -172,6 +172,7 @@ var (
 type Closed struct {
 	Reason   Reason
 	PeerCode int           // close code the peer sent first, 0 if it sent none
+	Answered bool          // the peer answered our close frame, so it has read all that came before
 	Err      error         // cause, nil when there was none
 	Age      time.Duration // from the upgrade to the end
 }

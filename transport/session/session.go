@@ -80,6 +80,7 @@ type Session struct {
 	closedAt atomic.Int64 // when the close frame was written; 0: not yet
 	drainAt  atomic.Int64 // 0: no drain planned
 	busy     atomic.Bool  // a handler runs: pongs wait unread behind it
+	farewell atomic.Bool  // the peer's close frame was read
 	nextPing int64        // owned by the sweep
 	heapPos  int          // under the sweep's lock; -1 when not in it
 	dueAt    int64        // under the sweep's lock
@@ -269,7 +270,13 @@ func (s *Session) end(why CloseError) {
 const slowCloseWait = time.Second
 
 // kill closes the socket under the reader and the writer.
-func (s *Session) kill() { _ = s.conn.Conn.Close() }
+func (s *Session) kill() { Cut(s.conn.Conn) }
+
+// hangUp is kill with the goodbye of TLS, if the peer takes it at once.
+func (s *Session) hangUp() {
+	defer time.AfterFunc(drainAnswerWait, s.kill).Stop()
+	_ = s.conn.Conn.Close()
+}
 
 // IsUpgrade reports whether the request asks for a WebSocket.
 func IsUpgrade(r *http.Request) bool { return websocket.IsWebSocketUpgrade(r) }

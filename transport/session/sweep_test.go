@@ -233,6 +233,25 @@ func TestUnansweredCloseFramesDoNotDelayADrain(t *testing.T) {
 	wantClose(t, deaf, 1001, "going down, come back")
 }
 
+func TestOnlyAnAnswerToOurCloseFrameProvesThatAllWasRead(t *testing.T) {
+	ended := make(chan Closed, 1)
+	open, sessions := capture(func(context.Context, *Session) (Handler, error) {
+		return funcs{close: func(_ context.Context, c Closed) { ended <- c }}, nil
+	})
+	r := newRig(t, Options{}, open)
+	for _, answers := range []bool{true, false} {
+		c := r.dial()
+		(<-sessions).Close(Draining)
+		if answers {
+			wantClose(t, c, 1001, "going down, come back")
+		}
+		_ = c.Close()
+		if got := <-ended; got.Answered != answers {
+			t.Errorf("answers %v: %+v", answers, got)
+		}
+	}
+}
+
 func TestMessagesAfterCloseAreDropped(t *testing.T) {
 	open, sessions := capture(func(context.Context, *Session) (Handler, error) {
 		return funcs{message: func(context.Context, MessageType, []byte) error {

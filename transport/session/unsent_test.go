@@ -64,13 +64,16 @@ func TestTheBoundReachesBelowTLS(t *testing.T) {
 // rationed takes one piece and its header within each deadline.
 type rationed struct {
 	net.Conn
-	left int
+	left atomic.Int64
 }
 
-func (c *rationed) SetWriteDeadline(time.Time) error { c.left = WritePiece + maxHeader; return nil }
+func (c *rationed) SetWriteDeadline(time.Time) error {
+	c.left.Store(WritePiece + maxHeader)
+	return nil
+}
 
 func (c *rationed) Write(p []byte) (int, error) {
-	if c.left -= len(p); c.left < 0 {
+	if c.left.Add(-int64(len(p))) < 0 {
 		return 0, context.DeadlineExceeded
 	}
 	return c.Conn.Write(p)

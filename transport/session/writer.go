@@ -145,9 +145,12 @@ func (s *Session) writeEnd(w *packer, err error) {
 			err = w.flush()
 		}
 	}
-	if err != nil || !p.await {
+	switch {
+	case err != nil:
 		s.kill()
-	} else {
+	case !p.await:
+		s.hangUp()
+	default:
 		s.awaitAnswer()
 	}
 	close(s.flushed)
@@ -265,10 +268,20 @@ func (w *packer) writev(data []byte) error {
 	return w.err
 }
 
-// deadline uses the system's time whatever the group's clock is: the kernel does not know that one.
+// DrainWriteWait is the write timeout once the server drains: everybody waits for the restart, and a peer that is cut off
+// only comes back.
+const DrainWriteWait = 500 * time.Millisecond
+
+// deadline bounds the next write. It looks for a drain last, so that it cannot undo the deadline of one that begins meanwhile.
 func (w *packer) deadline() {
-	_ = w.s.conn.Conn.SetWriteDeadline(time.Now().Add(w.s.plane.opts.WriteTimeout))
+	w.s.allowWrite(w.s.plane.opts.WriteTimeout)
+	if w.s.drainAt.Load() != 0 {
+		w.s.allowWrite(DrainWriteWait)
+	}
 }
+
+// allowWrite uses the system's time whatever the group's clock is: the kernel does not know that one.
+func (s *Session) allowWrite(d time.Duration) { _ = s.conn.Conn.SetWriteDeadline(time.Now().Add(d)) }
 
 func appendHeader(buf []byte, op byte, n int) []byte {
 	switch {
