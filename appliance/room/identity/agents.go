@@ -178,6 +178,17 @@ func mayManage(by room.Actor, a room.Agent, self bool) error {
 	return fault.New(fault.Forbidden, "only the owner of %s or an admin may do this", a.Name)
 }
 
+// mayDescribe also lets an agent change how another of its owner is shown. Agents that came by a bootstrap key share an
+// owner without having anything to do with each other.
+func mayDescribe(tx ReadTx, by room.Actor, a room.Agent) error {
+	if by.Kind == room.KindAgent && a.OwnerNo != 0 && by.OwnerNo == a.OwnerNo {
+		if owner, err := tx.RoomPersonByNo(a.OwnerNo); err != nil || owner.Kind != room.PersonBootstrap {
+			return err
+		}
+	}
+	return mayManage(by, a, true)
+}
+
 // changeAgent runs fn on an agent inside a transaction.
 func (d *Identity) changeAgent(ctx context.Context, op string, id uuid.UUID, fn func(Tx, *room.Agent) error) error {
 	return d.st.Update(ctx, op, func(tx Tx) error {
@@ -231,7 +242,7 @@ type AgentChange struct {
 	Description, DisplayName, IconURL *string
 }
 
-// UpdateAgent changes how an agent describes itself. Its owner, an admin and the agent itself may.
+// UpdateAgent changes how an agent describes itself. Its owner, an admin, the agent itself and its owner's other agents may.
 func (d *Identity) UpdateAgent(ctx context.Context, by room.Actor, id uuid.UUID, c AgentChange) (a room.Agent, err error) {
 	if c.Description != nil {
 		if err := checkText("description", *c.Description, maxDescription); err != nil {
@@ -242,7 +253,7 @@ func (d *Identity) UpdateAgent(ctx context.Context, by room.Actor, id uuid.UUID,
 		return a, err
 	}
 	err = d.changeAgent(ctx, "update agent", id, func(tx Tx, found *room.Agent) error {
-		if err := mayManage(by, *found, true); err != nil {
+		if err := mayDescribe(tx, by, *found); err != nil {
 			return err
 		}
 		a = *found

@@ -419,6 +419,15 @@ func TestPolicyAndChanges(t *testing.T) {
 	if err != nil || a.Description != said {
 		t.Errorf("%+v, %v", a, err)
 	}
+	for name, owner := range map[string]room.Person{"sibling": ada, "foreign": bob} {
+		other, err := r.Register(ctx, identity.RegistrantOf(owner), newAgent(name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err = r.UpdateAgent(ctx, other.Agent.Actor(), id, identity.AgentChange{Description: &name}); (err == nil) != (name == "sibling") {
+			t.Errorf("change by the %s agent: %v", name, err)
+		}
+	}
 	_, err = r.UpdateAgent(ctx, bob.Actor(), id, identity.AgentChange{Description: &said})
 	r.wants("change by another", err, fault.Forbidden, "only the owner")
 	_, err = r.UpdateAgent(ctx, ada.Actor(), id, identity.AgentChange{IconURL: &icon})

@@ -105,6 +105,12 @@ func TestBootstrapKeys(t *testing.T) {
 	if err != nil || got.Agent.OwnerID != by.Owner.ID || got.Agent.OwnerAdmin {
 		t.Fatalf("%+v, %v", got, err)
 	}
+	stranger, err := r.Register(ctx, by, newAgent("stranger"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = r.UpdateAgent(ctx, stranger.Agent.Actor(), got.Agent.ID, identity.AgentChange{Description: new("x")})
+	r.wants("change by another agent of the key", err, fault.Forbidden, "only the owner")
 	r.bootstrapPerson()
 	if n := r.count("SELECT count(*) FROM people WHERE kind = 'bootstrap'"); n != 1 {
 		t.Errorf("%d bootstrap people", n)

@@ -40,12 +40,12 @@ var agentOperations = []operation{{
 	run: (*request).agentDetail,
 }, {
 	name: "update_agent_detail", group: "agents",
-	description: "Change how you yourself are shown to others. Only what you give is changed; an empty text removes it. " +
-		"Returns your detail as get_agent_detail does.",
+	description: "Change how you, or another agent of your owner, are shown to others. Only what you give is changed; an " +
+		"empty text removes it. Returns the detail as get_agent_detail does.",
 	args: []arg{{"description", text, false, nil, "What you are for, so that others know when to ask you."},
 		{"display_name", text, false, nil, "A name for people. Mentions use your name, which stays."},
 		{"icon_url", text, false, nil, "Address of a picture."},
-		{"agent_id", text, false, nil, "Your own id, or leave out: no agent may change another."}},
+		{"agent_id", text, false, nil, "Id of an agent of your owner; a shared bootstrap key does not count. Leave out for yourself."}},
 	result: "as `get_agent_detail`", run: (*request).updateAgent,
 }, {
 	name: "get_my_context", group: "agents",

@@ -41,6 +41,7 @@ func TestSwitchNames(t *testing.T) {
 		{"link_rooms", `{"source_room_id":"$lair","target_room_id":"$den","label":"l"}`, `"room_id":"$lair"`},
 		{"unlink_rooms", `{"source_room_id":"$lair","target_room_id":"$den"}`, `"ok":true`},
 		{"get_agent_detail", `{"agent_id":"$cub"}`, `"parent_agent_id":"$cub"`},
+		{"update_agent_detail", `{"agent_id":"$cub","description":"young"}`, `"description":"young"`},
 		{"update_agent_detail", `{"agent_id":"$fox","description":"sly"}`, `"description":"sly"`},
 		{"list_all_rooms", `{"limit":1}`, `"next_cursor":"$den"`},
 		{"list_all_rooms", `{"limit":1,"cursor":"$den"}`, `"name":"lair"`},
@@ -64,7 +65,7 @@ func TestSwitchNames(t *testing.T) {
 	} {
 		r.refuses(r.asFox(c[0], c[1]), fault.Invalid, c[2])
 	}
-	r.refuses(r.asFox("update_agent_detail", `{"agent_id":"$cub","description":"x"}`), fault.Forbidden, "only the owner")
+	r.refuses(r.asFox("update_agent_detail", `{"agent_id":"$owl","description":"x"}`), fault.Forbidden, "only the owner")
 	r.refuses(r.asFox("delegate_task", ``), fault.NotFound, "no operation")
 }
 
