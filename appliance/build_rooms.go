@@ -170,6 +170,9 @@ func (a *Appliance) sweepConnections(ctx context.Context) error {
 // startRooms starts the liveness of connections, and the work that goes with them.
 func (a *Appliance) startRooms() {
 	a.rooms.connections.Serving()
+	if a.rooms.mcp != nil {
+		a.rooms.mcp.Revive(context.Background())
+	}
 	a.group.start("room connections", a.sweepConnections)
 	a.group.start("saving room connections", a.saveConnections)
 }
@@ -186,7 +189,7 @@ func (a *Appliance) saveConnections(ctx context.Context) error {
 			return nil
 		}
 		if err := a.rooms.connections.Save(ctx); err != nil && ctx.Err() == nil {
-			a.log.Warn().Err(err).Msg("claims and roles of room agents are not saved, and a crash would lose them; it will be tried again")
+			a.log.Warn().Err(err).Msg("connections of room agents are not saved, and a crash would undo their changes; it will be tried again")
 			pause := a.clock.NewTimer(saveAgainAfter)
 			select {
 			case <-pause.C():

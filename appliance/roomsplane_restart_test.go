@@ -76,7 +76,11 @@ func TestRoomsOverARestart(t *testing.T) {
 			}
 			noError(t, h.cfg.Op(limit(t), h.caller(), "post_message", map[string]string{"body": "still placed"}, nil))
 			speak(t, s, h.room, "@chair 3")
-			hears(t, h.stream, "@chair 1", "@chair 2", "@chair 3")
+			last := hears(t, h.stream, "@chair 1", "@chair 2", "@chair 3")
+			if via != "sse" { // the test's clock leaves a socket no time to answer the close frame
+				_, err := h.cfg.Beat(limit(t), roomclient.BeatRequest{ConnectionID: o.ConnectionID, Cursor: last, Generation: &h.state.Generation})
+				noError(t, err)
+			}
 		}
 	}
 

@@ -74,7 +74,9 @@ func (v *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 	s.pump = p
 	why := session.Panic
 	defer func() { v.metrics.closed(connection.SSE, why) }()
-	why = s.run(ctx, first)
+	if why = s.run(ctx, first); why == session.Draining && s.failed == nil {
+		p.arrived()
+	}
 	return nil
 }
 

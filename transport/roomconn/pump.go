@@ -68,6 +68,7 @@ type pump struct {
 
 	cursor  int64        // read cursor
 	pending []feed.Event // rest of the page that was read last
+	dropped bool         // a page was given up after the cursor had passed events of it
 }
 
 // open decides where the stream begins and returns its first frames: connection_state, then the gaps (E.5). A held
@@ -143,6 +144,7 @@ func (p *pump) next(ctx context.Context, maxBytes int) (w *page, end *connection
 	w = pages.Get().(*page)
 	defer func() {
 		if err != nil || len(w.frames) == 0 {
+			p.dropped = p.dropped || len(w.frames) > 0
 			w.release()
 			w = nil
 		}
@@ -283,6 +285,13 @@ func (p *pump) missed(ctx context.Context, e *feed.Event) (*feed.Missed, error) 
 		m.Reason = "at least: older messages are past retention"
 	}
 	return m, nil
+}
+
+// arrived says that the client has got every page that next returned.
+func (p *pump) arrived() {
+	if !p.dropped {
+		p.stream.Arrived()
+	}
 }
 
 // close ends the attach; the connection stays, detached, unless another stream holds it by now.

@@ -188,6 +188,9 @@ func (k *socket) look() { k.session.Wake() }
 // OnClose leaves the connection detached (C.4).
 func (k *socket) OnClose(_ context.Context, c session.Closed) {
 	k.srv.pings.remove(k)
+	if c.Answered && c.Reason == session.Draining {
+		k.pump.arrived()
+	}
 	k.pump.close()
 	k.srv.metrics.closed(connection.WebSocket, c.Reason)
 }

@@ -16,6 +16,7 @@
 // not taken to be there; the session stays, and its next call opens the connection again where it stood: with its cursor,
 // and with its room unless another connection has claimed that. A session that is idle for Options.Idle is closed.
 // Sessions are bounded in number; the one idle longest makes way for a newcomer of the same agent.
+// A session whose connection is open outlives a restart of the server with it (revive.go).
 //
 // Sessions need a version of the protocol that has them: newer clients fall back to it when they ask. The key is checked
 // at every request; a wait and the GET stream end when theirs is replaced.

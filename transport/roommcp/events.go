@@ -93,12 +93,15 @@ func (c *session) take(ctx context.Context, held *right.Right, after int64, ever
 	cursor := c.cursor
 	if after >= 0 && after < cursor {
 		cursor = after
+	} else if c.handed { // the host asks for what follows, so a crash need not bring those events again
+		c.stream.Arrived()
+		c.stream.Keep(c.level)
 	}
 	if err := c.fill(ctx, held, d, cursor, everything); err != nil {
 		return nil, err
 	}
 	d.Gap, c.gap = c.gap, nil
-	c.cursor = d.Cursor
+	c.cursor, c.handed = d.Cursor, len(d.Events) > 0
 	c.stream.SetCursor(d.Cursor)
 	return d, nil
 }

@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/input"
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/connection"
 	"signalbox/appliance/secret"
 	"signalbox/transport"
 	"signalbox/transport/roomhttp"
@@ -32,7 +33,8 @@ const headerSession = "Mcp-Session-Id"
 type caller struct {
 	agent         room.Agent
 	origin        room.Origin
-	authorization secret.Text // the header that proved the agent
+	authorization secret.Text      // the header that proved the agent
+	kept          *connection.Info // of a call that Revive makes
 }
 
 type callerKey struct{}
@@ -80,7 +82,9 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) error {
 		roomhttp.ProveAgentAfterBody(r, s.svc.Identity.AuthenticateAgent, c.agent)
 		return sdk(w, r)
 	}
-	held, err := s.hold(r.Context(), c)
+	parked, cancel := transport.Parked(r.Context())
+	defer cancel()
+	held, err := s.hold(parked, c)
 	if err != nil {
 		return err
 	}
@@ -139,7 +143,9 @@ func (s *Server) admit(r *http.Request) (c caller, done func(), err error) {
 	if addr := transport.ClientAddr(r.Context()); addr.IsValid() {
 		c.origin.SourceIP = addr.String()
 	}
-	return c, s.enter(r.Header.Get(headerSession), r.Method == http.MethodPost), nil
+	s.toRevived(r)
+	done, err = s.enter(r.Header.Get(headerSession), r.Method == http.MethodPost)
+	return c, done, err
 }
 
 // checkOrigin refuses other sites' pages (see the package comment).
@@ -174,8 +180,12 @@ func isLoopback(host string) bool {
 }
 
 // enter counts a request of a session.
-func (s *Server) enter(id string, post bool) (done func()) {
+func (s *Server) enter(id string, post bool) (done func(), err error) {
 	s.mu.Lock()
+	if s.closing { // the SDK would answer 404, at which a host gives its session up
+		s.mu.Unlock()
+		return nil, errStopping
+	}
 	c := s.sessions[id]
 	if c != nil {
 		c.inFlight++
@@ -185,7 +195,7 @@ func (s *Server) enter(id string, post bool) (done func()) {
 	}
 	s.mu.Unlock()
 	if c == nil {
-		return func() {} // none yet, or the SDK refuses it
+		return func() {}, nil // none yet, or the SDK refuses it
 	}
 	return func() {
 		s.mu.Lock()
@@ -195,7 +205,7 @@ func (s *Server) enter(id string, post bool) (done func()) {
 			kick(c.answered)
 		}
 		c.lastSeen = s.opts.Clock.Now()
-	}
+	}, nil
 }
 
 // makeWay sees that there is room for one more session of the agent: its own session that is idle longest goes, when

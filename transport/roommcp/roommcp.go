@@ -34,6 +34,8 @@ type Connections interface {
 		takeover bool) (connection.Subscription, error)
 	CloseConnection(agentNo int64, id, reason string) bool
 	ResetBaselines(agentNo int64)
+	All() []connection.Info
+	Commit(ctx context.Context, agentNo int64) error
 }
 
 // Feed is what waits for agents; *feed.Feed is one.
@@ -103,6 +105,7 @@ type Server struct {
 	mcp     *mcp.Server
 	handler http.Handler
 	origins map[string]bool
+	revived map[string]string // the SDK's session id by connection id; only Revive writes it
 
 	mu       sync.Mutex
 	sessions map[string]*session // by MCP session id
@@ -130,7 +133,7 @@ func New(s Services, o Options) *Server {
 	if o.Metrics == nil {
 		o.Metrics = noMetrics{}
 	}
-	srv := &Server{svc: s, opts: o, sessions: map[string]*session{}, origins: map[string]bool{}}
+	srv := &Server{svc: s, opts: o, sessions: map[string]*session{}, origins: map[string]bool{}, revived: map[string]string{}}
 	for _, origin := range o.Origins {
 		srv.origins[origin] = true
 	}
@@ -169,7 +172,8 @@ func (s *Server) Sessions() int {
 	return len(s.sessions)
 }
 
-// Drain ends every session, refuses new ones, and waits until all is given back or ctx ends.
+// Drain ends every session, refuses new ones, and waits until all is given back or ctx ends. Their connections stay,
+// detached, for Revive.
 func (s *Server) Drain(ctx context.Context) error {
 	s.mu.Lock()
 	s.closing = true

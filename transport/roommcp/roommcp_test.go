@@ -339,7 +339,7 @@ func TestStoppingServerEndsWaits(t *testing.T) {
 	r.clk.BlockUntil(2)
 	r.ok("drain", r.server.Drain(r.ctx))
 	<-done
-	if r.server.Sessions() != 0 || len(r.conns.List(r.fox.No)) != 0 {
+	if r.server.Sessions() != 0 || r.only(r.fox).Attached {
 		t.Error("something stays open")
 	}
 	if _, err := r.connect("/mcp", r.keys["fox"], false); err == nil {

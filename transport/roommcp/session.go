@@ -17,11 +17,13 @@ import (
 )
 
 var (
-	errStopping = fault.New(fault.Unavailable, "the server is stopping")
+	errStopping = fault.New(fault.Unavailable, "the server is stopping; call again when it is back")
 	errMadeWay  = fault.New(fault.Conflict, "this session made way for a newer one of the same agent")
 	errIdle     = fault.New(fault.Conflict, "this session was idle for too long")
 	errGone     = errors.New("the client ended the session")
 )
+
+const methodSetLevel = "logging/setLevel"
 
 // answerGrace is how long an ending session waits for its last answers: a stalled request must not keep it open.
 const answerGrace = time.Second
@@ -55,6 +57,9 @@ type session struct {
 	rooms     []uuid.UUID // claimed when it was last looked at
 	gap       *gapNotice  // to be told by the next wait
 	notifying bool        // a log level was set
+	level     string      // that level
+	handed    bool        // the last answer had events
+	resumes   *int64      // the generation of a connection that outlived a restart, until it is attached
 }
 
 // received watches the messages of clients: a session begins with its initialize.
@@ -64,8 +69,9 @@ func (s *Server) received(next mcp.MethodHandler) mcp.MethodHandler {
 			return s.initialize(ctx, method, req, next)
 		}
 		res, err := next(ctx, method, req)
-		if err == nil && method == "logging/setLevel" {
+		if err == nil && method == methodSetLevel {
 			if c := s.session(req.GetSession()); c != nil {
+				c.keepLevel(ctx, req)
 				err = c.startNotifying(ctx)
 			}
 			if err != nil {
@@ -121,14 +127,13 @@ func (s *Server) open(req mcp.Request) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	id, err := uuid.NewRandom()
-	if err != nil {
-		return nil, err
-	}
-	c := &session{srv: s, mcp: ss, id: "mcp-" + id.String(), agentNo: who.agent.No, agent: who.agent, answered: make(chan struct{}, 1),
+	c := &session{srv: s, mcp: ss, id: connectionID(ss.ID()), agentNo: who.agent.No, agent: who.agent, answered: make(chan struct{}, 1),
 		woken: make(chan struct{}, 1), news: make(chan struct{}, 1), waiting: make(chan struct{}, 1), lastSeen: s.opts.Clock.Now()}
 	if p, ok := req.GetParams().(*mcp.InitializeParams); ok {
 		c.client = p.ClientInfo
+	}
+	if k := who.kept; k != nil {
+		c.id, c.cursor, c.placed, c.level, c.resumes = k.ConnectionID, k.Cursor, true, k.Memo, &k.Generation
 	}
 	// A value of the request's context would tie what is sent later to this request.
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
@@ -287,7 +292,7 @@ func (c *session) attachLocked(ctx context.Context, a room.Agent) error {
 	speaks, accepts := connection.Speaks, connection.Accepts // a host insists on no revision
 	q := connection.Request{AgentNo: a.No, AgentID: a.ID, AgentName: a.Name, ConnectionID: c.id, Transport: Transport,
 		Scope: connection.ScopeSingle, Filter: connection.FilterAll, StartHead: !c.placed, After: c.cursor,
-		Declared: connection.Declaration{Speaks: &speaks, Accepts: &accepts}}
+		Declared: connection.Declaration{Speaks: &speaks, Accepts: &accepts}, ExpectedGeneration: c.resumes}
 	if c.client != nil {
 		q.Declared.Artifact, q.Declared.Version = clip(c.client.Name), clip(c.client.Version)
 	}
@@ -295,6 +300,10 @@ func (c *session) attachLocked(ctx context.Context, a room.Agent) error {
 	if err != nil {
 		return err
 	}
+	if c.resumes == nil && c.level != "" {
+		stream.Keep(c.level)
+	}
+	c.resumes = nil
 	reader := c.srv.svc.Feed.NewReader(a.No, c.wake)
 	o, err := reader.Open(ctx, feed.Start{Head: !c.placed, After: c.cursor})
 	if err != nil {
@@ -303,7 +312,9 @@ func (c *session) attachLocked(ctx context.Context, a room.Agent) error {
 		return err
 	}
 	c.stream, c.reader, c.placed, c.cursor = stream, reader, true, o.Cursor
-	stream.ResetCursor(o.Cursor)
+	if len(o.Gaps) == 0 || o.Cursor < q.After { // else it stays before the gap, so that a restart cannot swallow the notice
+		stream.ResetCursor(o.Cursor)
+	}
 	for i := range o.Gaps {
 		c.meet(&o.Gaps[i])
 	}
@@ -314,7 +325,7 @@ func (c *session) attachLocked(ctx context.Context, a room.Agent) error {
 	return nil
 }
 
-// detach gives the connection back, and keeps in mind which room it had. The lock is held.
+// detach gives the connection back, unless the server stops, and keeps in mind which room it had. The lock is held.
 func (c *session) detach(why string) {
 	if c.stream == nil {
 		return
@@ -324,7 +335,11 @@ func (c *session) detach(why string) {
 	}
 	c.reader.Close()
 	c.stream.Detach()
-	c.srv.svc.Connections.CloseConnection(c.agentNo, c.id, why)
+	if errors.Is(context.Cause(c.ctx), errStopping) {
+		c.stream.Arrived()
+	} else {
+		c.srv.svc.Connections.CloseConnection(c.agentNo, c.id, why)
+	}
 	c.stream, c.reader = nil, nil
 }
 

@@ -19,6 +19,8 @@ type agent struct {
 	reg *Registry
 	no  int64
 
+	assuming sync.Mutex // held from taking a role until it is saved or taken back; before the claim lock
+
 	mu     sync.Mutex // the claim lock (F.1 rule 5)
 	id     uuid.UUID
 	name   string
@@ -229,6 +231,7 @@ type conn struct {
 	placed     map[int64]string // session by room
 	pending    []Released       // losses not yet reported (D.3)
 	known      int64            // the newest generation that its holder is sure to have
+	memo       string
 	processed  int64
 	beats      int64
 	beatAt     time.Time

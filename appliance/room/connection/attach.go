@@ -32,7 +32,8 @@ func (r *Registry) Attach(ctx context.Context, q Request, wake func()) (*Stream,
 	if err != nil {
 		return nil, err
 	}
-	defer r.commit(ctx)
+	// A stream opens on a full disk too: its client declares all this again at each open, and is told what it holds.
+	defer func() { _ = r.Commit(ctx, q.AgentNo) }()
 	a.mu.Lock()
 	defer func() {
 		a.forget()

@@ -29,15 +29,15 @@ func (r *Registry) Beat(agentNo int64, id string, cursor int64, generation *int6
 type Subscription struct {
 	Rooms   []uuid.UUID
 	Evicted string // the sibling that lost the room; "" when none did
-	Warning string // prose about it; "" when none did
+	Warning string // prose about that, or about a claim that is not saved
 }
 
 // Subscribe claims a room (F.4). A sibling that holds it keeps it, 409 naming that connection, unless takeover is set.
 // On single every other claim goes, when the room is new to the connection. Refusals come in the order of F.4 and change
 // nothing.
 func (r *Registry) Subscribe(ctx context.Context, agentNo int64, id string, generation *int64, roomID uuid.UUID,
-	takeover bool) (Subscription, error) {
-	defer r.commit(ctx)
+	takeover bool) (s Subscription, err error) {
+	defer r.commitOrWarn(ctx, agentNo, &s.Warning, &err)
 	a, c, err := r.fenced(agentNo, id, generation)
 	if room.RefusedCode(err) == room.CodeUnfenced { // the published body has no generation, whatever the revision
 		a, c, err = r.open(agentNo, id, fault.NotFound)
@@ -55,7 +55,7 @@ func (r *Registry) Subscribe(ctx context.Context, agentNo int64, id string, gene
 		return Subscription{}, fault.New(fault.Conflict, "connection %s has claimed room %s; takeover would take it", holder.id, roomID)
 	}
 	loser, _ := a.claimAlone(c, ref)
-	s := Subscription{Rooms: c.roomIDs()}
+	s = Subscription{Rooms: c.roomIDs()}
 	if loser != nil {
 		s.Evicted, s.Warning = loser.id, warning(ref, loser)
 	}
@@ -98,8 +98,8 @@ func (a *agent) claimAlone(c *conn, ref room.Ref) (loser *conn, session string) 
 }
 
 // Unsubscribe releases a room (F.5). Releasing one that is not held, or no room at all, succeeds.
-func (r *Registry) Unsubscribe(agentNo int64, id string, generation *int64, roomID uuid.UUID) ([]uuid.UUID, error) {
-	defer r.commit(context.Background())
+func (r *Registry) Unsubscribe(agentNo int64, id string, generation *int64, roomID uuid.UUID) (_ []uuid.UUID, err error) {
+	defer r.commitOrFail(agentNo, &err)
 	a, c, err := r.fenced(agentNo, id, generation)
 	if err != nil {
 		return nil, err
@@ -127,8 +127,8 @@ type ReleasedFrom struct {
 
 // Place states every placement of the connection, room by session, and claims the rooms with takeover (F.6). Sessions
 // left out are unplaced and their rooms released. Refusals come in the order of F.6 and change nothing.
-func (r *Registry) Place(agentNo int64, id string, generation *int64, placements map[string]uuid.UUID) (Placed, error) {
-	defer r.commit(context.Background())
+func (r *Registry) Place(agentNo int64, id string, generation *int64, placements map[string]uuid.UUID) (_ Placed, err error) {
+	defer r.commitOrFail(agentNo, &err)
 	a, c, err := r.fenced(agentNo, id, generation)
 	if err != nil {
 		return Placed{}, err
@@ -197,13 +197,13 @@ type Connected struct {
 	Room    room.Ref
 	Rooms   []uuid.UUID // claims of the connection now, sorted
 	Evicted string      // the live sibling that lost the room; "" when none did
-	Warning string      // prose about it; "" when none did
+	Warning string      // prose about that, or about a claim that is not saved
 }
 
 // Connect is the claim of connect_to_room (H.4): the session, or without one the connection, moves to the room and its
 // previous rooms are released. 409 when the connection is not open, 400 when the agent is not in the room.
-func (r *Registry) Connect(agentNo int64, id, session string, roomID uuid.UUID) (Connected, error) {
-	defer r.commit(context.Background())
+func (r *Registry) Connect(agentNo int64, id, session string, roomID uuid.UUID) (done Connected, err error) {
+	defer r.commitOrWarn(context.Background(), agentNo, &done.Warning, &err)
 	if id == "" {
 		return Connected{}, errNoConnection(session)
 	}
@@ -228,7 +228,7 @@ func (r *Registry) Connect(agentNo int64, id, session string, roomID uuid.UUID) 
 			return no == ref.No || all && placed
 		})
 	}
-	done := Connected{Room: ref, Rooms: c.roomIDs()}
+	done = Connected{Room: ref, Rooms: c.roomIDs()}
 	if loser != nil {
 		done.Evicted, done.Warning = loser.id, warning(ref, loser)
 	}
@@ -300,7 +300,7 @@ func (r *Registry) Require(agentNo int64, id string) error {
 
 // CloseConnection ends a connection at its client's wish (F.7): code closed. false: there was none.
 func (r *Registry) CloseConnection(agentNo int64, id, reason string) bool {
-	defer r.commit(context.Background())
+	defer func() { _ = r.Commit(context.Background(), agentNo) }() // one that a crash brings back only lapses
 	a, c, err := r.open(agentNo, id, fault.NotFound)
 	if err != nil {
 		return false

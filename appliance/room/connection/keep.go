@@ -2,8 +2,10 @@ package connection
 
 import (
 	"context"
+	"strings"
 	"sync"
 
+	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 )
 
@@ -32,8 +34,9 @@ type keeper struct {
 	writing chan struct{} // held from a snapshot to its COMMIT, so that an older one never overwrites a newer
 	hint    chan struct{}
 
-	mu    sync.Mutex // the innermost lock
-	dirty map[int64]struct{}
+	mu       sync.Mutex // the innermost lock
+	dirty    map[int64]struct{}
+	inFlight map[int64]*Kept // being written
 }
 
 func newKeeper(o Options) *keeper {
@@ -55,16 +58,16 @@ func (k *keeper) touch(agentNo int64) {
 	}
 }
 
-// touch notes a change of the connection that must outlive the process. Under the claim lock.
-func (c *conn) touch() {
-	if c.stream.resumable() {
-		c.agent.reg.keeper.touch(c.agent.no)
-	}
+// saved tells whether every change of the agent is on disk.
+func (k *keeper) saved(agentNo int64) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	_, dirty := k.dirty[agentNo]
+	return !dirty && k.inFlight[agentNo] == nil
 }
 
-// resumable tells whether the client can come back after a restart. An MCP session cannot, and what it held would only
-// stand in the way of its successor.
-func (s *Stream) resumable() bool { return s.transport == WebSocket || s.transport == SSE }
+// touch notes a change of the connection that must outlive the process. Under the claim lock.
+func (c *conn) touch() { c.agent.reg.keeper.touch(c.agent.no) }
 
 // Unsaved signals that Save has work: a change that no request waits for, such as a lapse, or a write that failed.
 func (r *Registry) Unsaved() <-chan struct{} { return r.keeper.hint }
@@ -104,13 +107,39 @@ func (r *Registry) Save(ctx context.Context) error {
 			k.touch(no)
 		}
 	}
+	k.mu.Lock()
+	k.inFlight = nil
+	k.mu.Unlock()
 	return err
 }
 
-// commit holds a request's answer back until its change is on disk. No lock may be held. When the write fails the change
-// stands all the same, because a full disk must not keep agents from reading; whoever watches Unsaved tries again and
-// reports it.
-func (r *Registry) commit(ctx context.Context) { _ = r.Save(ctx) }
+// Commit holds a request's answer back until the agent's changes are on disk. No lock may be held. When the write fails they
+// stay in force, because a sibling may have been told of them already; whoever watches Unsaved tries again.
+func (r *Registry) Commit(ctx context.Context, agentNo int64) error {
+	if r.keeper.saved(agentNo) {
+		return nil
+	}
+	if err := r.Save(ctx); err != nil && !r.keeper.saved(agentNo) {
+		return fault.Wrap(fault.Unavailable, err, "the change is in force but %s; repeat the request later", notSaved)
+	}
+	return nil
+}
+
+const notSaved = "not saved, so a restart of the server may undo it: its database takes no writes"
+
+// commitOrFail is deferred by a request that succeeds only once it is on disk.
+func (r *Registry) commitOrFail(agentNo int64, err *error) {
+	if *err == nil {
+		*err = r.Commit(context.Background(), agentNo)
+	}
+}
+
+// commitOrWarn is deferred by a claim that an agent needs in order to read, which a full disk must not keep it from.
+func (r *Registry) commitOrWarn(ctx context.Context, agentNo int64, warning *string, err *error) {
+	if *err == nil && r.Commit(ctx, agentNo) != nil {
+		*warning = strings.TrimSpace(*warning + " The claim is " + notSaved + ". Claim the room again after a restart.")
+	}
+}
 
 // takeDue starts a row for each agent that has changed. All leases are read at one moment: otherwise two rows could
 // hold the same exclusive role.
@@ -128,6 +157,7 @@ func (r *Registry) takeDue() map[int64]*Kept {
 		}
 	}
 	clear(k.dirty)
+	k.inFlight = due
 	return due
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/clock"
+	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/store"
@@ -155,7 +156,8 @@ func TestWhatWasAnsweredSurvivesACrash(t *testing.T) {
 	d.done(d.Attach(t.Context(), connection.Request{AgentNo: 1, ConnectionID: "m", Transport: "mcp", Scope: connection.ScopeSingle,
 		Filter: connection.FilterAll, Rooms: []uuid.UUID{roomID(3)}}, nil))
 	d.must(d.AssumeRole(1, "m", roomID(1), "chair", true))
-	after("b")
+	after("b chair:1 m m3")
+	d.Evict("m", "")
 	d.Evict("b", "")
 	after("")
 }
@@ -179,7 +181,9 @@ func TestReviveLeavesOutWhatHasEnded(t *testing.T) {
 
 func TestLivenessRunsOnlyWhileTheServerServes(t *testing.T) {
 	d := newDurable(t)
-	d.chair().SetCursor(7)
+	s := d.chair()
+	s.SetCursor(7)
+	s.Arrived()
 	d.SetBaseline(1, 1, 4)
 	d.SetRuntimeState(1, 1, "idle", map[string]bool{"reset": true})
 	d.Stopping()
@@ -225,10 +229,32 @@ func TestACrashFencesTheDisplacedAndNeverTheHolder(t *testing.T) {
 	}
 }
 
-func TestAFullDiskRefusesNoClaimAndIsMadeUpFor(t *testing.T) {
+func TestAFullDiskLetsAgentsReadAndSaysWhatIsNotSaved(t *testing.T) {
 	d := newDurable(t)
+	unavailable := func(_ any, err error) {
+		t.Helper()
+		if !fault.Is(err, fault.Unavailable) {
+			t.Errorf("got %v, want unavailable", err)
+		}
+	}
+	d.done(d.try(2, "b", nil, roomID(1)))
 	d.full = true
-	d.chair()
+	d.done(d.try(1, "a", nil, roomID(1)))
+	unavailable(nil, d.AssumeRole(1, "a", roomID(1), "chair", true))
+	for range 2 { // a repeat changes nothing, and is no more saved than the first
+		if s, err := d.Subscribe(t.Context(), 1, "a", nil, roomID(2), false); err != nil || !strings.Contains(s.Warning, "not saved") {
+			t.Errorf("subscribe: %+v, %v", s, err)
+		}
+		if c, err := d.Connect(1, "a", "s", roomID(3)); err != nil || !strings.Contains(c.Warning, "not saved") {
+			t.Errorf("connect: %+v, %v", c, err)
+		}
+		unavailable(d.Place(1, "a", nil, map[string]uuid.UUID{"s": roomID(3)}))
+		unavailable(d.Unsubscribe(1, "a", nil, roomID(1)))
+	}
+	writes := d.writes
+	if d.done(d.Unsubscribe(2, "b", nil, roomID(2))); d.writes != writes {
+		t.Error("an agent that changed nothing waited for the write of another")
+	}
 	<-d.Unsaved()
 	if err := d.Save(t.Context()); err == nil || len(d.Unsaved()) == 0 {
 		t.Errorf("the failure must be told and tried again: %v", err)
@@ -236,5 +262,31 @@ func TestAFullDiskRefusesNoClaimAndIsMadeUpFor(t *testing.T) {
 	d.full = false
 	d.must(d.Save(t.Context()))
 	d.start()
-	d.holds("a a1 chair:1")
+	d.holds("a a2 a3 a3=s b b1")
+}
+
+func TestARoleThatCannotMoveStaysWhereItWas(t *testing.T) {
+	d := newDurable(t)
+	d.chair()
+	d.full = true
+	d.done(d.try(1, "b", nil))
+	err := d.AssumeRole(1, "b", roomID(1), "chair", true)
+	if l, _ := d.HeldRole(1); err == nil || l.ConnectionID != "a" {
+		t.Errorf("%+v, %v", l, err)
+	}
+	if _, _, err := d.ReleaseRole(1); !fault.Is(err, fault.Unavailable) {
+		t.Errorf("a release that a crash would undo: %v", err)
+	}
+}
+
+func TestTheKeptCursorPassesNothingThatMayNotHaveArrived(t *testing.T) {
+	d := newDurable(t)
+	s := d.chair()
+	s.SetCursor(7)
+	d.must(s.Pong(3))
+	d.must(d.Close(t.Context()))
+	d.start()
+	if info, _ := d.Get("a"); info.Cursor != 3 {
+		t.Errorf("goes on after %d, and the client has confirmed 3", info.Cursor)
+	}
 }

@@ -44,6 +44,7 @@ type keptConn struct {
 	Claims     []int64          `json:"claims,omitempty"`
 	Placed     map[int64]string `json:"placed,omitempty"` // session by room
 	Pending    []Released       `json:"released,omitempty"`
+	Memo       string           `json:"memo,omitempty"`
 
 	atHead bool // the stream has yet to learn where the head is
 }
@@ -73,13 +74,13 @@ func (a *agent) snapshot(k *Kept) {
 	now := a.reg.now()
 	for _, c := range a.conns {
 		s := c.stream
-		if !s.resumable() || !c.live(now) {
+		if !c.live(now) {
 			continue
 		}
 		k.Connections = append(k.Connections, keptConn{ID: c.id, Generation: s.generation, Known: c.known,
 			Transport: s.transport, Scope: s.scope, Filter: s.filter, Spawn: s.spawn, Declared: s.declared, Protocol: s.protocol,
-			atHead: s.atHead.Load(), Cursor: s.cursor.Load(), Processed: c.processed, OpenedAt: c.openedAt, AttachedAt: s.attachedAt,
-			Claims: slices.Sorted(maps.Keys(c.claimed)), Placed: maps.Clone(c.placed), Pending: slices.Clone(c.pending)})
+			atHead: s.atHead.Load(), Cursor: c.sureCursor(), Processed: c.processed, OpenedAt: c.openedAt, AttachedAt: s.attachedAt,
+			Claims: slices.Sorted(maps.Keys(c.claimed)), Placed: maps.Clone(c.placed), Pending: slices.Clone(c.pending), Memo: c.memo})
 	}
 	if a.reg.stopped.Load() == nil {
 		return
@@ -91,6 +92,25 @@ func (a *agent) snapshot(k *Kept) {
 	for no, s := range a.runtime {
 		k.Runtime[no] = keptRuntime{s.state, s.capabilities, s.holder}
 	}
+}
+
+// sureCursor is how far the client is known to have got. The read cursor is ahead of that by what is still on its way, which
+// a restart loses.
+func (c *conn) sureCursor() int64 {
+	s := c.stream
+	return min(s.cursor.Load(), max(s.arrived.Load(), c.processed))
+}
+
+// Arrived says that the client has got everything up to the read cursor.
+func (s *Stream) Arrived() { s.arrived.Store(s.cursor.Load()) }
+
+// Keep has the connection written soon, with its cursor and with a memo of its transport, which Info returns after a restart.
+func (s *Stream) Keep(memo string) {
+	a := s.conn.agent
+	a.mu.Lock()
+	defer a.unlock()
+	s.conn.memo = memo
+	s.conn.touch()
 }
 
 // write stores the row, or removes it when nothing is left to come back to.

@@ -146,17 +146,48 @@ func (s *leases) sweep(now time.Duration) {
 // AssumeRole takes a role of a room for the agent, under the connection that asks (H.6). 409 when the connection is not
 // open; 400 when the agent is not in the room, already holds another role, or the role is exclusive and held by another
 // agent. Assuming the role it holds moves the lease to this connection. The caller checks that the role exists, and
-// releases again when it was deleted meanwhile.
+// releases again when it was deleted meanwhile. 503, with nothing changed, when the lease cannot be saved.
 func (r *Registry) AssumeRole(agentNo int64, id string, roomID uuid.UUID, role string, exclusive bool) error {
-	defer r.commit(context.Background())
-	a, c, err := r.open(agentNo, id, fault.Conflict)
+	a := r.agentOf(agentNo)
+	if a == nil {
+		return notOpen(fault.Conflict, id)
+	}
+	a.assuming.Lock()
+	defer a.assuming.Unlock()
+	taken, before, err := r.takeRole(agentNo, id, roomID, role, exclusive)
 	if err != nil {
 		return err
+	}
+	if err := r.Commit(context.Background(), agentNo); err != nil {
+		r.leases.takeBack(taken, before, r.now())
+		return fault.Wrap(fault.Unavailable, err, "the role was not assumed: the server's database takes no writes; try again later")
+	}
+	return nil
+}
+
+// takeBack undoes takeRole. No frame tells a client which role it holds, so it must not hold one that a crash would lose.
+func (s *leases) takeBack(taken, before *lease, now time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byAgent[taken.AgentNo] != taken {
+		return
+	}
+	s.remove(taken)
+	if before != nil && before.live(now) {
+		s.add(before)
+	}
+}
+
+// takeRole is AssumeRole in memory. It also returns the lease that the new one replaces.
+func (r *Registry) takeRole(agentNo int64, id string, roomID uuid.UUID, role string, exclusive bool) (taken, before *lease, err error) {
+	a, c, err := r.open(agentNo, id, fault.Conflict)
+	if err != nil {
+		return nil, nil, err
 	}
 	defer a.unlock()
 	ref, in := a.member(roomID)
 	if !in {
-		return notMember(fault.Invalid, roomID)
+		return nil, nil, notMember(fault.Invalid, roomID)
 	}
 	now := r.now()
 	s := &r.leases
@@ -164,12 +195,13 @@ func (r *Registry) AssumeRole(agentNo int64, id string, roomID uuid.UUID, role s
 	defer s.mu.Unlock()
 	held := s.byAgent[agentNo]
 	if held != nil && held.live(now) && (held.Room.No != ref.No || held.Role != role) {
-		return fault.New(fault.Invalid, "role: the agent already holds role %q of room %q; release it first", held.Role, held.Room.Name)
+		return nil, nil, fault.New(fault.Invalid, "role: the agent already holds role %q of room %q; release it first",
+			held.Role, held.Room.Name)
 	}
 	if exclusive {
 		for no, l := range s.byRoom[ref.No] {
 			if no != agentNo && l.Role == role && l.live(now) {
-				return fault.New(fault.Invalid, "role: %q is exclusive and held by %s", role, l.AgentName)
+				return nil, nil, fault.New(fault.Invalid, "role: %q is exclusive and held by %s", role, l.AgentName)
 			}
 		}
 	}
@@ -181,23 +213,24 @@ func (r *Registry) AssumeRole(agentNo int64, id string, roomID uuid.UUID, role s
 			s.remove(l)
 		}
 	}
-	s.add(&lease{Lease: Lease{AgentNo: agentNo, AgentName: a.name, Room: ref, Role: role, ConnectionID: id}, conn: c})
-	return nil
+	taken = &lease{Lease: Lease{AgentNo: agentNo, AgentName: a.name, Room: ref, Role: role, ConnectionID: id}, conn: c}
+	s.add(taken)
+	return taken, held, nil
 }
 
 // ReleaseRole gives the agent's role back, and returns which it was. false: it held none, which is no error (H.6).
-func (r *Registry) ReleaseRole(agentNo int64) (Lease, bool) {
-	defer r.commit(context.Background())
+func (r *Registry) ReleaseRole(agentNo int64) (_ Lease, held bool, err error) {
+	defer r.commitOrFail(agentNo, &err)
 	s := &r.leases
 	now := r.now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.byAgent[agentNo]
 	if l == nil {
-		return Lease{}, false
+		return Lease{}, false, nil
 	}
 	s.remove(l)
-	return l.Lease, l.live(now)
+	return l.Lease, l.live(now), nil
 }
 
 // RenewLease renews the lease held under the connection, and tells whether there is one (H.6).

@@ -163,7 +163,7 @@ func TestEndsOfALease(t *testing.T) {
 		if _, held := g.HeldRole(1); held || g.RoleHolders(1) != nil || len(g.leases.byRoom) != 0 {
 			t.Errorf("%s: still held", name)
 		}
-		if _, held := g.ReleaseRole(1); held {
+		if _, held, err := g.ReleaseRole(1); held || err != nil {
 			t.Errorf("%s: released what was not held", name)
 		}
 	}

@@ -45,7 +45,7 @@ func (r *Registry) Revive(ctx context.Context) error {
 		}
 		a.revive(row, rooms[row.AgentNo])
 	}
-	r.commit(ctx)
+	_ = r.Save(ctx) // tried again by whoever watches Unsaved
 	return nil
 }
 
@@ -78,7 +78,7 @@ func (a *agent) reviveConn(k keptConn) {
 	if c == nil {
 		return
 	}
-	c.known, c.processed, c.pending = k.Known, k.Processed, k.Pending
+	c.known, c.processed, c.pending, c.memo = k.Known, k.Processed, k.Pending, k.Memo
 	c.stream = &Stream{conn: c, generation: k.Generation, transport: k.Transport, scope: k.Scope, filter: k.Filter, spawn: k.Spawn,
 		declared: k.Declared, protocol: k.Protocol, attachedAt: k.AttachedAt, revived: true}
 	c.stream.ResetCursor(k.Cursor)

@@ -23,11 +23,12 @@ type Stream struct {
 	attachedAt time.Time
 	revived    bool // it stands for a stream of the last run
 
-	cursor atomic.Int64
-	opened atomic.Int64 // the cursor reading started from
-	atHead atomic.Bool  // it starts at the head, and the cursor is not set yet
-	held   atomic.Bool
-	end    atomic.Pointer[End]
+	cursor  atomic.Int64
+	opened  atomic.Int64 // the cursor reading started from
+	arrived atomic.Int64 // the client has all up to here, whatever it has reported
+	atHead  atomic.Bool  // it starts at the head, and the cursor is not set yet
+	held    atomic.Bool
+	end     atomic.Pointer[End]
 
 	seen *view // of the last list of rooms written on this stream; under the claim lock
 }
@@ -95,6 +96,7 @@ func (s *Stream) SetCursor(c int64) {
 func (s *Stream) ResetCursor(c int64) {
 	s.cursor.Store(c)
 	s.opened.Store(c)
+	s.arrived.Store(c)
 	s.atHead.Store(false)
 }
 

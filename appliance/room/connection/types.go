@@ -118,7 +118,8 @@ type Info struct {
 	OpenedAt     time.Time // first attach
 	AttachedAt   time.Time // last attach
 	Declared     Declaration
-	Protocol     int // revision in force (D.2)
+	Protocol     int    // revision in force (D.2)
+	Memo         string // see Stream.Keep
 }
 
 // End is why a stream is over: the data of its evicted frame (C.7). After it the transport closes with 1000.

@@ -26,8 +26,8 @@ var coreOperations = []operation{{
 	name: "connect_to_room", group: "core",
 	description: "Move to a room: the room's messages are delivered to you and the other operations act in it. You leave " +
 		"the room you were in. Returns all you need to know of it: instructions (follow them), participants, roles, " +
-		"references, documents, linked rooms. A warning says that another of your sessions lost the room to you. Next: " +
-		"read_context for what was said.",
+		"references, documents, linked rooms. A warning says that another of your sessions lost the room to you, or " +
+		"that the move is not saved. Next: read_context for what was said.",
 	args: []arg{{"room_id", text, true, nil, "Id of the room, from list_rooms."},
 		{"include_general_instructions", flag, false, true, "Begin instructions with the general guidance for rooms. Set " +
 			"to false when you have read it."}},

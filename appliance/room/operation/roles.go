@@ -217,7 +217,7 @@ func (r *request) assumeRole() (any, error) {
 		err = fault.New(fault.Invalid, "role: %q was renamed meanwhile; call list_roles and try again", d.Name)
 	}
 	if err != nil {
-		r.svc.Connections.ReleaseRole(r.Agent.No)
+		_, _, _ = r.svc.Connections.ReleaseRole(r.Agent.No) // the first error is the answer
 		return nil, err
 	}
 	return assumedRole{now.Name, now.Instructions}, nil
@@ -230,7 +230,10 @@ type releasedRole struct {
 }
 
 func (r *request) releaseRole() (any, error) {
-	l, held := r.svc.Connections.ReleaseRole(r.Agent.No)
+	l, held, err := r.svc.Connections.ReleaseRole(r.Agent.No)
+	if err != nil {
+		return nil, err
+	}
 	if !held {
 		return releasedRole{Status: "released"}, nil
 	}

@@ -51,7 +51,7 @@ type Connections interface {
 	Presence(agentNo, roomNo int64) room.Presence
 	Status(agentNo int64, m room.ConnectionModel, roomNo int64) room.Status
 	AssumeRole(agentNo int64, id string, roomID uuid.UUID, role string, exclusive bool) error
-	ReleaseRole(agentNo int64) (connection.Lease, bool)
+	ReleaseRole(agentNo int64) (connection.Lease, bool, error)
 	HeldRole(agentNo int64) (connection.Lease, bool)
 	RoleHolders(roomNo int64) map[int64]string
 	Leases(roomNo int64) []connection.Lease
