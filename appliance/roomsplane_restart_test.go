@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -113,7 +114,14 @@ func TestARestoreVoidsConnectionsAndCursorsOfLostAgents(t *testing.T) {
 			t.Errorf("%s: role %v, %v, rooms %v", via, held, err, state.Rooms)
 		}
 	}
-	recreate(t, s, "sse", cursor)
+	_, cursor = recreate(t, s, "sse", cursor)
+
+	// The same copy once more must not give the same numbers once more.
+	s.Stop()
+	s.Clock.Advance(time.Minute)
+	copyFile(t, older, s.DatabasePath())
+	s.Restart()
+	recreate(t, s, "sse", cursor-1)
 }
 
 // recreate makes the agent "bot" and has it hear three posts from an old cursor, behind a gap unless that is 0.

@@ -163,7 +163,7 @@ func (n *numbered) copyTo(name string) string {
 func (n *numbered) checkJumped(agentNo, head int64) {
 	n.t.Helper()
 	o := n.openAt(agentNo, head-1)
-	if o.Head < head+jump || (o.Head-head)%jump != 0 {
+	if o.Head < head+jump {
 		n.t.Errorf("agent %d: head %d after %d", agentNo, o.Head, head)
 	}
 	// E.5 case 1b: all that was issued before is behind the gap, and nothing of it is kept.

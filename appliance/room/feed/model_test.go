@@ -183,7 +183,7 @@ func runModel(t *testing.T, rnd *rand.Rand, steps int) {
 					m.dropped[k.room] = k.sequence
 				}
 				m.kept = nil
-				m.head += 1 << 32
+				m.head += 1<<32 + r.clock.Now().UnixMilli()
 				m.floor = m.head + 1
 			}
 		case n < 64: // a stream opens

@@ -7,8 +7,6 @@ import (
 )
 
 const (
-	// restoredJump is how far a restore moves every numbering: farther than anything issued after the copy was made.
-	restoredJump = 1 << 32
 	// maxSequence is the highest number there may be (E.1).
 	maxSequence = 1<<53 - 1
 	// recoverRows ends a transaction of the recovery; one more agent's events may come on top.
@@ -16,6 +14,10 @@ const (
 	// recoverAgents bounds it for agents that have no events.
 	recoverAgents = 200
 )
+
+// restoredJump is how far a restore moves every numbering: farther than anything issued after the copy was made. It grows with
+// the clock, or a copy that is put back a second time would issue the numbers of the first time again.
+func restoredJump(tx Tx) int64 { return 1<<32 + max(0, tx.Now().UnixMilli()) }
 
 // Recover must run at each start, before any number is issued. With restored it makes good that the database went back in
 // time (N.5): every agent's events are dropped, and marked so, and its numbering jumps clear of all that was issued since
@@ -31,7 +33,7 @@ func (f *Feed) Recover(ctx context.Context, restored bool) error {
 		}
 		running = true
 		// Agents made after the copy are gone without a trace, and will be made again.
-		if err := tx.FeedRaiseRetired(restoredJump); err != nil {
+		if err := tx.FeedRaiseRetired(restoredJump(tx)); err != nil {
 			return err
 		}
 		return tx.FeedSetRecovery(0)
@@ -82,7 +84,7 @@ func (f *Feed) recoverAgent(tx Tx, agentNo int64) (n int64, err error) {
 			return 0, err
 		}
 	}
-	head := st.Top() + restoredJump
+	head := st.Top() + restoredJump(tx)
 	if head >= maxSequence {
 		return 0, fault.New(fault.Internal, "the numbering of agent %d has no room for another restore", agentNo)
 	}
