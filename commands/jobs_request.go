@@ -88,7 +88,11 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 	if err != nil {
 		return nil, err
 	}
-	if r.resource, err = o.resource(ctx, c, r.source, args[1], p.wait); err != nil {
+	find := o.resource
+	if p.refresh {
+		find = o.copiedResource
+	}
+	if r.resource, err = find(ctx, c, r.source, args[1], p.wait); err != nil {
 		return nil, err
 	}
 	root, err := o.contentRoot(ctx, c, r.target, p)
@@ -98,6 +102,31 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 	r.body = map[string]any{"operation": "transfer", "source": daemonResource(r.source, r.resource), "target": map[string]any{"daemon": r.target.ID},
 		"route": route.ID, "destination": p.destination(root, p.dir)}
 	return r, p.fill(r.body)
+}
+
+// copiedResource finds the source of a refresh. Content that was edited is not listed until its daemon has read it again.
+// An earlier transfer still knows it by its exact name, which goes before another resource that has that name as a part.
+func (o *options) copiedResource(ctx context.Context, c *client, source idName, arg string, wait time.Duration) (idName, error) {
+	found, err := o.resource(ctx, c, source, arg, wait)
+	if err == nil && (found.Name == arg || found.ID == arg) || err != nil && !fault.Is(err, fault.NotFound) {
+		return found, err
+	}
+	rows, listErr := c.completedTransfers(ctx, source)
+	if listErr != nil {
+		return found, listErr
+	}
+	for _, j := range values(rows) {
+		if j.Source != nil && j.Source.DaemonID == source.ID && (j.Title == arg || j.ResourceID == arg) {
+			return idName{j.ResourceID, j.Title}, nil
+		}
+	}
+	return found, err
+}
+
+// completedTransfers lists those that a daemon took part in, newest first.
+func (c *client) completedTransfers(ctx context.Context, daemon idName) ([]record[jobRow], error) {
+	rows, _, err := list[jobRow](ctx, c, "/jobs", url.Values{"state": {"completed"}, "operation": {"transfer"}, "daemon": {daemon.ID}}, 1_000_000)
+	return rows, err
 }
 
 func daemonResource(daemon, resource idName) map[string]any {
@@ -221,8 +250,7 @@ func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *job
 	if p.parent != "" {
 		return parent, read(p.parent)
 	}
-	query := url.Values{"state": {"completed"}, "operation": {"transfer"}, "daemon": {r.source.ID}}
-	rows, _, err := list[jobRow](ctx, c, "/jobs", query, 1_000_000)
+	rows, err := c.completedTransfers(ctx, r.source)
 	if err != nil {
 		return parent, err
 	}

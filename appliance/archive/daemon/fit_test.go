@@ -108,3 +108,18 @@ func TestTreesAreToldAsTheyAre(t *testing.T) {
 		}
 	})
 }
+
+func TestPreviewWaitsForAResourceThatIsReadAgain(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w, dir, ids := withTrees(t, archive.CapTree)
+		if err := os.WriteFile(dir+"/piped/new", []byte("new"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		k := lastOf(w.answer(query(resourcesScope, func(q *pb.InventoryQuery) {
+			q.Purpose, q.ResourceIds = pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT, []string{ids["piped"]}
+		})))
+		if k.GetError().GetCode() != pb.ErrorCode_ERROR_CODE_BUSY {
+			t.Errorf("it is told as gone: %v", k)
+		}
+	})
+}

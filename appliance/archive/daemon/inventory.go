@@ -215,8 +215,8 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing) (listing,
 }
 
 // matching filters the resources; trees tells that control accepts archive.CapTree. Those that have no identity yet are
-// identified in the background and left out, unless something is wrong with them. A preview that looks for one by its name
-// is BUSY, or it would take the place for free.
+// identified in the background and left out, unless something is wrong with them. A preview that looks for one by its name or ID
+// is BUSY, or it would take the place for free or the resource for gone.
 func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool) (out []*pb.ResourceSummary, err error) {
 	f := q.GetFilter()
 	text := strings.ToLower(f.GetText())
@@ -235,8 +235,9 @@ func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool
 		case len(f.GetContentRootIds()) > 0 && !slices.Contains(f.GetContentRootIds(), r.GetContentRootId()):
 		case f.GetIdentity() != nil && !archive.IdentityMatch(f.GetIdentity(), id.GetIdentity()):
 		case unread && r.GetProblem() == "":
-			if q.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT && f.GetText() == id.GetIdentity().GetDisplayName() {
-				err = refuse(pb.ErrorCode_ERROR_CODE_BUSY, "%s is being read", f.GetText())
+			name := id.GetIdentity().GetDisplayName()
+			if q.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT && (f.GetText() == name || len(q.GetResourceIds()) > 0) {
+				err = refuse(pb.ErrorCode_ERROR_CODE_BUSY, "%s is being read", name)
 			}
 		default:
 			out = append(out, r)
