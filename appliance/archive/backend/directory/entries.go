@@ -255,6 +255,12 @@ func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendSta
 	if err := makeDir(s.root, torrentsDir); err != nil {
 		return none, err
 	}
+	// A client takes away what it finds in the library, and the content would be a torrent no more.
+	if !slices.ContainsFunc(s.res.torrent.files, func(f *torrentFile) bool { return f.from != fromLibrary }) {
+		if err := placeFile(s.root, torrentsDir+"/"+hashOf(id)+".torrent", raw, 0o600); err != nil {
+			return none, err
+		}
+	}
 	if err := placeFile(s.root, torrentsDir+"/"+hashOf(id)+".active", nil, 0o600); err != nil {
 		return none, err
 	}

@@ -23,7 +23,8 @@ type resource struct {
 	root    int         // index of the content root, -1 if the place is not known
 	dir     string      // save directory
 	sidecar string      // of a tree below the top: its file in the root
-	problem error       // why it has no content tree: ambiguous places
+	problem error       // why it has no content tree: ambiguous places, or stray
+	stray   bool        // a link or special file at the top of a root, listed only to say that it is no content
 }
 
 // top is the path of the content below its root.
@@ -51,7 +52,7 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 	if err != nil {
 		return nil, err
 	}
-	places, tops, err := b.walkRoots(ctx, f)
+	places, tops, strays, err := b.walkRoots(ctx, f)
 	if err != nil {
 		return nil, err
 	}
@@ -108,6 +109,19 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 			return nil, err
 		}
 	}
+	names := map[string]bool{"lost+found": true}
+	for _, r := range ix.order {
+		names[r.name] = true
+	}
+	for _, r := range strays {
+		// A link is often named as the content that it leads to, and that name must stay unambiguous.
+		if names[r.name] || occupied[place{r.root, r.name}] {
+			continue
+		}
+		if err := add(r, nil, nil); err != nil {
+			return nil, err
+		}
+	}
 	sort.Slice(ix.order, func(i, j int) bool { return ix.order[i].id < ix.order[j].id })
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -128,14 +142,13 @@ func sorted(torrents map[string]*torrentRef) []*torrentRef {
 const maxPlaces = 64
 
 // walkRoots finds the places of all torrents' names, and the top-level entries of the roots as places whose dir is the
-// entry's name.
-func (b *Backend) walkRoots(ctx context.Context, f *found) (map[string][]place, []place, error) {
+// entry's name. Those that are neither file nor directory are strays.
+func (b *Backend) walkRoots(ctx context.Context, f *found) (places map[string][]place, tops []place, strays []*resource, err error) {
 	names := map[string]bool{}
 	for _, t := range f.torrents {
 		names[t.name] = true
 	}
-	places := map[string][]place{}
-	var tops []place
+	places = map[string][]place{}
 	for i, r := range b.o.Roots {
 		var walk func(dir string, depth int) error
 		walk = func(dir string, depth int) error {
@@ -146,6 +159,8 @@ func (b *Backend) walkRoots(ctx context.Context, f *found) (map[string][]place, 
 				}
 				if dir == "" && (e.Type == 0 || e.Type.IsDir()) {
 					tops = append(tops, place{i, e.Name})
+				} else if dir == "" {
+					strays = append(strays, b.stray(i, e))
 				}
 				if names[e.Name] && e.Type&fs.ModeSymlink == 0 && len(places[e.Name]) < maxPlaces {
 					places[e.Name] = append(places[e.Name], place{i, dir})
@@ -170,13 +185,24 @@ func (b *Backend) walkRoots(ctx context.Context, f *found) (map[string][]place, 
 			return nil
 		}
 		if err := walk("", 0); err != nil {
-			return nil, nil, err
+			return nil, nil, nil, err
 		}
 	}
 	sort.Slice(tops, func(i, j int) bool {
 		return tops[i].root < tops[j].root || (tops[i].root == tops[j].root && tops[i].dir < tops[j].dir)
 	})
-	return places, tops, nil
+	return places, tops, strays, nil
+}
+
+// stray has another ID than a tree of its name: a copy that was replaced by a link is gone.
+func (b *Backend) stray(root int, e beneath.Entry) *resource {
+	what := "a socket, fifo or device, which cannot be carried"
+	if e.Type&fs.ModeSymlink != 0 {
+		what = "a symbolic link, which is not followed; to copy what it leads to, have that in a content root"
+	}
+	rootID, name := b.o.Roots[root].ID, shown(e.Name)
+	return &resource{id: treeID(rootID, e.Name+"/"), root: root, name: e.Name, stray: true,
+		problem: backend.Fail("UNSUPPORTED_FORMAT", "%s at the top of root %s is %s", name, rootID, what).With("path", name)}
 }
 
 // fit tells how well a place holds a torrent's content.

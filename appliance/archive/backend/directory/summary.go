@@ -58,6 +58,10 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		}
 		m.AddedAt = timestamppb.New(r.torrent.files[0].stat.Mtime())
 	}
+	if r.stray { // without an identity the daemon would try to read it after every listing
+		standIn := sha256.Sum256([]byte("stray " + r.id))
+		m.Resource.Identity.TreeFingerprint, sum.odd = hex.EncodeToString(standIn[:]), true
+	}
 	if trouble != nil {
 		sum.fail(trouble)
 		return sum, nil

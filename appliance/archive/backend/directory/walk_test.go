@@ -120,7 +120,7 @@ func TestOddTopsAreListed(t *testing.T) {
 	write(t, d.root+"/\xff/f", nil)
 	write(t, d.root+"/c:d", nil)
 	must(t, os.Mkdir(d.root+"/empty", 0o755), os.Mkdir(d.root+"/run", 0o755), syscall.Mkfifo(d.root+"/run/p", 0o600),
-		os.Mkdir(d.root+"/lost+found", 0o700), os.Symlink(t.TempDir(), d.root+"/toplink"))
+		os.Mkdir(d.root+"/lost+found", 0o700))
 	seen := map[string]bool{"": true}
 	for _, name := range []string{`\xff`, "c:d", "empty", "run"} {
 		tree := d.read(t, name)
@@ -255,5 +255,30 @@ func TestAFileThatNeverRestsIsNamed(t *testing.T) {
 	}
 	if r := d.only(t); r.Problem != "" || r.ContentRevision == "" {
 		t.Errorf("at rest: %v", r)
+	}
+}
+
+func TestLinksAndSpecialFilesAtTheTopAreTold(t *testing.T) {
+	t.Parallel()
+	d := setup(t, nil)
+	write(t, d.metainfo+"/show.torrent", makeTorrent("show", 1))
+	torrenttest.Lay(t, d.root+"/tv/show", files(1))
+	must(t, os.Symlink("tv/show", d.root+"/show"), os.Symlink(t.TempDir(), d.root+"/link"), syscall.Mkfifo(d.root+"/pipe", 0o600),
+		os.Symlink("tv", d.root+"/lost+found"))
+	wantList(t, d, "torrent show main:tv STOPPED_INCOMPLETE", "tree link main: ERROR", "tree pipe main: ERROR")
+	l, err := d.ListResources(t.Context())
+	must(t, err)
+	for _, r := range l.Resources[1:] {
+		id, name := r.Resource.ResourceId, r.Resource.Identity.DisplayName
+		if want := map[string]string{"link": "symbolic link", "pipe": "fifo"}[name]; !strings.Contains(r.Problem, want) || !l.Odd[id] ||
+			!archive.Identified(r.Resource.Identity) {
+			t.Errorf("listed as %v", r)
+		}
+		if _, err := d.ContentTree(t.Context(), id, backend.TreeOptions{}); err == nil || backend.Detail(err).Message != r.Problem {
+			t.Errorf("the tree of %s: %v", name, err)
+		}
+		if _, err := d.ContentTree(t.Context(), treeID("main", name), backend.TreeOptions{}); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_NOT_FOUND {
+			t.Errorf("the content that stood at %s: %v", name, err)
+		}
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/torrent/torrenttest"
 )
 
 func TestTorrentFileThatIsPickedUpHasArrived(t *testing.T) {
@@ -44,4 +46,17 @@ func TestTakenNamesInTheLibraryArePassedOver(t *testing.T) {
 	if len(names) != 3 || string(other) != "other" || string(ours) != "ours" {
 		t.Errorf("%v: %q, %q", names, other, ours)
 	}
+}
+
+func TestTorrentThatWaitedInTheLibraryOutlivesItsPickUp(t *testing.T) {
+	t.Parallel()
+	library := t.TempDir()
+	d := setup(t, func(o *Options) { o.Library = openRoot(t, library) })
+	write(t, library+"/t.torrent", makeTorrent("t", 1))
+	torrenttest.Lay(t, d.root+"/t", files(1))
+	id, err := d.AddStopped(t.Context(), backend.Addition{Metainfo: makeTorrent("t", 1), Location: backend.Location{RootID: "main"}})
+	must(t, err)
+	_, err = d.Activate(t.Context(), id)
+	must(t, err, os.Rename(library+"/t.torrent", library+"/t.torrent.added"))
+	wantList(t, d, "torrent t main: SEEDING")
 }
