@@ -177,7 +177,7 @@ var variants = []variant{
 	{7, "incomplete", good, func(f *Facts) { f.SourceTree.Files[1].Completed = 99 }, resourceIncomplete, "e1.mkv\" is not complete at daemon seedbox: 99 of 100"},
 	{7, "not under its final name", good, func(f *Facts) { f.SourceTree.Files[1].Present = pb.DiskPresence_DISK_PRESENCE_INCOMPLETE_NAME }, resourceIncomplete, "e1.mkv"},
 	{7, "empty file", good, func(f *Facts) {
-		f.SourceTree.Files[2].Logical, f.SourceTree.Files[2].Completed, f.SourceTree.Files[2].Present = 0, 0, pb.DiskPresence_DISK_PRESENCE_ABSENT
+		f.SourceTree.Files[2].Logical, f.SourceTree.Files[2].Completed, f.SourceTree.Files[2].Disk = 0, 0, 0
 	}, ok, ""},
 	{7, "adopting a file that is short", goodAdoption, func(f *Facts) { f.SourceTree.Files[1].Disk = 99 }, resourceIncomplete, "99 of 100"},
 	{7, "adopting what nobody has hashed yet", goodAdoption, func(f *Facts) { f.SourceTree.Files[1].Completed = 0 }, ok, ""},

@@ -109,6 +109,9 @@ func checkPaths(f *Facts) *pb.ErrorDetail {
 }
 
 func checkSizes(f *Facts) *pb.ErrorDetail {
+	if d := checkEmptyFiles(f); d != nil {
+		return d
+	}
 	var broken *pb.ErrorDetail
 	f.built(func(s *File) bool {
 		if err := pathrule.CheckTarget(f.destinationPath(s.Path), s.Logical, f.profile()); err != nil {

@@ -62,7 +62,8 @@ func checkCommitted(f *Facts) *pb.ErrorDetail {
 	if first, list := f.omissions(); first != nil {
 		text, details = ": "+list, []string{"path", first.Path}
 	}
-	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "evict on the job that changed it last, or refresh or adopt the copy and evict on that job",
+	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "if nobody changed it on purpose, check its disk, refresh it (signalbox jobs refresh) "+
+		"and evict on that job; else evict on the job that changed it last, or adopt it first",
 		fmt.Sprintf("the copy at daemon %s has changed since job %s%s", f.Target.Name, f.ParentID, text), details...)
 }
 

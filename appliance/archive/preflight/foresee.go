@@ -27,6 +27,17 @@ func checkDates(f *Facts) *pb.ErrorDetail {
 	return nil
 }
 
+// checkEmptyFiles refuses an empty file that a torrent's client has not created: it counts as complete, but no step finds it.
+func checkEmptyFiles(f *Facts) *pb.ErrorDetail {
+	for s := range f.requestedFiles {
+		if s.Kind == kindRegular && s.Logical == 0 && s.Present == pb.DiskPresence_DISK_PRESENCE_ABSENT {
+			return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "create it there (touch), or leave it out",
+				fmt.Sprintf("the empty file %s is missing at daemon %s", quote(s.Path), f.Source.Name), "path", s.Path)
+		}
+	}
+	return nil
+}
+
 // starts reports whether COMMIT has a torrent to start.
 func (f *Facts) starts() bool {
 	return f.Operation != evict && f.SourceTree.Header.GetMetainfoAvailable() &&

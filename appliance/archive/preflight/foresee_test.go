@@ -39,3 +39,28 @@ func TestAbsentEmptyFileIsCarried(t *testing.T) {
 		t.Errorf("delta %v", d)
 	}
 }
+
+func TestEmptyFileThatTheSourceLacksIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, f := range []*Facts{good(), goodAdoption()} {
+		f.SourceTree.Files[2] = regular(2, "Show/empty", 0)
+		f.SourceTree.Files[2].Present = pb.DiskPresence_DISK_PRESENCE_ABSENT
+		if got := conclude(f).GetMessage(); !strings.Contains(got, `"Show/empty" is missing at daemon `+f.Source.Name+"; create it") {
+			t.Errorf("%v: %q", f.Operation, got)
+		}
+	}
+}
+
+func TestTorrentThatWasCopiedWithoutItsLinksCanBeMended(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ selected, byIndex, requested bool }{{false, false, false}, {true, false, true}, {false, true, true}} {
+		f := good()
+		atTarget(f, 1)
+		f.WithTree, f.Choice.ByIndex = true, c.byIndex
+		f.SourceTree.Files[2].Kind, f.TargetTree.Files[2].Kind, f.TargetTree.Files[2].Selected = kindSymlink, kindSymlink, c.selected
+		f.resolve()
+		if d := checkTarget(f); f.Requested.Contains(2) != c.requested || (d != nil) != c.byIndex {
+			t.Errorf("%+v: requested %v, %v", c, f.Requested, d)
+		}
+	}
+}

@@ -26,6 +26,7 @@ func (f *Facts) resolve() {
 	f.allDirectories = f.SourceTree.plain() && f.Choice.everything()
 	switch f.Operation {
 	case transfer:
+		f.skipUnwantedLinks()
 		f.omitUnfit()
 	case evict:
 		f.omitUnkept()
@@ -48,6 +49,21 @@ func (f *Facts) resolve() {
 	if there := f.standing(); there != nil {
 		f.compared = compare(f, there)
 	}
+}
+
+// skipUnwantedLinks does without those links of a torrent that the target has not selected, as in every copy that an older
+// daemon made. A selection is never changed, so asking for them would keep such a copy from being mended.
+func (f *Facts) skipUnwantedLinks() {
+	if f.Choice.ByIndex || f.TargetTree == nil || f.SourceTree.plain() {
+		return
+	}
+	var unwanted []uint32
+	for s := range f.requestedFiles {
+		if t, ok := f.TargetTree.find(s.Index); ok && s.Kind == kindSymlink && !t.Selected {
+			unwanted = append(unwanted, s.Index)
+		}
+	}
+	f.Requested = f.Requested.Minus(archive.Indices(unwanted...))
 }
 
 // takenDirectories are the directories that the job takes.
