@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive/pathrule"
 	"signalbox/appliance/fault"
 )
 
@@ -72,6 +73,11 @@ func (o *options) archiveClient(ctx context.Context, kind, arg string) (*client,
 // hintReading is for content that is not listed although it is there.
 const hintReading = "content without a torrent is listed once its daemon has read it; `signalbox daemon status` on that machine shows what is being read"
 
+// resourceName takes a name as a shell completes it, with a closing slash and raw bytes, or as the inventory spells it.
+func resourceName(arg string) string {
+	return pathrule.Spell(pathrule.Raw(strings.TrimRight(arg, "/")))
+}
+
 // resource finds a resource of a daemon in what is known of it; a daemon that was never asked is asked first.
 func (o *options) resource(ctx context.Context, c *client, daemon idName, arg string, wait time.Duration) (idName, error) {
 	query := url.Values{"daemon": {daemon.ID}}
@@ -85,7 +91,10 @@ func (o *options) resource(ctx context.Context, c *client, daemon idName, arg st
 	}
 	if found, err = c.named(ctx, kindResource, arg, query); fault.Is(err, fault.NotFound) {
 		api := &apiError{fault: fault.New(fault.NotFound, "daemon %s has no resource %q", daemon.Name, arg), wireCode: string(fault.NotFound)}
-		api.hint = hintReading
+		api.hint = hintReading + "; then try again"
+		if strings.Contains(arg, "/") {
+			api.hint = "name a resource as the inventory lists it, without a path; a job takes a part of one with --files 'NAME/DIR/**'"
+		}
 		err = api
 	}
 	return found, err

@@ -25,6 +25,9 @@ func checkTyped(cmd *cobra.Command, args []string) (err error) {
 			name = strings.Trim(names[min(i, len(names)-1)], "[]….")
 		}
 		args[i] = input.WithoutMark(args[i])
+		if name == "RESOURCE" {
+			args[i] = resourceName(args[i])
+		}
 		err = cmp.Or(err, checkValue(name, args[i], name == "FILE" || name == "DIR"))
 	}
 	cmd.Flags().Visit(func(f *pflag.Flag) {

@@ -109,14 +109,16 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 				return opts.out.document(field{"items", rows}, field{"next_cursor", next}, field{"view", view})
 			}
 			table := make([][]string, 0, len(rows))
+			names := map[string]int{}
 			for _, r := range rows {
+				names[r.V.Name]++
 				table = append(table, []string{r.V.Name, sizeText(r.V.LogicalBytes), complete(&r.V), itoa(r.V.FileCount), resourceState(&r.V), r.V.Root, r.V.ResourceID})
 			}
 			if err := opts.out.table([]string{"NAME", "SIZE", "COMPLETE", "FILES", "STATE", "ROOT", "ID"}, table); err != nil {
 				return err
 			}
 			for _, r := range rows {
-				opts.remark(daemon, &r.V)
+				opts.remark(daemon, &r.V, names[r.V.Name] > 1)
 			}
 			if next != nil {
 				opts.out.say("there are more; --limit shows more at once")
@@ -137,15 +139,20 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-// remark says what is wrong or odd about a resource.
-func (o *options) remark(daemon idName, r *resourceRow) {
+// remark says what is wrong or odd about a resource, and where it lies if another has the same name.
+func (o *options) remark(daemon idName, r *resourceRow, namesake bool) {
+	arg := r.Name
+	if namesake && !r.Absent && r.Root != "" {
+		arg = r.ResourceID
+		o.out.say("%s is %s in root %s", oneLine(arg), oneLine(strings.TrimPrefix(r.RelativeDir+"/"+r.Name, "/")), oneLine(r.Root))
+	}
 	switch {
 	case r.Absent:
 	case r.Problem != nil:
 		o.out.say("%s: %s", oneLine(r.Name), oneLine(*r.Problem))
 	case r.NotedCount > 0:
 		o.out.say("%s has odd entries (%d, of which %d cannot be carried): `signalbox inventory tree %s %s --entries noted --refresh` names them",
-			oneLine(r.Name), r.NotedCount, r.UncarriedCount, shellQuote(oneLine(daemon.Name)), shellQuote(oneLine(r.Name)))
+			oneLine(r.Name), r.NotedCount, r.UncarriedCount, shellQuote(oneLine(daemon.Name)), shellQuote(oneLine(arg)))
 	}
 }
 

@@ -221,7 +221,7 @@ func (o *options) decideJob(ctx context.Context, c *client, id, verb string, bod
 	}
 	o.out.text("job %s is %s", j.V.ID, j.V.stateText())
 	if j.V.Explanation.NextAction != "" {
-		o.out.say("%s", j.V.Explanation.NextAction)
+		o.out.say("Next: %s", j.V.Explanation.NextAction)
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 				return err
 			}
 		}
-		return faultExit(preview.V.Error, "the %s cannot be done", preview.V.Operation)
+		return faultExit(preview.V.Error, "the %s cannot be done", r.operation(&preview.V))
 	}
 	if only {
 		if o.json {
@@ -188,6 +188,14 @@ func (o *options) plannedTable(files []record[plannedFile]) error {
 	return o.out.table([]string{"INDEX", "ACTION", "HOW", "SIZE", "PATH", "WARNING"}, rows)
 }
 
+// operation is the word that was typed. To the server a refresh is a transfer.
+func (r *jobRequest) operation(v *previewRow) string {
+	if r.body["refresh"] == true {
+		return "refresh"
+	}
+	return v.Operation
+}
+
 func (o *options) showPreview(r *jobRequest, v *previewRow) error {
 	way := r.target.Name
 	switch v.Operation {
@@ -196,7 +204,7 @@ func (o *options) showPreview(r *jobRequest, v *previewRow) error {
 	case "evict":
 		way = r.source.Name + ", kept by " + r.target.Name
 	}
-	return o.previewFacts([][2]string{{"preview", v.ID}, {"operation", v.Operation}, {"resource", r.resource.Name}, {"daemons", way}}, v)
+	return o.previewFacts([][2]string{{"preview", v.ID}, {"operation", r.operation(v)}, {"resource", r.resource.Name}, {"daemons", way}}, v)
 }
 
 // previewFacts shows what a preview found, below what it is about.
@@ -215,11 +223,11 @@ func (o *options) previewFacts(facts [][2]string, v *previewRow) error {
 		return countOf(n, "file")
 	}
 	if v.planned() {
-		facts = append(facts, s.Refresh.facts()...)
+		facts = append(facts, s.Refresh.facts(s.LeftOut)...)
 		facts = append(facts, [2]string{"requested", amount(s.Requested, s.RequestedBytes)}, [2]string{"to carry", amount(s.Transfer, s.TransferBytes)},
 			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{"made anew", count(s.Synthesized)},
-			[2]string{"symbolic links", count(s.Symlinks)}, [2]string{"as hard links", count(s.HardLinks)}, [2]string{"stays behind", count(s.LeftOut)},
-			[2]string{"left out", count(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
+			[2]string{"symbolic links", count(s.Symlinks)}, [2]string{"as hard links", count(s.HardLinks)}, [2]string{"left out", count(s.LeftOut)},
+			[2]string{"not requested", count(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
 		if s.DroppedPieces > 0 {
 			facts = append(facts, [2]string{"pieces dropped", itoa(s.DroppedPieces)})
 		}

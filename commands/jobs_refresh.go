@@ -50,10 +50,12 @@ type refreshSummary struct {
 }
 
 // facts are the sums of a refresh; none for another job.
-func (s *refreshSummary) facts() [][2]string {
+func (s *refreshSummary) facts(leftOut uint64) [][2]string {
 	switch {
 	case s == nil:
 		return nil
+	case *s == refreshSummary{} && leftOut > 0:
+		return [][2]string{{"changes", "none, but what is left out was not compared; a job only verifies the rest"}}
 	case *s == refreshSummary{}:
 		return [][2]string{{"changes", "none: the copy is up to date, and a job only verifies it"}}
 	}

@@ -88,11 +88,7 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 	if err != nil {
 		return nil, err
 	}
-	find := o.resource
-	if p.refresh {
-		find = o.copiedResource
-	}
-	if r.resource, err = find(ctx, c, r.source, args[1], p.wait); err != nil {
+	if r.resource, err = o.sourceResource(ctx, c, r.source, args[1], p); err != nil {
 		return nil, err
 	}
 	root, err := o.contentRoot(ctx, c, r.target, p)
@@ -104,11 +100,11 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 	return r, p.fill(r.body)
 }
 
-// copiedResource finds the source of a refresh. Content that was edited is not listed until its daemon has read it again.
+// sourceResource finds what a job copies or gives up. Content is not listed once it was moved, or until an edit has been read.
 // An earlier transfer still knows it by its exact name, which goes before another resource that has that name as a part.
-func (o *options) copiedResource(ctx context.Context, c *client, source idName, arg string, wait time.Duration) (idName, error) {
-	found, err := o.resource(ctx, c, source, arg, wait)
-	if err == nil && (found.Name == arg || found.ID == arg) || err != nil && !fault.Is(err, fault.NotFound) {
+func (o *options) sourceResource(ctx context.Context, c *client, source idName, arg string, p *jobPlan) (idName, error) {
+	found, err := o.resource(ctx, c, source, arg, p.wait)
+	if err == nil && (found.Name == arg || found.ID == arg) || err != nil && (!p.refresh || !fault.Is(err, fault.NotFound)) {
 		return found, err
 	}
 	rows, listErr := c.completedTransfers(ctx, source)
@@ -244,7 +240,7 @@ func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *job
 	if r.source, err = c.named(ctx, kindDaemon, args[0], nil); err != nil {
 		return parent, err
 	}
-	if r.resource, err = o.resource(ctx, c, r.source, args[1], p.wait); err != nil {
+	if r.resource, err = o.sourceResource(ctx, c, r.source, args[1], p); err != nil {
 		return parent, err
 	}
 	if p.parent != "" {

@@ -292,6 +292,9 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 		next := "adopt it there instead of copying it"
 		if f.compared != nil {
 			next += ", or refresh it (signalbox jobs refresh) for modes, owners, times and hard links"
+			if f.EvictAfter {
+				next = "to verify that copy and give up the source's, use signalbox jobs refresh with --evict-after"
+			}
 		}
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, next,
 			fmt.Sprintf("daemon %s has every requested file already", f.Target.Name), "resource_id", r.GetResource().GetResourceId())
