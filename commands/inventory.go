@@ -168,7 +168,7 @@ func resourceView(ctx context.Context, c *client, path string) (*viewRow, error)
 // complete says how much of what is selected is there.
 func complete(r *resourceRow) string {
 	switch {
-	case r.unread(), r.placeless():
+	case r.unread(), r.placeless(), r.BackendState == "error":
 		return "-"
 	case r.CompletedSelectedBytes >= r.SelectedBytes:
 		return "yes"

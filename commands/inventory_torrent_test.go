@@ -4,6 +4,9 @@ import "testing"
 
 func TestTorrentStatesInTheList(t *testing.T) {
 	t.Parallel()
+	if got := complete(&resourceRow{BackendState: "error", Root: "media"}); got != "-" {
+		t.Errorf("a resource in state error is complete: %s", got)
+	}
 	for want, r := range map[string]resourceRow{
 		"-, not read yet":           {Root: "media"},
 		"-, no content":             {ContentRevision: "a"},

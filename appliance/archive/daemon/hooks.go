@@ -3,10 +3,12 @@ package daemon
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/fault"
 )
 
 // Point names a moment between two durable writes: the letters of daemon protocol 3.7, client side.
@@ -57,7 +59,11 @@ func (d *Daemon) update(ctx context.Context, op string, fn func(Tx) error) error
 	if d.dead.Load() {
 		return errKilled
 	}
-	return d.o.Store.Update(ctx, op, fn)
+	err := d.o.Store.Update(ctx, op, fn)
+	if fault.Is(err, fault.Unavailable) {
+		return fmt.Errorf("%s: %w", d.makeRoom(), err)
+	}
+	return err
 }
 
 // Notice tells the composition root what an operator may want to read. It never carries a secret.

@@ -74,7 +74,7 @@ func (d *Daemon) run(job uuid.UUID, r *runner) {
 		default:
 			// Nothing is lost: the journal and the lease stay, and the work finds its place again.
 			if fault.Is(err, fault.Unavailable) { // no event can be stored, so only the log can say it
-				d.tell(Notice{What: WhatStore, Job: job, Err: d.stateFull(err)})
+				d.tell(Notice{What: WhatStore, Job: job, Err: err})
 			}
 			d.sleep(ctx, retryBackoff.Delay(failures, d.o.Random()))
 			failures++

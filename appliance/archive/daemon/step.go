@@ -60,8 +60,12 @@ func (d *Daemon) stateFull(err error) error {
 	if errors.As(err, &step) || errors.As(err, &hold) || !fault.Is(err, fault.Unavailable) {
 		return err
 	}
-	return &StepError{Err: err, Detail: valid.Detail(pb.ErrorCode_ERROR_CODE_NO_SPACE, fmt.Sprintf("daemon %s could not write its database: "+
-		"the disk of its data_dir is full or busy; make room there, and the job goes on by itself", d.o.Name))}
+	return &StepError{Err: err, Detail: valid.Detail(pb.ErrorCode_ERROR_CODE_NO_SPACE, d.makeRoom())}
+}
+
+func (d *Daemon) makeRoom() string {
+	return fmt.Sprintf("daemon %s could not write its database: the disk of its data_dir is full or busy; make room there, "+
+		"and its jobs go on by themselves", d.o.Name)
 }
 
 // gone is nil for a lease that has ended: the runner looks at the job anew.

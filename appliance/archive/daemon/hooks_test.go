@@ -1,0 +1,23 @@
+package daemon
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/fault"
+)
+
+type fullStore struct{ Store }
+
+func (fullStore) Update(context.Context, string, func(Tx) error) error {
+	return fault.New(fault.Unavailable, "database or disk is full")
+}
+
+func TestEveryRefusedWriteSaysWhatToDo(t *testing.T) {
+	d := &Daemon{o: Options{Name: "attic", Store: fullStore{}}}
+	err := d.update(t.Context(), "daemon.registered", nil)
+	if !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "daemon attic could not write its database") {
+		t.Error(err)
+	}
+}
