@@ -30,6 +30,9 @@ func ownAccount() account {
 	return account{uid: uint32(os.Geteuid()), groups: append(groups, os.Getegid()), privileged: err == nil && caps[0].Effective&needed == needed}
 }
 
+// owns reports whether the daemon has the rights of a name's owner.
+func (w *Worker) owns(st beneath.Stat) bool { return st.UID == w.account.uid || w.account.privileged }
+
 // fileMode is the mode of a published file that does not keep its own.
 func (w *Worker) fileMode(executable bool) fs.FileMode {
 	mode := cmp.Or(w.o.FileMode, 0o644)

@@ -131,6 +131,7 @@ func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon
 		return nil, at, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s also uses files of this content; nothing was given up", shared[0]),
 			"resource_id", shared[0])
 	}
+	w.o.Reached("release: listed")
 	files, err = w.toRelease(t.Job, tree)
 	if err != nil {
 		return nil, at, err
@@ -145,6 +146,9 @@ func (w *Worker) intend(ctx context.Context, job *daemon.Job, tree *backend.Tree
 		return err
 	}
 	if err := w.notKept(job, root, tree, files); err != nil {
+		return err
+	}
+	if err := w.movable(job, root, tree.Location.Dir, files); err != nil {
 		return err
 	}
 	dirs, err := describeDirs(job, root, tree, files)
@@ -220,6 +224,9 @@ func (w *Worker) toRelease(job *daemon.Job, tree *backend.Tree) ([]daemon.Journa
 			return nil, err
 		case !there:
 			return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s is gone since the preview; nothing was given up", name), "path", name)
+		}
+		if err := asListed(f, name, st); err != nil {
+			return nil, err
 		}
 		trashed, err := trashName(job, name)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/beneath/beneathtest"
 )
 
 // heedModes makes the rest of the test obey permission bits, also when root runs it. Its thread ends with it.
@@ -218,4 +219,51 @@ func TestReleaseKeepsTheOnlyCopyOfLinks(t *testing.T) {
 	r.evict()
 	r.steps(verifying)
 	r.fails(release, pb.ErrorCode_ERROR_CODE_UNSAFE_STATE)
+}
+
+func TestReleaseRefusesBeforeItsRecordWhatItCannotMove(t *testing.T) {
+	for _, c := range []struct {
+		name, dir string
+		code      pb.ErrorCode
+	}{
+		{"directory of another user", "t/d", pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED},
+		{"trash of another user", ".archive-control/trash", pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED},
+		{"another file system", "t/d", pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newRig(t)
+			dir := r.src.at("content", c.dir)
+			must(t, os.MkdirAll(dir, 0o755))
+			if c.code == pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT {
+				beneathtest.MountTmpfs(t, dir, "mode=0755,size=1m")
+			} else if err := os.Chown(dir, 4711, 4711); err != nil {
+				t.Skip("only root can give a directory away")
+			}
+			r.src.plant(old, "a=a", "d/b=b")
+			r.dst.plant(old, "a=a", "d/b=b")
+			r.start()
+			r.adopt("t")
+			r.all()
+			r.transfer("t")
+			r.wholeTree()
+			r.evict()
+			r.steps(verifying)
+			had := r.src.portrait()
+			heedModes(t)
+			if d := r.fails(release, c.code); r.src.record != nil || d.GetDetails()["path"] != c.dir {
+				t.Errorf("%v, with the record %v", d, r.src.record)
+			}
+			same(t, "refused", r.src.portrait(), had)
+		})
+	}
+}
+
+func TestReleaseKeepsAFileEditedWhileTheTreeIsListed(t *testing.T) {
+	r := evictingTree(t, old, false)
+	r.src.reached = func(point string) {
+		if point == "release: listed" {
+			must(t, os.WriteFile(r.src.at("content", "t/b"), []byte("54321"), 0o644))
+		}
+	}
+	r.fails(release, pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT)
 }
