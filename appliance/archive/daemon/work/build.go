@@ -136,6 +136,10 @@ func (m *build) one(ctx context.Context, f *target) error {
 		return err
 	}
 	methods := m.methods()
+	if m.inodes[[2]uint64{st.Dev, st.Ino}] && m.job.Definition.GetTree() != nil && m.manifest.GetTorrent() == nil {
+		// An earlier job linked this inode under a name that is another file at the source by now.
+		return m.place(ctx, f, m.from, payload, copying(methods))
+	}
 	if source := f.file.GetOwnership(); source != nil && !(m.w.dressed(st, source) && st.Mtime().Equal(f.file.GetMtime().AsTime())) {
 		if st.Nlink > 1 {
 			// The attributes must change, and not on an inode that may be the source's.

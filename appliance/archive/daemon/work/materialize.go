@@ -54,6 +54,7 @@ type build struct {
 	files    []*target
 	dirs     map[string]*pb.ManifestDirectory // by final name
 	origins  map[uint32]*target               // by link group: what further members are linked to
+	inodes   map[[2]uint64]bool               // of the files that were in place, by device and number
 	refresh  refresh
 	meter    *meter
 	dropped  bool // pieces that files share with unselected ones cannot be had, and the job accepts it
@@ -81,7 +82,7 @@ const maxPath = 4095
 
 func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) {
 	m := &build{w: w, t: t, job: t.Job, work: workTree(t.Job), known: entries{}, made: map[string]bool{},
-		dirs: map[string]*pb.ManifestDirectory{}, origins: map[uint32]*target{}}
+		dirs: map[string]*pb.ManifestDirectory{}, origins: map[uint32]*target{}, inodes: map[[2]uint64]bool{}}
 	params := t.Execute.GetMaterialize()
 	var err error
 	if m.from, m.fromID, err = w.receiveRoot(t.Job); err != nil {
@@ -216,6 +217,7 @@ func (m *build) settle(ctx context.Context) error {
 				"make a new preview", f.final), "path", f.final)
 		}
 		if f.done {
+			m.inodes[[2]uint64{st.Dev, st.Ino}] = true
 			m.finished(f)
 		}
 	}

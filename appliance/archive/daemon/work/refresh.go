@@ -2,6 +2,7 @@ package work
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -278,9 +279,10 @@ func (m *build) finishRefresh(ctx context.Context) error {
 }
 
 // toRedress lists one name of each inode that stayed and whose attributes differ, with the entries that can revert them. An
-// inode that has got a name outside the copy since the preview is also somebody else's, and is left to the next refresh.
+// inode with a name outside the copy is also somebody else's, and must be right as it is.
 func (m *build) toRedress() (files []*target, before []daemon.JournalEntry, err error) {
-	names := maps.Clone(m.refresh.inodes)
+	names, listed := maps.Clone(m.refresh.inodes), map[uint64]bool{}
+	proof := &shapeProof{w: m.w, job: m.job, root: m.to, samples: map[sampleOf]beneath.Stat{}}
 	for _, f := range m.files {
 		names[f.entry.Inode]++
 	}
@@ -296,13 +298,30 @@ func (m *build) toRedress() (files []*target, before []daemon.JournalEntry, err 
 			return nil, nil, staleCopy(f.final, f.final+" has changed since the preview")
 		}
 		mtime := f.file.GetMtime().AsTime()
-		if st.Nlink > names[st.Ino] || m.w.dressed(st, f.file.GetOwnership()) && st.Mtime().Equal(mtime) {
+		if listed[st.Ino] || m.w.dressed(st, f.file.GetOwnership()) && st.Mtime().Equal(mtime) {
 			continue
 		}
-		delete(names, st.Ino)
+		if st.Nlink > names[st.Ino] {
+			if err := rightAsItIs(proof, f, st); err != nil {
+				return nil, nil, err
+			}
+			continue
+		}
+		listed[st.Ino] = true
 		e := described(formerStep, m.toID, f.final, st)
 		e.MtimeNs = mtime.Unix()*1e9 + int64(mtime.Nanosecond()) // wraps as that of a Stat does
 		files, before = append(files, f), append(before, e)
 	}
 	return files, before, nil
+}
+
+// rightAsItIs refuses a shared inode that differs in more than what the file system cannot keep. A new preview sees its other
+// name, and has the file carried again.
+func rightAsItIs(proof *shapeProof, f *target, st beneath.Stat) error {
+	err := proof.attributes(f.final, st, f.file.GetOwnership(), f.file.GetMtime())
+	var step *daemon.StepError
+	if errors.As(err, &step) && step.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE {
+		return staleCopy(f.final, f.final+" has got a hard link outside the copy since the preview, which must keep its mode, owner and time")
+	}
+	return err
 }

@@ -230,8 +230,19 @@ func TestRefreshLeavesAnInodeWithNamesOutside(t *testing.T) {
 	r, _ := refreshing(t)
 	must(t, os.Link(r.dst.at("content", "t/same"), r.dst.at("content", "snapshot")))
 	had := listing(t, r.dst.paths["content"])["snapshot"]
-	r.steps(materialize)
+	r.fails(materialize, pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT)
 	if got := listing(t, r.dst.paths["content"])["snapshot"]; got != had {
 		t.Errorf("%+v, was %+v", got, had)
 	}
+}
+
+// An editor has saved a as a new file and kept the old inode, which the copy shares, as its backup.
+func TestRefreshLinksNoFilesThatTheSourceKeepsApart(t *testing.T) {
+	r := newRig(t)
+	r.src.plant(old, "a=a", "a~=a")
+	must(t, os.Mkdir(r.dst.at("content", "t"), 0o755))
+	must(t, os.Link(r.src.at("content", "t/a~"), r.dst.at("content", "t/a")))
+	r.refresh([]string{"a"}, nil)
+	r.steps(materialize, verifying)
+	same(t, "refreshed", r.dst.portrait(), r.src.portrait())
 }

@@ -83,13 +83,9 @@ func (p *shapeProof) made(name string) bool {
 	return inForce(e) && e.Method != pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT
 }
 
-// refreshed reports a name that a refresh must have given the source's attributes: the daemon may change it, and its inode
-// cannot be somebody else's.
+// refreshed reports a name that must have the source's attributes after a refresh, because the daemon may change it.
 func (p *shapeProof) refreshed(st beneath.Stat) bool {
-	if refreshOf(p.job) == nil || !st.Mode.IsDir() && st.Nlink > 1 {
-		return false
-	}
-	return st.UID == p.w.account.uid || p.w.account.privileged
+	return refreshOf(p.job) != nil && p.w.owns(st)
 }
 
 func (p *shapeProof) stat(name string, kind fs.FileMode, what string) (beneath.Stat, error) {
