@@ -205,9 +205,12 @@ type TreePlan struct {
 	// Every directory is part of the job; otherwise those above requested files.
 	AllDirectories bool `protobuf:"varint,2,opt,name=all_directories,json=allDirectories,proto3" json:"all_directories,omitempty"`
 	// Only for a TRANSFER of a plain tree.
-	Refresh       *Refresh `protobuf:"bytes,3,opt,name=refresh,proto3" json:"refresh,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Refresh *Refresh `protobuf:"bytes,3,opt,name=refresh,proto3" json:"refresh,omitempty"`
+	// Only for an EVICT that gives up empty directories: control's digest of the directories of the copy, which it compares
+	// before PURGE. 64 lowercase hex digits, or empty.
+	KeptDirectoriesSha256 string `protobuf:"bytes,4,opt,name=kept_directories_sha256,json=keptDirectoriesSha256,proto3" json:"kept_directories_sha256,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *TreePlan) Reset() {
@@ -259,6 +262,13 @@ func (x *TreePlan) GetRefresh() *Refresh {
 		return x.Refresh
 	}
 	return nil
+}
+
+func (x *TreePlan) GetKeptDirectoriesSha256() string {
+	if x != nil {
+		return x.KeptDirectoriesSha256
+	}
+	return ""
 }
 
 // Refresh makes an earlier copy equal to its source. What is in the way goes to the target's trash and stays there.
@@ -2302,11 +2312,12 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\n" +
 	"created_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12=\n" +
 	"\beviction\x18\x0e \x01(\v2!.archive_control.v1.EvictionBasisR\beviction\x120\n" +
-	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04treeJ\x06\b\x84\a\x10\xe8\a\"\xa6\x01\n" +
+	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04treeJ\x06\b\x84\a\x10\xe8\a\"\xde\x01\n" +
 	"\bTreePlan\x122\n" +
 	"\x15source_shape_revision\x18\x01 \x01(\tR\x13sourceShapeRevision\x12'\n" +
 	"\x0fall_directories\x18\x02 \x01(\bR\x0eallDirectories\x125\n" +
-	"\arefresh\x18\x03 \x01(\v2\x1b.archive_control.v1.RefreshR\arefreshJ\x06\b\x84\a\x10\xe8\a\"\xbc\x01\n" +
+	"\arefresh\x18\x03 \x01(\v2\x1b.archive_control.v1.RefreshR\arefresh\x126\n" +
+	"\x17kept_directories_sha256\x18\x04 \x01(\tR\x15keptDirectoriesSha256J\x06\b\x84\a\x10\xe8\a\"\xbc\x01\n" +
 	"\aRefresh\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12)\n" +

@@ -84,6 +84,8 @@ func (c *comparison) reusable(f *Facts, same []*File) []*File {
 		switch {
 		case cmp.Or(serves[to], from) != from, cmp.Or(servedBy[from], to) != to && f.profile().GetSupportsHardlink():
 			c.again[s.Index] = "its hard links have changed"
+		case differs && t.Kind == kindSymlink: // a snapshot may share it, and no daemon counts the names of a link
+			c.again[s.Index] = "its owner or time has changed"
 		case differs && t.outsideNames(names) > 0:
 			c.again[s.Index] = "its mode, owner or time has changed, and the copy has other names that keep theirs"
 		case differs && !f.mayChange(t):

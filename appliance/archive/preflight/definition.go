@@ -40,7 +40,7 @@ func draft(f *Facts) *pb.JobDefinition {
 			AllowLibraryLinks: f.AllowLibraryLinks}
 	}
 	if f.WithTree {
-		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories}
+		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, KeptDirectoriesSha256: f.keptDirectories()}
 	}
 	if c := f.compared; c != nil {
 		def.Baseline.BackendHasResource, def.Baseline.TargetContentRevision = true, c.tree.Revision

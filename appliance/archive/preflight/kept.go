@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 
 	"github.com/google/uuid"
@@ -32,6 +33,10 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 		requested = archive.Span(0, uint32(max(requested.Count(), uint64(len(tree.Files)))))
 	}
 	d = stillKept(peer.Name, tree, kept.GetIdentity(), requested, revision)
+	if want := def.GetTree().GetKeptDirectoriesSha256(); d == nil && want != "" && want != tree.directoriesDigest() {
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("empty directories of the content at daemon %s were removed, renamed "+
+			"or added since the eviction began", peer.Name)), nil
+	}
 	if d == nil || d.GetDetails()["path"] != "" {
 		return d, nil
 	}
@@ -80,4 +85,28 @@ func stillKept(daemon string, tree *Tree, id *pb.ResourceIdentity, requested arc
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("the content at daemon %s has changed since it was verified", daemon))
 	}
 	return nil
+}
+
+// keptDirectories is the digest of the copy's directories if an eviction gives up empty ones: no fingerprint covers those.
+func (f *Facts) keptDirectories() string {
+	if f.Operation != evict || !f.allDirectories {
+		return ""
+	}
+	above := map[string]bool{}
+	for s := range f.requestedFiles {
+		markAbove(above, s.Path)
+	}
+	if f.directories.Count() <= uint64(len(above)) {
+		return ""
+	}
+	return f.TargetTree.directoriesDigest()
+}
+
+// directoriesDigest covers the paths alone. Jobs keep it over upgrades.
+func (t *Tree) directoriesDigest() string {
+	h := sha256.New()
+	for d := range t.directories {
+		h.Write([]byte(d.Path + "\x00"))
+	}
+	return fmt.Sprintf("%x", h.Sum(nil))
 }

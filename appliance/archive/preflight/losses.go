@@ -1,8 +1,10 @@
 package preflight
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // tally gathers entries under what is to be said of them.
@@ -39,7 +41,7 @@ func losses(f *Facts) (out []string) {
 		out = append(out, fmt.Sprintf("%s will be left out and stay at daemon %s: %s", entryCount(len(f.leftOut)), f.Source.Name, text))
 	}
 	var t tally
-	present, linked := f.present(), f.linked()
+	present, linked, inodes := f.present(), f.linked(), pairing{}
 	for s := range f.SourceTree.entries {
 		switch _, omitted := f.leftOut[s.Index]; {
 		case omitted:
@@ -49,13 +51,12 @@ func losses(f *Facts) (out []string) {
 			t.add(s, "what is not requested stays at daemon %s", f.Source.Name)
 		case f.Operation != transfer || !f.takes(s):
 		case !f.Refresh && f.compared != nil && f.compared.has(s):
-			if s.Kind != kindDirectory && f.attributesDiffer(s, f.compared.at[s.Path]) {
-				t.add(s, "files that are there already keep their own mode, owner and time until a refresh")
-			}
+			t.addPresent(f, s, inodes)
 		case f.Refresh || !present.Contains(s.Index):
 			t.addLosses(f, s, linked.Contains(s.Index))
 		}
 	}
+	t.addUnkept(f)
 	t.addClosed(f)
 	for _, r := range t {
 		out = append(out, fmt.Sprintf("%s (%s): %s", r.text, entryCount(r.count), some(r.paths, r.count)))
@@ -72,6 +73,59 @@ func losses(f *Facts) (out []string) {
 	return out
 }
 
+// pairing has for each inode of the source, and of the copy, the first one on the other side that shares a name with it.
+type pairing map[sidedInode]uint64
+
+type sidedInode struct {
+	ofCopy bool
+	inode  uint64
+}
+
+// pair notes a name on both sides, and reports whether its hard links agree with those of the names before it.
+func (p pairing) pair(s, t *File) bool {
+	if s.LinkGroup == 0 && t.LinkGroup == 0 {
+		return true
+	}
+	from, to := sidedInode{false, s.inode()}, sidedInode{true, t.inode()}
+	p[from], p[to] = cmp.Or(p[from], to.inode), cmp.Or(p[to], from.inode)
+	return p[from] == to.inode && p[to] == from.inode
+}
+
+// addPresent notes in what an entry differs that a transfer finds at the target and leaves as it is.
+func (t *tally) addPresent(f *Facts, s *File, inodes pairing) {
+	there, text := *f.compared.at[s.Path], "files that are there already keep their own mode, owner and time until a refresh"
+	if s.Kind == kindDirectory {
+		there.Mtime, text = 0, "directories that are there already keep their own mode and owner until a refresh"
+	}
+	if f.attributesDiffer(s, &there) {
+		t.add(s, "%s", text)
+	}
+	if !inodes.pair(s, &there) && f.profile().GetSupportsHardlink() {
+		t.add(s, "files that are there already have other hard links than at the source until a refresh")
+	}
+}
+
+// addUnkept notes what an eviction gives up beside the bytes, which alone it compares.
+func (t *tally) addUnkept(f *Facts) {
+	if f.Operation != evict || !f.byDigest() || !f.TargetTree.plain() {
+		return
+	}
+	const rounding = int64(2 * time.Second / time.Microsecond) // of FAT
+	at, inodes := f.TargetTree.byPath(), pairing{}
+	for s := range f.taken {
+		there := at[s.Path]
+		if there == nil {
+			continue
+		}
+		if s.Ownership != there.Ownership || s.Kind != kindDirectory && max(s.Mtime-there.Mtime, there.Mtime-s.Mtime) > rounding {
+			t.add(s, "the copy has another mode, owner or time, and that of daemon %s is lost", f.Source.Name)
+		}
+		if !inodes.pair(s, there) {
+			t.add(s, "the copy has other hard links, and those of daemon %s are lost", f.Source.Name)
+		}
+	}
+}
+
 // addClosed notes the directories that a step may find closed. It is no refusal: an access control list may open them.
 func (t *tally) addClosed(f *Facts) {
 	const text = "daemon %s may be unable to write into directories of another user, which would stop the job"
@@ -81,6 +135,9 @@ func (t *tally) addClosed(f *Facts) {
 		}
 		if c := f.compared; c != nil && f.takes(d) && c.has(d) && c.at[d.Path].closedTo(f.contentRoot().GetPublishing()) {
 			t.add(d, text, f.Target.Name)
+		}
+		if c := f.compared; c != nil && f.Refresh && f.takes(d) && c.change(f, d) == Attributes && !f.mayChange(c.at[d.Path]) {
+			t.add(d, "daemon %s may not set mode and time of another user's directories, so they keep theirs", f.Target.Name)
 		}
 	}
 }

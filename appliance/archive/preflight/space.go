@@ -24,11 +24,11 @@ func (f *Facts) sparseKept(e *pb.StorageEntry) bool {
 	return f.Policies.GetSparsePolicy() != pb.SparsePolicy_SPARSE_POLICY_DENSE && e.GetProfile().GetSupportsSparse()
 }
 
-// sharesBytes tells whether the files at the target will be further names of those at the source: they are staged by hard
+// sharesBytes tells whether files at the target will be further names of those at the source: they are staged by hard
 // links, carried by hard links where outbox and receive root are on one file system, and not copied into their place. No
 // message says whether roots of two daemons are on one file system; the same size with the same room left does.
 func (f *Facts) sharesBytes() bool {
-	if f.Operation != transfer || f.stageMethod() != pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK || f.delta().Empty() ||
+	if f.Operation != transfer || f.stageMethod() != pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK || !f.bringsLinkable() ||
 		f.Route.Message.GetKind() != pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY {
 		return false
 	}
@@ -40,6 +40,27 @@ func (f *Facts) sharesBytes() bool {
 	from, to := f.outboxRoot(), f.receiveRoot()
 	apart := max(from.GetFreeBytes(), to.GetFreeBytes()) - min(from.GetFreeBytes(), to.GetFreeBytes())
 	return from.GetTotalBytes() != 0 && from.GetTotalBytes() == to.GetTotalBytes() && apart <= max(from.GetTotalBytes()/1000, 64<<20)
+}
+
+// bringsLinkable reports whether a file is carried whose inode the target can take as it is.
+func (f *Facts) bringsLinkable() bool {
+	for index := range f.delta().Minus(f.linked()).All() {
+		if s, ok := f.SourceTree.find(index); ok && s.Kind != kindSymlink && !f.mustCopy(s) {
+			return true
+		}
+	}
+	return false
+}
+
+// mustCopy reports whether the target would have to change the source's inode. An owner or group that it could not give to a
+// copy stays on a link, and the set-ID bits with it.
+func (f *Facts) mustCopy(s *File) bool {
+	o, setting := f.published(s)
+	was := s.Ownership
+	if setting == "" {
+		o.mode |= was.mode
+	}
+	return o.known && (o.mode != was.mode || f.contentRoot().GetPublishing().GetFixedGroup() && o.gid != was.gid)
 }
 
 // deltaBytes is what the files to bring take below the root, each inode once.

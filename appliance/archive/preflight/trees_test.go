@@ -83,6 +83,8 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "a link where a directory must be", source: "d/ d/a=1", target: "d>/etc", refusal: "a symbolic link"},
 		{name: "a name in another case", source: "a=1", target: "A=1", with: "fat", refusal: `"T/A"`},
 		{name: "present with another mode", source: "a=1 b=2", target: "a=1,m600", delta: "b", bytes: 1, warning: "until a refresh"},
+		{name: "a directory with another mode", source: "d/a=1 d/,m700", target: "d/", delta: "d/a", bytes: 1, warning: `until a refresh (1 entry): "T/d"`},
+		{name: "present without their links", source: "a=1,h1 b=1,h1 c=2", target: "a=1 b=1", delta: "c", bytes: 1, warning: "other hard links"},
 		{name: "an inode counts once", source: "a=111,h1 b=111,h1", delta: "a b", bytes: 3},
 		{name: "a new name of a present file", source: "a=111,h1 b=111,h1", target: "b=111", delta: "a"},
 		{name: "no hard links", source: "a=111,h1 b=111,h1", with: "fat", delta: "a b", bytes: 6, warning: "become copies"},
@@ -119,6 +121,8 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "links are joined", source: "a=1,h1 b=1,h1", target: "a=1 b=1", with: "refresh", delta: "b", changes: "changed:b", retired: "b"},
 		{name: "links are split", source: "a=1 b=1", target: "a=1,h1 b=1,h1", with: "refresh", delta: "b", bytes: 1, changes: "changed:b", retired: "b"},
 		{name: "names outside keep their mode", source: "a=1,m600", target: "a=1,n1", with: "refresh", delta: "a", bytes: 1, changes: "changed:a", retired: "a"},
+		{name: "a link may have other names", source: "l>a,t1", target: "l>a", with: "refresh", delta: "l", changes: "changed:l", retired: "l"},
+		{name: "a shared directory of another user", source: "a=1 d/", target: "a=1 d/,u2,m777", with: "refresh", changes: "attributes:d", warning: "may not set"},
 		{name: "a file of another user", source: "a=1,m600", target: "a=1,u2", with: "refresh", delta: "a", bytes: 1, changes: "changed:a", retired: "a"},
 		{name: "an empty source empties nothing", target: "a=1", with: "refresh", refusal: "holds no files"},
 		{name: "no copy", source: "a=1", with: "refresh", refusal: "no copy to refresh"},
@@ -131,6 +135,8 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "gone because it was moved", source: "a=1", target: "a=1 b=2", with: "refresh evicted", changes: "gone:b", retired: "b", warning: "nowhere else"},
 
 		{name: "move on one disk that must link", source: "a=1", with: "move one-disk link", refusal: "--copy"},
+		{name: "a new mode forces a copy", source: "a=1,m600 l>a", with: "move one-disk link file_mode", delta: "a l", bytes: 1},
+		{name: "one file keeps its mode", source: "a=1,m600 b=1,m644", with: "move one-disk link file_mode", refusal: "--copy"},
 		{name: "move on one disk", source: "a=1", with: "move one-disk", warning: "files are copied", delta: "a", bytes: 1},
 		{name: "move on one disk by links", source: "a=1,n1", with: "move one-disk library", delta: "a", bytes: 1},
 		{name: "move of half a link group", source: "a=1,h1 b=1,h1", files: "a", with: "move", refusal: "--allow-library-links"},
@@ -276,5 +282,49 @@ func TestEvictionOfAPlainTree(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// evicting previews the eviction of a tree whose copy is the committed one.
+func evicting(t *testing.T, source, committed string) (*rig, preflight.Preview) {
+	r := treeRig(t, source, "")
+	parent := r.passed(r.arrange("")).Draft
+	r.n.hold(committed)
+	return r, r.passed(r.completed(parent).Request)
+}
+
+func TestEvictionTellsWhatTheCopyLacks(t *testing.T) {
+	t.Parallel()
+	for source, want := range map[string]string{
+		"a=1 b=1 d/,t7":    "",
+		"a=1,m600 b=1 d/":  `mode, owner or time`,
+		"a=1,t7 b=1 d/":    `(1 entry): "T/a"`,
+		"a=1 b=1 d/,u2":    `is lost (1 entry): "T/d"`,
+		"a=1,h1 b=1,h1 d/": "other hard links",
+	} {
+		_, v := evicting(t, source, "a=1 b=1 d/")
+		if got := strings.Join(v.Warnings, "\n"); !strings.Contains(got, want) || strings.Contains(got, "the copy has") != (want != "") {
+			t.Errorf("%s: %s", source, got)
+		}
+	}
+}
+
+func TestEmptyDirectoriesAreCheckedBeforeThePurge(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ source, now, refusal string }{
+		{"a=1 e/", "a=1 e/,m700", ""},
+		{"a=1 e/", "a=1", "directories"},
+		{"a=1 e/", "a=1 f/", "directories"},
+		{"a=1", "a=1", ""},
+	} {
+		r, v := evicting(t, test.source, "a=1 e/")
+		r.n.hold(test.now)
+		for range 2 { // the first look replaces the stored tree
+			d, err := r.pre.CheckKept(ctx, job.Peer{No: r.n.link.Daemon.No, ID: r.n.link.Daemon.ID}, v.Draft, "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			refused(t, d, test.refusal)
+		}
 	}
 }

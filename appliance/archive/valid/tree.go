@@ -34,6 +34,7 @@ func (c *checker) publishing(m *pb.Publishing) {
 
 func (c *checker) treePlan(m *pb.TreePlan) {
 	c.hashOrEmpty("source_shape_revision", m.SourceShapeRevision)
+	c.hashOrEmpty("kept_directories_sha256", m.KeptDirectoriesSha256)
 	optional(c, "refresh", m.Refresh, (*checker).refresh)
 }
 

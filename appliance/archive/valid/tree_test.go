@@ -16,7 +16,7 @@ func treeSamples() map[string]proto.Message {
 	tree := validtest.Tree()
 	tree.ShapeRevision = validtest.Hash(2)
 	refresh := validtest.Definition()
-	refresh.Tree = &pb.TreePlan{SourceShapeRevision: validtest.Hash(2), AllDirectories: true,
+	refresh.Tree = &pb.TreePlan{SourceShapeRevision: validtest.Hash(2), AllDirectories: true, KeptDirectoriesSha256: validtest.Hash(5),
 		Refresh: &pb.Refresh{ResourceId: "tree:1", ContentRevision: validtest.Hash(3), ShapeRevision: validtest.Hash(4), Retired: refresh.Requested}}
 	manifest := validtest.Manifest()
 	manifest.Torrent = nil
