@@ -100,6 +100,36 @@ func (o *options) resource(ctx context.Context, c *client, daemon idName, arg st
 	return found, err
 }
 
+// jobResource finds the resource of a job. Content is not listed until its daemon has read it, so a part of a name counts
+// only when the daemon has said that nothing has exactly that name.
+func (o *options) jobResource(ctx context.Context, c *client, daemon idName, arg string, wait time.Duration) (idName, error) {
+	found, err := c.named(ctx, kindResource, arg, url.Values{"daemon": {daemon.ID}})
+	if arg == "" || err == nil && (found.Name == arg || found.ID == arg) {
+		return found, err
+	}
+	deadline := time.Now().Add(wait)
+	for pause := o.retryDelay; ; pause = min(2*pause, 20*o.retryDelay) {
+		a, askErr := o.askInventory(ctx, c, daemon, map[string]any{"scope": "resources", "name": arg}, time.Until(deadline))
+		switch {
+		case askErr == nil, fault.Is(askErr, fault.Invalid): // an older server does not know the question
+			return o.resource(ctx, c, daemon, arg, wait)
+		case a.Error == nil || a.Error.Code != "busy":
+			return idName{}, askErr
+		case !time.Now().Before(deadline):
+			exit := exitf(ExitTimeout, "daemon %s has not read %s within %s", daemon.Name, arg, wait)
+			exit.hint = "it goes on reading: try again later, or with a longer --wait"
+			return idName{}, exit
+		case pause == o.retryDelay:
+			o.out.say("waiting until %s has read %s", oneLine(daemon.Name), oneLine(arg))
+		}
+		select {
+		case <-time.After(min(pause, time.Until(deadline))):
+		case <-ctx.Done():
+			return idName{}, ctx.Err()
+		}
+	}
+}
+
 // askInventory has a daemon asked, and waits for its answer.
 func (o *options) askInventory(ctx context.Context, c *client, daemon idName, body map[string]any, wait time.Duration) (queryAnswer, error) {
 	seconds := min(max(int(wait/time.Second), 1), 120)

@@ -100,11 +100,11 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 	return r, p.fill(r.body)
 }
 
-// sourceResource finds what a job copies or gives up. Content is not listed once it was moved, or until an edit has been read.
+// sourceResource finds what a job copies or gives up. Content is not listed once it was moved.
 // An earlier transfer still knows it by its exact name, which goes before another resource that has that name as a part.
 func (o *options) sourceResource(ctx context.Context, c *client, source idName, arg string, p *jobPlan) (idName, error) {
-	found, err := o.resource(ctx, c, source, arg, p.wait)
-	if err == nil && (found.Name == arg || found.ID == arg) || err != nil && (!p.refresh || !fault.Is(err, fault.NotFound)) {
+	found, err := o.jobResource(ctx, c, source, arg, p.wait)
+	if err != nil || found.Name == arg || found.ID == arg {
 		return found, err
 	}
 	rows, listErr := c.completedTransfers(ctx, source)
@@ -161,7 +161,7 @@ func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args 
 		return nil, err
 	}
 	r.source = r.target
-	if r.resource, err = o.resource(ctx, c, r.target, args[1], p.wait); err != nil {
+	if r.resource, err = o.jobResource(ctx, c, r.target, args[1], p.wait); err != nil {
 		return nil, err
 	}
 	root, dir := p.root, p.dir

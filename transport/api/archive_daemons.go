@@ -138,7 +138,7 @@ func (a *API) queryInventory(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	b.only("scope", "resource", "text", "wait")
+	b.only("scope", "resource", "text", "name", "wait")
 	scope := enumValue(pb.InventoryScope(0).Descriptor(), b.required("scope"))
 	if scope == 0 && len(b.items) == 0 {
 		b.bad("scope", "must be one of %s", strings.Join(enumWords(pb.InventoryScope(0).Descriptor()), ", "))
@@ -157,6 +157,14 @@ func (a *API) queryInventory(w http.ResponseWriter, c *call) error {
 		}
 		query.Filter = &pb.ResourceFilter{Text: text}
 	}
+	purpose := pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW
+	if name := orEmpty(b.text("name")); name != "" {
+		if query.Scope != pb.InventoryScope_INVENTORY_SCOPE_RESOURCES || query.Filter != nil {
+			b.bad("name", "is for resources only, in place of text")
+		}
+		// For this purpose a daemon does not pass over unread content of that name.
+		query.Filter, purpose = &pb.ResourceFilter{Text: name}, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT
+	}
 	seconds := 30
 	if n := b.int("wait"); n != nil {
 		if seconds = *n; seconds < 0 || seconds > maxQueryWait {
@@ -170,7 +178,7 @@ func (a *API) queryInventory(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	queryID, wait, err := s.Inventory.Query(c.Context(), id, query, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)
+	queryID, wait, err := s.Inventory.Query(c.Context(), id, query, purpose)
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func daemonRoutes() []route {
 		read("/daemons/{id}", (*API).getDaemon, doc{answer: "200 Daemon and `alerts`: [Alert], `views`: [{scope, revision, entries, committed_at}], `storage`: [Storage]; `notes` when it was refused lately"}),
 		forget,
 		write("POST", "/daemons/{id}/inventory", (*API).queryInventory, doc{body: "`scope` resources, content_tree, storage, routes or active_jobs; `resource` id (content_tree); optional " +
-			"`text` (resources), `wait` 0..120 seconds (30)", answer: "200 `{query_id, state: open|complete|failed, revision, entries, error: null | ArchiveError}`. An open query goes on; 503 when the " +
+			"`text` (resources) or `name` (the same, but fails as `busy` while content of exactly that name is being read), `wait` 0..120 seconds (30)", answer: "200 `{query_id, state: open|complete|failed, revision, entries, error: null | ArchiveError}`. An open query goes on; 503 when the " +
 			"daemon is offline or has too many open"}),
 		read("/daemons/{id}/resources", (*API).listResources, doc{query: "`text`: part of the name; `absent=true` also those that are no longer there; " + archivePage,
 			answer: "200 list of Resource, by name, as the daemon told last, and `view: null | {scope, revision, entries, committed_at}`: when that was"}),
