@@ -66,7 +66,7 @@ type Appliance struct {
 	metrics  *metrics
 
 	auditLog    *audit.Log
-	auditDB     audit.Store
+	auditDB     store.Lane
 	directory   *agent.Directory
 	router      *agent.Router
 	records     *agent.Records
@@ -105,7 +105,7 @@ type Appliance struct {
 type upkeep struct {
 	records  *agent.Records
 	commands *agent.Commands
-	audit    audit.Store
+	audit    store.Lane
 }
 
 // New builds everything and binds the listeners, but serves nothing yet: a port in use, a broken database or a secret

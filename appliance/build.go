@@ -41,30 +41,30 @@ func (a *Appliance) buildDomain(context.Context) (err error) {
 	a.refused = api.Refused{Agents: a.newRefusalBook("agent", "agent"), RoomAgents: a.newRefusalBook("rooms", "agent"),
 		Daemons: a.newRefusalBook("archive", "daemon")}
 	a.auditLog = audit.New(a.master.AuditKeys())
-	a.auditDB = store.Bind[audit.PruneTx, audit.ReadTx](a.db)
+	a.auditDB = a.db
 	if err := a.buildNotify(); err != nil {
 		return err
 	}
-	a.directory = agent.NewDirectory(store.Bind[agent.DirectoryTx, agent.DirectoryReadTx](a.db), a.master, a.auditLog, a.hub,
+	a.directory = agent.NewDirectory(a.db, a.master, a.auditLog, a.hub,
 		agent.DirectoryOptions{OfflineTimeout: g.OfflineTimeout.Std(), StalePruneDays: g.StalePruneDays,
 			Trouble: a.metrics.trouble, ProjectChanged: a.projectChanged})
-	a.commands = agent.NewCommands(store.Bind[agent.CommandTx, agent.CommandReadTx](a.db), presence{a}, a.auditLog, a.hub,
+	a.commands = agent.NewCommands(a.db, presence{a}, a.auditLog, a.hub,
 		agent.CommandOptions{Refused: a.refused.Agents, Timeout: g.CommandTimeout.Std(), RedispatchWindow: g.RedispatchWindow.Std(),
 			RedispatchMinInterval: g.RedispatchMinInterval.Std(), Clock: a.clock, PurgeToken: a.purgeToken, Observer: a.metrics})
 	a.commands.AddHook(timedOutCommands{a.notify.service})
-	a.router, err = agent.NewRouter(store.Bind[agent.RouterTx, agent.RouterReadTx](a.db), a.commands, a.hub,
+	a.router, err = agent.NewRouter(a.db, a.commands, a.hub,
 		agent.RouterOptions{ExtraPatterns: g.RedactionExtraKeyPatterns, Clock: a.clock, Observer: a.metrics, OnFailure: a.onFailure})
 	if err != nil {
 		return err
 	}
 	records := agent.RecordsOptions{RetentionDays: g.EventRetentionDays, Clock: a.clock, Audit: a.auditLog}
-	if a.records, err = agent.NewRecords(store.Bind[agent.RecordsTx, agent.RecordsReadTx](a.db), records); err != nil {
+	if a.records, err = agent.NewRecords(a.db, records); err != nil {
 		return err
 	}
-	a.upkeep.audit = store.BindUpkeep[audit.PruneTx, audit.ReadTx](a.db)
-	a.upkeep.commands = agent.NewCommands(store.BindUpkeep[agent.CommandTx, agent.CommandReadTx](a.db), presence{a}, a.auditLog,
+	a.upkeep.audit = a.db.Upkeep()
+	a.upkeep.commands = agent.NewCommands(a.db.Upkeep(), presence{a}, a.auditLog,
 		a.hub, agent.CommandOptions{Clock: a.clock})
-	a.upkeep.records, err = agent.NewRecords(store.BindUpkeep[agent.RecordsTx, agent.RecordsReadTx](a.db), records)
+	a.upkeep.records, err = agent.NewRecords(a.db.Upkeep(), records)
 	return err
 }
 
@@ -93,7 +93,7 @@ func (a *Appliance) buildTransport(context.Context) (err error) {
 		if err := a.db.Trouble(); err != nil { // it can be read and not written: a full disk
 			return err
 		}
-		return a.db.View(ctx, func(*store.ReadTx) error { return nil })
+		return a.db.View(ctx, func(store.Reader) error { return nil })
 	})
 	a.metricsHandler = transport.NewMetricsHandler(a.registry, a.cfg.Metrics.AuthToken.Reveal())
 	connects, bulk := 0, 0 // zero admits everything

@@ -55,7 +55,7 @@ func (a *Appliance) buildArchive(ctx context.Context) error {
 	if p.metrics, err = newArchiveMetrics(a.registry, a, log); err != nil {
 		return err
 	}
-	p.registry = registry.New(store.Bind[registry.Tx, registry.ReadTx](a.db), registry.Options{Tokens: tokens, ServerID: uuid.New(),
+	p.registry = registry.New(a.db, registry.Options{Tokens: tokens, ServerID: uuid.New(),
 		ServerEpoch: epoch, Clock: a.clock, Hub: a.hub, Observer: p.metrics.conn,
 		Limits: &pb.Limits{MaxEnvelopeBytes: uint32(c.MaxEnvelopeSize.Bytes()), MaxChunkEntries: uint32(c.MaxChunkEntries),
 			MaxOutboundEnvelopes: uint32(c.MaxOutboundEnvelopes), MaxOutboundBytes: uint32(c.MaxOutboundSize.Bytes()),
@@ -63,36 +63,36 @@ func (a *Appliance) buildArchive(ctx context.Context) error {
 		Liveness: registry.Liveness{HeartbeatInterval: c.HeartbeatInterval.Std(), OfflineThreshold: c.OfflineThreshold.Std(),
 			StableReset: c.StableReset.Std(), ReconnectInitial: c.ReconnectInitial.Std(), ReconnectCap: c.ReconnectCap.Std(),
 			CommandRetry: c.CommandRetry.Std(), CommandAttempts: uint32(c.CommandAttempts), RegistrationDeadline: c.RegistrationDeadline.Std()}})
-	p.commands = command.NewQueue(store.Bind[command.Tx, command.ReadTx](a.db), p.registry,
+	p.commands = command.NewQueue(a.db, p.registry,
 		command.Options{Clock: a.clock, Hub: a.hub, Observer: p.metrics.conn})
-	p.inventory = inventory.New(store.Bind[inventory.Tx, inventory.ReadTx](a.db), inventory.Options{
+	p.inventory = inventory.New(a.db, inventory.Options{
 		Commands: inventory.Queued{Queue: p.commands}, Clock: a.clock, Hub: a.hub, Observer: p.metrics,
-		Upkeep: store.BindUpkeep[inventory.Tx, inventory.ReadTx](a.db),
-		Fence: func(tx inventory.Tx, link archive.Link) error {
-			return p.registry.Fence(any(tx).(registry.FenceTx), link)
+		Upkeep: a.db.Upkeep(),
+		Fence: func(tx *store.Tx, link archive.Link) error {
+			return p.registry.Fence(tx, link)
 		},
-		OnRoutes: func(tx inventory.Tx, link archive.Link, requestNo int64, list []*pb.RouteSnapshot) error {
-			return p.routes.OnRoutes(any(tx).(route.Tx), link, requestNo, list)
+		OnRoutes: func(tx *store.Tx, link archive.Link, requestNo int64, list []*pb.RouteSnapshot) error {
+			return p.routes.OnRoutes(tx, link, requestNo, list)
 		}})
-	p.routes = route.NewRoutes(store.Bind[route.Tx, route.ReadTx](a.db), route.Options{Commands: route.Queued{Queue: p.commands}, Hub: a.hub,
-		Fence: func(tx route.Tx, link archive.Link) error { return p.registry.Fence(tx, link) },
-		Ask: func(tx route.Tx, daemon archive.DaemonRef) (int64, error) {
-			r, err := p.inventory.Ask(any(tx).(inventory.Tx), daemon, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ROUTES},
+	p.routes = route.NewRoutes(a.db, route.Options{Commands: route.Queued{Queue: p.commands}, Hub: a.hub,
+		Fence: func(tx *store.Tx, link archive.Link) error { return p.registry.Fence(tx, link) },
+		Ask: func(tx *store.Tx, daemon archive.DaemonRef) (int64, error) {
+			r, err := p.inventory.Ask(tx, daemon, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ROUTES},
 				pb.InventoryPurpose_INVENTORY_PURPOSE_RECONCILIATION)
 			return r.No, err
 		},
-		OnChange:     func(tx route.Tx, routeNo int64, _ bool) error { return p.jobs.OnRoute(tx, routeNo) },
+		OnChange:     func(tx *store.Tx, routeNo int64, _ bool) error { return p.jobs.OnRoute(tx, routeNo) },
 		OnOutOfOrder: a.routeBroke,
-		Alert: func(tx route.Tx, daemonNo int64, detail string) error {
+		Alert: func(tx *store.Tx, daemonNo int64, detail string) error {
 			if detail == "" {
-				return p.registry.ClearAlert(any(tx).(registry.AlertTx), archive.AlertRouteQuarantine, daemonNo, 0)
+				return p.registry.ClearAlert(tx, archive.AlertRouteQuarantine, daemonNo, 0)
 			}
-			return p.registry.RaiseAlert(any(tx).(registry.AlertTx), archive.AlertRouteQuarantine, daemonNo, 0, detail)
+			return p.registry.RaiseAlert(tx, archive.AlertRouteQuarantine, daemonNo, 0, detail)
 		}})
-	p.preflight = preflight.New(store.Bind[preflight.Tx, preflight.ReadTx](a.db), preflight.Options{Inventory: p.inventory, Routes: p.routes,
-		Hub: a.hub, Upkeep: store.BindUpkeep[preflight.Tx, preflight.ReadTx](a.db),
+	p.preflight = preflight.New(a.db, preflight.Options{Inventory: p.inventory, Routes: p.routes,
+		Hub: a.hub, Upkeep: a.db.Upkeep(),
 		Trouble: func(err error) { p.metrics.Trouble("preview", err) }})
-	p.jobs = job.New(job.Parts{Store: store.Bind[job.Tx, job.ReadTx](a.db), Commands: p.commands, Daemons: p.registry, Audit: a.auditLog,
+	p.jobs = job.New(job.Parts{Store: a.db, Commands: p.commands, Daemons: p.registry, Audit: a.auditLog,
 		Hub: a.hub, Preflight: p.preflight, Storage: p.preflight, Routes: jobRoutes{p.routes}, People: jobPeople{a.notify.service, log}},
 		job.Options{Clock: a.clock, Observer: p.metrics, CommandRetry: c.CommandRetry.Std()})
 	p.handleCommands()
@@ -142,8 +142,8 @@ func (p *archivePlane) handleCommands() {
 // hooks join the parts in the registry's transactions.
 func (p *archivePlane) hooks() registry.Hooks {
 	return registry.Hooks{
-		OnRegister: func(tx registry.Tx, link archive.Link, cursors []*pb.JobCursor, found registry.Rollback) ([]*pb.JobCursor, error) {
-			if err := p.inventory.OnRegister(any(tx).(inventory.Tx), link); err != nil {
+		OnRegister: func(tx *store.Tx, link archive.Link, cursors []*pb.JobCursor, found registry.Rollback) ([]*pb.JobCursor, error) {
+			if err := p.inventory.OnRegister(tx, link); err != nil {
 				return nil, err
 			}
 			came := route.Same
@@ -153,24 +153,24 @@ func (p *archivePlane) hooks() registry.Hooks {
 			case found.Daemon || found.Control:
 				came = route.OldCopy
 			}
-			if err := p.routes.OnRegister(any(tx).(route.Tx), link, came); err != nil {
+			if err := p.routes.OnRegister(tx, link, came); err != nil {
 				return nil, err
 			}
 			if found.Daemon || found.NewEpoch {
-				if err := p.inventory.Reread(any(tx).(inventory.Tx), link.Daemon); err != nil {
+				if err := p.inventory.Reread(tx, link.Daemon); err != nil {
 					return nil, err
 				}
 			}
 			return p.jobs.OnRegister(tx, link, cursors, found)
 		},
-		OnOffline: []func(registry.Tx, int64) error{
-			func(tx registry.Tx, no int64) error { return p.inventory.OnOffline(any(tx).(inventory.Tx), no) },
-			func(tx registry.Tx, no int64) error { return p.routes.OnOffline(any(tx).(route.Tx), no) },
+		OnOffline: []func(*store.Tx, int64) error{
+			func(tx *store.Tx, no int64) error { return p.inventory.OnOffline(tx, no) },
+			func(tx *store.Tx, no int64) error { return p.routes.OnOffline(tx, no) },
 			p.jobs.OnOffline,
 		},
-		OnForget: []func(registry.Tx, int64) error{
-			func(tx registry.Tx, no int64) error { return p.inventory.OnForget(any(tx).(inventory.Tx), no) },
-			func(tx registry.Tx, no int64) error { return p.routes.OnForget(any(tx).(route.Tx), no) },
+		OnForget: []func(*store.Tx, int64) error{
+			func(tx *store.Tx, no int64) error { return p.inventory.OnForget(tx, no) },
+			func(tx *store.Tx, no int64) error { return p.routes.OnForget(tx, no) },
 		},
 	}
 }
@@ -179,13 +179,13 @@ func (p *archivePlane) hooks() registry.Hooks {
 type jobRoutes struct{ routes *route.Routes }
 
 // Ready implements job.Routes.
-func (r jobRoutes) Ready(tx job.ReadTx, routeNo int64) (bool, string, error) {
-	return r.routes.Ready(any(tx).(route.ReadTx), routeNo)
+func (r jobRoutes) Ready(tx store.Reader, routeNo int64) (bool, string, error) {
+	return r.routes.Ready(tx, routeNo)
 }
 
 // Reconciled implements job.Routes.
-func (r jobRoutes) Reconciled(tx job.ReadTx, routeNo, _ int64) (bool, error) {
-	return r.routes.Reconciled(any(tx).(route.ReadTx), routeNo)
+func (r jobRoutes) Reconciled(tx store.Reader, routeNo, _ int64) (bool, error) {
+	return r.routes.Reconciled(tx, routeNo)
 }
 
 // buildArchiveTransport makes what daemons connect to.

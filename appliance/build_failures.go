@@ -23,16 +23,15 @@ func (a *Appliance) buildFailures(context.Context) error {
 	o := failure.ServiceOptions{RetentionDays: g.EventRetentionDays, Clock: a.clock}
 	a.failures = failures{
 		recorder: failure.NewRecorder(failure.RecorderOptions{MaxGroups: g.FailureGroups, Overflow: a.failureOverflow}),
-		service:  failure.NewService(store.Bind[failure.ServiceTx, failure.ReadTx](a.db), a.auditLog, o),
-		upkeep:   failure.NewService(store.BindUpkeep[failure.ServiceTx, failure.ReadTx](a.db), a.auditLog, o),
+		service:  failure.NewService(a.db, a.auditLog, o),
+		upkeep:   failure.NewService(a.db.Upkeep(), a.auditLog, o),
 	}
 	return nil
 }
 
 // onFailure is all that follows new failures of tasks, in the transaction that stores their events.
-func (a *Appliance) onFailure(tx agent.RouterTx, failed []agent.FailedTask) error {
-	whole := any(tx).(*store.Tx)
-	groups, err := a.failures.recorder.Record(whole, failed)
+func (a *Appliance) onFailure(tx *store.Tx, failed []agent.FailedTask) error {
+	groups, err := a.failures.recorder.Record(tx, failed)
 	if err != nil {
 		return err
 	}
@@ -44,7 +43,7 @@ func (a *Appliance) onFailure(tx agent.RouterTx, failed []agent.FailedTask) erro
 		if g.CatchAll() {
 			key = "" // by task then: what has no group of its own is not one kind
 		}
-		if err := a.notify.service.OnTaskFailed(whole, failed[i], key); err != nil {
+		if err := a.notify.service.OnTaskFailed(tx, failed[i], key); err != nil {
 			return err
 		}
 	}

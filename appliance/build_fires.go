@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/agent/fire"
-	"signalbox/store"
 )
 
 // fires are the parts that hand fires of schedules to agents.
@@ -51,8 +50,8 @@ func (a *Appliance) buildFires(context.Context) error {
 		}}
 	o.Refused = a.refused.Agents
 	a.fires = fires{
-		service: fire.New(store.Bind[fire.Tx, fire.ReadTx](a.db), a.commands, presence{a}, a.auditLog, a.hub, o),
-		upkeep:  fire.New(store.BindUpkeep[fire.Tx, fire.ReadTx](a.db), a.commands, presence{a}, a.auditLog, a.hub, o),
+		service: fire.New(a.db, a.commands, presence{a}, a.auditLog, a.hub, o),
+		upkeep:  fire.New(a.db.Upkeep(), a.commands, presence{a}, a.auditLog, a.hub, o),
 	}
 	a.commands.AddHook(a.fires.service)
 	return nil

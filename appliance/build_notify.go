@@ -39,7 +39,7 @@ func (a *Appliance) buildNotify() error {
 	}
 	n := &a.notify
 	n.sender = notifysend.New(notifysend.Options{Version: a.opts.Version, Clock: a.clock})
-	n.service = notify.New(store.Bind[notify.Tx, notify.ReadTx](a.db), store.BindUpkeep[notify.Tx, notify.ReadTx](a.db), n.sender.Kinds(),
+	n.service = notify.New(a.db, a.db.Upkeep(), n.sender.Kinds(),
 		box, a.auditLog, a.hub, notify.Options{Grace: a.cfg.Agent.OfflineAlertGrace.Std(), Clock: a.clock, Observer: m})
 	return nil
 }
@@ -129,20 +129,20 @@ func (a *Appliance) diskTrouble() string {
 }
 
 // projectChanged has the rules of a project follow it.
-func (a *Appliance) projectChanged(tx agent.DirectoryTx, p agent.Project) error {
-	return a.notify.service.ProjectChanged(any(tx).(notify.Tx), p)
+func (a *Appliance) projectChanged(tx *store.Tx, p agent.Project) error {
+	return a.notify.service.ProjectChanged(tx, p)
 }
 
 // timedOutCommands collects commands that had no result in time.
 type timedOutCommands struct{ n *notify.Service }
 
 // CommandEnded implements agent.CommandHook.
-func (t timedOutCommands) CommandEnded(tx agent.CommandTx, cmd agent.Command) error {
-	return t.n.CommandEnded(any(tx).(notify.CollectTx), cmd)
+func (t timedOutCommands) CommandEnded(tx *store.Tx, cmd agent.Command) error {
+	return t.n.CommandEnded(tx, cmd)
 }
 
 // CommandAnswered implements agent.CommandHook.
-func (timedOutCommands) CommandAnswered(agent.CommandTx, agent.Command, bool, *string) error {
+func (timedOutCommands) CommandAnswered(*store.Tx, agent.Command, bool, *string) error {
 	return nil
 }
 
@@ -155,18 +155,18 @@ func newsOf(f *fire.Fire, reason string) notify.Fire {
 }
 
 // FireBuffered implements fire.News.
-func (x fireNews) FireBuffered(tx agent.CommandTx, f fire.Fire) error {
-	return x.n.FireBuffered(any(tx).(notify.CollectTx), newsOf(&f, "No online agent lists the engine "+f.Engine+"."))
+func (x fireNews) FireBuffered(tx *store.Tx, f fire.Fire) error {
+	return x.n.FireBuffered(tx, newsOf(&f, "No online agent lists the engine "+f.Engine+"."))
 }
 
 // FireExpired implements fire.News.
-func (x fireNews) FireExpired(tx agent.CommandTx, f fire.Fire) error {
-	return x.n.FireExpired(any(tx).(notify.CollectTx), newsOf(&f, "No online agent listed the engine "+f.Engine+" before the buffer time ran out."))
+func (x fireNews) FireExpired(tx *store.Tx, f fire.Fire) error {
+	return x.n.FireExpired(tx, newsOf(&f, "No online agent listed the engine "+f.Engine+" before the buffer time ran out."))
 }
 
 // BreakerTripped implements fire.News.
-func (x fireNews) BreakerTripped(tx agent.CommandTx, s schedule.Schedule, reason string) error {
-	return x.n.BreakerTripped(any(tx).(notify.CollectTx), notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name,
+func (x fireNews) BreakerTripped(tx *store.Tx, s schedule.Schedule, reason string) error {
+	return x.n.BreakerTripped(tx, notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name,
 		Reason: reason})
 }
 

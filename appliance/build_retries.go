@@ -7,14 +7,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/agent/bulkretry"
-	"signalbox/store"
 )
 
 // buildRetries makes the service of bulk retries and removes what a run that was killed had begun to write of one. It
 // comes before anything is served.
 func (a *Appliance) buildRetries(ctx context.Context) error {
 	g := a.cfg.Agent
-	a.bulkRetries = bulkretry.New(store.Bind[bulkretry.Tx, bulkretry.ReadTx](a.db), a.commands, a.hub, bulkretry.Options{
+	a.bulkRetries = bulkretry.New(a.db, a.commands, a.hub, bulkretry.Options{
 		MaxInFlight: g.BulkRetryMaxInFlight, ParentTimeout: g.BulkRetryTimeout.Std(), Scan: g.BulkRetryScan.Std(),
 		ScanBatch: g.BulkRetryScanBatch, ConfirmAbove: g.BulkRetryConfirmAbove, Clock: a.clock, Trouble: a.metrics.trouble})
 	n, err := a.bulkRetries.Recover(ctx)

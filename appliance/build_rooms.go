@@ -52,43 +52,42 @@ func (a *Appliance) buildRooms(ctx context.Context) (err error) {
 	if r.metrics, err = newRoomMetrics(a.registry, a); err != nil {
 		return err
 	}
-	r.feed = feed.New(store.Bind[feed.Tx, feed.ReadTx](a.db), feed.Options{Retained: c.RetainedEvents,
-		Age: c.RetainedAge.Std(), Start: a.start, Clock: a.clock, Upkeep: store.BindUpkeep[feed.Tx, feed.ReadTx](a.db),
+	r.feed = feed.New(a.db, feed.Options{Retained: c.RetainedEvents,
+		Age: c.RetainedAge.Std(), Start: a.start, Clock: a.clock, Upkeep: a.db.Upkeep(),
 		Observer: r.metrics})
 	if err := a.noticeRestore(ctx, r.feed); err != nil {
 		return err
 	}
-	r.identity = identity.New(store.Bind[identity.Tx, identity.ReadTx](a.db), a.auditLog,
+	r.identity = identity.New(a.db, a.auditLog,
 		identity.Keys{Current: a.master.Current, Previous: a.master.Previous},
 		identity.Options{Clock: a.clock, OnDelete: a.forgetRoomAgent, Trouble: a.metrics.trouble,
 			Suspended: func(agentNo int64, why string) { r.connections.Suspended(agentNo, why) },
 			Closed:    func(agentNo int64, why string) { r.connections.AgentClosed(agentNo, why) }})
 	r.connections = connection.New(r.identity, connection.Options{Clock: a.clock, Version: a.opts.Version,
-		Observer: r.metrics, RoomExists: a.roomExists, Store: store.Bind[connection.Tx, connection.ReadTx](a.db), Epoch: a.db.Epoch()})
+		Observer: r.metrics, RoomExists: a.roomExists, Store: a.db, Epoch: a.db.Epoch()})
 	if err := r.connections.Revive(ctx); err != nil {
 		return fmt.Errorf("connections of room agents: %w", err)
 	}
-	r.timeline = timeline.New(store.Bind[timeline.Tx, timeline.ReadTx](a.db), r.feed, r.connections, a.hub,
+	r.timeline = timeline.New(a.db, r.feed, r.connections, a.hub,
 		timeline.Options{MaxBody: int(c.MessageSize.Bytes()), Appended: r.metrics.appended})
-	r.directory = directory.New(directory.Parts{Store: store.Bind[directory.Tx, directory.ReadTx](a.db),
-		Upkeep: store.BindUpkeep[directory.Tx, directory.ReadTx](a.db), Audit: a.auditLog, Log: r.timeline, Queue: r.feed,
+	r.directory = directory.New(directory.Parts{Store: a.db,
+		Upkeep: a.db.Upkeep(), Audit: a.auditLog, Log: r.timeline, Queue: r.feed,
 		Changes: r.connections, Hub: a.hub})
 	r.timeline.UseDirectory(r.directory)
 	if _, err := r.identity.Operator(ctx); err != nil {
 		return err
 	}
-	r.media, err = media.New(ctx, store.Bind[media.Tx, media.ReadTx](a.db), media.Options{
+	r.media, err = media.New(ctx, a.db, media.Options{
 		Dir: filepath.Join(a.cfg.DataDir, MediaDir), MaxFile: c.MediaSize.Bytes(), MaxTotal: c.MediaTotal.Bytes(), Clock: a.clock})
 	return err
 }
 
 // forgetRoomAgent removes what the parts keep of an agent, in the transaction that deletes it.
-func (a *Appliance) forgetRoomAgent(tx identity.Tx, deleted room.Agent) error {
-	whole := any(tx).(*store.Tx)
-	if err := a.rooms.feed.ForgetAgent(whole, deleted.No); err != nil {
+func (a *Appliance) forgetRoomAgent(tx *store.Tx, deleted room.Agent) error {
+	if err := a.rooms.feed.ForgetAgent(tx, deleted.No); err != nil {
 		return err
 	}
-	return a.rooms.directory.AgentDeleted(whole, deleted.No)
+	return a.rooms.directory.AgentDeleted(tx, deleted.No)
 }
 
 // roomExists tells whether a room is there for the agent: a private room of others is not.

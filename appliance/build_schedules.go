@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/agent/schedule"
-	"signalbox/store"
 )
 
 // schedules are the parts that fire schedules.
@@ -28,11 +27,11 @@ func (a *Appliance) buildSchedules(context.Context) error {
 	if err != nil {
 		return err
 	}
-	st := store.Bind[schedule.Tx, schedule.ReadTx](a.db)
+	st := a.db
 	o := schedule.Options{Clock: a.clock, TriggerEvery: g.TriggerInterval.Std(), Trouble: a.metrics.trouble}
 	s.service = schedule.NewSchedules(st, a.fires.service, a.commands, a.auditLog, a.hub, o)
 	a.commands.AddHook(s.service)
-	s.upkeep = schedule.NewSchedules(store.BindUpkeep[schedule.Tx, schedule.ReadTx](a.db), a.fires.service, a.commands, a.auditLog, a.hub, o)
+	s.upkeep = schedule.NewSchedules(a.db.Upkeep(), a.fires.service, a.commands, a.auditLog, a.hub, o)
 	s.runner = schedule.NewScheduler(st, a.fires.service, a.auditLog, a.hub,
 		schedule.SchedulerOptions{Clock: a.clock, Grace: g.Grace.Std(), CatchUpMost: g.CatchUpMost, CatchUpRate: g.CatchUpRate,
 			Observer: m, Trouble: a.metrics.trouble})

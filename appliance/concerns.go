@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/registry"
 	"signalbox/appliance/archive/route"
 	"signalbox/appliance/notify"
+	"signalbox/store"
 )
 
 const (
@@ -28,27 +29,27 @@ type jobPeople struct {
 }
 
 // Tell implements job.People.
-func (p jobPeople) Tell(tx job.Tx, id uuid.UUID, alert archive.AlertKind, title, text string) error {
+func (p jobPeople) Tell(tx *store.Tx, id uuid.UUID, alert archive.AlertKind, title, text string) error {
 	tx.AfterCommit(func() { p.log.Warn().Stringer("job", id).Str("next", text).Msg(title) })
-	return p.notify.ArchiveTrouble(any(tx).(notify.CollectTx), id, string(alert), title, text)
+	return p.notify.ArchiveTrouble(tx, id, string(alert), title, text)
 }
 
 // Stopped implements job.People.
-func (p jobPeople) Stopped(tx job.Tx, s job.Stop) error {
-	return p.notify.Began(any(tx).(notify.CollectTx), notify.JobConcern(s.ID, s.Title, s.Operation, s.Held))
+func (p jobPeople) Stopped(tx *store.Tx, s job.Stop) error {
+	return p.notify.Began(tx, notify.JobConcern(s.ID, s.Title, s.Operation, s.Held))
 }
 
 // daemonWentOffline needs no grace of its own: the registry has waited for the offline threshold, also after a start.
-func (a *Appliance) daemonWentOffline(tx registry.Tx, no int64) error {
-	d, err := tx.RegistryDaemon(no)
+func (a *Appliance) daemonWentOffline(tx *store.Tx, no int64) error {
+	d, err := registry.SelectDaemon(tx, no)
 	if err != nil {
 		return err
 	}
-	return a.notify.service.Began(any(tx).(notify.CollectTx), notify.DaemonConcern(d.ID, d.Name))
+	return a.notify.service.Began(tx, notify.DaemonConcern(d.ID, d.Name))
 }
 
-func (a *Appliance) routeBroke(tx route.Tx, r *route.Route) error {
-	return a.notify.service.Began(any(tx).(notify.CollectTx), notify.RouteConcern(r.ID, r.Name))
+func (a *Appliance) routeBroke(tx *store.Tx, r *route.Route) error {
+	return a.notify.service.Began(tx, notify.RouteConcern(r.ID, r.Name))
 }
 
 // concerns lists what needs a person now, the gravest first, and tells whether there is more.

@@ -7,7 +7,7 @@ import (
 )
 
 // forbidden lists, per package prefix, what it must not import: the arrows main → commands → appliance →
-// {transport/*, store} → domains → pure packages, and nothing of SQL, sockets, logs or the CLI inside a domain.
+// transport/* → domains → store → pure packages, and nothing of drivers, sockets, logs or the CLI inside a domain.
 var forbidden = []struct {
 	pkg     string
 	subtree bool // pkg and everything below it
@@ -48,7 +48,9 @@ var forbidden = []struct {
 	{"signalbox/appliance/agent", true, []string{"signalbox/appliance/notify"}},
 	{"signalbox/transport/notifysend", true, []string{"signalbox/transport/api", "github.com/rs/zerolog"}},
 	{"signalbox/appliance/audit", true, domainMustNot},
-	{"signalbox/appliance/config", true, append([]string{"signalbox/appliance/agent"}, domainMustNot...)},
+	{"signalbox/appliance/config", true, append([]string{"signalbox/appliance/agent", "signalbox/store"}, domainMustNot...)},
+	{"signalbox/store", false, []string{"signalbox/appliance/agent", "signalbox/appliance/room", "signalbox/appliance/archive", "signalbox/appliance/notify",
+		"signalbox/appliance/audit"}},
 	{"signalbox/store", true, []string{"signalbox/transport", "signalbox/commands", "github.com/gorilla", "github.com/spf13"}},
 	{"signalbox/transport", true, []string{"signalbox/store", "signalbox/commands", "database/sql", "modernc.org", "github.com/spf13"}},
 	{"signalbox/transport/wire", true, []string{"signalbox/transport/session", "signalbox/appliance/agent", "net/http", "github.com/gorilla", "github.com/rs"}},
@@ -58,7 +60,7 @@ var forbidden = []struct {
 	{"signalbox", false, []string{"signalbox/appliance", "signalbox/store", "signalbox/transport", "github.com/"}},
 }
 
-var domainMustNot = []string{"signalbox/store", "signalbox/transport", "signalbox/commands", "database/sql", "modernc.org",
+var domainMustNot = []string{"signalbox/transport", "signalbox/commands", "database/sql", "modernc.org",
 	"net/http", "github.com/gorilla", "github.com/rs/zerolog", "github.com/spf13"}
 
 // controlParts are the parts of Archive Control, lowest first. A daemon knows none of them.
@@ -66,7 +68,7 @@ var controlParts = []string{"signalbox/appliance/archive/registry", "signalbox/a
 	"signalbox/appliance/archive/route", "signalbox/appliance/archive/job", "signalbox/appliance/archive/preflight"}
 
 // pureMustNot is what the ground of the archive plane does not know.
-var pureMustNot = append([]string{"signalbox/appliance/archive/daemon", "signalbox/appliance/archive/layout"}, controlParts...)
+var pureMustNot = append([]string{"signalbox/store", "signalbox/appliance/archive/daemon", "signalbox/appliance/archive/layout"}, controlParts...)
 
 func TestImportsPointOneWay(t *testing.T) {
 	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "signalbox/...").Output()

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
+	"signalbox/appliance/room/directory"
 	"signalbox/store"
 	"signalbox/transport/roommcp"
 )
@@ -94,8 +95,8 @@ func newRoomMetrics(reg prometheus.Registerer, a *Appliance) (*roomMetrics, erro
 
 // roomCounts counts what is registered.
 func (a *Appliance) roomCounts(ctx context.Context) (agents, rooms int64, err error) {
-	err = a.db.View(ctx, func(tx *store.ReadTx) (err error) {
-		agents, rooms, err = tx.RoomCounts()
+	err = a.db.View(ctx, func(tx store.Reader) (err error) {
+		agents, rooms, err = directory.RoomCounts(tx)
 		return err
 	})
 	return agents, rooms, err

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/config"
+	"signalbox/store"
 )
 
 // Run serves until ctx ends, then goes down in order within the drain timeout and returns nil; or until a part fails,
@@ -208,7 +209,7 @@ func (a *Appliance) recordReload(keys []string) {
 	}
 	meta, err := json.Marshal(map[string]any{"keys": keys})
 	if err == nil {
-		err = a.auditDB.Update(context.Background(), "audit reload", func(tx audit.PruneTx) error {
+		err = a.auditDB.Update(context.Background(), "audit reload", func(tx *store.Tx) error {
 			return a.auditLog.Append(tx, audit.Entry{Action: "config.reloaded", TargetType: "config", Result: audit.Success,
 				Outcome: audit.Allow, Metadata: meta})
 		})

@@ -37,9 +37,9 @@ func (a *Appliance) noticeRestore(ctx context.Context, f *feed.Feed) error {
 	if err != nil {
 		return fmt.Errorf("stamp of the database: %w", err)
 	}
-	var inside store.Stamp
-	if err := a.db.View(ctx, func(tx *store.ReadTx) (err error) {
-		inside, err = tx.Stamp()
+	var inside storedStamp
+	if err := a.db.View(ctx, func(tx store.Reader) (err error) {
+		inside, err = selectStamp(tx)
 		return err
 	}); err != nil {
 		return fmt.Errorf("stamp of the database: %w", err)
@@ -93,7 +93,7 @@ func (s *stamp) raise(ctx context.Context) (int, error) {
 
 // restoredBecause says why the database must have been restored, "" when it was not. beside is nil when there is no file.
 // The database may be ahead of the file by the count that a crash kept from writing it.
-func restoredBecause(epoch string, inside store.Stamp, beside *stampContent) string {
+func restoredBecause(epoch string, inside storedStamp, beside *stampContent) string {
 	switch {
 	case beside == nil && !inside.Used:
 		return "" // a first start, or the one after a first start that was killed

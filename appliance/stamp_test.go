@@ -48,7 +48,7 @@ func (n *numbered) open(hooks store.Hooks) {
 		n.t.Fatal(err)
 	}
 	n.t.Cleanup(func() { _ = db.Close() })
-	n.db, n.fd = db, feed.New(store.Bind[feed.Tx, feed.ReadTx](db), feed.Options{})
+	n.db, n.fd = db, feed.New(db, feed.Options{})
 }
 
 func (n *numbered) recover() error {
@@ -398,7 +398,7 @@ func TestAnInterruptedRecoveryIsFinished(t *testing.T) {
 	n := newNumbered(t)
 	n.start()
 	n.populate(3, 5)
-	if err := n.db.Update(context.Background(), "test", func(tx *store.Tx) error { return tx.FeedSetRecovery(1) }); err != nil {
+	if err := n.db.Update(context.Background(), "test", func(tx *store.Tx) error { return feed.SetRecovery(tx, 1) }); err != nil {
 		t.Fatal(err)
 	}
 	n.stop()

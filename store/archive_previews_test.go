@@ -21,11 +21,11 @@ func TestUpgradeKeepsPreviews(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if err := storetest.Reopen(t, old).View(t.Context(), func(tx *store.ReadTx) error {
-		if v, _, err := tx.PreviewByNo(1); err != nil || v.State != preflight.Passed {
+	if err := storetest.Reopen(t, old).View(t.Context(), func(tx store.Reader) error {
+		if v, _, err := preflight.PreviewByNo(tx, 1); err != nil || v.State != preflight.Passed {
 			t.Errorf("%+v, %v", v, err)
 		}
-		files, err := tx.PreviewFiles(1, -1, 10)
+		files, err := preflight.PreviewFiles(tx, 1, -1, 10)
 		if !slices.Equal(files, []preflight.PlannedFile{{Path: "a", Action: 1, Method: 2, Logical: 3, Warning: "holes"}}) {
 			t.Errorf("%+v", files)
 		}

@@ -145,7 +145,7 @@ func BenchmarkView(b *testing.B) {
 	db := openTest(b, withUpkeep)
 	fill(b, db, 1000)
 	for b.Loop() {
-		err := db.View(context.Background(), func(tx *ReadTx) error {
+		err := db.View(context.Background(), func(tx Reader) error {
 			var name string
 			return tx.QueryRow("SELECT name FROM items WHERE id = ?", 500).Scan(&name)
 		})

@@ -112,7 +112,7 @@ func TestConstraintsBecomeFaults(t *testing.T) {
 			t.Errorf("%s: %v (%s), want %s", tt.query, err, fault.CodeOf(err), tt.code)
 		}
 	}
-	err := db.View(context.Background(), func(tx *ReadTx) error {
+	err := db.View(context.Background(), func(tx Reader) error {
 		var n int
 		return tx.QueryRow("SELECT id FROM items WHERE id = 77").Scan(&n)
 	})

@@ -38,10 +38,10 @@ func (db *DB) maintain(ctx context.Context, op string, fn func(*conn) error) err
 // at the first error; what earlier slices did stays. ctx is looked at between slices.
 func (db *DB) Slices(ctx context.Context, op string, fn func(*Tx) (more bool, err error)) error {
 	for more := true; more; {
-		err := db.writer.do(ctx, db.writer.bg, op, func(tx *Tx) (err error) {
+		err := db.Upkeep().Update(ctx, op, func(tx *Tx) (err error) {
 			more, err = fn(tx)
 			return err
-		}, nil)
+		})
 		if err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func (db *DB) Vacuum(ctx context.Context) error {
 
 // Space reads how large the database is without its log, and how much of that holds nothing.
 func (db *DB) Space(ctx context.Context) (size, free int64, err error) {
-	err = db.View(ctx, func(tx *ReadTx) error {
+	err = db.View(ctx, func(tx Reader) error {
 		size, free, err = readSpace(func(query string, into *int64) error { return tx.QueryRow(query).Scan(into) })
 		return err
 	})

@@ -80,8 +80,8 @@ func TestPartialCheckpointIsNoError(t *testing.T) {
 	t.Parallel()
 	db := openTest(t, nil)
 	mustUpdate(t, db, insert("before"))
-	err := db.View(context.Background(), func(tx *ReadTx) error {
-		if _, err := tx.testNames(); err != nil {
+	err := db.View(context.Background(), func(tx Reader) error {
+		if _, err := testNames(tx); err != nil {
 			return err
 		}
 		mustUpdate(t, db, insert("during"))
@@ -258,7 +258,7 @@ func TestVacuumGivesPagesBack(t *testing.T) {
 	mustUpdate(t, db, func(tx *Tx) error { _, err := tx.Exec("DELETE FROM items"); return err })
 	pages := func() (n int64) {
 		t.Helper()
-		err := db.View(context.Background(), func(tx *ReadTx) error { return tx.QueryRow("PRAGMA page_count").Scan(&n) })
+		err := db.View(context.Background(), func(tx Reader) error { return tx.QueryRow("PRAGMA page_count").Scan(&n) })
 		if err != nil {
 			t.Fatal(err)
 		}

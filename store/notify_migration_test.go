@@ -31,7 +31,7 @@ func TestUpgradeKeepsNotifications(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got string
-	err = storetest.Open(t, func(o *store.Options) { o.Path = old.Path() }).View(t.Context(), func(tx *store.ReadTx) error {
+	err = storetest.Open(t, func(o *store.Options) { o.Path = old.Path() }).View(t.Context(), func(tx store.Reader) error {
 		return tx.QueryRow(`SELECT concat_ws(' ', c.name, hex(c.sealed), c.failures, r.pattern, g.group_key, n.subject,
 				(SELECT group_concat(seq) FROM sqlite_sequence WHERE name LIKE 'notification_channels%'))
 			FROM notifications n JOIN notification_rule_channels USING (rule_no, channel_no) JOIN notification_groups g USING (rule_no)

@@ -1,7 +1,7 @@
-// Package store is the only place that knows SQL. It owns one SQLite file: a write queue with group commit, a pool of
-// read-only snapshots, migrations, and the upkeep of the file. DESIGN.md explains the choices.
+// Package store is the engine under one SQLite file: a write queue with group commit, a pool of read-only snapshots,
+// migrations, and the upkeep of the file. DESIGN.md explains the choices.
 //
-// Domain files in this package are methods on *Tx (writes) and on *reader, which Tx and ReadTx embed (reads).
+// It knows no domain. Each part has its statements in files named *_sql.go, as functions that take a *Tx or a Reader.
 package store
 
 import (

@@ -173,7 +173,7 @@ func oldDatabase(t testing.TB) string {
 
 func checkMigrated(t *testing.T, db *DB) {
 	t.Helper()
-	err := db.View(context.Background(), func(tx *ReadTx) error {
+	err := db.View(context.Background(), func(tx Reader) error {
 		var x string
 		var y, version, kids int
 		err := errors.Join(tx.QueryRow("SELECT x, y FROM a WHERE id = 5").Scan(&x, &y),

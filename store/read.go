@@ -71,13 +71,13 @@ func (p *readPool) take(ctx context.Context) (*conn, error) {
 // reader as long as ctx allows; inside, ctx is looked at before each statement and every few rows. A View must be
 // short, one page of results: an open snapshot keeps the log from being emptied. fn must not keep tx, and must not
 // call View again (it would hold two readers). A panic in fn passes to the caller, with the reader given back.
-func (db *DB) View(ctx context.Context, fn func(*ReadTx) error) error {
+func (db *DB) View(ctx context.Context, fn func(Reader) error) error {
 	c, err := db.readers.take(ctx)
 	if err != nil {
 		return err
 	}
 	start := time.Now()
-	tx := &ReadTx{reader: reader{c: c, ctx: ctx, now: db.readNow()}}
+	tx := &reader{c: c, ctx: ctx, now: db.readNow()}
 	begun := false
 	defer func() {
 		tx.end()
@@ -111,22 +111,4 @@ func (db *DB) noticeFatal(err error) error {
 		db.writer.fail(fault.Wrap(fault.Corrupt, err, "%s", codeMessage(fault.Corrupt)))
 	}
 	return err
-}
-
-// numbers runs a query for one column of numbers.
-func (r *reader) numbers(query string, args ...any) ([]int64, error) {
-	rows, err := r.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []int64
-	for rows.Next() {
-		var no int64
-		if err := rows.Scan(&no); err != nil {
-			return nil, err
-		}
-		out = append(out, no)
-	}
-	return out, rows.Err()
 }

@@ -13,13 +13,13 @@ func TestViewIsASnapshot(t *testing.T) {
 	t.Parallel()
 	db := openTest(t, nil)
 	mustUpdate(t, db, insert("before"))
-	err := db.View(context.Background(), func(tx *ReadTx) error {
-		first, err := tx.testNames()
+	err := db.View(context.Background(), func(tx Reader) error {
+		first, err := testNames(tx)
 		if err != nil {
 			return err
 		}
 		mustUpdate(t, db, insert("during"))
-		second, err := tx.testNames()
+		second, err := testNames(tx)
 		if err != nil {
 			return err
 		}
@@ -40,7 +40,7 @@ func TestViewCannotWrite(t *testing.T) {
 	t.Parallel()
 	db := openTest(t, nil)
 	for _, q := range []string{"INSERT INTO items(name) VALUES('x') RETURNING id", "CREATE TEMP TABLE x(a)", "DELETE FROM items RETURNING id"} {
-		err := db.View(context.Background(), func(tx *ReadTx) error {
+		err := db.View(context.Background(), func(tx Reader) error {
 			rows, err := tx.Query(q)
 			if err != nil {
 				return err
@@ -71,10 +71,10 @@ func TestViewCountsContext(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	n := 0
-	err := db.View(ctx, func(tx *ReadTx) error {
+	err := db.View(ctx, func(tx Reader) error {
 		waiting, give := context.WithCancel(context.Background())
 		give()
-		if err := db.View(waiting, func(*ReadTx) error { return nil }); !fault.Is(err, fault.Canceled) {
+		if err := db.View(waiting, func(Reader) error { return nil }); !fault.Is(err, fault.Canceled) {
 			t.Errorf("waiting for the only reader: %v", err)
 		}
 		rows, err := tx.Query("SELECT id FROM items")
@@ -106,7 +106,7 @@ func TestPanicInViewGivesTheReaderBack(t *testing.T) {
 				t.Error("the panic did not reach the caller")
 			}
 		}()
-		_ = db.View(context.Background(), func(tx *ReadTx) error {
+		_ = db.View(context.Background(), func(tx Reader) error {
 			_, err := tx.Query("SELECT name FROM items")
 			panic(errors.Join(errors.New("boom"), err))
 		})
@@ -122,7 +122,7 @@ func TestDamageFoundByAReaderStopsWriting(t *testing.T) {
 	db := openTest(t, func(o *Options) { o.OnFatal = func(err error) { fatal <- err } })
 	damage := fault.New(fault.Corrupt, "damaged")
 	for range 2 {
-		if err := db.View(context.Background(), func(*ReadTx) error { return damage }); !errors.Is(err, damage) {
+		if err := db.View(context.Background(), func(Reader) error { return damage }); !errors.Is(err, damage) {
 			t.Fatal(err)
 		}
 	}

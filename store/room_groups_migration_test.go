@@ -17,7 +17,7 @@ func TestUpgradeLeavesRoomGroupsAtTheTop(t *testing.T) {
 		t.Fatal(err)
 	}
 	var name string
-	err := storetest.Reopen(t, old).View(t.Context(), func(tx *store.ReadTx) error {
+	err := storetest.Reopen(t, old).View(t.Context(), func(tx store.Reader) error {
 		return tx.QueryRow(`SELECT name FROM room_groups WHERE color = '' AND parent_no IS NULL`).Scan(&name)
 	})
 	if err != nil || name != "wood" {

@@ -20,7 +20,7 @@ func TestUpgradeRetiresTheNumbersOfDeletedAgents(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got string
-	err := storetest.Reopen(t, old).View(t.Context(), func(tx *store.ReadTx) error {
+	err := storetest.Reopen(t, old).View(t.Context(), func(tx store.Reader) error {
 		return tx.QueryRow(`SELECT group_concat(name || ' ' || head) FROM room_retired_numbers`).Scan(&got)
 	})
 	if err != nil || got != "bot 1099511627776" {

@@ -24,8 +24,8 @@ func TestUpgradeKeepsTheDaysOnWhichSchedulesFire(t *testing.T) {
 	db := storetest.Reopen(t, old)
 	for scheduler, want := range map[string]schedule.DayRule{schedule.Own: schedule.EitherDay, "celery-beat": schedule.BothDays} {
 		var s schedule.Schedule
-		err := db.View(t.Context(), func(tx *store.ReadTx) (err error) {
-			s, err = tx.ScheduleByName(1, scheduler, "n")
+		err := db.View(t.Context(), func(tx store.Reader) (err error) {
+			s, err = schedule.ScheduleByName(tx, 1, scheduler, "n")
 			return err
 		})
 		if err != nil || s.DayRule != want {

@@ -48,7 +48,7 @@ func checkWayBack(t *testing.T, path, want string) {
 		t.Fatalf("snapshots %v, want one", found)
 	}
 	var got string
-	err := openWith(t, programOf(found[0], firstVersion)).View(t.Context(), func(tx *ReadTx) error {
+	err := openWith(t, programOf(found[0], firstVersion)).View(t.Context(), func(tx Reader) error {
 		return tx.QueryRow("SELECT x FROM a").Scan(&got)
 	})
 	if err != nil || got != want {

@@ -10,26 +10,14 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// Keys in table meta of what tells a restored database (rooms protocol N.5); the values are decimal digits. The other
-// half of the stamp is the epoch, which a copy made by Backup does not have.
-const (
-	metaCount      = "rooms_starts"     // the count of the stamp
-	metaRecovering = "rooms_recovering" // the last agent that a recovery has done; there while one is running
-)
+// metaCount is the key in table meta of the count that tells a restored database; it is kept in decimal digits. The other half
+// of the stamp is the epoch, which a copy made by Backup does not have.
+const metaCount = "rooms_starts"
 
-// Stamp is what a database tells of itself at a start.
-type Stamp struct {
-	Count int64 // 0: never counted
-	Used  bool  // it has held something that a cursor can point at
-}
-
-// Stamp reads the stamp.
-func (r *reader) Stamp() (s Stamp, err error) {
-	if s.Count, _, err = r.metaNumber(metaCount); err != nil {
-		return s, err
-	}
-	err = r.QueryRow(`SELECT EXISTS (SELECT 1 FROM projects) OR EXISTS (SELECT 1 FROM room_agents)`).Scan(&s.Used)
-	return s, err
+// StampCount reads what RaiseStamp stored; 0: never counted.
+func StampCount(tx Reader) (int64, error) {
+	n, _, err := MetaNumber(tx, metaCount)
+	return n, err
 }
 
 // RaiseStamp stores the count and returns how many rows have changed since Open. When that is still seen, it stores nothing.
@@ -62,23 +50,8 @@ func (db *DB) NewEpoch(ctx context.Context) error {
 	return nil
 }
 
-// FeedRecovery implements feed.ReadTx.
-func (r *reader) FeedRecovery() (throughAgent int64, running bool, err error) {
-	return r.metaNumber(metaRecovering)
-}
-
-// FeedSetRecovery implements feed.Tx.
-func (tx *Tx) FeedSetRecovery(throughAgent int64) error {
-	return tx.setMetaNumber(metaRecovering, throughAgent)
-}
-
-// FeedEndRecovery implements feed.Tx.
-func (tx *Tx) FeedEndRecovery() error {
-	_, err := tx.Exec(`DELETE FROM meta WHERE key = ?`, metaRecovering)
-	return err
-}
-
-func (r *reader) metaNumber(key string) (n int64, found bool, err error) {
+// MetaNumber reads a number from table meta.
+func MetaNumber(r Reader, key string) (n int64, found bool, err error) {
 	var b []byte
 	err = r.QueryRow(`SELECT value FROM meta WHERE key = ?`, key).Scan(&b)
 	if fault.Is(err, fault.NotFound) {
@@ -95,7 +68,8 @@ func (r *reader) metaNumber(key string) (n int64, found bool, err error) {
 
 const sqlSetMeta = `INSERT INTO meta (key, value) VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value`
 
-func (tx *Tx) setMetaNumber(key string, n int64) error {
+// SetMetaNumber keeps a number in table meta.
+func SetMetaNumber(tx *Tx, key string, n int64) error {
 	_, err := tx.Exec(sqlSetMeta, key, strconv.AppendInt(nil, n, 10))
 	return err
 }

@@ -85,9 +85,9 @@ func mustUpdate(t testing.TB, db *DB, fn func(*Tx) error) {
 func itemNames(t testing.TB, db *DB) []string {
 	t.Helper()
 	var names []string
-	err := db.View(context.Background(), func(tx *ReadTx) error {
+	err := db.View(context.Background(), func(tx Reader) error {
 		var err error
-		names, err = tx.testNames()
+		names, err = testNames(tx)
 		return err
 	})
 	if err != nil {
@@ -97,7 +97,7 @@ func itemNames(t testing.TB, db *DB) []string {
 }
 
 // testNames shows how a query is written once for both kinds of transaction.
-func (r *reader) testNames() ([]string, error) {
+func testNames(r Reader) ([]string, error) {
 	rows, err := r.Query("SELECT name FROM items ORDER BY id")
 	if err != nil {
 		return nil, err

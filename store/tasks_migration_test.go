@@ -88,7 +88,7 @@ func TestUpgradeMendsWaitingRetriesAndTasksSetBack(t *testing.T) {
 	expect := func(want, query string, key any) {
 		t.Helper()
 		var got string
-		err := db.View(t.Context(), func(tx *store.ReadTx) error { return tx.QueryRow(query, key).Scan(&got) })
+		err := db.View(t.Context(), func(tx store.Reader) error { return tx.QueryRow(query, key).Scan(&got) })
 		if err != nil || got != want {
 			t.Errorf("%v: %s, %v; want %s", key, got, err, want)
 		}

@@ -16,8 +16,7 @@ type Tx struct {
 	reader
 	after []hook
 	atEnd []func() error
-
-	collects *collects // nil: nothing was collected for notifications
+	local []any
 }
 
 // hook is what follows a transaction.
@@ -26,13 +25,15 @@ type hook struct {
 	hint bool // also after a commit of unknown outcome
 }
 
-// ReadTx is one snapshot of the database. It is valid only inside the function that View called and only on its
-// goroutine.
-type ReadTx struct {
-	reader
+// Reader is what a query runs on: a *Tx, or the snapshot of a View. It is valid only inside the function that it was given to,
+// and only on its goroutine.
+type Reader interface {
+	Now() time.Time
+	Query(query string, args ...any) (*Rows, error)
+	QueryRow(query string, args ...any) *Row
 }
 
-// reader is what Tx and ReadTx share: a query written as a method of *reader serves both.
+// reader is a snapshot, and the reading half of a Tx.
 type reader struct {
 	c     *conn
 	ctx   context.Context // nil in a Tx: a write is not cancelled once it runs
@@ -43,7 +44,7 @@ type reader struct {
 	ended bool
 	// doomed, when set, tells why no further statement may run: the transaction around it is gone.
 	doomed error
-	// lost reports whether SQLite rolled the transaction back by itself; nil in a ReadTx.
+	// lost reports whether SQLite rolled the transaction back by itself; nil in a View.
 	lost func() bool
 }
 
@@ -97,6 +98,21 @@ func (tx *Tx) Hint(fn func()) { tx.after = append(tx.after, hook{fn: fn, hint: t
 // AtEnd has fn called when the transaction's function has returned without an error, inside the transaction: its error is
 // that of the transaction. fn must not call AtEnd.
 func (tx *Tx) AtEnd(fn func() error) { tx.atEnd = append(tx.atEnd, fn) }
+
+// Local returns the transaction's one value of type T, and whether it is new: for what a part gathers and writes in AtEnd.
+func Local[T any](tx *Tx) (v *T, fresh bool) {
+	for _, held := range tx.local {
+		if v, ok := held.(*T); ok {
+			return v, false
+		}
+	}
+	v = new(T)
+	tx.local = append(tx.local, v)
+	return v, true
+}
+
+// CountRows tells the writer, which bounds a commit by its rows, of n more than the one that it counts for each Exec.
+func (tx *Tx) CountRows(n int) { tx.rows += n }
 
 // Query starts a query, prepared once per connection. The rows must be closed before the transaction's function
 // returns. Arguments as in Exec. A statement with RETURNING may be run here by a Tx.

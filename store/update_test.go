@@ -355,7 +355,7 @@ func TestTransactionTimeFollowsTheClock(t *testing.T) {
 					}
 					return nil
 				})
-				if err := db.View(context.Background(), func(tx *ReadTx) error { read = tx.Now(); return nil }); err != nil {
+				if err := db.View(context.Background(), func(tx Reader) error { read = tx.Now(); return nil }); err != nil {
 					t.Fatal(err)
 				}
 				if want := start.Truncate(time.Microsecond).Add(c.want[i]); wrote != want || read != want {
@@ -383,7 +383,7 @@ func TestArgumentsAndColumnsConvert(t *testing.T) {
 		_, err = tx.Exec("INSERT INTO items(uid, name, at) VALUES(?, 'empty', ?)", uuid.NullUUID{}, time.Time{})
 		return err
 	})
-	err := db.View(context.Background(), func(tx *ReadTx) error {
+	err := db.View(context.Background(), func(tx Reader) error {
 		var gotID uuid.UUID
 		var gotAt time.Time
 		var data []byte
@@ -419,10 +419,10 @@ func TestSameQueryNestsAndLeaksAreErrors(t *testing.T) {
 		}
 		defer func() { _ = rows.Close() }()
 		for rows.Next() {
-			if inner, err := tx.testNames(); err != nil || len(inner) != 2 {
+			if inner, err := testNames(tx); err != nil || len(inner) != 2 {
 				t.Errorf("inner query: %v, %v", inner, err)
 			}
-			if inner, err := tx.testNames(); err != nil || len(inner) != 2 {
+			if inner, err := testNames(tx); err != nil || len(inner) != 2 {
 				t.Errorf("inner query again: %v, %v", inner, err)
 			}
 		}
@@ -485,7 +485,7 @@ func TestClosedDatabaseRefuses(t *testing.T) {
 	if err := h.Update(ctx, "test", insert("late")); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("update after close: %v", err)
 	}
-	if err := h.View(ctx, func(*ReadTx) error { return nil }); !fault.Is(err, fault.Unavailable) {
+	if err := h.View(ctx, func(Reader) error { return nil }); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("view after close: %v", err)
 	}
 	if err := h.Checkpoint(ctx); !fault.Is(err, fault.Unavailable) {

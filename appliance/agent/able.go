@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Standing is an agent of a project as a target for an action of an engine that nobody named an agent for.
@@ -31,8 +32,8 @@ func (c *Commands) Able(ctx context.Context, projectNo int64, action, engine str
 		return nil, fault.Field("action", "is unknown")
 	}
 	var agents []CommandAgent
-	err := c.st.View(ctx, func(tx CommandReadTx) (err error) {
-		agents, err = tx.CommandAgents(projectNo)
+	err := c.st.View(ctx, func(tx store.Reader) (err error) {
+		agents, err = commandAgents(tx, projectNo)
 		return err
 	})
 	if err != nil {

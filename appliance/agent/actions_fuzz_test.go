@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // FuzzIssueBodies reads strangers' bodies: they are refused with a named reason, or give a request whose stored and sent
@@ -57,7 +58,7 @@ func FuzzIssueBodies(f *testing.F) {
 }
 
 // noTasks is a snapshot in which every task is unknown.
-type noTasks struct{ CommandReadTx }
+type noTasks struct{ store.Reader }
 
 func (noTasks) Now() time.Time { return commandEpoch }
 

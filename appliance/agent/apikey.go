@@ -11,7 +11,9 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/appliance/secret"
+	"signalbox/store"
 )
 
 const (
@@ -63,7 +65,7 @@ func (d *Directory) CreateAPIKey(ctx context.Context, who Principal, n NewAPIKey
 	if err != nil {
 		return APIKey{}, secret.Text{}, err
 	}
-	err = d.st.Update(ctx, "create api key", func(tx DirectoryTx) error { return d.storeKey(tx, who, &k, n, hash) })
+	err = d.st.Update(ctx, "create api key", func(tx *store.Tx) error { return d.storeKey(tx, who, &k, n, hash) })
 	if err != nil {
 		return APIKey{}, secret.Text{}, err
 	}
@@ -81,9 +83,9 @@ func (d *Directory) keyRecord(n NewAPIKey, text secret.Text, by string) (APIKey,
 	return k, secret.APIKeyHash(d.secrets.Current.Reveal(), text.Reveal()), nil
 }
 
-func (d *Directory) storeKey(tx DirectoryTx, who Principal, k *APIKey, n NewAPIKey, hash string) error {
+func (d *Directory) storeKey(tx *store.Tx, who Principal, k *APIKey, n NewAPIKey, hash string) error {
 	// A key stored after the revocation of its maker would escape it.
-	if revoked, err := tx.MakerRevoked(who.ID); err != nil || revoked {
+	if revoked, err := right.MakerRevoked(tx, who.ID); err != nil || revoked {
 		return cmp.Or(err, invalidKey())
 	}
 	k.CreatedAt, k.ExpiresAt = tx.Now(), nil
@@ -94,7 +96,7 @@ func (d *Directory) storeKey(tx DirectoryTx, who Principal, k *APIKey, n NewAPIK
 	var project int64
 	meta := map[string]any{"name": k.Name, "prefix": k.Prefix, "role": k.Role, "scopes": k.Scopes}
 	if k.ProjectID != nil {
-		p, err := tx.ProjectByID(*k.ProjectID)
+		p, err := projectByID(tx, *k.ProjectID)
 		if fault.Is(err, fault.NotFound) || err == nil && !p.IsActive {
 			return fault.Field("project_id", "must be the id of an active project")
 		}
@@ -104,7 +106,7 @@ func (d *Directory) storeKey(tx DirectoryTx, who Principal, k *APIKey, n NewAPIK
 		project = p.No
 		meta["project_id"] = p.ID.String()
 	}
-	if err := tx.InsertAPIKey(*k, hash); err != nil {
+	if err := insertAPIKey(tx, *k, hash); err != nil {
 		return err
 	}
 	return d.record(tx, who, "api_key.created", project, "api_key", k.ID.String(), meta)
@@ -114,8 +116,8 @@ func (d *Directory) storeKey(tx DirectoryTx, who Principal, k *APIKey, n NewAPIK
 // bound to.
 func (d *Directory) ListAPIKeys(ctx context.Context, who Principal) ([]APIKey, error) {
 	var out []APIKey
-	err := d.st.View(ctx, func(tx DirectoryReadTx) (err error) {
-		out, err = tx.APIKeys(who.ProjectID)
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
+		out, err = listAPIKeys(tx, who.ProjectID)
 		return err
 	})
 	return out, err
@@ -124,8 +126,8 @@ func (d *Directory) ListAPIKeys(ctx context.Context, who Principal) ([]APIKey, e
 // HasNoAPIKey tells whether the database never had a key: then the appliance starts for the first time.
 func (d *Directory) HasNoAPIKey(ctx context.Context) (bool, error) {
 	var any bool
-	err := d.st.View(ctx, func(tx DirectoryReadTx) (err error) {
-		any, err = tx.AnyAPIKey()
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
+		any, err = anyAPIKey(tx)
 		return err
 	})
 	return !any && err == nil, err
@@ -145,8 +147,8 @@ func (d *Directory) EnsureAdminKey(ctx context.Context, text secret.Text) error 
 	if err != nil {
 		return err
 	}
-	return d.st.Update(ctx, "create first api key", func(tx DirectoryTx) error {
-		if any, err := tx.AnyAPIKey(); err != nil || any {
+	return d.st.Update(ctx, "create first api key", func(tx *store.Tx) error {
+		if any, err := anyAPIKey(tx); err != nil || any {
 			return err
 		}
 		return d.storeKey(tx, Principal{}, &k, n, hash)

@@ -7,18 +7,8 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/right"
+	"signalbox/store"
 )
-
-// MakersTx keeps which API key made which API keys and registration keys. A maker is the id of a principal.
-type MakersTx interface {
-	MakerRevoked(principal string) (bool, error)
-	// APIKeysMadeBy includes keys that are revoked.
-	APIKeysMadeBy(maker uuid.UUID) ([]uuid.UUID, error)
-	SetAPIKeyMaker(id uuid.UUID, maker string) error
-	// SetRoomKeysMaker and RevokeRoomKeysMadeBy change live registration keys, and return their ids.
-	SetRoomKeysMaker(from uuid.UUID, maker string) ([]uuid.UUID, error)
-	RevokeRoomKeysMadeBy(maker uuid.UUID) ([]uuid.UUID, error)
-}
 
 // RevokeAPIKey ends a key for good, with the API keys and registration keys that it made, and theirs. If the caller's own key
 // is among those, it takes the place of the revoked one instead: that is how a key is replaced. NotFound for a key that does
@@ -34,8 +24,8 @@ func (d *Directory) RevokeAPIKeyAndHandOver(ctx context.Context, who Principal, 
 }
 
 func (d *Directory) revokeKey(ctx context.Context, who Principal, id uuid.UUID, handOver bool) error {
-	return d.st.Update(ctx, "revoke api key", func(tx DirectoryTx) error {
-		k, err := tx.APIKeyByID(id)
+	return d.st.Update(ctx, "revoke api key", func(tx *store.Tx) error {
+		k, err := apiKeyByID(tx, id)
 		if err != nil {
 			return named(err, "API key")
 		}
@@ -59,7 +49,7 @@ func (d *Directory) revokeKey(ctx context.Context, who Principal, id uuid.UUID, 
 // revocation is the revoking of one key, inside its transaction.
 type revocation struct {
 	d   *Directory
-	tx  DirectoryTx
+	tx  *store.Tx
 	who Principal
 	key APIKey
 }
@@ -67,7 +57,7 @@ type revocation struct {
 // walk visits the key and all that descend from it. It passes through revoked ones, whose keys earlier releases left alive.
 func (r revocation) walk(visit func(uuid.UUID) error) error {
 	for todo := []uuid.UUID{r.key.ID}; len(todo) > 0; {
-		made, err := r.tx.APIKeysMadeBy(todo[0])
+		made, err := apiKeysMadeBy(r.tx, todo[0])
 		if err != nil {
 			return err
 		}
@@ -92,7 +82,7 @@ func (r revocation) handOver() error {
 	if heir == r.key.ID.String() {
 		heir = r.key.CreatedBy
 	}
-	made, err := r.tx.APIKeysMadeBy(r.key.ID)
+	made, err := apiKeysMadeBy(r.tx, r.key.ID)
 	if err != nil {
 		return err
 	}
@@ -101,28 +91,28 @@ func (r revocation) handOver() error {
 			return err
 		}
 	}
-	if made, err = r.tx.SetRoomKeysMaker(r.key.ID, heir); err != nil {
+	if made, err = setRoomKeysMaker(r.tx, r.key.ID, heir); err != nil {
 		return err
 	}
 	return r.recordRoomKeys("registration_key.handed_over", made, map[string]any{"from": r.key.ID, "to": heir})
 }
 
 func (r revocation) give(id uuid.UUID, heir string) error {
-	if err := r.tx.SetAPIKeyMaker(id, heir); err != nil {
+	if err := setAPIKeyMaker(r.tx, id, heir); err != nil {
 		return err
 	}
 	return r.record("api_key.handed_over", id, map[string]any{"from": r.key.ID, "to": heir})
 }
 
 func (r revocation) revoke(id uuid.UUID) error {
-	made, err := r.tx.RevokeRoomKeysMadeBy(id)
+	made, err := revokeRoomKeysMadeBy(r.tx, id)
 	if err != nil {
 		return err
 	}
 	if err := r.recordRoomKeys("registration_key.revoked", made, map[string]any{"revoked_with": r.key.ID}); err != nil {
 		return err
 	}
-	if live, err := r.tx.RevokeAPIKey(id); err != nil || !live {
+	if live, err := revokeAPIKey(r.tx, id); err != nil || !live {
 		return err
 	}
 	meta := map[string]any{}
@@ -134,13 +124,13 @@ func (r revocation) revoke(id uuid.UUID) error {
 
 // record audits a change of an API key, in the project that it is bound to.
 func (r revocation) record(action string, id uuid.UUID, meta map[string]any) error {
-	k, err := r.tx.APIKeyByID(id)
+	k, err := apiKeyByID(r.tx, id)
 	if err != nil {
 		return err
 	}
 	var p Project
 	if k.ProjectID != nil {
-		if p, err = r.tx.ProjectByID(*k.ProjectID); err != nil {
+		if p, err = projectByID(r.tx, *k.ProjectID); err != nil {
 			return err
 		}
 	}

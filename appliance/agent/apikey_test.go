@@ -106,8 +106,8 @@ func TestLastUseIsWrittenOnceAMinute(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got agent.APIKey
-		err := b.db.View(ctx, func(tx *store.ReadTx) (err error) {
-			got, err = tx.APIKeyByID(k.ID)
+		err := b.db.View(ctx, func(tx store.Reader) (err error) {
+			got, err = agent.APIKeyByID(tx, k.ID)
 			return err
 		})
 		if err != nil || got.LastUsedAt == nil {

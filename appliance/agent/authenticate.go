@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/secret"
+	"signalbox/store"
 )
 
 // maxCredential bounds what is hashed for a stranger. Ours have 43 and 47 characters.
@@ -43,9 +44,9 @@ func (d *Directory) Authenticate(ctx context.Context, authorizationHeader string
 	}
 	var id Identity
 	found := false
-	err := d.st.View(ctx, func(tx DirectoryReadTx) error {
+	err := d.st.View(ctx, func(tx store.Reader) error {
 		return d.secrets.each(func(master secret.Bytes) (bool, error) {
-			a, p, err := tx.AgentByTokenHash(secret.TokenHash(master.Reveal(), token))
+			a, p, err := agentByTokenHash(tx, secret.TokenHash(master.Reveal(), token))
 			if fault.Is(err, fault.NotFound) {
 				return false, nil
 			}
@@ -69,11 +70,11 @@ func (d *Directory) Authenticate(ctx context.Context, authorizationHeader string
 // CheckAlive reads whether an authenticated agent may still take part: Unauthenticated when it was revoked,
 // ProjectInactive when its project was archived.
 func (d *Directory) CheckAlive(ctx context.Context, agentNo int64) error {
-	return d.st.View(ctx, func(tx DirectoryReadTx) error { return checkAccess(tx, agentNo) })
+	return d.st.View(ctx, func(tx store.Reader) error { return checkAccess(tx, agentNo) })
 }
 
-func checkAccess(tx DirectoryReadTx, agentNo int64) error {
-	a, err := tx.AgentAccess(agentNo)
+func checkAccess(tx store.Reader, agentNo int64) error {
+	a, err := agentAccess(tx, agentNo)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		return invalidToken()
@@ -105,11 +106,11 @@ func (d *Directory) AuthenticateAPIKey(ctx context.Context, authorizationHeader 
 	var k APIKey
 	var now time.Time
 	found := false
-	err := d.st.View(ctx, func(tx DirectoryReadTx) error {
+	err := d.st.View(ctx, func(tx store.Reader) error {
 		now = tx.Now()
 		return d.secrets.each(func(master secret.Bytes) (bool, error) {
 			hash := secret.APIKeyHash(master.Reveal(), text)
-			got, stored, err := tx.APIKeyByHash(hash)
+			got, stored, err := apiKeyByHash(tx, hash)
 			if fault.Is(err, fault.NotFound) {
 				return false, nil
 			}
@@ -124,7 +125,7 @@ func (d *Directory) AuthenticateAPIKey(ctx context.Context, authorizationHeader 
 		return Principal{}, invalidKey()
 	}
 	if stale := now.Add(-lastUsedEvery); k.LastUsedAt == nil || !k.LastUsedAt.After(stale) {
-		err := d.st.Update(ctx, "touch api key", func(tx DirectoryTx) error { return tx.TouchAPIKey(k.ID, stale) })
+		err := d.st.Update(ctx, "touch api key", func(tx *store.Tx) error { return touchAPIKey(tx, k.ID, stale) })
 		if err != nil {
 			d.opts.Trouble("touch api key", err)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // ClaimRequest is what one session may take.
@@ -83,18 +84,18 @@ func (c *Commands) ClaimPending(ctx context.Context, p Peer, r ClaimRequest) (Cl
 // deliverable looks, on a snapshot, for what may be claimed, and sets Revoked, Archived and NextDue.
 func (c *Commands) deliverable(ctx context.Context, p Peer, r ClaimRequest, res *ClaimResult) (rows []DeliverableRow, err error) {
 	res.NextDue = nil
-	err = c.st.View(ctx, func(tx CommandReadTx) error {
-		res.Revoked, res.Archived, err = tx.CommandAgentAlive(p.AgentNo)
+	err = c.st.View(ctx, func(tx store.Reader) error {
+		res.Revoked, res.Archived, err = commandAgentAlive(tx, p.AgentNo)
 		if err != nil || res.Revoked || res.Archived {
 			return err
 		}
 		now := tx.Now()
 		q := Deliverable{AgentNo: p.AgentNo, RetryEngines: r.RetryEngines, Limit: r.Limit, Redispatch: r.Redispatch,
 			SentAfter: now.Add(-c.opts.RedispatchWindow), SentUpTo: now.Add(-c.opts.RedispatchMinInterval)}
-		if rows, err = tx.CommandsDeliverable(q); err != nil || len(rows) > 0 || !r.Redispatch {
+		if rows, err = commandsDeliverable(tx, q); err != nil || len(rows) > 0 || !r.Redispatch {
 			return err
 		}
-		last, err := tx.CommandNextDispatchedAt(p.AgentNo, q.SentUpTo, c.opts.RedispatchMinInterval)
+		last, err := commandNextDispatchedAt(tx, p.AgentNo, q.SentUpTo, c.opts.RedispatchMinInterval)
 		if err != nil {
 			return err
 		}
@@ -119,9 +120,9 @@ func (c *Commands) claimEach(ctx context.Context, p Peer, r ClaimRequest, rows [
 		}
 		var cl Claimed
 		var ok bool
-		err := c.st.Update(ctx, "claim command", func(tx CommandTx) (err error) {
+		err := c.st.Update(ctx, "claim command", func(tx *store.Tx) (err error) {
 			ok = false
-			res.Revoked, res.Archived, err = tx.CommandAgentAlive(p.AgentNo)
+			res.Revoked, res.Archived, err = commandAgentAlive(tx, p.AgentNo)
 			if err != nil || res.Revoked || res.Archived {
 				return err
 			}
@@ -148,10 +149,10 @@ func (c *Commands) claimEach(ctx context.Context, p Peer, r ClaimRequest, rows [
 // claimAll claims every row in one transaction.
 func (c *Commands) claimAll(ctx context.Context, p Peer, rows []DeliverableRow, res *ClaimResult) error {
 	var taken []Claimed
-	err := c.st.Update(ctx, "claim commands", func(tx CommandTx) (err error) {
+	err := c.st.Update(ctx, "claim commands", func(tx *store.Tx) (err error) {
 		taken = taken[:0]
 		bytes := 0
-		res.Revoked, res.Archived, err = tx.CommandAgentAlive(p.AgentNo)
+		res.Revoked, res.Archived, err = commandAgentAlive(tx, p.AgentNo)
 		if err != nil || res.Revoked || res.Archived {
 			return err
 		}
@@ -179,8 +180,8 @@ func (c *Commands) claimAll(ctx context.Context, p Peer, rows []DeliverableRow, 
 
 // claim hands one command to the peer: row, ledger, timeline. ok is false when somebody else was faster or it is not
 // eligible any more.
-func (c *Commands) claim(tx CommandTx, p Peer, no int64) (cl Claimed, ok bool, err error) {
-	cmd, err := tx.CommandByNo(no)
+func (c *Commands) claim(tx *store.Tx, p Peer, no int64) (cl Claimed, ok bool, err error) {
+	cmd, err := CommandByNo(tx, no)
 	if fault.Is(err, fault.NotFound) {
 		return Claimed{}, false, nil
 	}
@@ -199,7 +200,7 @@ func (c *Commands) claim(tx CommandTx, p Peer, no int64) (cl Claimed, ok bool, e
 	if err != nil { // lost to another session, or ended meanwhile
 		return Claimed{}, false, nil
 	}
-	delivery, err := tx.InsertDelivery(Delivery{CommandNo: no, Transport: p.Transport, Session: p.Session,
+	delivery, err := InsertDelivery(tx, Delivery{CommandNo: no, Transport: p.Transport, Session: p.Session,
 		Worker: p.Worker, ClaimedAt: now, Outcome: DeliveryInFlight})
 	if err != nil {
 		return Claimed{}, false, err
@@ -244,9 +245,9 @@ func (c *Commands) MarkSent(ctx context.Context, deliveries ...int64) error {
 	if len(deliveries) == 0 {
 		return nil
 	}
-	return c.st.Update(ctx, "mark deliveries sent", func(tx CommandTx) error {
+	return c.st.Update(ctx, "mark deliveries sent", func(tx *store.Tx) error {
 		for _, no := range deliveries {
-			if err := tx.MarkDeliverySent(no, tx.Now()); err != nil {
+			if err := MarkDeliverySent(tx, no, tx.Now()); err != nil {
 				return fmt.Errorf("mark delivery %d sent: %w", no, err)
 			}
 		}
@@ -260,12 +261,12 @@ func (c *Commands) MarkSent(ctx context.Context, deliveries ...int64) error {
 func (c *Commands) SendFailed(ctx context.Context, cl Claimed, reason string) error {
 	reason = cutRunes(reason, maxErrorRunes)
 	c.flight.remove(cl.Command.AgentNo, cl.Command.No) // nobody can answer it
-	err := c.st.Update(ctx, "record a failed send", func(tx CommandTx) error {
-		open, err := tx.FinishDelivery(cl.DeliveryNo, tx.Now(), DeliverySendFailed, &reason)
+	err := c.st.Update(ctx, "record a failed send", func(tx *store.Tx) error {
+		open, err := FinishDelivery(tx, cl.DeliveryNo, tx.Now(), DeliverySendFailed, &reason)
 		if err != nil || !Redeliverable(cl.Command.Action) {
 			return err
 		}
-		cmd, err := tx.CommandByNo(cl.Command.No)
+		cmd, err := CommandByNo(tx, cl.Command.No)
 		if err != nil {
 			return err
 		}
@@ -290,8 +291,8 @@ func (c *Commands) SendFailed(ctx context.Context, cl Claimed, reason string) er
 
 // SignFailed ends a claimed command whose frame could not be signed (agent protocol F.6).
 func (c *Commands) SignFailed(ctx context.Context, cl Claimed) error {
-	err := c.st.Update(ctx, "record a failed signature", func(tx CommandTx) error {
-		cmd, err := tx.CommandByNo(cl.Command.No)
+	err := c.st.Update(ctx, "record a failed signature", func(tx *store.Tx) error {
+		cmd, err := CommandByNo(tx, cl.Command.No)
 		if err != nil {
 			return err
 		}
@@ -299,7 +300,7 @@ func (c *Commands) SignFailed(ctx context.Context, cl Claimed) error {
 		if err != nil {
 			return err
 		}
-		open, err := tx.FinishDelivery(cl.DeliveryNo, tx.Now(), DeliverySignFailed, &reason)
+		open, err := FinishDelivery(tx, cl.DeliveryNo, tx.Now(), DeliverySignFailed, &reason)
 		if err != nil || !open || !sameHandOver(cmd, cl.Command) {
 			return err
 		}
@@ -317,8 +318,8 @@ func (c *Commands) SignFailed(ctx context.Context, cl Claimed) error {
 
 // signFailure is the error text of a command whose frame could not be signed: "longpoll sign failed" on that transport
 // (agent protocol F.6).
-func signFailure(tx CommandTx, cl Claimed) (string, error) {
-	ledger, err := tx.CommandDeliveries(cl.Command.No)
+func signFailure(tx *store.Tx, cl Claimed) (string, error) {
+	ledger, err := CommandDeliveries(tx, cl.Command.No)
 	if err != nil {
 		return "", err
 	}

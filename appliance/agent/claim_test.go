@@ -188,7 +188,7 @@ func TestRevokeAndArchiveStopClaims(t *testing.T) {
 	t.Parallel()
 	r := newCommandRig(t)
 	stop := map[string]func(tx *store.Tx) error{
-		"revoked": func(tx *store.Tx) error { _, err := tx.RevokeAgent(r.agent.No); return err },
+		"revoked": func(tx *store.Tx) error { _, err := agent.RevokeAgent(tx, r.agent.No); return err },
 		"archived": func(tx *store.Tx) error {
 			_, err := tx.Exec(`UPDATE projects SET is_active = 0 WHERE project_no = ?`, r.project.No)
 			return err
@@ -381,7 +381,7 @@ func TestOneCallTakesBoundedBytes(t *testing.T) {
 	for _, tr := range []agent.Transport{agent.WebSocket, agent.LongPoll} {
 		r.setup(func(tx *store.Tx) error {
 			for range 4 {
-				_, err := tx.InsertCommand(agent.Command{ID: uuid.New(), ProjectNo: r.project.No, AgentNo: r.agent.No, Action: "restart_worker",
+				_, err := agent.InsertCommand(tx, agent.Command{ID: uuid.New(), ProjectNo: r.project.No, AgentNo: r.agent.No, Action: "restart_worker",
 					TargetType: "worker", Payload: []byte(`{"x":"` + strings.Repeat("x", 3<<20) + `"}`), Status: agent.Pending,
 					IssuedAt: tx.Now(), TimeoutAt: tx.Now().Add(time.Minute)})
 				if err != nil {

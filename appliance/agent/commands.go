@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/refusal"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // SessionInfo is one live session of an agent, as the transports see it.
@@ -36,7 +37,7 @@ type Presence interface {
 
 // AuditAppender writes an audit row inside the caller's transaction; *audit.Log is one.
 type AuditAppender interface {
-	Append(tx audit.Tx, e audit.Entry) error
+	Append(tx *store.Tx, e audit.Entry) error
 }
 
 // CommandObserver counts what commands do. Methods are called after the commit and must not block.
@@ -66,7 +67,7 @@ type CommandOptions struct {
 // Commands issues, hands over and ends commands, and keeps the ledger that Explain reads (agent protocol E). Safe for
 // concurrent use. Every method returns after COMMIT.
 type Commands struct {
-	st       Store[CommandTx, CommandReadTx]
+	st       store.Lane
 	presence Presence
 	log      AuditAppender
 	hub      *wake.Hub
@@ -80,7 +81,7 @@ type Commands struct {
 }
 
 // NewCommands returns the service. It starts nothing.
-func NewCommands(st Store[CommandTx, CommandReadTx], presence Presence, log AuditAppender, hub *wake.Hub, opts CommandOptions) *Commands {
+func NewCommands(st store.Lane, presence Presence, log AuditAppender, hub *wake.Hub, opts CommandOptions) *Commands {
 	if opts.Observer == nil {
 		opts.Observer = countNothing{}
 	}
@@ -106,8 +107,8 @@ var _ ResultApplier = (*Commands)(nil)
 
 // put stores a transition of before into after with its timeline row, and arranges the wake-ups for after the commit.
 // Stale when the row is not as before describes it.
-func (c *Commands) put(tx CommandTx, before, after Command, event string, detail *string) error {
-	ok, err := tx.UpdateCommand(before, after)
+func (c *Commands) put(tx *store.Tx, before, after Command, event string, detail *string) error {
+	ok, err := UpdateCommand(tx, before, after)
 	if err != nil {
 		return err
 	}
@@ -118,8 +119,8 @@ func (c *Commands) put(tx CommandTx, before, after Command, event string, detail
 }
 
 // record appends to the timeline and arranges the wake-ups and counts for after the commit.
-func (c *Commands) record(tx CommandTx, cmd Command, event string, detail *string) error {
-	err := tx.InsertTransition(cmd.ProjectNo, Transition{
+func (c *Commands) record(tx *store.Tx, cmd Command, event string, detail *string) error {
+	err := insertTransition(tx, cmd.ProjectNo, Transition{
 		CommandNo: cmd.No, At: tx.Now(), Event: event, Status: cmd.Status, Detail: detail})
 	if err != nil {
 		return err
@@ -150,8 +151,8 @@ func (c *Commands) record(tx CommandTx, cmd Command, event string, detail *strin
 
 // Counts returns how many commands are open, over all projects.
 func (c *Commands) Counts(ctx context.Context) (n CommandCounts, err error) {
-	err = c.st.View(ctx, func(tx CommandReadTx) error {
-		n, err = tx.CommandCounts()
+	err = c.st.View(ctx, func(tx store.Reader) error {
+		n, err = commandCounts(tx)
 		return err
 	})
 	return n, err

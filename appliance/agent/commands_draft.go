@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/input"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // maxTargetID is the longest target_id that is stored (agent protocol E.1). The agent acts on the payload, so a longer
@@ -124,7 +125,7 @@ func (d *draft) retryEngine() string {
 
 // normalise makes the canonical payload that is stored: defaults filled in, inputs of ours replaced by what the agent
 // is given.
-func (c *Commands) normalise(tx CommandReadTx, d *draft, target *CommandAgent) ([]byte, error) {
+func (c *Commands) normalise(tx store.Reader, d *draft, target *CommandAgent) ([]byte, error) {
 	root := d.doc.Root()
 	set := map[string][]byte{}
 	for i := range d.spec.Fields {
@@ -163,7 +164,7 @@ func members(set map[string][]byte) []rawjson.Member {
 }
 
 // describeTask adds what a retry tells the agent beside the request: the absolute time, and what is known of the task.
-func (d *draft) describeTask(tx CommandReadTx, projectNo int64, set map[string][]byte) error {
+func (d *draft) describeTask(tx store.Reader, projectNo int64, set map[string][]byte) error {
 	root := d.doc.Root()
 	if delay, ok := root.Get("eta_seconds").Int64(); ok {
 		set["eta"] = strconv.AppendInt(nil, tx.Now().Unix()+delay, 10)
@@ -181,7 +182,7 @@ func (d *draft) describeTask(tx CommandReadTx, projectNo int64, set map[string][
 	}
 	engine, _ := root.Get("engine").Str()
 	taskID, _ := root.Get("task_id").Str()
-	task, err := tx.CommandTask(projectNo, engine, taskID)
+	task, err := commandTask(tx, projectNo, engine, taskID)
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // IssueRequest asks for a command.
@@ -60,7 +61,7 @@ func (c *Commands) Issue(ctx context.Context, p Principal, r IssueRequest) (Issu
 	}
 	var out Issued
 	var target CommandAgent
-	err = c.st.Update(ctx, "issue command", func(tx CommandTx) error {
+	err = c.st.Update(ctx, "issue command", func(tx *store.Tx) error {
 		out = Issued{}
 		if target, err = c.admitted(tx, d); err != nil {
 			return err
@@ -81,7 +82,7 @@ func (c *Commands) Issue(ctx context.Context, p Principal, r IssueRequest) (Issu
 
 // IssueIn is Issue inside the caller's transaction, for commands that are due to something else than a request: the rules
 // and errors are those of Issue without Forbidden and AgentOffline, and the sessions are woken after the commit.
-func (c *Commands) IssueIn(tx CommandTx, p Principal, r IssueRequest) (Issued, error) {
+func (c *Commands) IssueIn(tx *store.Tx, p Principal, r IssueRequest) (Issued, error) {
 	d, err := newDraft(r)
 	if err != nil {
 		return Issued{}, err
@@ -106,15 +107,15 @@ func (c *Commands) connected(agentID uuid.UUID) bool {
 }
 
 // admitted finds project and agent and applies the 404, 422 and 409 checks.
-func (c *Commands) admitted(tx CommandTx, d *draft) (CommandAgent, error) {
-	project, err := tx.CommandProject(d.req.ProjectNo, d.req.ProjectSlug)
+func (c *Commands) admitted(tx *store.Tx, d *draft) (CommandAgent, error) {
+	project, err := SelectCommandProject(tx, d.req.ProjectNo, d.req.ProjectSlug)
 	if err == nil && !project.Active {
 		err = fault.New(fault.NotFound, "project not found")
 	}
 	if err != nil {
 		return CommandAgent{}, notFoundAs(err, "project not found")
 	}
-	target, err := tx.CommandAgent(project.No, d.req.AgentID)
+	target, err := SelectCommandAgent(tx, project.No, d.req.AgentID)
 	if err == nil && target.RevokedAt != nil {
 		err = fault.New(fault.NotFound, "agent not found")
 	}
@@ -152,13 +153,13 @@ func notFoundAs(err error, text string) error {
 }
 
 // issue answers a repeat or stores a new command.
-func (c *Commands) issue(tx CommandTx, p Principal, d *draft, target CommandAgent) (Issued, error) {
+func (c *Commands) issue(tx *store.Tx, p Principal, d *draft, target CommandAgent) (Issued, error) {
 	payload, err := c.normalise(tx, d, &target)
 	if err != nil {
 		return Issued{}, err
 	}
 	if d.req.IdempotencyKey != nil {
-		stored, err := tx.CommandByKey(target.ProjectNo, *d.req.IdempotencyKey)
+		stored, err := CommandByKey(tx, target.ProjectNo, *d.req.IdempotencyKey)
 		// A request is no repeat of a child, but may be one of a command that is older than the rule of CheckKey.
 		if err == nil && (stored.ParentNo == 0 || d.req.ParentNo != 0) {
 			return c.replay(tx, d, stored, payload, target)
@@ -178,7 +179,7 @@ func (c *Commands) issue(tx CommandTx, p Principal, d *draft, target CommandAgen
 		TargetID: d.targetID, Payload: payload, RetryEngine: d.retryEngine(), IdempotencyKey: d.req.IdempotencyKey,
 		ParentNo: d.req.ParentNo, Status: Pending, IssuedAt: now, Timeout: d.req.Timeout,
 		TimeoutAt: now.Add(cmp.Or(d.req.Timeout, c.opts.Timeout)), SourceIP: textOrNil(p.SourceIP)}
-	if cmd.No, err = tx.InsertCommand(cmd); err != nil {
+	if cmd.No, err = InsertCommand(tx, cmd); err != nil {
 		return Issued{}, err
 	}
 	if err := c.auditIssue(tx, p, d, cmd); err != nil {
@@ -191,7 +192,7 @@ func (c *Commands) issue(tx CommandTx, p Principal, d *draft, target CommandAgen
 	return Issued{Command: cmd}, nil
 }
 
-func (c *Commands) auditIssue(tx CommandTx, p Principal, d *draft, cmd Command) error {
+func (c *Commands) auditIssue(tx *store.Tx, p Principal, d *draft, cmd Command) error {
 	meta := append(appendAgentID([]byte(`{"agent_id":`), cmd), `,"idempotency_key":`...)
 	meta = appendOptional(meta, cmd.IdempotencyKey)
 	meta = append(meta, `,"target_id":`...)
@@ -215,7 +216,7 @@ func (c *Commands) auditIssue(tx CommandTx, p Principal, d *draft, cmd Command) 
 }
 
 // auditBy records what a principal did to a command.
-func (c *Commands) auditBy(tx CommandTx, p Principal, cmd Command, action string, meta []byte) error {
+func (c *Commands) auditBy(tx *store.Tx, p Principal, cmd Command, action string, meta []byte) error {
 	id := cmd.ID.String()
 	return c.log.Append(tx, audit.Entry{ProjectNo: cmd.ProjectNo, UserID: textOrNil(p.ID), Action: action,
 		TargetType: "command", TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
@@ -223,7 +224,7 @@ func (c *Commands) auditBy(tx CommandTx, p Principal, cmd Command, action string
 }
 
 // replay answers a repeat of an idempotency key (agent protocol E.8, cases 1 to 6).
-func (c *Commands) replay(tx CommandTx, d *draft, stored Command, payload []byte, target CommandAgent) (Issued, error) {
+func (c *Commands) replay(tx *store.Tx, d *draft, stored Command, payload []byte, target CommandAgent) (Issued, error) {
 	same, err := d.matches(stored, payload, target)
 	if err != nil {
 		return Issued{}, err
@@ -242,7 +243,7 @@ func (c *Commands) replay(tx CommandTx, d *draft, stored Command, payload []byte
 		}
 		next.AgentNo, next.AgentID = target.No, target.ID
 		reason := "the request was repeated under its idempotency key"
-		if err := tx.FinishDeliveries(stored.No, tx.Now(), DeliverySuperseded, &reason); err != nil {
+		if err := finishDeliveries(tx, stored.No, tx.Now(), DeliverySuperseded, &reason); err != nil {
 			return Issued{}, err
 		}
 		if err := c.put(tx, stored, next, EventReverted, &reason); err != nil {

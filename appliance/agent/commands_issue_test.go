@@ -70,7 +70,7 @@ func TestRefusedIssuesLeaveNothing(t *testing.T) {
 	archived := r.addProject("archived")
 	inArchived := r.addAgent(archived, "a", agent.Online)
 	r.setup(func(tx *store.Tx) error {
-		if _, err := tx.RevokeAgent(revoked.No); err != nil {
+		if _, err := agent.RevokeAgent(tx, revoked.No); err != nil {
 			return err
 		}
 		_, err := tx.Exec(`UPDATE projects SET is_active = 0 WHERE project_no = ?`, archived.No)

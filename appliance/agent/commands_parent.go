@@ -5,16 +5,17 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // InsertParent stores the parent of a bulk retry: a bulk_retry command without an agent, which is handed to nobody and whose
 // deadline the sweep leaves alone. It is audited as any command is, and the dropped filter keys with it.
-func (c *Commands) InsertParent(tx CommandTx, p Principal, cmd Command, rejectedKeys []string) (Command, error) {
+func (c *Commands) InsertParent(tx *store.Tx, p Principal, cmd Command, rejectedKeys []string) (Command, error) {
 	spec, _ := LookupAction("bulk_retry")
 	cmd.Action, cmd.TargetType, cmd.Status, cmd.AgentNo = spec.Name, spec.TargetType, Pending, 0
 	cmd.IssuedBy, cmd.SourceIP, cmd.IssuedAt = textOrNil(cutRunes(p.ID, 64)), textOrNil(p.SourceIP), tx.Now()
 	var err error
-	if cmd.No, err = tx.InsertCommand(cmd); err != nil {
+	if cmd.No, err = InsertCommand(tx, cmd); err != nil {
 		return cmd, err
 	}
 	if err := c.auditIssue(tx, p, &draft{rejectedKeys: rejectedKeys}, cmd); err != nil {
@@ -28,7 +29,7 @@ func (c *Commands) InsertParent(tx CommandTx, p Principal, cmd Command, rejected
 }
 
 // PutParent stores a transition of a parent with its timeline row, and audits its end.
-func (c *Commands) PutParent(tx CommandTx, before, after Command, event string, detail *string) error {
+func (c *Commands) PutParent(tx *store.Tx, before, after Command, event string, detail *string) error {
 	if after.Status == Completed || after.Status == Failed {
 		return c.finish(tx, before, after, DeliverySuccess, detail)
 	}
@@ -36,19 +37,19 @@ func (c *Commands) PutParent(tx CommandTx, before, after Command, event string, 
 }
 
 // SetResult replaces the result of a command that has ended, and nothing else.
-func (c *Commands) SetResult(tx CommandTx, cmd Command, result []byte) error {
+func (c *Commands) SetResult(tx *store.Tx, cmd Command, result []byte) error {
 	if bytes.Equal(cmd.Result, result) {
 		return nil
 	}
 	after := cmd
 	after.Result = result
-	_, err := tx.UpdateCommand(cmd, after)
+	_, err := UpdateCommand(tx, cmd, after)
 	return err
 }
 
 // CancelIn gives up a command inside the caller's transaction; one that has ended stays as it is.
-func (c *Commands) CancelIn(tx CommandTx, no int64, detail string) error {
-	before, err := tx.CommandByNo(no)
+func (c *Commands) CancelIn(tx *store.Tx, no int64, detail string) error {
+	before, err := CommandByNo(tx, no)
 	if err != nil {
 		return err
 	}
@@ -56,14 +57,14 @@ func (c *Commands) CancelIn(tx CommandTx, no int64, detail string) error {
 	if err != nil {
 		return nil // it has ended
 	}
-	if err := tx.FinishDeliveries(no, tx.Now(), DeliverySuperseded, &detail); err != nil {
+	if err := finishDeliveries(tx, no, tx.Now(), DeliverySuperseded, &detail); err != nil {
 		return err
 	}
 	return c.put(tx, before, next, EventCancelled, &detail)
 }
 
 // AuditRefusal records that a request for commands was refused, with what the entry tells beside.
-func (c *Commands) AuditRefusal(tx CommandTx, p Principal, projectNo int64, action, targetType string, metadata []byte) error {
+func (c *Commands) AuditRefusal(tx *store.Tx, p Principal, projectNo int64, action, targetType string, metadata []byte) error {
 	if metadata == nil {
 		metadata = []byte("{}")
 	}

@@ -7,12 +7,13 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Get returns a command of the project; NotFound when there is none.
 func (c *Commands) Get(ctx context.Context, projectNo int64, id uuid.UUID) (cmd Command, err error) {
-	err = c.st.View(ctx, func(tx CommandReadTx) error {
-		cmd, err = tx.CommandByID(projectNo, id)
+	err = c.st.View(ctx, func(tx store.Reader) error {
+		cmd, err = CommandByID(tx, projectNo, id)
 		return notFoundAs(err, "command not found")
 	})
 	return cmd, err
@@ -23,8 +24,8 @@ func (c *Commands) List(ctx context.Context, projectNo int64, f CommandFilter, p
 	if f.Status != "" && !f.Status.Valid() {
 		return nil, fault.Field("status", "must be pending, dispatched, completed, failed, timeout or cancelled")
 	}
-	err = c.st.View(ctx, func(tx CommandReadTx) error {
-		cmds, err = tx.CommandList(projectNo, f, page)
+	err = c.st.View(ctx, func(tx store.Reader) error {
+		cmds, err = commandList(tx, projectNo, f, page)
 		return err
 	})
 	return cmds, err
@@ -37,8 +38,8 @@ func (c *Commands) Resolve(ctx context.Context, projectNo int64, prefix string) 
 	if !ok {
 		return nil, nil
 	}
-	err = c.st.View(ctx, func(tx CommandReadTx) error {
-		ids, err = tx.CommandsWithPrefix(projectNo, from, to, maxResolved)
+	err = c.st.View(ctx, func(tx store.Reader) error {
+		ids, err = commandsWithPrefix(tx, projectNo, from, to, maxResolved)
 		return err
 	})
 	return ids, err
@@ -46,8 +47,8 @@ func (c *Commands) Resolve(ctx context.Context, projectNo int64, prefix string) 
 
 // Deliveries returns the delivery ledger of a command, oldest first.
 func (c *Commands) Deliveries(ctx context.Context, projectNo int64, id uuid.UUID) (ds []Delivery, err error) {
-	err = c.withCommand(ctx, projectNo, id, func(tx CommandReadTx, cmd Command) error {
-		ds, err = tx.CommandDeliveries(cmd.No)
+	err = c.withCommand(ctx, projectNo, id, func(tx store.Reader, cmd Command) error {
+		ds, err = CommandDeliveries(tx, cmd.No)
 		return err
 	})
 	return ds, err
@@ -58,16 +59,16 @@ const maxTimeline = 1000
 
 // Timeline returns the changes of a command, oldest first.
 func (c *Commands) Timeline(ctx context.Context, projectNo int64, id uuid.UUID) (ts []Transition, err error) {
-	err = c.withCommand(ctx, projectNo, id, func(tx CommandReadTx, cmd Command) error {
-		ts, err = tx.CommandTransitions(cmd.No, maxTimeline)
+	err = c.withCommand(ctx, projectNo, id, func(tx store.Reader, cmd Command) error {
+		ts, err = commandTransitions(tx, cmd.No, maxTimeline)
 		return err
 	})
 	return ts, err
 }
 
-func (c *Commands) withCommand(ctx context.Context, projectNo int64, id uuid.UUID, fn func(CommandReadTx, Command) error) error {
-	return c.st.View(ctx, func(tx CommandReadTx) error {
-		cmd, err := tx.CommandByID(projectNo, id)
+func (c *Commands) withCommand(ctx context.Context, projectNo int64, id uuid.UUID, fn func(store.Reader, Command) error) error {
+	return c.st.View(ctx, func(tx store.Reader) error {
+		cmd, err := CommandByID(tx, projectNo, id)
 		if err != nil {
 			return notFoundAs(err, "command not found")
 		}
@@ -78,8 +79,8 @@ func (c *Commands) withCommand(ctx context.Context, projectNo int64, id uuid.UUI
 // Cancel gives up a command that has not ended (audited). What the agent does with it already goes on; its result will
 // count as late. Conflict with the status when it has ended; NotFound when there is none.
 func (c *Commands) Cancel(ctx context.Context, p Principal, projectNo int64, id uuid.UUID) (cmd Command, err error) {
-	err = c.st.Update(ctx, "cancel command", func(tx CommandTx) error {
-		before, err := tx.CommandByID(projectNo, id)
+	err = c.st.Update(ctx, "cancel command", func(tx *store.Tx) error {
+		before, err := CommandByID(tx, projectNo, id)
 		if err != nil {
 			return notFoundAs(err, "command not found")
 		}
@@ -87,7 +88,7 @@ func (c *Commands) Cancel(ctx context.Context, p Principal, projectNo int64, id 
 			return err
 		}
 		reason := "the command was cancelled"
-		if err := tx.FinishDeliveries(cmd.No, tx.Now(), DeliverySuperseded, &reason); err != nil {
+		if err := finishDeliveries(tx, cmd.No, tx.Now(), DeliverySuperseded, &reason); err != nil {
 			return err
 		}
 		by := "by " + shorten(p.Name)
@@ -122,8 +123,8 @@ const streamScan = 4096
 
 // Head returns the ends of the project's log of transitions. A stream that starts now starts after Head.
 func (c *Commands) Head(ctx context.Context, projectNo int64) (b StreamBounds, err error) {
-	err = c.st.View(ctx, func(tx CommandReadTx) error {
-		b, err = tx.CommandStreamBounds(projectNo)
+	err = c.st.View(ctx, func(tx store.Reader) error {
+		b, err = commandStreamBounds(tx, projectNo)
 		return err
 	})
 	return b, err
@@ -133,14 +134,14 @@ func (c *Commands) Head(ctx context.Context, projectNo int64) (b StreamBounds, e
 // kept row and never a gap. Watch ProjectCommands before the first call and wait for it when More is false.
 func (c *Commands) StreamSince(ctx context.Context, projectNo, after int64, f StreamFilter, limit int) (StreamPage, error) {
 	var page StreamPage
-	err := c.st.View(ctx, func(tx CommandReadTx) error {
-		b, err := tx.CommandStreamBounds(projectNo)
+	err := c.st.View(ctx, func(tx store.Reader) error {
+		b, err := commandStreamBounds(tx, projectNo)
 		if err != nil {
 			return err
 		}
 		page = startStream(after, b)
 		upTo := min(page.Next+streamScan, b.Head)
-		page.Items, err = tx.CommandStream(projectNo, page.Next, upTo, f, limit)
+		page.Items, err = commandStream(tx, projectNo, page.Next, upTo, f, limit)
 		if err != nil {
 			return err
 		}

@@ -37,14 +37,14 @@ type commandRig struct {
 
 // watchedStore counts write transactions and lets a test act just before one.
 type watchedStore struct {
-	agent.Store[agent.CommandTx, agent.CommandReadTx]
+	store.Lane
 	mu      sync.Mutex
 	updates int
 	views   int
 	before  func(op string)
 }
 
-func (s *watchedStore) Update(ctx context.Context, op string, fn func(agent.CommandTx) error) error {
+func (s *watchedStore) Update(ctx context.Context, op string, fn func(*store.Tx) error) error {
 	s.mu.Lock()
 	s.updates++
 	before := s.before
@@ -52,14 +52,14 @@ func (s *watchedStore) Update(ctx context.Context, op string, fn func(agent.Comm
 	if before != nil {
 		before(op)
 	}
-	return s.Store.Update(ctx, op, fn)
+	return s.Lane.Update(ctx, op, fn)
 }
 
-func (s *watchedStore) View(ctx context.Context, fn func(agent.CommandReadTx) error) error {
+func (s *watchedStore) View(ctx context.Context, fn func(store.Reader) error) error {
 	s.mu.Lock()
 	s.views++
 	s.mu.Unlock()
-	return s.Store.View(ctx, fn)
+	return s.Lane.View(ctx, fn)
 }
 
 func (s *watchedStore) writes() int {
@@ -126,7 +126,7 @@ func newCommandRig(t testing.TB, opts ...storetest.Option) *commandRig {
 
 // startService makes the service anew, with nothing but the database to go by.
 func (r *commandRig) startService() {
-	r.st = &watchedStore{Store: store.Bind[agent.CommandTx, agent.CommandReadTx](r.db)}
+	r.st = &watchedStore{Lane: r.db}
 	master := secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))
 	r.cmds = agent.NewCommands(r.st, r.presence, audit.New(audit.NewKeys(master)), r.hub, agent.CommandOptions{
 		Timeout: time.Minute, RedispatchWindow: time.Minute, RedispatchMinInterval: 10 * time.Second, Clock: r.clock, Observer: r.counts,
@@ -145,7 +145,7 @@ func (r *commandRig) setup(fn func(tx *store.Tx) error) {
 func (r *commandRig) addProject(slug string) agent.Project {
 	p := agent.Project{ID: uuid.New(), Slug: slug, Name: slug, Environment: "production", Timezone: "UTC", RetentionDays: 30, IsActive: true,
 		DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: r.clock.Now(), UpdatedAt: r.clock.Now()}
-	r.setup(func(tx *store.Tx) (err error) { p.No, err = tx.InsertProject(p); return err })
+	r.setup(func(tx *store.Tx) (err error) { p.No, err = agent.InsertProject(tx, p); return err })
 	return p
 }
 
@@ -155,7 +155,7 @@ func (r *commandRig) addAgent(p agent.Project, name string, state agent.State) a
 		State: agent.Unknown, Host: []byte("{}"), CreatedAt: r.clock.Now()}
 	hash := secret.TokenHash([]byte("x"), name+p.Slug)
 	r.setup(func(tx *store.Tx) (err error) {
-		if a.No, err = tx.InsertAgent(a, hash); err != nil {
+		if a.No, err = agent.InsertAgent(tx, a, hash); err != nil {
 			return err
 		}
 		return r.setState(tx, a.No, state)
@@ -210,7 +210,7 @@ func (r *commandRig) bulk(n int, ended bool) (first agent.Command) {
 			c := agent.Command{ID: uuid.New(), ProjectNo: r.project.No, AgentNo: r.agent.No, Action: "restart_worker", TargetType: "worker",
 				Payload: []byte(restartPayload), Status: agent.Pending, IssuedAt: tx.Now(), TimeoutAt: tx.Now().Add(time.Minute)}
 			var err error
-			if c.No, err = tx.InsertCommand(c); err != nil {
+			if c.No, err = agent.InsertCommand(tx, c); err != nil {
 				return err
 			}
 			if i == 0 {
@@ -219,11 +219,11 @@ func (r *commandRig) bulk(n int, ended bool) (first agent.Command) {
 			if !ended {
 				continue
 			}
-			if _, err := tx.InsertDelivery(agent.Delivery{CommandNo: c.No, Transport: agent.WebSocket, ClaimedAt: tx.Now(), Outcome: agent.DeliveryInFlight}); err != nil {
+			if _, err := agent.InsertDelivery(tx, agent.Delivery{CommandNo: c.No, Transport: agent.WebSocket, ClaimedAt: tx.Now(), Outcome: agent.DeliveryInFlight}); err != nil {
 				return err
 			}
 			for _, event := range []string{agent.EventIssued, agent.EventClaimed, agent.EventCompleted} {
-				if err := tx.InsertTransition(c.ProjectNo, agent.Transition{CommandNo: c.No, At: tx.Now(), Event: event, Status: agent.Completed}); err != nil {
+				if err := agent.InsertTransition(tx, c.ProjectNo, agent.Transition{CommandNo: c.No, At: tx.Now(), Event: event, Status: agent.Completed}); err != nil {
 					return err
 				}
 			}
@@ -231,7 +231,7 @@ func (r *commandRig) bulk(n int, ended bool) (first agent.Command) {
 			if err != nil {
 				return err
 			}
-			if _, err := tx.UpdateCommand(c, done); err != nil {
+			if _, err := agent.UpdateCommand(tx, c, done); err != nil {
 				return err
 			}
 		}
@@ -265,7 +265,7 @@ func (r *commandRig) claimOne(p agent.Peer) agent.Claimed {
 
 // applyFrame applies an ack ("") or a result as the Router would.
 func (r *commandRig) applyFrame(p agent.Peer, id, result string) error {
-	return r.st.Update(context.Background(), "apply", func(tx agent.CommandTx) error {
+	return r.st.Update(context.Background(), "apply", func(tx *store.Tx) error {
 		if result == "" {
 			return r.cmds.ApplyAck(tx, p, id, rawjson.Value{})
 		}
@@ -325,8 +325,8 @@ func (r *commandRig) events(c agent.Command) (out []string) {
 // audits lists the actions of the audit log.
 func (r *commandRig) audits() (out []string) {
 	r.t.Helper()
-	err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
-		rows, err := tx.AuditRows(0, 1000)
+	err := r.db.View(context.Background(), func(tx store.Reader) error {
+		rows, err := audit.AuditRows(tx, 0, 1000)
 		for _, row := range rows {
 			out = append(out, row.Action)
 		}
@@ -341,7 +341,7 @@ func (r *commandRig) audits() (out []string) {
 // rows counts the rows of a table.
 func (r *commandRig) rows(table string) (n int) {
 	r.t.Helper()
-	err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
+	err := r.db.View(context.Background(), func(tx store.Reader) error {
 		return tx.QueryRow(`SELECT count(*) FROM ` + table).Scan(&n)
 	})
 	if err != nil {

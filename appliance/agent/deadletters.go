@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // Bounds of a listing of dead letters (agent protocol E.10).
@@ -74,7 +75,7 @@ func (c *Commands) ListDeadLetters(ctx context.Context, p Principal, r DeadLette
 	watch := c.hub.Watch(ProjectCommands(r.ProjectNo))
 	defer watch.Stop()
 	var cmd Command
-	if err := c.st.Update(ctx, "list dead letters", func(tx CommandTx) error {
+	if err := c.st.Update(ctx, "list dead letters", func(tx *store.Tx) error {
 		issued, err := c.IssueIn(tx, p, req)
 		if err != nil {
 			return err
@@ -137,7 +138,7 @@ func noCandidate(engine string, list []Standing) error {
 		With("engine", engine).With("candidates", candidates)
 }
 
-func (c *Commands) auditDeadLetters(tx CommandTx, p Principal, r DeadLetterRequest, cmd Command) error {
+func (c *Commands) auditDeadLetters(tx *store.Tx, p Principal, r DeadLetterRequest, cmd Command) error {
 	meta := appendAgentID([]byte(`{"agent_id":`), cmd)
 	meta = append(append(append(meta, `,"command_id":"`...), cmd.ID.String()...), '"')
 	meta = rawjson.AppendString(append(meta, `,"engine":`...), r.Engine)

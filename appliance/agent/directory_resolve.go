@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/google/uuid"
+
+	"signalbox/store"
 )
 
 const (
@@ -51,11 +53,11 @@ func IDRange(prefix string) (low, high uuid.UUID, ok bool) {
 func (d *Directory) ResolveAgents(ctx context.Context, projectNo int64, text string) ([]uuid.UUID, error) {
 	var out []uuid.UUID
 	low, high, isPrefix := IDRange(text)
-	err := d.st.View(ctx, func(tx DirectoryReadTx) (err error) {
-		if out, err = tx.AgentIDsNamed(projectNo, text); err != nil || len(out) > 0 || !isPrefix {
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
+		if out, err = agentIDsNamed(tx, projectNo, text); err != nil || len(out) > 0 || !isPrefix {
 			return err
 		}
-		out, err = tx.AgentIDsBetween(projectNo, low, high, maxResolved)
+		out, err = agentIDsBetween(tx, projectNo, low, high, maxResolved)
 		return err
 	})
 	return out, err
@@ -68,8 +70,8 @@ func (d *Directory) ResolveAPIKeys(ctx context.Context, who Principal, prefix st
 		return nil, nil
 	}
 	var out []uuid.UUID
-	err := d.st.View(ctx, func(tx DirectoryReadTx) (err error) {
-		out, err = tx.APIKeyIDsBetween(low, high, who.ProjectID, maxResolved)
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
+		out, err = apiKeyIDsBetween(tx, low, high, who.ProjectID, maxResolved)
 		return err
 	})
 	return out, err

@@ -57,7 +57,7 @@ func newDirBench(t *testing.T) *dirBench {
 // use puts a Directory with other settings on the database, as a restart would.
 func (b *dirBench) use(s agent.SecretSet, pruneDays int) {
 	b.log = audit.New(s.AuditKeys())
-	b.Directory = agent.NewDirectory(store.Bind[agent.DirectoryTx, agent.DirectoryReadTx](b.db), s, b.log, b.hub,
+	b.Directory = agent.NewDirectory(b.db, s, b.log, b.hub,
 		agent.DirectoryOptions{StalePruneDays: pruneDays, Trouble: func(op string, err error) { b.t.Errorf("%s: %v", op, err) }})
 }
 
@@ -93,7 +93,7 @@ func (b *dirBench) online(p agent.Peer, h agent.Hello) time.Time {
 // audits returns the actions recorded, oldest first, and checks the chain.
 func (b *dirBench) audits() []string {
 	b.t.Helper()
-	st := store.Bind[audit.PruneTx, audit.ReadTx](b.db)
+	st := b.db
 	rows, err := b.log.List(b.t.Context(), st, audit.Filter{}, 0, 5000)
 	if err != nil {
 		b.t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // effect is what an agent's "success" is worth. To the published agents it means that no exception was raised, so they also
@@ -26,7 +27,7 @@ func noEffect(format string, args ...any) effect {
 }
 
 // judgeEffect holds a successful result against itself and against what is known of the task or the worker.
-func judgeEffect(tx CommandTx, cmd Command, result rawjson.Value) (effect, error) {
+func judgeEffect(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error) {
 	switch {
 	case isTrue(result.Get("noop")) && cmd.TargetType == "task":
 		reason, _ := result.Get("reason").Str()
@@ -45,7 +46,7 @@ func judgeEffect(tx CommandTx, cmd Command, result rawjson.Value) (effect, error
 		if err != nil || seen.missing == "" {
 			return seen, err
 		}
-		if starting, err := tx.CommandWorkerMayBeStarting(cmd.ProjectNo, tx.Now().Add(-firstReportWithin)); err != nil || starting {
+		if starting, err := commandWorkerMayBeStarting(tx, cmd.ProjectNo, tx.Now().Add(-firstReportWithin)); err != nil || starting {
 			return effect{}, err
 		}
 		return seen, nil
@@ -79,7 +80,7 @@ func judgeBulkRetry(result rawjson.Value) effect {
 	return noEffect("no task was retried: the agent found none of them")
 }
 
-func judgeCancel(tx CommandTx, cmd Command, result rawjson.Value) (effect, error) {
+func judgeCancel(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error) {
 	terminates, soft := isTrue(result.Get("terminated")), result.Get("soft")
 	// RQ's agent answers soft: false when it has only marked the job, which does not stop one that runs.
 	waitingOnly := isTrue(result.Get("pending_only")) || soft.Exists() && !isTrue(soft)
@@ -87,7 +88,7 @@ func judgeCancel(tx CommandTx, cmd Command, result rawjson.Value) (effect, error
 		return effect{}, nil
 	}
 	engine, taskID, _ := strings.Cut(*cmd.TargetID, ":")
-	task, err := tx.GetTask(cmd.ProjectNo, engine, taskID)
+	task, err := getTask(tx, cmd.ProjectNo, engine, taskID)
 	if fault.Is(err, fault.NotFound) {
 		return effect{}, nil // most engines tell of a task only once a worker has fetched it
 	}
@@ -104,7 +105,7 @@ func judgeCancel(tx CommandTx, cmd Command, result rawjson.Value) (effect, error
 	case task.WorkerName == nil:
 		return effect{}, nil
 	}
-	worker, _, err := tx.CommandWorker(cmd.ProjectNo, *task.WorkerName)
+	worker, _, err := commandWorker(tx, cmd.ProjectNo, *task.WorkerName)
 	if err != nil || worker.Report == nil {
 		return effect{}, err
 	}
@@ -131,32 +132,32 @@ func latestRunState(t *Task) string {
 }
 
 // noteChurn records that a command has ended a process of the worker, so that this is not taken for proof of a restart.
-func noteChurn(tx CommandTx, projectNo int64, worker string, report *WorkerReport) error {
+func noteChurn(tx *store.Tx, projectNo int64, worker string, report *WorkerReport) error {
 	report.Churns = true
-	return tx.CommandSetWorkerReport(projectNo, worker, report)
+	return commandSetWorkerReport(tx, projectNo, worker, report)
 }
 
 // judgeBroadcast comes after the broadcast and not before it, so that an outdated report never keeps a command from a worker.
-func judgeBroadcast(tx CommandTx, cmd Command, result rawjson.Value) (effect, error) {
+func judgeBroadcast(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error) {
 	// An agent that has just come back may answer before its first heartbeat tells of the worker as it is now.
-	if a, err := tx.CommandAgentByNo(cmd.AgentNo); err != nil || a.LastConnectAt != nil && a.LastConnectAt.After(cmd.IssuedAt) {
+	if a, err := commandAgentByNo(tx, cmd.AgentNo); err != nil || a.LastConnectAt != nil && a.LastConnectAt.After(cmd.IssuedAt) {
 		return effect{}, err
 	}
 	name, named := result.Get("worker").Str()
 	task, _ := result.Get("task_name").Str()
 	if !named {
-		lacking, err := tx.CommandWorkersLack(cmd.ProjectNo, task)
+		lacking, err := commandWorkersLack(tx, cmd.ProjectNo, task)
 		if lacking && cmd.Action == "rate_limit" {
 			return noEffect("it was broadcast, but no worker that is known here has a task %s", task), err
 		}
 		return effect{}, err
 	}
-	worker, found, err := tx.CommandWorker(cmd.ProjectNo, name)
+	worker, found, err := commandWorker(tx, cmd.ProjectNo, name)
 	if err != nil {
 		return effect{}, err
 	}
 	if !found || worker.Report != nil && !worker.Online {
-		others, err := tx.CommandReportingWorkers(cmd.ProjectNo, 10)
+		others, err := commandReportingWorkers(tx, cmd.ProjectNo, 10)
 		if len(others) == 0 {
 			return effect{}, err // while no worker reports, the silence of this one says nothing
 		}

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 const (
@@ -26,12 +27,12 @@ func (c Command) awaitsEffect() bool { return c.Status == Dispatched && c.Result
 
 // awaitRestart keeps a restart open. Celery's agent reports success whether or not the worker allows restarts, and does not
 // tell the setting: only new process ids show that one took place.
-func (c *Commands) awaitRestart(tx CommandTx, cmd Command, result rawjson.Value, processes []int64) error {
+func (c *Commands) awaitRestart(tx *store.Tx, cmd Command, result rawjson.Value, processes []int64) error {
 	before, _ := json.Marshal(processes) // numbers cannot fail
 	next, _ := cmd.Ack(tx.Now())
 	next.Result = rawjson.AppendCanonicalObject(nil, result, "", []rawjson.Member{{Key: "processes_before", Value: before}})
 	next.Timeout, next.TimeoutAt = RestartPatience, tx.Now().Add(RestartPatience)
-	if err := tx.FinishDeliveries(cmd.No, tx.Now(), DeliverySuccess, nil); err != nil {
+	if err := finishDeliveries(tx, cmd.No, tx.Now(), DeliverySuccess, nil); err != nil {
 		return err
 	}
 	tx.Hint(func() {
@@ -42,13 +43,13 @@ func (c *Commands) awaitRestart(tx CommandTx, cmd Command, result rawjson.Value,
 	return c.put(tx, cmd, next, EventAcked, &detail)
 }
 
-func (c *Commands) settleRestarts(tx CommandTx, projectNo int64, worker string, last, report *WorkerReport) error {
-	waiting, err := tx.CommandsAwaitingRestart(projectNo, worker)
+func (c *Commands) settleRestarts(tx *store.Tx, projectNo int64, worker string, last, report *WorkerReport) error {
+	waiting, err := commandsAwaitingRestart(tx, projectNo, worker)
 	if err != nil {
 		return err
 	}
 	for _, no := range waiting {
-		cmd, err := tx.CommandByNo(no)
+		cmd, err := CommandByNo(tx, no)
 		if err != nil {
 			return err
 		}
@@ -61,7 +62,7 @@ func (c *Commands) settleRestarts(tx CommandTx, projectNo int64, worker string, 
 
 // settleRestart ends a restart if the report decides it. One replaced process is proof: Celery replaces the others as each
 // finishes its next task.
-func (c *Commands) settleRestart(tx CommandTx, cmd Command, last, report *WorkerReport) error {
+func (c *Commands) settleRestart(tx *store.Tx, cmd Command, last, report *WorkerReport) error {
 	doc, err := rawjson.Parse(cmd.Result)
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "stored result of command %s is not JSON", cmd.ID)

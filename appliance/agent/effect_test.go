@@ -15,7 +15,7 @@ import (
 func (r *commandRig) workerReports(name string, report agent.WorkerReport) {
 	r.t.Helper()
 	r.setup(func(tx *store.Tx) error {
-		if err := tx.SetWorkerDetails(r.project.No, uuid.New(), &agent.WorkerDetails{Engine: "celery", Name: name}); err != nil {
+		if err := agent.SetWorkerDetails(tx, r.project.No, uuid.New(), &agent.WorkerDetails{Engine: "celery", Name: name}); err != nil {
 			return err
 		}
 		return r.cmds.ApplyWorkerReport(tx, r.project.No, name, &report)
@@ -48,7 +48,7 @@ func TestSuccessWithoutEffectFails(t *testing.T) {
 	wantEnd(t, r.succeeds("restart_worker", `{"worker_name":"w"}`, `{"worker":"w"}`), agent.Completed, "worker_pool_restarts")
 	tasks := []string{"mail"}
 	r.workerReports("gone", agent.WorkerReport{Tasks: tasks})
-	r.setup(func(tx *store.Tx) error { _, err := tx.SilenceWorkers(tx.Now().Add(time.Second), 1); return err })
+	r.setup(func(tx *store.Tx) error { _, err := agent.SilenceWorkers(tx, tx.Now().Add(time.Second), 1); return err })
 	r.workerReports("w", agent.WorkerReport{Pool: "prefork", Tasks: tasks})
 	r.workerReports("solo", agent.WorkerReport{Pool: "solo", Tasks: tasks})
 	r.workerReports("auto", agent.WorkerReport{Pool: "prefork", Autoscales: true, Tasks: tasks})
@@ -174,7 +174,7 @@ func TestWorkerThatHasJustStartedIsNotCalledUnknown(t *testing.T) {
 	r.workerReports("old", agent.WorkerReport{PID: 1, Tasks: []string{"mail"}})
 	hello := func(pid int) {
 		r.setup(func(tx *store.Tx) error {
-			return tx.SetSlotOnline(r.agent.No, uuid.New(), agent.Hello{WorkerID: uuid.NewString(), WorkerPID: &pid})
+			return agent.SetSlotOnline(tx, r.agent.No, uuid.New(), agent.Hello{WorkerID: uuid.NewString(), WorkerPID: &pid})
 		})
 	}
 	want := func(status agent.Status) {

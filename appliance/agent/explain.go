@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // What an open command can wait for.
@@ -54,18 +55,18 @@ type Explanation struct {
 // Explain tells where a command of the project stands. NotFound when there is none.
 func (c *Commands) Explain(ctx context.Context, projectNo int64, id uuid.UUID) (Explanation, error) {
 	in := explainInput{window: c.opts.RedispatchWindow, minInterval: c.opts.RedispatchMinInterval}
-	err := c.withCommand(ctx, projectNo, id, func(tx CommandReadTx, cmd Command) (err error) {
+	err := c.withCommand(ctx, projectNo, id, func(tx store.Reader, cmd Command) (err error) {
 		in.now, in.cmd = tx.Now(), cmd
-		if in.deliveries, err = tx.CommandDeliveries(cmd.No); err != nil {
+		if in.deliveries, err = CommandDeliveries(tx, cmd.No); err != nil {
 			return err
 		}
-		if in.timeline, err = tx.CommandTransitions(cmd.No, maxTimeline); err != nil {
+		if in.timeline, err = commandTransitions(tx, cmd.No, maxTimeline); err != nil {
 			return err
 		}
-		if in.bulk, err = tx.CommandBulk(cmd.No); err != nil {
+		if in.bulk, err = commandBulk(tx, cmd.No); err != nil {
 			return err
 		}
-		in.agent, err = tx.CommandAgentByNo(cmd.AgentNo)
+		in.agent, err = commandAgentByNo(tx, cmd.AgentNo)
 		if fault.Is(err, fault.NotFound) { // a command without an agent
 			err = nil
 		}

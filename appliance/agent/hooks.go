@@ -4,22 +4,24 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/store"
 )
 
 // CommandHook is told what becomes of commands, inside the transaction that stores it: what it writes through tx is
 // durable together with the change or not at all. An error rolls the change back, so it returns none but the store's.
 type CommandHook interface {
 	// CommandEnded follows a command that became completed, failed, timeout or cancelled.
-	CommandEnded(tx CommandTx, cmd Command) error
+	CommandEnded(tx *store.Tx, cmd Command) error
 	// CommandAnswered follows a result of the command's agent, also a late one of a command that had ended: cmd is the
 	// command as it was before. errText is nil when the agent gave none.
-	CommandAnswered(tx CommandTx, cmd Command, success bool, errText *string) error
+	CommandAnswered(tx *store.Tx, cmd Command, success bool, errText *string) error
 }
 
 // AddHook registers a hook. It is called before the first command is issued, never concurrently with one.
 func (c *Commands) AddHook(h CommandHook) { c.hooks = append(c.hooks, h) }
 
-func (c *Commands) ended(tx CommandTx, cmd Command) error {
+func (c *Commands) ended(tx *store.Tx, cmd Command) error {
 	for _, h := range c.hooks {
 		if err := h.CommandEnded(tx, cmd); err != nil {
 			return err
@@ -28,7 +30,7 @@ func (c *Commands) ended(tx CommandTx, cmd Command) error {
 	return nil
 }
 
-func (c *Commands) answered(tx CommandTx, cmd Command, success bool, errText *string) error {
+func (c *Commands) answered(tx *store.Tx, cmd Command, success bool, errText *string) error {
 	for _, h := range c.hooks {
 		if err := h.CommandAnswered(tx, cmd, success, errText); err != nil {
 			return err
@@ -57,4 +59,4 @@ type FailedTask struct {
 // FailureHook is told of the new failures of tasks, inside the transaction that stores their events and at its end: never of
 // a replay, and once for each event. They are of one project, at least one, in the order of their events. It returns none but
 // the store's errors.
-type FailureHook func(tx RouterTx, failed []FailedTask) error
+type FailureHook func(tx *store.Tx, failed []FailedTask) error

@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/store"
 )
 
 // ingest applies the jobs of one group inside its transaction. Task rows are read and written once per transaction,
 // however many of their events it holds; so are worker and queue rows.
 type ingest struct {
 	r       *Router
-	tx      RouterTx
+	tx      *store.Tx
 	g       *group
 	now     time.Time
 	tasks   map[taskKey]*taskRow
@@ -39,7 +41,7 @@ type endedTask struct {
 	runtime    time.Duration
 }
 
-func newIngest(r *Router, tx RouterTx, g *group) *ingest {
+func newIngest(r *Router, tx *store.Tx, g *group) *ingest {
 	return &ingest{r: r, tx: tx, g: g, now: tx.Now(), tasks: map[taskKey]*taskRow{}, counts: map[countKey]int{}}
 }
 
@@ -118,7 +120,7 @@ func (w *ingest) events(j *job) error {
 func (w *ingest) event(ev *ingestEvent) (added bool, err error) {
 	var row *taskRow
 	if ev.TaskID == "" {
-		added, err = w.tx.InsertEvent(&ev.NewEvent)
+		added, err = InsertEvent(w.tx, &ev.NewEvent)
 	} else {
 		row, added, err = w.eventOfTask(ev)
 	}
@@ -254,13 +256,13 @@ func (w *ingest) flush() error {
 		if w.r.notes.fresh(n) {
 			continue
 		}
-		if err := w.tx.TouchWorker(project, uuid.New(), t); err != nil {
+		if err := touchWorker(w.tx, project, uuid.New(), t); err != nil {
 			return err
 		}
 		w.touched = append(w.touched, n)
 	}
 	for key, n := range w.tallies {
-		if err := w.tx.CountWorkerTasks(project, key.engine, key.name, n); err != nil {
+		if err := countWorkerTasks(w.tx, project, key.engine, key.name, n); err != nil {
 			return err
 		}
 	}
@@ -269,7 +271,7 @@ func (w *ingest) flush() error {
 		if w.r.notes.fresh(n) {
 			continue
 		}
-		if err := w.tx.TouchQueue(project, uuid.New(), key.engine, key.name, "", nil); err != nil {
+		if err := touchQueue(w.tx, project, uuid.New(), key.engine, key.name, "", nil); err != nil {
 			return err
 		}
 		w.touched = append(w.touched, n)
@@ -285,17 +287,17 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 	project := w.g.peer.ProjectNo
 	for i := range h.Depths {
 		d := &h.Depths[i]
-		if err := w.tx.TouchQueue(project, uuid.New(), d.Engine, d.Queue, h.Brokers[d.Engine], &d.Depth); err != nil {
+		if err := touchQueue(w.tx, project, uuid.New(), d.Engine, d.Queue, h.Brokers[d.Engine], &d.Depth); err != nil {
 			return err
 		}
 	}
 	for q := range h.consumedQueues() {
-		if err := w.tx.TouchQueue(project, uuid.New(), q.engine, q.name, h.Brokers[q.engine], nil); err != nil {
+		if err := touchQueue(w.tx, project, uuid.New(), q.engine, q.name, h.Brokers[q.engine], nil); err != nil {
 			return err
 		}
 	}
 	for i := range h.Workers {
-		if err := w.tx.SetWorkerDetails(project, uuid.New(), &h.Workers[i]); err != nil {
+		if err := setWorkerDetails(w.tx, project, uuid.New(), &h.Workers[i]); err != nil {
 			return err
 		}
 		if d := &h.Workers[i]; d.Report != nil {
@@ -305,7 +307,7 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 		}
 	}
 	if h.Loss != nil {
-		return w.tx.SetTelemetryLoss(w.g.peer.AgentNo, h.Loss)
+		return setTelemetryLoss(w.tx, w.g.peer.AgentNo, h.Loss)
 	}
 	return nil
 }
@@ -313,7 +315,7 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 // status appends to the history of an agent.
 func (w *ingest) status(j *job) error {
 	if j.loss != nil {
-		if err := w.tx.SetTelemetryLoss(w.g.peer.AgentNo, j.loss); err != nil {
+		if err := setTelemetryLoss(w.tx, w.g.peer.AgentNo, j.loss); err != nil {
 			return err
 		}
 	}
@@ -321,7 +323,7 @@ func (w *ingest) status(j *job) error {
 	if captured.IsZero() {
 		captured = w.now
 	}
-	return w.tx.AddAgentStatus(AgentStatusSample{AgentNo: w.g.peer.AgentNo, CapturedAt: captured, ReceivedAt: w.now,
+	return addAgentStatus(w.tx, AgentStatusSample{AgentNo: w.g.peer.AgentNo, CapturedAt: captured, ReceivedAt: w.now,
 		Payload: j.status})
 }
 
@@ -332,7 +334,7 @@ func (w *ingest) seen() error {
 	ago := w.now.Sub(st.LastSeenAt)
 	stale := ago >= seenEvery || ago < 0 // the clock was set back
 	if !st.Online || stale {
-		if err := w.tx.PeerSeen(p.AgentNo); err != nil {
+		if err := peerSeen(w.tx, p.AgentNo); err != nil {
 			return err
 		}
 		if !st.Online {
@@ -343,7 +345,7 @@ func (w *ingest) seen() error {
 	if st.Online && w.r.notes.fresh(n) {
 		return nil
 	}
-	if err := w.tx.PeerWorkerSeen(p.AgentNo, p.Worker); err != nil {
+	if err := peerWorkerSeen(w.tx, p.AgentNo, p.Worker); err != nil {
 		return err
 	}
 	w.touched = append(w.touched, n)

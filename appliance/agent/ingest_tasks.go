@@ -83,7 +83,7 @@ func (w *ingest) eventOfTask(ev *ingestEvent) (row *taskRow, added bool, err err
 			return nil, false, err
 		}
 	}
-	if added, err = w.tx.InsertEvent(&ev.NewEvent); err != nil || !added {
+	if added, err = InsertEvent(w.tx, &ev.NewEvent); err != nil || !added {
 		return nil, false, err
 	}
 	if missing {
@@ -114,7 +114,7 @@ func (w *ingest) taskOf(ev *ingestEvent) (*taskRow, error) {
 		row.hint = &h
 	} else {
 		var err error
-		if h, err = w.tx.FindTask(ev.ProjectNo, ev.Engine, ev.TaskID); err != nil {
+		if h, err = findTask(w.tx, ev.ProjectNo, ev.Engine, ev.TaskID); err != nil {
 			return nil, err
 		}
 	}
@@ -133,7 +133,7 @@ func (w *ingest) begin(row *taskRow, e *TaskEvent) {
 func (w *ingest) freeTaskNo() (int64, error) {
 	if w.nextNo == 0 {
 		var err error
-		if w.nextNo, err = w.tx.NextTaskNo(); err != nil {
+		if w.nextNo, err = nextTaskNo(w.tx); err != nil {
 			return 0, err
 		}
 	}
@@ -176,7 +176,7 @@ func (w *ingest) flushTask(row *taskRow) error {
 		held := false
 		var err error
 		if row.set != 0 {
-			if held, err = w.tx.UpdateTask(&row.task, row.set, row.hint); err != nil {
+			if held, err = updateTask(w.tx, &row.task, row.set, row.hint); err != nil {
 				return err
 			}
 		}
@@ -188,19 +188,19 @@ func (w *ingest) flushTask(row *taskRow) error {
 		}
 	}
 	if row.isNew {
-		return w.tx.InsertTask(w.g.peer.ProjectNo, &row.task)
+		return insertTask(w.tx, w.g.peer.ProjectNo, &row.task)
 	}
 	if row.set == 0 {
 		return nil
 	}
-	_, err := w.tx.UpdateTask(&row.task, row.set, nil)
+	_, err := updateTask(w.tx, &row.task, row.set, nil)
 	return err
 }
 
 // startOver applies the events to the row as it is stored, after what was remembered of it proved wrong or could not be
 // checked by a write. A task that was deleted begins anew under its old number, which its events carry already.
 func (w *ingest) startOver(row *taskRow) error {
-	h, err := w.tx.FindTask(w.g.peer.ProjectNo, row.task.Engine, row.task.TaskID)
+	h, err := findTask(w.tx, w.g.peer.ProjectNo, row.task.Engine, row.task.TaskID)
 	if err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func (w *ingest) startOver(row *taskRow) error {
 	case h.No == 0:
 		w.begin(row, events[0])
 	case h.No != no:
-		if err := w.tx.RelinkEvents(no, h.No); err != nil {
+		if err := relinkEvents(w.tx, no, h.No); err != nil {
 			return err
 		}
 		fallthrough

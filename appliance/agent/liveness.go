@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 const (
@@ -31,8 +32,8 @@ func (d *Directory) MarkOnline(ctx context.Context, p Peer, h Hello) (connectedA
 	if err != nil {
 		return time.Time{}, err
 	}
-	err = d.st.Update(ctx, "agent hello", func(tx DirectoryTx) error {
-		live, err := tx.SetAgentOnline(p.AgentNo, h)
+	err = d.st.Update(ctx, "agent hello", func(tx *store.Tx) error {
+		live, err := setAgentOnline(tx, p.AgentNo, h)
 		if err != nil {
 			return err
 		}
@@ -44,7 +45,7 @@ func (d *Directory) MarkOnline(ctx context.Context, p Peer, h Hello) (connectedA
 		}
 		connectedAt = tx.Now()
 		tx.Hint(func() { d.hub.Wake(AgentsOnline(p.ProjectNo)) })
-		return tx.SetSlotOnline(p.AgentNo, slot, h)
+		return setSlotOnline(tx, p.AgentNo, slot, h)
 	})
 	return connectedAt, err
 }
@@ -53,20 +54,20 @@ func (d *Directory) MarkOnline(ctx context.Context, p Peer, h Hello) (connectedA
 // offline unless a newer connection has taken it, and the agent with it when this was its last slot and nothing
 // connected since.
 func (d *Directory) WorkerOffline(ctx context.Context, p Peer, lastSlot bool, connectedAt time.Time) error {
-	return d.st.Update(ctx, "worker offline", func(tx DirectoryTx) error {
-		if err := tx.SetSlotOffline(p.AgentNo, p.Worker, connectedAt); err != nil || !lastSlot {
+	return d.st.Update(ctx, "worker offline", func(tx *store.Tx) error {
+		if err := setSlotOffline(tx, p.AgentNo, p.Worker, connectedAt); err != nil || !lastSlot {
 			return err
 		}
 		tx.Hint(func() { d.hub.Wake(AgentsOffline{}) })
-		return tx.SetAgentOffline(p.AgentNo, connectedAt)
+		return setAgentOffline(tx, p.AgentNo, connectedAt)
 	})
 }
 
 // ResetWorkers marks every worker slot offline and returns how many were online: at start no session exists, whatever a
 // crash left behind. Agents keep their state; the liveness sweep knows when they were last heard.
 func (d *Directory) ResetWorkers(ctx context.Context) (n int, err error) {
-	err = d.st.Update(ctx, "reset workers", func(tx DirectoryTx) (err error) {
-		n, err = tx.SetAllSlotsOffline()
+	err = d.st.Update(ctx, "reset workers", func(tx *store.Tx) (err error) {
+		n, err = setAllSlotsOffline(tx)
 		return err
 	})
 	return n, err
@@ -75,8 +76,8 @@ func (d *Directory) ResetWorkers(ctx context.Context) (n int, err error) {
 // TouchLongPoll records that a verified frame came over long-poll (agent protocol F.5): the agent was heard now, and is
 // online whatever it was before. A revoked agent, or one of an archived project, stays as it is.
 func (d *Directory) TouchLongPoll(ctx context.Context, p Peer) error {
-	return d.st.Update(ctx, "touch agent", func(tx DirectoryTx) error {
-		promoted, err := tx.TouchAgent(p.AgentNo)
+	return d.st.Update(ctx, "touch agent", func(tx *store.Tx) error {
+		promoted, err := touchAgent(tx, p.AgentNo)
 		if promoted {
 			tx.Hint(func() { d.hub.Wake(AgentsOnline(p.ProjectNo)) })
 		}
@@ -92,16 +93,16 @@ func (d *Directory) StoreRuntimeFeatures(ctx context.Context, p Peer, features [
 	}
 	features = boundFeatures(features)
 	var same bool
-	err := d.st.View(ctx, func(tx DirectoryReadTx) error {
-		a, err := tx.AgentByID(p.ProjectNo, p.AgentID)
+	err := d.st.View(ctx, func(tx store.Reader) error {
+		a, err := AgentByID(tx, p.ProjectNo, p.AgentID)
 		same = a.RuntimeFeatures != nil && slices.Equal(a.RuntimeFeatures, features)
 		return err
 	})
 	if err != nil || same {
 		return err
 	}
-	return d.st.Update(ctx, "runtime features", func(tx DirectoryTx) error {
-		return tx.SetAgentFeatures(p.AgentNo, features)
+	return d.st.Update(ctx, "runtime features", func(tx *store.Tx) error {
+		return setAgentFeatures(tx, p.AgentNo, features)
 	})
 }
 
@@ -124,17 +125,17 @@ func boundFeatures(features []string) []string {
 func (d *Directory) SweepOffline(ctx context.Context) (n int, err error) {
 	for {
 		var silent int
-		err := d.st.View(ctx, func(tx DirectoryReadTx) (err error) {
-			silent, err = tx.SilentAgents(tx.Now().Add(-d.opts.OfflineTimeout), 1)
+		err := d.st.View(ctx, func(tx store.Reader) (err error) {
+			silent, err = silentAgents(tx, tx.Now().Add(-d.opts.OfflineTimeout), 1)
 			return err
 		})
 		if err != nil || silent == 0 {
 			return n, err
 		}
 		var batch int
-		err = d.st.Update(ctx, "sweep offline", func(tx DirectoryTx) (err error) {
+		err = d.st.Update(ctx, "sweep offline", func(tx *store.Tx) (err error) {
 			tx.Hint(func() { d.hub.Wake(AgentsOffline{}) })
-			batch, err = tx.SetSilentOffline(tx.Now().Add(-d.opts.OfflineTimeout), sweepBatch)
+			batch, err = setSilentOffline(tx, tx.Now().Add(-d.opts.OfflineTimeout), sweepBatch)
 			return err
 		})
 		if err != nil {
@@ -155,14 +156,14 @@ func (d *Directory) PruneStale(ctx context.Context) (n int, err error) {
 	age := time.Duration(d.opts.StalePruneDays) * 24 * time.Hour
 	for {
 		var batch []Agent
-		stale := func(tx DirectoryReadTx) (err error) {
-			batch, err = tx.StaleAgents(tx.Now().Add(-age), pruneBatch)
+		stale := func(tx store.Reader) (err error) {
+			batch, err = staleAgents(tx, tx.Now().Add(-age), pruneBatch)
 			return err
 		}
 		if err := d.st.View(ctx, stale); err != nil || len(batch) == 0 {
 			return n, err
 		}
-		err := d.st.Update(ctx, "prune agents", func(tx DirectoryTx) error {
+		err := d.st.Update(ctx, "prune agents", func(tx *store.Tx) error {
 			if err := stale(tx); err != nil {
 				return err
 			}
@@ -187,8 +188,8 @@ func (d *Directory) PruneStale(ctx context.Context) (n int, err error) {
 func (d *Directory) PruneWorkers(ctx context.Context) (n int, err error) {
 	for {
 		var batch int
-		err := d.st.Update(ctx, "prune worker slots", func(tx DirectoryTx) (err error) {
-			batch, err = tx.DeleteSlots(tx.Now().Add(-slotKeep), slotBatch)
+		err := d.st.Update(ctx, "prune worker slots", func(tx *store.Tx) (err error) {
+			batch, err = deleteSlots(tx, tx.Now().Add(-slotKeep), slotBatch)
 			return err
 		})
 		if err != nil {

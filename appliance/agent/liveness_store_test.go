@@ -144,11 +144,11 @@ func TestSweepTakesEveryBatch(t *testing.T) {
 		for i := range n {
 			a := agent.Agent{ID: uuid.New(), ProjectNo: b.shop.No, Name: fmt.Sprint(i), State: agent.Unknown, Host: []byte("{}"),
 				CreatedAt: tx.Now()}
-			no, err := tx.InsertAgent(a, fmt.Sprintf("%064d", i))
+			no, err := agent.InsertAgent(tx, a, fmt.Sprintf("%064d", i))
 			if err != nil {
 				return err
 			}
-			if _, err := tx.TouchAgent(no); err != nil {
+			if _, err := agent.TouchAgent(tx, no); err != nil {
 				return err
 			}
 		}

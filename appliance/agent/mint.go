@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/secret"
+	"signalbox/store"
 )
 
 // Minted is a new agent with its credentials, which exist only here: the database keeps a hash of the token and nothing
@@ -29,19 +30,19 @@ func (d *Directory) MintAgent(ctx context.Context, who Principal, slug, name str
 	}
 	m := Minted{Token: secret.NewToken()}
 	hash := secret.TokenHash(d.secrets.Current.Reveal(), m.Token.Reveal())
-	err = d.st.Update(ctx, "mint agent", func(tx DirectoryTx) error {
+	err = d.st.Update(ctx, "mint agent", func(tx *store.Tx) error {
 		p, err := projectBySlug(tx, slug, false)
 		if err != nil {
 			return err
 		}
-		if taken, err := tx.AgentNameTaken(p.No, name); err != nil {
+		if taken, err := agentNameTaken(tx, p.No, name); err != nil {
 			return err
 		} else if taken {
 			return fault.New(fault.Conflict, "name: a live agent of this project has it").With("name", name)
 		}
 		m.Agent = mintedAgent(p, id, name)
 		m.Agent.CreatedAt = tx.Now()
-		if m.Agent.No, err = tx.InsertAgent(m.Agent, hash); err != nil {
+		if m.Agent.No, err = InsertAgent(tx, m.Agent, hash); err != nil {
 			return err
 		}
 		return d.record(tx, who, "agent.token.minted", p.No, "agent", id.String(), map[string]any{"name": name})
@@ -67,12 +68,12 @@ func mintedAgent(p Project, id uuid.UUID, name string) Agent {
 // project, and for an agent that does not exist or is revoked.
 func (d *Directory) AgentSecret(ctx context.Context, who Principal, slug string, id uuid.UUID) (secret.Text, error) {
 	var text secret.Text
-	err := d.st.Update(ctx, "show agent secret", func(tx DirectoryTx) error {
+	err := d.st.Update(ctx, "show agent secret", func(tx *store.Tx) error {
 		p, err := projectBySlug(tx, slug, false)
 		if err != nil {
 			return err
 		}
-		a, err := tx.AgentByID(p.No, id)
+		a, err := AgentByID(tx, p.No, id)
 		if err != nil {
 			return named(err, "agent")
 		}
@@ -88,12 +89,12 @@ func (d *Directory) AgentSecret(ctx context.Context, who Principal, slug string,
 // RevokeAgent ends an agent for good: its token is unknown from now on, its sessions are woken to end, its name is
 // free. Revoking it again changes nothing. NotFound for the project or the agent.
 func (d *Directory) RevokeAgent(ctx context.Context, who Principal, slug string, id uuid.UUID) error {
-	return d.st.Update(ctx, "revoke agent", func(tx DirectoryTx) error {
+	return d.st.Update(ctx, "revoke agent", func(tx *store.Tx) error {
 		p, err := projectBySlug(tx, slug, false)
 		if err != nil {
 			return err
 		}
-		a, err := tx.AgentByID(p.No, id)
+		a, err := AgentByID(tx, p.No, id)
 		if err != nil {
 			return named(err, "agent")
 		}
@@ -101,8 +102,8 @@ func (d *Directory) RevokeAgent(ctx context.Context, who Principal, slug string,
 	})
 }
 
-func (d *Directory) revoke(tx DirectoryTx, who Principal, a Agent, action string, meta map[string]any) error {
-	live, err := tx.RevokeAgent(a.No)
+func (d *Directory) revoke(tx *store.Tx, who Principal, a Agent, action string, meta map[string]any) error {
+	live, err := revokeAgent(tx, a.No)
 	if err != nil || !live {
 		return err
 	}
@@ -113,8 +114,8 @@ func (d *Directory) revoke(tx DirectoryTx, who Principal, a Agent, action string
 // ListAgents returns the agents of the project by name, the live ones or all.
 func (d *Directory) ListAgents(ctx context.Context, projectNo int64, includeRevoked bool) ([]Agent, error) {
 	var out []Agent
-	err := d.st.View(ctx, func(tx DirectoryReadTx) (err error) {
-		out, err = tx.Agents(projectNo, includeRevoked)
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
+		out, err = ListAgents(tx, projectNo, includeRevoked)
 		return err
 	})
 	return out, err
@@ -123,8 +124,8 @@ func (d *Directory) ListAgents(ctx context.Context, projectNo int64, includeRevo
 // GetAgent finds an agent of the project, also when it is revoked.
 func (d *Directory) GetAgent(ctx context.Context, projectNo int64, id uuid.UUID) (Agent, error) {
 	var a Agent
-	err := d.st.View(ctx, func(tx DirectoryReadTx) (err error) {
-		a, err = tx.AgentByID(projectNo, id)
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
+		a, err = AgentByID(tx, projectNo, id)
 		return named(err, "agent")
 	})
 	return a, err
@@ -133,8 +134,8 @@ func (d *Directory) GetAgent(ctx context.Context, projectNo int64, id uuid.UUID)
 // CountAgents counts the live agents of all projects.
 func (d *Directory) CountAgents(ctx context.Context) (AgentCounts, error) {
 	var c AgentCounts
-	err := d.st.View(ctx, func(tx DirectoryReadTx) (err error) {
-		c, err = tx.CountAgents()
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
+		c, err = countAgents(tx)
 		return err
 	})
 	return c, err
@@ -147,17 +148,17 @@ const maxSlots = 1000
 // connected first and at most 1,000 (agent protocol B.5).
 func (d *Directory) AgentWorkers(ctx context.Context, projectNo int64, id uuid.UUID) ([]AgentWorker, error) {
 	var out []AgentWorker
-	err := d.st.View(ctx, func(tx DirectoryReadTx) error {
+	err := d.st.View(ctx, func(tx store.Reader) error {
 		var no int64
 		if id != uuid.Nil {
-			a, err := tx.AgentByID(projectNo, id)
+			a, err := AgentByID(tx, projectNo, id)
 			if err != nil {
 				return named(err, "agent")
 			}
 			no = a.No
 		}
 		var err error
-		out, err = tx.AgentSlots(projectNo, no, maxSlots)
+		out, err = agentSlots(tx, projectNo, no, maxSlots)
 		return err
 	})
 	return out, err
@@ -168,15 +169,15 @@ const healthSamples = 100
 
 // AgentHealth returns the newest 100 status samples of an agent, newest first.
 func (d *Directory) AgentHealth(ctx context.Context, projectNo int64, id uuid.UUID) ([]AgentSample, error) {
-	return ofAgent(ctx, d, projectNo, id, func(tx DirectoryReadTx, agentNo int64) ([]AgentSample, error) {
-		return tx.AgentSamples(agentNo, healthSamples)
+	return ofAgent(ctx, d, projectNo, id, func(tx store.Reader, agentNo int64) ([]AgentSample, error) {
+		return agentSamples(tx, agentNo, healthSamples)
 	})
 }
 
 // ofAgent reads what belongs to one agent of the project; NotFound when there is no such agent.
-func ofAgent[T any](ctx context.Context, d *Directory, projectNo int64, id uuid.UUID, read func(DirectoryReadTx, int64) ([]T, error)) (out []T, err error) {
-	err = d.st.View(ctx, func(tx DirectoryReadTx) error {
-		a, err := tx.AgentByID(projectNo, id)
+func ofAgent[T any](ctx context.Context, d *Directory, projectNo int64, id uuid.UUID, read func(store.Reader, int64) ([]T, error)) (out []T, err error) {
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		a, err := AgentByID(tx, projectNo, id)
 		if err != nil {
 			return named(err, "agent")
 		}
@@ -191,7 +192,7 @@ const maxLosses = 100
 
 // AgentLosses returns what the agent says it lost, the most recently changed first.
 func (d *Directory) AgentLosses(ctx context.Context, projectNo int64, id uuid.UUID) ([]AgentLoss, error) {
-	return ofAgent(ctx, d, projectNo, id, func(tx DirectoryReadTx, agentNo int64) ([]AgentLoss, error) {
-		return tx.AgentLosses(agentNo, maxLosses)
+	return ofAgent(ctx, d, projectNo, id, func(tx store.Reader, agentNo int64) ([]AgentLoss, error) {
+		return agentLosses(tx, agentNo, maxLosses)
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/input"
 	"signalbox/appliance/right"
+	"signalbox/store"
 )
 
 // Defaults of a new project (agent protocol A.1).
@@ -214,20 +215,20 @@ func (d *Directory) CreateProject(ctx context.Context, who Principal, n NewProje
 	if err := cmp.Or(p.Validate(), p.resolveZone()); err != nil {
 		return Project{}, err
 	}
-	err := d.st.Update(ctx, "create project", func(tx DirectoryTx) error { return d.createProject(tx, who, &p) })
+	err := d.st.Update(ctx, "create project", func(tx *store.Tx) error { return d.createProject(tx, who, &p) })
 	if err != nil {
 		return Project{}, err
 	}
 	return p, nil
 }
 
-func (d *Directory) createProject(tx DirectoryTx, who Principal, p *Project) error {
+func (d *Directory) createProject(tx *store.Tx, who Principal, p *Project) error {
 	id, err := newID()
 	if err != nil {
 		return err
 	}
 	p.ID, p.CreatedAt, p.UpdatedAt = id, tx.Now(), tx.Now()
-	if p.No, err = tx.InsertProject(*p); err != nil {
+	if p.No, err = InsertProject(tx, *p); err != nil {
 		return slugTaken(err, p.Slug)
 	}
 	return d.record(tx, who, "project.created", p.No, "project", p.ID.String(), map[string]any{"slug": p.Slug})
@@ -243,15 +244,15 @@ func slugTaken(err error, slug string) error {
 // EnsureFirstProject creates the project "default" in a database that never had one, and tells whether it did.
 func (d *Directory) EnsureFirstProject(ctx context.Context) (created bool, err error) {
 	var total int
-	count := func(tx DirectoryReadTx) (err error) {
-		_, total, err = tx.CountProjects()
+	count := func(tx store.Reader) (err error) {
+		_, total, err = countProjects(tx)
 		return err
 	}
 	if err := d.st.View(ctx, count); err != nil || total > 0 {
 		return false, err
 	}
 	n := NewProject{Slug: firstProjectSlug, Name: "Default"}
-	err = d.st.Update(ctx, "create first project", func(tx DirectoryTx) error {
+	err = d.st.Update(ctx, "create first project", func(tx *store.Tx) error {
 		created = false
 		if err := count(tx); err != nil || total > 0 {
 			return err
@@ -269,20 +270,20 @@ func (d *Directory) GetProject(ctx context.Context, slug string, includeArchived
 	if !ValidSlugPath(slug) {
 		return p, fault.New(fault.NotFound, "project not found")
 	}
-	err := d.st.View(ctx, func(tx DirectoryReadTx) (err error) {
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
 		p, err = projectBySlug(tx, slug, includeArchived)
 		return err
 	})
 	return p, err
 }
 
-func projectBySlug(tx DirectoryReadTx, slug string, includeArchived bool) (Project, error) {
+func projectBySlug(tx store.Reader, slug string, includeArchived bool) (Project, error) {
 	if !ValidSlugPath(slug) {
 		return Project{}, fault.New(fault.NotFound, "project not found")
 	}
-	p, err := tx.ProjectBySlug(slug)
+	p, err := selectProjectBySlug(tx, slug)
 	if id, bad := uuid.Parse(slug); bad == nil && fault.Is(err, fault.NotFound) {
-		p, err = tx.ProjectByID(id) // the id that its JSON shows will do as well
+		p, err = projectByID(tx, id) // the id that its JSON shows will do as well
 	}
 	if err != nil {
 		return Project{}, named(err, "project")
@@ -296,8 +297,8 @@ func projectBySlug(tx DirectoryReadTx, slug string, includeArchived bool) (Proje
 // ListProjects returns the projects by slug, the active ones or all.
 func (d *Directory) ListProjects(ctx context.Context, includeArchived bool) ([]Project, error) {
 	var out []Project
-	err := d.st.View(ctx, func(tx DirectoryReadTx) (err error) {
-		out, err = tx.Projects(includeArchived)
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
+		out, err = selectProjects(tx, includeArchived)
 		return err
 	})
 	return out, err
@@ -306,7 +307,7 @@ func (d *Directory) ListProjects(ctx context.Context, includeArchived bool) ([]P
 // UpdateProject changes an active project. Errors as of CreateProject, and NotFound.
 func (d *Directory) UpdateProject(ctx context.Context, who Principal, slug string, patch ProjectPatch) (Project, error) {
 	var p Project
-	err := d.st.Update(ctx, "update project", func(tx DirectoryTx) error {
+	err := d.st.Update(ctx, "update project", func(tx *store.Tx) error {
 		before, err := projectBySlug(tx, slug, false)
 		if err != nil {
 			return err
@@ -323,7 +324,7 @@ func (d *Directory) UpdateProject(ctx context.Context, who Principal, slug strin
 			}
 		}
 		p.UpdatedAt = tx.Now()
-		if err := tx.UpdateProject(p); err != nil {
+		if err := UpdateProject(tx, p); err != nil {
 			return slugTaken(err, p.Slug)
 		}
 		if err := d.opts.ProjectChanged(tx, p); err != nil {
@@ -345,12 +346,12 @@ func (d *Directory) UpdateProject(ctx context.Context, who Principal, slug strin
 // ArchiveProject takes a project out of use: its agents are refused and its sessions woken to end. Archiving it again
 // changes nothing. Conflict when it is the last active one.
 func (d *Directory) ArchiveProject(ctx context.Context, who Principal, slug string) error {
-	return d.st.Update(ctx, "archive project", func(tx DirectoryTx) error {
+	return d.st.Update(ctx, "archive project", func(tx *store.Tx) error {
 		p, err := projectBySlug(tx, slug, true)
 		if err != nil || !p.IsActive {
 			return err
 		}
-		active, _, err := tx.CountProjects()
+		active, _, err := countProjects(tx)
 		if err != nil {
 			return err
 		}
@@ -367,7 +368,7 @@ func (d *Directory) ArchiveProject(ctx context.Context, who Principal, slug stri
 // nothing.
 func (d *Directory) ActivateProject(ctx context.Context, who Principal, slug string) (Project, error) {
 	var p Project
-	err := d.st.Update(ctx, "activate project", func(tx DirectoryTx) error {
+	err := d.st.Update(ctx, "activate project", func(tx *store.Tx) error {
 		var err error
 		if p, err = projectBySlug(tx, slug, true); err != nil || p.IsActive {
 			return err
@@ -381,15 +382,15 @@ func (d *Directory) ActivateProject(ctx context.Context, who Principal, slug str
 	return p, nil
 }
 
-func (d *Directory) setActive(tx DirectoryTx, who Principal, p Project, active bool, action string) (Project, error) {
+func (d *Directory) setActive(tx *store.Tx, who Principal, p Project, active bool, action string) (Project, error) {
 	p.IsActive, p.UpdatedAt = active, tx.Now()
-	if err := tx.UpdateProject(p); err != nil {
+	if err := UpdateProject(tx, p); err != nil {
 		return p, err
 	}
 	if err := d.opts.ProjectChanged(tx, p); err != nil {
 		return p, err
 	}
-	agents, err := tx.LiveAgentNos(p.No)
+	agents, err := liveAgentNos(tx, p.No)
 	if err != nil {
 		return p, err
 	}

@@ -6,6 +6,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // AskedTask is the stored task that an answer to reconcile_task is held against.
@@ -61,7 +62,7 @@ func (t *AskedTask) correctedBy(answer string, asked time.Time) bool {
 
 // reconcile acts on the answer to a reconcile_task command: it corrects the task, or puts off the next question about one
 // that stays started. A command that failed has no result, which counts as unknown.
-func (c *Commands) reconcile(tx CommandTx, cmd Command, result rawjson.Value) error {
+func (c *Commands) reconcile(tx *store.Tx, cmd Command, result rawjson.Value) error {
 	if cmd.Action != "reconcile_task" {
 		return nil
 	}
@@ -72,7 +73,7 @@ func (c *Commands) reconcile(tx CommandTx, cmd Command, result rawjson.Value) er
 	defer doc.Release()
 	engine, _ := doc.Root().Get("engine").Str()
 	taskID, _ := doc.Root().Get("task_id").Str()
-	task, err := tx.CommandAskedTask(cmd.ProjectNo, engine, taskID)
+	task, err := commandAskedTask(tx, cmd.ProjectNo, engine, taskID)
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -87,11 +88,11 @@ func (c *Commands) reconcile(tx CommandTx, cmd Command, result rawjson.Value) er
 	if !task.correctedBy(state, asked) {
 		// Questions by hand during a wait do not make it longer.
 		if task.State == TaskStarted && task.Wait.over(task.StartedAt, tx.Now()) {
-			return tx.CommandSetReconcileWait(task.No, task.Wait.next(task.StartedAt, tx.Now()))
+			return commandSetReconcileWait(tx, task.No, task.Wait.next(task.StartedAt, tx.Now()))
 		}
 		return nil
 	}
-	if err := tx.CommandCorrectTask(task.No, task.correction(state, result, asked)); err != nil {
+	if err := commandCorrectTask(tx, task.No, task.correction(state, result, asked)); err != nil {
 		return err
 	}
 	target := engine + ":" + taskID

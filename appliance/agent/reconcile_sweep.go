@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // maxReconcile is the most tasks one sweep asks about (agent protocol K); reconcilePages is how often it looks for as many,
@@ -55,11 +56,11 @@ func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, e
 		limit := maxReconcile - len(due)
 		var tasks []StartedTask
 		open := map[string]bool{}
-		err = c.st.View(ctx, func(tx CommandReadTx) error {
-			if tasks, err = tx.CommandTasksStarted(before, c.started.at, c.started.after, limit); err != nil || len(tasks) == 0 {
+		err = c.st.View(ctx, func(tx store.Reader) error {
+			if tasks, err = commandTasksStarted(tx, before, c.started.at, c.started.after, limit); err != nil || len(tasks) == 0 {
 				return err
 			}
-			open, err = tx.CommandsOpenTargets("reconcile_task")
+			open, err = commandsOpenTargets(tx, "reconcile_task")
 			return err
 		})
 		if err != nil {
@@ -83,7 +84,7 @@ func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, e
 		return 0, nil
 	}
 	by := Principal{Kind: "sweep", Name: "the appliance", Role: Operator}
-	err = c.st.Update(ctx, "ask about started tasks", func(tx CommandTx) error {
+	err = c.st.Update(ctx, "ask about started tasks", func(tx *store.Tx) error {
 		n = 0
 		for _, question := range due {
 			_, err := c.IssueIn(tx, by, question)

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 const (
@@ -107,54 +108,6 @@ type ProjectRetention struct {
 	Days      int
 }
 
-// RecordsReadTx is what Records reads.
-type RecordsReadTx interface {
-	Reader
-	TaskFinder
-	// ListEvents returns a page, newest first by (occurred_at, id).
-	ListEvents(projectNo int64, f EventFilter, page Page) ([]Event, error)
-	// EventsBetween returns events with positions in (after, upTo], oldest first.
-	EventsBetween(projectNo, after, upTo int64, f EventFilter, limit int) ([]Event, error)
-	EventBounds(projectNo int64) (EventBounds, error)
-	// ListTasks returns a page, newest first by id.
-	ListTasks(projectNo int64, f TaskFilter, page Page) ([]Task, error)
-	// TaskIDs lists tasks that pass the filter with ids in (after, upTo], oldest first.
-	TaskIDs(projectNo int64, f TaskFilter, after, upTo uuid.UUID, limit int) ([]uuid.UUID, error)
-	// GetTask and GetWorker fail with NotFound.
-	GetTask(projectNo int64, engine, taskID string) (Task, error)
-	TasksOfRoot(projectNo int64, engine, rootID string, limit int) ([]TaskNode, error)
-	ListWorkers(projectNo int64, limit int) ([]Worker, error)
-	GetWorker(projectNo int64, id uuid.UUID) (Worker, error)
-	// AnyWorkerSilent tells whether an online worker was last heard before the time.
-	AnyWorkerSilent(before time.Time) (bool, error)
-	// CountWorkersOnline counts over all projects.
-	CountWorkersOnline() (int, error)
-	ListQueues(projectNo int64, limit int) ([]Queue, error)
-	Retention() ([]ProjectRetention, error)
-	EventsExpired(projectNo int64, cutoff time.Time) (bool, error)
-}
-
-// RecordsTx is what Records removes through.
-type RecordsTx interface {
-	Writer
-	audit.Tx
-	DeleteTask(projectNo int64, id uuid.UUID) (bool, error)
-	// DeleteTasks removes those of the tasks that pass the filter.
-	DeleteTasks(projectNo int64, f TaskFilter, ids []uuid.UUID) (int, error)
-	// PruneEvents removes at most limit events before the cutoff and raises the project's low watermark.
-	PruneEvents(projectNo int64, cutoff time.Time, limit int) (int, error)
-	// PruneTasks looks at the scan next tasks in (after, before) and removes what was not changed since the cutoff and has
-	// no events left. next is where to go on, the nil UUID at the end.
-	PruneTasks(projectNo int64, cutoff time.Time, after, before uuid.UUID, scan int) (removed int, next uuid.UUID, err error)
-	PruneAgentStatus(cutoff time.Time, scan int) (int, error)
-	// SilenceWorkers marks at most limit online workers unknown that were last heard before the time.
-	SilenceWorkers(before time.Time, limit int) (int, error)
-	PruneTelemetryLosses(cutoff time.Time, limit int) (int, error)
-	// PruneWorkers removes at most limit workers, and as many queues, not heard of since the cutoff; it returns the larger
-	// count.
-	PruneWorkers(cutoff time.Time, limit int) (int, error)
-}
-
 // RecordsOptions are the settings of Records.
 type RecordsOptions struct {
 	// RetentionDays is how long events, tasks and agent status are kept at most; a project may ask for less. It must be
@@ -166,7 +119,7 @@ type RecordsOptions struct {
 
 // Records reads and retires what the Router stored. Safe for concurrent use.
 type Records struct {
-	st    Store[RecordsTx, RecordsReadTx]
+	st    store.Lane
 	log   *audit.Log
 	days  int
 	clock clock.Clock
@@ -176,7 +129,7 @@ type Records struct {
 }
 
 // NewRecords builds Records.
-func NewRecords(st Store[RecordsTx, RecordsReadTx], opts RecordsOptions) (*Records, error) {
+func NewRecords(st store.Lane, opts RecordsOptions) (*Records, error) {
 	if opts.RetentionDays < 1 {
 		return nil, fault.Field("event_retention_days", "must be at least 1, got %d", opts.RetentionDays)
 	}
@@ -189,11 +142,11 @@ func NewRecords(st Store[RecordsTx, RecordsReadTx], opts RecordsOptions) (*Recor
 
 // ListEvents returns a page of the project's events, newest first. The next page starts after EventCursor of the last.
 func (r *Records) ListEvents(ctx context.Context, projectNo int64, f EventFilter, page Page) (events []Event, err error) {
-	err = r.st.View(ctx, func(tx RecordsReadTx) (err error) {
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
 		if f, err = f.resolved(tx, projectNo); err != nil {
 			return err
 		}
-		events, err = tx.ListEvents(projectNo, f, page)
+		events, err = listEvents(tx, projectNo, f, page)
 		return err
 	})
 	return events, err
@@ -209,8 +162,8 @@ func TaskCursor(t *Task) Cursor { return Cursor{At: t.CreatedAt, ID: t.ID} }
 // part of the log, so it may return no events and yet a later Next; go on while More is set, then wait for
 // ProjectEvents. Watch first, then read, then wait.
 func (r *Records) StreamEvents(ctx context.Context, projectNo, after int64, f EventFilter, limit int) (s EventStream, err error) {
-	err = r.st.View(ctx, func(tx RecordsReadTx) error {
-		b, err := tx.EventBounds(projectNo)
+	err = r.st.View(ctx, func(tx store.Reader) error {
+		b, err := eventBounds(tx, projectNo)
 		if err != nil {
 			return err
 		}
@@ -224,7 +177,7 @@ func (r *Records) StreamEvents(ctx context.Context, projectNo, after int64, f Ev
 			return err
 		}
 		upTo := min(b.Head, after+maxStreamScan)
-		if s.Events, err = tx.EventsBetween(projectNo, after, upTo, f, limit); err != nil {
+		if s.Events, err = eventsBetween(tx, projectNo, after, upTo, f, limit); err != nil {
 			return err
 		}
 		s.Next = upTo
@@ -239,8 +192,8 @@ func (r *Records) StreamEvents(ctx context.Context, projectNo, after int64, f Ev
 
 // EventBounds returns the ends of the project's log of events.
 func (r *Records) EventBounds(ctx context.Context, projectNo int64) (b EventBounds, err error) {
-	err = r.st.View(ctx, func(tx RecordsReadTx) (err error) {
-		b, err = tx.EventBounds(projectNo)
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		b, err = eventBounds(tx, projectNo)
 		return err
 	})
 	return b, err
@@ -251,8 +204,8 @@ func (r *Records) ListTasks(ctx context.Context, projectNo int64, f TaskFilter, 
 	if err := f.check(); err != nil {
 		return nil, err
 	}
-	err = r.st.View(ctx, func(tx RecordsReadTx) (err error) {
-		tasks, err = tx.ListTasks(projectNo, f, page)
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		tasks, err = listTasks(tx, projectNo, f, page)
 		return err
 	})
 	return tasks, err
@@ -260,7 +213,7 @@ func (r *Records) ListTasks(ctx context.Context, projectNo int64, f TaskFilter, 
 
 // GetTask finds a task by any id that ResolveTask takes; NotFound when there is none.
 func (r *Records) GetTask(ctx context.Context, projectNo int64, engine, taskID string) (t Task, err error) {
-	err = r.st.View(ctx, func(tx RecordsReadTx) (err error) {
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
 		t, err = storedTask(tx, projectNo, engine, taskID)
 		return err
 	})
@@ -270,7 +223,7 @@ func (r *Records) GetTask(ctx context.Context, projectNo int64, engine, taskID s
 // TaskTree returns the family of a task: everything with the same root, at most 500 nodes. NotFound when the task does
 // not exist.
 func (r *Records) TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (tree TaskTree, err error) {
-	err = r.st.View(ctx, func(tx RecordsReadTx) error {
+	err = r.st.View(ctx, func(tx store.Reader) error {
 		t, err := storedTask(tx, projectNo, engine, taskID)
 		if err != nil {
 			return err
@@ -279,7 +232,7 @@ func (r *Records) TaskTree(ctx context.Context, projectNo int64, engine, taskID 
 		if t.RootTaskID != nil {
 			tree.RootTaskID = *t.RootTaskID
 		}
-		if tree.Nodes, err = tx.TasksOfRoot(projectNo, t.Engine, tree.RootTaskID, maxTreeNodes+1); err != nil {
+		if tree.Nodes, err = tasksOfRoot(tx, projectNo, t.Engine, tree.RootTaskID, maxTreeNodes+1); err != nil {
 			return err
 		}
 		if len(tree.Nodes) > maxTreeNodes {
@@ -292,8 +245,8 @@ func (r *Records) TaskTree(ctx context.Context, projectNo int64, engine, taskID 
 
 // ListWorkers returns the project's workers by engine and name.
 func (r *Records) ListWorkers(ctx context.Context, projectNo int64) (workers []Worker, err error) {
-	err = r.st.View(ctx, func(tx RecordsReadTx) (err error) {
-		workers, err = tx.ListWorkers(projectNo, maxListed)
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		workers, err = listWorkers(tx, projectNo, maxListed)
 		return err
 	})
 	return workers, err
@@ -301,8 +254,8 @@ func (r *Records) ListWorkers(ctx context.Context, projectNo int64) (workers []W
 
 // CountWorkersOnline counts the online workers of all projects.
 func (r *Records) CountWorkersOnline(ctx context.Context) (n int, err error) {
-	err = r.st.View(ctx, func(tx RecordsReadTx) (err error) {
-		n, err = tx.CountWorkersOnline()
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		n, err = countWorkersOnline(tx)
 		return err
 	})
 	return n, err
@@ -310,8 +263,8 @@ func (r *Records) CountWorkersOnline(ctx context.Context) (n int, err error) {
 
 // GetWorker finds a worker of the project; NotFound when there is none.
 func (r *Records) GetWorker(ctx context.Context, projectNo int64, id uuid.UUID) (w Worker, err error) {
-	err = r.st.View(ctx, func(tx RecordsReadTx) (err error) {
-		w, err = tx.GetWorker(projectNo, id)
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		w, err = getWorker(tx, projectNo, id)
 		return err
 	})
 	return w, err
@@ -319,8 +272,8 @@ func (r *Records) GetWorker(ctx context.Context, projectNo int64, id uuid.UUID) 
 
 // ListQueues returns the project's queues by engine and name.
 func (r *Records) ListQueues(ctx context.Context, projectNo int64) (queues []Queue, err error) {
-	err = r.st.View(ctx, func(tx RecordsReadTx) (err error) {
-		queues, err = tx.ListQueues(projectNo, maxListed)
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		queues, err = listQueues(tx, projectNo, maxListed)
 		return err
 	})
 	return queues, err

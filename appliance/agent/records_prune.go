@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // day is the unit of retention.
@@ -45,8 +46,8 @@ func (r *Records) deleteFiltered(ctx context.Context, projectNo int64, d BulkDel
 	newest := firstTaskID(r.clock.Now().Add(time.Second))
 	for {
 		var ids []uuid.UUID
-		err := r.st.View(ctx, func(tx RecordsReadTx) (err error) {
-			ids, err = tx.TaskIDs(projectNo, d.Filter, after, newest, pruneSlice)
+		err := r.st.View(ctx, func(tx store.Reader) (err error) {
+			ids, err = taskIDs(tx, projectNo, d.Filter, after, newest, pruneSlice)
 			return err
 		})
 		if err != nil || len(ids) == 0 {
@@ -54,8 +55,8 @@ func (r *Records) deleteFiltered(ctx context.Context, projectNo int64, d BulkDel
 		}
 		after = ids[len(ids)-1]
 		n := 0
-		err = r.st.Update(ctx, "bulk delete tasks", func(tx RecordsTx) (err error) {
-			if n, err = tx.DeleteTasks(projectNo, d.Filter, ids); err != nil {
+		err = r.st.Update(ctx, "bulk delete tasks", func(tx *store.Tx) (err error) {
+			if n, err = deleteTasks(tx, projectNo, d.Filter, ids); err != nil {
 				return err
 			}
 			return r.recordDeleted(tx, projectNo, d, nil, n)
@@ -70,7 +71,7 @@ func (r *Records) deleteFiltered(ctx context.Context, projectNo int64, d BulkDel
 }
 
 // recordDeleted audits one slice: what was asked for, and how many tasks went.
-func (r *Records) recordDeleted(tx RecordsTx, projectNo int64, d BulkDelete, ids []uuid.UUID, n int) error {
+func (r *Records) recordDeleted(tx *store.Tx, projectNo int64, d BulkDelete, ids []uuid.UUID, n int) error {
 	if n == 0 {
 		return nil
 	}
@@ -95,10 +96,10 @@ func (r *Records) deleteByID(ctx context.Context, projectNo int64, d BulkDelete)
 		slice := ids[:min(len(ids), pruneSlice)]
 		ids = ids[len(slice):]
 		n := 0
-		err := r.st.Update(ctx, "bulk delete tasks", func(tx RecordsTx) error {
+		err := r.st.Update(ctx, "bulk delete tasks", func(tx *store.Tx) error {
 			n = 0
 			for _, id := range slice {
-				found, err := tx.DeleteTask(projectNo, id)
+				found, err := deleteTask(tx, projectNo, id)
 				if err != nil {
 					return err
 				}
@@ -129,13 +130,13 @@ func (r *Records) cutoff(p ProjectRetention) time.Time {
 // caller decides how much time passes between two.
 func (r *Records) PruneEvents(ctx context.Context) (removed int, more bool, err error) {
 	var due []ProjectRetention
-	err = r.st.View(ctx, func(tx RecordsReadTx) error {
-		projects, err := tx.Retention()
+	err = r.st.View(ctx, func(tx store.Reader) error {
+		projects, err := SelectRetention(tx)
 		if err != nil {
 			return err
 		}
 		for _, p := range projects {
-			found, err := tx.EventsExpired(p.ProjectNo, r.cutoff(p))
+			found, err := eventsExpired(tx, p.ProjectNo, r.cutoff(p))
 			if err != nil {
 				return err
 			}
@@ -149,8 +150,8 @@ func (r *Records) PruneEvents(ctx context.Context) (removed int, more bool, err 
 		return 0, false, err
 	}
 	p := due[0]
-	err = r.st.Update(ctx, "prune events", func(tx RecordsTx) (err error) {
-		removed, err = tx.PruneEvents(p.ProjectNo, r.cutoff(p), pruneSlice)
+	err = r.st.Update(ctx, "prune events", func(tx *store.Tx) (err error) {
+		removed, err = pruneEvents(tx, p.ProjectNo, r.cutoff(p), pruneSlice)
 		return err
 	})
 	return removed, err == nil && (len(due) > 1 || removed == pruneSlice), err
@@ -169,8 +170,8 @@ func (r *Records) PruneTasks(ctx context.Context) (removed int, more bool, err e
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var projects []ProjectRetention
-	err = r.st.View(ctx, func(tx RecordsReadTx) (err error) {
-		projects, err = tx.Retention()
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		projects, err = SelectRetention(tx)
 		return err
 	})
 	if err != nil {
@@ -186,8 +187,8 @@ func (r *Records) PruneTasks(ctx context.Context) (removed int, more bool, err e
 		}
 		cutoff := r.cutoff(p)
 		var next uuid.UUID
-		err := r.st.Update(ctx, "prune tasks", func(tx RecordsTx) (err error) {
-			removed, next, err = tx.PruneTasks(p.ProjectNo, cutoff, after, firstTaskID(cutoff), pruneSlice)
+		err := r.st.Update(ctx, "prune tasks", func(tx *store.Tx) (err error) {
+			removed, next, err = pruneTasks(tx, p.ProjectNo, cutoff, after, firstTaskID(cutoff), pruneSlice)
 			return err
 		})
 		if err != nil {
@@ -211,10 +212,10 @@ func (r *Records) PruneTasks(ctx context.Context) (removed int, more bool, err e
 // a worker name of its own, those rows would otherwise only ever grow in number.
 func (r *Records) PruneAgentStatus(ctx context.Context) (removed int, more bool, err error) {
 	cutoff := r.cutoff(ProjectRetention{})
-	err = r.st.Update(ctx, "prune agent status", func(tx RecordsTx) error {
+	err = r.st.Update(ctx, "prune agent status", func(tx *store.Tx) error {
 		removed, more = 0, false
-		for _, prune := range []func(time.Time, int) (int, error){tx.PruneAgentStatus, tx.PruneTelemetryLosses, tx.PruneWorkers} {
-			n, err := prune(cutoff, pruneSlice)
+		for _, prune := range []func(*store.Tx, time.Time, int) (int, error){pruneAgentStatus, pruneTelemetryLosses, pruneWorkers} {
+			n, err := prune(tx, cutoff, pruneSlice)
 			if err != nil {
 				return err
 			}
@@ -235,13 +236,13 @@ const workerSilence = 5 * time.Minute
 func (r *Records) SweepWorkers(ctx context.Context) (n int, err error) {
 	before := r.clock.Now().Add(-workerSilence)
 	var any bool
-	if err := r.st.View(ctx, func(tx RecordsReadTx) (err error) { any, err = tx.AnyWorkerSilent(before); return err }); err != nil || !any {
+	if err := r.st.View(ctx, func(tx store.Reader) (err error) { any, err = anyWorkerSilent(tx, before); return err }); err != nil || !any {
 		return 0, err
 	}
 	for {
 		changed := 0
-		err := r.st.Update(ctx, "silence workers", func(tx RecordsTx) (err error) {
-			changed, err = tx.SilenceWorkers(before, pruneSlice)
+		err := r.st.Update(ctx, "silence workers", func(tx *store.Tx) (err error) {
+			changed, err = silenceWorkers(tx, before, pruneSlice)
 			return err
 		})
 		n += changed

@@ -332,7 +332,7 @@ func TestRetention(t *testing.T) {
 	g.want("the global limit is smaller", fmt.Sprint(steps(g.records.PruneEvents)), "[2]")
 	g.want("the rest", fmt.Sprint(steps(g.records.PruneTasks)), "[2]")
 	g.want("left", counts(), "0 0 0 0 0 0")
-	if _, err := agent.NewRecords(store.Bind[agent.RecordsTx, agent.RecordsReadTx](g.db), agent.RecordsOptions{}); !fault.Is(err, fault.Invalid) {
+	if _, err := agent.NewRecords(g.db, agent.RecordsOptions{}); !fault.Is(err, fault.Invalid) {
 		t.Errorf("no retention: %v", err)
 	}
 }

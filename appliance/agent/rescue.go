@@ -3,6 +3,8 @@ package agent
 import (
 	"context"
 	"fmt"
+
+	"signalbox/store"
 )
 
 // rescueReason is what the ledger says of a hand-over that the end of the process cut off.
@@ -15,9 +17,9 @@ const rescueReason = "the server ended before the agent acknowledged"
 func (c *Commands) Rescue(ctx context.Context) (n int, err error) {
 	for {
 		found, rescued := 0, 0
-		err := c.st.Update(ctx, "rescue commands", func(tx CommandTx) error {
+		err := c.st.Update(ctx, "rescue commands", func(tx *store.Tx) error {
 			rescued = 0
-			nos, err := tx.CommandsStranded(tx.Now(), sweepSlice)
+			nos, err := commandsStranded(tx, tx.Now(), sweepSlice)
 			if err != nil {
 				return err
 			}
@@ -31,7 +33,7 @@ func (c *Commands) Rescue(ctx context.Context) (n int, err error) {
 			if found == sweepSlice {
 				return nil
 			}
-			return tx.CommandsRenewFires(tx.Now().Add(c.opts.Timeout))
+			return commandsRenewFires(tx, tx.Now().Add(c.opts.Timeout))
 		})
 		n += rescued
 		if err != nil || found < sweepSlice {
@@ -44,8 +46,8 @@ func (c *Commands) Rescue(ctx context.Context) (n int, err error) {
 // the slow look for a wake-up that got lost: delivery itself is woken by the commit.
 func (c *Commands) WakePending(ctx context.Context) (n int, err error) {
 	var agents []int64
-	err = c.st.View(ctx, func(tx CommandReadTx) error {
-		agents, err = tx.CommandsPendingAgents(c.woken.Load(), maxWoken)
+	err = c.st.View(ctx, func(tx store.Reader) error {
+		agents, err = commandsPendingAgents(tx, c.woken.Load(), maxWoken)
 		return err
 	})
 	next := int64(0) // from the beginning again
@@ -62,8 +64,8 @@ func (c *Commands) WakePending(ctx context.Context) (n int, err error) {
 // maxWoken bounds one look; the next one goes on behind it.
 const maxWoken = 1000
 
-func (c *Commands) rescue(tx CommandTx, no int64) error {
-	cmd, err := tx.CommandByNo(no)
+func (c *Commands) rescue(tx *store.Tx, no int64) error {
+	cmd, err := CommandByNo(tx, no)
 	if err != nil {
 		return err
 	}
@@ -72,7 +74,7 @@ func (c *Commands) rescue(tx CommandTx, no int64) error {
 		return err
 	}
 	reason := rescueReason
-	if err := tx.FinishDeliveries(no, tx.Now(), DeliverySendFailed, &reason); err != nil {
+	if err := finishDeliveries(tx, no, tx.Now(), DeliverySendFailed, &reason); err != nil {
 		return err
 	}
 	return c.put(tx, cmd, next, EventReverted, &reason)

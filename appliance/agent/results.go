@@ -6,6 +6,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // maxResultError is the longest error text of a command_result frame (agent protocol D.3).
@@ -13,12 +14,12 @@ const maxResultError = 8192
 
 // lookup finds the command an ack or result speaks of; ok is false when the id is not a UUID or names no command of
 // this agent and project, which is a durable no-op (agent protocol E.4).
-func lookupOwn(tx CommandTx, p Peer, frameID string) (cmd Command, ok bool, err error) {
+func lookupOwn(tx *store.Tx, p Peer, frameID string) (cmd Command, ok bool, err error) {
 	id, err := uuid.Parse(frameID)
 	if err != nil {
 		return Command{}, false, nil
 	}
-	cmd, err = tx.CommandOfAgent(p.ProjectNo, p.AgentNo, id)
+	cmd, err = commandOfAgent(tx, p.ProjectNo, p.AgentNo, id)
 	if fault.Is(err, fault.NotFound) {
 		return Command{}, false, nil
 	}
@@ -27,7 +28,7 @@ func lookupOwn(tx CommandTx, p Peer, frameID string) (cmd Command, ok bool, err 
 
 // ApplyAck records that the agent accepted a command (agent protocol E.3, E.4), inside the Router's transaction. An ack
 // of a foreign, unknown or terminal command, and a repeated one, change nothing. Errors are the store's.
-func (c *Commands) ApplyAck(tx CommandTx, p Peer, frameID string, _ rawjson.Value) error {
+func (c *Commands) ApplyAck(tx *store.Tx, p Peer, frameID string, _ rawjson.Value) error {
 	cmd, ok, err := lookupOwn(tx, p, frameID)
 	if err != nil || !ok {
 		return err
@@ -38,7 +39,7 @@ func (c *Commands) ApplyAck(tx CommandTx, p Peer, frameID string, _ rawjson.Valu
 		return nil
 	}
 	// A redelivered command is acked again: its newest attempt has not been.
-	if err := tx.AckDeliveries(cmd.No, now); err != nil {
+	if err := AckDeliveries(tx, cmd.No, now); err != nil {
 		return err
 	}
 	if !changed {
@@ -80,7 +81,7 @@ func parseResult(payload rawjson.Value) (r resultFrame, err error) {
 // result of a foreign or unknown command changes nothing; one of a terminal command changes nothing and is counted.
 // A success that demonstrably had no effect fails the command.
 // Errors: Invalid for a payload that breaks the rules of command_result, otherwise the store's.
-func (c *Commands) ApplyResult(tx CommandTx, p Peer, frameID string, payload rawjson.Value) error {
+func (c *Commands) ApplyResult(tx *store.Tx, p Peer, frameID string, payload rawjson.Value) error {
 	r, err := parseResult(payload)
 	if err != nil {
 		return err
@@ -126,7 +127,7 @@ func (c *Commands) ApplyResult(tx CommandTx, p Peer, frameID string, payload raw
 }
 
 // end completes or fails an open command.
-func (c *Commands) end(tx CommandTx, cmd Command, success bool, result []byte, errText *string) error {
+func (c *Commands) end(tx *store.Tx, cmd Command, success bool, result []byte, errText *string) error {
 	if !success {
 		next, err := cmd.Fail(errText, result, tx.Now())
 		if err != nil {
@@ -142,8 +143,8 @@ func (c *Commands) end(tx CommandTx, cmd Command, success bool, result []byte, e
 }
 
 // finish stores the end of a command that its receiver or a failed signature brought: row, ledger, timeline, audit.
-func (c *Commands) finish(tx CommandTx, before, after Command, outcome DeliveryOutcome, reason *string) error {
-	if err := tx.FinishDeliveries(after.No, tx.Now(), outcome, reason); err != nil {
+func (c *Commands) finish(tx *store.Tx, before, after Command, outcome DeliveryOutcome, reason *string) error {
+	if err := finishDeliveries(tx, after.No, tx.Now(), outcome, reason); err != nil {
 		return err
 	}
 	event, result, auditOutcome := EventCompleted, audit.Success, audit.Allow

@@ -187,7 +187,7 @@ func TestReconcileCorrectsTheTask(t *testing.T) {
 		var state string
 		var exception *string
 		var finished time.Time
-		err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
+		err := r.db.View(context.Background(), func(tx store.Reader) error {
 			return tx.QueryRow(`SELECT state, exception, finished_at FROM tasks WHERE task_id = ?`, taskID).Scan(&state, &exception, &finished)
 		})
 		if err != nil || state != tc.want {
@@ -225,7 +225,7 @@ func TestReconcileDoesNotUndoWhatCameAfterTheQuestion(t *testing.T) {
 		put(`UPDATE tasks SET state = ?, updated_at = ?`, tc.heard, rigStart.Add(time.Hour))
 		r.apply(p, c.ID.String(), `{"status":"success","result":{"engine_state":"`+tc.answer+`"}}`)
 		var state string
-		if err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
+		if err := r.db.View(context.Background(), func(tx store.Reader) error {
 			return tx.QueryRow(`SELECT state FROM tasks`).Scan(&state)
 		}); err != nil || state != tc.heard {
 			t.Errorf("%+v: state %s, %v", tc, state, err)
@@ -278,7 +278,7 @@ func TestReconcileIgnoresAnEarlierAttempt(t *testing.T) {
 		r.apply(p, c.ID.String(), `{"status":"success","result":{"engine_state":"`+tc.answer+`","finished_at":`+tc.finished+`}}`)
 		var state string
 		var putOff bool
-		err := r.db.View(t.Context(), func(tx *store.ReadTx) error {
+		err := r.db.View(t.Context(), func(tx store.Reader) error {
 			return tx.QueryRow(`SELECT state, reconcile_next_at IS NOT NULL FROM tasks WHERE task_id = ?`, id).Scan(&state, &putOff)
 		})
 		if err != nil || state != tc.want || putOff != (tc.want == "started") {

@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // taskPrioritiesKey is where the filter of a bulk_retry command tells the agent the priority of each task.
@@ -41,11 +42,11 @@ func (t *CommandTask) retryPriority(engine string) string {
 }
 
 // taskPriorities is the canonical object of the priorities of the tasks that a bulk_retry command names; nil when none has one.
-func (d *draft) taskPriorities(tx CommandReadTx, projectNo int64) ([]byte, error) {
+func (d *draft) taskPriorities(tx store.Reader, projectNo int64) ([]byte, error) {
 	engine, found := d.retryEngine(), map[string][]byte{}
 	for _, v := range d.doc.Root().Get("filter").Get("task_ids").Each() {
 		id, _ := v.Str()
-		task, err := tx.CommandTask(projectNo, engine, id)
+		task, err := commandTask(tx, projectNo, engine, id)
 		if fault.Is(err, fault.NotFound) {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 const (
@@ -73,57 +74,12 @@ type TaskHead struct {
 // WorkerTally is how the attempts of a worker ended.
 type WorkerTally struct{ Succeeded, Failed, Retried int }
 
-// RouterReadTx is what the Router reads.
-type RouterReadTx interface {
-	Reader
-	// PeerStanding reads the standing of an agent; NotFound when there is no such agent.
-	PeerStanding(agentNo int64) (PeerStanding, error)
-}
-
-// RouterTx is what the Router writes through.
-type RouterTx interface {
-	CommandTx
-	PeerStanding(agentNo int64) (PeerStanding, error)
-	// PeerSeen sets the agent online with last_seen_at = max(stored, now).
-	PeerSeen(agentNo int64) error
-	// PeerWorkerSeen does the same for the row of a worker slot; an unknown slot changes nothing.
-	PeerWorkerSeen(agentNo int64, workerID string) error
-
-	// InsertEvent stores an event unless one of the same identity is stored already, and sets its position.
-	InsertEvent(e *NewEvent) (added bool, err error)
-	// FindTask reads what the projection needs; the zero TaskHead when there is no such task.
-	FindTask(projectNo int64, engine, taskID string) (TaskHead, error)
-	// NextTaskNo is the number that the next new task gets.
-	NextTaskNo() (int64, error)
-	// InsertTask stores a task under t.No.
-	InsertTask(projectNo int64, t *Task) error
-	// UpdateTask writes the groups of columns named by set. With a guard it does so only while state and times of the row
-	// are those of the guard, and reports whether they were.
-	UpdateTask(t *Task, set TaskFields, guard *TaskHead) (bool, error)
-	// RelinkEvents gives the events of one task number another.
-	RelinkEvents(from, to int64) error
-
-	// TouchWorker creates the row of a worker or moves its heartbeat forward; an older touch changes nothing.
-	TouchWorker(projectNo int64, id uuid.UUID, w WorkerTouch) error
-	// CountWorkerTasks adds to the counters of a worker.
-	CountWorkerTasks(projectNo int64, engine, name string, n WorkerTally) error
-	// SetWorkerDetails creates or updates the row of a worker as online now with what was reported.
-	SetWorkerDetails(projectNo int64, id uuid.UUID, d *WorkerDetails) error
-	// TouchQueue creates the row of a queue or moves its last_seen_at to now. A depth, when given, becomes the pending
-	// count; an empty broker leaves the known one.
-	TouchQueue(projectNo int64, id uuid.UUID, engine, name, broker string, depth *int64) error
-
-	AddAgentStatus(s AgentStatusSample) error
-	// SetTelemetryLoss keeps the newest figures of a buffer and runtime.
-	SetTelemetryLoss(agentNo int64, l *TelemetryLoss) error
-}
-
 // ResultApplier applies acks and results of commands inside the Router's transaction. A frame that names no command of
 // this agent is no error and changes nothing (agent protocol D.3).
 type ResultApplier interface {
-	ApplyWorkerReport(tx CommandTx, projectNo int64, worker string, report *WorkerReport) error
-	ApplyAck(tx CommandTx, p Peer, frameID string, payload rawjson.Value) error
-	ApplyResult(tx CommandTx, p Peer, frameID string, payload rawjson.Value) error
+	ApplyWorkerReport(tx *store.Tx, projectNo int64, worker string, report *WorkerReport) error
+	ApplyAck(tx *store.Tx, p Peer, frameID string, payload rawjson.Value) error
+	ApplyResult(tx *store.Tx, p Peer, frameID string, payload rawjson.Value) error
 }
 
 // Observer is told what was committed, for metrics and logs. Its methods must not block and are called
@@ -156,7 +112,7 @@ type RouterOptions struct {
 // Router stores what verified frames say and answers one outcome each. Safe for concurrent use; the frames of one peer
 // must come from one goroutine, or their order is lost.
 type Router struct {
-	st     Store[RouterTx, RouterReadTx]
+	st     store.Lane
 	cmds   ResultApplier
 	hub    *wake.Hub
 	clock  clock.Clock
@@ -171,7 +127,7 @@ type Router struct {
 }
 
 // NewRouter builds a Router. It fails on a redaction pattern that does not compile.
-func NewRouter(st Store[RouterTx, RouterReadTx], cmds ResultApplier, hub *wake.Hub, opts RouterOptions) (*Router, error) {
+func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOptions) (*Router, error) {
 	redact, err := NewRedactor(opts.ExtraPatterns)
 	if err != nil {
 		return nil, err
@@ -286,9 +242,9 @@ func (r *Router) storeRetrying(ctx context.Context, g *group) error {
 // store runs the group's transaction once.
 func (r *Router) store(ctx context.Context, g *group) error {
 	var w *ingest
-	err := r.st.Update(ctx, "dispatch frames", func(tx RouterTx) error {
+	err := r.st.Update(ctx, "dispatch frames", func(tx *store.Tx) error {
 		var err error
-		if g.standing, err = tx.PeerStanding(g.peer.AgentNo); fault.Is(err, fault.NotFound) {
+		if g.standing, err = peerStanding(tx, g.peer.AgentNo); fault.Is(err, fault.NotFound) {
 			g.standing, err = PeerStanding{Revoked: true}, nil // gone altogether: a restored database, for one
 		}
 		if err != nil {
@@ -312,8 +268,8 @@ func (r *Router) store(ctx context.Context, g *group) error {
 
 // checkOnly settles a group without anything to persist. That the standing cannot be read makes nothing less durable.
 func (r *Router) checkOnly(ctx context.Context, g *group) {
-	_ = r.st.View(ctx, func(tx RouterReadTx) (err error) {
-		g.standing, err = tx.PeerStanding(g.peer.AgentNo)
+	_ = r.st.View(ctx, func(tx store.Reader) (err error) {
+		g.standing, err = peerStanding(tx, g.peer.AgentNo)
 		return err
 	})
 }

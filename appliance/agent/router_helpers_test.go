@@ -29,16 +29,16 @@ type applier struct {
 	calls  []string
 }
 
-func (*applier) ApplyWorkerReport(agent.CommandTx, int64, string, *agent.WorkerReport) error {
+func (*applier) ApplyWorkerReport(*store.Tx, int64, string, *agent.WorkerReport) error {
 	return nil
 }
 
-func (a *applier) ApplyAck(_ agent.CommandTx, _ agent.Peer, id string, _ rawjson.Value) error {
+func (a *applier) ApplyAck(_ *store.Tx, _ agent.Peer, id string, _ rawjson.Value) error {
 	a.calls = append(a.calls, "ack "+id)
 	return nil
 }
 
-func (a *applier) ApplyResult(_ agent.CommandTx, _ agent.Peer, id string, _ rawjson.Value) error {
+func (a *applier) ApplyResult(_ *store.Tx, _ agent.Peer, id string, _ rawjson.Value) error {
 	a.calls = append(a.calls, "result "+id)
 	if a.result != nil {
 		return a.result(id)
@@ -108,12 +108,12 @@ func newIngestRig(t testing.TB, opts ...storetest.Option) *ingestRig {
 	g.exec(`INSERT INTO agent_workers (id, agent_no, worker_id, framework, state, last_seen_at, last_connect_at, created_at,
 		updated_at) VALUES (?, 1, 'w-1', 'bare', 'offline', 0, 0, ?, ?)`, uuid.New(), at, at)
 	var err error
-	g.router, err = agent.NewRouter(store.Bind[agent.RouterTx, agent.RouterReadTx](g.db), g.cmds, g.hub,
+	g.router, err = agent.NewRouter(g.db, g.cmds, g.hub,
 		agent.RouterOptions{Clock: g.clock, Observer: g.seen, ExtraPatterns: []string{"^iban$"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.records, err = agent.NewRecords(store.Bind[agent.RecordsTx, agent.RecordsReadTx](g.db),
+	g.records, err = agent.NewRecords(g.db,
 		agent.RecordsOptions{Audit: audit.New(audit.NewKeys(secret.NewBytes([]byte("master")))), RetentionDays: 30, Clock: g.clock})
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +135,7 @@ func (g *ingestRig) exec(query string, args ...any) {
 func (g *ingestRig) text(query string, args ...any) string {
 	g.t.Helper()
 	var out []string
-	if err := g.db.View(context.Background(), func(tx *store.ReadTx) error {
+	if err := g.db.View(context.Background(), func(tx store.Reader) error {
 		rows, err := tx.Query(query, args...)
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Slices of the sweep and of retention: what one transaction ends or looks at.
@@ -33,25 +34,25 @@ func (c *Commands) SweepTimeouts(ctx context.Context) (n int, err error) {
 // boundDeadlines brings the deadlines forward that a clock set which was set back since.
 func (c *Commands) boundDeadlines(ctx context.Context) error {
 	found := false
-	if err := c.st.View(ctx, func(tx CommandReadTx) (err error) {
-		found, err = tx.CommandDeadlineAfter(tx.Now().Add(c.opts.Timeout))
+	if err := c.st.View(ctx, func(tx store.Reader) (err error) {
+		found, err = commandDeadlineAfter(tx, tx.Now().Add(c.opts.Timeout))
 		return err
 	}); err != nil || !found {
 		return err
 	}
-	return c.st.Update(ctx, "bound command deadlines", func(tx CommandTx) error {
-		return tx.CommandsBoundDeadlines(tx.Now().Add(c.opts.Timeout))
+	return c.st.Update(ctx, "bound command deadlines", func(tx *store.Tx) error {
+		return commandsBoundDeadlines(tx, tx.Now().Add(c.opts.Timeout))
 	})
 }
 
 // sweepSlice ends up to one slice: due were found, done of them ended.
 func (c *Commands) sweepSlice(ctx context.Context) (due, done int, err error) {
-	expired := func(tx CommandReadTx) ([]int64, error) { return tx.CommandsExpired(tx.Now(), sweepSlice) }
+	expired := func(tx store.Reader) ([]int64, error) { return commandsExpired(tx, tx.Now(), sweepSlice) }
 	var found []int64
-	if err := c.st.View(ctx, func(tx CommandReadTx) error { found, err = expired(tx); return err }); err != nil || len(found) == 0 {
+	if err := c.st.View(ctx, func(tx store.Reader) error { found, err = expired(tx); return err }); err != nil || len(found) == 0 {
 		return 0, 0, err
 	}
-	err = c.st.Update(ctx, "time out commands", func(tx CommandTx) error {
+	err = c.st.Update(ctx, "time out commands", func(tx *store.Tx) error {
 		done = 0
 		nos, err := expired(tx)
 		if err != nil {
@@ -69,8 +70,8 @@ func (c *Commands) sweepSlice(ctx context.Context) (due, done int, err error) {
 	return due, done, err
 }
 
-func (c *Commands) expire(tx CommandTx, no int64) error {
-	cmd, err := tx.CommandByNo(no)
+func (c *Commands) expire(tx *store.Tx, no int64) error {
+	cmd, err := CommandByNo(tx, no)
 	if err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func (c *Commands) expire(tx CommandTx, no int64) error {
 	if err != nil {
 		return err
 	}
-	if err := tx.FinishDeliveries(no, tx.Now(), DeliveryTimeout, nil); err != nil {
+	if err := finishDeliveries(tx, no, tx.Now(), DeliveryTimeout, nil); err != nil {
 		return err
 	}
 	detail := "nobody had taken it"
@@ -95,8 +96,8 @@ func (c *Commands) expire(tx CommandTx, no int64) error {
 func (c *Commands) NextDeadline(ctx context.Context) (at time.Time, err error) {
 	// Until the answer is known every new deadline wakes: none can fall between the read and the sleep.
 	c.deadline.Store(0)
-	err = c.st.View(ctx, func(tx CommandReadTx) error {
-		at, err = tx.CommandNextDeadline()
+	err = c.st.View(ctx, func(tx store.Reader) error {
+		at, err = commandNextDeadline(tx)
 		return err
 	})
 	if err != nil || at.IsZero() {
@@ -124,8 +125,8 @@ func (c *Commands) PruneCommands(ctx context.Context, cutoff time.Time) (n int, 
 		}
 		var removed int
 		var next int64
-		err := c.st.Update(ctx, "prune commands", func(tx CommandTx) error {
-			removed, next, err = tx.PruneCommands(after, cutoff, pruneScan)
+		err := c.st.Update(ctx, "prune commands", func(tx *store.Tx) error {
+			removed, next, err = pruneCommands(tx, after, cutoff, pruneScan)
 			return err
 		})
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // publishedEngines are recognised in front of an id even before a task of theirs is stored.
@@ -24,24 +25,16 @@ type TaskRef struct {
 // Stored tells whether there is a record of the task.
 func (r TaskRef) Stored() bool { return r.ID != uuid.Nil }
 
-// TaskFinder looks tasks up. The zero TaskRef stands for none.
-type TaskFinder interface {
-	// TaskEngines lists the engines that the project's tasks run on.
-	TaskEngines(projectNo int64) ([]string, error)
-	TaskRefOf(projectNo int64, engine, taskID string) (TaskRef, error)
-	TaskRefByID(projectNo int64, id uuid.UUID) (TaskRef, error)
-}
-
 // ResolveTask reads a task's id in any form that is printed: ENGINE:TASK_ID, the bare TASK_ID, or the id of the record.
 // engine may be "". A task without a record is no error, as its engine may know it all the same.
 // Invalid when several engines have the id, or when it is that of another engine than the one given.
-func ResolveTask(tx TaskFinder, projectNo int64, engine, text string) (TaskRef, error) {
+func ResolveTask(tx store.Reader, projectNo int64, engine, text string) (TaskRef, error) {
 	if engine != "" { // first, because an engine's own ids may hold colons
-		if ref, err := tx.TaskRefOf(projectNo, engine, text); err != nil || ref.Stored() {
+		if ref, err := taskRefOf(tx, projectNo, engine, text); err != nil || ref.Stored() {
 			return ref, err
 		}
 	}
-	engines, err := tx.TaskEngines(projectNo)
+	engines, err := taskEngines(tx, projectNo)
 	if err != nil {
 		return TaskRef{}, err
 	}
@@ -50,10 +43,10 @@ func ResolveTask(tx TaskFinder, projectNo int64, engine, text string) (TaskRef, 
 	if head, tail, _ := strings.Cut(text, ":"); head != "" && tail != "" {
 		if head == engine || slices.Contains(engines, head) || slices.Contains(publishedEngines, head) {
 			guess = TaskRef{Engine: head, TaskID: tail}
-			found, err = tx.TaskRefOf(projectNo, head, tail)
+			found, err = taskRefOf(tx, projectNo, head, tail)
 		}
 	} else if id, bad := uuid.Parse(text); bad == nil {
-		found, err = tx.TaskRefByID(projectNo, id)
+		found, err = taskRefByID(tx, projectNo, id)
 	}
 	if err == nil && !found.Stored() && engine == "" {
 		found, err = taskOfAnyEngine(tx, projectNo, engines, text)
@@ -70,9 +63,9 @@ func ResolveTask(tx TaskFinder, projectNo int64, engine, text string) (TaskRef, 
 	return found, nil
 }
 
-func taskOfAnyEngine(tx TaskFinder, projectNo int64, engines []string, taskID string) (found TaskRef, err error) {
+func taskOfAnyEngine(tx store.Reader, projectNo int64, engines []string, taskID string) (found TaskRef, err error) {
 	for _, engine := range engines {
-		ref, err := tx.TaskRefOf(projectNo, engine, taskID)
+		ref, err := taskRefOf(tx, projectNo, engine, taskID)
 		switch {
 		case err != nil:
 			return TaskRef{}, err
@@ -88,7 +81,7 @@ func taskOfAnyEngine(tx TaskFinder, projectNo int64, engines []string, taskID st
 // ResolveTasks applies ResolveTask to each text, in one snapshot.
 func (r *Records) ResolveTasks(ctx context.Context, projectNo int64, texts []string) ([]TaskRef, error) {
 	refs := make([]TaskRef, len(texts))
-	return refs, r.st.View(ctx, func(tx RecordsReadTx) (err error) {
+	return refs, r.st.View(ctx, func(tx store.Reader) (err error) {
 		for i, text := range texts {
 			if refs[i], err = ResolveTask(tx, projectNo, "", text); err != nil {
 				return err
@@ -99,16 +92,16 @@ func (r *Records) ResolveTasks(ctx context.Context, projectNo int64, texts []str
 }
 
 // storedTask reads the task that an id of any form stands for.
-func storedTask(tx RecordsReadTx, projectNo int64, engine, text string) (Task, error) {
+func storedTask(tx store.Reader, projectNo int64, engine, text string) (Task, error) {
 	ref, err := ResolveTask(tx, projectNo, engine, text)
 	if err != nil {
 		return Task{}, err
 	}
-	return tx.GetTask(projectNo, ref.Engine, ref.TaskID)
+	return getTask(tx, projectNo, ref.Engine, ref.TaskID)
 }
 
 // resolved is the filter with its task as events name it. A bare id stays as it is, and matches in every engine.
-func (f EventFilter) resolved(tx TaskFinder, projectNo int64) (EventFilter, error) {
+func (f EventFilter) resolved(tx store.Reader, projectNo int64) (EventFilter, error) {
 	if f.TaskID == "" {
 		return f, nil
 	}
@@ -134,15 +127,15 @@ func (c *Commands) resolveTargets(ctx context.Context, r *IssueRequest) error {
 	}
 	root, set := doc.Root(), map[string][]byte{}
 	worker, _ := root.Get("worker_name").Str()
-	var resolve func(tx CommandReadTx) error
+	var resolve func(tx store.Reader) error
 	switch workerID, notID := uuid.Parse(worker); {
 	case spec.TargetField == "task":
-		resolve = func(tx CommandReadTx) error { return resolveOneTask(tx, r.ProjectNo, root, set) }
+		resolve = func(tx store.Reader) error { return resolveOneTask(tx, r.ProjectNo, root, set) }
 	case spec.Name == "bulk_retry":
-		resolve = func(tx CommandReadTx) error { return resolveFilterTasks(tx, r.ProjectNo, root.Get("filter"), set) }
+		resolve = func(tx store.Reader) error { return resolveFilterTasks(tx, r.ProjectNo, root.Get("filter"), set) }
 	case notID == nil:
-		resolve = func(tx CommandReadTx) error {
-			w, err := tx.GetWorker(r.ProjectNo, workerID)
+		resolve = func(tx store.Reader) error {
+			w, err := getWorker(tx, r.ProjectNo, workerID)
 			if fault.Is(err, fault.NotFound) {
 				return nil // RQ names its workers with UUIDs
 			}
@@ -159,7 +152,7 @@ func (c *Commands) resolveTargets(ctx context.Context, r *IssueRequest) error {
 	return nil
 }
 
-func resolveOneTask(tx TaskFinder, projectNo int64, payload rawjson.Value, set map[string][]byte) error {
+func resolveOneTask(tx store.Reader, projectNo int64, payload rawjson.Value, set map[string][]byte) error {
 	engine, _ := payload.Get("engine").Str()
 	text, _ := payload.Get("task_id").Str()
 	if text == "" || engine == "" && !payload.Get("engine").IsAbsent() {
@@ -177,7 +170,7 @@ func resolveOneTask(tx TaskFinder, projectNo int64, payload rawjson.Value, set m
 	return nil
 }
 
-func resolveFilterTasks(tx TaskFinder, projectNo int64, filter rawjson.Value, set map[string][]byte) error {
+func resolveFilterTasks(tx store.Reader, projectNo int64, filter rawjson.Value, set map[string][]byte) error {
 	if filter.Get("task_ids").IsAbsent() || checkBulkFilter(filter) != nil {
 		return nil
 	}

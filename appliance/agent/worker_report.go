@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // maxReportList bounds the processes and the task names of a report. A longer list counts as not reported.
@@ -68,8 +69,8 @@ func readWorkerReport(details rawjson.Value) *WorkerReport {
 func (r *WorkerReport) rigid() bool { return r.Pool == "solo" || r.Pool == "thread" }
 
 // ApplyWorkerReport stores a new report and ends the restarts that it decides, inside the Router's transaction.
-func (c *Commands) ApplyWorkerReport(tx CommandTx, projectNo int64, worker string, report *WorkerReport) error {
-	known, _, err := tx.CommandWorker(projectNo, worker)
+func (c *Commands) ApplyWorkerReport(tx *store.Tx, projectNo int64, worker string, report *WorkerReport) error {
+	known, _, err := commandWorker(tx, projectNo, worker)
 	if err != nil {
 		return err
 	}
@@ -81,5 +82,5 @@ func (c *Commands) ApplyWorkerReport(tx CommandTx, projectNo int64, worker strin
 			return err
 		}
 	}
-	return tx.CommandSetWorkerReport(projectNo, worker, report)
+	return commandSetWorkerReport(tx, projectNo, worker, report)
 }

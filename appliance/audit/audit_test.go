@@ -25,7 +25,7 @@ func master(s string) secret.Bytes { return secret.NewBytes([]byte(strings.Repea
 type book struct {
 	t   *testing.T
 	db  *store.DB
-	st  store.Bound[audit.PruneTx, audit.ReadTx]
+	st  store.Lane
 	log *audit.Log
 	clk *clock.Fake
 }
@@ -34,7 +34,7 @@ func newBook(t *testing.T) *book {
 	t.Helper()
 	clk := clock.NewFake(start)
 	db := storetest.Open(t, func(o *store.Options) { o.Clock = clk })
-	return &book{t: t, db: db, st: store.Bind[audit.PruneTx, audit.ReadTx](db), clk: clk,
+	return &book{t: t, db: db, st: db, clk: clk,
 		log: audit.New(audit.NewKeys(master("a")))}
 }
 
@@ -421,13 +421,13 @@ func TestAppendRefusesIncompleteEntries(t *testing.T) {
 
 // hookedStore runs a function after each View, while no snapshot is open.
 type hookedStore struct {
-	audit.Store
+	store.Lane
 	after func()
 }
 
-func (h hookedStore) View(ctx context.Context, fn func(audit.ReadTx) error) error {
+func (h hookedStore) View(ctx context.Context, fn func(store.Reader) error) error {
 	defer h.after()
-	return h.Store.View(ctx, fn)
+	return h.Lane.View(ctx, fn)
 }
 
 func TestVerifyWhileTheLogMoves(t *testing.T) {

@@ -3,6 +3,8 @@ package audit
 import (
 	"context"
 	"time"
+
+	"signalbox/store"
 )
 
 // Filter chooses rows (agent protocol H.7). Zero fields choose all.
@@ -19,13 +21,13 @@ type Filter struct {
 const window = 20_000
 
 // List returns up to limit rows that match, newest first, starting below row number before; 0 starts at the newest.
-func (l *Log) List(ctx context.Context, st Store, f Filter, before int64, limit int) ([]Record, error) {
+func (l *Log) List(ctx context.Context, st store.Lane, f Filter, before int64, limit int) ([]Record, error) {
 	out := []Record{}
 	for high, more := before, true; more && len(out) < limit; {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		err := st.View(ctx, func(tx ReadTx) error {
+		err := st.View(ctx, func(tx store.Reader) error {
 			rows, low, err := listWindow(tx, f, high, limit-len(out))
 			out = append(out, rows...)
 			high, more = low, low > 0
@@ -40,8 +42,8 @@ func (l *Log) List(ctx context.Context, st Store, f Filter, before int64, limit 
 
 // listWindow looks through one window below row number high, or below the end for 0. It returns where the next window
 // ends, 0 when no older row can match.
-func listWindow(tx ReadTx, f Filter, high int64, limit int) (rows []Record, low int64, err error) {
-	last, _, err := tx.LastAudit()
+func listWindow(tx store.Reader, f Filter, high int64, limit int) (rows []Record, low int64, err error) {
+	last, _, err := lastAudit(tx)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -49,15 +51,15 @@ func listWindow(tx ReadTx, f Filter, high int64, limit int) (rows []Record, low 
 		high = last + 1
 	}
 	low = max(1, high-window)
-	if rows, err = tx.AuditRecords(f, low, high, limit); err != nil {
+	if rows, err = auditRecords(tx, f, low, high, limit); err != nil {
 		return nil, 0, err
 	}
-	first, _, err := tx.AuditAt(1)
+	first, _, err := auditAt(tx, 1)
 	if err != nil || first >= low {
 		return rows, 0, err
 	}
 	// The log is in order of time: what lies below the window is not younger than its first row.
-	_, at, err := tx.AuditAt(low)
+	_, at, err := auditAt(tx, low)
 	if err != nil || at.Before(f.Since) {
 		return rows, 0, err
 	}

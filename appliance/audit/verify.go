@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/hmac"
 	"time"
+
+	"signalbox/store"
 )
 
 // Reason says how the chain is broken. The texts are shown to people and scripts.
@@ -52,10 +54,10 @@ func (w *walk) broken(no int64, why Reason) { w.report.Broken = &Broken{No: no, 
 // Verify walks the chain from the anchor to where the log ends now, a page a snapshot, and stops at the first row that
 // does not hold. Rows may be appended and pruned meanwhile. The error is the store's or the context's; a broken chain
 // is a report, not an error.
-func (l *Log) Verify(ctx context.Context, st Store) (Report, error) {
+func (l *Log) Verify(ctx context.Context, st store.Lane) (Report, error) {
 	var end int64
 	var tail *Broken
-	err := st.View(ctx, func(tx ReadTx) (err error) {
+	err := st.View(ctx, func(tx store.Reader) (err error) {
 		end, tail, err = l.checkTail(tx)
 		return err
 	})
@@ -67,7 +69,7 @@ func (l *Log) Verify(ctx context.Context, st Store) (Report, error) {
 		if err := ctx.Err(); err != nil {
 			return w.report, err
 		}
-		err := st.View(ctx, func(tx ReadTx) (err error) {
+		err := st.View(ctx, func(tx store.Reader) (err error) {
 			more, err = l.checkPage(tx, &w, end)
 			return err
 		})
@@ -83,8 +85,8 @@ func (l *Log) Verify(ctx context.Context, st Store) (Report, error) {
 
 // CheckEnd looks at the last row only: the cheap question whether this database was written under a secret that we have.
 // nil when the end holds, also when there is no row.
-func (l *Log) CheckEnd(ctx context.Context, st Store) (broken *Broken, err error) {
-	err = st.View(ctx, func(tx ReadTx) error {
+func (l *Log) CheckEnd(ctx context.Context, st store.Lane) (broken *Broken, err error) {
+	err = st.View(ctx, func(tx store.Reader) error {
 		end, why, err := l.checkTail(tx)
 		if end > 0 {
 			broken = why
@@ -95,8 +97,8 @@ func (l *Log) CheckEnd(ctx context.Context, st Store) (broken *Broken, err error
 }
 
 // checkTail compares the last row with the head, in one snapshot. end is the number of the last row.
-func (l *Log) checkTail(tx ReadTx) (end int64, broken *Broken, err error) {
-	b, err := tx.AuditHead()
+func (l *Log) checkTail(tx store.Reader) (end int64, broken *Broken, err error) {
+	b, err := auditHead(tx)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -120,8 +122,8 @@ func (l *Log) checkTail(tx ReadTx) (end int64, broken *Broken, err error) {
 }
 
 // checkPage checks the next page of rows up to number end.
-func (l *Log) checkPage(tx ReadTx, w *walk, end int64) (more bool, err error) {
-	b, err := tx.AuditAnchor()
+func (l *Log) checkPage(tx store.Reader, w *walk, end int64) (more bool, err error) {
+	b, err := auditAnchor(tx)
 	if err != nil {
 		return false, err
 	}
@@ -133,7 +135,7 @@ func (l *Log) checkPage(tx ReadTx, w *walk, end int64) (more bool, err error) {
 	if anchor.no > w.last { // the beginning, or retention went past us
 		w.last, w.mac, w.at = anchor.no, append([]byte(nil), anchor.mac...), time.Time{}
 	}
-	rows, err := tx.AuditRows(w.last, verifyPage)
+	rows, err := AuditRows(tx, w.last, verifyPage)
 	if err != nil {
 		return false, err
 	}

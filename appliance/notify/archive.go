@@ -1,6 +1,10 @@
 package notify
 
-import "github.com/google/uuid"
+import (
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
 
 // Concern is something that needs a person. Rules tell of it when it begins, and the status lists it while it lasts.
 // Projects have no right to the archive, so its words name neither content nor machines.
@@ -52,8 +56,8 @@ func short(id uuid.UUID) string { return id.String()[:8] }
 
 // Began collects a concern of the archive for every project that has a rule about it, in the transaction that stores its
 // cause.
-func (s *Service) Began(tx CollectTx, c Concern) error {
-	rules, err := tx.NotifyIndex()
+func (s *Service) Began(tx *store.Tx, c Concern) error {
+	rules, err := selectIndex(tx)
 	if err != nil {
 		return err
 	}
@@ -63,8 +67,8 @@ func (s *Service) Began(tx CollectTx, c Concern) error {
 
 // ArchiveTrouble collects a trouble of an archive job for every project that has a rule about it, in the transaction that
 // stores its cause.
-func (s *Service) ArchiveTrouble(tx CollectTx, job uuid.UUID, alert, title, text string) error {
-	rules, err := tx.NotifyIndex()
+func (s *Service) ArchiveTrouble(tx *store.Tx, job uuid.UUID, alert, title, text string) error {
+	rules, err := selectIndex(tx)
 	if err != nil {
 		return err
 	}

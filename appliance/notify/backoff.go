@@ -4,6 +4,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"time"
+
+	"signalbox/store"
 )
 
 const (
@@ -75,7 +77,7 @@ func (s *Service) judge(out *Outgoing, err error) outcome {
 }
 
 // record stores what became of the attempt, for the message and for its channel.
-func (o *outcome) record(tx Tx, out *Outgoing) error {
+func (o *outcome) record(tx *store.Tx, out *Outgoing) error {
 	now := tx.Now()
 	n := Notification{No: out.No, Attempts: out.Attempts + 1, LastError: o.error, Reached: o.reached}
 	switch o.name {
@@ -87,20 +89,20 @@ func (o *outcome) record(tx Tx, out *Outgoing) error {
 		next := now.Add(o.wait)
 		n.State, n.NextAttemptAt = Pending, &next
 	}
-	if err := tx.NotifyUpdate(n); err != nil {
+	if err := updateNotification(tx, n); err != nil {
 		return err
 	}
 	c := &out.Channel
 	switch {
 	case !o.answered:
-		if err := tx.NotifyChannelFailed(c.No, c.Failures, now.Add(o.pause)); err != nil {
+		if err := channelFailed(tx, c.No, c.Failures, now.Add(o.pause)); err != nil {
 			return err
 		}
-		return tx.NotifyExpire(c.No, expired)
+		return expireNotifications(tx, c.No, expired)
 	case c.Failures > 0:
 		// After an outage everything that waits goes out. After one failure the other message keeps its own wait: the
 		// receiver may refuse only that one.
-		return tx.NotifyResume(c.No, c.Failures >= outage)
+		return resumeChannel(tx, c.No, c.Failures >= outage)
 	}
 	return nil
 }

@@ -42,12 +42,11 @@ func failuresOnly(b *testing.B, kinds, rules int) (took ingest) {
 	defer stop()
 	peer := g.worker("worker")
 	recorder := failure.NewRecorder(failure.RecorderOptions{MaxGroups: 1000, Overflow: func(uuid.UUID, int) {}})
-	r, err := agent.NewRouter(store.Bind[agent.RouterTx, agent.RouterReadTx](g.db), noCommands{}, g.hub, agent.RouterOptions{Clock: g.clock,
-		OnFailure: func(tx agent.RouterTx, failed []agent.FailedTask) error {
-			whole := any(tx).(*store.Tx)
-			groups, err := recorder.Record(whole, failed)
+	r, err := agent.NewRouter(g.db, noCommands{}, g.hub, agent.RouterOptions{Clock: g.clock,
+		OnFailure: func(tx *store.Tx, failed []agent.FailedTask) error {
+			groups, err := recorder.Record(tx, failed)
 			for i := 0; i < len(groups) && err == nil; i++ {
-				err = g.s.OnTaskFailed(whole, failed[i], groups[i].Fingerprint)
+				err = g.s.OnTaskFailed(tx, failed[i], groups[i].Fingerprint)
 			}
 			return err
 		}})

@@ -8,11 +8,12 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/store"
 )
 
 // OnTaskFailed collects a new failure of a task. groupKey is the fingerprint of the failure; "" groups by engine and task
 // name.
-func (s *Service) OnTaskFailed(tx CollectTx, f agent.FailedTask, groupKey string) error {
+func (s *Service) OnTaskFailed(tx *store.Tx, f agent.FailedTask, groupKey string) error {
 	if told, err := s.told(tx, f.ProjectNo, TaskFailed); err != nil || !told {
 		return err
 	}
@@ -38,7 +39,7 @@ func (s *Service) OnTaskFailed(tx CollectTx, f agent.FailedTask, groupKey string
 
 // CommandEnded implements agent.CommandHook: commands that had no result in time are collected. The commands of a bulk
 // retry are told together.
-func (s *Service) CommandEnded(tx CollectTx, cmd agent.Command) error {
+func (s *Service) CommandEnded(tx *store.Tx, cmd agent.Command) error {
 	if cmd.Status != agent.TimedOut {
 		return nil
 	}
@@ -75,21 +76,21 @@ type Fire struct {
 }
 
 // FireBuffered collects a fire that waits for an agent.
-func (s *Service) FireBuffered(tx CollectTx, f Fire) error {
+func (s *Service) FireBuffered(tx *store.Tx, f Fire) error {
 	return s.fire(tx, FireBuffered, "a fire of schedule "+f.ScheduleName+" waits for an agent", f)
 }
 
 // FireExpired collects a fire that waited too long.
-func (s *Service) FireExpired(tx CollectTx, f Fire) error {
+func (s *Service) FireExpired(tx *store.Tx, f Fire) error {
 	return s.fire(tx, FireExpired, "a fire of schedule "+f.ScheduleName+" was given up", f)
 }
 
 // BreakerTripped collects a schedule that was turned off because its fires failed.
-func (s *Service) BreakerTripped(tx CollectTx, f Fire) error {
+func (s *Service) BreakerTripped(tx *store.Tx, f Fire) error {
 	return s.fire(tx, CircuitBreaker, "schedule "+f.ScheduleName+" was turned off by its circuit breaker", f)
 }
 
-func (s *Service) fire(tx CollectTx, t Trigger, title string, f Fire) error {
+func (s *Service) fire(tx *store.Tx, t Trigger, title string, f Fire) error {
 	if told, err := s.told(tx, f.ProjectNo, t); err != nil || !told {
 		return err
 	}

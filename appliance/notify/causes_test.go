@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/notify"
+	"signalbox/store"
 )
 
 // worker mints an agent and connects it.
@@ -73,7 +74,7 @@ func TestCommandTimeout(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
 	g.rule("r", notify.CommandTimeout, "retry_*", time.Minute, g.channel("ops"))
-	g.update(func(tx notify.CollectTx) error {
+	g.update(func(tx *store.Tx) error {
 		for _, c := range []agent.Command{
 			{Action: "retry_task", Status: agent.TimedOut, ParentNo: 7}, {Action: "retry_task", Status: agent.TimedOut, ParentNo: 7},
 			{Action: "retry_task", Status: agent.TimedOut}, {Action: "retry_task", Status: agent.Failed},
@@ -105,11 +106,11 @@ func TestFires(t *testing.T) {
 	for _, trigger := range []notify.Trigger{notify.FireBuffered, notify.FireExpired, notify.CircuitBreaker} {
 		g.rule(string(trigger), trigger, "night*", time.Minute, ops)
 	}
-	g.update(func(tx notify.CollectTx) error {
+	g.update(func(tx *store.Tx) error {
 		for _, name := range []string{"nightly", "hourly"} {
 			f := notify.Fire{ProjectNo: g.project.No, ScheduleID: uuid.New(), ScheduleName: name, FireID: uuid.New(), ScheduledFor: start,
 				Reason: "No agent is there."}
-			for _, fn := range []func(notify.CollectTx, notify.Fire) error{g.s.FireBuffered, g.s.FireExpired, g.s.BreakerTripped} {
+			for _, fn := range []func(*store.Tx, notify.Fire) error{g.s.FireBuffered, g.s.FireExpired, g.s.BreakerTripped} {
 				if err := fn(tx, f); err != nil {
 					return err
 				}

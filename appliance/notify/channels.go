@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 const (
@@ -83,8 +84,8 @@ func (s *Service) CreateChannel(ctx context.Context, who agent.Principal, projec
 	if err := s.settle(&m, n.Settings); err != nil {
 		return Made{}, err
 	}
-	err = s.st.Update(ctx, "create notification channel", func(tx Tx) error {
-		all, err := tx.NotifyChannels(projectNo)
+	err = s.st.Update(ctx, "create notification channel", func(tx *store.Tx) error {
+		all, err := listChannels(tx, projectNo)
 		if err != nil {
 			return err
 		}
@@ -92,7 +93,7 @@ func (s *Service) CreateChannel(ctx context.Context, who agent.Principal, projec
 			return fault.New(fault.Conflict, "a project has at most %d notification channels", maxChannels)
 		}
 		m.Channel.CreatedAt, m.Channel.UpdatedAt = tx.Now(), tx.Now()
-		if err := tx.NotifyInsertChannel(m.Channel); err != nil {
+		if err := insertChannel(tx, m.Channel); err != nil {
 			return taken(err, "channel", n.Name)
 		}
 		return s.record(tx, who, "notification.channel.created", projectNo, "notification_channel", id,
@@ -118,8 +119,8 @@ func (s *Service) UpdateChannel(ctx context.Context, who agent.Principal, projec
 			return Made{}, err
 		}
 	}
-	err = s.st.Update(ctx, "change notification channel", func(tx Tx) error {
-		c, err := tx.NotifyChannel(projectNo, id)
+	err = s.st.Update(ctx, "change notification channel", func(tx *store.Tx) error {
+		c, err := selectChannel(tx, projectNo, id)
 		if err != nil {
 			return unknown(err, "channel")
 		}
@@ -139,16 +140,16 @@ func (s *Service) UpdateChannel(ctx context.Context, who agent.Principal, projec
 		if len(fields) == 0 {
 			return nil
 		}
-		if err := tx.NotifyUpdateChannel(c); err != nil {
+		if err := updateChannel(tx, c); err != nil {
 			return taken(err, "channel", c.Name)
 		}
 		if wasOn && !c.IsEnabled {
-			if err := tx.NotifyEndPending(c.No, "the channel was turned off"); err != nil {
+			if err := endPending(tx, c.No, "the channel was turned off"); err != nil {
 				return err
 			}
 		}
 		if p.Settings.Set || p.IsEnabled.Set { // what kept messages from arriving may be over
-			if err := tx.NotifyResume(c.No, true); err != nil {
+			if err := resumeChannel(tx, c.No, true); err != nil {
 				return err
 			}
 			m.Channel.Failures, m.Channel.RetryAt = 0, time.Time{}
@@ -164,12 +165,12 @@ func (s *Service) UpdateChannel(ctx context.Context, who agent.Principal, projec
 
 // DeleteChannel removes a channel with its messages; rules that had only this one stay and tell nobody.
 func (s *Service) DeleteChannel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) error {
-	return s.st.Update(ctx, "delete notification channel", func(tx Tx) error {
-		c, err := tx.NotifyChannel(projectNo, id)
+	return s.st.Update(ctx, "delete notification channel", func(tx *store.Tx) error {
+		c, err := selectChannel(tx, projectNo, id)
 		if err != nil {
 			return unknown(err, "channel")
 		}
-		if err := tx.NotifyDeleteChannel(c.No); err != nil {
+		if err := deleteChannel(tx, c.No); err != nil {
 			return err
 		}
 		if err := s.reindex(tx); err != nil {
@@ -181,8 +182,8 @@ func (s *Service) DeleteChannel(ctx context.Context, who agent.Principal, projec
 
 // Channels lists the channels of a project by name.
 func (s *Service) Channels(ctx context.Context, projectNo int64) (out []Channel, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) (err error) {
-		out, err = tx.NotifyChannels(projectNo)
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		out, err = listChannels(tx, projectNo)
 		return err
 	})
 	return out, err
@@ -190,8 +191,8 @@ func (s *Service) Channels(ctx context.Context, projectNo int64) (out []Channel,
 
 // Channel finds one.
 func (s *Service) Channel(ctx context.Context, projectNo int64, id uuid.UUID) (c Channel, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) (err error) {
-		c, err = tx.NotifyChannel(projectNo, id)
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		c, err = selectChannel(tx, projectNo, id)
 		return unknown(err, "channel")
 	})
 	return c, err

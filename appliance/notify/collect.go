@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Bounds of what one occurrence may bring along, in characters; the key is cut to bytes.
@@ -116,11 +117,11 @@ func (x *index) troubles() []IndexRow {
 
 // rules are those of a project about the trigger: from memory, or as the transaction reads them while nobody knows whether
 // the memory is right.
-func (s *Service) rules(tx CollectTx, project int64, t Trigger) ([]IndexRow, error) {
+func (s *Service) rules(tx *store.Tx, project int64, t Trigger) ([]IndexRow, error) {
 	if !s.index.stale.Load() {
 		return s.index.of(project, t), nil
 	}
-	rows, err := tx.NotifyIndex()
+	rows, err := selectIndex(tx)
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +129,7 @@ func (s *Service) rules(tx CollectTx, project int64, t Trigger) ([]IndexRow, err
 }
 
 // told reports whether a rule may fit: without one an occurrence need not be composed.
-func (s *Service) told(tx CollectTx, project int64, t Trigger) (bool, error) {
+func (s *Service) told(tx *store.Tx, project int64, t Trigger) (bool, error) {
 	rules, err := s.rules(tx, project, t)
 	return len(rules) > 0, err
 }
@@ -138,8 +139,8 @@ func (s *Service) follow(ctx context.Context) error {
 	for s.index.stale.Load() {
 		changes := s.index.seen()
 		var rows []IndexRow
-		err := s.st.View(ctx, func(tx ReadTx) (err error) {
-			rows, err = tx.NotifyIndex()
+		err := s.st.View(ctx, func(tx store.Reader) (err error) {
+			rows, err = selectIndex(tx)
 			return err
 		})
 		if err != nil {
@@ -152,7 +153,7 @@ func (s *Service) follow(ctx context.Context) error {
 
 // Collect counts an occurrence for every rule that it fits, inside the transaction that stores its cause. It costs one look
 // into memory when no rule fits. It returns the store's errors only.
-func (s *Service) Collect(tx CollectTx, o Occurrence) error {
+func (s *Service) Collect(tx *store.Tx, o Occurrence) error {
 	var text []byte
 	sample := func() (_ []byte, err error) {
 		if text == nil {
@@ -168,7 +169,7 @@ func (s *Service) Collect(tx CollectTx, o Occurrence) error {
 		if !matches(r.Pattern, o.Name) {
 			continue
 		}
-		if err := tx.NotifyCollect(Collected{RuleNo: r.RuleNo, Key: o.key(), Most: maxGroups, At: o.At, Sample: sample,
+		if err := collectInGroup(tx, Collected{RuleNo: r.RuleNo, Key: o.key(), Most: maxGroups, At: o.At, Sample: sample,
 			Fresh: s.wakeDue}); err != nil {
 			return err
 		}

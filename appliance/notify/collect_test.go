@@ -19,7 +19,7 @@ func TestOneTransaction(t *testing.T) {
 	g := newRig(t)
 	g.rule("r", notify.TaskFailed, "", time.Minute, g.channel("ops"))
 	collect := func(result error) error {
-		return store.Bind[notify.Tx, notify.ReadTx](g.db).Update(ctx, "test", func(tx notify.Tx) error {
+		return g.db.Update(ctx, "test", func(tx *store.Tx) error {
 			for i, name := range []string{"a", "b", "a", "a"} {
 				f := agent.FailedTask{ProjectNo: g.project.No, Engine: "celery", TaskID: "t", TaskName: name, EventID: uuid.New(),
 					Exception: []string{"first", "second", "third", "fourth"}[i], OccurredAt: start.Add([]time.Duration{0, 0, 2, 1}[i] * time.Hour)}

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // maxText is the longest text of a custom message, in characters.
@@ -49,7 +50,7 @@ func (s *Service) Send(ctx context.Context, who agent.Principal, p agent.Project
 	if oneLine(subject) != "" { // chats show the text alone
 		b.Text = title + "\n\n" + text
 	}
-	err = s.st.Update(ctx, "send notification", func(tx Tx) error {
+	err = s.st.Update(ctx, "send notification", func(tx *store.Tx) error {
 		c, err := channelWithRoom(tx, &p, channel)
 		if err != nil {
 			return err
@@ -61,7 +62,7 @@ func (s *Service) Send(ctx context.Context, who agent.Principal, p agent.Project
 		if n.Subject, n.Body, err = encodeBody(b.Subject, &b); err != nil {
 			return err
 		}
-		if err := tx.NotifyInsert(n, 0, c.No); err != nil {
+		if err := insertNotification(tx, n, 0, c.No); err != nil {
 			return err
 		}
 		tx.Hint(s.wakeDue)
@@ -71,8 +72,8 @@ func (s *Service) Send(ctx context.Context, who agent.Principal, p agent.Project
 }
 
 // channelWithRoom finds a channel that would send one more message.
-func channelWithRoom(tx Tx, p *agent.Project, id uuid.UUID) (Channel, error) {
-	c, err := tx.NotifyChannel(p.No, id)
+func channelWithRoom(tx *store.Tx, p *agent.Project, id uuid.UUID) (Channel, error) {
+	c, err := selectChannel(tx, p.No, id)
 	switch {
 	case err != nil:
 		return c, unknown(err, "channel")
@@ -81,7 +82,7 @@ func channelWithRoom(tx Tx, p *agent.Project, id uuid.UUID) (Channel, error) {
 	case !c.IsEnabled:
 		return c, fault.New(fault.Conflict, "channel %s is turned off", c.Name)
 	}
-	waiting, err := tx.NotifyPendingOf(c.No)
+	waiting, err := pendingOf(tx, c.No)
 	if err == nil && waiting >= maxPending {
 		err = fault.New(fault.Conflict, "%d messages wait for channel %s already", waiting, c.Name)
 	}

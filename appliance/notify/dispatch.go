@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 const (
@@ -86,9 +87,9 @@ func (d *dispatcher) step(ctx context.Context) (next time.Time, err error) {
 	earlier(group)
 	var due []ChannelDue
 	var now time.Time
-	err = d.st.View(ctx, func(tx ReadTx) (err error) {
+	err = d.st.View(ctx, func(tx store.Reader) (err error) {
 		now = tx.Now()
-		due, err = tx.NotifyDueChannels()
+		due, err = dueChannels(tx)
 		return err
 	})
 	if err != nil {
@@ -124,9 +125,9 @@ func (d *dispatcher) inTurn(due []ChannelDue) {
 func (s *Service) speak(ctx context.Context) (next time.Time, err error) {
 	for {
 		var now time.Time
-		err := s.st.View(ctx, func(tx ReadTx) (err error) {
+		err := s.st.View(ctx, func(tx store.Reader) (err error) {
 			now = tx.Now()
-			next, err = tx.NotifyNextGroup()
+			next, err = nextGroup(tx)
 			return err
 		})
 		if err != nil || next.IsZero() || next.After(now) {
@@ -138,15 +139,15 @@ func (s *Service) speak(ctx context.Context) (next time.Time, err error) {
 	}
 }
 
-func (s *Service) speakBatch(tx Tx) error {
-	groups, err := tx.NotifyDueGroups(tx.Now(), groupBatch)
+func (s *Service) speakBatch(tx *store.Tx) error {
+	groups, err := dueGroups(tx, tx.Now(), groupBatch)
 	if err != nil {
 		return err
 	}
 	for i := range groups {
 		g := &groups[i]
 		if g.Collected == 0 { // silent for the whole time: what comes now is new
-			if err := tx.NotifyForgetGroup(g.RuleNo, g.Key); err != nil {
+			if err := forgetGroup(tx, g.RuleNo, g.Key); err != nil {
 				return err
 			}
 			continue
@@ -154,7 +155,7 @@ func (s *Service) speakBatch(tx Tx) error {
 		if err := s.enqueue(tx, g); err != nil {
 			return err
 		}
-		if err := tx.NotifyGroupTold(g.RuleNo, g.Key, tx.Now().Add(g.Silence)); err != nil {
+		if err := groupTold(tx, g.RuleNo, g.Key, tx.Now().Add(g.Silence)); err != nil {
 			return err
 		}
 	}
@@ -162,8 +163,8 @@ func (s *Service) speakBatch(tx Tx) error {
 }
 
 // enqueue puts one message for each channel of the group's rule into the outbox.
-func (s *Service) enqueue(tx Tx, g *Group) error {
-	channels, err := tx.NotifyRuleChannels(g.RuleNo)
+func (s *Service) enqueue(tx *store.Tx, g *Group) error {
+	channels, err := ruleChannels(tx, g.RuleNo)
 	if err != nil {
 		return err
 	}
@@ -177,7 +178,7 @@ func (s *Service) enqueue(tx Tx, g *Group) error {
 		if n.Subject, n.Body, err = compose(g, id, tx.Now()); err != nil {
 			return err
 		}
-		waiting, err := tx.NotifyPendingOf(no)
+		waiting, err := pendingOf(tx, no)
 		if err != nil {
 			return err
 		}
@@ -187,7 +188,7 @@ func (s *Service) enqueue(tx Tx, g *Group) error {
 		} else {
 			n.NextAttemptAt = &now
 		}
-		if err := tx.NotifyInsert(n, g.RuleNo, no); err != nil {
+		if err := insertNotification(tx, n, g.RuleNo, no); err != nil {
 			return err
 		}
 	}
@@ -197,8 +198,8 @@ func (s *Service) enqueue(tx Tx, g *Group) error {
 // launch begins the attempt of the channel's first message.
 func (d *dispatcher) launch(ctx context.Context, channelNo int64) error {
 	var out Outgoing
-	err := d.st.View(ctx, func(tx ReadTx) (err error) {
-		out, err = tx.NotifyNextOf(channelNo)
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
+		out, err = nextOf(tx, channelNo)
 		return err
 	})
 	if fault.Is(err, fault.NotFound) { // gone between two looks
@@ -230,7 +231,7 @@ func (s *Service) attempt(ctx context.Context, out *Outgoing) {
 	}
 	outcome := s.judge(out, err)
 	s.opts.Observer.NotificationTried(out.Channel.Kind, outcome.name)
-	s.keep(ctx, func(tx Tx) error { return outcome.record(tx, out) })
+	s.keep(ctx, func(tx *store.Tx) error { return outcome.record(tx, out) })
 	s.hub.Wake(tried(out.Channel.ID))
 }
 
@@ -279,7 +280,7 @@ func reached(before []string, err error) []string {
 
 // keep writes an outcome down, again and again while the database is in trouble: a message whose attempt is not recorded
 // would be sent again at once. When ctx ends it gives the write a moment more.
-func (s *Service) keep(ctx context.Context, fn func(Tx) error) {
+func (s *Service) keep(ctx context.Context, fn func(*store.Tx) error) {
 	for pause := storePause; ; pause = min(2*pause, maxStorePause) {
 		write, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxStorePause)
 		err := s.st.Update(write, "notification attempt", fn)

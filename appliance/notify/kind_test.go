@@ -22,7 +22,7 @@ func TestSealedSettingsKeepTheirForm(t *testing.T) {
 	box, err := secret.NewSealer(g.master.Current)
 	g.must(err)
 	c.Sealed = box.Seal([]byte(`{"url":"hidden","port":587,"to":["a","b"]}`), c.ID[:])
-	g.must(g.db.Update(ctx, "test", func(tx *store.Tx) error { return tx.NotifyUpdateChannel(c) }))
+	g.must(g.db.Update(ctx, "test", func(tx *store.Tx) error { return notify.UpdateChannel(tx, c) }))
 	_, err = g.s.SendTest(ctx, root, g.project, c.ID)
 	g.must(err)
 	s := g.out.await(1)[0].settings

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/store"
 )
 
 // offlineBatch is how many offline periods one transaction looks at.
@@ -46,8 +47,8 @@ func (s *Service) WatchOffline(ctx context.Context) error {
 func (s *Service) lookOffline(ctx context.Context) (next time.Time, err error) {
 	for {
 		var due bool
-		err := s.st.View(ctx, func(tx ReadTx) error {
-			first, err := tx.NotifyOffline(1)
+		err := s.st.View(ctx, func(tx store.Reader) error {
+			first, err := SelectOffline(tx, 1)
 			next = time.Time{}
 			if err == nil && len(first) > 0 {
 				next = s.tellAt(&first[0], tx.Now())
@@ -77,8 +78,8 @@ func (s *Service) tellAt(a *OfflineAgent, now time.Time) time.Time {
 	return from.Add(s.opts.Grace)
 }
 
-func (s *Service) tellOffline(tx Tx) error {
-	agents, err := tx.NotifyOffline(offlineBatch)
+func (s *Service) tellOffline(tx *store.Tx) error {
+	agents, err := SelectOffline(tx, offlineBatch)
 	if err != nil {
 		return err
 	}
@@ -87,7 +88,7 @@ func (s *Service) tellOffline(tx Tx) error {
 		if s.tellAt(a, tx.Now()).After(tx.Now()) {
 			break // the others are later
 		}
-		if err := tx.NotifyMarkOffline(a.No, a.Since); err != nil {
+		if err := MarkOffline(tx, a.No, a.Since); err != nil {
 			return err
 		}
 		if !a.Active {

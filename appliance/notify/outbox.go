@@ -8,12 +8,13 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // List returns a page of the messages of a project, newest first.
 func (s *Service) List(ctx context.Context, projectNo int64, f Filter, page agent.Page) (out []Notification, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) (err error) {
-		out, err = tx.NotifyList(projectNo, f, page)
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		out, err = listNotifications(tx, projectNo, f, page)
 		return err
 	})
 	return out, err
@@ -21,8 +22,8 @@ func (s *Service) List(ctx context.Context, projectNo int64, f Filter, page agen
 
 // Get finds a message.
 func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (n Notification, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) (err error) {
-		n, err = tx.NotifyByID(projectNo, id)
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		n, err = notificationByID(tx, projectNo, id)
 		return notFound(err)
 	})
 	return n, err
@@ -38,30 +39,30 @@ func notFound(err error) error {
 // Retry has a dead message sent again, under its id and with all its time, and ends the pause of its channel. Conflict when
 // it is not dead.
 func (s *Service) Retry(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (n Notification, err error) {
-	err = s.st.Update(ctx, "retry notification", func(tx Tx) error {
+	err = s.st.Update(ctx, "retry notification", func(tx *store.Tx) error {
 		var err error
-		if n, err = tx.NotifyByID(projectNo, id); err != nil {
+		if n, err = notificationByID(tx, projectNo, id); err != nil {
 			return notFound(err)
 		}
-		c, err := tx.NotifyChannel(projectNo, n.ChannelID)
+		c, err := selectChannel(tx, projectNo, n.ChannelID)
 		if err != nil {
 			return err
 		}
 		if !c.IsEnabled {
 			return fault.New(fault.Conflict, "channel %s is turned off", c.Name)
 		}
-		ok, err := tx.NotifyRevive(n.No, tx.Now().Add(maxWait))
+		ok, err := reviveNotification(tx, n.No, tx.Now().Add(maxWait))
 		if err != nil {
 			return err
 		}
 		if !ok {
 			return fault.New(fault.Conflict, "only a dead notification can be sent again; this one is %s", n.State)
 		}
-		if err := tx.NotifyResume(c.No, true); err != nil { // who asks for it does not want to wait for the next probe
+		if err := resumeChannel(tx, c.No, true); err != nil { // who asks for it does not want to wait for the next probe
 			return err
 		}
 		tx.Hint(func() { s.hub.Wake(Due{}) })
-		if n, err = tx.NotifyByID(projectNo, id); err != nil {
+		if n, err = notificationByID(tx, projectNo, id); err != nil {
 			return err
 		}
 		return s.record(tx, who, "notification.retried", projectNo, "notification", id, map[string]any{"channel": n.ChannelName})
@@ -103,15 +104,15 @@ func (s *Service) SendTest(ctx context.Context, who agent.Principal, p agent.Pro
 		n.Reached = reached(nil, err)
 	}
 	s.opts.Observer.NotificationTried(c.Kind, name)
-	err = s.st.Update(context.WithoutCancel(ctx), "notification test", func(tx Tx) error {
+	err = s.st.Update(context.WithoutCancel(ctx), "notification test", func(tx *store.Tx) error {
 		now := tx.Now()
 		n.CreatedAt, n.EndedAt = now, &now
 		n.ExpiresAt = now
-		if err := tx.NotifyInsert(n, 0, c.No); err != nil {
+		if err := insertNotification(tx, n, 0, c.No); err != nil {
 			return err
 		}
 		if n.State == Delivered { // the receiver is well
-			if err := tx.NotifyResume(c.No, true); err != nil {
+			if err := resumeChannel(tx, c.No, true); err != nil {
 				return err
 			}
 			tx.Hint(func() { s.hub.Wake(Due{}) })
@@ -130,13 +131,13 @@ const pruneBatch = 500
 func (s *Service) Prune(ctx context.Context, before time.Time) (n int, err error) {
 	for {
 		var batch int
-		err := s.upkeep.Update(ctx, "prune notifications", func(tx Tx) (err error) {
+		err := s.upkeep.Update(ctx, "prune notifications", func(tx *store.Tx) (err error) {
 			if n == 0 {
-				if err := tx.NotifyBound(tx.Now().Add(2 * maxBackoff)); err != nil {
+				if err := boundWaits(tx, tx.Now().Add(2*maxBackoff)); err != nil {
 					return err
 				}
 			}
-			batch, err = tx.NotifyPrune(before, pruneBatch)
+			batch, err = pruneNotifications(tx, before, pruneBatch)
 			return err
 		})
 		if err != nil {
@@ -150,8 +151,8 @@ func (s *Service) Prune(ctx context.Context, before time.Time) (n int, err error
 
 // Waiting counts the messages that wait, of all projects.
 func (s *Service) Waiting(ctx context.Context) (n int64, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) (err error) {
-		n, err = tx.NotifyPendingCount()
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		n, err = pendingCount(tx)
 		return err
 	})
 	return n, err

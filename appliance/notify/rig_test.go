@@ -167,9 +167,9 @@ func (g *rig) open() {
 	g.hub = wake.New()
 	g.tried = noted{make(chan string, 1000)}
 	g.log = audit.New(g.master.AuditKeys())
-	g.dir = agent.NewDirectory(store.Bind[agent.DirectoryTx, agent.DirectoryReadTx](g.db), g.master, g.log, g.hub,
-		agent.DirectoryOptions{OfflineTimeout: 30 * time.Second, ProjectChanged: func(tx agent.DirectoryTx, p agent.Project) error {
-			return g.s.ProjectChanged(any(tx).(notify.Tx), p)
+	g.dir = agent.NewDirectory(g.db, g.master, g.log, g.hub,
+		agent.DirectoryOptions{OfflineTimeout: 30 * time.Second, ProjectChanged: func(tx *store.Tx, p agent.Project) error {
+			return g.s.ProjectChanged(tx, p)
 		}})
 	g.serve()
 }
@@ -177,8 +177,8 @@ func (g *rig) open() {
 func (g *rig) serve() (resealed, unreadable int) {
 	box, err := secret.NewSealer(g.master.Current, g.master.Previous...)
 	g.must(err)
-	st := committed{store.Bind[notify.Tx, notify.ReadTx](g.db), g.commits, g.views, g.lost}
-	g.s = notify.New(st, store.BindUpkeep[notify.Tx, notify.ReadTx](g.db), g.out.kinds(), box, g.log, g.hub, notify.Options{Grace: g.grace,
+	st := committed{g.db, g.commits, g.views, g.lost}
+	g.s = notify.New(st, g.db.Upkeep(), g.out.kinds(), box, g.log, g.hub, notify.Options{Grace: g.grace,
 		SendTimeout: 2 * time.Minute, // by the system's clock: no receiver that stalls in a test is to come to its end
 		Parallel:    g.parallel, Clock: g.clock, Observer: g.tried, Jitter: func() float64 { return 0.5 }})
 	resealed, unreadable, err = g.s.Start(ctx)
@@ -243,15 +243,15 @@ func (g *rig) rule(name string, t notify.Trigger, pattern string, group time.Dur
 	return r
 }
 
-func (g *rig) update(fn func(tx notify.CollectTx) error) {
+func (g *rig) update(fn func(tx *store.Tx) error) {
 	g.t.Helper()
-	g.must(store.Bind[notify.Tx, notify.ReadTx](g.db).Update(ctx, "test", func(tx notify.Tx) error { return fn(tx) }))
+	g.must(g.db.Update(ctx, "test", func(tx *store.Tx) error { return fn(tx) }))
 }
 
 // fails collects failures of tasks of these names.
 func (g *rig) fails(names ...string) {
 	g.t.Helper()
-	g.update(func(tx notify.CollectTx) error {
+	g.update(func(tx *store.Tx) error {
 		for _, name := range names {
 			f := agent.FailedTask{ProjectNo: g.project.No, Engine: "celery", TaskID: "t-1", TaskName: name, EventID: uuid.New(),
 				Exception: "ValueError: no\nsecond line", OccurredAt: tx.Now()}
@@ -318,13 +318,13 @@ func (g *rig) until(done func() bool, problem func() string) {
 
 // committed tells of transactions of the service that ended.
 type committed struct {
-	notify.Store
+	store.Lane
 	c, views chan struct{}
 	lost     *atomic.Bool
 }
 
-func (s committed) View(ctx context.Context, fn func(notify.ReadTx) error) error {
-	err := s.Store.View(ctx, fn)
+func (s committed) View(ctx context.Context, fn func(store.Reader) error) error {
+	err := s.Lane.View(ctx, fn)
 	select {
 	case s.views <- struct{}{}:
 	default:
@@ -332,11 +332,11 @@ func (s committed) View(ctx context.Context, fn func(notify.ReadTx) error) error
 	return err
 }
 
-func (s committed) Update(ctx context.Context, op string, fn func(notify.Tx) error) error {
+func (s committed) Update(ctx context.Context, op string, fn func(*store.Tx) error) error {
 	if s.lost.CompareAndSwap(true, false) {
-		return lostUpdate(s.Store, op, fn)
+		return lostUpdate(s.Lane, op, fn)
 	}
-	err := s.Store.Update(ctx, op, fn)
+	err := s.Lane.Update(ctx, op, fn)
 	select {
 	case s.c <- struct{}{}:
 	default: // one is told already

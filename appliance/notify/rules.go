@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Bounds and default of a rule's group time.
@@ -106,14 +107,14 @@ func (r *Rule) checkPattern() error {
 }
 
 // checkChannels makes the list of channels one without repeats and refuses what is no channel of the project.
-func checkChannels(tx Tx, r *Rule) error {
+func checkChannels(tx *store.Tx, r *Rule) error {
 	if len(r.Channels) < 1 || len(r.Channels) > maxRuleChannels {
 		return fault.Field("channels", "must have 1..%d channels", maxRuleChannels)
 	}
 	slices.SortFunc(r.Channels, func(a, b uuid.UUID) int { return strings.Compare(a.String(), b.String()) })
 	r.Channels = slices.Compact(r.Channels)
 	for _, id := range r.Channels {
-		if _, err := tx.NotifyChannel(r.ProjectNo, id); fault.Is(err, fault.NotFound) {
+		if _, err := selectChannel(tx, r.ProjectNo, id); fault.Is(err, fault.NotFound) {
 			return fault.Field("channels", "%s is no channel of this project", id)
 		} else if err != nil {
 			return err
@@ -139,8 +140,8 @@ func (s *Service) CreateRule(ctx context.Context, who agent.Principal, projectNo
 	if r.ID, err = newID(); err != nil {
 		return Rule{}, err
 	}
-	err = s.st.Update(ctx, "create notification rule", func(tx Tx) error {
-		all, err := tx.NotifyRules(projectNo)
+	err = s.st.Update(ctx, "create notification rule", func(tx *store.Tx) error {
+		all, err := listRules(tx, projectNo)
 		if err != nil {
 			return err
 		}
@@ -151,7 +152,7 @@ func (s *Service) CreateRule(ctx context.Context, who agent.Principal, projectNo
 			return err
 		}
 		r.CreatedAt, r.UpdatedAt = tx.Now(), tx.Now()
-		if err := tx.NotifyInsertRule(r); err != nil {
+		if err := insertRule(tx, r); err != nil {
 			return taken(err, "rule", r.Name)
 		}
 		if err := s.reindex(tx); err != nil {
@@ -165,8 +166,8 @@ func (s *Service) CreateRule(ctx context.Context, who agent.Principal, projectNo
 
 // UpdateRule changes a rule. Errors as of CreateRule, and NotFound.
 func (s *Service) UpdateRule(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, p RulePatch) (r Rule, err error) {
-	err = s.st.Update(ctx, "change notification rule", func(tx Tx) error {
-		if r, err = tx.NotifyRule(projectNo, id); err != nil {
+	err = s.st.Update(ctx, "change notification rule", func(tx *store.Tx) error {
+		if r, err = selectRule(tx, projectNo, id); err != nil {
 			return unknown(err, "rule")
 		}
 		fields := p.apply(&r)
@@ -188,7 +189,7 @@ func (s *Service) UpdateRule(ctx context.Context, who agent.Principal, projectNo
 			}
 		}
 		r.UpdatedAt = tx.Now()
-		if err := tx.NotifyUpdateRule(r); err != nil {
+		if err := updateRule(tx, r); err != nil {
 			return taken(err, "rule", r.Name)
 		}
 		if err := s.reindex(tx); err != nil {
@@ -202,12 +203,12 @@ func (s *Service) UpdateRule(ctx context.Context, who agent.Principal, projectNo
 
 // DeleteRule removes a rule with what it has collected and not told yet. Its messages stay.
 func (s *Service) DeleteRule(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) error {
-	return s.st.Update(ctx, "delete notification rule", func(tx Tx) error {
-		r, err := tx.NotifyRule(projectNo, id)
+	return s.st.Update(ctx, "delete notification rule", func(tx *store.Tx) error {
+		r, err := selectRule(tx, projectNo, id)
 		if err != nil {
 			return unknown(err, "rule")
 		}
-		if err := tx.NotifyDeleteRule(r.No); err != nil {
+		if err := deleteRule(tx, r.No); err != nil {
 			return err
 		}
 		if err := s.reindex(tx); err != nil {
@@ -219,8 +220,8 @@ func (s *Service) DeleteRule(ctx context.Context, who agent.Principal, projectNo
 
 // Rules lists the rules of a project by name.
 func (s *Service) Rules(ctx context.Context, projectNo int64) (out []Rule, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) (err error) {
-		out, err = tx.NotifyRules(projectNo)
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		out, err = listRules(tx, projectNo)
 		return err
 	})
 	return out, err

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // SendError is why a message was not accepted. Msg holds no secret: it is stored and shown.
@@ -54,8 +55,8 @@ type Options struct {
 
 // Service keeps channels, rules and the outbox of all projects. Safe for concurrent use.
 type Service struct {
-	st     Store
-	upkeep Store
+	st     store.Lane
+	upkeep store.Lane
 	kinds  []ChannelKind
 	box    *secret.Sealer
 	log    *audit.Log
@@ -67,7 +68,7 @@ type Service struct {
 }
 
 // New makes a Service. Start must be called before the first Collect. upkeep runs retention.
-func New(st, upkeep Store, kinds []ChannelKind, box *secret.Sealer, log *audit.Log, hub *wake.Hub, o Options) *Service {
+func New(st, upkeep store.Lane, kinds []ChannelKind, box *secret.Sealer, log *audit.Log, hub *wake.Hub, o Options) *Service {
 	if o.SendTimeout <= 0 {
 		o.SendTimeout = 10 * time.Second
 	}
@@ -94,8 +95,8 @@ const resealBatch = 100
 func (s *Service) Start(ctx context.Context) (resealed, unreadable int, err error) {
 	for after := int64(0); ; {
 		var batch []Channel
-		err := s.st.View(ctx, func(tx ReadTx) (err error) {
-			batch, err = tx.NotifyChannelsAfter(after, resealBatch)
+		err := s.st.View(ctx, func(tx store.Reader) (err error) {
+			batch, err = channelsAfter(tx, after, resealBatch)
 			return err
 		})
 		if err != nil || len(batch) == 0 {
@@ -120,9 +121,9 @@ func (s *Service) Start(ctx context.Context) (resealed, unreadable int, err erro
 			continue
 		}
 		resealed += len(again)
-		err = s.st.Update(ctx, "seal channels again", func(tx Tx) error {
+		err = s.st.Update(ctx, "seal channels again", func(tx *store.Tx) error {
 			for _, c := range again {
-				if err := tx.NotifyUpdateChannel(c); err != nil {
+				if err := updateChannel(tx, c); err != nil {
 					return err
 				}
 			}
@@ -132,8 +133,8 @@ func (s *Service) Start(ctx context.Context) (resealed, unreadable int, err erro
 			return 0, 0, err
 		}
 	}
-	err = s.st.View(ctx, func(tx ReadTx) error {
-		rows, err := tx.NotifyIndex()
+	err = s.st.View(ctx, func(tx store.Reader) error {
+		rows, err := selectIndex(tx)
 		if err == nil {
 			s.index.set(rows)
 		}
@@ -144,8 +145,8 @@ func (s *Service) Start(ctx context.Context) (resealed, unreadable int, err erro
 
 // reindex has the index follow what the transaction wrote, once it is durable and in the order of commits. When nobody knows
 // whether it is, the index is in doubt until the dispatcher has read the rules again.
-func (s *Service) reindex(tx Tx) error {
-	rows, err := tx.NotifyIndex()
+func (s *Service) reindex(tx *store.Tx) error {
+	rows, err := selectIndex(tx)
 	if err != nil {
 		return err
 	}
@@ -157,9 +158,9 @@ func (s *Service) reindex(tx Tx) error {
 
 // ProjectChanged follows a project that was renamed, archived or activated, inside the transaction that does it. What an
 // archived one has collected is forgotten and what waits is given up; nothing is told of it from then on.
-func (s *Service) ProjectChanged(tx Tx, p agent.Project) error {
+func (s *Service) ProjectChanged(tx *store.Tx, p agent.Project) error {
 	if !p.IsActive {
-		if err := tx.NotifySilence(p.No, "the project was archived"); err != nil {
+		if err := notifySilence(tx, p.No, "the project was archived"); err != nil {
 			return err
 		}
 	}
@@ -167,7 +168,7 @@ func (s *Service) ProjectChanged(tx Tx, p agent.Project) error {
 }
 
 // record appends an audit row of what a principal did.
-func (s *Service) record(tx Tx, who agent.Principal, action string, projectNo int64, targetType string, target uuid.UUID,
+func (s *Service) record(tx *store.Tx, who agent.Principal, action string, projectNo int64, targetType string, target uuid.UUID,
 	metadata map[string]any) error {
 	meta, err := json.Marshal(metadata)
 	if err != nil {

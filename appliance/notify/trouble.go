@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"signalbox/store"
 )
 
 // The names of troubles of the appliance, which patterns of rules about system_trouble are held against.
@@ -71,7 +73,7 @@ func (s *Service) Trouble(ctx context.Context, name, text string) {
 		return
 	}
 	at := s.opts.Clock.Now()
-	err := s.st.Update(write, "system trouble", func(tx Tx) error { return s.collectForProjects(tx, rules, troubleOf(0, name, text, at)) })
+	err := s.st.Update(write, "system trouble", func(tx *store.Tx) error { return s.collectForProjects(tx, rules, troubleOf(0, name, text, at)) })
 	if err != nil && ctx.Err() == nil {
 		s.opts.Observer.NotifyTrouble("collect a trouble", err)
 		s.Direct(name, text)
@@ -79,7 +81,7 @@ func (s *Service) Trouble(ctx context.Context, name, text string) {
 }
 
 // collectForProjects collects an occurrence once for each project that has one of the rules.
-func (s *Service) collectForProjects(tx CollectTx, rules []IndexRow, o Occurrence) error {
+func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrence) error {
 	done := map[int64]bool{}
 	for _, r := range rules {
 		if done[r.ProjectNo] {

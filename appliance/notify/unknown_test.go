@@ -17,45 +17,29 @@ import (
 
 // unknown has the next COMMIT end with nobody knowing whether it happened.
 func (g *rig) unknown(applied bool) {
-	if applied {
-		g.after.Arm(errors.New("lost the reply"), 1)
-	} else {
-		g.lost.Store(true)
-	}
+	g.lost.Store(!applied)
+	g.after.Arm(errors.New("lost the reply"), 1)
 }
 
-// lostUpdate is an Update whose COMMIT did not happen, without anybody knowing: its hints run all the same.
-func lostUpdate(st notify.Store, op string, fn func(notify.Tx) error) error {
-	errLost := errors.New("lost")
-	var hints []func()
-	err := st.Update(ctx, op, func(tx notify.Tx) error {
-		if err := fn(lostTx{tx, &hints}); err != nil {
+// lostUpdate is an Update of which nothing is stored, though the writer does not know: its hints run all the same.
+func lostUpdate(st store.Lane, op string, fn func(*store.Tx) error) error {
+	return st.Update(ctx, op, func(tx *store.Tx) error {
+		if _, err := tx.Exec("SAVEPOINT lost"); err != nil {
 			return err
 		}
-		return errLost
+		defer tx.AtEnd(func() error {
+			_, err := tx.Exec("ROLLBACK TO lost")
+			return err
+		})
+		return fn(tx)
 	})
-	if !errors.Is(err, errLost) {
-		return err
-	}
-	for _, hint := range hints {
-		hint()
-	}
-	return fault.New(fault.OutcomeUnknown, "lost the disk")
 }
-
-type lostTx struct {
-	notify.Tx
-	hints *[]func()
-}
-
-func (tx lostTx) Hint(fn func())  { *tx.hints = append(*tx.hints, fn) }
-func (lostTx) AfterCommit(func()) {}
 
 // groups are the names of what was collected and is due.
 func (g *rig) groups() (names []string) {
 	g.t.Helper()
-	g.must(store.Bind[notify.Tx, notify.ReadTx](g.db).Update(ctx, "test", func(tx notify.Tx) error {
-		due, err := tx.NotifyDueGroups(tx.Now(), 100)
+	g.must(g.db.Update(ctx, "test", func(tx *store.Tx) error {
+		due, err := notify.DueGroups(tx, tx.Now(), 100)
 		for _, d := range due {
 			_, name, _ := strings.Cut(d.Key, "\n")
 			names = append(names, name)

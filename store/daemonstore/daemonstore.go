@@ -67,7 +67,7 @@ func Open(ctx context.Context, o Options) (*DB, error) {
 // prepare checks the file and writes the identity of a new one.
 func (d *DB) prepare(ctx context.Context, client uuid.UUID) error {
 	var found string
-	err := d.db.View(ctx, func(tx *store.ReadTx) error {
+	err := d.db.View(ctx, func(tx store.Reader) error {
 		return tx.QueryRow("SELECT quick_check FROM pragma_quick_check").Scan(&found)
 	})
 	if err != nil {
@@ -104,7 +104,7 @@ func (d *DB) Update(ctx context.Context, op string, fn func(daemon.Tx) error) er
 
 // View runs fn on a snapshot; see store.DB.View.
 func (d *DB) View(ctx context.Context, fn func(daemon.ReadTx) error) error {
-	return d.db.View(ctx, func(t *store.ReadTx) error { return fn(&reader{q: t}) })
+	return d.db.View(ctx, func(t store.Reader) error { return fn(&reader{q: t}) })
 }
 
 // Path is the absolute path of the file.

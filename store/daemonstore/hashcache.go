@@ -47,7 +47,7 @@ func (h hashes) Get(ctx context.Context, keys []hashcache.Key, found func(int, h
 	values := make([]hashcache.Value, len(keys))
 	known := make([]bool, len(keys))
 	var stale []hashcache.Key
-	err := h.db.View(ctx, func(tx *store.ReadTx) (err error) {
+	err := h.db.View(ctx, func(tx store.Reader) (err error) {
 		stale = stale[:0]
 		for i, k := range keys {
 			var used time.Time

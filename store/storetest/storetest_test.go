@@ -20,7 +20,7 @@ func setMeta(db *store.DB, key string) error {
 func hasMeta(t *testing.T, db *store.DB, key string) bool {
 	t.Helper()
 	var n int
-	err := db.View(context.Background(), func(tx *store.ReadTx) error {
+	err := db.View(context.Background(), func(tx store.Reader) error {
 		return tx.QueryRow("SELECT count(*) FROM meta WHERE key = ?", key).Scan(&n)
 	})
 	if err != nil {

@@ -15,7 +15,6 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/secret"
-	"signalbox/store"
 	"signalbox/transport"
 	"signalbox/transport/notifysend"
 )
@@ -41,7 +40,7 @@ func (g *rig) buildNotify(log *audit.Log) *notify.Service {
 	g.t.Helper()
 	box, err := secret.NewSealer(secret.NewBytes(bytes.Repeat([]byte{7}, 32)))
 	g.must(err)
-	st := store.Bind[notify.Tx, notify.ReadTx](g.db)
+	st := g.db
 	s := notify.New(st, st, postedKinds(), box, log, g.hub, notify.Options{Clock: g.clock})
 	_, _, err = s.Start(context.Background())
 	g.must(err)

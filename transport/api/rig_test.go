@@ -83,22 +83,22 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	g.db = storetest.Open(t, func(o *store.Options) { o.Clock = g.clock })
 	master := agent.SecretSet{Current: secret.NewBytes(bytes.Repeat([]byte{7}, 32))}
 	log := audit.New(master.AuditKeys())
-	g.directory = agent.NewDirectory(store.Bind[agent.DirectoryTx, agent.DirectoryReadTx](g.db), master, log, g.hub,
+	g.directory = agent.NewDirectory(g.db, master, log, g.hub,
 		agent.DirectoryOptions{})
-	g.commands = agent.NewCommands(store.Bind[agent.CommandTx, agent.CommandReadTx](g.db), &g.sessions, log, g.hub,
+	g.commands = agent.NewCommands(g.db, &g.sessions, log, g.hub,
 		agent.CommandOptions{Timeout: time.Minute, RedispatchWindow: 30 * time.Second, RedispatchMinInterval: 5 * time.Second,
 			Clock: g.clock})
 	var err error
 	recorder := failure.NewRecorder(failure.RecorderOptions{})
-	g.router, err = agent.NewRouter(store.Bind[agent.RouterTx, agent.RouterReadTx](g.db), g.commands, g.hub,
-		agent.RouterOptions{Clock: g.clock, OnFailure: func(tx agent.RouterTx, failed []agent.FailedTask) error {
-			_, err := recorder.Record(tx.(*store.Tx), failed)
+	g.router, err = agent.NewRouter(g.db, g.commands, g.hub,
+		agent.RouterOptions{Clock: g.clock, OnFailure: func(tx *store.Tx, failed []agent.FailedTask) error {
+			_, err := recorder.Record(tx, failed)
 			return err
 		}})
 	g.must(err)
-	g.failures = failure.NewService(store.Bind[failure.ServiceTx, failure.ReadTx](g.db), log,
+	g.failures = failure.NewService(g.db, log,
 		failure.ServiceOptions{RetentionDays: 30, Clock: g.clock})
-	g.records, err = agent.NewRecords(store.Bind[agent.RecordsTx, agent.RecordsReadTx](g.db),
+	g.records, err = agent.NewRecords(g.db,
 		agent.RecordsOptions{Audit: log, RetentionDays: 30, Clock: g.clock})
 	g.must(err)
 	o := Options{Acts: log, DefaultPage: 3, MaxPage: 5, Epoch: "0123456789abcdef", KnownAgentVersion: "1.13.0", Clock: g.clock,
@@ -106,12 +106,12 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	for _, fn := range change {
 		fn(&o)
 	}
-	fires := fire.New(store.Bind[fire.Tx, fire.ReadTx](g.db), g.commands, &g.sessions, log, g.hub,
+	fires := fire.New(g.db, g.commands, &g.sessions, log, g.hub,
 		fire.Options{Retention: time.Hour, ReplayInterval: time.Minute, Clock: g.clock})
-	g.schedules = schedule.NewSchedules(store.Bind[schedule.Tx, schedule.ReadTx](g.db), fires, g.commands, log, g.hub,
+	g.schedules = schedule.NewSchedules(g.db, fires, g.commands, log, g.hub,
 		schedule.Options{Clock: g.clock, TriggerEvery: 5 * time.Second})
 	g.api = New(Services{Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
-		Audit:    BindAudit(log, store.Bind[audit.PruneTx, audit.ReadTx](g.db)),
+		Audit:    BindAudit(log, g.db),
 		Presence: &g.sessions, System: fixedStatus{}, Upkeep: g.db, Hub: g.hub, Rooms: g.buildRooms(log),
 		Notifications: g.buildNotify(log)}, o)
 	mux := http.NewServeMux()
@@ -236,7 +236,7 @@ func (g *rig) issue(taskID string) uuid.UUID {
 func (g *rig) state() string {
 	g.t.Helper()
 	var b strings.Builder
-	g.must(g.db.View(context.Background(), func(tx *store.ReadTx) error {
+	g.must(g.db.View(context.Background(), func(tx store.Reader) error {
 		for _, q := range []string{"SELECT group_concat(slug || name || updated_at || is_active) FROM projects",
 			"SELECT group_concat(name || state || coalesce(revoked_at, '')) FROM agents",
 			"SELECT group_concat(name || role || coalesce(revoked_at, '')) FROM api_keys",

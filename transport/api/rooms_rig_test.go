@@ -31,21 +31,20 @@ type roomRig struct {
 func (g *rig) buildRooms(log *audit.Log) RoomServices {
 	r := &roomRig{}
 	g.rooms = r
-	r.identity = identity.New(store.Bind[identity.Tx, identity.ReadTx](g.db), log,
+	r.identity = identity.New(g.db, log,
 		identity.Keys{Current: secret.NewBytes(make([]byte, 32))}, identity.Options{Clock: g.clock,
-			OnDelete: func(tx identity.Tx, a room.Agent) error {
-				wide := tx.(directory.Tx)
-				if err := r.dir.AgentDeleted(wide, a.No); err != nil {
+			OnDelete: func(tx *store.Tx, a room.Agent) error {
+				if err := r.dir.AgentDeleted(tx, a.No); err != nil {
 					return err
 				}
-				return r.feed.ForgetAgent(wide, a.No)
+				return r.feed.ForgetAgent(tx, a.No)
 			},
 			Closed: func(no int64, why string) { r.conns.AgentClosed(no, why) }})
-	r.feed = feed.New(store.Bind[feed.Tx, feed.ReadTx](g.db), feed.Options{Clock: g.clock, Retained: 5})
+	r.feed = feed.New(g.db, feed.Options{Clock: g.clock, Retained: 5})
 	r.conns = connection.New(r.identity, connection.Options{Clock: g.clock})
-	r.timeline = timeline.New(store.Bind[timeline.Tx, timeline.ReadTx](g.db), r.feed, r.conns, g.hub, timeline.Options{})
-	r.dir = directory.New(directory.Parts{Store: store.Bind[directory.Tx, directory.ReadTx](g.db),
-		Upkeep: store.BindUpkeep[directory.Tx, directory.ReadTx](g.db), Audit: log, Log: r.timeline, Queue: r.feed,
+	r.timeline = timeline.New(g.db, r.feed, r.conns, g.hub, timeline.Options{})
+	r.dir = directory.New(directory.Parts{Store: g.db,
+		Upkeep: g.db.Upkeep(), Audit: log, Log: r.timeline, Queue: r.feed,
 		Changes: r.conns, Hub: g.hub})
 	r.timeline.UseDirectory(r.dir)
 	_, err := r.identity.Operator(context.Background()) // so that a refusal finds it there

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/audit"
 	"signalbox/store"
 )
 
@@ -66,8 +67,8 @@ func TestScheduleRefusalsAreAudited(t *testing.T) {
 
 func (g *rig) refusedSchedules() (out []string) {
 	g.t.Helper()
-	g.must(g.db.View(context.Background(), func(tx *store.ReadTx) error {
-		rows, err := tx.AuditRows(0, 1000)
+	g.must(g.db.View(context.Background(), func(tx store.Reader) error {
+		rows, err := audit.AuditRows(tx, 0, 1000)
 		for _, row := range rows {
 			if strings.HasPrefix(row.Action, "schedules.access.") {
 				out = append(out, row.Action)

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/refusal"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Directory keeps projects, agents and API keys; *agent.Directory is one.
@@ -146,18 +147,18 @@ type AuditLog interface {
 
 type boundAudit struct {
 	log *audit.Log
-	st  audit.Store
+	st  store.Lane
 }
 
 // BindAudit joins the log to the store that it reads.
-func BindAudit(log *audit.Log, st audit.Store) AuditLog { return boundAudit{log, st} }
+func BindAudit(log *audit.Log, st store.Lane) AuditLog { return boundAudit{log, st} }
 
 func (b boundAudit) List(ctx context.Context, f audit.Filter, before int64, limit int) ([]audit.Record, error) {
 	return b.log.List(ctx, b.st, f, before, limit)
 }
 
 func (b boundAudit) Append(ctx context.Context, e audit.Entry) error {
-	return b.st.Update(ctx, "audit", func(tx audit.PruneTx) error { return b.log.Append(tx, e) })
+	return b.st.Update(ctx, "audit", func(tx *store.Tx) error { return b.log.Append(tx, e) })
 }
 
 func (b boundAudit) Verify(ctx context.Context) (audit.Report, error) { return b.log.Verify(ctx, b.st) }

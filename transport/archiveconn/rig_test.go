@@ -103,11 +103,11 @@ func newRig(t testing.TB, change ...func(*registry.Options)) *rig {
 	for _, f := range change {
 		f(&o)
 	}
-	r.registry = registry.New(store.Bind[registry.Tx, registry.ReadTx](r.db), o)
+	r.registry = registry.New(r.db, o)
 	if err := r.registry.Start(ctx); err != nil {
 		t.Fatal(err)
 	}
-	r.queue = command.NewQueue(store.Bind[command.Tx, command.ReadTx](r.db), r.registry, command.Options{Clock: r.clock, Hub: r.hub,
+	r.queue = command.NewQueue(r.db, r.registry, command.Options{Clock: r.clock, Hub: r.hub,
 		Observer: r.counts})
 	for k := archive.AssignJob; k <= archive.CloseJob; k++ {
 		r.queue.Handle(k, r)
@@ -208,14 +208,14 @@ func (r *rig) take(m proto.Message) error {
 	return r.err
 }
 
-func (r *rig) CommandAcked(_ command.Tx, _ archive.Link, _ command.Row, a *pb.CommandAck) error {
+func (r *rig) CommandAcked(_ *store.Tx, _ archive.Link, _ command.Row, a *pb.CommandAck) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.answered = append(r.answered, a)
 	return nil
 }
 
-func (r *rig) CommandExhausted(_ command.Tx, row command.Row) error {
+func (r *rig) CommandExhausted(_ *store.Tx, row command.Row) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.parked = append(r.parked, row)
@@ -223,7 +223,7 @@ func (r *rig) CommandExhausted(_ command.Tx, row command.Row) error {
 	return nil
 }
 
-func (r *rig) MaySend(command.ReadTx, archive.Link, command.Row) (bool, error) { return true, nil }
+func (r *rig) MaySend(store.Reader, archive.Link, command.Row) (bool, error) { return true, nil }
 
 func (r *rig) setErr(err error) {
 	r.mu.Lock()
@@ -238,7 +238,7 @@ func (r *rig) enqueue(c *client, size int) (row command.Row) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	err = store.Bind[command.Tx, command.ReadTx](r.db).Update(ctx, "test", func(tx command.Tx) (err error) {
+	err = r.db.Update(ctx, "test", func(tx *store.Tx) (err error) {
 		row, err = r.queue.Enqueue(tx, command.New{Daemon: d.Ref(), Command: &pb.Command{Operation: &pb.Command_InventoryQuery{
 			InventoryQuery: &pb.InventoryQuery{QueryId: uuid.NewString(), Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES,
 				Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, PageSize: 10,
@@ -253,8 +253,8 @@ func (r *rig) enqueue(c *client, size int) (row command.Row) {
 
 func (r *rig) row(no int64) (row command.Row) {
 	r.t.Helper()
-	if err := store.Bind[command.Tx, command.ReadTx](r.db).View(ctx, func(tx command.ReadTx) (err error) {
-		row, err = tx.DaemonCommand(no)
+	if err := r.db.View(ctx, func(tx store.Reader) (err error) {
+		row, err = command.DaemonCommand(tx, no)
 		return err
 	}); err != nil {
 		r.t.Fatal(err)

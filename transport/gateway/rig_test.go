@@ -58,24 +58,23 @@ func newRig(t *testing.T, change ...func(*gateway.Options)) *rig {
 	r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clk })
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log := audit.New(audit.NewKeys(master))
-	f := feed.New(store.Bind[feed.Tx, feed.ReadTx](r.db), feed.Options{Clock: r.clk})
-	r.people = identity.New(store.Bind[identity.Tx, identity.ReadTx](r.db), log, identity.Keys{Current: master},
-		identity.Options{Clock: r.clk, OnDelete: func(tx identity.Tx, a room.Agent) error {
-			wide := tx.(directory.Tx)
-			if err := r.dir.AgentDeleted(wide, a.No); err != nil {
+	f := feed.New(r.db, feed.Options{Clock: r.clk})
+	r.people = identity.New(r.db, log, identity.Keys{Current: master},
+		identity.Options{Clock: r.clk, OnDelete: func(tx *store.Tx, a room.Agent) error {
+			if err := r.dir.AgentDeleted(tx, a.No); err != nil {
 				return err
 			}
-			return f.ForgetAgent(wide, a.No)
+			return f.ForgetAgent(tx, a.No)
 		}})
 	conns := connection.New(r.people, connection.Options{Clock: r.clk})
-	r.log = timeline.New(store.Bind[timeline.Tx, timeline.ReadTx](r.db), f, conns, r.hub, timeline.Options{})
-	parts := directory.Parts{Store: store.Bind[directory.Tx, directory.ReadTx](r.db),
-		Upkeep: store.BindUpkeep[directory.Tx, directory.ReadTx](r.db), Audit: log, Log: r.log, Queue: f, Changes: conns, Hub: r.hub}
+	r.log = timeline.New(r.db, f, conns, r.hub, timeline.Options{})
+	parts := directory.Parts{Store: r.db,
+		Upkeep: r.db.Upkeep(), Audit: log, Log: r.log, Queue: f, Changes: conns, Hub: r.hub}
 	r.dir = directory.New(parts)
 	parts.Hub = wake.New()
 	r.silent = directory.New(parts)
 	r.log.UseDirectory(r.dir)
-	files, err := media.New(t.Context(), store.Bind[media.Tx, media.ReadTx](r.db),
+	files, err := media.New(t.Context(), r.db,
 		media.Options{Dir: filepath.Join(t.TempDir(), "media"), MaxFile: 1000, Clock: r.clk, Reserve: -1})
 	r.ok("media", err)
 

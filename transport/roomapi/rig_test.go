@@ -85,23 +85,22 @@ func newRig(t *testing.T) *rig {
 	r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clk })
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log := audit.New(audit.NewKeys(master))
-	queue := feed.New(store.Bind[feed.Tx, feed.ReadTx](r.db), feed.Options{Clock: r.clk})
+	queue := feed.New(r.db, feed.Options{Clock: r.clk})
 	hub := wake.New()
-	r.people = identity.New(store.Bind[identity.Tx, identity.ReadTx](r.db), log, identity.Keys{Current: master},
-		identity.Options{Clock: r.clk, OnDelete: func(tx identity.Tx, a room.Agent) error {
-			wide := tx.(directory.Tx)
-			if err := r.rooms.AgentDeleted(wide, a.No); err != nil {
+	r.people = identity.New(r.db, log, identity.Keys{Current: master},
+		identity.Options{Clock: r.clk, OnDelete: func(tx *store.Tx, a room.Agent) error {
+			if err := r.rooms.AgentDeleted(tx, a.No); err != nil {
 				return err
 			}
-			return queue.ForgetAgent(wide, a.No)
+			return queue.ForgetAgent(tx, a.No)
 		}})
 	r.conns = connection.New(r.people, connection.Options{Clock: r.clk})
-	r.log = timeline.New(store.Bind[timeline.Tx, timeline.ReadTx](r.db), queue, r.conns, hub, timeline.Options{})
-	r.rooms = directory.New(directory.Parts{Store: store.Bind[directory.Tx, directory.ReadTx](r.db),
-		Upkeep: store.BindUpkeep[directory.Tx, directory.ReadTx](r.db), Audit: log, Log: r.log, Queue: queue, Changes: r.conns,
+	r.log = timeline.New(r.db, queue, r.conns, hub, timeline.Options{})
+	r.rooms = directory.New(directory.Parts{Store: r.db,
+		Upkeep: r.db.Upkeep(), Audit: log, Log: r.log, Queue: queue, Changes: r.conns,
 		Hub: hub})
 	var err error
-	r.media, err = media.New(t.Context(), store.Bind[media.Tx, media.ReadTx](r.db),
+	r.media, err = media.New(t.Context(), r.db,
 		media.Options{Dir: filepath.Join(t.TempDir(), "media"), MaxFile: maxFile, MaxFiles: 3, Clock: r.clk, Reserve: -1})
 	r.ok("media", err)
 
@@ -230,6 +229,6 @@ func (r *rig) mediaPath() string {
 // count runs a query for one number.
 func (r *rig) count(query string) (n int) {
 	r.t.Helper()
-	r.ok(query, r.db.View(r.t.Context(), func(tx *store.ReadTx) error { return tx.QueryRow(query).Scan(&n) }))
+	r.ok(query, r.db.View(r.t.Context(), func(tx store.Reader) error { return tx.QueryRow(query).Scan(&n) }))
 	return n
 }

@@ -24,6 +24,7 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/identity"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
 	"signalbox/store"
@@ -61,31 +62,27 @@ type rig struct {
 
 // breakable is the feed's store, whose reads can be made to fail.
 type breakable struct {
-	store.Bound[feed.Tx, feed.ReadTx]
+	store.Lane
 	broken *atomic.Bool
 	reads  *atomic.Int64
 }
 
-func (b breakable) View(ctx context.Context, fn func(feed.ReadTx) error) error {
+func (b breakable) View(ctx context.Context, fn func(store.Reader) error) error {
 	defer b.reads.Add(1)
 	if b.broken.Load() {
 		return errors.New("the disk is on fire")
 	}
-	return b.Bound.View(ctx, fn)
+	return b.Lane.View(ctx, fn)
 }
 
 // dbRooms tells the registry who is where.
 type dbRooms struct {
-	store.Bound[roomsOf, roomsOf]
-}
-
-type roomsOf interface {
-	RoomsOfAgent(agentNo int64) ([]room.Ref, error)
+	store.Lane
 }
 
 func (d dbRooms) AgentRooms(ctx context.Context, agentNo int64) (refs []room.Ref, err error) {
-	err = d.View(ctx, func(tx roomsOf) error {
-		refs, err = tx.RoomsOfAgent(agentNo)
+	err = d.View(ctx, func(tx store.Reader) error {
+		refs, err = identity.RoomsOfAgent(tx, agentNo)
 		return err
 	})
 	return refs, err
@@ -104,8 +101,8 @@ func newRig(t testing.TB, opts ...option) *rig {
 	}
 	r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clock })
 	r.feedO.Clock, r.feedO.Start = r.clock, r.clock.Now()
-	r.feed = feed.New(breakable{store.Bind[feed.Tx, feed.ReadTx](r.db), &r.broken, &r.reads}, r.feedO)
-	r.reg = connection.New(dbRooms{store.Bind[roomsOf, roomsOf](r.db)}, connection.Options{Clock: r.clock, Version: "1.2.3",
+	r.feed = feed.New(breakable{r.db, &r.broken, &r.reads}, r.feedO)
+	r.reg = connection.New(dbRooms{r.db}, connection.Options{Clock: r.clock, Version: "1.2.3",
 		RoomExists: func(_ context.Context, _ int64, id uuid.UUID) (bool, error) { return r.casts[id] != nil, nil }})
 	var err error
 	if r.group, err = session.NewGroup(r.clock, zerolog.Nop(), nil); err != nil {

@@ -66,19 +66,18 @@ func newRig(t *testing.T, change ...func(*roommcp.Options)) *rig {
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log := audit.New(audit.NewKeys(master))
 	hub := wake.New()
-	r.feed = feed.New(store.Bind[feed.Tx, feed.ReadTx](r.db), feed.Options{Clock: r.clk, Retained: 20})
-	r.people = identity.New(store.Bind[identity.Tx, identity.ReadTx](r.db), log, identity.Keys{Current: master},
-		identity.Options{Clock: r.clk, OnDelete: func(tx identity.Tx, a room.Agent) error {
-			wide := tx.(directory.Tx)
-			if err := r.rooms.AgentDeleted(wide, a.No); err != nil {
+	r.feed = feed.New(r.db, feed.Options{Clock: r.clk, Retained: 20})
+	r.people = identity.New(r.db, log, identity.Keys{Current: master},
+		identity.Options{Clock: r.clk, OnDelete: func(tx *store.Tx, a room.Agent) error {
+			if err := r.rooms.AgentDeleted(tx, a.No); err != nil {
 				return err
 			}
-			return r.feed.ForgetAgent(wide, a.No)
+			return r.feed.ForgetAgent(tx, a.No)
 		}, Closed: func(no int64, why string) { r.conns.AgentClosed(no, why) }})
 	r.conns = connection.New(r.people, connection.Options{Clock: r.clk})
-	r.log = timeline.New(store.Bind[timeline.Tx, timeline.ReadTx](r.db), r.feed, r.conns, hub, timeline.Options{})
-	r.rooms = directory.New(directory.Parts{Store: store.Bind[directory.Tx, directory.ReadTx](r.db),
-		Upkeep: store.BindUpkeep[directory.Tx, directory.ReadTx](r.db), Audit: log, Log: r.log, Queue: r.feed, Changes: r.conns,
+	r.log = timeline.New(r.db, r.feed, r.conns, hub, timeline.Options{})
+	r.rooms = directory.New(directory.Parts{Store: r.db,
+		Upkeep: r.db.Upkeep(), Audit: log, Log: r.log, Queue: r.feed, Changes: r.conns,
 		Hub: hub})
 
 	operator, err := r.people.Operator(ctx)

@@ -101,52 +101,5 @@ type Open struct {
 // OpenCounts are the open bulk retries of all projects, and the tasks that have not ended.
 type OpenCounts struct{ BulkRetries, Tasks int64 }
 
-// ReadTx is what the service reads beside the commands. Single-row methods fail with NotFound when there is no row.
-type ReadTx interface {
-	agent.CommandReadTx
-	// BulkRetryCandidates lists tasks that pass the filter, its task ids apart, after a row's id, oldest first.
-	BulkRetryCandidates(projectNo int64, f Filter, after uuid.UUID, limit int) ([]Task, error)
-	BulkRetryNamed(projectNo int64, engine, taskID string) (t Task, found bool, err error)
-	// BulkRetryTaken counts tasks of a bulk retry that another one has taken since they finished last, as Task.Retried.
-	BulkRetryTaken(no int64) (int, error)
-
-	BulkRetryByNo(no int64) (BulkRetry, error)
-	// BulkRetryOf finds the bulk retry of a parent command.
-	BulkRetryOf(commandNo int64) (BulkRetry, error)
-	// BulkRetriesOpen lists open bulk retries above a number, by number.
-	BulkRetriesOpen(above int64, limit int) ([]Open, error)
-	// BulkRetriesStaged lists bulk retries whose tasks were still being written.
-	BulkRetriesStaged(limit int) ([]int64, error)
-	// BulkRetryList returns a page of the project's bulk retries, newest first; the cursor's id is that of a parent.
-	BulkRetryList(projectNo int64, open bool, page agent.Page) ([]BulkRetry, error)
-	// BulkRetryTasks lists tasks after a position; status "" is every one.
-	BulkRetryTasks(no int64, status TaskStatus, after, limit int) ([]TaskRow, error)
-	// BulkRetryTaskOf finds the task whose newest child a command is.
-	BulkRetryTaskOf(commandNo int64) (TaskRow, error)
-	BulkRetryCounts() (OpenCounts, error)
-}
-
-// Tx is what the service writes through.
-type Tx interface {
-	agent.CommandTx
-	ReadTx
-
-	// InsertBulkRetry stores a bulk retry that nobody sees before OpenBulkRetry gave it its parent.
-	InsertBulkRetry(b BulkRetry) (no int64, err error)
-	InsertBulkRetryTasks(no int64, position int, tasks []Task) error
-	OpenBulkRetry(no, commandNo int64) error
-	// RemoveBulkRetry removes at most limit tasks of a bulk retry that nobody has seen, and itself with the last of them.
-	RemoveBulkRetry(no int64, limit int) (done bool, err error)
-	// UpdateBulkRetryTask stores status, child, lateness and error of a task.
-	UpdateBulkRetryTask(t TaskRow) error
-	// CountBulkRetryTask counts a task that ended with the status.
-	CountBulkRetryTask(no int64, status TaskStatus) error
-	SetBulkRetryWait(no int64, reason string) error
-	// TouchBulkRetry moves the deadline of an open parent.
-	TouchBulkRetry(commandNo int64, deadline time.Time) error
-	// CloseBulkRetry ends a bulk retry; tasks that wait are cancelled with the reason.
-	CloseBulkRetry(no int64, reason string) error
-}
-
 // Changed is woken after a bulk retry was started or one of its children ended.
 type Changed struct{}

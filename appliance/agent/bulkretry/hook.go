@@ -3,26 +3,26 @@ package bulkretry
 import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // CommandEnded follows the end of a child to its task, and the end of a parent to what has not been handed over.
-func (s *Service) CommandEnded(tx agent.CommandTx, cmd agent.Command) error {
+func (s *Service) CommandEnded(tx *store.Tx, cmd agent.Command) error {
 	switch {
 	case cmd.ParentNo != 0:
-		return s.childEnded(tx.(Tx), cmd)
+		return s.childEnded(tx, cmd)
 	case cmd.Action == "bulk_retry" && cmd.AgentNo == 0:
-		return s.parentEnded(tx.(Tx), cmd)
+		return s.parentEnded(tx, cmd)
 	}
 	return nil
 }
 
 // CommandAnswered notes an answer that comes after a child had timed out: what its task ended as stays.
-func (s *Service) CommandAnswered(tx agent.CommandTx, cmd agent.Command, success bool, errText *string) error {
+func (s *Service) CommandAnswered(tx *store.Tx, cmd agent.Command, success bool, errText *string) error {
 	if cmd.ParentNo == 0 || cmd.Status != agent.TimedOut {
 		return nil
 	}
-	btx := tx.(Tx)
-	row, err := btx.BulkRetryTaskOf(cmd.No)
+	row, err := bulkRetryTaskOf(tx, cmd.No)
 	if fault.Is(err, fault.NotFound) || err == nil && row.Status != TimedOut {
 		return nil
 	}
@@ -38,15 +38,15 @@ func (s *Service) CommandAnswered(tx agent.CommandTx, cmd agent.Command, success
 	}
 	text = cut(text, maxError)
 	row.Error, row.Late = &text, row.Late || success
-	return btx.UpdateBulkRetryTask(row)
+	return updateBulkRetryTask(tx, row)
 }
 
 // maxError is the longest error text of a task.
 const maxError = 1024
 
 // childEnded settles the task of a child. A child whose time was over before anybody took it leaves its task waiting.
-func (s *Service) childEnded(tx Tx, cmd agent.Command) error {
-	row, err := tx.BulkRetryTaskOf(cmd.No)
+func (s *Service) childEnded(tx *store.Tx, cmd agent.Command) error {
+	row, err := bulkRetryTaskOf(tx, cmd.No)
 	if fault.Is(err, fault.NotFound) || err == nil && row.Status != Issued {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (s *Service) childEnded(tx Tx, cmd agent.Command) error {
 	default:
 		row.Status = TimedOut
 	}
-	b, err := tx.BulkRetryByNo(row.BulkRetryNo)
+	b, err := bulkRetryByNo(tx, row.BulkRetryNo)
 	if err != nil {
 		return err
 	}
@@ -73,10 +73,10 @@ func (s *Service) childEnded(tx Tx, cmd agent.Command) error {
 			row.Status = Waiting
 		}
 	}
-	if err := tx.UpdateBulkRetryTask(row); err != nil {
+	if err := updateBulkRetryTask(tx, row); err != nil {
 		return err
 	}
-	if err := tx.CountBulkRetryTask(row.BulkRetryNo, row.Status); err != nil {
+	if err := countBulkRetryTask(tx, row.BulkRetryNo, row.Status); err != nil {
 		return err
 	}
 	no := row.BulkRetryNo
@@ -84,13 +84,13 @@ func (s *Service) childEnded(tx Tx, cmd agent.Command) error {
 	if !b.IsOpen || row.Status == Waiting {
 		return nil
 	}
-	return tx.TouchBulkRetry(b.CommandNo, tx.Now().Add(s.opts.ParentTimeout))
+	return touchBulkRetry(tx, b.CommandNo, tx.Now().Add(s.opts.ParentTimeout))
 }
 
 // parentEnded closes a bulk retry, however its parent ended: tasks without a child and children that nobody took are
 // given up, and the parent's result counts.
-func (s *Service) parentEnded(tx Tx, cmd agent.Command) error {
-	b, err := tx.BulkRetryOf(cmd.No)
+func (s *Service) parentEnded(tx *store.Tx, cmd agent.Command) error {
+	b, err := bulkRetryOf(tx, cmd.No)
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -99,15 +99,15 @@ func (s *Service) parentEnded(tx Tx, cmd agent.Command) error {
 	}
 	reason := "never handed to an agent: the bulk retry " + endedAs(cmd.Status)
 	if b.IsOpen {
-		if err := tx.CloseBulkRetry(b.No, reason); err != nil {
+		if err := closeBulkRetry(tx, b.No, reason); err != nil {
 			return err
 		}
-		issued, err := tx.BulkRetryTasks(b.No, Issued, 0, MaxTasks)
+		issued, err := bulkRetryTasks(tx, b.No, Issued, 0, MaxTasks)
 		if err != nil {
 			return err
 		}
 		for _, row := range issued {
-			child, err := tx.CommandByNo(row.CommandNo)
+			child, err := agent.CommandByNo(tx, row.CommandNo)
 			if err != nil {
 				return err
 			}
@@ -119,7 +119,7 @@ func (s *Service) parentEnded(tx Tx, cmd agent.Command) error {
 			}
 		}
 	}
-	if b, err = tx.BulkRetryByNo(b.No); err != nil {
+	if b, err = bulkRetryByNo(tx, b.No); err != nil {
 		return err
 	}
 	no := b.No

@@ -65,7 +65,7 @@ func newRig(t testing.TB, options ...storetest.Option) *rig {
 	r.db = storetest.Open(t, r.options...)
 	r.project = agent.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC", RetentionDays: 30,
 		IsActive: true, DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: start, UpdatedAt: start}
-	r.update(func(tx *store.Tx) (err error) { r.project.No, err = tx.InsertProject(r.project); return err })
+	r.update(func(tx *store.Tx) (err error) { r.project.No, err = agent.InsertProject(tx, r.project); return err })
 	r.worker = r.agent("a")
 	r.connect(r.worker)
 	r.build()
@@ -79,9 +79,9 @@ func (r *rig) build() {
 	}
 	r.hub = wake.New()
 	log := audit.New(audit.NewKeys(secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))))
-	r.cmds = agent.NewCommands(store.Bind[agent.CommandTx, agent.CommandReadTx](r.db), r.live, log, r.hub, agent.CommandOptions{
+	r.cmds = agent.NewCommands(r.db, r.live, log, r.hub, agent.CommandOptions{
 		Timeout: commandTimeout, RedispatchWindow: commandTimeout, RedispatchMinInterval: 10 * time.Second, Clock: r.clock})
-	r.service = bulkretry.New(store.Bind[bulkretry.Tx, bulkretry.ReadTx](r.db), r.cmds, r.hub, r.opts)
+	r.service = bulkretry.New(r.db, r.cmds, r.hub, r.opts)
 	r.service.SetSlice(2)
 	r.step = bulkretry.NewStepper(r.service)
 }
@@ -111,7 +111,7 @@ func (r *rig) exec(query string, args ...any) {
 // count is a number that a query gives.
 func (r *rig) count(query string, args ...any) (n int) {
 	r.t.Helper()
-	err := r.db.View(context.Background(), func(tx *store.ReadTx) error { return tx.QueryRow(query, args...).Scan(&n) })
+	err := r.db.View(context.Background(), func(tx store.Reader) error { return tx.QueryRow(query, args...).Scan(&n) })
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func (r *rig) agent(name string) agent.Agent {
 		FrameworkAdapter: "unknown", State: agent.Unknown, Host: []byte("{}"), CreatedAt: r.clock.Now()}
 	caps, _ := json.Marshal(map[string][]string{"celery": {"retry_task", "retry_by_reference_v1"}})
 	r.update(func(tx *store.Tx) (err error) {
-		if a.No, err = tx.InsertAgent(a, secret.TokenHash([]byte("x"), name)); err != nil {
+		if a.No, err = agent.InsertAgent(tx, a, secret.TokenHash([]byte("x"), name)); err != nil {
 			return err
 		}
 		_, err = tx.Exec(`UPDATE agents SET engine_adapters = '["celery"]', capabilities = ?, last_connect_at = ?, state = 'online',

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // runner is the state of Run.
@@ -131,8 +132,8 @@ func (r *runner) scan(ctx context.Context, dirty map[int64]bool) error {
 func (s *Service) eachOpen(ctx context.Context, visit func(Open) error) error {
 	for above := int64(0); ; {
 		var list []Open
-		if err := s.st.View(ctx, func(tx ReadTx) (err error) {
-			list, err = tx.BulkRetriesOpen(above, s.opts.ScanBatch)
+		if err := s.st.View(ctx, func(tx store.Reader) (err error) {
+			list, err = bulkRetriesOpen(tx, above, s.opts.ScanBatch)
 			return err
 		}); err != nil {
 			return err
@@ -195,8 +196,8 @@ func (s *Service) advance(ctx context.Context, no int64) (b BulkRetry, err error
 	case b.Parent.TimeoutAt.Before(now):
 		return s.settle(ctx, no, s.expire)
 	case b.Parent.TimeoutAt.After(now.Add(s.opts.ParentTimeout)): // a clock that was set back since
-		return s.settle(ctx, no, func(tx Tx, b BulkRetry) error {
-			return tx.TouchBulkRetry(b.CommandNo, tx.Now().Add(s.opts.ParentTimeout))
+		return s.settle(ctx, no, func(tx *store.Tx, b BulkRetry) error {
+			return touchBulkRetry(tx, b.CommandNo, tx.Now().Add(s.opts.ParentTimeout))
 		})
 	case b.Waiting() == 0 || b.InFlight >= s.opts.MaxInFlight:
 		return b, nil
@@ -209,14 +210,14 @@ func (s *Service) advance(ctx context.Context, no int64) (b BulkRetry, err error
 		if reason == b.WaitReason {
 			return b, nil
 		}
-		return s.settle(ctx, no, func(tx Tx, b BulkRetry) error { return tx.SetBulkRetryWait(no, reason) })
+		return s.settle(ctx, no, func(tx *store.Tx, b BulkRetry) error { return setBulkRetryWait(tx, no, reason) })
 	}
-	return s.settle(ctx, no, func(tx Tx, b BulkRetry) error { return s.issue(tx, b, targets) })
+	return s.settle(ctx, no, func(tx *store.Tx, b BulkRetry) error { return s.issue(tx, b, targets) })
 }
 
 // settle changes an open bulk retry in one transaction and returns it as it then stands.
-func (s *Service) settle(ctx context.Context, no int64, change func(Tx, BulkRetry) error) (b BulkRetry, err error) {
-	err = s.st.Update(ctx, "carry on bulk retry", func(tx Tx) error {
+func (s *Service) settle(ctx context.Context, no int64, change func(*store.Tx, BulkRetry) error) (b BulkRetry, err error) {
+	err = s.st.Update(ctx, "carry on bulk retry", func(tx *store.Tx) error {
 		if b, err = withParent(tx, no); err != nil || !b.IsOpen {
 			return err
 		}
@@ -230,19 +231,19 @@ func (s *Service) settle(ctx context.Context, no int64, change func(Tx, BulkRetr
 }
 
 func (s *Service) read(ctx context.Context, no int64) (b BulkRetry, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
+	err = s.st.View(ctx, func(tx store.Reader) error {
 		b, err = withParent(tx, no)
 		return err
 	})
 	return b, err
 }
 
-func withParent(tx ReadTx, no int64) (BulkRetry, error) {
-	b, err := tx.BulkRetryByNo(no)
+func withParent(tx store.Reader, no int64) (BulkRetry, error) {
+	b, err := bulkRetryByNo(tx, no)
 	if err != nil || b.CommandNo == 0 {
 		return b, err
 	}
-	b.Parent, err = tx.CommandByNo(b.CommandNo)
+	b.Parent, err = agent.CommandByNo(tx, b.CommandNo)
 	return b, err
 }
 
@@ -250,8 +251,8 @@ func withParent(tx ReadTx, no int64) (BulkRetry, error) {
 // E.5, F.8). reason says why there is none.
 func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []agent.Standing, reason string, err error) {
 	active := false
-	err = s.st.View(ctx, func(tx ReadTx) error {
-		project, err := tx.CommandProject(b.ProjectNo, "")
+	err = s.st.View(ctx, func(tx store.Reader) error {
+		project, err := agent.SelectCommandProject(tx, b.ProjectNo, "")
 		active = project.Active
 		return err
 	})
@@ -287,8 +288,8 @@ func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []agent.St
 }
 
 // issue stores the next children of a bulk retry, and with each what says that it is there.
-func (s *Service) issue(tx Tx, b BulkRetry, targets []agent.Standing) error {
-	rows, err := tx.BulkRetryTasks(b.No, Waiting, 0, s.opts.MaxInFlight-b.InFlight)
+func (s *Service) issue(tx *store.Tx, b BulkRetry, targets []agent.Standing) error {
+	rows, err := bulkRetryTasks(tx, b.No, Waiting, 0, s.opts.MaxInFlight-b.InFlight)
 	if err != nil {
 		return err
 	}
@@ -319,7 +320,7 @@ func (s *Service) issue(tx Tx, b BulkRetry, targets []agent.Standing) error {
 		case fault.Is(err, fault.Invalid) || fault.Is(err, fault.Conflict):
 			text := cut(fault.Message(err), maxError)
 			row.Status, row.Error = Refused, &text
-			if err := tx.CountBulkRetryTask(b.No, Refused); err != nil {
+			if err := countBulkRetryTask(tx, b.No, Refused); err != nil {
 				return err
 			}
 			no := b.No
@@ -327,11 +328,11 @@ func (s *Service) issue(tx Tx, b BulkRetry, targets []agent.Standing) error {
 		default:
 			return err
 		}
-		if err := tx.UpdateBulkRetryTask(row); err != nil {
+		if err := updateBulkRetryTask(tx, row); err != nil {
 			return err
 		}
 	}
-	if err := tx.SetBulkRetryWait(b.No, ""); err != nil {
+	if err := setBulkRetryWait(tx, b.No, ""); err != nil {
 		return err
 	}
 	if issued == 0 || b.Parent.Status != agent.Pending {
@@ -356,8 +357,8 @@ func childRequest(b *BulkRetry, row *TaskRow, target agent.Standing) agent.Issue
 
 // keyTaken tells whether a command that is no child of the bulk retry has the key: one from before these keys were kept for
 // children. The child does without then.
-func keyTaken(tx ReadTx, b *BulkRetry, key string) (bool, error) {
-	cmd, err := tx.CommandByKey(b.ProjectNo, key)
+func keyTaken(tx store.Reader, b *BulkRetry, key string) (bool, error) {
+	cmd, err := agent.CommandByKey(tx, b.ProjectNo, key)
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
 	}
@@ -365,7 +366,7 @@ func keyTaken(tx ReadTx, b *BulkRetry, key string) (bool, error) {
 }
 
 // finish ends a parent whose tasks have all ended: completed when every one was retried, failed otherwise.
-func (s *Service) finish(tx Tx, b BulkRetry) error {
+func (s *Service) finish(tx *store.Tx, b BulkRetry) error {
 	if b.Waiting() > 0 || b.InFlight > 0 {
 		return nil
 	}
@@ -387,7 +388,7 @@ func (s *Service) finish(tx Tx, b BulkRetry) error {
 }
 
 // expire ends a parent none of whose children ended for the whole of its time.
-func (s *Service) expire(tx Tx, b BulkRetry) error {
+func (s *Service) expire(tx *store.Tx, b BulkRetry) error {
 	next, err := b.Parent.Expire(tx.Now())
 	if err != nil {
 		return nil // it has ended, or its time has been moved

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Options are the settings of a Service.
@@ -28,7 +29,7 @@ type Options struct {
 
 // Service starts bulk retries and carries them on. Safe for concurrent use.
 type Service struct {
-	st       agent.Store[Tx, ReadTx]
+	st       store.Lane
 	commands *agent.Commands
 	hub      *wake.Hub
 	opts     Options
@@ -44,7 +45,7 @@ type Service struct {
 }
 
 // New returns the service and lets commands tell it what becomes of them. It starts nothing: Run carries bulk retries on.
-func New(st agent.Store[Tx, ReadTx], commands *agent.Commands, hub *wake.Hub, opts Options) *Service {
+func New(st store.Lane, commands *agent.Commands, hub *wake.Hub, opts Options) *Service {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}
@@ -73,18 +74,18 @@ func (s *Service) markAll() {
 
 // Get returns a bulk retry of the project by the id of its parent; NotFound when there is none.
 func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (b BulkRetry, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
+	err = s.st.View(ctx, func(tx store.Reader) error {
 		b, err = find(tx, projectNo, id)
 		return err
 	})
 	return b, err
 }
 
-func find(tx ReadTx, projectNo int64, id uuid.UUID) (BulkRetry, error) {
-	cmd, err := tx.CommandByID(projectNo, id)
+func find(tx store.Reader, projectNo int64, id uuid.UUID) (BulkRetry, error) {
+	cmd, err := agent.CommandByID(tx, projectNo, id)
 	if err == nil {
 		var b BulkRetry
-		b, err = tx.BulkRetryOf(cmd.No)
+		b, err = bulkRetryOf(tx, cmd.No)
 		b.Parent = cmd
 		if err == nil {
 			return b, nil
@@ -98,12 +99,12 @@ func find(tx ReadTx, projectNo int64, id uuid.UUID) (BulkRetry, error) {
 
 // List returns a page of the project's bulk retries, newest first; the cursor's id is that of a parent.
 func (s *Service) List(ctx context.Context, projectNo int64, open bool, page agent.Page) (list []BulkRetry, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
-		if list, err = tx.BulkRetryList(projectNo, open, page); err != nil {
+	err = s.st.View(ctx, func(tx store.Reader) error {
+		if list, err = bulkRetryList(tx, projectNo, open, page); err != nil {
 			return err
 		}
 		for i := range list {
-			if list[i].Parent, err = tx.CommandByNo(list[i].CommandNo); err != nil {
+			if list[i].Parent, err = agent.CommandByNo(tx, list[i].CommandNo); err != nil {
 				return err
 			}
 		}
@@ -114,12 +115,12 @@ func (s *Service) List(ctx context.Context, projectNo int64, open bool, page age
 
 // Tasks returns tasks of a bulk retry after a position, by position; status "" is every one.
 func (s *Service) Tasks(ctx context.Context, projectNo int64, id uuid.UUID, status TaskStatus, after, limit int) (rows []TaskRow, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
+	err = s.st.View(ctx, func(tx store.Reader) error {
 		b, err := find(tx, projectNo, id)
 		if err != nil {
 			return err
 		}
-		rows, err = tx.BulkRetryTasks(b.No, status, after, limit)
+		rows, err = bulkRetryTasks(tx, b.No, status, after, limit)
 		return err
 	})
 	return rows, err
@@ -145,8 +146,8 @@ func (s *Service) Cancel(ctx context.Context, p agent.Principal, projectNo int64
 
 // Counts returns how much is open, over all projects.
 func (s *Service) Counts(ctx context.Context) (n OpenCounts, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
-		n, err = tx.BulkRetryCounts()
+	err = s.st.View(ctx, func(tx store.Reader) error {
+		n, err = bulkRetryCounts(tx)
 		return err
 	})
 	return n, err

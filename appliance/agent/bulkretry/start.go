@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // Sizes of the work: tasks read in one snapshot, tasks written in one transaction, tasks that a plan shows.
@@ -109,7 +110,7 @@ func (s *Service) Start(ctx context.Context, p agent.Principal, r Request) (Star
 
 // repeated finds the bulk retry of an idempotency key.
 func (s *Service) repeated(ctx context.Context, r Request) (found Started, ok bool, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
+	err = s.st.View(ctx, func(tx store.Reader) error {
 		found.BulkRetry, ok, err = underKey(tx, r)
 		return err
 	})
@@ -117,18 +118,18 @@ func (s *Service) repeated(ctx context.Context, r Request) (found Started, ok bo
 	return found, ok, err
 }
 
-func underKey(tx ReadTx, r Request) (b BulkRetry, ok bool, err error) {
+func underKey(tx store.Reader, r Request) (b BulkRetry, ok bool, err error) {
 	if r.IdempotencyKey == nil {
 		return b, false, nil
 	}
-	cmd, err := tx.CommandByKey(r.ProjectNo, *r.IdempotencyKey)
+	cmd, err := agent.CommandByKey(tx, r.ProjectNo, *r.IdempotencyKey)
 	if fault.Is(err, fault.NotFound) {
 		return b, false, nil
 	}
 	if err != nil {
 		return b, false, err
 	}
-	b, err = tx.BulkRetryOf(cmd.No)
+	b, err = bulkRetryOf(tx, cmd.No)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return b, false, err
 	}
@@ -145,8 +146,8 @@ func (s *Service) named(ctx context.Context, r Request) (*agent.CommandAgent, er
 		return nil, nil
 	}
 	var a agent.CommandAgent
-	err := s.st.View(ctx, func(tx ReadTx) (err error) {
-		a, err = tx.CommandAgent(r.ProjectNo, r.AgentID)
+	err := s.st.View(ctx, func(tx store.Reader) (err error) {
+		a, err = agent.SelectCommandAgent(tx, r.ProjectNo, r.AgentID)
 		return err
 	})
 	if fault.Is(err, fault.NotFound) || err == nil && a.RevokedAt != nil {
@@ -188,8 +189,8 @@ func (s *Service) resolve(ctx context.Context, r Request) (found resolved, err e
 	}
 	for after := uuid.Nil; ; {
 		var page []Task
-		err := s.st.View(ctx, func(tx ReadTx) (err error) {
-			page, err = tx.BulkRetryCandidates(r.ProjectNo, r.Filter, after, readSlice)
+		err := s.st.View(ctx, func(tx store.Reader) (err error) {
+			page, err = bulkRetryCandidates(tx, r.ProjectNo, r.Filter, after, readSlice)
 			return err
 		})
 		if err != nil {
@@ -227,7 +228,7 @@ func (s *Service) resolveIDs(ctx context.Context, r Request) (tasks []Task, err 
 	for ids := r.Filter.TaskIDs; len(ids) > 0; {
 		page := ids[:min(len(ids), readSlice)]
 		ids = ids[len(page):]
-		err := s.st.View(ctx, func(tx ReadTx) error {
+		err := s.st.View(ctx, func(tx store.Reader) error {
 			for _, id := range page {
 				t, reason, err := resolveID(tx, r, id)
 				if err != nil {
@@ -256,7 +257,7 @@ func (s *Service) resolveIDs(ctx context.Context, r Request) (tasks []Task, err 
 }
 
 // resolveID finds one task; reason says why it is none of the request's.
-func resolveID(tx ReadTx, r Request, id string) (t Task, reason string, err error) {
+func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, err error) {
 	ref, err := agent.ResolveTask(tx, r.ProjectNo, r.Filter.Engine, id)
 	if fault.Is(err, fault.Invalid) {
 		return t, strings.TrimPrefix(fault.Message(err), "task_id: "), nil
@@ -264,7 +265,7 @@ func resolveID(tx ReadTx, r Request, id string) (t Task, reason string, err erro
 	if err != nil {
 		return t, "", err
 	}
-	t, found, err := tx.BulkRetryNamed(r.ProjectNo, ref.Engine, ref.TaskID)
+	t, found, err := bulkRetryNamed(tx, r.ProjectNo, ref.Engine, ref.TaskID)
 	if err != nil {
 		return t, "", err
 	}
@@ -323,7 +324,7 @@ func (s *Service) refused(ctx context.Context, p agent.Principal, r Request, why
 		meta = rawjson.AppendString(meta, id)
 	}
 	meta = append(meta, `]}`...)
-	if err := s.st.Update(ctx, "refuse bulk retry", func(tx Tx) error {
+	if err := s.st.Update(ctx, "refuse bulk retry", func(tx *store.Tx) error {
 		return s.commands.AuditRefusal(tx, p, r.ProjectNo, "command.bulk_retry.refused", "bulk", meta)
 	}); err != nil {
 		return err
@@ -347,18 +348,18 @@ func (s *Service) write(ctx context.Context, p agent.Principal, r Request, tasks
 		last := at+len(slice) == len(tasks)
 		made := no
 		var found BulkRetry
-		err = s.st.Update(ctx, "write bulk retry", func(tx Tx) (err error) {
+		err = s.st.Update(ctx, "write bulk retry", func(tx *store.Tx) (err error) {
 			if replayed = false; last {
 				if found, replayed, err = underKey(tx, r); err != nil || replayed {
 					return err
 				}
 			}
 			if made = no; made == 0 {
-				if made, err = tx.InsertBulkRetry(b); err != nil {
+				if made, err = insertBulkRetry(tx, b); err != nil {
 					return err
 				}
 			}
-			if err := tx.InsertBulkRetryTasks(made, at+1, slice); err != nil || !last {
+			if err := insertBulkRetryTasks(tx, made, at+1, slice); err != nil || !last {
 				return err
 			}
 			return s.open(tx, p, r, &b, made)
@@ -381,8 +382,8 @@ func wrapStart(err error) error {
 }
 
 // open gives a bulk retry its parent.
-func (s *Service) open(tx Tx, p agent.Principal, r Request, b *BulkRetry, no int64) error {
-	project, err := tx.CommandProject(r.ProjectNo, "")
+func (s *Service) open(tx *store.Tx, p agent.Principal, r Request, b *BulkRetry, no int64) error {
+	project, err := agent.SelectCommandProject(tx, r.ProjectNo, "")
 	if err == nil && !project.Active {
 		err = fault.New(fault.NotFound, "project not found")
 	}
@@ -397,7 +398,7 @@ func (s *Service) open(tx Tx, p agent.Principal, r Request, b *BulkRetry, no int
 	if cmd, err = s.commands.InsertParent(tx, p, cmd, r.RejectedKeys); err != nil {
 		return err
 	}
-	taken, err := tx.BulkRetryTaken(no)
+	taken, err := bulkRetryTaken(tx, no)
 	if err == nil && taken > 0 {
 		err = fault.New(fault.Conflict, "another bulk retry took %s of these meanwhile: nothing is started", countOf(taken, "task")).
 			With("error", "tasks_taken").With("count", taken)
@@ -405,10 +406,10 @@ func (s *Service) open(tx Tx, p agent.Principal, r Request, b *BulkRetry, no int
 	if err != nil {
 		return err
 	}
-	if err := tx.OpenBulkRetry(no, cmd.No); err != nil {
+	if err := openBulkRetry(tx, no, cmd.No); err != nil {
 		return err
 	}
-	if err := tx.SetBulkRetryWait(no, b.WaitReason); err != nil {
+	if err := setBulkRetryWait(tx, no, b.WaitReason); err != nil {
 		return err
 	}
 	b.No, b.CommandNo, b.IsOpen, b.CreatedAt, b.Parent = no, cmd.No, true, tx.Now(), cmd
@@ -427,8 +428,8 @@ func (s *Service) discard(ctx context.Context, no int64) {
 
 func (s *Service) remove(ctx context.Context, no int64) error {
 	for done := false; !done; {
-		err := s.st.Update(ctx, "remove bulk retry", func(tx Tx) (err error) {
-			done, err = tx.RemoveBulkRetry(no, s.slice)
+		err := s.st.Update(ctx, "remove bulk retry", func(tx *store.Tx) (err error) {
+			done, err = removeBulkRetry(tx, no, s.slice)
 			return err
 		})
 		if err != nil {
@@ -442,8 +443,8 @@ func (s *Service) remove(ctx context.Context, no int64) error {
 func (s *Service) Recover(ctx context.Context) (n int, err error) {
 	for {
 		var staged []int64
-		if err := s.st.View(ctx, func(tx ReadTx) (err error) {
-			staged, err = tx.BulkRetriesStaged(readSlice)
+		if err := s.st.View(ctx, func(tx store.Reader) (err error) {
+			staged, err = bulkRetriesStaged(tx, readSlice)
 			return err
 		}); err != nil || len(staged) == 0 {
 			return n, err

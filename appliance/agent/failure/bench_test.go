@@ -98,12 +98,12 @@ func (g *rig) router(grouping bool) *agent.Router {
 	g.t.Helper()
 	o := agent.RouterOptions{Clock: g.clock}
 	if grouping {
-		o.OnFailure = func(tx agent.RouterTx, failed []agent.FailedTask) error {
-			_, err := g.recorder.Record(tx.(*store.Tx), failed)
+		o.OnFailure = func(tx *store.Tx, failed []agent.FailedTask) error {
+			_, err := g.recorder.Record(tx, failed)
 			return err
 		}
 	}
-	r, err := agent.NewRouter(store.Bind[agent.RouterTx, agent.RouterReadTx](g.db), noCommands{}, wake.New(), o)
+	r, err := agent.NewRouter(g.db, noCommands{}, wake.New(), o)
 	g.must(err)
 	return r
 }

@@ -4,9 +4,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-
-	"signalbox/appliance/agent"
-	"signalbox/appliance/audit"
 )
 
 // State is what people think of a group.
@@ -98,51 +95,4 @@ type Filter struct {
 	Engine   string
 	TaskName string
 	Since    time.Time // last seen at or after
-}
-
-// Tx is what recording writes through, inside the transaction that stores the event.
-type Tx interface {
-	Now() time.Time
-	AfterCommit(func())
-	// FailureHeads returns those groups of the project that are stored, in no order.
-	FailureHeads(projectNo int64, fingerprints []string) ([]Head, error)
-	// CountFailureGroups counts the groups of the project, at most limit, the one that catches all not counted.
-	CountFailureGroups(projectNo int64, limit int) (int, error)
-	// InsertFailureGroup stores a new group and returns its number.
-	InsertFailureGroup(g *Group) (int64, error)
-	// AddToFailureGroup applies a change.
-	AddToFailureGroup(c *Change) error
-	// InsertFailures stores failures of stored groups.
-	InsertFailures(failures []NewFailure) error
-}
-
-// ReadTx is what Service reads.
-type ReadTx interface {
-	agent.Reader
-	// FailureGroups returns a page, the last seen first. Samples have no traceback.
-	FailureGroups(projectNo int64, f Filter, page agent.Page) ([]Group, error)
-	// FailureGroup finds a group of the project; NotFound when there is none.
-	FailureGroup(projectNo int64, id uuid.UUID) (Group, error)
-	// FailureGroupIDs returns ids of the project's groups in [from, to].
-	FailureGroupIDs(projectNo int64, from, to uuid.UUID, limit int) ([]uuid.UUID, error)
-	// FailuresOf returns the latest failures of a group, newest first.
-	FailuresOf(groupNo int64, limit int) ([]Failure, error)
-	// Retention lists the projects with how long they keep their records.
-	Retention() ([]agent.ProjectRetention, error)
-	// FailuresExpired tells whether the project has failures, or groups to remove, before the cutoff.
-	FailuresExpired(projectNo int64, cutoff time.Time) (bool, error)
-}
-
-// ServiceTx is what Service writes through.
-type ServiceTx interface {
-	agent.Writer
-	ReadTx
-	audit.Tx
-	// SetFailureState sets the state of a group as of the transaction's time.
-	SetFailureState(groupNo int64, state State, by string) error
-	// PruneFailures removes at most limit failures of the project before the cutoff.
-	PruneFailures(projectNo int64, cutoff time.Time, limit int) (int, error)
-	// PruneFailureGroups removes at most limit groups of the project, none of them ignored, that were last seen before the
-	// cutoff and have no failures left.
-	PruneFailureGroups(projectNo int64, cutoff time.Time, limit int) (int, error)
 }

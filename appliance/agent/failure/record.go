@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/store"
 )
 
 // DefaultMaxGroups is how many groups a project has at most, when nothing else is said.
@@ -98,7 +99,7 @@ func kindsOf(failed []agent.FailedTask) *kinds {
 //
 // A failure reopens a resolved group when it happened after the group was resolved, to the second: what an agent had
 // buffered from before does not.
-func (r *Recorder) Record(tx Tx, failed []agent.FailedTask) ([]*Group, error) {
+func (r *Recorder) Record(tx *store.Tx, failed []agent.FailedTask) ([]*Group, error) {
 	if len(failed) == 0 {
 		return nil, nil
 	}
@@ -115,17 +116,17 @@ func (r *Recorder) Record(tx Tx, failed []agent.FailedTask) ([]*Group, error) {
 		groups[i] = &c.group
 		rows[i] = NewFailure{GroupNo: c.group.No, OccurredAt: failed[i].OccurredAt, EventNo: failed[i].EventNo}
 	}
-	return groups, tx.InsertFailures(rows)
+	return groups, insertFailures(tx, rows)
 }
 
 // count writes the groups, new ones as long as there is room for them.
-func (r *Recorder) count(tx Tx, k *kinds) error {
+func (r *Recorder) count(tx *store.Tx, k *kinds) error {
 	projectNo := k.order[0].group.ProjectNo
 	prints := make([]string, len(k.order))
 	for i, c := range k.order {
 		prints[i] = c.group.Fingerprint
 	}
-	heads, err := tx.FailureHeads(projectNo, prints)
+	heads, err := failureHeads(tx, projectNo, prints)
 	if err != nil {
 		return err
 	}
@@ -151,7 +152,7 @@ func (r *Recorder) count(tx Tx, k *kinds) error {
 }
 
 // countBeyond gives the failures without a group to the one that catches all.
-func (r *Recorder) countBeyond(tx Tx, failed []agent.FailedTask, k *kinds) error {
+func (r *Recorder) countBeyond(tx *store.Tx, failed []agent.FailedTask, k *kinds) error {
 	var all *counted
 	for i, c := range k.of {
 		if c.group.No != 0 {
@@ -171,7 +172,7 @@ func (r *Recorder) countBeyond(tx Tx, failed []agent.FailedTask, k *kinds) error
 		project, now := all.group.ProjectID, tx.Now()
 		tx.AfterCommit(func() { r.tell(project, now) })
 	}
-	heads, err := tx.FailureHeads(all.group.ProjectNo, []string{CatchAll})
+	heads, err := failureHeads(tx, all.group.ProjectNo, []string{CatchAll})
 	switch {
 	case err != nil:
 		return err
@@ -182,7 +183,7 @@ func (r *Recorder) countBeyond(tx Tx, failed []agent.FailedTask, k *kinds) error
 }
 
 // addTo counts the failures in their stored group.
-func (c *counted) addTo(tx Tx, head *Head) error {
+func (c *counted) addTo(tx *store.Tx, head *Head) error {
 	change := Change{No: head.No, Failures: c.failures, First: c.first, Last: c.last,
 		Reopen: head.State == Resolved && !c.last.Before(head.StateAt.Truncate(time.Second))}
 	if !c.last.Before(head.LastSeen) {
@@ -193,15 +194,15 @@ func (c *counted) addTo(tx Tx, head *Head) error {
 	if change.Reopen {
 		c.group.State = Open
 	}
-	return tx.AddToFailureGroup(&change)
+	return addToFailureGroup(tx, &change)
 }
 
 // begin stores the failures as a new group.
-func (c *counted) begin(tx Tx) (err error) {
+func (c *counted) begin(tx *store.Tx) (err error) {
 	g := &c.group
 	g.ID, g.State, g.StateAt, g.Failures = uuid.New(), Open, tx.Now(), int64(c.failures)
 	g.FirstSeen, g.LastSeen, g.Sample = c.first, c.last, sampleOf(c.newest)
-	g.No, err = tx.InsertFailureGroup(g)
+	g.No, err = insertFailureGroup(tx, g)
 	return err
 }
 
@@ -212,13 +213,13 @@ func sampleOf(f *agent.FailedTask) Sample {
 
 // room is how many more groups the project may have. That there is none is remembered for a while: only retention makes room,
 // and a project beyond the cap would have its groups counted again and again.
-func (r *Recorder) room(tx Tx, projectNo int64) (int, error) {
+func (r *Recorder) room(tx *store.Tx, projectNo int64) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if since := tx.Now().Sub(r.fullAt[projectNo]); since >= 0 && since < countEvery {
 		return 0, nil
 	}
-	n, err := tx.CountFailureGroups(projectNo, r.max)
+	n, err := countFailureGroups(tx, projectNo, r.max)
 	if err == nil && n >= r.max {
 		r.fullAt[projectNo] = tx.Now()
 	}

@@ -50,7 +50,7 @@ func newRig(t testing.TB, most int) *rig {
 	g.recorder = failure.NewRecorder(failure.RecorderOptions{MaxGroups: most,
 		Overflow: func(id uuid.UUID, _ int) { g.overflow = append(g.overflow, id) }})
 	g.audit = audit.New(audit.NewKeys(secret.NewBytes(bytes.Repeat([]byte{7}, 32))))
-	g.service = failure.NewService(store.Bind[failure.ServiceTx, failure.ReadTx](g.db), g.audit,
+	g.service = failure.NewService(g.db, g.audit,
 		failure.ServiceOptions{RetentionDays: 30, Clock: g.clock})
 	return g
 }
@@ -89,7 +89,7 @@ func (g *rig) recordAll(failed ...agent.FailedTask) (out []*failure.Group) {
 			f := &failed[i]
 			ev := agent.NewEvent{ID: f.EventID, ProjectNo: f.ProjectNo, AgentNo: 1, Engine: f.Engine, TaskID: f.TaskID,
 				Kind: "task.failed", OccurredAt: f.OccurredAt, Payload: "{}"}
-			if added, err := tx.InsertEvent(&ev); err != nil || !added {
+			if added, err := agent.InsertEvent(tx, &ev); err != nil || !added {
 				return fmt.Errorf("event %d: %v %w", i, added, err)
 			}
 			f.EventNo = ev.No
@@ -212,7 +212,7 @@ func TestStates(t *testing.T) {
 	}
 	g.set(id, failure.Ignored) // changes nothing, and is no news
 	g.set(id, failure.Open)
-	rows, err := g.audit.List(ctx, store.Bind[audit.PruneTx, audit.ReadTx](g.db), audit.Filter{}, 0, 100)
+	rows, err := g.audit.List(ctx, g.db, audit.Filter{}, 0, 100)
 	g.must(err)
 	var actions []string
 	for _, r := range rows {

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 const (
@@ -32,14 +33,14 @@ type ServiceOptions struct {
 
 // Service reads groups and sets their states. Safe for concurrent use.
 type Service struct {
-	st    agent.Store[ServiceTx, ReadTx]
+	st    store.Lane
 	log   *audit.Log
 	days  int
 	clock clock.Clock
 }
 
 // NewService returns a Service on the store.
-func NewService(st agent.Store[ServiceTx, ReadTx], log *audit.Log, o ServiceOptions) *Service {
+func NewService(st store.Lane, log *audit.Log, o ServiceOptions) *Service {
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}
@@ -52,8 +53,8 @@ func (s *Service) List(ctx context.Context, projectNo int64, f Filter, page agen
 	if f.State != "" && !slices.Contains(States(), f.State) {
 		return nil, fault.Field("state", "must be one of %v", States())
 	}
-	err = s.st.View(ctx, func(tx ReadTx) (err error) {
-		groups, err = tx.FailureGroups(projectNo, f, page)
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		groups, err = failureGroups(tx, projectNo, f, page)
 		return err
 	})
 	return groups, err
@@ -64,7 +65,7 @@ func Cursor(g *Group) agent.Cursor { return agent.Cursor{At: g.LastSeen, ID: g.I
 
 // Get returns a group of the project; NotFound when there is none.
 func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (g Group, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) (err error) {
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
 		g, err = group(tx, projectNo, id)
 		return err
 	})
@@ -74,11 +75,11 @@ func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (g Gro
 // Show returns a group with its latest failures, newest first: limit of them, at most MaxShown. NotFound when there is no
 // such group.
 func (s *Service) Show(ctx context.Context, projectNo int64, id uuid.UUID, limit int) (g Group, latest []Failure, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) (err error) {
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
 		if g, err = group(tx, projectNo, id); err != nil {
 			return err
 		}
-		latest, err = tx.FailuresOf(g.No, min(limit, MaxShown))
+		latest, err = failuresOf(tx, g.No, min(limit, MaxShown))
 		return err
 	})
 	return g, latest, err
@@ -91,8 +92,8 @@ func (s *Service) Resolve(ctx context.Context, projectNo int64, prefix string) (
 	if !ok {
 		return nil, nil
 	}
-	err = s.st.View(ctx, func(tx ReadTx) (err error) {
-		ids, err = tx.FailureGroupIDs(projectNo, from, to, maxResolved)
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		ids, err = failureGroupIDs(tx, projectNo, from, to, maxResolved)
 		return err
 	})
 	return ids, err
@@ -104,13 +105,13 @@ func (s *Service) SetState(ctx context.Context, who agent.Principal, projectNo i
 	if !slices.Contains(States(), string(to)) {
 		return Group{}, fault.Field("state", "must be one of %v", States())
 	}
-	err = s.st.Update(ctx, "set failure state", func(tx ServiceTx) (err error) {
+	err = s.st.Update(ctx, "set failure state", func(tx *store.Tx) (err error) {
 		if g, err = group(tx, projectNo, id); err != nil || g.State == to {
 			return err
 		}
 		from := g.State
 		g.State, g.StateBy, g.StateAt = to, who.Name, tx.Now()
-		if err := tx.SetFailureState(g.No, to, who.Name); err != nil {
+		if err := setFailureState(tx, g.No, to, who.Name); err != nil {
 			return err
 		}
 		return s.record(tx, who, &g, from)
@@ -124,7 +125,7 @@ func (s *Service) SetState(ctx context.Context, who agent.Principal, projectNo i
 // actions are the audit actions by the state they lead to.
 var actions = map[State]string{Open: "failure.reopened", Resolved: "failure.resolved", Ignored: "failure.ignored"}
 
-func (s *Service) record(tx ServiceTx, who agent.Principal, g *Group, from State) error {
+func (s *Service) record(tx *store.Tx, who agent.Principal, g *Group, from State) error {
 	meta, err := json.Marshal(map[string]any{"from": from, "engine": g.Engine, "task_name": g.TaskName, "exception_class": g.Class})
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode audit metadata")
@@ -140,13 +141,13 @@ func (s *Service) record(tx ServiceTx, who agent.Principal, g *Group, from State
 // work to do.
 func (s *Service) Prune(ctx context.Context) (removed int, more bool, err error) {
 	var due []agent.ProjectRetention
-	err = s.st.View(ctx, func(tx ReadTx) error {
-		projects, err := tx.Retention()
+	err = s.st.View(ctx, func(tx store.Reader) error {
+		projects, err := agent.SelectRetention(tx)
 		if err != nil {
 			return err
 		}
 		for _, p := range projects {
-			found, err := tx.FailuresExpired(p.ProjectNo, s.cutoff(p))
+			found, err := failuresExpired(tx, p.ProjectNo, s.cutoff(p))
 			if err != nil {
 				return err
 			}
@@ -160,13 +161,13 @@ func (s *Service) Prune(ctx context.Context) (removed int, more bool, err error)
 		return 0, false, err
 	}
 	p := due[0]
-	err = s.st.Update(ctx, "prune failures", func(tx ServiceTx) (err error) {
+	err = s.st.Update(ctx, "prune failures", func(tx *store.Tx) (err error) {
 		cutoff := s.cutoff(p)
-		if removed, err = tx.PruneFailures(p.ProjectNo, cutoff, pruneSlice); err != nil || removed == pruneSlice {
+		if removed, err = pruneFailures(tx, p.ProjectNo, cutoff, pruneSlice); err != nil || removed == pruneSlice {
 			more = err == nil
 			return err
 		}
-		groups, err := tx.PruneFailureGroups(p.ProjectNo, cutoff, pruneSlice)
+		groups, err := pruneFailureGroups(tx, p.ProjectNo, cutoff, pruneSlice)
 		removed, more = removed+groups, groups == pruneSlice
 		return err
 	})
@@ -181,8 +182,8 @@ func (s *Service) cutoff(p agent.ProjectRetention) time.Time {
 	return s.clock.Now().Add(-time.Duration(days) * 24 * time.Hour)
 }
 
-func group(tx ReadTx, projectNo int64, id uuid.UUID) (Group, error) {
-	g, err := tx.FailureGroup(projectNo, id)
+func group(tx store.Reader, projectNo int64, id uuid.UUID) (Group, error) {
+	g, err := failureGroup(tx, projectNo, id)
 	if fault.Is(err, fault.NotFound) {
 		return Group{}, fault.New(fault.NotFound, "failure group not found")
 	}

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"signalbox/store"
 )
 
 // After a start no agent is connected, through no fault of its own. Fires that are buffered for that reason alone are held:
@@ -21,8 +23,8 @@ func (f *Fires) inComeback(now time.Time) bool {
 
 // targets lists the agents that may take a fire of the group, the best first. A crash leaves agents stored as online, and a
 // command for one that does not return would time out, so during the comeback only those count that have said hello again.
-func (f *Fires) targets(tx ReadTx, g Group, limit int) ([]Target, error) {
-	targets, err := tx.FireTargets(g.ProjectNo, g.Engine, limit)
+func (f *Fires) targets(tx store.Reader, g Group, limit int) ([]Target, error) {
+	targets, err := fireTargets(tx, g.ProjectNo, g.Engine, limit)
 	if f.inComeback(tx.Now()) {
 		targets = slices.DeleteFunc(targets, func(t Target) bool { return !t.Declared && t.SeenAt.Before(f.started) })
 	}
@@ -30,11 +32,11 @@ func (f *Fires) targets(tx ReadTx, g Group, limit int) ([]Target, error) {
 }
 
 // holds tells whether a fire of the group that is buffered now is held: an agent for it has yet to come back.
-func (f *Fires) holds(tx ReadTx, g Group) (bool, error) {
+func (f *Fires) holds(tx store.Reader, g Group) (bool, error) {
 	if !f.inComeback(tx.Now()) {
 		return false, nil
 	}
-	return tx.FireTargetAway(g, f.started)
+	return fireTargetAway(tx, g, f.started)
 }
 
 // heldSince is the earliest time at which a fire that is still held can have been buffered. A hold survives a second quick
@@ -44,19 +46,19 @@ func (f *Fires) heldSince() time.Time { return f.started.Add(-f.opts.Comeback) }
 // release ends the holds that have run out in a group that has no agent, and raises the alerts that were put off.
 func (f *Fires) release(ctx context.Context, g Group) error {
 	var due []int64
-	look := func(tx ReadTx) (err error) {
+	look := func(tx store.Reader) (err error) {
 		before := time.UnixMicro(math.MaxInt64)
 		if f.inComeback(tx.Now()) {
 			before = f.heldSince()
 		}
-		due, err = tx.PendingHeld(g, before, replayBatch)
+		due, err = pendingHeld(tx, g, before, replayBatch)
 		return err
 	}
 	for {
 		if err := f.st.View(ctx, look); err != nil || len(due) == 0 {
 			return err
 		}
-		if err := f.st.Update(ctx, "release held fires", func(tx Tx) error {
+		if err := f.st.Update(ctx, "release held fires", func(tx *store.Tx) error {
 			if err := look(tx); err != nil {
 				return err
 			}
@@ -72,12 +74,12 @@ func (f *Fires) release(ctx context.Context, g Group) error {
 	}
 }
 
-func (f *Fires) releaseOne(tx Tx, fireNo int64) error {
-	fire, err := tx.FireByNo(fireNo)
+func (f *Fires) releaseOne(tx *store.Tx, fireNo int64) error {
+	fire, err := fireByNo(tx, fireNo)
 	if err != nil {
 		return err
 	}
-	if err := tx.PendingRelease(fireNo); err != nil {
+	if err := pendingRelease(tx, fireNo); err != nil {
 		return err
 	}
 	return f.opts.News.FireBuffered(tx, fire)

@@ -100,7 +100,7 @@ func (w *world) start() {
 	if _, err := w.cmds.Rescue(context.Background()); err != nil {
 		w.t.Fatal(err)
 	}
-	st := store.Bind[schedule.Tx, schedule.ReadTx](w.db)
+	st := w.db
 	w.sched = schedule.NewSchedules(st, w.fires, w.cmds, w.log, w.hub, schedule.Options{Clock: w.clock, TriggerEvery: 5 * time.Second})
 	w.runner = schedule.NewScheduler(st, w.fires, w.log, w.hub, schedule.SchedulerOptions{Clock: w.clock, CatchUpRate: math.MaxInt})
 }
@@ -180,7 +180,7 @@ func (w *world) dump(commands bool) string {
 	}
 	var out strings.Builder
 	for _, q := range queries {
-		err := w.db.View(context.Background(), func(tx *store.ReadTx) error {
+		err := w.db.View(context.Background(), func(tx store.Reader) error {
 			rows, err := tx.Query(q)
 			if err != nil {
 				return err

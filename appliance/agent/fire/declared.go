@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // MaxDeclared is how many engines may be declared of one agent.
@@ -32,19 +33,19 @@ type Declaration struct {
 
 // Declaration returns what is declared of an agent of the project; NotFound when there is no such agent.
 func (f *Fires) Declaration(ctx context.Context, projectNo int64, agentID uuid.UUID) (d Declaration, err error) {
-	err = f.st.View(ctx, func(tx ReadTx) error {
+	err = f.st.View(ctx, func(tx store.Reader) error {
 		d, _, err = declaration(tx, projectNo, agentID)
 		return err
 	})
 	return d, err
 }
 
-func declaration(tx ReadTx, projectNo int64, agentID uuid.UUID) (Declaration, agent.Agent, error) {
-	a, err := tx.AgentByID(projectNo, agentID)
+func declaration(tx store.Reader, projectNo int64, agentID uuid.UUID) (Declaration, agent.Agent, error) {
+	a, err := agent.AgentByID(tx, projectNo, agentID)
 	if err != nil {
 		return Declaration{}, a, named(err, "agent not found")
 	}
-	rows, err := tx.DeclaredEngines(projectNo, a.No)
+	rows, err := declaredEngines(tx, projectNo, a.No)
 	d := Declaration{Engines: []string{}, InUse: len(rows) > 0 && !a.ReportedInventory() && a.RevokedAt == nil}
 	for _, r := range rows {
 		at := r.At
@@ -67,7 +68,7 @@ func (f *Fires) Declare(ctx context.Context, who agent.Principal, projectNo int6
 			return d, fault.Field("engines", "each must be a name of 1..40 letters, digits, '.', '_' or '-' that starts with a letter or digit")
 		}
 	}
-	err = f.st.Update(ctx, "declare engines", func(tx Tx) error {
+	err = f.st.Update(ctx, "declare engines", func(tx *store.Tx) error {
 		before, a, err := declaration(tx, projectNo, agentID)
 		if err != nil {
 			return err
@@ -79,7 +80,7 @@ func (f *Fires) Declare(ctx context.Context, who agent.Principal, projectNo int6
 			d = before
 			return nil
 		}
-		if err := tx.SetDeclaredEngines(a.No, by(who), engines); err != nil {
+		if err := setDeclaredEngines(tx, a.No, by(who), engines); err != nil {
 			return err
 		}
 		if err := f.auditDeclared(tx, who, a, before.Engines, engines); err != nil {
@@ -99,7 +100,7 @@ func by(who agent.Principal) string {
 	return who.ID
 }
 
-func (f *Fires) auditDeclared(tx Tx, who agent.Principal, a agent.Agent, before, after []string) error {
+func (f *Fires) auditDeclared(tx *store.Tx, who agent.Principal, a agent.Agent, before, after []string) error {
 	action := "agent.engines.declared"
 	if len(after) == 0 {
 		action = "agent.engines.cleared"

@@ -7,6 +7,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 const (
@@ -24,14 +25,14 @@ func (f *Fires) Expired(ctx context.Context) (n int, err error) {
 	}
 	for {
 		var due []Pending
-		look := func(tx ReadTx) (err error) {
-			due, err = tx.PendingExpired(tx.Now(), expiryBatch)
+		look := func(tx store.Reader) (err error) {
+			due, err = pendingExpired(tx, tx.Now(), expiryBatch)
 			return err
 		}
 		if err := f.st.View(ctx, look); err != nil || len(due) == 0 {
 			return n, err
 		}
-		err := f.st.Update(ctx, "expire buffered fires", func(tx Tx) error {
+		err := f.st.Update(ctx, "expire buffered fires", func(tx *store.Tx) error {
 			if err := look(tx); err != nil {
 				return err
 			}
@@ -53,19 +54,19 @@ func (f *Fires) Expired(ctx context.Context) (n int, err error) {
 
 func (f *Fires) boundExpiry(ctx context.Context) error {
 	found := false
-	if err := f.st.View(ctx, func(tx ReadTx) (err error) {
-		found, err = tx.PendingExpiryAfter(tx.Now().Add(f.opts.Retention))
+	if err := f.st.View(ctx, func(tx store.Reader) (err error) {
+		found, err = pendingExpiryAfter(tx, tx.Now().Add(f.opts.Retention))
 		return err
 	}); err != nil || !found {
 		return err
 	}
-	return f.st.Update(ctx, "bound the buffer time of fires", func(tx Tx) error {
-		return tx.PendingBoundExpiry(tx.Now().Add(f.opts.Retention))
+	return f.st.Update(ctx, "bound the buffer time of fires", func(tx *store.Tx) error {
+		return pendingBoundExpiry(tx, tx.Now().Add(f.opts.Retention))
 	})
 }
 
-func (f *Fires) expire(tx Tx, p *Pending) error {
-	fire, err := tx.FireByNo(p.FireNo)
+func (f *Fires) expire(tx *store.Tx, p *Pending) error {
+	fire, err := fireByNo(tx, p.FireNo)
 	if err != nil {
 		return err
 	}
@@ -94,19 +95,19 @@ func (f *Fires) TripBreakers(ctx context.Context) (n int, err error) {
 	}
 	for {
 		var found []int64
-		look := func(tx Tx) (err error) {
-			found, err = tx.SchedulesFailing(f.opts.BreakerThreshold, breakBatch)
+		look := func(tx *store.Tx) (err error) {
+			found, err = schedulesFailing(tx, f.opts.BreakerThreshold, breakBatch)
 			return err
 		}
 		any := false
-		if err := f.st.View(ctx, func(tx ReadTx) (err error) {
-			nos, err := tx.SchedulesFailing(f.opts.BreakerThreshold, 1)
+		if err := f.st.View(ctx, func(tx store.Reader) (err error) {
+			nos, err := schedulesFailing(tx, f.opts.BreakerThreshold, 1)
 			any = len(nos) > 0
 			return err
 		}); err != nil || !any {
 			return n, err
 		}
-		err := f.st.Update(ctx, "trip circuit breakers", func(tx Tx) error {
+		err := f.st.Update(ctx, "trip circuit breakers", func(tx *store.Tx) error {
 			if err := look(tx); err != nil {
 				return err
 			}
@@ -135,8 +136,8 @@ func (f *Fires) Prune(ctx context.Context, cutoff time.Time) (n int, err error) 
 		}
 		var removed int
 		var next int64
-		err := f.st.Update(ctx, "prune fires", func(tx Tx) (err error) {
-			removed, next, err = tx.PruneFires(after, cutoff, pruneScan)
+		err := f.st.Update(ctx, "prune fires", func(tx *store.Tx) (err error) {
+			removed, next, err = pruneFires(tx, after, cutoff, pruneScan)
 			return err
 		})
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // What an open fire can wait for.
@@ -75,15 +76,15 @@ func (f *Fires) Explain(ctx context.Context, projectNo int64, fireID uuid.UUID) 
 		e      explanation
 		agents []agentView
 	)
-	err := f.st.View(ctx, func(tx ReadTx) (err error) {
-		if e.fire, err = tx.FireOfProject(projectNo, fireID); err != nil {
+	err := f.st.View(ctx, func(tx store.Reader) (err error) {
+		if e.fire, err = fireOfProject(tx, projectNo, fireID); err != nil {
 			return named(err, "fire not found")
 		}
 		e.now = tx.Now()
 		if e.fire.Status != Buffered {
 			return nil
 		}
-		p, err := tx.PendingOfFire(e.fire.No)
+		p, err := pendingOfFire(tx, e.fire.No)
 		if err != nil {
 			return err
 		}
@@ -111,12 +112,12 @@ func (f *Fires) Explain(ctx context.Context, projectNo int64, fireID uuid.UUID) 
 }
 
 // views are the live agents of the project with what is declared of them.
-func views(tx ReadTx, projectNo int64) ([]agentView, error) {
-	agents, err := tx.Agents(projectNo, false)
+func views(tx store.Reader, projectNo int64) ([]agentView, error) {
+	agents, err := agent.ListAgents(tx, projectNo, false)
 	if err != nil {
 		return nil, err
 	}
-	declared, err := tx.DeclaredEngines(projectNo, 0)
+	declared, err := declaredEngines(tx, projectNo, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/store"
 )
 
 // ScheduleExplanation says where the fires of a schedule stand.
@@ -36,15 +37,15 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		buffers []Buffer
 		agents  []agentView
 	)
-	err := f.st.View(ctx, func(tx ReadTx) (err error) {
+	err := f.st.View(ctx, func(tx store.Reader) (err error) {
 		now = tx.Now()
-		if e.Schedule, err = tx.ScheduleByID(projectNo, id); err != nil {
+		if e.Schedule, err = schedule.ScheduleByID(tx, projectNo, id); err != nil {
 			return named(err, "schedule not found")
 		}
-		if last, err = tx.FiresOfSchedule(projectNo, id, lastFires); err != nil {
+		if last, err = firesOfSchedule(tx, projectNo, id, lastFires); err != nil {
 			return err
 		}
-		if buffers, err = tx.PendingBuffers(projectNo, e.Schedule.No); err != nil {
+		if buffers, err = pendingBuffers(tx, projectNo, e.Schedule.No); err != nil {
 			return err
 		}
 		agents, err = views(tx, projectNo)
@@ -140,11 +141,11 @@ func countOf(n int, noun string) string {
 func (f *Fires) AgentNotes(ctx context.Context, projectNo int64, agentID uuid.UUID) (notes []string, d Declaration, err error) {
 	var a agent.Agent
 	var buffers []Buffer
-	err = f.st.View(ctx, func(tx ReadTx) error {
+	err = f.st.View(ctx, func(tx store.Reader) error {
 		if d, a, err = declaration(tx, projectNo, agentID); err != nil {
 			return err
 		}
-		buffers, err = tx.PendingBuffers(projectNo, 0)
+		buffers, err = pendingBuffers(tx, projectNo, 0)
 		return err
 	})
 	if err != nil {

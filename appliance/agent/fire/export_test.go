@@ -38,3 +38,8 @@ func (f *Fires) Asked() bool {
 		return false
 	}
 }
+
+// Statements that tests run by themselves.
+var (
+	FireOfCommand = fireOfCommand
+)

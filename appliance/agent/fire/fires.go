@@ -12,12 +12,13 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/refusal"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Commands is what Fires needs of the agent plane's commands; *agent.Commands is one.
 type Commands interface {
 	// IssueIn issues a command inside the caller's transaction.
-	IssueIn(tx agent.CommandTx, p agent.Principal, r agent.IssueRequest) (agent.Issued, error)
+	IssueIn(tx *store.Tx, p agent.Principal, r agent.IssueRequest) (agent.Issued, error)
 	// Explain says where a command stands.
 	Explain(ctx context.Context, projectNo int64, id uuid.UUID) (agent.Explanation, error)
 }
@@ -30,16 +31,16 @@ type Observer interface {
 // News is told of fires and schedules inside the transaction that stores the change: what it writes through tx is durable
 // together with it. It returns the store's errors only.
 type News interface {
-	FireBuffered(tx agent.CommandTx, f Fire) error
-	FireExpired(tx agent.CommandTx, f Fire) error
-	BreakerTripped(tx agent.CommandTx, s schedule.Schedule, reason string) error
+	FireBuffered(tx *store.Tx, f Fire) error
+	FireExpired(tx *store.Tx, f Fire) error
+	BreakerTripped(tx *store.Tx, s schedule.Schedule, reason string) error
 }
 
 type noNews struct{}
 
-func (noNews) FireBuffered(agent.CommandTx, Fire) error                        { return nil }
-func (noNews) FireExpired(agent.CommandTx, Fire) error                         { return nil }
-func (noNews) BreakerTripped(agent.CommandTx, schedule.Schedule, string) error { return nil }
+func (noNews) FireBuffered(*store.Tx, Fire) error                        { return nil }
+func (noNews) FireExpired(*store.Tx, Fire) error                         { return nil }
+func (noNews) BreakerTripped(*store.Tx, schedule.Schedule, string) error { return nil }
 
 // Options are the settings of Fires.
 type Options struct {
@@ -63,7 +64,7 @@ type Options struct {
 // Fires starts, buffers, replays and ends fires, and keeps their history. Safe for concurrent use. Methods that write
 // return after COMMIT, but for StartFire and the hooks, which are part of their caller's transaction.
 type Fires struct {
-	st       agent.Store[Tx, ReadTx]
+	st       store.Lane
 	cmds     Commands
 	presence agent.Presence
 	log      agent.AuditAppender
@@ -79,7 +80,7 @@ var (
 )
 
 // New returns the service. It starts nothing: see Run. The caller registers it as a hook of the commands.
-func New(st agent.Store[Tx, ReadTx], cmds Commands, presence agent.Presence, log agent.AuditAppender, hub *wake.Hub, opts Options) *Fires {
+func New(st store.Lane, cmds Commands, presence agent.Presence, log agent.AuditAppender, hub *wake.Hub, opts Options) *Fires {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}

@@ -26,15 +26,15 @@ func (n *news) tell(what string) error {
 	return n.err
 }
 
-func (n *news) FireBuffered(_ agent.CommandTx, f fire.Fire) error {
+func (n *news) FireBuffered(_ *store.Tx, f fire.Fire) error {
 	return n.tell("buffered " + f.ScheduleName + " " + f.FireID.String())
 }
 
-func (n *news) FireExpired(_ agent.CommandTx, f fire.Fire) error {
+func (n *news) FireExpired(_ *store.Tx, f fire.Fire) error {
 	return n.tell("expired " + f.ScheduleName + " " + f.FireID.String())
 }
 
-func (n *news) BreakerTripped(_ agent.CommandTx, s schedule.Schedule, reason string) error {
+func (n *news) BreakerTripped(_ *store.Tx, s schedule.Schedule, reason string) error {
 	return n.tell("tripped " + s.Name + " " + reason)
 }
 

@@ -2,31 +2,33 @@ package fire
 
 import (
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // became follows every stored change of a fire: it counts, and a finish moves the circuit breaker.
-func (f *Fires) became(tx Tx, from Status, fire Fire) error {
+func (f *Fires) became(tx *store.Tx, from Status, fire Fire) error {
 	status := fire.Status
 	tx.AfterCommit(func() { f.opts.Observer.FireBecame(status) })
 	switch {
 	case !status.Finished():
 		return nil
 	case !status.Bad():
-		return tx.ScheduleCountFailure(fire.ScheduleNo, 0)
+		return schedule.ScheduleCountFailure(tx, fire.ScheduleNo, 0)
 	case from.Bad(): // a result that came after the command had failed: one fire, counted already
 		return nil
 	}
-	if err := tx.ScheduleCountFailure(fire.ScheduleNo, 1); err != nil {
+	if err := schedule.ScheduleCountFailure(tx, fire.ScheduleNo, 1); err != nil {
 		return err
 	}
 	return f.trip(tx, fire.ScheduleNo)
 }
 
 // move stores a transition of a fire, when the table allows it and nobody else was faster.
-func (f *Fires) move(tx Tx, fire Fire, to Status, why *Trouble) error {
+func (f *Fires) move(tx *store.Tx, fire Fire, to Status, why *Trouble) error {
 	next, ok := fire.To(to, tx.Now(), why)
 	if !ok {
 		return nil
@@ -34,8 +36,8 @@ func (f *Fires) move(tx Tx, fire Fire, to Status, why *Trouble) error {
 	return f.save(tx, fire.Status, next)
 }
 
-func (f *Fires) save(tx Tx, from Status, next Fire) error {
-	ok, err := tx.UpdateFire(from, next)
+func (f *Fires) save(tx *store.Tx, from Status, next Fire) error {
+	ok, err := updateFire(tx, from, next)
 	if err != nil {
 		return err
 	}
@@ -46,11 +48,11 @@ func (f *Fires) save(tx Tx, from Status, next Fire) error {
 }
 
 // trip disables a schedule whose last fires all failed (agent protocol G.5). Enabling it again starts the count afresh.
-func (f *Fires) trip(tx Tx, scheduleNo int64) error {
+func (f *Fires) trip(tx *store.Tx, scheduleNo int64) error {
 	if f.opts.BreakerThreshold <= 0 {
 		return nil
 	}
-	s, err := tx.ScheduleByNo(scheduleNo)
+	s, err := schedule.ScheduleByNo(tx, scheduleNo)
 	if fault.Is(err, fault.NotFound) { // deleted meanwhile
 		return nil
 	}
@@ -61,7 +63,7 @@ func (f *Fires) trip(tx Tx, scheduleNo int64) error {
 	if s.ConsecutiveFailures == 1 {
 		reason = "circuit breaker: the last fire failed"
 	}
-	was, err := tx.ScheduleDisable(s.No, reason)
+	was, err := schedule.ScheduleDisable(tx, s.No, reason)
 	if err != nil || !was {
 		return err
 	}
@@ -77,23 +79,20 @@ func (f *Fires) trip(tx Tx, scheduleNo int64) error {
 
 // fireOf finds the fire that a command belongs to; ok is false for other commands, and for schedule.fire commands that
 // people issued themselves.
-func fireOf(ctx agent.CommandTx, cmd agent.Command) (tx Tx, fire Fire, ok bool, err error) {
+func fireOf(tx *store.Tx, cmd agent.Command) (fire Fire, ok bool, err error) {
 	if cmd.Action != actionFire {
-		return nil, Fire{}, false, nil
+		return Fire{}, false, nil
 	}
-	if tx, err = own(ctx); err != nil {
-		return nil, Fire{}, false, err
-	}
-	fire, err = tx.FireOfCommand(cmd.No)
+	fire, err = fireOfCommand(tx, cmd.No)
 	if fault.Is(err, fault.NotFound) {
-		return nil, Fire{}, false, nil
+		return Fire{}, false, nil
 	}
-	return tx, fire, err == nil, err
+	return fire, err == nil, err
 }
 
 // CommandAnswered moves the fire with its agent's result, whatever has become of the command (agent protocol E.4, G.5).
-func (f *Fires) CommandAnswered(ctx agent.CommandTx, cmd agent.Command, success bool, errText *string) error {
-	tx, fire, ok, err := fireOf(ctx, cmd)
+func (f *Fires) CommandAnswered(tx *store.Tx, cmd agent.Command, success bool, errText *string) error {
+	fire, ok, err := fireOf(tx, cmd)
 	if err != nil || !ok {
 		return err
 	}
@@ -109,12 +108,12 @@ func (f *Fires) CommandAnswered(ctx agent.CommandTx, cmd agent.Command, success 
 
 // CommandEnded ends the fire of a command that ended without a result. A command that timed out leaves it to a later
 // result (agent protocol G.5).
-func (f *Fires) CommandEnded(ctx agent.CommandTx, cmd agent.Command) error {
+func (f *Fires) CommandEnded(tx *store.Tx, cmd agent.Command) error {
 	if cmd.Action != actionFire {
 		return nil
 	}
 	project := cmd.ProjectNo
-	ctx.Hint(func() { f.buffer.ended(project) })
+	tx.Hint(func() { f.buffer.ended(project) })
 	var why Trouble
 	switch cmd.Status {
 	case agent.Failed:
@@ -127,7 +126,7 @@ func (f *Fires) CommandEnded(ctx agent.CommandTx, cmd agent.Command) error {
 	default:
 		return nil
 	}
-	tx, fire, ok, err := fireOf(ctx, cmd)
+	fire, ok, err := fireOf(tx, cmd)
 	if err != nil || !ok {
 		return err
 	}

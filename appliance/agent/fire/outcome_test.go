@@ -148,7 +148,7 @@ func TestCircuitBreaker(t *testing.T) {
 		t.Fatal("five failures did not trip it, or tripped another")
 	}
 	var action, meta, reason string
-	if err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
+	if err := r.db.View(context.Background(), func(tx store.Reader) error {
 		if err := tx.QueryRow(`SELECT disabled_reason FROM schedules WHERE schedule_no = ?`, s.No).Scan(&reason); err != nil {
 			return err
 		}

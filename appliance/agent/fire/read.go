@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Limits of lists of fires (agent protocol H.6).
@@ -21,8 +22,8 @@ const (
 
 // Get returns a fire of the project by its fire_id; NotFound when there is none.
 func (f *Fires) Get(ctx context.Context, projectNo int64, fireID uuid.UUID) (fire Fire, err error) {
-	err = f.st.View(ctx, func(tx ReadTx) error {
-		fire, err = tx.FireOfProject(projectNo, fireID)
+	err = f.st.View(ctx, func(tx store.Reader) error {
+		fire, err = fireOfProject(tx, projectNo, fireID)
 		return named(err, "fire not found")
 	})
 	return fire, err
@@ -44,8 +45,8 @@ func (f *Fires) List(ctx context.Context, projectNo int64, filter Filter, page a
 	if filter.Status != "" && !filter.Status.Valid() {
 		return nil, fault.Field("status", "must be pending, accepted, buffered, delivered, failed, acked_success, acked_failed or buffer_expired")
 	}
-	err = f.st.View(ctx, func(tx ReadTx) error {
-		fires, err = tx.Fires(projectNo, filter, page)
+	err = f.st.View(ctx, func(tx store.Reader) error {
+		fires, err = selectFires(tx, projectNo, filter, page)
 		return err
 	})
 	return fires, err
@@ -53,8 +54,8 @@ func (f *Fires) List(ctx context.Context, projectNo int64, filter Filter, page a
 
 // OfSchedule returns the newest fires of a schedule, newest first; NotFound when the project has no such schedule.
 func (f *Fires) OfSchedule(ctx context.Context, projectNo int64, schedule uuid.UUID, limit int) (fires []Fire, err error) {
-	err = f.st.View(ctx, func(tx ReadTx) error {
-		fires, err = tx.FiresOfSchedule(projectNo, schedule, limit)
+	err = f.st.View(ctx, func(tx store.Reader) error {
+		fires, err = firesOfSchedule(tx, projectNo, schedule, limit)
 		return named(err, "schedule not found")
 	})
 	return fires, err
@@ -63,8 +64,8 @@ func (f *Fires) OfSchedule(ctx context.Context, projectNo int64, schedule uuid.U
 // Runs returns the newest fires of every schedule of the project, perSchedule each and at most 5000 in all,
 // newest first.
 func (f *Fires) Runs(ctx context.Context, projectNo int64, perSchedule int) (fires []Fire, err error) {
-	err = f.st.View(ctx, func(tx ReadTx) error {
-		fires, err = tx.FireRuns(projectNo, perSchedule, maxRunRows)
+	err = f.st.View(ctx, func(tx store.Reader) error {
+		fires, err = fireRuns(tx, projectNo, perSchedule, maxRunRows)
 		return err
 	})
 	return fires, err
@@ -76,8 +77,8 @@ func (f *Fires) Resolve(ctx context.Context, projectNo int64, prefix string) (id
 	if !ok {
 		return nil, nil
 	}
-	err = f.st.View(ctx, func(tx ReadTx) error {
-		ids, err = tx.FiresWithPrefix(projectNo, from, to, maxResolved)
+	err = f.st.View(ctx, func(tx store.Reader) error {
+		ids, err = firesWithPrefix(tx, projectNo, from, to, maxResolved)
 		return err
 	})
 	return ids, err
@@ -85,8 +86,8 @@ func (f *Fires) Resolve(ctx context.Context, projectNo int64, prefix string) (id
 
 // Waiting returns how many fires are buffered, over all projects.
 func (f *Fires) Waiting(ctx context.Context) (n int, err error) {
-	err = f.st.View(ctx, func(tx ReadTx) error {
-		n, err = tx.PendingCount()
+	err = f.st.View(ctx, func(tx store.Reader) error {
+		n, err = pendingCount(tx)
 		return err
 	})
 	return n, err

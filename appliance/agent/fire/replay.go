@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 const (
@@ -94,7 +95,7 @@ func (f *Fires) replayGroup(ctx context.Context, g Group, rest *pass) (outcome, 
 	}
 	for ctx.Err() == nil {
 		able, full := false, false
-		err := f.st.View(ctx, func(tx ReadTx) error {
+		err := f.st.View(ctx, func(tx store.Reader) error {
 			t, room, err := f.bestTarget(tx, g)
 			able, full = t != nil && room > 0, t != nil && room <= 0
 			return err
@@ -106,7 +107,7 @@ func (f *Fires) replayGroup(ctx context.Context, g Group, rest *pass) (outcome, 
 			return outcome{left: true, full: full}, err
 		}
 		var r replayed
-		if err := f.st.Update(ctx, "replay fires", func(tx Tx) (err error) {
+		if err := f.st.Update(ctx, "replay fires", func(tx *store.Tx) (err error) {
 			r, err = f.replayBatch(tx, g, p)
 			return err
 		}); err != nil {
@@ -131,22 +132,22 @@ func (f *Fires) replayGroup(ctx context.Context, g Group, rest *pass) (outcome, 
 }
 
 // bestTarget is the agent that a fire of the group would go to, and how many more it may have open; nil without one.
-func (f *Fires) bestTarget(tx ReadTx, g Group) (t *Target, room int, err error) {
+func (f *Fires) bestTarget(tx store.Reader, g Group) (t *Target, room int, err error) {
 	targets, err := f.targets(tx, g, 1)
 	if err != nil || len(targets) == 0 {
 		return nil, 0, err
 	}
-	open, err := tx.FireCommandsOpen(targets[0].AgentNo)
+	open, err := fireCommandsOpen(tx, targets[0].AgentNo)
 	return &targets[0], replayWindow - open, err
 }
 
 // replayBatch decides about the next buffered fires of a group (agent protocol G.4 steps 2 to 4).
-func (f *Fires) replayBatch(tx Tx, g Group, p *pass) (r replayed, err error) {
+func (f *Fires) replayBatch(tx *store.Tx, g Group, p *pass) (r replayed, err error) {
 	t, room, err := f.bestTarget(tx, g)
 	if err != nil || t == nil {
 		return r, err
 	}
-	rows, err := tx.PendingToReplay(g, p.after, replayBatch)
+	rows, err := pendingToReplay(tx, g, p.after, replayBatch)
 	if err != nil {
 		return r, err
 	}
@@ -192,12 +193,12 @@ func (f *Fires) replayBatch(tx Tx, g Group, p *pass) (r replayed, err error) {
 }
 
 // leave takes a fire out of the buffer.
-func (f *Fires) leave(tx Tx, p *Pending, to Status, why *Trouble, cmd *agent.Command) error {
-	fire, err := tx.FireByNo(p.FireNo)
+func (f *Fires) leave(tx *store.Tx, p *Pending, to Status, why *Trouble, cmd *agent.Command) error {
+	fire, err := fireByNo(tx, p.FireNo)
 	if err != nil {
 		return err
 	}
-	if err := tx.DeletePending(p.No); err != nil {
+	if err := deletePending(tx, p.No); err != nil {
 		return err
 	}
 	next, ok := fire.To(to, tx.Now(), why)

@@ -69,7 +69,7 @@ func TestReplayByCatchUp(t *testing.T) {
 // commands are the fires that have a command, in the order of issue.
 func (r *rig) commands() (fires []fire.Fire) {
 	r.t.Helper()
-	err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
+	err := r.db.View(context.Background(), func(tx store.Reader) error {
 		rows, err := tx.Query(`SELECT command_no FROM fires WHERE command_no IS NOT NULL ORDER BY command_no`)
 		if err != nil {
 			return err
@@ -84,7 +84,7 @@ func (r *rig) commands() (fires []fire.Fire) {
 			nos = append(nos, no)
 		}
 		for _, no := range nos {
-			f, err := tx.FireOfCommand(no)
+			f, err := fire.FireOfCommand(tx, no)
 			if err != nil {
 				return err
 			}
@@ -267,7 +267,7 @@ func TestExpiry(t *testing.T) {
 	}
 	r.want(second.FireID, fire.Buffered)
 	var result, outcome, target, meta string
-	if err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
+	if err := r.db.View(context.Background(), func(tx store.Reader) error {
 		return tx.QueryRow(`SELECT result, outcome, target_id, metadata FROM audit_log WHERE action = 'schedule.fire.buffer_expired'`).
 			Scan(&result, &outcome, &target, &meta)
 	}); err != nil {

@@ -43,23 +43,23 @@ type rig struct {
 
 // counted counts the transactions of Fires.
 type counted struct {
-	agent.Store[fire.Tx, fire.ReadTx]
+	store.Lane
 	mu             sync.Mutex
 	views, updates int
 }
 
-func (c *counted) Update(ctx context.Context, op string, fn func(fire.Tx) error) error {
+func (c *counted) Update(ctx context.Context, op string, fn func(*store.Tx) error) error {
 	c.mu.Lock()
 	c.updates++
 	c.mu.Unlock()
-	return c.Store.Update(ctx, op, fn)
+	return c.Lane.Update(ctx, op, fn)
 }
 
-func (c *counted) View(ctx context.Context, fn func(fire.ReadTx) error) error {
+func (c *counted) View(ctx context.Context, fn func(store.Reader) error) error {
 	c.mu.Lock()
 	c.views++
 	c.mu.Unlock()
-	return c.Store.View(ctx, fn)
+	return c.Lane.View(ctx, fn)
 }
 
 func (c *counted) both() (views, updates int) {
@@ -97,16 +97,16 @@ func newRig(t testing.TB, change ...func(*rig)) *rig {
 	r.build()
 	r.project = agent.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC", RetentionDays: 30,
 		IsActive: true, DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: r.clock.Now(), UpdatedAt: r.clock.Now()}
-	r.update(func(tx *store.Tx) (err error) { r.project.No, err = tx.InsertProject(r.project); return err })
+	r.update(func(tx *store.Tx) (err error) { r.project.No, err = agent.InsertProject(tx, r.project); return err })
 	return r
 }
 
 // build makes the services, as a start of the appliance does.
 func (r *rig) build() {
 	r.log = audit.New(audit.NewKeys(secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))))
-	r.cmds = agent.NewCommands(store.Bind[agent.CommandTx, agent.CommandReadTx](r.db), r.live, r.log, r.hub, agent.CommandOptions{
+	r.cmds = agent.NewCommands(r.db, r.live, r.log, r.hub, agent.CommandOptions{
 		Timeout: time.Minute, RedispatchWindow: time.Minute, RedispatchMinInterval: 10 * time.Second, Clock: r.clock})
-	r.st = &counted{Store: store.Bind[fire.Tx, fire.ReadTx](r.db)}
+	r.st = &counted{Lane: r.db}
 	r.fires = fire.New(r.st, r.cmds, r.live, r.log, r.hub, r.opts)
 	r.cmds.AddHook(r.fires)
 }
@@ -126,7 +126,7 @@ func (r *rig) exec(query string, args ...any) {
 // count is a number that a query gives.
 func (r *rig) count(query string, args ...any) (n int) {
 	r.t.Helper()
-	err := r.db.View(context.Background(), func(tx *store.ReadTx) error { return tx.QueryRow(query, args...).Scan(&n) })
+	err := r.db.View(context.Background(), func(tx store.Reader) error { return tx.QueryRow(query, args...).Scan(&n) })
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -139,7 +139,7 @@ func (r *rig) agent(name string, state agent.State, engines ...string) agent.Age
 	a := agent.Agent{ID: uuid.New(), ProjectNo: r.project.No, ProjectID: r.project.ID, Name: name, ProtocolVersion: "0", FrameworkAdapter: "unknown",
 		State: agent.Unknown, Host: []byte("{}"), CreatedAt: r.clock.Now()}
 	r.update(func(tx *store.Tx) (err error) {
-		if a.No, err = tx.InsertAgent(a, secret.TokenHash([]byte("x"), name)); err != nil {
+		if a.No, err = agent.InsertAgent(tx, a, secret.TokenHash([]byte("x"), name)); err != nil {
 			return err
 		}
 		list, _ := json.Marshal(engines)
@@ -173,7 +173,7 @@ func (r *rig) schedule(name, engine string, c schedule.CatchUp) schedule.Schedul
 		if err != nil {
 			return err
 		}
-		s, err = tx.ScheduleByNo(res.LastInsertID())
+		s, err = schedule.ScheduleByNo(tx, res.LastInsertID())
 		return err
 	})
 	return s
@@ -238,7 +238,7 @@ func (r *rig) answer(commandID uuid.UUID, payload string) {
 	}
 	defer doc.Release()
 	r.update(func(tx *store.Tx) error {
-		cmd, err := tx.CommandByID(r.project.No, commandID)
+		cmd, err := agent.CommandByID(tx, r.project.No, commandID)
 		if err != nil {
 			return err
 		}

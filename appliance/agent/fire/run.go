@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Run replays buffered fires as soon as an agent can take them and ends those whose buffer time runs out, until ctx ends.
@@ -129,8 +130,8 @@ func (w *watcher) reread(ctx context.Context) (fresh map[Group]bool, err error) 
 	b.known = map[Group]bool{}
 	b.mu.Unlock()
 	var groups []Group
-	if err := w.fires.st.View(ctx, func(tx ReadTx) (err error) {
-		groups, err = tx.PendingGroups()
+	if err := w.fires.st.View(ctx, func(tx store.Reader) (err error) {
+		groups, err = pendingGroups(tx)
 		return err
 	}); err != nil {
 		return nil, err
@@ -198,8 +199,8 @@ func (w *watcher) sleep(ctx context.Context) (next time.Time, err error) {
 	if len(w.groups) == 0 {
 		return time.Time{}, nil
 	}
-	if err := f.st.View(ctx, func(tx ReadTx) (err error) {
-		next, err = tx.PendingNextExpiry()
+	if err := f.st.View(ctx, func(tx store.Reader) (err error) {
+		next, err = pendingNextExpiry(tx)
 		return err
 	}); err != nil {
 		return time.Time{}, err

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 // maxTargets is how many agents are tried for one fire: the next one is asked only when the best refuses the command.
@@ -19,11 +20,7 @@ const maxTargets = 3
 // StartFire stores a fire and hands it to an agent or puts it into the buffer (agent protocol G.2 to G.4), inside the
 // caller's transaction. A fire that is there already is answered with what is stored. A command that cannot be issued makes
 // the fire failed: errors are the store's, and Conflict naming fire_id when somebody triggers under the id of another fire.
-func (f *Fires) StartFire(stx schedule.Tx, n schedule.NewFire) (schedule.Fired, error) {
-	tx, err := own(stx)
-	if err != nil {
-		return schedule.Fired{}, err
-	}
+func (f *Fires) StartFire(tx *store.Tx, n schedule.NewFire) (schedule.Fired, error) {
 	switch stored, found, err := f.stored(tx, &n); {
 	case err != nil:
 		return schedule.Fired{}, err
@@ -58,7 +55,7 @@ func (f *Fires) StartFire(stx schedule.Tx, n schedule.NewFire) (schedule.Fired, 
 		to = Failed
 	}
 	fire, _ = fire.To(to, now, why)
-	if fire.No, err = tx.InsertFire(fire); err != nil {
+	if fire.No, err = insertFire(tx, fire); err != nil {
 		return schedule.Fired{}, err
 	}
 	if to == Buffered {
@@ -75,11 +72,7 @@ func repeated(fire Fire) schedule.Fired {
 }
 
 // TriggeredAs finds the fire of a trigger by its id, as schedule.Starter says.
-func (f *Fires) TriggeredAs(stx schedule.Tx, scheduleNo int64, fireID uuid.UUID) (*schedule.Fired, error) {
-	tx, err := own(stx)
-	if err != nil {
-		return nil, err
-	}
+func (f *Fires) TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*schedule.Fired, error) {
 	stored, found, err := f.stored(tx, &schedule.NewFire{Schedule: schedule.Schedule{No: scheduleNo}, FireID: fireID})
 	if err != nil || !found {
 		return nil, err
@@ -90,14 +83,14 @@ func (f *Fires) TriggeredAs(stx schedule.Tx, scheduleNo int64, fireID uuid.UUID)
 
 // stored finds the fire that the request repeats. An id that another fire has is no repeat: ids of slots to come can be told
 // beforehand, and the id of a trigger is whatever its caller says. The slot then gets another id, the trigger Conflict.
-func (f *Fires) stored(tx Tx, n *schedule.NewFire) (fire Fire, found bool, err error) {
+func (f *Fires) stored(tx *store.Tx, n *schedule.NewFire) (fire Fire, found bool, err error) {
 	if n.SlotAt != nil {
-		fire, err = tx.FireOfSlot(n.Schedule.No, *n.SlotAt)
+		fire, err = fireOfSlot(tx, n.Schedule.No, *n.SlotAt)
 		if !fault.Is(err, fault.NotFound) {
 			return fire, err == nil, err
 		}
 	}
-	fire, err = tx.FireByFireID(n.FireID)
+	fire, err = fireByFireID(tx, n.FireID)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		return Fire{}, false, nil
@@ -114,11 +107,11 @@ func (f *Fires) stored(tx Tx, n *schedule.NewFire) (fire Fire, found bool, err e
 
 // behind tells whether a slot must wait although an agent could take it: older fires of the schedule are still in the buffer,
 // and its slots keep their order. With catch_up skip those are not handed over any more.
-func (f *Fires) behind(tx Tx, n *schedule.NewFire) (bool, error) {
+func (f *Fires) behind(tx *store.Tx, n *schedule.NewFire) (bool, error) {
 	if n.SlotAt == nil || n.Schedule.CatchUp == schedule.Skip {
 		return false, nil
 	}
-	older, err := tx.PendingBefore(n.Schedule.No, n.Schedule.Engine)
+	older, err := pendingBefore(tx, n.Schedule.No, n.Schedule.Engine)
 	if err != nil || !older {
 		return false, err
 	}
@@ -127,7 +120,7 @@ func (f *Fires) behind(tx Tx, n *schedule.NewFire) (bool, error) {
 }
 
 // issue gives the fire to the best agent there is. Neither a command nor a trouble means that no agent is eligible.
-func (f *Fires) issue(tx Tx, by agent.Principal, fire Fire, scheduleID uuid.UUID, engine string, payload []byte) (*agent.Command, *Trouble, error) {
+func (f *Fires) issue(tx *store.Tx, by agent.Principal, fire Fire, scheduleID uuid.UUID, engine string, payload []byte) (*agent.Command, *Trouble, error) {
 	targets, err := f.targets(tx, Group{fire.ProjectNo, engine}, maxTargets)
 	if err != nil {
 		return nil, nil, err
@@ -149,7 +142,7 @@ func (f *Fires) issue(tx Tx, by agent.Principal, fire Fire, scheduleID uuid.UUID
 }
 
 // issueTo issues the schedule.fire command of agent protocol G.3 for one agent.
-func (f *Fires) issueTo(tx Tx, by agent.Principal, t Target, fire Fire, scheduleID uuid.UUID, payload []byte) (*agent.Command, error) {
+func (f *Fires) issueTo(tx *store.Tx, by agent.Principal, t Target, fire Fire, scheduleID uuid.UUID, payload []byte) (*agent.Command, error) {
 	id := scheduleID.String()
 	key := "schedule:" + id + ":fire:" + fire.FireID.String()
 	issued, err := f.cmds.IssueIn(tx, by, agent.IssueRequest{ProjectNo: fire.ProjectNo, AgentID: t.AgentID,
@@ -173,7 +166,7 @@ func refused(err error) bool {
 }
 
 // enqueue puts the fire into the buffer. behind says that it waits for older fires, not for an agent.
-func (f *Fires) enqueue(tx Tx, fire Fire, payload []byte, behind bool) error {
+func (f *Fires) enqueue(tx *store.Tx, fire Fire, payload []byte, behind bool) error {
 	id, err := newID()
 	if err != nil {
 		return err
@@ -184,7 +177,7 @@ func (f *Fires) enqueue(tx Tx, fire Fire, payload []byte, behind bool) error {
 	if p.Held, err = f.holds(tx, g); err != nil {
 		return err
 	}
-	if err := tx.InsertPending(p); err != nil {
+	if err := insertPending(tx, p); err != nil {
 		return err
 	}
 	tx.Hint(func() { f.buffer.added(g, p.ExpiresAt) })

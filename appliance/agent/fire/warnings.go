@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/store"
 )
 
 // Warnings says, each thing once, why the schedules would not do what they say even if every agent of the project were
@@ -18,7 +19,7 @@ func (f *Fires) Warnings(ctx context.Context, projectNo int64, schedules ...sche
 		return out, nil
 	}
 	var agents []agentView
-	err := f.st.View(ctx, func(tx ReadTx) (err error) {
+	err := f.st.View(ctx, func(tx store.Reader) (err error) {
 		agents, err = views(tx, projectNo)
 		return err
 	})

@@ -45,7 +45,7 @@ type timed struct {
 	to *jitter
 }
 
-func (s timed) StartFire(tx schedule.Tx, f schedule.NewFire) (schedule.Fired, error) {
+func (s timed) StartFire(tx *store.Tx, f schedule.NewFire) (schedule.Fired, error) {
 	fired, err := s.Starter.StartFire(tx, f)
 	if err == nil && !fired.Repeated {
 		tx.AfterCommit(func() { s.to.add(time.Since(f.ScheduledFor)) })
@@ -81,10 +81,10 @@ func BenchmarkTenThousandSchedules(b *testing.B) {
 			r.project.ID = uuid.New()
 			now := system.Now().Truncate(time.Second)
 			r.update(func(tx *store.Tx) (err error) {
-				if r.project.No, err = tx.InsertProject(r.project); err != nil {
+				if r.project.No, err = agent.InsertProject(tx, r.project); err != nil {
 					return err
 				}
-				no, err := tx.InsertAgent(agent.Agent{ID: uuid.New(), ProjectNo: r.project.No, ProjectID: r.project.ID, Name: "web", ProtocolVersion: "2",
+				no, err := agent.InsertAgent(tx, agent.Agent{ID: uuid.New(), ProjectNo: r.project.No, ProjectID: r.project.ID, Name: "web", ProtocolVersion: "2",
 					FrameworkAdapter: "bare", State: agent.Unknown, Host: []byte("{}"), CreatedAt: now}, strings.Repeat("a", 64))
 				if err != nil {
 					return err
@@ -106,7 +106,7 @@ func BenchmarkTenThousandSchedules(b *testing.B) {
 							TaskName: "tasks.tick", Kind: schedule.Interval, Expression: fmt.Sprint(int(c.every.Seconds())), Timezone: "UTC", Priority: "normal",
 							Args: []byte("[]"), Kwargs: []byte(`{"full":true}`), IsEnabled: true, CatchUp: schedule.FireOne, Source: "bench", AnchorAt: anchor,
 							DayRule: schedule.EitherDay, DecidedAt: anchor, NextRunAt: &next, CreatedAt: now, UpdatedAt: now}
-						if _, err := tx.InsertSchedule(s); err != nil {
+						if _, err := schedule.InsertSchedule(tx, s); err != nil {
 							return err
 						}
 					}
@@ -114,12 +114,12 @@ func BenchmarkTenThousandSchedules(b *testing.B) {
 				})
 			}
 			log := audit.New(audit.NewKeys(secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))))
-			cmds := agent.NewCommands(store.Bind[agent.CommandTx, agent.CommandReadTx](r.db), absent{}, log, r.hub,
+			cmds := agent.NewCommands(r.db, absent{}, log, r.hub,
 				agent.CommandOptions{Timeout: time.Minute, RedispatchWindow: time.Minute, RedispatchMinInterval: 10 * time.Second, Clock: system})
-			fires := fire.New(store.Bind[fire.Tx, fire.ReadTx](r.db), cmds, absent{}, log, r.hub,
+			fires := fire.New(r.db, cmds, absent{}, log, r.hub,
 				fire.Options{Retention: time.Hour, ReplayInterval: time.Minute, Clock: system})
 			var lags jitter
-			st := &counted{Store: store.Bind[schedule.Tx, schedule.ReadTx](r.db)}
+			st := &counted{Lane: r.db}
 			runner := schedule.NewScheduler(st, timed{fires, &lags}, log, r.hub, schedule.SchedulerOptions{Clock: system,
 				Trouble: func(op string, err error) { b.Errorf("%s: %v", op, err) }})
 			ctx, cancel := context.WithTimeout(context.Background(), time.Until(now.Add(3*time.Second))+long)

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Triggered is what a trigger did. Fire is nil for a schedule of another scheduler, which got a command instead.
@@ -28,7 +29,7 @@ func (s *Schedules) Trigger(ctx context.Context, who agent.Principal, projectNo 
 		}
 	}
 	release := func() {}
-	err = s.st.Update(ctx, "trigger schedule", func(tx Tx) error {
+	err = s.st.Update(ctx, "trigger schedule", func(tx *store.Tx) error {
 		release()
 		row, err := find(tx, projectNo, id)
 		if err != nil {
@@ -70,7 +71,7 @@ func (s *Schedules) Trigger(ctx context.Context, who agent.Principal, projectNo 
 	return out, err
 }
 
-func (s *Schedules) fireNow(tx Tx, who agent.Principal, row *Schedule, fireID uuid.UUID, out *Triggered) error {
+func (s *Schedules) fireNow(tx *store.Tx, who agent.Principal, row *Schedule, fireID uuid.UUID, out *Triggered) error {
 	fired, err := s.starter.StartFire(tx, NewFire{Schedule: *row, Origin: OriginTrigger, ScheduledFor: tx.Now(), FireID: fireID, By: who})
 	if err != nil {
 		return err
@@ -79,7 +80,7 @@ func (s *Schedules) fireNow(tx Tx, who agent.Principal, row *Schedule, fireID uu
 	now := tx.Now()
 	row.LastRunAt = &now
 	row.TotalRuns++
-	return tx.ScheduleDecided(*row)
+	return scheduleDecided(tx, *row)
 }
 
 // throttle takes the schedule's turn, or says when it comes. release gives the turn back.
@@ -121,9 +122,9 @@ type Resynced struct {
 // Resync asks every online agent of the project that lists a scheduler adapter for all schedules of each (agent protocol
 // G.6).
 func (s *Schedules) Resync(ctx context.Context, who agent.Principal, projectNo int64) (out Resynced, err error) {
-	err = s.st.Update(ctx, "resync schedules", func(tx Tx) error {
+	err = s.st.Update(ctx, "resync schedules", func(tx *store.Tx) error {
 		out = Resynced{}
-		agents, err := tx.ScheduleControllers(projectNo)
+		agents, err := scheduleControllers(tx, projectNo)
 		if err != nil {
 			return err
 		}
@@ -134,7 +135,7 @@ func (s *Schedules) Resync(ctx context.Context, who agent.Principal, projectNo i
 				if !adapterRule.MatchString(scheduler) { // an agent reports what it likes
 					continue
 				}
-				_, err := s.issuer.IssueIn(any(tx).(agent.CommandTx), who, agent.IssueRequest{ProjectNo: projectNo, AgentID: a.AgentID,
+				_, err := s.issuer.IssueIn(tx, who, agent.IssueRequest{ProjectNo: projectNo, AgentID: a.AgentID,
 					Action: "schedule.resync", Payload: metadata(map[string]any{"scheduler": scheduler})})
 				if err != nil {
 					return err
@@ -156,8 +157,8 @@ func (s *Schedules) PruneMisfires(ctx context.Context, before time.Time) (n int,
 	const slice = 200
 	for {
 		removed := 0
-		err := s.st.Update(ctx, "prune misfires", func(tx Tx) (err error) {
-			removed, err = tx.PruneMisfires(before, slice)
+		err := s.st.Update(ctx, "prune misfires", func(tx *store.Tx) (err error) {
+			removed, err = pruneMisfires(tx, before, slice)
 			return err
 		})
 		if n += removed; err != nil || removed < slice {

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // A schedule of another scheduler is a record of what that scheduler does. So a request only asks it, and the record follows
@@ -34,8 +35,8 @@ var _ agent.CommandHook = (*Schedules)(nil)
 //
 // The command names the schedule as its own scheduler does: by the external id, or by the name when there is none. No adapter
 // knows our id.
-func (s *Schedules) ask(tx Tx, who agent.Principal, row *Schedule, action string) (*uuid.UUID, error) {
-	agents, err := tx.ScheduleControllers(row.ProjectNo)
+func (s *Schedules) ask(tx *store.Tx, who agent.Principal, row *Schedule, action string) (*uuid.UUID, error) {
+	agents, err := scheduleControllers(tx, row.ProjectNo)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +46,7 @@ func (s *Schedules) ask(tx Tx, who agent.Principal, row *Schedule, action string
 		if !slices.Contains(a.Schedulers, row.Scheduler) {
 			continue
 		}
-		issued, err := s.issuer.IssueIn(any(tx).(agent.CommandTx), who, agent.IssueRequest{ProjectNo: row.ProjectNo, AgentID: a.AgentID,
+		issued, err := s.issuer.IssueIn(tx, who, agent.IssueRequest{ProjectNo: row.ProjectNo, AgentID: a.AgentID,
 			Action: action, Payload: payload})
 		if err == nil {
 			return &issued.Command.ID, nil
@@ -64,7 +65,7 @@ func (s *Schedules) ask(tx Tx, who agent.Principal, row *Schedule, action string
 
 // askToSwitch asks for a schedule to be enabled or disabled. It asks even if the record says so already, because the opposite
 // command may be on its way; but then it is no error that nobody can be asked.
-func (s *Schedules) askToSwitch(tx Tx, who agent.Principal, row *Schedule, enabled bool) (*uuid.UUID, error) {
+func (s *Schedules) askToSwitch(tx *store.Tx, who agent.Principal, row *Schedule, enabled bool) (*uuid.UUID, error) {
 	action := actionDisable
 	if enabled {
 		action = actionEnable
@@ -85,8 +86,8 @@ func (s *Schedules) Await(ctx context.Context, projectNo int64, commandID uuid.U
 	defer timer.Stop()
 	for {
 		var cmd agent.Command
-		if err := s.st.View(ctx, func(tx ReadTx) (err error) {
-			cmd, err = tx.CommandByID(projectNo, commandID)
+		if err := s.st.View(ctx, func(tx store.Reader) (err error) {
+			cmd, err = agent.CommandByID(tx, projectNo, commandID)
 			return err
 		}); err != nil {
 			return false, err
@@ -122,19 +123,19 @@ func undone(cmd agent.Command) *fault.Error {
 }
 
 // CommandEnded lets records follow a command that has succeeded, whoever issued it.
-func (s *Schedules) CommandEnded(tx agent.CommandTx, cmd agent.Command) error {
+func (s *Schedules) CommandEnded(tx *store.Tx, cmd agent.Command) error {
 	if !changesRecord(cmd) || cmd.Status != agent.Completed {
 		return nil
 	}
-	return s.follow(any(tx).(Tx), cmd)
+	return s.follow(tx, cmd)
 }
 
 // CommandAnswered lets records follow a success that came after the command was given up: the scheduler has done it all the same.
-func (s *Schedules) CommandAnswered(tx agent.CommandTx, cmd agent.Command, success bool, _ *string) error {
+func (s *Schedules) CommandAnswered(tx *store.Tx, cmd agent.Command, success bool, _ *string) error {
 	if !changesRecord(cmd) || !success || cmd.Status != agent.TimedOut && cmd.Status != agent.Cancelled {
 		return nil
 	}
-	return s.follow(any(tx).(Tx), cmd)
+	return s.follow(tx, cmd)
 }
 
 func changesRecord(cmd agent.Command) bool {
@@ -142,7 +143,7 @@ func changesRecord(cmd agent.Command) bool {
 }
 
 // follow does to the records what the command did to their schedule, in the name of whoever issued it.
-func (s *Schedules) follow(tx Tx, cmd agent.Command) error {
+func (s *Schedules) follow(tx *store.Tx, cmd agent.Command) error {
 	var named struct {
 		Scheduler  string `json:"scheduler"`
 		ScheduleID string `json:"schedule_id"`
@@ -150,7 +151,7 @@ func (s *Schedules) follow(tx Tx, cmd agent.Command) error {
 	if json.Unmarshal(cmd.Payload, &named) != nil || named.Scheduler == Own {
 		return nil
 	}
-	rows, err := tx.SchedulesKnownAs(cmd.ProjectNo, named.Scheduler, named.ScheduleID)
+	rows, err := schedulesKnownAs(tx, cmd.ProjectNo, named.Scheduler, named.ScheduleID)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // MaxImport is how many schedules one import may hold.
@@ -58,7 +59,7 @@ func (s *Schedules) Diff(ctx context.Context, p agent.Project, in Import) (out [
 	if err := in.check(); err != nil {
 		return nil, err
 	}
-	err = s.st.View(ctx, func(tx ReadTx) error {
+	err = s.st.View(ctx, func(tx store.Reader) error {
 		steps, err := in.plan(tx, p)
 		for i := range steps {
 			err = cmp.Or(err, steps[i].Err)
@@ -77,7 +78,7 @@ func (s *Schedules) Apply(ctx context.Context, who agent.Principal, p agent.Proj
 	if err := in.check(); err != nil {
 		return nil, err
 	}
-	err = s.st.Update(ctx, "import schedules", func(tx Tx) error {
+	err = s.st.Update(ctx, "import schedules", func(tx *store.Tx) error {
 		steps, err := in.plan(tx, p)
 		if err != nil {
 			return err
@@ -112,7 +113,7 @@ func changes(steps []step) []ImportChange {
 	return out
 }
 
-func (s *Schedules) apply(tx Tx, who agent.Principal, p agent.Project, st *step) error {
+func (s *Schedules) apply(tx *store.Tx, who agent.Principal, p agent.Project, st *step) error {
 	switch st.Action {
 	case ImportCreate:
 		row, err := s.create(tx, who, p, st.def)
@@ -185,7 +186,7 @@ func (in *Import) confirmed(steps []step) error {
 type setKey struct{ scheduler, name string }
 
 // plan compares the set with what is there.
-func (in *Import) plan(tx ReadTx, p agent.Project) ([]step, error) {
+func (in *Import) plan(tx store.Reader, p agent.Project) ([]step, error) {
 	out := make([]step, len(in.Schedules))
 	held, prune := map[setKey]int{}, in.Prune
 	for i, d := range in.Schedules {
@@ -217,7 +218,7 @@ func (in *Import) plan(tx ReadTx, p agent.Project) ([]step, error) {
 		return out, nil
 	}
 	for page := (Page{Limit: 500}); ; {
-		rows, err := tx.ScheduleList(p.No, Filter{Scheduler: in.scheduler(), Source: in.Source}, page)
+		rows, err := scheduleList(tx, p.No, Filter{Scheduler: in.scheduler(), Source: in.Source}, page)
 		if err != nil {
 			return nil, err
 		}
@@ -234,7 +235,7 @@ func (in *Import) plan(tx ReadTx, p agent.Project) ([]step, error) {
 }
 
 // compare checks one definition and decides what becomes of it.
-func (in *Import) compare(tx ReadTx, p agent.Project, st *step) error {
+func (in *Import) compare(tx store.Reader, p agent.Project, st *step) error {
 	row := st.def.schedule()
 	if st.def.Source == "" {
 		return fault.Field("source", "is required where the set names none")
@@ -245,7 +246,7 @@ func (in *Import) compare(tx ReadTx, p agent.Project, st *step) error {
 	if err := row.validate(); err != nil {
 		return err
 	}
-	before, err := tx.ScheduleByName(p.No, row.Scheduler, row.Name)
+	before, err := ScheduleByName(tx, p.No, row.Scheduler, row.Name)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		st.Action, st.Schedule = ImportCreate, row
@@ -267,7 +268,7 @@ func (in *Import) compare(tx ReadTx, p agent.Project, st *step) error {
 }
 
 // update compares one definition with the schedule that is there.
-func (st *step) update(before Schedule, tx ReadTx) error {
+func (st *step) update(before Schedule, tx store.Reader) error {
 	row := st.def.schedule()
 	if st.def.IsEnabled == nil {
 		row.IsEnabled = before.IsEnabled

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Gone is woken after every commit that deleted a schedule: RunPurge looks again.
@@ -46,8 +47,8 @@ const retryPurge = 10 * time.Second
 func (s *Schedules) Purge(ctx context.Context) (n int, err error) {
 	for {
 		var nos []int64
-		if err := s.st.View(ctx, func(tx ReadTx) (err error) {
-			nos, err = tx.SchedulesDeleted(purgeMost)
+		if err := s.st.View(ctx, func(tx store.Reader) (err error) {
+			nos, err = schedulesDeleted(tx, purgeMost)
 			return err
 		}); err != nil || len(nos) == 0 {
 			return n, err
@@ -58,8 +59,8 @@ func (s *Schedules) Purge(ctx context.Context) (n int, err error) {
 					return n, fault.Wrap(fault.Canceled, context.Cause(ctx), "purge deleted schedules was stopped")
 				}
 				removed := 0
-				err := s.st.Update(ctx, "purge deleted schedule", func(tx Tx) (err error) {
-					removed, gone, err = tx.PurgeSchedule(no, purgeSlice)
+				err := s.st.Update(ctx, "purge deleted schedule", func(tx *store.Tx) (err error) {
+					removed, gone, err = purgeSchedule(tx, no, purgeSlice)
 					return err
 				})
 				if n += removed; err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/fault"
 	"signalbox/store"
@@ -17,7 +16,7 @@ import (
 
 // sized notes how many rows of histories each transaction removed.
 type sized struct {
-	agent.Store[schedule.Tx, schedule.ReadTx]
+	store.Lane
 	mu    sync.Mutex
 	most  int
 	after func(op string) // told after each update
@@ -25,10 +24,10 @@ type sized struct {
 
 const countHistory = `SELECT (SELECT count(*) FROM fires) + (SELECT count(*) FROM schedule_misfires)`
 
-func (s *sized) Update(ctx context.Context, op string, fn func(schedule.Tx) error) error {
-	err := s.Store.Update(ctx, op, func(tx schedule.Tx) error {
+func (s *sized) Update(ctx context.Context, op string, fn func(*store.Tx) error) error {
+	err := s.Lane.Update(ctx, op, func(tx *store.Tx) error {
 		count := func() (n int) {
-			_ = any(tx).(*store.Tx).QueryRow(countHistory).Scan(&n)
+			_ = tx.QueryRow(countHistory).Scan(&n)
 			return n
 		}
 		before := count()
@@ -73,7 +72,7 @@ func (r *rig) history(s schedule.Schedule, n int) {
 
 func (r *rig) count(query string, args ...any) (n int) {
 	r.t.Helper()
-	err := r.db.View(context.Background(), func(tx *store.ReadTx) error { return tx.QueryRow(query, args...).Scan(&n) })
+	err := r.db.View(context.Background(), func(tx store.Reader) error { return tx.QueryRow(query, args...).Scan(&n) })
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -97,8 +96,8 @@ func TestDeleteAnswersAtOnce(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t)
-			st := &sized{Store: r.st.Store}
-			r.st.Store = st
+			st := &sized{Lane: r.st.Lane}
+			r.st.Lane = st
 			def := define("tick", schedule.Interval, "1s", schedule.FireOne)
 			def.Source = "git"
 			s, other := r.create(def), r.create(define("other", schedule.Interval, "1h", schedule.FireOne))
@@ -156,7 +155,7 @@ func TestThePurgeGoesOn(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	slices := 0
-	r.st.Store = &sized{Store: r.st.Store, after: func(string) {
+	r.st.Lane = &sized{Lane: r.st.Lane, after: func(string) {
 		if slices++; slices == 3 {
 			cancel(context.Canceled)
 		}
@@ -171,7 +170,7 @@ func TestThePurgeGoesOn(t *testing.T) {
 	r.restart()
 	gone := make(chan struct{}, 100)
 	troubles := make(chan error, 1)
-	r.st.Store = &sized{Store: r.st.Store, after: func(string) { gone <- struct{}{} }}
+	r.st.Lane = &sized{Lane: r.st.Lane, after: func(string) { gone <- struct{}{} }}
 	r.purged = func(_ string, err error) { troubles <- err }
 	await := func() {
 		t.Helper()
@@ -196,7 +195,7 @@ func TestThePurgeGoesOn(t *testing.T) {
 	r.update(func(tx *store.Tx) error {
 		// Before anybody can see that it is deleted: a hint of before may still be under way.
 		tx.AfterCommit(func() { commit.Arm(errOdd, 1) })
-		return tx.DeleteSchedule(c.No)
+		return schedule.DeleteSchedule(tx, c.No)
 	})
 	r.hub.Wake(schedule.Gone{})
 	if err := <-troubles; !fault.Is(err, fault.Unavailable) {

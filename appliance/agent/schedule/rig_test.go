@@ -52,7 +52,7 @@ func newRig(t testing.TB, options ...storetest.Option) *rig {
 		Trouble: func(op string, err error) { t.Logf("%s: %v", op, err) }}
 	r.project = agent.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC", RetentionDays: 30,
 		IsActive: true, DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: start, UpdatedAt: start}
-	r.update(func(tx *store.Tx) (err error) { r.project.No, err = tx.InsertProject(r.project); return err })
+	r.update(func(tx *store.Tx) (err error) { r.project.No, err = agent.InsertProject(tx, r.project); return err })
 	r.restart()
 	return r
 }
@@ -60,7 +60,7 @@ func newRig(t testing.TB, options ...storetest.Option) *rig {
 // restart begins anew with what the database holds.
 func (r *rig) restart() {
 	log := audit.New(audit.NewKeys(secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))))
-	st := &counted{Store: store.Bind[schedule.Tx, schedule.ReadTx](r.db)}
+	st := &counted{Lane: r.db}
 	r.st = st
 	r.sched = schedule.NewSchedules(st, r.starter, r.issuer, log, r.hub, schedule.Options{Clock: r.clock, TriggerEvery: 5 * time.Second,
 		Trouble: func(op string, err error) {
@@ -137,7 +137,7 @@ type made struct {
 
 func (r *rig) fires(s schedule.Schedule) (out []made) {
 	r.t.Helper()
-	err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
+	err := r.db.View(context.Background(), func(tx store.Reader) error {
 		rows, err := tx.Query(`SELECT slot_at, origin FROM fires WHERE schedule_no = ? ORDER BY fire_no`, s.No)
 		if err != nil {
 			return err
@@ -160,8 +160,8 @@ func (r *rig) fires(s schedule.Schedule) (out []made) {
 
 func (r *rig) audits() (out []string) {
 	r.t.Helper()
-	err := r.db.View(context.Background(), func(tx *store.ReadTx) error {
-		rows, err := tx.AuditRows(0, 1000)
+	err := r.db.View(context.Background(), func(tx store.Reader) error {
+		rows, err := audit.AuditRows(tx, 0, 1000)
 		for _, row := range rows {
 			out = append(out, row.Action)
 		}
@@ -178,7 +178,7 @@ type ledger struct {
 	refuse map[int64]error // by schedule
 }
 
-func (l *ledger) StartFire(tx schedule.Tx, f schedule.NewFire) (schedule.Fired, error) {
+func (l *ledger) StartFire(tx *store.Tx, f schedule.NewFire) (schedule.Fired, error) {
 	if err := l.refuse[f.Schedule.No]; err != nil {
 		return schedule.Fired{}, err
 	}
@@ -186,15 +186,15 @@ func (l *ledger) StartFire(tx schedule.Tx, f schedule.NewFire) (schedule.Fired, 
 	if f.SlotAt != nil {
 		slot = *f.SlotAt
 	}
-	res, err := any(tx).(*store.Tx).Exec(`INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, slot_at, status, scheduled_for, fired_at)
+	res, err := tx.Exec(`INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, slot_at, status, scheduled_for, fired_at)
 		VALUES (?, ?, ?, ?, ?, ?, 'pending', ?, ?) ON CONFLICT DO NOTHING`, uuid.New(), f.FireID, f.Schedule.No, f.Schedule.ProjectNo,
 		string(f.Origin), slot, f.ScheduledFor, tx.Now())
 	return schedule.Fired{FireID: f.FireID, Repeated: res.RowsAffected() == 0}, err
 }
 
-func (l *ledger) TriggeredAs(tx schedule.Tx, scheduleNo int64, fireID uuid.UUID) (*schedule.Fired, error) {
+func (l *ledger) TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*schedule.Fired, error) {
 	n := 0
-	err := any(tx).(*store.Tx).QueryRow(`SELECT count(*) FROM fires WHERE fire_id = ? AND schedule_no = ?`, fireID, scheduleNo).Scan(&n)
+	err := tx.QueryRow(`SELECT count(*) FROM fires WHERE fire_id = ? AND schedule_no = ?`, fireID, scheduleNo).Scan(&n)
 	if err != nil || n == 0 {
 		return nil, err
 	}
@@ -204,7 +204,7 @@ func (l *ledger) TriggeredAs(tx schedule.Tx, scheduleNo int64, fireID uuid.UUID)
 // issuer notes what commands were asked for.
 type issuer struct{ requests []agent.IssueRequest }
 
-func (i *issuer) IssueIn(_ agent.CommandTx, _ agent.Principal, r agent.IssueRequest) (agent.Issued, error) {
+func (i *issuer) IssueIn(_ *store.Tx, _ agent.Principal, r agent.IssueRequest) (agent.Issued, error) {
 	i.requests = append(i.requests, r)
 	return agent.Issued{Command: agent.Command{ID: uuid.New()}}, nil
 }
@@ -231,18 +231,18 @@ var errOdd = errors.New("odd")
 
 // counted counts the transactions of a store.
 type counted struct {
-	agent.Store[schedule.Tx, schedule.ReadTx]
+	store.Lane
 	calls atomic.Int64
 }
 
 func (c *counted) reset() { c.calls.Store(0) }
 
-func (c *counted) Update(ctx context.Context, op string, fn func(schedule.Tx) error) error {
+func (c *counted) Update(ctx context.Context, op string, fn func(*store.Tx) error) error {
 	c.calls.Add(1)
-	return c.Store.Update(ctx, op, fn)
+	return c.Lane.Update(ctx, op, fn)
 }
 
-func (c *counted) View(ctx context.Context, fn func(schedule.ReadTx) error) error {
+func (c *counted) View(ctx context.Context, fn func(store.Reader) error) error {
 	c.calls.Add(1)
-	return c.Store.View(ctx, fn)
+	return c.Lane.View(ctx, fn)
 }

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Key is woken after every commit that gave a schedule an earlier next slot: the Scheduler looks again.
@@ -57,7 +58,7 @@ const (
 // Scheduler decides the slots of our schedules as they come due. One runs in a process; two would do no harm, since a slot
 // is decided in one transaction with the fire that it makes.
 type Scheduler struct {
-	st      agent.Store[Tx, ReadTx]
+	st      store.Lane
 	starter Starter
 	log     agent.AuditAppender
 	hub     *wake.Hub
@@ -72,7 +73,7 @@ type Scheduler struct {
 }
 
 // NewScheduler returns a Scheduler. It starts nothing.
-func NewScheduler(st agent.Store[Tx, ReadTx], starter Starter, log agent.AuditAppender, hub *wake.Hub, opts SchedulerOptions) *Scheduler {
+func NewScheduler(st store.Lane, starter Starter, log agent.AuditAppender, hub *wake.Hub, opts SchedulerOptions) *Scheduler {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}
@@ -183,9 +184,9 @@ func (s *Scheduler) Step(ctx context.Context) (next time.Time, err error) {
 
 // nextTime is when there is something to do next.
 func (s *Scheduler) nextTime(ctx context.Context) (next time.Time, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
+	err = s.st.View(ctx, func(tx store.Reader) error {
 		now := tx.Now()
-		if next, err = tx.ScheduleNextRun(now); err != nil {
+		if next, err = scheduleNextRun(tx, now); err != nil {
 			return err
 		}
 		earlier := func(at time.Time) {
@@ -197,7 +198,7 @@ func (s *Scheduler) nextTime(ctx context.Context) (next time.Time, err error) {
 		for _, at := range s.asides {
 			earlier(at)
 		}
-		due, err := tx.SchedulesDue(DueQuery{UpTo: now, Limit: len(s.asides) + 1})
+		due, err := schedulesDue(tx, DueQuery{UpTo: now, Limit: len(s.asides) + 1})
 		for _, d := range due {
 			if _, left := s.asides[d.Schedule.No]; !left {
 				at := now
@@ -217,14 +218,14 @@ func (s *Scheduler) nextTime(ctx context.Context) (next time.Time, err error) {
 func (s *Scheduler) rewind(ctx context.Context) error {
 	for after := int64(0); ; {
 		var found []Schedule
-		ahead := func(tx ReadTx) (err error) {
-			found, err = tx.SchedulesAhead(tx.Now().Add(s.opts.Grace), after, batchFires)
+		ahead := func(tx store.Reader) (err error) {
+			found, err = schedulesAhead(tx, tx.Now().Add(s.opts.Grace), after, batchFires)
 			return err
 		}
 		if err := s.st.View(ctx, ahead); err != nil || len(found) == 0 {
 			return err
 		}
-		err := s.st.Update(ctx, "rewind schedules", func(tx Tx) error {
+		err := s.st.Update(ctx, "rewind schedules", func(tx *store.Tx) error {
 			if err := ahead(tx); err != nil {
 				return err
 			}
@@ -235,7 +236,7 @@ func (s *Scheduler) rewind(ctx context.Context) error {
 				}
 				row.DecidedAt = tx.Now()
 				row.NextRunAt = following(t, row.DecidedAt)
-				if err := tx.ScheduleDecided(row); err != nil {
+				if err := scheduleDecided(tx, row); err != nil {
 					return err
 				}
 			}

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // lane is a part of the schedules that are due. Earlier lanes go first.
@@ -59,7 +60,7 @@ func (s *Scheduler) decideBatch(ctx context.Context, of lane) (batch, error) {
 
 // due lists schedules of a lane.
 func (s *Scheduler) due(ctx context.Context, of lane) (out []Due, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
+	err = s.st.View(ctx, func(tx store.Reader) error {
 		now := tx.Now()
 		for no, until := range s.asides {
 			if !now.Before(until) {
@@ -72,7 +73,7 @@ func (s *Scheduler) due(ctx context.Context, of lane) (out []Due, err error) {
 			q.After, q.UpTo, q.FireAll = time.Time{}, q.After, new(bool)
 			*q.FireAll = of == missedAll
 		}
-		rows, err := tx.SchedulesDue(q)
+		rows, err := schedulesDue(tx, q)
 		if err != nil {
 			return err
 		}
@@ -89,7 +90,7 @@ func (s *Scheduler) due(ctx context.Context, of lane) (out []Due, err error) {
 
 // decideAll decides the schedules in one transaction, as far as its bounds go.
 func (s *Scheduler) decideAll(ctx context.Context, due []Due) (b batch, err error) {
-	err = s.st.Update(ctx, "decide schedules", func(tx Tx) error {
+	err = s.st.Update(ctx, "decide schedules", func(tx *store.Tx) error {
 		b = batch{}
 		left := room{batchFires, batchScan}
 		for _, d := range due {
@@ -109,8 +110,8 @@ func (s *Scheduler) decideAll(ctx context.Context, due []Due) (b batch, err erro
 }
 
 // decideOne decides the due slots of one schedule, as far as there is room, and returns how many missed ones it fired.
-func (s *Scheduler) decideOne(tx Tx, no int64, active bool, left *room) (late int, err error) {
-	row, err := tx.ScheduleByNo(no)
+func (s *Scheduler) decideOne(tx *store.Tx, no int64, active bool, left *room) (late int, err error) {
+	row, err := ScheduleByNo(tx, no)
 	if fault.Is(err, fault.NotFound) { // deleted since it was found
 		return 0, nil
 	}
@@ -127,7 +128,7 @@ func (s *Scheduler) decideOne(tx Tx, no int64, active bool, left *room) (late in
 	}
 	if !active { // an archived project has no slots
 		row.DecidedAt, row.NextRunAt = now, following(t, now)
-		return 0, tx.ScheduleDecided(row)
+		return 0, scheduleDecided(tx, row)
 	}
 	p := decide(t, row.CatchUp, row.DecidedAt, now,
 		limits{grace: s.opts.Grace, most: s.opts.CatchUpMost, fires: left.fires, scan: max(left.scan, 2*s.opts.CatchUpMost)})
@@ -135,7 +136,7 @@ func (s *Scheduler) decideOne(tx Tx, no int64, active bool, left *room) (late in
 	left.scan -= p.looked
 	if m := p.misfire; m != nil {
 		m.ScheduleNo, m.At = no, now
-		if err := tx.InsertMisfire(*m); err != nil {
+		if err := insertMisfire(tx, *m); err != nil {
 			return 0, err
 		}
 		tx.AfterCommit(func() { s.opts.Observer.Misfired(row.ProjectID, m.Reason, m.Slots) })
@@ -157,14 +158,14 @@ func (s *Scheduler) decideOne(tx Tx, no int64, active bool, left *room) (late in
 		tx.AfterCommit(func() { s.opts.Observer.Fired(row.ProjectID, f.origin, now.Sub(f.slot), fired.Buffered) })
 	}
 	row.DecidedAt, row.NextRunAt = p.decidedAt, p.next
-	return late, tx.ScheduleDecided(row)
+	return late, scheduleDecided(tx, row)
 }
 
 // disable stops a schedule whose timing cannot be read any more, such as one of a time zone that the machine's database has
 // dropped.
-func (s *Scheduler) disable(tx Tx, row Schedule, cause error) error {
+func (s *Scheduler) disable(tx *store.Tx, row Schedule, cause error) error {
 	reason := "its timing cannot be read: " + cause.Error()
-	if _, err := tx.ScheduleDisable(row.No, reason); err != nil {
+	if _, err := ScheduleDisable(tx, row.No, reason); err != nil {
 		return err
 	}
 	id := row.ID.String()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
@@ -313,7 +314,7 @@ func TestArchivedProjectFiresNothing(t *testing.T) {
 
 func (r *rig) setActive(active bool) {
 	r.project.IsActive = active
-	r.update(func(tx *store.Tx) error { return tx.UpdateProject(r.project) })
+	r.update(func(tx *store.Tx) error { return agent.UpdateProject(tx, r.project) })
 }
 
 // Run sleeps until the next slot, wakes for an earlier one, and reads nothing in between.

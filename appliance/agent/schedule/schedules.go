@@ -13,11 +13,12 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Issuer issues commands inside a transaction; *agent.Commands is one.
 type Issuer interface {
-	IssueIn(tx agent.CommandTx, p agent.Principal, r agent.IssueRequest) (agent.Issued, error)
+	IssueIn(tx *store.Tx, p agent.Principal, r agent.IssueRequest) (agent.Issued, error)
 }
 
 // Options are the settings of Schedules.
@@ -32,7 +33,7 @@ type Options struct {
 // Schedules keeps schedules for people and scripts (agent protocol G.1, G.6, H.6). Its methods are safe for concurrent use;
 // those that write return only when the write is durable, and have written their audit row with it.
 type Schedules struct {
-	st      agent.Store[Tx, ReadTx]
+	st      store.Lane
 	starter Starter
 	issuer  Issuer
 	log     agent.AuditAppender
@@ -44,7 +45,7 @@ type Schedules struct {
 }
 
 // NewSchedules returns the service.
-func NewSchedules(st agent.Store[Tx, ReadTx], starter Starter, issuer Issuer, log agent.AuditAppender, hub *wake.Hub,
+func NewSchedules(st store.Lane, starter Starter, issuer Issuer, log agent.AuditAppender, hub *wake.Hub,
 	opts Options) *Schedules {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
@@ -69,7 +70,7 @@ const shownMisfires = 20
 
 // Get finds a schedule and its newest misfires, newest first.
 func (s *Schedules) Get(ctx context.Context, projectNo int64, id uuid.UUID) (out Shown, misfires []Misfire, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
+	err = s.st.View(ctx, func(tx store.Reader) error {
 		row, err := find(tx, projectNo, id)
 		if err != nil {
 			return err
@@ -77,7 +78,7 @@ func (s *Schedules) Get(ctx context.Context, projectNo int64, id uuid.UUID) (out
 		if out, err = show(tx, row); err != nil {
 			return err
 		}
-		misfires, err = tx.ScheduleMisfires(row.No, shownMisfires)
+		misfires, err = scheduleMisfires(tx, row.No, shownMisfires)
 		return err
 	})
 	return out, misfires, err
@@ -85,8 +86,8 @@ func (s *Schedules) Get(ctx context.Context, projectNo int64, id uuid.UUID) (out
 
 // List returns a page of the project's schedules by name.
 func (s *Schedules) List(ctx context.Context, projectNo int64, f Filter, page Page) (out []Shown, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
-		rows, err := tx.ScheduleList(projectNo, f, page)
+	err = s.st.View(ctx, func(tx store.Reader) error {
+		rows, err := scheduleList(tx, projectNo, f, page)
 		if err != nil {
 			return err
 		}
@@ -104,35 +105,35 @@ func (s *Schedules) List(ctx context.Context, projectNo int64, f Filter, page Pa
 // Resolve returns ids of the project's schedules that begin with the prefix of at least 4 hex digits, or that of the
 // schedule of the name; at most 10.
 func (s *Schedules) Resolve(ctx context.Context, projectNo int64, text string) (ids []uuid.UUID, err error) {
-	err = s.st.View(ctx, func(tx ReadTx) error {
-		rows, err := tx.ScheduleIDsNamed(projectNo, text, 10)
+	err = s.st.View(ctx, func(tx store.Reader) error {
+		rows, err := scheduleIDsNamed(tx, projectNo, text, 10)
 		if err != nil || len(rows) > 0 {
 			ids = rows
 			return err
 		}
 		if from, to, ok := agent.IDRange(text); ok {
-			ids, err = tx.ScheduleIDsBetween(projectNo, from, to, 10)
+			ids, err = scheduleIDsBetween(tx, projectNo, from, to, 10)
 		}
 		return err
 	})
 	return ids, err
 }
 
-func find(tx ReadTx, projectNo int64, id uuid.UUID) (Schedule, error) {
-	row, err := tx.ScheduleByID(projectNo, id)
+func find(tx store.Reader, projectNo int64, id uuid.UUID) (Schedule, error) {
+	row, err := ScheduleByID(tx, projectNo, id)
 	if fault.Is(err, fault.NotFound) {
 		return row, fault.New(fault.NotFound, "schedule not found")
 	}
 	return row, err
 }
 
-func show(tx ReadTx, row Schedule) (Shown, error) {
-	n, err := tx.ScheduleMissed(row.No, tx.Now().Add(-24*time.Hour))
+func show(tx store.Reader, row Schedule) (Shown, error) {
+	n, err := scheduleMissed(tx, row.No, tx.Now().Add(-24*time.Hour))
 	return Shown{Schedule: row, SkippedSlots24h: n, At: tx.Now()}, err
 }
 
 // record audits a change that a principal made.
-func (s *Schedules) record(tx Tx, who agent.Principal, action string, row *Schedule, more map[string]any) error {
+func (s *Schedules) record(tx *store.Tx, who agent.Principal, action string, row *Schedule, more map[string]any) error {
 	id := row.ID.String()
 	meta := map[string]any{"name": row.Name, "scheduler": row.Scheduler}
 	for k, v := range more {
@@ -157,4 +158,4 @@ func textOrNil(s string) *string {
 }
 
 // wakeAfter lets the Scheduler look again once the transaction is durable.
-func (s *Schedules) wakeAfter(tx Tx) { tx.Hint(func() { s.hub.Wake(Key{}) }) }
+func (s *Schedules) wakeAfter(tx *store.Tx) { tx.Hint(func() { s.hub.Wake(Key{}) }) }

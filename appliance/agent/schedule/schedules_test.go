@@ -111,11 +111,11 @@ func TestUpdateEnableDisable(t *testing.T) {
 	// The circuit breaker's disabling says why; enabling forgets it.
 	r.update(func(tx *store.Tx) error {
 		for range 5 {
-			if err := tx.ScheduleCountFailure(s.No, 1); err != nil {
+			if err := schedule.ScheduleCountFailure(tx, s.No, 1); err != nil {
 				return err
 			}
 		}
-		was, err := tx.ScheduleDisable(s.No, "5 fires in a row failed")
+		was, err := schedule.ScheduleDisable(tx, s.No, "5 fires in a row failed")
 		if !was {
 			t.Error("it was not enabled")
 		}
@@ -193,7 +193,7 @@ func TestSchedulesOfOtherSchedulers(t *testing.T) {
 	wantFault(t, r.delete(s.ID), fault.Conflict, "")
 	agentID := uuid.New()
 	r.update(func(tx *store.Tx) error {
-		no, err := tx.InsertAgent(agent.Agent{ID: agentID, ProjectNo: r.project.No, ProjectID: r.project.ID, Name: "web", ProtocolVersion: "2",
+		no, err := agent.InsertAgent(tx, agent.Agent{ID: agentID, ProjectNo: r.project.No, ProjectID: r.project.ID, Name: "web", ProtocolVersion: "2",
 			FrameworkAdapter: "bare", State: agent.Unknown, Host: []byte("{}"), CreatedAt: start}, strings.Repeat("a", 64))
 		if err != nil {
 			return err

@@ -7,20 +7,21 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Create stores a schedule of the project. Errors: Invalid naming field and rule, also for a timing that never comes due;
 // Conflict for a taken name and for a scheduler that the project does not allow.
 func (s *Schedules) Create(ctx context.Context, who agent.Principal, p agent.Project, d Definition) (Shown, error) {
 	var out Schedule
-	err := s.st.Update(ctx, "create schedule", func(tx Tx) (err error) {
+	err := s.st.Update(ctx, "create schedule", func(tx *store.Tx) (err error) {
 		out, err = s.create(tx, who, p, d)
 		return err
 	})
 	return Shown{Schedule: out, At: out.CreatedAt}, err
 }
 
-func (s *Schedules) create(tx Tx, who agent.Principal, p agent.Project, d Definition) (Schedule, error) {
+func (s *Schedules) create(tx *store.Tx, who agent.Principal, p agent.Project, d Definition) (Schedule, error) {
 	row := d.schedule()
 	if err := row.validate(); err != nil {
 		return row, err
@@ -36,7 +37,7 @@ func (s *Schedules) create(tx Tx, who agent.Principal, p agent.Project, d Defini
 	if err := row.settle(nil, tx.Now()); err != nil {
 		return row, err
 	}
-	if row.No, err = tx.InsertSchedule(row); err != nil {
+	if row.No, err = insertSchedule(tx, row); err != nil {
 		return row, nameTaken(err)
 	}
 	s.wakeAfter(tx)
@@ -72,7 +73,7 @@ func (s *Schedules) Update(ctx context.Context, who agent.Principal, projectNo i
 
 func (s *Schedules) update(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, patch Patch,
 	action string) (out Shown, err error) {
-	err = s.st.Update(ctx, "update schedule", func(tx Tx) error {
+	err = s.st.Update(ctx, "update schedule", func(tx *store.Tx) error {
 		before, err := find(tx, projectNo, id)
 		if err != nil {
 			return err
@@ -94,7 +95,7 @@ func (s *Schedules) update(ctx context.Context, who agent.Principal, projectNo i
 }
 
 // change stores what differs between before and row, which is checked and settled.
-func (s *Schedules) change(tx Tx, who agent.Principal, before Schedule, row *Schedule, action string) error {
+func (s *Schedules) change(tx *store.Tx, who agent.Principal, before Schedule, row *Schedule, action string) error {
 	fields := differing(&before, row)
 	if len(fields) == 0 {
 		*row = before
@@ -107,7 +108,7 @@ func (s *Schedules) change(tx Tx, who agent.Principal, before Schedule, row *Sch
 		return err
 	}
 	row.UpdatedAt = tx.Now()
-	if err := tx.UpdateSchedule(*row); err != nil {
+	if err := updateSchedule(tx, *row); err != nil {
 		return nameTaken(err)
 	}
 	s.wakeAfter(tx)
@@ -132,7 +133,7 @@ func switched(enabled bool) string {
 // free. The rows of a long history go afterwards, see RunPurge. Another scheduler is only asked, by the command that is
 // returned for Await, unless forget is set: then the record here goes and nobody is asked.
 func (s *Schedules) Delete(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, forget bool) (asked *uuid.UUID, err error) {
-	err = s.st.Update(ctx, "delete schedule", func(tx Tx) error {
+	err = s.st.Update(ctx, "delete schedule", func(tx *store.Tx) error {
 		row, err := find(tx, projectNo, id)
 		if err != nil {
 			return err
@@ -146,8 +147,8 @@ func (s *Schedules) Delete(ctx context.Context, who agent.Principal, projectNo i
 	return asked, err
 }
 
-func (s *Schedules) delete(tx Tx, who agent.Principal, row *Schedule) error {
-	if err := tx.DeleteSchedule(row.No); err != nil {
+func (s *Schedules) delete(tx *store.Tx, who agent.Principal, row *Schedule) error {
+	if err := deleteSchedule(tx, row.No); err != nil {
 		return err
 	}
 	tx.Hint(func() { s.hub.Wake(Gone{}) })

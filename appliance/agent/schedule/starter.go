@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/store"
 )
 
 // Origin says what made a fire.
@@ -36,14 +37,14 @@ type Fired struct {
 	Repeated  bool       // the fire, or one of the same slot, was there already: nothing was stored
 }
 
-// Starter makes fires. StartFire runs inside the caller's transaction and stores everything through it; tx is a *store.Tx
-// and can be asserted to the Starter's own interface. It counts nothing on the schedule: the caller does that. A fire whose
+// Starter makes fires. StartFire runs inside the caller's transaction and stores everything through it.
+// It counts nothing on the schedule: the caller does that. A fire whose
 // id or slot is there already is no error but Repeated.
 type Starter interface {
-	StartFire(tx Tx, f NewFire) (Fired, error)
+	StartFire(tx *store.Tx, f NewFire) (Fired, error)
 	// TriggeredAs finds the fire that a trigger of the schedule made under the id; nil when nothing has the id. Conflict
 	// naming fire_id when it is that of another schedule's fire or of a slot's.
-	TriggeredAs(tx Tx, scheduleNo int64, fireID uuid.UUID) (*Fired, error)
+	TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*Fired, error)
 }
 
 // fireSpace is the name space of the ids of slots' fires.

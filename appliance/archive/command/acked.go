@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Acked takes a daemon's answer, in one transaction with whatever its handler makes of it (daemon protocol 2.6). It is
@@ -23,12 +24,12 @@ func (q *Queue) Acked(ctx context.Context, link archive.Link, ack *pb.CommandAck
 	var state State
 	var row Row
 	known := true
-	err = q.store.Update(ctx, "archive.command_acked", func(tx Tx) error {
+	err = q.store.Update(ctx, "archive.command_acked", func(tx *store.Tx) error {
 		state, known = "", true
 		if _, err := q.owners.Owned(tx, link); err != nil {
 			return err
 		}
-		row, err = tx.DaemonCommandByID(id)
+		row, err = DaemonCommandByID(tx, id)
 		if fault.Is(err, fault.NotFound) || err == nil && row.Daemon.No != link.Daemon.No {
 			known = false
 			return nil
@@ -51,7 +52,7 @@ func (q *Queue) Acked(ctx context.Context, link archive.Link, ack *pb.CommandAck
 }
 
 // take records the answer and returns the new state, "" when nothing changed.
-func (q *Queue) take(tx Tx, link archive.Link, row Row, ack *pb.CommandAck) (State, error) {
+func (q *Queue) take(tx *store.Tx, link archive.Link, row Row, ack *pb.CommandAck) (State, error) {
 	state, why := judge(row, ack)
 	switch {
 	case row.State == Closed:
@@ -59,10 +60,10 @@ func (q *Queue) take(tx Tx, link archive.Link, row Row, ack *pb.CommandAck) (Sta
 			return "", nil
 		}
 		row.Ack, row.AckedAt = proto.CloneOf(ack), tx.Now()
-		if err := tx.DaemonCommandUpdate(&row); err != nil {
+		if err := DaemonCommandUpdate(tx, &row); err != nil {
 			return "", err
 		}
-		return "", tx.DaemonDeliveriesAcked(row.No, tx.Now(), "the command was closed")
+		return "", daemonDeliveriesAcked(tx, row.No, tx.Now(), "the command was closed")
 	case row.State == state || row.State == Conflict:
 		return "", nil // a repetition, or a conflict that a person has to look at anyway
 	}
@@ -71,10 +72,10 @@ func (q *Queue) take(tx Tx, link archive.Link, row Row, ack *pb.CommandAck) (Sta
 	if state == Accepted && leases(row.Kind) {
 		row.Lease = pb.LeaseState_LEASE_STATE_OPEN
 	}
-	if err := tx.DaemonCommandUpdate(&row); err != nil {
+	if err := DaemonCommandUpdate(tx, &row); err != nil {
 		return "", err
 	}
-	if err := tx.DaemonDeliveriesAcked(row.No, tx.Now(), ""); err != nil {
+	if err := daemonDeliveriesAcked(tx, row.No, tx.Now(), ""); err != nil {
 		return "", err
 	}
 	if state == Conflict {

@@ -42,13 +42,13 @@ func TestEnqueue(t *testing.T) {
 		!got.IssuedAt.AsTime().Equal(begin) || got.Attempt != 0 || stored.SHA256 != row.SHA256 {
 		t.Errorf("stored %v, %v", got, err)
 	}
-	err = r.tryUpdate(func(tx command.Tx) error {
+	err = r.tryUpdate(func(tx *store.Tx) error {
 		_, err := r.queue.Enqueue(tx, command.New{Daemon: link.Daemon, Command: c}) // the same id
 		return err
 	})
 	wantFault(t, err, fault.Conflict)
 	for _, bad := range []*pb.Command{{}, {CommandId: "x", Operation: query().Operation}} {
-		if err := r.tryUpdate(func(tx command.Tx) error {
+		if err := r.tryUpdate(func(tx *store.Tx) error {
 			_, err := r.queue.Enqueue(tx, command.New{Daemon: link.Daemon, Command: bad})
 			return err
 		}); err == nil {
@@ -176,7 +176,7 @@ func TestGrant(t *testing.T) {
 	r.expect(s) // parks
 	w := r.hub.Watch(archive.DaemonKey(link.Daemon.No))
 	defer w.Stop()
-	r.update(func(tx command.Tx) error { return r.queue.Grant(tx, row.No, 2) })
+	r.update(func(tx *store.Tx) error { return r.queue.Grant(tx, row.No, 2) })
 	<-w.C()
 	if c := r.expect(s, row); c[0].Command.Attempt != 4 || c[0].Command.CommandId != row.ID.String() {
 		t.Fatalf("%+v", c[0])
@@ -189,7 +189,7 @@ func TestGrant(t *testing.T) {
 		t.Errorf("parked %d times", r.parked())
 	}
 	r.mustAck(link, row)
-	wantFault(t, r.tryUpdate(func(tx command.Tx) error { return r.queue.Grant(tx, row.No, 1) }), fault.Conflict)
+	wantFault(t, r.tryUpdate(func(tx *store.Tx) error { return r.queue.Grant(tx, row.No, 1) }), fault.Conflict)
 }
 
 // The attempt is counted before the bytes leave: a process killed in between has lost it, and nothing else.
@@ -271,7 +271,7 @@ func TestOrderOfSends(t *testing.T) {
 	job := r.job()
 	enqueue := func(c *pb.Command) (row command.Row) {
 		t.Helper()
-		r.update(func(tx command.Tx) (err error) {
+		r.update(func(tx *store.Tx) (err error) {
 			row, err = r.queue.Enqueue(tx, command.New{Daemon: link.Daemon, JobNo: job, Command: c})
 			return err
 		})
@@ -294,7 +294,7 @@ func TestOrderOfSends(t *testing.T) {
 	if step.Step != pb.JobStep_JOB_STEP_STAGE || step.StepAttempt != 1 || r.row(step.No).JobNo != job {
 		t.Errorf("%+v", step)
 	}
-	err := r.tryUpdate(func(tx command.Tx) error {
+	err := r.tryUpdate(func(tx *store.Tx) error {
 		_, err := r.queue.Enqueue(tx, command.New{Daemon: link.Daemon, JobNo: job, Command: &pb.Command{Operation: &pb.Command_ExecuteStep{
 			ExecuteStep: &pb.ExecuteStepCommand{Step: pb.JobStep_JOB_STEP_STAGE, StepAttempt: 1}}}})
 		return err
@@ -307,7 +307,7 @@ func TestOrderOfSends(t *testing.T) {
 		t.Error("leases")
 	}
 	var list []command.Row
-	r.update(func(tx command.Tx) (err error) {
+	r.update(func(tx *store.Tx) (err error) {
 		list, err = r.queue.OfJob(tx, job)
 		return err
 	})
@@ -359,12 +359,12 @@ func TestHeldCommandsStay(t *testing.T) {
 
 func TestChangesByTheOwner(t *testing.T) {
 	t.Parallel()
-	type op = func(q *command.Queue, tx command.Tx, no int64) error
-	withdraw := func(q *command.Queue, tx command.Tx, no int64) error { return q.Withdraw(tx, no) }
-	supersede := func(q *command.Queue, tx command.Tx, no int64) error { return q.Supersede(tx, no) }
-	retire := func(q *command.Queue, tx command.Tx, no int64) error { return q.Retire(tx, no) }
-	closing := func(q *command.Queue, tx command.Tx, no int64) error { return q.Close(tx, no) }
-	found := func(q *command.Queue, tx command.Tx, no int64) error { return q.MarkAccepted(tx, no) }
+	type op = func(q *command.Queue, tx *store.Tx, no int64) error
+	withdraw := func(q *command.Queue, tx *store.Tx, no int64) error { return q.Withdraw(tx, no) }
+	supersede := func(q *command.Queue, tx *store.Tx, no int64) error { return q.Supersede(tx, no) }
+	retire := func(q *command.Queue, tx *store.Tx, no int64) error { return q.Retire(tx, no) }
+	closing := func(q *command.Queue, tx *store.Tx, no int64) error { return q.Close(tx, no) }
+	found := func(q *command.Queue, tx *store.Tx, no int64) error { return q.MarkAccepted(tx, no) }
 	const noLease, open, settled, retired = pb.LeaseState_LEASE_STATE_NONE, pb.LeaseState_LEASE_STATE_OPEN,
 		pb.LeaseState_LEASE_STATE_SETTLED, pb.LeaseState_LEASE_STATE_RETIRED
 	r := newRig(t)
@@ -400,7 +400,7 @@ func TestChangesByTheOwner(t *testing.T) {
 				r.mustAck(link, row)
 			}
 			for _, op := range c.ops {
-				r.update(func(tx command.Tx) error { return op(r.queue, tx, row.No) })
+				r.update(func(tx *store.Tx) error { return op(r.queue, tx, row.No) })
 			}
 			if c.late {
 				r.mustAck(link, row)
@@ -488,14 +488,14 @@ func TestPrune(t *testing.T) {
 	old, older, fresh, open := r.enqueue(link, query()), r.enqueue(link, query()), r.enqueue(link, query()), r.enqueue(link, query())
 	s, _ := r.connect(link)
 	r.expect(s, old, older, fresh, open)
-	r.update(func(tx command.Tx) error { return r.queue.Close(tx, old.No) })
-	r.update(func(tx command.Tx) error { return r.queue.Close(tx, older.No) })
+	r.update(func(tx *store.Tx) error { return r.queue.Close(tx, old.No) })
+	r.update(func(tx *store.Tx) error { return r.queue.Close(tx, older.No) })
 	r.clock.Advance(time.Hour)
-	r.update(func(tx command.Tx) error { return r.queue.Close(tx, fresh.No) })
+	r.update(func(tx *store.Tx) error { return r.queue.Close(tx, fresh.No) })
 	if n, err := r.queue.Prune(ctx, begin.Add(time.Minute), 1); n != 2 || err != nil { // all of them, in slices of one
 		t.Fatalf("%d, %v", n, err)
 	}
-	if err := r.tryUpdate(func(tx command.Tx) error { _, err := tx.DaemonCommand(old.No); return err }); !fault.Is(err, fault.NotFound) {
+	if err := r.tryUpdate(func(tx *store.Tx) error { _, err := command.DaemonCommand(tx, old.No); return err }); !fault.Is(err, fault.NotFound) {
 		t.Error(err)
 	}
 	if r.row(fresh.No).State != command.Closed || r.row(open.No).State != command.Sent || len(r.ledger(old.No)) != 0 {

@@ -10,6 +10,8 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/registry"
+	"signalbox/store"
 )
 
 // Explanation is what is known of a command's delivery.
@@ -34,8 +36,8 @@ func (e Explanation) Over() bool {
 
 // Explain tells the story of a command; NotFound when it does not exist.
 func (q *Queue) Explain(ctx context.Context, id uuid.UUID) (e Explanation, err error) {
-	err = q.store.View(ctx, func(tx ReadTx) error {
-		row, err := tx.DaemonCommandByID(id)
+	err = q.store.View(ctx, func(tx store.Reader) error {
+		row, err := DaemonCommandByID(tx, id)
 		if err != nil {
 			return err
 		}
@@ -50,19 +52,19 @@ const maxFound = 10
 
 // Find returns the ids of commands in [low, high], at most 10, ascending.
 func (q *Queue) Find(ctx context.Context, low, high uuid.UUID) (ids []uuid.UUID, err error) {
-	err = q.store.View(ctx, func(tx ReadTx) error {
-		ids, err = tx.DaemonCommandsBetween(low, high, maxFound)
+	err = q.store.View(ctx, func(tx store.Reader) error {
+		ids, err = daemonCommandsBetween(tx, low, high, maxFound)
 		return err
 	})
 	return ids, err
 }
 
-func (q *Queue) explain(tx ReadTx, row Row) (e Explanation, err error) {
+func (q *Queue) explain(tx store.Reader, row Row) (e Explanation, err error) {
 	e.Row = row
-	if e.Deliveries, err = tx.DaemonDeliveries(row.No); err != nil {
+	if e.Deliveries, err = DaemonDeliveries(tx, row.No); err != nil {
 		return e, err
 	}
-	if e.Daemon, e.Job, err = tx.DaemonCommandOwners(row.No); err != nil {
+	if e.Daemon, e.Job, err = daemonCommandOwners(tx, row.No); err != nil {
 		return e, err
 	}
 	if row.State.Unanswered() {
@@ -74,8 +76,8 @@ func (q *Queue) explain(tx ReadTx, row Row) (e Explanation, err error) {
 	return e, nil
 }
 
-func (q *Queue) waiting(tx ReadTx, row Row) (string, error) {
-	owner, err := tx.RegistryOwner(row.Daemon.No)
+func (q *Queue) waiting(tx store.Reader, row Row) (string, error) {
+	owner, err := registry.SelectOwner(tx, row.Daemon.No)
 	if err != nil {
 		return "", err
 	}

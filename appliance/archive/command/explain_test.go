@@ -8,9 +8,9 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/registry"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 func TestExplain(t *testing.T) {
@@ -61,8 +61,8 @@ func TestExplain(t *testing.T) {
 		t.Errorf("found %v, %v", ids, err)
 	}
 	offline := r.enqueue(link, query())
-	r.update(func(tx command.Tx) error {
-		_, err := tx.(registry.Tx).RegistryOffline(link.Daemon.No, link.Generation)
+	r.update(func(tx *store.Tx) error {
+		_, err := registry.SetOffline(tx, link.Daemon.No, link.Generation)
 		return err
 	})
 	row = offline

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Handler is the part that a kind of command belongs to. Its methods run inside the queue's transactions: they touch only
@@ -23,29 +24,29 @@ import (
 type Handler interface {
 	// CommandAcked is told of the first answer, also of a late one; row has the new state, row.Before the old one. A
 	// CONFLICT may follow an earlier answer that it contradicts.
-	CommandAcked(tx Tx, link archive.Link, row Row, ack *pb.CommandAck) error
+	CommandAcked(tx *store.Tx, link archive.Link, row Row, ack *pb.CommandAck) error
 	// CommandExhausted is told when the attempts are used up and the command was parked.
-	CommandExhausted(tx Tx, row Row) error
+	CommandExhausted(tx *store.Tx, row Row) error
 	// MaySend tells whether the command, whose payload is not loaded, may be sent on the link now. False leaves it as it is: whoever makes it sendable
 	// later wakes archive.DaemonKey after the commit. For a command that was sent on an earlier connection, true also says
 	// that it was compared with what the daemon reported (daemon protocol 4.3).
-	MaySend(tx ReadTx, link archive.Link, row Row) (bool, error)
+	MaySend(tx store.Reader, link archive.Link, row Row) (bool, error)
 }
 
 // Explainer is a Handler that can tell why MaySend says no.
 type Explainer interface {
 	// HeldBecause returns one sentence for an operator, or "" when it knows of nothing.
-	HeldBecause(tx ReadTx, row Row) (string, error)
+	HeldBecause(tx store.Reader, row Row) (string, error)
 }
 
 // Owners is what the queue asks of the registry; *registry.Registry is one.
 type Owners interface {
-	Owned(tx registry.FenceTx, link archive.Link) (registry.Owner, error)
+	Owned(tx *store.Tx, link archive.Link) (registry.Owner, error)
 	// Owner is Owned for what control does by itself: it notes no use of the generation.
-	Owner(tx registry.FenceTx, link archive.Link) (registry.Owner, error)
+	Owner(tx *store.Tx, link archive.Link) (registry.Owner, error)
 	Current(daemonNo int64) (archive.Link, bool)
 	Liveness() registry.Liveness
-	RaiseAlert(tx registry.AlertTx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error
+	RaiseAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error
 }
 
 // Observer counts. Its methods must not block.
@@ -74,7 +75,7 @@ type Options struct {
 // Queue stores commands and hands them to connections. Its methods are safe for concurrent use; those that take a
 // transaction belong to the function that runs it. Handlers must be set before the first connection.
 type Queue struct {
-	store    Store
+	store    store.Lane
 	owners   Owners
 	clock    clock.Clock
 	hub      *wake.Hub
@@ -87,7 +88,7 @@ type Queue struct {
 }
 
 // NewQueue returns a queue without handlers.
-func NewQueue(store Store, owners Owners, o Options) *Queue {
+func NewQueue(store store.Lane, owners Owners, o Options) *Queue {
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}
@@ -106,7 +107,7 @@ func (q *Queue) Handle(kind Kind, h Handler) { q.handlers[kind] = h }
 
 // Enqueue stores a command in the caller's transaction and wakes its daemon's connection after the commit. Conflict when
 // its id, or the step attempt, exists.
-func (q *Queue) Enqueue(tx Tx, n New) (Row, error) {
+func (q *Queue) Enqueue(tx *store.Tx, n New) (Row, error) {
 	c := n.Command
 	kind := archive.KindOf(c)
 	if q.handlers[kind] == nil {
@@ -123,7 +124,7 @@ func (q *Queue) Enqueue(tx Tx, n New) (Row, error) {
 		Allowance: q.owners.Liveness().CommandAttempts, State: Pending, Lease: pb.LeaseState_LEASE_STATE_NONE, IssuedAt: tx.Now()}
 	row.Payload, row.SHA256 = frame.PayloadIdentity(c)
 	row.Size = len(row.Payload)
-	if err := tx.DaemonCommandInsert(&row); err != nil {
+	if err := daemonCommandInsert(tx, &row); err != nil {
 		return Row{}, err
 	}
 	q.wakeAfter(tx, row.Daemon.No)
@@ -141,15 +142,17 @@ func commandID(c *pb.Command) (uuid.UUID, error) {
 	return id, nil
 }
 
-func (q *Queue) wakeAfter(tx archive.Writer, daemonNo int64) {
+func (q *Queue) wakeAfter(tx *store.Tx, daemonNo int64) {
 	tx.Hint(func() { q.hub.Wake(archive.DaemonKey(daemonNo)) })
 }
 
 // OfJob returns every command of the job, oldest first.
-func (q *Queue) OfJob(tx ReadTx, jobNo int64) ([]Row, error) { return tx.DaemonCommandsOfJob(jobNo) }
+func (q *Queue) OfJob(tx store.Reader, jobNo int64) ([]Row, error) {
+	return DaemonCommandsOfJob(tx, jobNo)
+}
 
 // Withdraw takes an unanswered command back: it is never sent again. One that was answered is left as it is.
-func (q *Queue) Withdraw(tx Tx, commandNo int64) error {
+func (q *Queue) Withdraw(tx *store.Tx, commandNo int64) error {
 	return q.change(tx, commandNo, func(r *Row) bool {
 		if !r.State.Unanswered() {
 			return false
@@ -160,7 +163,7 @@ func (q *Queue) Withdraw(tx Tx, commandNo int64) error {
 }
 
 // Supersede ends an unanswered command that a newer decision replaces.
-func (q *Queue) Supersede(tx Tx, commandNo int64) error {
+func (q *Queue) Supersede(tx *store.Tx, commandNo int64) error {
 	return q.change(tx, commandNo, func(r *Row) bool {
 		if !r.State.Unanswered() {
 			return false
@@ -171,7 +174,7 @@ func (q *Queue) Supersede(tx Tx, commandNo int64) error {
 }
 
 // Retire ends the lease of a command, after its retirement was acknowledged, and closes it.
-func (q *Queue) Retire(tx Tx, commandNo int64) error {
+func (q *Queue) Retire(tx *store.Tx, commandNo int64) error {
 	return q.change(tx, commandNo, func(r *Row) bool {
 		r.Lease = pb.LeaseState_LEASE_STATE_RETIRED
 		r.State, r.ClosedAt = Closed, tx.Now()
@@ -180,7 +183,7 @@ func (q *Queue) Retire(tx Tx, commandNo int64) error {
 }
 
 // Close ends a command whose work is done or that can no longer matter. An open lease is settled.
-func (q *Queue) Close(tx Tx, commandNo int64) error {
+func (q *Queue) Close(tx *store.Tx, commandNo int64) error {
 	return q.change(tx, commandNo, func(r *Row) bool {
 		if r.State == Closed {
 			return false
@@ -195,7 +198,7 @@ func (q *Queue) Close(tx Tx, commandNo int64) error {
 
 // Grant allows an unanswered command that many more sends; a parked one is sent again. Conflict when it was answered or
 // taken back.
-func (q *Queue) Grant(tx Tx, commandNo int64, attempts uint32) error {
+func (q *Queue) Grant(tx *store.Tx, commandNo int64, attempts uint32) error {
 	var answered error
 	err := q.change(tx, commandNo, func(r *Row) bool {
 		if !r.State.Unanswered() {
@@ -216,7 +219,7 @@ func (q *Queue) Grant(tx Tx, commandNo int64, attempts uint32) error {
 
 // MarkAccepted records an acknowledgement that was found in a cursor of the daemon: the command is listed there as open or
 // settled (daemon protocol 4.3). Answered and closed commands are left as they are.
-func (q *Queue) MarkAccepted(tx Tx, commandNo int64) error {
+func (q *Queue) MarkAccepted(tx *store.Tx, commandNo int64) error {
 	found := false
 	err := q.change(tx, commandNo, func(r *Row) bool {
 		if r.State.Answered() || r.State == Closed {
@@ -231,18 +234,18 @@ func (q *Queue) MarkAccepted(tx Tx, commandNo int64) error {
 	if err != nil || !found {
 		return err
 	}
-	return tx.DaemonDeliveriesAcked(commandNo, tx.Now(), "found in the daemon's cursor")
+	return daemonDeliveriesAcked(tx, commandNo, tx.Now(), "found in the daemon's cursor")
 }
 
-func (q *Queue) change(tx Tx, commandNo int64, fn func(*Row) bool) error {
-	row, err := tx.DaemonCommand(commandNo)
+func (q *Queue) change(tx *store.Tx, commandNo int64, fn func(*Row) bool) error {
+	row, err := DaemonCommand(tx, commandNo)
 	if err != nil {
 		return err
 	}
 	if !fn(&row) {
 		return nil
 	}
-	if err := tx.DaemonCommandUpdate(&row); err != nil {
+	if err := DaemonCommandUpdate(tx, &row); err != nil {
 		return err
 	}
 	q.wakeAfter(tx, row.Daemon.No)
@@ -254,8 +257,8 @@ func (q *Queue) change(tx Tx, commandNo int64, fn func(*Row) bool) error {
 func (q *Queue) Prune(ctx context.Context, before time.Time, slice int) (total int64, err error) {
 	for {
 		var n int64
-		err := q.store.Update(ctx, "archive.prune_commands", func(tx Tx) error {
-			n, err = tx.DaemonCommandsPrune(before, slice)
+		err := q.store.Update(ctx, "archive.prune_commands", func(tx *store.Tx) error {
+			n, err = daemonCommandsPrune(tx, before, slice)
 			return err
 		})
 		total += n

@@ -67,12 +67,12 @@ func (r *rig) options(o *store.Options) {
 
 func (r *rig) start() {
 	r.t.Helper()
-	r.reg = registry.New(store.Bind[registry.Tx, registry.ReadTx](r.db), registry.Options{Clock: r.clock, Hub: r.hub,
+	r.reg = registry.New(r.db, registry.Options{Clock: r.clock, Hub: r.hub,
 		Tokens: []registry.Digest{registry.DigestOf(token)}, ServerID: uuid.New(), ServerEpoch: uuid.New()})
 	if err := r.reg.Start(ctx); err != nil {
 		r.t.Fatal(err)
 	}
-	r.queue = command.NewQueue(store.Bind[command.Tx, command.ReadTx](r.db), r.reg, command.Options{Clock: r.clock, Hub: r.hub,
+	r.queue = command.NewQueue(r.db, r.reg, command.Options{Clock: r.clock, Hub: r.hub,
 		Observer: r})
 	for k := archive.AssignJob; k <= archive.CloseJob; k++ {
 		r.queue.Handle(k, r)
@@ -86,7 +86,7 @@ func (r *rig) restart() {
 	r.start()
 }
 
-func (r *rig) CommandAcked(_ command.Tx, _ archive.Link, row command.Row, ack *pb.CommandAck) error {
+func (r *rig) CommandAcked(_ *store.Tx, _ archive.Link, row command.Row, ack *pb.CommandAck) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.fail == nil {
@@ -95,7 +95,7 @@ func (r *rig) CommandAcked(_ command.Tx, _ archive.Link, row command.Row, ack *p
 	return r.fail
 }
 
-func (r *rig) CommandExhausted(_ command.Tx, row command.Row) error {
+func (r *rig) CommandExhausted(_ *store.Tx, row command.Row) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.fail == nil {
@@ -104,13 +104,13 @@ func (r *rig) CommandExhausted(_ command.Tx, row command.Row) error {
 	return r.fail
 }
 
-func (r *rig) MaySend(_ command.ReadTx, _ archive.Link, row command.Row) (bool, error) {
+func (r *rig) MaySend(_ store.Reader, _ archive.Link, row command.Row) (bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return !r.held[row.ID], nil
 }
 
-func (r *rig) HeldBecause(command.ReadTx, command.Row) (string, error) {
+func (r *rig) HeldBecause(store.Reader, command.Row) (string, error) {
 	return "The job is not decided.", nil
 }
 
@@ -141,21 +141,21 @@ func (r *rig) register() archive.Link {
 	return reg.Link
 }
 
-func (r *rig) update(fn func(tx command.Tx) error) {
+func (r *rig) update(fn func(tx *store.Tx) error) {
 	r.t.Helper()
 	if err := r.tryUpdate(fn); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *rig) tryUpdate(fn func(tx command.Tx) error) error {
-	return store.Bind[command.Tx, command.ReadTx](r.db).Update(ctx, "test", fn)
+func (r *rig) tryUpdate(fn func(tx *store.Tx) error) error {
+	return r.db.Update(ctx, "test", fn)
 }
 
 // enqueue stores a command of no job.
 func (r *rig) enqueue(link archive.Link, c *pb.Command) (row command.Row) {
 	r.t.Helper()
-	r.update(func(tx command.Tx) (err error) {
+	r.update(func(tx *store.Tx) (err error) {
 		row, err = r.queue.Enqueue(tx, command.New{Daemon: link.Daemon, Command: c})
 		return err
 	})
@@ -169,8 +169,8 @@ func query() *pb.Command {
 
 func (r *rig) row(no int64) (row command.Row) {
 	r.t.Helper()
-	r.update(func(tx command.Tx) (err error) {
-		row, err = tx.DaemonCommand(no)
+	r.update(func(tx *store.Tx) (err error) {
+		row, err = command.DaemonCommand(tx, no)
 		return err
 	})
 	return row
@@ -178,8 +178,8 @@ func (r *rig) row(no int64) (row command.Row) {
 
 func (r *rig) ledger(no int64) (list []command.Delivery) {
 	r.t.Helper()
-	r.update(func(tx command.Tx) (err error) {
-		list, err = tx.DaemonDeliveries(no)
+	r.update(func(tx *store.Tx) (err error) {
+		list, err = command.DaemonDeliveries(tx, no)
 		return err
 	})
 	return list

@@ -7,6 +7,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/clock"
+	"signalbox/store"
 )
 
 // Claimed is a command whose attempt is counted and that must now be written.
@@ -57,7 +58,7 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 		return nil, err
 	}
 	now, retry := s.q.clock.Now(), s.q.owners.Liveness().CommandRetry
-	err := s.q.store.Update(ctx, "archive.command_claim", func(tx Tx) error {
+	err := s.q.store.Update(ctx, "archive.command_claim", func(tx *store.Tx) error {
 		claimed, parked, again, open, due = nil, nil, nil, map[int64]time.Time{}, time.Time{}
 		owner, err := s.q.owners.Owner(tx, s.link)
 		if err != nil {
@@ -66,7 +67,7 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 		if err := stamp(tx, s.out); err != nil {
 			return err
 		}
-		rows, err := tx.DaemonCommandsToSend(s.link.Daemon.No)
+		rows, err := selectDaemonCommandsToSend(tx, s.link.Daemon.No)
 		if err != nil {
 			return err
 		}
@@ -137,8 +138,8 @@ func (s *Sending) idle(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	waiting := false
-	err := s.q.store.View(ctx, func(tx ReadTx) (err error) {
-		waiting, err = tx.DaemonCommandsWaiting(s.link.Daemon.No)
+	err := s.q.store.View(ctx, func(tx store.Reader) (err error) {
+		waiting, err = selectDaemonCommandsWaiting(tx, s.link.Daemon.No)
 		return err
 	})
 	return !waiting, err
@@ -152,9 +153,9 @@ func earlier(a, b time.Time) time.Time {
 }
 
 // stamp notes that the bytes of deliveries have left.
-func stamp(tx Tx, deliveries []int64) error {
+func stamp(tx *store.Tx, deliveries []int64) error {
 	for _, no := range deliveries {
-		if err := tx.DaemonDeliverySent(no, tx.Now()); err != nil {
+		if err := daemonDeliverySent(tx, no, tx.Now()); err != nil {
 			return err
 		}
 	}
@@ -162,8 +163,8 @@ func stamp(tx Tx, deliveries []int64) error {
 }
 
 // claim counts the attempt.
-func claim(tx Tx, row *Row, generation int64) (Claimed, error) {
-	full, err := tx.DaemonCommand(row.No)
+func claim(tx *store.Tx, row *Row, generation int64) (Claimed, error) {
+	full, err := DaemonCommand(tx, row.No)
 	if err != nil {
 		return Claimed{}, err
 	}
@@ -177,23 +178,23 @@ func claim(tx Tx, row *Row, generation int64) (Claimed, error) {
 		row.FirstSentAt = tx.Now()
 	}
 	c.Attempt = row.Attempts
-	if err := tx.DaemonCommandUpdate(row); err != nil {
+	if err := DaemonCommandUpdate(tx, row); err != nil {
 		return Claimed{}, err
 	}
 	d := Delivery{CommandNo: row.No, Attempt: row.Attempts, Generation: generation, ClaimedAt: tx.Now(), Outcome: InFlight}
-	if err := tx.DaemonDeliveryInsert(&d); err != nil {
+	if err := daemonDeliveryInsert(tx, &d); err != nil {
 		return Claimed{}, err
 	}
 	return Claimed{CommandNo: row.No, DeliveryNo: d.No, Kind: row.Kind, Command: c}, nil
 }
 
-func (q *Queue) park(tx Tx, commandNo int64) error {
-	row, err := tx.DaemonCommand(commandNo)
+func (q *Queue) park(tx *store.Tx, commandNo int64) error {
+	row, err := DaemonCommand(tx, commandNo)
 	if err != nil {
 		return err
 	}
 	row.State = Parked
-	if err := tx.DaemonCommandUpdate(&row); err != nil {
+	if err := DaemonCommandUpdate(tx, &row); err != nil {
 		return err
 	}
 	return q.handlers[row.Kind].CommandExhausted(tx, row)
@@ -202,12 +203,12 @@ func (q *Queue) park(tx Tx, commandNo int64) error {
 // Unsendable parks a claimed command that cannot be put on the wire at all, and tells its handler. The reason is for
 // operators.
 func (s *Sending) Unsendable(ctx context.Context, c Claimed, reason string) error {
-	return s.q.store.Update(ctx, "archive.command_unsendable", func(tx Tx) error {
-		row, err := tx.DaemonCommand(c.CommandNo)
+	return s.q.store.Update(ctx, "archive.command_unsendable", func(tx *store.Tx) error {
+		row, err := DaemonCommand(tx, c.CommandNo)
 		if err != nil {
 			return err
 		}
-		if err := tx.DaemonDeliveryFailed(c.DeliveryNo, reason); err != nil || row.State != Sent {
+		if err := daemonDeliveryFailed(tx, c.DeliveryNo, reason); err != nil || row.State != Sent {
 			return err
 		}
 		return s.q.park(tx, row.No)
@@ -223,9 +224,9 @@ func (s *Sending) Close(ctx context.Context, reason string) error {
 	if len(s.out) == 0 {
 		return nil
 	}
-	return s.q.store.Update(ctx, "archive.command_unsent", func(tx Tx) error {
+	return s.q.store.Update(ctx, "archive.command_unsent", func(tx *store.Tx) error {
 		for _, no := range s.out {
-			if err := tx.DaemonDeliveryFailed(no, reason); err != nil {
+			if err := daemonDeliveryFailed(tx, no, reason); err != nil {
 				return err
 			}
 		}

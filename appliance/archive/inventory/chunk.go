@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // bytesOf is the form in which messages are stored.
@@ -23,16 +24,16 @@ func (i *Inventory) Chunk(ctx context.Context, link archive.Link, c *pb.Inventor
 	if err != nil {
 		return nil
 	}
-	return i.store.Update(ctx, "inventory chunk", func(tx Tx) error {
+	return i.store.Update(ctx, "inventory chunk", func(tx *store.Tx) error {
 		if err := i.o.Fence(tx, link); err != nil {
 			return err
 		}
-		q, ok, err := tx.InventoryQuery(id)
+		q, ok, err := selectQuery(tx, id)
 		if err != nil || !ok || q.State != Open || q.DaemonNo != link.Daemon.No || q.CommandID.String() != c.GetCommandId() ||
 			q.Generation != 0 && q.Generation != link.Generation {
 			return err
 		}
-		r, ok, err := tx.InventoryRequest(q.RequestNo)
+		r, ok, err := selectRequest(tx, q.RequestNo)
 		if err != nil || !ok || r.State != Open {
 			return err
 		}
@@ -40,14 +41,14 @@ func (i *Inventory) Chunk(ctx context.Context, link archive.Link, c *pb.Inventor
 	})
 }
 
-func (i *Inventory) take(tx Tx, link archive.Link, r *Request, q *Query, c *pb.InventoryChunk) error {
+func (i *Inventory) take(tx *store.Tx, link archive.Link, r *Request, q *Query, c *pb.InventoryChunk) error {
 	q.Generation = link.Generation
 	s := accept(r, q, link.Daemon.ID, c)
 	if q.Page > 0 && link.Epoch != r.Epoch {
 		s = changed(step{}, r, c) // the same number of another database is another revision
 	}
 	if s.discard {
-		if err := tx.InventoryDropStaged(q.RequestNo, q.No); err != nil {
+		if err := dropStaged(tx, q.RequestNo, q.No); err != nil {
 			return err
 		}
 	}
@@ -61,14 +62,14 @@ func (i *Inventory) take(tx Tx, link archive.Link, r *Request, q *Query, c *pb.I
 	if err != nil {
 		return err
 	}
-	if err := tx.InventoryStage(&Staged{RequestNo: r.No, QueryNo: q.No, ChunkIndex: q.Chunks - 1, DaemonNo: r.DaemonNo,
+	if err := stageChunk(tx, &Staged{RequestNo: r.No, QueryNo: q.No, ChunkIndex: q.Chunks - 1, DaemonNo: r.DaemonNo,
 		Generation: link.Generation, Snapshot: q.Snapshot, Entries: s.entries, LastIndex: q.LastIndex, Chunk: chunk}); err != nil {
 		return err
 	}
 	if s.verdict == finish {
 		return i.finishPage(tx, link, r, q, c.GetNextPageToken())
 	}
-	if err := tx.InventoryUpdateQuery(q); err != nil {
+	if err := updateQuery(tx, q); err != nil {
 		return err
 	}
 	i.expectBy(tx, q.No, ChunkIdle)
@@ -76,9 +77,9 @@ func (i *Inventory) take(tx Tx, link archive.Link, r *Request, q *Query, c *pb.I
 }
 
 // finishPage makes a complete page count and asks for the next one, or ends the request.
-func (i *Inventory) finishPage(tx Tx, link archive.Link, r *Request, q *Query, next string) error {
+func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Query, next string) error {
 	q.State = Complete
-	if err := tx.InventoryUpdateQuery(q); err != nil {
+	if err := updateQuery(tx, q); err != nil {
 		return err
 	}
 	if err := i.o.Commands.Close(tx, q.CommandNo); err != nil {
@@ -94,7 +95,7 @@ func (i *Inventory) finishPage(tx Tx, link archive.Link, r *Request, q *Query, n
 	}
 	i.freeSlot(tx, r.DaemonNo)
 	if next != "" && !r.Single {
-		if err := tx.InventoryUpdateRequest(r); err != nil {
+		if err := updateRequest(tx, r); err != nil {
 			return err
 		}
 		return i.send(tx, link.Daemon, r, Query{Page: q.Page + 1, AfterIndex: q.LastIndex, AfterRevision: q.ContentRevision})
@@ -103,10 +104,10 @@ func (i *Inventory) finishPage(tx Tx, link archive.Link, r *Request, q *Query, n
 }
 
 // storeResources replaces the rows of a page's resources.
-func (i *Inventory) storeResources(tx Tx, r *Request, q *Query) error {
+func (i *Inventory) storeResources(tx *store.Tx, r *Request, q *Query) error {
 	err := staged(tx, r.No, func(c *pb.InventoryChunk) error {
 		for _, s := range c.GetResources().GetEntries() {
-			if err := tx.InventoryPutResource(&Resource{DaemonNo: r.DaemonNo, Summary: s, Revision: q.Revision, FirstQuery: r.FirstQuery,
+			if err := putResource(tx, &Resource{DaemonNo: r.DaemonNo, Summary: s, Revision: q.Revision, FirstQuery: r.FirstQuery,
 				SeenAt: tx.Now()}); err != nil {
 				return err
 			}
@@ -116,16 +117,16 @@ func (i *Inventory) storeResources(tx Tx, r *Request, q *Query) error {
 	if err != nil {
 		return err
 	}
-	return tx.InventoryDropStaged(r.No, q.No)
+	return dropStaged(tx, r.No, q.No)
 }
 
 // stagedAtOnce is how many staged chunks are held in memory.
 const stagedAtOnce = 4
 
 // staged calls fn for the staged chunks of the request in order.
-func staged(tx ReadTx, requestNo int64, fn func(*pb.InventoryChunk) error) error {
+func staged(tx store.Reader, requestNo int64, fn func(*pb.InventoryChunk) error) error {
 	for n := 0; ; n += stagedAtOnce {
-		list, err := tx.InventoryStaged(requestNo, n, stagedAtOnce)
+		list, err := selectStaged(tx, requestNo, n, stagedAtOnce)
 		if err != nil {
 			return err
 		}
@@ -145,7 +146,7 @@ func staged(tx ReadTx, requestNo int64, fn func(*pb.InventoryChunk) error) error
 }
 
 // complete ends a request whose last page has come and puts its result in place of what was known.
-func (i *Inventory) complete(tx Tx, link archive.Link, r *Request, q *Query) error {
+func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Query) error {
 	var err error
 	switch r.Scope {
 	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
@@ -159,10 +160,10 @@ func (i *Inventory) complete(tx Tx, link archive.Link, r *Request, q *Query) err
 			return nil
 		})
 		if err == nil && !r.Single {
-			err = tx.InventoryReplaceStorage(r.DaemonNo, entries)
+			err = replaceStorage(tx, r.DaemonNo, entries)
 		}
 		if err == nil {
-			err = tx.InventoryDropStaged(r.No, 0)
+			err = dropStaged(tx, r.No, 0)
 		}
 	case pb.InventoryScope_INVENTORY_SCOPE_ROUTES:
 		if i.o.OnRoutes == nil {
@@ -181,7 +182,7 @@ func (i *Inventory) complete(tx Tx, link archive.Link, r *Request, q *Query) err
 		return err
 	}
 	if whole := !r.Single && len(r.Query.GetResourceIds()) == 0 && r.Query.GetFilter() == nil; whole {
-		if err := tx.InventoryPutView(View{DaemonNo: r.DaemonNo, Scope: r.Scope, Epoch: r.Epoch, Revision: r.Revision,
+		if err := putView(tx, View{DaemonNo: r.DaemonNo, Scope: r.Scope, Epoch: r.Epoch, Revision: r.Revision,
 			RequestNo: r.No, Entries: r.Entries, CommittedAt: tx.Now()}); err != nil {
 			return err
 		}
@@ -190,20 +191,20 @@ func (i *Inventory) complete(tx Tx, link archive.Link, r *Request, q *Query) err
 }
 
 // markAbsent marks the resources that the view should have shown and did not.
-func (i *Inventory) markAbsent(tx Tx, r *Request) error {
+func (i *Inventory) markAbsent(tx *store.Tx, r *Request) error {
 	if r.Full() {
-		_, err := tx.InventoryMarkAbsent(r.DaemonNo, r.FirstQuery)
+		_, err := markAbsent(tx, r.DaemonNo, r.FirstQuery)
 		return err
 	}
 	if ids := r.Query.GetResourceIds(); len(ids) > 0 && r.Query.GetFilter() == nil && r.NextPage == "" && r.Query.GetPageToken() == "" {
-		return tx.InventoryMarkAbsentOnes(r.DaemonNo, r.FirstQuery, ids)
+		return markAbsentOnes(tx, r.DaemonNo, r.FirstQuery, ids)
 	}
 	return nil
 }
 
 // putTree points the tree of the resource to the chunks that have just become complete.
-func (i *Inventory) putTree(tx Tx, r *Request, q *Query) error {
-	first, err := tx.InventoryStaged(r.No, 0, 1)
+func (i *Inventory) putTree(tx *store.Tx, r *Request, q *Query) error {
+	first, err := selectStaged(tx, r.No, 0, 1)
 	if err != nil {
 		return err
 	}
@@ -214,11 +215,11 @@ func (i *Inventory) putTree(tx Tx, r *Request, q *Query) error {
 	if r.Single && (r.NextPage != "" || r.Query.GetPageToken() != "") {
 		return nil // a part of a tree is no tree
 	}
-	former, err := tx.InventoryPutTree(&Tree{DaemonNo: r.DaemonNo, ResourceID: r.Query.GetResourceIds()[0],
+	former, err := putTree(tx, &Tree{DaemonNo: r.DaemonNo, ResourceID: r.Query.GetResourceIds()[0],
 		ContentRevision: q.ContentRevision, Header: c.GetContentTree().GetHeader(), Files: r.Entries, Epoch: r.Epoch,
 		Revision: r.Revision, RequestNo: r.No, FetchedAt: tx.Now()})
 	if err != nil || former == 0 || former == r.No {
 		return err
 	}
-	return tx.InventoryDropStaged(former, 0)
+	return dropStaged(tx, former, 0)
 }

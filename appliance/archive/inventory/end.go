@@ -7,10 +7,11 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // faulted ends an answer that breaks a rule. The request begins anew once (daemon protocol 9, row 10).
-func (i *Inventory) faulted(tx Tx, r *Request, detail *pb.ErrorDetail) error {
+func (i *Inventory) faulted(tx *store.Tx, r *Request, detail *pb.ErrorDetail) error {
 	if r.Faults >= maxFaults {
 		return i.end(tx, r, Failed, detail)
 	}
@@ -20,7 +21,7 @@ func (i *Inventory) faulted(tx Tx, r *Request, detail *pb.ErrorDetail) error {
 
 // refused ends an answer that the daemon ended itself. When the inventory changed under a request that is content with any
 // revision, it begins anew.
-func (i *Inventory) refused(tx Tx, r *Request, q *Query, detail *pb.ErrorDetail) error {
+func (i *Inventory) refused(tx *store.Tx, r *Request, q *Query, detail *pb.ErrorDetail) error {
 	stale := detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_REVISION && r.Query.GetExpectedRevision() == 0 ||
 		detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT && q.Page > 0 && r.Query.GetExpectedContentRevision() == ""
 	if r.Single && r.Query.GetPageToken() != "" {
@@ -34,16 +35,16 @@ func (i *Inventory) refused(tx Tx, r *Request, q *Query, detail *pb.ErrorDetail)
 }
 
 // again drops what was staged and asks for the first page with a new query and a new command.
-func (i *Inventory) again(tx Tx, r *Request) error {
+func (i *Inventory) again(tx *store.Tx, r *Request) error {
 	if err := i.drop(tx, r); err != nil {
 		return err
 	}
-	d, ok, err := tx.InventoryDaemonByNo(r.DaemonNo)
+	d, ok, err := daemonByNo(tx, r.DaemonNo)
 	if err != nil || !ok {
 		return err
 	}
 	r.Entries, r.NextPage, r.Revision = 0, "", 0
-	if err := tx.InventoryUpdateRequest(r); err != nil {
+	if err := updateRequest(tx, r); err != nil {
 		return err
 	}
 	i.freeSlot(tx, r.DaemonNo)
@@ -51,8 +52,8 @@ func (i *Inventory) again(tx Tx, r *Request) error {
 }
 
 // drop ends the open query of the request, closes its command and deletes everything that was staged.
-func (i *Inventory) drop(tx Tx, r *Request) error {
-	q, ok, err := tx.InventoryOpenQuery(r.No)
+func (i *Inventory) drop(tx *store.Tx, r *Request) error {
+	q, ok, err := openQuery(tx, r.No)
 	if err != nil {
 		return err
 	}
@@ -62,21 +63,21 @@ func (i *Inventory) drop(tx Tx, r *Request) error {
 		}
 		i.expectNothing(tx, q.No)
 	}
-	if err := tx.InventoryEndQueries(r.No); err != nil {
+	if err := endQueries(tx, r.No); err != nil {
 		return err
 	}
-	return tx.InventoryDropStaged(r.No, 0)
+	return dropStaged(tx, r.No, 0)
 }
 
 // end ends the request.
-func (i *Inventory) end(tx Tx, r *Request, state State, detail *pb.ErrorDetail) error {
+func (i *Inventory) end(tx *store.Tx, r *Request, state State, detail *pb.ErrorDetail) error {
 	if state == Failed {
 		if err := i.drop(tx, r); err != nil {
 			return err
 		}
 	}
 	r.State, r.Error, r.FinishedAt = state, detail, tx.Now()
-	if err := tx.InventoryUpdateRequest(r); err != nil {
+	if err := updateRequest(tx, r); err != nil {
 		return err
 	}
 	i.freeSlot(tx, r.DaemonNo)
@@ -98,7 +99,7 @@ func (i *Inventory) end(tx Tx, r *Request, state State, detail *pb.ErrorDetail) 
 }
 
 // freeSlot has the daemon's connection look for the next query to send.
-func (i *Inventory) freeSlot(tx Tx, daemonNo int64) {
+func (i *Inventory) freeSlot(tx *store.Tx, daemonNo int64) {
 	tx.Hint(func() { i.o.Hub.Wake(archive.DaemonKey(daemonNo)) })
 }
 
@@ -109,7 +110,7 @@ func outlives(r *Request) bool {
 }
 
 // interrupted ends a request whose connection has ended in the middle of its answer (daemon protocol 9, row 9).
-func (i *Inventory) interrupted(tx Tx, r *Request, message string) error {
+func (i *Inventory) interrupted(tx *store.Tx, r *Request, message string) error {
 	if outlives(r) {
 		return i.again(tx, r)
 	}
@@ -124,21 +125,21 @@ const detachTimeout = 10 * time.Second
 func (i *Inventory) OnDetach(link archive.Link) {
 	ctx, cancel := context.WithTimeout(context.Background(), detachTimeout)
 	defer cancel()
-	err := i.store.Update(ctx, "inventory disconnect", func(tx Tx) error { return i.cut(tx, link.Daemon.No, link.Generation) })
+	err := i.store.Update(ctx, "inventory disconnect", func(tx *store.Tx) error { return i.cut(tx, link.Daemon.No, link.Generation) })
 	if err != nil {
 		i.o.Observer.Trouble("discard the answers of a closed connection", err)
 	}
 }
 
 // OnRegister is told of a registration within its transaction: answers that earlier connections owed will not come.
-func (i *Inventory) OnRegister(tx Tx, link archive.Link) error {
+func (i *Inventory) OnRegister(tx *store.Tx, link archive.Link) error {
 	return i.cut(tx, link.Daemon.No, link.Generation-1)
 }
 
 // Reread asks anew for what is stored of a daemon that came with another or an older database (daemon protocol 4.6): its
 // resources and its storage, as far as a full view of them was ever stored. Trees are fetched when they are needed.
-func (i *Inventory) Reread(tx Tx, daemon archive.DaemonRef) error {
-	views, err := tx.InventoryViews(daemon.No)
+func (i *Inventory) Reread(tx *store.Tx, daemon archive.DaemonRef) error {
+	views, err := selectViews(tx, daemon.No)
 	if err != nil {
 		return err
 	}
@@ -155,8 +156,8 @@ func (i *Inventory) Reread(tx Tx, daemon archive.DaemonRef) error {
 }
 
 // cut ends what was sent under the generation or an earlier one.
-func (i *Inventory) cut(tx Tx, daemonNo, generation int64) error {
-	sent, err := tx.InventorySentQueries(daemonNo)
+func (i *Inventory) cut(tx *store.Tx, daemonNo, generation int64) error {
+	sent, err := sentQueries(tx, daemonNo)
 	if err != nil {
 		return err
 	}
@@ -164,7 +165,7 @@ func (i *Inventory) cut(tx Tx, daemonNo, generation int64) error {
 		if max(q.Generation, q.SentGeneration) > generation {
 			continue
 		}
-		r, ok, err := tx.InventoryRequest(q.RequestNo)
+		r, ok, err := selectRequest(tx, q.RequestNo)
 		if err == nil && ok {
 			err = i.interrupted(tx, &r, "the connection ended before the answer was complete")
 		}
@@ -177,8 +178,8 @@ func (i *Inventory) cut(tx Tx, daemonNo, generation int64) error {
 
 // OnOffline is told, in its transaction, that a daemon was marked offline. Questions that somebody waits for fail; others
 // wait for the daemon.
-func (i *Inventory) OnOffline(tx Tx, daemonNo int64) error {
-	open, err := tx.InventoryOpenRequests(daemonNo)
+func (i *Inventory) OnOffline(tx *store.Tx, daemonNo int64) error {
+	open, err := openRequests(tx, daemonNo)
 	if err != nil {
 		return err
 	}
@@ -195,11 +196,11 @@ func (i *Inventory) OnOffline(tx Tx, daemonNo int64) error {
 }
 
 // OnForget deletes what is kept of a daemon that is forgotten.
-func (i *Inventory) OnForget(tx Tx, daemonNo int64) error { return tx.InventoryForget(daemonNo) }
+func (i *Inventory) OnForget(tx *store.Tx, daemonNo int64) error { return forgetDaemon(tx, daemonNo) }
 
 // Accepted is told that a daemon has durably accepted the query of the command; the answer is due.
-func (i *Inventory) Accepted(tx Tx, link archive.Link, commandNo int64) error {
-	q, ok, err := tx.InventoryQueryOfCommand(commandNo)
+func (i *Inventory) Accepted(tx *store.Tx, link archive.Link, commandNo int64) error {
+	q, ok, err := queryOfCommand(tx, commandNo)
 	if err != nil || !ok || q.State != Open {
 		return err
 	}
@@ -210,7 +211,7 @@ func (i *Inventory) Accepted(tx Tx, link archive.Link, commandNo int64) error {
 }
 
 // Rejected is told that a daemon has refused the query of the command.
-func (i *Inventory) Rejected(tx Tx, commandNo int64, detail *pb.ErrorDetail) error {
+func (i *Inventory) Rejected(tx *store.Tx, commandNo int64, detail *pb.ErrorDetail) error {
 	if detail.GetCode() == 0 {
 		detail = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_INTERNAL, Message: "the daemon refused the query without a reason"}
 	}
@@ -218,17 +219,17 @@ func (i *Inventory) Rejected(tx Tx, commandNo int64, detail *pb.ErrorDetail) err
 }
 
 // Exhausted is told that the command was sent as often as it may be and not answered.
-func (i *Inventory) Exhausted(tx Tx, commandNo int64) error {
+func (i *Inventory) Exhausted(tx *store.Tx, commandNo int64) error {
 	return i.endOf(tx, commandNo, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_TIMEOUT, Retryable: true,
 		Message: "the daemon did not acknowledge the query"})
 }
 
-func (i *Inventory) endOf(tx Tx, commandNo int64, detail *pb.ErrorDetail) error {
-	q, ok, err := tx.InventoryQueryOfCommand(commandNo)
+func (i *Inventory) endOf(tx *store.Tx, commandNo int64, detail *pb.ErrorDetail) error {
+	q, ok, err := queryOfCommand(tx, commandNo)
 	if err != nil || !ok || q.State != Open {
 		return err
 	}
-	r, ok, err := tx.InventoryRequest(q.RequestNo)
+	r, ok, err := selectRequest(tx, q.RequestNo)
 	if err != nil || !ok || r.State != Open {
 		return err
 	}
@@ -237,12 +238,12 @@ func (i *Inventory) endOf(tx Tx, commandNo int64, detail *pb.ErrorDetail) error 
 
 // maySend reports whether the query of the command may go out now: a daemon has at most MaxOpen to answer at a time
 // (5.2), and one that has ended is not sent.
-func (i *Inventory) maySend(tx ReadTx, commandNo int64) (bool, error) {
-	q, ok, err := tx.InventoryQueryOfCommand(commandNo)
+func (i *Inventory) maySend(tx store.Reader, commandNo int64) (bool, error) {
+	q, ok, err := queryOfCommand(tx, commandNo)
 	if err != nil || !ok || q.State != Open {
 		return false, err
 	}
-	sent, err := tx.InventorySentQueries(q.DaemonNo)
+	sent, err := sentQueries(tx, q.DaemonNo)
 	if err != nil {
 		return false, err
 	}

@@ -4,6 +4,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/command"
+	"signalbox/store"
 )
 
 var _ command.Handler = (*Inventory)(nil)
@@ -12,41 +13,40 @@ var _ command.Handler = (*Inventory)(nil)
 type Queued struct{ Queue *command.Queue }
 
 // Enqueue implements Commands.
-func (q Queued) Enqueue(tx Tx, daemon archive.DaemonRef, c *pb.Command) (int64, error) {
-	row, err := q.Queue.Enqueue(any(tx).(command.Tx), command.New{Daemon: daemon, Command: c})
+func (q Queued) Enqueue(tx *store.Tx, daemon archive.DaemonRef, c *pb.Command) (int64, error) {
+	row, err := q.Queue.Enqueue(tx, command.New{Daemon: daemon, Command: c})
 	return row.No, err
 }
 
 // Close implements Commands.
-func (q Queued) Close(tx Tx, commandNo int64) error {
-	return q.Queue.Close(any(tx).(command.Tx), commandNo)
+func (q Queued) Close(tx *store.Tx, commandNo int64) error {
+	return q.Queue.Close(tx, commandNo)
 }
 
 // CommandAcked implements command.Handler.
-func (i *Inventory) CommandAcked(tx command.Tx, link archive.Link, row command.Row, ack *pb.CommandAck) error {
-	own := any(tx).(Tx)
+func (i *Inventory) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, ack *pb.CommandAck) error {
 	if row.State == command.Accepted {
-		return i.Accepted(own, link, row.No)
+		return i.Accepted(tx, link, row.No)
 	}
 	if row.State == command.Rejected || row.State == command.Conflict {
-		return i.Rejected(own, row.No, ack.GetError())
+		return i.Rejected(tx, row.No, ack.GetError())
 	}
 	return nil
 }
 
 // CommandExhausted implements command.Handler.
-func (i *Inventory) CommandExhausted(tx command.Tx, row command.Row) error {
-	return i.Exhausted(any(tx).(Tx), row.No)
+func (i *Inventory) CommandExhausted(tx *store.Tx, row command.Row) error {
+	return i.Exhausted(tx, row.No)
 }
 
 // MaySend implements command.Handler.
-func (i *Inventory) MaySend(tx command.ReadTx, _ archive.Link, row command.Row) (bool, error) {
-	return i.maySend(any(tx).(ReadTx), row.No)
+func (i *Inventory) MaySend(tx store.Reader, _ archive.Link, row command.Row) (bool, error) {
+	return i.maySend(tx, row.No)
 }
 
 // HeldBecause implements command.Explainer.
-func (i *Inventory) HeldBecause(tx command.ReadTx, row command.Row) (string, error) {
-	if ok, err := i.maySend(any(tx).(ReadTx), row.No); err != nil || ok {
+func (i *Inventory) HeldBecause(tx store.Reader, row command.Row) (string, error) {
+	if ok, err := i.maySend(tx, row.No); err != nil || ok {
 		return "", err
 	}
 	return "The daemon has as many inventory queries to answer as it may.", nil

@@ -15,27 +15,28 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Commands is what the inventory needs of the command queue.
 type Commands interface {
 	// Enqueue stores the command for the daemon and sets its command_id.
-	Enqueue(tx Tx, daemon archive.DaemonRef, c *pb.Command) (commandNo int64, err error)
+	Enqueue(tx *store.Tx, daemon archive.DaemonRef, c *pb.Command) (commandNo int64, err error)
 	// Close ends a command that no longer matters: it is not sent again.
-	Close(tx Tx, commandNo int64) error
+	Close(tx *store.Tx, commandNo int64) error
 }
 
 // Options of an Inventory.
 type Options struct {
 	Commands Commands
 	// Fence refuses the write of a link that no longer owns its generation.
-	Fence func(tx Tx, link archive.Link) error
+	Fence func(tx *store.Tx, link archive.Link) error
 	Clock clock.Clock
 	Hub   *wake.Hub
 	// OnRoutes is given the complete answer of a ROUTES request, in the transaction that completes it. May be nil.
-	OnRoutes func(tx Tx, link archive.Link, requestNo int64, routes []*pb.RouteSnapshot) error
+	OnRoutes func(tx *store.Tx, link archive.Link, requestNo int64, routes []*pb.RouteSnapshot) error
 	// Upkeep runs retention in small slices beside other writes; nil: the ordinary store.
-	Upkeep Store
+	Upkeep store.Lane
 	// Observer may be nil.
 	Observer Observer
 }
@@ -58,7 +59,7 @@ func (nobody) Trouble(string, error)                 {}
 
 // Inventory asks daemons what they hold. Safe for concurrent use.
 type Inventory struct {
-	store Store
+	store store.Lane
 	o     Options
 
 	mu   sync.Mutex
@@ -70,7 +71,7 @@ type Inventory struct {
 var ErrBusy = errors.New("too many open requests")
 
 // New makes an Inventory. Start must be called before daemons may register, and Run runs beside it.
-func New(store Store, o Options) *Inventory {
+func New(store store.Lane, o Options) *Inventory {
 	if o.Upkeep == nil {
 		o.Upkeep = store
 	}
@@ -87,8 +88,8 @@ func New(store Store, o Options) *Inventory {
 func (i *Inventory) Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
 	id uuid.UUID, wait func(context.Context) (Result, error), err error) {
 	var r Request
-	err = i.store.Update(ctx, "ask for inventory", func(tx Tx) error {
-		d, ok, err := tx.InventoryDaemon(daemon)
+	err = i.store.Update(ctx, "ask for inventory", func(tx *store.Tx) error {
+		d, ok, err := selectDaemon(tx, daemon)
 		switch {
 		case err != nil:
 			return err
@@ -108,7 +109,7 @@ func (i *Inventory) Query(ctx context.Context, daemon uuid.UUID, q *pb.Inventory
 
 // Ask is Query within the caller's transaction, also for a daemon that is offline: the question then waits for it. It is
 // refused with Unavailable (BUSY) when the daemon has too many requests open.
-func (i *Inventory) Ask(tx Tx, daemon archive.DaemonRef, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (Request, error) {
+func (i *Inventory) Ask(tx *store.Tx, daemon archive.DaemonRef, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (Request, error) {
 	r := Request{ID: uuid.New(), DaemonNo: daemon.No, Scope: q.GetScope(), Purpose: purpose, State: Open, CreatedAt: tx.Now(),
 		Single: q.GetPageSize() > 0, Query: proto.Clone(q).(*pb.InventoryQuery)}
 	r.Query.QueryId = ""
@@ -122,7 +123,7 @@ func (i *Inventory) Ask(tx Tx, daemon archive.DaemonRef, q *pb.InventoryQuery, p
 			r.Query.PageSize = treePage
 		}
 	}
-	open, err := tx.InventoryOpenRequests(daemon.No)
+	open, err := openRequests(tx, daemon.No)
 	if err != nil {
 		return r, err
 	}
@@ -131,7 +132,7 @@ func (i *Inventory) Ask(tx Tx, daemon archive.DaemonRef, q *pb.InventoryQuery, p
 		e.Retry = ChunkIdle
 		return r, e
 	}
-	if err := tx.InventoryInsertRequest(&r); err != nil {
+	if err := insertRequest(tx, &r); err != nil {
 		return r, err
 	}
 	return r, i.send(tx, daemon, &r, Query{AfterIndex: -1})
@@ -170,7 +171,7 @@ func validQuery(q *pb.InventoryQuery) error {
 }
 
 // send stores the query for the next page of the request; at says where it begins.
-func (i *Inventory) send(tx Tx, daemon archive.DaemonRef, r *Request, at Query) error {
+func (i *Inventory) send(tx *store.Tx, daemon archive.DaemonRef, r *Request, at Query) error {
 	q := at
 	q.ID, q.RequestNo, q.DaemonNo, q.State, q.CreatedAt = uuid.New(), r.No, r.DaemonNo, Open, tx.Now()
 	q.LastIndex, q.ContentRevision = q.AfterIndex, q.AfterRevision
@@ -191,11 +192,11 @@ func (i *Inventory) send(tx Tx, daemon archive.DaemonRef, r *Request, at Query) 
 	if q.CommandID, err = uuid.Parse(c.GetCommandId()); err != nil {
 		return fault.Wrap(fault.Internal, err, "the command of an inventory query has no ID")
 	}
-	if err := tx.InventoryInsertQuery(&q); err != nil || q.Page > 0 {
+	if err := insertQuery(tx, &q); err != nil || q.Page > 0 {
 		return err
 	}
 	r.FirstQuery = q.No
-	return tx.InventoryUpdateRequest(r)
+	return updateRequest(tx, r)
 }
 
 // QueryError is a request that failed.
@@ -241,13 +242,13 @@ func (i *Inventory) Wait(ctx context.Context, requestNo int64) (Result, error) {
 	for {
 		var r Request
 		var d Daemon
-		err := i.store.View(ctx, func(tx ReadTx) (err error) {
+		err := i.store.View(ctx, func(tx store.Reader) (err error) {
 			ok := false
-			if r, ok, err = tx.InventoryRequest(requestNo); err == nil && !ok {
+			if r, ok, err = selectRequest(tx, requestNo); err == nil && !ok {
 				return fault.New(fault.NotFound, "the inventory request is no longer kept")
 			}
 			if err == nil {
-				d, _, err = tx.InventoryDaemonByNo(r.DaemonNo)
+				d, _, err = daemonByNo(tx, r.DaemonNo)
 			}
 			return err
 		})

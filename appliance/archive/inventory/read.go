@@ -11,6 +11,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Page is a page of stored resources.
@@ -38,8 +39,8 @@ func (i *Inventory) Resources(ctx context.Context, f Filter, token string, limit
 	}
 	limit = pageLimit(limit)
 	var p Page
-	err = i.store.View(ctx, func(tx ReadTx) (err error) {
-		p.Resources, err = tx.InventoryResources(f, after, limit+1)
+	err = i.store.View(ctx, func(tx store.Reader) (err error) {
+		p.Resources, err = selectResources(tx, f, after, limit+1)
 		return err
 	})
 	if err == nil && len(p.Resources) > limit {
@@ -82,13 +83,13 @@ func parsePlace(token string) (Place, error) {
 // Resource reads one stored resource; NotFound when it is not known.
 func (i *Inventory) Resource(ctx context.Context, daemon uuid.UUID, resourceID string) (Resource, error) {
 	var r Resource
-	err := i.store.View(ctx, func(tx ReadTx) error {
+	err := i.store.View(ctx, func(tx store.Reader) error {
 		d, err := daemonOf(tx, daemon)
 		if err != nil {
 			return err
 		}
 		ok := false
-		if r, ok, err = tx.InventoryResource(d.Ref.No, resourceID); err == nil && !ok {
+		if r, ok, err = selectResource(tx, d.Ref.No, resourceID); err == nil && !ok {
 			err = fault.New(fault.NotFound, "no resource %q is known at daemon %s", resourceID, d.Name)
 		}
 		return err
@@ -96,8 +97,8 @@ func (i *Inventory) Resource(ctx context.Context, daemon uuid.UUID, resourceID s
 	return r, err
 }
 
-func daemonOf(tx ReadTx, id uuid.UUID) (Daemon, error) {
-	d, ok, err := tx.InventoryDaemon(id)
+func daemonOf(tx store.Reader, id uuid.UUID) (Daemon, error) {
+	d, ok, err := selectDaemon(tx, id)
 	if err == nil && !ok {
 		err = fault.New(fault.NotFound, "there is no daemon %s", id)
 	}
@@ -119,7 +120,7 @@ func (i *Inventory) Files(ctx context.Context, daemon uuid.UUID, resourceID, rev
 	keep func(*pb.FileEntry) bool) (FilePage, error) {
 	limit = pageLimit(limit)
 	p := FilePage{Next: -1}
-	err := i.store.View(ctx, func(tx ReadTx) error {
+	err := i.store.View(ctx, func(tx store.Reader) error {
 		d, err := daemonOf(tx, daemon)
 		if err != nil {
 			return err
@@ -128,7 +129,7 @@ func (i *Inventory) Files(ctx context.Context, daemon uuid.UUID, resourceID, rev
 			return err
 		}
 		for {
-			chunks, err := tx.InventoryTreeChunks(p.Tree.RequestNo, from, 1)
+			chunks, err := treeChunks(tx, p.Tree.RequestNo, from, 1)
 			if err != nil || len(chunks) == 0 {
 				return err
 			}
@@ -152,8 +153,8 @@ func (i *Inventory) Files(ctx context.Context, daemon uuid.UUID, resourceID, rev
 	return p, err
 }
 
-func treeOf(tx ReadTx, d Daemon, resourceID, revision string) (Tree, error) {
-	t, ok, err := tx.InventoryTree(d.Ref.No, resourceID)
+func treeOf(tx store.Reader, d Daemon, resourceID, revision string) (Tree, error) {
+	t, ok, err := selectTree(tx, d.Ref.No, resourceID)
 	switch {
 	case err != nil:
 		return t, err
@@ -179,8 +180,8 @@ func (i *Inventory) EachFile(ctx context.Context, t Tree, fn func(*pb.FileEntry)
 	from, seen := int64(0), int64(0)
 	for seen < t.Files {
 		var chunks [][]byte
-		err := i.store.View(ctx, func(tx ReadTx) (err error) {
-			chunks, err = tx.InventoryTreeChunks(t.RequestNo, from, 1)
+		err := i.store.View(ctx, func(tx store.Reader) (err error) {
+			chunks, err = treeChunks(tx, t.RequestNo, from, 1)
 			return err
 		})
 		if err != nil {
@@ -207,7 +208,7 @@ func (i *Inventory) EachFile(ctx context.Context, t Tree, fn func(*pb.FileEntry)
 // Tree reads a stored tree without its files; NotFound when none is stored.
 func (i *Inventory) Tree(ctx context.Context, daemon uuid.UUID, resourceID string) (Tree, error) {
 	var t Tree
-	err := i.store.View(ctx, func(tx ReadTx) error {
+	err := i.store.View(ctx, func(tx store.Reader) error {
 		d, err := daemonOf(tx, daemon)
 		if err == nil {
 			t, err = treeOf(tx, d, resourceID, "")
@@ -220,10 +221,10 @@ func (i *Inventory) Tree(ctx context.Context, daemon uuid.UUID, resourceID strin
 // Storage reads the stored roots of a daemon.
 func (i *Inventory) Storage(ctx context.Context, daemon uuid.UUID) ([]Storage, error) {
 	var out []Storage
-	err := i.store.View(ctx, func(tx ReadTx) error {
+	err := i.store.View(ctx, func(tx store.Reader) error {
 		d, err := daemonOf(tx, daemon)
 		if err == nil {
-			out, err = tx.InventoryStorage(d.Ref.No)
+			out, err = SelectStorage(tx, d.Ref.No)
 		}
 		return err
 	})
@@ -233,10 +234,10 @@ func (i *Inventory) Storage(ctx context.Context, daemon uuid.UUID) ([]Storage, e
 // Views tells how fresh the stored inventory of a daemon is, by scope.
 func (i *Inventory) Views(ctx context.Context, daemon uuid.UUID) ([]View, error) {
 	var out []View
-	err := i.store.View(ctx, func(tx ReadTx) error {
+	err := i.store.View(ctx, func(tx store.Reader) error {
 		d, err := daemonOf(tx, daemon)
 		if err == nil {
-			out, err = tx.InventoryViews(d.Ref.No)
+			out, err = selectViews(tx, d.Ref.No)
 		}
 		return err
 	})
@@ -246,7 +247,7 @@ func (i *Inventory) Views(ctx context.Context, daemon uuid.UUID) ([]View, error)
 // Jobs reads the cursors that a complete ACTIVE_JOBS request found.
 func (i *Inventory) Jobs(ctx context.Context, requestNo int64) ([]*pb.JobCursor, error) {
 	var out []*pb.JobCursor
-	err := i.store.View(ctx, func(tx ReadTx) error {
+	err := i.store.View(ctx, func(tx store.Reader) error {
 		return staged(tx, requestNo, func(c *pb.InventoryChunk) error {
 			out = append(out, c.GetJobs().GetEntries()...)
 			return nil
@@ -258,7 +259,7 @@ func (i *Inventory) Jobs(ctx context.Context, requestNo int64) ([]*pb.JobCursor,
 // Routes reads the snapshots that a complete ROUTES request found.
 func (i *Inventory) Routes(ctx context.Context, requestNo int64) ([]*pb.RouteSnapshot, error) {
 	var out []*pb.RouteSnapshot
-	err := i.store.View(ctx, func(tx ReadTx) error {
+	err := i.store.View(ctx, func(tx store.Reader) error {
 		return staged(tx, requestNo, func(c *pb.InventoryChunk) error {
 			out = append(out, c.GetRoutes().GetEntries()...)
 			return nil

@@ -6,13 +6,14 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Start ends what the process before left open: its connections are gone, and so are those who waited. Requests that
 // nobody waits for begin anew. Call it before the first daemon may register.
 func (i *Inventory) Start(ctx context.Context) error {
-	return i.store.Update(ctx, "inventory restart", func(tx Tx) error {
-		open, err := tx.InventoryOpenRequests(0)
+	return i.store.Update(ctx, "inventory restart", func(tx *store.Tx) error {
+		open, err := openRequests(tx, 0)
 		if err != nil {
 			return err
 		}
@@ -32,7 +33,7 @@ func (i *Inventory) Start(ctx context.Context) error {
 }
 
 // expectBy has the query time out after d unless something is heard of it.
-func (i *Inventory) expectBy(tx Tx, queryNo int64, d time.Duration) {
+func (i *Inventory) expectBy(tx *store.Tx, queryNo int64, d time.Duration) {
 	tx.Hint(func() {
 		i.mu.Lock()
 		i.due[queryNo] = i.o.Clock.Now().Add(d)
@@ -43,7 +44,7 @@ func (i *Inventory) expectBy(tx Tx, queryNo int64, d time.Duration) {
 
 // expectNothing ends the time-out of the query: not when it is unknown whether the query has ended, for a time-out that finds
 // it ended does nothing.
-func (i *Inventory) expectNothing(tx Tx, queryNo int64) {
+func (i *Inventory) expectNothing(tx *store.Tx, queryNo int64) {
 	tx.AfterCommit(func() {
 		i.mu.Lock()
 		delete(i.due, queryNo)
@@ -112,18 +113,18 @@ func (i *Inventory) retryLater(queryNo int64) {
 
 // timeOut discards an answer whose next part did not come in time, unless it came while we waited for the writer.
 func (i *Inventory) timeOut(ctx context.Context, queryNo int64) error {
-	return i.store.Update(ctx, "inventory time-out", func(tx Tx) error {
+	return i.store.Update(ctx, "inventory time-out", func(tx *store.Tx) error {
 		i.mu.Lock()
 		_, heard := i.due[queryNo]
 		i.mu.Unlock()
 		if heard {
 			return nil
 		}
-		q, ok, err := tx.InventoryQueryByNo(queryNo)
+		q, ok, err := queryByNo(tx, queryNo)
 		if err != nil || !ok || q.State != Open {
 			return err
 		}
-		r, ok, err := tx.InventoryRequest(q.RequestNo)
+		r, ok, err := selectRequest(tx, q.RequestNo)
 		if err != nil || !ok || r.State != Open {
 			return err
 		}
@@ -150,18 +151,18 @@ func (i *Inventory) Prune(ctx context.Context) (int, error) {
 	total := 0
 	for {
 		var n int64
-		err := i.o.Upkeep.Update(ctx, "prune inventory", func(tx Tx) error {
-			gone, err := tx.InventoryPruneAbsent(pruneSlice)
+		err := i.o.Upkeep.Update(ctx, "prune inventory", func(tx *store.Tx) error {
+			gone, err := pruneAbsent(tx, pruneSlice)
 			if err != nil {
 				return err
 			}
 			n = gone
-			gone, err = tx.InventoryPruneRequests(tx.Now().Add(-keepRequests).UnixMicro(), pruneSlice)
+			gone, err = pruneRequests(tx, tx.Now().Add(-keepRequests).UnixMicro(), pruneSlice)
 			if err != nil {
 				return err
 			}
 			n += gone
-			gone, err = tx.InventoryPruneLooks(tx.Now().Add(-keepLooks).UnixMicro(), pruneSlice)
+			gone, err = pruneLooks(tx, tx.Now().Add(-keepLooks).UnixMicro(), pruneSlice)
 			n += gone
 			return err
 		})

@@ -6,12 +6,12 @@ import (
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // CommandAcked implements command.Handler: it is called in the queue's transaction with the first answer to a command of a
 // job, however late it comes (daemon protocol 2.6, 3.4).
-func (e *Engine) CommandAcked(ctx command.Tx, link archive.Link, row command.Row, ack *pb.CommandAck) error {
-	tx := ctx.(Tx)
+func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, ack *pb.CommandAck) error {
 	b, err := e.ofCommand(tx, row)
 	if err != nil {
 		return err
@@ -62,14 +62,14 @@ func (e *Engine) CommandAcked(ctx command.Tx, link archive.Link, row command.Row
 	if row.Kind == archive.RequestJobSnapshot && row.State == command.Accepted && b.row.State == stateWaiting &&
 		b.row.Wait == waitReconcile {
 		b.row.RetryAt = tx.Now().Add(e.o.SnapshotWait)
-		if err := tx.JobUpdate(&b.row); err != nil {
+		if err := jobUpdate(tx, &b.row); err != nil {
 			return err
 		}
 	}
 	if p := b.at(row.Daemon.No); p != nil && row.State == command.Accepted {
 		p.ConfirmedRevision = max(p.ConfirmedRevision, int64(row.ExpectedRevision))
 		p.ConfirmedSequence = max(p.ConfirmedSequence, int64(row.ExpectedSequence))
-		if err := tx.JobUpdateParticipant(p); err != nil {
+		if err := jobUpdateParticipant(tx, p); err != nil {
 			return err
 		}
 	}
@@ -109,8 +109,8 @@ func (b *book) unanswer(row command.Row) {
 }
 
 // ofCommand loads the job of a command.
-func (e *Engine) ofCommand(tx Tx, row command.Row) (*book, error) {
-	j, err := tx.JobByNo(row.JobNo)
+func (e *Engine) ofCommand(tx *store.Tx, row command.Row) (*book, error) {
+	j, err := jobByNo(tx, row.JobNo)
 	if err != nil {
 		return nil, err
 	}
@@ -122,8 +122,7 @@ func (e *Engine) ofCommand(tx Tx, row command.Row) (*book, error) {
 }
 
 // CommandExhausted implements command.Handler: the attempts are used up, and the job waits for the answer or for a person.
-func (e *Engine) CommandExhausted(ctx command.Tx, row command.Row) error {
-	tx := ctx.(Tx)
+func (e *Engine) CommandExhausted(tx *store.Tx, row command.Row) error {
 	b, err := e.ofCommand(tx, row)
 	if err != nil {
 		return err

@@ -80,7 +80,7 @@ func (a *actor) tryRegister() error {
 func (a *actor) offline() {
 	a.r.t.Helper()
 	a.r.ok("offline", a.r.db.Update(a.r.ctx(), "test", func(tx *store.Tx) error {
-		if _, err := tx.RegistryOffline(a.no(), a.link.Generation); err != nil {
+		if _, err := registry.SetOffline(tx, a.no(), a.link.Generation); err != nil {
 			return err
 		}
 		return a.r.eng.OnOffline(tx, a.no())

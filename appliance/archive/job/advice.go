@@ -184,12 +184,12 @@ func (b *book) holder() (uuid.UUID, error) {
 		return uuid.Nil, err
 	}
 	for _, r := range names {
-		no, err := b.rtx.JobHolder(r)
+		no, err := jobHolder(b.rtx, r)
 		if err != nil {
 			return uuid.Nil, err
 		}
 		if no != 0 && no != b.row.No {
-			row, err := b.rtx.JobByNo(no)
+			row, err := jobByNo(b.rtx, no)
 			return row.ID, err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // cause is what a decision came from: what its actions need beside it.
@@ -216,7 +217,7 @@ func (b *book) act(a decide.Action, c cause) error {
 	case decide.Park:
 		return b.park(a.ID)
 	case decide.Grant:
-		return b.onCommand(a.ID, "", "", func(tx command.Tx, no int64) error {
+		return b.onCommand(a.ID, "", "", func(tx *store.Tx, no int64) error {
 			return q.Grant(tx, no, max(c.grant, 1))
 		})
 	case decide.Resend:
@@ -249,7 +250,7 @@ func (b *book) act(a decide.Action, c cause) error {
 		return nil
 	case decide.DropAside:
 		if p := b.part(a.Role); p != nil {
-			return b.tx.JobDropAsides(b.row.No, p.DaemonNo)
+			return jobDropAsides(b.tx, b.row.No, p.DaemonNo)
 		}
 		return nil
 	case decide.MakePlaceholder, decide.StoreDefinition:
@@ -280,7 +281,7 @@ func (b *book) act(a decide.Action, c cause) error {
 }
 
 // onCommand changes a command row and notes it.
-func (b *book) onCommand(id uuid.UUID, event, words string, do func(command.Tx, int64) error) error {
+func (b *book) onCommand(id uuid.UUID, event, words string, do func(*store.Tx, int64) error) error {
 	row, err := b.cmd(id)
 	if err != nil {
 		return err
@@ -301,7 +302,7 @@ func (b *book) park(id uuid.UUID) error {
 		return err
 	}
 	row.State = command.Parked
-	return b.tx.DaemonCommandUpdate(&row)
+	return command.DaemonCommandUpdate(b.tx, &row)
 }
 
 func (b *book) assign(role pb.ParticipantRole) error {
@@ -326,7 +327,7 @@ func (b *book) execute(a decide.Execute) error {
 }
 
 func (b *book) proofs() (map[pb.JobStep]proof, error) {
-	rows, err := b.rtx.JobProofs(b.row.No)
+	rows, err := jobProofs(b.rtx, b.row.No)
 	if err != nil {
 		return nil, err
 	}
@@ -425,7 +426,7 @@ func (b *book) storeEvidence(step pb.JobStep, c cause) error {
 		return err
 	}
 	p := Proof{JobNo: b.row.No, Step: step, CommandNo: c.from.No, SHA256: archive.EvidenceDigest(e), Evidence: raw, At: b.tx.Now()}
-	if err := b.tx.JobPutProof(&p); err != nil {
+	if err := jobPutProof(b.tx, &p); err != nil {
 		return err
 	}
 	return b.entry(EntryEvidence, c.from.Daemon.No, c.from.No, map[string]any{"step": stepText(step), "sha256": p.SHA256})

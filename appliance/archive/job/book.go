@@ -13,14 +13,15 @@ import (
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // book is one job inside one write transaction: its rows, and the view of them that decisions are made from. Whatever a
 // method writes is in the rows and in the view when it returns.
 type book struct {
 	e     *Engine
-	tx    Tx // nil in a read transaction
-	rtx   ReadTx
+	tx    *store.Tx // nil in a read transaction
+	rtx   store.Reader
 	row   Job
 	parts []Participant
 	cmds  []command.Row
@@ -36,7 +37,7 @@ type book struct {
 }
 
 // load reads a job for a decision.
-func (e *Engine) load(tx Tx, row Job) (*book, error) {
+func (e *Engine) load(tx *store.Tx, row Job) (*book, error) {
 	b, err := e.read(tx, row)
 	if err == nil {
 		b.tx = tx
@@ -45,10 +46,10 @@ func (e *Engine) load(tx Tx, row Job) (*book, error) {
 }
 
 // read is load for a read transaction.
-func (e *Engine) read(tx ReadTx, row Job) (*book, error) {
+func (e *Engine) read(tx store.Reader, row Job) (*book, error) {
 	b := &book{e: e, rtx: tx, row: row, peers: map[int64]Peer{}, wakes: map[int64]bool{}}
 	var err error
-	if b.parts, err = tx.JobParticipants(row.No); err != nil {
+	if b.parts, err = jobParticipants(tx, row.No); err != nil {
 		return nil, err
 	}
 	for _, p := range b.parts {
@@ -63,7 +64,7 @@ func (e *Engine) read(tx ReadTx, row Job) (*book, error) {
 			}
 		}
 	}
-	if b.hold, err = tx.JobHold(); err != nil {
+	if b.hold, err = jobHold(tx); err != nil {
 		return nil, err
 	}
 	if row.Definition != nil {
@@ -78,7 +79,7 @@ func (b *book) know(daemonNo int64) error {
 	if _, ok := b.peers[daemonNo]; ok {
 		return nil
 	}
-	p, err := b.rtx.JobPeer(daemonNo)
+	p, err := jobPeer(b.rtx, daemonNo)
 	if err == nil {
 		b.peers[daemonNo] = p
 	}
@@ -176,7 +177,7 @@ func (b *book) carrier() (pb.ParticipantRole, error) {
 	if b.row.RouteNo == 0 {
 		return roleNone, nil
 	}
-	kind, err := b.rtx.JobRouteKind(b.row.RouteNo)
+	kind, err := jobRouteKind(b.rtx, b.row.RouteNo)
 	return archive.Carrier(kind), err
 }
 
@@ -194,7 +195,7 @@ func (b *book) lookUp(v *decide.Job) error {
 	}
 	now := b.rtx.Now()
 	v.RetentionOver = !b.row.RetainUntil.IsZero() && !now.Before(b.row.RetainUntil)
-	verified, ok, err := b.rtx.JobProof(b.row.No, int32(pb.JobStep_JOB_STEP_VERIFY))
+	verified, ok, err := jobProof(b.rtx, b.row.No, int32(pb.JobStep_JOB_STEP_VERIFY))
 	age := now.Sub(verified.At)
 	v.VerifyFresh = ok && age >= 0 && age < verifyAge(b.def) // of the future: by a clock that was set back since
 	if v.Step() == pb.JobStep_JOB_STEP_PURGE && b.doubted(verified) {
@@ -280,13 +281,13 @@ func (b *book) entry(event string, daemonNo, commandNo int64, detail map[string]
 		raw = []byte(`{}`)
 	}
 	b.touched = true
-	return b.tx.JobInsertEntry(&Entry{JobNo: b.row.No, DaemonNo: daemonNo, CommandNo: commandNo, At: b.tx.Now(), Event: event,
+	return jobInsertEntry(b.tx, &Entry{JobNo: b.row.No, DaemonNo: daemonNo, CommandNo: commandNo, At: b.tx.Now(), Event: event,
 		State: b.row.State, Detail: raw})
 }
 
 // writeRows stores the job and those participants that differ from before.
 func (b *book) writeRows(before []Participant) error {
-	if err := b.tx.JobUpdate(&b.row); err != nil {
+	if err := jobUpdate(b.tx, &b.row); err != nil {
 		return err
 	}
 	for i := range b.parts {
@@ -295,7 +296,7 @@ func (b *book) writeRows(before []Participant) error {
 			reflect.DeepEqual(before[at], *p) {
 			continue
 		}
-		if err := b.tx.JobUpdateParticipant(p); err != nil {
+		if err := jobUpdateParticipant(b.tx, p); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // runChecks reserves what the job needs and has its preflight run, or has it wait for the job that is in the way.
@@ -23,7 +24,7 @@ func (b *book) runChecks() error {
 	}
 	words := ""
 	if holder != 0 {
-		other, err := b.tx.JobByNo(holder)
+		other, err := jobByNo(b.tx, holder)
 		if err != nil {
 			return err
 		}
@@ -33,7 +34,7 @@ func (b *book) runChecks() error {
 	}
 	if words != "" {
 		if holder == 0 {
-			if err := b.tx.JobRelease(b.row.No); err != nil {
+			if err := jobRelease(b.tx, b.row.No); err != nil {
 				return err
 			}
 		}
@@ -64,7 +65,7 @@ func (b *book) full() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		n, err := b.tx.JobCountAt(no)
+		n, err := jobCountAt(b.tx, no)
 		if err != nil {
 			return "", err
 		}
@@ -93,7 +94,7 @@ func (b *book) joinAll() error {
 			return err
 		}
 		p.Decided = b.peers[p.DaemonNo].Generation
-		if err := b.tx.JobUpdateParticipant(p); err != nil {
+		if err := jobUpdateParticipant(b.tx, p); err != nil {
 			return err
 		}
 	}
@@ -105,8 +106,8 @@ func (b *book) joinAll() error {
 func (e *Engine) check(ctx context.Context, jobNo int64) error {
 	var c Check
 	ready := false
-	err := e.st.View(ctx, func(tx ReadTx) error {
-		row, err := tx.JobByNo(jobNo)
+	err := e.st.View(ctx, func(tx store.Reader) error {
+		row, err := jobByNo(tx, jobNo)
 		if err != nil || row.State != statePreflight {
 			return err
 		}
@@ -115,7 +116,7 @@ func (e *Engine) check(ctx context.Context, jobNo int64) error {
 		if err := json.Unmarshal([]byte(row.Request), &c.Request); err != nil {
 			return fault.Wrap(fault.Internal, err, "the request of job %s cannot be read", row.ID)
 		}
-		preview, ok, err := tx.JobPreviewOf(row.No)
+		preview, ok, err := jobPreviewOf(tx, row.No)
 		if err != nil {
 			return err
 		}
@@ -147,8 +148,8 @@ func (e *Engine) check(ctx context.Context, jobNo int64) error {
 
 // checked moves a job by the outcome of its preflight.
 func (e *Engine) checked(ctx context.Context, jobNo int64, out Outcome) error {
-	return e.update(ctx, "job_checked", func(tx Tx) error {
-		row, err := tx.JobByNo(jobNo)
+	return e.update(ctx, "job_checked", func(tx *store.Tx) error {
+		row, err := jobByNo(tx, jobNo)
 		if err != nil || row.State != statePreflight {
 			return err
 		}
@@ -203,8 +204,8 @@ func (b *book) mismatch(def *pb.JobDefinition) string {
 func (e *Engine) room(ctx context.Context, jobNo int64) error {
 	var r RoomRequest
 	ready := false
-	err := e.st.View(ctx, func(tx ReadTx) error {
-		row, err := tx.JobByNo(jobNo)
+	err := e.st.View(ctx, func(tx store.Reader) error {
+		row, err := jobByNo(tx, jobNo)
 		if err != nil || row.State != stateWaiting || row.Wait != waitSpace || row.Definition == nil {
 			return err
 		}
@@ -224,7 +225,7 @@ func (e *Engine) room(ctx context.Context, jobNo int64) error {
 		if row.RouteNo != 0 || r.Step != pb.JobStep_JOB_STEP_TRANSFER {
 			kind := pb.RouteKind_ROUTE_KIND_UNSPECIFIED
 			if row.RouteNo != 0 {
-				if kind, err = tx.JobRouteKind(row.RouteNo); err != nil {
+				if kind, err = jobRouteKind(tx, row.RouteNo); err != nil {
 					return err
 				}
 			}
@@ -232,7 +233,7 @@ func (e *Engine) room(ctx context.Context, jobNo int64) error {
 				no = row.SourceNo
 			}
 		}
-		peer, err := tx.JobPeer(no)
+		peer, err := jobPeer(tx, no)
 		r.Daemon, ready = peer.ID, true
 		return err
 	})

@@ -15,26 +15,27 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Commands is what the engine asks of the queue; *command.Queue is one.
 type Commands interface {
-	Enqueue(tx command.Tx, n command.New) (command.Row, error)
-	OfJob(tx command.ReadTx, jobNo int64) ([]command.Row, error)
-	Withdraw(tx command.Tx, commandNo int64) error
-	Supersede(tx command.Tx, commandNo int64) error
-	Retire(tx command.Tx, commandNo int64) error
-	Close(tx command.Tx, commandNo int64) error
-	Grant(tx command.Tx, commandNo int64, attempts uint32) error
-	MarkAccepted(tx command.Tx, commandNo int64) error
+	Enqueue(tx *store.Tx, n command.New) (command.Row, error)
+	OfJob(tx store.Reader, jobNo int64) ([]command.Row, error)
+	Withdraw(tx *store.Tx, commandNo int64) error
+	Supersede(tx *store.Tx, commandNo int64) error
+	Retire(tx *store.Tx, commandNo int64) error
+	Close(tx *store.Tx, commandNo int64) error
+	Grant(tx *store.Tx, commandNo int64, attempts uint32) error
+	MarkAccepted(tx *store.Tx, commandNo int64) error
 }
 
 // Daemons is what the engine asks of the registry; *registry.Registry is one.
 type Daemons interface {
 	// Fence refuses with Stale unless the link owns its daemon's generation.
-	Fence(tx registry.FenceTx, link archive.Link) error
-	RaiseAlert(tx registry.AlertTx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error
-	ClearAlert(tx registry.AlertTx, kind archive.AlertKind, daemonNo, jobNo int64) error
+	Fence(tx *store.Tx, link archive.Link) error
+	RaiseAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error
+	ClearAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64) error
 	Alerts(ctx context.Context, f registry.AlertFilter) ([]registry.Alert, error)
 }
 
@@ -42,17 +43,17 @@ type Daemons interface {
 type Routes interface {
 	// Ready reports whether the route is ready (daemon protocol 6.3), and if not why, in one phrase. tx is the
 	// transaction that asks.
-	Ready(tx ReadTx, routeNo int64) (ready bool, why string, err error)
+	Ready(tx store.Reader, routeNo int64) (ready bool, why string, err error)
 	// Reconciled reports whether the updates of the daemon's side of the route agree with what the daemon last reported.
-	Reconciled(tx ReadTx, routeNo, daemonNo int64) (bool, error)
+	Reconciled(tx store.Reader, routeNo, daemonNo int64) (bool, error)
 }
 
 // People are those who do not look at alerts. It is implemented above this package.
 type People interface {
 	// Tell has a message about the job sent once the transaction has committed.
-	Tell(tx Tx, job uuid.UUID, alert archive.AlertKind, title, text string) error
+	Tell(tx *store.Tx, job uuid.UUID, alert archive.AlertKind, title, text string) error
 	// Stopped does the same for a job that has just failed or come to be held.
-	Stopped(tx Tx, s Stop) error
+	Stopped(tx *store.Tx, s Stop) error
 }
 
 // Observer counts. Its methods are called after COMMIT and must not block.
@@ -83,7 +84,7 @@ func (nobody) Failed(string, error)           {}
 
 // Parts are what the engine works with; all of them are needed.
 type Parts struct {
-	Store     archive.Store[Tx, ReadTx]
+	Store     store.Lane
 	Commands  Commands
 	Daemons   Daemons
 	Audit     *audit.Log
@@ -142,7 +143,7 @@ func (o *Options) setDefaults() {
 
 // Engine moves jobs. Its methods are safe for concurrent use; those that write return when the write is durable.
 type Engine struct {
-	st        archive.Store[Tx, ReadTx]
+	st        store.Lane
 	commands  Commands
 	daemons   Daemons
 	audit     *audit.Log

@@ -7,6 +7,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/decide"
+	"signalbox/store"
 )
 
 // Event takes an event that arrived on the link and was validated by field (daemon protocol 2.8). An ack is to be sent; a
@@ -14,12 +15,12 @@ import (
 // longer owns its daemon, and nothing was changed.
 func (e *Engine) Event(ctx context.Context, link archive.Link, m *pb.JobEvent) (ack *pb.JobEventAck, err error) {
 	var verdict decide.Verdict
-	err = e.update(ctx, "job_event", func(tx Tx) error {
+	err = e.update(ctx, "job_event", func(tx *store.Tx) error {
 		ack, verdict = nil, decide.Verdict{Ruling: decide.Drop, Reason: "unknown job"}
 		if err := e.daemons.Fence(tx, link); err != nil {
 			return err
 		}
-		row, ok, err := tx.JobByID(idOf(m.GetJobId()))
+		row, ok, err := jobByID(tx, idOf(m.GetJobId()))
 		if err != nil || !ok {
 			return err
 		}
@@ -75,7 +76,7 @@ func (b *book) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, error
 	}
 	p := b.at(link.Daemon.No)
 	a := decide.Arrival{Role: p.Role, Message: m, ID: idOf(m.GetEventId()), Command: idOf(m.GetCommandId())}
-	stored, ok, err := b.tx.JobEventByID(a.ID)
+	stored, ok, err := jobEventByID(b.tx, a.ID)
 	if err != nil {
 		return decide.Verdict{}, err
 	}
@@ -85,7 +86,7 @@ func (b *book) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, error
 		}
 	}
 	if m.GetSequence() <= uint64(b.row.Sequence) {
-		if stored, ok, err = b.tx.JobEvent(b.row.No, int64(m.GetSequence())); err != nil {
+		if stored, ok, err = jobEvent(b.tx, b.row.No, int64(m.GetSequence())); err != nil {
 			return decide.Verdict{}, err
 		}
 		switch {
@@ -98,7 +99,7 @@ func (b *book) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, error
 			a.BySeq, a.ByID = m, m
 		}
 	}
-	asides, err := b.tx.JobAsides(b.row.No, p.DaemonNo)
+	asides, err := jobAsides(b.tx, b.row.No, p.DaemonNo)
 	if err != nil {
 		return decide.Verdict{}, err
 	}
@@ -150,12 +151,12 @@ func (b *book) happened(p *Participant, m *pb.JobEvent) error {
 	if err != nil {
 		return err
 	}
-	if err := b.tx.JobInsertEvent(&Stored{JobNo: b.row.No, Sequence: int64(m.GetSequence()), EventID: idOf(m.GetEventId()),
+	if err := jobInsertEvent(b.tx, &Stored{JobNo: b.row.No, Sequence: int64(m.GetSequence()), EventID: idOf(m.GetEventId()),
 		DaemonNo: p.DaemonNo, CommandNo: row.No, Kind: m.GetKind(), Message: raw, At: b.tx.Now()}); err != nil {
 		return err
 	}
 	if keep := b.e.o.KeepProgress; m.GetSequence()%uint64(max(keep/8, 1)) == 0 {
-		if err := b.tx.JobTrimEvents(b.row.No, p.DaemonNo, keep); err != nil {
+		if err := jobTrimEvents(b.tx, b.row.No, p.DaemonNo, keep); err != nil {
 			return err
 		}
 	}
@@ -249,7 +250,7 @@ func (b *book) setAside(link archive.Link, asides []Aside, m *pb.JobEvent) error
 	if err != nil {
 		return err
 	}
-	return b.tx.JobInsertAside(&Aside{JobNo: b.row.No, DaemonNo: link.Daemon.No, Generation: link.Generation,
+	return jobInsertAside(b.tx, &Aside{JobNo: b.row.No, DaemonNo: link.Daemon.No, Generation: link.Generation,
 		Sequence: int64(m.GetSequence()), Message: raw})
 }
 
@@ -261,11 +262,11 @@ func (b *book) takeAside(id [16]byte) error {
 		return err
 	}
 	p := b.at(row.Daemon.No)
-	asides, err := b.tx.JobAsides(b.row.No, p.DaemonNo)
+	asides, err := jobAsides(b.tx, b.row.No, p.DaemonNo)
 	if err != nil || len(asides) == 0 {
 		return err
 	}
-	if err := b.tx.JobDropAsides(b.row.No, p.DaemonNo); err != nil {
+	if err := jobDropAsides(b.tx, b.row.No, p.DaemonNo); err != nil {
 		return err
 	}
 	stored := false

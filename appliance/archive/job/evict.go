@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // parent returns the definition of the job that an EVICT rests on, and its commit.
@@ -16,8 +17,8 @@ func (b *book) parent() (*pb.JobDefinition, *pb.CommitEvidence, error) {
 	return parentOf(b.rtx, b.row.ParentNo)
 }
 
-func parentOf(tx ReadTx, no int64) (*pb.JobDefinition, *pb.CommitEvidence, error) {
-	row, err := tx.JobByNo(no)
+func parentOf(tx store.Reader, no int64) (*pb.JobDefinition, *pb.CommitEvidence, error) {
+	row, err := jobByNo(tx, no)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -25,7 +26,7 @@ func parentOf(tx ReadTx, no int64) (*pb.JobDefinition, *pb.CommitEvidence, error
 	if err != nil {
 		return nil, nil, err
 	}
-	p, ok, err := tx.JobProof(no, int32(pb.JobStep_JOB_STEP_COMMIT))
+	p, ok, err := jobProof(tx, no, int32(pb.JobStep_JOB_STEP_COMMIT))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -79,8 +80,8 @@ func (b *book) expired(c command.Row) bool {
 
 // expire takes an unanswered command back that has expired; the job proves the target's copy again (daemon protocol 3.2).
 func (e *Engine) expire(ctx context.Context, jobNo int64) error {
-	return e.update(ctx, "job_expire", func(tx Tx) error {
-		row, err := tx.JobByNo(jobNo)
+	return e.update(ctx, "job_expire", func(tx *store.Tx) error {
+		row, err := jobByNo(tx, jobNo)
 		if err != nil || row.Operation != pb.JobOperation_JOB_OPERATION_EVICT {
 			return err
 		}

@@ -48,7 +48,7 @@ func (b *book) explain(d Detail) (x Explanation, err error) {
 		x.Summary = fmt.Sprintf("The job is being wound down, one daemon at a time; it ends as %s.", stateText(j.Outcome))
 		x.WaitsFor = b.waitsFor(stateCancelling)
 	case stateManual:
-		lastCopy, err := b.rtx.JobAlerted(archive.AlertLastCopy, j.TargetNo, j.No)
+		lastCopy, err := jobAlerted(b.rtx, archive.AlertLastCopy, j.TargetNo, j.No)
 		if err != nil {
 			return x, err
 		}

@@ -9,6 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/decide"
+	"signalbox/store"
 )
 
 // ack has a JobEventAck sent to a participant after the commit.
@@ -134,14 +135,14 @@ func (e *Engine) Acks(ctx context.Context, link archive.Link) (list []*pb.JobEve
 		return nil, nil
 	}
 	again := map[int64]bool{}
-	err = e.st.View(ctx, func(tx ReadTx) error {
+	err = e.st.View(ctx, func(tx store.Reader) error {
 		list = nil
 		for no, ahead := range due {
-			row, err := tx.JobByNo(no)
+			row, err := jobByNo(tx, no)
 			if err != nil {
 				return err
 			}
-			parts, err := tx.JobParticipants(no)
+			parts, err := jobParticipants(tx, no)
 			if err != nil {
 				return err
 			}
@@ -167,11 +168,11 @@ func (e *Engine) Acks(ctx context.Context, link archive.Link) (list []*pb.JobEve
 }
 
 // repeats tells whether a go-ahead is to be said again: a lease is open and nothing of the job has arrived since.
-func (e *Engine) repeats(tx ReadTx, row Job, p Participant, ahead bool) (bool, error) {
+func (e *Engine) repeats(tx store.Reader, row Job, p Participant, ahead bool) (bool, error) {
 	if !ahead || !p.Expecting {
 		return false, nil
 	}
-	cmds, err := tx.DaemonCommandsOfJob(row.No)
+	cmds, err := command.DaemonCommandsOfJob(tx, row.No)
 	if err != nil {
 		return false, err
 	}

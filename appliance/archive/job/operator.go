@@ -12,6 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Bounds of what an operator says.
@@ -77,15 +78,15 @@ type StartOptions struct {
 // Start makes a job of a preview that passed and begins it. Conflict: the preview is not done, did not pass, or was
 // started before. The job reserves its content and destination, or waits for the job that has them.
 func (e *Engine) Start(ctx context.Context, previewID uuid.UUID, o StartOptions, by By) (id uuid.UUID, err error) {
-	err = e.update(ctx, "job_start", func(tx Tx) error {
-		p, ok, err := tx.JobPreview(previewID)
+	err = e.update(ctx, "job_start", func(tx *store.Tx) error {
+		p, ok, err := jobPreview(tx, previewID)
 		switch {
 		case err != nil:
 			return err
 		case !ok:
 			return fault.New(fault.NotFound, "no preview %s", previewID)
 		case p.JobNo != 0:
-			row, err := tx.JobByNo(p.JobNo)
+			row, err := jobByNo(tx, p.JobNo)
 			if err != nil {
 				return err
 			}
@@ -119,7 +120,7 @@ func (e *Engine) Start(ctx context.Context, previewID uuid.UUID, o StartOptions,
 		if err != nil {
 			return err
 		}
-		if err := tx.JobTakePreview(p.No, b.row.No); err != nil {
+		if err := jobTakePreview(tx, p.No, b.row.No); err != nil {
 			return err
 		}
 		id = b.row.ID
@@ -141,13 +142,13 @@ type newJob struct {
 }
 
 // find looks the names of a request up.
-func (n *newJob) find(tx ReadTx) error {
+func (n *newJob) find(tx store.Reader) error {
 	for _, d := range []struct {
 		field string
 		id    uuid.UUID
 		no    *int64
 	}{{"source", n.request.Source, &n.sourceNo}, {"target", n.request.Target, &n.targetNo}} {
-		p, ok, err := tx.JobPeerByID(d.id)
+		p, ok, err := jobPeerByID(tx, d.id)
 		if err != nil {
 			return err
 		}
@@ -157,7 +158,7 @@ func (n *newJob) find(tx ReadTx) error {
 		*d.no = p.No
 	}
 	if n.request.Route != uuid.Nil {
-		no, ok, err := tx.JobRouteNo(n.request.Route)
+		no, ok, err := jobRouteNo(tx, n.request.Route)
 		if err != nil {
 			return err
 		}
@@ -181,7 +182,7 @@ func (n *newJob) find(tx ReadTx) error {
 }
 
 // create inserts a PENDING job.
-func (e *Engine) create(tx Tx, n newJob) (*book, error) {
+func (e *Engine) create(tx *store.Tx, n newJob) (*book, error) {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "make a job id")
@@ -193,7 +194,7 @@ func (e *Engine) create(tx Tx, n newJob) (*book, error) {
 	row := Job{ID: id, Operation: n.request.Operation, ParentNo: n.parentNo, SourceNo: n.sourceNo, TargetNo: n.targetNo,
 		RouteNo: n.routeNo, Title: archive.Clip(n.title, 512), Request: string(raw), State: statePending, Allowance: archive.StepAttempts,
 		CreatedBy: n.by, CreatedAt: tx.Now()}
-	if err := tx.JobInsert(&row); err != nil {
+	if err := jobInsert(tx, &row); err != nil {
 		return nil, err
 	}
 	b, err := e.load(tx, row)
@@ -228,7 +229,7 @@ func (b *book) mayRestore() error {
 	if err := b.view.MayRestore(); err != nil {
 		return err
 	}
-	can, err := b.rtx.JobPeerHas(b.row.SourceNo, archive.CapRestore)
+	can, err := jobPeerHas(b.rtx, b.row.SourceNo, archive.CapRestore)
 	if err != nil || can {
 		return err
 	}
@@ -275,7 +276,7 @@ func (e *Engine) Resolve(ctx context.Context, id uuid.UUID, d Decision, reason s
 
 // decision carries a decision of a person out. What the job's state does not take is refused and changes nothing.
 func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c cause) error {
-	return e.update(ctx, "job_decision", func(tx Tx) error {
+	return e.update(ctx, "job_decision", func(tx *store.Tx) error {
 		row, err := find(tx, id)
 		if err != nil {
 			return err
@@ -318,7 +319,7 @@ func (b *book) alertsOfEnd(was Job) error {
 	if j.State == stateCompleted {
 		return b.e.daemons.ClearAlert(b.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo)
 	}
-	parent, err := b.tx.JobByNo(j.ParentNo)
+	parent, err := jobByNo(b.tx, j.ParentNo)
 	if err != nil || j.State != stateFailed {
 		return err
 	}

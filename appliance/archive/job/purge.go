@@ -10,6 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/decide"
+	"signalbox/store"
 )
 
 // doubted reports whether the target was held, put right, or told to read again since a verification. Somebody may have
@@ -31,8 +32,8 @@ func (b *book) askTarget() {
 func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 	var asked *book
 	var revision string
-	err := e.st.View(ctx, func(tx ReadTx) error {
-		row, err := tx.JobByNo(jobNo)
+	err := e.st.View(ctx, func(tx store.Reader) error {
+		row, err := jobByNo(tx, jobNo)
 		if err != nil {
 			return err
 		}
@@ -51,8 +52,8 @@ func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 	if err != nil {
 		return err
 	}
-	return e.update(ctx, "job_target_checked", func(tx Tx) error {
-		row, err := tx.JobByNo(jobNo)
+	return e.update(ctx, "job_target_checked", func(tx *store.Tx) error {
+		row, err := jobByNo(tx, jobNo)
 		if err != nil {
 			return err
 		}
@@ -76,13 +77,13 @@ func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 
 // StopPurges stops the purges that rest on the copies of a daemon whose socket has closed.
 func (e *Engine) StopPurges(ctx context.Context, link archive.Link) error {
-	return e.update(ctx, "job_target_disconnected", func(tx Tx) error {
-		jobs, err := tx.JobsAt(link.Daemon.No)
+	return e.update(ctx, "job_target_disconnected", func(tx *store.Tx) error {
+		jobs, err := jobsAt(tx, link.Daemon.No)
 		if err != nil {
 			return err
 		}
 		for _, no := range jobs {
-			row, err := tx.JobByNo(no)
+			row, err := jobByNo(tx, no)
 			if err == nil && row.TargetNo == link.Daemon.No && !row.RetainUntil.IsZero() && (row.State == stateRunning || row.State == stateStalled) {
 				err = e.move(tx, row, decide.TargetDisconnected{}, "the connection to the target has ended")
 			}
@@ -134,7 +135,7 @@ func (b *book) alertLastCopy(why string) error {
 // alarm raises an alert, and tells people when it is a new one. Messages go to the channels of projects, which have no right
 // to the archive: they name the job, and neither content nor machines.
 func (b *book) alarm(kind archive.AlertKind, daemonNo int64, detail string) error {
-	open, err := b.tx.JobAlerted(kind, daemonNo, b.row.No)
+	open, err := jobAlerted(b.tx, kind, daemonNo, b.row.No)
 	if err != nil {
 		return err
 	}

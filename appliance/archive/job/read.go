@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Bounds of one page.
@@ -60,10 +61,10 @@ func (e *Engine) List(ctx context.Context, f Filter, cursor string, limit int) (
 		f.States = openStates
 	}
 	limit = pageLimit(limit)
-	err = e.st.View(ctx, func(tx ReadTx) error {
+	err = e.st.View(ctx, func(tx store.Reader) error {
 		p = Page{}
 		if f.Daemon != uuid.Nil {
-			peer, ok, err := tx.JobPeerByID(f.Daemon)
+			peer, ok, err := jobPeerByID(tx, f.Daemon)
 			if err != nil {
 				return err
 			}
@@ -72,7 +73,7 @@ func (e *Engine) List(ctx context.Context, f Filter, cursor string, limit int) (
 			}
 			f.DaemonNo = peer.No
 		}
-		jobs, err := tx.JobList(f, before, limit+1)
+		jobs, err := jobList(tx, f, before, limit+1)
 		if err != nil {
 			return err
 		}
@@ -110,20 +111,20 @@ func parseCursor(s string, none int64) (int64, error) {
 	return n, nil
 }
 
-func listed(tx ReadTx, j Job) (l Listed, err error) {
+func listed(tx store.Reader, j Job) (l Listed, err error) {
 	l.Job = j
 	if j.SourceNo != 0 {
-		if l.Source, err = tx.JobPeer(j.SourceNo); err != nil {
+		if l.Source, err = jobPeer(tx, j.SourceNo); err != nil {
 			return l, err
 		}
 	}
 	if j.TargetNo != 0 {
-		if l.Target, err = tx.JobPeer(j.TargetNo); err != nil {
+		if l.Target, err = jobPeer(tx, j.TargetNo); err != nil {
 			return l, err
 		}
 	}
 	if j.ParentNo != 0 {
-		parent, err := tx.JobByNo(j.ParentNo)
+		parent, err := jobByNo(tx, j.ParentNo)
 		if err != nil {
 			return l, err
 		}
@@ -140,9 +141,9 @@ func listed(tx ReadTx, j Job) (l Listed, err error) {
 // Counts returns how many jobs are in each state that any is in.
 func (e *Engine) Counts(ctx context.Context) (map[pb.JobState]int64, error) {
 	out := map[pb.JobState]int64{}
-	err := e.st.View(ctx, func(tx ReadTx) error {
+	err := e.st.View(ctx, func(tx store.Reader) error {
 		clear(out)
-		counts, err := tx.JobCounts()
+		counts, err := jobCounts(tx)
 		for state, n := range counts {
 			out[pb.JobState(state)] = n
 		}
@@ -159,12 +160,12 @@ func (e *Engine) Timeline(ctx context.Context, id uuid.UUID, cursor string, limi
 	if err != nil {
 		return nil, "", err
 	}
-	err = e.st.View(ctx, func(tx ReadTx) error {
+	err = e.st.View(ctx, func(tx store.Reader) error {
 		j, err := find(tx, id)
 		if err != nil {
 			return err
 		}
-		entries, err = tx.JobTimeline(j.No, after, pageLimit(limit))
+		entries, err = jobTimeline(tx, j.No, after, pageLimit(limit))
 		return err
 	})
 	if n := len(entries); n > 0 {
@@ -173,8 +174,8 @@ func (e *Engine) Timeline(ctx context.Context, id uuid.UUID, cursor string, limi
 	return entries, strconv.FormatInt(after, 10), err
 }
 
-func find(tx ReadTx, id uuid.UUID) (Job, error) {
-	j, ok, err := tx.JobByID(id)
+func find(tx store.Reader, id uuid.UUID) (Job, error) {
+	j, ok, err := jobByID(tx, id)
 	if err == nil && !ok {
 		err = fault.New(fault.NotFound, "no job %s", id)
 	}
@@ -205,8 +206,8 @@ func (e *Engine) Watch(ctx context.Context, id uuid.UUID, cursor string) (*Watch
 		return nil, err
 	}
 	w := &Watch{e: e, after: after}
-	err = e.st.View(ctx, func(tx ReadTx) error {
-		head, err := tx.JobTimelineHead()
+	err = e.st.View(ctx, func(tx store.Reader) error {
+		head, err := jobTimelineHead(tx)
 		if err != nil {
 			return err
 		}
@@ -242,12 +243,12 @@ func (w *Watch) Stop() { w.hint.Stop() }
 
 // Next reads what is new without waiting.
 func (w *Watch) Next(ctx context.Context) (c Change, err error) {
-	err = w.e.st.View(ctx, func(tx ReadTx) error {
+	err = w.e.st.View(ctx, func(tx store.Reader) error {
 		c = Change{}
-		if c.Entries, err = tx.JobTimeline(w.jobNo, w.after, pageOfStory); err != nil || w.jobNo == 0 {
+		if c.Entries, err = jobTimeline(tx, w.jobNo, w.after, pageOfStory); err != nil || w.jobNo == 0 {
 			return err
 		}
-		j, err := tx.JobByNo(w.jobNo)
+		j, err := jobByNo(tx, w.jobNo)
 		if err != nil {
 			return err
 		}

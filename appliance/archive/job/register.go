@@ -8,23 +8,24 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/archive/registry"
+	"signalbox/store"
 )
 
 // OnRegister is the registry's hook: every job that the daemon lists, and every one that control believes active there, is
 // decided in the transaction of the registration, before anything else is sent (daemon protocol 4.1, 4.2). It returns
 // control's cursor of each, in the order of the jobs' numbers.
-func (e *Engine) OnRegister(rtx registry.Tx, link archive.Link, cursors []*pb.JobCursor, found registry.Rollback) (
+func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobCursor, found registry.Rollback) (
 	[]*pb.JobCursor, error) {
-	tx := rtx.(Tx)
+	tx := rtx
 	if found.Control {
 		// This database is an old copy: until every participant has registered since this process started, nobody knows
 		// what was already commanded (4.6).
-		if err := tx.JobSetHold(e.started); err != nil {
+		if err := jobSetHold(tx, e.started); err != nil {
 			return nil, err
 		}
 	}
 	tx.Hint(func() { e.parts.drop(link.Daemon.No, link.Generation) })
-	believed, err := tx.JobsAt(link.Daemon.No)
+	believed, err := jobsAt(tx, link.Daemon.No)
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +37,7 @@ func (e *Engine) OnRegister(rtx registry.Tx, link archive.Link, cursors []*pb.Jo
 		if err != nil {
 			return nil, err
 		}
-		row, ok, err := tx.JobByID(k.Job)
+		row, ok, err := jobByID(tx, k.Job)
 		if err != nil {
 			return nil, err
 		}
@@ -67,7 +68,7 @@ func (e *Engine) OnRegister(rtx registry.Tx, link archive.Link, cursors []*pb.Jo
 		return nil
 	}
 	for _, no := range order {
-		row, err := tx.JobByNo(no)
+		row, err := jobByNo(tx, no)
 		if err != nil {
 			return nil, err
 		}
@@ -102,22 +103,22 @@ func appendNew(list []int64, no int64) []int64 {
 
 // forgetDecisions makes every job of the daemon undecided before the first is decided: a decision about one must not open
 // the way for commands of another.
-func (e *Engine) forgetDecisions(tx Tx, jobs []int64, link archive.Link) error {
+func (e *Engine) forgetDecisions(tx *store.Tx, jobs []int64, link archive.Link) error {
 	for _, no := range jobs {
-		parts, err := tx.JobParticipants(no)
+		parts, err := jobParticipants(tx, no)
 		if err != nil {
 			return err
 		}
 		for i := range parts {
 			if p := &parts[i]; p.DaemonNo == link.Daemon.No {
 				p.Decided, p.Expecting = 0, false
-				if err := tx.JobUpdateParticipant(p); err != nil {
+				if err := jobUpdateParticipant(tx, p); err != nil {
 					return err
 				}
 			}
 		}
 		// What was set aside came on a connection that is gone: the daemon sends it again.
-		if err := tx.JobDropAsides(no, link.Daemon.No); err != nil {
+		if err := jobDropAsides(tx, no, link.Daemon.No); err != nil {
 			return err
 		}
 	}
@@ -125,7 +126,7 @@ func (e *Engine) forgetDecisions(tx Tx, jobs []int64, link archive.Link) error {
 }
 
 // register decides one known job at a daemon that has just registered.
-func (e *Engine) register(tx Tx, row Job, link archive.Link, k *decide.Cursor, found registry.Rollback) (*book, error) {
+func (e *Engine) register(tx *store.Tx, row Job, link archive.Link, k *decide.Cursor, found registry.Rollback) (*book, error) {
 	b, err := e.load(tx, row)
 	if err != nil {
 		return nil, err
@@ -171,7 +172,7 @@ func (e *Engine) foreign(b *book, link archive.Link) error {
 // the daemon runs again.
 func (e *Engine) registeredEarly(b *book, p *Participant, link archive.Link) error {
 	p.Decided = link.Generation
-	if err := b.tx.JobUpdateParticipant(p); err != nil {
+	if err := jobUpdateParticipant(b.tx, p); err != nil {
 		return err
 	}
 	if err := b.refresh(); err != nil {
@@ -192,7 +193,7 @@ func (b *book) join(daemonNo int64, role pb.ParticipantRole) (*Participant, erro
 		return nil, err
 	}
 	p := Participant{JobNo: b.row.No, DaemonNo: daemonNo, Role: role}
-	if err := b.tx.JobInsertParticipant(&p); err != nil {
+	if err := jobInsertParticipant(b.tx, &p); err != nil {
 		return nil, err
 	}
 	b.parts = append(b.parts, p)
@@ -206,10 +207,10 @@ func (b *book) join(daemonNo int64, role pb.ParticipantRole) (*Participant, erro
 }
 
 // unknown decides a job that only the daemon knows: a placeholder stands for it (4.2 rows 2, 3).
-func (e *Engine) unknown(tx Tx, link archive.Link, k *decide.Cursor, found registry.Rollback) (*book, error) {
+func (e *Engine) unknown(tx *store.Tx, link archive.Link, k *decide.Cursor, found registry.Rollback) (*book, error) {
 	b := &book{e: e, tx: tx, rtx: tx, peers: map[int64]Peer{}, wakes: map[int64]bool{}}
 	var err error
-	if b.hold, err = tx.JobHold(); err != nil {
+	if b.hold, err = jobHold(tx); err != nil {
 		return nil, err
 	}
 	if err := b.know(link.Daemon.No); err != nil {
@@ -234,12 +235,12 @@ func (e *Engine) unknown(tx Tx, link archive.Link, k *decide.Cursor, found regis
 // makePlaceholder inserts the row and the participant of a job that only a daemon knows.
 func (b *book) makePlaceholder() error {
 	b.row.Placeholder = true
-	if err := b.tx.JobInsert(&b.row); err != nil {
+	if err := jobInsert(b.tx, &b.row); err != nil {
 		return err
 	}
 	for i := range b.parts {
 		b.parts[i].JobNo = b.row.No
-		if err := b.tx.JobInsertParticipant(&b.parts[i]); err != nil {
+		if err := jobInsertParticipant(b.tx, &b.parts[i]); err != nil {
 			return err
 		}
 	}
@@ -247,15 +248,14 @@ func (b *book) makePlaceholder() error {
 }
 
 // OnOffline is the registry's hook: jobs in which the daemon must act next wait for it; none fails.
-func (e *Engine) OnOffline(rtx registry.Tx, daemonNo int64) error {
-	tx := rtx.(Tx)
+func (e *Engine) OnOffline(tx *store.Tx, daemonNo int64) error {
 	tx.Hint(func() { e.parts.drop(daemonNo, math.MaxInt64) })
-	jobs, err := tx.JobsAt(daemonNo)
+	jobs, err := jobsAt(tx, daemonNo)
 	if err != nil {
 		return err
 	}
 	for _, no := range jobs {
-		row, err := tx.JobByNo(no)
+		row, err := jobByNo(tx, no)
 		if err != nil {
 			return err
 		}

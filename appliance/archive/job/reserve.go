@@ -8,6 +8,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // The kinds of a reservation.
@@ -54,10 +55,10 @@ func reservations(def *pb.JobDefinition, sourceNo, targetNo int64) []Reservation
 
 // reserve takes all the names for the job, or none: holder is the job that has one of them. The job's own names are no
 // obstacle.
-func reserve(tx Tx, jobNo int64, names []Reservation) (holder int64, err error) {
+func reserve(tx *store.Tx, jobNo int64, names []Reservation) (holder int64, err error) {
 	var missing []Reservation
 	for _, r := range names {
-		no, err := tx.JobHolder(r)
+		no, err := jobHolder(tx, r)
 		if err != nil {
 			return 0, err
 		}
@@ -71,7 +72,7 @@ func reserve(tx Tx, jobNo int64, names []Reservation) (holder int64, err error) 
 	}
 	for _, r := range missing {
 		r.JobNo = jobNo
-		if err := tx.JobReserve(r); err != nil {
+		if err := jobReserve(tx, r); err != nil {
 			if fault.Is(err, fault.Conflict) {
 				return 0, fault.Wrap(fault.Internal, err, "a name was reserved twice in one transaction")
 			}
@@ -85,7 +86,7 @@ func reserve(tx Tx, jobNo int64, names []Reservation) (holder int64, err error) 
 func (b *book) wanted() ([]Reservation, error) {
 	def := b.def
 	if def == nil {
-		preview, ok, err := b.rtx.JobPreviewOf(b.row.No)
+		preview, ok, err := jobPreviewOf(b.rtx, b.row.No)
 		if err != nil {
 			return nil, err
 		}
@@ -114,7 +115,7 @@ func (b *book) reserveAgain() error {
 	}
 	displaced := map[int64]bool{}
 	for _, r := range names {
-		holder, err := b.tx.JobHolder(r)
+		holder, err := jobHolder(b.tx, r)
 		if err != nil {
 			return err
 		}
@@ -123,18 +124,18 @@ func (b *book) reserveAgain() error {
 		}
 		if holder != 0 {
 			r.JobNo = holder
-			if err := b.tx.JobUnreserve(r); err != nil {
+			if err := jobUnreserve(b.tx, r); err != nil {
 				return err
 			}
 			displaced[holder] = true
 		}
 		r.JobNo = b.row.No
-		if err := b.tx.JobReserve(r); err != nil {
+		if err := jobReserve(b.tx, r); err != nil {
 			return err
 		}
 	}
 	for no := range displaced {
-		row, err := b.tx.JobByNo(no)
+		row, err := jobByNo(b.tx, no)
 		if err != nil {
 			return err
 		}
@@ -154,12 +155,12 @@ func (b *book) reserveAgain() error {
 
 // release gives the reservations up and lets the jobs that wait for some try again.
 func (b *book) release() error {
-	if err := b.tx.JobRelease(b.row.No); err != nil {
+	if err := jobRelease(b.tx, b.row.No); err != nil {
 		return err
 	}
 	after := int64(0)
 	for {
-		waiting, err := b.tx.JobsWaiting(int32(waitReserved), after, 100)
+		waiting, err := jobsWaiting(b.tx, int32(waitReserved), after, 100)
 		if err != nil || len(waiting) == 0 {
 			return err
 		}
@@ -168,12 +169,12 @@ func (b *book) release() error {
 			if no == b.row.No {
 				continue
 			}
-			row, err := b.tx.JobByNo(no)
+			row, err := jobByNo(b.tx, no)
 			if err != nil {
 				return err
 			}
 			row.RetryAt = b.tx.Now()
-			if err := b.tx.JobUpdate(&row); err != nil {
+			if err := jobUpdate(b.tx, &row); err != nil {
 				return err
 			}
 		}

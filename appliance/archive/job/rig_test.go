@@ -114,10 +114,10 @@ func (p *preflight) CheckKept(context.Context, job.Peer, *pb.JobDefinition, stri
 }
 
 // Stopped implements job.People.
-func (*counts) Stopped(job.Tx, job.Stop) error { return nil }
+func (*counts) Stopped(*store.Tx, job.Stop) error { return nil }
 
 // Tell implements job.People.
-func (c *counts) Tell(tx job.Tx, _ uuid.UUID, _ archive.AlertKind, title, _ string) error {
+func (c *counts) Tell(tx *store.Tx, _ uuid.UUID, _ archive.AlertKind, title, _ string) error {
 	tx.AfterCommit(func() { c.lock(func() { c.told = append(c.told, title) }) })
 	return nil
 }
@@ -141,13 +141,13 @@ type routes struct {
 	reconciled bool
 }
 
-func (r *routes) Ready(job.ReadTx, int64) (bool, string, error) {
+func (r *routes) Ready(store.Reader, int64) (bool, string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ready, "the test says so", nil
 }
 
-func (r *routes) Reconciled(job.ReadTx, int64, int64) (bool, error) {
+func (r *routes) Reconciled(store.Reader, int64, int64) (bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.reconciled, nil
@@ -177,13 +177,13 @@ func (r *rig) options(o *store.Options) {
 func (r *rig) boot() {
 	r.t.Helper()
 	r.hub = wake.New()
-	r.reg = registry.New(store.Bind[registry.Tx, registry.ReadTx](r.db), registry.Options{Tokens: []registry.Digest{
+	r.reg = registry.New(r.db, registry.Options{Tokens: []registry.Digest{
 		registry.DigestOf([]byte(token))}, ServerID: uuid.New(), ServerEpoch: r.epoch, Clock: r.clk, Hub: r.hub})
-	r.queue = command.NewQueue(store.Bind[command.Tx, command.ReadTx](r.db), r.reg, command.Options{Clock: r.clk, Hub: r.hub})
-	r.eng = job.New(job.Parts{Store: store.Bind[job.Tx, job.ReadTx](r.db), Commands: r.queue, Daemons: r.reg,
+	r.queue = command.NewQueue(r.db, r.reg, command.Options{Clock: r.clk, Hub: r.hub})
+	r.eng = job.New(job.Parts{Store: r.db, Commands: r.queue, Daemons: r.reg,
 		Audit: audit.New(audit.NewKeys(secret.NewBytes([]byte(strings.Repeat("m", 32))))), Hub: r.hub, Preflight: r.checks,
 		Storage: r.stor, Routes: r.routes, People: r.seen}, job.Options{Clock: r.clk, Observer: r.seen, KeepProgress: 100})
-	r.reg.SetHooks(registry.Hooks{OnRegister: r.eng.OnRegister, OnOffline: []func(registry.Tx, int64) error{r.eng.OnOffline}})
+	r.reg.SetHooks(registry.Hooks{OnRegister: r.eng.OnRegister, OnOffline: []func(*store.Tx, int64) error{r.eng.OnOffline}})
 	for _, k := range job.Kinds() {
 		r.queue.Handle(k, r.eng)
 	}
@@ -235,7 +235,7 @@ func (r *rig) exec(query string, args ...any) int64 {
 
 func (r *rig) number(query string, args ...any) (n int64) {
 	r.t.Helper()
-	r.ok(query, r.db.View(r.ctx(), func(tx *store.ReadTx) error { return tx.QueryRow(query, args...).Scan(&n) }))
+	r.ok(query, r.db.View(r.ctx(), func(tx store.Reader) error { return tx.QueryRow(query, args...).Scan(&n) }))
 	return n
 }
 
@@ -246,7 +246,7 @@ func (r *rig) digest() string {
 	for _, table := range []string{"archive_jobs", "archive_participants", "daemon_commands", "daemon_deliveries",
 		"archive_events", "archive_events_aside", "archive_evidence", "archive_reservations", "archive_timeline",
 		"archive_alerts", "audit_log", "daemons"} {
-		r.ok(table, r.db.View(r.ctx(), func(tx *store.ReadTx) error {
+		r.ok(table, r.db.View(r.ctx(), func(tx store.Reader) error {
 			var columns []string
 			rows, err := tx.Query(`SELECT 'quote(' || name || ')' FROM pragma_table_info(?)`, table)
 			if err != nil {

@@ -7,18 +7,18 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/decide"
+	"signalbox/store"
 )
 
 // MaySend implements command.Handler: a command of a job goes out once the job is decided at the daemon and nothing of
 // 4.5 or 4.6 holds it back.
-func (e *Engine) MaySend(rtx command.ReadTx, link archive.Link, row command.Row) (bool, error) {
-	tx := rtx.(ReadTx)
+func (e *Engine) MaySend(tx store.Reader, link archive.Link, row command.Row) (bool, error) {
 	why, err := e.held(tx, row)
 	if err != nil || why != "" {
 		return false, err
 	}
 	// The row was decided under a generation; the connection must own that one.
-	parts, err := tx.JobParticipants(row.JobNo)
+	parts, err := jobParticipants(tx, row.JobNo)
 	if err != nil {
 		return false, err
 	}
@@ -36,13 +36,13 @@ func decides(k command.Kind) bool {
 }
 
 // HeldBecause implements command.Explainer.
-func (e *Engine) HeldBecause(rtx command.ReadTx, row command.Row) (string, error) {
-	return e.held(rtx.(ReadTx), row)
+func (e *Engine) HeldBecause(rtx store.Reader, row command.Row) (string, error) {
+	return e.held(rtx, row)
 }
 
 // held tells in one sentence why a command that wants sending must not go now, "" when it may.
-func (e *Engine) held(tx ReadTx, row command.Row) (string, error) {
-	j, err := tx.JobByNo(row.JobNo)
+func (e *Engine) held(tx store.Reader, row command.Row) (string, error) {
+	j, err := jobByNo(tx, row.JobNo)
 	if err != nil {
 		return "", err
 	}
@@ -68,7 +68,7 @@ func (e *Engine) held(tx ReadTx, row command.Row) (string, error) {
 		return fmt.Sprintf("Two databases answer to the id of daemon %s: it gets no new jobs until one of them has been stable.",
 			peer.Name), nil
 	}
-	undecided, err := tx.JobUndecidedAt(p.DaemonNo)
+	undecided, err := jobUndecidedAt(tx, p.DaemonNo)
 	if err != nil {
 		return "", err
 	}

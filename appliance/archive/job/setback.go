@@ -5,6 +5,7 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // longestAfterStart bounds the waits that a process finds in the database: no wait that time ends is meant to be longer,
@@ -24,15 +25,15 @@ func (e *Engine) setBack(now time.Time) bool {
 // boundWaits brings forward what a clock put too far into the future that was set back since: no wait then lasts until the
 // clock has caught up.
 func (e *Engine) boundWaits(ctx context.Context, longest time.Duration) error {
-	if err := e.update(ctx, "job_waits", func(tx Tx) error {
-		return tx.JobBoundRetries(tx.Now().Add(longest))
+	if err := e.update(ctx, "job_waits", func(tx *store.Tx) error {
+		return jobBoundRetries(tx, tx.Now().Add(longest))
 	}); err != nil {
 		return err
 	}
 	for after := int64(0); ; {
 		var list []int64
-		if err := e.st.View(ctx, func(tx ReadTx) (err error) {
-			list, err = tx.JobsWaiting(int32(pb.WaitReason_WAIT_REASON_RETENTION), after, 100)
+		if err := e.st.View(ctx, func(tx store.Reader) (err error) {
+			list, err = jobsWaiting(tx, int32(pb.WaitReason_WAIT_REASON_RETENTION), after, 100)
 			return err
 		}); err != nil || len(list) == 0 {
 			return err
@@ -49,8 +50,8 @@ func (e *Engine) boundWaits(ctx context.Context, longest time.Duration) error {
 // boundRetention lets a job wait for its retention from now, when it would wait for longer than that: the content was
 // released no later than now.
 func (e *Engine) boundRetention(ctx context.Context, jobNo int64) error {
-	return e.update(ctx, "job_retention", func(tx Tx) error {
-		row, err := tx.JobByNo(jobNo)
+	return e.update(ctx, "job_retention", func(tx *store.Tx) error {
+		row, err := jobByNo(tx, jobNo)
 		if err != nil || row.State != stateWaiting || row.Wait != waitRetention {
 			return err
 		}
@@ -63,6 +64,6 @@ func (e *Engine) boundRetention(ctx context.Context, jobNo int64) error {
 			return nil
 		}
 		b.row.RetainUntil, b.row.RetryAt = latest, latest
-		return tx.JobUpdate(&b.row)
+		return jobUpdate(tx, &b.row)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/archive/registry"
+	"signalbox/store"
 )
 
 // Detail is everything that control knows of one job.
@@ -70,7 +71,7 @@ type Sent struct {
 
 // Show returns one job.
 func (e *Engine) Show(ctx context.Context, id uuid.UUID) (d Detail, err error) {
-	err = e.st.View(ctx, func(tx ReadTx) error {
+	err = e.st.View(ctx, func(tx store.Reader) error {
 		row, err := find(tx, id)
 		if err != nil {
 			return err
@@ -85,7 +86,7 @@ func (e *Engine) Show(ctx context.Context, id uuid.UUID) (d Detail, err error) {
 	return d, err
 }
 
-func (e *Engine) detail(tx ReadTx, row Job) (d Detail, err error) {
+func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	if d.Listed, err = listed(tx, row); err != nil {
 		return d, err
 	}
@@ -105,7 +106,7 @@ func (e *Engine) detail(tx ReadTx, row Job) (d Detail, err error) {
 			return d, err
 		}
 	}
-	preview, ok, err := tx.JobPreviewOf(row.No)
+	preview, ok, err := jobPreviewOf(tx, row.No)
 	if err != nil {
 		return d, err
 	}
@@ -126,7 +127,7 @@ func (e *Engine) detail(tx ReadTx, row Job) (d Detail, err error) {
 	}
 	for _, c := range b.cmds {
 		s := Sent{Row: c}
-		if s.Deliveries, err = tx.DaemonDeliveries(c.No); err != nil {
+		if s.Deliveries, err = command.DaemonDeliveries(tx, c.No); err != nil {
 			return d, err
 		}
 		if c.State == command.Pending || c.State == command.Sent {
@@ -136,7 +137,7 @@ func (e *Engine) detail(tx ReadTx, row Job) (d Detail, err error) {
 		}
 		d.Commands = append(d.Commands, s)
 	}
-	if d.Reservations, err = tx.JobReservations(row.No); err != nil {
+	if d.Reservations, err = jobReservations(tx, row.No); err != nil {
 		return d, err
 	}
 	d.Explanation, err = b.explain(d)
@@ -145,7 +146,7 @@ func (e *Engine) detail(tx ReadTx, row Job) (d Detail, err error) {
 
 // steps lists the plan with what has become of it.
 func (b *book) steps() ([]Step, error) {
-	proofs, err := b.rtx.JobProofs(b.row.No)
+	proofs, err := jobProofs(b.rtx, b.row.No)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/command"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Bounds of snapshots that are not complete: of one, and how many there are per daemon.
@@ -120,7 +121,7 @@ func (c *collected) join(m *pb.JobSnapshot) {
 func (e *Engine) Snapshot(ctx context.Context, link archive.Link, m *pb.JobSnapshot) error {
 	// Asked before the part is kept: what nobody waits for takes no memory.
 	var wanted bool
-	err := e.st.View(ctx, func(tx ReadTx) (err error) {
+	err := e.st.View(ctx, func(tx store.Reader) (err error) {
 		_, wanted, err = awaited(tx, link, m)
 		return err
 	})
@@ -131,7 +132,7 @@ func (e *Engine) Snapshot(ctx context.Context, link archive.Link, m *pb.JobSnaps
 	if c == nil {
 		return nil
 	}
-	return e.update(ctx, "job_snapshot", func(tx Tx) error {
+	return e.update(ctx, "job_snapshot", func(tx *store.Tx) error {
 		if err := e.daemons.Fence(tx, link); err != nil {
 			return err
 		}
@@ -152,8 +153,8 @@ func (e *Engine) Snapshot(ctx context.Context, link archive.Link, m *pb.JobSnaps
 }
 
 // awaited finds the request that the part answers, if the daemon was asked and the answer is still to come.
-func awaited(tx ReadTx, link archive.Link, m *pb.JobSnapshot) (row command.Row, wanted bool, err error) {
-	row, err = tx.DaemonCommandByID(idOf(m.GetCommandId()))
+func awaited(tx store.Reader, link archive.Link, m *pb.JobSnapshot) (row command.Row, wanted bool, err error) {
+	row, err = command.DaemonCommandByID(tx, idOf(m.GetCommandId()))
 	if fault.Is(err, fault.NotFound) {
 		return row, false, nil
 	}
@@ -223,7 +224,7 @@ func (b *book) snapshot(link archive.Link, request command.Row, c *collected) er
 // known is what control holds of the job beside a snapshot.
 func (b *book) known(link archive.Link) (decide.Known, error) {
 	out := decide.Known{Epoch: link.Epoch, Evidence: map[pb.JobStep]*pb.StepEvidence{}}
-	rows, err := b.rtx.JobEvents(b.row.No)
+	rows, err := jobEvents(b.rtx, b.row.No)
 	if err != nil {
 		return out, err
 	}

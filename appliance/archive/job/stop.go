@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/store"
 )
 
 // Stop is a job that has failed, or goes no further without a person.
@@ -36,8 +38,8 @@ func (b *book) tellStop(was *Job) error {
 
 // Stops lists up to limit jobs: those that are held, then those that have failed since the time; newest first.
 func (e *Engine) Stops(ctx context.Context, since time.Time, limit int) (list []Stop, err error) {
-	err = e.st.View(ctx, func(tx ReadTx) error {
-		jobs, err := tx.JobsStopped(since, limit)
+	err = e.st.View(ctx, func(tx store.Reader) error {
+		jobs, err := jobsStopped(tx, since, limit)
 		for i := range jobs {
 			list = append(list, jobs[i].stop())
 		}

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // tell adds to the story what a decision changed, and counts it once it is durable.
@@ -165,6 +166,6 @@ func orNil(s string) *string {
 }
 
 // update runs a write transaction of the engine.
-func (e *Engine) update(ctx context.Context, op string, fn func(Tx) error) error {
+func (e *Engine) update(ctx context.Context, op string, fn func(*store.Tx) error) error {
 	return e.st.Update(ctx, "archive."+op, fn)
 }

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // timer is the one timer of the engine: the next retry_at of any job, and the next repetition of a go-ahead.
@@ -204,8 +205,8 @@ func (e *Engine) searched(ctx context.Context) time.Time {
 func (e *Engine) findChecks(ctx context.Context) bool {
 	for after := int64(0); ; {
 		var list []int64
-		err := e.st.View(ctx, func(tx ReadTx) (err error) {
-			list, err = tx.JobsIn(int32(statePreflight), after, 100)
+		err := e.st.View(ctx, func(tx store.Reader) (err error) {
+			list, err = jobsIn(tx, int32(statePreflight), after, 100)
 			return err
 		})
 		if err != nil && ctx.Err() == nil {
@@ -247,11 +248,11 @@ func (e *Engine) turn(ctx context.Context) time.Time {
 		}
 		var due []int64
 		var next time.Time
-		err := e.st.View(ctx, func(tx ReadTx) (err error) {
-			if due, err = tx.JobsDue(now, 64); err != nil || len(due) > 0 {
+		err := e.st.View(ctx, func(tx store.Reader) (err error) {
+			if due, err = jobsDue(tx, now, 64); err != nil || len(due) > 0 {
 				return err
 			}
-			next, err = tx.JobNextDue()
+			next, err = jobNextDue(tx)
 			return err
 		})
 		for _, no := range due {
@@ -290,20 +291,20 @@ func (e *Engine) dueOrLater(ctx context.Context, jobNo int64) error {
 		return err
 	}
 	e.observer.Failed("timer", err)
-	return e.update(ctx, "job_due", func(tx Tx) error {
-		row, err := tx.JobByNo(jobNo)
+	return e.update(ctx, "job_due", func(tx *store.Tx) error {
+		row, err := jobByNo(tx, jobNo)
 		if err != nil || row.RetryAt.IsZero() {
 			return err
 		}
 		row.RetryAt = tx.Now().Add(putOff)
-		return tx.JobUpdate(&row)
+		return jobUpdate(tx, &row)
 	})
 }
 
 // due ends the wait of a job whose time has come, or puts the next look off.
 func (e *Engine) due(ctx context.Context, jobNo int64) error {
-	return e.update(ctx, "job_due", func(tx Tx) error {
-		row, err := tx.JobByNo(jobNo)
+	return e.update(ctx, "job_due", func(tx *store.Tx) error {
+		row, err := jobByNo(tx, jobNo)
 		if err != nil || row.RetryAt.IsZero() || row.RetryAt.After(tx.Now()) {
 			return err
 		}
@@ -312,13 +313,13 @@ func (e *Engine) due(ctx context.Context, jobNo int64) error {
 		}
 		if row.State != stateWaiting {
 			row.RetryAt = time.Time{}
-			return tx.JobUpdate(&row)
+			return jobUpdate(tx, &row)
 		}
 		// An EVICT has no destination whose room could be asked for: it is just tried again.
 		if row.Wait == waitSpace && row.Kept != statePreflight && row.Operation != pb.JobOperation_JOB_OPERATION_EVICT {
 			row.RetryAt = tx.Now().Add(e.o.SpaceEvery)
 			tx.Hint(func() { e.work.add(task{jobNo: jobNo, kind: taskRoom}) })
-			return tx.JobUpdate(&row)
+			return jobUpdate(tx, &row)
 		}
 		if row.Wait == waitRoute && row.RouteNo != 0 {
 			ready, _, err := e.routes.Ready(tx, row.RouteNo)
@@ -327,7 +328,7 @@ func (e *Engine) due(ctx context.Context, jobNo int64) error {
 			}
 			if !ready { // OnRoute ends the wait
 				row.RetryAt = time.Time{}
-				return tx.JobUpdate(&row)
+				return jobUpdate(tx, &row)
 			}
 		}
 		if row.Wait == waitReconcile {
@@ -338,7 +339,7 @@ func (e *Engine) due(ctx context.Context, jobNo int64) error {
 }
 
 // askAgain makes a new decision about a job whose snapshot was promised and did not come.
-func (e *Engine) askAgain(tx Tx, row Job) error {
+func (e *Engine) askAgain(tx *store.Tx, row Job) error {
 	row.RetryAt = time.Time{}
 	b, err := e.load(tx, row)
 	if err != nil {
@@ -367,7 +368,7 @@ func (e *Engine) askAgain(tx Tx, row Job) error {
 			return err
 		}
 	}
-	if err := tx.JobUpdate(&b.row); err != nil {
+	if err := jobUpdate(tx, &b.row); err != nil {
 		return err
 	}
 	b.done()
@@ -375,12 +376,12 @@ func (e *Engine) askAgain(tx Tx, row Job) error {
 }
 
 // cleared tells the job that what it waits for has come.
-func (e *Engine) cleared(tx Tx, row Job, what string) error {
+func (e *Engine) cleared(tx *store.Tx, row Job, what string) error {
 	return e.move(tx, row, decide.Cleared{}, what)
 }
 
 // move gives a job an event that makes its time obsolete.
-func (e *Engine) move(tx Tx, row Job, ev decide.Event, what string) error {
+func (e *Engine) move(tx *store.Tx, row Job, ev decide.Event, what string) error {
 	b, err := e.load(tx, row)
 	if err != nil {
 		return err
@@ -395,8 +396,8 @@ func (e *Engine) move(tx Tx, row Job, ev decide.Event, what string) error {
 
 // clear is cleared for a job that still waits for the reason.
 func (e *Engine) clear(ctx context.Context, jobNo int64, reason pb.WaitReason, what string) error {
-	return e.update(ctx, "job_cleared", func(tx Tx) error {
-		row, err := tx.JobByNo(jobNo)
+	return e.update(ctx, "job_cleared", func(tx *store.Tx) error {
+		row, err := jobByNo(tx, jobNo)
 		if err != nil || row.State != stateWaiting || row.Wait != reason {
 			return err
 		}
@@ -406,9 +407,8 @@ func (e *Engine) clear(ctx context.Context, jobNo int64, reason pb.WaitReason, w
 
 // OnRoute is told, in the transaction that changes whether a route is ready: jobs that wait for it go on when it is, and
 // connections that hold a TRANSFER back look again.
-func (e *Engine) OnRoute(rtx archive.Writer, routeNo int64) error {
-	tx := rtx.(Tx)
-	jobs, err := tx.JobsUsing(routeNo)
+func (e *Engine) OnRoute(tx *store.Tx, routeNo int64) error {
+	jobs, err := jobsUsing(tx, routeNo)
 	if err != nil || len(jobs) == 0 {
 		return err
 	}
@@ -417,7 +417,7 @@ func (e *Engine) OnRoute(rtx archive.Writer, routeNo int64) error {
 		return err
 	}
 	for _, no := range jobs {
-		row, err := tx.JobByNo(no)
+		row, err := jobByNo(tx, no)
 		if err != nil {
 			return err
 		}
@@ -440,7 +440,7 @@ func (e *Engine) OnRoute(rtx archive.Writer, routeNo int64) error {
 }
 
 // routeLost has a job whose TRANSFER is next wait for its route.
-func (e *Engine) routeLost(tx Tx, row Job) error {
+func (e *Engine) routeLost(tx *store.Tx, row Job) error {
 	b, err := e.load(tx, row)
 	if err != nil || !b.view.RouteDown {
 		return err

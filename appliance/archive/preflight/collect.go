@@ -14,7 +14,9 @@ import (
 	"signalbox/appliance/archive/inventory"
 	"signalbox/appliance/archive/job"
 	"signalbox/appliance/archive/pathrule"
+	"signalbox/appliance/archive/route"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // order is what a preflight is made for.
@@ -51,7 +53,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 		f.Previewed, f.PreviewedSource, f.PreviewedTarget = true, o.previewed.SourceRev, o.previewed.TargetRev
 		f.PreviewedShape, f.PreviewedPlan = o.previewed.Draft.GetTree().GetSourceShapeRevision(), o.previewed.PlanSHA256
 	}
-	if err := p.store.View(ctx, func(tx ReadTx) error { return p.registryFacts(tx, f, o) }); err != nil {
+	if err := p.store.View(ctx, func(tx store.Reader) error { return p.registryFacts(tx, f, o) }); err != nil {
 		return f, asDetail(err), notOfJob(err)
 	}
 	asked := o.request.Policies
@@ -68,7 +70,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	}
 	f.resolve()
 	f.copyToMove()
-	if err := p.store.View(ctx, func(tx ReadTx) error { return p.holder(tx, f, o) }); err != nil {
+	if err := p.store.View(ctx, func(tx store.Reader) error { return p.holder(tx, f, o) }); err != nil {
 		return f, nil, err
 	}
 	if d := run(registryChecks[3:], f); d != nil {
@@ -93,12 +95,12 @@ func notOfJob(err error) error {
 }
 
 // registryFacts reads what control knows by itself.
-func (p *collector) registryFacts(tx ReadTx, f *Facts, o order) error {
+func (p *collector) registryFacts(tx store.Reader, f *Facts, o order) error {
 	for _, side := range []struct {
 		id   uuid.UUID
 		into *Peer
 	}{{o.request.Source, &f.Source}, {o.request.Target, &f.Target}} {
-		peer, ok, err := tx.PreflightPeer(side.id, o.jobNo)
+		peer, ok, err := selectPeer(tx, side.id, o.jobNo)
 		if err != nil {
 			return err
 		}
@@ -110,7 +112,7 @@ func (p *collector) registryFacts(tx ReadTx, f *Facts, o order) error {
 	if f.Operation != transfer {
 		return nil
 	}
-	row, ok, err := tx.RouteByID(o.request.Route)
+	row, ok, err := route.RouteByID(tx, o.request.Route)
 	if err != nil || !ok {
 		return err
 	}
@@ -120,12 +122,12 @@ func (p *collector) registryFacts(tx ReadTx, f *Facts, o order) error {
 }
 
 // holder finds a job that holds a name which this one needs. A job that has its reservations already is not asked.
-func (p *collector) holder(tx ReadTx, f *Facts, o order) error {
+func (p *collector) holder(tx store.Reader, f *Facts, o order) error {
 	if o.jobNo != 0 {
 		return nil
 	}
 	if c := f.compared; c != nil {
-		e, ok, err := tx.PreflightEviction(f.Target.Ref.No, c.tree.Header.GetResource().GetResourceId())
+		e, ok, err := selectEviction(tx, f.Target.Ref.No, c.tree.Header.GetResource().GetResourceId())
 		if err != nil {
 			return err
 		}
@@ -133,7 +135,7 @@ func (p *collector) holder(tx ReadTx, f *Facts, o order) error {
 			f.Eviction = &e
 		}
 	}
-	h, ok, err := tx.PreflightHolder(names(f), o.jobNo)
+	h, ok, err := selectHolder(tx, names(f), o.jobNo)
 	if ok {
 		f.Holder = &h
 	}

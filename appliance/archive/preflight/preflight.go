@@ -18,6 +18,7 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 var (
@@ -27,7 +28,7 @@ var (
 
 // Routes is what a preflight needs of package route.
 type Routes interface {
-	Ready(tx route.ReadTx, routeNo int64) (ready bool, why string, err error)
+	Ready(tx store.Reader, routeNo int64) (ready bool, why string, err error)
 }
 
 // Options of a Preflight.
@@ -37,7 +38,7 @@ type Options struct {
 	Hub       *wake.Hub
 	Clock     clock.Clock // nil: the system's
 	// Upkeep runs retention in small slices beside other writes; nil: the ordinary store.
-	Upkeep Store
+	Upkeep store.Lane
 	// Trouble is told of a preview that could not be stored. May be nil.
 	Trouble func(error)
 }
@@ -58,7 +59,7 @@ type PreviewKey struct{ ID uuid.UUID }
 
 // Preflight makes previews and checks jobs before they are assigned. Safe for concurrent use.
 type Preflight struct {
-	store Store
+	store store.Lane
 	o     Options
 
 	mu    sync.Mutex
@@ -76,7 +77,7 @@ type task struct {
 }
 
 // New makes a Preflight. Start must be called before the first Preview, and Run runs beside it.
-func New(store Store, o Options) *Preflight {
+func New(store store.Lane, o Options) *Preflight {
 	if o.Upkeep == nil {
 		o.Upkeep = store
 	}
@@ -91,18 +92,18 @@ func New(store Store, o Options) *Preflight {
 
 // Start fails the previews that the process before did not finish.
 func (p *Preflight) Start(ctx context.Context) error {
-	return p.store.Update(ctx, "fail interrupted previews", func(tx Tx) error {
-		list, err := tx.PreviewsRunning()
+	return p.store.Update(ctx, "fail interrupted previews", func(tx *store.Tx) error {
+		list, err := previewsRunning(tx)
 		if err != nil {
 			return err
 		}
 		for _, v := range list {
-			if err := tx.PreviewDropFiles(v.No); err != nil {
+			if err := previewDropFiles(tx, v.No); err != nil {
 				return err
 			}
 			v.State, v.FinishedAt = Failed, tx.Now()
 			v.Error = failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "make it again", "control was restarted before the preview was finished")
-			if err := tx.PreviewUpdate(&v); err != nil {
+			if err := previewUpdate(tx, &v); err != nil {
 				return err
 			}
 		}
@@ -130,13 +131,13 @@ func (p *Preflight) PreviewFiles(ctx context.Context, req job.Request, patterns 
 	if full {
 		return uuid.Nil, fault.New(fault.Unavailable, "%d previews wait to be made; try again later", maxQueued)
 	}
-	err = p.store.Update(ctx, "preview", func(tx Tx) error {
+	err = p.store.Update(ctx, "preview", func(tx *store.Tx) error {
 		if err := p.known(tx, &t.o); err != nil {
 			return err
 		}
 		v := Preview{ID: t.id, Operation: req.Operation, Request: string(text), State: Running, By: by, Warnings: []string{},
 			Summary: Summary{Patterns: patterns}, CreatedAt: tx.Now()}
-		if err := tx.PreviewInsert(&v); err != nil {
+		if err := previewInsert(tx, &v); err != nil {
 			return err
 		}
 		if err := audit.RecordAct(ctx, tx, t.id.String()); err != nil {
@@ -174,12 +175,12 @@ func (p *Preflight) pop() (task, bool) {
 }
 
 // known checks that everything the request names is there, and reads the job that an eviction rests on.
-func (p *Preflight) known(tx Tx, o *order) error {
+func (p *Preflight) known(tx *store.Tx, o *order) error {
 	for _, d := range []struct {
 		field string
 		id    uuid.UUID
 	}{{"source", o.request.Source}, {"target", o.request.Target}} {
-		if _, ok, err := tx.PreflightPeer(d.id, 0); err != nil || !ok {
+		if _, ok, err := selectPeer(tx, d.id, 0); err != nil || !ok {
 			if err == nil {
 				err = fault.New(fault.NotFound, "%s: there is no daemon %s", d.field, d.id)
 			}
@@ -188,13 +189,13 @@ func (p *Preflight) known(tx Tx, o *order) error {
 	}
 	switch o.request.Operation {
 	case transfer:
-		row, ok, err := tx.RouteByID(o.request.Route)
+		row, ok, err := route.RouteByID(tx, o.request.Route)
 		if err == nil && (!ok || !row.RemovedAt.IsZero()) {
 			err = fault.New(fault.NotFound, "route: there is no route %s", o.request.Route)
 		}
 		return err
 	case evict:
-		def, commit, ok, err := tx.PreflightParent(o.request.Parent)
+		def, commit, ok, err := selectParent(tx, o.request.Parent)
 		if err == nil && !ok {
 			err = fault.New(fault.NotFound, "parent: job %s is no completed transfer or adoption whose target has reported its commit: "+
 				"only such a copy is one that another can be given up for", o.request.Parent)
@@ -268,7 +269,7 @@ func hasPlan(d *pb.ErrorDetail) bool { return d == nil || d.GetDetails()[consent
 func (p *Preflight) storeFiles(ctx context.Context, no int64, f *Facts) (err error) {
 	slice := make([]PlannedFile, 0, fileSlice)
 	flush := func() bool {
-		err = p.store.Update(ctx, "preview files", func(tx Tx) error { return tx.PreviewInsertFiles(no, slice) })
+		err = p.store.Update(ctx, "preview files", func(tx *store.Tx) error { return previewInsertFiles(tx, no, slice) })
 		slice = slice[:0]
 		return err == nil
 	}
@@ -283,8 +284,8 @@ func (p *Preflight) storeFiles(ctx context.Context, no int64, f *Facts) (err err
 }
 
 func (p *Preflight) finish(ctx context.Context, t task, stated *Preview, def *pb.JobDefinition, detail *pb.ErrorDetail) error {
-	return p.store.Update(ctx, "preview ends", func(tx Tx) error {
-		v, ok, err := tx.PreviewByNo(t.no)
+	return p.store.Update(ctx, "preview ends", func(tx *store.Tx) error {
+		v, ok, err := PreviewByNo(tx, t.no)
 		if err != nil || !ok || v.State != Running {
 			return err
 		}
@@ -304,7 +305,7 @@ func (p *Preflight) finish(ctx context.Context, t task, stated *Preview, def *pb
 			v.Request = string(text)
 		}
 		tx.Hint(func() { p.o.Hub.Wake(PreviewKey{t.id}) })
-		return tx.PreviewUpdate(&v)
+		return previewUpdate(tx, &v)
 	})
 }
 
@@ -313,9 +314,9 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 	o := order{jobNo: c.JobNo, request: c.Request, parent: c.Parent, commit: c.Commit}
 	if c.PreviewNo != 0 {
 		var v Preview
-		err := p.store.View(ctx, func(tx ReadTx) (err error) {
+		err := p.store.View(ctx, func(tx store.Reader) (err error) {
 			ok := false
-			if v, ok, err = tx.PreviewByNo(c.PreviewNo); err == nil && (!ok || v.Draft == nil) {
+			if v, ok, err = PreviewByNo(tx, c.PreviewNo); err == nil && (!ok || v.Draft == nil) {
 				err = fault.New(fault.NotFound, "the preview of the job is no longer kept")
 			}
 			return err
@@ -392,8 +393,8 @@ func (p *Preflight) routeOf(ctx context.Context, id string) (*pb.Route, error) {
 		return nil, fault.New(fault.Invalid, "route_id: %q is no UUID", id)
 	}
 	var m *pb.Route
-	err = p.store.View(ctx, func(tx ReadTx) error {
-		row, ok, err := tx.RouteByID(routeID)
+	err = p.store.View(ctx, func(tx store.Reader) error {
+		row, ok, err := route.RouteByID(tx, routeID)
 		if err == nil && !ok {
 			err = fault.New(fault.NotFound, "there is no route %s", id)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive/inventory"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Wait blocks until the preview has ended, or ctx has.
@@ -30,9 +31,9 @@ func (p *Preflight) Wait(ctx context.Context, id uuid.UUID) (Preview, error) {
 // Show reads a preview; NotFound without it.
 func (p *Preflight) Show(ctx context.Context, id uuid.UUID) (Preview, error) {
 	var v Preview
-	err := p.store.View(ctx, func(tx ReadTx) (err error) {
+	err := p.store.View(ctx, func(tx store.Reader) (err error) {
 		ok := false
-		if v, ok, err = tx.PreviewByID(id); err == nil && !ok {
+		if v, ok, err = previewByID(tx, id); err == nil && !ok {
 			err = fault.New(fault.NotFound, "there is no preview %s", id)
 		}
 		return err
@@ -43,8 +44,8 @@ func (p *Preflight) Show(ctx context.Context, id uuid.UUID) (Preview, error) {
 // List reads previews, newest first; before is the number of the last one of the page before, 0 for the newest.
 func (p *Preflight) List(ctx context.Context, before int64, limit int) ([]Preview, error) {
 	var out []Preview
-	err := p.store.View(ctx, func(tx ReadTx) (err error) {
-		out, err = tx.Previews(before, min(max(limit, 1), 200))
+	err := p.store.View(ctx, func(tx store.Reader) (err error) {
+		out, err = selectPreviews(tx, before, min(max(limit, 1), 200))
 		return err
 	})
 	return out, err
@@ -54,15 +55,15 @@ func (p *Preflight) List(ctx context.Context, before int64, limit int) ([]Previe
 // only the files that have one of them.
 func (p *Preflight) Files(ctx context.Context, id uuid.UUID, after int64, limit int, changes ...Change) ([]PlannedFile, error) {
 	var out []PlannedFile
-	err := p.store.View(ctx, func(tx ReadTx) error {
-		v, ok, err := tx.PreviewByID(id)
+	err := p.store.View(ctx, func(tx store.Reader) error {
+		v, ok, err := previewByID(tx, id)
 		if err == nil && !ok {
 			err = fault.New(fault.NotFound, "there is no preview %s", id)
 		}
 		if err != nil {
 			return err
 		}
-		out, err = tx.PreviewFiles(v.No, after, min(max(limit, 1), inventory.MaxPage), changes...)
+		out, err = PreviewFiles(tx, v.No, after, min(max(limit, 1), inventory.MaxPage), changes...)
 		return err
 	})
 	return out, err
@@ -76,8 +77,8 @@ func (p *Preflight) Prune(ctx context.Context) (int, error) {
 	total := 0
 	for {
 		var n int64
-		err := p.o.Upkeep.Update(ctx, "prune previews", func(tx Tx) (err error) {
-			n, err = tx.PreviewPrune(tx.Now().Add(-keepPreviews), 1)
+		err := p.o.Upkeep.Update(ctx, "prune previews", func(tx *store.Tx) (err error) {
+			n, err = previewPrune(tx, tx.Now().Add(-keepPreviews), 1)
 			return err
 		})
 		total += int(n)

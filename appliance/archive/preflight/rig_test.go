@@ -20,7 +20,6 @@ import (
 	"signalbox/appliance/archive/job"
 	"signalbox/appliance/archive/preflight"
 	"signalbox/appliance/archive/registry"
-	"signalbox/appliance/archive/route"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
@@ -34,12 +33,12 @@ var begin = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 
 type owners struct{}
 
-func (o owners) Owner(tx registry.FenceTx, link archive.Link) (registry.Owner, error) {
+func (o owners) Owner(tx *store.Tx, link archive.Link) (registry.Owner, error) {
 	return o.Owned(tx, link)
 }
 
-func (owners) Owned(tx registry.FenceTx, link archive.Link) (registry.Owner, error) {
-	o, err := tx.RegistryOwner(link.Daemon.No)
+func (owners) Owned(tx *store.Tx, link archive.Link) (registry.Owner, error) {
+	o, err := registry.SelectOwner(tx, link.Daemon.No)
 	if err == nil && (o.Generation != link.Generation || !o.Online) {
 		err = fault.New(fault.Stale, "generation %d is over", link.Generation)
 	}
@@ -52,8 +51,8 @@ func (owners) Liveness() registry.Liveness {
 	return registry.Liveness{CommandRetry: 15 * time.Second, CommandAttempts: 3}
 }
 
-func (owners) RaiseAlert(tx registry.AlertTx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error {
-	return tx.RegistryRaise(kind, daemonNo, jobNo, detail)
+func (owners) RaiseAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error {
+	return registry.InsertAlert(tx, kind, daemonNo, jobNo, detail)
 }
 
 // readiness says whether the rig's route is ready.
@@ -62,7 +61,7 @@ type readiness struct {
 	why string
 }
 
-func (r *readiness) Ready(route.ReadTx, int64) (bool, string, error) {
+func (r *readiness) Ready(store.Reader, int64) (bool, string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.why == "", r.why, nil
@@ -116,13 +115,13 @@ func (r *rig) clocked(o *store.Options) { o.Clock = r.clock }
 func (r *rig) start() {
 	r.t.Helper()
 	r.hub = wake.New()
-	r.queue = command.NewQueue(store.Bind[command.Tx, command.ReadTx](r.db), owners{}, command.Options{Clock: r.clock, Hub: r.hub})
-	r.inv = inventory.New(store.Bind[inventory.Tx, inventory.ReadTx](r.db), inventory.Options{
+	r.queue = command.NewQueue(r.db, owners{}, command.Options{Clock: r.clock, Hub: r.hub})
+	r.inv = inventory.New(r.db, inventory.Options{
 		Commands: inventory.Queued{Queue: r.queue}, Clock: r.clock, Hub: r.hub,
-		Fence: func(tx inventory.Tx, link archive.Link) error { _, err := owners{}.Owned(tx, link); return err }})
+		Fence: func(tx *store.Tx, link archive.Link) error { _, err := owners{}.Owned(tx, link); return err }})
 	r.queue.Handle(archive.InventoryQuery, r.inv)
-	r.pre = preflight.New(store.Bind[preflight.Tx, preflight.ReadTx](r.db), preflight.Options{Inventory: r.inv, Routes: &r.route, Hub: r.hub, Clock: r.clock,
-		Upkeep:  store.BindUpkeep[preflight.Tx, preflight.ReadTx](r.db),
+	r.pre = preflight.New(r.db, preflight.Options{Inventory: r.inv, Routes: &r.route, Hub: r.hub, Clock: r.clock,
+		Upkeep:  r.db.Upkeep(),
 		Trouble: func(err error) { r.t.Errorf("trouble: %v", err) }})
 	if err := r.inv.Start(ctx); err != nil {
 		r.t.Fatal(err)
@@ -146,7 +145,7 @@ func (r *rig) exec(query string, args ...any) {
 
 func (r *rig) count(query string, args ...any) (n int64) {
 	r.t.Helper()
-	if err := r.db.View(ctx, func(tx *store.ReadTx) error { return tx.QueryRow(query, args...).Scan(&n) }); err != nil {
+	if err := r.db.View(ctx, func(tx store.Reader) error { return tx.QueryRow(query, args...).Scan(&n) }); err != nil {
 		r.t.Fatal(err)
 	}
 	return n

@@ -10,6 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 const (
@@ -52,7 +53,7 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 		r.rearm()
 	}
 	if !used {
-		if err := r.store.Update(ctx, "archive.used", func(tx Tx) error { return r.Fence(tx, link) }); err != nil {
+		if err := r.store.Update(ctx, "archive.used", func(tx *store.Tx) error { return r.Fence(tx, link) }); err != nil {
 			return nil, err
 		}
 		r.mu.Lock()
@@ -161,8 +162,8 @@ func (r *Registry) nextTime() (next time.Time, armed bool) {
 func (r *Registry) markOffline(ctx context.Context, m *member, now time.Time) {
 	no, generation := m.link.Daemon.No, m.link.Generation
 	marked := false
-	err := r.store.Update(ctx, "archive.offline", func(tx Tx) (err error) {
-		if marked, err = tx.RegistryOffline(no, generation); err != nil || !marked {
+	err := r.store.Update(ctx, "archive.offline", func(tx *store.Tx) (err error) {
+		if marked, err = SetOffline(tx, no, generation); err != nil || !marked {
 			return err
 		}
 		for _, hook := range r.hooks.OnOffline {
@@ -199,8 +200,8 @@ func (r *Registry) markOffline(ctx context.Context, m *member, now time.Time) {
 
 // resume ends a pause once one epoch was stable.
 func (r *Registry) resume(ctx context.Context, no int64, p pause, now time.Time) {
-	err := r.store.Update(ctx, "archive.resume", func(tx Tx) error {
-		done, err := tx.RegistryResume(no, p.epoch)
+	err := r.store.Update(ctx, "archive.resume", func(tx *store.Tx) error {
+		done, err := registryResume(tx, no, p.epoch)
 		if err != nil || !done {
 			return err
 		}
@@ -238,7 +239,7 @@ func (r *Registry) flush(ctx context.Context) {
 	if len(list) == 0 {
 		return
 	}
-	err := r.store.Update(ctx, "archive.seen", func(tx Tx) error { return tx.RegistrySeen(list) })
+	err := r.store.Update(ctx, "archive.seen", func(tx *store.Tx) error { return setSeen(tx, list) })
 	if err == nil {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/registry"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 func TestHeartbeatSequence(t *testing.T) {
@@ -214,7 +215,7 @@ func TestOfflineIsOneTransaction(t *testing.T) {
 	p := r.peer()
 	link := p.register().Link
 	failed := make(chan struct{}, 8)
-	r.hooks.OnOffline = append(r.hooks.OnOffline, func(registry.Tx, int64) error {
+	r.hooks.OnOffline = append(r.hooks.OnOffline, func(*store.Tx, int64) error {
 		failed <- struct{}{}
 		return errors.New("no")
 	})
@@ -264,7 +265,7 @@ func TestAlerts(t *testing.T) {
 	no := r.peer().register().Link.Daemon.No
 	raise := func(kind archive.AlertKind, detail string) {
 		t.Helper()
-		if err := r.update(func(tx registry.Tx) error { return r.reg.RaiseAlert(tx, kind, no, 0, detail) }); err != nil {
+		if err := r.update(func(tx *store.Tx) error { return r.reg.RaiseAlert(tx, kind, no, 0, detail) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -278,7 +279,7 @@ func TestAlerts(t *testing.T) {
 	if err != nil || len(list) != 2 || list[1].Detail != "second" || list[1].Times != 2 || list[0].Times != 1 {
 		t.Fatalf("%+v, %v", list, err)
 	}
-	if err := r.update(func(tx registry.Tx) error { return r.reg.ClearAlert(tx, archive.AlertManual, no, 0) }); err != nil {
+	if err := r.update(func(tx *store.Tx) error { return r.reg.ClearAlert(tx, archive.AlertManual, no, 0) }); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.reg.Dismiss(ctx, list[0].No); err != nil {

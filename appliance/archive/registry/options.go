@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/input"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Major is the protocol major that this control speaks, Minor the highest minor.
@@ -76,11 +77,11 @@ type Options struct {
 type Hooks struct {
 	// OnRegister is told of every registration, in its transaction, with the cursors that the daemon listed. It returns
 	// control's own, at most the negotiated max_active_cursors.
-	OnRegister func(tx Tx, link archive.Link, cursors []*pb.JobCursor, found Rollback) ([]*pb.JobCursor, error)
+	OnRegister func(tx *store.Tx, link archive.Link, cursors []*pb.JobCursor, found Rollback) ([]*pb.JobCursor, error)
 	// OnOffline is told, in order, in the transaction that marks a daemon offline.
-	OnOffline []func(tx Tx, daemonNo int64) error
+	OnOffline []func(tx *store.Tx, daemonNo int64) error
 	// OnForget is told, in order, in the transaction that forgets a daemon.
-	OnForget []func(tx Tx, daemonNo int64) error
+	OnForget []func(tx *store.Tx, daemonNo int64) error
 }
 
 // Observer counts. Its methods must not block.
@@ -114,6 +115,3 @@ const (
 type Sender interface {
 	Close(why Why)
 }
-
-// Store is where daemons are kept.
-type Store = archive.Store[Tx, ReadTx]

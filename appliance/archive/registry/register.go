@@ -16,6 +16,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/decide"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Request is a registration whose fields were validated. The token is no longer part of the message.
@@ -97,7 +98,7 @@ func (r *Registry) Register(ctx context.Context, q Request, token []byte) (*Regi
 		reg     *Registration
 		refusal *Refusal
 	)
-	err = r.store.Update(ctx, "archive.register", func(tx Tx) error {
+	err = r.store.Update(ctx, "archive.register", func(tx *store.Tx) error {
 		reg, refusal = nil, nil
 		d, found, err := r.admit(tx, q, in)
 		if err != nil {
@@ -146,9 +147,9 @@ func parse(req *pb.RegisterRequest) (in parsed, err error) {
 }
 
 // admit writes the daemon's row: new, or with the next generation.
-func (r *Registry) admit(tx Tx, q Request, in parsed) (d Daemon, found Rollback, err error) {
+func (r *Registry) admit(tx *store.Tx, q Request, in parsed) (d Daemon, found Rollback, err error) {
 	req, now := q.Register, tx.Now()
-	d, err = tx.RegistryDaemonByID(in.id)
+	d, err = daemonByID(tx, in.id)
 	isNew := fault.Is(err, fault.NotFound)
 	if err != nil && !isNew {
 		return d, found, err
@@ -177,9 +178,9 @@ func (r *Registry) admit(tx Tx, q Request, in parsed) (d Daemon, found Rollback,
 	d.GenerationUsed = max(d.GenerationUsed, last)
 	r.describe(&d, q, in, now)
 	if isNew {
-		err = tx.RegistryInsert(&d)
+		err = insertDaemon(tx, &d)
 	} else {
-		err = tx.RegistryUpdate(&d)
+		err = updateDaemon(tx, &d)
 	}
 	if err != nil {
 		return d, found, err
@@ -233,7 +234,7 @@ func judgeEpoch(d *Daemon, epoch uuid.UUID, now time.Time, stable time.Duration)
 }
 
 // alert tells operators what the registration shows.
-func (r *Registry) alert(tx Tx, d *Daemon, change epochChange, found Rollback, last int64) error {
+func (r *Registry) alert(tx *store.Tx, d *Daemon, change epochChange, found Rollback, last int64) error {
 	var errs []error
 	if change == replaced {
 		errs = append(errs, r.RaiseAlert(tx, archive.AlertEpochChanged, d.No, 0, fmt.Sprintf(
@@ -260,7 +261,7 @@ func (r *Registry) alert(tx Tx, d *Daemon, change epochChange, found Rollback, l
 const SkewShown = 5 * time.Minute
 
 // alertSkew tells operators of a clock that is far off (daemon protocol 9, row 8), and that it no longer is.
-func (r *Registry) alertSkew(tx Tx, d *Daemon) error {
+func (r *Registry) alertSkew(tx *store.Tx, d *Daemon) error {
 	if d.ClockSkew.Abs() < SkewShown {
 		return r.ClearAlert(tx, archive.AlertClockSkew, d.No, 0)
 	}
@@ -272,7 +273,7 @@ func (r *Registry) alertSkew(tx Tx, d *Daemon) error {
 		d.Name, d.ClockSkew.Abs().Round(time.Second), ahead))
 }
 
-func (r *Registry) tellRegistered(tx Tx, link archive.Link, cursors []*pb.JobCursor, found Rollback) ([]*pb.JobCursor, error) {
+func (r *Registry) tellRegistered(tx *store.Tx, link archive.Link, cursors []*pb.JobCursor, found Rollback) ([]*pb.JobCursor, error) {
 	if r.hooks.OnRegister == nil {
 		return nil, nil
 	}

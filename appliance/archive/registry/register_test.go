@@ -383,7 +383,7 @@ func TestManyRegisterAtOnce(t *testing.T) {
 func TestHookFails(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.hooks.OnRegister = func(registry.Tx, archive.Link, []*pb.JobCursor, registry.Rollback) ([]*pb.JobCursor, error) {
+	r.hooks.OnRegister = func(*store.Tx, archive.Link, []*pb.JobCursor, registry.Rollback) ([]*pb.JobCursor, error) {
 		return nil, errors.New("no")
 	}
 	r.reg.SetHooks(r.hooks)

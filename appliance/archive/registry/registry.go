@@ -16,11 +16,12 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Registry holds the daemons. Its methods are safe for concurrent use. Hooks must be set before Start.
 type Registry struct {
-	store Store
+	store store.Lane
 	opts  Options
 	hooks Hooks
 	clock clock.Clock
@@ -54,7 +55,7 @@ type pause struct {
 }
 
 // New returns a registry that knows nobody yet; Start reads the database.
-func New(store Store, o Options) *Registry {
+func New(store store.Lane, o Options) *Registry {
 	o.Liveness.setDefaults()
 	if o.Clock == nil {
 		o.Clock = clock.System()
@@ -86,8 +87,8 @@ func (r *Registry) Liveness() Liveness { return r.opts.Liveness }
 // Start reads who owned a generation when the process ended: each has the whole offline threshold from now, for nobody
 // knows what it sent meanwhile. Call it once, before the first Register.
 func (r *Registry) Start(ctx context.Context) error {
-	return r.store.View(ctx, func(tx ReadTx) error {
-		list, err := tx.RegistryDaemons()
+	return r.store.View(ctx, func(tx store.Reader) error {
+		list, err := selectDaemons(tx)
 		if err != nil {
 			return err
 		}
@@ -126,25 +127,25 @@ func (r *Registry) willing(announced []string) []string {
 
 // Fence fails with Stale unless the link still owns its daemon's generation. Every write that a message causes calls it
 // first, in its own transaction (daemon protocol 2.5). It also notes, once, that the generation was used.
-func (r *Registry) Fence(tx FenceTx, link archive.Link) error {
+func (r *Registry) Fence(tx *store.Tx, link archive.Link) error {
 	_, err := r.Owned(tx, link)
 	return err
 }
 
 // Owned is Fence that also returns what it saw.
-func (r *Registry) Owned(tx FenceTx, link archive.Link) (Owner, error) {
+func (r *Registry) Owned(tx *store.Tx, link archive.Link) (Owner, error) {
 	o, err := r.Owner(tx, link)
 	if err != nil || o.Used >= link.Generation {
 		return o, err
 	}
 	o.Used = link.Generation
-	return o, tx.RegistryUse(link.Daemon.No, link.Generation)
+	return o, registryUse(tx, link.Daemon.No, link.Generation)
 }
 
 // Owner is the fence of what control does by itself under a link, like sending: it notes no use, which only a message of
 // the daemon shows. The daemon stores a generation before it sends the first one under it, and may die before that (4.6).
-func (r *Registry) Owner(tx FenceTx, link archive.Link) (Owner, error) {
-	o, err := tx.RegistryOwner(link.Daemon.No)
+func (r *Registry) Owner(tx *store.Tx, link archive.Link) (Owner, error) {
+	o, err := SelectOwner(tx, link.Daemon.No)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		return o, stale(link)
@@ -218,8 +219,8 @@ func (r *Registry) Detach(link archive.Link) {
 
 // Daemons returns all daemons by name.
 func (r *Registry) Daemons(ctx context.Context) (list []Daemon, err error) {
-	err = r.store.View(ctx, func(tx ReadTx) error {
-		list, err = tx.RegistryDaemons()
+	err = r.store.View(ctx, func(tx store.Reader) error {
+		list, err = selectDaemons(tx)
 		return err
 	})
 	for i := range list {
@@ -230,7 +231,7 @@ func (r *Registry) Daemons(ctx context.Context) (list []Daemon, err error) {
 
 // Daemon returns one daemon; NotFound also for one that was forgotten.
 func (r *Registry) Daemon(ctx context.Context, id uuid.UUID) (d Daemon, err error) {
-	err = r.store.View(ctx, func(tx ReadTx) error {
+	err = r.store.View(ctx, func(tx store.Reader) error {
 		d, err = byID(tx, id)
 		return err
 	})
@@ -238,8 +239,8 @@ func (r *Registry) Daemon(ctx context.Context, id uuid.UUID) (d Daemon, err erro
 	return d, err
 }
 
-func byID(tx ReadTx, id uuid.UUID) (Daemon, error) {
-	d, err := tx.RegistryDaemonByID(id)
+func byID(tx store.Reader, id uuid.UUID) (Daemon, error) {
+	d, err := daemonByID(tx, id)
 	if fault.Is(err, fault.NotFound) || err == nil && !d.ForgottenAt.IsZero() {
 		return Daemon{}, fault.New(fault.NotFound, "there is no daemon %s", id)
 	}
@@ -263,7 +264,7 @@ func (r *Registry) freshen(d *Daemon) {
 // Forget hides a daemon that is no longer used. Conflict while it is online or an active job or a route names it. Its
 // history stays, and so does its number; when it registers again it is known again.
 func (r *Registry) Forget(ctx context.Context, id uuid.UUID) error {
-	return r.store.Update(ctx, "archive.forget", func(tx Tx) error {
+	return r.store.Update(ctx, "archive.forget", func(tx *store.Tx) error {
 		d, err := byID(tx, id)
 		if err != nil {
 			return err
@@ -271,7 +272,7 @@ func (r *Registry) Forget(ctx context.Context, id uuid.UUID) error {
 		if d.Online {
 			return fault.New(fault.Conflict, "daemon %s is online; stop it, and wait until it is shown offline", d.Name)
 		}
-		uses, err := tx.RegistryUses(d.No)
+		uses, err := selectUses(tx, d.No)
 		switch {
 		case err != nil:
 			return err
@@ -287,7 +288,7 @@ func (r *Registry) Forget(ctx context.Context, id uuid.UUID) error {
 				return err
 			}
 		}
-		if err := tx.RegistryForget(d.No); err != nil {
+		if err := forgetDaemon(tx, d.No); err != nil {
 			return err
 		}
 		if err := audit.RecordAct(ctx, tx, id.String()); err != nil {
@@ -311,8 +312,8 @@ func (r *Registry) changed(daemonNo int64) {
 
 // RaiseAlert opens an alert in the caller's transaction, or counts an open one of the same kind and subject up. 0 is no
 // daemon, no job. The detail is shown to operators and holds no secret.
-func (r *Registry) RaiseAlert(tx AlertTx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error {
-	if err := tx.RegistryRaise(kind, daemonNo, jobNo, detail); err != nil {
+func (r *Registry) RaiseAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error {
+	if err := InsertAlert(tx, kind, daemonNo, jobNo, detail); err != nil {
 		return err
 	}
 	tx.Hint(func() { r.opts.Hub.Wake(archive.DaemonsKey{}) })
@@ -320,8 +321,8 @@ func (r *Registry) RaiseAlert(tx AlertTx, kind archive.AlertKind, daemonNo, jobN
 }
 
 // ClearAlert closes the open alert of the kind and subject, if there is one, in the caller's transaction.
-func (r *Registry) ClearAlert(tx AlertTx, kind archive.AlertKind, daemonNo, jobNo int64) error {
-	cleared, err := tx.RegistryClear(kind, daemonNo, jobNo)
+func (r *Registry) ClearAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64) error {
+	cleared, err := registryClear(tx, kind, daemonNo, jobNo)
 	if cleared {
 		tx.Hint(func() { r.opts.Hub.Wake(archive.DaemonsKey{}) })
 	}
@@ -333,8 +334,8 @@ func (r *Registry) Alerts(ctx context.Context, f AlertFilter) (list []Alert, err
 	if f.Limit <= 0 {
 		f.Limit = 100
 	}
-	err = r.store.View(ctx, func(tx ReadTx) error {
-		list, err = tx.RegistryAlerts(f)
+	err = r.store.View(ctx, func(tx store.Reader) error {
+		list, err = selectAlerts(tx, f)
 		return err
 	})
 	return list, err
@@ -342,8 +343,8 @@ func (r *Registry) Alerts(ctx context.Context, f AlertFilter) (list []Alert, err
 
 // Dismiss closes an alert for an operator who has seen it; NotFound when it is not open. Its cause may raise it again.
 func (r *Registry) Dismiss(ctx context.Context, alertNo int64) error {
-	return r.store.Update(ctx, "archive.dismiss", func(tx Tx) error {
-		if err := tx.RegistryClearAlert(alertNo); err != nil {
+	return r.store.Update(ctx, "archive.dismiss", func(tx *store.Tx) error {
+		if err := clearAlert(tx, alertNo); err != nil {
 			return err
 		}
 		if err := audit.RecordAct(ctx, tx, strconv.FormatInt(alertNo, 10)); err != nil {

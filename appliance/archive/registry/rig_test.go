@@ -52,13 +52,13 @@ func newRig(t testing.TB, change ...func(*registry.Options)) *rig {
 		f(&r.opts)
 	}
 	r.hooks = registry.Hooks{
-		OnRegister: func(_ registry.Tx, _ archive.Link, cursors []*pb.JobCursor, found registry.Rollback) ([]*pb.JobCursor, error) {
+		OnRegister: func(_ *store.Tx, _ archive.Link, cursors []*pb.JobCursor, found registry.Rollback) ([]*pb.JobCursor, error) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.found = append(r.found, found)
 			return cursors, nil
 		},
-		OnOffline: []func(registry.Tx, int64) error{func(_ registry.Tx, no int64) error {
+		OnOffline: []func(*store.Tx, int64) error{func(_ *store.Tx, no int64) error {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.offline = append(r.offline, no)
@@ -78,7 +78,7 @@ func (r *rig) options(o *store.Options) {
 
 func (r *rig) start() {
 	r.t.Helper()
-	r.reg = registry.New(store.Bind[registry.Tx, registry.ReadTx](r.db), r.opts)
+	r.reg = registry.New(r.db, r.opts)
 	r.reg.SetHooks(r.hooks)
 	if err := r.reg.Start(ctx); err != nil {
 		r.t.Fatal(err)
@@ -200,7 +200,7 @@ func (r *rig) alerts() []archive.AlertKind {
 
 func (r *rig) count(query string, args ...any) (n int64) {
 	r.t.Helper()
-	if err := r.db.View(ctx, func(tx *store.ReadTx) error { return tx.QueryRow(query, args...).Scan(&n) }); err != nil {
+	if err := r.db.View(ctx, func(tx store.Reader) error { return tx.QueryRow(query, args...).Scan(&n) }); err != nil {
 		r.t.Fatal(err)
 	}
 	return n
@@ -224,6 +224,6 @@ func (s *sender) Close(why registry.Why) { s.closed <- why }
 
 func (s *sender) open() bool { return len(s.closed) == 0 }
 
-func (r *rig) update(fn func(tx registry.Tx) error) error {
-	return store.Bind[registry.Tx, registry.ReadTx](r.db).Update(ctx, "test", fn)
+func (r *rig) update(fn func(tx *store.Tx) error) error {
+	return r.db.Update(ctx, "test", fn)
 }

@@ -8,6 +8,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // View is a route as operators see it.
@@ -21,7 +22,7 @@ type View struct {
 // ReadyState is the state of the route as a word of the protocol.
 func (v View) ReadyState() string { return stateName(v.Verdict.State) }
 
-func view(tx ReadTx, row Route) (View, error) {
+func view(tx store.Reader, row Route) (View, error) {
 	f, err := facts(tx, &row)
 	return View{Route: row, Verdict: Judge(f), SourceSide: f.Source.Side, TargetSide: f.Target.Side}, err
 }
@@ -31,8 +32,8 @@ func (r *Routes) List(ctx context.Context, removed bool) ([]View, error) {
 	var out []View
 	for after := int64(0); ; {
 		n := 0
-		err := r.store.View(ctx, func(tx ReadTx) error {
-			rows, err := tx.Routes(removed, after, 100)
+		err := r.store.View(ctx, func(tx store.Reader) error {
+			rows, err := selectRoutes(tx, removed, after, 100)
 			if err != nil {
 				return err
 			}
@@ -59,10 +60,10 @@ func (r *Routes) Show(ctx context.Context, name string) (View, []Update, error) 
 		v       View
 		updates []Update
 	)
-	err := r.store.View(ctx, func(tx ReadTx) error {
-		row, ok, err := tx.RouteByName(name)
+	err := r.store.View(ctx, func(tx store.Reader) error {
+		row, ok, err := routeByName(tx, name)
 		if id, parseErr := uuid.Parse(name); err == nil && !ok && parseErr == nil {
-			row, ok, err = tx.RouteByID(id)
+			row, ok, err = RouteByID(tx, id)
 		}
 		if err != nil {
 			return err
@@ -75,7 +76,7 @@ func (r *Routes) Show(ctx context.Context, name string) (View, []Update, error) 
 		}
 		updates = nil
 		for _, role := range []pb.ParticipantRole{source, target} {
-			list, err := tx.RouteUpdates(row.No, role, 20)
+			list, err := routeUpdates(tx, row.No, role, 20)
 			if err != nil {
 				return err
 			}
@@ -87,8 +88,8 @@ func (r *Routes) Show(ctx context.Context, name string) (View, []Update, error) 
 }
 
 // Ready judges a route within the caller's transaction; why tells, when it is not, what to look at. NotFound without it.
-func (r *Routes) Ready(tx ReadTx, routeNo int64) (ready bool, why string, err error) {
-	row, ok, err := tx.RouteByNo(routeNo)
+func (r *Routes) Ready(tx store.Reader, routeNo int64) (ready bool, why string, err error) {
+	row, ok, err := routeByNo(tx, routeNo)
 	if err != nil {
 		return false, "", err
 	}
@@ -101,9 +102,9 @@ func (r *Routes) Ready(tx ReadTx, routeNo int64) (ready bool, why string, err er
 
 // Reconciled reports whether both daemons have their side of the route and none is in quarantine: normal delivery of the
 // jobs that use it waits for that (daemon protocol 4.5).
-func (r *Routes) Reconciled(tx ReadTx, routeNo int64) (bool, error) {
+func (r *Routes) Reconciled(tx store.Reader, routeNo int64) (bool, error) {
 	for _, role := range []pb.ParticipantRole{source, target} {
-		s, ok, err := tx.RouteSide(routeNo, role)
+		s, ok, err := routeSide(tx, routeNo, role)
 		if err != nil || ok && (s.Quarantined || s.missing()) {
 			return false, err
 		}

@@ -4,18 +4,19 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // createAgain has a side created anew at a daemon whose new database does not know it. The creation gets a command, and with
 // it a history, of its own; the history of the one before stays as it was stored. The source is asked at once, the target
 // when its turn has come: a probe goes over both.
-func (r *Routes) createAgain(tx Tx, row *Route, s *Side) error {
+func (r *Routes) createAgain(tx *store.Tx, row *Route, s *Side) error {
 	if err := r.reset(tx, s); err != nil {
 		return err
 	}
 	s.Accepted, s.State = false, pb.RouteState_ROUTE_STATE_PROVISIONING
 	s.compared()
-	if err := tx.RoutePutSide(s); err != nil {
+	if err := routePutSide(tx, s); err != nil {
 		return err
 	}
 	if s.Role == source {
@@ -30,13 +31,13 @@ func (r *Routes) createAgain(tx Tx, row *Route, s *Side) error {
 }
 
 // reset forgets what the side's daemon was asked last.
-func (r *Routes) reset(tx Tx, s *Side) error {
+func (r *Routes) reset(tx *store.Tx, s *Side) error {
 	if s.LatestNo != 0 {
 		if err := r.o.Commands.Close(tx, s.LatestNo); err != nil {
 			return err
 		}
 	}
-	if err := tx.RouteDropBuffered(s); err != nil {
+	if err := routeDropBuffered(tx, s); err != nil {
 		return err
 	}
 	s.Nonce, s.Error, s.Probe, s.UpdatedAt = "", nil, nil, tx.Now()
@@ -44,7 +45,7 @@ func (r *Routes) reset(tx Tx, s *Side) error {
 }
 
 // probeSource asks the source for a new probe.
-func (r *Routes) probeSource(tx Tx, row *Route) error {
+func (r *Routes) probeSource(tx *store.Tx, row *Route) error {
 	nonce, err := newNonce()
 	if err != nil {
 		return err
@@ -56,7 +57,7 @@ func (r *Routes) probeSource(tx Tx, row *Route) error {
 // was there, as when two daemons have one ID. It holds the side by a creation of its own, and if that was one of control's,
 // the side goes back to it, as far as its history was stored; what the other database was asked is closed. It reports
 // whether the side is to be probed anew.
-func (r *Routes) formerly(tx Tx, row *Route, s *Side, snap *pb.RouteSnapshot) (back bool, err error) {
+func (r *Routes) formerly(tx *store.Tx, row *Route, s *Side, snap *pb.RouteSnapshot) (back bool, err error) {
 	if !s.renewed() || row.Broken {
 		return false, nil
 	}
@@ -65,7 +66,7 @@ func (r *Routes) formerly(tx Tx, row *Route, s *Side, snap *pb.RouteSnapshot) (b
 		return false, nil // compared as any other
 	}
 	if creation != s.Creation {
-		c, ok, err := tx.RouteCreation(s.Daemon.No, creation)
+		c, ok, err := routeCreation(tx, s.Daemon.No, creation)
 		if err != nil || !ok || c.GetRoute().GetRouteId() != row.ID.String() || c.GetSide() != s.Role {
 			return false, err
 		}
@@ -74,7 +75,7 @@ func (r *Routes) formerly(tx Tx, row *Route, s *Side, snap *pb.RouteSnapshot) (b
 		return false, err
 	}
 	s.Creation, s.Latest, s.Accepted = creation, creation, true
-	first, err := tx.RouteFirst(s)
+	first, err := routeFirst(tx, s)
 	if err != nil {
 		return false, err
 	}
@@ -82,7 +83,7 @@ func (r *Routes) formerly(tx Tx, row *Route, s *Side, snap *pb.RouteSnapshot) (b
 	s.State = pb.RouteState_ROUTE_STATE_PROVISIONING
 	s.AskedAfter = 0
 	for {
-		u, ok, err := tx.RouteUpdateAt(s, s.LastSequence+1)
+		u, ok, err := routeUpdateAt(tx, s, s.LastSequence+1)
 		if err != nil || !ok {
 			s.AskedAfter = s.LastSequence // all of it was acknowledged
 			return true, err

@@ -35,12 +35,12 @@ var begin = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 // owners is the registry as the queue sees it, on the real rows.
 type owners struct{}
 
-func (o owners) Owner(tx registry.FenceTx, link archive.Link) (registry.Owner, error) {
+func (o owners) Owner(tx *store.Tx, link archive.Link) (registry.Owner, error) {
 	return o.Owned(tx, link)
 }
 
-func (owners) Owned(tx registry.FenceTx, link archive.Link) (registry.Owner, error) {
-	o, err := tx.RegistryOwner(link.Daemon.No)
+func (owners) Owned(tx *store.Tx, link archive.Link) (registry.Owner, error) {
+	o, err := registry.SelectOwner(tx, link.Daemon.No)
 	if err == nil && (o.Generation != link.Generation || !o.Online) {
 		err = fault.New(fault.Stale, "generation %d is over", link.Generation)
 	}
@@ -53,8 +53,8 @@ func (owners) Liveness() registry.Liveness {
 	return registry.Liveness{CommandRetry: 15 * time.Second, CommandAttempts: 3}
 }
 
-func (owners) RaiseAlert(tx registry.AlertTx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error {
-	return tx.RegistryRaise(kind, daemonNo, jobNo, detail)
+func (owners) RaiseAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error {
+	return registry.InsertAlert(tx, kind, daemonNo, jobNo, detail)
 }
 
 // rig is a route between two daemons, with the real inventory and command queue.
@@ -89,24 +89,24 @@ func newRig(t *testing.T) *rig {
 	r := &rig{t: t, clock: clock.NewFake(begin)}
 	r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clock })
 	hub := wake.New()
-	r.queue = command.NewQueue(store.Bind[command.Tx, command.ReadTx](r.db), owners{}, command.Options{Clock: r.clock, Hub: hub})
-	fence := func(tx registry.FenceTx, link archive.Link) error { _, err := owners{}.Owned(tx, link); return err }
-	r.routes = route.NewRoutes(store.Bind[route.Tx, route.ReadTx](r.db), route.Options{
+	r.queue = command.NewQueue(r.db, owners{}, command.Options{Clock: r.clock, Hub: hub})
+	fence := func(tx *store.Tx, link archive.Link) error { _, err := owners{}.Owned(tx, link); return err }
+	r.routes = route.NewRoutes(r.db, route.Options{
 		Commands: route.Queued{Queue: r.queue}, Hub: hub,
-		Fence: func(tx route.Tx, link archive.Link) error { return fence(tx, link) },
-		Ask: func(tx route.Tx, d archive.DaemonRef) (int64, error) {
-			q, err := r.inv.Ask(any(tx).(inventory.Tx), d, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ROUTES},
+		Fence: func(tx *store.Tx, link archive.Link) error { return fence(tx, link) },
+		Ask: func(tx *store.Tx, d archive.DaemonRef) (int64, error) {
+			q, err := r.inv.Ask(tx, d, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ROUTES},
 				pb.InventoryPurpose_INVENTORY_PURPOSE_RECONCILIATION)
 			return q.No, err
 		},
-		OnOutOfOrder: func(route.Tx, *route.Route) error { r.broke++; return nil },
-		OnChange:     func(_ route.Tx, no int64, ready bool) error { r.ready = append(r.ready, ready); return nil },
-		Alert:        func(_ route.Tx, _ int64, detail string) error { r.alert = detail; return nil }})
-	r.inv = inventory.New(store.Bind[inventory.Tx, inventory.ReadTx](r.db), inventory.Options{
+		OnOutOfOrder: func(*store.Tx, *route.Route) error { r.broke++; return nil },
+		OnChange:     func(_ *store.Tx, no int64, ready bool) error { r.ready = append(r.ready, ready); return nil },
+		Alert:        func(_ *store.Tx, _ int64, detail string) error { r.alert = detail; return nil }})
+	r.inv = inventory.New(r.db, inventory.Options{
 		Commands: inventory.Queued{Queue: r.queue}, Clock: r.clock, Hub: hub,
-		Fence: func(tx inventory.Tx, link archive.Link) error { return fence(tx, link) },
-		OnRoutes: func(tx inventory.Tx, link archive.Link, no int64, list []*pb.RouteSnapshot) error {
-			return r.routes.OnRoutes(any(tx).(route.Tx), link, no, list)
+		Fence: func(tx *store.Tx, link archive.Link) error { return fence(tx, link) },
+		OnRoutes: func(tx *store.Tx, link archive.Link, no int64, list []*pb.RouteSnapshot) error {
+			return r.routes.OnRoutes(tx, link, no, list)
 		}})
 	r.queue.Handle(archive.InventoryQuery, r.inv)
 	for _, k := range []archive.CommandKind{archive.CreateRoute, archive.UpdateRoute, archive.RemoveRoute} {
@@ -125,7 +125,7 @@ func (r *rig) exec(query string, args ...any) {
 
 func (r *rig) count(query string, args ...any) (n int64) {
 	r.t.Helper()
-	if err := r.db.View(ctx, func(tx *store.ReadTx) error { return tx.QueryRow(query, args...).Scan(&n) }); err != nil {
+	if err := r.db.View(ctx, func(tx store.Reader) error { return tx.QueryRow(query, args...).Scan(&n) }); err != nil {
 		r.t.Fatal(err)
 	}
 	return n
@@ -204,7 +204,7 @@ func (r *rig) wantState(state pb.RouteState, why string) {
 }
 
 func (r *rig) inTx() (ready bool, why string, err error) {
-	err = r.db.View(ctx, func(tx *store.ReadTx) error { ready, why, err = r.routes.Ready(tx, r.no); return err })
+	err = r.db.View(ctx, func(tx store.Reader) error { ready, why, err = r.routes.Ready(tx, r.no); return err })
 	return ready, why, err
 }
 

@@ -17,43 +17,44 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Commands is what routes need of the command queue.
 type Commands interface {
 	// Enqueue stores the command for the daemon and sets its command_id unless it has one.
-	Enqueue(tx Tx, daemon archive.DaemonRef, c *pb.Command) (commandNo int64, err error)
+	Enqueue(tx *store.Tx, daemon archive.DaemonRef, c *pb.Command) (commandNo int64, err error)
 	// Close ends a command that a newer one replaces: it is not sent again.
-	Close(tx Tx, commandNo int64) error
+	Close(tx *store.Tx, commandNo int64) error
 	// Grant lets a command that was sent as often as it may be go out again.
-	Grant(tx Tx, commandNo int64) error
+	Grant(tx *store.Tx, commandNo int64) error
 }
 
 // Options of Routes.
 type Options struct {
 	Commands Commands
 	// Fence refuses the write of a link that no longer owns its generation.
-	Fence func(tx Tx, link archive.Link) error
+	Fence func(tx *store.Tx, link archive.Link) error
 	// Ask makes a ROUTES request for reconciliation. It is refused with Unavailable when the daemon has too many open.
-	Ask func(tx Tx, daemon archive.DaemonRef) (requestNo int64, err error)
+	Ask func(tx *store.Tx, daemon archive.DaemonRef) (requestNo int64, err error)
 	// OnChange is told, in its transaction, when a route becomes ready or stops being so. May be nil.
-	OnChange func(tx Tx, routeNo int64, ready bool) error
+	OnChange func(tx *store.Tx, routeNo int64, ready bool) error
 	// OnOutOfOrder is told, in its transaction, when a route comes to be so. May be nil.
-	OnOutOfOrder func(tx Tx, r *Route) error
+	OnOutOfOrder func(tx *store.Tx, r *Route) error
 	// Alert is told why updates of a daemon are in quarantine, or a route of it is broken; an empty detail: none is any
 	// more. May be nil.
-	Alert func(tx Tx, daemonNo int64, detail string) error
+	Alert func(tx *store.Tx, daemonNo int64, detail string) error
 	Hub   *wake.Hub // woken with archive.RouteKey
 }
 
 // Routes are the routes of the archive plane. Safe for concurrent use.
 type Routes struct {
-	store Store
+	store store.Lane
 	o     Options
 }
 
 // NewRoutes makes them.
-func NewRoutes(store Store, o Options) *Routes { return &Routes{store: store, o: o} }
+func NewRoutes(store store.Lane, o Options) *Routes { return &Routes{store: store, o: o} }
 
 // New is what an operator asks for.
 type New struct {
@@ -80,7 +81,7 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 		return uuid.Nil, err
 	}
 	id := uuid.New()
-	err := r.store.Update(ctx, "create route", func(tx Tx) error {
+	err := r.store.Update(ctx, "create route", func(tx *store.Tx) error {
 		s, err := daemonFor(tx, "source", n.Source, pb.ClientRole_CLIENT_ROLE_TARGET, k)
 		if err != nil {
 			return err
@@ -102,7 +103,7 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 		if m.Source, m.Target, err = k.endpoints(n, sourceRoot, targetRoot); err != nil {
 			return err
 		}
-		if _, taken, err := tx.RouteByName(n.Name); err != nil || taken {
+		if _, taken, err := routeByName(tx, n.Name); err != nil || taken {
 			if taken {
 				return fault.New(fault.Conflict, "a route named %q exists", n.Name)
 			}
@@ -110,7 +111,7 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 		}
 		row := Route{ID: id, Name: n.Name, Message: m, State: pb.RouteState_ROUTE_STATE_PROVISIONING, CreatedAt: tx.Now(),
 			UpdatedAt: tx.Now(), Source: s, Target: t}
-		if err := tx.RouteInsert(&row); err != nil {
+		if err := routeInsert(tx, &row); err != nil {
 			return err
 		}
 		if err := audit.RecordAct(ctx, tx, id.String()); err != nil {
@@ -152,8 +153,8 @@ func validNew(n New) error {
 }
 
 // daemonFor reads a daemon and checks that it can hold the side; wrong is the role that rules it out.
-func daemonFor(tx Tx, field string, id uuid.UUID, wrong pb.ClientRole, k kind) (Daemon, error) {
-	d, ok, err := tx.RouteDaemon(id)
+func daemonFor(tx *store.Tx, field string, id uuid.UUID, wrong pb.ClientRole, k kind) (Daemon, error) {
+	d, ok, err := routeDaemon(tx, id)
 	switch {
 	case err != nil:
 		return d, err
@@ -180,8 +181,8 @@ func has(list []string, s string) bool {
 }
 
 // rootFor checks a root against the daemon's storage as far as it is known, or finds the only one of the kind.
-func rootFor(tx Tx, field string, d Daemon, root string, want pb.RootKind) (string, error) {
-	entries, err := tx.RouteStorage(d.Ref.No)
+func rootFor(tx *store.Tx, field string, d Daemon, root string, want pb.RootKind) (string, error) {
+	entries, err := routeStorage(tx, d.Ref.No)
 	if err != nil {
 		return "", err
 	}
@@ -225,8 +226,8 @@ func newNonce() (string, error) {
 }
 
 // ask has one side created or probed anew with the nonce.
-func (r *Routes) ask(tx Tx, row *Route, role pb.ParticipantRole, nonce string) error {
-	s, known, err := tx.RouteSide(row.No, role)
+func (r *Routes) ask(tx *store.Tx, row *Route, role pb.ParticipantRole, nonce string) error {
+	s, known, err := routeSide(tx, row.No, role)
 	if err != nil {
 		return err
 	}
@@ -253,13 +254,13 @@ func (r *Routes) ask(tx Tx, row *Route, role pb.ParticipantRole, nonce string) e
 	if s.LatestNo, err = r.o.Commands.Enqueue(tx, daemon, c); err != nil {
 		return err
 	}
-	return tx.RoutePutSide(&s)
+	return routePutSide(tx, &s)
 }
 
 // Test starts a new probe over both sides. Conflict: the probe before has not been answered yet, or the route cannot be
 // repaired.
 func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
-	return r.store.Update(ctx, "test route", func(tx Tx) error {
+	return r.store.Update(ctx, "test route", func(tx *store.Tx) error {
 		row, err := find(tx, id)
 		if err != nil {
 			return err
@@ -274,7 +275,7 @@ func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
 			return err
 		}
 		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := tx.RouteSide(row.No, role)
+			s, ok, err := routeSide(tx, row.No, role)
 			if err != nil {
 				return err
 			}
@@ -284,7 +285,7 @@ func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
 				if err := r.o.Commands.Grant(tx, s.LatestNo); err != nil {
 					return err
 				}
-				if err := tx.RoutePutSide(&s); err != nil {
+				if err := routePutSide(tx, &s); err != nil {
 					return err
 				}
 				return r.settle(tx, row.No)
@@ -304,8 +305,8 @@ func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
 	})
 }
 
-func find(tx ReadTx, id uuid.UUID) (Route, error) {
-	row, ok, err := tx.RouteByID(id)
+func find(tx store.Reader, id uuid.UUID) (Route, error) {
+	row, ok, err := RouteByID(tx, id)
 	if err == nil && !ok {
 		err = fault.New(fault.NotFound, "there is no route %s", id)
 	}
@@ -315,12 +316,12 @@ func find(tx ReadTx, id uuid.UUID) (Route, error) {
 // Remove ends a route: its name is free at once, and each daemon is told. provisioned has the daemons also remove what they
 // set up for it. Conflict: an active job uses it.
 func (r *Routes) Remove(ctx context.Context, id uuid.UUID, provisioned bool) error {
-	return r.store.Update(ctx, "remove route", func(tx Tx) error {
+	return r.store.Update(ctx, "remove route", func(tx *store.Tx) error {
 		row, err := find(tx, id)
 		if err != nil {
 			return err
 		}
-		jobs, err := tx.RouteJobs(row.No, 3)
+		jobs, err := routeJobs(tx, row.No, 3)
 		if err != nil {
 			return err
 		}
@@ -332,12 +333,12 @@ func (r *Routes) Remove(ctx context.Context, id uuid.UUID, provisioned bool) err
 		}
 		if row.RemovedAt.IsZero() {
 			row.RemovedAt = tx.Now()
-			if err := tx.RouteUpdate(&row); err != nil {
+			if err := routeUpdate(tx, &row); err != nil {
 				return err
 			}
 		}
 		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := tx.RouteSide(row.No, role)
+			s, ok, err := routeSide(tx, row.No, role)
 			if err != nil {
 				return err
 			}
@@ -357,7 +358,7 @@ func (r *Routes) Remove(ctx context.Context, id uuid.UUID, provisioned bool) err
 }
 
 // askRemoval has the side's daemon remove it, unless it was asked and has not answered.
-func (r *Routes) askRemoval(tx Tx, s *Side, routeID uuid.UUID, provisioned bool) error {
+func (r *Routes) askRemoval(tx *store.Tx, s *Side, routeID uuid.UUID, provisioned bool) error {
 	asked, err := removalAsked(tx, s.Daemon.No, routeID)
 	if err != nil || asked {
 		return err
@@ -369,11 +370,11 @@ func (r *Routes) askRemoval(tx Tx, s *Side, routeID uuid.UUID, provisioned bool)
 			RemoveProvisioned: provisioned}}}); err != nil {
 		return err
 	}
-	return tx.RoutePutSide(s)
+	return routePutSide(tx, s)
 }
 
-func removalAsked(tx ReadTx, daemonNo int64, routeID uuid.UUID) (bool, error) {
-	pending, err := tx.RouteRemovals(daemonNo)
+func removalAsked(tx store.Reader, daemonNo int64, routeID uuid.UUID) (bool, error) {
+	pending, err := routeRemovals(tx, daemonNo)
 	for _, c := range pending {
 		if c.GetRemoveRoute().GetRouteId() == routeID.String() {
 			return true, err
@@ -383,7 +384,7 @@ func removalAsked(tx ReadTx, daemonNo int64, routeID uuid.UUID) (bool, error) {
 }
 
 // alert raises the alert about a daemon's routes.
-func (r *Routes) alert(tx Tx, daemonNo int64, route, why string) error {
+func (r *Routes) alert(tx *store.Tx, daemonNo int64, route, why string) error {
 	if r.o.Alert == nil {
 		return nil
 	}
@@ -391,11 +392,11 @@ func (r *Routes) alert(tx Tx, daemonNo int64, route, why string) error {
 }
 
 // calm clears the alert about a daemon's routes when none of them is in quarantine or broken any more.
-func (r *Routes) calm(tx Tx, daemonNo int64) error {
+func (r *Routes) calm(tx *store.Tx, daemonNo int64) error {
 	if r.o.Alert == nil {
 		return nil
 	}
-	rows, err := tx.RoutesOf(daemonNo)
+	rows, err := routesOf(tx, daemonNo)
 	if err != nil {
 		return err
 	}
@@ -407,7 +408,7 @@ func (r *Routes) calm(tx Tx, daemonNo int64) error {
 			return nil
 		}
 		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := tx.RouteSide(row.No, role)
+			s, ok, err := routeSide(tx, row.No, role)
 			if err != nil || ok && s.Daemon.No == daemonNo && s.Quarantined {
 				return err
 			}
@@ -417,8 +418,8 @@ func (r *Routes) calm(tx Tx, daemonNo int64) error {
 }
 
 // settle judges the route anew, stores what changed, asks the target when its turn has come, and wakes the watchers.
-func (r *Routes) settle(tx Tx, routeNo int64) error {
-	row, ok, err := tx.RouteByNo(routeNo)
+func (r *Routes) settle(tx *store.Tx, routeNo int64) error {
+	row, ok, err := routeByNo(tx, routeNo)
 	if err != nil || !ok {
 		return err
 	}
@@ -442,7 +443,7 @@ func (r *Routes) settle(tx Tx, routeNo int64) error {
 	}
 	if row.State != v.State || !proto.Equal(row.Error, detail) {
 		row.State, row.Error, row.UpdatedAt = v.State, detail, tx.Now()
-		if err := tx.RouteUpdate(&row); err != nil {
+		if err := routeUpdate(tx, &row); err != nil {
 			return err
 		}
 	}
@@ -468,7 +469,7 @@ func turn(f Facts) bool {
 }
 
 // facts reads what a route is judged from.
-func facts(tx ReadTx, row *Route) (Facts, error) {
+func facts(tx store.Reader, row *Route) (Facts, error) {
 	f := Facts{Kind: row.Message.GetKind(), Broken: row.Broken, Removing: !row.RemovedAt.IsZero(),
 		Source: SideFacts{Daemon: row.Source.Name, Online: row.Source.Online},
 		Target: SideFacts{Daemon: row.Target.Name, Online: row.Target.Online}}
@@ -476,7 +477,7 @@ func facts(tx ReadTx, row *Route) (Facts, error) {
 		f.Error = row.Error
 	}
 	for role, side := range map[pb.ParticipantRole]*SideFacts{source: &f.Source, target: &f.Target} {
-		s, ok, err := tx.RouteSide(row.No, role)
+		s, ok, err := routeSide(tx, row.No, role)
 		if err != nil {
 			return f, err
 		}

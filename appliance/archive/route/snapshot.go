@@ -9,18 +9,19 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // OnRoutes compares the complete routes of a daemon with what is stored (daemon protocol 6.4). It is called in the
 // transaction that completes the inventory request.
-func (r *Routes) OnRoutes(tx Tx, link archive.Link, requestNo int64, list []*pb.RouteSnapshot) error {
+func (r *Routes) OnRoutes(tx *store.Tx, link archive.Link, requestNo int64, list []*pb.RouteSnapshot) error {
 	shown := map[sideKey]bool{}
 	for _, snap := range list {
 		id, err := uuid.Parse(snap.GetRouteId())
 		if err != nil {
 			continue
 		}
-		row, ok, err := tx.RouteByID(id)
+		row, ok, err := RouteByID(tx, id)
 		if err != nil {
 			return err
 		}
@@ -30,7 +31,7 @@ func (r *Routes) OnRoutes(tx Tx, link archive.Link, requestNo int64, list []*pb.
 			}
 			continue
 		}
-		s, ok, err := tx.RouteSide(row.No, snap.GetSide())
+		s, ok, err := routeSide(tx, row.No, snap.GetSide())
 		if err != nil {
 			return err
 		}
@@ -54,7 +55,7 @@ type sideKey struct {
 }
 
 // removeUnknown has the daemon drop a side that control does not know. What was provisioned for it stays.
-func (r *Routes) removeUnknown(tx Tx, daemon archive.DaemonRef, id uuid.UUID, snap *pb.RouteSnapshot) error {
+func (r *Routes) removeUnknown(tx *store.Tx, daemon archive.DaemonRef, id uuid.UUID, snap *pb.RouteSnapshot) error {
 	if snap.GetState() == pb.RouteState_ROUTE_STATE_REMOVED {
 		return nil
 	}
@@ -68,7 +69,7 @@ func (r *Routes) removeUnknown(tx Tx, daemon archive.DaemonRef, id uuid.UUID, sn
 }
 
 // compare adopts the daemon's history when the stored one is its beginning; else the route is broken.
-func (r *Routes) compare(tx Tx, row *Route, s *Side, requestNo int64, snap *pb.RouteSnapshot) error {
+func (r *Routes) compare(tx *store.Tx, row *Route, s *Side, requestNo int64, snap *pb.RouteSnapshot) error {
 	if s.renewed() && requestNo < s.AskedNo { // it may tell of the database before: the one that is asked for decides
 		return nil
 	}
@@ -102,7 +103,7 @@ func (r *Routes) compare(tx Tx, row *Route, s *Side, requestNo int64, snap *pb.R
 	if err := errors.Join(r.drain(tx, s), trim(tx, s)); err != nil {
 		return err
 	}
-	left, err := tx.RouteBuffered(s)
+	left, err := routeBuffered(tx, s)
 	if err != nil {
 		return err
 	}
@@ -113,7 +114,7 @@ func (r *Routes) compare(tx Tx, row *Route, s *Side, requestNo int64, snap *pb.R
 	if back { // what was probed meanwhile was of another database
 		s.FreshAfter = s.LastSequence
 	}
-	if err := tx.RoutePutSide(s); err != nil {
+	if err := routePutSide(tx, s); err != nil {
 		return err
 	}
 	if back && s.Role == source && row.RemovedAt.IsZero() && !row.Broken {
@@ -136,7 +137,7 @@ func (r *Routes) compare(tx Tx, row *Route, s *Side, requestNo int64, snap *pb.R
 }
 
 // differs tells why the stored history is not the beginning of the daemon's; empty when it is, as far as both go.
-func differs(tx ReadTx, s *Side, snap *pb.RouteSnapshot) (string, error) {
+func differs(tx store.Reader, s *Side, snap *pb.RouteSnapshot) (string, error) {
 	if snap.GetCreationCommandId() != s.Creation.String() {
 		return "the daemon has the route from another creation", nil
 	}
@@ -154,7 +155,7 @@ func differs(tx ReadTx, s *Side, snap *pb.RouteSnapshot) (string, error) {
 			u.GetSide() != snap.GetSide() {
 			return fmt.Sprintf("the daemon's history does not hold together at update %d", first+uint64(n)), nil
 		}
-		stored, ok, err := tx.RouteUpdateAt(s, u.GetSequence())
+		stored, ok, err := routeUpdateAt(tx, s, u.GetSequence())
 		if err != nil {
 			return "", err
 		}
@@ -166,19 +167,19 @@ func differs(tx ReadTx, s *Side, snap *pb.RouteSnapshot) (string, error) {
 }
 
 // adopt stores and applies an update that control missed.
-func (r *Routes) adopt(tx Tx, s *Side, u *pb.RouteUpdate) error {
-	stored, ok, err := tx.RouteUpdateAt(s, u.GetSequence())
+func (r *Routes) adopt(tx *store.Tx, s *Side, u *pb.RouteUpdate) error {
+	stored, ok, err := routeUpdateAt(tx, s, u.GetSequence())
 	switch {
 	case err != nil:
 		return err
 	case ok:
-		err = tx.RouteApplyUpdate(&stored)
+		err = routeApplyUpdate(tx, &stored)
 	default:
 		id, parseErr := uuid.Parse(u.GetUpdateId())
 		if parseErr != nil {
 			return parseErr
 		}
-		err = tx.RouteInsertUpdate(&Update{RouteNo: s.RouteNo, Side: s.Role, Creation: s.Creation, Sequence: u.GetSequence(), ID: id,
+		err = routeInsertUpdate(tx, &Update{RouteNo: s.RouteNo, Side: s.Role, Creation: s.Creation, Sequence: u.GetSequence(), ID: id,
 			Message: u, At: tx.Now()})
 	}
 	s.apply(u)
@@ -186,7 +187,7 @@ func (r *Routes) adopt(tx Tx, s *Side, u *pb.RouteUpdate) error {
 }
 
 // breakRoute fails a route for good.
-func (r *Routes) breakRoute(tx Tx, row *Route, s *Side, why string) error {
+func (r *Routes) breakRoute(tx *store.Tx, row *Route, s *Side, why string) error {
 	if row.Broken {
 		return nil
 	}
@@ -197,7 +198,7 @@ func (r *Routes) breakRoute(tx Tx, row *Route, s *Side, why string) error {
 	row.Broken = true
 	row.Error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_ROUTE_GAP, Message: fmt.Sprintf("daemon %s: %s", name, why)}
 	row.UpdatedAt = tx.Now()
-	if err := tx.RouteUpdate(row); err != nil {
+	if err := routeUpdate(tx, row); err != nil {
 		return err
 	}
 	if row.RemovedAt.IsZero() {
@@ -205,7 +206,7 @@ func (r *Routes) breakRoute(tx Tx, row *Route, s *Side, why string) error {
 			return err
 		}
 	}
-	if err := tx.RouteDropBuffered(s); err != nil {
+	if err := routeDropBuffered(tx, s); err != nil {
 		return err
 	}
 	if !row.RemovedAt.IsZero() && s.State != pb.RouteState_ROUTE_STATE_REMOVED {
@@ -217,14 +218,14 @@ func (r *Routes) breakRoute(tx Tx, row *Route, s *Side, why string) error {
 }
 
 // missing finds sides in quarantine that the daemon does not know any more.
-func (r *Routes) missing(tx Tx, daemon archive.DaemonRef, requestNo int64, shown map[sideKey]bool) error {
-	rows, err := tx.RoutesOf(daemon.No)
+func (r *Routes) missing(tx *store.Tx, daemon archive.DaemonRef, requestNo int64, shown map[sideKey]bool) error {
+	rows, err := routesOf(tx, daemon.No)
 	if err != nil {
 		return err
 	}
 	for _, row := range rows {
 		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := tx.RouteSide(row.No, role)
+			s, ok, err := routeSide(tx, row.No, role)
 			if err != nil {
 				return err
 			}
@@ -235,7 +236,7 @@ func (r *Routes) missing(tx Tx, daemon archive.DaemonRef, requestNo int64, shown
 			switch {
 			case !row.RemovedAt.IsZero() && (s.Accepted || s.LastSequence > 0) && s.State != pb.RouteState_ROUTE_STATE_REMOVED:
 				s.State, s.UpdatedAt = pb.RouteState_ROUTE_STATE_REMOVED, tx.Now()
-				if err = tx.RoutePutSide(&s); err == nil {
+				if err = routePutSide(tx, &s); err == nil {
 					err = r.settle(tx, row.No)
 				}
 			case renewed && !row.Broken && (s.Accepted || s.LastSequence > 0):
@@ -245,7 +246,7 @@ func (r *Routes) missing(tx Tx, daemon archive.DaemonRef, requestNo int64, shown
 			case s.Quarantined:
 				s.compared()
 				s.UpdatedAt = tx.Now()
-				if err = tx.RoutePutSide(&s); err == nil {
+				if err = routePutSide(tx, &s); err == nil {
 					err = r.calm(tx, s.Daemon.No)
 				}
 				if err == nil {
@@ -279,15 +280,15 @@ const (
 // OnRegister is told of a registration in its transaction. Routes of a daemon that came with another database, or an older
 // copy, are read anew. A side that a new database does not know is created there again, under the same route ID: jobs name
 // the route in definitions that never change (daemon protocol 9, row 13).
-func (r *Routes) OnRegister(tx Tx, link archive.Link, came Came) error {
-	rows, err := tx.RoutesOf(link.Daemon.No)
+func (r *Routes) OnRegister(tx *store.Tx, link archive.Link, came Came) error {
+	rows, err := routesOf(tx, link.Daemon.No)
 	if err != nil {
 		return err
 	}
 	asked := int64(0)
 	for _, row := range rows {
 		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := tx.RouteSide(row.No, role)
+			s, ok, err := routeSide(tx, row.No, role)
 			if err != nil {
 				return err
 			}
@@ -306,8 +307,8 @@ func (r *Routes) OnRegister(tx Tx, link archive.Link, came Came) error {
 }
 
 // askAgain makes sure that a side in quarantine is asked for; one request serves all sides of a daemon.
-func (r *Routes) askAgain(tx Tx, s *Side, asked int64, came Came) (int64, error) {
-	asking, err := tx.RouteAsking(s.AskedNo)
+func (r *Routes) askAgain(tx *store.Tx, s *Side, asked int64, came Came) (int64, error) {
+	asking, err := routeAsking(tx, s.AskedNo)
 	if err != nil || asking && came == Same {
 		return asked, err
 	}
@@ -323,12 +324,12 @@ func (r *Routes) askAgain(tx Tx, s *Side, asked int64, came Came) (int64, error)
 		s.Quarantine = "the daemon or control came back with an older copy of its database"
 	}
 	s.Quarantined, s.AskedNo, s.AskedAfter, s.UpdatedAt = true, asked, s.LastSequence, tx.Now()
-	return asked, tx.RoutePutSide(s)
+	return asked, routePutSide(tx, s)
 }
 
 // OnOffline is told, in its transaction, that a daemon was marked offline.
-func (r *Routes) OnOffline(tx Tx, daemonNo int64) error {
-	rows, err := tx.RoutesOf(daemonNo)
+func (r *Routes) OnOffline(tx *store.Tx, daemonNo int64) error {
+	rows, err := routesOf(tx, daemonNo)
 	if err != nil {
 		return err
 	}
@@ -341,4 +342,4 @@ func (r *Routes) OnOffline(tx Tx, daemonNo int64) error {
 }
 
 // OnForget deletes the removed routes of a daemon that is forgotten, as far as no job names them.
-func (r *Routes) OnForget(tx Tx, daemonNo int64) error { return tx.RouteForget(daemonNo) }
+func (r *Routes) OnForget(tx *store.Tx, daemonNo int64) error { return routeForget(tx, daemonNo) }

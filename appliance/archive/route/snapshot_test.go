@@ -159,7 +159,7 @@ func (d *daemon) register(came route.Came) {
 
 func (r *rig) reconciled() (yes bool) {
 	r.t.Helper()
-	if err := r.db.View(ctx, func(tx *store.ReadTx) (err error) { yes, err = r.routes.Reconciled(tx, r.no); return err }); err != nil {
+	if err := r.db.View(ctx, func(tx store.Reader) (err error) { yes, err = r.routes.Reconciled(tx, r.no); return err }); err != nil {
 		r.t.Fatal(err)
 	}
 	return yes

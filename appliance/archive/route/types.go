@@ -7,8 +7,6 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/registry"
-	"signalbox/appliance/audit"
 )
 
 const (
@@ -92,60 +90,3 @@ type Update struct {
 	Message  *pb.RouteUpdate
 	At       time.Time
 }
-
-// ReadTx is the snapshot that routes are read from. Lookups report false where there is no row.
-type ReadTx interface {
-	archive.Reader
-
-	RouteByNo(no int64) (Route, bool, error)
-	RouteByID(id uuid.UUID) (Route, bool, error)
-	RouteByName(name string) (Route, bool, error)
-	// Routes returns up to limit routes after the number; removed ones only when asked.
-	Routes(removed bool, after int64, limit int) ([]Route, error)
-	// RoutesOf returns the routes of the daemon that are not removed at both of its sides.
-	RoutesOf(daemonNo int64) ([]Route, error)
-	RouteSide(routeNo int64, role pb.ParticipantRole) (Side, bool, error)
-	// RouteSideOfCommand finds the side by the ID of its latest or removing command.
-	RouteSideOfCommand(id uuid.UUID) (Side, bool, error)
-	RouteUpdateAt(s *Side, sequence uint64) (Update, bool, error)
-	RouteUpdateByID(s *Side, id uuid.UUID) (Update, bool, error)
-	// RouteBuffered counts the buffered updates of the side.
-	RouteBuffered(s *Side) (int, error)
-	// RouteFirst is the sequence of the oldest applied update that is kept of the side's creation; 0 when there is none.
-	RouteFirst(s *Side) (uint64, error)
-	// RouteUpdates returns up to limit applied updates of the side, newest first.
-	RouteUpdates(routeNo int64, role pb.ParticipantRole, limit int) ([]Update, error)
-
-	RouteDaemon(id uuid.UUID) (Daemon, bool, error)
-	RouteStorage(daemonNo int64) ([]*pb.StorageEntry, error)
-	// RouteCreation returns the CreateRoute of the daemon with the ID.
-	RouteCreation(daemonNo int64, id uuid.UUID) (*pb.CreateRoute, bool, error)
-	// RouteJobs returns IDs of active jobs that use the route, up to limit.
-	RouteJobs(routeNo int64, limit int) ([]uuid.UUID, error)
-	// RouteAsking reports whether the inventory request is still open.
-	RouteAsking(requestNo int64) (bool, error)
-	// RouteAskingOf reports whether any request for the routes of the daemon is open.
-	RouteAskingOf(daemonNo int64) (bool, error)
-	// RouteRemovals returns the payloads of RemoveRoute commands of the daemon that are not answered.
-	RouteRemovals(daemonNo int64) ([]*pb.Command, error)
-}
-
-// Tx is the write transaction of routes.
-type Tx interface {
-	audit.Tx
-	ReadTx
-	registry.FenceTx
-
-	RouteInsert(r *Route) error // sets No; Conflict when the name is taken
-	RouteUpdate(r *Route) error
-	RoutePutSide(s *Side) error
-	RouteInsertUpdate(u *Update) error
-	RouteApplyUpdate(u *Update) error // clears Buffered
-	RouteDropBuffered(s *Side) error
-	// RouteTrimUpdates deletes the updates of the side's creation through the sequence.
-	RouteTrimUpdates(s *Side, through uint64) error
-	RouteForget(daemonNo int64) error
-}
-
-// Store is where routes are kept.
-type Store = archive.Store[Tx, ReadTx]

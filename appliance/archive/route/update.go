@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // maxBuffered is how many updates above a gap are kept (daemon protocol 6.4).
@@ -53,7 +54,7 @@ func (r *Routes) Update(ctx context.Context, link archive.Link, u *pb.RouteUpdat
 		return nil, fault.Field("update_id", "is no UUID")
 	}
 	var ack *pb.RouteUpdateAck
-	err = r.store.Update(ctx, "route update", func(tx Tx) error {
+	err = r.store.Update(ctx, "route update", func(tx *store.Tx) error {
 		ack = nil
 		if err := r.o.Fence(tx, link); err != nil {
 			return err
@@ -79,23 +80,23 @@ func (r *Routes) Update(ctx context.Context, link archive.Link, u *pb.RouteUpdat
 }
 
 // sideOf finds the side that an update is of; false when control knows no such creation at this daemon.
-func (r *Routes) sideOf(tx Tx, link archive.Link, u *pb.RouteUpdate) (Side, bool, error) {
+func (r *Routes) sideOf(tx *store.Tx, link archive.Link, u *pb.RouteUpdate) (Side, bool, error) {
 	id, err := uuid.Parse(u.GetRouteId())
 	if err != nil {
 		return Side{}, false, nil
 	}
-	row, ok, err := tx.RouteByID(id)
+	row, ok, err := RouteByID(tx, id)
 	if err != nil || !ok {
 		return Side{}, false, err
 	}
-	s, ok, err := tx.RouteSide(row.No, u.GetSide())
+	s, ok, err := routeSide(tx, row.No, u.GetSide())
 	ok = ok && s.Daemon.No == link.Daemon.No && s.Creation.String() == u.GetCreationCommandId()
 	return s, ok, err
 }
 
 // askUnknown asks for the routes of a daemon that told of one that control does not know. The answer says what it has.
-func (r *Routes) askUnknown(tx Tx, daemon archive.DaemonRef) error {
-	asking, err := tx.RouteAskingOf(daemon.No)
+func (r *Routes) askUnknown(tx *store.Tx, daemon archive.DaemonRef) error {
+	asking, err := routeAskingOf(tx, daemon.No)
 	if err != nil || asking {
 		return err
 	}
@@ -106,12 +107,12 @@ func (r *Routes) askUnknown(tx Tx, daemon archive.DaemonRef) error {
 	return err
 }
 
-func (r *Routes) arrived(tx Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate) (acked bool, err error) {
-	at, _, err := tx.RouteUpdateAt(s, u.GetSequence())
+func (r *Routes) arrived(tx *store.Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate) (acked bool, err error) {
+	at, _, err := routeUpdateAt(tx, s, u.GetSequence())
 	if err != nil {
 		return false, err
 	}
-	byID, _, err := tx.RouteUpdateByID(s, id)
+	byID, _, err := routeUpdateByID(tx, s, id)
 	if err != nil {
 		return false, err
 	}
@@ -121,7 +122,7 @@ func (r *Routes) arrived(tx Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate) (acked
 		// One that is buffered is not persisted in order: its acknowledgement does not cover it.
 		return true, nil
 	case inOrder:
-		if err := tx.RouteInsertUpdate(&row); err != nil {
+		if err := routeInsertUpdate(tx, &row); err != nil {
 			return false, err
 		}
 		s.apply(u)
@@ -129,18 +130,18 @@ func (r *Routes) arrived(tx Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate) (acked
 			return false, err
 		}
 		s.UpdatedAt = tx.Now()
-		if err := errors.Join(tx.RoutePutSide(s), trim(tx, s)); err != nil {
+		if err := errors.Join(routePutSide(tx, s), trim(tx, s)); err != nil {
 			return false, err
 		}
 		return true, r.settle(tx, s.RouteNo)
 	case tooHigh:
-		n, err := tx.RouteBuffered(s)
+		n, err := routeBuffered(tx, s)
 		if err != nil {
 			return false, err
 		}
 		if n < maxBuffered {
 			row.Buffered = true
-			if err := tx.RouteInsertUpdate(&row); err != nil {
+			if err := routeInsertUpdate(tx, &row); err != nil {
 				return false, err
 			}
 		}
@@ -162,21 +163,21 @@ func (s *Side) apply(u *pb.RouteUpdate) {
 }
 
 // trim keeps the newest updates of the side.
-func trim(tx Tx, s *Side) error {
+func trim(tx *store.Tx, s *Side) error {
 	if s.LastSequence <= archive.KeptRouteUpdates {
 		return nil
 	}
-	return tx.RouteTrimUpdates(s, s.LastSequence-archive.KeptRouteUpdates)
+	return routeTrimUpdates(tx, s, s.LastSequence-archive.KeptRouteUpdates)
 }
 
 // drain applies the buffered updates that a filled gap has joined to the others.
-func (r *Routes) drain(tx Tx, s *Side) error {
+func (r *Routes) drain(tx *store.Tx, s *Side) error {
 	for {
-		next, ok, err := tx.RouteUpdateAt(s, s.LastSequence+1)
+		next, ok, err := routeUpdateAt(tx, s, s.LastSequence+1)
 		if err != nil || !ok {
 			return err
 		}
-		if err := tx.RouteApplyUpdate(&next); err != nil {
+		if err := routeApplyUpdate(tx, &next); err != nil {
 			return err
 		}
 		s.apply(next.Message)
@@ -184,11 +185,11 @@ func (r *Routes) drain(tx Tx, s *Side) error {
 }
 
 // quarantine keeps the route from being ready until the daemon's history was compared, and asks for it once.
-func (r *Routes) quarantine(tx Tx, s *Side, why string) error {
+func (r *Routes) quarantine(tx *store.Tx, s *Side, why string) error {
 	asking := false
 	if s.Quarantined && s.AskedNo != 0 {
 		var err error
-		if asking, err = tx.RouteAsking(s.AskedNo); err != nil {
+		if asking, err = routeAsking(tx, s.AskedNo); err != nil {
 			return err
 		}
 	} else if !s.renewed() {
@@ -202,10 +203,10 @@ func (r *Routes) quarantine(tx Tx, s *Side, why string) error {
 		}
 		s.AskedNo, s.AskedAfter = no, s.LastSequence
 	}
-	if err := tx.RoutePutSide(s); err != nil {
+	if err := routePutSide(tx, s); err != nil {
 		return err
 	}
-	row, _, err := tx.RouteByNo(s.RouteNo)
+	row, _, err := routeByNo(tx, s.RouteNo)
 	if err == nil && !asking && row.RemovedAt.IsZero() {
 		err = r.alert(tx, s.Daemon.No, row.Name, s.Quarantine)
 	}
@@ -216,8 +217,8 @@ func (r *Routes) quarantine(tx Tx, s *Side, why string) error {
 }
 
 // commandAccepted is told that a daemon has accepted a route command.
-func (r *Routes) commandAccepted(tx Tx, id uuid.UUID) error {
-	s, ok, err := tx.RouteSideOfCommand(id)
+func (r *Routes) commandAccepted(tx *store.Tx, id uuid.UUID) error {
+	s, ok, err := routeSideOfCommand(tx, id)
 	if err != nil || !ok || s.Latest != id || s.unasked() {
 		return err // a removal is answered by an update
 	}
@@ -225,18 +226,18 @@ func (r *Routes) commandAccepted(tx Tx, id uuid.UUID) error {
 	if s.Error != nil && s.LastSequence <= s.FreshAfter {
 		s.Error = nil // it was of the wait for this answer
 	}
-	if err := tx.RoutePutSide(&s); err != nil {
+	if err := routePutSide(tx, &s); err != nil {
 		return err
 	}
 	return r.settle(tx, s.RouteNo)
 }
 
 // commandRejected is told that a daemon has refused a route command.
-func (r *Routes) commandRejected(tx Tx, id uuid.UUID, detail *pb.ErrorDetail) error {
+func (r *Routes) commandRejected(tx *store.Tx, id uuid.UUID, detail *pb.ErrorDetail) error {
 	if detail.GetCode() == 0 {
 		detail = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_INTERNAL, Message: "the daemon refused without a reason"}
 	}
-	s, ok, err := tx.RouteSideOfCommand(id)
+	s, ok, err := routeSideOfCommand(tx, id)
 	if err != nil || !ok || s.Latest == id && s.unasked() {
 		return err
 	}
@@ -252,7 +253,7 @@ func (r *Routes) commandRejected(tx Tx, id uuid.UUID, detail *pb.ErrorDetail) er
 	if detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE {
 		return r.quarantine(tx, &s, "the daemon is at another sequence than control")
 	}
-	if err := tx.RoutePutSide(&s); err != nil {
+	if err := routePutSide(tx, &s); err != nil {
 		return err
 	}
 	return r.settle(tx, s.RouteNo)
@@ -260,15 +261,15 @@ func (r *Routes) commandRejected(tx Tx, id uuid.UUID, detail *pb.ErrorDetail) er
 
 // commandExhausted is told that a route command was sent as often as it may be and not answered. A late answer still
 // counts; Test lets the same command go out again.
-func (r *Routes) commandExhausted(tx Tx, id uuid.UUID) error {
-	s, ok, err := tx.RouteSideOfCommand(id)
+func (r *Routes) commandExhausted(tx *store.Tx, id uuid.UUID) error {
+	s, ok, err := routeSideOfCommand(tx, id)
 	if err != nil || !ok || s.Latest == id && (s.Accepted || s.unasked()) {
 		return err
 	}
 	s.Error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_TIMEOUT, Retryable: true,
 		Message: "the daemon did not acknowledge the command; test the route to send it again"}
 	s.UpdatedAt = tx.Now()
-	if err := tx.RoutePutSide(&s); err != nil {
+	if err := routePutSide(tx, &s); err != nil {
 		return err
 	}
 	return r.settle(tx, s.RouteNo)

@@ -6,30 +6,12 @@ import (
 	"sync"
 
 	"signalbox/appliance/fault"
-	"signalbox/appliance/room"
+	"signalbox/store"
 )
-
-// ReadTx is a snapshot as the registry sees it.
-type ReadTx interface {
-	// KeptConnections reads every row.
-	KeptConnections() ([]KeptRow, error)
-	// KeptRoleExists tells whether the room has a role of exactly this name.
-	KeptRoleExists(roomNo int64, name string) (bool, error)
-	RoomsOfAgent(agentNo int64) ([]room.Ref, error)
-}
-
-// Tx is a write transaction as the registry sees it.
-type Tx interface {
-	// KeepConnections replaces the agent's row. It does nothing for an agent that was deleted.
-	KeepConnections(agentNo int64, k Kept) error
-	ForgetConnections(agentNo int64) error
-	// FeedHead is the last number issued to the agent; 0 when it was deleted.
-	FeedHead(agentNo int64) (int64, error)
-}
 
 // keeper knows whose connections differ from what the database has (N.3).
 type keeper struct {
-	store   room.Store[Tx, ReadTx] // nil: nothing is kept
+	store   store.Lane // nil: nothing is kept
 	epoch   string
 	writing chan struct{} // held from a snapshot to its COMMIT, so that an older one never overwrites a newer
 	hint    chan struct{}
@@ -94,7 +76,7 @@ func (r *Registry) Save(ctx context.Context) error {
 			a.snapshot(kept)
 		}
 	}
-	err := k.store.Update(ctx, "rooms.keep_connections", func(tx Tx) error {
+	err := k.store.Update(ctx, "rooms.keep_connections", func(tx *store.Tx) error {
 		for no, kept := range due {
 			if err := kept.write(tx, no); err != nil {
 				return err

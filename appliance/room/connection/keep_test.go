@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
+	"signalbox/appliance/room/identity"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -23,7 +24,7 @@ import (
 // and room 1 has the role chair.
 type durable struct {
 	*connection.Registry
-	store.Bound[connection.Tx, connection.ReadTx]
+	store.Lane
 	t      *testing.T
 	db     *store.DB
 	clock  *clock.Fake
@@ -36,7 +37,7 @@ func roomID(no int) uuid.UUID { return uuid.UUID{15: byte(no)} }
 func newDurable(t *testing.T) *durable {
 	t.Parallel()
 	d := &durable{t: t, db: storetest.Open(t), clock: clock.NewFake(time.Unix(1_800_000_000, 0).UTC())}
-	d.Bound = store.Bind[connection.Tx, connection.ReadTx](d.db)
+	d.Lane = d.db
 	d.exec(`INSERT INTO people (id, kind, name, email, role, sessions_after, created_at, updated_at)
 			VALUES (randomblob(16), 'person', 'Ann', 'ann@example.com', 'user', 0, 0, 0);
 		INSERT INTO room_agents (id, name, owner_no, description, connector_type, connection_model, profile, tools, models, metadata,
@@ -66,15 +67,15 @@ func (d *durable) exec(sql string) {
 	d.must(d.db.Update(d.t.Context(), "test", func(tx *store.Tx) error { _, err := tx.Exec(sql); return err }))
 }
 
-func (d *durable) Update(ctx context.Context, op string, fn func(connection.Tx) error) error {
+func (d *durable) Update(ctx context.Context, op string, fn func(*store.Tx) error) error {
 	if d.writes++; d.full {
 		return errors.New("disk full")
 	}
-	return d.Bound.Update(ctx, op, fn)
+	return d.Lane.Update(ctx, op, fn)
 }
 
 func (d *durable) AgentRooms(ctx context.Context, no int64) (refs []room.Ref, err error) {
-	err = d.View(ctx, func(tx connection.ReadTx) error { refs, err = tx.RoomsOfAgent(no); return err })
+	err = d.View(ctx, func(tx store.Reader) error { refs, err = identity.RoomsOfAgent(tx, no); return err })
 	return refs, err
 }
 

@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/appliance/room/feed"
+	"signalbox/store"
 )
 
 // Kept is what outlives the process of one agent's connections. It is stored as JSON and read by the next release too.
@@ -114,16 +117,16 @@ func (s *Stream) Keep(memo string) {
 }
 
 // write stores the row, or removes it when nothing is left to come back to.
-func (k *Kept) write(tx Tx, agentNo int64) (err error) {
+func (k *Kept) write(tx *store.Tx, agentNo int64) (err error) {
 	if len(k.Connections) == 0 && (k.Lease == nil || !k.Lease.Loose) {
-		return tx.ForgetConnections(agentNo)
+		return forgetConnections(tx, agentNo)
 	}
 	for i := range k.Connections {
 		if c := &k.Connections[i]; c.atHead {
-			if c.Cursor, err = tx.FeedHead(agentNo); err != nil {
+			if c.Cursor, err = feed.SelectHead(tx, agentNo); err != nil {
 				return err
 			}
 		}
 	}
-	return tx.KeepConnections(agentNo, *k)
+	return keepConnections(tx, agentNo, *k)
 }

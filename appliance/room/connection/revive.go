@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/identity"
+	"signalbox/store"
 )
 
 // Revive brings back the connections of the last run, detached, as if their sockets had just dropped (C.1). Call it once,
@@ -12,18 +14,18 @@ import (
 func (r *Registry) Revive(ctx context.Context) error {
 	var rows []KeptRow
 	rooms := map[int64][]room.Ref{}
-	err := r.keeper.store.View(ctx, func(tx ReadTx) (err error) {
-		if rows, err = tx.KeptConnections(); err != nil {
+	err := r.keeper.store.View(ctx, func(tx store.Reader) (err error) {
+		if rows, err = keptConnections(tx); err != nil {
 			return err
 		}
 		for i, row := range rows {
-			if rooms[row.AgentNo], err = tx.RoomsOfAgent(row.AgentNo); err != nil {
+			if rooms[row.AgentNo], err = identity.RoomsOfAgent(tx, row.AgentNo); err != nil {
 				return err
 			}
 			if row.Lease == nil {
 				continue
 			}
-			if exists, err := tx.KeptRoleExists(row.Lease.RoomNo, row.Lease.Role); err != nil {
+			if exists, err := keptRoleExists(tx, row.Lease.RoomNo, row.Lease.Role); err != nil {
 				return err
 			} else if !exists {
 				rows[i].Lease = nil

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/clock"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // The timers of connections (C.8) and the cap of K.
@@ -70,7 +71,7 @@ type Options struct {
 	Observer Observer    // nil: nobody
 	Version  string      // the server's version, told in refusals of the protocol range
 	// Store keeps connections over a restart; nil: nothing does. Epoch is that of its database.
-	Store room.Store[Tx, ReadTx]
+	Store store.Lane
 	Epoch string
 	// RoomExists tells a room that does not exist from one the agent is not in, for subscribe (F.4). It is asked only
 	// after a refusal is certain, outside of locks. nil: every room exists.

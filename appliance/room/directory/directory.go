@@ -20,19 +20,20 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Log writes room_join items (D.7); the timeline is one.
 type Log interface {
 	// Joined appends the items and queues their events for the other members. The rows of all who join are there already.
-	Joined(tx LogTx, roomNo int64, who ...room.Actor) error
+	Joined(tx *store.Tx, roomNo int64, who ...room.Actor) error
 }
 
 // Queue removes what waits for members who leave (C.7); the feed is one.
 type Queue interface {
-	Forget(tx QueueTx, agentNo, roomNo int64) error
+	Forget(tx *store.Tx, agentNo, roomNo int64) error
 	// ForgetRoom does it for every member; it is called before the members' rows go.
-	ForgetRoom(tx QueueTx, roomNo int64) error
+	ForgetRoom(tx *store.Tx, roomNo int64) error
 }
 
 // Changes is told of committed changes that free or widen what connections hold in memory. It is called on the writer's
@@ -45,9 +46,9 @@ type Changes interface {
 
 // Parts are what the Directory works with.
 type Parts struct {
-	Store room.Store[Tx, ReadTx]
+	Store store.Lane
 	// Upkeep is the store's lane of maintenance, for PurgeDeleted.
-	Upkeep  room.Store[Tx, ReadTx]
+	Upkeep  store.Lane
 	Audit   *audit.Log
 	Log     Log
 	Queue   Queue
@@ -58,7 +59,7 @@ type Parts struct {
 // Directory keeps rooms and what belongs to them. Its methods are safe for concurrent use; those that write return only
 // when the write is durable, and have written their audit row with it.
 type Directory struct {
-	st, upkeep room.Store[Tx, ReadTx]
+	st, upkeep store.Lane
 	audit      *audit.Log
 	log        Log
 	queue      Queue
@@ -86,7 +87,7 @@ const (
 )
 
 // record audits a change. Whoever did it is named by the credential that the request came with, else by participant id.
-func (d *Directory) record(ctx context.Context, tx Tx, by room.Actor, action, targetType string, target uuid.UUID,
+func (d *Directory) record(ctx context.Context, tx *store.Tx, by room.Actor, action, targetType string, target uuid.UUID,
 	metadata map[string]any) error {
 	meta := map[string]any{"actor": string(by.Kind), "actor_name": by.Name}
 	for k, v := range metadata {
@@ -116,8 +117,8 @@ func textOrNil(s string) *string {
 
 // changed hints, once the transaction is durable or may be, the people in the room who watch their rooms, and then whoever watches
 // its log: somebody who was removed must notice that first, since what was said later may be of the same commit.
-func (d *Directory) changed(tx Tx, roomNo int64) error {
-	people, err := tx.DirPeopleOf(roomNo)
+func (d *Directory) changed(tx *store.Tx, roomNo int64) error {
+	people, err := peopleOf(tx, roomNo)
 	if err != nil {
 		return err
 	}
@@ -131,8 +132,8 @@ func (d *Directory) changed(tx Tx, roomNo int64) error {
 }
 
 // roomFor finds a room that is not deleted.
-func roomFor(tx ReadTx, id uuid.UUID) (room.Room, error) {
-	r, err := tx.DirRoom(id)
+func roomFor(tx store.Reader, id uuid.UUID) (room.Room, error) {
+	r, err := selectRoom(tx, id)
 	if fault.Is(err, fault.NotFound) {
 		err = room.NotFound(id)
 	}
@@ -141,7 +142,7 @@ func roomFor(tx ReadTx, id uuid.UUID) (room.Room, error) {
 
 // readable is roomFor for somebody who may read the room: by the ownership rule (A.6), or by being in it. To others
 // it is not there. Whatever names a room in a refusal finds it this way first.
-func readable(tx ReadTx, by room.Actor, id uuid.UUID) (room.Room, error) {
+func readable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	r, err := roomFor(tx, id)
 	if err != nil || r.MayRead(by) {
 		return r, err
@@ -154,7 +155,7 @@ func readable(tx ReadTx, by room.Actor, id uuid.UUID) (room.Room, error) {
 }
 
 // writable is readable for somebody who may write to the room: by the ownership rule (A.6), or as its manager.
-func writable(tx ReadTx, by room.Actor, id uuid.UUID) (room.Room, error) {
+func writable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	r, err := readable(tx, by, id)
 	if err != nil {
 		return r, err
@@ -166,7 +167,7 @@ func writable(tx ReadTx, by room.Actor, id uuid.UUID) (room.Room, error) {
 	return r, err
 }
 
-func mayWrite(tx ReadTx, by room.Actor, r room.Room) (bool, error) {
+func mayWrite(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
 	if r.MayWrite(by) {
 		return true, nil
 	}
@@ -175,32 +176,32 @@ func mayWrite(tx ReadTx, by room.Actor, r room.Room) (bool, error) {
 
 // manages tells whether the actor decides about the people in the room: owner, admin or manager. A visibility that lets
 // everybody write is not enough.
-func manages(tx ReadTx, by room.Actor, r room.Room) (bool, error) {
+func manages(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
 	if r.MayDelete(by) {
 		return true, nil
 	}
 	return isManager(tx, by, r)
 }
 
-func isManager(tx ReadTx, by room.Actor, r room.Room) (bool, error) {
+func isManager(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
 	if by.OwnerNo == 0 {
 		return false, nil
 	}
-	_, manager, err := tx.DirPersonIn(r.No, by.OwnerNo)
+	_, manager, err := personIn(tx, r.No, by.OwnerNo)
 	return manager, err
 }
 
 // isIn tells whether the actor, or the person whose rights it has, is in the room.
-func isIn(tx ReadTx, roomNo int64, by room.Actor) (bool, error) {
+func isIn(tx store.Reader, roomNo int64, by room.Actor) (bool, error) {
 	if by.Kind == room.KindAgent {
-		if in, err := tx.DirAgentIn(roomNo, by.No); err != nil || in {
+		if in, err := agentIn(tx, roomNo, by.No); err != nil || in {
 			return in, err
 		}
 	}
 	if by.OwnerNo == 0 {
 		return false, nil
 	}
-	in, _, err := tx.DirPersonIn(roomNo, by.OwnerNo)
+	in, _, err := personIn(tx, roomNo, by.OwnerNo)
 	return in, err
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // maxDocuments bounds the documents of one room.
@@ -68,7 +69,7 @@ func (d *Directory) CreateDocument(ctx context.Context, by room.Actor, id uuid.U
 	if doc.ID, err = newID(); err != nil {
 		return Document{}, err
 	}
-	err = d.st.Update(ctx, "create room document", func(tx Tx) error {
+	err = d.st.Update(ctx, "create room document", func(tx *store.Tx) error {
 		r, err := readable(tx, by, id)
 		if err != nil {
 			return err
@@ -76,7 +77,7 @@ func (d *Directory) CreateDocument(ctx context.Context, by room.Actor, id uuid.U
 		if err := inOrWriter(tx, by, r); err != nil {
 			return err
 		}
-		count, err := tx.DirCountDocuments(r.No)
+		count, err := countDocuments(tx, r.No)
 		if err != nil {
 			return err
 		}
@@ -84,7 +85,7 @@ func (d *Directory) CreateDocument(ctx context.Context, by room.Actor, id uuid.U
 			return fault.New(fault.Conflict, "room %q has %d documents, which is the most there may be", r.Name, count)
 		}
 		doc.Room, doc.CreatedAt, doc.UpdatedAt = r.Ref(), tx.Now(), tx.Now()
-		if err := tx.DirInsertDocument(doc); err != nil {
+		if err := insertDocument(tx, doc); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "room.document_created", "room", id, map[string]any{"document": doc.Name,
@@ -96,7 +97,7 @@ func (d *Directory) CreateDocument(ctx context.Context, by room.Actor, id uuid.U
 	return doc, nil
 }
 
-func inOrWriter(tx ReadTx, by room.Actor, r room.Room) error {
+func inOrWriter(tx store.Reader, by room.Actor, r room.Room) error {
 	ok, err := memberOf(tx, by, r.No)
 	if err == nil && !ok {
 		ok, err = mayWrite(tx, by, r)
@@ -109,7 +110,7 @@ func inOrWriter(tx ReadTx, by room.Actor, r room.Room) error {
 
 // UpdateDocument changes a document: the agent that made it may, and who may write to the room.
 func (d *Directory) UpdateDocument(ctx context.Context, by room.Actor, id uuid.UUID, c DocumentChange) (doc Document, err error) {
-	err = d.st.Update(ctx, "update room document", func(tx Tx) error {
+	err = d.st.Update(ctx, "update room document", func(tx *store.Tx) error {
 		if doc, err = ownDocument(tx, by, id); err != nil {
 			return err
 		}
@@ -123,7 +124,7 @@ func (d *Directory) UpdateDocument(ctx context.Context, by room.Actor, id uuid.U
 			return err
 		}
 		doc.Size, doc.UpdatedAt = len(doc.Content), tx.Now()
-		if err := tx.DirUpdateDocument(doc); err != nil {
+		if err := updateDocument(tx, doc); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "room.document_updated", "room", doc.Room.ID, map[string]any{"document": doc.Name,
@@ -137,12 +138,12 @@ func (d *Directory) UpdateDocument(ctx context.Context, by room.Actor, id uuid.U
 
 // DeleteDocument removes a document; who may change it may.
 func (d *Directory) DeleteDocument(ctx context.Context, by room.Actor, id uuid.UUID) error {
-	return d.st.Update(ctx, "delete room document", func(tx Tx) error {
+	return d.st.Update(ctx, "delete room document", func(tx *store.Tx) error {
 		doc, err := ownDocument(tx, by, id)
 		if err != nil {
 			return err
 		}
-		if err := tx.DirDeleteDocument(doc.No); err != nil {
+		if err := deleteDocument(tx, doc.No); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "room.document_deleted", "room", doc.Room.ID, map[string]any{"document": doc.Name,
@@ -151,8 +152,8 @@ func (d *Directory) DeleteDocument(ctx context.Context, by room.Actor, id uuid.U
 }
 
 // ownDocument finds a document that the actor may change.
-func ownDocument(tx ReadTx, by room.Actor, id uuid.UUID) (Document, error) {
-	doc, err := tx.DirDocument(id)
+func ownDocument(tx store.Reader, by room.Actor, id uuid.UUID) (Document, error) {
+	doc, err := selectDocument(tx, id)
 	if err != nil {
 		return doc, named(err, "document %s", id)
 	}
@@ -182,12 +183,12 @@ func ownDocument(tx ReadTx, by room.Actor, id uuid.UUID) (Document, error) {
 // Documents returns the documents of a room that the actor may read or is in, without their content, oldest first.
 // Another agent's own documents are left out.
 func (d *Directory) Documents(ctx context.Context, by room.Actor, id uuid.UUID) (list []Document, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		r, err := readable(tx, by, id)
 		if err != nil {
 			return err
 		}
-		all, err := tx.DirDocuments(r.No)
+		all, err := selectDocuments(tx, r.No)
 		if err != nil {
 			return err
 		}
@@ -208,8 +209,8 @@ func (d *Directory) Documents(ctx context.Context, by room.Actor, id uuid.UUID) 
 
 // Document finds a document that Documents would list, with its content.
 func (d *Directory) Document(ctx context.Context, by room.Actor, id uuid.UUID) (doc Document, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		if doc, err = tx.DirDocument(id); err != nil {
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		if doc, err = selectDocument(tx, id); err != nil {
 			return named(err, "document %s", id)
 		}
 		r, err := readable(tx, by, doc.Room.ID)

@@ -8,11 +8,12 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // Room finds a room that the actor may read or is in.
 func (d *Directory) Room(ctx context.Context, by room.Actor, id uuid.UUID) (r room.Room, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		r, err = readable(tx, by, id)
 		return err
 	})
@@ -27,16 +28,16 @@ type Filter struct {
 
 // Rooms returns the rooms that the actor may read or is in, by name.
 func (d *Directory) Rooms(ctx context.Context, by room.Actor, f Filter) (rooms []room.Room, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		q := RoomQuery{By: by, IncludeArchived: f.IncludeArchived}
 		if f.Group != "" {
-			g, err := tx.DirGroup(f.Group)
+			g, err := selectGroup(tx, f.Group)
 			if err != nil {
 				return named(err, "room group %q", f.Group)
 			}
 			q.GroupNo = g.No
 		}
-		rooms, err = tx.DirRooms(q)
+		rooms, err = selectRooms(tx, q)
 		return err
 	})
 	return rooms, err
@@ -44,8 +45,8 @@ func (d *Directory) Rooms(ctx context.Context, by room.Actor, f Filter) (rooms [
 
 // RoomsOf returns the rooms that the agent is a member of, by name.
 func (d *Directory) RoomsOf(ctx context.Context, agentNo int64, includeArchived bool) (rooms []room.Room, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		rooms, err = tx.DirRooms(RoomQuery{AgentNo: agentNo, IncludeArchived: includeArchived})
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		rooms, err = selectRooms(tx, RoomQuery{AgentNo: agentNo, IncludeArchived: includeArchived})
 		return err
 	})
 	return rooms, err
@@ -53,8 +54,8 @@ func (d *Directory) RoomsOf(ctx context.Context, agentNo int64, includeArchived 
 
 // RoomsOfPerson returns the rooms that the person is in, by name.
 func (d *Directory) RoomsOfPerson(ctx context.Context, personNo int64, includeArchived bool) (rooms []room.Room, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		rooms, err = tx.DirRooms(RoomQuery{PersonNo: personNo, IncludeArchived: includeArchived})
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		rooms, err = selectRooms(tx, RoomQuery{PersonNo: personNo, IncludeArchived: includeArchived})
 		return err
 	})
 	return rooms, err
@@ -66,7 +67,7 @@ const maxFound = 10
 // Find resolves what somebody typed for a room: its id, its exact name, or the start of its id (4 hex digits or more).
 // NotFound for none that the actor may read, Conflict naming the ids for several.
 func (d *Directory) Find(ctx context.Context, by room.Actor, text string) (r room.Room, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		found, err := candidates(tx, text)
 		if err != nil {
 			return err
@@ -95,11 +96,11 @@ func (d *Directory) Find(ctx context.Context, by room.Actor, text string) (r roo
 	return r, err
 }
 
-func candidates(tx ReadTx, text string) ([]room.Room, error) {
+func candidates(tx store.Reader, text string) ([]room.Room, error) {
 	if id, err := uuid.Parse(text); err == nil {
-		return tx.DirRoomsBetween(id, id, false, 1)
+		return roomsBetween(tx, id, id, false, 1)
 	}
-	found, err := tx.DirRoomsNamed(text, maxFound)
+	found, err := roomsNamed(tx, text, maxFound)
 	if err != nil || len(found) > 0 {
 		return found, err
 	}
@@ -107,7 +108,7 @@ func candidates(tx ReadTx, text string) ([]room.Room, error) {
 	if !ok {
 		return nil, nil
 	}
-	return tx.DirRoomsBetween(low, high, false, maxFound)
+	return roomsBetween(tx, low, high, false, maxFound)
 }
 
 // idRange returns the lowest and the highest id that begin with the hex digits of the text, in which hyphens are ignored.

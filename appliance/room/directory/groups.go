@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 const (
@@ -21,15 +22,15 @@ type NewGroup struct {
 }
 
 // parentGroup returns the number of the group that a new one goes under; 0 for none.
-func parentGroup(tx ReadTx, idOrName string) (int64, error) {
+func parentGroup(tx store.Reader, idOrName string) (int64, error) {
 	if idOrName == "" {
 		return 0, nil
 	}
-	parent, err := tx.DirGroup(idOrName)
+	parent, err := selectGroup(tx, idOrName)
 	if err != nil {
 		return 0, fieldOf(named(err, "room group %.80q", idOrName), "parent_group_name")
 	}
-	depth, err := tx.DirGroupDepth(parent.No)
+	depth, err := groupDepth(tx, parent.No)
 	if err == nil && depth >= maxGroupDepth {
 		err = fault.Field("parent_group_name", "groups nest at most %d deep", maxGroupDepth)
 	}
@@ -54,12 +55,12 @@ func (d *Directory) CreateGroup(ctx context.Context, by room.Actor, n NewGroup) 
 	if g.ID, err = newID(); err != nil {
 		return Group{}, err
 	}
-	err = d.st.Update(ctx, "create room group", func(tx Tx) (err error) {
+	err = d.st.Update(ctx, "create room group", func(tx *store.Tx) (err error) {
 		g.CreatedAt = tx.Now()
 		if g.ParentNo, err = parentGroup(tx, n.Parent); err != nil {
 			return err
 		}
-		if g.No, err = tx.DirInsertGroup(g); err != nil {
+		if g.No, err = insertGroup(tx, g); err != nil {
 			if fault.Is(err, fault.Conflict) {
 				return fault.Wrap(fault.Conflict, err, "name: room group %q is there already", n.Name)
 			}
@@ -72,8 +73,8 @@ func (d *Directory) CreateGroup(ctx context.Context, by room.Actor, n NewGroup) 
 
 // Groups returns the room groups by name.
 func (d *Directory) Groups(ctx context.Context) (list []Group, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		list, err = tx.DirGroups()
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		list, err = selectGroups(tx)
 		return err
 	})
 	return list, err
@@ -81,11 +82,11 @@ func (d *Directory) Groups(ctx context.Context) (list []Group, err error) {
 
 // Group finds a room group by id or by name, with those of its rooms that the actor may read or is in.
 func (d *Directory) Group(ctx context.Context, by room.Actor, idOrName string) (g Group, rooms []room.Room, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		if g, err = tx.DirGroup(idOrName); err != nil {
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		if g, err = selectGroup(tx, idOrName); err != nil {
 			return named(err, "room group %q", idOrName)
 		}
-		rooms, err = tx.DirRooms(RoomQuery{By: by, GroupNo: g.No, IncludeArchived: true})
+		rooms, err = selectRooms(tx, RoomQuery{By: by, GroupNo: g.No, IncludeArchived: true})
 		return err
 	})
 	return g, rooms, err

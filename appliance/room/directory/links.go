@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 const maxLabel = 200
@@ -20,7 +21,7 @@ type NewLink struct {
 // Link makes a link from a room to another, or gives the one that is there a new label. It needs write access to the
 // first and read access to the second.
 func (d *Directory) Link(ctx context.Context, by room.Actor, id uuid.UUID, l NewLink) error {
-	return d.st.Update(ctx, "link rooms", func(tx Tx) error {
+	return d.st.Update(ctx, "link rooms", func(tx *store.Tx) error {
 		r, err := writable(tx, by, id)
 		if err != nil {
 			return err
@@ -32,7 +33,7 @@ func (d *Directory) Link(ctx context.Context, by room.Actor, id uuid.UUID, l New
 	})
 }
 
-func setLink(tx Tx, by room.Actor, r room.Room, l NewLink, field string) error {
+func setLink(tx *store.Tx, by room.Actor, r room.Room, l NewLink, field string) error {
 	prefix := ""
 	if field != "" {
 		prefix = field + "."
@@ -47,12 +48,12 @@ func setLink(tx Tx, by room.Actor, r room.Room, l NewLink, field string) error {
 	if target.No == r.No {
 		return fault.Field(prefix+"target_room_id", "a room cannot be linked to itself")
 	}
-	return tx.DirSetLink(r.No, target.No, l.Label)
+	return upsertLink(tx, r.No, target.No, l.Label)
 }
 
 // Unlink removes a link. NotFound when there is none.
 func (d *Directory) Unlink(ctx context.Context, by room.Actor, id, target uuid.UUID) error {
-	return d.st.Update(ctx, "unlink rooms", func(tx Tx) error {
+	return d.st.Update(ctx, "unlink rooms", func(tx *store.Tx) error {
 		r, err := writable(tx, by, id)
 		if err != nil {
 			return err
@@ -61,7 +62,7 @@ func (d *Directory) Unlink(ctx context.Context, by room.Actor, id, target uuid.U
 		if err != nil {
 			return fieldOf(err, "target_room_id")
 		}
-		was, err := tx.DirDeleteLink(r.No, to.No)
+		was, err := deleteLink(tx, r.No, to.No)
 		if err != nil {
 			return err
 		}
@@ -80,17 +81,17 @@ type LinkView struct {
 
 // Links returns the links from a room that the actor may read or is in, without those to rooms that it may not know of.
 func (d *Directory) Links(ctx context.Context, by room.Actor, id uuid.UUID) (links []LinkView, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		r, err := readable(tx, by, id)
 		if err != nil {
 			return err
 		}
-		list, err := tx.DirLinks(r.No)
+		list, err := selectLinks(tx, r.No)
 		if err != nil {
 			return err
 		}
 		for _, l := range list {
-			visible, err := tx.RoomVisible(by, l.Target.ID)
+			visible, err := room.RoomVisible(tx, by, l.Target.ID)
 			if err != nil {
 				return err
 			}
@@ -109,12 +110,12 @@ func (d *Directory) Links(ctx context.Context, by room.Actor, id uuid.UUID) (lin
 }
 
 // memberOf tells whether the actor itself is in the room.
-func memberOf(tx ReadTx, by room.Actor, roomNo int64) (in bool, err error) {
+func memberOf(tx store.Reader, by room.Actor, roomNo int64) (in bool, err error) {
 	switch by.Kind {
 	case room.KindAgent:
-		return tx.DirAgentIn(roomNo, by.No)
+		return agentIn(tx, roomNo, by.No)
 	case room.KindPerson:
-		in, _, err = tx.DirPersonIn(roomNo, by.No)
+		in, _, err = personIn(tx, roomNo, by.No)
 	}
 	return in, err
 }

@@ -10,6 +10,8 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/identity"
+	"signalbox/store"
 )
 
 // maxInvited bounds one call: every join is told to all who are in the room, so a call costs their product.
@@ -24,7 +26,7 @@ type Invitation struct {
 }
 
 // resolve finds the invited agents, each once, and checks the form of their aliases.
-func resolve(tx ReadTx, list []Invitation, field string) ([]room.Member, error) {
+func resolve(tx store.Reader, list []Invitation, field string) ([]room.Member, error) {
 	members := make([]room.Member, 0, len(list))
 	seen := make(map[int64]bool, len(list))
 	for i, inv := range list {
@@ -46,19 +48,19 @@ func resolve(tx ReadTx, list []Invitation, field string) ([]room.Member, error) 
 	return members, nil
 }
 
-func (inv Invitation) agent(tx ReadTx) (room.Agent, error) {
+func (inv Invitation) agent(tx store.Reader) (room.Agent, error) {
 	if inv.AgentID != uuid.Nil {
-		a, err := tx.RoomAgentByID(inv.AgentID)
+		a, err := identity.RoomAgentByID(tx, inv.AgentID)
 		return a, named(err, "agent %s", inv.AgentID)
 	}
-	a, err := tx.RoomAgentByName(inv.Name)
+	a, err := identity.RoomAgentByName(tx, inv.Name)
 	return a, named(err, "agent %q", inv.Name)
 }
 
 // checkNames checks that mentions stay unambiguous when the members come into the room: an alias is unique against agent
 // names, role names and aliases, case aside (H.6), and no newcomer is called like somebody's alias. empty: nobody is in
 // the room yet.
-func checkNames(tx ReadTx, r room.Room, joining []room.Member, empty bool) error {
+func checkNames(tx store.Reader, r room.Room, joining []room.Member, empty bool) error {
 	aliases, names := map[string]string{}, map[string]string{}
 	for _, m := range joining {
 		names[strings.ToLower(m.Agent.Name)] = m.Agent.Name
@@ -88,8 +90,8 @@ func checkNames(tx ReadTx, r room.Room, joining []room.Member, empty bool) error
 }
 
 // checkNewName refuses an agent whose name is an alias in the room.
-func checkNewName(tx ReadTx, r room.Room, name string) error {
-	_, aliased, err := tx.DirNamesIn(r.No, name)
+func checkNewName(tx store.Reader, r room.Room, name string) error {
+	_, aliased, err := namesIn(tx, r.No, name)
 	if err == nil && aliased != "" && aliased != name {
 		err = fault.New(fault.Conflict, "agent %q cannot join: its name is the alias of agent %q in this room", name, aliased)
 	}
@@ -97,8 +99,8 @@ func checkNewName(tx ReadTx, r room.Room, name string) error {
 }
 
 // checkAlias checks that nobody but the agent itself is called so in the room.
-func checkAlias(tx ReadTx, r room.Room, agent, alias string) error {
-	name, aliased, err := tx.DirNamesIn(r.No, alias)
+func checkAlias(tx store.Reader, r room.Room, agent, alias string) error {
+	name, aliased, err := namesIn(tx, r.No, alias)
 	switch {
 	case err != nil:
 		return err
@@ -107,7 +109,7 @@ func checkAlias(tx ReadTx, r room.Room, agent, alias string) error {
 	case aliased != "" && aliased != agent:
 		return aliasTaken(alias, "the alias of agent "+aliased)
 	}
-	role, err := tx.DirRole(r.No, alias)
+	role, err := selectRole(tx, r.No, alias)
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -129,7 +131,7 @@ func (d *Directory) Invite(ctx context.Context, by room.Actor, id uuid.UUID, lis
 		return nil, fault.Field("agents", "must name 1 to %d agents", maxInvited)
 	}
 	var joined []room.Member
-	err := d.st.Update(ctx, "invite", func(tx Tx) error {
+	err := d.st.Update(ctx, "invite", func(tx *store.Tx) error {
 		joined = nil
 		r, err := writable(tx, by, id)
 		if err != nil {
@@ -143,7 +145,7 @@ func (d *Directory) Invite(ctx context.Context, by room.Actor, id uuid.UUID, lis
 			return err
 		}
 		for _, m := range members {
-			in, err := tx.DirAgentIn(r.No, m.Agent.No)
+			in, err := agentIn(tx, r.No, m.Agent.No)
 			if err != nil {
 				return err
 			}
@@ -167,16 +169,16 @@ func (d *Directory) Invite(ctx context.Context, by room.Actor, id uuid.UUID, lis
 }
 
 // join writes new members, with their room_join items.
-func (d *Directory) join(tx Tx, r room.Room, joined []room.Member) error {
+func (d *Directory) join(tx *store.Tx, r room.Room, joined []room.Member) error {
 	if err := checkNames(tx, r, joined, false); err != nil {
 		return err
 	}
-	if err := tx.DirInsertMembers(r.No, joined); err != nil {
+	if err := insertMembers(tx, r.No, joined); err != nil {
 		return err
 	}
 	actors := make([]room.Actor, len(joined))
 	for i := range joined {
-		m, err := tx.DirMember(r.No, joined[i].Agent.No)
+		m, err := selectMember(tx, r.No, joined[i].Agent.No)
 		if err != nil {
 			return err
 		}
@@ -194,16 +196,16 @@ func (d *Directory) join(tx Tx, r room.Room, joined []room.Member) error {
 
 // keepDirect makes a direct room with a second agent a group: in a direct room every line addresses every agent, and two
 // agents would answer each other for ever.
-func keepDirect(tx Tx, r room.Room) error {
+func keepDirect(tx *store.Tx, r room.Room) error {
 	if r.Channel != room.ChannelDirect {
 		return nil
 	}
-	n, err := tx.DirCountMembers(r.No)
+	n, err := countMembers(tx, r.No)
 	if err != nil || n < 2 {
 		return err
 	}
 	r.Channel, r.UpdatedAt = room.ChannelGroup, tx.Now()
-	return tx.DirUpdateRoom(r)
+	return updateRoom(tx, r)
 }
 
 // InviteAgent is Invite of one agent by name, for the command !invite-agent.
@@ -215,7 +217,7 @@ func (d *Directory) InviteAgent(ctx context.Context, by room.Actor, id uuid.UUID
 // Remove ends an agent's membership; what waited for it of the room goes without a gap, and so do its claim, placement
 // and lease there (C.7). Whoever may write to the room may do it, and the agent's owner. NotFound when it is no member.
 func (d *Directory) Remove(ctx context.Context, by room.Actor, id, agentID uuid.UUID) error {
-	return d.st.Update(ctx, "remove agent from room", func(tx Tx) error {
+	return d.st.Update(ctx, "remove agent from room", func(tx *store.Tx) error {
 		r, m, err := d.memberFor(tx, by, id, agentID)
 		if err != nil {
 			return err
@@ -223,7 +225,7 @@ func (d *Directory) Remove(ctx context.Context, by room.Actor, id, agentID uuid.
 		if err := d.leave(tx, m.Agent.No, r.No); err != nil {
 			return err
 		}
-		if err := tx.DirDeleteMember(r.No, m.Agent.No); err != nil {
+		if err := deleteMember(tx, r.No, m.Agent.No); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "room.agent_removed", "room", id, map[string]any{"agent": m.Agent.Name,
@@ -232,7 +234,7 @@ func (d *Directory) Remove(ctx context.Context, by room.Actor, id, agentID uuid.
 }
 
 // leave removes what waits for the agent and has the connections told.
-func (d *Directory) leave(tx Tx, agentNo, roomNo int64) error {
+func (d *Directory) leave(tx *store.Tx, agentNo, roomNo int64) error {
 	if err := d.queue.Forget(tx, agentNo, roomNo); err != nil {
 		return err
 	}
@@ -242,8 +244,8 @@ func (d *Directory) leave(tx Tx, agentNo, roomNo int64) error {
 
 // AgentDeleted ends every membership of an agent inside the transaction that deletes it. What waits for it is the
 // caller's to remove (feed.ForgetAgent), and so is closing its connections.
-func (d *Directory) AgentDeleted(tx Tx, agentNo int64) error {
-	rooms, err := tx.DirDeleteMemberships(agentNo)
+func (d *Directory) AgentDeleted(tx *store.Tx, agentNo int64) error {
+	rooms, err := deleteMemberships(tx, agentNo)
 	if err != nil {
 		return err
 	}
@@ -257,7 +259,7 @@ func (d *Directory) AgentDeleted(tx Tx, agentNo int64) error {
 
 // memberFor finds a member that the actor may change: with write access to the room, or as the agent's owner or itself.
 // An owner may do that in a room it cannot see, and learns nothing from a refusal there.
-func (d *Directory) memberFor(tx ReadTx, by room.Actor, id, agentID uuid.UUID) (_ room.Room, _ room.Member, err error) {
+func (d *Directory) memberFor(tx store.Reader, by room.Actor, id, agentID uuid.UUID) (_ room.Room, _ room.Member, err error) {
 	defer func() {
 		if fault.Is(err, fault.NotFound) || fault.Is(err, fault.Forbidden) {
 			err = room.RefuseOutsider(tx, by, id, err)
@@ -267,7 +269,7 @@ func (d *Directory) memberFor(tx ReadTx, by room.Actor, id, agentID uuid.UUID) (
 	if err != nil {
 		return r, room.Member{}, err
 	}
-	a, err := tx.RoomAgentByID(agentID)
+	a, err := identity.RoomAgentByID(tx, agentID)
 	if err != nil {
 		return r, room.Member{}, named(err, "agent %s", agentID)
 	}
@@ -280,21 +282,21 @@ func (d *Directory) memberFor(tx ReadTx, by room.Actor, id, agentID uuid.UUID) (
 		return r, room.Member{}, fault.New(fault.Forbidden,
 			"agents of room %q may be changed only by its owner, its managers, the agent's owner or an admin", r.Name)
 	}
-	m, err := tx.DirMember(r.No, a.No)
+	m, err := selectMember(tx, r.No, a.No)
 	return r, m, named(err, "agent %q in room %q", a.Name, r.Name)
 }
 
 // SetListening sets whether joins of others are notifiable for the agent in the room (D.7).
 func (d *Directory) SetListening(ctx context.Context, by room.Actor, id, agentID uuid.UUID, listening bool) (room.Member, error) {
-	return d.changeMember(ctx, by, id, agentID, "room.listening_set", func(tx Tx, r room.Room, m *room.Member) (any, error) {
+	return d.changeMember(ctx, by, id, agentID, "room.listening_set", func(tx *store.Tx, r room.Room, m *room.Member) (any, error) {
 		m.Listening = listening
-		return listening, tx.DirSetListening(r.No, m.Agent.No, listening)
+		return listening, setListening(tx, r.No, m.Agent.No, listening)
 	})
 }
 
 // SetAlias gives the agent another name in the room, "" none (H.6).
 func (d *Directory) SetAlias(ctx context.Context, by room.Actor, id, agentID uuid.UUID, alias string) (room.Member, error) {
-	return d.changeMember(ctx, by, id, agentID, "room.alias_set", func(tx Tx, r room.Room, m *room.Member) (any, error) {
+	return d.changeMember(ctx, by, id, agentID, "room.alias_set", func(tx *store.Tx, r room.Room, m *room.Member) (any, error) {
 		if alias != "" {
 			if err := room.ValidAlias("alias", alias); err != nil {
 				return nil, err
@@ -304,13 +306,13 @@ func (d *Directory) SetAlias(ctx context.Context, by room.Actor, id, agentID uui
 			}
 		}
 		m.Alias = alias
-		return alias, tx.DirSetAlias(r.No, m.Agent.No, alias)
+		return alias, setAlias(tx, r.No, m.Agent.No, alias)
 	})
 }
 
 func (d *Directory) changeMember(ctx context.Context, by room.Actor, id, agentID uuid.UUID, action string,
-	change func(Tx, room.Room, *room.Member) (any, error)) (m room.Member, err error) {
-	err = d.st.Update(ctx, "change room member", func(tx Tx) error {
+	change func(*store.Tx, room.Room, *room.Member) (any, error)) (m room.Member, err error) {
+	err = d.st.Update(ctx, "change room member", func(tx *store.Tx) error {
 		var r room.Room
 		if r, m, err = d.memberFor(tx, by, id, agentID); err != nil {
 			return err
@@ -332,15 +334,15 @@ func (d *Directory) changeMember(ctx context.Context, by room.Actor, id, agentID
 
 // Members returns who is in a room, each by name. It asks for no right: the caller has found the room by one that does.
 func (d *Directory) Members(ctx context.Context, id uuid.UUID) (agents []room.Member, people []room.PersonMember, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		r, err := roomFor(tx, id)
 		if err != nil {
 			return err
 		}
-		if agents, err = tx.DirMembers(r.No); err != nil {
+		if agents, err = selectMembers(tx, r.No); err != nil {
 			return err
 		}
-		people, err = tx.DirPeopleIn(r.No)
+		people, err = peopleIn(tx, r.No)
 		return err
 	})
 	return agents, people, err
@@ -348,8 +350,8 @@ func (d *Directory) Members(ctx context.Context, id uuid.UUID) (agents []room.Me
 
 // IsMember tells whether the agent is a member of the room.
 func (d *Directory) IsMember(ctx context.Context, roomNo, agentNo int64) (in bool, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		in, err = tx.DirAgentIn(roomNo, agentNo)
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		in, err = agentIn(tx, roomNo, agentNo)
 		return err
 	})
 	return in, err

@@ -8,6 +8,8 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/identity"
+	"signalbox/store"
 )
 
 // Introduction names a person for a room, by id, or by email or name.
@@ -17,12 +19,12 @@ type Introduction struct {
 	Manager  bool
 }
 
-func (in Introduction) person(tx ReadTx) (room.Person, error) {
+func (in Introduction) person(tx store.Reader) (room.Person, error) {
 	if in.PersonID != uuid.Nil {
-		p, err := tx.RoomPersonByID(in.PersonID)
+		p, err := identity.RoomPersonByID(tx, in.PersonID)
 		return p, named(err, "person %s", in.PersonID)
 	}
-	found, err := tx.DirPeopleNamed(in.Name, 2)
+	found, err := peopleNamed(tx, in.Name, 2)
 	switch {
 	case err != nil:
 		return room.Person{}, err
@@ -35,7 +37,7 @@ func (in Introduction) person(tx ReadTx) (room.Person, error) {
 }
 
 // people resolves introductions, each person once.
-func people(tx ReadTx, list []Introduction, field string) (found []room.PersonMember, err error) {
+func people(tx store.Reader, list []Introduction, field string) (found []room.PersonMember, err error) {
 	for i, in := range list {
 		p, err := in.person(tx)
 		if err == nil && p.DisabledAt != nil {
@@ -52,7 +54,7 @@ func people(tx ReadTx, list []Introduction, field string) (found []room.PersonMe
 }
 
 // foundPeople writes the people who are in a room from its beginning: a person who makes it is its manager.
-func (d *Directory) foundPeople(tx Tx, by room.Actor, r room.Room, list []Introduction) error {
+func (d *Directory) foundPeople(tx *store.Tx, by room.Actor, r room.Room, list []Introduction) error {
 	if by.Kind == room.KindPerson {
 		list = slices.Concat([]Introduction{{PersonID: by.ID, Manager: true}}, list)
 	}
@@ -61,7 +63,7 @@ func (d *Directory) foundPeople(tx Tx, by room.Actor, r room.Room, list []Introd
 		return err
 	}
 	for _, m := range members {
-		if err := tx.DirInsertPerson(r.No, m.Person.No, m.Manager); err != nil {
+		if err := insertPerson(tx, r.No, m.Person.No, m.Manager); err != nil {
 			return err
 		}
 	}
@@ -77,7 +79,7 @@ func (d *Directory) AddPeople(ctx context.Context, by room.Actor, id uuid.UUID,
 		return nil, fault.Field("people", "must name 1 to %d people", maxInvited)
 	}
 	var added []room.PersonMember
-	err := d.st.Update(ctx, "add people to room", func(tx Tx) error {
+	err := d.st.Update(ctx, "add people to room", func(tx *store.Tx) error {
 		added = nil
 		r, err := writable(tx, by, id)
 		if err != nil {
@@ -128,22 +130,22 @@ func (d *Directory) AddPeople(ctx context.Context, by room.Actor, id uuid.UUID,
 	return added, nil
 }
 
-func addPerson(tx Tx, r room.Room, m room.PersonMember) (joined, changed bool, err error) {
-	in, manager, err := tx.DirPersonIn(r.No, m.Person.No)
+func addPerson(tx *store.Tx, r room.Room, m room.PersonMember) (joined, changed bool, err error) {
+	in, manager, err := personIn(tx, r.No, m.Person.No)
 	switch {
 	case err != nil:
 		return false, false, err
 	case in && (manager || !m.Manager):
 		return false, false, nil
 	case in:
-		return false, true, tx.DirSetManager(r.No, m.Person.No, true)
+		return false, true, setManager(tx, r.No, m.Person.No, true)
 	}
-	return true, true, tx.DirInsertPerson(r.No, m.Person.No, m.Manager)
+	return true, true, insertPerson(tx, r.No, m.Person.No, m.Manager)
 }
 
 // RemovePerson takes a person out of a room: themselves, or by owner, manager or admin. NotFound when not in it.
 func (d *Directory) RemovePerson(ctx context.Context, by room.Actor, id, personID uuid.UUID) error {
-	return d.st.Update(ctx, "remove person from room", func(tx Tx) error {
+	return d.st.Update(ctx, "remove person from room", func(tx *store.Tx) error {
 		r, p, err := personFor(tx, by, id, personID)
 		if err != nil {
 			return err
@@ -151,7 +153,7 @@ func (d *Directory) RemovePerson(ctx context.Context, by room.Actor, id, personI
 		if err := d.changed(tx, r.No); err != nil { // while the person is still in it
 			return err
 		}
-		if err := tx.DirDeletePerson(r.No, p.No); err != nil {
+		if err := deletePerson(tx, r.No, p.No); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "room.person_removed", "room", id, map[string]any{"person": p.Email})
@@ -159,7 +161,7 @@ func (d *Directory) RemovePerson(ctx context.Context, by room.Actor, id, personI
 }
 
 // personFor finds a person in the room whom the actor may remove.
-func personFor(tx ReadTx, by room.Actor, id, personID uuid.UUID) (r room.Room, p room.Person, err error) {
+func personFor(tx store.Reader, by room.Actor, id, personID uuid.UUID) (r room.Room, p room.Person, err error) {
 	if r, err = readable(tx, by, id); err != nil {
 		return r, p, err
 	}
@@ -171,10 +173,10 @@ func personFor(tx ReadTx, by room.Actor, id, personID uuid.UUID) (r room.Room, p
 		return r, p, fault.New(fault.Forbidden,
 			"people in room %q may be removed only by its owner, its managers, themselves or an admin", r.Name)
 	}
-	if p, err = tx.RoomPersonByID(personID); err != nil {
+	if p, err = identity.RoomPersonByID(tx, personID); err != nil {
 		return r, p, named(err, "person %s", personID)
 	}
-	in, _, err := tx.DirPersonIn(r.No, p.No)
+	in, _, err := personIn(tx, r.No, p.No)
 	if err == nil && !in {
 		err = fault.New(fault.NotFound, "person %q in room %q not found", p.Name, r.Name)
 	}
@@ -183,7 +185,7 @@ func personFor(tx ReadTx, by room.Actor, id, personID uuid.UUID) (r room.Room, p
 
 // SetManager makes a person in the room a manager, or no longer one. Owner, managers and admins may do it.
 func (d *Directory) SetManager(ctx context.Context, by room.Actor, id, personID uuid.UUID, manager bool) error {
-	return d.st.Update(ctx, "set room manager", func(tx Tx) error {
+	return d.st.Update(ctx, "set room manager", func(tx *store.Tx) error {
 		r, err := readable(tx, by, id)
 		if err != nil {
 			return err
@@ -199,7 +201,7 @@ func (d *Directory) SetManager(ctx context.Context, by room.Actor, id, personID 
 		if err != nil {
 			return err
 		}
-		if err := tx.DirSetManager(r.No, p.No, manager); err != nil {
+		if err := setManager(tx, r.No, p.No, manager); err != nil {
 			return err
 		}
 		if err := d.changed(tx, r.No); err != nil {
@@ -212,7 +214,7 @@ func (d *Directory) SetManager(ctx context.Context, by room.Actor, id, personID 
 // Manages tells whether the actor decides about the people in the room (canManage of I): its owner, a manager of it, an
 // admin.
 func (d *Directory) Manages(ctx context.Context, by room.Actor, id uuid.UUID) (ok bool, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		r, err := roomFor(tx, id)
 		if err != nil {
 			return err
@@ -225,8 +227,8 @@ func (d *Directory) Manages(ctx context.Context, by room.Actor, id uuid.UUID) (o
 
 // PersonIn tells whether the person is in the room.
 func (d *Directory) PersonIn(ctx context.Context, roomNo, personNo int64) (in bool, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		in, _, err = tx.DirPersonIn(roomNo, personNo)
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		in, _, err = personIn(tx, roomNo, personNo)
 		return err
 	})
 	return in, err

@@ -1,6 +1,10 @@
 package directory
 
-import "context"
+import (
+	"context"
+
+	"signalbox/store"
+)
 
 // purgeSlice is how many rows one transaction of PurgeDeleted removes.
 const purgeSlice = 300
@@ -10,8 +14,8 @@ const purgeSlice = 300
 func (d *Directory) PurgeDeleted(ctx context.Context) (removed int, err error) {
 	for {
 		var rooms []int64
-		err := d.upkeep.View(ctx, func(tx ReadTx) (err error) {
-			rooms, err = tx.DirDeleted(1)
+		err := d.upkeep.View(ctx, func(tx store.Reader) (err error) {
+			rooms, err = selectDeleted(tx, 1)
 			return err
 		})
 		if err != nil || len(rooms) == 0 {
@@ -19,8 +23,8 @@ func (d *Directory) PurgeDeleted(ctx context.Context) (removed int, err error) {
 		}
 		for done := false; !done; {
 			var n int
-			err := d.upkeep.Update(ctx, "purge deleted room", func(tx Tx) (err error) {
-				n, done, err = tx.DirPurgeRoom(rooms[0], purgeSlice)
+			err := d.upkeep.Update(ctx, "purge deleted room", func(tx *store.Tx) (err error) {
+				n, done, err = purgeRoom(tx, rooms[0], purgeSlice)
 				return err
 			})
 			if err != nil {

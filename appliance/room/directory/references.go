@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // maxType is the longest type of a reference, in bytes.
@@ -66,9 +67,9 @@ func (d *Directory) CreateReference(ctx context.Context, by room.Actor, n NewRef
 	if r.ID, err = newID(); err != nil {
 		return Reference{}, err
 	}
-	err = d.st.Update(ctx, "create reference", func(tx Tx) (err error) {
+	err = d.st.Update(ctx, "create reference", func(tx *store.Tx) (err error) {
 		r.CreatedAt, r.UpdatedAt = tx.Now(), tx.Now()
-		if r.No, err = tx.DirInsertReference(r); err != nil {
+		if r.No, err = insertReference(tx, r); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "reference.created", "reference", r.ID, map[string]any{"name": r.Name, "type": r.Type})
@@ -79,7 +80,7 @@ func (d *Directory) CreateReference(ctx context.Context, by room.Actor, n NewRef
 // UpdateReference changes a reference; it needs write access to it.
 func (d *Directory) UpdateReference(ctx context.Context, by room.Actor, id uuid.UUID,
 	c ReferenceChange) (r Reference, err error) {
-	err = d.st.Update(ctx, "update reference", func(tx Tx) error {
+	err = d.st.Update(ctx, "update reference", func(tx *store.Tx) error {
 		if r, err = readableReference(tx, by, id); err != nil {
 			return err
 		}
@@ -96,7 +97,7 @@ func (d *Directory) UpdateReference(ctx context.Context, by room.Actor, id uuid.
 			return err
 		}
 		r.UpdatedAt = tx.Now()
-		if err := tx.DirUpdateReference(r); err != nil {
+		if err := updateReference(tx, r); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "reference.updated", "reference", id, map[string]any{"name": r.Name})
@@ -106,7 +107,7 @@ func (d *Directory) UpdateReference(ctx context.Context, by room.Actor, id uuid.
 
 // DeleteReference removes a reference from every room. Owner or admin.
 func (d *Directory) DeleteReference(ctx context.Context, by room.Actor, id uuid.UUID) error {
-	return d.st.Update(ctx, "delete reference", func(tx Tx) error {
+	return d.st.Update(ctx, "delete reference", func(tx *store.Tx) error {
 		r, err := readableReference(tx, by, id)
 		if err != nil {
 			return err
@@ -114,7 +115,7 @@ func (d *Directory) DeleteReference(ctx context.Context, by room.Actor, id uuid.
 		if !r.owned().MayDelete(by) {
 			return fault.New(fault.Forbidden, "reference %q may be deleted only by its owner or an admin", r.Name)
 		}
-		if err := tx.DirDeleteReference(r.No); err != nil {
+		if err := deleteReference(tx, r.No); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "reference.deleted", "reference", id, map[string]any{"name": r.Name})
@@ -124,7 +125,7 @@ func (d *Directory) DeleteReference(ctx context.Context, by room.Actor, id uuid.
 // Attach puts a reference into a room, where its agents see it: it needs write access to the room and read access to the
 // reference. Twice is once.
 func (d *Directory) Attach(ctx context.Context, by room.Actor, id, reference uuid.UUID) error {
-	return d.st.Update(ctx, "attach reference", func(tx Tx) error {
+	return d.st.Update(ctx, "attach reference", func(tx *store.Tx) error {
 		r, err := writable(tx, by, id)
 		if err != nil {
 			return err
@@ -133,7 +134,7 @@ func (d *Directory) Attach(ctx context.Context, by room.Actor, id, reference uui
 		if err != nil {
 			return err
 		}
-		if err := tx.DirAttach(r.No, ref.No); err != nil {
+		if err := attachReference(tx, r.No, ref.No); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "room.reference_attached", "room", id, map[string]any{"reference": ref.Name,
@@ -143,7 +144,7 @@ func (d *Directory) Attach(ctx context.Context, by room.Actor, id, reference uui
 
 // Detach takes a reference out of a room. NotFound when it is not in it.
 func (d *Directory) Detach(ctx context.Context, by room.Actor, id, reference uuid.UUID) error {
-	return d.st.Update(ctx, "detach reference", func(tx Tx) error {
+	return d.st.Update(ctx, "detach reference", func(tx *store.Tx) error {
 		r, err := writable(tx, by, id)
 		if err != nil {
 			return err
@@ -152,7 +153,7 @@ func (d *Directory) Detach(ctx context.Context, by room.Actor, id, reference uui
 		if err != nil {
 			return err
 		}
-		was, err := tx.DirDetach(r.No, ref.No)
+		was, err := detachReference(tx, r.No, ref.No)
 		if err != nil {
 			return err
 		}
@@ -169,7 +170,7 @@ func (d *Directory) Detach(ctx context.Context, by room.Actor, id, reference uui
 
 // Reference finds a reference that the actor may read.
 func (d *Directory) Reference(ctx context.Context, by room.Actor, id uuid.UUID) (r Reference, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		r, err = readableReference(tx, by, id)
 		return err
 	})
@@ -178,8 +179,8 @@ func (d *Directory) Reference(ctx context.Context, by room.Actor, id uuid.UUID) 
 
 // References returns the references that the actor may read, by name.
 func (d *Directory) References(ctx context.Context, by room.Actor) (list []Reference, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		list, err = tx.DirReferences(0, by)
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		list, err = selectReferences(tx, 0, by)
 		return err
 	})
 	return list, err
@@ -187,23 +188,23 @@ func (d *Directory) References(ctx context.Context, by room.Actor) (list []Refer
 
 // ReferencesOf returns the references attached to a room that the actor may read or is in, by name.
 func (d *Directory) ReferencesOf(ctx context.Context, by room.Actor, id uuid.UUID) (list []Reference, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		r, err := readable(tx, by, id)
 		if err != nil {
 			return err
 		}
-		list, err = tx.DirReferences(r.No, by)
+		list, err = selectReferences(tx, r.No, by)
 		return err
 	})
 	return list, err
 }
 
-func referenceFor(tx ReadTx, id uuid.UUID) (Reference, error) {
-	r, err := tx.DirReference(id)
+func referenceFor(tx store.Reader, id uuid.UUID) (Reference, error) {
+	r, err := selectReference(tx, id)
 	return r, named(err, "reference %s", id)
 }
 
-func readableReference(tx ReadTx, by room.Actor, id uuid.UUID) (Reference, error) {
+func readableReference(tx store.Reader, by room.Actor, id uuid.UUID) (Reference, error) {
 	r, err := referenceFor(tx, id)
 	if err == nil && !r.owned().MayRead(by) {
 		err = fault.New(fault.NotFound, "reference %s not found", id)

@@ -53,19 +53,18 @@ func newRig(t *testing.T) *rig {
 	r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clk }, storetest.WithBeforeCommit(&r.before))
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log := audit.New(audit.NewKeys(master))
-	r.people = identity.New(store.Bind[identity.Tx, identity.ReadTx](r.db), log, identity.Keys{Current: master},
-		identity.Options{Clock: r.clk, OnDelete: func(tx identity.Tx, a room.Agent) error {
-			wide := tx.(directory.Tx)
-			if err := r.AgentDeleted(wide, a.No); err != nil {
+	r.people = identity.New(r.db, log, identity.Keys{Current: master},
+		identity.Options{Clock: r.clk, OnDelete: func(tx *store.Tx, a room.Agent) error {
+			if err := r.AgentDeleted(tx, a.No); err != nil {
 				return err
 			}
-			return r.feed.ForgetAgent(wide, a.No)
+			return r.feed.ForgetAgent(tx, a.No)
 		}})
-	r.feed = feed.New(store.Bind[feed.Tx, feed.ReadTx](r.db), feed.Options{Clock: r.clk})
+	r.feed = feed.New(r.db, feed.Options{Clock: r.clk})
 	r.conns = connection.New(r.people, connection.Options{Clock: r.clk})
-	r.log = timeline.New(store.Bind[timeline.Tx, timeline.ReadTx](r.db), r.feed, r.conns, r.hub, timeline.Options{})
-	r.Directory = directory.New(directory.Parts{Store: store.Bind[directory.Tx, directory.ReadTx](r.db),
-		Upkeep: store.BindUpkeep[directory.Tx, directory.ReadTx](r.db), Audit: log, Log: r.log, Queue: r.feed,
+	r.log = timeline.New(r.db, r.feed, r.conns, r.hub, timeline.Options{})
+	r.Directory = directory.New(directory.Parts{Store: r.db,
+		Upkeep: r.db.Upkeep(), Audit: log, Log: r.log, Queue: r.feed,
 		Changes: r.conns, Hub: r.hub})
 	r.log.UseDirectory(r.Directory)
 
@@ -192,7 +191,7 @@ func (r *rig) exec(query string, args ...any) {
 
 func (r *rig) count(query string, args ...any) (n int) {
 	r.t.Helper()
-	r.ok(query, r.db.View(r.ctx(), func(tx *store.ReadTx) error { return tx.QueryRow(query, args...).Scan(&n) }))
+	r.ok(query, r.db.View(r.ctx(), func(tx store.Reader) error { return tx.QueryRow(query, args...).Scan(&n) }))
 	return n
 }
 
@@ -204,7 +203,7 @@ var tables = []string{"rooms", "room_members", "room_people", "room_roles", "roo
 func (r *rig) state() string {
 	r.t.Helper()
 	var out []string
-	r.ok("state", r.db.View(r.ctx(), func(tx *store.ReadTx) error {
+	r.ok("state", r.db.View(r.ctx(), func(tx store.Reader) error {
 		for _, table := range tables {
 			columns, err := columnsOf(tx, table)
 			if err != nil {
@@ -231,7 +230,7 @@ func (r *rig) state() string {
 	return strings.Join(out, "\n")
 }
 
-func columnsOf(tx *store.ReadTx, table string) (columns []string, err error) {
+func columnsOf(tx store.Reader, table string) (columns []string, err error) {
 	rows, err := tx.Query(`SELECT name FROM pragma_table_info(?)`, table)
 	if err != nil {
 		return nil, err
@@ -261,7 +260,7 @@ func (r *rig) unchanged(what string, fn func()) {
 func (r *rig) audited(action string) (meta map[string]any) {
 	r.t.Helper()
 	var text string
-	r.ok("audit of "+action, r.db.View(r.ctx(), func(tx *store.ReadTx) error {
+	r.ok("audit of "+action, r.db.View(r.ctx(), func(tx store.Reader) error {
 		return tx.QueryRow(`SELECT metadata FROM audit_log WHERE action = ? ORDER BY audit_no DESC LIMIT 1`, action).Scan(&text)
 	}))
 	r.ok("metadata", json.Unmarshal([]byte(text), &meta))

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // NewRole defines a role.
@@ -27,7 +28,7 @@ type RoleChange struct {
 
 // checkRole checks a definition (H.6); the name must be free in the room, case aside, among roles and aliases. no is the
 // role's number, 0 for a new one.
-func checkRole(tx ReadTx, r room.Room, role room.RoleDef, prefix string) error {
+func checkRole(tx store.Reader, r room.Room, role room.RoleDef, prefix string) error {
 	if err := checkName(prefix+"name", role.Name); err != nil {
 		return err
 	}
@@ -40,21 +41,21 @@ func checkRole(tx ReadTx, r room.Room, role room.RoleDef, prefix string) error {
 	if err := checkText(prefix+"instructions", role.Instructions, 0, maxInstructions); err != nil {
 		return err
 	}
-	old, err := tx.DirRole(r.No, role.Name)
+	old, err := selectRole(tx, r.No, role.Name)
 	if err == nil && old.No != role.No {
 		return fault.New(fault.Conflict, "%sname: role %q is there already in this room", prefix, old.Name)
 	}
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	_, aliased, err := tx.DirNamesIn(r.No, role.Name)
+	_, aliased, err := namesIn(tx, r.No, role.Name)
 	if err == nil && aliased != "" {
 		err = fault.New(fault.Conflict, "%sname: %q is the alias of agent %q in this room", prefix, role.Name, aliased)
 	}
 	return err
 }
 
-func insertRole(tx Tx, r room.Room, n NewRole, field string) error {
+func insertRole(tx *store.Tx, r room.Room, n NewRole, field string) error {
 	prefix := ""
 	if field != "" {
 		prefix = field + "."
@@ -64,12 +65,12 @@ func insertRole(tx Tx, r room.Room, n NewRole, field string) error {
 	if err := checkRole(tx, r, role, prefix); err != nil {
 		return err
 	}
-	return tx.DirInsertRole(role)
+	return insertRoleRow(tx, role)
 }
 
 // DefineRole adds a role to a room.
 func (d *Directory) DefineRole(ctx context.Context, by room.Actor, id uuid.UUID, n NewRole) (role room.RoleDef, err error) {
-	err = d.st.Update(ctx, "define role", func(tx Tx) error {
+	err = d.st.Update(ctx, "define role", func(tx *store.Tx) error {
 		r, err := writable(tx, by, id)
 		if err != nil {
 			return err
@@ -77,7 +78,7 @@ func (d *Directory) DefineRole(ctx context.Context, by room.Actor, id uuid.UUID,
 		if err := insertRole(tx, r, n, ""); err != nil {
 			return err
 		}
-		if role, err = tx.DirRole(r.No, n.Name); err != nil {
+		if role, err = selectRole(tx, r.No, n.Name); err != nil {
 			return err
 		}
 		if err := d.changed(tx, r.No); err != nil {
@@ -92,7 +93,7 @@ func (d *Directory) DefineRole(ctx context.Context, by room.Actor, id uuid.UUID,
 // one did not ask for this.
 func (d *Directory) EditRole(ctx context.Context, by room.Actor, id uuid.UUID, name string,
 	c RoleChange) (role room.RoleDef, err error) {
-	err = d.st.Update(ctx, "edit role", func(tx Tx) error {
+	err = d.st.Update(ctx, "edit role", func(tx *store.Tx) error {
 		r, err := writable(tx, by, id)
 		if err != nil {
 			return err
@@ -117,7 +118,7 @@ func (d *Directory) EditRole(ctx context.Context, by room.Actor, id uuid.UUID, n
 		if err := checkRole(tx, r, role, ""); err != nil {
 			return err
 		}
-		if err := tx.DirUpdateRole(role); err != nil {
+		if err := updateRole(tx, role); err != nil {
 			return err
 		}
 		if role.Name != old.Name {
@@ -134,7 +135,7 @@ func (d *Directory) EditRole(ctx context.Context, by room.Actor, id uuid.UUID, n
 
 // DeleteRole removes a role and ends its leases.
 func (d *Directory) DeleteRole(ctx context.Context, by room.Actor, id uuid.UUID, name string) error {
-	return d.st.Update(ctx, "delete role", func(tx Tx) error {
+	return d.st.Update(ctx, "delete role", func(tx *store.Tx) error {
 		r, err := writable(tx, by, id)
 		if err != nil {
 			return err
@@ -143,7 +144,7 @@ func (d *Directory) DeleteRole(ctx context.Context, by room.Actor, id uuid.UUID,
 		if err != nil {
 			return err
 		}
-		if err := tx.DirDeleteRole(role.No); err != nil {
+		if err := deleteRole(tx, role.No); err != nil {
 			return err
 		}
 		tx.AfterCommit(func() { d.changes.RoleGone(r.No, role.Name) })
@@ -156,7 +157,7 @@ func (d *Directory) DeleteRole(ctx context.Context, by room.Actor, id uuid.UUID,
 
 // Role finds a role of a room by name, case aside. It asks for no right: the caller has found the room by one that does.
 func (d *Directory) Role(ctx context.Context, id uuid.UUID, name string) (role room.RoleDef, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		r, err := roomFor(tx, id)
 		if err != nil {
 			return err
@@ -169,18 +170,18 @@ func (d *Directory) Role(ctx context.Context, id uuid.UUID, name string) (role r
 
 // Roles returns the roles of a room by name. It asks for no right, as Role.
 func (d *Directory) Roles(ctx context.Context, id uuid.UUID) (roles []room.RoleDef, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		r, err := roomFor(tx, id)
 		if err != nil {
 			return err
 		}
-		roles, err = tx.DirRoles(r.No)
+		roles, err = selectRoles(tx, r.No)
 		return err
 	})
 	return roles, err
 }
 
-func roleFor(tx ReadTx, r room.Room, name string) (room.RoleDef, error) {
-	role, err := tx.DirRole(r.No, name)
+func roleFor(tx store.Reader, r room.Room, name string) (room.RoleDef, error) {
+	role, err := selectRole(tx, r.No, name)
 	return role, named(err, "role %q in room %q", name, r.Name)
 }

@@ -11,6 +11,8 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/identity"
+	"signalbox/store"
 )
 
 // NewRoom is what Create makes a room of.
@@ -42,7 +44,7 @@ func (d *Directory) Create(ctx context.Context, by room.Actor, n NewRoom) (room.
 		return room.Room{}, err
 	}
 	var made room.Room
-	err = d.st.Update(ctx, "create room", func(tx Tx) error {
+	err = d.st.Update(ctx, "create room", func(tx *store.Tx) error {
 		made = r
 		if n.RequestID != "" {
 			if old, ok, err := repeated(tx, r.ID); err != nil || ok {
@@ -143,11 +145,11 @@ func (n *NewRoom) requestID(by room.Actor) (id uuid.UUID, err error) {
 }
 
 // repeated finds the room that an earlier request of the same id made.
-func repeated(tx ReadTx, id uuid.UUID) (room.Room, bool, error) {
+func repeated(tx store.Reader, id uuid.UUID) (room.Room, bool, error) {
 	low, high := id, id
 	binary.BigEndian.PutUint64(low[8:], 0)
 	binary.BigEndian.PutUint64(high[8:], 1<<64-1)
-	found, err := tx.DirRoomsBetween(low, high, true, 1)
+	found, err := roomsBetween(tx, low, high, true, 1)
 	if err != nil || len(found) == 0 {
 		return room.Room{}, false, err
 	}
@@ -158,10 +160,10 @@ func repeated(tx ReadTx, id uuid.UUID) (room.Room, bool, error) {
 	return r, err == nil, err
 }
 
-func (d *Directory) create(ctx context.Context, tx Tx, by room.Actor, n NewRoom, r *room.Room) error {
+func (d *Directory) create(ctx context.Context, tx *store.Tx, by room.Actor, n NewRoom, r *room.Room) error {
 	r.CreatedAt, r.UpdatedAt = tx.Now(), tx.Now()
 	if n.Group != "" {
-		g, err := tx.DirGroup(n.Group)
+		g, err := selectGroup(tx, n.Group)
 		if err != nil {
 			return fieldOf(named(err, "room group %q", n.Group), "group")
 		}
@@ -174,7 +176,7 @@ func (d *Directory) create(ctx context.Context, tx Tx, by room.Actor, n NewRoom,
 	if n.Chat && len(members) == 1 {
 		r.Channel = room.ChannelDirect
 	}
-	if r.No, err = tx.DirInsertRoom(*r); err != nil {
+	if r.No, err = insertRoom(tx, *r); err != nil {
 		return err
 	}
 	for i, role := range n.Roles {
@@ -185,7 +187,7 @@ func (d *Directory) create(ctx context.Context, tx Tx, by room.Actor, n NewRoom,
 	if err := checkNames(tx, *r, members, true); err != nil {
 		return err
 	}
-	if err := tx.DirInsertMembers(r.No, members); err != nil {
+	if err := insertMembers(tx, r.No, members); err != nil {
 		return err
 	}
 	if err := d.foundPeople(tx, by, *r, n.People); err != nil {
@@ -200,7 +202,7 @@ func (d *Directory) create(ctx context.Context, tx Tx, by room.Actor, n NewRoom,
 	if err := d.changed(tx, r.No); err != nil {
 		return err
 	}
-	made, err := tx.DirRoom(r.ID)
+	made, err := selectRoom(tx, r.ID)
 	if err != nil {
 		return err
 	}
@@ -210,17 +212,17 @@ func (d *Directory) create(ctx context.Context, tx Tx, by room.Actor, n NewRoom,
 }
 
 // members resolves who is in the room from its beginning.
-func (n *NewRoom) members(tx Tx) ([]room.Member, error) {
+func (n *NewRoom) members(tx *store.Tx) ([]room.Member, error) {
 	members, err := resolve(tx, n.Agents, "agents")
 	if err != nil {
 		return nil, err
 	}
 	for i, name := range n.WithChildrenOf {
-		parent, err := tx.RoomAgentByName(name)
+		parent, err := identity.RoomAgentByName(tx, name)
 		if err != nil {
 			return nil, fieldOf(named(err, "agent %q", name), indexed("include_subagents_for", i))
 		}
-		children, err := tx.DirChildren(parent.No)
+		children, err := selectChildren(tx, parent.No)
 		if err != nil {
 			return nil, err
 		}
@@ -237,13 +239,13 @@ func (n *NewRoom) members(tx Tx) ([]room.Member, error) {
 }
 
 // furnish attaches and links what the new room begins with.
-func (d *Directory) furnish(tx Tx, by room.Actor, r room.Room, n NewRoom) error {
+func (d *Directory) furnish(tx *store.Tx, by room.Actor, r room.Room, n NewRoom) error {
 	for i, id := range n.References {
 		ref, err := readableReference(tx, by, id)
 		if err != nil {
 			return fieldOf(err, indexed("references", i))
 		}
-		if err := tx.DirAttach(r.No, ref.No); err != nil {
+		if err := attachReference(tx, r.No, ref.No); err != nil {
 			return err
 		}
 	}
@@ -267,7 +269,7 @@ type RoomChange struct {
 // Update changes a room.
 func (d *Directory) Update(ctx context.Context, by room.Actor, id uuid.UUID, c RoomChange) (room.Room, error) {
 	var r room.Room
-	err := d.st.Update(ctx, "update room", func(tx Tx) (err error) {
+	err := d.st.Update(ctx, "update room", func(tx *store.Tx) (err error) {
 		if r, err = writable(tx, by, id); err != nil {
 			return err
 		}
@@ -277,10 +279,10 @@ func (d *Directory) Update(ctx context.Context, by room.Actor, id uuid.UUID, c R
 			return err
 		}
 		r.UpdatedAt = tx.Now()
-		if err := tx.DirUpdateRoom(r); err != nil {
+		if err := updateRoom(tx, r); err != nil {
 			return err
 		}
-		if r, err = tx.DirRoom(id); err != nil {
+		if r, err = selectRoom(tx, id); err != nil {
 			return err
 		}
 		if err := d.changed(tx, r.No); err != nil {
@@ -292,7 +294,7 @@ func (d *Directory) Update(ctx context.Context, by room.Actor, id uuid.UUID, c R
 }
 
 // apply puts the change into the room and returns the names of the fields it sets.
-func (c *RoomChange) apply(tx Tx, by room.Actor, r *room.Room) (fields []string, err error) {
+func (c *RoomChange) apply(tx *store.Tx, by room.Actor, r *room.Room) (fields []string, err error) {
 	set := func(name string) { fields = append(fields, name) }
 	for _, f := range []struct {
 		name string
@@ -336,7 +338,7 @@ func (c *RoomChange) apply(tx Tx, by room.Actor, r *room.Room) (fields []string,
 	if c.Group != nil {
 		var g Group
 		if *c.Group != "" {
-			if g, err = tx.DirGroup(*c.Group); err != nil {
+			if g, err = selectGroup(tx, *c.Group); err != nil {
 				return nil, fieldOf(named(err, "room group %q", *c.Group), "group")
 			}
 		}
@@ -362,7 +364,7 @@ func (d *Directory) setArchived(ctx context.Context, by room.Actor, id uuid.UUID
 		op, action = "unarchive room", "room.unarchived"
 	}
 	var r room.Room
-	err := d.st.Update(ctx, op, func(tx Tx) (err error) {
+	err := d.st.Update(ctx, op, func(tx *store.Tx) (err error) {
 		if r, err = writable(tx, by, id); err != nil || archived == (r.ArchivedAt != nil) {
 			return err
 		}
@@ -371,10 +373,10 @@ func (d *Directory) setArchived(ctx context.Context, by room.Actor, id uuid.UUID
 		if archived {
 			r.ArchivedAt = &now
 		}
-		if err := tx.DirUpdateRoom(r); err != nil {
+		if err := updateRoom(tx, r); err != nil {
 			return err
 		}
-		if r, err = tx.DirRoom(id); err != nil {
+		if r, err = selectRoom(tx, id); err != nil {
 			return err
 		}
 		if err := d.changed(tx, r.No); err != nil {
@@ -388,7 +390,7 @@ func (d *Directory) setArchived(ctx context.Context, by room.Actor, id uuid.UUID
 // Delete removes a room for good: members and what waits for them at once and without a gap (C.7), its log later by
 // PurgeDeleted.
 func (d *Directory) Delete(ctx context.Context, by room.Actor, id uuid.UUID) error {
-	return d.st.Update(ctx, "delete room", func(tx Tx) error {
+	return d.st.Update(ctx, "delete room", func(tx *store.Tx) error {
 		r, err := readable(tx, by, id)
 		if err != nil {
 			return err
@@ -396,7 +398,7 @@ func (d *Directory) Delete(ctx context.Context, by room.Actor, id uuid.UUID) err
 		if !r.MayDelete(by) {
 			return fault.New(fault.Forbidden, "room %q may be deleted only by its owner or an admin", r.Name)
 		}
-		members, err := tx.DirMembers(r.No)
+		members, err := selectMembers(tx, r.No)
 		if err != nil {
 			return err
 		}
@@ -406,7 +408,7 @@ func (d *Directory) Delete(ctx context.Context, by room.Actor, id uuid.UUID) err
 		if err := d.queue.ForgetRoom(tx, r.No); err != nil {
 			return err
 		}
-		if err := tx.DirDeleteRoom(r.No); err != nil {
+		if err := deleteRoom(tx, r.No); err != nil {
 			return err
 		}
 		for _, m := range members {

@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance/clock"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // The limits of retention (E.3).
@@ -36,7 +37,7 @@ type Options struct {
 	Clock      clock.Clock   // nil: the system's
 	CacheBytes int64
 	// Upkeep takes the transactions of Sweep and Recover; nil: those of the feed itself.
-	Upkeep   room.Store[Tx, ReadTx]
+	Upkeep   store.Lane
 	Observer Observer // nil: nobody
 }
 
@@ -59,7 +60,7 @@ func (nobody) Dropped(int64) {}
 
 // Feed queues events and serves readers. Safe for concurrent use.
 type Feed struct {
-	store, upkeep room.Store[Tx, ReadTx]
+	store, upkeep store.Lane
 	clock         clock.Clock
 	retained      int64
 	age           time.Duration
@@ -72,7 +73,7 @@ type Feed struct {
 }
 
 // New makes the feed of a database.
-func New(st room.Store[Tx, ReadTx], o Options) *Feed {
+func New(st store.Lane, o Options) *Feed {
 	if o.Retained <= 0 {
 		o.Retained = DefaultRetained
 	}
@@ -102,8 +103,8 @@ func New(st room.Store[Tx, ReadTx], o Options) *Feed {
 
 // Head is the last number issued to the agent, 0 for none. NotFound: there is no such agent.
 func (f *Feed) Head(ctx context.Context, agentNo int64) (head int64, err error) {
-	err = f.store.View(ctx, func(tx ReadTx) error {
-		st, err := tx.FeedState(agentNo)
+	err = f.store.View(ctx, func(tx store.Reader) error {
+		st, err := selectState(tx, agentNo)
 		head = st.Top()
 		return err
 	})
@@ -113,13 +114,13 @@ func (f *Feed) Head(ctx context.Context, agentNo int64) (head int64, err error) 
 // CountMissed counts the unaddressed messages of the room among the agent's numbers above base and up to through (D.10).
 // floor tells that retention has dropped some of that room above base, so that there were more.
 func (f *Feed) CountMissed(ctx context.Context, agentNo, roomNo, base, through int64) (n int64, floor bool, err error) {
-	err = f.store.View(ctx, func(tx ReadTx) error {
-		dropped, err := tx.FeedDroppedThrough(agentNo, roomNo)
+	err = f.store.View(ctx, func(tx store.Reader) error {
+		dropped, err := droppedThrough(tx, agentNo, roomNo)
 		if err != nil {
 			return err
 		}
 		floor = dropped > base
-		n, err = tx.FeedMissed(agentNo, roomNo, base, through)
+		n, err = selectMissed(tx, agentNo, roomNo, base, through)
 		return err
 	})
 	return n, floor, err
@@ -135,13 +136,13 @@ type Queued struct {
 
 // Find looks for the agent's event of an item; false when none is kept.
 func (f *Feed) Find(ctx context.Context, agentNo, itemNo int64) (q Queued, found bool, err error) {
-	err = f.store.View(ctx, func(tx ReadTx) error {
+	err = f.store.View(ctx, func(tx store.Reader) error {
 		w, err := f.window(tx, agentNo)
 		if err != nil {
 			return err
 		}
 		var s Stored
-		if s, found, err = tx.FeedFind(agentNo, itemNo); err != nil {
+		if s, found, err = findEvent(tx, agentNo, itemNo); err != nil {
 			return err
 		}
 		if found = found && s.Sequence > w.cutoff; found {
@@ -154,15 +155,15 @@ func (f *Feed) Find(ctx context.Context, agentNo, itemNo int64) (q Queued, found
 
 // DroppedThrough is the highest number of the room that retention dropped for the agent, 0 for none.
 func (f *Feed) DroppedThrough(ctx context.Context, agentNo, roomNo int64) (sequence int64, err error) {
-	err = f.store.View(ctx, func(tx ReadTx) error {
+	err = f.store.View(ctx, func(tx store.Reader) error {
 		w, err := f.window(tx, agentNo)
 		if err != nil {
 			return err
 		}
-		if sequence, err = tx.FeedDroppedThrough(agentNo, roomNo); err != nil || w.cutoff == 0 {
+		if sequence, err = droppedThrough(tx, agentNo, roomNo); err != nil || w.cutoff == 0 {
 			return err
 		}
-		behind, err := tx.FeedLastOfRoom(agentNo, roomNo, w.cutoff)
+		behind, err := lastOfRoom(tx, agentNo, roomNo, w.cutoff)
 		sequence = max(sequence, behind)
 		return err
 	})

@@ -418,8 +418,8 @@ func TestTheCap(t *testing.T) {
 			t.Fatalf("at %d: %+v, %+v", n, o, p.Gap)
 		}
 		same(t, "events", sequences(p.Events), span(want+1, n))
-		_ = r.db.View(ctx, func(tx *store.ReadTx) error {
-			st, err := tx.FeedState(a)
+		_ = r.db.View(ctx, func(tx store.Reader) error {
+			st, err := feed.SelectState(tx, a)
 			most = max(most, st.Stored())
 			return err
 		})

@@ -4,6 +4,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // maxHeads bounds how many agents' numbers are kept.
@@ -23,11 +24,11 @@ type heads struct {
 }
 
 // check forgets the numbers when the transaction they were noted in has failed.
-func (h *heads) check(tx ReadTx) error {
+func (h *heads) check(tx store.Reader) error {
 	if len(h.last) == 0 {
 		return nil
 	}
-	is, err := tx.FeedItemIs(h.itemNo, h.itemID)
+	is, err := itemIs(tx, h.itemNo, h.itemID)
 	if err != nil || !is || len(h.last) > maxHeads {
 		h.forget()
 	}

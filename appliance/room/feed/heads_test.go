@@ -169,7 +169,7 @@ func TestKnownNumbersOfManyReceivers(t *testing.T) {
 
 func (r *rig) lastItem() (no int64) {
 	r.t.Helper()
-	if err := r.db.View(ctx, func(tx *store.ReadTx) error {
+	if err := r.db.View(ctx, func(tx store.Reader) error {
 		return tx.QueryRow(`SELECT max(item_no) FROM room_items`).Scan(&no)
 	}); err != nil {
 		r.t.Fatal(err)

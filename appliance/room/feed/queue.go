@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // Audience says who gets an event of an item, and what is decided for each.
@@ -22,7 +23,7 @@ type Audience struct {
 // Queue numbers one event of the item for every member of its room but the one that made it, or for those that the
 // audience names. It runs inside the caller's transaction, with the item stored and complete; after COMMIT the events are
 // given to the readers that are attached, and these are woken. cast is the item's room.
-func (f *Feed) Queue(tx Tx, cast *room.Cast, it room.Item, a Audience) error {
+func (f *Feed) Queue(tx *store.Tx, cast *room.Cast, it room.Item, a Audience) error {
 	if a.Kind == 0 {
 		a.Kind = kindOf(it.Kind)
 	}
@@ -58,7 +59,7 @@ func (f *Feed) Queue(tx Tx, cast *room.Cast, it room.Item, a Audience) error {
 }
 
 // place writes the rows.
-func (f *Feed) place(tx Tx, it room.Item, a Audience) (placed []Placed, err error) {
+func (f *Feed) place(tx *store.Tx, it room.Item, a Audience) (placed []Placed, err error) {
 	r := Row{RoomNo: it.RoomNo, ItemNo: it.No, Kind: a.Kind}
 	if it.SenderKind == room.KindAgent {
 		r.Except = it.SenderNo
@@ -69,7 +70,7 @@ func (f *Feed) place(tx Tx, it room.Item, a Audience) (placed []Placed, err erro
 				continue
 			}
 			c := a.Commands[agentNo]
-			if placed, err = tx.FeedInsertOne(placed, r, agentNo, Flags{}, &c); err != nil {
+			if placed, err = insertOne(tx, placed, r, agentNo, Flags{}, &c); err != nil {
 				return nil, err
 			}
 		}
@@ -80,7 +81,7 @@ func (f *Feed) place(tx Tx, it room.Item, a Audience) (placed []Placed, err erro
 		for _, agentNo := range a.Only {
 			one := flags
 			one.All = a.FlagAll || a.Flagged[agentNo]
-			if placed, err = tx.FeedInsertOne(placed, r, agentNo, one, nil); err != nil {
+			if placed, err = insertOne(tx, placed, r, agentNo, one, nil); err != nil {
 				return nil, err
 			}
 		}
@@ -96,15 +97,15 @@ func (f *Feed) place(tx Tx, it room.Item, a Audience) (placed []Placed, err erro
 			}
 		}
 	}
-	return tx.FeedInsert(make([]Placed, 0, 16), r, flags)
+	return insertEvents(tx, make([]Placed, 0, 16), r, flags)
 }
 
 // placeKnown writes the rows of all members with the numbers that are known here; false when one is not.
-func (f *Feed) placeKnown(tx Tx, r Row, a Audience) (placed []Placed, known bool, err error) {
+func (f *Feed) placeKnown(tx *store.Tx, r Row, a Audience) (placed []Placed, known bool, err error) {
 	if len(f.heads.last) == 0 {
 		return nil, false, nil
 	}
-	members, err := tx.FeedMembers(r.RoomNo)
+	members, err := selectMembers(tx, r.RoomNo)
 	if err != nil {
 		return nil, false, err
 	}
@@ -123,7 +124,7 @@ func (f *Feed) placeKnown(tx Tx, r Row, a Audience) (placed []Placed, known bool
 		}
 		placed = append(placed, Placed{AgentNo: m.AgentNo, Sequence: last + 1, Flag: flag})
 	}
-	return placed, true, tx.FeedInsertPlaced(r, placed)
+	return placed, true, insertPlaced(tx, r, placed)
 }
 
 func sortedKeys(m map[int64]room.Command) []int64 {
@@ -187,12 +188,12 @@ func wakeAll(readers []*Reader) {
 
 // Forget removes the agent's events of a room that it leaves, and the record of those dropped: leaving causes no gap
 // (C.7, E.5). Its numbering goes on. Call it in the transaction that removes the membership.
-func (f *Feed) Forget(tx Tx, agentNo, roomNo int64) error {
+func (f *Feed) Forget(tx *store.Tx, agentNo, roomNo int64) error {
 	st, _, err := f.retain(tx, agentNo)
 	if err != nil {
 		return err
 	}
-	n, err := tx.FeedDeleteRoom(agentNo, roomNo)
+	n, err := deleteRoom(tx, agentNo, roomNo)
 	if err != nil || n == 0 {
 		return err
 	}
@@ -204,8 +205,8 @@ func (f *Feed) Forget(tx Tx, agentNo, roomNo int64) error {
 }
 
 // ForgetRoom does Forget for every member of a room that is deleted. Call it before their memberships are removed.
-func (f *Feed) ForgetRoom(tx Tx, roomNo int64) error {
-	agents, err := tx.FeedRoomAgents(roomNo)
+func (f *Feed) ForgetRoom(tx *store.Tx, roomNo int64) error {
+	agents, err := roomAgents(tx, roomNo)
 	if err != nil {
 		return err
 	}
@@ -218,11 +219,11 @@ func (f *Feed) ForgetRoom(tx Tx, roomNo int64) error {
 }
 
 // ForgetAgent removes everything that waits for an agent that is deleted, in the transaction that deletes it.
-func (f *Feed) ForgetAgent(tx Tx, agentNo int64) error {
-	if err := tx.FeedRetire(agentNo); err != nil {
+func (f *Feed) ForgetAgent(tx *store.Tx, agentNo int64) error {
+	if err := retireNumbers(tx, agentNo); err != nil {
 		return err
 	}
-	if err := tx.FeedDeleteAgent(agentNo); err != nil {
+	if err := deleteAgent(tx, agentNo); err != nil {
 		return err
 	}
 	f.resetAfter(tx, agentNo)
@@ -230,7 +231,7 @@ func (f *Feed) ForgetAgent(tx Tx, agentNo int64) error {
 }
 
 // resetAfter has the agent's readers read the database again.
-func (f *Feed) resetAfter(tx Tx, agentNo int64) {
+func (f *Feed) resetAfter(tx *store.Tx, agentNo int64) {
 	tx.Hint(func() {
 		if t := f.tails.get(agentNo); t != nil {
 			wakeAll(t.reset())

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // maxPageBytes ends a page early: a page of large messages must not take the memory of 200 of them.
@@ -68,7 +69,7 @@ func (r *Reader) Close() { r.closed.Do(func() { r.feed.tails.detach(r) }) }
 // Open decides where a stream begins and which gaps it is told, from one snapshot (E.5). NotFound: there is no such agent.
 func (r *Reader) Open(ctx context.Context, s Start) (o Opening, err error) {
 	version := r.tail.mark(r, 0)
-	err = r.feed.store.View(ctx, func(tx ReadTx) error {
+	err = r.feed.store.View(ctx, func(tx store.Reader) error {
 		o, err = r.feed.open(tx, r.agentNo, s)
 		return err
 	})
@@ -79,7 +80,7 @@ func (r *Reader) Open(ctx context.Context, s Start) (o Opening, err error) {
 	return o, nil
 }
 
-func (f *Feed) open(tx ReadTx, agentNo int64, s Start) (Opening, error) {
+func (f *Feed) open(tx store.Reader, agentNo int64, s Start) (Opening, error) {
 	w, err := f.window(tx, agentNo)
 	if err != nil {
 		return Opening{}, err
@@ -120,7 +121,7 @@ func (r *Reader) Next(ctx context.Context, after int64, limit int) (Page, error)
 	}
 	version := r.tail.mark(r, after)
 	var p Page
-	err := r.feed.store.View(ctx, func(tx ReadTx) (err error) {
+	err := r.feed.store.View(ctx, func(tx store.Reader) (err error) {
 		p, err = r.feed.page(tx, r.agentNo, after, limit)
 		return err
 	})
@@ -131,7 +132,7 @@ func (r *Reader) Next(ctx context.Context, after int64, limit int) (Page, error)
 	return p, nil
 }
 
-func (f *Feed) page(tx ReadTx, agentNo, after int64, limit int) (Page, error) {
+func (f *Feed) page(tx store.Reader, agentNo, after int64, limit int) (Page, error) {
 	w, err := f.window(tx, agentNo)
 	if err != nil {
 		return Page{}, err
@@ -146,7 +147,7 @@ func (f *Feed) page(tx ReadTx, agentNo, after int64, limit int) (Page, error) {
 	if w.Newest <= after {
 		return p, nil
 	}
-	rows, err := tx.FeedPage(agentNo, after, limit)
+	rows, err := selectPage(tx, agentNo, after, limit)
 	if err != nil {
 		return Page{}, err
 	}
@@ -155,21 +156,21 @@ func (f *Feed) page(tx ReadTx, agentNo, after int64, limit int) (Page, error) {
 }
 
 // fill gives events their bodies: encoded ones where they are kept, else made from the items.
-func (f *Feed) fill(tx ReadTx, rows []Stored) ([]Event, error) {
+func (f *Feed) fill(tx store.Reader, rows []Stored) ([]Event, error) {
 	events, size := make([]Event, 0, len(rows)), 0
 	places := map[int64]Where{}
 	for _, s := range rows {
 		at, ok := places[s.RoomNo]
 		if !ok {
 			var err error
-			if at, err = tx.FeedWhere(s.RoomNo); err != nil {
+			if at, err = selectWhere(tx, s.RoomNo); err != nil {
 				return nil, broken(err, s)
 			}
 			places[s.RoomNo] = at
 		}
 		body := f.bodies.get(s.ItemNo, at.Channel)
 		if body == nil {
-			it, err := tx.FeedItem(s.ItemNo)
+			it, err := selectItem(tx, s.ItemNo)
 			if err == nil {
 				body, err = encode(at.Room.ID, at.Channel, &it)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 
 // restoredJump is how far a restore moves every numbering: farther than anything issued after the copy was made. It grows with
 // the clock, or a copy that is put back a second time would issue the numbers of the first time again.
-func restoredJump(tx Tx) int64 { return 1<<32 + max(0, tx.Now().UnixMilli()) }
+func restoredJump(tx *store.Tx) int64 { return 1<<32 + max(0, tx.Now().UnixMilli()) }
 
 // Recover must run at each start, before any number is issued. With restored it makes good that the database went back in
 // time (N.5): every agent's events are dropped, and marked so, and its numbering jumps clear of all that was issued since
@@ -26,20 +27,20 @@ func restoredJump(tx Tx) int64 { return 1<<32 + max(0, tx.Now().UnixMilli()) }
 func (f *Feed) Recover(ctx context.Context, restored bool) error {
 	running := false
 	defer f.heads.forget()
-	err := f.upkeep.Update(ctx, "rooms.recover_begin", func(tx Tx) error {
+	err := f.upkeep.Update(ctx, "rooms.recover_begin", func(tx *store.Tx) error {
 		var err error
-		if _, running, err = tx.FeedRecovery(); err != nil || running || !restored {
+		if _, running, err = selectRecovery(tx); err != nil || running || !restored {
 			return err
 		}
 		running = true
 		// Agents made after the copy are gone without a trace, and will be made again.
-		if err := tx.FeedRaiseRetired(restoredJump(tx)); err != nil {
+		if err := raiseRetired(tx, restoredJump(tx)); err != nil {
 			return err
 		}
-		return tx.FeedSetRecovery(0)
+		return SetRecovery(tx, 0)
 	})
 	for err == nil && running {
-		err = f.upkeep.Update(ctx, "rooms.recover", func(tx Tx) error {
+		err = f.upkeep.Update(ctx, "rooms.recover", func(tx *store.Tx) error {
 			running, err = f.recoverSome(tx)
 			return err
 		})
@@ -48,17 +49,17 @@ func (f *Feed) Recover(ctx context.Context, restored bool) error {
 }
 
 // recoverSome does some agents and reports whether there may be more.
-func (f *Feed) recoverSome(tx Tx) (more bool, err error) {
-	through, running, err := tx.FeedRecovery()
+func (f *Feed) recoverSome(tx *store.Tx) (more bool, err error) {
+	through, running, err := selectRecovery(tx)
 	if err != nil || !running {
 		return false, err
 	}
-	agents, err := tx.FeedAgents(through, recoverAgents)
+	agents, err := selectAgents(tx, through, recoverAgents)
 	if err != nil {
 		return false, err
 	}
 	if len(agents) == 0 {
-		return false, tx.FeedEndRecovery()
+		return false, endRecovery(tx)
 	}
 	for removed := int64(0); len(agents) > 0 && removed < recoverRows; agents = agents[1:] {
 		n, err := f.recoverAgent(tx, agents[0])
@@ -68,19 +69,19 @@ func (f *Feed) recoverSome(tx Tx) (more bool, err error) {
 		removed += n
 		through = agents[0]
 	}
-	return true, tx.FeedSetRecovery(through)
+	return true, SetRecovery(tx, through)
 }
 
-func (f *Feed) recoverAgent(tx Tx, agentNo int64) (n int64, err error) {
-	st, err := tx.FeedState(agentNo)
+func (f *Feed) recoverAgent(tx *store.Tx, agentNo int64) (n int64, err error) {
+	st, err := selectState(tx, agentNo)
 	if err != nil {
 		return 0, err
 	}
 	if st.Newest != 0 {
-		if err := tx.FeedMark(agentNo, st.Newest); err != nil {
+		if err := feedMark(tx, agentNo, st.Newest); err != nil {
 			return 0, err
 		}
-		if n, err = tx.FeedDelete(agentNo, st.Newest); err != nil {
+		if n, err = deleteEvents(tx, agentNo, st.Newest); err != nil {
 			return 0, err
 		}
 	}
@@ -89,5 +90,5 @@ func (f *Feed) recoverAgent(tx Tx, agentNo int64) (n int64, err error) {
 		return 0, fault.New(fault.Internal, "the numbering of agent %d has no room for another restore", agentNo)
 	}
 	f.resetAfter(tx, agentNo)
-	return n, tx.FeedSetNumbers(agentNo, head, head+1, 0)
+	return n, setNumbers(tx, agentNo, head, head+1, 0)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // dropRows is how many events one transaction of the sweep removes, and sweepAgents how many agents it visits; one more
@@ -26,8 +27,8 @@ type window struct {
 }
 
 // window reads an agent's numbering and applies retention to it (N.4).
-func (f *Feed) window(tx ReadTx, agentNo int64) (w window, err error) {
-	if w.State, err = tx.FeedState(agentNo); err != nil {
+func (f *Feed) window(tx store.Reader, agentNo int64) (w window, err error) {
+	if w.State, err = selectState(tx, agentNo); err != nil {
 		return w, err
 	}
 	if w.cutoff, err = f.cutoff(tx, agentNo, w.State, tx.Now()); err != nil {
@@ -39,9 +40,9 @@ func (f *Feed) window(tx ReadTx, agentNo int64) (w window, err error) {
 
 // cutoff is the newest stored event that retention takes, 0 for none. Age takes only the oldest ones in a row: should the
 // clock have jumped back, an event stays as long as an older one does.
-func (f *Feed) cutoff(tx ReadTx, agentNo int64, st State, now time.Time) (cutoff int64, err error) {
+func (f *Feed) cutoff(tx store.Reader, agentNo int64, st State, now time.Time) (cutoff int64, err error) {
 	if excess := st.Stored() - f.retained; excess > 0 {
-		if cutoff, err = tx.FeedNth(agentNo, excess); err != nil {
+		if cutoff, err = selectNth(tx, agentNo, excess); err != nil {
 			return 0, err
 		}
 	}
@@ -49,7 +50,7 @@ func (f *Feed) cutoff(tx ReadTx, agentNo int64, st State, now time.Time) (cutoff
 	if !ok || st.Oldest == 0 || !st.OldestAt.Before(limit) {
 		return cutoff, nil
 	}
-	first, err := tx.FeedFirstSince(agentNo, limit)
+	first, err := firstSince(tx, agentNo, limit)
 	if err != nil {
 		return 0, err
 	}
@@ -59,7 +60,7 @@ func (f *Feed) cutoff(tx ReadTx, agentNo int64, st State, now time.Time) (cutoff
 	if first <= cutoff+1 {
 		return cutoff, nil
 	}
-	return tx.FeedLast(agentNo, first-1)
+	return selectLast(tx, agentNo, first-1)
 }
 
 // ageLimit is the time before which an event was queued that is past its age; false while none can be.
@@ -76,8 +77,8 @@ func (f *Feed) isAged(now time.Time) func(Event) bool {
 }
 
 // gap describes what was dropped above after.
-func (w *window) gap(tx ReadTx, agentNo, after int64) (*Gap, error) {
-	rooms, err := tx.FeedLost(agentNo, after, w.cutoff)
+func (w *window) gap(tx store.Reader, agentNo, after int64) (*Gap, error) {
+	rooms, err := selectLost(tx, agentNo, after, w.cutoff)
 	if err != nil {
 		return nil, err
 	}
@@ -86,11 +87,11 @@ func (w *window) gap(tx ReadTx, agentNo, after int64) (*Gap, error) {
 }
 
 // drop removes an agent's events up to a number that is among the stored ones, and marks their rooms.
-func (f *Feed) drop(tx Tx, agentNo int64, st State, through int64) (n int64, err error) {
-	if err := tx.FeedMark(agentNo, through); err != nil {
+func (f *Feed) drop(tx *store.Tx, agentNo int64, st State, through int64) (n int64, err error) {
+	if err := feedMark(tx, agentNo, through); err != nil {
 		return 0, err
 	}
-	if n, err = tx.FeedDelete(agentNo, through); err != nil {
+	if n, err = deleteEvents(tx, agentNo, through); err != nil {
 		return 0, err
 	}
 	if err := f.renumber(tx, agentNo, st, n); err != nil {
@@ -106,8 +107,8 @@ func (f *Feed) drop(tx Tx, agentNo int64, st State, through int64) (n int64, err
 }
 
 // renumber keeps head and holes right after n of an agent's events were removed; st is from before.
-func (f *Feed) renumber(tx Tx, agentNo int64, st State, n int64) error {
-	after, err := tx.FeedState(agentNo)
+func (f *Feed) renumber(tx *store.Tx, agentNo int64, st State, n int64) error {
+	after, err := selectState(tx, agentNo)
 	if err != nil {
 		return err
 	}
@@ -121,16 +122,16 @@ func (f *Feed) renumber(tx Tx, agentNo int64, st State, n int64) error {
 	if head == st.Head && holes == st.Holes {
 		return nil
 	}
-	return tx.FeedSetNumbers(agentNo, head, st.Floor, holes)
+	return setNumbers(tx, agentNo, head, st.Floor, holes)
 }
 
 // trim enforces the cap on an agent that has just got a number. It does so once in trimEvery numbers, and not for all
 // agents at the same ones: a room of a thousand must not remove for all its members in one transaction.
-func (f *Feed) trim(tx Tx, p Placed) error {
+func (f *Feed) trim(tx *store.Tx, p Placed) error {
 	if (p.AgentNo+p.Sequence)%trimEvery != 0 || p.Sequence <= f.retained {
 		return nil
 	}
-	st, err := tx.FeedState(p.AgentNo)
+	st, err := selectState(tx, p.AgentNo)
 	if err != nil {
 		return err
 	}
@@ -138,7 +139,7 @@ func (f *Feed) trim(tx Tx, p Placed) error {
 	if excess <= 0 {
 		return nil
 	}
-	through, err := tx.FeedNth(p.AgentNo, excess)
+	through, err := selectNth(tx, p.AgentNo, excess)
 	if err != nil {
 		return err
 	}
@@ -176,8 +177,8 @@ func (f *Feed) Sweep(ctx context.Context) (n int, err error) {
 	oldest := now
 	for after := int64(0); ; {
 		var agents []OldestOf
-		err := f.upkeep.View(ctx, func(tx ReadTx) (err error) {
-			agents, err = tx.FeedOldest(after, scanAgents)
+		err := f.upkeep.View(ctx, func(tx store.Reader) (err error) {
+			agents, err = selectOldest(tx, after, scanAgents)
 			return err
 		})
 		if err != nil {
@@ -215,7 +216,7 @@ func (f *Feed) sweepAgents(ctx context.Context, agents []int64) (n int, oldest t
 	for len(agents) > 0 {
 		var done, removed int
 		var left time.Time
-		err := f.upkeep.Update(ctx, "rooms.sweep_events", func(tx Tx) error {
+		err := f.upkeep.Update(ctx, "rooms.sweep_events", func(tx *store.Tx) error {
 			done, removed, left = 0, 0, time.Time{}
 			for done < min(len(agents), sweepAgents) && removed < dropRows {
 				st, n, err := f.retain(tx, agents[done])
@@ -243,8 +244,8 @@ func (f *Feed) sweepAgents(ctx context.Context, agents []int64) (n int, oldest t
 
 // retain removes what counts as dropped, and returns the numbering after that and how many there were. It must run before
 // other events are removed: with fewer of them the cap would admit again what readers were told is lost.
-func (f *Feed) retain(tx Tx, agentNo int64) (st State, n int64, err error) {
-	if st, err = tx.FeedState(agentNo); err != nil {
+func (f *Feed) retain(tx *store.Tx, agentNo int64) (st State, n int64, err error) {
+	if st, err = selectState(tx, agentNo); err != nil {
 		return st, 0, err
 	}
 	through, err := f.cutoff(tx, agentNo, st, tx.Now())
@@ -254,6 +255,6 @@ func (f *Feed) retain(tx Tx, agentNo int64) (st State, n int64, err error) {
 	if n, err = f.drop(tx, agentNo, st, through); err != nil {
 		return st, 0, err
 	}
-	st, err = tx.FeedState(agentNo)
+	st, err = selectState(tx, agentNo)
 	return st, n, err
 }

@@ -43,8 +43,8 @@ func (r *rig) clocked(o *store.Options) { o.Clock = r.clock }
 
 func (r *rig) start() {
 	r.opts.Clock, r.opts.Start = r.clock, r.clock.Now()
-	r.opts.Upkeep = store.BindUpkeep[feed.Tx, feed.ReadTx](r.db)
-	r.feed = feed.New(store.Bind[feed.Tx, feed.ReadTx](r.db), r.opts)
+	r.opts.Upkeep = r.db.Upkeep()
+	r.feed = feed.New(r.db, r.opts)
 }
 
 // restart is a stop and a start of the appliance.

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
+	"signalbox/store"
 )
 
 // Registered is an agent with its key, whose text exists only here.
@@ -43,8 +44,8 @@ func (d *Identity) registerAll(ctx context.Context, by Registrant, all []NewAgen
 		}
 	}
 	out := make([]Registered, len(all))
-	err := d.st.Update(ctx, "register agent", func(tx Tx) error {
-		owner, err := tx.RoomPersonByNo(by.Owner.No)
+	err := d.st.Update(ctx, "register agent", func(tx *store.Tx) error {
+		owner, err := roomPersonByNo(tx, by.Owner.No)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return err
 		}
@@ -70,19 +71,19 @@ func (d *Identity) registerAll(ctx context.Context, by Registrant, all []NewAgen
 	return out, nil
 }
 
-func (d *Identity) register(ctx context.Context, tx Tx, by Registrant, n *NewAgent, id uuid.UUID) (Registered, error) {
+func (d *Identity) register(ctx context.Context, tx *store.Tx, by Registrant, n *NewAgent, id uuid.UUID) (Registered, error) {
 	parent, err := parentOf(tx, by, n)
 	if err != nil {
 		return Registered{}, err
 	}
 	out := Registered{Key: secret.NewRoomKey()}
 	hash := secret.RoomKeyHash(out.Key.Reveal())
-	out.Agent, err = tx.RoomAgentByName(n.Name)
+	out.Agent, err = RoomAgentByName(tx, n.Name)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		out.Agent = n.agent(id, by.Owner, parent)
 		out.Agent.KeySetAt, out.Agent.CreatedAt, out.Agent.UpdatedAt = tx.Now(), tx.Now(), tx.Now()
-		if out.Agent.No, err = tx.InsertRoomAgent(out.Agent, hash); err != nil {
+		if out.Agent.No, err = insertRoomAgent(tx, out.Agent, hash); err != nil {
 			return Registered{}, err
 		}
 		return out, d.recordAgent(ctx, tx, by.actor(), "room_agent.registered", out.Agent, registeredBy(by))
@@ -114,11 +115,11 @@ func registeredBy(r Registrant) map[string]any {
 }
 
 // parentOf finds the parent that the agent names; 0 when it names none.
-func parentOf(tx Tx, by Registrant, n *NewAgent) (int64, error) {
+func parentOf(tx *store.Tx, by Registrant, n *NewAgent) (int64, error) {
 	if !n.hasParent {
 		return 0, nil
 	}
-	p, err := tx.RoomAgentByID(n.parent)
+	p, err := RoomAgentByID(tx, n.parent)
 	if fault.Is(err, fault.NotFound) || err == nil && p.OwnerNo != by.Owner.No {
 		return 0, fault.Field("parent_agent_id", "must be the id of an agent of yours")
 	}
@@ -150,14 +151,14 @@ func (n *NewAgent) replace(a *room.Agent, parent int64) {
 }
 
 // updateAgent stores an agent; what was cached of it is dropped before the caller's Update returns.
-func (d *Identity) updateAgent(tx Tx, a *room.Agent) error {
+func (d *Identity) updateAgent(tx *store.Tx, a *room.Agent) error {
 	no := a.No
 	a.UpdatedAt = tx.Now()
 	tx.Hint(func() { d.cache.drop(no) })
-	return tx.UpdateRoomAgent(*a)
+	return updateRoomAgent(tx, *a)
 }
 
-func (d *Identity) recordAgent(ctx context.Context, tx Tx, by room.Actor, action string, a room.Agent,
+func (d *Identity) recordAgent(ctx context.Context, tx *store.Tx, by room.Actor, action string, a room.Agent,
 	more map[string]any) error {
 	meta := map[string]any{"name": a.Name}
 	if a.OwnerNo != 0 {
@@ -180,9 +181,9 @@ func mayManage(by room.Actor, a room.Agent, self bool) error {
 
 // mayDescribe also lets an agent change how another of its owner is shown. Agents that came by a bootstrap key share an
 // owner without having anything to do with each other.
-func mayDescribe(tx ReadTx, by room.Actor, a room.Agent) error {
+func mayDescribe(tx store.Reader, by room.Actor, a room.Agent) error {
 	if by.Kind == room.KindAgent && a.OwnerNo != 0 && by.OwnerNo == a.OwnerNo {
-		if owner, err := tx.RoomPersonByNo(a.OwnerNo); err != nil || owner.Kind != room.PersonBootstrap {
+		if owner, err := roomPersonByNo(tx, a.OwnerNo); err != nil || owner.Kind != room.PersonBootstrap {
 			return err
 		}
 	}
@@ -190,9 +191,9 @@ func mayDescribe(tx ReadTx, by room.Actor, a room.Agent) error {
 }
 
 // changeAgent runs fn on an agent inside a transaction.
-func (d *Identity) changeAgent(ctx context.Context, op string, id uuid.UUID, fn func(Tx, *room.Agent) error) error {
-	return d.st.Update(ctx, op, func(tx Tx) error {
-		a, err := tx.RoomAgentByID(id)
+func (d *Identity) changeAgent(ctx context.Context, op string, id uuid.UUID, fn func(*store.Tx, *room.Agent) error) error {
+	return d.st.Update(ctx, op, func(tx *store.Tx) error {
+		a, err := RoomAgentByID(tx, id)
 		if err != nil {
 			return named(err, "agent")
 		}
@@ -203,14 +204,14 @@ func (d *Identity) changeAgent(ctx context.Context, op string, id uuid.UUID, fn 
 // DeleteAgent removes an agent for good (A.4): its key, its memberships and what waited for it are gone, its name is free.
 // Its owner, an admin and the agent itself may. NotFound when there is none.
 func (d *Identity) DeleteAgent(ctx context.Context, by room.Actor, id uuid.UUID) error {
-	return d.changeAgent(ctx, "delete agent", id, func(tx Tx, a *room.Agent) error {
+	return d.changeAgent(ctx, "delete agent", id, func(tx *store.Tx, a *room.Agent) error {
 		if err := mayManage(by, *a, true); err != nil {
 			return err
 		}
 		if err := d.opts.OnDelete(tx, *a); err != nil {
 			return err
 		}
-		if err := tx.DeleteRoomAgent(a.No); err != nil {
+		if err := deleteRoomAgent(tx, a.No); err != nil {
 			return err
 		}
 		no := a.No
@@ -223,7 +224,7 @@ func (d *Identity) DeleteAgent(ctx context.Context, by room.Actor, id uuid.UUID)
 
 // SetPolicy replaces the addressing policy of an agent (D.8); nil opens it to everybody. Its owner and an admin may.
 func (d *Identity) SetPolicy(ctx context.Context, by room.Actor, id uuid.UUID, p *room.Policy) (a room.Agent, err error) {
-	err = d.changeAgent(ctx, "set policy", id, func(tx Tx, found *room.Agent) error {
+	err = d.changeAgent(ctx, "set policy", id, func(tx *store.Tx, found *room.Agent) error {
 		if err := mayManage(by, *found, false); err != nil {
 			return err
 		}
@@ -252,7 +253,7 @@ func (d *Identity) UpdateAgent(ctx context.Context, by room.Actor, id uuid.UUID,
 	if err := checkLook(c.DisplayName, c.IconURL); err != nil {
 		return a, err
 	}
-	err = d.changeAgent(ctx, "update agent", id, func(tx Tx, found *room.Agent) error {
+	err = d.changeAgent(ctx, "update agent", id, func(tx *store.Tx, found *room.Agent) error {
 		if err := mayDescribe(tx, by, *found); err != nil {
 			return err
 		}
@@ -271,21 +272,21 @@ func (d *Identity) UpdateAgent(ctx context.Context, by room.Actor, id uuid.UUID,
 
 // Agent finds an agent by its id.
 func (d *Identity) Agent(ctx context.Context, id uuid.UUID) (room.Agent, error) {
-	return d.viewAgent(ctx, func(tx ReadTx) (room.Agent, error) { return tx.RoomAgentByID(id) })
+	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return RoomAgentByID(tx, id) })
 }
 
 // AgentByNo finds an agent by its number.
 func (d *Identity) AgentByNo(ctx context.Context, no int64) (room.Agent, error) {
-	return d.viewAgent(ctx, func(tx ReadTx) (room.Agent, error) { return tx.RoomAgentByNo(no) })
+	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return roomAgentByNo(tx, no) })
 }
 
 // AgentNamed finds an agent by its name.
 func (d *Identity) AgentNamed(ctx context.Context, name string) (room.Agent, error) {
-	return d.viewAgent(ctx, func(tx ReadTx) (room.Agent, error) { return tx.RoomAgentByName(name) })
+	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return RoomAgentByName(tx, name) })
 }
 
-func (d *Identity) viewAgent(ctx context.Context, find func(ReadTx) (room.Agent, error)) (a room.Agent, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+func (d *Identity) viewAgent(ctx context.Context, find func(store.Reader) (room.Agent, error)) (a room.Agent, err error) {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		a, err = find(tx)
 		return named(err, "agent")
 	})
@@ -308,8 +309,8 @@ func (d *Identity) Agents(ctx context.Context, f AgentFilter) (out []room.Agent,
 	if f.Limit <= 0 || f.Limit > MaxAgentPage {
 		f.Limit = MaxAgentPage
 	}
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		out, err = tx.RoomAgents(f, f.Limit+1)
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		out, err = roomAgents(tx, f, f.Limit+1)
 		return err
 	})
 	if len(out) > f.Limit {
@@ -320,8 +321,8 @@ func (d *Identity) Agents(ctx context.Context, f AgentFilter) (out []room.Agent,
 
 // AgentRooms returns the rooms that an agent is a member of, from one snapshot.
 func (d *Identity) AgentRooms(ctx context.Context, agentNo int64) (out []room.Ref, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		out, err = tx.RoomsOfAgent(agentNo)
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		out, err = RoomsOfAgent(tx, agentNo)
 		return err
 	})
 	return out, err

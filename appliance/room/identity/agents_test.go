@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
+	"signalbox/store"
 )
 
 const profileJSON = `"integration_profile": {"connection_model": "session_addressable", "message_exchange": true,
@@ -292,7 +293,7 @@ func TestDeleteAgent(t *testing.T) {
 	r.wants("nothing", r.DeleteAgent(ctx, admin, uuid.New()), fault.NotFound, "agent not found")
 	r.member(got.Agent, "den")
 	boom := errors.New("boom")
-	r.before = func(identity.Tx, room.Agent) error { return boom }
+	r.before = func(*store.Tx, room.Agent) error { return boom }
 	if err := r.DeleteAgent(ctx, admin, got.Agent.ID); !errors.Is(err, boom) {
 		t.Errorf("a hook that fails: %v", err)
 	}
@@ -300,8 +301,8 @@ func TestDeleteAgent(t *testing.T) {
 		t.Fatalf("a failed deletion had an effect: %v, %v", err, r.closed)
 	}
 	var seen int
-	r.before = func(tx identity.Tx, a room.Agent) error {
-		rooms, err := tx.RoomsOfAgent(a.No)
+	r.before = func(tx *store.Tx, a room.Agent) error {
+		rooms, err := identity.RoomsOfAgent(tx, a.No)
 		seen = len(rooms)
 		return err
 	}

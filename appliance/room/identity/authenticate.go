@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
+	"signalbox/store"
 )
 
 // maxCredential bounds what is hashed for a stranger. Ours have 43 characters.
@@ -49,8 +50,8 @@ func (d *Identity) AuthenticateAgent(ctx context.Context, authorization string) 
 // agentByHash asks the database whose key has the hash.
 func (d *Identity) agentByHash(ctx context.Context, hash string) (a room.Agent, err error) {
 	var stored string
-	err = d.st.View(ctx, func(tx ReadTx) (err error) {
-		a, stored, err = tx.RoomAgentByHash(hash)
+	err = d.st.View(ctx, func(tx store.Reader) (err error) {
+		a, stored, err = roomAgentByHash(tx, hash)
 		return err
 	})
 	switch {
@@ -86,11 +87,11 @@ func (d *Identity) AuthenticateRegistrant(ctx context.Context, authorization str
 	var k Key
 	var stored string
 	var owner room.Person
-	err = d.st.View(ctx, func(tx ReadTx) (err error) {
-		if k, stored, err = tx.RoomKeyByHash(hash); err != nil {
+	err = d.st.View(ctx, func(tx store.Reader) (err error) {
+		if k, stored, err = roomKeyByHash(tx, hash); err != nil {
 			return err
 		}
-		owner, err = tx.RoomPersonByNo(k.PersonNo)
+		owner, err = roomPersonByNo(tx, k.PersonNo)
 		return named(err, "owner")
 	})
 	switch {
@@ -106,11 +107,11 @@ func (d *Identity) AuthenticateRegistrant(ctx context.Context, authorization str
 var errRegistrationKey = fault.New(fault.Unauthenticated, "unknown or revoked registration key")
 
 // checkKey refuses a registrant whose key was revoked since it was proved.
-func checkKey(tx ReadTx, r Registrant) error {
+func checkKey(tx store.Reader, r Registrant) error {
 	if r.KeyID == uuid.Nil {
 		return nil
 	}
-	k, err := tx.RoomKeyByID(r.KeyID)
+	k, err := roomKeyByID(tx, r.KeyID)
 	if err == nil && k.RevokedAt != nil {
 		return errRegistrationKey
 	}

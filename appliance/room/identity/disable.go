@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // SetDisabled shuts a person out, or lets it in again, with all that acts for it: while it is disabled its sessions are void,
@@ -16,7 +17,7 @@ func (d *Identity) SetDisabled(ctx context.Context, by room.Actor, id uuid.UUID,
 	if err := adminOnly(by); err != nil {
 		return p, err
 	}
-	err = d.changePerson(ctx, "disable person", id, func(tx Tx, found *room.Person) error {
+	err = d.changePerson(ctx, "disable person", id, func(tx *store.Tx, found *room.Person) error {
 		p = *found
 		return d.setDisabled(ctx, tx, by, &p, disabled)
 	})
@@ -29,9 +30,9 @@ func (d *Identity) DisableAndHandOver(ctx context.Context, by room.Actor, id, he
 	if err := adminOnly(by); err != nil {
 		return p, err
 	}
-	err = d.changePerson(ctx, "disable person", id, func(tx Tx, found *room.Person) error {
+	err = d.changePerson(ctx, "disable person", id, func(tx *store.Tx, found *room.Person) error {
 		p = *found
-		heir, err := tx.RoomPersonByID(heirID)
+		heir, err := RoomPersonByID(tx, heirID)
 		if fault.Is(err, fault.NotFound) || heir.No == p.No || heir.DisabledAt != nil {
 			return fault.Field("hand_over_to", "must be the id of another person who is not disabled")
 		}
@@ -46,12 +47,12 @@ func (d *Identity) DisableAndHandOver(ctx context.Context, by room.Actor, id, he
 	return p, err
 }
 
-func (d *Identity) setDisabled(ctx context.Context, tx Tx, by room.Actor, p *room.Person, disabled bool) error {
+func (d *Identity) setDisabled(ctx context.Context, tx *store.Tx, by room.Actor, p *room.Person, disabled bool) error {
 	if disabled && p.Kind == room.PersonOperator {
 		return fault.Field("disabled", "the operator cannot be disabled")
 	}
 	// The two differ for a person whom an earlier release disabled: its agents go on until it is disabled once more.
-	changed, err := tx.SuspendRoomAgents(p.No, disabled)
+	changed, err := suspendRoomAgents(tx, p.No, disabled)
 	if err != nil || !changed && (p.DisabledAt != nil) == disabled {
 		return err
 	}
@@ -82,9 +83,9 @@ func (d *Identity) setDisabled(ctx context.Context, tx Tx, by room.Actor, p *roo
 	return d.record(ctx, tx, by, action, "person", p.ID, map[string]any{"name": p.Name, "agent_count": agents})
 }
 
-func (d *Identity) handOver(ctx context.Context, tx Tx, by room.Actor, from, to room.Person) error {
+func (d *Identity) handOver(ctx context.Context, tx *store.Tx, by room.Actor, from, to room.Person) error {
 	meta := map[string]any{"from": from.ID, "to": to.ID}
-	keys, err := tx.HandOverRoomKeys(from.No, to.No)
+	keys, err := handOverRoomKeys(tx, from.No, to.No)
 	if err != nil {
 		return err
 	}
@@ -103,9 +104,9 @@ func (d *Identity) handOver(ctx context.Context, tx Tx, by room.Actor, from, to 
 }
 
 // eachAgentOf calls fn for every agent of a person, reading a page at a time.
-func eachAgentOf(tx ReadTx, personNo int64, fn func(room.Agent) error) error {
+func eachAgentOf(tx store.Reader, personNo int64, fn func(room.Agent) error) error {
 	for f := (AgentFilter{OwnerNo: personNo}); ; {
-		page, err := tx.RoomAgents(f, MaxAgentPage)
+		page, err := roomAgents(tx, f, MaxAgentPage)
 		if err != nil || len(page) == 0 {
 			return err
 		}

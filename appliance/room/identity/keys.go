@@ -8,8 +8,10 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
+	"signalbox/store"
 )
 
 // KeyKind sets apart the two kinds of keys that register agents (A.1).
@@ -57,17 +59,17 @@ func (d *Identity) CreateKey(ctx context.Context, by room.Actor, n NewKey) (Key,
 	}
 	k := Key{ID: id, Kind: n.Kind, Label: n.Label}
 	text := secret.NewRoomKey()
-	err = d.st.Update(ctx, "create registration key", func(tx Tx) error {
+	err = d.st.Update(ctx, "create registration key", func(tx *store.Tx) error {
 		owner, err := d.keyOwner(ctx, tx, by, n)
 		if err != nil {
 			return err
 		}
 		k.PersonNo, k.PersonID, k.PersonName, k.CreatedAt = owner.No, owner.ID, owner.Name, tx.Now()
 		maker := room.OriginOf(ctx).Principal
-		if revoked, err := tx.MakerRevoked(maker); err != nil || revoked {
+		if revoked, err := right.MakerRevoked(tx, maker); err != nil || revoked {
 			return cmp.Or[error](err, fault.New(fault.Unauthenticated, "invalid API key"))
 		}
-		if err := tx.InsertRoomKey(k, secret.RoomKeyHash(text.Reveal()), maker); err != nil {
+		if err := insertRoomKey(tx, k, secret.RoomKeyHash(text.Reveal()), maker); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "registration_key.created", "registration_key", k.ID,
@@ -107,11 +109,11 @@ func (d *Identity) mayCreateKey(by room.Actor, n *NewKey) error {
 	return nil
 }
 
-func (d *Identity) keyOwner(ctx context.Context, tx Tx, by room.Actor, n NewKey) (room.Person, error) {
+func (d *Identity) keyOwner(ctx context.Context, tx *store.Tx, by room.Actor, n NewKey) (room.Person, error) {
 	if n.Kind == KeyBootstrap {
 		return d.ensurePerson(ctx, tx, room.PersonBootstrap)
 	}
-	p, err := tx.RoomPersonByID(n.For)
+	p, err := RoomPersonByID(tx, n.For)
 	if fault.Is(err, fault.NotFound) {
 		return p, fault.Field("for", "must be the id of a person")
 	}
@@ -124,8 +126,8 @@ func (d *Identity) keyOwner(ctx context.Context, tx Tx, by room.Actor, n NewKey)
 // Keys returns keys in the order they were made: those of one person, or all when personNo is 0.
 func (d *Identity) Keys(ctx context.Context, personNo int64, includeRevoked bool) ([]Key, error) {
 	var out []Key
-	err := d.st.View(ctx, func(tx ReadTx) (err error) {
-		out, err = tx.RoomKeys(personNo, includeRevoked)
+	err := d.st.View(ctx, func(tx store.Reader) (err error) {
+		out, err = roomKeys(tx, personNo, includeRevoked)
 		return err
 	})
 	return out, err
@@ -134,15 +136,15 @@ func (d *Identity) Keys(ctx context.Context, personNo int64, includeRevoked bool
 // RevokeKey ends a key for good; the agents it registered stay. Revoking it again changes nothing. NotFound for a key that
 // does not exist or, to others than admins, is somebody else's.
 func (d *Identity) RevokeKey(ctx context.Context, by room.Actor, id uuid.UUID) error {
-	return d.st.Update(ctx, "revoke registration key", func(tx Tx) error {
-		k, err := tx.RoomKeyByID(id)
+	return d.st.Update(ctx, "revoke registration key", func(tx *store.Tx) error {
+		k, err := roomKeyByID(tx, id)
 		if err == nil && !by.Admin && k.PersonNo != by.OwnerNo {
 			return fault.New(fault.NotFound, "registration key not found")
 		}
 		if err != nil {
 			return named(err, "registration key")
 		}
-		live, err := tx.RevokeRoomKey(id)
+		live, err := revokeRoomKey(tx, id)
 		if err != nil || !live {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
+	"signalbox/store"
 )
 
 // The addresses of the two people the server makes itself. Nobody receives mail there.
@@ -56,7 +57,7 @@ func (d *Identity) CreatePerson(ctx context.Context, by room.Actor, n NewPerson)
 	if p.ID, err = newID(); err != nil {
 		return room.Person{}, err
 	}
-	err = d.st.Update(ctx, "create person", func(tx Tx) error { return d.insertPerson(ctx, tx, by, &p, s) })
+	err = d.st.Update(ctx, "create person", func(tx *store.Tx) error { return d.insertPerson(ctx, tx, by, &p, s) })
 	if err != nil {
 		return room.Person{}, err
 	}
@@ -64,11 +65,11 @@ func (d *Identity) CreatePerson(ctx context.Context, by room.Actor, n NewPerson)
 }
 
 // insertPerson stores a person and its audit row.
-func (d *Identity) insertPerson(ctx context.Context, tx Tx, by room.Actor, p *room.Person, s Secrets) error {
+func (d *Identity) insertPerson(ctx context.Context, tx *store.Tx, by room.Actor, p *room.Person, s Secrets) error {
 	p.CreatedAt, p.UpdatedAt = tx.Now(), tx.Now()
 	s.SessionsAfter, p.HasPassword = tx.Now(), s.PasswordHash != ""
 	var err error
-	if p.No, err = tx.InsertRoomPerson(*p, s); fault.Is(err, fault.Conflict) {
+	if p.No, err = insertRoomPerson(tx, *p, s); fault.Is(err, fault.Conflict) {
 		return fault.Wrap(fault.Conflict, err, "email: a person with this address exists already")
 	}
 	if err != nil {
@@ -85,14 +86,14 @@ func (d *Identity) Operator(ctx context.Context) (room.Person, error) {
 }
 
 func (d *Identity) personOfKind(ctx context.Context, kind room.PersonKind) (p room.Person, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		p, err = tx.RoomPersonOfKind(kind)
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		p, err = roomPersonOfKind(tx, kind)
 		return err
 	})
 	if !fault.Is(err, fault.NotFound) {
 		return p, err
 	}
-	err = d.st.Update(ctx, "create "+string(kind), func(tx Tx) (err error) {
+	err = d.st.Update(ctx, "create "+string(kind), func(tx *store.Tx) (err error) {
 		p, err = d.ensurePerson(ctx, tx, kind)
 		return err
 	})
@@ -100,8 +101,8 @@ func (d *Identity) personOfKind(ctx context.Context, kind room.PersonKind) (p ro
 }
 
 // ensurePerson returns one of the people the server makes itself, making it when it is not there.
-func (d *Identity) ensurePerson(ctx context.Context, tx Tx, kind room.PersonKind) (room.Person, error) {
-	p, err := tx.RoomPersonOfKind(kind)
+func (d *Identity) ensurePerson(ctx context.Context, tx *store.Tx, kind room.PersonKind) (room.Person, error) {
+	p, err := roomPersonOfKind(tx, kind)
 	if !fault.Is(err, fault.NotFound) {
 		return p, err
 	}
@@ -118,8 +119,8 @@ func (d *Identity) ensurePerson(ctx context.Context, tx Tx, kind room.PersonKind
 
 // Person finds a person by its id.
 func (d *Identity) Person(ctx context.Context, id uuid.UUID) (p room.Person, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		p, err = tx.RoomPersonByID(id)
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		p, err = RoomPersonByID(tx, id)
 		return named(err, "person")
 	})
 	return p, err
@@ -130,8 +131,8 @@ func (d *Identity) People(ctx context.Context) ([]room.Person, error) {
 	out := []room.Person{}
 	for after := int64(0); ; {
 		var page []room.Person
-		err := d.st.View(ctx, func(tx ReadTx) (err error) {
-			page, err = tx.RoomPeople(after, peoplePage)
+		err := d.st.View(ctx, func(tx store.Reader) (err error) {
+			page, err = roomPeople(tx, after, peoplePage)
 			return err
 		})
 		if err != nil {
@@ -148,16 +149,16 @@ func (d *Identity) People(ctx context.Context) ([]room.Person, error) {
 // PersonNamed finds a person by id, by e-mail address, or by a name that only one has. NotFound when there is none,
 // Conflict when the name is not unique.
 func (d *Identity) PersonNamed(ctx context.Context, text string) (p room.Person, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
+	err = d.st.View(ctx, func(tx store.Reader) error {
 		if id, bad := uuid.Parse(text); bad == nil {
-			p, err = tx.RoomPersonByID(id)
+			p, err = RoomPersonByID(tx, id)
 			return err
 		}
 		if email, bad := cleanEmail(text); bad == nil {
-			p, _, err = tx.RoomPersonSecrets(email)
+			p, _, err = roomPersonSecrets(tx, email)
 			return err
 		}
-		found, err := tx.RoomPeopleNamed(text, 2)
+		found, err := RoomPeopleNamed(tx, text, 2)
 		switch {
 		case err != nil:
 			return err
@@ -181,8 +182,8 @@ func (d *Identity) SetPassword(ctx context.Context, by room.Actor, id uuid.UUID,
 	if err != nil {
 		return err
 	}
-	return d.changePerson(ctx, "set password", id, func(tx Tx, p *room.Person) error {
-		if err := tx.SetRoomPersonPassword(p.No, hash); err != nil {
+	return d.changePerson(ctx, "set password", id, func(tx *store.Tx, p *room.Person) error {
+		if err := setRoomPersonPassword(tx, p.No, hash); err != nil {
 			return err
 		}
 		if err := d.endSessions(tx, p); err != nil {
@@ -201,7 +202,7 @@ func (d *Identity) SetRole(ctx context.Context, by room.Actor, id uuid.UUID, rol
 	if err := checkRole(role); err != nil {
 		return p, err
 	}
-	err = d.changePerson(ctx, "set role", id, func(tx Tx, found *room.Person) error {
+	err = d.changePerson(ctx, "set role", id, func(tx *store.Tx, found *room.Person) error {
 		p = *found
 		switch {
 		case p.Role == role:
@@ -222,9 +223,9 @@ func (d *Identity) SetRole(ctx context.Context, by room.Actor, id uuid.UUID, rol
 }
 
 // changePerson runs fn on a person inside a transaction.
-func (d *Identity) changePerson(ctx context.Context, op string, id uuid.UUID, fn func(Tx, *room.Person) error) error {
-	return d.st.Update(ctx, op, func(tx Tx) error {
-		p, err := tx.RoomPersonByID(id)
+func (d *Identity) changePerson(ctx context.Context, op string, id uuid.UUID, fn func(*store.Tx, *room.Person) error) error {
+	return d.st.Update(ctx, op, func(tx *store.Tx) error {
+		p, err := RoomPersonByID(tx, id)
 		if err != nil {
 			return named(err, "person")
 		}
@@ -233,10 +234,10 @@ func (d *Identity) changePerson(ctx context.Context, op string, id uuid.UUID, fn
 }
 
 // updatePerson stores a person whose rights changed; what was cached of its agents is dropped.
-func (d *Identity) updatePerson(tx Tx, p *room.Person) error {
+func (d *Identity) updatePerson(tx *store.Tx, p *room.Person) error {
 	p.UpdatedAt = tx.Now()
 	tx.Hint(d.cache.clear)
-	return tx.UpdateRoomPerson(*p)
+	return updateRoomPerson(tx, *p)
 }
 
 func adminOnly(by room.Actor) error {

@@ -27,7 +27,7 @@ type rig struct {
 	db     *store.DB
 	clk    *clock.Fake
 	closed []int64
-	before func(tx identity.Tx, a room.Agent) error
+	before func(tx *store.Tx, a room.Agent) error
 }
 
 func newRig(t *testing.T) *rig {
@@ -41,9 +41,9 @@ func newRig(t *testing.T) *rig {
 // use puts an Identity with other secrets on the database, as a restart would.
 func (r *rig) use(k identity.Keys) {
 	log := audit.New(audit.NewKeys(k.Current, k.Previous...))
-	r.Identity = identity.New(store.Bind[identity.Tx, identity.ReadTx](r.db), log, k, identity.Options{
+	r.Identity = identity.New(r.db, log, k, identity.Options{
 		Clock: r.clk,
-		OnDelete: func(tx identity.Tx, a room.Agent) error {
+		OnDelete: func(tx *store.Tx, a room.Agent) error {
 			if r.before != nil {
 				return r.before(tx, a)
 			}
@@ -113,7 +113,7 @@ type auditRow struct{ action, user, target, result, ip, meta string }
 func (r *rig) audits(prefix string) []auditRow {
 	r.t.Helper()
 	var out []auditRow
-	err := r.db.View(r.t.Context(), func(tx *store.ReadTx) error {
+	err := r.db.View(r.t.Context(), func(tx store.Reader) error {
 		rows, err := tx.Query(`SELECT action, coalesce(user_id, ''), coalesce(target_id, ''), result, coalesce(source_ip, ''),
 			metadata FROM audit_log WHERE action LIKE ? || '%' ORDER BY 1, rowid`, prefix)
 		if err != nil {
@@ -138,7 +138,7 @@ func (r *rig) audits(prefix string) []auditRow {
 // count returns a number from the database.
 func (r *rig) count(query string, args ...any) (n int) {
 	r.t.Helper()
-	err := r.db.View(r.t.Context(), func(tx *store.ReadTx) error { return tx.QueryRow(query, args...).Scan(&n) })
+	err := r.db.View(r.t.Context(), func(tx store.Reader) error { return tx.QueryRow(query, args...).Scan(&n) })
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
+	"signalbox/store"
 )
 
 // What rights are held under.
@@ -75,7 +76,7 @@ func (d *Identity) agentActs(ctx context.Context, agentNo int64) error {
 }
 
 // replaceKey gives the agent another key and ends what was opened with the one before.
-func (d *Identity) replaceKey(tx Tx, agentNo int64, hash string) error {
+func (d *Identity) replaceKey(tx *store.Tx, agentNo int64, hash string) error {
 	right.Changing(tx, d.rights, keyOf(agentNo))
-	return tx.SetRoomAgentKey(agentNo, hash)
+	return setRoomAgentKey(tx, agentNo, hash)
 }

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
+	"signalbox/store"
 )
 
 // RotateKey gives an agent a new key and changes nothing else of it (A.4): the old key is invalid before it returns. Its
@@ -14,7 +15,7 @@ import (
 func (d *Identity) RotateKey(ctx context.Context, by room.Actor, id uuid.UUID) (Registered, error) {
 	out := Registered{Key: secret.NewRoomKey(), Rotated: true}
 	hash := secret.RoomKeyHash(out.Key.Reveal())
-	err := d.changeAgent(ctx, "rotate agent key", id, func(tx Tx, a *room.Agent) error {
+	err := d.changeAgent(ctx, "rotate agent key", id, func(tx *store.Tx, a *room.Agent) error {
 		if err := mayManage(by, *a, false); err != nil {
 			return err
 		}

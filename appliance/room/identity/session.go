@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
+	"signalbox/store"
 )
 
 // SessionAge is how long a cookie is good for (A.6).
@@ -125,7 +126,7 @@ func (d *Identity) Login(ctx context.Context, email string, password secret.Text
 		return Session{}, disabled()
 	}
 	pass.succeeded()
-	err = d.st.Update(ctx, "audit login", func(tx Tx) error {
+	err = d.st.Update(ctx, "audit login", func(tx *store.Tx) error {
 		return d.record(ctx, tx, p.Actor(), "person.login", "person", p.ID, map[string]any{"name": p.Name})
 	})
 	if err != nil {
@@ -139,8 +140,8 @@ func (d *Identity) Login(ctx context.Context, email string, password secret.Text
 
 // secretsOf reads what a sign-in is checked against; nothing for an address nobody has.
 func (d *Identity) secretsOf(ctx context.Context, email string) (p room.Person, s Secrets, err error) {
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		p, s, err = tx.RoomPersonSecrets(email)
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		p, s, err = roomPersonSecrets(tx, email)
 		return err
 	})
 	if fault.Is(err, fault.NotFound) {
@@ -159,7 +160,7 @@ func (d *Identity) loginFailed(ctx context.Context, p room.Person, reason string
 	if p.No != 0 {
 		e.TargetID = textOrNil(p.ID.String())
 	}
-	err := d.st.Update(context.WithoutCancel(ctx), "audit failed login", func(tx Tx) error {
+	err := d.st.Update(context.WithoutCancel(ctx), "audit failed login", func(tx *store.Tx) error {
 		return d.append(ctx, tx, room.Actor{}, e, map[string]any{"known": p.No != 0, "reason": reason})
 	})
 	if err != nil {
@@ -171,12 +172,12 @@ func (d *Identity) loginFailed(ctx context.Context, p room.Person, reason string
 func (d *Identity) rehash(ctx context.Context, p room.Person, old string, password secret.Text) {
 	hash, err := d.hasher.hash(ctx, password)
 	if err == nil {
-		err = d.st.Update(ctx, "rehash password", func(tx Tx) error {
-			_, now, err := tx.RoomPersonSecrets(p.Email)
+		err = d.st.Update(ctx, "rehash password", func(tx *store.Tx) error {
+			_, now, err := roomPersonSecrets(tx, p.Email)
 			if err != nil || now.PasswordHash != old { // it was changed meanwhile
 				return err
 			}
-			return tx.SetRoomPersonPassword(p.No, hash)
+			return setRoomPersonPassword(tx, p.No, hash)
 		})
 	}
 	if err != nil {
@@ -196,8 +197,8 @@ func (d *Identity) authenticatePerson(ctx context.Context, cookie string) (p roo
 	if stated == nil {
 		return p, since, noSession()
 	}
-	err = d.st.View(ctx, func(tx ReadTx) error {
-		p, since, err = tx.RoomPersonSessions(id)
+	err = d.st.View(ctx, func(tx store.Reader) error {
+		p, since, err = roomPersonSessions(tx, id)
 		return err
 	})
 	switch {
@@ -225,7 +226,7 @@ func (d *Identity) Refresh(ctx context.Context, cookie string) (Session, error) 
 // Logout ends every session of the person. A cookie has no record of its own, so this is how one that was signed out
 // stays out.
 func (d *Identity) Logout(ctx context.Context, by room.Person) error {
-	return d.changePerson(ctx, "log out", by.ID, func(tx Tx, p *room.Person) error {
+	return d.changePerson(ctx, "log out", by.ID, func(tx *store.Tx, p *room.Person) error {
 		if err := d.endSessions(tx, p); err != nil {
 			return err
 		}
@@ -234,8 +235,8 @@ func (d *Identity) Logout(ctx context.Context, by room.Person) error {
 }
 
 // endSessions voids every cookie of the person.
-func (d *Identity) endSessions(tx Tx, p *room.Person) error {
-	_, since, err := tx.RoomPersonSessions(p.ID)
+func (d *Identity) endSessions(tx *store.Tx, p *room.Person) error {
+	_, since, err := roomPersonSessions(tx, p.ID)
 	if err != nil {
 		return err
 	}
@@ -244,7 +245,7 @@ func (d *Identity) endSessions(tx Tx, p *room.Person) error {
 		at = since.Add(time.Microsecond)
 	}
 	right.Changing(tx, d.rights, sessionsOf(p.ID))
-	return tx.SetRoomPersonSessions(p.No, at)
+	return setRoomPersonSessions(tx, p.No, at)
 }
 
 func noSession() error { return fault.New(fault.Unauthenticated, "not signed in") }

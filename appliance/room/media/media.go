@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // Bounds that are used when the options leave them zero.
@@ -47,37 +48,6 @@ func (r Record) Attachment() room.Attachment {
 		Type: messageType(r.Mimetype)}
 }
 
-// ReadTx is what Media needs of a read transaction.
-type ReadTx interface {
-	room.Reader
-	room.Sight
-	// MediaRoom is the number of a room that is not deleted; NotFound when there is none.
-	MediaRoom(id uuid.UUID) (int64, error)
-	// MediaMember tells whether the actor is in the room.
-	MediaMember(roomNo int64, kind room.ActorKind, no int64) (bool, error)
-	// MediaRecord finds a row of the room by its key; NotFound when there is none.
-	MediaRecord(roomNo int64, id uuid.UUID) (Record, error)
-	// MediaRecords is a page of all rows in the order of their numbers.
-	MediaRecords(after int64, limit int) ([]Record, error)
-	// MediaNamedSoon tells whether a message made within a few minutes of the row names it. False decides nothing.
-	MediaNamedSoon(r Record) (bool, error)
-	// MediaNamed looks for a message that names the row among the room's items after a position; next is where to go on,
-	// 0 at the end.
-	MediaNamed(r Record, after int64, limit int) (found bool, next int64, err error)
-	// MediaHasContent tells whether any row has the digest.
-	MediaHasContent(digest [32]byte) (bool, error)
-	// MediaBytes sums the sizes of all contents, each once.
-	MediaBytes() (int64, error)
-}
-
-// Tx is what Media needs of a write transaction.
-type Tx interface {
-	ReadTx
-	room.Writer
-	MediaInsert(Record) error
-	MediaDelete(no int64) error
-}
-
 // Options bound what is kept.
 type Options struct {
 	Dir      string // where the files are; made when missing
@@ -91,7 +61,7 @@ type Options struct {
 
 // Media is the store of files. Safe for concurrent use.
 type Media struct {
-	st room.Store[Tx, ReadTx]
+	st store.Lane
 	o  Options
 
 	// placing is held shared from the moment a file has its name until its row is committed, and alone while a file without
@@ -106,7 +76,7 @@ type Media struct {
 }
 
 // New makes the directory, removes what an interrupted upload left in it, and sums up what is kept.
-func New(ctx context.Context, st room.Store[Tx, ReadTx], o Options) (*Media, error) {
+func New(ctx context.Context, st store.Lane, o Options) (*Media, error) {
 	if o.MaxFile == 0 {
 		o.MaxFile = DefaultMaxFile
 	}
@@ -143,8 +113,8 @@ func (m *Media) Used() int64 { return m.used.Load() }
 
 // recount sets the sum to what the rows say. No upload may be between its file and its row.
 func (m *Media) recount(ctx context.Context) error {
-	return m.st.View(ctx, func(tx ReadTx) error {
-		n, err := tx.MediaBytes()
+	return m.st.View(ctx, func(tx store.Reader) error {
+		n, err := selectBytes(tx)
 		if err == nil {
 			m.used.Store(n)
 		}
@@ -161,15 +131,15 @@ func (m *Media) path(digest [32]byte) string {
 }
 
 // memberRoom returns the number of the room when the actor is in it: NotFound for a room it cannot see, else Forbidden.
-func memberRoom(tx ReadTx, by room.Actor, roomID uuid.UUID) (int64, error) {
-	no, err := tx.MediaRoom(roomID)
+func memberRoom(tx store.Reader, by room.Actor, roomID uuid.UUID) (int64, error) {
+	no, err := selectRoom(tx, roomID)
 	if fault.Is(err, fault.NotFound) {
 		return 0, room.NotFound(roomID)
 	}
 	if err != nil {
 		return 0, err
 	}
-	in, err := tx.MediaMember(no, by.Kind, by.No)
+	in, err := selectMember(tx, no, by.Kind, by.No)
 	if err == nil && !in {
 		err = room.RefuseOutsider(tx, by, roomID, fault.New(fault.Forbidden, "room %s: you are not a member of it", roomID))
 	}
@@ -178,7 +148,7 @@ func memberRoom(tx ReadTx, by room.Actor, roomID uuid.UUID) (int64, error) {
 
 // Member is the number of the room when the actor is in it; NotFound for a room it cannot see, else Forbidden.
 func (m *Media) Member(ctx context.Context, by room.Actor, roomID uuid.UUID) (no int64, err error) {
-	err = m.st.View(ctx, func(tx ReadTx) error {
+	err = m.st.View(ctx, func(tx store.Reader) error {
 		no, err = memberRoom(tx, by, roomID)
 		return err
 	})
@@ -214,7 +184,7 @@ func (f *File) Read(p []byte) (int, error) {
 // key of another room.
 func (m *Media) Open(ctx context.Context, by room.Actor, roomID uuid.UUID, key string) (*File, error) {
 	var rec Record
-	err := m.st.View(ctx, func(tx ReadTx) error {
+	err := m.st.View(ctx, func(tx store.Reader) error {
 		no, err := memberRoom(tx, by, roomID)
 		if err != nil {
 			return err
@@ -238,13 +208,13 @@ func (m *Media) Open(ctx context.Context, by room.Actor, roomID uuid.UUID, key s
 	}}, nil
 }
 
-func findRecord(tx ReadTx, roomNo int64, key string) (Record, error) {
+func findRecord(tx store.Reader, roomNo int64, key string) (Record, error) {
 	missing := fault.New(fault.NotFound, "media: no such file in this room")
 	id, err := room.ParseMediaKey(key)
 	if err != nil {
 		return Record{}, missing
 	}
-	rec, err := tx.MediaRecord(roomNo, id)
+	rec, err := selectRecord(tx, roomNo, id)
 	if fault.Is(err, fault.NotFound) {
 		err = missing
 	}
@@ -260,7 +230,7 @@ func (m *Media) Attachments(ctx context.Context, by room.Actor, roomID uuid.UUID
 		return nil, nil, fault.Field("uploadIds", "at most %d files in one message, got %d", m.o.MaxFiles, len(keys))
 	}
 	out = make([]room.Attachment, 0, len(keys))
-	err = m.st.View(ctx, func(tx ReadTx) error {
+	err = m.st.View(ctx, func(tx store.Reader) error {
 		no, err := memberRoom(tx, by, roomID)
 		if err != nil {
 			return err

@@ -63,7 +63,7 @@ func newRig(t *testing.T, change func(*media.Options)) *rig {
 
 func (r *rig) reopen() {
 	r.t.Helper()
-	m, err := media.New(r.t.Context(), store.Bind[media.Tx, media.ReadTx](r.db), r.o)
+	m, err := media.New(r.t.Context(), r.db, r.o)
 	if err != nil {
 		r.t.Fatal(err)
 	}

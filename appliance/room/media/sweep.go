@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // What one slice of Sweep looks at.
@@ -55,8 +56,8 @@ func (m *Media) Sweep(ctx context.Context) (done Swept, more bool, err error) {
 // sweepRows looks at the next rows, each once in the life of the process.
 func (m *Media) sweepRows(ctx context.Context, done *Swept) (more bool, err error) {
 	var page, suspects []Record
-	err = m.st.View(ctx, func(tx ReadTx) error {
-		if page, err = tx.MediaRecords(m.rows, sweepRows); err != nil {
+	err = m.st.View(ctx, func(tx store.Reader) error {
+		if page, err = selectRecords(tx, m.rows, sweepRows); err != nil {
 			return err
 		}
 		for i, r := range page {
@@ -64,7 +65,7 @@ func (m *Media) sweepRows(ctx context.Context, done *Swept) (more bool, err erro
 				page = page[:i]
 				break
 			}
-			named, err := tx.MediaNamedSoon(r)
+			named, err := namedSoon(tx, r)
 			if err != nil {
 				return err
 			}
@@ -85,7 +86,7 @@ func (m *Media) sweepRows(ctx context.Context, done *Swept) (more bool, err erro
 		if named {
 			continue
 		}
-		err = m.st.Update(ctx, "media_sweep", func(tx Tx) error { return tx.MediaDelete(r.No) })
+		err = m.st.Update(ctx, "media_sweep", func(tx *store.Tx) error { return deleteRecord(tx, r.No) })
 		if fault.Is(err, fault.NotFound) { // taken back, or gone with its room
 			continue
 		}
@@ -101,8 +102,8 @@ func (m *Media) sweepRows(ctx context.Context, done *Swept) (more bool, err erro
 // named searches the whole room, in pages. Nothing can name the row meanwhile: it is too old (see Attachments).
 func (m *Media) named(ctx context.Context, r Record) (found bool, err error) {
 	for after, first := int64(0), true; first || after > 0; first = false {
-		err = m.st.View(ctx, func(tx ReadTx) error {
-			found, after, err = tx.MediaNamed(r, after, sweepItems)
+		err = m.st.View(ctx, func(tx store.Reader) error {
+			found, after, err = selectNamed(tx, r, after, sweepItems)
 			return err
 		})
 		if err != nil || found {
@@ -150,8 +151,8 @@ func (m *Media) removeOrphan(ctx context.Context, digest [32]byte, done *Swept) 
 		return nil
 	}
 	var has bool
-	err = m.st.View(ctx, func(tx ReadTx) error {
-		has, err = tx.MediaHasContent(digest)
+	err = m.st.View(ctx, func(tx store.Reader) error {
+		has, err = hasContent(tx, digest)
 		return err
 	})
 	if err != nil || has {

@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // Upload is the files of one message on their way in. Use it from one goroutine: Add each file, then Save, and always
@@ -40,7 +41,7 @@ func (m *Media) Begin(ctx context.Context, by room.Actor, roomID uuid.UUID) (*Up
 	if err := m.checkSpace(); err != nil {
 		return nil, err
 	}
-	err := m.st.View(ctx, func(tx ReadTx) error {
+	err := m.st.View(ctx, func(tx store.Reader) error {
 		_, err := memberRoom(tx, by, roomID)
 		return err
 	})
@@ -185,14 +186,14 @@ func (u *Upload) Save(ctx context.Context) ([]room.Attachment, error) {
 		saved[i] = Record{ID: id, Digest: f.digest, Size: f.size, Mimetype: f.mimetype, Filename: f.filename,
 			SenderKind: u.by.Kind, SenderNo: u.by.No}
 	}
-	err := m.st.Update(ctx, "media_save", func(tx Tx) error {
+	err := m.st.Update(ctx, "media_save", func(tx *store.Tx) error {
 		no, err := memberRoom(tx, u.by, u.roomID)
 		if err != nil {
 			return err
 		}
 		for i := range saved {
 			saved[i].RoomNo, saved[i].CreatedAt = no, tx.Now()
-			if err := tx.MediaInsert(saved[i]); err != nil {
+			if err := insertRecord(tx, saved[i]); err != nil {
 				return err
 			}
 		}
@@ -216,14 +217,14 @@ func (u *Upload) Discard(ctx context.Context) error {
 	if len(saved) == 0 {
 		return nil
 	}
-	return u.m.st.Update(ctx, "media_discard", func(tx Tx) error {
+	return u.m.st.Update(ctx, "media_discard", func(tx *store.Tx) error {
 		for _, s := range saved {
-			rec, err := tx.MediaRecord(s.RoomNo, s.ID)
+			rec, err := selectRecord(tx, s.RoomNo, s.ID)
 			if fault.Is(err, fault.NotFound) {
 				continue
 			}
 			if err == nil {
-				err = tx.MediaDelete(rec.No)
+				err = deleteRecord(tx, rec.No)
 			}
 			if err != nil {
 				return err

@@ -54,13 +54,13 @@ func newRig(t *testing.T) *rig {
 	r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clk })
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log, hub := audit.New(audit.NewKeys(master)), wake.New()
-	r.ids = identity.New(store.Bind[identity.Tx, identity.ReadTx](r.db), log, identity.Keys{Current: master},
+	r.ids = identity.New(r.db, log, identity.Keys{Current: master},
 		identity.Options{Clock: r.clk})
-	r.feed = feed.New(store.Bind[feed.Tx, feed.ReadTx](r.db), feed.Options{Clock: r.clk})
+	r.feed = feed.New(r.db, feed.Options{Clock: r.clk})
 	r.conns = connection.New(r.ids, connection.Options{Clock: r.clk})
-	r.log = timeline.New(store.Bind[timeline.Tx, timeline.ReadTx](r.db), r.feed, r.conns, hub, timeline.Options{})
-	r.dir = directory.New(directory.Parts{Store: store.Bind[directory.Tx, directory.ReadTx](r.db),
-		Upkeep: store.BindUpkeep[directory.Tx, directory.ReadTx](r.db), Audit: log, Log: r.log, Queue: r.feed,
+	r.log = timeline.New(r.db, r.feed, r.conns, hub, timeline.Options{})
+	r.dir = directory.New(directory.Parts{Store: r.db,
+		Upkeep: r.db.Upkeep(), Audit: log, Log: r.log, Queue: r.feed,
 		Changes: r.conns, Hub: hub})
 	r.Table = operation.New(operation.Services{Directory: r.dir, Identity: r.ids, Timeline: r.log, Feed: r.feed, Connections: r.conns})
 
@@ -218,7 +218,7 @@ func (r *rig) state() string {
 	r.t.Helper()
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
-	r.ok("state", r.db.View(r.ctx(), func(tx *store.ReadTx) error {
+	r.ok("state", r.db.View(r.ctx(), func(tx store.Reader) error {
 		for _, table := range []string{"rooms", "room_members", "room_people", "room_roles", "room_items", "room_links", "room_references",
 			"room_reference_uses", "room_documents", "room_groups", "room_agents", "audit_log"} {
 			var n int

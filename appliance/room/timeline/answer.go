@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
+	"signalbox/store"
 )
 
 // maxAnswers is how many automatic answers one item brings about. Each is an event for everybody in the room, so what
@@ -36,7 +37,7 @@ func refusal(m *room.Member, sender room.Actor) reply {
 }
 
 // answer appends automatic answers to an item, in its thread.
-func (t *Timeline) answer(tx Tx, s *scene, to room.Item, replies []reply) ([]room.Item, error) {
+func (t *Timeline) answer(tx *store.Tx, s *scene, to room.Item, replies []reply) ([]room.Item, error) {
 	root := rootOf(to)
 	var out []room.Item
 	for _, r := range atMost(replies, maxAnswers) {

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
+	"signalbox/store"
 )
 
 // NewItem is an item to append. Who may append it is for the caller to decide.
@@ -27,8 +28,8 @@ type NewItem struct {
 
 // Append puts an item at the end of a room's log and queues its events, in the caller's transaction. The cast must be
 // the room's as the transaction sees it. Watchers of the room are woken after COMMIT.
-func (t *Timeline) Append(tx Tx, cast *room.Cast, n NewItem, a feed.Audience) (room.Item, error) {
-	spot, err := tx.TimelineSpotOf(cast.Room.No)
+func (t *Timeline) Append(tx *store.Tx, cast *room.Cast, n NewItem, a feed.Audience) (room.Item, error) {
+	spot, err := spotOf(tx, cast.Room.No)
 	if err != nil {
 		return room.Item{}, err
 	}
@@ -36,7 +37,7 @@ func (t *Timeline) Append(tx Tx, cast *room.Cast, n NewItem, a feed.Audience) (r
 }
 
 // append is Append at a known end of the log, which it moves. The audience is decided when the item is complete.
-func (t *Timeline) append(tx Tx, cast *room.Cast, spot *Spot, n NewItem, audience func(room.Item) feed.Audience) (room.Item, error) {
+func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, audience func(room.Item) feed.Audience) (room.Item, error) {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return room.Item{}, fault.Wrap(fault.Internal, err, "make the id of a room item")
@@ -50,7 +51,7 @@ func (t *Timeline) append(tx Tx, cast *room.Cast, spot *Spot, n NewItem, audienc
 			return room.Item{}, fault.Wrap(fault.Internal, err, "encode the attachments of a room item")
 		}
 	}
-	if it.No, err = tx.AppendTimelineItem(it, n.Digest); err != nil {
+	if it.No, err = appendTimelineItem(tx, it, n.Digest); err != nil {
 		return room.Item{}, err
 	}
 	if err := t.feed.Queue(tx, cast, it, audience(it)); err != nil {
@@ -96,7 +97,7 @@ func after(now, prev time.Time) time.Time {
 // Joined appends the room_join items of who newly joined a room, and queues their events for all other members (D.7).
 // Call it in the transaction that added the members, after their rows are there; several who join at once hear of each
 // other.
-func (t *Timeline) Joined(tx Tx, roomNo int64, who ...room.Actor) error {
+func (t *Timeline) Joined(tx *store.Tx, roomNo int64, who ...room.Actor) error {
 	if len(who) == 0 {
 		return nil
 	}
@@ -104,7 +105,7 @@ func (t *Timeline) Joined(tx Tx, roomNo int64, who ...room.Actor) error {
 	if err != nil {
 		return err
 	}
-	spot, err := tx.TimelineSpotOf(roomNo)
+	spot, err := spotOf(tx, roomNo)
 	if err != nil {
 		return err
 	}

@@ -77,7 +77,7 @@ func TestJoined(t *testing.T) {
 
 func (r *rig) cast(in room.Ref) (c *room.Cast) {
 	r.t.Helper()
-	err := r.db.View(ctx, func(tx *store.ReadTx) (err error) {
+	err := r.db.View(ctx, func(tx store.Reader) (err error) {
 		c, err = r.log.Cast(tx, in.No)
 		return err
 	})

@@ -53,8 +53,8 @@ func BenchmarkCast(b *testing.B) {
 	in := r.crowd(alice, 5000)
 	b.ReportAllocs()
 	for b.Loop() {
-		err := r.db.View(ctx, func(tx *store.ReadTx) error {
-			_, err := tx.TimelineCast(in.No)
+		err := r.db.View(ctx, func(tx store.Reader) error {
+			_, err := timeline.SelectCast(tx, in.No)
 			return err
 		})
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // Cast returns who decides about receivers in a room, as the transaction sees it. The cast is shared and must not be
@@ -17,19 +18,19 @@ import (
 //
 // A cast is kept for as long as the revision in the database is the one it was read under. Revisions are random, so that
 // of a transaction that was rolled back is never seen again.
-func (t *Timeline) Cast(tx CastTx, roomNo int64) (*room.Cast, error) {
-	revision, err := tx.TimelineCastRevision(roomNo)
+func (t *Timeline) Cast(tx store.Reader, roomNo int64) (*room.Cast, error) {
+	revision, err := castRevision(tx, roomNo)
 	if err != nil {
 		return nil, err
 	}
 	return t.castAt(tx, roomNo, revision)
 }
 
-func (t *Timeline) castAt(tx CastTx, roomNo, revision int64) (*room.Cast, error) {
+func (t *Timeline) castAt(tx store.Reader, roomNo, revision int64) (*room.Cast, error) {
 	if c := t.casts.get(roomNo, revision); c != nil {
 		return c, nil
 	}
-	c, err := tx.TimelineCast(roomNo)
+	c, err := selectCast(tx, roomNo)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // Limits of a history (H.5, K).
@@ -52,8 +53,8 @@ type Entry struct {
 func (t *Timeline) History(ctx context.Context, actor room.Actor, q HistoryQuery) (History, error) {
 	limit := min(max(q.Limit, 1), MaxHistory)
 	var out History
-	err := t.store.View(ctx, func(tx ReadTx) error {
-		spot, err := tx.TimelineSpot(q.RoomID)
+	err := t.store.View(ctx, func(tx store.Reader) error {
+		spot, err := selectSpot(tx, q.RoomID)
 		if err != nil {
 			return noRoom(err, q.RoomID)
 		}
@@ -78,7 +79,7 @@ func (t *Timeline) History(ctx context.Context, actor room.Actor, q HistoryQuery
 }
 
 // window reads the newest entries asked for, oldest first.
-func window(tx ReadTx, spot Spot, q HistoryQuery, limit int) (entries []room.Item, truncated bool, err error) {
+func window(tx store.Reader, spot Spot, q HistoryQuery, limit int) (entries []room.Item, truncated bool, err error) {
 	from, downTo := spot.Position, int64(1)
 	if q.Before != nil {
 		if from, err = position(tx, spot, *q.Before); err != nil {
@@ -91,14 +92,14 @@ func window(tx ReadTx, spot Spot, q HistoryQuery, limit int) (entries []room.Ite
 			return nil, false, err
 		}
 	}
-	entries, truncated, err = tx.TimelineEntries(spot.RoomNo, from, downTo, limit)
+	entries, truncated, err = selectEntries(tx, spot.RoomNo, from, downTo, limit)
 	slices.Reverse(entries)
 	return entries, truncated, err
 }
 
 // position finds the first item of a room made at the time or later; one after the last when there is none. The
 // positions of a room have no holes, and its times go up with them (see after).
-func position(tx ReadTx, spot Spot, at time.Time) (int64, error) {
+func position(tx store.Reader, spot Spot, at time.Time) (int64, error) {
 	if spot.At.Before(at) {
 		return spot.Position + 1, nil
 	}
@@ -107,7 +108,7 @@ func position(tx ReadTx, spot Spot, at time.Time) (int64, error) {
 		if failed != nil {
 			return true
 		}
-		made, err := tx.TimelineAt(spot.RoomNo, int64(i)+1)
+		made, err := selectAt(tx, spot.RoomNo, int64(i)+1)
 		if err != nil {
 			failed = fault.Wrap(fault.Internal, err, "find a time in the log of a room")
 			return true
@@ -118,7 +119,7 @@ func position(tx ReadTx, spot Spot, at time.Time) (int64, error) {
 }
 
 // threads groups entries, given oldest first, and fetches the roots that are not among them.
-func threads(tx ReadTx, entries []room.Item) ([]HistoryThread, error) {
+func threads(tx store.Reader, entries []room.Item) ([]HistoryThread, error) {
 	byRoot := map[int64]*HistoryThread{}
 	latest := map[int64]int64{} // position of the last entry, by root
 	var missing []int64
@@ -140,7 +141,7 @@ func threads(tx ReadTx, entries []room.Item) ([]HistoryThread, error) {
 		}
 	}
 	if len(missing) > 0 {
-		roots, err := tx.TimelineItemsByNo(missing)
+		roots, err := itemsByNo(tx, missing)
 		if err != nil {
 			return nil, err
 		}

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
+	"signalbox/store"
 )
 
 // Limits of a draft beside the body's.
@@ -72,7 +73,7 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 	}
 	var out Posted
 	var addressed map[int64]bool
-	err = t.store.Update(ctx, "room_post", func(tx Tx) error {
+	err = t.store.Update(ctx, "room_post", func(tx *store.Tx) error {
 		out = Posted{}
 		s, err := t.enter(tx, d)
 		if err != nil {
@@ -151,13 +152,13 @@ type answered struct {
 
 // enter finds the room and checks that the draft may be posted there, in the order: room, membership, repetition,
 // archived, RefuseNew, thread. A repeated request is returned as such before the last three are looked at.
-func (t *Timeline) enter(tx ReadTx, d Draft) (scene, error) {
+func (t *Timeline) enter(tx store.Reader, d Draft) (scene, error) {
 	s := scene{actor: d.Actor}
 	var err error
 	if d.RoomID, _, err = txnRoom(tx, d); err != nil {
 		return s, err
 	}
-	if s.spot, err = tx.TimelineSpot(d.RoomID); err != nil {
+	if s.spot, err = selectSpot(tx, d.RoomID); err != nil {
 		return s, noRoom(err, d.RoomID)
 	}
 	if s.cast, err = t.castAt(tx, s.spot.RoomNo, s.spot.CastRevision); err != nil {
@@ -198,7 +199,7 @@ func noRoom(err error, id uuid.UUID) error {
 }
 
 // member returns the actor as it is now, or the refusal of an outsider. The platform is at home everywhere.
-func (t *Timeline) member(tx ReadTx, cast *room.Cast, a room.Actor) (room.Actor, error) {
+func (t *Timeline) member(tx store.Reader, cast *room.Cast, a room.Actor) (room.Actor, error) {
 	switch a.Kind {
 	case room.KindPlatform:
 		return a, nil
@@ -208,7 +209,7 @@ func (t *Timeline) member(tx ReadTx, cast *room.Cast, a room.Actor) (room.Actor,
 			return a, nil
 		}
 	case room.KindPerson:
-		in, err := tx.TimelineHasPerson(cast.Room.No, a.No)
+		in, err := hasPerson(tx, cast.Room.No, a.No)
 		if err != nil || in {
 			return a, err
 		}
@@ -217,7 +218,7 @@ func (t *Timeline) member(tx ReadTx, cast *room.Cast, a room.Actor) (room.Actor,
 		fault.New(fault.Forbidden, "%s is not a member of room %s", a.Name, cast.Room.ID))
 }
 
-func threadRoot(tx ReadTx, roomNo int64, threadID string) (thread, error) {
+func threadRoot(tx store.Reader, roomNo int64, threadID string) (thread, error) {
 	if threadID == "" {
 		return thread{}, nil
 	}
@@ -226,7 +227,7 @@ func threadRoot(tx ReadTx, roomNo int64, threadID string) (thread, error) {
 	if err != nil {
 		return thread{}, unknown
 	}
-	it, err := tx.TimelineItem(id)
+	it, err := selectItem(tx, id)
 	switch {
 	case fault.Is(err, fault.NotFound), err == nil && it.RoomNo != roomNo:
 		return thread{}, unknown
@@ -255,8 +256,8 @@ func digest(d Draft) ([]byte, error) {
 }
 
 // repeated finds the first answer to a request; nil when the request is new.
-func repeated(tx ReadTx, s *scene, d Draft) (*answered, error) {
-	it, stored, err := tx.TimelineRequest(s.spot.RoomNo, s.actor.Kind, s.actor.No, d.requestID())
+func repeated(tx store.Reader, s *scene, d Draft) (*answered, error) {
+	it, stored, err := selectRequest(tx, s.spot.RoomNo, s.actor.Kind, s.actor.No, d.requestID())
 	if fault.Is(err, fault.NotFound) {
 		return nil, nil
 	}
@@ -270,7 +271,7 @@ func repeated(tx ReadTx, s *scene, d Draft) (*answered, error) {
 		return nil, room.Refuse(room.CodeRequestReused, "requestId was used in this room for something else")
 	}
 	// The answers follow their cause at once, being of one transaction with it.
-	next, err := tx.TimelineForward(it.RoomNo, it.Position, maxAnswers)
+	next, err := selectForward(tx, it.RoomNo, it.Position, maxAnswers)
 	if err != nil {
 		return nil, err
 	}
@@ -285,8 +286,8 @@ func repeated(tx ReadTx, s *scene, d Draft) (*answered, error) {
 func (t *Timeline) roleHolders(ctx context.Context, roomID uuid.UUID) (map[int64]string, error) {
 	no, known := t.casts.number(roomID)
 	if !known {
-		err := t.store.View(ctx, func(tx ReadTx) error {
-			spot, err := tx.TimelineSpot(roomID)
+		err := t.store.View(ctx, func(tx store.Reader) error {
+			spot, err := selectSpot(tx, roomID)
 			if err != nil {
 				return noRoom(err, roomID)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // maxRead is the most items of one read, beside MaxReadBytes: a snapshot is held for as long as it takes.
@@ -17,13 +18,13 @@ const maxRead = 1000
 // has made sure that they may be read. The limit is clamped to 1…1000; a page is shorter where items are large, and empty
 // only when there are none.
 func (t *Timeline) Since(ctx context.Context, roomNo, after int64, limit int) (items []room.Item, head int64, err error) {
-	err = t.store.View(ctx, func(tx ReadTx) error {
-		spot, err := tx.TimelineSpotOf(roomNo)
+	err = t.store.View(ctx, func(tx store.Reader) error {
+		spot, err := spotOf(tx, roomNo)
 		if err != nil {
 			return err
 		}
 		head = spot.Position
-		items, err = tx.TimelineForward(roomNo, after, min(max(limit, 1), maxRead))
+		items, err = selectForward(tx, roomNo, after, min(max(limit, 1), maxRead))
 		return err
 	})
 	return items, head, err
@@ -33,8 +34,8 @@ func (t *Timeline) Since(ctx context.Context, roomNo, after int64, limit int) (i
 // position of 0 or less means the end of the log. Rights and limit as in Since.
 func (t *Timeline) Before(ctx context.Context, roomNo, before int64, limit int) (items []room.Item, more bool, err error) {
 	limit = min(max(limit, 1), maxRead)
-	err = t.store.View(ctx, func(tx ReadTx) error {
-		spot, err := tx.TimelineSpotOf(roomNo)
+	err = t.store.View(ctx, func(tx store.Reader) error {
+		spot, err := spotOf(tx, roomNo)
 		if err != nil {
 			return err
 		}
@@ -42,7 +43,7 @@ func (t *Timeline) Before(ctx context.Context, roomNo, before int64, limit int) 
 		if before > 0 {
 			from = min(from, before-1)
 		}
-		items, more, err = tx.TimelineBackward(roomNo, from, 1, limit)
+		items, more, err = selectBackward(tx, roomNo, from, 1, limit)
 		return err
 	})
 	if err != nil {
@@ -54,8 +55,8 @@ func (t *Timeline) Before(ctx context.Context, roomNo, before int64, limit int) 
 
 // Item finds an item of any room; NotFound when there is none. Rights as in Since.
 func (t *Timeline) Item(ctx context.Context, id uuid.UUID) (it room.Item, err error) {
-	err = t.store.View(ctx, func(tx ReadTx) error {
-		it, err = tx.TimelineItem(id)
+	err = t.store.View(ctx, func(tx store.Reader) error {
+		it, err = selectItem(tx, id)
 		return err
 	})
 	if fault.Is(err, fault.NotFound) {

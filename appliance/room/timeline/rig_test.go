@@ -57,8 +57,8 @@ func newRig(t testing.TB, o timeline.Options, opts ...storetest.Option) *rig {
 	t.Helper()
 	r := &rig{t: t, clock: clock.NewFake(begin), hub: wake.New(), presence: &presence{}}
 	r.db = storetest.Open(t, append(opts, func(o *store.Options) { o.Clock = r.clock })...)
-	r.feed = feed.New(store.Bind[feed.Tx, feed.ReadTx](r.db), feed.Options{Clock: r.clock})
-	r.log = timeline.New(store.Bind[timeline.Tx, timeline.ReadTx](r.db), r.feed, r.presence, r.hub, o)
+	r.feed = feed.New(r.db, feed.Options{Clock: r.clock})
+	r.log = timeline.New(r.db, r.feed, r.presence, r.hub, o)
 	return r
 }
 
@@ -176,7 +176,7 @@ type event struct {
 func (r *rig) events(agent room.Actor) []event {
 	r.t.Helper()
 	var out []event
-	err := r.db.View(ctx, func(tx *store.ReadTx) error {
+	err := r.db.View(ctx, func(tx store.Reader) error {
 		rows, err := tx.Query(`SELECT e.sequence, i.position, e.kind, e.flag, coalesce(e.command, ''), i.body FROM room_events e
 			JOIN room_items i ON i.item_no = e.item_no WHERE e.room_agent_no = ? ORDER BY e.sequence`, agent.No)
 		if err != nil {
@@ -214,7 +214,7 @@ func (r *rig) items(in room.Ref) []room.Item {
 // counts are the rows of items and events: what a refused post must not change.
 func (r *rig) counts() (out [3]int64) {
 	r.t.Helper()
-	err := r.db.View(ctx, func(tx *store.ReadTx) error {
+	err := r.db.View(ctx, func(tx store.Reader) error {
 		return tx.QueryRow(`SELECT (SELECT count(*) FROM room_items), (SELECT count(*) FROM room_events),
 			(SELECT coalesce(sum(last_position), 0) FROM rooms)`).Scan(&out[0], &out[1], &out[2])
 	})

@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // Targets are whom a targeted message is for: at least one.
@@ -43,11 +44,11 @@ func (t *Timeline) PostTargeted(ctx context.Context, d Draft, targets Targets) (
 	case n > maxTargets:
 		return Posted{}, nil, fault.Field("target_names", "must be at most %d together with target_roles", maxTargets)
 	}
-	err = t.store.View(ctx, func(tx ReadTx) error {
+	err = t.store.View(ctx, func(tx store.Reader) error {
 		if _, used, err := txnRoom(tx, d); used || err != nil { // a repeat is answered although a target has left since
 			return err
 		}
-		spot, err := tx.TimelineSpot(d.RoomID)
+		spot, err := selectSpot(tx, d.RoomID)
 		if err != nil {
 			return noRoom(err, d.RoomID)
 		}
@@ -88,8 +89,8 @@ func cleanTargets(field string, names []string) ([]string, error) {
 	return out, nil
 }
 
-func checkTargets(tx ReadTx, cast *room.Cast, names, roles []string, threadID string) error {
-	people, err := tx.TimelinePeople(cast.Room.No)
+func checkTargets(tx store.Reader, cast *room.Cast, names, roles []string, threadID string) error {
+	people, err := selectPeople(tx, cast.Room.No)
 	if err != nil {
 		return err
 	}

@@ -6,10 +6,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/audit"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // Defaults of Options.
@@ -50,7 +50,7 @@ type Options struct {
 
 // Timeline is the log of all rooms. Safe for concurrent use.
 type Timeline struct {
-	store     room.Store[Tx, ReadTx]
+	store     store.Lane
 	feed      *feed.Feed
 	presence  Presence
 	hub       *wake.Hub
@@ -61,7 +61,7 @@ type Timeline struct {
 }
 
 // New makes the log of a database. The hub carries RoomKey wakes.
-func New(st room.Store[Tx, ReadTx], f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Timeline {
+func New(st store.Lane, f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Timeline {
 	if o.MaxBody <= 0 {
 		o.MaxBody = DefaultMaxBody
 	}
@@ -92,39 +92,4 @@ type Spot struct {
 	CastRevision int64
 	Position     int64     // of the newest item, 0 for none
 	At           time.Time // of the newest item
-}
-
-// CastTx is the part of a transaction that a cast is read through.
-type CastTx interface {
-	TimelineCastRevision(roomNo int64) (int64, error)
-	TimelineCast(roomNo int64) (*room.Cast, error)
-}
-
-// ReadTx is a snapshot as the timeline sees it. What is not there is NotFound.
-type ReadTx interface {
-	room.Reader
-	CastTx
-	TimelineSpot(roomID uuid.UUID) (Spot, error)
-	TimelineSpotOf(roomNo int64) (Spot, error)
-	room.Sight
-	TimelineHasPerson(roomNo, personNo int64) (bool, error)
-	TimelinePeople(roomNo int64) ([]string, error)
-	TimelineItem(id uuid.UUID) (room.Item, error)
-	TimelineRequestRoom(agentNo int64, requestID string) (uuid.UUID, error)
-	TimelineRequest(roomNo int64, kind room.ActorKind, no int64, requestID string) (room.Item, []byte, error)
-	// The four that follow return fewer items, but at least one, where their texts together reach MaxReadBytes; more tells
-	// that there are further ones.
-	TimelineForward(roomNo, after int64, limit int) ([]room.Item, error)
-	TimelineBackward(roomNo, from, downTo int64, limit int) (items []room.Item, more bool, err error)
-	TimelineEntries(roomNo, from, downTo int64, limit int) (items []room.Item, more bool, err error)
-	TimelineItemsByNo(nos []int64) ([]room.Item, error)
-	TimelineAt(roomNo, position int64) (time.Time, error)
-}
-
-// Tx is a write transaction as the timeline sees it.
-type Tx interface {
-	audit.Tx
-	feed.Tx
-	ReadTx
-	AppendTimelineItem(i room.Item, digest []byte) (int64, error)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // requestID is what the draft is known again by; "" for nothing. A transaction id is hashed, so it may be any text.
@@ -19,11 +20,11 @@ func (d Draft) requestID() string {
 }
 
 // txnRoom is the room in which the agent has used the draft's transaction id, else the draft's own.
-func txnRoom(tx ReadTx, d Draft) (id uuid.UUID, used bool, err error) {
+func txnRoom(tx store.Reader, d Draft) (id uuid.UUID, used bool, err error) {
 	if d.TxnID == "" {
 		return d.RoomID, false, nil
 	}
-	id, err = tx.TimelineRequestRoom(d.Actor.No, d.requestID())
+	id, err = requestRoom(tx, d.Actor.No, d.requestID())
 	if fault.Is(err, fault.NotFound) {
 		return d.RoomID, false, nil
 	}
@@ -32,7 +33,7 @@ func txnRoom(tx ReadTx, d Draft) (id uuid.UUID, used bool, err error) {
 
 // TxnRoom finds the room in which the agent has used the draft's transaction id, for a repeat that comes without a room.
 func (t *Timeline) TxnRoom(ctx context.Context, d Draft) (id uuid.UUID, used bool, err error) {
-	err = t.store.View(ctx, func(tx ReadTx) error {
+	err = t.store.View(ctx, func(tx store.Reader) error {
 		id, used, err = txnRoom(tx, d)
 		return err
 	})

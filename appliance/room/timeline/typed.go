@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
+	"signalbox/store"
 )
 
 // outcome is what a typed command does, worked out on a scene.
@@ -24,7 +25,7 @@ type outcome struct {
 // when storing fails, doing it again changes nothing.
 func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (Posted, error) {
 	var s scene
-	err := t.store.View(ctx, func(tx ReadTx) (err error) {
+	err := t.store.View(ctx, func(tx store.Reader) (err error) {
 		s, err = t.enter(tx, d)
 		return err
 	})
@@ -40,7 +41,7 @@ func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (P
 	}
 	var out Posted
 	told := map[int64]bool{}
-	err = t.store.Update(ctx, "room_command", func(tx Tx) error {
+	err = t.store.Update(ctx, "room_command", func(tx *store.Tx) error {
 		out = Posted{}
 		clear(told)
 		s, err := t.enter(tx, d)

@@ -1,0 +1,320 @@
+package bulkretry
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// retriedTasks is the condition, on r, of the partial index over the tasks whose retry is open or has succeeded.
+const retriedTasks = `(r.status IN ('waiting', 'issued', 'completed') OR r.is_late = 1)`
+
+// bulkTasksQuery adds the conditions of a bulk retry's filter, apart from the ids of tasks.
+func bulkTasksQuery(projectNo int64, f Filter) store.Where {
+	q := store.Where{}
+	agent.MatchTasks(&q, projectNo, agent.TaskFilter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until})
+	q.Equal("t.engine", f.Engine)
+	return q
+}
+
+// sqlBulkTask tells with each task whether a bulk retry has taken it since it ended last.
+const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, t.finished_at, EXISTS (
+	SELECT 1 FROM bulk_retry_tasks r JOIN bulk_retries b ON b.bulk_retry_no = r.bulk_retry_no WHERE r.task_id = t.task_id
+	AND r.finished_at IS t.finished_at AND ` + retriedTasks + ` AND b.project_no = t.project_no AND b.engine = t.engine
+	AND b.command_no IS NOT NULL) FROM tasks t`
+
+func bulkCandidatesQuery(projectNo int64, f Filter, after uuid.UUID) (string, []any) {
+	q := bulkTasksQuery(projectNo, f)
+	q.And("t.id > ?", after)
+	return q.Text(sqlBulkTask) + ` ORDER BY t.id LIMIT ?`, q.Args
+}
+
+const sqlBulkNamed = sqlBulkTask + ` WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`
+
+// bulkRetryCandidates lists tasks that pass the filter, its task ids apart, after a row's id, oldest first.
+func bulkRetryCandidates(tx store.Reader, projectNo int64, f Filter, after uuid.UUID, limit int) ([]Task, error) {
+	text, args := bulkCandidatesQuery(projectNo, f, after)
+	return bulkTasks(tx, text, append(args, limit)...)
+}
+
+// bulkRetryNamed finds the tasks with an id of an engine.
+func bulkRetryNamed(tx store.Reader, projectNo int64, engine, taskID string) (t Task, found bool, err error) {
+	list, err := bulkTasks(tx, sqlBulkNamed, projectNo, engine, taskID)
+	if err != nil || len(list) == 0 {
+		return t, false, err
+	}
+	return list[0], true, nil
+}
+
+func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
+	rows, err := tx.Query(text, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Task
+	for rows.Next() {
+		var t Task
+		var finished time.Time
+		if err := rows.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &finished, &t.Retried); err != nil {
+			return nil, err
+		}
+		t.FinishedAt = store.TimeOrNil(finished)
+		out = append(out, t)
+	}
+	return out, rows.Err()
+}
+
+const sqlBulkRetry = `SELECT b.bulk_retry_no, coalesce(b.command_no, 0), b.project_no, coalesce(b.agent_no, 0), a.id, b.engine, b.filter,
+	b.request, b.total, b.completed, b.failed, b.timed_out, b.refused, b.cancelled, b.is_open, coalesce(b.wait_reason, ''), b.created_at,
+	b.ended_at, (SELECT count(*) FROM bulk_retry_tasks t WHERE t.bulk_retry_no = b.bulk_retry_no AND ` + agent.OpenBulkTasks + `
+	AND t.status = 'issued') FROM bulk_retries b LEFT JOIN agents a ON a.agent_no = b.agent_no`
+
+func scanBulkRetry(s store.Scanner) (b BulkRetry, err error) {
+	var id uuid.NullUUID
+	var ended time.Time
+	var filter string
+	err = s.Scan(&b.No, &b.CommandNo, &b.ProjectNo, &b.AgentNo, &id, &b.Engine, &filter, &b.Request, &b.Total, &b.Completed, &b.Failed,
+		&b.TimedOut, &b.Refused, &b.Cancelled, &b.IsOpen, &b.WaitReason, &b.CreatedAt, &ended, &b.InFlight)
+	b.Filter, b.EndedAt, b.AgentID = json.RawMessage(filter), store.TimeOrNil(ended), id.UUID
+	return b, err
+}
+
+// bulkRetryByNo finds a bulk retry by its number.
+func bulkRetryByNo(tx store.Reader, no int64) (BulkRetry, error) {
+	return scanBulkRetry(tx.QueryRow(sqlBulkRetry+` WHERE b.bulk_retry_no = ?`, no))
+}
+
+// bulkRetryOf finds the bulk retry of a parent command.
+func bulkRetryOf(tx store.Reader, commandNo int64) (BulkRetry, error) {
+	return scanBulkRetry(tx.QueryRow(sqlBulkRetry+` WHERE b.command_no = ?`, commandNo))
+}
+
+const (
+	sqlBulkRetriesOpen = `SELECT b.bulk_retry_no, b.project_no, c.timeout_at FROM bulk_retries b JOIN commands c
+		ON c.command_no = b.command_no WHERE b.is_open = 1 AND b.bulk_retry_no > ? ORDER BY b.bulk_retry_no LIMIT ?`
+	sqlBulkRetriesStaged = `SELECT bulk_retry_no FROM bulk_retries WHERE command_no IS NULL ORDER BY bulk_retry_no LIMIT ?`
+	sqlBulkRetryCounts   = `SELECT count(*), coalesce(sum(total - completed - failed - timed_out - refused - cancelled), 0)
+		FROM bulk_retries WHERE is_open = 1`
+)
+
+// bulkRetriesOpen lists open bulk retries above a number, by number.
+func bulkRetriesOpen(tx store.Reader, above int64, limit int) ([]Open, error) {
+	rows, err := tx.Query(sqlBulkRetriesOpen, above, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Open
+	for rows.Next() {
+		var o Open
+		if err := rows.Scan(&o.No, &o.ProjectNo, &o.Deadline); err != nil {
+			return nil, err
+		}
+		out = append(out, o)
+	}
+	return out, rows.Err()
+}
+
+// bulkRetriesStaged lists the bulk retries whose tasks were still being written.
+func bulkRetriesStaged(tx store.Reader, limit int) ([]int64, error) {
+	return store.Column[int64](tx, sqlBulkRetriesStaged, limit)
+}
+
+// bulkListQuery is the statement of bulkRetryList; its arguments are project, id of the parent that a cursor names, limit.
+func bulkListQuery(open, after bool) string {
+	text := sqlBulkRetry + ` WHERE b.project_no = ? AND b.command_no IS NOT NULL`
+	if open {
+		text += ` AND b.is_open = 1`
+	}
+	if after {
+		text += ` AND b.bulk_retry_no < coalesce((SELECT x.bulk_retry_no FROM bulk_retries x JOIN commands c ON c.command_no = x.command_no
+			WHERE c.id = ?), 0)`
+	}
+	return text + ` ORDER BY b.bulk_retry_no DESC LIMIT ?`
+}
+
+// bulkRetryList returns a page of a project's bulk retries, newest first. The page's cursor holds the id of a parent.
+func bulkRetryList(tx store.Reader, projectNo int64, open bool, page agent.Page) ([]BulkRetry, error) {
+	args := []any{projectNo}
+	if !page.After.IsZero() {
+		args = append(args, page.After.ID)
+	}
+	rows, err := tx.Query(bulkListQuery(open, !page.After.IsZero()), append(args, page.Limit)...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []BulkRetry{}
+	for rows.Next() {
+		b, err := scanBulkRetry(rows)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, b)
+	}
+	return out, rows.Err()
+}
+
+const sqlBulkRow = `SELECT t.bulk_retry_no, t.position, t.task_id, t.task_name, coalesce(t.command_no, 0), c.id, a.id, t.status,
+	t.is_late, t.error, c.issued_at, c.completed_at FROM bulk_retry_tasks t LEFT JOIN commands c ON c.command_no = t.command_no
+	LEFT JOIN agents a ON a.agent_no = c.agent_no`
+
+func scanBulkRow(s store.Scanner) (t TaskRow, err error) {
+	var command, agentID uuid.NullUUID
+	var issued, ended time.Time
+	err = s.Scan(&t.BulkRetryNo, &t.Position, &t.TaskID, &t.TaskName, &t.CommandNo, &command, &agentID, &t.Status, &t.Late, &t.Error, &issued,
+		&ended)
+	t.CommandID, t.AgentID, t.IssuedAt, t.EndedAt = command.UUID, agentID.UUID, store.TimeOrNil(issued), store.TimeOrNil(ended)
+	return t, err
+}
+
+const sqlBulkTaskOf = sqlBulkRow + ` WHERE t.command_no = ?`
+
+// bulkRowsQuery is the statement of bulkRetryTasks.
+func bulkRowsQuery(status TaskStatus) string {
+	text := sqlBulkRow + ` WHERE t.bulk_retry_no = ? AND t.position > ?`
+	switch status {
+	case "":
+	case Waiting, Issued:
+		text += ` AND t.` + agent.OpenBulkTasks + ` AND t.status = ?`
+	default:
+		text += ` AND t.status = ?`
+	}
+	return text + ` ORDER BY t.position LIMIT ?`
+}
+
+// bulkRetryTasks lists the tasks of a bulk retry after a position; "" is every status.
+func bulkRetryTasks(tx store.Reader, no int64, status TaskStatus, after, limit int) ([]TaskRow, error) {
+	args := []any{no, after}
+	if status != "" {
+		args = append(args, string(status))
+	}
+	rows, err := tx.Query(bulkRowsQuery(status), append(args, limit)...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []TaskRow
+	for rows.Next() {
+		t, err := scanBulkRow(rows)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, t)
+	}
+	return out, rows.Err()
+}
+
+// bulkRetryTaskOf finds the task that a command is the child of.
+func bulkRetryTaskOf(tx store.Reader, commandNo int64) (TaskRow, error) {
+	return scanBulkRow(tx.QueryRow(sqlBulkTaskOf, commandNo))
+}
+
+// bulkRetryCounts counts what is open over all projects: bulk retries, and tasks that they have still to do with.
+func bulkRetryCounts(tx store.Reader) (n OpenCounts, err error) {
+	err = tx.QueryRow(sqlBulkRetryCounts).Scan(&n.BulkRetries, &n.Tasks)
+	return n, err
+}
+
+// insertBulkRetry stores a bulk retry that nobody sees yet and returns its number.
+func insertBulkRetry(tx *store.Tx, b BulkRetry) (int64, error) {
+	res, err := tx.Exec(`INSERT INTO bulk_retries (project_no, agent_no, engine, filter, request, total, is_open, created_at)
+		VALUES (?, ?, ?, ?, ?, ?, 0, ?)`, b.ProjectNo, store.OrNull(b.AgentNo), b.Engine, string(b.Filter), b.Request, b.Total, tx.Now())
+	return res.LastInsertID(), err
+}
+
+// insertBulkRetryTasks stores tasks of a bulk retry from a position on.
+func insertBulkRetryTasks(tx *store.Tx, no int64, position int, tasks []Task) error {
+	for i := range tasks {
+		if _, err := tx.Exec(`INSERT INTO bulk_retry_tasks (bulk_retry_no, position, task_id, task_name, finished_at, status)
+			VALUES (?, ?, ?, ?, ?, 'waiting')`, no, position+i, tasks[i].TaskID, tasks[i].Name, store.TimeOrNull(tasks[i].FinishedAt)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const sqlBulkTaken = `SELECT count(*) FROM bulk_retry_tasks m JOIN bulk_retries o ON o.bulk_retry_no = m.bulk_retry_no
+	JOIN bulk_retry_tasks r ON r.task_id = m.task_id AND r.finished_at IS m.finished_at AND ` + retriedTasks + `
+	JOIN bulk_retries b ON b.bulk_retry_no = r.bulk_retry_no WHERE m.bulk_retry_no = ? AND r.bulk_retry_no <> m.bulk_retry_no
+	AND b.project_no = o.project_no AND b.engine = o.engine AND b.command_no IS NOT NULL`
+
+// bulkRetryTaken counts tasks of a bulk retry that another one has taken since they finished last, as Task.Retried.
+func bulkRetryTaken(tx store.Reader, no int64) (n int, err error) {
+	err = tx.QueryRow(sqlBulkTaken, no).Scan(&n)
+	return n, err
+}
+
+// openBulkRetry gives a bulk retry its parent: now it is there.
+func openBulkRetry(tx *store.Tx, no, commandNo int64) error {
+	_, err := tx.Exec(`UPDATE bulk_retries SET command_no = ?, is_open = 1 WHERE bulk_retry_no = ?`, commandNo, no)
+	return err
+}
+
+const (
+	sqlBulkRemoveTasks = `DELETE FROM bulk_retry_tasks WHERE rowid IN (SELECT t.rowid FROM bulk_retry_tasks t
+		JOIN bulk_retries b ON b.bulk_retry_no = t.bulk_retry_no WHERE t.bulk_retry_no = ? AND b.command_no IS NULL LIMIT ?)`
+	sqlBulkCloseTasks = `UPDATE bulk_retry_tasks SET status = 'cancelled', error = ? WHERE bulk_retry_no = ? AND ` + agent.OpenBulkTasks + `
+		AND status = 'waiting'`
+)
+
+// removeBulkRetry removes a bulk retry that nobody has seen: at most limit of its tasks, and itself with the last of them.
+// One that has its parent stays: who wrote it may not have heard that it was stored.
+func removeBulkRetry(tx *store.Tx, no int64, limit int) (done bool, err error) {
+	res, err := tx.Exec(sqlBulkRemoveTasks, no, limit)
+	if err != nil || res.RowsAffected() == int64(limit) {
+		return false, err
+	}
+	_, err = tx.Exec(`DELETE FROM bulk_retries WHERE bulk_retry_no = ? AND command_no IS NULL`, no)
+	return true, err
+}
+
+// updateBulkRetryTask stores status, child, lateness and error of a task.
+func updateBulkRetryTask(tx *store.Tx, t TaskRow) error {
+	_, err := tx.Exec(`UPDATE bulk_retry_tasks SET status = ?, command_no = ?, is_late = ?, error = ? WHERE bulk_retry_no = ? AND position = ?`,
+		string(t.Status), store.OrNull(t.CommandNo), t.Late, t.Error, t.BulkRetryNo, t.Position)
+	return err
+}
+
+// bulkCounters are the columns that count tasks by how they ended.
+var bulkCounters = map[TaskStatus]string{Completed: "completed", Failed: "failed",
+	TimedOut: "timed_out", Refused: "refused", Cancelled: "cancelled"}
+
+// countBulkRetryTask counts a task that has ended.
+func countBulkRetryTask(tx *store.Tx, no int64, status TaskStatus) error {
+	column, ok := bulkCounters[status]
+	if !ok {
+		return nil
+	}
+	_, err := tx.Exec(`UPDATE bulk_retries SET `+column+` = `+column+` + 1 WHERE bulk_retry_no = ?`, no)
+	return err
+}
+
+// setBulkRetryWait stores why a bulk retry issues nothing; "": it does.
+func setBulkRetryWait(tx *store.Tx, no int64, reason string) error {
+	_, err := tx.Exec(`UPDATE bulk_retries SET wait_reason = ? WHERE bulk_retry_no = ? AND wait_reason IS NOT ?`,
+		store.OrNull(reason), no, store.OrNull(reason))
+	return err
+}
+
+// touchBulkRetry moves the deadline of an open parent.
+func touchBulkRetry(tx *store.Tx, commandNo int64, deadline time.Time) error {
+	_, err := tx.Exec(`UPDATE commands SET timeout_at = ? WHERE command_no = ? AND `+agent.OpenCommands, deadline, commandNo)
+	return err
+}
+
+// closeBulkRetry ends a bulk retry: what waits is cancelled.
+func closeBulkRetry(tx *store.Tx, no int64, reason string) error {
+	res, err := tx.Exec(sqlBulkCloseTasks, reason, no)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE bulk_retries SET cancelled = cancelled + ?, is_open = 0, ended_at = ?, wait_reason = NULL
+		WHERE bulk_retry_no = ? AND is_open = 1`, res.RowsAffected(), tx.Now(), no)
+	return err
+}

@@ -1,0 +1,160 @@
+package fire
+
+import (
+	"math"
+	"time"
+
+	"signalbox/store"
+)
+
+const pendingColumns = `b.pending_fire_no, b.id, b.fire_no, b.schedule_no, b.project_no, b.engine, b.payload, b.scheduled_for,
+	b.enqueued_at, b.expires_at, b.held`
+
+func pendingDest(p *Pending) []any {
+	return []any{&p.No, &p.ID, &p.FireNo, &p.ScheduleNo, &p.ProjectNo, &p.Engine, &p.Payload, &p.ScheduledFor, &p.EnqueuedAt, &p.ExpiresAt,
+		&p.Held}
+}
+
+// What a deleted schedule has left in the buffer is nobody's.
+const (
+	goneSchedules = `(SELECT schedule_no FROM schedules WHERE deleted_at IS NOT NULL)`
+	livePending   = ` b.schedule_no NOT IN ` + goneSchedules
+)
+
+// A comparison of pairs would read all of the group that it leaves: SQLite takes only its first column to the index here.
+const sqlPendingGroups = `WITH RECURSIVE g(project_no, engine) AS (
+	SELECT * FROM (SELECT project_no, engine FROM pending_fires ORDER BY project_no, engine LIMIT 1)
+	UNION ALL
+	SELECT n.project_no, n.engine FROM g JOIN pending_fires n ON n.pending_fire_no = coalesce(
+		(SELECT b.pending_fire_no FROM pending_fires b WHERE b.project_no = g.project_no AND b.engine > g.engine
+			ORDER BY b.engine LIMIT 1),
+		(SELECT b.pending_fire_no FROM pending_fires b WHERE b.project_no > g.project_no ORDER BY b.project_no, b.engine LIMIT 1)))
+SELECT project_no, engine FROM g`
+
+// pendingGroups lists the groups that have buffered fires. Each step of the recursion goes to the next group by the index,
+// however many fires one has.
+func pendingGroups(tx store.Reader) ([]Group, error) {
+	rows, err := tx.Query(sqlPendingGroups)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Group
+	for rows.Next() {
+		var g Group
+		if err := rows.Scan(&g.ProjectNo, &g.Engine); err != nil {
+			return nil, err
+		}
+		out = append(out, g)
+	}
+	return out, rows.Err()
+}
+
+// pendingCount counts the buffered fires.
+func pendingCount(tx store.Reader) (n int, err error) {
+	err = tx.QueryRow(`SELECT (SELECT count(*) FROM pending_fires) -
+		(SELECT count(*) FROM pending_fires WHERE schedule_no IN ` + goneSchedules + `)`).Scan(&n)
+	return n, err
+}
+
+// pendingOfFire finds a fire in the buffer.
+func pendingOfFire(tx store.Reader, fireNo int64) (p Pending, err error) {
+	err = tx.QueryRow(`SELECT `+pendingColumns+` FROM pending_fires b WHERE b.fire_no = ?`, fireNo).Scan(pendingDest(&p)...)
+	return p, err
+}
+
+// pendingHeld returns the numbers of the group's held fires that were buffered before the time, the oldest first.
+func pendingHeld(tx store.Reader, g Group, before time.Time, limit int) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT b.fire_no FROM pending_fires b WHERE b.held = 1 AND b.project_no = ? AND b.engine = ? AND b.enqueued_at < ?
+		AND`+livePending+` ORDER BY b.enqueued_at LIMIT ?`, g.ProjectNo, g.Engine, before, limit)
+}
+
+// pendingBuffers sums the buffer of the project up by engine; of one schedule when it is not 0.
+func pendingBuffers(tx store.Reader, projectNo, scheduleNo int64) ([]Buffer, error) {
+	where, args := `project_no = ?`, []any{projectNo}
+	if scheduleNo != 0 {
+		where, args = `schedule_no = ? AND +project_no = ?`, []any{scheduleNo, projectNo}
+	}
+	rows, err := tx.Query(`SELECT engine, count(*), min(scheduled_for), min(expires_at) FROM pending_fires
+		WHERE `+where+` AND schedule_no NOT IN `+goneSchedules+` GROUP BY engine ORDER BY engine`, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Buffer
+	for rows.Next() {
+		b := Buffer{Group: Group{ProjectNo: projectNo}}
+		if err := rows.Scan(&b.Engine, &b.Fires, &b.Oldest, &b.Expiry); err != nil {
+			return nil, err
+		}
+		out = append(out, b)
+	}
+	return out, rows.Err()
+}
+
+// pendingNextExpiry returns the earliest expires_at; the zero time when nothing is buffered.
+func pendingNextExpiry(tx store.Reader) (at time.Time, err error) {
+	err = store.NoRowIsZero(tx.QueryRow(`SELECT b.expires_at FROM pending_fires b WHERE` + livePending + ` ORDER BY b.expires_at LIMIT 1`).Scan(&at))
+	return at, err
+}
+
+// pendingExpiryAfter tells whether a fire's expires_at lies after the time.
+func pendingExpiryAfter(tx store.Reader, latest time.Time) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM pending_fires WHERE expires_at > ?)`, latest).Scan(&found)
+	return found, err
+}
+
+// pendingExpired lists fires whose buffer time has run out, the earliest first.
+func pendingExpired(tx store.Reader, now time.Time, limit int) ([]Pending, error) {
+	rows, err := tx.Query(`SELECT `+pendingColumns+` FROM pending_fires b WHERE b.expires_at <= ? AND`+livePending+`
+		ORDER BY b.expires_at, b.pending_fire_no LIMIT ?`, now, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Pending
+	for rows.Next() {
+		var p Pending
+		if err := rows.Scan(pendingDest(&p)...); err != nil {
+			return nil, err
+		}
+		out = append(out, p)
+	}
+	return out, rows.Err()
+}
+
+// pendingBefore tells whether fires of the schedule wait in the buffer for the engine.
+func pendingBefore(tx store.Reader, scheduleNo int64, engine string) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM pending_fires WHERE schedule_no = ? AND engine = ?)`, scheduleNo, engine).Scan(&found)
+	return found, err
+}
+
+// pendingToReplay lists the buffered fires of a group behind a position, the oldest scheduled_for first, with what decides
+// about them.
+func pendingToReplay(tx *store.Tx, g Group, after Position, limit int) ([]Waiting, error) {
+	from := int64(math.MinInt64) // a zero time would be bound as NULL
+	if !after.ScheduledFor.IsZero() {
+		from = after.ScheduledFor.UnixMicro()
+	}
+	rows, err := tx.Query(sqlPendingToReplay, g.ProjectNo, g.Engine, from, after.No, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Waiting
+	for rows.Next() {
+		var w Waiting
+		if err := rows.Scan(append(pendingDest(&w.Pending), &w.FireID, &w.ScheduleID, &w.CatchUp, &w.Newest)...); err != nil {
+			return nil, err
+		}
+		out = append(out, w)
+	}
+	return out, rows.Err()
+}
+
+const sqlPendingToReplay = `SELECT ` + pendingColumns + `, f.fire_id, s.id, s.catch_up, b.pending_fire_no =
+		(SELECT n.pending_fire_no FROM pending_fires n WHERE n.schedule_no = b.schedule_no AND n.engine = b.engine
+			ORDER BY n.scheduled_for DESC, n.pending_fire_no DESC LIMIT 1)
+	FROM pending_fires b JOIN fires f ON f.fire_no = b.fire_no JOIN schedules s ON s.schedule_no = b.schedule_no
+	WHERE b.project_no = ? AND b.engine = ? AND (b.scheduled_for, b.pending_fire_no) > (?, ?) AND` + livePending + `
+	ORDER BY b.scheduled_for, b.pending_fire_no LIMIT ?`

@@ -1,0 +1,228 @@
+package fire
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/schedule"
+	"signalbox/store"
+)
+
+const fireColumns = `f.fire_no, f.id, f.fire_id, f.schedule_no, s.id, s.name, f.project_no, s.engine, f.origin, f.slot_at,
+	coalesce(f.command_no, 0), f.command_id, f.status, f.scheduled_for, f.fired_at, f.acked_at, f.latency_ms, f.finished_at,
+	f.error_code, f.error_message`
+
+const fromFires = ` FROM fires f JOIN schedules s ON s.schedule_no = f.schedule_no`
+
+// Fires of a schedule that was deleted go in slices; meanwhile nobody is shown them.
+const liveFires = fromFires + ` AND s.deleted_at IS NULL`
+
+// fireRow is where a fire's columns are scanned to.
+type fireRow struct {
+	f                     Fire
+	command               uuid.NullUUID
+	slot, acked, finished time.Time
+}
+
+func (r *fireRow) dest() []any {
+	f := &r.f
+	return []any{&f.No, &f.ID, &f.FireID, &f.ScheduleNo, &f.ScheduleID, &f.ScheduleName, &f.ProjectNo, &f.Engine, &f.Origin, &r.slot,
+		&f.CommandNo, &r.command, &f.Status, &f.ScheduledFor, &f.FiredAt, &r.acked, &f.LatencyMS, &r.finished,
+		&f.ErrorCode, &f.ErrorMessage}
+}
+
+func (r *fireRow) fire() Fire {
+	f := r.f
+	if r.command.Valid {
+		f.CommandID = &r.command.UUID
+	}
+	f.SlotAt, f.AckedAt, f.FinishedAt = store.TimeOrNil(r.slot), store.TimeOrNil(r.acked), store.TimeOrNil(r.finished)
+	return f
+}
+
+func queryFire(tx store.Reader, where string, args ...any) (Fire, error) {
+	var row fireRow
+	err := tx.QueryRow(`SELECT `+fireColumns+fromFires+` WHERE `+where, args...).Scan(row.dest()...)
+	if err != nil {
+		return Fire{}, err
+	}
+	return row.fire(), nil
+}
+
+func queryFires(tx store.Reader, query string, args ...any) ([]Fire, error) {
+	rows, err := tx.Query(query, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []Fire{}
+	for rows.Next() {
+		var row fireRow
+		if err := rows.Scan(row.dest()...); err != nil {
+			return nil, err
+		}
+		out = append(out, row.fire())
+	}
+	return out, rows.Err()
+}
+
+// fireByFireID finds a fire by what the agent de-duplicates by, over all projects.
+func fireByFireID(tx store.Reader, fireID uuid.UUID) (Fire, error) {
+	return queryFire(tx, `f.fire_id = ?`, fireID)
+}
+
+// fireOfSlot finds the fire of a slot.
+func fireOfSlot(tx store.Reader, scheduleNo int64, slot time.Time) (Fire, error) {
+	return queryFire(tx, `f.schedule_no = ? AND f.slot_at = ?`, scheduleNo, slot)
+}
+
+// fireOfCommand finds the fire whose newest command it is; that of a deleted schedule is nobody's any more.
+func fireOfCommand(tx store.Reader, commandNo int64) (Fire, error) {
+	return queryFire(tx, `f.command_no = ?`+schedule.LiveSchedule, commandNo)
+}
+
+// fireByNo finds a fire by its number.
+func fireByNo(tx store.Reader, no int64) (Fire, error) { return queryFire(tx, `f.fire_no = ?`, no) }
+
+// fireOfProject finds a fire of the project by its fire_id or, failing that, by its id.
+func fireOfProject(tx store.Reader, projectNo int64, fireID uuid.UUID) (Fire, error) {
+	return queryFire(tx, `f.fire_no = coalesce((SELECT fire_no FROM fires WHERE fire_id = ?1), (SELECT fire_no FROM fires WHERE id = ?1))
+		AND f.project_no = ?2`+schedule.LiveSchedule, fireID, projectNo)
+}
+
+// firesWithPrefix returns the fire_ids of the project in [from, to] or, when there are none, those of the fires whose id is.
+func firesWithPrefix(tx store.Reader, projectNo int64, from, to uuid.UUID, limit int) ([]uuid.UUID, error) {
+	for _, column := range [...]string{"f.fire_id", "f.id"} {
+		ids, err := store.Column[uuid.UUID](tx, `SELECT f.fire_id`+liveFires+` WHERE `+column+` BETWEEN ? AND ? AND +f.project_no = ? ORDER BY `+column+` LIMIT ?`,
+			from, to, projectNo, limit)
+		if err != nil || len(ids) > 0 {
+			return ids, err
+		}
+	}
+	return nil, nil
+}
+
+// selectFires returns a page of the project's fires, newest first; those of one moment by number. Every filter has an index that
+// holds the order too.
+func selectFires(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Fire, error) {
+	text, args := firesQuery(projectNo, f, page)
+	return queryFires(tx, text, args...)
+}
+
+func firesQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
+	q, index := store.Where{}, "fires_by_time"
+	switch byStatus := f.Status != ""; {
+	case f.ScheduleID != uuid.Nil && byStatus:
+		index = "fires_of_schedule_by_status"
+	case f.ScheduleID != uuid.Nil:
+		index = "fires_of_schedule"
+	case byStatus:
+		index = "fires_by_status"
+	}
+	if f.ScheduleID != uuid.Nil {
+		q.And("f.schedule_no = (SELECT schedule_no FROM schedules WHERE id = ?)", f.ScheduleID)
+	}
+	q.And("f.project_no = ?", projectNo)
+	q.Equal("f.status", string(f.Status))
+	if !f.Since.IsZero() {
+		q.And("f.fired_at >= ?", f.Since)
+	}
+	if !page.After.IsZero() {
+		q.And("(f.fired_at, f.fire_no) < (?, ?)", page.After.At.UnixMicro(), PlaceNo(page.After))
+	}
+	// Without statistics the planner takes the first index that gives the order, and reads what the other filters throw away.
+	return q.Text(`SELECT `+fireColumns+` FROM fires f INDEXED BY `+index+` JOIN schedules s ON s.schedule_no = f.schedule_no
+		AND s.deleted_at IS NULL`) + ` ORDER BY f.fired_at DESC, f.fire_no DESC LIMIT ?`, append(q.Args, page.Limit)
+}
+
+const sqlFiresOfSchedule = `SELECT ` + fireColumns + fromFires + ` WHERE f.schedule_no = ?
+	ORDER BY f.fired_at DESC, f.fire_no DESC LIMIT ?`
+
+const sqlFireRuns = `SELECT ` + fireColumns + ` FROM schedules s JOIN fires f ON f.fire_no IN
+	(SELECT n.fire_no FROM fires n WHERE n.schedule_no = s.schedule_no ORDER BY n.fired_at DESC, n.fire_no DESC LIMIT ?)
+	WHERE s.project_no = ? AND s.deleted_at IS NULL ORDER BY f.fired_at DESC, f.fire_no DESC LIMIT ?`
+
+// firesOfSchedule returns the newest fires of a schedule of the project; NotFound when there is no such schedule.
+func firesOfSchedule(tx store.Reader, projectNo int64, schedule uuid.UUID, limit int) ([]Fire, error) {
+	var no int64
+	if err := tx.QueryRow(`SELECT schedule_no FROM schedules WHERE id = ? AND project_no = ? AND deleted_at IS NULL`, schedule,
+		projectNo).Scan(&no); err != nil {
+		return nil, err
+	}
+	return queryFires(tx, sqlFiresOfSchedule, no, limit)
+}
+
+// fireRuns returns the newest fires of every schedule of the project, perSchedule each and at most limit in all, newest first.
+func fireRuns(tx store.Reader, projectNo int64, perSchedule, limit int) ([]Fire, error) {
+	return queryFires(tx, sqlFireRuns, perSchedule, projectNo, limit)
+}
+
+// fireTargets returns agents that may take a fire of the engine. Names of engines hold no quotes, so a quoted one in the
+// JSON text of a list is an element of it.
+func fireTargets(tx store.Reader, projectNo int64, engine string, limit int) ([]Target, error) {
+	const live = ` FROM agents a WHERE a.project_no = ? AND a.state = 'online' AND a.revoked_at IS NULL
+		AND EXISTS (SELECT 1 FROM projects p WHERE p.project_no = a.project_no AND p.is_active = 1)`
+	rows, err := tx.Query(`SELECT a.agent_no, a.id, a.name, 0 AS declared, a.last_seen_at`+live+`
+			AND instr(a.engine_adapters, '"' || ? || '"') > 0
+		UNION ALL
+		SELECT a.agent_no, a.id, a.name, 1, a.last_seen_at`+live+`
+			AND a.last_connect_at IS NULL AND a.engine_adapters = '[]'
+			AND EXISTS (SELECT 1 FROM declared_engines d WHERE d.agent_no = a.agent_no AND d.engine = ?)
+		ORDER BY declared, 5 DESC, 1 LIMIT ?`, projectNo, engine, projectNo, engine, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Target
+	for rows.Next() {
+		var t Target
+		if err := rows.Scan(&t.AgentNo, &t.AgentID, &t.Name, &t.Declared, &t.SeenAt); err != nil {
+			return nil, err
+		}
+		out = append(out, t)
+	}
+	return out, rows.Err()
+}
+
+// fireTargetAway tells whether an agent that could take fires of the group was last seen before the time.
+func fireTargetAway(tx store.Reader, g Group, since time.Time) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a WHERE a.project_no = ?1 AND a.revoked_at IS NULL AND a.last_seen_at < ?2
+		AND (instr(a.engine_adapters, '"' || ?3 || '"') > 0 OR a.last_connect_at IS NULL
+			AND EXISTS (SELECT 1 FROM declared_engines d WHERE d.agent_no = a.agent_no AND d.engine = ?3)))`,
+		g.ProjectNo, since, g.Engine).Scan(&found)
+	return found, err
+}
+
+// fireCommandsOpen counts the schedule.fire commands of an agent that have not ended.
+func fireCommandsOpen(tx store.Reader, agentNo int64) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM commands WHERE agent_no = ? AND `+agent.OpenCommands+` AND action = 'schedule.fire'`, agentNo).Scan(&n)
+	return n, err
+}
+
+// declaredEngines lists what was declared of one agent, or of all of the project when agentNo is 0.
+func declaredEngines(tx store.Reader, projectNo, agentNo int64) ([]Declared, error) {
+	rows, err := tx.Query(`SELECT d.agent_no, d.engine, coalesce(d.declared_by, ''), d.declared_at FROM declared_engines d
+		JOIN agents a ON a.agent_no = d.agent_no WHERE a.project_no = ? AND (? = 0 OR d.agent_no = ?)
+		ORDER BY d.agent_no, d.engine`, projectNo, agentNo, agentNo)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Declared
+	for rows.Next() {
+		var d Declared
+		if err := rows.Scan(&d.AgentNo, &d.Engine, &d.By, &d.At); err != nil {
+			return nil, err
+		}
+		out = append(out, d)
+	}
+	return out, rows.Err()
+}
+
+// schedulesFailing lists enabled schedules with at least n consecutive failures.
+func schedulesFailing(tx store.Reader, n, limit int) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT schedule_no FROM schedules WHERE is_enabled = 1 AND consecutive_failures >= ? ORDER BY schedule_no LIMIT ?`,
+		n, limit)
+}

@@ -1,0 +1,223 @@
+package schedule
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+const scheduleColumns = `s.schedule_no, s.id, s.project_no, p.id, s.engine, s.scheduler, s.name, s.task_name, s.kind, s.expression,
+	s.timezone, s.queue, s.priority, s.args, s.kwargs, s.is_enabled, s.catch_up, s.external_id, s.source, s.source_hash, s.anchor_at,
+	s.decided_at, s.next_run_at, s.last_run_at, s.total_runs, s.consecutive_failures, s.disabled_reason, s.created_at, s.updated_at,
+	s.day_rule`
+
+const fromSchedules = ` FROM schedules s JOIN projects p ON p.project_no = s.project_no`
+
+// A schedule that was deleted is there until its history is gone, and no read finds it.
+const LiveSchedule = ` AND s.deleted_at IS NULL`
+
+// scheduleRow is where a schedule's columns are scanned to.
+type scheduleRow struct {
+	s          Schedule
+	next, last time.Time
+}
+
+func (r *scheduleRow) dest() []any {
+	s := &r.s
+	return []any{&s.No, &s.ID, &s.ProjectNo, &s.ProjectID, &s.Engine, &s.Scheduler, &s.Name, &s.TaskName, &s.Kind, &s.Expression,
+		&s.Timezone, &s.Queue, &s.Priority, &s.Args, &s.Kwargs, &s.IsEnabled, &s.CatchUp, &s.ExternalID, &s.Source, &s.SourceHash, &s.AnchorAt,
+		&s.DecidedAt, &r.next, &r.last, &s.TotalRuns, &s.ConsecutiveFailures, &s.DisabledReason, &s.CreatedAt, &s.UpdatedAt, &s.DayRule}
+}
+
+func (r *scheduleRow) schedule() Schedule {
+	r.s.NextRunAt, r.s.LastRunAt = store.TimeOrNil(r.next), store.TimeOrNil(r.last)
+	return r.s
+}
+
+func querySchedule(tx store.Reader, where string, args ...any) (Schedule, error) {
+	var row scheduleRow
+	err := tx.QueryRow(`SELECT `+scheduleColumns+fromSchedules+` WHERE `+where+LiveSchedule, args...).Scan(row.dest()...)
+	if err != nil {
+		return Schedule{}, err
+	}
+	return row.schedule(), nil
+}
+
+func querySchedules(tx store.Reader, query string, args ...any) ([]Schedule, error) {
+	rows, err := tx.Query(query, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []Schedule{}
+	for rows.Next() {
+		var row scheduleRow
+		if err := rows.Scan(row.dest()...); err != nil {
+			return nil, err
+		}
+		out = append(out, row.schedule())
+	}
+	return out, rows.Err()
+}
+
+// ScheduleByNo finds a schedule by its number.
+func ScheduleByNo(tx store.Reader, no int64) (Schedule, error) {
+	return querySchedule(tx, `s.schedule_no = ?`, no)
+}
+
+// ScheduleByID finds a schedule of the project.
+func ScheduleByID(tx store.Reader, projectNo int64, id uuid.UUID) (Schedule, error) {
+	return querySchedule(tx, `s.id = ? AND s.project_no = ?`, id, projectNo)
+}
+
+// ScheduleByName finds a schedule by its name in its project and scheduler.
+func ScheduleByName(tx store.Reader, projectNo int64, scheduler, name string) (Schedule, error) {
+	return querySchedule(tx, `s.project_no = ? AND s.scheduler = ? AND s.name = ?`, projectNo, scheduler, name)
+}
+
+// schedulesKnownAs returns the records that their scheduler knows by the text: as external id, or else as name.
+func schedulesKnownAs(tx store.Reader, projectNo int64, scheduler, known string) ([]Schedule, error) {
+	const of = `SELECT ` + scheduleColumns + fromSchedules + ` WHERE s.project_no = ? AND s.scheduler = ?` + LiveSchedule
+	rows, err := querySchedules(tx, of+` AND coalesce(s.external_id, s.name) = ?`, projectNo, scheduler, known)
+	if err != nil || len(rows) > 0 {
+		return rows, err
+	}
+	return querySchedules(tx, of+` AND s.name = ?`, projectNo, scheduler, known)
+}
+
+// scheduleList returns a page by name and id.
+func scheduleList(tx store.Reader, projectNo int64, f Filter, page Page) ([]Schedule, error) {
+	query := `SELECT ` + scheduleColumns + fromSchedules + ` WHERE s.project_no = ?` + LiveSchedule
+	args := []any{projectNo}
+	add := func(condition string, values ...any) {
+		query += ` AND ` + condition
+		args = append(args, values...)
+	}
+	if f.Engine != "" {
+		add(`s.engine = ?`, f.Engine)
+	}
+	if f.Scheduler != "" {
+		add(`s.scheduler = ?`, f.Scheduler)
+	}
+	if f.Source != "" {
+		add(`s.source = ?`, f.Source)
+	}
+	if f.Enabled != nil {
+		add(`s.is_enabled = ?`, *f.Enabled)
+	}
+	if page.AfterName != "" {
+		add(`(s.name, s.id) > (?, ?)`, page.AfterName, page.AfterID)
+	}
+	return querySchedules(tx, query+` ORDER BY s.name, s.id LIMIT ?`, append(args, page.Limit)...)
+}
+
+// scheduleIDsBetween returns ids of the project's schedules in [from, to], at most limit.
+func scheduleIDsBetween(tx store.Reader, projectNo int64, from, to uuid.UUID, limit int) ([]uuid.UUID, error) {
+	return store.Column[uuid.UUID](tx, `SELECT id FROM schedules WHERE id BETWEEN ? AND ? AND +project_no = ? AND deleted_at IS NULL
+		ORDER BY id LIMIT ?`, from, to, projectNo, limit)
+}
+
+// scheduleIDsNamed returns the ids of the project's schedules of the name, at most limit.
+func scheduleIDsNamed(tx store.Reader, projectNo int64, name string, limit int) ([]uuid.UUID, error) {
+	return store.Column[uuid.UUID](tx, `SELECT id FROM schedules WHERE project_no = ? AND name = ? AND deleted_at IS NULL ORDER BY id LIMIT ?`,
+		projectNo, name, limit)
+}
+
+// schedulesDue returns schedules that are due, the earliest next slot first. Only those of our own scheduler have a next slot.
+func schedulesDue(tx store.Reader, q DueQuery) ([]Due, error) {
+	query := `SELECT ` + scheduleColumns + `, p.is_active` + fromSchedules + ` WHERE s.next_run_at <= ?`
+	args := []any{q.UpTo}
+	if !q.After.IsZero() {
+		query += ` AND s.next_run_at > ?`
+		args = append(args, q.After)
+	}
+	if q.FireAll != nil {
+		query += ` AND (s.catch_up = 'fire_all_missed') = ?`
+		args = append(args, *q.FireAll)
+	}
+	rows, err := tx.Query(query+` ORDER BY s.next_run_at, s.schedule_no LIMIT ?`, append(args, q.Limit)...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Due
+	for rows.Next() {
+		var row scheduleRow
+		var active bool
+		if err := rows.Scan(append(row.dest(), &active)...); err != nil {
+			return nil, err
+		}
+		out = append(out, Due{Schedule: row.schedule(), ProjectActive: active})
+	}
+	return out, rows.Err()
+}
+
+// scheduleNextRun returns the earliest next slot that lies after the time; the zero time when there is none.
+func scheduleNextRun(tx store.Reader, after time.Time) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT min(next_run_at) FROM schedules WHERE next_run_at > ?`, after).Scan(&at)
+	return at, err
+}
+
+// schedulesAhead returns enabled schedules of ours that are decided beyond the time. It reads every schedule: it is for the
+// start and for a clock that was set back.
+func schedulesAhead(tx store.Reader, beyond time.Time, aboveNo int64, limit int) ([]Schedule, error) {
+	return querySchedules(tx, `SELECT `+scheduleColumns+fromSchedules+` WHERE s.schedule_no > ? AND s.scheduler = '`+Own+`'
+		AND s.is_enabled = 1 AND s.decided_at > ? ORDER BY s.schedule_no LIMIT ?`, aboveNo, beyond, limit)
+}
+
+// scheduleMissed returns how many slots of a schedule were passed over since the time.
+func scheduleMissed(tx store.Reader, scheduleNo int64, since time.Time) (n int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(sum(slots), 0) FROM schedule_misfires WHERE schedule_no = ? AND at >= ?`, scheduleNo, since).Scan(&n)
+	return n, err
+}
+
+// scheduleMisfires returns the newest misfires of a schedule, newest first.
+func scheduleMisfires(tx store.Reader, scheduleNo int64, limit int) ([]Misfire, error) {
+	rows, err := tx.Query(`SELECT misfire_no, schedule_no, at, first_slot, last_slot, slots, reason FROM schedule_misfires
+		WHERE schedule_no = ? ORDER BY misfire_no DESC LIMIT ?`, scheduleNo, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []Misfire{}
+	for rows.Next() {
+		var m Misfire
+		if err := rows.Scan(&m.No, &m.ScheduleNo, &m.At, &m.FirstSlot, &m.LastSlot, &m.Slots, &m.Reason); err != nil {
+			return nil, err
+		}
+		out = append(out, m)
+	}
+	return out, rows.Err()
+}
+
+const sqlSchedulesDeleted = `SELECT schedule_no FROM schedules WHERE deleted_at IS NOT NULL ORDER BY deleted_at, schedule_no LIMIT ?`
+
+// schedulesDeleted lists schedules that were deleted and are still there, the first deleted first.
+func schedulesDeleted(tx store.Reader, limit int) ([]int64, error) {
+	return store.Column[int64](tx, sqlSchedulesDeleted, limit)
+}
+
+// scheduleControllers returns the online agents of the project that list a scheduler adapter, the most recently seen first.
+func scheduleControllers(tx store.Reader, projectNo int64) ([]Controller, error) {
+	rows, err := tx.Query(`SELECT id, scheduler_adapters FROM agents WHERE project_no = ? AND revoked_at IS NULL AND state = 'online'
+		AND scheduler_adapters <> '[]' ORDER BY last_seen_at DESC, agent_no`, projectNo)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Controller
+	for rows.Next() {
+		var c Controller
+		var list string
+		if err := rows.Scan(&c.AgentID, &list); err != nil {
+			return nil, err
+		}
+		if err := store.FromJSON(list, &c.Schedulers); err != nil {
+			return nil, err
+		}
+		out = append(out, c)
+	}
+	return out, rows.Err()
+}

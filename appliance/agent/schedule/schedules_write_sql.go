@@ -1,0 +1,100 @@
+package schedule
+
+import (
+	"time"
+
+	"signalbox/store"
+)
+
+// insertSchedule stores a schedule and returns its number; Conflict when the name is taken.
+func insertSchedule(tx *store.Tx, s Schedule) (int64, error) {
+	res, err := tx.Exec(`INSERT INTO schedules (id, project_no, engine, scheduler, name, task_name, kind, expression, timezone, queue,
+		priority, args, kwargs, is_enabled, catch_up, external_id, source, source_hash, anchor_at, decided_at, next_run_at, last_run_at,
+		total_runs, consecutive_failures, disabled_reason, created_at, updated_at, day_rule)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+		s.ID, s.ProjectNo, s.Engine, s.Scheduler, s.Name, s.TaskName, string(s.Kind), s.Expression, s.Timezone, s.Queue,
+		s.Priority, string(s.Args), string(s.Kwargs), s.IsEnabled, string(s.CatchUp), s.ExternalID, s.Source, s.SourceHash, s.AnchorAt,
+		s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.ConsecutiveFailures, s.DisabledReason, s.CreatedAt, s.UpdatedAt,
+		string(s.DayRule))
+	return res.LastInsertID(), err
+}
+
+// updateSchedule stores every changeable field.
+func updateSchedule(tx *store.Tx, s Schedule) error {
+	_, err := tx.Exec(`UPDATE schedules SET engine = ?, name = ?, task_name = ?, kind = ?, expression = ?, timezone = ?, queue = ?,
+		priority = ?, args = ?, kwargs = ?, is_enabled = ?, catch_up = ?, external_id = ?, source = ?, source_hash = ?, anchor_at = ?,
+		decided_at = ?, next_run_at = ?, last_run_at = ?, total_runs = ?, consecutive_failures = ?, disabled_reason = ?, updated_at = ?,
+		day_rule = ? WHERE schedule_no = ?`,
+		s.Engine, s.Name, s.TaskName, string(s.Kind), s.Expression, s.Timezone, s.Queue, s.Priority, string(s.Args), string(s.Kwargs),
+		s.IsEnabled, string(s.CatchUp), s.ExternalID, s.Source, s.SourceHash, s.AnchorAt, s.DecidedAt, store.TimeOrNull(s.NextRunAt),
+		store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.ConsecutiveFailures, s.DisabledReason, s.UpdatedAt, string(s.DayRule), s.No)
+	return err
+}
+
+// deleteSchedule takes a schedule away: nothing finds it from here on, it fires no more, and its name is free. What is left
+// of it is purgeSchedule's.
+func deleteSchedule(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`UPDATE schedules SET deleted_at = ?, is_enabled = 0, next_run_at = NULL, updated_at = ? WHERE schedule_no = ?`,
+		tx.Now(), tx.Now(), no)
+	return err
+}
+
+// What a deleted schedule leaves, in the order in which it goes: what waits in the buffer first.
+var sqlPurgeSchedule = [...]string{
+	`DELETE FROM pending_fires WHERE pending_fire_no IN (SELECT pending_fire_no FROM pending_fires WHERE schedule_no = ? LIMIT ?)`,
+	`DELETE FROM fires WHERE fire_no IN (SELECT fire_no FROM fires WHERE schedule_no = ? LIMIT ?)`,
+	`DELETE FROM schedule_misfires WHERE misfire_no IN (SELECT misfire_no FROM schedule_misfires WHERE schedule_no = ? LIMIT ?)`,
+}
+
+// purgeSchedule removes at most limit rows that a deleted schedule has left, and the schedule itself when none is; gone
+// says that nothing is left.
+func purgeSchedule(tx *store.Tx, no int64, limit int) (removed int, gone bool, err error) {
+	for _, query := range sqlPurgeSchedule {
+		res, err := tx.Exec(query, no, limit-removed)
+		if err != nil {
+			return removed, false, err
+		}
+		if removed += int(res.RowsAffected()); removed >= limit {
+			return removed, false, nil
+		}
+	}
+	_, err = tx.Exec(`DELETE FROM schedules WHERE schedule_no = ? AND deleted_at IS NOT NULL`, no)
+	return removed, err == nil, err
+}
+
+// scheduleDecided stores what a decision changes. A schedule that was disabled stays without a next slot.
+func scheduleDecided(tx *store.Tx, s Schedule) error {
+	_, err := tx.Exec(`UPDATE schedules SET decided_at = ?, next_run_at = CASE WHEN is_enabled = 1 THEN ? END, last_run_at = ?, total_runs = ?
+		WHERE schedule_no = ?`, s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.No)
+	return err
+}
+
+// ScheduleDisable disables a schedule by itself and says why. It reports whether it was enabled.
+func ScheduleDisable(tx *store.Tx, no int64, reason string) (bool, error) {
+	res, err := tx.Exec(`UPDATE schedules SET is_enabled = 0, next_run_at = NULL, disabled_reason = ?, updated_at = ?
+		WHERE schedule_no = ? AND is_enabled = 1`, reason, tx.Now(), no)
+	return res.RowsAffected() == 1, err
+}
+
+// ScheduleCountFailure adds n to the schedule's consecutive failures; n 0 sets them to 0.
+func ScheduleCountFailure(tx *store.Tx, no int64, n int) error {
+	_, err := tx.Exec(`UPDATE schedules SET consecutive_failures = CASE WHEN ? = 0 THEN 0 ELSE consecutive_failures + ? END
+		WHERE schedule_no = ?`, n, n, no)
+	return err
+}
+
+// insertMisfire records slots that were passed over.
+func insertMisfire(tx *store.Tx, m Misfire) error {
+	_, err := tx.Exec(`INSERT INTO schedule_misfires (schedule_no, at, first_slot, last_slot, slots, reason) VALUES (?, ?, ?, ?, ?, ?)`,
+		m.ScheduleNo, m.At, m.FirstSlot, m.LastSlot, m.Slots, string(m.Reason))
+	return err
+}
+
+const sqlPruneMisfires = `DELETE FROM schedule_misfires WHERE misfire_no IN
+	(SELECT misfire_no FROM schedule_misfires WHERE at < ? ORDER BY at LIMIT ?)`
+
+// pruneMisfires removes at most limit misfires older than the time, the oldest first.
+func pruneMisfires(tx *store.Tx, before time.Time, limit int) (int, error) {
+	res, err := tx.Exec(sqlPruneMisfires, before, limit)
+	return int(res.RowsAffected()), err
+}

@@ -1,0 +1,276 @@
+package inventory
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
+)
+
+const inventoryRequestColumns = `request_no, id, daemon_no, scope, purpose, query, single, state, faults, restarts, first_query,
+	state_epoch, coalesce(revision, 0), entries, next_page, error, created_at, finished_at`
+
+func scanInventoryRequest(scan func(...any) error) (r Request, err error) {
+	var (
+		query, detail []byte
+		epoch         uuid.NullUUID
+		revision      int64
+	)
+	if err := scan(&r.No, &r.ID, &r.DaemonNo, &r.Scope, &r.Purpose, &query, &r.Single, &r.State, &r.Faults, &r.Restarts, &r.FirstQuery, &epoch,
+		&revision, &r.Entries, &r.NextPage, &detail, &r.CreatedAt, &r.FinishedAt); err != nil {
+		return r, err
+	}
+	r.Epoch, r.Revision, r.Query = epoch.UUID, uint64(revision), &pb.InventoryQuery{}
+	if _, err := archive.ReadStored(query, r.Query); err != nil {
+		return r, err
+	}
+	r.Error = &pb.ErrorDetail{}
+	ok, err := archive.ReadStored(detail, r.Error)
+	if !ok {
+		r.Error = nil
+	}
+	return r, err
+}
+
+func queryRequests(tx store.Reader, where string, args ...any) ([]Request, error) {
+	rows, err := tx.Query(`SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE `+where, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Request
+	for rows.Next() {
+		q, err := scanInventoryRequest(rows.Scan)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, q)
+	}
+	return out, rows.Err()
+}
+
+func selectRequest(tx store.Reader, no int64) (Request, bool, error) {
+	q, err := scanInventoryRequest(tx.QueryRow(`SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE request_no = ?`,
+		no).Scan)
+	ok, err := store.Found(err)
+	return q, ok, err
+}
+
+func requestByID(tx store.Reader, id uuid.UUID) (Request, bool, error) {
+	q, err := scanInventoryRequest(tx.QueryRow(`SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE id = ?`, id).Scan)
+	ok, err := store.Found(err)
+	return q, ok, err
+}
+
+// openRequests returns the open requests of the daemon, oldest first; daemonNo 0 means all daemons.
+func openRequests(tx store.Reader, daemonNo int64) ([]Request, error) {
+	if daemonNo == 0 {
+		return queryRequests(tx, `state = 'open' ORDER BY request_no`)
+	}
+	return queryRequests(tx, `state = 'open' AND daemon_no = ? ORDER BY request_no`, daemonNo)
+}
+
+func insertRequest(tx *store.Tx, r *Request) error {
+	query, err := archive.Stored(r.Query)
+	if err != nil {
+		return err
+	}
+	res, err := tx.Exec(`INSERT INTO inventory_requests (id, daemon_no, scope, purpose, query, single, state, created_at)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, r.ID, r.DaemonNo, int32(r.Scope), int32(r.Purpose), query, r.Single, string(r.State), r.CreatedAt)
+	r.No = res.LastInsertID()
+	return err
+}
+
+func updateRequest(tx *store.Tx, r *Request) error {
+	detail, err := archive.Stored(r.Error)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE inventory_requests SET state = ?, faults = ?, restarts = ?, first_query = ?, state_epoch = ?, revision = ?, entries = ?,
+		next_page = ?, error = ?, finished_at = ? WHERE request_no = ?`, string(r.State), r.Faults, r.Restarts, r.FirstQuery,
+		uuid.NullUUID{UUID: r.Epoch, Valid: r.Epoch != uuid.Nil}, int64(r.Revision), r.Entries, r.NextPage, detail, r.FinishedAt, r.No)
+	return err
+}
+
+// The command is joined by its number: a query without its command is not found.
+const inventoryQuerySelect = `SELECT q.query_no, q.id, q.request_no, q.daemon_no, q.command_no, c.id, q.page, q.state,
+		q.generation, q.snapshot_id, q.revision, q.chunks, q.entries, q.last_index, q.content_revision, q.after_index,
+		q.after_revision, q.created_at
+	FROM inventory_queries q JOIN daemon_commands c ON c.command_no = q.command_no WHERE `
+
+func scanInventoryQuery(scan func(...any) error, more ...any) (q Query, err error) {
+	var (
+		snapshot uuid.NullUUID
+		revision int64
+	)
+	err = scan(append([]any{&q.No, &q.ID, &q.RequestNo, &q.DaemonNo, &q.CommandNo, &q.CommandID, &q.Page, &q.State, &q.Generation,
+		&snapshot, &revision, &q.Chunks, &q.Entries, &q.LastIndex, &q.ContentRevision, &q.AfterIndex, &q.AfterRevision,
+		&q.CreatedAt}, more...)...)
+	q.Snapshot, q.Revision = snapshot.UUID, uint64(revision)
+	return q, err
+}
+
+func queryQuery(tx store.Reader, where string, args ...any) (Query, bool, error) {
+	q, err := scanInventoryQuery(func(dest ...any) error { return tx.QueryRow(inventoryQuerySelect+where, args...).Scan(dest...) })
+	ok, err := store.Found(err)
+	return q, ok, err
+}
+
+func selectQuery(tx store.Reader, id uuid.UUID) (Query, bool, error) {
+	return queryQuery(tx, `q.id = ?`, id)
+}
+
+func queryByNo(tx store.Reader, no int64) (Query, bool, error) {
+	return queryQuery(tx, `q.query_no = ?`, no)
+}
+
+func queryOfCommand(tx store.Reader, commandNo int64) (Query, bool, error) {
+	return queryQuery(tx, `q.command_no = ?`, commandNo)
+}
+
+// openQuery returns the open query of the request.
+func openQuery(tx store.Reader, requestNo int64) (Query, bool, error) {
+	return queryQuery(tx, `q.request_no = ? AND q.state = 'open' ORDER BY q.query_no DESC LIMIT 1`, requestNo)
+}
+
+const inventorySent = `SELECT query_no, sent FROM (SELECT q.query_no, (SELECT max(d.generation) FROM daemon_deliveries d
+		WHERE d.command_no = q.command_no) AS sent
+	FROM inventory_queries q WHERE q.state = 'open' AND q.daemon_no = ?) WHERE sent IS NOT NULL ORDER BY query_no`
+
+// sentQueries returns the open queries of the daemon whose command was written to a socket, oldest first,
+// with the highest generation of those sockets.
+func sentQueries(tx store.Reader, daemonNo int64) ([]Sent, error) {
+	rows, err := tx.Query(inventorySent, daemonNo)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Sent
+	for rows.Next() {
+		var s Sent
+		if err := rows.Scan(&s.No, &s.SentGeneration); err != nil {
+			return nil, err
+		}
+		out = append(out, s)
+	}
+	if err := rows.Err(); err != nil {
+		return nil, err
+	}
+	for i := range out {
+		q, _, err := queryByNo(tx, out[i].No)
+		if err != nil {
+			return nil, err
+		}
+		out[i].Query = q
+	}
+	return out, nil
+}
+
+func insertQuery(tx *store.Tx, q *Query) error {
+	res, err := tx.Exec(`INSERT INTO inventory_queries (id, request_no, daemon_no, command_no, page, state, last_index,
+			content_revision, after_index, after_revision, created_at)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, q.ID, q.RequestNo, q.DaemonNo, q.CommandNo, q.Page, string(q.State), q.LastIndex,
+		q.ContentRevision, q.AfterIndex, q.AfterRevision, q.CreatedAt)
+	q.No = res.LastInsertID()
+	return err
+}
+
+func updateQuery(tx *store.Tx, q *Query) error {
+	var finished time.Time
+	if q.State != Open {
+		finished = tx.Now()
+	}
+	_, err := tx.Exec(`UPDATE inventory_queries SET state = ?, generation = ?, snapshot_id = ?, revision = ?, chunks = ?, entries = ?,
+		last_index = ?, content_revision = ?, finished_at = ? WHERE query_no = ?`, string(q.State), q.Generation,
+		uuid.NullUUID{UUID: q.Snapshot, Valid: q.Snapshot != uuid.Nil}, int64(q.Revision), q.Chunks, q.Entries, q.LastIndex,
+		q.ContentRevision, finished, q.No)
+	return err
+}
+
+// endQueries marks the open queries of the request as failed.
+func endQueries(tx *store.Tx, requestNo int64) error {
+	_, err := tx.Exec(`UPDATE inventory_queries SET state = 'failed', finished_at = ? WHERE request_no = ? AND state = 'open'`,
+		tx.Now(), requestNo)
+	return err
+}
+
+func stageChunk(tx *store.Tx, s *Staged) error {
+	_, err := tx.Exec(`INSERT INTO inventory_staging (request_no, query_no, chunk_index, daemon_no, generation, snapshot_id,
+			entries, last_index, chunk) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, s.RequestNo, s.QueryNo, s.ChunkIndex, s.DaemonNo,
+		s.Generation, s.Snapshot, s.Entries, s.LastIndex, s.Chunk)
+	return err
+}
+
+// dropStaged deletes the staged chunks of one query, or of the whole request when queryNo is 0.
+func dropStaged(tx *store.Tx, requestNo, queryNo int64) error {
+	if queryNo == 0 {
+		_, err := tx.Exec(`DELETE FROM inventory_staging WHERE request_no = ?`, requestNo)
+		return err
+	}
+	_, err := tx.Exec(`DELETE FROM inventory_staging WHERE request_no = ? AND query_no = ?`, requestNo, queryNo)
+	return err
+}
+
+// selectStaged returns the staged chunks of the request in order, from the n-th (from 0), up to limit.
+func selectStaged(tx store.Reader, requestNo int64, n, limit int) ([][]byte, error) {
+	return store.Column[[]byte](tx, `SELECT chunk FROM inventory_staging WHERE request_no = ? ORDER BY query_no, chunk_index LIMIT ? OFFSET ?`,
+		requestNo, limit, n)
+}
+
+// treeChunks returns up to limit chunks of the tree that the request fetched, those with files of an index
+// of at least from, in order.
+// Chunks without files are not among those of a tree that is read.
+func treeChunks(tx store.Reader, requestNo, from int64, limit int) ([][]byte, error) {
+	return store.Column[[]byte](tx, `SELECT chunk FROM inventory_staging WHERE request_no = ? AND last_index >= ? AND entries > 0
+		ORDER BY query_no, chunk_index LIMIT ?`, requestNo, from, limit)
+}
+
+func selectDaemon(tx store.Reader, id uuid.UUID) (Daemon, bool, error) {
+	return queryDaemon(tx, `id = ? AND forgotten_at IS NULL`, id)
+}
+
+func daemonByNo(tx store.Reader, no int64) (Daemon, bool, error) {
+	return queryDaemon(tx, `daemon_no = ?`, no)
+}
+
+func queryDaemon(tx store.Reader, where string, arg any) (d Daemon, ok bool, err error) {
+	err = tx.QueryRow(`SELECT daemon_no, id, name, online FROM daemons WHERE `+where, arg).
+		Scan(&d.Ref.No, &d.Ref.ID, &d.Name, &d.Online)
+	ok, err = store.Found(err)
+	return d, ok, err
+}
+
+// pruneRequests deletes up to limit ended requests that began before the time and hold no tree.
+func pruneRequests(tx *store.Tx, before int64, limit int) (int64, error) {
+	res, err := tx.Exec(`DELETE FROM inventory_requests WHERE request_no IN (SELECT r.request_no FROM inventory_requests r
+		WHERE r.state <> 'open' AND r.created_at < ? AND NOT EXISTS (SELECT 1 FROM content_trees t WHERE t.request_no = r.request_no)
+		ORDER BY r.request_no LIMIT ?)`, before, limit)
+	return res.RowsAffected(), err
+}
+
+// pruneLooks deletes up to limit ended requests for the storage that began before the time, and their closed
+// commands.
+func pruneLooks(tx *store.Tx, before int64, limit int) (int64, error) {
+	const old = `(SELECT request_no FROM inventory_requests WHERE scope = ?1 AND state <> 'open' AND created_at < ?2
+		ORDER BY request_no LIMIT ?3)`
+	scope := int32(pb.InventoryScope_INVENTORY_SCOPE_STORAGE)
+	if _, err := tx.Exec(`DELETE FROM daemon_commands WHERE job_no IS NULL AND state = 'closed' AND command_no IN
+		(SELECT command_no FROM inventory_queries WHERE request_no IN `+old+`)`, scope, before, limit); err != nil {
+		return 0, err
+	}
+	res, err := tx.Exec(`DELETE FROM inventory_requests WHERE request_no IN `+old, scope, before, limit)
+	return res.RowsAffected(), err
+}
+
+// forgetDaemon deletes everything of the daemon.
+func forgetDaemon(tx *store.Tx, daemonNo int64) error {
+	for _, table := range []string{"content_trees", "inventory_requests", "daemon_views", "daemon_resources", "daemon_storage"} {
+		if _, err := tx.Exec(`DELETE FROM `+table+` WHERE daemon_no = ?`, daemonNo); err != nil {
+			return err
+		}
+	}
+	return nil
+}

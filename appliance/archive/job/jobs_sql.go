@@ -1,0 +1,263 @@
+package job
+
+import (
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+// jobBytesOrNull is NULL for no bytes.
+func jobBytesOrNull(b []byte) any {
+	if len(b) == 0 {
+		return nil
+	}
+	return b
+}
+
+// jobFound turns the NotFound of a query for one row into false.
+func jobFound(err error) (bool, error) {
+	if fault.Is(err, fault.NotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+const jobColumns = `job_no, id, operation, coalesce(parent_job_no, 0), coalesce(source_daemon_no, 0),
+	coalesce(target_daemon_no, 0), coalesce(route_no, 0), title, request, placeholder, definition,
+	coalesce(definition_sha256, ''), state, kept_state, wait_reason, wait_detail, retry_at, outcome, error, revision,
+	last_sequence, plan_position, step_attempt, step_failures, step_allowance, committed, undone, progress,
+	overall_permille, moved_at, retain_until, restore, ended_by_person, created_by, created_at, started_at, ended_at`
+
+func jobScan(scan func(...any) error) (j Job, err error) {
+	err = scan(&j.No, &j.ID, &j.Operation, &j.ParentNo, &j.SourceNo, &j.TargetNo, &j.RouteNo, &j.Title, &j.Request,
+		&j.Placeholder, &j.Definition, &j.Digest, &j.State, &j.Kept, &j.Wait, &j.WaitDetail, &j.RetryAt, &j.Outcome,
+		&j.Error, &j.Revision, &j.Sequence, &j.Position, &j.Attempt, &j.Failures, &j.Allowance, &j.Committed, &j.Undone,
+		&j.Progress, &j.Permille, &j.MovedAt, &j.RetainUntil, &j.Restore, &j.ByPerson, &j.CreatedBy, &j.CreatedAt, &j.StartedAt,
+		&j.EndedAt)
+	return j, err
+}
+
+func jobByNo(tx store.Reader, no int64) (Job, error) {
+	return jobScan(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE job_no = ?`, no).Scan)
+}
+
+func jobByID(tx store.Reader, id uuid.UUID) (Job, bool, error) {
+	j, err := jobScan(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE id = ?`, id).Scan)
+	ok, err := jobFound(err)
+	return j, ok, err
+}
+
+// jobList returns up to limit jobs that match, newest first.
+func jobList(tx store.Reader, f Filter, before int64, limit int) ([]Job, error) {
+	query := `SELECT ` + jobColumns + ` FROM archive_jobs WHERE job_no < ?`
+	args := []any{before}
+	if len(f.States) > 0 {
+		query += ` AND state IN (?` + strings.Repeat(`, ?`, len(f.States)-1) + `)`
+		for _, s := range f.States {
+			args = append(args, int32(s))
+		}
+	}
+	if f.DaemonNo != 0 {
+		query += ` AND (source_daemon_no = ? OR target_daemon_no = ?)`
+		args = append(args, f.DaemonNo, f.DaemonNo)
+	}
+	if f.Operation != 0 {
+		query += ` AND operation = ?`
+		args = append(args, int32(f.Operation))
+	}
+	rows, err := tx.Query(query+` ORDER BY job_no DESC LIMIT ?`, append(args, limit)...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Job
+	for rows.Next() {
+		j, err := jobScan(rows.Scan)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, j)
+	}
+	return out, rows.Err()
+}
+
+// The states stand as numbers so that the partial indexes are used: 40 waiting, 60 manual, 91 failed.
+const sqlJobsStopped = `SELECT id, title, operation, state, wait_reason FROM archive_jobs WHERE job_no IN (
+		SELECT job_no FROM archive_jobs WHERE state < 90 AND state IN (40, 60) AND (state = 60 OR wait_reason IN (?, ?))
+		UNION ALL SELECT job_no FROM archive_jobs WHERE state = 91 AND ended_by_person = 0 AND ended_at >= ?)
+	ORDER BY state = 91, job_no DESC LIMIT ?`
+
+// jobsStopped returns id, title, operation, state and wait of the jobs that Engine.Stops lists.
+func jobsStopped(tx store.Reader, since time.Time, limit int) ([]Job, error) {
+	rows, err := tx.Query(sqlJobsStopped, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD), int32(pb.WaitReason_WAIT_REASON_COMMAND_UNACKED), since, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Job
+	for rows.Next() {
+		var j Job
+		if err := rows.Scan(&j.ID, &j.Title, &j.Operation, &j.State, &j.Wait); err != nil {
+			return nil, err
+		}
+		out = append(out, j)
+	}
+	return out, rows.Err()
+}
+
+func jobInsert(tx *store.Tx, j *Job) error {
+	res, err := tx.Exec(`INSERT INTO archive_jobs (id, operation, parent_job_no, source_daemon_no, target_daemon_no, route_no,
+			title, request, placeholder, state, created_by, created_at)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, j.ID, int32(j.Operation), store.OrNull(j.ParentNo), store.OrNull(j.SourceNo),
+		store.OrNull(j.TargetNo), store.OrNull(j.RouteNo), j.Title, j.Request, j.Placeholder, int32(j.State), j.CreatedBy, j.CreatedAt)
+	if err != nil {
+		return err
+	}
+	j.No = res.LastInsertID()
+	return jobUpdate(tx, j)
+}
+
+func jobUpdate(tx *store.Tx, j *Job) error {
+	_, err := tx.Exec(`UPDATE archive_jobs SET source_daemon_no = ?, target_daemon_no = ?, route_no = ?, title = ?,
+			placeholder = ?, definition = ?, definition_sha256 = ?, state = ?, kept_state = ?, wait_reason = ?, wait_detail = ?,
+			retry_at = ?, outcome = ?, error = ?, revision = ?, last_sequence = ?, plan_position = ?, step_attempt = ?,
+			step_failures = ?, step_allowance = ?, committed = ?, undone = ?, progress = ?, overall_permille = ?, moved_at = ?,
+			retain_until = ?, restore = ?, ended_by_person = ?, started_at = ?, ended_at = ?
+		WHERE job_no = ?`, store.OrNull(j.SourceNo), store.OrNull(j.TargetNo), store.OrNull(j.RouteNo), j.Title, j.Placeholder,
+		jobBytesOrNull(j.Definition), store.OrNull(j.Digest), int32(j.State), int32(j.Kept), int32(j.Wait), j.WaitDetail, j.RetryAt,
+		int32(j.Outcome), jobBytesOrNull(j.Error), j.Revision, j.Sequence, j.Position, j.Attempt, j.Failures, j.Allowance,
+		j.Committed, j.Undone, jobBytesOrNull(j.Progress), j.Permille, j.MovedAt, j.RetainUntil, int(j.Restore), j.ByPerson, j.StartedAt,
+		j.EndedAt, j.No)
+	return err
+}
+
+const participantColumns = `job_no, daemon_no, role, revision, sequence, confirmed_revision, confirmed_sequence, state,
+	committed, commit_evidence_sha256, assigned, wound_down, closed, absent, expecting, resuming, decided_generation, reported, reported_at, state_epoch`
+
+func jobParticipants(tx store.Reader, jobNo int64) ([]Participant, error) {
+	rows, err := tx.Query(`SELECT `+participantColumns+` FROM archive_participants WHERE job_no = ?
+		ORDER BY role, daemon_no`, jobNo)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Participant
+	for rows.Next() {
+		var p Participant
+		var epoch uuid.NullUUID
+		if err := rows.Scan(&p.JobNo, &p.DaemonNo, &p.Role, &p.Revision, &p.Sequence, &p.ConfirmedRevision,
+			&p.ConfirmedSequence, &p.State, &p.Committed, &p.CommitDigest, &p.Assigned, &p.WoundDown, &p.Closed, &p.Absent, &p.Expecting, &p.Resuming, &p.Decided,
+			&p.Reported, &p.ReportedAt, &epoch); err != nil {
+			return nil, err
+		}
+		p.Epoch = epoch.UUID
+		out = append(out, p)
+	}
+	return out, rows.Err()
+}
+
+func jobInsertParticipant(tx *store.Tx, p *Participant) error {
+	if _, err := tx.Exec(`INSERT INTO archive_participants (job_no, daemon_no, role) VALUES (?, ?, ?)`, p.JobNo, p.DaemonNo,
+		int32(p.Role)); err != nil {
+		return err
+	}
+	return jobUpdateParticipant(tx, p)
+}
+
+func jobUpdateParticipant(tx *store.Tx, p *Participant) error {
+	_, err := tx.Exec(`UPDATE archive_participants SET revision = ?, sequence = ?, confirmed_revision = ?,
+			confirmed_sequence = ?, state = ?, committed = ?, commit_evidence_sha256 = ?, assigned = ?, wound_down = ?, closed = ?, absent = ?, expecting = ?, resuming = ?,
+			decided_generation = ?, reported = ?, reported_at = ?, state_epoch = ?
+		WHERE job_no = ? AND daemon_no = ? AND role = ?`, p.Revision, p.Sequence, p.ConfirmedRevision, p.ConfirmedSequence,
+		int32(p.State), p.Committed, p.CommitDigest, p.Assigned, p.WoundDown, p.Closed, p.Absent, p.Expecting, p.Resuming, p.Decided, jobBytesOrNull(p.Reported),
+		p.ReportedAt, uuid.NullUUID{UUID: p.Epoch, Valid: p.Epoch != uuid.Nil}, p.JobNo, p.DaemonNo, int32(p.Role))
+	return err
+}
+
+// jobActiveAt is the condition of a job that control believes active at a daemon.
+const jobActiveAt = `archive_participants p JOIN archive_jobs j ON j.job_no = p.job_no
+	WHERE p.daemon_no = ? AND p.closed = 0 AND (j.state < 90 OR p.assigned = 1)`
+
+// jobsAt returns the jobs that control believes active at the daemon: those that have not ended and it takes part in,
+// and those that ended and whose closing it has not acknowledged; oldest first.
+func jobsAt(tx store.Reader, daemonNo int64) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT DISTINCT j.job_no FROM `+jobActiveAt+` ORDER BY j.job_no`, daemonNo)
+}
+
+// jobCountAt is how many there are.
+func jobCountAt(tx store.Reader, daemonNo int64) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(DISTINCT j.job_no) FROM `+jobActiveAt, daemonNo).Scan(&n)
+	return n, err
+}
+
+// jobUndecidedAt reports whether any of them is undecided.
+func jobUndecidedAt(tx store.Reader, daemonNo int64) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM `+jobActiveAt+` AND p.decided_generation = 0
+		AND j.state NOT IN (10, 11, 60))`, daemonNo).Scan(&found)
+	return found, err
+}
+
+// jobsUsing returns the jobs that have not ended and use the route.
+func jobsUsing(tx store.Reader, routeNo int64) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE state < 90 AND route_no = ? ORDER BY job_no`, routeNo)
+}
+
+// jobsWaiting returns up to limit jobs in WAITING for the reason, oldest first, after the number.
+func jobsWaiting(tx store.Reader, reason int32, after int64, limit int) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE state = 40 AND wait_reason = ? AND job_no > ?
+		ORDER BY job_no LIMIT ?`, reason, after, limit)
+}
+
+// jobsIn returns up to limit jobs in the state, oldest first, after the number.
+func jobsIn(tx store.Reader, state int32, after int64, limit int) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE state = ? AND job_no > ? ORDER BY job_no LIMIT ?`, state, after,
+		limit)
+}
+
+// jobsDue returns up to limit jobs whose retry_at is at or before the time, earliest first.
+func jobsDue(tx store.Reader, at time.Time, limit int) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE state < 90 AND retry_at <= ? ORDER BY retry_at, job_no LIMIT ?`,
+		at, limit)
+}
+
+// jobBoundRetries brings retry_at of every job that has not ended, and does not wait for the end of a retention, forward to
+// latest when it lies after it.
+func jobBoundRetries(tx *store.Tx, latest time.Time) error {
+	_, err := tx.Exec(`UPDATE archive_jobs SET retry_at = ? WHERE state < 90 AND retry_at > ? AND NOT (state = 40 AND wait_reason = 90)`,
+		latest, latest)
+	return err
+}
+
+// jobNextDue returns the earliest retry_at; zero when there is none.
+func jobNextDue(tx store.Reader) (at time.Time, err error) {
+	var t *int64
+	err = tx.QueryRow(`SELECT min(retry_at) FROM archive_jobs WHERE state < 90`).Scan(&t)
+	if err != nil || t == nil {
+		return at, err
+	}
+	return time.UnixMicro(*t).UTC(), nil
+}
+
+// jobCounts returns how many jobs are in each state.
+func jobCounts(tx store.Reader) (map[int32]int64, error) {
+	rows, err := tx.Query(`SELECT state, count(*) FROM archive_jobs GROUP BY state`)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := map[int32]int64{}
+	for rows.Next() {
+		var state int32
+		var n int64
+		if err := rows.Scan(&state, &n); err != nil {
+			return nil, err
+		}
+		out[state] = n
+	}
+	return out, rows.Err()
+}

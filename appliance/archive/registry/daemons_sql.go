@@ -1,0 +1,309 @@
+package registry
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+const daemonColumns = `daemon_no, id, name, role, software, major, minor, negotiated_minor, limits, generation, generation_used,
+	instance_id, state_epoch, epoch_since, first_epoch, previous_epoch, paused, online, registered_at, last_seen_at, offline_at,
+	clock_skew_ms, remote, created_at, forgotten_at`
+
+func scanDaemon(scan func(...any) error) (d Daemon, err error) {
+	var (
+		limits   []byte
+		previous uuid.NullUUID
+		skew     int64
+	)
+	err = scan(&d.No, &d.ID, &d.Name, &d.Role, &d.Software, &d.Major, &d.Minor, &d.Negotiated, &limits, &d.Generation,
+		&d.GenerationUsed, &d.Instance, &d.Epoch, &d.EpochSince, &d.FirstEpoch, &previous, &d.Paused, &d.Online, &d.RegisteredAt,
+		&d.LastSeenAt, &d.OfflineAt, &skew, &d.Remote, &d.CreatedAt, &d.ForgottenAt)
+	if err != nil {
+		return d, err
+	}
+	d.PreviousEpoch, d.ClockSkew = previous.UUID, time.Duration(skew)*time.Millisecond
+	d.Limits = &pb.Limits{}
+	_, err = archive.ReadStored(limits, d.Limits)
+	return d, err
+}
+
+func SelectDaemon(tx store.Reader, daemonNo int64) (Daemon, error) {
+	return oneDaemon(tx, `daemon_no = ?`, daemonNo)
+}
+
+func daemonByID(tx store.Reader, id uuid.UUID) (Daemon, error) {
+	return oneDaemon(tx, `id = ?`, id)
+}
+
+func oneDaemon(tx store.Reader, condition string, arg any) (Daemon, error) {
+	d, err := scanDaemon(tx.QueryRow(`SELECT `+daemonColumns+` FROM daemons WHERE `+condition, arg).Scan)
+	if err != nil {
+		return d, err
+	}
+	rows, err := tx.Query(`SELECT name FROM daemon_capabilities WHERE daemon_no = ? ORDER BY name`, d.No)
+	if err != nil {
+		return d, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var name string
+		if err := rows.Scan(&name); err != nil {
+			return d, err
+		}
+		d.Capabilities = append(d.Capabilities, name)
+	}
+	return d, rows.Err()
+}
+
+// selectDaemons returns all that are not forgotten, by name.
+func selectDaemons(tx store.Reader) ([]Daemon, error) {
+	rows, err := tx.Query(`SELECT ` + daemonColumns + ` FROM daemons WHERE forgotten_at IS NULL ORDER BY name, daemon_no`)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var list []Daemon
+	at := map[int64]int{}
+	for rows.Next() {
+		d, err := scanDaemon(rows.Scan)
+		if err != nil {
+			return nil, err
+		}
+		at[d.No] = len(list)
+		list = append(list, d)
+	}
+	if err := rows.Err(); err != nil {
+		return nil, err
+	}
+	names, err := tx.Query(`SELECT daemon_no, name FROM daemon_capabilities ORDER BY daemon_no, name`)
+	if err != nil {
+		return nil, err
+	}
+	defer names.Close()
+	for names.Next() {
+		var no int64
+		var name string
+		if err := names.Scan(&no, &name); err != nil {
+			return nil, err
+		}
+		if i, ok := at[no]; ok {
+			list[i].Capabilities = append(list[i].Capabilities, name)
+		}
+	}
+	return list, names.Err()
+}
+
+// SelectOwner returns who owns the daemon's generation; NotFound without the daemon.
+func SelectOwner(tx store.Reader, daemonNo int64) (o Owner, err error) {
+	err = tx.QueryRow(`SELECT generation, generation_used, online, paused FROM daemons WHERE daemon_no = ?`, daemonNo).
+		Scan(&o.Generation, &o.Used, &o.Online, &o.Paused)
+	return o, err
+}
+
+// registryUse notes that the daemon has used the generation.
+func registryUse(tx *store.Tx, daemonNo, generation int64) error {
+	_, err := tx.Exec(`UPDATE daemons SET generation_used = ? WHERE daemon_no = ? AND generation_used < ?`, generation, daemonNo,
+		generation)
+	return err
+}
+
+// daemonValues are the values of a registration, in the order of the statements below.
+func daemonValues(d *Daemon) ([]any, error) {
+	limits, err := archive.Stored(d.Limits)
+	if err != nil {
+		return nil, err
+	}
+	return []any{d.Name, int64(d.Role), d.Software, int64(d.Major), int64(d.Minor), int64(d.Negotiated), limits, d.Generation,
+		d.GenerationUsed, d.Instance, d.Epoch, d.EpochSince, d.FirstEpoch,
+		uuid.NullUUID{UUID: d.PreviousEpoch, Valid: d.PreviousEpoch != uuid.Nil}, d.Paused, d.Online, d.RegisteredAt, d.LastSeenAt,
+		d.OfflineAt, d.ClockSkew.Milliseconds(), d.Remote, d.ForgottenAt}, nil
+}
+
+// insertDaemon adds a daemon and its capabilities and sets its number.
+func insertDaemon(tx *store.Tx, d *Daemon) error {
+	values, err := daemonValues(d)
+	if err != nil {
+		return err
+	}
+	res, err := tx.Exec(`INSERT INTO daemons (name, role, software, major, minor, negotiated_minor, limits, generation,
+			generation_used, instance_id, state_epoch, epoch_since, first_epoch, previous_epoch, paused, online, registered_at,
+			last_seen_at, offline_at, clock_skew_ms, remote, forgotten_at, id, created_at)
+		VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)`, append(values, d.ID, d.CreatedAt)...)
+	if err != nil {
+		return err
+	}
+	d.No = res.LastInsertID()
+	return setCapabilities(tx, d)
+}
+
+// updateDaemon writes every field of a registration, the capabilities included.
+func updateDaemon(tx *store.Tx, d *Daemon) error {
+	values, err := daemonValues(d)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE daemons SET name = ?, role = ?, software = ?, major = ?, minor = ?, negotiated_minor = ?, limits = ?,
+			generation = ?, generation_used = ?, instance_id = ?, state_epoch = ?, epoch_since = ?, first_epoch = ?,
+			previous_epoch = ?, paused = ?, online = ?, registered_at = ?, last_seen_at = ?, offline_at = ?, clock_skew_ms = ?,
+			remote = ?, forgotten_at = ?
+		WHERE daemon_no = ?`, append(values, d.No)...)
+	if err != nil {
+		return err
+	}
+	return setCapabilities(tx, d)
+}
+
+// setCapabilities touches the table only where the list has changed, for daemons reconnect more often than they change.
+func setCapabilities(tx *store.Tx, d *Daemon) error {
+	names, err := store.JSONText(append([]string{}, d.Capabilities...)) // a list also when there are none
+	if err != nil {
+		return err
+	}
+	if _, err := tx.Exec(`DELETE FROM daemon_capabilities WHERE daemon_no = ?1
+		AND name NOT IN (SELECT value FROM json_each(?2))`, d.No, names); err != nil {
+		return err
+	}
+	_, err = tx.Exec(`INSERT INTO daemon_capabilities (daemon_no, name) SELECT ?1, value FROM json_each(?2) WHERE true
+		ON CONFLICT DO NOTHING`, d.No, names)
+	return err
+}
+
+// SetOffline releases the generation; done is false when it is not the current one or was released before.
+func SetOffline(tx *store.Tx, daemonNo, generation int64) (bool, error) {
+	res, err := tx.Exec(`UPDATE daemons SET online = 0, offline_at = ? WHERE daemon_no = ? AND generation = ? AND online = 1`,
+		tx.Now(), daemonNo, generation)
+	return res.RowsAffected() == 1, err
+}
+
+// setSeen stores signs of life of generations that are still current.
+func setSeen(tx *store.Tx, seen []Seen) error {
+	for _, s := range seen {
+		if _, err := tx.Exec(`UPDATE daemons SET last_seen_at = ?, clock_skew_ms = ? WHERE daemon_no = ? AND generation = ?`, s.At,
+			s.ClockSkew.Milliseconds(), s.DaemonNo, s.Generation); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// registryResume ends the pause; done is false when there is none or the epoch is another one by now.
+func registryResume(tx *store.Tx, daemonNo int64, epoch uuid.UUID) (bool, error) {
+	res, err := tx.Exec(`UPDATE daemons SET paused = 0 WHERE daemon_no = ? AND state_epoch = ? AND paused = 1`, daemonNo, epoch)
+	return res.RowsAffected() == 1, err
+}
+
+// selectUses returns the active jobs and the routes that name the daemon.
+func selectUses(tx store.Reader, daemonNo int64) (u Uses, err error) {
+	if u.Jobs, err = store.Column[uuid.UUID](tx, `SELECT j.id FROM archive_jobs j WHERE j.state < 90 AND (j.source_daemon_no = ?1
+			OR j.target_daemon_no = ?1 OR EXISTS (SELECT 1 FROM archive_participants p WHERE p.job_no = j.job_no AND p.daemon_no = ?1))
+		ORDER BY j.job_no LIMIT 10`, daemonNo); err != nil {
+		return u, err
+	}
+	rows, err := tx.Query(`SELECT name FROM archive_routes WHERE removed_at IS NULL
+		AND (source_daemon_no = ?1 OR target_daemon_no = ?1) ORDER BY route_no LIMIT 10`, daemonNo)
+	if err != nil {
+		return u, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var name string
+		if err := rows.Scan(&name); err != nil {
+			return u, err
+		}
+		u.Routes = append(u.Routes, name)
+	}
+	return u, rows.Err()
+}
+
+// forgetDaemon hides the daemon and drops what is kept for it alone.
+func forgetDaemon(tx *store.Tx, daemonNo int64) error {
+	for _, query := range []string{
+		`UPDATE daemons SET forgotten_at = ?2, paused = 0 WHERE daemon_no = ?1`,
+		`UPDATE daemon_commands SET state = 'closed', closed_at = ?2 WHERE daemon_no = ?1 AND state IN ('pending', 'sent', 'parked')`,
+		`UPDATE archive_alerts SET cleared_at = ?2 WHERE daemon_no = ?1 AND cleared_at IS NULL`,
+	} {
+		if _, err := tx.Exec(query, daemonNo, tx.Now()); err != nil {
+			return err
+		}
+	}
+	_, err := tx.Exec(`DELETE FROM daemon_capabilities WHERE daemon_no = ?`, daemonNo)
+	return err
+}
+
+// InsertAlert opens an alert, or counts an open one of the same kind and subject up. 0 is no daemon, no job.
+func InsertAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64, detail string) error {
+	res, err := tx.Exec(`UPDATE archive_alerts SET detail = ?, last_at = ?, times = times + 1
+		WHERE kind = ? AND coalesce(daemon_no, 0) = ? AND coalesce(job_no, 0) = ? AND cleared_at IS NULL`, detail, tx.Now(),
+		string(kind), daemonNo, jobNo)
+	if err != nil || res.RowsAffected() > 0 {
+		return err
+	}
+	_, err = tx.Exec(`INSERT INTO archive_alerts (daemon_no, job_no, kind, detail, raised_at, last_at) VALUES (?,?,?,?,?,?)`,
+		store.OrNull(daemonNo), store.OrNull(jobNo), string(kind), detail, tx.Now(), tx.Now())
+	return err
+}
+
+// registryClear closes the open alert of the kind and subject; cleared is false when there is none.
+func registryClear(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64) (bool, error) {
+	res, err := tx.Exec(`UPDATE archive_alerts SET cleared_at = ?
+		WHERE kind = ? AND coalesce(daemon_no, 0) = ? AND coalesce(job_no, 0) = ? AND cleared_at IS NULL`, tx.Now(), string(kind),
+		daemonNo, jobNo)
+	return res.RowsAffected() > 0, err
+}
+
+// clearAlert closes an alert by its number; NotFound when it is not open.
+func clearAlert(tx *store.Tx, alertNo int64) error {
+	res, err := tx.Exec(`UPDATE archive_alerts SET cleared_at = ? WHERE alert_no = ? AND cleared_at IS NULL`, tx.Now(), alertNo)
+	if err == nil && res.RowsAffected() == 0 {
+		return fault.New(fault.NotFound, "there is no open alert %d", alertNo)
+	}
+	return err
+}
+
+func selectAlerts(tx store.Reader, f AlertFilter) ([]Alert, error) {
+	rows, err := tx.Query(`SELECT a.alert_no, coalesce(a.daemon_no, 0), d.id, coalesce(a.job_no, 0), j.id, a.kind, a.detail,
+			a.raised_at, a.last_at, a.times, a.cleared_at
+		FROM archive_alerts a LEFT JOIN daemons d ON d.daemon_no = a.daemon_no LEFT JOIN archive_jobs j ON j.job_no = a.job_no
+		WHERE (?1 = 0 OR a.daemon_no = ?1) AND (?2 = 0 OR a.job_no = ?2) AND (?3 OR a.cleared_at IS NULL) AND ?5 IN ('', a.kind)
+		ORDER BY a.alert_no DESC LIMIT ?4`, f.DaemonNo, f.JobNo, f.Cleared, f.Limit, string(f.Kind))
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	list := []Alert{}
+	for rows.Next() {
+		var a Alert
+		var daemon, job uuid.NullUUID
+		if err := rows.Scan(&a.No, &a.DaemonNo, &daemon, &a.JobNo, &job, &a.Kind, &a.Detail, &a.RaisedAt, &a.LastAt, &a.Times,
+			&a.ClearedAt); err != nil {
+			return nil, err
+		}
+		a.DaemonID, a.JobID = daemon.UUID, job.UUID
+		list = append(list, a)
+	}
+	return list, rows.Err()
+}
+
+// DaemonCapabilities are what a daemon announced, sorted.
+func DaemonCapabilities(tx store.Reader, daemonNo int64) ([]string, error) {
+	rows, err := tx.Query(`SELECT name FROM daemon_capabilities WHERE daemon_no = ? ORDER BY name`, daemonNo)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []string
+	for rows.Next() {
+		var name string
+		if err := rows.Scan(&name); err != nil {
+			return nil, err
+		}
+		out = append(out, name)
+	}
+	return out, rows.Err()
+}

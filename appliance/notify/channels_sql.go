@@ -1,0 +1,257 @@
+package notify
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+const channelColumns = `c.channel_no, c.id, c.project_no, c.name, c.kind, c.target, c.sealed, c.is_enabled, c.failures, c.retry_at,
+	c.created_at, c.updated_at`
+
+const selectChannels = `SELECT ` + channelColumns + ` FROM notification_channels c `
+
+// channelFields are where a row of channelColumns goes.
+func channelFields(c *Channel) []any {
+	return []any{&c.No, &c.ID, &c.ProjectNo, &c.Name, &c.Kind, &c.Target, &c.Sealed, &c.IsEnabled, &c.Failures, &c.RetryAt, &c.CreatedAt,
+		&c.UpdatedAt}
+}
+
+func queryChannels(tx store.Reader, where string, args ...any) ([]Channel, error) {
+	rows, err := tx.Query(selectChannels+where, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []Channel{}
+	for rows.Next() {
+		var c Channel
+		if err := rows.Scan(channelFields(&c)...); err != nil {
+			return nil, err
+		}
+		out = append(out, c)
+	}
+	return out, rows.Err()
+}
+
+// listChannels lists the channels of a project by name.
+func listChannels(tx store.Reader, projectNo int64) ([]Channel, error) {
+	return queryChannels(tx, `WHERE project_no = ? ORDER BY name`, projectNo)
+}
+
+// channelsAfter lists channels of all projects by number.
+func channelsAfter(tx store.Reader, no int64, limit int) ([]Channel, error) {
+	return queryChannels(tx, `WHERE channel_no > ? ORDER BY channel_no LIMIT ?`, no, limit)
+}
+
+// selectChannel finds a channel of the project.
+func selectChannel(tx store.Reader, projectNo int64, id uuid.UUID) (c Channel, err error) {
+	err = tx.QueryRow(selectChannels+`WHERE id = ? AND project_no = ?`, id, projectNo).Scan(channelFields(&c)...)
+	return c, err
+}
+
+// insertChannel stores a new channel.
+func insertChannel(tx *store.Tx, c Channel) error {
+	_, err := tx.Exec(`INSERT INTO notification_channels (id, project_no, name, kind, target, sealed, is_enabled, created_at,
+		updated_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, c.ID, c.ProjectNo, c.Name, string(c.Kind), c.Target, c.Sealed, c.IsEnabled,
+		c.CreatedAt, c.UpdatedAt)
+	return err
+}
+
+// updateChannel stores what of a channel can change.
+func updateChannel(tx *store.Tx, c Channel) error {
+	_, err := tx.Exec(`UPDATE notification_channels SET name = ?, target = ?, sealed = ?, is_enabled = ?, updated_at = ?
+		WHERE channel_no = ?`, c.Name, c.Target, c.Sealed, c.IsEnabled, c.UpdatedAt, c.No)
+	return err
+}
+
+// deleteChannel removes a channel, its place in rules and its messages.
+func deleteChannel(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`DELETE FROM notification_channels WHERE channel_no = ?`, no)
+	return err
+}
+
+// selectIndex reads the enabled rules of all active projects.
+func selectIndex(tx store.Reader) ([]IndexRow, error) {
+	rows, err := tx.Query(`SELECT r.rule_no, r.id, r.project_no, p.id, p.slug, r.name, r.trigger, coalesce(r.pattern, '')
+		FROM notification_rules r JOIN projects p USING (project_no) WHERE r.is_enabled = 1 AND p.is_active = 1 ORDER BY r.rule_no`)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []IndexRow
+	for rows.Next() {
+		var x IndexRow
+		if err := rows.Scan(&x.RuleNo, &x.RuleID, &x.ProjectNo, &x.ProjectID, &x.ProjectSlug, &x.RuleName, &x.Trigger,
+			&x.Pattern); err != nil {
+			return nil, err
+		}
+		out = append(out, x)
+	}
+	if err := rows.Err(); err != nil {
+		return nil, err
+	}
+	for i := range out {
+		if out[i].Trigger != SystemTrouble {
+			continue
+		}
+		out[i].Channels, err = queryChannels(tx, `WHERE is_enabled = 1 AND channel_no IN
+			(SELECT channel_no FROM notification_rule_channels WHERE rule_no = ?) ORDER BY channel_no`, out[i].RuleNo)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+const selectRules = `SELECT rule_no, id, project_no, name, trigger, coalesce(pattern, ''), group_seconds, is_enabled, created_at,
+	updated_at FROM notification_rules `
+
+func queryRules(tx store.Reader, where string, args ...any) ([]Rule, error) {
+	rows, err := tx.Query(selectRules+where, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []Rule{}
+	for rows.Next() {
+		var x Rule
+		var seconds int64
+		if err := rows.Scan(&x.No, &x.ID, &x.ProjectNo, &x.Name, &x.Trigger, &x.Pattern, &seconds, &x.IsEnabled, &x.CreatedAt,
+			&x.UpdatedAt); err != nil {
+			return nil, err
+		}
+		x.Group = time.Duration(seconds) * time.Second
+		out = append(out, x)
+	}
+	if err := rows.Err(); err != nil {
+		return nil, err
+	}
+	for i := range out {
+		if out[i].Channels, err = ruleChannelIDs(tx, out[i].No); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+func ruleChannelIDs(tx store.Reader, ruleNo int64) ([]uuid.UUID, error) {
+	rows, err := tx.Query(`SELECT c.id FROM notification_rule_channels rc JOIN notification_channels c USING (channel_no)
+		WHERE rc.rule_no = ? ORDER BY c.id`, ruleNo)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []uuid.UUID{}
+	for rows.Next() {
+		var id uuid.UUID
+		if err := rows.Scan(&id); err != nil {
+			return nil, err
+		}
+		out = append(out, id)
+	}
+	return out, rows.Err()
+}
+
+// listRules lists the rules of a project by name.
+func listRules(tx store.Reader, projectNo int64) ([]Rule, error) {
+	return queryRules(tx, `WHERE project_no = ? ORDER BY name`, projectNo)
+}
+
+// selectRule finds a rule of the project.
+func selectRule(tx store.Reader, projectNo int64, id uuid.UUID) (Rule, error) {
+	rules, err := queryRules(tx, `WHERE id = ? AND project_no = ?`, id, projectNo)
+	if err == nil && len(rules) == 0 {
+		return Rule{}, store.ErrNoRow
+	}
+	if err != nil {
+		return Rule{}, err
+	}
+	return rules[0], nil
+}
+
+// insertRule stores a new rule with its channels.
+func insertRule(tx *store.Tx, x Rule) error {
+	res, err := tx.Exec(`INSERT INTO notification_rules (id, project_no, name, trigger, pattern, group_seconds, is_enabled, created_at,
+		updated_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, x.ID, x.ProjectNo, x.Name, string(x.Trigger), store.OrNull(x.Pattern),
+		int64(x.Group/time.Second), x.IsEnabled, x.CreatedAt, x.UpdatedAt)
+	if err != nil {
+		return err
+	}
+	x.No = res.LastInsertID()
+	return linkChannels(tx, x)
+}
+
+func linkChannels(tx *store.Tx, x Rule) error {
+	for _, id := range x.Channels {
+		if _, err := tx.Exec(`INSERT INTO notification_rule_channels (rule_no, channel_no)
+			SELECT ?, channel_no FROM notification_channels WHERE id = ? AND project_no = ?`, x.No, id, x.ProjectNo); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// updateRule stores a rule with its channels. One that is turned off, or about something else from now on, forgets
+// what it has collected; a shorter group time holds for the groups that are silent too.
+func updateRule(tx *store.Tx, x Rule) error {
+	if _, err := tx.Exec(`DELETE FROM notification_groups WHERE rule_no = ?1
+		AND (SELECT trigger FROM notification_rules WHERE rule_no = ?1) <> ?2`, x.No, string(x.Trigger)); err != nil {
+		return err
+	}
+	if _, err := tx.Exec(`UPDATE notification_groups SET due_at = ?2 WHERE rule_no = ?1 AND due_at > ?2`, x.No,
+		tx.Now().Add(x.Group)); err != nil {
+		return err
+	}
+	if _, err := tx.Exec(`UPDATE notification_rules SET name = ?, trigger = ?, pattern = ?, group_seconds = ?, is_enabled = ?,
+		updated_at = ? WHERE rule_no = ?`, x.Name, string(x.Trigger), store.OrNull(x.Pattern), int64(x.Group/time.Second), x.IsEnabled,
+		x.UpdatedAt, x.No); err != nil {
+		return err
+	}
+	if _, err := tx.Exec(`DELETE FROM notification_rule_channels WHERE rule_no = ?`, x.No); err != nil {
+		return err
+	}
+	if !x.IsEnabled {
+		if _, err := tx.Exec(`DELETE FROM notification_groups WHERE rule_no = ?`, x.No); err != nil {
+			return err
+		}
+	}
+	return linkChannels(tx, x)
+}
+
+// deleteRule removes a rule and what it has collected.
+func deleteRule(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`DELETE FROM notification_rules WHERE rule_no = ?`, no)
+	return err
+}
+
+const sqlNotifyOffline = `SELECT a.agent_no, a.id, a.name, a.project_no, p.is_active, a.offline_since, a.last_seen_at
+	FROM agents a JOIN projects p USING (project_no)
+	WHERE a.state = 'offline' AND a.revoked_at IS NULL AND a.offline_told IS NOT a.offline_since
+	ORDER BY a.offline_since, a.agent_no LIMIT ?`
+
+// SelectOffline lists agents in an offline period that was not looked at, the longest first; revoked ones are not.
+func SelectOffline(tx store.Reader, limit int) ([]OfflineAgent, error) {
+	rows, err := tx.Query(sqlNotifyOffline, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []OfflineAgent
+	for rows.Next() {
+		var a OfflineAgent
+		if err := rows.Scan(&a.No, &a.ID, &a.Name, &a.ProjectNo, &a.Active, &a.Since, &a.LastSeenAt); err != nil {
+			return nil, err
+		}
+		out = append(out, a)
+	}
+	return out, rows.Err()
+}
+
+// MarkOffline records that an offline period was looked at.
+func MarkOffline(tx *store.Tx, agentNo int64, since time.Time) error {
+	_, err := tx.Exec(`UPDATE agents SET offline_told = ? WHERE agent_no = ?`, since, agentNo)
+	return err
+}

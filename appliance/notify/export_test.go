@@ -1,0 +1,7 @@
+package notify
+
+// Statements that tests run by themselves.
+var (
+	DueGroups     = dueGroups
+	UpdateChannel = updateChannel
+)

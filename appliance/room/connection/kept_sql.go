@@ -1,0 +1,52 @@
+package connection
+
+import (
+	"signalbox/store"
+)
+
+// keptConnections reads every row.
+func keptConnections(tx store.Reader) ([]KeptRow, error) {
+	rows, err := tx.Query(`SELECT a.room_agent_no, a.id, a.name, coalesce(p.agents_suspended, 0), c.state
+		FROM room_connections c JOIN room_agents a ON a.room_agent_no = c.room_agent_no
+		LEFT JOIN people p ON p.person_no = a.owner_no`)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []KeptRow
+	for rows.Next() {
+		var row KeptRow
+		var state string
+		if err := rows.Scan(&row.AgentNo, &row.AgentID, &row.AgentName, &row.Suspended, &state); err != nil {
+			return nil, err
+		}
+		if err := store.FromJSON(state, &row.Kept); err != nil {
+			return nil, err
+		}
+		out = append(out, row)
+	}
+	return out, rows.Err()
+}
+
+// keptRoleExists tells whether the room has a role of exactly this name.
+func keptRoleExists(tx store.Reader, roomNo int64, name string) (exists bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_roles WHERE room_no = ? AND name = ? COLLATE BINARY)`, roomNo, name).Scan(&exists)
+	return exists, err
+}
+
+// keepConnections replaces the agent's row. It does nothing for an agent that was deleted.
+func keepConnections(tx *store.Tx, agentNo int64, k Kept) error {
+	state, err := store.JSONText(k)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`INSERT INTO room_connections (room_agent_no, state)
+		SELECT room_agent_no, ? FROM room_agents WHERE room_agent_no = ?
+		ON CONFLICT DO UPDATE SET state = excluded.state`, state, agentNo)
+	return err
+}
+
+func forgetConnections(tx *store.Tx, agentNo int64) error {
+	_, err := tx.Exec(`DELETE FROM room_connections WHERE room_agent_no = ?`, agentNo)
+	return err
+}

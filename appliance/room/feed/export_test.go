@@ -1,0 +1,6 @@
+package feed
+
+// Statements that tests run by themselves.
+var (
+	SelectState = selectState
+)

@@ -1,0 +1,395 @@
+package identity
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/feed"
+	"signalbox/store"
+)
+
+const RoomPersonColumns = `p.person_no, p.id, p.kind, p.name, p.email, p.role, p.password_hash IS NOT NULL, p.disabled_at,
+	p.created_at, p.updated_at`
+
+// RoomPersonRow is where a person's columns are scanned to.
+type RoomPersonRow struct {
+	p        room.Person
+	disabled time.Time
+}
+
+// Dest is what Scan takes.
+func (r *RoomPersonRow) Dest() []any {
+	p := &r.p
+	return []any{&p.No, &p.ID, &p.Kind, &p.Name, &p.Email, &p.Role, &p.HasPassword, &r.disabled, &p.CreatedAt, &p.UpdatedAt}
+}
+
+// Person is what was scanned.
+func (r *RoomPersonRow) Person() room.Person {
+	r.p.DisabledAt = store.TimeOrNil(r.disabled)
+	return r.p
+}
+
+// roomPerson finds one person; where names the row.
+func roomPerson(tx store.Reader, where string, args ...any) (room.Person, error) {
+	var row RoomPersonRow
+	if err := tx.QueryRow(`SELECT `+RoomPersonColumns+` FROM people p WHERE `+where, args...).Scan(row.Dest()...); err != nil {
+		return room.Person{}, err
+	}
+	return row.Person(), nil
+}
+
+func QueryPeople(tx store.Reader, query string, args ...any) ([]room.Person, error) {
+	rows, err := tx.Query(query, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []room.Person{}
+	for rows.Next() {
+		var row RoomPersonRow
+		if err := rows.Scan(row.Dest()...); err != nil {
+			return nil, err
+		}
+		out = append(out, row.Person())
+	}
+	return out, rows.Err()
+}
+
+// RoomPersonByID finds a person.
+func RoomPersonByID(tx store.Reader, id uuid.UUID) (room.Person, error) {
+	return roomPerson(tx, `p.id = ?`, id)
+}
+
+// roomPersonByNo finds a person.
+func roomPersonByNo(tx store.Reader, no int64) (room.Person, error) {
+	return roomPerson(tx, `p.person_no = ?`, no)
+}
+
+// roomPersonOfKind finds the operator or the bootstrap person.
+func roomPersonOfKind(tx store.Reader, kind room.PersonKind) (room.Person, error) {
+	return roomPerson(tx, `p.kind = ? AND p.kind <> 'person'`, string(kind))
+}
+
+// roomPersonSecrets finds what a sign-in is checked against, by the e-mail address in lower case.
+func roomPersonSecrets(tx store.Reader, email string) (room.Person, Secrets, error) {
+	var row RoomPersonRow
+	var s Secrets
+	err := tx.QueryRow(`SELECT `+RoomPersonColumns+`, coalesce(p.password_hash, ''), p.sessions_after FROM people p
+		WHERE p.email = ?`, email).Scan(append(row.Dest(), &s.PasswordHash, &s.SessionsAfter)...)
+	if err != nil {
+		return room.Person{}, Secrets{}, err
+	}
+	return row.Person(), s, nil
+}
+
+// roomPersonSessions returns a person and the time before which its cookies are void.
+func roomPersonSessions(tx store.Reader, id uuid.UUID) (room.Person, time.Time, error) {
+	var row RoomPersonRow
+	var after time.Time
+	err := tx.QueryRow(`SELECT `+RoomPersonColumns+`, p.sessions_after FROM people p WHERE p.id = ?`, id).
+		Scan(append(row.Dest(), &after)...)
+	if err != nil {
+		return room.Person{}, time.Time{}, err
+	}
+	return row.Person(), after, nil
+}
+
+// roomPeople returns at most limit people above number after, in the order they were made.
+func roomPeople(tx store.Reader, after int64, limit int) ([]room.Person, error) {
+	return QueryPeople(tx, `SELECT `+RoomPersonColumns+` FROM people p WHERE p.person_no > ? ORDER BY p.person_no LIMIT ?`,
+		after, limit)
+}
+
+// RoomPeopleNamed returns at most limit people of exactly this name.
+func RoomPeopleNamed(tx store.Reader, name string, limit int) ([]room.Person, error) {
+	return QueryPeople(tx, `SELECT `+RoomPersonColumns+` FROM people p WHERE p.name = ? ORDER BY p.person_no LIMIT ?`,
+		name, limit)
+}
+
+// insertRoomPerson stores a person and returns its number; Conflict when the e-mail address is taken.
+func insertRoomPerson(tx *store.Tx, p room.Person, s Secrets) (int64, error) {
+	res, err := tx.Exec(`INSERT INTO people (id, kind, name, email, password_hash, role, sessions_after, disabled_at,
+		created_at, updated_at) VALUES (?,?,?,?,?,?,?,?,?,?)`,
+		p.ID, string(p.Kind), p.Name, p.Email, store.OrNull(s.PasswordHash), string(p.Role), s.SessionsAfter,
+		store.TimeOrNull(p.DisabledAt), p.CreatedAt, p.UpdatedAt)
+	return res.LastInsertID(), err
+}
+
+// updateRoomPerson stores name, role and whether the person is disabled.
+func updateRoomPerson(tx *store.Tx, p room.Person) error {
+	_, err := tx.Exec(`UPDATE people SET name = ?, role = ?, disabled_at = ?, updated_at = ? WHERE person_no = ?`,
+		p.Name, string(p.Role), store.TimeOrNull(p.DisabledAt), p.UpdatedAt, p.No)
+	return err
+}
+
+// suspendRoomAgents sets whether the keys of a person's agents are refused, and reports whether that is a change.
+func suspendRoomAgents(tx *store.Tx, personNo int64, suspended bool) (bool, error) {
+	res, err := tx.Exec(`UPDATE people SET agents_suspended = ?1 WHERE person_no = ?2 AND agents_suspended <> ?1`, suspended, personNo)
+	return res.RowsAffected() > 0, err
+}
+
+// handOverRoomKeys gives a person's live registration keys to another, and returns their ids.
+func handOverRoomKeys(tx *store.Tx, fromNo, toNo int64) ([]uuid.UUID, error) {
+	return store.Column[uuid.UUID](tx, `UPDATE registration_keys SET person_no = ? WHERE person_no = ? AND kind = 'registration'
+		AND revoked_at IS NULL RETURNING id`, toNo, fromNo)
+}
+
+// setRoomPersonPassword stores a password hash.
+func setRoomPersonPassword(tx *store.Tx, personNo int64, hash string) error {
+	_, err := tx.Exec(`UPDATE people SET password_hash = ?, updated_at = ? WHERE person_no = ?`, hash, tx.Now(), personNo)
+	return err
+}
+
+// setRoomPersonSessions voids the cookies that were issued before the time.
+func setRoomPersonSessions(tx *store.Tx, personNo int64, after time.Time) error {
+	_, err := tx.Exec(`UPDATE people SET sessions_after = ? WHERE person_no = ?`, after, personNo)
+	return err
+}
+
+const roomKeyColumns = `k.id, k.kind, k.label, k.person_no, p.id, p.name, k.created_at, k.revoked_at`
+
+const fromRoomKeys = ` FROM registration_keys k JOIN people p ON p.person_no = k.person_no`
+
+func scanRoomKey(scan func(...any) error, more ...any) (Key, error) {
+	var k Key
+	var revoked time.Time
+	dest := append([]any{&k.ID, &k.Kind, &k.Label, &k.PersonNo, &k.PersonID, &k.PersonName, &k.CreatedAt, &revoked}, more...)
+	if err := scan(dest...); err != nil {
+		return Key{}, err
+	}
+	k.RevokedAt = store.TimeOrNil(revoked)
+	return k, nil
+}
+
+// roomKeyByHash finds a registration key that is not revoked, with the hash it is stored under.
+func roomKeyByHash(tx store.Reader, hash string) (k Key, stored string, err error) {
+	row := tx.QueryRow(`SELECT `+roomKeyColumns+`, k.key_hash`+fromRoomKeys+` WHERE k.key_hash = ? AND k.revoked_at IS NULL`, hash)
+	k, err = scanRoomKey(row.Scan, &stored)
+	return k, stored, err
+}
+
+// roomKeyByID finds a registration key, revoked or not.
+func roomKeyByID(tx store.Reader, id uuid.UUID) (Key, error) {
+	return scanRoomKey(tx.QueryRow(`SELECT `+roomKeyColumns+fromRoomKeys+` WHERE k.id = ?`, id).Scan)
+}
+
+// roomKeys returns the keys in the order they were made: of one person, or all when personNo is 0.
+func roomKeys(tx store.Reader, personNo int64, includeRevoked bool) ([]Key, error) {
+	rows, err := tx.Query(`SELECT `+roomKeyColumns+fromRoomKeys+` WHERE (? = 0 OR k.person_no = ?)
+		AND (? OR k.revoked_at IS NULL) ORDER BY k.registration_key_no`, personNo, personNo, includeRevoked)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []Key{}
+	for rows.Next() {
+		k, err := scanRoomKey(rows.Scan)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, k)
+	}
+	return out, rows.Err()
+}
+
+// insertRoomKey stores a key, which is revoked with its maker when that is an API key.
+func insertRoomKey(tx *store.Tx, k Key, hash, maker string) error {
+	_, err := tx.Exec(`INSERT INTO registration_keys (id, kind, label, key_hash, person_no, created_at, created_by)
+		VALUES (?,?,?,?,?,?,?)`, k.ID, string(k.Kind), k.Label, hash, k.PersonNo, k.CreatedAt, maker)
+	return err
+}
+
+// revokeRoomKey revokes a live key and reports whether it was live.
+func revokeRoomKey(tx *store.Tx, id uuid.UUID) (bool, error) {
+	res, err := tx.Exec(`UPDATE registration_keys SET revoked_at = ? WHERE id = ? AND revoked_at IS NULL`, tx.Now(), id)
+	return res.RowsAffected() == 1, err
+}
+
+// RoomAgentColumns and FromRoomAgents give what RoomAgentRow takes. An owner who is disabled is no admin.
+const RoomAgentColumns = `a.room_agent_no, a.id, a.name, coalesce(a.owner_no, 0), o.id, coalesce(o.name, ''),
+	coalesce(o.role = 'admin' AND o.disabled_at IS NULL, 0), coalesce(a.parent_no, 0), coalesce(a.agent_type, ''),
+	a.description, coalesce(a.display_name, ''), coalesce(a.icon_url, ''), a.connector_type, a.profile, a.tools, a.models,
+	a.metadata, a.policy, a.key_set_at, a.created_at, a.updated_at, coalesce(o.agents_suspended, 0)`
+
+const FromRoomAgents = ` FROM room_agents a LEFT JOIN people o ON o.person_no = a.owner_no`
+
+// RoomAgentRow is where an agent's columns are scanned to.
+type RoomAgentRow struct {
+	a                                room.Agent
+	owner                            uuid.NullUUID
+	profile, tools, models, metadata string
+	policy                           *string
+}
+
+// Dest is what Scan takes.
+func (r *RoomAgentRow) Dest() []any {
+	a := &r.a
+	return []any{&a.No, &a.ID, &a.Name, &a.OwnerNo, &r.owner, &a.OwnerName, &a.OwnerAdmin, &a.ParentNo, &a.Type,
+		&a.Description, &a.DisplayName, &a.IconURL, &a.ConnectorType, &r.profile, &r.tools, &r.models, &r.metadata, &r.policy,
+		&a.KeySetAt, &a.CreatedAt, &a.UpdatedAt, &a.Suspended}
+}
+
+// Agent is what was scanned.
+func (r *RoomAgentRow) Agent() (room.Agent, error) {
+	a := &r.a
+	a.OwnerID = r.owner.UUID
+	a.Profile.Commands = NoCommands()
+	if err := store.FromJSON(r.profile, &a.Profile); err != nil {
+		return room.Agent{}, err
+	}
+	a.RawProfile, a.Tools = json.RawMessage(r.profile), json.RawMessage(r.tools)
+	a.Models, a.Metadata = json.RawMessage(r.models), json.RawMessage(r.metadata)
+	if r.policy != nil {
+		p, err := room.ParsePolicy([]byte(*r.policy))
+		if err != nil {
+			return room.Agent{}, fault.Wrap(fault.Internal, err, "decode the policy of an agent")
+		}
+		a.Policy = p
+	}
+	return *a, nil
+}
+
+// roomAgent finds one agent; where names the row.
+func roomAgent(tx store.Reader, where string, args ...any) (room.Agent, error) {
+	var row RoomAgentRow
+	err := tx.QueryRow(`SELECT `+RoomAgentColumns+FromRoomAgents+` WHERE `+where, args...).Scan(row.Dest()...)
+	if err != nil {
+		return room.Agent{}, err
+	}
+	return row.Agent()
+}
+
+// roomAgentByHash finds an agent by the hash of its key, with the hash it is stored under.
+func roomAgentByHash(tx store.Reader, hash string) (room.Agent, string, error) {
+	var row RoomAgentRow
+	var stored string
+	err := tx.QueryRow(`SELECT `+RoomAgentColumns+`, a.key_hash`+FromRoomAgents+` WHERE a.key_hash = ?`, hash).
+		Scan(append(row.Dest(), &stored)...)
+	if err != nil {
+		return room.Agent{}, "", err
+	}
+	a, err := row.Agent()
+	return a, stored, err
+}
+
+// RoomAgentByID finds an agent.
+func RoomAgentByID(tx store.Reader, id uuid.UUID) (room.Agent, error) {
+	return roomAgent(tx, `a.id = ?`, id)
+}
+
+// roomAgentByNo finds an agent.
+func roomAgentByNo(tx store.Reader, no int64) (room.Agent, error) {
+	return roomAgent(tx, `a.room_agent_no = ?`, no)
+}
+
+// RoomAgentByName finds an agent.
+func RoomAgentByName(tx store.Reader, name string) (room.Agent, error) {
+	return roomAgent(tx, `a.name = ?`, name)
+}
+
+// roomAgents returns at most limit agents by name that match the filter.
+func roomAgents(tx store.Reader, f AgentFilter, limit int) ([]room.Agent, error) {
+	where, args := []string{`a.name > ?`}, []any{f.After}
+	if f.Prefix != "" {
+		where, args = append(where, `a.name >= ? AND substr(a.name, 1, length(?)) = ?`), append(args, f.Prefix, f.Prefix, f.Prefix)
+	}
+	if f.OwnerNo != 0 {
+		where, args = append(where, `a.owner_no = ?`), append(args, f.OwnerNo)
+	}
+	return QueryAgents(tx, strings.Join(where, ` AND `)+` ORDER BY a.name LIMIT ?`, append(args, limit)...)
+}
+
+// QueryAgents lists the agents of a condition.
+func QueryAgents(tx store.Reader, where string, args ...any) ([]room.Agent, error) {
+	rows, err := tx.Query(`SELECT `+RoomAgentColumns+FromRoomAgents+` WHERE `+where, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []room.Agent{}
+	for rows.Next() {
+		var row RoomAgentRow
+		if err := rows.Scan(row.Dest()...); err != nil {
+			return nil, err
+		}
+		a, err := row.Agent()
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, a)
+	}
+	return out, rows.Err()
+}
+
+// RoomsOfAgent returns the rooms that the agent is a member of, by number.
+func RoomsOfAgent(tx store.Reader, agentNo int64) ([]room.Ref, error) {
+	rows, err := tx.Query(`SELECT r.room_no, r.id, r.name FROM room_members m JOIN rooms r ON r.room_no = m.room_no
+		WHERE m.room_agent_no = ? AND r.deleted_at IS NULL ORDER BY m.room_no`, agentNo)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []room.Ref{}
+	for rows.Next() {
+		var ref room.Ref
+		if err := rows.Scan(&ref.No, &ref.ID, &ref.Name); err != nil {
+			return nil, err
+		}
+		out = append(out, ref)
+	}
+	return out, rows.Err()
+}
+
+// insertRoomAgent stores an agent and returns its number; Conflict when the name is taken.
+func insertRoomAgent(tx *store.Tx, a room.Agent, keyHash string) (int64, error) {
+	policy, err := store.JSONOrNull(a.Policy, a.Policy == nil)
+	if err != nil {
+		return 0, err
+	}
+	res, err := tx.Exec(`INSERT INTO room_agents (id, name, owner_no, parent_no, agent_type, description, display_name,
+		icon_url, connector_type, connection_model, profile, tools, models, metadata, key_hash, policy, key_set_at,
+		created_at, updated_at) VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)`,
+		a.ID, a.Name, store.OrNull(a.OwnerNo), store.OrNull(a.ParentNo), store.OrNull(a.Type), a.Description,
+		store.OrNull(a.DisplayName), store.OrNull(a.IconURL), a.ConnectorType, string(a.Profile.ConnectionModel),
+		string(a.RawProfile), string(a.Tools), string(a.Models), string(a.Metadata), keyHash, policy, a.KeySetAt,
+		a.CreatedAt, a.UpdatedAt)
+	if err != nil {
+		return 0, err
+	}
+	return res.LastInsertID(), feed.BeginNumbers(tx, res.LastInsertID(), a.Name)
+}
+
+// updateRoomAgent stores every changeable field of the agent but its key.
+func updateRoomAgent(tx *store.Tx, a room.Agent) error {
+	policy, err := store.JSONOrNull(a.Policy, a.Policy == nil)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE room_agents SET owner_no = ?, parent_no = ?, agent_type = ?, description = ?, display_name = ?,
+		icon_url = ?, connector_type = ?, connection_model = ?, profile = ?, tools = ?, models = ?, metadata = ?, policy = ?,
+		updated_at = ? WHERE room_agent_no = ?`,
+		store.OrNull(a.OwnerNo), store.OrNull(a.ParentNo), store.OrNull(a.Type), a.Description, store.OrNull(a.DisplayName),
+		store.OrNull(a.IconURL), a.ConnectorType, string(a.Profile.ConnectionModel), string(a.RawProfile), string(a.Tools),
+		string(a.Models), string(a.Metadata), policy, a.UpdatedAt, a.No)
+	return err
+}
+
+// setRoomAgentKey replaces the key of an agent.
+func setRoomAgentKey(tx *store.Tx, agentNo int64, keyHash string) error {
+	_, err := tx.Exec(`UPDATE room_agents SET key_hash = ?, key_set_at = ? WHERE room_agent_no = ?`, keyHash, tx.Now(), agentNo)
+	return err
+}
+
+// deleteRoomAgent removes the agent and its memberships.
+func deleteRoomAgent(tx *store.Tx, agentNo int64) error {
+	if _, err := tx.Exec(`DELETE FROM room_members WHERE room_agent_no = ?`, agentNo); err != nil {
+		return err
+	}
+	_, err := tx.Exec(`DELETE FROM room_agents WHERE room_agent_no = ?`, agentNo)
+	return err
+}

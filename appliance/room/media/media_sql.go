@@ -1,0 +1,125 @@
+package media
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+const mediaColumns = `room_media_no, id, room_no, sha256, size, mimetype, filename, sender_kind, sender_no, created_at`
+
+func scanMedia(scan func(...any) error) (Record, error) {
+	var r Record
+	var digest []byte
+	if err := scan(&r.No, &r.ID, &r.RoomNo, &digest, &r.Size, &r.Mimetype, &r.Filename, &r.SenderKind, &r.SenderNo,
+		&r.CreatedAt); err != nil {
+		return r, err
+	}
+	copy(r.Digest[:], digest)
+	return r, nil
+}
+
+// selectRoom is the number of a room that is not deleted; NotFound when there is none.
+func selectRoom(tx store.Reader, id uuid.UUID) (no int64, err error) {
+	err = tx.QueryRow(`SELECT room_no FROM rooms WHERE id = ? AND deleted_at IS NULL`, id).Scan(&no)
+	return no, err
+}
+
+// selectMember tells whether the actor is in the room.
+func selectMember(tx store.Reader, roomNo int64, kind room.ActorKind, no int64) (in bool, err error) {
+	query := `SELECT EXISTS (SELECT 1 FROM room_members WHERE room_no = ? AND room_agent_no = ?)`
+	if kind == room.KindPerson {
+		query = `SELECT EXISTS (SELECT 1 FROM room_people WHERE room_no = ? AND person_no = ?)`
+	} else if kind != room.KindAgent {
+		return false, nil
+	}
+	err = tx.QueryRow(query, roomNo, no).Scan(&in)
+	return in, err
+}
+
+// selectRecord finds a row of the room by its key; NotFound when there is none.
+func selectRecord(tx store.Reader, roomNo int64, id uuid.UUID) (Record, error) {
+	return scanMedia(tx.QueryRow(`SELECT `+mediaColumns+` FROM room_media WHERE id = ? AND room_no = ?`, id, roomNo).Scan)
+}
+
+// selectRecords is a page of all files in the order of their numbers.
+func selectRecords(tx store.Reader, after int64, limit int) ([]Record, error) {
+	rows, err := tx.Query(`SELECT `+mediaColumns+` FROM room_media WHERE room_media_no > ?
+		ORDER BY room_media_no LIMIT ?`, after, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Record
+	for rows.Next() {
+		rec, err := scanMedia(rows.Scan)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, rec)
+	}
+	return out, rows.Err()
+}
+
+// mediaSoon is how long after its upload a file is usually named by a message.
+const mediaSoon = 2 * time.Minute
+
+// namedSoon looks among the items whose ids were made about when the file came: these begin with their time.
+func namedSoon(tx store.Reader, m Record) (named bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items
+		WHERE id >= ? AND id < ? AND +room_no = ? AND instr(attachments, ?) > 0)`,
+		idFloor(m.CreatedAt.Add(-time.Second)), idFloor(m.CreatedAt.Add(mediaSoon)), m.RoomNo, m.ID.String()).Scan(&named)
+	return named, err
+}
+
+// idFloor is the lowest id made from t on.
+func idFloor(t time.Time) uuid.UUID {
+	var id uuid.UUID
+	ms := t.UnixMilli()
+	for i := range 6 {
+		id[i] = byte(ms >> (40 - 8*i))
+	}
+	return id
+}
+
+// selectNamed looks for a message that names the row among the room's items after a position; next is where to go on,
+// 0 at the end.
+func selectNamed(tx store.Reader, m Record, after int64, limit int) (found bool, next int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(max(instr(coalesce(attachments, ''), ?3) > 0), 0), coalesce(max(position), 0) FROM
+		(SELECT position, attachments FROM room_items WHERE room_no = ?1 AND position > ?2 ORDER BY position LIMIT ?4)`,
+		m.RoomNo, after, m.ID.String(), limit).Scan(&found, &next)
+	return found, next, err
+}
+
+// hasContent tells whether any row has the digest.
+func hasContent(tx store.Reader, digest [32]byte) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_media WHERE sha256 = ?)`, digest[:]).Scan(&has)
+	return has, err
+}
+
+// selectBytes sums the sizes of all contents, each once.
+func selectBytes(tx store.Reader) (n int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(sum(size), 0) FROM (SELECT max(size) AS size FROM room_media GROUP BY sha256)`).Scan(&n)
+	return n, err
+}
+
+// insertRecord stores a file.
+func insertRecord(tx *store.Tx, m Record) error {
+	_, err := tx.Exec(`INSERT INTO room_media (id, room_no, sha256, size, mimetype, filename, sender_kind, sender_no, created_at)
+		VALUES (?,?,?,?,?,?,?,?,?)`,
+		m.ID, m.RoomNo, m.Digest[:], m.Size, m.Mimetype, m.Filename, string(m.SenderKind), m.SenderNo, m.CreatedAt)
+	return err
+}
+
+// deleteRecord removes the row of a file; its bytes are swept later.
+func deleteRecord(tx *store.Tx, no int64) error {
+	res, err := tx.Exec(`DELETE FROM room_media WHERE room_media_no = ?`, no)
+	if err == nil && res.RowsAffected() == 0 {
+		err = fault.New(fault.NotFound, "no such file")
+	}
+	return err
+}

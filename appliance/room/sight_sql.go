@@ -1,0 +1,28 @@
+package room
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+// RoomVisible tells whether the room is there and the actor may read it, is in it, or has an owner who is.
+func RoomVisible(tx store.Reader, by Actor, id uuid.UUID) (visible bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM rooms r WHERE (`+VisibleSQL+` OR ?) AND r.id = ? AND r.deleted_at IS NULL)`,
+		append(VisibleArgs(by), by.Admin, id)...).Scan(&visible)
+	return visible, err
+}
+
+// VisibleSQL holds for the rooms r that somebody who is no admin may know of. It takes VisibleArgs.
+const VisibleSQL = `(r.read_visibility = 'public' OR r.owner_no = ?
+	OR EXISTS (SELECT 1 FROM room_members m WHERE m.room_no = r.room_no AND m.room_agent_no = ?)
+	OR EXISTS (SELECT 1 FROM room_people m WHERE m.room_no = r.room_no AND m.person_no = ?))`
+
+// VisibleArgs are the arguments of VisibleSQL.
+func VisibleArgs(by Actor) []any {
+	agent := int64(0)
+	if by.Kind == KindAgent {
+		agent = by.No
+	}
+	return []any{by.OwnerNo, agent, by.OwnerNo}
+}

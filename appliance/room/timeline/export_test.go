@@ -1,0 +1,6 @@
+package timeline
+
+// Statements that tests run by themselves.
+var (
+	SelectCast = selectCast
+)

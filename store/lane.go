@@ -1,0 +1,18 @@
+package store
+
+import "context"
+
+// Lane is a part's way to the database: the DB itself, or what Upkeep returns. Tests wrap one to count or fail transactions.
+type Lane interface {
+	Update(ctx context.Context, op string, fn func(*Tx) error) error
+	View(ctx context.Context, fn func(Reader) error) error
+}
+
+// Upkeep is the lane for work that must not delay others, like retention: each update is one small slice, see DB.Slices.
+func (db *DB) Upkeep() Lane { return upkeep{db} }
+
+type upkeep struct{ *DB }
+
+func (u upkeep) Update(ctx context.Context, op string, fn func(*Tx) error) error {
+	return u.writer.do(ctx, u.writer.bg, op, fn, nil)
+}

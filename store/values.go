@@ -1,0 +1,59 @@
+package store
+
+import (
+	"encoding/json"
+	"time"
+
+	"signalbox/appliance/fault"
+)
+
+// OrNull binds the zero value as NULL.
+func OrNull[T int64 | string](v T) any {
+	var zero T
+	if v == zero {
+		return nil
+	}
+	return v
+}
+
+// TimeOrNil is nil for the zero time, which a NULL is scanned to.
+func TimeOrNil(t time.Time) *time.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return &t
+}
+
+// TimeOrNull is the zero time, which is bound as NULL, for nil.
+func TimeOrNull(t *time.Time) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return *t
+}
+
+// JSONText encodes a value for a JSON column.
+func JSONText(v any) (string, error) {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return "", fault.Wrap(fault.Internal, err, "encode a JSON column")
+	}
+	return string(b), nil
+}
+
+// JSONOrNull is JSONText, or NULL.
+func JSONOrNull(v any, null bool) (*string, error) {
+	if null {
+		return nil, nil
+	}
+	s, err := JSONText(v)
+	return &s, err
+}
+
+// FromJSON decodes a JSON column that JSONText wrote.
+func FromJSON(text string, into any) error {
+	if err := json.Unmarshal([]byte(text), into); err != nil {
+		return fault.Wrap(fault.Internal, err, "decode a JSON column")
+	}
+	return nil
+}
