@@ -17,6 +17,8 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/config"
@@ -68,9 +70,9 @@ type Appliance struct {
 	auditLog    *audit.Log
 	auditDB     store.Lane
 	directory   *agent.Directory
-	router      *agent.Router
-	records     *agent.Records
-	commands    *agent.Commands
+	router      *task.Router
+	records     *task.Records
+	commands    *command.Commands
 	upkeep      upkeep
 	bulkRetries *bulkretry.Service
 	failures    failures
@@ -103,8 +105,8 @@ type Appliance struct {
 
 // upkeep are the parts that retention works through: the same rows, by the store's lane of maintenance.
 type upkeep struct {
-	records  *agent.Records
-	commands *agent.Commands
+	records  *task.Records
+	commands *command.Commands
 	audit    store.Lane
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/secret"
@@ -27,7 +29,7 @@ import (
 type presence struct{ a *Appliance }
 
 // Sessions lists the live sessions of an agent.
-func (p presence) Sessions(agentID uuid.UUID) []agent.SessionInfo {
+func (p presence) Sessions(agentID uuid.UUID) []command.SessionInfo {
 	return append(p.a.websocket.Sessions(agentID), p.a.longpoll.Sessions(agentID)...)
 }
 
@@ -48,23 +50,23 @@ func (a *Appliance) buildDomain(context.Context) (err error) {
 	a.directory = agent.NewDirectory(a.db, a.master, a.auditLog, a.hub,
 		agent.DirectoryOptions{OfflineTimeout: g.OfflineTimeout.Std(), StalePruneDays: g.StalePruneDays,
 			Trouble: a.metrics.trouble, ProjectChanged: a.projectChanged})
-	a.commands = agent.NewCommands(a.db, presence{a}, a.auditLog, a.hub,
-		agent.CommandOptions{Refused: a.refused.Agents, Timeout: g.CommandTimeout.Std(), RedispatchWindow: g.RedispatchWindow.Std(),
+	a.commands = command.New(a.db, presence{a}, a.auditLog, a.hub,
+		command.Options{Refused: a.refused.Agents, Timeout: g.CommandTimeout.Std(), RedispatchWindow: g.RedispatchWindow.Std(),
 			RedispatchMinInterval: g.RedispatchMinInterval.Std(), Clock: a.clock, PurgeToken: a.purgeToken, Observer: a.metrics})
 	a.commands.AddHook(timedOutCommands{a.notify.service})
-	a.router, err = agent.NewRouter(a.db, a.commands, a.hub,
-		agent.RouterOptions{ExtraPatterns: g.RedactionExtraKeyPatterns, Clock: a.clock, Observer: a.metrics, OnFailure: a.onFailure})
+	a.router, err = task.NewRouter(a.db, a.commands, a.hub,
+		task.RouterOptions{ExtraPatterns: g.RedactionExtraKeyPatterns, Clock: a.clock, Observer: a.metrics, OnFailure: a.onFailure})
 	if err != nil {
 		return err
 	}
-	records := agent.RecordsOptions{RetentionDays: g.EventRetentionDays, Clock: a.clock, Audit: a.auditLog}
-	if a.records, err = agent.NewRecords(a.db, records); err != nil {
+	records := task.RecordsOptions{RetentionDays: g.EventRetentionDays, Clock: a.clock, Audit: a.auditLog}
+	if a.records, err = task.NewRecords(a.db, records); err != nil {
 		return err
 	}
 	a.upkeep.audit = a.db.Upkeep()
-	a.upkeep.commands = agent.NewCommands(a.db.Upkeep(), presence{a}, a.auditLog,
-		a.hub, agent.CommandOptions{Clock: a.clock})
-	a.upkeep.records, err = agent.NewRecords(a.db.Upkeep(), records)
+	a.upkeep.commands = command.New(a.db.Upkeep(), presence{a}, a.auditLog,
+		a.hub, command.Options{Clock: a.clock})
+	a.upkeep.records, err = task.NewRecords(a.db.Upkeep(), records)
 	return err
 }
 

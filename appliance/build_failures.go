@@ -5,8 +5,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -30,7 +30,7 @@ func (a *Appliance) buildFailures(context.Context) error {
 }
 
 // onFailure is all that follows new failures of tasks, in the transaction that stores their events.
-func (a *Appliance) onFailure(tx *store.Tx, failed []agent.FailedTask) error {
+func (a *Appliance) onFailure(tx *store.Tx, failed []task.FailedTask) error {
 	groups, err := a.failures.recorder.Record(tx, failed)
 	if err != nil {
 		return err

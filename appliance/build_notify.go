@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/notify"
@@ -137,12 +138,12 @@ func (a *Appliance) projectChanged(tx *store.Tx, p agent.Project) error {
 type timedOutCommands struct{ n *notify.Service }
 
 // CommandEnded implements agent.CommandHook.
-func (t timedOutCommands) CommandEnded(tx *store.Tx, cmd agent.Command) error {
+func (t timedOutCommands) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	return t.n.CommandEnded(tx, cmd)
 }
 
 // CommandAnswered implements agent.CommandHook.
-func (timedOutCommands) CommandAnswered(*store.Tx, agent.Command, bool, *string) error {
+func (timedOutCommands) CommandAnswered(*store.Tx, command.Command, bool, *string) error {
 	return nil
 }
 

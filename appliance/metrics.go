@@ -12,6 +12,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/transport"
 )
 
@@ -113,7 +115,7 @@ func newMetrics(reg prometheus.Registerer, a *Appliance) (*metrics, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
-	for _, s := range []agent.Status{agent.Completed, agent.Failed, agent.TimedOut, agent.Cancelled} {
+	for _, s := range []command.Status{command.Completed, command.Failed, command.TimedOut, command.Cancelled} {
 		m.late.WithLabelValues(string(s))
 	}
 	var err error
@@ -176,11 +178,11 @@ func (m *metrics) FrameDropped(p agent.Peer, frameType string, err error) {
 }
 
 // StatusDropped counts agent_status frames above what is kept.
-func (m *metrics) StatusDropped(agent.Peer) { m.dropped.WithLabelValues(agent.FrameAgentStatus).Inc() }
+func (m *metrics) StatusDropped(agent.Peer) { m.dropped.WithLabelValues(task.FrameAgentStatus).Inc() }
 
 // CommandIssued counts new commands.
 func (m *metrics) CommandIssued(project uuid.UUID, action string) {
-	m.commands.WithLabelValues(project.String(), action, string(agent.Pending)).Inc()
+	m.commands.WithLabelValues(project.String(), action, string(command.Pending)).Inc()
 }
 
 // CommandClaimed counts hand-overs.
@@ -189,11 +191,11 @@ func (m *metrics) CommandClaimed(t agent.Transport, redelivery bool) {
 }
 
 // CommandEnded counts commands that became terminal.
-func (m *metrics) CommandEnded(project uuid.UUID, action string, status agent.Status) {
+func (m *metrics) CommandEnded(project uuid.UUID, action string, status command.Status) {
 	m.commands.WithLabelValues(project.String(), action, string(status)).Inc()
 }
 
 // CommandLateResult counts results that came too late.
-func (m *metrics) CommandLateResult(status agent.Status) {
+func (m *metrics) CommandLateResult(status command.Status) {
 	m.late.WithLabelValues(string(status)).Inc()
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
@@ -45,7 +46,7 @@ func (w worker) run(ctx context.Context, c clock.Clock, log zerolog.Logger) erro
 
 // deadlines ends commands when their time is over. It sleeps until the next deadline exactly, wakes when an earlier one
 // is set, and looks at the given interval besides, for the deadline that was missed while the database was in trouble.
-func deadlines(ctx context.Context, commands *agent.Commands, hub *wake.Hub, every time.Duration, c clock.Clock, log zerolog.Logger) error {
+func deadlines(ctx context.Context, commands *command.Commands, hub *wake.Hub, every time.Duration, c clock.Clock, log zerolog.Logger) error {
 	watch := hub.Watch(agent.SweepKey{})
 	defer watch.Stop()
 	timer := c.NewTimer(0)
@@ -73,7 +74,7 @@ func deadlines(ctx context.Context, commands *agent.Commands, hub *wake.Hub, eve
 	}
 }
 
-func sweep(ctx context.Context, commands *agent.Commands) (next time.Time, err error) {
+func sweep(ctx context.Context, commands *command.Commands) (next time.Time, err error) {
 	if _, err := commands.SweepTimeouts(ctx); err != nil {
 		return time.Time{}, err
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 )
 
@@ -29,7 +29,7 @@ type issueRequest struct {
 // timeToShow is how long the server may wait for evidence of the effect after the agent's answer.
 func (r issueRequest) timeToShow() time.Duration {
 	if r.route == "restart-worker" || r.body["action"] == "restart_worker" {
-		return agent.RestartPatience
+		return command.RestartPatience
 	}
 	return 0
 }
@@ -66,7 +66,7 @@ func (f *issueFlags) settle(cmd *cobra.Command, effect time.Duration) error {
 	if f.timeout <= 0 {
 		return usagef("--timeout: must be positive, got %s", f.timeout)
 	}
-	if cmd.Flags().Changed("deadline") && (f.deadline <= 0 || f.deadline > agent.MaxTimeout || f.deadline%time.Second != 0) {
+	if cmd.Flags().Changed("deadline") && (f.deadline <= 0 || f.deadline > command.MaxTimeout || f.deadline%time.Second != 0) {
 		return usagef("--deadline: must be whole seconds between 1s and 24h, got %s", shortDuration(f.deadline))
 	}
 	if !cmd.Flags().Changed("timeout") {

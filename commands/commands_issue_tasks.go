@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 )
 
 // issueVerbs lists the subcommands of `commands issue`: one for every action of the agent protocol (E.2), and raw.
@@ -241,7 +241,7 @@ func reconcileTaskVerb() issueVerb {
 // actionNames lists the actions, for completion. The server judges: a newer one may know more.
 func actionNames() []string {
 	var names []string
-	for _, spec := range agent.Actions() {
+	for _, spec := range command.Actions() {
 		names = append(names, spec.Name)
 	}
 	return names

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/rawjson"
 )
 
@@ -78,16 +78,16 @@ func TestIssueVerbsMakeWhatAdmissionTakes(t *testing.T) {
 	seen := map[string]bool{}
 	for line, action := range lines {
 		route, body := verbRequest(t, line)
-		parse := func() (agent.IssueRequest, error) { return agent.ParseGeneric(body) }
+		parse := func() (command.IssueRequest, error) { return command.ParseGeneric(body) }
 		if route != "" {
-			parse = func() (agent.IssueRequest, error) { return agent.ParseRoute(route, body) }
+			parse = func() (command.IssueRequest, error) { return command.ParseRoute(route, body) }
 		}
 		req, err := parse()
 		if err != nil || req.Action != action {
 			t.Errorf("%s: action %q, %v; want %s: %s", line, req.Action, err, action, body)
 			continue
 		}
-		spec, ok := agent.LookupAction(req.Action)
+		spec, ok := command.LookupAction(req.Action)
 		if !ok {
 			t.Errorf("%s: no such action %s", line, req.Action)
 			continue
@@ -105,7 +105,7 @@ func TestIssueVerbsMakeWhatAdmissionTakes(t *testing.T) {
 		doc.Release()
 		seen[action] = true
 	}
-	for _, spec := range agent.Actions() {
+	for _, spec := range command.Actions() {
 		if !seen[spec.Name] {
 			t.Errorf("no verb issues %s", spec.Name)
 		}

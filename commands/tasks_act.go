@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 )
 
@@ -107,7 +107,7 @@ func (b *taskBatch) run(cmd *cobra.Command, o *options, args []string) error {
 	if err != nil {
 		return err
 	}
-	spec, _ := agent.LookupAction(b.action)
+	spec, _ := command.LookupAction(b.action)
 	offline := false
 	for i, t := range out {
 		body := map[string]any{"agent_id": t.agentID, "engine": t.Engine, "task_id": t.TaskID}

@@ -38,8 +38,8 @@ func agentSlots(tx store.Reader, projectNo, agentNo int64, limit int) ([]AgentWo
 	return out, rows.Err()
 }
 
-// setSlotOnline inserts or updates the worker slot of a hello. id is used when the slot is new.
-func setSlotOnline(tx *store.Tx, agentNo int64, id uuid.UUID, h Hello) error {
+// SetSlotOnline inserts or updates the worker slot of a hello. id is used when the slot is new.
+func SetSlotOnline(tx *store.Tx, agentNo int64, id uuid.UUID, h Hello) error {
 	var role *string
 	if h.WorkerRole != "" {
 		role = &h.WorkerRole

@@ -12,7 +12,7 @@ const agentColumns = `a.agent_no, a.id, a.project_no, p.id, a.name, a.protocol_v
 	a.engine_adapters, a.scheduler_adapters, a.capabilities, a.state, a.host, coalesce(a.agent_version, ''),
 	a.runtime_features, a.last_seen_at, a.last_connect_at, a.revoked_at, a.created_at`
 
-const fromAgents = ` FROM agents a JOIN projects p ON p.project_no = a.project_no`
+const FromAgents = ` FROM agents a JOIN projects p ON p.project_no = a.project_no`
 
 // inActiveProject holds for agents that may take part; the table is named agents.
 const inActiveProject = ` AND agents.revoked_at IS NULL AND EXISTS
@@ -77,7 +77,7 @@ func queryAgents(tx store.Reader, query string, args ...any) ([]Agent, error) {
 func agentByTokenHash(tx store.Reader, hash string) (Agent, Project, error) {
 	var a agentRow
 	var p projectRow
-	err := tx.QueryRow(`SELECT `+agentColumns+`, `+projectColumns+fromAgents+
+	err := tx.QueryRow(`SELECT `+agentColumns+`, `+projectColumns+FromAgents+
 		` WHERE a.token_hash = ?`, hash).Scan(append(a.dest(), p.dest()...)...)
 	if err != nil {
 		return Agent{}, Project{}, err
@@ -93,7 +93,7 @@ func agentByTokenHash(tx store.Reader, hash string) (Agent, Project, error) {
 // AgentByID finds an agent of the project, also when it is revoked.
 func AgentByID(tx store.Reader, projectNo int64, id uuid.UUID) (Agent, error) {
 	var a agentRow
-	err := tx.QueryRow(`SELECT `+agentColumns+fromAgents+` WHERE a.id = ? AND a.project_no = ?`, id, projectNo).
+	err := tx.QueryRow(`SELECT `+agentColumns+FromAgents+` WHERE a.id = ? AND a.project_no = ?`, id, projectNo).
 		Scan(a.dest()...)
 	if err != nil {
 		return Agent{}, err
@@ -111,9 +111,9 @@ func agentNameTaken(tx store.Reader, projectNo int64, name string) (taken bool, 
 // ListAgents returns the agents of the project by name.
 func ListAgents(tx store.Reader, projectNo int64, includeRevoked bool) ([]Agent, error) {
 	if includeRevoked {
-		return queryAgents(tx, `SELECT `+agentColumns+fromAgents+` WHERE a.project_no = ? ORDER BY a.name, a.agent_no`, projectNo)
+		return queryAgents(tx, `SELECT `+agentColumns+FromAgents+` WHERE a.project_no = ? ORDER BY a.name, a.agent_no`, projectNo)
 	}
-	return queryAgents(tx, `SELECT `+agentColumns+fromAgents+
+	return queryAgents(tx, `SELECT `+agentColumns+FromAgents+
 		` WHERE a.project_no = ? AND a.revoked_at IS NULL ORDER BY a.name`, projectNo)
 }
 
@@ -142,7 +142,7 @@ func agentIDsNamed(tx store.Reader, projectNo int64, name string) ([]uuid.UUID, 
 
 // agentAccess tells whether the agent is revoked and whether its project is active.
 func agentAccess(tx store.Reader, agentNo int64) (a AgentAccess, err error) {
-	err = tx.QueryRow(`SELECT a.id, p.id, a.revoked_at IS NOT NULL, p.is_active`+fromAgents+` WHERE a.agent_no = ?`, agentNo).
+	err = tx.QueryRow(`SELECT a.id, p.id, a.revoked_at IS NOT NULL, p.is_active`+FromAgents+` WHERE a.agent_no = ?`, agentNo).
 		Scan(&a.ID, &a.ProjectID, &a.Revoked, &a.ProjectActive)
 	return a, err
 }
@@ -176,7 +176,7 @@ func silentAgents(tx store.Reader, before time.Time, limit int) (n int, err erro
 
 // staleAgents returns live agents that have been offline since before the time, at most limit.
 func staleAgents(tx store.Reader, offlineBefore time.Time, limit int) ([]Agent, error) {
-	return queryAgents(tx, `SELECT `+agentColumns+fromAgents+` WHERE a.state = 'offline' AND a.offline_since < ?
+	return queryAgents(tx, `SELECT `+agentColumns+FromAgents+` WHERE a.state = 'offline' AND a.offline_since < ?
 		AND a.revoked_at IS NULL ORDER BY a.agent_no LIMIT ?`, offlineBefore, limit)
 }
 
@@ -190,8 +190,8 @@ func InsertAgent(tx *store.Tx, a Agent, tokenHash string) (int64, error) {
 	return res.LastInsertID(), err
 }
 
-// revokeAgent revokes a live agent, ends its presence, and reports whether it was live.
-func revokeAgent(tx *store.Tx, agentNo int64) (bool, error) {
+// RevokeAgent revokes a live agent, ends its presence, and reports whether it was live.
+func RevokeAgent(tx *store.Tx, agentNo int64) (bool, error) {
 	now := tx.Now()
 	res, err := tx.Exec(`UPDATE agents SET revoked_at = ?, updated_at = ?,
 		offline_since = CASE state WHEN 'online' THEN ? ELSE offline_since END,
@@ -207,15 +207,15 @@ func revokeAgent(tx *store.Tx, agentNo int64) (bool, error) {
 
 // setAgentOnline stores a hello of a live agent of an active project and reports whether there is one.
 func setAgentOnline(tx *store.Tx, agentNo int64, h Hello) (bool, error) {
-	engines, err := jsonList(h.Engines)
+	engines, err := JSONList(h.Engines)
 	if err != nil {
 		return false, err
 	}
-	schedulers, err := jsonList(h.Schedulers)
+	schedulers, err := JSONList(h.Schedulers)
 	if err != nil {
 		return false, err
 	}
-	features, err := jsonList(h.RuntimeFeatures)
+	features, err := JSONList(h.RuntimeFeatures)
 	if err != nil {
 		return false, err
 	}
@@ -257,7 +257,7 @@ func touchAgent(tx *store.Tx, agentNo int64) (promoted bool, err error) {
 
 // setAgentFeatures stores the runtime features that a live agent stated.
 func setAgentFeatures(tx *store.Tx, agentNo int64, features []string) error {
-	text, err := jsonList(features)
+	text, err := JSONList(features)
 	if err != nil {
 		return err
 	}
@@ -277,4 +277,23 @@ func setSilentOffline(tx *store.Tx, before time.Time, limit int) (int, error) {
 		(SELECT agent_no FROM agents WHERE state = 'online' AND last_seen_at < ? ORDER BY last_seen_at LIMIT ?)`,
 		tx.Now(), tx.Now(), before, limit)
 	return int(res.RowsAffected()), err
+}
+
+// agentLosses returns what the agent says it lost, the most recently changed first.
+func agentLosses(tx store.Reader, agentNo int64, limit int) ([]AgentLoss, error) {
+	rows, err := tx.Query(`SELECT buffer_id, runtime_id, first_at, updated_at, payload FROM telemetry_losses WHERE agent_no = ?
+		ORDER BY updated_at DESC LIMIT ?`, agentNo, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []AgentLoss
+	for rows.Next() {
+		var l AgentLoss
+		if err := rows.Scan(&l.BufferID, &l.RuntimeID, &l.FirstAt, &l.UpdatedAt, &l.Payload); err != nil {
+			return nil, err
+		}
+		out = append(out, l)
+	}
+	return out, rows.Err()
 }

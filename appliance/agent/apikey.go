@@ -36,7 +36,7 @@ func (n *NewAPIKey) validate() error {
 	if err := checkLabel("name", n.Name); err != nil {
 		return err
 	}
-	if n.Role.rank() == 0 {
+	if n.Role.Rank() == 0 {
 		return fault.Field("role", "must be viewer, operator, admin or auditor")
 	}
 	if n.ExpiresInDays != nil && (*n.ExpiresInDays < 1 || *n.ExpiresInDays > maxKeyDays) {

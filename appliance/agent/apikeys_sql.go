@@ -98,7 +98,7 @@ func anyAPIKey(tx store.Reader) (any bool, err error) {
 
 // insertAPIKey stores a key under the hash of its text.
 func insertAPIKey(tx *store.Tx, k APIKey, hash string) error {
-	scopes, err := jsonList(k.Scopes)
+	scopes, err := JSONList(k.Scopes)
 	if err != nil {
 		return err
 	}

@@ -50,8 +50,8 @@ func DefaultScopes(r Role) []string {
 	return nil
 }
 
-// rank orders the roles that act; 0 is no such role. The auditor acts as a viewer.
-func (r Role) rank() int {
+// Rank orders the roles that act; 0 is no such role. The auditor acts as a viewer.
+func (r Role) Rank() int {
 	switch r {
 	case Viewer, Auditor:
 		return 1
@@ -68,7 +68,7 @@ func (r Role) atLeast(need Role) bool {
 	if need == Auditor {
 		return r == Auditor || r == Admin
 	}
-	return need.rank() > 0 && r.rank() >= need.rank()
+	return need.Rank() > 0 && r.Rank() >= need.Rank()
 }
 
 // hasScope tells whether the scopes grant access to the resource: write implies read, admin:* implies all.

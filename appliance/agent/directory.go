@@ -115,9 +115,9 @@ func (d *Directory) record(tx *store.Tx, who Principal, action string, projectNo
 		meta = nil
 	}
 	return d.log.Append(tx, audit.Entry{
-		ProjectNo: projectNo, UserID: textOrNil(who.ID), Action: action, TargetType: targetType, TargetID: &targetID,
+		ProjectNo: projectNo, UserID: TextOrNil(who.ID), Action: action, TargetType: targetType, TargetID: &targetID,
 		Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
-		SourceIP: textOrNil(who.SourceIP), UserAgent: textOrNil(who.UserAgent),
+		SourceIP: TextOrNil(who.SourceIP), UserAgent: TextOrNil(who.UserAgent),
 	})
 }
 
@@ -128,14 +128,6 @@ func (d *Directory) wakeAfter(tx *store.Tx, agents ...int64) {
 			d.hub.Wake(AgentKey(no))
 		}
 	})
-}
-
-// textOrNil is nil for the empty text.
-func textOrNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }
 
 // named makes a NotFound that says what was not found, and passes any other error.

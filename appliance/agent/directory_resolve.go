@@ -10,7 +10,7 @@ import (
 
 const (
 	minIDPrefix = 4  // hex digits: fewer would match too much to be meant
-	maxResolved = 10 // ids in one answer
+	MaxResolved = 10 // ids in one answer
 )
 
 // IDRange returns the lowest and the highest UUID that start with the hex digits of the prefix, in which hyphens are
@@ -57,7 +57,7 @@ func (d *Directory) ResolveAgents(ctx context.Context, projectNo int64, text str
 		if out, err = agentIDsNamed(tx, projectNo, text); err != nil || len(out) > 0 || !isPrefix {
 			return err
 		}
-		out, err = agentIDsBetween(tx, projectNo, low, high, maxResolved)
+		out, err = agentIDsBetween(tx, projectNo, low, high, MaxResolved)
 		return err
 	})
 	return out, err
@@ -71,7 +71,7 @@ func (d *Directory) ResolveAPIKeys(ctx context.Context, who Principal, prefix st
 	}
 	var out []uuid.UUID
 	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		out, err = apiKeyIDsBetween(tx, low, high, who.ProjectID, maxResolved)
+		out, err = apiKeyIDsBetween(tx, low, high, who.ProjectID, MaxResolved)
 		return err
 	})
 	return out, err

@@ -45,7 +45,7 @@ func (d *Directory) MarkOnline(ctx context.Context, p Peer, h Hello) (connectedA
 		}
 		connectedAt = tx.Now()
 		tx.Hint(func() { d.hub.Wake(AgentsOnline(p.ProjectNo)) })
-		return setSlotOnline(tx, p.AgentNo, slot, h)
+		return SetSlotOnline(tx, p.AgentNo, slot, h)
 	})
 	return connectedAt, err
 }

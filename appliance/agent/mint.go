@@ -103,7 +103,7 @@ func (d *Directory) RevokeAgent(ctx context.Context, who Principal, slug string,
 }
 
 func (d *Directory) revoke(tx *store.Tx, who Principal, a Agent, action string, meta map[string]any) error {
-	live, err := revokeAgent(tx, a.No)
+	live, err := RevokeAgent(tx, a.No)
 	if err != nil || !live {
 		return err
 	}

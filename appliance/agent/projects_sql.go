@@ -104,8 +104,8 @@ func UpdateProject(tx *store.Tx, p Project) error {
 	return err
 }
 
-// jsonList encodes a list; nil is the empty list.
-func jsonList(list []string) (string, error) {
+// JSONList encodes a list; nil is the empty list.
+func JSONList(list []string) (string, error) {
 	if list == nil {
 		list = []string{}
 	}

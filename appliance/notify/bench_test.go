@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
@@ -25,7 +26,7 @@ const (
 )
 
 // noCommands stands in for Commands.
-type noCommands struct{ agent.ResultApplier }
+type noCommands struct{ task.ResultApplier }
 
 // ingest is the time and the CPU time that storing failures took.
 type ingest struct{ wall, cpu time.Duration }
@@ -42,8 +43,8 @@ func failuresOnly(b *testing.B, kinds, rules int) (took ingest) {
 	defer stop()
 	peer := g.worker("worker")
 	recorder := failure.NewRecorder(failure.RecorderOptions{MaxGroups: 1000, Overflow: func(uuid.UUID, int) {}})
-	r, err := agent.NewRouter(g.db, noCommands{}, g.hub, agent.RouterOptions{Clock: g.clock,
-		OnFailure: func(tx *store.Tx, failed []agent.FailedTask) error {
+	r, err := task.NewRouter(g.db, noCommands{}, g.hub, task.RouterOptions{Clock: g.clock,
+		OnFailure: func(tx *store.Tx, failed []task.FailedTask) error {
 			groups, err := recorder.Record(tx, failed)
 			for i := 0; i < len(groups) && err == nil; i++ {
 				err = g.s.OnTaskFailed(tx, failed[i], groups[i].Fingerprint)
@@ -63,7 +64,7 @@ func failuresOnly(b *testing.B, kinds, rules int) (took ingest) {
 			}
 			doc, err := rawjson.Parse([]byte(`{"events":[` + text.String()[1:] + `]}`))
 			g.must(err)
-			frames[c] = append(frames[c], agent.Frame{Type: agent.FrameEventBatch, ID: uuid.NewString(), Payload: doc.Root()})
+			frames[c] = append(frames[c], agent.Frame{Type: task.FrameEventBatch, ID: uuid.NewString(), Payload: doc.Root()})
 		}
 	}
 	begun, cpu := time.Now(), cpuTime(b)

@@ -7,13 +7,14 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
 // OnTaskFailed collects a new failure of a task. groupKey is the fingerprint of the failure; "" groups by engine and task
 // name.
-func (s *Service) OnTaskFailed(tx *store.Tx, f agent.FailedTask, groupKey string) error {
+func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string) error {
 	if told, err := s.told(tx, f.ProjectNo, TaskFailed); err != nil || !told {
 		return err
 	}
@@ -39,8 +40,8 @@ func (s *Service) OnTaskFailed(tx *store.Tx, f agent.FailedTask, groupKey string
 
 // CommandEnded implements agent.CommandHook: commands that had no result in time are collected. The commands of a bulk
 // retry are told together.
-func (s *Service) CommandEnded(tx *store.Tx, cmd agent.Command) error {
-	if cmd.Status != agent.TimedOut {
+func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
+	if cmd.Status != command.TimedOut {
 		return nil
 	}
 	if told, err := s.told(tx, cmd.ProjectNo, CommandTimeout); err != nil || !told {

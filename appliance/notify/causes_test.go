@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -75,10 +76,10 @@ func TestCommandTimeout(t *testing.T) {
 	g := newRig(t)
 	g.rule("r", notify.CommandTimeout, "retry_*", time.Minute, g.channel("ops"))
 	g.update(func(tx *store.Tx) error {
-		for _, c := range []agent.Command{
-			{Action: "retry_task", Status: agent.TimedOut, ParentNo: 7}, {Action: "retry_task", Status: agent.TimedOut, ParentNo: 7},
-			{Action: "retry_task", Status: agent.TimedOut}, {Action: "retry_task", Status: agent.Failed},
-			{Action: "cancel_task", Status: agent.TimedOut},
+		for _, c := range []command.Command{
+			{Action: "retry_task", Status: command.TimedOut, ParentNo: 7}, {Action: "retry_task", Status: command.TimedOut, ParentNo: 7},
+			{Action: "retry_task", Status: command.TimedOut}, {Action: "retry_task", Status: command.Failed},
+			{Action: "cancel_task", Status: command.TimedOut},
 		} {
 			c.ProjectNo, c.ID = g.project.No, uuid.New()
 			if err := g.s.CommandEnded(tx, c); err != nil {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -21,7 +21,7 @@ func TestOneTransaction(t *testing.T) {
 	collect := func(result error) error {
 		return g.db.Update(ctx, "test", func(tx *store.Tx) error {
 			for i, name := range []string{"a", "b", "a", "a"} {
-				f := agent.FailedTask{ProjectNo: g.project.No, Engine: "celery", TaskID: "t", TaskName: name, EventID: uuid.New(),
+				f := task.FailedTask{ProjectNo: g.project.No, Engine: "celery", TaskID: "t", TaskName: name, EventID: uuid.New(),
 					Exception: []string{"first", "second", "third", "fourth"}[i], OccurredAt: start.Add([]time.Duration{0, 0, 2, 1}[i] * time.Hour)}
 				if err := g.s.OnTaskFailed(tx, f, ""); err != nil {
 					return err

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/notify"
@@ -253,7 +254,7 @@ func (g *rig) fails(names ...string) {
 	g.t.Helper()
 	g.update(func(tx *store.Tx) error {
 		for _, name := range names {
-			f := agent.FailedTask{ProjectNo: g.project.No, Engine: "celery", TaskID: "t-1", TaskName: name, EventID: uuid.New(),
+			f := task.FailedTask{ProjectNo: g.project.No, Engine: "celery", TaskID: "t-1", TaskName: name, EventID: uuid.New(),
 				Exception: "ValueError: no\nsecond line", OccurredAt: tx.Now()}
 			if err := g.s.OnTaskFailed(tx, f, ""); err != nil {
 				return err

@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/secret"
 	"signalbox/transport/wire"
@@ -44,10 +45,10 @@ type Router interface {
 
 // Commands hands out commands and takes note of what became of them.
 type Commands interface {
-	ClaimPending(ctx context.Context, p agent.Peer, c agent.ClaimRequest) (agent.ClaimResult, error)
+	ClaimPending(ctx context.Context, p agent.Peer, c command.ClaimRequest) (command.ClaimResult, error)
 	MarkSent(ctx context.Context, deliveries ...int64) error
-	SendFailed(ctx context.Context, c agent.Claimed, reason string) error
-	SignFailed(ctx context.Context, c agent.Claimed) error
+	SendFailed(ctx context.Context, c command.Claimed, reason string) error
+	SignFailed(ctx context.Context, c command.Claimed) error
 	// Connected and Disconnected frame the time in which a WebSocket session can answer.
 	Connected(p agent.Peer)
 	Disconnected(p agent.Peer)

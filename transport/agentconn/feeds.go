@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
 	"signalbox/transport/session"
@@ -220,7 +221,7 @@ func (a *feed) offer(ctx context.Context, c *wsConn) (welcome bool, err error) {
 			return true, errBacklog
 		}
 		a.feeds.ws.retries.Supply(ctx, c.peer, c.retryEngines)
-		got, err := commands.ClaimPending(ctx, c.peer, agent.ClaimRequest{Limit: claimBatch, RetryEngines: c.retryEngines})
+		got, err := commands.ClaimPending(ctx, c.peer, command.ClaimRequest{Limit: claimBatch, RetryEngines: c.retryEngines})
 		if err != nil {
 			return true, err
 		}
@@ -249,9 +250,9 @@ func (a *feed) offer(ctx context.Context, c *wsConn) (welcome bool, err error) {
 
 // handOver sends a claimed command and reports whether it was queued for the socket. A command whose frame cannot be
 // made ends as failed: given back, it would come again and again.
-func (a *feed) handOver(ctx context.Context, c *wsConn, cmd agent.Claimed) (queued bool) {
+func (a *feed) handOver(ctx context.Context, c *wsConn, cmd command.Claimed) (queued bool) {
 	ws := a.feeds.ws
-	payload, err := agent.WirePayload(cmd.Command, cmd.TimeoutSeconds)
+	payload, err := command.WirePayload(cmd.Command, cmd.TimeoutSeconds)
 	if err != nil {
 		ws.log.Error().Err(err).Str(fieldCommand, cmd.Command.ID.String()).Msg("command could not be signed")
 		err = ws.commands.SignFailed(ctx, cmd)

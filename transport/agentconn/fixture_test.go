@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/secret"
@@ -35,10 +36,10 @@ type oneAgent struct {
 
 	mu      sync.Mutex
 	hellos  int
-	pending []agent.Claimed // handed to whoever asks first
-	asked   time.Time       // last claim
-	ended   []string        // "<what> <command id>" of send and sign failures
-	live    int             // sessions that can answer
+	pending []command.Claimed // handed to whoever asks first
+	asked   time.Time         // last claim
+	ended   []string          // "<what> <command id>" of send and sign failures
+	live    int               // sessions that can answer
 }
 
 func (o *oneAgent) Authenticate(context.Context, string) (agent.Identity, error) {
@@ -71,10 +72,10 @@ func (o *oneAgent) RecordRefusal(context.Context, audit.Entry) error            
 func (o *oneAgent) Supply(context.Context, agent.Peer, []string)                     {}
 func (o *oneAgent) MarkSent(context.Context, ...int64) error                         { return nil }
 
-func (o *oneAgent) SendFailed(_ context.Context, c agent.Claimed, _ string) error {
+func (o *oneAgent) SendFailed(_ context.Context, c command.Claimed, _ string) error {
 	return o.end("send", c)
 }
-func (o *oneAgent) SignFailed(_ context.Context, c agent.Claimed) error { return o.end("sign", c) }
+func (o *oneAgent) SignFailed(_ context.Context, c command.Claimed) error { return o.end("sign", c) }
 
 func (o *oneAgent) Connected(agent.Peer)    { o.lives(1) }
 func (o *oneAgent) Disconnected(agent.Peer) { o.lives(-1) }
@@ -86,7 +87,7 @@ func (o *oneAgent) lives(by int) (now int) {
 	return o.live
 }
 
-func (o *oneAgent) end(what string, c agent.Claimed) error {
+func (o *oneAgent) end(what string, c command.Claimed) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.ended = append(o.ended, what+" "+c.Command.ID.String())
@@ -122,14 +123,14 @@ func durable(frames []agent.Frame) []agent.Outcome {
 	return out
 }
 
-func (o *oneAgent) ClaimPending(_ context.Context, _ agent.Peer, r agent.ClaimRequest) (agent.ClaimResult, error) {
+func (o *oneAgent) ClaimPending(_ context.Context, _ agent.Peer, r command.ClaimRequest) (command.ClaimResult, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.asked = time.Now()
 	n := min(r.Limit, len(o.pending))
 	claimed := o.pending[:n]
 	o.pending = o.pending[n:]
-	return agent.ClaimResult{Claimed: claimed}, nil
+	return command.ClaimResult{Claimed: claimed}, nil
 }
 
 // serve serves the agent on both transports and returns how to connect.

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/secret"
@@ -164,13 +165,13 @@ func (l *LongPoll) identify(w http.ResponseWriter, id agent.Identity) {
 }
 
 // Sessions lists the valid sessions of an agent, in no order.
-func (l *LongPoll) Sessions(agentID uuid.UUID) []agent.SessionInfo {
-	var out []agent.SessionInfo
+func (l *LongPoll) Sessions(agentID uuid.UUID) []command.SessionInfo {
+	var out []command.SessionInfo
 	l.registry.sessions(agentID, func(s *lpSession[*lpState], i lpInfo) {
 		s.State.mu.Lock()
 		retry := s.State.retry
 		s.State.mu.Unlock()
-		out = append(out, agent.SessionInfo{Transport: agent.LongPoll, Session: i.nonce, Remote: s.State.remote,
+		out = append(out, command.SessionInfo{Transport: agent.LongPoll, Session: i.nonce, Remote: s.State.remote,
 			ConnectedAt: i.opened, LastFrameAt: i.lastUse, RetryEngines: retry, Polling: i.polling})
 	})
 	return out

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport"
@@ -109,7 +110,7 @@ func (l *LongPoll) pull(ctx context.Context, id agent.Identity, s *lpSession[*lp
 		}
 		l.retries.Supply(ctx, s.State.peer, p.retry)
 		got, err := l.commands.ClaimPending(ctx, s.State.peer,
-			agent.ClaimRequest{Limit: p.max, RetryEngines: p.retry, Redispatch: true, Stop: s.Gone()})
+			command.ClaimRequest{Limit: p.max, RetryEngines: p.retry, Redispatch: true, Stop: s.Gone()})
 		if len(got.Claimed) > 0 { // whatever came after them, what was claimed is delivered
 			frames, sent = l.sign(s, got.Claimed)
 			return frames, sent, nil
@@ -155,10 +156,10 @@ func interrupted(ctx context.Context) error {
 
 // sign makes the frames of claimed commands. A command that cannot be signed ends as failed, so that the trouble is
 // visible instead of a timeout.
-func (l *LongPoll) sign(s *lpSession[*lpState], claimed []agent.Claimed) (frames [][]byte, sent []int64) {
+func (l *LongPoll) sign(s *lpSession[*lpState], claimed []command.Claimed) (frames [][]byte, sent []int64) {
 	now := l.clock.Now()
 	for _, c := range claimed {
-		payload, err := agent.WirePayload(c.Command, c.TimeoutSeconds)
+		payload, err := command.WirePayload(c.Command, c.TimeoutSeconds)
 		if err != nil {
 			l.signFailed(c, err)
 			continue
@@ -169,7 +170,7 @@ func (l *LongPoll) sign(s *lpSession[*lpState], claimed []agent.Claimed) (frames
 	return frames, sent
 }
 
-func (l *LongPoll) signFailed(c agent.Claimed, cause error) {
+func (l *LongPoll) signFailed(c command.Claimed, cause error) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
 	l.log.Error().Err(cause).Str(fieldCommand, c.Command.ID.String()).Msg("command could not be signed")

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/secret"
@@ -254,9 +255,9 @@ func (w *WebSocket) offline(conn *wsConn, last bool) {
 }
 
 // Sessions lists the live sessions of an agent, newest first.
-func (w *WebSocket) Sessions(agentID uuid.UUID) []agent.SessionInfo {
+func (w *WebSocket) Sessions(agentID uuid.UUID) []command.SessionInfo {
 	conns := w.slots.newestFirst(agentID)
-	out := make([]agent.SessionInfo, len(conns))
+	out := make([]command.SessionInfo, len(conns))
 	for i, c := range conns {
 		out[i] = c.info()
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/transport/agentclient"
 	"signalbox/transport/session"
 	"signalbox/transport/wire"
@@ -169,13 +170,13 @@ func TestHandlerCrash(t *testing.T) {
 // A command whose frame cannot be made ends as such on both transports: given back, it would come again and again. The
 // others of the claim are not held up.
 func TestCommandThatCannotBeSigned(t *testing.T) {
-	bad := agent.Claimed{Command: agent.Command{ID: uuid.New(), Action: "cancel_task", TargetType: "task", Payload: []byte("no JSON")}, DeliveryNo: 1, TimeoutSeconds: 60}
+	bad := command.Claimed{Command: command.Command{ID: uuid.New(), Action: "cancel_task", TargetType: "task", Payload: []byte("no JSON")}, DeliveryNo: 1, TimeoutSeconds: 60}
 	good := bad
 	good.Command.ID, good.Command.Payload, good.DeliveryNo = uuid.New(), []byte(`{}`), 2
 	want := []string{"sign " + bad.Command.ID.String()}
 
 	o := newOneAgent(now)
-	o.pending = []agent.Claimed{bad, good}
+	o.pending = []command.Claimed{bad, good}
 	ws := connect(t, o.serve(t))
 	f, err := ws.Receive()
 	if err != nil {
@@ -194,7 +195,7 @@ func TestCommandThatCannotBeSigned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.pending = []agent.Claimed{bad, good}
+	o.pending = []command.Claimed{bad, good}
 	got, err := lp.Poll(t.Context(), 0, 50)
 	if err != nil || len(got) != 1 || got[0].ID != good.Command.ID.String() {
 		t.Errorf("poll: %v, %v", got, err)
@@ -211,8 +212,8 @@ func TestBacklogWaitsForASlowPeer(t *testing.T) {
 	o := newOneAgent(now)
 	payload := []byte(`{"x":"` + strings.Repeat("x", 8<<10) + `"}`)
 	for i := range n {
-		o.pending = append(o.pending, agent.Claimed{DeliveryNo: int64(i + 1), TimeoutSeconds: 60,
-			Command: agent.Command{ID: uuid.New(), Action: "restart_worker", TargetType: "worker", Payload: payload}})
+		o.pending = append(o.pending, command.Claimed{DeliveryNo: int64(i + 1), TimeoutSeconds: 60,
+			Command: command.Command{ID: uuid.New(), Action: "restart_worker", TargetType: "worker", Payload: payload}})
 	}
 	want := make([]string, n)
 	for i := range want {
@@ -252,7 +253,7 @@ func TestBacklogWaitsForASlowPeer(t *testing.T) {
 // Nothing is claimed for a peer with a backlog, so it is not a claim that finds it revoked.
 func TestRevocationReachesASlowPeer(t *testing.T) {
 	o := newOneAgent(now)
-	o.pending = slices.Repeat([]agent.Claimed{{TimeoutSeconds: 60, Command: agent.Command{ID: uuid.New(), Action: "restart_worker",
+	o.pending = slices.Repeat([]command.Claimed{{TimeoutSeconds: 60, Command: command.Command{ID: uuid.New(), Action: "restart_worker",
 		TargetType: "worker", Payload: []byte(`{"x":"` + strings.Repeat("x", 8<<10) + `"}`)}}}, 2500)
 	f, err := connect(t, o.serve(t)).Receive()
 	if err != nil {
@@ -273,7 +274,7 @@ func TestUnacknowledgedCommandsAreForgottenInTime(t *testing.T) {
 	const n = 1000
 	o := newOneAgent(now)
 	for i := range n {
-		o.pending = append(o.pending, agent.Claimed{DeliveryNo: int64(i + 1), TimeoutSeconds: 60, Command: agent.Command{
+		o.pending = append(o.pending, command.Claimed{DeliveryNo: int64(i + 1), TimeoutSeconds: 60, Command: command.Command{
 			ID: uuid.New(), Action: "cancel_task", TargetType: "task", Payload: []byte(`{}`), TimeoutAt: time.Now().Add(-time.Second)}})
 	}
 	ws := connect(t, o.serve(t))

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/refusal"
 	"signalbox/transport/session"
 	"signalbox/transport/wire"
@@ -38,7 +39,7 @@ type wsConn struct {
 	role         string
 	verified     bool // a frame has verified; only the reader uses it
 	retryEngines []string
-	adapters     *agent.Adapters
+	adapters     *command.Adapters
 	verifier     *wire.Verifier
 	connectedAt  time.Time
 	rowAt        time.Time    // latest connect time in the slot's row that we answer for; see succeed
@@ -52,9 +53,9 @@ type wsConn struct {
 	queue   []wire.Frame
 	bytes   int
 	working bool
-	space   chan struct{}            // receives when the worker has taken frames
-	idle    chan struct{}            // closed when the worker ends; non-nil while it works
-	unacked map[string]agent.Claimed // redeliverable commands handed over and not acked, by frame id
+	space   chan struct{}              // receives when the worker has taken frames
+	idle    chan struct{}              // closed when the worker ends; non-nil while it works
+	unacked map[string]command.Claimed // redeliverable commands handed over and not acked, by frame id
 }
 
 func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *wire.Hello, sessionID uuid.UUID) *wsConn {
@@ -73,7 +74,7 @@ func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *wire.Hell
 		}
 	}
 	slices.Sort(c.retryEngines)
-	c.adapters = &agent.Adapters{Engines: h.Engines, Schedulers: h.Schedulers, Capabilities: h.Capabilities}
+	c.adapters = &command.Adapters{Engines: h.Engines, Schedulers: h.Schedulers, Capabilities: h.Capabilities}
 	b := binding(w.opts.ProjectSecret, id, c.peer.Session)
 	c.verifier, c.signer = wire.NewVerifier(b), wire.NewSigner(b)
 	c.lastFrame.Store(w.clock.Now().UnixNano())
@@ -91,8 +92,8 @@ func (c *wsConn) succeed(next *wsConn) {
 // closing tells whether the session takes nothing more.
 func (c *wsConn) closing() bool { return c.session.Reason() != session.None }
 
-func (c *wsConn) info() agent.SessionInfo {
-	return agent.SessionInfo{Transport: agent.WebSocket, Session: c.peer.Session, Worker: c.peer.Worker, WorkerRole: c.role,
+func (c *wsConn) info() command.SessionInfo {
+	return command.SessionInfo{Transport: agent.WebSocket, Session: c.peer.Session, Worker: c.peer.Worker, WorkerRole: c.role,
 		Remote: c.session.Peer(), ConnectedAt: c.connectedAt, LastFrameAt: time.Unix(0, c.lastFrame.Load()).UTC(),
 		RetryEngines: c.retryEngines, Adapters: c.adapters}
 }
@@ -270,20 +271,20 @@ func (c *wsConn) send(typ wire.Type, id string, payload []byte) error {
 const pruneUnacked = 256
 
 // over tells whether the command's deadline has passed: it has timed out, and is not given back after that.
-func (c *wsConn) over(cmd agent.Claimed) bool {
+func (c *wsConn) over(cmd command.Claimed) bool {
 	return cmd.Command.TimeoutAt.Before(c.ws.clock.Now())
 }
 
 // sendCommand sends a claimed command and remembers it until it is acknowledged if it may be handed over again.
-func (c *wsConn) sendCommand(cmd agent.Claimed, payload []byte) error {
+func (c *wsConn) sendCommand(cmd command.Claimed, payload []byte) error {
 	id := cmd.Command.ID.String()
-	if agent.Redeliverable(cmd.Command.Action) {
+	if command.Redeliverable(cmd.Command.Action) {
 		c.mu.Lock()
 		if c.unacked == nil {
-			c.unacked = map[string]agent.Claimed{}
+			c.unacked = map[string]command.Claimed{}
 		}
 		if len(c.unacked)%pruneUnacked == pruneUnacked-1 { // a peer that never acknowledges must not fill the memory
-			maps.DeleteFunc(c.unacked, func(_ string, cmd agent.Claimed) bool { return c.over(cmd) })
+			maps.DeleteFunc(c.unacked, func(_ string, cmd command.Claimed) bool { return c.over(cmd) })
 		}
 		c.unacked[id] = cmd
 		c.mu.Unlock()

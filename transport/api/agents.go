@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/rawjson"
 )
 
@@ -160,7 +161,7 @@ type sessionPublic struct {
 	LastFrameAt *stamp          `json:"last_frame_at"`
 }
 
-func showSession(s *agent.SessionInfo) sessionPublic {
+func showSession(s *command.SessionInfo) sessionPublic {
 	out := sessionPublic{Transport: s.Transport, SessionID: s.Session, WorkerID: orNull(s.Worker),
 		WorkerRole: orNull(s.WorkerRole), RemoteAddr: s.Remote, ConnectedAt: stamp(s.ConnectedAt)}
 	if !s.LastFrameAt.IsZero() {
@@ -215,7 +216,7 @@ func (a *API) getAgent(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	sessions := a.Presence.Sessions(id)
-	notes = append(agent.WhyRefused(a.Refused.Agents, id, g.Name, g.LastSeenAt, sessions), notes...)
+	notes = append(command.WhyRefused(a.Refused.Agents, id, g.Name, g.LastSeenAt, sessions), notes...)
 	return reply(w, c, http.StatusOK, agentDetail{agentPublic: a.showAgent(&g), Sessions: each(sessions, showSession),
 		Workers: each(slots, showSlot), RuntimeFeatures: texts(g.RuntimeFeatures), TelemetryLoss: each(losses, showLoss),
 		DeclaredEngines: texts(declared.Engines), Notes: texts(notes)})

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
 	"signalbox/transport"
 )
 
@@ -44,7 +45,7 @@ func bulkRetryRoutes() []route {
 type bulkRetryPublic struct {
 	ID         string          `json:"id"`
 	ProjectID  string          `json:"project_id"`
-	Status     agent.Status    `json:"status"`
+	Status     command.Status  `json:"status"`
 	Engine     string          `json:"engine"`
 	AgentID    *string         `json:"agent_id"`
 	Filter     json.RawMessage `json:"filter"`
@@ -231,7 +232,7 @@ const maxDeadLetters = 200
 
 func (a *API) listDeadLetters(w http.ResponseWriter, c *call) error {
 	q := c.query()
-	r := agent.DeadLetterRequest{ProjectNo: c.project.No, Engine: q.text("engine", 40), Queue: q.text("queue", 200),
+	r := command.DeadLetterRequest{ProjectNo: c.project.No, Engine: q.text("engine", 40), Queue: q.text("queue", 200),
 		Limit: q.number("limit", 100, maxDeadLetters), Cursor: q.values.Get("cursor")}
 	if !q.values.Has("engine") {
 		q.bad("engine", "is required")
@@ -248,5 +249,5 @@ func (a *API) listDeadLetters(w http.ResponseWriter, c *call) error {
 		NextCursor *string            `json:"next_cursor"`
 		Total      *int64             `json:"total"`
 		Engine     string             `json:"engine"`
-	}{each(d.Entries, func(e *agent.DeadLetter) deadLetterPublic { return deadLetterPublic(*e) }), d.NextCursor, d.Total, d.Engine})
+	}{each(d.Entries, func(e *command.DeadLetter) deadLetterPublic { return deadLetterPublic(*e) }), d.NextCursor, d.Total, d.Engine})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport"
@@ -23,7 +24,7 @@ type commandPublic struct {
 	TargetType   string          `json:"target_type"`
 	TargetID     *string         `json:"target_id"`
 	Payload      json.RawMessage `json:"payload"`
-	Status       agent.Status    `json:"status"`
+	Status       command.Status  `json:"status"`
 	Result       json.RawMessage `json:"result"`
 	Error        *string         `json:"error"`
 	IssuedAt     stamp           `json:"issued_at"`
@@ -33,7 +34,7 @@ type commandPublic struct {
 	Caveat       string          `json:"caveat,omitempty"`
 }
 
-func showCommand(c *agent.Command) commandPublic {
+func showCommand(c *command.Command) commandPublic {
 	return commandPublic{ID: c.ID.String(), ProjectID: c.ProjectID.String(), AgentID: idOrNull(c.AgentID),
 		IssuedBy: c.IssuedBy, Action: c.Action, TargetType: c.TargetType, TargetID: c.TargetID, Payload: raw(c.Payload),
 		Status: c.Status, Result: raw(c.Result), Error: c.Error, IssuedAt: stamp(c.IssuedAt),
@@ -47,7 +48,7 @@ func issueRoute(name string) func(*API, http.ResponseWriter, *call) error {
 		if err != nil {
 			return err
 		}
-		req, err := agent.ParseRoute(name, text)
+		req, err := command.ParseRoute(name, text)
 		if err == nil && namesTasks(req) { // agent protocol E.9
 			return fault.New(fault.Gone, "tasks are no longer named here: POST %s/projects/%s/bulk-retry-requests retries each with a "+
 				"command of its own", Prefix, c.project.Slug).With("route", "bulk-retry-requests")
@@ -64,7 +65,7 @@ func issueRoute(name string) func(*API, http.ResponseWriter, *call) error {
 }
 
 // namesTasks tells whether a request is for one bulk_retry command that names its tasks.
-func namesTasks(req agent.IssueRequest) bool {
+func namesTasks(req command.IssueRequest) bool {
 	if req.Action != "bulk_retry" {
 		return false
 	}
@@ -88,11 +89,11 @@ func (a *API) issueAny(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	req, err := agent.ParseGeneric(text)
+	req, err := command.ParseGeneric(text)
 	if err != nil {
 		return err
 	}
-	if spec, ok := agent.LookupAction(req.Action); ok && spec.Bulk {
+	if spec, ok := command.LookupAction(req.Action); ok && spec.Bulk {
 		if err := a.countBulk(c); err != nil {
 			return err
 		}
@@ -100,7 +101,7 @@ func (a *API) issueAny(w http.ResponseWriter, c *call) error {
 	return a.issue(w, c, req)
 }
 
-func (a *API) issue(w http.ResponseWriter, c *call, req agent.IssueRequest) error {
+func (a *API) issue(w http.ResponseWriter, c *call, req command.IssueRequest) error {
 	req.ProjectNo = c.project.No
 	issued, err := a.Commands.Issue(c.Context(), c.who, req)
 	if err != nil {
@@ -110,26 +111,26 @@ func (a *API) issue(w http.ResponseWriter, c *call, req agent.IssueRequest) erro
 }
 
 // statuses are the words of a status filter.
-var statuses = []string{string(agent.Pending), string(agent.Dispatched), string(agent.Completed), string(agent.Failed),
-	string(agent.TimedOut), string(agent.Cancelled)}
+var statuses = []string{string(command.Pending), string(command.Dispatched), string(command.Completed), string(command.Failed),
+	string(command.TimedOut), string(command.Cancelled)}
 
 // maxActionLen is the longest action (agent protocol E.1).
 const maxActionLen = 80
 
 func (a *API) listCommands(w http.ResponseWriter, c *call) error {
 	q := c.query()
-	f := agent.CommandFilter{Status: agent.Status(q.oneOf("status", statuses...)), AgentID: q.id("agent_id"),
+	f := command.Filter{Status: command.Status(q.oneOf("status", statuses...)), AgentID: q.id("agent_id"),
 		Action: q.text("action", maxActionLen), Since: q.time("since")}
 	page := a.page(q)
 	if err := q.err(); err != nil {
 		return err
 	}
-	return serveList(a, w, c, page, lister[agent.Command, commandPublic]{
-		read: func(p agent.Page) ([]agent.Command, error) {
+	return serveList(a, w, c, page, lister[command.Command, commandPublic]{
+		read: func(p agent.Page) ([]command.Command, error) {
 			return a.Commands.List(c.Context(), c.project.No, f, p)
 		},
 		show:  showCommand,
-		place: func(c *agent.Command) agent.Cursor { return agent.Cursor{At: c.IssuedAt, ID: c.ID} },
+		place: func(c *command.Command) agent.Cursor { return agent.Cursor{At: c.IssuedAt, ID: c.ID} },
 	})
 }
 
@@ -162,19 +163,19 @@ func (a *API) cancelCommand(w http.ResponseWriter, c *call) error {
 }
 
 type deliveryPublic struct {
-	Attempt    int                   `json:"attempt"`
-	Transport  agent.Transport       `json:"transport"`
-	SessionID  string                `json:"session_id"`
-	WorkerID   *string               `json:"worker_id"`
-	ClaimedAt  stamp                 `json:"claimed_at"`
-	SentAt     *stamp                `json:"sent_at"`
-	AckedAt    *stamp                `json:"acked_at"`
-	FinishedAt *stamp                `json:"finished_at"`
-	Outcome    agent.DeliveryOutcome `json:"outcome"`
-	Reason     *string               `json:"reason"`
+	Attempt    int                     `json:"attempt"`
+	Transport  agent.Transport         `json:"transport"`
+	SessionID  string                  `json:"session_id"`
+	WorkerID   *string                 `json:"worker_id"`
+	ClaimedAt  stamp                   `json:"claimed_at"`
+	SentAt     *stamp                  `json:"sent_at"`
+	AckedAt    *stamp                  `json:"acked_at"`
+	FinishedAt *stamp                  `json:"finished_at"`
+	Outcome    command.DeliveryOutcome `json:"outcome"`
+	Reason     *string                 `json:"reason"`
 }
 
-func showDelivery(d *agent.Delivery) deliveryPublic {
+func showDelivery(d *command.Delivery) deliveryPublic {
 	return deliveryPublic{Attempt: d.Attempt, Transport: d.Transport, SessionID: d.Session, WorkerID: orNull(d.Worker),
 		ClaimedAt: stamp(d.ClaimedAt), SentAt: maybe(d.SentAt), AckedAt: maybe(d.AckedAt),
 		FinishedAt: maybe(d.FinishedAt), Outcome: d.Outcome, Reason: d.Reason}
@@ -191,14 +192,14 @@ func (a *API) commandDeliveries(w http.ResponseWriter, c *call) error {
 }
 
 type transitionPublic struct {
-	Seq    int64        `json:"seq"`
-	At     stamp        `json:"at"`
-	Status agent.Status `json:"status"`
-	Event  string       `json:"event"`
-	Detail *string      `json:"detail"`
+	Seq    int64          `json:"seq"`
+	At     stamp          `json:"at"`
+	Status command.Status `json:"status"`
+	Event  string         `json:"event"`
+	Detail *string        `json:"detail"`
 }
 
-func showTransition(t *agent.Transition) transitionPublic {
+func showTransition(t *command.Transition) transitionPublic {
 	return transitionPublic{Seq: t.No, At: stamp(t.At), Status: t.Status, Event: t.Event, Detail: t.Detail}
 }
 

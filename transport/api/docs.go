@@ -4,15 +4,15 @@ import (
 	"fmt"
 	"strings"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 )
 
 // issueBody says what the route of an action takes beside the common fields.
-func issueBody(spec agent.ActionSpec) string {
+func issueBody(spec command.ActionSpec) string {
 	var b strings.Builder
 	b.WriteString("`agent_id`, `idempotency_key`?, `timeout_seconds`?")
 	for _, f := range spec.Fields {
-		if f.Kind == agent.KindNull {
+		if f.Kind == command.KindNull {
 			continue
 		}
 		b.WriteString(", `" + f.Name + "`")
@@ -31,9 +31,9 @@ func issueBody(spec agent.ActionSpec) string {
 // poolResizeRoute is the one route with two actions, by the sign of its delta.
 const poolResizeRoute = "pool-resize"
 
-func bounds(f agent.ActionField) string {
+func bounds(f command.ActionField) string {
 	switch {
-	case f.Kind == agent.KindString && f.Max > 0, f.Kind == agent.KindInt && f.Max > 0 && f.Max < 1<<40:
+	case f.Kind == command.KindString && f.Max > 0, f.Kind == command.KindInt && f.Max > 0 && f.Max < 1<<40:
 		return fmt.Sprintf(" %d..%d", f.Min, f.Max)
 	}
 	return ""

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 )
 
 var update = flag.Bool("update", false, "write docs/api.md anew")
@@ -46,7 +47,7 @@ func renderDocs() string {
 		}
 		if group == groupCommands {
 			b.WriteString("\n### Actions\n\n| Action | Target type | Role | Redelivered | |\n|---|---|---|---|---|\n")
-			for _, a := range agent.Actions() {
+			for _, a := range command.Actions() {
 				fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", a.Name, a.TargetType, a.Role,
 					map[bool]string{true: "yes", false: "no"}[a.Redeliverable], a.Doc)
 			}

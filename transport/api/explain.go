@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 )
 
 // explainPublic says where a command stands and why.
@@ -33,7 +34,7 @@ type nextPublic struct {
 	At   *stamp `json:"at"`
 }
 
-func showCandidate(c *agent.Candidate) candidatePublic {
+func showCandidate(c *command.Candidate) candidatePublic {
 	return candidatePublic{SessionID: c.Session, Transport: c.Transport, WorkerID: orNull(c.Worker), Eligible: c.Eligible,
 		Reason: c.Reason}
 }

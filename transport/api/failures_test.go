@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/rawjson"
 )
 
@@ -18,7 +19,7 @@ func (g *rig) failTask(id, name, exception string) {
 		id, g.clock.Now().Format("2006-01-02T15:04:05Z"), name, exception, id, exception)))
 	g.must(err)
 	defer doc.Release()
-	out := g.router.Dispatch(context.Background(), g.peer, []agent.Frame{{Type: agent.FrameEventBatch, ID: id, Payload: doc.Root()}})
+	out := g.router.Dispatch(context.Background(), g.peer, []agent.Frame{{Type: task.FrameEventBatch, ID: id, Payload: doc.Root()}})
 	if out[0].Accepted != 1 {
 		g.t.Fatalf("outcome %+v", out[0])
 	}

@@ -7,8 +7,10 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 )
@@ -46,12 +48,12 @@ type commandsInLane struct {
 	lane lane
 }
 
-func (c commandsInLane) List(ctx context.Context, projectNo int64, f agent.CommandFilter, page agent.Page) ([]agent.Command, error) {
-	return search(ctx, c.lane, func() ([]agent.Command, error) { return c.Commands.List(ctx, projectNo, f, page) })
+func (c commandsInLane) List(ctx context.Context, projectNo int64, f command.Filter, page agent.Page) ([]command.Command, error) {
+	return search(ctx, c.lane, func() ([]command.Command, error) { return c.Commands.List(ctx, projectNo, f, page) })
 }
 
-func (c commandsInLane) StreamSince(ctx context.Context, projectNo, after int64, f agent.StreamFilter, limit int) (agent.StreamPage, error) {
-	return search(ctx, c.lane, func() (agent.StreamPage, error) {
+func (c commandsInLane) StreamSince(ctx context.Context, projectNo, after int64, f command.StreamFilter, limit int) (command.StreamPage, error) {
+	return search(ctx, c.lane, func() (command.StreamPage, error) {
 		return c.Commands.StreamSince(ctx, projectNo, after, f, limit)
 	})
 }
@@ -61,25 +63,25 @@ type recordsInLane struct {
 	lane lane
 }
 
-func (r recordsInLane) ListEvents(ctx context.Context, projectNo int64, f agent.EventFilter, page agent.Page) ([]agent.Event, error) {
-	return search(ctx, r.lane, func() ([]agent.Event, error) { return r.Records.ListEvents(ctx, projectNo, f, page) })
+func (r recordsInLane) ListEvents(ctx context.Context, projectNo int64, f task.EventFilter, page agent.Page) ([]task.Event, error) {
+	return search(ctx, r.lane, func() ([]task.Event, error) { return r.Records.ListEvents(ctx, projectNo, f, page) })
 }
 
-func (r recordsInLane) StreamEvents(ctx context.Context, projectNo, after int64, f agent.EventFilter, limit int) (agent.EventStream, error) {
-	return search(ctx, r.lane, func() (agent.EventStream, error) {
+func (r recordsInLane) StreamEvents(ctx context.Context, projectNo, after int64, f task.EventFilter, limit int) (task.EventStream, error) {
+	return search(ctx, r.lane, func() (task.EventStream, error) {
 		return r.Records.StreamEvents(ctx, projectNo, after, f, limit)
 	})
 }
 
-func (r recordsInLane) ListTasks(ctx context.Context, projectNo int64, f agent.TaskFilter, page agent.Page) ([]agent.Task, error) {
-	return search(ctx, r.lane, func() ([]agent.Task, error) { return r.Records.ListTasks(ctx, projectNo, f, page) })
+func (r recordsInLane) ListTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) ([]task.Task, error) {
+	return search(ctx, r.lane, func() ([]task.Task, error) { return r.Records.ListTasks(ctx, projectNo, f, page) })
 }
 
-func (r recordsInLane) TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (agent.TaskTree, error) {
-	return search(ctx, r.lane, func() (agent.TaskTree, error) { return r.Records.TaskTree(ctx, projectNo, engine, taskID) })
+func (r recordsInLane) TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (task.Tree, error) {
+	return search(ctx, r.lane, func() (task.Tree, error) { return r.Records.TaskTree(ctx, projectNo, engine, taskID) })
 }
 
-func (r recordsInLane) BulkDeleteTasks(ctx context.Context, projectNo int64, d agent.BulkDelete) (int, error) {
+func (r recordsInLane) BulkDeleteTasks(ctx context.Context, projectNo int64, d task.BulkDelete) (int, error) {
 	if len(d.IDs) > 0 { // nothing to search for
 		return r.Records.BulkDeleteTasks(ctx, projectNo, d)
 	}

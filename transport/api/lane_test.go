@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/fault"
 )
 
@@ -17,14 +18,14 @@ type slowRecords struct {
 	end   chan struct{}
 }
 
-func (s *slowRecords) ListEvents(context.Context, int64, agent.EventFilter, agent.Page) ([]agent.Event, error) {
+func (s *slowRecords) ListEvents(context.Context, int64, task.EventFilter, agent.Page) ([]task.Event, error) {
 	s.begun <- struct{}{}
 	<-s.end
 	return nil, nil
 }
 
-func (s *slowRecords) GetWorker(context.Context, int64, uuid.UUID) (agent.Worker, error) {
-	return agent.Worker{Name: "w"}, nil
+func (s *slowRecords) GetWorker(context.Context, int64, uuid.UUID) (task.Worker, error) {
+	return task.Worker{Name: "w"}, nil
 }
 
 func TestOneSearchAtATime(t *testing.T) {
@@ -32,7 +33,7 @@ func TestOneSearchAtATime(t *testing.T) {
 	records := Services{Records: slow}.inLane(newLane()).Records
 	done := make(chan error)
 	list := func(ctx context.Context) {
-		_, err := records.ListEvents(ctx, 1, agent.EventFilter{}, agent.Page{})
+		_, err := records.ListEvents(ctx, 1, task.EventFilter{}, agent.Page{})
 		done <- err
 	}
 	go list(t.Context())

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 )
 
 // Bounds of the names that lists are filtered by (agent protocol H.5).
@@ -30,14 +31,14 @@ type eventPublic struct {
 	Payload    json.RawMessage `json:"payload"`
 }
 
-func showEvent(e *agent.Event) eventPublic {
+func showEvent(e *task.Event) eventPublic {
 	return eventPublic{ID: e.ID.String(), ProjectID: e.ProjectID.String(), AgentID: e.AgentID.String(), Engine: e.Engine,
 		TaskID: e.TaskID, Kind: e.Kind, OccurredAt: stamp(e.OccurredAt), Payload: raw(e.Payload)}
 }
 
 // eventFilter reads what lists and streams of events are filtered by.
-func eventFilter(q *query) agent.EventFilter {
-	return agent.EventFilter{Engine: q.text("engine", maxEngineLen), TaskID: q.text("task_id", maxTaskIDLen),
+func eventFilter(q *query) task.EventFilter {
+	return task.EventFilter{Engine: q.text("engine", maxEngineLen), TaskID: q.text("task_id", maxTaskIDLen),
 		Kind: q.text("kind", maxKindLen), AgentID: q.id("agent_id"), Since: q.time("since")}
 }
 
@@ -47,11 +48,11 @@ func (a *API) listEvents(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	return serveList(a, w, c, page, lister[agent.Event, eventPublic]{
-		read: func(p agent.Page) ([]agent.Event, error) {
+	return serveList(a, w, c, page, lister[task.Event, eventPublic]{
+		read: func(p agent.Page) ([]task.Event, error) {
 			return a.Records.ListEvents(c.Context(), c.project.No, f, p)
 		},
-		show: showEvent, place: agent.EventCursor,
+		show: showEvent, place: task.EventCursor,
 	})
 }
 
@@ -84,7 +85,7 @@ type taskPublic struct {
 	UpdatedAt    stamp           `json:"updated_at"`
 }
 
-func showTask(t *agent.Task) taskPublic {
+func showTask(t *task.Task) taskPublic {
 	out := taskPublic{ID: t.ID.String(), ProjectID: t.ProjectID.String(), Engine: t.Engine, TaskID: t.TaskID,
 		Name: t.Name, Queue: t.Queue, State: t.State, Priority: t.Priority, Args: raw(t.Args), Kwargs: raw(t.Kwargs),
 		Result: raw(t.Result), Exception: t.Exception, Traceback: t.Traceback, RetryCount: t.RetryCount,
@@ -100,8 +101,8 @@ func showTask(t *agent.Task) taskPublic {
 
 func (a *API) listTasks(w http.ResponseWriter, c *call) error {
 	q := c.query()
-	f := agent.TaskFilter{State: q.oneOf("state", agent.TaskStates()...),
-		Priority: q.oneOf("priority", agent.TaskPriorities()...), Name: q.text("name", maxNameLen),
+	f := task.Filter{State: q.oneOf("state", task.States()...),
+		Priority: q.oneOf("priority", task.Priorities()...), Name: q.text("name", maxNameLen),
 		Search: q.text("search", maxSearchLen), Queue: q.text("queue", maxTaskIDLen),
 		Worker: q.text("worker", maxTaskIDLen), Since: q.time("since"), Until: q.time("until")}
 	if q.values.Has("engine") { // ignoring a filter would answer with rows that were not asked for
@@ -111,11 +112,11 @@ func (a *API) listTasks(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	tasks := lister[agent.Task, taskPublic]{
-		read: func(p agent.Page) ([]agent.Task, error) {
+	tasks := lister[task.Task, taskPublic]{
+		read: func(p agent.Page) ([]task.Task, error) {
 			return a.Records.ListTasks(c.Context(), c.project.No, f, p)
 		},
-		show: showTask, place: agent.TaskCursor,
+		show: showTask, place: task.Cursor,
 	}
 	if form != nil {
 		return a.export(w, c, "tasks", form, tasks.pages())
@@ -148,7 +149,7 @@ type nodePublic struct {
 	FinishedAt   *stamp  `json:"finished_at"`
 }
 
-func showNode(n *agent.TaskNode) nodePublic {
+func showNode(n *task.Node) nodePublic {
 	return nodePublic{TaskID: n.TaskID, Name: n.Name, State: n.State, ParentTaskID: n.ParentTaskID,
 		RootTaskID: n.RootTaskID, ReceivedAt: maybe(n.ReceivedAt), FinishedAt: maybe(n.FinishedAt)}
 }
@@ -197,8 +198,8 @@ func (a *API) bulkDelete(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	d := agent.BulkDelete{By: c.who, IDs: ids, Filter: agent.TaskFilter{
-		State: b.word("filter_state", agent.TaskStates()), Name: b.short("filter_name", maxNameLen),
+	d := task.BulkDelete{By: c.who, IDs: ids, Filter: task.Filter{
+		State: b.word("filter_state", task.States()), Name: b.short("filter_name", maxNameLen),
 		Queue: b.short("filter_queue", maxTaskIDLen), Since: b.time("filter_since"), Until: b.time("filter_until")}}
 	if err := b.err(); err != nil {
 		return err
@@ -231,7 +232,7 @@ type workerPublic struct {
 	CreatedAt     stamp           `json:"created_at"`
 }
 
-func showWorker(w *agent.Worker) workerPublic {
+func showWorker(w *task.Worker) workerPublic {
 	return workerPublic{ID: w.ID.String(), ProjectID: w.ProjectID.String(), Engine: w.Engine, Name: w.Name,
 		Hostname: w.Hostname, PID: w.PID, Concurrency: w.Concurrency, Queues: texts(w.Queues), State: w.State,
 		LastHeartbeat: maybe(w.LastHeartbeat), LoadAverage: raw(w.LoadAverage), ActiveTasks: w.ActiveTasks,
@@ -279,7 +280,7 @@ type queuePublic struct {
 	CreatedAt     stamp   `json:"created_at"`
 }
 
-func showQueue(q *agent.Queue) queuePublic {
+func showQueue(q *task.Queue) queuePublic {
 	return queuePublic{ID: q.ID.String(), ProjectID: q.ProjectID.String(), Name: q.Name, Engine: q.Engine,
 		BrokerType: q.BrokerType, BrokerURLHint: q.BrokerURLHint, PendingCount: q.PendingCount,
 		LastSeenAt: stamp(q.LastSeenAt), CreatedAt: stamp(q.CreatedAt)}

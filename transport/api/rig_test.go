@@ -18,9 +18,11 @@ import (
 	"go.uber.org/goleak"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/rawjson"
@@ -43,9 +45,9 @@ type rig struct {
 	db        *store.DB
 	hub       *wake.Hub
 	directory *agent.Directory
-	commands  *agent.Commands
-	router    *agent.Router
-	records   *agent.Records
+	commands  *command.Commands
+	router    *task.Router
+	records   *task.Records
 	failures  *failure.Service
 	schedules *schedule.Schedules
 	sessions  sessions
@@ -61,10 +63,10 @@ type rig struct {
 
 type sessions struct {
 	mu   sync.Mutex
-	live []agent.SessionInfo
+	live []command.SessionInfo
 }
 
-func (s *sessions) Sessions(uuid.UUID) []agent.SessionInfo {
+func (s *sessions) Sessions(uuid.UUID) []command.SessionInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.live
@@ -85,21 +87,21 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	log := audit.New(master.AuditKeys())
 	g.directory = agent.NewDirectory(g.db, master, log, g.hub,
 		agent.DirectoryOptions{})
-	g.commands = agent.NewCommands(g.db, &g.sessions, log, g.hub,
-		agent.CommandOptions{Timeout: time.Minute, RedispatchWindow: 30 * time.Second, RedispatchMinInterval: 5 * time.Second,
+	g.commands = command.New(g.db, &g.sessions, log, g.hub,
+		command.Options{Timeout: time.Minute, RedispatchWindow: 30 * time.Second, RedispatchMinInterval: 5 * time.Second,
 			Clock: g.clock})
 	var err error
 	recorder := failure.NewRecorder(failure.RecorderOptions{})
-	g.router, err = agent.NewRouter(g.db, g.commands, g.hub,
-		agent.RouterOptions{Clock: g.clock, OnFailure: func(tx *store.Tx, failed []agent.FailedTask) error {
+	g.router, err = task.NewRouter(g.db, g.commands, g.hub,
+		task.RouterOptions{Clock: g.clock, OnFailure: func(tx *store.Tx, failed []task.FailedTask) error {
 			_, err := recorder.Record(tx, failed)
 			return err
 		}})
 	g.must(err)
 	g.failures = failure.NewService(g.db, log,
 		failure.ServiceOptions{RetentionDays: 30, Clock: g.clock})
-	g.records, err = agent.NewRecords(g.db,
-		agent.RecordsOptions{Audit: log, RetentionDays: 30, Clock: g.clock})
+	g.records, err = task.NewRecords(g.db,
+		task.RecordsOptions{Audit: log, RetentionDays: 30, Clock: g.clock})
 	g.must(err)
 	o := Options{Acts: log, DefaultPage: 3, MaxPage: 5, Epoch: "0123456789abcdef", KnownAgentVersion: "1.13.0", Clock: g.clock,
 		Log: zerolog.Nop()}
@@ -145,7 +147,7 @@ func (g *rig) online() {
 		Host: []byte(`{"name":"box-1"}`)})
 	g.must(err)
 	g.sessions.mu.Lock()
-	g.sessions.live = []agent.SessionInfo{{Transport: agent.WebSocket, Session: "s-1", Remote: "192.0.2.7",
+	g.sessions.live = []command.SessionInfo{{Transport: agent.WebSocket, Session: "s-1", Remote: "192.0.2.7",
 		ConnectedAt: start, LastFrameAt: start, RetryEngines: []string{"celery"}}}
 	g.sessions.mu.Unlock()
 }
@@ -210,7 +212,7 @@ func (g *rig) events(kind string, ids ...string) {
 	doc, err := rawjson.Parse([]byte(`{"events":[` + strings.Join(list, ",") + `]}`))
 	g.must(err)
 	out := g.router.Dispatch(context.Background(), g.peer,
-		[]agent.Frame{{Type: agent.FrameEventBatch, ID: "f", At: g.clock.Now(), Payload: doc.Root()}})
+		[]agent.Frame{{Type: task.FrameEventBatch, ID: "f", At: g.clock.Now(), Payload: doc.Root()}})
 	if out[0].Verdict != agent.Durable || out[0].Accepted != len(ids) {
 		g.t.Fatalf("events: %+v", out[0])
 	}

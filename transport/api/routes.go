@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 )
 
 // where is the extent of a right that a route needs.
@@ -204,7 +205,7 @@ func commandRoutes() []route {
 // issueRoutes are the routes of agent protocol E.9, from the table of actions.
 func issueRoutes() []route {
 	var out []route
-	for _, spec := range agent.Actions() {
+	for _, spec := range command.Actions() {
 		path := "/projects/{slug}/commands/" + spec.Route
 		if spec.Route == "" || slices.ContainsFunc(out, func(rt route) bool { return rt.path == path }) {
 			continue

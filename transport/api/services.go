@@ -8,9 +8,11 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
@@ -51,18 +53,18 @@ type Directory interface {
 
 // Commands issues, ends and explains commands; *agent.Commands is one.
 type Commands interface {
-	Issue(ctx context.Context, who agent.Principal, r agent.IssueRequest) (agent.Issued, error)
-	Cancel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (agent.Command, error)
-	Get(ctx context.Context, projectNo int64, id uuid.UUID) (agent.Command, error)
-	List(ctx context.Context, projectNo int64, f agent.CommandFilter, page agent.Page) ([]agent.Command, error)
+	Issue(ctx context.Context, who agent.Principal, r command.IssueRequest) (command.Issued, error)
+	Cancel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (command.Command, error)
+	Get(ctx context.Context, projectNo int64, id uuid.UUID) (command.Command, error)
+	List(ctx context.Context, projectNo int64, f command.Filter, page agent.Page) ([]command.Command, error)
 	Resolve(ctx context.Context, projectNo int64, prefix string) ([]uuid.UUID, error)
-	Deliveries(ctx context.Context, projectNo int64, id uuid.UUID) ([]agent.Delivery, error)
-	Timeline(ctx context.Context, projectNo int64, id uuid.UUID) ([]agent.Transition, error)
-	Explain(ctx context.Context, projectNo int64, id uuid.UUID) (agent.Explanation, error)
-	ListDeadLetters(ctx context.Context, who agent.Principal, r agent.DeadLetterRequest) (agent.DeadLetters, error)
-	Head(ctx context.Context, projectNo int64) (agent.StreamBounds, error)
-	StreamSince(ctx context.Context, projectNo, after int64, f agent.StreamFilter, limit int) (agent.StreamPage, error)
-	Counts(ctx context.Context) (agent.CommandCounts, error)
+	Deliveries(ctx context.Context, projectNo int64, id uuid.UUID) ([]command.Delivery, error)
+	Timeline(ctx context.Context, projectNo int64, id uuid.UUID) ([]command.Transition, error)
+	Explain(ctx context.Context, projectNo int64, id uuid.UUID) (command.Explanation, error)
+	ListDeadLetters(ctx context.Context, who agent.Principal, r command.DeadLetterRequest) (command.DeadLetters, error)
+	Head(ctx context.Context, projectNo int64) (command.StreamBounds, error)
+	StreamSince(ctx context.Context, projectNo, after int64, f command.StreamFilter, limit int) (command.StreamPage, error)
+	Counts(ctx context.Context) (command.Counts, error)
 }
 
 // BulkRetries retries many tasks; *bulkretry.Service is one.
@@ -76,17 +78,17 @@ type BulkRetries interface {
 
 // Records reads and deletes what agents reported; *agent.Records is one.
 type Records interface {
-	ListEvents(ctx context.Context, projectNo int64, f agent.EventFilter, page agent.Page) ([]agent.Event, error)
-	StreamEvents(ctx context.Context, projectNo, after int64, f agent.EventFilter, limit int) (agent.EventStream, error)
-	EventBounds(ctx context.Context, projectNo int64) (agent.EventBounds, error)
-	ListTasks(ctx context.Context, projectNo int64, f agent.TaskFilter, page agent.Page) ([]agent.Task, error)
-	ResolveTasks(ctx context.Context, projectNo int64, texts []string) ([]agent.TaskRef, error)
-	GetTask(ctx context.Context, projectNo int64, engine, taskID string) (agent.Task, error)
-	TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (agent.TaskTree, error)
-	BulkDeleteTasks(ctx context.Context, projectNo int64, d agent.BulkDelete) (int, error)
-	ListWorkers(ctx context.Context, projectNo int64) ([]agent.Worker, error)
-	GetWorker(ctx context.Context, projectNo int64, id uuid.UUID) (agent.Worker, error)
-	ListQueues(ctx context.Context, projectNo int64) ([]agent.Queue, error)
+	ListEvents(ctx context.Context, projectNo int64, f task.EventFilter, page agent.Page) ([]task.Event, error)
+	StreamEvents(ctx context.Context, projectNo, after int64, f task.EventFilter, limit int) (task.EventStream, error)
+	EventBounds(ctx context.Context, projectNo int64) (task.EventBounds, error)
+	ListTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) ([]task.Task, error)
+	ResolveTasks(ctx context.Context, projectNo int64, texts []string) ([]task.Ref, error)
+	GetTask(ctx context.Context, projectNo int64, engine, taskID string) (task.Task, error)
+	TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (task.Tree, error)
+	BulkDeleteTasks(ctx context.Context, projectNo int64, d task.BulkDelete) (int, error)
+	ListWorkers(ctx context.Context, projectNo int64) ([]task.Worker, error)
+	GetWorker(ctx context.Context, projectNo int64, id uuid.UUID) (task.Worker, error)
+	ListQueues(ctx context.Context, projectNo int64) ([]task.Queue, error)
 }
 
 // Schedules keeps schedules; *schedule.Schedules does.
@@ -130,8 +132,8 @@ type Fires interface {
 
 var (
 	_ Directory = (*agent.Directory)(nil)
-	_ Commands  = (*agent.Commands)(nil)
-	_ Records   = (*agent.Records)(nil)
+	_ Commands  = (*command.Commands)(nil)
+	_ Records   = (*task.Records)(nil)
 	_ Failures  = (*failure.Service)(nil)
 	_ Schedules = (*schedule.Schedules)(nil)
 	_ Fires     = (*fire.Fires)(nil)
@@ -209,7 +211,7 @@ type Services struct {
 	Schedules     Schedules
 	Fires         Fires
 	Audit         AuditLog
-	Presence      agent.Presence
+	Presence      command.Presence
 	Refused       Refused
 	System        System
 	Upkeep        Upkeep

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/transport"
 )
 
@@ -77,7 +78,7 @@ func TestShapes(t *testing.T) {
 	g.online()
 	g.events("task.started", "t-1")
 	id := g.issue("t-1")
-	claimed, err := g.commands.ClaimPending(context.Background(), g.peer, agent.ClaimRequest{Limit: 10})
+	claimed, err := g.commands.ClaimPending(context.Background(), g.peer, command.ClaimRequest{Limit: 10})
 	g.must(err)
 	if len(claimed.Claimed) != 1 {
 		t.Fatalf("claimed %+v", claimed)

@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 	"signalbox/transport"
@@ -323,16 +324,16 @@ func (r *failingRecords) fail() error {
 	return nil
 }
 
-func (r *failingRecords) ListTasks(ctx context.Context, no int64, f agent.TaskFilter, p agent.Page) ([]agent.Task, error) {
+func (r *failingRecords) ListTasks(ctx context.Context, no int64, f task.Filter, p agent.Page) ([]task.Task, error) {
 	if err := r.fail(); err != nil {
 		return nil, err
 	}
 	return r.Records.ListTasks(ctx, no, f, p)
 }
 
-func (r *failingRecords) StreamEvents(ctx context.Context, no, after int64, f agent.EventFilter, limit int) (agent.EventStream, error) {
+func (r *failingRecords) StreamEvents(ctx context.Context, no, after int64, f task.EventFilter, limit int) (task.EventStream, error) {
 	if err := r.fail(); err != nil {
-		return agent.EventStream{}, err
+		return task.EventStream{}, err
 	}
 	return r.Records.StreamEvents(ctx, no, after, f, limit)
 }

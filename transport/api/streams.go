@@ -5,18 +5,20 @@ import (
 	"net/http"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 )
 
 // transitionRecord is one change of a command, with the command as it is now.
 type transitionRecord struct {
-	Type    string        `json:"type"` // transition
-	Cursor  string        `json:"cursor"`
-	Seq     int64         `json:"seq"`
-	At      stamp         `json:"at"`
-	Event   string        `json:"event"`
-	Status  agent.Status  `json:"status"` // after the change
-	Detail  *string       `json:"detail"`
-	Command commandPublic `json:"command"`
+	Type    string         `json:"type"` // transition
+	Cursor  string         `json:"cursor"`
+	Seq     int64          `json:"seq"`
+	At      stamp          `json:"at"`
+	Event   string         `json:"event"`
+	Status  command.Status `json:"status"` // after the change
+	Detail  *string        `json:"detail"`
+	Command commandPublic  `json:"command"`
 }
 
 // streamQuery reads what every stream is asked with.
@@ -31,7 +33,7 @@ func (a *API) streamQuery(q *query) (at position, follow bool) {
 func (a *API) streamCommands(w http.ResponseWriter, c *call) error {
 	q := c.query()
 	at, follow := a.streamQuery(q)
-	f := agent.StreamFilter{CommandID: q.id("command_id"), Status: agent.Status(q.oneOf("status", statuses...)),
+	f := command.StreamFilter{CommandID: q.id("command_id"), Status: command.Status(q.oneOf("status", statuses...)),
 		AgentID: q.id("agent_id"), Action: q.text("action", maxActionLen)}
 	if err := q.err(); err != nil {
 		return err
@@ -51,7 +53,7 @@ func (a *API) streamCommands(w http.ResponseWriter, c *call) error {
 	})
 }
 
-func (a *API) showChange(i *agent.StreamItem) any {
+func (a *API) showChange(i *command.StreamItem) any {
 	t := &i.Transition
 	return transitionRecord{Type: "transition", Cursor: a.streamCursor(t.No), Seq: t.No, At: stamp(t.At), Event: t.Event,
 		Status: t.Status, Detail: t.Detail, Command: showCommand(&i.Command)}
@@ -90,6 +92,6 @@ func (a *API) streamEvents(w http.ResponseWriter, c *call) error {
 	})
 }
 
-func (a *API) showRecord(e *agent.Event) any {
+func (a *API) showRecord(e *task.Event) any {
 	return eventRecord{Type: "event", Cursor: a.streamCursor(e.No), Event: showEvent(e)}
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -16,7 +18,7 @@ const retriedTasks = `(r.status IN ('waiting', 'issued', 'completed') OR r.is_la
 // bulkTasksQuery adds the conditions of a bulk retry's filter, apart from the ids of tasks.
 func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 	q := store.Where{}
-	agent.MatchTasks(&q, projectNo, agent.TaskFilter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until})
+	task.MatchTasks(&q, projectNo, task.Filter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until})
 	q.Equal("t.engine", f.Engine)
 	return q
 }
@@ -71,7 +73,7 @@ func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 
 const sqlBulkRetry = `SELECT b.bulk_retry_no, coalesce(b.command_no, 0), b.project_no, coalesce(b.agent_no, 0), a.id, b.engine, b.filter,
 	b.request, b.total, b.completed, b.failed, b.timed_out, b.refused, b.cancelled, b.is_open, coalesce(b.wait_reason, ''), b.created_at,
-	b.ended_at, (SELECT count(*) FROM bulk_retry_tasks t WHERE t.bulk_retry_no = b.bulk_retry_no AND ` + agent.OpenBulkTasks + `
+	b.ended_at, (SELECT count(*) FROM bulk_retry_tasks t WHERE t.bulk_retry_no = b.bulk_retry_no AND ` + command.OpenBulkTasks + `
 	AND t.status = 'issued') FROM bulk_retries b LEFT JOIN agents a ON a.agent_no = b.agent_no`
 
 func scanBulkRetry(s store.Scanner) (b BulkRetry, err error) {
@@ -181,7 +183,7 @@ func bulkRowsQuery(status TaskStatus) string {
 	switch status {
 	case "":
 	case Waiting, Issued:
-		text += ` AND t.` + agent.OpenBulkTasks + ` AND t.status = ?`
+		text += ` AND t.` + command.OpenBulkTasks + ` AND t.status = ?`
 	default:
 		text += ` AND t.status = ?`
 	}
@@ -259,7 +261,7 @@ func openBulkRetry(tx *store.Tx, no, commandNo int64) error {
 const (
 	sqlBulkRemoveTasks = `DELETE FROM bulk_retry_tasks WHERE rowid IN (SELECT t.rowid FROM bulk_retry_tasks t
 		JOIN bulk_retries b ON b.bulk_retry_no = t.bulk_retry_no WHERE t.bulk_retry_no = ? AND b.command_no IS NULL LIMIT ?)`
-	sqlBulkCloseTasks = `UPDATE bulk_retry_tasks SET status = 'cancelled', error = ? WHERE bulk_retry_no = ? AND ` + agent.OpenBulkTasks + `
+	sqlBulkCloseTasks = `UPDATE bulk_retry_tasks SET status = 'cancelled', error = ? WHERE bulk_retry_no = ? AND ` + command.OpenBulkTasks + `
 		AND status = 'waiting'`
 )
 
@@ -304,7 +306,7 @@ func setBulkRetryWait(tx *store.Tx, no int64, reason string) error {
 
 // touchBulkRetry moves the deadline of an open parent.
 func touchBulkRetry(tx *store.Tx, commandNo int64, deadline time.Time) error {
-	_, err := tx.Exec(`UPDATE commands SET timeout_at = ? WHERE command_no = ? AND `+agent.OpenCommands, deadline, commandNo)
+	_, err := tx.Exec(`UPDATE commands SET timeout_at = ? WHERE command_no = ? AND `+command.OpenCommands, deadline, commandNo)
 	return err
 }
 

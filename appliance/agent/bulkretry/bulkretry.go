@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 )
 
 // TaskStatus is where one task of a bulk retry stands.
@@ -54,7 +54,7 @@ type BulkRetry struct {
 	CreatedAt  time.Time
 	EndedAt    *time.Time
 
-	Parent agent.Command
+	Parent command.Command
 }
 
 // Waiting is how many tasks have no child yet.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
@@ -177,8 +177,8 @@ func (m *mortal) check(s scene, total int) {
 		m.t.Errorf("it ended as %s: %+v", b.Parent.Status, b)
 	}
 	if want := fmt.Sprintf(`{"cancelled":%d,"completed":%d,"failed":%d,"in_flight":0,"refused":0,"timeout":%d,"total":%d,"waiting":0}`,
-		b.Cancelled, b.Completed, b.Failed, b.TimedOut, total); string(b.Parent.Result) != want && b.Parent.Status != agent.Cancelled &&
-		b.Parent.Status != agent.TimedOut {
+		b.Cancelled, b.Completed, b.Failed, b.TimedOut, total); string(b.Parent.Result) != want && b.Parent.Status != command.Cancelled &&
+		b.Parent.Status != command.TimedOut {
 		m.t.Errorf("result %s, want %s", b.Parent.Result, want)
 	}
 	rows, err := m.service.Tasks(context.Background(), m.project.No, b.Parent.ID, "", 0, 100)

@@ -1,13 +1,13 @@
 package bulkretry
 
 import (
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
 
 // CommandEnded follows the end of a child to its task, and the end of a parent to what has not been handed over.
-func (s *Service) CommandEnded(tx *store.Tx, cmd agent.Command) error {
+func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	switch {
 	case cmd.ParentNo != 0:
 		return s.childEnded(tx, cmd)
@@ -18,8 +18,8 @@ func (s *Service) CommandEnded(tx *store.Tx, cmd agent.Command) error {
 }
 
 // CommandAnswered notes an answer that comes after a child had timed out: what its task ended as stays.
-func (s *Service) CommandAnswered(tx *store.Tx, cmd agent.Command, success bool, errText *string) error {
-	if cmd.ParentNo == 0 || cmd.Status != agent.TimedOut {
+func (s *Service) CommandAnswered(tx *store.Tx, cmd command.Command, success bool, errText *string) error {
+	if cmd.ParentNo == 0 || cmd.Status != command.TimedOut {
 		return nil
 	}
 	row, err := bulkRetryTaskOf(tx, cmd.No)
@@ -29,9 +29,9 @@ func (s *Service) CommandAnswered(tx *store.Tx, cmd agent.Command, success bool,
 	if err != nil {
 		return err
 	}
-	text := agent.TimeoutError + "; later it said that it had retried the task"
+	text := command.TimeoutError + "; later it said that it had retried the task"
 	if !success {
-		text = agent.TimeoutError + "; later it said that it could not retry the task"
+		text = command.TimeoutError + "; later it said that it could not retry the task"
 		if errText != nil {
 			text += ": " + *errText
 		}
@@ -45,7 +45,7 @@ func (s *Service) CommandAnswered(tx *store.Tx, cmd agent.Command, success bool,
 const maxError = 1024
 
 // childEnded settles the task of a child. A child whose time was over before anybody took it leaves its task waiting.
-func (s *Service) childEnded(tx *store.Tx, cmd agent.Command) error {
+func (s *Service) childEnded(tx *store.Tx, cmd command.Command) error {
 	row, err := bulkRetryTaskOf(tx, cmd.No)
 	if fault.Is(err, fault.NotFound) || err == nil && row.Status != Issued {
 		return nil
@@ -55,11 +55,11 @@ func (s *Service) childEnded(tx *store.Tx, cmd agent.Command) error {
 	}
 	row.Error = cmd.Error
 	switch cmd.Status {
-	case agent.Completed:
+	case command.Completed:
 		row.Status = Completed
-	case agent.Failed:
+	case command.Failed:
 		row.Status = Failed
-	case agent.Cancelled:
+	case command.Cancelled:
 		row.Status = Cancelled
 	default:
 		row.Status = TimedOut
@@ -89,7 +89,7 @@ func (s *Service) childEnded(tx *store.Tx, cmd agent.Command) error {
 
 // parentEnded closes a bulk retry, however its parent ended: tasks without a child and children that nobody took are
 // given up, and the parent's result counts.
-func (s *Service) parentEnded(tx *store.Tx, cmd agent.Command) error {
+func (s *Service) parentEnded(tx *store.Tx, cmd command.Command) error {
 	b, err := bulkRetryOf(tx, cmd.No)
 	if fault.Is(err, fault.NotFound) {
 		return nil
@@ -107,11 +107,11 @@ func (s *Service) parentEnded(tx *store.Tx, cmd agent.Command) error {
 			return err
 		}
 		for _, row := range issued {
-			child, err := agent.CommandByNo(tx, row.CommandNo)
+			child, err := command.ByNo(tx, row.CommandNo)
 			if err != nil {
 				return err
 			}
-			if child.Status != agent.Pending {
+			if child.Status != command.Pending {
 				continue
 			}
 			if err := s.commands.CancelIn(tx, child.No, reason); err != nil {
@@ -127,8 +127,8 @@ func (s *Service) parentEnded(tx *store.Tx, cmd agent.Command) error {
 	return s.commands.SetResult(tx, cmd, b.result())
 }
 
-func endedAs(status agent.Status) string {
-	if status == agent.TimedOut {
+func endedAs(status command.Status) string {
+	if status == command.TimedOut {
 		return "timed out"
 	}
 	return "was cancelled"

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
 )
 
 func (r *rig) tasks(b bulkretry.BulkRetry) []bulkretry.TaskRow {
@@ -55,7 +55,7 @@ func TestLateAnswers(t *testing.T) {
 	}
 	r.turn()
 	b = r.get(b)
-	if b.Parent.Status != agent.Cancelled || b.TimedOut != 2 || b.Completed != 2 || b.InFlight != 0 {
+	if b.Parent.Status != command.Cancelled || b.TimedOut != 2 || b.Completed != 2 || b.InFlight != 0 {
 		t.Errorf("it ended as %+v", b)
 	}
 	want := []struct {
@@ -97,7 +97,7 @@ func TestAnAnswerAfterTheParentTimedOut(t *testing.T) {
 	}
 	r.clock.Advance(31 * time.Second)
 	r.turn()
-	if b = r.get(b); b.Parent.Status != agent.TimedOut || b.InFlight != 2 || b.Cancelled != 1 {
+	if b = r.get(b); b.Parent.Status != command.TimedOut || b.InFlight != 2 || b.Cancelled != 1 {
 		t.Fatalf("it ended as %+v", b)
 	}
 	for len(r.owed) > 0 {
@@ -105,7 +105,7 @@ func TestAnAnswerAfterTheParentTimedOut(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if b = r.get(b); b.Completed != 2 || b.InFlight != 0 || b.Parent.Status != agent.TimedOut {
+	if b = r.get(b); b.Completed != 2 || b.InFlight != 0 || b.Parent.Status != command.TimedOut {
 		t.Errorf("after the answers %+v", b)
 	}
 }
@@ -144,7 +144,7 @@ func TestRetention(t *testing.T) {
 	}
 	// It goes on without the child that is gone, and that one is not issued again.
 	r.work()
-	if b = r.get(b); b.Completed != 3 || b.Parent.Status != agent.Completed {
+	if b = r.get(b); b.Completed != 3 || b.Parent.Status != command.Completed {
 		t.Fatalf("it ended as %+v", b)
 	}
 	if r.retried["t-1"] != 1 {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/input"
 	"signalbox/appliance/rawjson"
@@ -178,9 +178,9 @@ func (r *Request) filter(v rawjson.Value) error {
 		f.State = state
 	}
 	if f.State == "" {
-		f.State = agent.TaskFailure
+		f.State = task.Failure
 	}
-	if !slices.Contains(agent.TaskStates(), f.State) {
+	if !slices.Contains(task.States(), f.State) {
 		return fault.Field("filter.state", "must be a state of a task, such as failure")
 	}
 	return nil

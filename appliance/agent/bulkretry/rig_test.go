@@ -11,6 +11,8 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/rawjson"
@@ -31,7 +33,7 @@ type rig struct {
 	db      *store.DB
 	clock   *clock.Fake
 	hub     *wake.Hub
-	cmds    *agent.Commands
+	cmds    *command.Commands
 	service *bulkretry.Service
 	step    *bulkretry.Stepper
 	live    sessions
@@ -50,9 +52,9 @@ type answer struct {
 	ok            bool
 }
 
-type sessions map[uuid.UUID][]agent.SessionInfo
+type sessions map[uuid.UUID][]command.SessionInfo
 
-func (s sessions) Sessions(id uuid.UUID) []agent.SessionInfo { return s[id] }
+func (s sessions) Sessions(id uuid.UUID) []command.SessionInfo { return s[id] }
 
 var operator = agent.Principal{ID: "olga", Name: "olga", Role: agent.Operator}
 
@@ -79,7 +81,7 @@ func (r *rig) build() {
 	}
 	r.hub = wake.New()
 	log := audit.New(audit.NewKeys(secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))))
-	r.cmds = agent.NewCommands(r.db, r.live, log, r.hub, agent.CommandOptions{
+	r.cmds = command.New(r.db, r.live, log, r.hub, command.Options{
 		Timeout: commandTimeout, RedispatchWindow: commandTimeout, RedispatchMinInterval: 10 * time.Second, Clock: r.clock})
 	r.service = bulkretry.New(r.db, r.cmds, r.hub, r.opts)
 	r.service.SetSlice(2)
@@ -136,7 +138,7 @@ func (r *rig) agent(name string) agent.Agent {
 }
 
 func (r *rig) connect(a agent.Agent) {
-	r.live[a.ID] = []agent.SessionInfo{{Transport: agent.WebSocket, Session: "s", RetryEngines: []string{"celery"}}}
+	r.live[a.ID] = []command.SessionInfo{{Transport: agent.WebSocket, Session: "s", RetryEngines: []string{"celery"}}}
 }
 
 func (r *rig) disconnect(a agent.Agent) { delete(r.live, a.ID) }
@@ -184,7 +186,7 @@ func taskIDs(n int) (ids []string) {
 // request asks to retry every failed task under a key; "" is none.
 func (r *rig) request(key string) bulkretry.Request {
 	q := bulkretry.Request{ProjectNo: r.project.No, ProjectID: r.project.ID, Max: bulkretry.DefaultMax,
-		Filter: bulkretry.Filter{Engine: "celery", State: agent.TaskFailure}}
+		Filter: bulkretry.Filter{Engine: "celery", State: task.Failure}}
 	if key != "" {
 		q.IdempotencyKey = &key
 	}
@@ -223,7 +225,7 @@ func (r *rig) peer() agent.Peer {
 
 // claim hands the agent what waits for it. What it is given it does at once, and owes the result.
 func (r *rig) claim() (n int, err error) {
-	res, err := r.cmds.ClaimPending(context.Background(), r.peer(), agent.ClaimRequest{Limit: 50, RetryEngines: []string{"celery"}})
+	res, err := r.cmds.ClaimPending(context.Background(), r.peer(), command.ClaimRequest{Limit: 50, RetryEngines: []string{"celery"}})
 	for _, c := range res.Claimed {
 		if c.Command.Action != "retry_task" {
 			r.t.Errorf("the agent was given %s", c.Command.Action)

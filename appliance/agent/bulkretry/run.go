@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
 	"signalbox/store"
@@ -243,16 +244,16 @@ func withParent(tx store.Reader, no int64) (BulkRetry, error) {
 	if err != nil || b.CommandNo == 0 {
 		return b, err
 	}
-	b.Parent, err = agent.CommandByNo(tx, b.CommandNo)
+	b.Parent, err = command.ByNo(tx, b.CommandNo)
 	return b, err
 }
 
 // targets are the agents that the next children may go to: the one named, or the best of those that can (agent protocol
 // E.5, F.8). reason says why there is none.
-func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []agent.Standing, reason string, err error) {
+func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []command.Standing, reason string, err error) {
 	active := false
 	err = s.st.View(ctx, func(tx store.Reader) error {
-		project, err := agent.SelectCommandProject(tx, b.ProjectNo, "")
+		project, err := command.SelectProject(tx, b.ProjectNo, "")
 		active = project.Active
 		return err
 	})
@@ -267,7 +268,7 @@ func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []agent.St
 		return nil, "", err
 	}
 	if b.AgentNo == 0 {
-		if targets = agent.Best(list); len(targets) > 0 {
+		if targets = command.Best(list); len(targets) > 0 {
 			return targets, "", nil
 		}
 		reason = "the project has no agent"
@@ -279,7 +280,7 @@ func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []agent.St
 	for _, a := range list {
 		if a.No == b.AgentNo {
 			if a.Able {
-				return []agent.Standing{a}, "", nil
+				return []command.Standing{a}, "", nil
 			}
 			return nil, cut("the agent that was named cannot take it now: "+a.Reason, 500), nil
 		}
@@ -288,7 +289,7 @@ func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []agent.St
 }
 
 // issue stores the next children of a bulk retry, and with each what says that it is there.
-func (s *Service) issue(tx *store.Tx, b BulkRetry, targets []agent.Standing) error {
+func (s *Service) issue(tx *store.Tx, b BulkRetry, targets []command.Standing) error {
 	rows, err := bulkRetryTasks(tx, b.No, Waiting, 0, s.opts.MaxInFlight-b.InFlight)
 	if err != nil {
 		return err
@@ -335,30 +336,30 @@ func (s *Service) issue(tx *store.Tx, b BulkRetry, targets []agent.Standing) err
 	if err := setBulkRetryWait(tx, b.No, ""); err != nil {
 		return err
 	}
-	if issued == 0 || b.Parent.Status != agent.Pending {
+	if issued == 0 || b.Parent.Status != command.Pending {
 		return nil
 	}
 	next, now := b.Parent, tx.Now()
-	next.Status, next.DispatchedAt, next.AckedAt, next.TimeoutAt = agent.Dispatched, &now, &now, now.Add(s.opts.ParentTimeout)
+	next.Status, next.DispatchedAt, next.AckedAt, next.TimeoutAt = command.Dispatched, &now, &now, now.Add(s.opts.ParentTimeout)
 	detail := "its first children are issued"
-	return s.commands.PutParent(tx, b.Parent, next, agent.EventClaimed, &detail)
+	return s.commands.PutParent(tx, b.Parent, next, command.EventClaimed, &detail)
 }
 
 // childRequest asks for the child of a task. Its key is made of parent and position, and of the child before when nobody
 // had taken that one.
-func childRequest(b *BulkRetry, row *TaskRow, target agent.Standing) agent.IssueRequest {
-	key := agent.ReservedKeyPrefix + b.Parent.ID.String() + ":" + strconv.Itoa(row.Position)
+func childRequest(b *BulkRetry, row *TaskRow, target command.Standing) command.IssueRequest {
+	key := command.ReservedKeyPrefix + b.Parent.ID.String() + ":" + strconv.Itoa(row.Position)
 	if row.CommandNo != 0 {
 		key += ":after:" + strconv.FormatInt(row.CommandNo, 10)
 	}
-	return agent.IssueRequest{ProjectNo: b.ProjectNo, AgentID: target.ID, Action: "retry_task", IdempotencyKey: &key,
+	return command.IssueRequest{ProjectNo: b.ProjectNo, AgentID: target.ID, Action: "retry_task", IdempotencyKey: &key,
 		Payload: retryPayload(b.Engine, row.TaskID), ParentNo: b.CommandNo}
 }
 
 // keyTaken tells whether a command that is no child of the bulk retry has the key: one from before these keys were kept for
 // children. The child does without then.
 func keyTaken(tx store.Reader, b *BulkRetry, key string) (bool, error) {
-	cmd, err := agent.CommandByKey(tx, b.ProjectNo, key)
+	cmd, err := command.ByKey(tx, b.ProjectNo, key)
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
 	}
@@ -376,7 +377,7 @@ func (s *Service) finish(tx *store.Tx, b BulkRetry) error {
 		if err != nil {
 			return nil // it has ended
 		}
-		return s.commands.PutParent(tx, before, next, agent.EventCompleted, nil)
+		return s.commands.PutParent(tx, before, next, command.EventCompleted, nil)
 	}
 	text := fmt.Sprintf("%d of %s were not retried: %d failed, %d timed out, %d refused, %d cancelled", b.Total-b.Completed,
 		countOf(b.Total, "task"), b.Failed, b.TimedOut, b.Refused, b.Cancelled)
@@ -384,7 +385,7 @@ func (s *Service) finish(tx *store.Tx, b BulkRetry) error {
 	if err != nil {
 		return nil
 	}
-	return s.commands.PutParent(tx, before, next, agent.EventFailed, &text)
+	return s.commands.PutParent(tx, before, next, command.EventFailed, &text)
 }
 
 // expire ends a parent none of whose children ended for the whole of its time.
@@ -399,5 +400,5 @@ func (s *Service) expire(tx *store.Tx, b BulkRetry) error {
 	}
 	text = cut(text, maxError)
 	next.Error = &text
-	return s.commands.PutParent(tx, b.Parent, next, agent.EventTimedOut, &text)
+	return s.commands.PutParent(tx, b.Parent, next, command.EventTimedOut, &text)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
@@ -30,7 +31,7 @@ type Options struct {
 // Service starts bulk retries and carries them on. Safe for concurrent use.
 type Service struct {
 	st       store.Lane
-	commands *agent.Commands
+	commands *command.Commands
 	hub      *wake.Hub
 	opts     Options
 	slice    int // tasks written in one transaction
@@ -45,7 +46,7 @@ type Service struct {
 }
 
 // New returns the service and lets commands tell it what becomes of them. It starts nothing: Run carries bulk retries on.
-func New(st store.Lane, commands *agent.Commands, hub *wake.Hub, opts Options) *Service {
+func New(st store.Lane, commands *command.Commands, hub *wake.Hub, opts Options) *Service {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}
@@ -82,7 +83,7 @@ func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (b Bul
 }
 
 func find(tx store.Reader, projectNo int64, id uuid.UUID) (BulkRetry, error) {
-	cmd, err := agent.CommandByID(tx, projectNo, id)
+	cmd, err := command.ByID(tx, projectNo, id)
 	if err == nil {
 		var b BulkRetry
 		b, err = bulkRetryOf(tx, cmd.No)
@@ -104,7 +105,7 @@ func (s *Service) List(ctx context.Context, projectNo int64, open bool, page age
 			return err
 		}
 		for i := range list {
-			if list[i].Parent, err = agent.CommandByNo(tx, list[i].CommandNo); err != nil {
+			if list[i].Parent, err = command.ByNo(tx, list[i].CommandNo); err != nil {
 				return err
 			}
 		}

@@ -11,6 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
@@ -63,7 +65,7 @@ func (s *Service) Start(ctx context.Context, p agent.Principal, r Request) (Star
 			return found, err
 		}
 	}
-	if err := agent.CheckKey(r.IdempotencyKey); err != nil {
+	if err := command.CheckKey(r.IdempotencyKey); err != nil {
 		return Started{}, err
 	}
 	if r.until = r.Filter.Until; r.until.IsZero() {
@@ -122,7 +124,7 @@ func underKey(tx store.Reader, r Request) (b BulkRetry, ok bool, err error) {
 	if r.IdempotencyKey == nil {
 		return b, false, nil
 	}
-	cmd, err := agent.CommandByKey(tx, r.ProjectNo, *r.IdempotencyKey)
+	cmd, err := command.ByKey(tx, r.ProjectNo, *r.IdempotencyKey)
 	if fault.Is(err, fault.NotFound) {
 		return b, false, nil
 	}
@@ -141,13 +143,13 @@ func underKey(tx store.Reader, r Request) (b BulkRetry, ok bool, err error) {
 }
 
 // named finds the agent that a request names; nil when it names none.
-func (s *Service) named(ctx context.Context, r Request) (*agent.CommandAgent, error) {
+func (s *Service) named(ctx context.Context, r Request) (*command.Agent, error) {
 	if r.AgentID == uuid.Nil {
 		return nil, nil
 	}
-	var a agent.CommandAgent
+	var a command.Agent
 	err := s.st.View(ctx, func(tx store.Reader) (err error) {
-		a, err = agent.SelectCommandAgent(tx, r.ProjectNo, r.AgentID)
+		a, err = command.SelectAgent(tx, r.ProjectNo, r.AgentID)
 		return err
 	})
 	if fault.Is(err, fault.NotFound) || err == nil && a.RevokedAt != nil {
@@ -258,7 +260,7 @@ func (s *Service) resolveIDs(ctx context.Context, r Request) (tasks []Task, err 
 
 // resolveID finds one task; reason says why it is none of the request's.
 func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, err error) {
-	ref, err := agent.ResolveTask(tx, r.ProjectNo, r.Filter.Engine, id)
+	ref, err := task.Resolve(tx, r.ProjectNo, r.Filter.Engine, id)
 	if fault.Is(err, fault.Invalid) {
 		return t, strings.TrimPrefix(fault.Message(err), "task_id: "), nil
 	}
@@ -287,7 +289,7 @@ func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, er
 }
 
 // admit checks what the tasks have in common and the agent named.
-func (s *Service) admit(found resolved, target *agent.CommandAgent, r Request) error {
+func (s *Service) admit(found resolved, target *command.Agent, r Request) error {
 	tasks := found.tasks
 	if len(tasks) == 0 {
 		switch {
@@ -304,7 +306,7 @@ func (s *Service) admit(found resolved, target *agent.CommandAgent, r Request) e
 			return fault.Field("filter.engine", "is required: tasks of %s and of %s match", tasks[0].Engine, t.Engine)
 		}
 	}
-	return agent.AdmitRetry(target, tasks[0].Engine)
+	return command.AdmitRetry(target, tasks[0].Engine)
 }
 
 // refused audits a request that was refused for its tasks, and returns why it was. A dry run leaves no trace.
@@ -333,7 +335,7 @@ func (s *Service) refused(ctx context.Context, p agent.Principal, r Request, why
 }
 
 // write stores a bulk retry: its tasks in slices, its parent with the last of them.
-func (s *Service) write(ctx context.Context, p agent.Principal, r Request, tasks []Task, target *agent.CommandAgent, waits string) (
+func (s *Service) write(ctx context.Context, p agent.Principal, r Request, tasks []Task, target *command.Agent, waits string) (
 	b BulkRetry, replayed bool, err error) {
 	f := r.Filter
 	f.Until = r.until
@@ -383,7 +385,7 @@ func wrapStart(err error) error {
 
 // open gives a bulk retry its parent.
 func (s *Service) open(tx *store.Tx, p agent.Principal, r Request, b *BulkRetry, no int64) error {
-	project, err := agent.SelectCommandProject(tx, r.ProjectNo, "")
+	project, err := command.SelectProject(tx, r.ProjectNo, "")
 	if err == nil && !project.Active {
 		err = fault.New(fault.NotFound, "project not found")
 	}
@@ -393,7 +395,7 @@ func (s *Service) open(tx *store.Tx, p agent.Principal, r Request, b *BulkRetry,
 	payload := append([]byte(`{"filter":`), b.Filter...)
 	payload = strconv.AppendInt(append(payload, `,"max":`...), int64(r.Max), 10)
 	payload = append(strconv.AppendInt(append(payload, `,"total":`...), int64(b.Total), 10), '}')
-	cmd := agent.Command{ID: uuid.New(), ProjectNo: r.ProjectNo, ProjectID: project.ID, Payload: payload, RetryEngine: b.Engine,
+	cmd := command.Command{ID: uuid.New(), ProjectNo: r.ProjectNo, ProjectID: project.ID, Payload: payload, RetryEngine: b.Engine,
 		IdempotencyKey: r.IdempotencyKey, TimeoutAt: tx.Now().Add(s.opts.ParentTimeout)}
 	if cmd, err = s.commands.InsertParent(tx, p, cmd, r.RejectedKeys); err != nil {
 		return err

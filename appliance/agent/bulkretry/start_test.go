@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
@@ -149,7 +149,7 @@ func TestKeysOfChildrenAreReserved(t *testing.T) {
 	r.refused(r.request("bulk-retry:mine"), fault.Invalid, "must not begin with bulk-retry:")
 	b := r.start(r.request(""))
 	key := fmt.Sprintf("bulk-retry:%s:1", b.Parent.ID)
-	issue := agent.IssueRequest{ProjectNo: r.project.No, AgentID: r.worker.ID, Action: "retry_task", IdempotencyKey: &key,
+	issue := command.IssueRequest{ProjectNo: r.project.No, AgentID: r.worker.ID, Action: "retry_task", IdempotencyKey: &key,
 		Payload: []byte(`{"engine":"celery","task_id":"t-1"}`)}
 	_, err := r.cmds.Issue(context.Background(), operator, issue)
 	if !fault.Is(err, fault.Invalid) || fault.Details(err)["field"] != "idempotency_key" {
@@ -178,7 +178,7 @@ func TestKeysOfChildrenAreReserved(t *testing.T) {
 		t.Errorf("the key of a child: %v", err)
 	}
 	r.work()
-	if b = r.get(b); b.Completed != 3 || b.Parent.Status != agent.Completed {
+	if b = r.get(b); b.Completed != 3 || b.Parent.Status != command.Completed {
 		t.Errorf("it ended as %+v", b)
 	}
 }

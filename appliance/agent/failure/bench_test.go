@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/rawjson"
 	"signalbox/appliance/wake"
 	"signalbox/store"
@@ -26,7 +27,7 @@ const (
 )
 
 // noCommands stands in for Commands.
-type noCommands struct{ agent.ResultApplier }
+type noCommands struct{ task.ResultApplier }
 
 // benchTrace is a traceback of the usual size, some 2 KiB.
 var benchTrace = func() string {
@@ -51,7 +52,7 @@ func cpuTime(t testing.TB) time.Duration {
 
 // dispatchAll stores the events of as many clients at once, every nth of them a failure (0: none), and returns the
 // processor time of one event. kinds is how many names of tasks there are.
-func (g *rig) dispatchAll(r *agent.Router, every, kinds int) time.Duration {
+func (g *rig) dispatchAll(r *task.Router, every, kinds int) time.Duration {
 	g.t.Helper()
 	frames := make([][]agent.Frame, benchClients)
 	for c := range frames {
@@ -73,7 +74,7 @@ func (g *rig) dispatchAll(r *agent.Router, every, kinds int) time.Duration {
 			b.WriteString(`]}`)
 			doc, err := rawjson.Parse([]byte(b.String()))
 			g.must(err)
-			frames[c] = append(frames[c], agent.Frame{Type: agent.FrameEventBatch, ID: uuid.NewString(), Payload: doc.Root()})
+			frames[c] = append(frames[c], agent.Frame{Type: task.FrameEventBatch, ID: uuid.NewString(), Payload: doc.Root()})
 		}
 	}
 	peer := agent.Peer{ProjectNo: 1, ProjectID: g.projects[0], AgentNo: 1, AgentID: uuid.New(), Transport: agent.WebSocket, Session: "s"}
@@ -94,16 +95,16 @@ func (g *rig) dispatchAll(r *agent.Router, every, kinds int) time.Duration {
 }
 
 // router stores events of the rig's first project, with or without grouping.
-func (g *rig) router(grouping bool) *agent.Router {
+func (g *rig) router(grouping bool) *task.Router {
 	g.t.Helper()
-	o := agent.RouterOptions{Clock: g.clock}
+	o := task.RouterOptions{Clock: g.clock}
 	if grouping {
-		o.OnFailure = func(tx *store.Tx, failed []agent.FailedTask) error {
+		o.OnFailure = func(tx *store.Tx, failed []task.FailedTask) error {
 			_, err := g.recorder.Record(tx, failed)
 			return err
 		}
 	}
-	r, err := agent.NewRouter(g.db, noCommands{}, wake.New(), o)
+	r, err := task.NewRouter(g.db, noCommands{}, wake.New(), o)
 	g.must(err)
 	return r
 }

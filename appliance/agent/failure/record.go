@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -53,11 +53,11 @@ type counted struct {
 	group       Group
 	failures    int
 	first, last time.Time
-	newest      *agent.FailedTask
+	newest      *task.FailedTask
 }
 
 // add counts one more failure.
-func (c *counted) add(f *agent.FailedTask) {
+func (c *counted) add(f *task.FailedTask) {
 	if c.newest == nil || f.OccurredAt.Before(c.first) {
 		c.first = f.OccurredAt
 	}
@@ -75,7 +75,7 @@ type kinds struct {
 	of    []*counted // of each failure
 }
 
-func kindsOf(failed []agent.FailedTask) *kinds {
+func kindsOf(failed []task.FailedTask) *kinds {
 	k := &kinds{by: make(map[string]*counted, len(failed)), of: make([]*counted, len(failed))}
 	for i := range failed {
 		f := &failed[i]
@@ -99,7 +99,7 @@ func kindsOf(failed []agent.FailedTask) *kinds {
 //
 // A failure reopens a resolved group when it happened after the group was resolved, to the second: what an agent had
 // buffered from before does not.
-func (r *Recorder) Record(tx *store.Tx, failed []agent.FailedTask) ([]*Group, error) {
+func (r *Recorder) Record(tx *store.Tx, failed []task.FailedTask) ([]*Group, error) {
 	if len(failed) == 0 {
 		return nil, nil
 	}
@@ -152,7 +152,7 @@ func (r *Recorder) count(tx *store.Tx, k *kinds) error {
 }
 
 // countBeyond gives the failures without a group to the one that catches all.
-func (r *Recorder) countBeyond(tx *store.Tx, failed []agent.FailedTask, k *kinds) error {
+func (r *Recorder) countBeyond(tx *store.Tx, failed []task.FailedTask, k *kinds) error {
 	var all *counted
 	for i, c := range k.of {
 		if c.group.No != 0 {
@@ -206,7 +206,7 @@ func (c *counted) begin(tx *store.Tx) (err error) {
 	return err
 }
 
-func sampleOf(f *agent.FailedTask) Sample {
+func sampleOf(f *task.FailedTask) Sample {
 	return Sample{TaskID: f.TaskID, Exception: clip(f.Exception, maxSampleException),
 		Traceback: clip(f.Traceback, maxSampleTraceback)}
 }

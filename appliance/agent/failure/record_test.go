@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
@@ -71,25 +72,25 @@ func (g *rig) exec(query string, args ...any) {
 }
 
 // task is a failed task of the first project, at the clock's time.
-func (g *rig) task(name, exception string) agent.FailedTask {
-	return agent.FailedTask{ProjectNo: 1, ProjectID: g.projects[0], AgentNo: 1, EventID: uuid.New(), Engine: "celery",
+func (g *rig) task(name, exception string) task.FailedTask {
+	return task.FailedTask{ProjectNo: 1, ProjectID: g.projects[0], AgentNo: 1, EventID: uuid.New(), Engine: "celery",
 		TaskID: uuid.NewString(), TaskName: name, Exception: exception, OccurredAt: g.clock.Now(), ReceivedAt: g.clock.Now()}
 }
 
-func (g *rig) record(f agent.FailedTask) failure.Group {
+func (g *rig) record(f task.FailedTask) failure.Group {
 	g.t.Helper()
 	return *g.recordAll(f)[0]
 }
 
 // recordAll stores the events of failures and records them, in one transaction.
-func (g *rig) recordAll(failed ...agent.FailedTask) (out []*failure.Group) {
+func (g *rig) recordAll(failed ...task.FailedTask) (out []*failure.Group) {
 	g.t.Helper()
 	g.must(g.db.Update(ctx, "record", func(tx *store.Tx) error {
 		for i := range failed {
 			f := &failed[i]
-			ev := agent.NewEvent{ID: f.EventID, ProjectNo: f.ProjectNo, AgentNo: 1, Engine: f.Engine, TaskID: f.TaskID,
+			ev := task.NewEvent{ID: f.EventID, ProjectNo: f.ProjectNo, AgentNo: 1, Engine: f.Engine, TaskID: f.TaskID,
 				Kind: "task.failed", OccurredAt: f.OccurredAt, Payload: "{}"}
-			if added, err := agent.InsertEvent(tx, &ev); err != nil || !added {
+			if added, err := task.InsertEvent(tx, &ev); err != nil || !added {
 				return fmt.Errorf("event %d: %v %w", i, added, err)
 			}
 			f.EventNo = ev.No
@@ -333,7 +334,7 @@ func TestPrune(t *testing.T) {
 	old := g.record(g.task("old", "E: 1")).ID
 	ignored := g.record(g.task("ignored", "E: 1")).ID
 	g.set(ignored, failure.Ignored)
-	var busiest []agent.FailedTask
+	var busiest []task.FailedTask
 	for range 250 {
 		busiest = append(busiest, g.task("busy", "E: 1"))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
@@ -140,9 +141,9 @@ func (s *Service) record(tx *store.Tx, who agent.Principal, g *Group, from State
 // last seen before it. Ignored groups stay: a failure that comes back is to find them. more tells that another call has
 // work to do.
 func (s *Service) Prune(ctx context.Context) (removed int, more bool, err error) {
-	var due []agent.ProjectRetention
+	var due []task.ProjectRetention
 	err = s.st.View(ctx, func(tx store.Reader) error {
-		projects, err := agent.SelectRetention(tx)
+		projects, err := task.SelectRetention(tx)
 		if err != nil {
 			return err
 		}
@@ -174,7 +175,7 @@ func (s *Service) Prune(ctx context.Context) (removed int, more bool, err error)
 	return removed, err == nil && (more || len(due) > 1), err
 }
 
-func (s *Service) cutoff(p agent.ProjectRetention) time.Time {
+func (s *Service) cutoff(p task.ProjectRetention) time.Time {
 	days := s.days
 	if p.Days > 0 {
 		days = min(days, p.Days)

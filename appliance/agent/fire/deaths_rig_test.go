@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/rawjson"
@@ -124,8 +125,8 @@ func (w *world) peer() agent.Peer {
 }
 
 // claim takes a command as a session does, and notes which commands bring a fire.
-func (w *world) claim() (agent.ClaimResult, error) {
-	got, err := w.cmds.ClaimPending(context.Background(), w.peer(), agent.ClaimRequest{Limit: 10})
+func (w *world) claim() (command.ClaimResult, error) {
+	got, err := w.cmds.ClaimPending(context.Background(), w.peer(), command.ClaimRequest{Limit: 10})
 	for _, c := range got.Claimed {
 		doc, err := rawjson.Parse(c.Command.Payload)
 		if err != nil {

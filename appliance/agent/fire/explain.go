@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
@@ -42,7 +43,7 @@ type Explanation struct {
 	Sentences  []string
 	WaitingFor string
 	Candidates []Candidate
-	Next       agent.NextStep
+	Next       command.NextStep
 	ExpiresAt  *time.Time // of a buffered fire
 }
 
@@ -53,7 +54,7 @@ const maxExplained = 50
 type agentView struct {
 	agent.Agent
 	declared []string
-	sessions []agent.SessionInfo
+	sessions []command.SessionInfo
 	refused  []string // why it was turned away lately
 }
 
@@ -67,7 +68,7 @@ func (v *agentView) engines() (names []string, declared bool) {
 
 // longPoll tells whether every session of the agent is a long poll.
 func (v *agentView) longPoll() bool {
-	return len(v.sessions) > 0 && !slices.ContainsFunc(v.sessions, func(s agent.SessionInfo) bool { return s.Transport != agent.LongPoll })
+	return len(v.sessions) > 0 && !slices.ContainsFunc(v.sessions, func(s command.SessionInfo) bool { return s.Transport != agent.LongPoll })
 }
 
 // Explain tells where a fire of the project stands; NotFound when there is none.
@@ -138,7 +139,7 @@ func (f *Fires) attach(agents []agentView) {
 	for i := range agents {
 		v := &agents[i]
 		v.sessions = f.presence.Sessions(v.ID)
-		v.refused = agent.WhyRefused(f.opts.Refused, v.ID, v.Name, v.LastSeenAt, v.sessions)
+		v.refused = command.WhyRefused(f.opts.Refused, v.ID, v.Name, v.LastSeenAt, v.sessions)
 	}
 }
 
@@ -147,7 +148,7 @@ type explanation struct {
 	now     time.Time
 	fire    Fire
 	pending *Pending
-	command *agent.Explanation
+	command *command.Explanation
 	out     Explanation
 }
 
@@ -177,9 +178,9 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 	e.out.Summary = "It waits for an online agent of the project that lists the engine " + p.Engine + ": " + w.why + "."
 	if w.ready != "" {
 		e.out.Summary = "Agent " + w.ready + " is online and can take it: it is handed over as soon as that agent has room."
-		e.out.Next = agent.NextStep{What: "it is handed to agent " + w.ready}
+		e.out.Next = command.NextStep{What: "it is handed to agent " + w.ready}
 	} else {
-		e.out.Next = agent.NextStep{What: "it ends as buffer_expired", At: &p.ExpiresAt}
+		e.out.Next = command.NextStep{What: "it ends as buffer_expired", At: &p.ExpiresAt}
 	}
 	e.say("%s", e.out.Summary)
 	e.out.Sentences = append(e.out.Sentences, w.hints...)
@@ -208,10 +209,10 @@ func (e *explanation) settled() Explanation {
 	case Delivered:
 		e.out.WaitingFor = WaitsForResult
 		e.out.Summary = "It was handed over as " + id + " and has no result yet."
-		e.out.Next = agent.NextStep{What: "it ends with the agent's result"}
+		e.out.Next = command.NextStep{What: "it ends with the agent's result"}
 		if e.untaken() {
 			e.out.Summary = "No agent took " + id + " in time: no task was submitted."
-			e.out.Next = agent.NextStep{What: "nothing: it stays delivered"}
+			e.out.Next = command.NextStep{What: "nothing: it stays delivered"}
 		}
 	case AckedSuccess:
 		e.out.Summary = fmt.Sprintf("The agent submitted the task at %s, %s after it was fired.", when(e.now, end), latency(e.fire))
@@ -229,7 +230,7 @@ func (e *explanation) settled() Explanation {
 	case e.command != nil:
 		e.say("Of %s: %s", id, e.command.Summary)
 		switch {
-		case e.fire.Status != Delivered || e.command.Command.Status != agent.TimedOut:
+		case e.fire.Status != Delivered || e.command.Command.Status != command.TimedOut:
 		case e.untaken():
 			e.say("The fire stays delivered. By hand: `signalbox schedules trigger %s`.", e.fire.ScheduleName)
 		default:
@@ -240,29 +241,29 @@ func (e *explanation) settled() Explanation {
 		e.say("Retention has removed %s.", id)
 	}
 	if e.fire.Status.Finished() {
-		e.out.Next = agent.NextStep{What: "nothing: it has ended"}
+		e.out.Next = command.NextStep{What: "nothing: it has ended"}
 	}
 	return e.out
 }
 
 // untaken tells that the time of the command was over before any session took it.
 func (e *explanation) untaken() bool {
-	return e.command != nil && e.command.Command.Status == agent.TimedOut && e.command.Command.DispatchedAt == nil
+	return e.command != nil && e.command.Command.Status == command.TimedOut && e.command.Command.DispatchedAt == nil
 }
 
 func latency(f Fire) string {
 	if f.LatencyMS == nil {
 		return "some time"
 	}
-	return agent.Span(time.Duration(*f.LatencyMS) * time.Millisecond)
+	return command.Span(time.Duration(*f.LatencyMS) * time.Millisecond)
 }
 
 // when writes a time with its distance from now.
 func when(now, t time.Time) string {
 	if d := t.Sub(now); d >= 0 {
-		return rawjson.FormatTime(t) + " (in " + agent.Span(d) + ")"
+		return rawjson.FormatTime(t) + " (in " + command.Span(d) + ")"
 	}
-	return rawjson.FormatTime(t) + " (" + agent.Span(now.Sub(t)) + " ago)"
+	return rawjson.FormatTime(t) + " (" + command.Span(now.Sub(t)) + " ago)"
 }
 
 // because turns a recorded reason into the end of a sentence.

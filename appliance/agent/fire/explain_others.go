@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/store"
 )
@@ -21,7 +22,7 @@ type ScheduleExplanation struct {
 	Sentences []string
 	Buffered  int
 	ExpiresAt *time.Time // when the first of the buffered fires expires
-	Next      agent.NextStep
+	Next      command.NextStep
 }
 
 // lastFires is how many fires an explanation of a schedule looks back at.
@@ -68,7 +69,7 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		e.Summary = "It has no further slot."
 	default:
 		e.Summary = "It fires next at " + when(now, *s.NextRunAt) + "."
-		e.Next = agent.NextStep{What: "it fires", At: s.NextRunAt}
+		e.Next = command.NextStep{What: "it fires", At: s.NextRunAt}
 	}
 	e.say("%s", e.Summary)
 	e.Sentences = append(e.Sentences, s.Notes(now)...)

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/refusal"
@@ -18,9 +19,9 @@ import (
 // Commands is what Fires needs of the agent plane's commands; *agent.Commands is one.
 type Commands interface {
 	// IssueIn issues a command inside the caller's transaction.
-	IssueIn(tx *store.Tx, p agent.Principal, r agent.IssueRequest) (agent.Issued, error)
+	IssueIn(tx *store.Tx, p agent.Principal, r command.IssueRequest) (command.Issued, error)
 	// Explain says where a command stands.
-	Explain(ctx context.Context, projectNo int64, id uuid.UUID) (agent.Explanation, error)
+	Explain(ctx context.Context, projectNo int64, id uuid.UUID) (command.Explanation, error)
 }
 
 // Observer counts what becomes of fires. It is called after the commit and must not block.
@@ -66,8 +67,8 @@ type Options struct {
 type Fires struct {
 	st       store.Lane
 	cmds     Commands
-	presence agent.Presence
-	log      agent.AuditAppender
+	presence command.Presence
+	log      command.AuditAppender
 	hub      *wake.Hub
 	opts     Options
 	buffer   buffer
@@ -75,12 +76,12 @@ type Fires struct {
 }
 
 var (
-	_ schedule.Starter  = (*Fires)(nil)
-	_ agent.CommandHook = (*Fires)(nil)
+	_ schedule.Starter = (*Fires)(nil)
+	_ command.Hook     = (*Fires)(nil)
 )
 
 // New returns the service. It starts nothing: see Run. The caller registers it as a hook of the commands.
-func New(st store.Lane, cmds Commands, presence agent.Presence, log agent.AuditAppender, hub *wake.Hub, opts Options) *Fires {
+func New(st store.Lane, cmds Commands, presence command.Presence, log command.AuditAppender, hub *wake.Hub, opts Options) *Fires {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}

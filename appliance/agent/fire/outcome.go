@@ -1,7 +1,7 @@
 package fire
 
 import (
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
@@ -79,7 +79,7 @@ func (f *Fires) trip(tx *store.Tx, scheduleNo int64) error {
 
 // fireOf finds the fire that a command belongs to; ok is false for other commands, and for schedule.fire commands that
 // people issued themselves.
-func fireOf(tx *store.Tx, cmd agent.Command) (fire Fire, ok bool, err error) {
+func fireOf(tx *store.Tx, cmd command.Command) (fire Fire, ok bool, err error) {
 	if cmd.Action != actionFire {
 		return Fire{}, false, nil
 	}
@@ -91,7 +91,7 @@ func fireOf(tx *store.Tx, cmd agent.Command) (fire Fire, ok bool, err error) {
 }
 
 // CommandAnswered moves the fire with its agent's result, whatever has become of the command (agent protocol E.4, G.5).
-func (f *Fires) CommandAnswered(tx *store.Tx, cmd agent.Command, success bool, errText *string) error {
+func (f *Fires) CommandAnswered(tx *store.Tx, cmd command.Command, success bool, errText *string) error {
 	fire, ok, err := fireOf(tx, cmd)
 	if err != nil || !ok {
 		return err
@@ -108,7 +108,7 @@ func (f *Fires) CommandAnswered(tx *store.Tx, cmd agent.Command, success bool, e
 
 // CommandEnded ends the fire of a command that ended without a result. A command that timed out leaves it to a later
 // result (agent protocol G.5).
-func (f *Fires) CommandEnded(tx *store.Tx, cmd agent.Command) error {
+func (f *Fires) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	if cmd.Action != actionFire {
 		return nil
 	}
@@ -116,12 +116,12 @@ func (f *Fires) CommandEnded(tx *store.Tx, cmd agent.Command) error {
 	tx.Hint(func() { f.buffer.ended(project) })
 	var why Trouble
 	switch cmd.Status {
-	case agent.Failed:
+	case command.Failed:
 		why = Trouble{Code: CodeCommand, Message: "the command failed"}
 		if cmd.Error != nil && *cmd.Error != "" {
 			why.Message = *cmd.Error
 		}
-	case agent.Cancelled:
+	case command.Cancelled:
 		why = Trouble{Code: CodeCancelled, Message: "the command was cancelled"}
 	default:
 		return nil

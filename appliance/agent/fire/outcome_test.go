@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/store"
@@ -27,7 +28,7 @@ func TestWhatEndsAFire(t *testing.T) {
 	signFailed := func(r *rig, id uuid.UUID) {
 		cmd := r.command(id)
 		p := agent.Peer{ProjectNo: cmd.ProjectNo, ProjectID: cmd.ProjectID, AgentNo: cmd.AgentNo, AgentID: cmd.AgentID, Transport: agent.LongPoll}
-		got, err := r.cmds.ClaimPending(ctx, p, agent.ClaimRequest{Limit: 1})
+		got, err := r.cmds.ClaimPending(ctx, p, command.ClaimRequest{Limit: 1})
 		if err != nil || len(got.Claimed) != 1 {
 			r.t.Fatal(got, err)
 		}
@@ -104,7 +105,7 @@ func TestCommandsThatAreNoFires(t *testing.T) {
 	s := r.schedule("report", "celery", schedule.Skip)
 	got := r.slot(s, start)
 	// Somebody's own schedule.fire, even with the fire's id in it, is not the fire's command.
-	cmd, err := r.cmds.Issue(context.Background(), agent.LocalPrincipal(), agent.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
+	cmd, err := r.cmds.Issue(context.Background(), agent.LocalPrincipal(), command.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
 		Action: "schedule.fire", Payload: []byte(`{"schedule_id":"` + s.ID.String() + `","engine":"celery","fire_id":"` + got.FireID.String() + `"}`)})
 	if err != nil {
 		t.Fatal(err)

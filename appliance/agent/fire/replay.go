@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/fault"
 	"signalbox/store"
@@ -193,7 +194,7 @@ func (f *Fires) replayBatch(tx *store.Tx, g Group, p *pass) (r replayed, err err
 }
 
 // leave takes a fire out of the buffer.
-func (f *Fires) leave(tx *store.Tx, p *Pending, to Status, why *Trouble, cmd *agent.Command) error {
+func (f *Fires) leave(tx *store.Tx, p *Pending, to Status, why *Trouble, cmd *command.Command) error {
 	fire, err := fireByNo(tx, p.FireNo)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
@@ -31,7 +32,7 @@ type rig struct {
 	db      *store.DB
 	clock   *clock.Fake
 	hub     *wake.Hub
-	cmds    *agent.Commands
+	cmds    *command.Commands
 	fires   *fire.Fires
 	project agent.Project
 	counts  *counts
@@ -79,9 +80,9 @@ func (c *counts) FireBecame(s fire.Status) {
 	c.became[s]++
 }
 
-type sessions map[uuid.UUID][]agent.SessionInfo
+type sessions map[uuid.UUID][]command.SessionInfo
 
-func (s sessions) Sessions(id uuid.UUID) []agent.SessionInfo { return s[id] }
+func (s sessions) Sessions(id uuid.UUID) []command.SessionInfo { return s[id] }
 
 func newRig(t testing.TB, change ...func(*rig)) *rig {
 	t.Helper()
@@ -104,7 +105,7 @@ func newRig(t testing.TB, change ...func(*rig)) *rig {
 // build makes the services, as a start of the appliance does.
 func (r *rig) build() {
 	r.log = audit.New(audit.NewKeys(secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))))
-	r.cmds = agent.NewCommands(r.db, r.live, r.log, r.hub, agent.CommandOptions{
+	r.cmds = command.New(r.db, r.live, r.log, r.hub, command.Options{
 		Timeout: time.Minute, RedispatchWindow: time.Minute, RedispatchMinInterval: 10 * time.Second, Clock: r.clock})
 	r.st = &counted{Lane: r.db}
 	r.fires = fire.New(r.st, r.cmds, r.live, r.log, r.hub, r.opts)
@@ -238,7 +239,7 @@ func (r *rig) answer(commandID uuid.UUID, payload string) {
 	}
 	defer doc.Release()
 	r.update(func(tx *store.Tx) error {
-		cmd, err := agent.CommandByID(tx, r.project.No, commandID)
+		cmd, err := command.ByID(tx, r.project.No, commandID)
 		if err != nil {
 			return err
 		}
@@ -247,7 +248,7 @@ func (r *rig) answer(commandID uuid.UUID, payload string) {
 	})
 }
 
-func (r *rig) command(id uuid.UUID) agent.Command {
+func (r *rig) command(id uuid.UUID) command.Command {
 	r.t.Helper()
 	c, err := r.cmds.Get(context.Background(), r.project.No, id)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
@@ -39,7 +40,7 @@ func (f *Fires) StartFire(tx *store.Tx, n schedule.NewFire) (schedule.Fired, err
 	if err != nil {
 		return schedule.Fired{}, err
 	}
-	var cmd *agent.Command
+	var cmd *command.Command
 	var why *Trouble
 	if !behind {
 		if cmd, why, err = f.issue(tx, n.By, fire, s.ID, s.Engine, payload); err != nil {
@@ -120,7 +121,7 @@ func (f *Fires) behind(tx *store.Tx, n *schedule.NewFire) (bool, error) {
 }
 
 // issue gives the fire to the best agent there is. Neither a command nor a trouble means that no agent is eligible.
-func (f *Fires) issue(tx *store.Tx, by agent.Principal, fire Fire, scheduleID uuid.UUID, engine string, payload []byte) (*agent.Command, *Trouble, error) {
+func (f *Fires) issue(tx *store.Tx, by agent.Principal, fire Fire, scheduleID uuid.UUID, engine string, payload []byte) (*command.Command, *Trouble, error) {
 	targets, err := f.targets(tx, Group{fire.ProjectNo, engine}, maxTargets)
 	if err != nil {
 		return nil, nil, err
@@ -142,10 +143,10 @@ func (f *Fires) issue(tx *store.Tx, by agent.Principal, fire Fire, scheduleID uu
 }
 
 // issueTo issues the schedule.fire command of agent protocol G.3 for one agent.
-func (f *Fires) issueTo(tx *store.Tx, by agent.Principal, t Target, fire Fire, scheduleID uuid.UUID, payload []byte) (*agent.Command, error) {
+func (f *Fires) issueTo(tx *store.Tx, by agent.Principal, t Target, fire Fire, scheduleID uuid.UUID, payload []byte) (*command.Command, error) {
 	id := scheduleID.String()
 	key := "schedule:" + id + ":fire:" + fire.FireID.String()
-	issued, err := f.cmds.IssueIn(tx, by, agent.IssueRequest{ProjectNo: fire.ProjectNo, AgentID: t.AgentID,
+	issued, err := f.cmds.IssueIn(tx, by, command.IssueRequest{ProjectNo: fire.ProjectNo, AgentID: t.AgentID,
 		Action: actionFire, TargetType: "schedule", TargetID: &id, Payload: payload, IdempotencyKey: &key})
 	if err != nil {
 		return nil, err

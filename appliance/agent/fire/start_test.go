@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 )
@@ -100,7 +101,7 @@ func TestTheCommandOfAFire(t *testing.T) {
 	if string(cmd.Payload) != want {
 		t.Errorf("payload %s\nwant    %s", cmd.Payload, want)
 	}
-	if cmd.Action != "schedule.fire" || cmd.TargetType != "schedule" || *cmd.TargetID != s.ID.String() || cmd.Status != agent.Pending ||
+	if cmd.Action != "schedule.fire" || cmd.TargetType != "schedule" || *cmd.TargetID != s.ID.String() || cmd.Status != command.Pending ||
 		*cmd.IdempotencyKey != "schedule:"+s.ID.String()+":fire:"+got.FireID.String() {
 		t.Errorf("%+v", cmd)
 	}
@@ -148,7 +149,7 @@ func TestACommandThatCannotBeIssuedFailsTheFire(t *testing.T) {
 	a := r.agent("a", agent.Online, "celery")
 	s := r.schedule("report", "celery", schedule.Skip)
 	key := "schedule:" + s.ID.String() + ":fire:" + schedule.SlotFireID(s.ID, start).String()
-	_, err := r.cmds.Issue(context.Background(), agent.LocalPrincipal(), agent.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
+	_, err := r.cmds.Issue(context.Background(), agent.LocalPrincipal(), command.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
 		Action: "restart_worker", Payload: []byte(`{"worker_name":"w"}`), IdempotencyKey: &key})
 	if err != nil {
 		t.Fatal(err)
@@ -166,7 +167,7 @@ func TestWithALongPollAgentAlone(t *testing.T) { // F.8
 	t.Parallel()
 	r := newRig(t)
 	a := r.agent("lp", agent.Online)
-	(*r.live)[a.ID] = []agent.SessionInfo{{Transport: agent.LongPoll, Session: "n", Polling: true}}
+	(*r.live)[a.ID] = []command.SessionInfo{{Transport: agent.LongPoll, Session: "n", Polling: true}}
 	s := r.schedule("report", "celery", schedule.FireAll)
 	got := r.slot(s, start)
 	f := r.want(got.FireID, fire.Buffered)
@@ -181,7 +182,7 @@ func TestWithALongPollAgentAlone(t *testing.T) { // F.8
 		t.Errorf("%+v\n%s", e, text)
 	}
 	// It is nothing that the agent could be told in its name: a command that names it is admitted.
-	if _, err := r.cmds.Issue(context.Background(), agent.LocalPrincipal(), agent.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
+	if _, err := r.cmds.Issue(context.Background(), agent.LocalPrincipal(), command.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
 		Action: "cancel_task", Payload: []byte(`{"engine":"celery","task_id":"t"}`)}); err != nil {
 		t.Error(err)
 	}

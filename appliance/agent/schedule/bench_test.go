@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
@@ -25,7 +26,7 @@ import (
 // absent is a Presence of nobody.
 type absent struct{}
 
-func (absent) Sessions(uuid.UUID) []agent.SessionInfo { return nil }
+func (absent) Sessions(uuid.UUID) []command.SessionInfo { return nil }
 
 // jitter collects how long after its slot a fire was durable.
 type jitter struct {
@@ -114,8 +115,8 @@ func BenchmarkTenThousandSchedules(b *testing.B) {
 				})
 			}
 			log := audit.New(audit.NewKeys(secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))))
-			cmds := agent.NewCommands(r.db, absent{}, log, r.hub,
-				agent.CommandOptions{Timeout: time.Minute, RedispatchWindow: time.Minute, RedispatchMinInterval: 10 * time.Second, Clock: system})
+			cmds := command.New(r.db, absent{}, log, r.hub,
+				command.Options{Timeout: time.Minute, RedispatchWindow: time.Minute, RedispatchMinInterval: 10 * time.Second, Clock: system})
 			fires := fire.New(r.db, cmds, absent{}, log, r.hub,
 				fire.Options{Retention: time.Hour, ReplayInterval: time.Minute, Clock: system})
 			var lags jitter

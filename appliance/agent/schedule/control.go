@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
@@ -135,7 +136,7 @@ func (s *Schedules) Resync(ctx context.Context, who agent.Principal, projectNo i
 				if !adapterRule.MatchString(scheduler) { // an agent reports what it likes
 					continue
 				}
-				_, err := s.issuer.IssueIn(tx, who, agent.IssueRequest{ProjectNo: projectNo, AgentID: a.AgentID,
+				_, err := s.issuer.IssueIn(tx, who, command.IssueRequest{ProjectNo: projectNo, AgentID: a.AgentID,
 					Action: "schedule.resync", Payload: metadata(map[string]any{"scheduler": scheduler})})
 				if err != nil {
 					return err

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
@@ -28,7 +29,7 @@ const (
 // AnswerWait is how long Await waits. The published adapters give up on their scheduler after 10 s.
 const AnswerWait = 15 * time.Second
 
-var _ agent.CommandHook = (*Schedules)(nil)
+var _ command.Hook = (*Schedules)(nil)
 
 // ask issues a command to the first online agent that offers the action for the schedule's scheduler, and returns its id.
 // Conflict when none lists the scheduler; Invalid, with what is offered, when none of those offers the action.
@@ -46,7 +47,7 @@ func (s *Schedules) ask(tx *store.Tx, who agent.Principal, row *Schedule, action
 		if !slices.Contains(a.Schedulers, row.Scheduler) {
 			continue
 		}
-		issued, err := s.issuer.IssueIn(tx, who, agent.IssueRequest{ProjectNo: row.ProjectNo, AgentID: a.AgentID,
+		issued, err := s.issuer.IssueIn(tx, who, command.IssueRequest{ProjectNo: row.ProjectNo, AgentID: a.AgentID,
 			Action: action, Payload: payload})
 		if err == nil {
 			return &issued.Command.ID, nil
@@ -85,9 +86,9 @@ func (s *Schedules) Await(ctx context.Context, projectNo int64, commandID uuid.U
 	timer := s.opts.Clock.NewTimer(AnswerWait)
 	defer timer.Stop()
 	for {
-		var cmd agent.Command
+		var cmd command.Command
 		if err := s.st.View(ctx, func(tx store.Reader) (err error) {
-			cmd, err = agent.CommandByID(tx, projectNo, commandID)
+			cmd, err = command.ByID(tx, projectNo, commandID)
 			return err
 		}); err != nil {
 			return false, err
@@ -110,40 +111,40 @@ func (s *Schedules) Await(ctx context.Context, projectNo int64, commandID uuid.U
 }
 
 // undone says why a command that has ended had no effect; nil when it had one.
-func undone(cmd agent.Command) *fault.Error {
+func undone(cmd command.Command) *fault.Error {
 	switch cmd.Status {
-	case agent.Completed:
+	case command.Completed:
 		return nil
-	case agent.Cancelled:
+	case command.Cancelled:
 		return fault.New(fault.AdapterError, "%s was cancelled", cmd.Action)
-	case agent.Failed:
+	case command.Failed:
 		return fault.New(fault.AdapterError, "%s failed: %s", cmd.Action, cmp.Or(orEmpty(cmd.Error), "the agent gave no reason"))
 	}
 	return fault.New(fault.Timeout, "the agent did not answer %s in time", cmd.Action)
 }
 
 // CommandEnded lets records follow a command that has succeeded, whoever issued it.
-func (s *Schedules) CommandEnded(tx *store.Tx, cmd agent.Command) error {
-	if !changesRecord(cmd) || cmd.Status != agent.Completed {
+func (s *Schedules) CommandEnded(tx *store.Tx, cmd command.Command) error {
+	if !changesRecord(cmd) || cmd.Status != command.Completed {
 		return nil
 	}
 	return s.follow(tx, cmd)
 }
 
 // CommandAnswered lets records follow a success that came after the command was given up: the scheduler has done it all the same.
-func (s *Schedules) CommandAnswered(tx *store.Tx, cmd agent.Command, success bool, _ *string) error {
-	if !changesRecord(cmd) || !success || cmd.Status != agent.TimedOut && cmd.Status != agent.Cancelled {
+func (s *Schedules) CommandAnswered(tx *store.Tx, cmd command.Command, success bool, _ *string) error {
+	if !changesRecord(cmd) || !success || cmd.Status != command.TimedOut && cmd.Status != command.Cancelled {
 		return nil
 	}
 	return s.follow(tx, cmd)
 }
 
-func changesRecord(cmd agent.Command) bool {
+func changesRecord(cmd command.Command) bool {
 	return cmd.Action == actionEnable || cmd.Action == actionDisable || cmd.Action == actionDelete
 }
 
 // follow does to the records what the command did to their schedule, in the name of whoever issued it.
-func (s *Schedules) follow(tx *store.Tx, cmd agent.Command) error {
+func (s *Schedules) follow(tx *store.Tx, cmd command.Command) error {
 	var named struct {
 		Scheduler  string `json:"scheduler"`
 		ScheduleID string `json:"schedule_id"`

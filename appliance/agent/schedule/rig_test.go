@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
@@ -202,11 +203,11 @@ func (l *ledger) TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (
 }
 
 // issuer notes what commands were asked for.
-type issuer struct{ requests []agent.IssueRequest }
+type issuer struct{ requests []command.IssueRequest }
 
-func (i *issuer) IssueIn(_ *store.Tx, _ agent.Principal, r agent.IssueRequest) (agent.Issued, error) {
+func (i *issuer) IssueIn(_ *store.Tx, _ agent.Principal, r command.IssueRequest) (command.Issued, error) {
 	i.requests = append(i.requests, r)
-	return agent.Issued{Command: agent.Command{ID: uuid.New()}}, nil
+	return command.Issued{Command: command.Command{ID: uuid.New()}}, nil
 }
 
 // counter is an Observer.

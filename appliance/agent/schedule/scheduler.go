@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
@@ -60,7 +60,7 @@ const (
 type Scheduler struct {
 	st      store.Lane
 	starter Starter
-	log     agent.AuditAppender
+	log     command.AuditAppender
 	hub     *wake.Hub
 	opts    SchedulerOptions
 	halted  atomic.Bool
@@ -73,7 +73,7 @@ type Scheduler struct {
 }
 
 // NewScheduler returns a Scheduler. It starts nothing.
-func NewScheduler(st store.Lane, starter Starter, log agent.AuditAppender, hub *wake.Hub, opts SchedulerOptions) *Scheduler {
+func NewScheduler(st store.Lane, starter Starter, log command.AuditAppender, hub *wake.Hub, opts SchedulerOptions) *Scheduler {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
@@ -18,7 +19,7 @@ import (
 
 // Issuer issues commands inside a transaction; *agent.Commands is one.
 type Issuer interface {
-	IssueIn(tx *store.Tx, p agent.Principal, r agent.IssueRequest) (agent.Issued, error)
+	IssueIn(tx *store.Tx, p agent.Principal, r command.IssueRequest) (command.Issued, error)
 }
 
 // Options are the settings of Schedules.
@@ -36,7 +37,7 @@ type Schedules struct {
 	st      store.Lane
 	starter Starter
 	issuer  Issuer
-	log     agent.AuditAppender
+	log     command.AuditAppender
 	hub     *wake.Hub
 	opts    Options
 
@@ -45,7 +46,7 @@ type Schedules struct {
 }
 
 // NewSchedules returns the service.
-func NewSchedules(st store.Lane, starter Starter, issuer Issuer, log agent.AuditAppender, hub *wake.Hub,
+func NewSchedules(st store.Lane, starter Starter, issuer Issuer, log command.AuditAppender, hub *wake.Hub,
 	opts Options) *Schedules {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()

@@ -1,0 +1,109 @@
+package command
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// SelectProject finds a project by number, or by slug when no is 0. Archived projects are found too.
+func SelectProject(tx store.Reader, no int64, slug string) (p Project, err error) {
+	where, key := `project_no = ?`, any(no)
+	if no == 0 {
+		where, key = `slug = ?`, slug
+	}
+	err = tx.QueryRow(`SELECT project_no, id, is_active FROM projects WHERE `+where, key).Scan(&p.No, &p.ID, &p.Active)
+	return p, err
+}
+
+// SelectAgent finds an agent of the project, also when it is revoked.
+func SelectAgent(tx store.Reader, projectNo int64, id uuid.UUID) (Agent, error) {
+	return commandAgent(tx, `a.id = ? AND a.project_no = ?`, id, projectNo)
+}
+
+// commandAgentByNo finds an agent by its number, also when it is revoked.
+func commandAgentByNo(tx store.Reader, agentNo int64) (Agent, error) {
+	return commandAgent(tx, `a.agent_no = ?`, agentNo)
+}
+
+func commandAgent(tx store.Reader, where string, args ...any) (Agent, error) {
+	var a Agent
+	var engines, schedulers, capabilities string
+	var seen, connected, revoked time.Time
+	err := tx.QueryRow(`SELECT a.agent_no, a.id, a.name, a.project_no, p.id, p.is_active, a.state, a.last_seen_at,
+		a.last_connect_at, a.revoked_at, a.engine_adapters, a.scheduler_adapters, a.capabilities`+agent.FromAgents+` WHERE `+where, args...).
+		Scan(&a.No, &a.ID, &a.Name, &a.ProjectNo, &a.ProjectID, &a.ProjectActive, &a.State, &seen, &connected, &revoked,
+			&engines, &schedulers, &capabilities)
+	if err != nil {
+		return Agent{}, err
+	}
+	a.LastSeenAt, a.LastConnectAt, a.RevokedAt = store.TimeOrNil(seen), store.TimeOrNil(connected), store.TimeOrNil(revoked)
+	if err := store.FromJSON(engines, &a.Engines); err != nil {
+		return Agent{}, err
+	}
+	if err := store.FromJSON(schedulers, &a.Schedulers); err != nil {
+		return Agent{}, err
+	}
+	return a, store.FromJSON(capabilities, &a.Capabilities)
+}
+
+// commandAgentAlive tells whether the agent is revoked or its project archived: the check before every claim.
+func commandAgentAlive(tx store.Reader, agentNo int64) (revoked, archived bool, err error) {
+	err = tx.QueryRow(`SELECT a.revoked_at IS NOT NULL, p.is_active = 0`+agent.FromAgents+` WHERE a.agent_no = ?`, agentNo).
+		Scan(&revoked, &archived)
+	return revoked, archived, err
+}
+
+// commandTask finds what a retry tells the agent of the task it retries.
+func commandTask(tx store.Reader, projectNo int64, engine, taskID string) (t Task, err error) {
+	var args, kwargs *string
+	err = tx.QueryRow(`SELECT name, priority, priority_reported, args, kwargs FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`,
+		projectNo, engine, taskID).Scan(&t.Name, &t.Priority, &t.PriorityReported, &args, &kwargs)
+	t.HadArgs = holdsArguments(args, "[]") || holdsArguments(kwargs, "{}")
+	return t, err
+}
+
+// holdsArguments tells whether reported arguments are anything beside nothing.
+func holdsArguments(text *string, empty string) bool {
+	return text != nil && *text != empty && *text != "null"
+}
+
+// commandAgents lists the agents of a project that are not revoked, by name.
+func commandAgents(tx store.Reader, projectNo int64) ([]Agent, error) {
+	nos, err := store.Column[int64](tx, `SELECT agent_no FROM agents WHERE project_no = ? AND revoked_at IS NULL ORDER BY name`, projectNo)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]Agent, 0, len(nos))
+	for _, no := range nos {
+		a, err := commandAgentByNo(tx, no)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, a)
+	}
+	return out, nil
+}
+
+// commandBulk finds the bulk retry that a command is the parent or a child of; the zero value when there is none.
+func commandBulk(tx store.Reader, commandNo int64) (b BulkStanding, err error) {
+	const columns = `SELECT b.command_no, c.id, c.status, b.total, b.completed, b.failed, b.timed_out, b.refused, b.cancelled,
+		(SELECT count(*) FROM bulk_retry_tasks w WHERE w.bulk_retry_no = b.bulk_retry_no AND ` + OpenBulkTasks + ` AND w.status = 'issued'),
+		coalesce(b.wait_reason, ''), `
+	const from = ` FROM bulk_retries b JOIN commands c ON c.command_no = b.command_no`
+	dest := []any{&b.ParentNo, &b.ParentID, &b.ParentStatus, &b.Total, &b.Completed, &b.Failed, &b.TimedOut, &b.Refused, &b.Cancelled,
+		&b.InFlight, &b.WaitReason, &b.Position}
+	err = store.NoRowIsZero(tx.QueryRow(columns+`0`+from+` WHERE b.command_no = ?`, commandNo).Scan(dest...))
+	if err != nil || b.ParentNo != 0 {
+		return b, err
+	}
+	err = store.NoRowIsZero(tx.QueryRow(columns+`t.position`+from+` JOIN bulk_retry_tasks t ON t.bulk_retry_no = b.bulk_retry_no
+		WHERE t.command_no = ?`, commandNo).Scan(dest...))
+	return b, err
+}
+
+// OpenBulkTasks is the condition of the partial index over the tasks that a bulk retry has still to do with.
+const OpenBulkTasks = `status IN ('waiting', 'issued')`

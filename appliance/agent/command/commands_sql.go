@@ -1,0 +1,256 @@
+package command
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+const commandColumns = `c.command_no, c.id, c.project_no, p.id, coalesce(c.agent_no, 0), a.id, c.issued_by, c.action,
+	c.target_type, c.target_id, c.payload, coalesce(c.retry_engine, ''), c.idempotency_key, c.status, c.result, c.error,
+	c.issued_at, c.dispatched_at, c.acked_at, c.completed_at, c.timeout_at, c.source_ip, coalesce(c.parent_no, 0),
+	coalesce(c.timeout_seconds, 0)`
+
+const fromCommands = ` FROM commands c JOIN projects p ON p.project_no = c.project_no
+	LEFT JOIN agents a ON a.agent_no = c.agent_no`
+
+// handedCommands are the open commands whose deadline the sweep keeps: the parents of bulk retries have no agent, and their
+// deadline is that of the whole.
+const handedCommands = OpenCommands + ` AND agent_no IS NOT NULL`
+
+// latestDeadline is a command's own timeout after now (?2) or, when it has none, ?1.
+const latestDeadline = `coalesce(?2 + timeout_seconds * 1000000, ?1)`
+
+// tooFarAhead are the commands whose deadline was set by a clock that was ahead.
+const tooFarAhead = handedCommands + ` AND timeout_at > ?1 AND timeout_at > ` + latestDeadline
+
+// OpenCommands is the condition of the partial indexes over open commands.
+const OpenCommands = `status IN ('pending', 'dispatched')`
+
+// redeliverable is agent.RedeliverableActions as an SQL list.
+var redeliverable = sqlList(RedeliverableActions())
+
+// sqlList quotes names of our own, which hold no quotes.
+func sqlList(names []string) string {
+	out := "("
+	for i, name := range names {
+		if i > 0 {
+			out += ", "
+		}
+		out += "'" + name + "'"
+	}
+	return out + ")"
+}
+
+// commandRow is where a command's columns are scanned to.
+type commandRow struct {
+	c                            Command
+	agentID                      uuid.NullUUID
+	dispatched, acked, completed time.Time
+	timeoutSeconds               int64
+}
+
+func (r *commandRow) dest() []any {
+	c := &r.c
+	return []any{&c.No, &c.ID, &c.ProjectNo, &c.ProjectID, &c.AgentNo, &r.agentID, &c.IssuedBy, &c.Action,
+		&c.TargetType, &c.TargetID, &c.Payload, &c.RetryEngine, &c.IdempotencyKey, &c.Status, &c.Result, &c.Error,
+		&c.IssuedAt, &r.dispatched, &r.acked, &r.completed, &c.TimeoutAt, &c.SourceIP, &c.ParentNo, &r.timeoutSeconds}
+}
+
+func (r *commandRow) command() Command {
+	c := r.c
+	c.AgentID = r.agentID.UUID
+	c.Timeout = time.Duration(r.timeoutSeconds) * time.Second
+	c.DispatchedAt, c.AckedAt, c.CompletedAt = store.TimeOrNil(r.dispatched), store.TimeOrNil(r.acked), store.TimeOrNil(r.completed)
+	return c
+}
+
+func queryCommand(tx store.Reader, where string, args ...any) (Command, error) {
+	var row commandRow
+	err := tx.QueryRow(`SELECT `+commandColumns+fromCommands+` WHERE `+where, args...).Scan(row.dest()...)
+	if err != nil {
+		return Command{}, err
+	}
+	return row.command(), nil
+}
+
+// ByNo finds a command by its number.
+func ByNo(tx store.Reader, no int64) (Command, error) {
+	return queryCommand(tx, `c.command_no = ?`, no)
+}
+
+// ByID finds a command of the project.
+func ByID(tx store.Reader, projectNo int64, id uuid.UUID) (Command, error) {
+	return queryCommand(tx, `c.id = ? AND c.project_no = ?`, id, projectNo)
+}
+
+// commandOfAgent finds a command only under its own agent and project: a foreign id is NotFound.
+func commandOfAgent(tx store.Reader, projectNo, agentNo int64, id uuid.UUID) (Command, error) {
+	return queryCommand(tx, `c.id = ? AND c.project_no = ? AND c.agent_no = ?`, id, projectNo, agentNo)
+}
+
+// ByKey finds a command by its idempotency key.
+func ByKey(tx store.Reader, projectNo int64, idempotencyKey string) (Command, error) {
+	return queryCommand(tx, `c.project_no = ? AND c.idempotency_key = ?`, projectNo, idempotencyKey)
+}
+
+// commandList returns a page of the project's commands, newest first. Numbers grow with the time of issue, so the order
+// of numbers is the order of the list.
+func commandList(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Command, error) {
+	query := `SELECT ` + commandColumns + fromCommands + ` WHERE c.project_no = ?`
+	args := []any{projectNo}
+	add := func(condition string, values ...any) {
+		query += ` AND ` + condition
+		args = append(args, values...)
+	}
+	if f.Status != "" {
+		add(`c.status = ?`, string(f.Status))
+	}
+	if f.AgentID != uuid.Nil {
+		add(`a.id = ?`, f.AgentID)
+	}
+	if f.Action != "" {
+		add(`c.action = ?`, f.Action)
+	}
+	if !f.Since.IsZero() {
+		add(`c.issued_at >= ?`, f.Since)
+	}
+	if !page.After.IsZero() {
+		var no int64
+		err := store.NoRowIsZero(tx.QueryRow(`SELECT command_no FROM commands WHERE id = ? AND project_no = ?`, page.After.ID,
+			projectNo).Scan(&no))
+		switch {
+		case err != nil:
+			return nil, err
+		case no > 0:
+			add(`c.command_no < ?`, no)
+		default: // retention has removed it: its time still tells the place
+			add(`c.issued_at < ?`, page.After.At)
+		}
+	}
+	rows, err := tx.Query(query+` ORDER BY c.command_no DESC LIMIT ?`, append(args, page.Limit)...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []Command{}
+	for rows.Next() {
+		var row commandRow
+		if err := rows.Scan(row.dest()...); err != nil {
+			return nil, err
+		}
+		out = append(out, row.command())
+	}
+	return out, rows.Err()
+}
+
+// commandsWithPrefix returns ids of the project's commands in [from, to]. The plus keeps the query on the index of ids:
+// a prefix leaves few of them, a project has many.
+func commandsWithPrefix(tx store.Reader, projectNo int64, from, to uuid.UUID, limit int) ([]uuid.UUID, error) {
+	return store.Column[uuid.UUID](tx, `SELECT id FROM commands WHERE id BETWEEN ? AND ? AND +project_no = ? ORDER BY id LIMIT ?`,
+		from, to, projectNo, limit)
+}
+
+// commandCounts counts the open commands.
+func commandCounts(tx store.Reader) (n Counts, err error) {
+	err = tx.QueryRow(`SELECT count(*) FILTER (WHERE status = 'pending'), count(*) FILTER (WHERE status = 'dispatched'),
+		min(dispatched_at) FILTER (WHERE status = 'dispatched' AND acked_at IS NULL)
+		FROM commands WHERE `+OpenCommands).Scan(&n.Pending, &n.Dispatched, &n.OldestUnacked)
+	return n, err
+}
+
+// commandsDeliverable lists what a session may try to claim: the children of bulk retries, then the others, each in the
+// order of issue. Rows past their deadline are the sweep's.
+func commandsDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, error) {
+	engines, err := agent.JSONList(q.RetryEngines)
+	if err != nil {
+		return nil, err
+	}
+	const served = ` AND (retry_engine IS NULL OR retry_engine IN (SELECT value FROM json_each(?))) ORDER BY issued_at, command_no LIMIT ?`
+	out, err := queryDeliverable(tx, nil, `SELECT command_no, status FROM commands WHERE agent_no = ? AND parent_no IS NOT NULL
+		AND status = 'pending' AND timeout_at >= ?`+served, q.AgentNo, tx.Now(), engines, q.Limit)
+	if err != nil || len(out) == q.Limit {
+		return out, err
+	}
+	return queryDeliverable(tx, out, `SELECT command_no, status FROM commands WHERE agent_no = ? AND `+OpenCommands+`
+		AND parent_no IS NULL AND timeout_at >= ?
+		AND (status = 'pending' OR (? AND dispatched_at BETWEEN ? AND ? AND action IN `+redeliverable+`))`+served,
+		q.AgentNo, tx.Now(), q.Redispatch, q.SentAfter, q.SentUpTo, engines, q.Limit-len(out))
+}
+
+func queryDeliverable(tx store.Reader, out []DeliverableRow, text string, args ...any) ([]DeliverableRow, error) {
+	rows, err := tx.Query(text, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var row DeliverableRow
+		if err := rows.Scan(&row.CommandNo, &row.Status); err != nil {
+			return nil, err
+		}
+		out = append(out, row)
+	}
+	return out, rows.Err()
+}
+
+// commandNextDispatchedAt returns the earliest hand-over after the given time among the agent's dispatched rows of
+// redeliverable actions that live at least until interval after it; the zero time when there is none.
+func commandNextDispatchedAt(tx store.Reader, agentNo int64, after time.Time, interval time.Duration) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT min(dispatched_at) FROM commands WHERE agent_no = ? AND `+OpenCommands+`
+		AND status = 'dispatched' AND action IN `+redeliverable+` AND dispatched_at > ? AND dispatched_at + ? <= timeout_at`,
+		agentNo, after, interval.Microseconds()).Scan(&at)
+	return at, err
+}
+
+// commandsExpired lists open commands whose deadline lies before now, the longest over first.
+func commandsExpired(tx store.Reader, now time.Time, limit int) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT command_no FROM commands WHERE `+handedCommands+` AND timeout_at < ?
+		ORDER BY timeout_at LIMIT ?`, now, limit)
+}
+
+// commandDeadlineAfter tells whether an open command's deadline lies after the time. This and the next methods pass over
+// the parents of bulk retries, which have no agent: their deadline is that of the whole.
+func commandDeadlineAfter(tx store.Reader, latest time.Time) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands WHERE `+tooFarAhead+`)`, latest, tx.Now()).Scan(&found)
+	return found, err
+}
+
+// commandsBoundDeadlines brings every deadline of an open command that lies after the time forward to it. A command
+// with a timeout of its own is held to that instead, here and in commandDeadlineAfter.
+func commandsBoundDeadlines(tx *store.Tx, latest time.Time) error {
+	_, err := tx.Exec(`UPDATE commands SET timeout_at = `+latestDeadline+` WHERE `+tooFarAhead, latest, tx.Now())
+	return err
+}
+
+// commandsRenewFires gives the deadline to the pending schedule.fire commands that are still in time and have no timeout of
+// their own.
+func commandsRenewFires(tx *store.Tx, deadline time.Time) error {
+	_, err := tx.Exec(`UPDATE commands SET timeout_at = ? WHERE `+handedCommands+` AND timeout_at >= ? AND status = 'pending'
+		AND action = 'schedule.fire' AND timeout_seconds IS NULL`, deadline, tx.Now())
+	return err
+}
+
+// commandsStranded lists dispatched, unacked commands of redeliverable actions whose deadline lies ahead of now and whose
+// last hand-over was to a WebSocket session.
+func commandsStranded(tx store.Reader, now time.Time, limit int) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT c.command_no FROM commands c WHERE `+OpenCommands+` AND c.status = 'dispatched'
+		AND c.timeout_at >= ? AND c.acked_at IS NULL AND c.action IN `+redeliverable+`
+		AND (SELECT d.transport FROM deliveries d WHERE d.command_no = c.command_no ORDER BY d.attempt DESC LIMIT 1) = 'ws'
+		ORDER BY c.timeout_at LIMIT ?`, now, limit)
+}
+
+// commandsPendingAgents lists the agents above the number that have a pending command, by number.
+func commandsPendingAgents(tx store.Reader, above int64, limit int) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT DISTINCT agent_no FROM commands WHERE `+OpenCommands+` AND status = 'pending'
+		AND agent_no > ? ORDER BY agent_no LIMIT ?`, above, limit)
+}
+
+// commandNextDeadline returns the earliest deadline of an open command; the zero time when there is none.
+func commandNextDeadline(tx store.Reader) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT min(timeout_at) FROM commands WHERE ` + handedCommands).Scan(&at)
+	return at, err
+}

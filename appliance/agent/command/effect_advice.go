@@ -1,0 +1,98 @@
+package command
+
+import (
+	"strings"
+
+	"signalbox/appliance/fault"
+	"signalbox/appliance/rawjson"
+)
+
+const bulkNeedsIDs = "the agent retries only the tasks named in filter.task_ids; `signalbox bulk-retries start --state failure` selects by a filter"
+
+// errorAdvice names the setting or the way out where the published agents' errors do not.
+var errorAdvice = [...]struct{ part, advice string }{
+	{"arq abort was not confirmed", "an arq worker aborts jobs only with allow_abort_jobs = True"},
+	{"arq did not confirm", "an arq worker aborts jobs only with allow_abort_jobs = True, and only those that have not ended"},
+	{"could not resolve task name", "Celery keeps a task's name and arguments only with result_extended = True"},
+	{"requires an explicit task_ids list", bulkNeedsIDs},
+	{"purge confirm_token missing or stale", "if this is Dramatiq 2.2 on Redis, its agent counts each message twice"},
+	{"no engine adapter registered for None", "the agent runs several engines, or none: name the engine"},
+	{"missing brain-supplied override_args", "RQ delays a retry only when its arguments are given"},
+}
+
+func withAdvice(text *string) *string {
+	for _, a := range errorAdvice {
+		if text != nil && strings.Contains(*text, a.part) {
+			advised := *text + " (" + a.advice + ")"
+			return &advised
+		}
+	}
+	return text
+}
+
+// checkDelay refuses a delay that would lose the task: Huey's agent gives the time a zone, which the consumer fails to compare
+// with its own clock after it has taken the task off the queue.
+func checkDelay(engine string, payload rawjson.Value) error {
+	for _, field := range [...]string{"eta", "eta_seconds"} {
+		if n, ok := payload.Get(field).Float64(); ok && engine == "huey" && (n > 0 || field == "eta") {
+			return fault.Field(field, "must be absent for huey: its consumer drops a task that the agent has delayed")
+		}
+	}
+	return nil
+}
+
+// Caveat says what a completed command's effect depends on where no agent tells; "" when there is nothing to add.
+func (c Command) Caveat() string {
+	if c.Status != Completed {
+		return ""
+	}
+	doc, err := rawjson.Parse(c.Result)
+	if err != nil {
+		return ""
+	}
+	defer doc.Release()
+	switch result := doc.Root(); {
+	case isBroadcast(c, result) && !isTrue(result.Get("confirmed")):
+		return "broadcast, but not confirmed by the worker: " + broadcastCondition(c.Action)
+	case c.Action == "cancel_task" && isTrue(result.Get("soft")):
+		return "the worker was told to stop the job, but has not confirmed it"
+	case c.Action == "restart_worker" && result.Get("restarted_via").StrEqual("self_exit"):
+		return "the agent's own process exits, whichever worker was named; its supervisor has to start it again"
+	case c.Action == "submit_task" || c.Action == "retry_task":
+		return c.enqueueCaveat(result)
+	}
+	return ""
+}
+
+func broadcastCondition(action string) string {
+	switch action {
+	case "restart_worker":
+		return restartSetting
+	case "rate_limit":
+		return "one with worker_disable_rate_limits = True ignores it"
+	case "pool_shrink":
+		return "Celery removes only processes that are idle"
+	}
+	return "one with worker_enable_remote_control = False ignores it"
+}
+
+func (c Command) enqueueCaveat(result rawjson.Value) string {
+	doc, err := rawjson.Parse(c.Payload)
+	if err != nil {
+		return ""
+	}
+	defer doc.Release()
+	engine, ok := result.Get("engine").Str()
+	if !ok {
+		engine = c.RetryEngine
+	}
+	switch payload := doc.Root(); {
+	case engine == "rq" && !payload.Get("eta").IsAbsent():
+		return "RQ starts a delayed job only if a worker runs with --with-scheduler"
+	case engine == "huey" && !payload.Get("eta").IsAbsent():
+		return "Huey's consumer drops a task that the agent has delayed"
+	case engine == "huey" && !payload.Get("queue").IsAbsent():
+		return "Huey has one queue, so the agent ignored the one that was named"
+	}
+	return ""
+}

@@ -1,0 +1,122 @@
+package command
+
+import (
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/rawjson"
+	"signalbox/store"
+)
+
+// AskedTask is the stored task that an answer to reconcile_task is held against.
+type AskedTask struct {
+	No        int64
+	State     string
+	StartedAt time.Time // zero: no start is known
+	HeardAt   time.Time // when it last changed
+	Retried   bool      // its engine has retried it under the same id
+	Wait      ReconcileWait
+}
+
+// TaskCorrection is what an answer changes of a task. Nil leaves what is stored.
+type TaskCorrection struct {
+	State      string
+	StartedAt  *time.Time
+	FinishedAt *time.Time
+	Exception  *string // of a failure; any other state has none
+}
+
+// answeredState is the engine_state of a result; unknown when it may be about an earlier attempt. Huey keeps the error of one
+// attempt, without a time, while the next runs. A success needs no time: no attempt follows it.
+func (t *AskedTask) answeredState(result rawjson.Value) string {
+	state, _ := result.Get("engine_state").Str()
+	if !t.Retried || !task.Terminal(state) {
+		return state
+	}
+	finished, dated := result.Get("finished_at").Time()
+	if (dated && finished.Before(t.StartedAt)) || (!dated && state != task.Success) {
+		return task.Unknown
+	}
+	return state
+}
+
+// correctedBy tells whether the engine_state of an answer is evidence against the stored state (agent protocol E.2).
+func (t *AskedTask) correctedBy(answer string, asked time.Time) bool {
+	overtaken := t.HeardAt.After(asked)
+	switch {
+	case answer == t.State:
+		return false
+	case answer == task.Started:
+		// A result store goes on saying started of a task whose worker was killed.
+		return !task.Terminal(t.State) && !overtaken
+	case answer == task.Failure && t.State == task.Revoked:
+		return false // agents have no other word for revoked
+	case answer == task.Success, answer == task.Failure:
+		return !task.Terminal(t.State) || !overtaken
+	}
+	// Pending says no more than unknown: Celery and taskiq say it of every task without a result, be it waiting, running, lost
+	// or long over.
+	return false
+}
+
+// reconcile acts on the answer to a reconcile_task command: it corrects the task, or puts off the next question about one
+// that stays started. A command that failed has no result, which counts as unknown.
+func (c *Commands) reconcile(tx *store.Tx, cmd Command, result rawjson.Value) error {
+	if cmd.Action != "reconcile_task" {
+		return nil
+	}
+	doc, err := rawjson.Parse(cmd.Payload)
+	if err != nil {
+		return fault.Wrap(fault.Internal, err, "stored payload of command %s is not JSON", cmd.ID)
+	}
+	defer doc.Release()
+	engine, _ := doc.Root().Get("engine").Str()
+	taskID, _ := doc.Root().Get("task_id").Str()
+	t, err := commandAskedTask(tx, cmd.ProjectNo, engine, taskID)
+	if fault.Is(err, fault.NotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	asked := cmd.IssuedAt
+	if cmd.DispatchedAt != nil {
+		asked = *cmd.DispatchedAt
+	}
+	state := t.answeredState(result)
+	if !t.correctedBy(state, asked) {
+		// Questions by hand during a wait do not make it longer.
+		if t.State == task.Started && t.Wait.over(t.StartedAt, tx.Now()) {
+			return commandSetReconcileWait(tx, t.No, t.Wait.next(t.StartedAt, tx.Now()))
+		}
+		return nil
+	}
+	if err := commandCorrectTask(tx, t.No, t.correction(state, result, asked)); err != nil {
+		return err
+	}
+	target := engine + ":" + taskID
+	meta := []byte(`{"command_id":"` + cmd.ID.String() + `","from":`)
+	meta = append(rawjson.AppendString(meta, t.State), `,"to":`...)
+	meta = append(rawjson.AppendString(meta, state), '}')
+	return c.log.Append(tx, audit.Entry{ProjectNo: cmd.ProjectNo, Action: "task.reconciled", TargetType: "task",
+		TargetID: &target, Result: audit.Success, Outcome: audit.Allow, Metadata: meta})
+}
+
+// correction reads from a result what goes with the new state.
+func (t *AskedTask) correction(state string, result rawjson.Value, asked time.Time) TaskCorrection {
+	c := TaskCorrection{State: state}
+	if state == task.Started && t.StartedAt.IsZero() {
+		c.StartedAt = &asked // the sweep finds tasks by their start
+	}
+	if at, ok := result.Get("finished_at").Time(); ok && task.Terminal(state) {
+		c.FinishedAt = &at
+	}
+	if text, ok := result.Get("exception").Str(); ok && state == task.Failure {
+		text = agent.CutRunes(text, maxResultError)
+		c.Exception = &text
+	}
+	return c
+}

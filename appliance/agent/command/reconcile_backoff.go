@@ -1,0 +1,35 @@
+package command
+
+import "time"
+
+// How long a task is left alone after an answer that did not end it: the time doubles with each such answer.
+const (
+	reconcileAgain    = 10 * time.Minute
+	reconcileAgainMax = 6 * time.Hour
+)
+
+// ReconcileWait is how long a started task is not asked about. It is stored with the task, so a restart does not begin it
+// anew. The zero value is a task that nobody has answered for.
+type ReconcileWait struct {
+	Run     time.Time // the start of the task that it holds for: a task that begins anew starts over
+	Answers int
+	Until   time.Time
+}
+
+// over tells whether the task may be asked about.
+func (w ReconcileWait) over(startedAt, now time.Time) bool {
+	// A time that lies beyond the longest wait was set by a clock that was ahead.
+	return !w.Run.Equal(startedAt) || !w.Until.After(now) || w.Until.After(now.Add(reconcileAgainMax))
+}
+
+// next is the wait after one more answer that left the task started.
+func (w ReconcileWait) next(startedAt, now time.Time) ReconcileWait {
+	if !w.Run.Equal(startedAt) {
+		w.Answers = 0
+	}
+	wait := reconcileAgain
+	for n := 0; n < w.Answers && wait < reconcileAgainMax; n++ {
+		wait = min(2*wait, reconcileAgainMax)
+	}
+	return ReconcileWait{Run: startedAt, Answers: w.Answers + 1, Until: now.Add(wait)}
+}

@@ -1,0 +1,91 @@
+package command
+
+import (
+	"database/sql"
+	"time"
+
+	"signalbox/store"
+)
+
+const sqlTasksStarted = `SELECT t.task_no, t.project_no, t.engine, t.task_id, t.started_at,
+		t.reconcile_run, t.reconcile_answers, t.reconcile_next_at,
+		(SELECT e.agent_no FROM events e WHERE e.task_no = t.task_no ORDER BY e.event_no DESC LIMIT 1) AS reporter,
+		coalesce((SELECT a.revoked_at IS NOT NULL FROM agents a WHERE a.agent_no =
+			(SELECT e.agent_no FROM events e WHERE e.task_no = t.task_no ORDER BY e.event_no DESC LIMIT 1)), 0)
+		FROM tasks t INDEXED BY tasks_started JOIN projects p ON p.project_no = +t.project_no
+		WHERE t.state = 'started' AND t.started_at < ?1 AND t.started_at >= ?2 AND (t.started_at > ?2 OR t.task_no > ?3)
+		AND p.is_active = 1 ORDER BY t.started_at, t.task_no LIMIT ?4`
+
+const sqlOpenTargets = `SELECT project_no, coalesce(target_id, '') FROM commands WHERE ` + OpenCommands + ` AND action = ?`
+
+// commandTasksStarted lists tasks of active projects that began before the cutoff and are still started, behind a place.
+// The plus keeps it on the index of started tasks, which holds what runs now.
+func commandTasksStarted(tx store.Reader, before, at time.Time, after int64, limit int) ([]StartedTask, error) {
+	rows, err := tx.Query(sqlTasksStarted, before.UnixMicro(), microsOrZero(at), after, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []StartedTask
+	for rows.Next() {
+		var t StartedTask
+		var reporter sql.NullInt64
+		if err := rows.Scan(&t.No, &t.ProjectNo, &t.Engine, &t.TaskID, &t.StartedAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until,
+			&reporter, &t.Revoked); err != nil {
+			return nil, err
+		}
+		t.ReporterNo = reporter.Int64
+		out = append(out, t)
+	}
+	return out, rows.Err()
+}
+
+func microsOrZero(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMicro()
+}
+
+// commandsOpenTargets returns the targets of the open commands of an action, with their projects.
+func commandsOpenTargets(tx store.Reader, action string) (map[string]bool, error) {
+	rows, err := tx.Query(sqlOpenTargets, action)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := map[string]bool{}
+	for rows.Next() {
+		var project int64
+		var target string
+		if err := rows.Scan(&project, &target); err != nil {
+			return nil, err
+		}
+		out[OpenTarget(project, target)] = true
+	}
+	return out, rows.Err()
+}
+
+// commandAskedTask finds the task that a reconcile_task command asks about; NotFound when it is not stored.
+func commandAskedTask(tx store.Reader, projectNo int64, engine, taskID string) (t AskedTask, err error) {
+	err = tx.QueryRow(`SELECT task_no, state, started_at, updated_at, reconcile_run, reconcile_answers, reconcile_next_at,
+		retry_count > 0 OR state = 'retry' OR EXISTS (SELECT 1 FROM events e WHERE e.task_no = tasks.task_no AND e.kind = 'task.retried')
+		FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
+		Scan(&t.No, &t.State, &t.StartedAt, &t.HeardAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until, &t.Retried)
+	return t, err
+}
+
+// commandCorrectTask gives a task the state that its engine knows.
+func commandCorrectTask(tx *store.Tx, taskNo int64, c TaskCorrection) error {
+	_, err := tx.Exec(`UPDATE tasks SET state = ?1, started_at = coalesce(?2, started_at), finished_at = coalesce(?3, finished_at),
+		exception = CASE WHEN ?1 = 'failure' THEN coalesce(?4, exception) END, updated_at = ?5 WHERE task_no = ?6`,
+		c.State, store.TimeOrNull(c.StartedAt), store.TimeOrNull(c.FinishedAt), c.Exception, tx.Now(), taskNo)
+	return err
+}
+
+// commandSetReconcileWait stores when a task is asked about again. That is no news of the task: updated_at stays.
+func commandSetReconcileWait(tx *store.Tx, taskNo int64, w ReconcileWait) error {
+	_, err := tx.Exec(`UPDATE tasks SET reconcile_run = ?, reconcile_answers = ?, reconcile_next_at = ? WHERE task_no = ?`,
+		w.Run, w.Answers, w.Until, taskNo)
+	return err
+}

@@ -1,0 +1,158 @@
+package command
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/rawjson"
+	"signalbox/store"
+)
+
+// maxReconcile is the most tasks one sweep asks about (agent protocol K); reconcilePages is how often it looks for as many,
+// past those that it need not ask about.
+const (
+	maxReconcile   = 100
+	reconcilePages = 10
+)
+
+// StartedTask is a task that has been running for long.
+type StartedTask struct {
+	No        int64
+	ProjectNo int64
+	Engine    string
+	TaskID    string
+	StartedAt time.Time
+	Wait      ReconcileWait
+	// ReporterNo is the agent that last told of the task; 0: no event of it is kept. Revoked tells that it is not to come back.
+	ReporterNo int64
+	Revoked    bool
+}
+
+// startedPlace is where the next sweep goes on, so that tasks that truly run for long do not keep others from being asked
+// about.
+type startedPlace struct {
+	mu    sync.Mutex
+	at    time.Time
+	after int64
+}
+
+// SweepStarted asks about tasks that began before the cutoff and are still `started`: each gets a reconcile_task command,
+// whose answer corrects the task (agent protocol E.2, K). It asks about no more than 100 tasks and looks at no more than
+// 1000, goes on behind them the next time, and returns how many commands it issued. A task that the answer leaves started is
+// asked about again after its ReconcileWait.
+//
+// The agent asked is the one that last told of the task: another one's result store may not know it. Where that agent is
+// revoked or unknown, it is the only one that can answer for the engine, if there is just one. A task that nobody can
+// answer for, or that is being asked about, is passed over.
+func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, err error) {
+	c.started.mu.Lock()
+	defer c.started.mu.Unlock()
+	var due []IssueRequest
+	able := ableAgents{}
+	for range reconcilePages {
+		limit := maxReconcile - len(due)
+		var tasks []StartedTask
+		open := map[string]bool{}
+		err = c.st.View(ctx, func(tx store.Reader) error {
+			if tasks, err = commandTasksStarted(tx, before, c.started.at, c.started.after, limit); err != nil || len(tasks) == 0 {
+				return err
+			}
+			open, err = commandsOpenTargets(tx, "reconcile_task")
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+		more, err := c.answerable(ctx, tasks, open, able)
+		if err != nil {
+			return 0, err
+		}
+		due = append(due, more...)
+		if len(tasks) < limit {
+			c.started.at, c.started.after = time.Time{}, 0
+			break
+		}
+		last := tasks[len(tasks)-1]
+		if c.started.at, c.started.after = last.StartedAt, last.No; len(due) == maxReconcile {
+			break
+		}
+	}
+	if len(due) == 0 {
+		return 0, nil
+	}
+	by := agent.Principal{Kind: "sweep", Name: "the appliance", Role: agent.Operator}
+	err = c.st.Update(ctx, "ask about started tasks", func(tx *store.Tx) error {
+		n = 0
+		for _, question := range due {
+			_, err := c.IssueIn(tx, by, question)
+			switch {
+			case err == nil:
+				n++
+			case fault.Is(err, fault.NotFound), fault.Is(err, fault.Invalid): // it changed since: the next sweep sees
+			default:
+				return err
+			}
+		}
+		return nil
+	})
+	return n, err
+}
+
+// ableAgents are the agents that can be asked, by project and engine.
+type ableAgents map[[2]string][]Standing
+
+// answerable makes the commands for the tasks that somebody can answer for and that are due.
+func (c *Commands) answerable(ctx context.Context, tasks []StartedTask, open map[string]bool, known ableAgents) ([]IssueRequest, error) {
+	var due []IssueRequest
+	now := c.opts.Clock.Now()
+	for i := range tasks {
+		t := &tasks[i]
+		if !t.Wait.over(t.StartedAt, now) || open[OpenTarget(t.ProjectNo, t.Engine+":"+t.TaskID)] {
+			continue
+		}
+		key := [2]string{strconv.FormatInt(t.ProjectNo, 10), t.Engine}
+		list, ok := known[key]
+		if !ok {
+			var err error
+			if list, err = c.Able(ctx, t.ProjectNo, "reconcile_task", t.Engine); err != nil {
+				return nil, err
+			}
+			known[key] = list
+		}
+		target, ok := whoAnswers(list, t)
+		if !ok {
+			continue
+		}
+		payload := rawjson.AppendString([]byte(`{"engine":`), t.Engine)
+		payload = append(rawjson.AppendString(append(payload, `,"task_id":`...), t.TaskID), '}')
+		due = append(due, IssueRequest{ProjectNo: t.ProjectNo, AgentID: target.ID, Action: "reconcile_task", Payload: payload})
+	}
+	return due, nil
+}
+
+// whoAnswers chooses the agent that is asked about a task.
+func whoAnswers(list []Standing, t *StartedTask) (Standing, bool) {
+	var able []Standing
+	for _, a := range list {
+		if !a.Able {
+			continue
+		}
+		if a.No == t.ReporterNo {
+			return a, true
+		}
+		able = append(able, a)
+	}
+	if len(able) == 1 && (t.ReporterNo == 0 || t.Revoked) {
+		return able[0], true
+	}
+	return Standing{}, false
+}
+
+// OpenTarget is the key of a target within its project.
+func OpenTarget(projectNo int64, targetID string) string {
+	return strconv.FormatInt(projectNo, 10) + " " + agent.CutRunes(targetID, maxTargetID)
+}

@@ -1,0 +1,82 @@
+package command
+
+import (
+	"context"
+	"fmt"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// rescueReason is what the ledger says of a hand-over that the end of the process cut off.
+const rescueReason = "the server ended before the agent acknowledged"
+
+// Rescue gives back, at start, the redeliverable commands that the last run had handed to WebSocket sessions and that no
+// agent acknowledged: those sessions are gone, and a connection only takes what is pending. It returns how many. Fires that
+// were still pending get a new deadline too, or the time down would be taken from their agent's time to come back. Every
+// other command stays with its deadline, for it may have run.
+func (c *Commands) Rescue(ctx context.Context) (n int, err error) {
+	for {
+		found, rescued := 0, 0
+		err := c.st.Update(ctx, "rescue commands", func(tx *store.Tx) error {
+			rescued = 0
+			nos, err := commandsStranded(tx, tx.Now(), sweepSlice)
+			if err != nil {
+				return err
+			}
+			found = len(nos)
+			for _, no := range nos {
+				if err := c.rescue(tx, no); err != nil {
+					return fmt.Errorf("rescue command %d: %w", no, err)
+				}
+				rescued++
+			}
+			if found == sweepSlice {
+				return nil
+			}
+			return commandsRenewFires(tx, tx.Now().Add(c.opts.Timeout))
+		})
+		n += rescued
+		if err != nil || found < sweepSlice {
+			return n, err
+		}
+	}
+}
+
+// WakePending wakes the sessions of every agent that has a pending command, and returns how many agents that were. It is
+// the slow look for a wake-up that got lost: delivery itself is woken by the commit.
+func (c *Commands) WakePending(ctx context.Context) (n int, err error) {
+	var agents []int64
+	err = c.st.View(ctx, func(tx store.Reader) error {
+		agents, err = commandsPendingAgents(tx, c.woken.Load(), maxWoken)
+		return err
+	})
+	next := int64(0) // from the beginning again
+	if len(agents) == maxWoken {
+		next = agents[maxWoken-1]
+	}
+	c.woken.Store(next)
+	for _, no := range agents {
+		c.hub.Wake(agent.AgentKey(no))
+	}
+	return len(agents), err
+}
+
+// maxWoken bounds one look; the next one goes on behind it.
+const maxWoken = 1000
+
+func (c *Commands) rescue(tx *store.Tx, no int64) error {
+	cmd, err := ByNo(tx, no)
+	if err != nil {
+		return err
+	}
+	next, err := cmd.Revert(tx.Now(), c.opts.Timeout)
+	if err != nil {
+		return err
+	}
+	reason := rescueReason
+	if err := finishDeliveries(tx, no, tx.Now(), DeliverySendFailed, &reason); err != nil {
+		return err
+	}
+	return c.put(tx, cmd, next, EventReverted, &reason)
+}

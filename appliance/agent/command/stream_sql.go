@@ -1,0 +1,82 @@
+package command
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+// commandTransitions returns the newest rows of a command's timeline, oldest first.
+func commandTransitions(tx store.Reader, commandNo int64, limit int) ([]Transition, error) {
+	rows, err := tx.Query(`SELECT * FROM (SELECT transition_no, command_no, at, event, status, detail
+		FROM command_transitions WHERE command_no = ? ORDER BY transition_no DESC LIMIT ?) ORDER BY transition_no`,
+		commandNo, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []Transition{}
+	for rows.Next() {
+		var t Transition
+		if err := rows.Scan(&t.No, &t.CommandNo, &t.At, &t.Event, &t.Status, &t.Detail); err != nil {
+			return nil, err
+		}
+		out = append(out, t)
+	}
+	return out, rows.Err()
+}
+
+// commandStream returns transitions of the project with numbers in (after, upTo], oldest first, with their commands.
+func commandStream(tx store.Reader, projectNo, after, upTo int64, f StreamFilter, limit int) ([]StreamItem, error) {
+	query := `SELECT t.transition_no, t.command_no, t.at, t.event, t.status, t.detail, ` + commandColumns + `
+		FROM command_transitions t CROSS JOIN commands c ON c.command_no = t.command_no
+		JOIN projects p ON p.project_no = c.project_no LEFT JOIN agents a ON a.agent_no = c.agent_no
+		WHERE t.transition_no > ? AND t.transition_no <= ? AND t.project_no = ?`
+	args := []any{after, upTo, projectNo}
+	if f.CommandID != uuid.Nil {
+		query += ` AND c.id = ?`
+		args = append(args, f.CommandID)
+	}
+	if f.Status != "" {
+		query += ` AND t.status = ?`
+		args = append(args, string(f.Status))
+	}
+	if f.AgentID != uuid.Nil {
+		query += ` AND a.id = ?`
+		args = append(args, f.AgentID)
+	}
+	if f.Action != "" {
+		query += ` AND c.action = ?`
+		args = append(args, f.Action)
+	}
+	rows, err := tx.Query(query+` ORDER BY t.transition_no LIMIT ?`, append(args, limit)...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	out := []StreamItem{}
+	for rows.Next() {
+		var t Transition
+		var row commandRow
+		dest := append([]any{&t.No, &t.CommandNo, &t.At, &t.Event, &t.Status, &t.Detail}, row.dest()...)
+		if err := rows.Scan(dest...); err != nil {
+			return nil, err
+		}
+		out = append(out, StreamItem{Transition: t, Command: row.command()})
+	}
+	return out, rows.Err()
+}
+
+// commandStreamBounds returns the ends of the log of transitions. The head is the highest number ever given, which
+// pruning does not lower.
+func commandStreamBounds(tx store.Reader, projectNo int64) (b StreamBounds, err error) {
+	if b.Pruned, err = prunedTransitions(tx, projectNo); err != nil {
+		return b, err
+	}
+	err = store.NoRowIsZero(tx.QueryRow(`SELECT seq FROM sqlite_sequence WHERE name = 'command_transitions'`).Scan(&b.Head))
+	if err != nil {
+		return b, err
+	}
+	err = tx.QueryRow(`SELECT coalesce(min(transition_no), 0) FROM command_transitions`).Scan(&b.First)
+	return b, err
+}

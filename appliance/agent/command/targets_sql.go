@@ -1,0 +1,67 @@
+package command
+
+import (
+	"encoding/json"
+	"time"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+const celeryWorkers = ` WHERE project_no = ? AND engine = 'celery'`
+
+// commandWorker finds a Celery worker by name.
+func commandWorker(tx store.Reader, projectNo int64, name string) (w Worker, found bool, err error) {
+	var report string
+	err = tx.QueryRow(`SELECT state = 'online', coalesce(report, 'null') FROM workers`+celeryWorkers+` AND name = ?`, projectNo, name).
+		Scan(&w.Online, &report)
+	if err != nil {
+		return w, false, store.NoRowIsZero(err)
+	}
+	return w, true, store.FromJSON(report, &w.Report)
+}
+
+// commandWorkerMayBeStarting tells whether a process has said hello after the time and has not reported as a worker since.
+func commandWorkerMayBeStarting(tx store.Reader, projectNo int64, after time.Time) (may bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a JOIN agent_workers s ON s.agent_no = a.agent_no
+		WHERE a.project_no = ? AND s.state = 'online' AND s.pid IS NOT NULL AND s.last_connect_at > ?
+		AND NOT EXISTS (SELECT 1 FROM workers`+celeryWorkers+` AND last_heartbeat >= s.last_connect_at AND report ->> 'pid' = s.pid))`,
+		projectNo, after, projectNo).Scan(&may)
+	return may, err
+}
+
+// commandReportingWorkers names online Celery workers that have a report.
+func commandReportingWorkers(tx store.Reader, projectNo int64, limit int) (names []string, err error) {
+	var list string
+	err = tx.QueryRow(`SELECT json_group_array(name) FROM (SELECT name FROM workers`+celeryWorkers+`
+		AND state = 'online' AND report IS NOT NULL ORDER BY name LIMIT ?)`, projectNo, limit).Scan(&list)
+	if err == nil {
+		err = store.FromJSON(list, &names)
+	}
+	return names, err
+}
+
+// commandWorkersLack tells whether Celery workers are known and each has listed its tasks without this one.
+func commandWorkersLack(tx store.Reader, projectNo int64, task string) (lack bool, err error) {
+	err = tx.QueryRow(`SELECT coalesce(min(json_type(report, '$.tasks') IS 'array'
+		AND NOT EXISTS (SELECT 1 FROM json_each(report, '$.tasks') WHERE value = ?)), 0)
+		FROM workers`+celeryWorkers+` AND state <> 'offline'`, task, projectNo).Scan(&lack)
+	return lack, err
+}
+
+// commandSetWorkerReport replaces the report of a Celery worker.
+func commandSetWorkerReport(tx *store.Tx, projectNo int64, name string, report *task.WorkerReport) error {
+	text, err := json.Marshal(report)
+	if err != nil {
+		return fault.Wrap(fault.Internal, err, "encode the report of a worker")
+	}
+	_, err = tx.Exec(`UPDATE workers SET report = ?`+celeryWorkers+` AND name = ?`, string(text), projectNo, name)
+	return err
+}
+
+// commandsAwaitingRestart lists the restarts of a worker that its agent has answered and that are still open.
+func commandsAwaitingRestart(tx store.Reader, projectNo int64, worker string) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT command_no FROM commands INDEXED BY commands_deadline WHERE `+OpenCommands+`
+		AND action = 'restart_worker' AND result IS NOT NULL AND project_no = ? AND target_id = ?`, projectNo, worker)
+}

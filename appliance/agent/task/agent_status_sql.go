@@ -1,0 +1,76 @@
+package task
+
+import (
+	"time"
+
+	"signalbox/store"
+)
+
+const sqlAddAgentStatus = `INSERT INTO agent_status (agent_no, captured_at, received_at, payload) VALUES (?, ?, ?, ?)`
+
+// addAgentStatus appends to the history of an agent.
+func addAgentStatus(tx *store.Tx, s AgentStatusSample) error {
+	_, err := tx.Exec(sqlAddAgentStatus, s.AgentNo, s.CapturedAt.UnixMicro(), s.ReceivedAt.UnixMicro(), s.Payload)
+	return err
+}
+
+const sqlSetTelemetryLoss = `INSERT INTO telemetry_losses (agent_no, buffer_id, runtime_id, payload, first_at, updated_at)
+VALUES (?1, ?2, ?3, ?4, ?5, ?5)
+ON CONFLICT (agent_no, buffer_id, runtime_id) DO UPDATE SET payload = excluded.payload, updated_at = excluded.updated_at
+WHERE payload <> excluded.payload`
+
+// setTelemetryLoss keeps the newest figures of a buffer and runtime. Unchanged figures, as most heartbeats bring, write
+// nothing.
+func setTelemetryLoss(tx *store.Tx, agentNo int64, l *TelemetryLoss) error {
+	_, err := tx.Exec(sqlSetTelemetryLoss, agentNo, l.BufferID, l.RuntimeID, l.Payload, tx.Now().UnixMicro())
+	return err
+}
+
+// The oldest rows are those with the lowest numbers, so that only they are looked at.
+const sqlPruneAgentStatus = `DELETE FROM agent_status WHERE received_at < ? AND status_no IN
+(SELECT status_no FROM agent_status ORDER BY status_no LIMIT ?)`
+
+// pruneAgentStatus removes samples received before the cutoff among the scan oldest, and returns how many.
+func pruneAgentStatus(tx *store.Tx, cutoff time.Time, scan int) (int, error) {
+	res, err := tx.Exec(sqlPruneAgentStatus, cutoff.UnixMicro(), scan)
+	return int(res.RowsAffected()), err
+}
+
+const sqlPruneTelemetryLosses = `DELETE FROM telemetry_losses WHERE (agent_no, buffer_id, runtime_id) IN
+(SELECT agent_no, buffer_id, runtime_id FROM telemetry_losses WHERE updated_at < ? LIMIT ?)`
+
+// pruneTelemetryLosses removes at most limit figures that were not renewed since the cutoff.
+func pruneTelemetryLosses(tx *store.Tx, cutoff time.Time, limit int) (int, error) {
+	res, err := tx.Exec(sqlPruneTelemetryLosses, cutoff.UnixMicro(), limit)
+	return int(res.RowsAffected()), err
+}
+
+const sqlPeerStanding = `SELECT a.revoked_at IS NOT NULL, a.state = 'online', a.last_seen_at, p.is_active
+FROM agents a JOIN projects p ON p.project_no = a.project_no WHERE a.agent_no = ?`
+
+// peerStanding reads the standing of an agent; NotFound when there is no such agent.
+func peerStanding(tx store.Reader, agentNo int64) (PeerStanding, error) {
+	var s PeerStanding
+	var active bool
+	err := tx.QueryRow(sqlPeerStanding, agentNo).Scan(&s.Revoked, &s.Online, &s.LastSeenAt, &active)
+	s.Archived = !active
+	return s, err
+}
+
+const sqlPeerSeen = `UPDATE agents SET last_seen_at = ?1, state = 'online',
+offline_since = NULL, updated_at = ?1 WHERE agent_no = ?2 AND revoked_at IS NULL`
+
+// peerSeen sets the agent online with last_seen_at = max(stored, now).
+func peerSeen(tx *store.Tx, agentNo int64) error {
+	_, err := tx.Exec(sqlPeerSeen, tx.Now().UnixMicro(), agentNo)
+	return err
+}
+
+const sqlPeerWorkerSeen = `UPDATE agent_workers SET last_seen_at = ?1, state = 'online', updated_at = ?1
+WHERE agent_no = ?2 AND worker_id = ?3`
+
+// peerWorkerSeen does the same for the row of a worker slot; an unknown slot changes nothing.
+func peerWorkerSeen(tx *store.Tx, agentNo int64, workerID string) error {
+	_, err := tx.Exec(sqlPeerWorkerSeen, tx.Now().UnixMicro(), agentNo, workerID)
+	return err
+}

@@ -1,0 +1,214 @@
+package task
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+// Whichever of the two identities is taken, the event is stored already.
+const sqlInsertEvent = `INSERT INTO events (id, project_no, agent_no, task_no, engine, task_id, kind, occurred_at,
+time_replaced, payload) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING`
+
+// InsertEvent stores an event unless one of the same identity is stored already, and sets its position.
+func InsertEvent(tx *store.Tx, e *NewEvent) (added bool, err error) {
+	var taskNo any
+	if e.TaskNo != 0 {
+		taskNo = e.TaskNo
+	}
+	res, err := tx.Exec(sqlInsertEvent, e.ID[:], e.ProjectNo, e.AgentNo, taskNo, e.Engine, e.TaskID, e.Kind,
+		e.OccurredAt.UnixMicro(), e.TimeReplaced, e.Payload)
+	if err != nil || res.RowsAffected() != 1 {
+		return false, err
+	}
+	e.No = res.LastInsertID()
+	return true, nil
+}
+
+// CROSS fixes the order of the joins: the events lead, in the order that is asked for.
+const sqlEventColumns = `SELECT e.event_no, e.id, p.id, a.id, e.engine, e.task_id, e.kind, e.occurred_at, e.payload
+FROM events e CROSS JOIN projects p ON p.project_no = e.project_no CROSS JOIN agents a ON a.agent_no = e.agent_no`
+
+// listEvents returns a page of events, newest first by (occurred_at, id).
+func listEvents(tx store.Reader, projectNo int64, f EventFilter, page agent.Page) ([]Event, error) {
+	var taskNo int64
+	if f.Engine != "" && f.TaskID != "" {
+		// The events of one task are few and have their own index, but only while the task's row exists.
+		h, err := findTask(tx, projectNo, f.Engine, f.TaskID)
+		if err != nil {
+			return nil, err
+		}
+		if taskNo = h.No; taskNo != 0 {
+			f.Engine, f.TaskID = "", ""
+		}
+	}
+	text, args := eventsQuery(projectNo, taskNo, f, page)
+	return queryEvents(tx, text, args...)
+}
+
+// eventsQuery is the statement of listEvents. With a task's number it reads by that alone: a condition on the project
+// would tempt the planner to walk the project's whole history.
+func eventsQuery(projectNo, taskNo int64, f EventFilter, page agent.Page) (string, []any) {
+	q := store.Where{}
+	if taskNo != 0 {
+		q.And("e.task_no = ?", taskNo)
+	} else {
+		q.And("e.project_no = ?", projectNo)
+	}
+	matchEvents(&q, f)
+	if !page.After.IsZero() {
+		q.And("(e.occurred_at, e.id) < (?, ?)", page.After.At.UnixMicro(), page.After.ID)
+	}
+	if !f.Since.IsZero() {
+		q.And("e.occurred_at >= ?", f.Since.UnixMicro())
+	}
+	return q.Text(sqlEventColumns) + ` ORDER BY e.occurred_at DESC, e.id DESC LIMIT ?`, append(q.Args, page.Limit)
+}
+
+// eventsBetween returns the project's events with positions in (after, upTo], oldest first.
+func eventsBetween(tx store.Reader, projectNo, after, upTo int64, f EventFilter, limit int) ([]Event, error) {
+	text, args := streamQuery(projectNo, after, upTo, f, limit)
+	return queryEvents(tx, text, args...)
+}
+
+func streamQuery(projectNo, after, upTo int64, f EventFilter, limit int) (string, []any) {
+	q := store.Where{}
+	q.And("e.event_no > ? AND e.event_no <= ?", after, upTo)
+	// The unary plus keeps the planner on the log itself: any index on the project is ordered by time, not by position.
+	q.And("+e.project_no = ?", projectNo)
+	matchEvents(&q, f)
+	if !f.Since.IsZero() {
+		q.And("+e.occurred_at >= ?", f.Since.UnixMicro())
+	}
+	return q.Text(sqlEventColumns) + ` ORDER BY e.event_no LIMIT ?`, append(q.Args, limit)
+}
+
+func matchEvents(q *store.Where, f EventFilter) {
+	q.Equal("e.engine", f.Engine)
+	q.Equal("e.task_id", f.TaskID)
+	q.Equal("e.kind", f.Kind)
+	if f.AgentID != uuid.Nil {
+		q.And("e.agent_no = (SELECT agent_no FROM agents WHERE id = ?)", f.AgentID)
+	}
+}
+
+func queryEvents(tx store.Reader, text string, args ...any) ([]Event, error) {
+	rows, err := tx.Query(text, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Event
+	for rows.Next() {
+		var e Event
+		if err := rows.Scan(&e.No, &e.ID, &e.ProjectID, &e.AgentID, &e.Engine, &e.TaskID, &e.Kind, &e.OccurredAt,
+			&e.Payload); err != nil {
+			return nil, err
+		}
+		out = append(out, e)
+	}
+	return out, rows.Err()
+}
+
+const (
+	sqlSequence  = `SELECT seq FROM sqlite_sequence WHERE name = ?`
+	sqlMetaInt   = `SELECT CAST(value AS TEXT) FROM meta WHERE key = ?`
+	sqlRaiseMeta = `INSERT INTO meta (key, value) VALUES (?1, CAST(?2 AS BLOB))
+ON CONFLICT (key) DO UPDATE SET value = excluded.value WHERE CAST(CAST(value AS TEXT) AS INTEGER) < CAST(?2 AS INTEGER)`
+)
+
+// eventBounds returns the ends of the project's log of events.
+func eventBounds(tx store.Reader, projectNo int64) (b EventBounds, err error) {
+	if b.Head, err = querySequence(tx, "events"); err != nil {
+		return b, err
+	}
+	var text string
+	err = tx.QueryRow(sqlMetaInt, eventsPrunedKey(projectNo)).Scan(&text)
+	if fault.Is(err, fault.NotFound) {
+		return b, nil
+	}
+	if err != nil {
+		return b, err
+	}
+	if b.Pruned, err = strconv.ParseInt(text, 10, 64); err != nil {
+		return b, fault.Wrap(fault.Internal, err, "read how far events were pruned")
+	}
+	return b, nil
+}
+
+func eventsPrunedKey(projectNo int64) string {
+	return "events_pruned:" + strconv.FormatInt(projectNo, 10)
+}
+
+// querySequence returns the highest number that an AUTOINCREMENT table ever gave.
+func querySequence(tx store.Reader, table string) (int64, error) {
+	var n int64
+	err := tx.QueryRow(sqlSequence, table).Scan(&n)
+	if fault.Is(err, fault.NotFound) {
+		return 0, nil
+	}
+	return n, err
+}
+
+const sqlEventsExpired = `SELECT EXISTS (SELECT 1 FROM events WHERE project_no = ? AND occurred_at < ?)`
+
+// eventsExpired tells whether the project has events before the cutoff.
+func eventsExpired(tx store.Reader, projectNo int64, cutoff time.Time) (found bool, err error) {
+	err = tx.QueryRow(sqlEventsExpired, projectNo, cutoff.UnixMicro()).Scan(&found)
+	return found, err
+}
+
+const sqlPruneEvents = `DELETE FROM events WHERE event_no IN
+(SELECT event_no FROM events WHERE project_no = ? AND occurred_at < ? ORDER BY occurred_at, id LIMIT ?) RETURNING event_no`
+
+// pruneEvents removes at most limit of the project's oldest events before the cutoff, and raises the low watermark of
+// its log to the highest position removed.
+func pruneEvents(tx *store.Tx, projectNo int64, cutoff time.Time, limit int) (removed int, err error) {
+	rows, err := tx.Query(sqlPruneEvents, projectNo, cutoff.UnixMicro(), limit)
+	if err != nil {
+		return 0, err
+	}
+	defer rows.Close()
+	var highest int64
+	for rows.Next() {
+		var no int64
+		if err := rows.Scan(&no); err != nil {
+			return 0, err
+		}
+		highest = max(highest, no)
+		removed++
+	}
+	if err := rows.Close(); err != nil || removed == 0 {
+		return 0, err
+	}
+	if err := rows.Err(); err != nil {
+		return 0, err
+	}
+	_, err = tx.Exec(sqlRaiseMeta, eventsPrunedKey(projectNo), strconv.FormatInt(highest, 10))
+	return removed, err
+}
+
+const sqlRetention = `SELECT project_no, retention_days FROM projects ORDER BY project_no`
+
+// SelectRetention lists the projects with how long they keep their records, archived ones included.
+func SelectRetention(tx store.Reader) ([]ProjectRetention, error) {
+	rows, err := tx.Query(sqlRetention)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []ProjectRetention
+	for rows.Next() {
+		var p ProjectRetention
+		if err := rows.Scan(&p.ProjectNo, &p.Days); err != nil {
+			return nil, err
+		}
+		out = append(out, p)
+	}
+	return out, rows.Err()
+}

@@ -1,0 +1,66 @@
+package task
+
+import (
+	"strings"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/rawjson"
+)
+
+// MaxName is the most characters of the name of a task that a command may submit.
+const MaxName = 500
+
+// maxReportList bounds the processes and the task names of a report. A longer list counts as not reported.
+const maxReportList = 2000
+
+// WorkerReport is what the agent inside a Celery worker tells of that worker. Agents broadcast commands to workers without
+// reading the answer, so this is all the evidence there is of their effect. An agent renews its report once a minute and
+// repeats it in the heartbeats between.
+type WorkerReport struct {
+	PID        int64    `json:"pid"`
+	Uptime     int64    `json:"uptime"` // seconds; tells a new report from a repeated one
+	Pool       string   `json:"pool"`   // prefork, solo, thread, gevent or eventlet; "" for any other
+	Processes  []int64  `json:"processes"`
+	Busy       int      `json:"busy"`
+	Autoscales bool     `json:"autoscales"`
+	Churns     bool     `json:"churns"` // processes may be replaced before the next report even without a restart
+	Tasks      []string `json:"tasks"`  // nil: not known
+}
+
+// readWorkerReport reads an entry of celery.worker_details. It is nil for the short form that agents outside the worker
+// send: each of those has a cache of its own, so their reports come in no order.
+func readWorkerReport(details rawjson.Value) *WorkerReport {
+	stats, registered := details.Get("stats"), details.Get("registered")
+	uptime, ok := stats.Get("uptime").Int64()
+	if !ok || registered.Kind() != rawjson.Array || details.Get("active").Kind() != rawjson.Array {
+		return nil
+	}
+	pool := stats.Get("pool")
+	r := &WorkerReport{Uptime: uptime, Busy: details.Get("active").Len(), Autoscales: !stats.Get("autoscaler").IsAbsent()}
+	r.PID, _ = stats.Get("pid").Int64()
+	r.Churns = r.Autoscales || optionalInt(pool.Get("max-tasks-per-child")) != nil ||
+		optionalInt(details.Get("conf").Get("worker_max_memory_per_child")) != nil
+	for _, kind := range [...]string{"prefork", "solo", "thread", "gevent", "eventlet"} {
+		if pool.Get("implementation").StrEqual("celery.concurrency." + kind + ":TaskPool") {
+			r.Pool = kind
+		}
+	}
+	if processes := pool.Get("processes"); processes.Len() <= maxReportList {
+		for _, v := range processes.Each() {
+			if pid, ok := v.Int64(); ok {
+				r.Processes = append(r.Processes, pid)
+			}
+		}
+	}
+	if registered.Len() <= maxReportList {
+		for _, v := range registered.Each() {
+			entry, _ := v.Str()
+			name, _, _ := strings.Cut(entry, " [") // as in "mail.send [rate_limit=1/m]"
+			r.Tasks = append(r.Tasks, agent.CutRunes(name, MaxName))
+		}
+	}
+	return r
+}
+
+// Rigid tells whether the pool can neither change its size nor stop a task.
+func (r *WorkerReport) Rigid() bool { return r.Pool == "solo" || r.Pool == "thread" }

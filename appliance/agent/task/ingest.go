@@ -1,0 +1,370 @@
+package task
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// ingest applies the jobs of one group inside its transaction. Task rows are read and written once per transaction,
+// however many of their events it holds; so are worker and queue rows.
+type ingest struct {
+	r       *Router
+	tx      *store.Tx
+	g       *group
+	now     time.Time
+	tasks   map[taskKey]*taskRow
+	order   []*taskRow // in the order first touched: new rows are numbered in it
+	nextNo  int64      // of the next new task; 0: not asked for yet
+	workers map[rowKey]WorkerTouch
+	tallies map[rowKey]WorkerTally
+	queues  map[rowKey]struct{}
+	touched []noted
+	written []*taskRow
+	counts  map[countKey]int
+	ended   []endedTask
+	failed  []FailedTask
+}
+
+type taskKey struct{ engine, id string }
+
+type rowKey struct{ engine, name string }
+
+type countKey struct{ engine, kind string }
+
+type endedTask struct {
+	name, kind string
+	runtime    time.Duration
+}
+
+func newIngest(r *Router, tx *store.Tx, g *group) *ingest {
+	return &ingest{r: r, tx: tx, g: g, now: tx.Now(), tasks: map[taskKey]*taskRow{}, counts: map[countKey]int{}}
+}
+
+// apply runs the group's jobs in order.
+func (w *ingest) apply() error {
+	live := false
+	for i := range w.g.jobs {
+		j := &w.g.jobs[i]
+		j.out.Accepted = 0
+		var err error
+		switch j.do {
+		case doEvents:
+			live = true
+			err = w.events(j)
+		case doHeartbeat:
+			live = true
+			err = w.heartbeat(&j.heartbeat)
+		case doStatus:
+			err = w.status(j)
+		case doAck:
+			if err = w.flushTasks(); err == nil {
+				err = w.r.cmds.ApplyAck(w.tx, w.g.peer, j.frame.ID, j.frame.Payload)
+			}
+		case doResult:
+			if err = w.flushTasks(); err == nil {
+				err = w.r.cmds.ApplyResult(w.tx, w.g.peer, j.frame.ID, j.frame.Payload)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := w.flush(); err != nil {
+		return err
+	}
+	// Over long-poll liveness belongs to the upload, not to its frames (agent protocol F.5).
+	if live && w.g.peer.Transport == agent.WebSocket {
+		if err := w.seen(); err != nil {
+			return err
+		}
+	}
+	w.afterCommit()
+	return nil
+}
+
+// afterCommit registers what follows once the group is durable.
+func (w *ingest) afterCommit() {
+	project, added, touched, written, r := w.g.peer.ProjectNo, len(w.counts) > 0, w.touched, w.written, w.r
+	if !added && len(touched) == 0 {
+		return
+	}
+	w.tx.AfterCommit(func() {
+		r.notes.remember(touched)
+		r.hints.put(project, written)
+	})
+	if added {
+		w.tx.Hint(func() { r.hub.Wake(agent.ProjectEvents(project)) })
+	}
+}
+
+// events stores the events of one event_batch.
+func (w *ingest) events(j *job) error {
+	for i := range j.events {
+		added, err := w.event(&j.events[i])
+		if err != nil {
+			return err
+		}
+		if added {
+			j.out.Accepted++
+		}
+	}
+	return nil
+}
+
+// event stores one event and, when it is new, applies what it says. A replay says nothing that its first copy did not.
+func (w *ingest) event(ev *ingestEvent) (added bool, err error) {
+	var row *taskRow
+	if ev.TaskID == "" {
+		added, err = InsertEvent(w.tx, &ev.NewEvent)
+	} else {
+		row, added, err = w.eventOfTask(ev)
+	}
+	if err != nil {
+		return false, err
+	}
+	ev.task.Echo = w.r.echoes.repeats(w.g.peer, ev, added)
+	if !added {
+		return false, nil
+	}
+	w.counts[countKey{ev.Engine, ev.Kind}]++
+	if row != nil && ev.known {
+		w.project(row, &ev.task)
+		w.noteEnd(row, ev)
+		if ev.Kind == kindFailed && !ev.task.Echo && w.r.failed != nil {
+			w.noteFailure(row, ev)
+		}
+	}
+	w.touch(ev)
+	return true, nil
+}
+
+// noteFailure keeps what the hook is told of a task.failed event.
+func (w *ingest) noteFailure(row *taskRow, ev *ingestEvent) {
+	name := firstTaskName(ev.TaskID, row.task.Name, ev.task.Name)
+	w.failed = append(w.failed, FailedTask{ProjectNo: ev.ProjectNo, ProjectID: w.g.peer.ProjectID, AgentNo: ev.AgentNo,
+		EventNo: ev.No, EventID: ev.ID, Engine: ev.Engine, TaskID: ev.TaskID, TaskName: name, Queue: ev.queue,
+		Exception: withMessage(textOf(ev.task.Exception), textOf(ev.task.Message)),
+		Traceback: textOf(ev.task.Traceback), OccurredAt: ev.OccurredAt, ReceivedAt: w.now})
+}
+
+// isTaskName tells a name from what stands in place of one: ours, or that of an agent that was not told it, which is made
+// from the task's id.
+func isTaskName(s, taskID string) bool {
+	return s != "" && s != unknownName && s != taskID && !(strings.HasPrefix(s, "<unknown") && strings.HasSuffix(s, ">"))
+}
+
+// firstTaskName is the first of the candidates that is a name; "" when none is.
+func firstTaskName(taskID string, candidates ...string) string {
+	for _, s := range candidates {
+		if isTaskName(s, taskID) {
+			return s
+		}
+	}
+	return ""
+}
+
+// withMessage joins class and message of an exception for agents that report them apart.
+func withMessage(exception, message string) string {
+	switch {
+	case message == "" || message == exception:
+		return exception
+	case strings.HasPrefix(message, exception): // the message is what repr gives
+		return message
+	}
+	return cutChars(exception+": "+message, maxFailureChars)
+}
+
+// textOf is "" for nil.
+func textOf(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+func (w *ingest) noteEnd(row *taskRow, ev *ingestEvent) {
+	if ev.task.Echo || !Terminal(taskStateOf(ev.Kind)) {
+		return
+	}
+	name := cmp.Or(firstTaskName(ev.TaskID, ev.task.Name, row.task.Name), unknownName)
+	runtime := time.Duration(-1)
+	if ms := ev.task.RuntimeMS; ms != nil && *ms < int64(1<<63-1)/int64(time.Millisecond) {
+		runtime = time.Duration(*ms) * time.Millisecond
+	}
+	w.ended = append(w.ended, endedTask{name: name, kind: ev.Kind, runtime: runtime})
+}
+
+// touch notes the worker and the queue that an event names. The newest event of the transaction decides the worker's
+// state.
+func (w *ingest) touch(ev *ingestEvent) {
+	if ev.queue != "" {
+		if w.queues == nil {
+			w.queues = map[rowKey]struct{}{}
+		}
+		w.queues[rowKey{ev.Engine, ev.queue}] = struct{}{}
+	}
+	if ev.wrk == "" {
+		return
+	}
+	if w.workers == nil {
+		w.workers, w.tallies = map[rowKey]WorkerTouch{}, map[rowKey]WorkerTally{}
+	}
+	key := rowKey{ev.Engine, ev.wrk}
+	if !ev.task.Echo {
+		w.tally(key, ev.Kind)
+	}
+	t, ok := w.workers[key]
+	if ok && ev.at.Before(t.At) {
+		return
+	}
+	t = WorkerTouch{Engine: ev.Engine, Name: ev.wrk, State: "online", At: ev.at}
+	if ev.Kind == kindWorkerOffline {
+		t.State = "offline"
+	}
+	w.workers[key] = t
+}
+
+// tally counts the end of an attempt for its worker.
+func (w *ingest) tally(worker rowKey, kind string) {
+	n := w.tallies[worker]
+	switch kind {
+	case kindSucceeded:
+		n.Succeeded++
+	case kindFailed:
+		n.Failed++
+	case kindRetried:
+		n.Retried++
+	default:
+		return
+	}
+	w.tallies[worker] = n
+}
+
+// flush writes what was collected.
+func (w *ingest) flush() error {
+	if err := w.flushTasks(); err != nil {
+		return err
+	}
+	project := w.g.peer.ProjectNo
+	for key, t := range w.workers {
+		n := noted{touchKey{project, true, key.engine, key.name}, touchNote{at: t.At, state: t.State}}
+		if w.r.notes.fresh(n) {
+			continue
+		}
+		if err := touchWorker(w.tx, project, uuid.New(), t); err != nil {
+			return err
+		}
+		w.touched = append(w.touched, n)
+	}
+	for key, n := range w.tallies {
+		if err := countWorkerTasks(w.tx, project, key.engine, key.name, n); err != nil {
+			return err
+		}
+	}
+	for key := range w.queues {
+		n := noted{touchKey{project, false, key.engine, key.name}, touchNote{at: w.now}}
+		if w.r.notes.fresh(n) {
+			continue
+		}
+		if err := touchQueue(w.tx, project, uuid.New(), key.engine, key.name, "", nil); err != nil {
+			return err
+		}
+		w.touched = append(w.touched, n)
+	}
+	if len(w.failed) == 0 {
+		return nil
+	}
+	return w.r.failed(w.tx, w.failed)
+}
+
+// heartbeat stores the gauges of a heartbeat (agent protocol D.3).
+func (w *ingest) heartbeat(h *Heartbeat) error {
+	project := w.g.peer.ProjectNo
+	for i := range h.Depths {
+		d := &h.Depths[i]
+		if err := touchQueue(w.tx, project, uuid.New(), d.Engine, d.Queue, h.Brokers[d.Engine], &d.Depth); err != nil {
+			return err
+		}
+	}
+	for q := range h.consumedQueues() {
+		if err := touchQueue(w.tx, project, uuid.New(), q.engine, q.name, h.Brokers[q.engine], nil); err != nil {
+			return err
+		}
+	}
+	for i := range h.Workers {
+		if err := SetWorkerDetails(w.tx, project, uuid.New(), &h.Workers[i]); err != nil {
+			return err
+		}
+		if d := &h.Workers[i]; d.Report != nil {
+			if err := w.r.cmds.ApplyWorkerReport(w.tx, project, d.Name, d.Report); err != nil {
+				return err
+			}
+		}
+	}
+	if h.Loss != nil {
+		return setTelemetryLoss(w.tx, w.g.peer.AgentNo, h.Loss)
+	}
+	return nil
+}
+
+// status appends to the history of an agent.
+func (w *ingest) status(j *job) error {
+	if j.loss != nil {
+		if err := setTelemetryLoss(w.tx, w.g.peer.AgentNo, j.loss); err != nil {
+			return err
+		}
+	}
+	captured := j.frame.At
+	if captured.IsZero() {
+		captured = w.now
+	}
+	return addAgentStatus(w.tx, AgentStatusSample{AgentNo: w.g.peer.AgentNo, CapturedAt: captured, ReceivedAt: w.now,
+		Payload: j.status})
+}
+
+// seen refreshes the peer's liveness (agent protocol B.7, L20): always when it was not online, else at most about once a
+// second.
+func (w *ingest) seen() error {
+	p, st := w.g.peer, w.g.standing
+	ago := w.now.Sub(st.LastSeenAt)
+	stale := ago >= seenEvery || ago < 0 // the clock was set back
+	if !st.Online || stale {
+		if err := peerSeen(w.tx, p.AgentNo); err != nil {
+			return err
+		}
+		if !st.Online {
+			w.tx.Hint(func() { w.r.hub.Wake(agent.AgentsOnline(p.ProjectNo)) })
+		}
+	}
+	n := noted{touchKey{p.AgentNo, true, "", p.Worker}, touchNote{at: w.now}}
+	if st.Online && w.r.notes.fresh(n) {
+		return nil
+	}
+	if err := peerWorkerSeen(w.tx, p.AgentNo, p.Worker); err != nil {
+		return err
+	}
+	w.touched = append(w.touched, n)
+	return nil
+}
+
+// report tells the observer what was committed.
+func (w *ingest) report(obs Observer) {
+	project := w.g.peer.ProjectID
+	for key, n := range w.counts {
+		obs.EventsStored(project, key.engine, key.kind, n)
+	}
+	for _, e := range w.ended {
+		obs.TaskEnded(project, e.name, e.kind, e.runtime)
+	}
+	for i := range w.g.jobs {
+		for _, d := range w.g.jobs[i].heartbeat.Depths {
+			obs.QueueDepth(project, d.Engine, d.Queue, d.Depth)
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package task
+
+import (
+	"hash/maphash"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+)
+
+const (
+	// echoWindow is how far apart two agents may date the same thing.
+	echoWindow = 10 * time.Second
+	// echoGeneration is how many tellings are remembered at least; twice as many at most.
+	echoGeneration = 1 << 15
+)
+
+// echoes recognises the end of an attempt that another process has told of already. The agent in each Celery worker listens to
+// all workers and dates what it hears by its own clock, so copies often fall into different seconds and become different events.
+// No process hears a thing twice: what one tells for the second time is a second attempt.
+type echoes struct {
+	mu         sync.Mutex
+	young, old map[uint64][]attemptEnd // by the hash of project, task, kind and worker
+	tellings   int                     // in young
+}
+
+type attemptEnd struct {
+	at      time.Time
+	counted uuid.UUID // the event that stands for it; uuid.Nil while none of its tellings was a new event
+	told    []telling
+}
+
+type telling struct {
+	process uint64
+	event   uuid.UUID
+}
+
+var echoSeed = maphash.MakeSeed()
+
+func echoHash(no int64, texts [3]string) uint64 {
+	return maphash.Comparable(echoSeed, texts) + uint64(no)
+}
+
+// repeats notes an event, new or not, and tells whether another one has been counted in its place. Asking again gives the same
+// answer, so a transaction may be run again.
+func (e *echoes) repeats(p agent.Peer, ev *ingestEvent, isNew bool) bool {
+	if ev.Engine != "celery" || ev.wrk == "" || ev.TaskID == "" || ev.Kind != kindRetried && ev.Kind != kindSucceeded && ev.Kind != kindFailed {
+		return false
+	}
+	process := p.Worker
+	if p.Transport == agent.LongPoll {
+		process = p.Session
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	key := echoHash(p.ProjectNo, [3]string{ev.TaskID, ev.Kind, ev.wrk})
+	end := e.match(key, telling{echoHash(p.AgentNo, [3]string{process}), ev.ID}, ev.OccurredAt)
+	if isNew && end.counted == uuid.Nil {
+		end.counted = ev.ID
+	}
+	return end.counted != ev.ID
+}
+
+// match finds the attempt that a telling is about: the first one of about its time that the process has not told of, or a new one.
+func (e *echoes) match(key uint64, t telling, at time.Time) *attemptEnd {
+	if e.young == nil || e.tellings >= echoGeneration {
+		e.young, e.old, e.tellings = map[uint64][]attemptEnd{}, e.young, 0
+	}
+	var untold *attemptEnd
+	for _, ends := range [...][]attemptEnd{e.old[key], e.young[key]} {
+		for i := range ends {
+			end := &ends[i]
+			if end.at.Sub(at).Abs() > echoWindow {
+				continue
+			}
+			switch n := slices.IndexFunc(end.told, func(o telling) bool { return o.process == t.process }); {
+			case n >= 0 && end.told[n] == t:
+				return end
+			case n < 0 && untold == nil:
+				untold = end
+			}
+		}
+	}
+	if untold == nil {
+		const maxOfTask = 32 // keeps the search short for a task that is retried for ever
+		ends := e.young[key]
+		ends = append(ends[max(0, len(ends)+1-maxOfTask):], attemptEnd{at: at})
+		e.young[key], untold = ends, &ends[len(ends)-1]
+	}
+	untold.told = append(untold.told, t)
+	e.tellings++
+	return untold
+}

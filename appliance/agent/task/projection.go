@@ -1,0 +1,312 @@
+package task
+
+import (
+	"cmp"
+	"math"
+	"time"
+	"unicode/utf8"
+
+	"signalbox/appliance/rawjson"
+)
+
+// The states of a task (agent protocol D.6). Success, failure and revoked are the terminal tier. No event sets rejected
+// or unknown.
+const (
+	Pending  = "pending"  // in by creation, before any event that sets a state
+	Received = "received" // in by task.received
+	Started  = "started"  // in by task.started
+	Success  = "success"  // in by task.succeeded; terminal
+	Failure  = "failure"  // in by task.failed; terminal
+	Retry    = "retry"    // in by task.retried
+	Revoked  = "revoked"  // in by task.revoked; terminal
+	Rejected = "rejected"
+	Unknown  = "unknown"
+)
+
+// States lists the states a task row may have, for filters and help texts.
+func States() []string {
+	return []string{Pending, Received, Started, Success, Failure, Retry, Revoked, Rejected,
+		Unknown}
+}
+
+// Priorities lists the priorities a task may have.
+func Priorities() []string { return []string{"critical", "high", "normal", "low"} }
+
+const (
+	// maxFailureChars is where exception and traceback are cut (agent protocol D.6).
+	maxFailureChars = 8192
+	// maxTaskNameChars is where a task name is cut: a name is a label, not a place for data.
+	maxTaskNameChars = 500
+	// unknownName is the name of a task nobody has named.
+	unknownName = "unknown"
+	// DefaultPriority is shown for a task that has none.
+	DefaultPriority = "normal"
+	// maxExactInt is the largest integer that every JSON reader keeps exactly.
+	maxExactInt = 1<<53 - 1
+)
+
+// TaskEvent is what one event says of its task. Absent values are zero.
+type TaskEvent struct {
+	Kind       string
+	At         time.Time
+	Name       string // data.task_name
+	Queue      string
+	Worker     string
+	Priority   string
+	ParentID   string
+	RootID     string
+	Args       []byte // JSON as it arrived, redacted
+	Kwargs     []byte
+	Result     []byte
+	Exception  *string
+	Message    *string // of the exception, where the agent reports it beside the class; no column has it
+	Traceback  *string
+	RetryCount int // 0: not reported, as by all published agents
+	RuntimeMS  *int64
+	Echo       bool // another agent has told of the same attempt, so it is counted already
+}
+
+// Fields says which groups of a task's columns an event wrote. It lets the store write no more than that.
+type Fields uint16
+
+// The groups of columns.
+const (
+	FieldState     Fields = 1 << iota // state
+	FieldReceived                     // received_at, args, kwargs, queue, name, parent_task_id, root_task_id
+	FieldStarted                      // started_at, worker_name
+	FieldFinished                     // finished_at
+	FieldOutcome                      // result, runtime_ms
+	FieldException                    // exception, traceback
+	FieldRetry                        // retry_count
+	FieldPriority                     // priority, priority_reported
+)
+
+// Terminal tells whether the state is of the terminal tier.
+func Terminal(state string) bool {
+	return state == Success || state == Failure || state == Revoked
+}
+
+// NewTask is the row an event creates when its task has none.
+func NewTask(e TaskEvent) Task {
+	t := Task{Name: unknownName, State: Pending, Priority: DefaultPriority}
+	if e.Name != "" {
+		t.Name = e.Name
+	}
+	if e.Queue != "" {
+		t.Queue = &e.Queue
+	}
+	return t
+}
+
+// taskStateOf is the state a kind asks for; "" when it asks for none.
+func taskStateOf(kind string) string {
+	switch kind {
+	case kindReceived:
+		return Received
+	case kindStarted:
+		return Started
+	case kindSucceeded:
+		return Success
+	case kindFailed:
+		return Failure
+	case kindRetried:
+		return Retry
+	case kindRevoked:
+		return Revoked
+	}
+	return ""
+}
+
+// ProjectTask applies an event to a task (agent protocol D.6) and tells what it wrote. now bounds stored times that lie in
+// the future.
+//
+// A terminal event beats a non-terminal state whatever the times, and never the other way round. Within a tier an event
+// older than the latest stored time leaves the state alone. Everything but the state is written in any case; a value
+// that the event does not carry leaves a known one in place, except where the event's kind clears it.
+func ProjectTask(t Task, e TaskEvent, now time.Time) (Task, Fields) {
+	var set Fields
+	if next := taskStateOf(e.Kind); next != "" && taskMayMove(&t, next, e.At, now) && t.State != next {
+		t.State = next
+		set |= FieldState
+	}
+	at := e.At
+	switch e.Kind {
+	case kindReceived:
+		t.ReceivedAt = &at
+		set |= FieldReceived
+		projectReceived(&t, &e)
+	case kindStarted:
+		t.StartedAt = &at
+		set |= FieldStarted
+		keepString(&t.WorkerName, e.Worker)
+	case kindSucceeded:
+		t.FinishedAt, t.Result, t.RuntimeMS, t.Exception, t.Traceback = &at, e.Result, e.RuntimeMS, nil, nil
+		set |= FieldFinished | FieldOutcome | FieldException
+	case kindFailed:
+		t.FinishedAt, t.Exception, t.Traceback = &at, e.Exception, e.Traceback
+		set |= FieldFinished | FieldException
+	case kindRetried:
+		if !e.Echo {
+			t.RetryCount++
+		}
+		t.RetryCount = cmp.Or(e.RetryCount, t.RetryCount)
+		set |= FieldRetry
+	case kindRevoked:
+		t.FinishedAt = &at
+		set |= FieldFinished
+	}
+	if e.Priority != "" && (e.Priority != t.Priority || !t.PriorityReported) {
+		t.Priority, t.PriorityReported = e.Priority, true
+		set |= FieldPriority
+	}
+	return t, set
+}
+
+func projectReceived(t *Task, e *TaskEvent) {
+	if e.Name != "" && (isTaskName(e.Name, t.TaskID) || !isTaskName(t.Name, t.TaskID)) {
+		t.Name = e.Name
+	}
+	keepString(&t.Queue, e.Queue)
+	keepString(&t.ParentTaskID, e.ParentID)
+	keepString(&t.RootTaskID, e.RootID)
+	if e.Args != nil {
+		t.Args = e.Args
+	}
+	if e.Kwargs != nil {
+		t.Kwargs = e.Kwargs
+	}
+}
+
+// keepString sets *p unless s is empty.
+func keepString(p **string, s string) {
+	if s != "" {
+		*p = &s
+	}
+}
+
+// taskMayMove is the precedence rule.
+func taskMayMove(t *Task, next string, at, now time.Time) bool {
+	if from, to := Terminal(t.State), Terminal(next); from != to {
+		return to
+	}
+	var latest time.Time
+	for _, p := range [...]*time.Time{t.FinishedAt, t.StartedAt, t.ReceivedAt} {
+		if p == nil {
+			continue
+		}
+		v := *p
+		if v.After(now) {
+			v = now
+		}
+		if v.After(latest) {
+			latest = v
+		}
+	}
+	return !at.Before(latest)
+}
+
+// readTaskEvent takes from an event's redacted data what the projection of its task needs.
+func readTaskEvent(kind, taskID string, at time.Time, data rawjson.Value) TaskEvent {
+	e := TaskEvent{Kind: kind, At: at}
+	if taskID == "" || kind == kindUnknown {
+		return e
+	}
+	for key, v := range data.EachRawMember() {
+		switch string(key) {
+		case "task_name":
+			e.Name, _ = v.Str()
+			e.Name = cutChars(e.Name, maxTaskNameChars)
+		case "queue":
+			e.Queue = rowName(v)
+		case "worker":
+			e.Worker = rowName(v)
+		case "priority":
+			e.Priority = readPriority(v)
+		case "parent_task_id":
+			e.ParentID = relatedTask(v, taskID)
+		case "root_task_id":
+			e.RootID = relatedTask(v, taskID)
+		case "args":
+			e.Args = keepJSON(kind == kindReceived, v)
+		case "kwargs":
+			e.Kwargs = keepJSON(kind == kindReceived, v)
+		case "result":
+			e.Result = keepJSON(kind == kindSucceeded, v)
+		case "exception":
+			e.Exception = failureText(kind == kindFailed, v)
+		case "exception_message":
+			e.Message = failureText(kind == kindFailed, v)
+		case "traceback":
+			e.Traceback = failureText(kind == kindFailed, v)
+		case "retry_count":
+			if n, ok := v.Int64(); ok && n >= 0 && n <= math.MaxInt32 {
+				e.RetryCount = int(n)
+			}
+		case "runtime_ms":
+			e.RuntimeMS = readMillis(v)
+		}
+	}
+	return e
+}
+
+func readPriority(v rawjson.Value) string {
+	for _, p := range [...]string{"normal", "high", "low", "critical"} {
+		if v.StrEqual(p) {
+			return p
+		}
+	}
+	return ""
+}
+
+func relatedTask(v rawjson.Value, taskID string) string {
+	s, ok := boundedString(v, maxTaskIDChars)
+	if !ok || s == taskID {
+		return ""
+	}
+	return s
+}
+
+// keepJSON copies the bytes of a value; null and absent are nil.
+func keepJSON(want bool, v rawjson.Value) []byte {
+	if !want || v.IsAbsent() {
+		return nil
+	}
+	return append([]byte(nil), v.Raw()...)
+}
+
+// failureText reads an exception or traceback. What is not a string is kept as its JSON text.
+func failureText(want bool, v rawjson.Value) *string {
+	if !want || v.IsAbsent() {
+		return nil
+	}
+	s, ok := v.Str()
+	if !ok {
+		s = string(v.Raw())
+	}
+	s = cutChars(s, maxFailureChars)
+	return &s
+}
+
+// readMillis reads a duration; agents send whole or fractional milliseconds.
+func readMillis(v rawjson.Value) *int64 {
+	f, ok := v.Float64()
+	if !ok || f < 0 || f > maxExactInt {
+		return nil
+	}
+	n := int64(math.Round(f))
+	return &n
+}
+
+// cutChars cuts s to at most n characters.
+func cutChars(s string, n int) string {
+	if len(s) <= n || utf8.RuneCountInString(s) <= n {
+		return s
+	}
+	for i := range s {
+		if n == 0 {
+			return s[:i]
+		}
+		n--
+	}
+	return s
+}

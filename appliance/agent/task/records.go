@@ -1,0 +1,281 @@
+package task
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/clock"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+const (
+	// maxStreamScan is how many positions of the log one StreamEvents looks at: a reader of a quiet project beside busy
+	// ones moves on in bounded steps.
+	maxStreamScan = 5000
+	// maxTreeNodes is the cap of a task tree (agent protocol H.5).
+	maxTreeNodes = 500
+	// maxBulkDeleteIDs is how many tasks one bulk-delete may name.
+	maxBulkDeleteIDs = 1000
+	// maxListed bounds the lists that have no pages.
+	maxListed = 5000
+	// pruneSlice is how many rows retention looks at or removes in one transaction: a commit of others waits no longer
+	// than for that.
+	pruneSlice = 100
+)
+
+// EventFilter narrows a list or stream of events. Zero fields do not filter.
+type EventFilter struct {
+	Engine  string
+	TaskID  string
+	Kind    string
+	AgentID uuid.UUID
+	Since   time.Time // occurred at or after
+}
+
+// Filter narrows a list of tasks. Zero fields do not filter.
+type Filter struct {
+	State    string
+	Priority string
+	Name     string
+	Search   string // part of the name or of the task id, ASCII letters without regard to case
+	Queue    string
+	Worker   string
+	Since    time.Time // row created at or after
+	Until    time.Time // row created before
+}
+
+func (f *Filter) check() error {
+	if f.State != "" && !slices.Contains(States(), f.State) {
+		return fault.Field("state", "must be one of %v", States())
+	}
+	if f.Priority != "" && !slices.Contains(Priorities(), f.Priority) {
+		return fault.Field("priority", "must be one of %v", Priorities())
+	}
+	return nil
+}
+
+// EventBounds are the ends of a project's log of events.
+type EventBounds struct {
+	Pruned int64 // low watermark: the highest position that retention removed; a reader below it has a gap
+	Head   int64 // high watermark: the highest position ever given, in any project
+}
+
+// EventStream is one step along the log of events.
+type EventStream struct {
+	Events []Event // oldest first
+	Next   int64   // position to go on from
+	More   bool    // there is more to look at already
+	Bounds EventBounds
+	// Gap tells that rows after the asked position are missing: retention removed some of them, or the position lies
+	// beyond the head, which means that it belongs to another database.
+	Gap bool
+}
+
+// Node is a task as a node of its tree.
+type Node struct {
+	TaskID       string
+	Name         string
+	State        string
+	ParentTaskID *string
+	RootTaskID   *string
+	ReceivedAt   *time.Time
+	FinishedAt   *time.Time
+}
+
+// Tree is a task's whole family (agent protocol H.5).
+type Tree struct {
+	RootTaskID string
+	Truncated  bool // there are more nodes than the cap
+	Nodes      []Node
+}
+
+// BulkDelete names the tasks to delete: by row id, or by a filter with at least one condition; never both.
+type BulkDelete struct {
+	IDs    []uuid.UUID
+	Filter Filter
+	By     agent.Principal // for the audit log
+}
+
+// ProjectRetention is how many days a project keeps its records.
+type ProjectRetention struct {
+	ProjectNo int64
+	Days      int
+}
+
+// RecordsOptions are the settings of Records.
+type RecordsOptions struct {
+	// RetentionDays is how long events, tasks and agent status are kept at most; a project may ask for less. It must be
+	// above zero.
+	RetentionDays int
+	Clock         clock.Clock // nil: the system's
+	Audit         *audit.Log  // needed by BulkDeleteTasks
+}
+
+// Records reads and retires what the Router stored. Safe for concurrent use.
+type Records struct {
+	st    store.Lane
+	log   *audit.Log
+	days  int
+	clock clock.Clock
+
+	mu    sync.Mutex
+	tasks pruneCursor // where the walk over old tasks stands
+}
+
+// NewRecords builds Records.
+func NewRecords(st store.Lane, opts RecordsOptions) (*Records, error) {
+	if opts.RetentionDays < 1 {
+		return nil, fault.Field("event_retention_days", "must be at least 1, got %d", opts.RetentionDays)
+	}
+	r := &Records{st: st, log: opts.Audit, days: opts.RetentionDays, clock: opts.Clock}
+	if r.clock == nil {
+		r.clock = clock.System()
+	}
+	return r, nil
+}
+
+// ListEvents returns a page of the project's events, newest first. The next page starts after EventCursor of the last.
+func (r *Records) ListEvents(ctx context.Context, projectNo int64, f EventFilter, page agent.Page) (events []Event, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		if f, err = f.resolved(tx, projectNo); err != nil {
+			return err
+		}
+		events, err = listEvents(tx, projectNo, f, page)
+		return err
+	})
+	return events, err
+}
+
+// EventCursor is the place of an event in ListEvents.
+func EventCursor(e *Event) agent.Cursor { return agent.Cursor{At: e.OccurredAt, ID: e.ID} }
+
+// Cursor is the place of a task in ListTasks.
+func Cursor(t *Task) agent.Cursor { return agent.Cursor{At: t.CreatedAt, ID: t.ID} }
+
+// StreamEvents returns the project's events after a position of the log, in the order stored. A step looks at a bounded
+// part of the log, so it may return no events and yet a later Next; go on while More is set, then wait for
+// ProjectEvents. Watch first, then read, then wait.
+func (r *Records) StreamEvents(ctx context.Context, projectNo, after int64, f EventFilter, limit int) (s EventStream, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) error {
+		b, err := eventBounds(tx, projectNo)
+		if err != nil {
+			return err
+		}
+		after := max(after, 0)
+		s = EventStream{Bounds: b, Gap: after < b.Pruned || after > b.Head, Next: after}
+		if after >= b.Head {
+			s.Next = b.Head
+			return nil
+		}
+		if f, err = f.resolved(tx, projectNo); err != nil {
+			return err
+		}
+		upTo := min(b.Head, after+maxStreamScan)
+		if s.Events, err = eventsBetween(tx, projectNo, after, upTo, f, limit); err != nil {
+			return err
+		}
+		s.Next = upTo
+		if n := len(s.Events); n > 0 && n == limit {
+			s.Next = s.Events[n-1].No
+		}
+		s.More = s.Next < b.Head
+		return nil
+	})
+	return s, err
+}
+
+// EventBounds returns the ends of the project's log of events.
+func (r *Records) EventBounds(ctx context.Context, projectNo int64) (b EventBounds, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		b, err = eventBounds(tx, projectNo)
+		return err
+	})
+	return b, err
+}
+
+// ListTasks returns a page of the project's tasks, newest first. Invalid for an unknown state or priority.
+func (r *Records) ListTasks(ctx context.Context, projectNo int64, f Filter, page agent.Page) (tasks []Task, err error) {
+	if err := f.check(); err != nil {
+		return nil, err
+	}
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		tasks, err = listTasks(tx, projectNo, f, page)
+		return err
+	})
+	return tasks, err
+}
+
+// GetTask finds a task by any id that ResolveTask takes; NotFound when there is none.
+func (r *Records) GetTask(ctx context.Context, projectNo int64, engine, taskID string) (t Task, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		t, err = storedTask(tx, projectNo, engine, taskID)
+		return err
+	})
+	return t, err
+}
+
+// Tree returns the family of a task: everything with the same root, at most 500 nodes. NotFound when the task does
+// not exist.
+func (r *Records) TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (tree Tree, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) error {
+		t, err := storedTask(tx, projectNo, engine, taskID)
+		if err != nil {
+			return err
+		}
+		tree.RootTaskID = t.TaskID
+		if t.RootTaskID != nil {
+			tree.RootTaskID = *t.RootTaskID
+		}
+		if tree.Nodes, err = tasksOfRoot(tx, projectNo, t.Engine, tree.RootTaskID, maxTreeNodes+1); err != nil {
+			return err
+		}
+		if len(tree.Nodes) > maxTreeNodes {
+			tree.Nodes, tree.Truncated = tree.Nodes[:maxTreeNodes], true
+		}
+		return nil
+	})
+	return tree, err
+}
+
+// ListWorkers returns the project's workers by engine and name.
+func (r *Records) ListWorkers(ctx context.Context, projectNo int64) (workers []Worker, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		workers, err = listWorkers(tx, projectNo, maxListed)
+		return err
+	})
+	return workers, err
+}
+
+// CountWorkersOnline counts the online workers of all projects.
+func (r *Records) CountWorkersOnline(ctx context.Context) (n int, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		n, err = countWorkersOnline(tx)
+		return err
+	})
+	return n, err
+}
+
+// GetWorker finds a worker of the project; NotFound when there is none.
+func (r *Records) GetWorker(ctx context.Context, projectNo int64, id uuid.UUID) (w Worker, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		w, err = GetWorker(tx, projectNo, id)
+		return err
+	})
+	return w, err
+}
+
+// ListQueues returns the project's queues by engine and name.
+func (r *Records) ListQueues(ctx context.Context, projectNo int64) (queues []Queue, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		queues, err = listQueues(tx, projectNo, maxListed)
+		return err
+	})
+	return queues, err
+}

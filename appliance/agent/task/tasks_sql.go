@@ -1,0 +1,349 @@
+package task
+
+import (
+	"database/sql"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+const sqlFindTask = `SELECT task_no, name, state, priority, priority_reported, received_at, started_at, finished_at, retry_count
+FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`
+
+// findTask reads what the projection needs; the zero Head when there is no such task.
+func findTask(tx store.Reader, projectNo int64, engine, taskID string) (h Head, err error) {
+	rows, err := tx.Query(sqlFindTask, projectNo, engine, taskID)
+	if err != nil {
+		return h, err
+	}
+	defer rows.Close()
+	if !rows.Next() {
+		return h, rows.Err()
+	}
+	var received, started, finished sql.NullInt64
+	err = rows.Scan(&h.No, &h.Name, &h.State, &h.Priority, &h.PriorityReported, &received, &started, &finished, &h.RetryCount)
+	h.ReceivedAt, h.StartedAt, h.FinishedAt = optionalTime(received), optionalTime(started), optionalTime(finished)
+	return h, err
+}
+
+// nextTaskNo is the number that the next new task gets: one more than any before, deleted ones included.
+func nextTaskNo(tx store.Reader) (int64, error) {
+	n, err := querySequence(tx, "tasks")
+	return n + 1, err
+}
+
+const sqlInsertTask = `INSERT INTO tasks (task_no, id, project_no, engine, task_id, name, queue, state, priority, args, kwargs,
+result, exception, traceback, retry_count, eta, received_at, started_at, finished_at, runtime_ms, worker_name,
+parent_task_id, root_task_id, created_at, updated_at, priority_reported)
+VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`
+
+// insertTask stores a task under t.No.
+func insertTask(tx *store.Tx, projectNo int64, t *Task) error {
+	_, err := tx.Exec(sqlInsertTask, t.No, t.ID[:], projectNo, t.Engine, t.TaskID, t.Name, t.Queue, t.State, t.Priority,
+		taskJSON(t.Args), taskJSON(t.Kwargs), taskJSON(t.Result), t.Exception, t.Traceback, t.RetryCount, store.TimeOrNull(t.ETA),
+		store.TimeOrNull(t.ReceivedAt), store.TimeOrNull(t.StartedAt), store.TimeOrNull(t.FinishedAt), t.RuntimeMS, t.WorkerName, t.ParentTaskID,
+		t.RootTaskID, t.CreatedAt.UnixMicro(), t.UpdatedAt.UnixMicro(), t.PriorityReported)
+	return err
+}
+
+// taskColumn is one group of updateTask. Values that an event may leave out keep what is stored: the projection works on
+// a Head, which does not have them.
+type taskColumn struct {
+	field Fields
+	set   string
+	args  func(t *Task, args []any) []any
+}
+
+var taskColumns = []taskColumn{
+	{FieldState, "state = ?", func(t *Task, a []any) []any { return append(a, t.State) }},
+	{FieldReceived, `received_at = ?, args = coalesce(?, args), kwargs = coalesce(?, kwargs),
+queue = coalesce(?, queue), name = ?, parent_task_id = coalesce(?, parent_task_id), root_task_id = coalesce(?, root_task_id)`,
+		func(t *Task, a []any) []any {
+			return append(a, store.TimeOrNull(t.ReceivedAt), taskJSON(t.Args), taskJSON(t.Kwargs), t.Queue, t.Name, t.ParentTaskID,
+				t.RootTaskID)
+		}},
+	{FieldStarted, "started_at = ?, worker_name = coalesce(?, worker_name)",
+		func(t *Task, a []any) []any { return append(a, store.TimeOrNull(t.StartedAt), t.WorkerName) }},
+	{FieldFinished, "finished_at = ?", func(t *Task, a []any) []any { return append(a, store.TimeOrNull(t.FinishedAt)) }},
+	{FieldOutcome, "result = ?, runtime_ms = ?",
+		func(t *Task, a []any) []any { return append(a, taskJSON(t.Result), t.RuntimeMS) }},
+	{FieldException, "exception = ?, traceback = ?",
+		func(t *Task, a []any) []any { return append(a, t.Exception, t.Traceback) }},
+	{FieldRetry, "retry_count = ?", func(t *Task, a []any) []any { return append(a, t.RetryCount) }},
+	{FieldPriority, "priority = ?, priority_reported = ?",
+		func(t *Task, a []any) []any { return append(a, t.Priority, t.PriorityReported) }},
+}
+
+// taskUpdates holds the statement of every combination of groups, without and with a guard; the texts must be few and
+// constant, for each is prepared once.
+var taskUpdates = sync.OnceValue(func() [2][]string {
+	var texts [2][]string
+	for mask := range 1 << len(taskColumns) {
+		var b strings.Builder
+		b.WriteString("UPDATE tasks SET ")
+		for _, c := range taskColumns {
+			if Fields(mask)&c.field != 0 {
+				b.WriteString(c.set + ", ")
+			}
+		}
+		b.WriteString("updated_at = ? WHERE task_no = ?")
+		texts[0] = append(texts[0], b.String())
+		b.WriteString(" AND state = ? AND received_at IS ? AND started_at IS ? AND finished_at IS ? AND retry_count = ?")
+		texts[1] = append(texts[1], b.String())
+	}
+	return texts
+})
+
+// updateTask writes the groups of columns named by set. With a guard it does so only while state, times and retry count of the row
+// are those of the guard, and reports whether they were.
+func updateTask(tx *store.Tx, t *Task, set Fields, guard *Head) (bool, error) {
+	args := make([]any, 0, 24)
+	for _, c := range taskColumns {
+		if set&c.field != 0 {
+			args = c.args(t, args)
+		}
+	}
+	args = append(args, t.UpdatedAt.UnixMicro(), t.No)
+	text := taskUpdates()[0][set]
+	if guard != nil {
+		text = taskUpdates()[1][set]
+		args = append(args, guard.State, store.TimeOrNull(guard.ReceivedAt), store.TimeOrNull(guard.StartedAt), store.TimeOrNull(guard.FinishedAt), guard.RetryCount)
+	}
+	res, err := tx.Exec(text, args...)
+	return res.RowsAffected() == 1, err
+}
+
+const sqlRelinkEvents = `UPDATE events SET task_no = ? WHERE task_no = ?`
+
+// relinkEvents gives the events of one task number another.
+func relinkEvents(tx *store.Tx, from, to int64) error {
+	_, err := tx.Exec(sqlRelinkEvents, to, from)
+	return err
+}
+
+const sqlTaskSelect = `SELECT t.task_no, t.id, p.id, t.engine, t.task_id, t.name, t.queue, t.state, t.priority, t.priority_reported,
+t.args, t.kwargs, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.received_at, t.started_at, t.finished_at, t.runtime_ms,
+t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at
+FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
+
+// listTasks returns a page of tasks, newest first.
+func listTasks(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Task, error) {
+	text, args := tasksQuery(projectNo, f, page)
+	rows, err := tx.Query(text, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Task
+	for rows.Next() {
+		t, err := scanTask(rows)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, t)
+	}
+	return out, rows.Err()
+}
+
+func tasksQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
+	q := store.Where{}
+	MatchTasks(&q, projectNo, f)
+	if !page.After.IsZero() {
+		q.And("t.id < ?", page.After.ID)
+	}
+	return q.Text(sqlTaskSelect) + ` ORDER BY t.id DESC LIMIT ?`, append(q.Args, page.Limit)
+}
+
+// MatchTasks adds the conditions of a filter.
+func MatchTasks(q *store.Where, projectNo int64, f Filter) {
+	q.And("t.project_no = ?", projectNo)
+	if f.State == Failure {
+		q.And("t.state = 'failure'") // as a literal it may use the index of failures
+	} else {
+		q.Equal("t.state", f.State)
+	}
+	q.Equal("t.priority", f.Priority)
+	q.Equal("t.name", f.Name)
+	q.Equal("t.queue", f.Queue)
+	q.Equal("t.worker_name", f.Worker)
+	if f.Search != "" {
+		like := "%" + likeEscaper.Replace(f.Search) + "%"
+		q.And(`(t.name LIKE ? ESCAPE '\' OR t.task_id LIKE ? ESCAPE '\' OR t.engine || ':' || t.task_id = ?)`, like, like, f.Search)
+	}
+	if !f.Since.IsZero() {
+		q.And("t.created_at >= ?", f.Since.UnixMicro())
+	}
+	if !f.Until.IsZero() {
+		q.And("t.created_at < ?", f.Until.UnixMicro())
+	}
+}
+
+var likeEscaper = strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`)
+
+// Select finds a task by its identity.
+func Select(tx store.Reader, projectNo int64, engine, taskID string) (Task, error) {
+	return scanTask(tx.QueryRow(sqlTaskSelect+` WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`, projectNo, engine,
+		taskID))
+}
+
+// tasksOfRoot returns the tasks whose root is rootID, and the root itself, in order of arrival.
+func tasksOfRoot(tx store.Reader, projectNo int64, engine, rootID string, limit int) ([]Node, error) {
+	const text = `SELECT task_id, name, state, parent_task_id, root_task_id, received_at, finished_at FROM (
+SELECT * FROM tasks WHERE project_no = ?1 AND root_task_id = ?3 AND root_task_id IS NOT NULL AND engine = ?2
+UNION SELECT * FROM tasks WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3) ORDER BY task_no LIMIT ?4`
+	rows, err := tx.Query(text, projectNo, engine, rootID, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Node
+	for rows.Next() {
+		var n Node
+		var received, finished sql.NullInt64
+		if err := rows.Scan(&n.TaskID, &n.Name, &n.State, &n.ParentTaskID, &n.RootTaskID, &received, &finished); err != nil {
+			return nil, err
+		}
+		n.ReceivedAt, n.FinishedAt = optionalTime(received), optionalTime(finished)
+		out = append(out, n)
+	}
+	return out, rows.Err()
+}
+
+const sqlDeleteTask = `DELETE FROM tasks WHERE project_no = ? AND id = ?`
+
+// deleteTask removes one task of the project and reports whether it was there.
+func deleteTask(tx *store.Tx, projectNo int64, id uuid.UUID) (bool, error) {
+	res, err := tx.Exec(sqlDeleteTask, projectNo, id)
+	return res.RowsAffected() == 1, err
+}
+
+// taskIDs lists tasks that pass the filter with ids in (after, upTo], oldest first.
+func taskIDs(tx store.Reader, projectNo int64, f Filter, after, upTo uuid.UUID, limit int) ([]uuid.UUID, error) {
+	q := store.Where{}
+	MatchTasks(&q, projectNo, f)
+	q.And("t.id > ? AND t.id <= ?", after, upTo)
+	return store.Column[uuid.UUID](tx, q.Text(`SELECT t.id FROM tasks t`)+` ORDER BY t.id LIMIT ?`, append(q.Args, limit)...)
+}
+
+// deleteTasks removes those of the tasks that pass the filter.
+func deleteTasks(tx *store.Tx, projectNo int64, f Filter, ids []uuid.UUID) (removed int, err error) {
+	q := store.Where{}
+	MatchTasks(&q, projectNo, f)
+	q.And("t.id = ?", uuid.Nil)
+	text := q.Text(`DELETE FROM tasks AS t`)
+	for _, id := range ids {
+		q.Args[len(q.Args)-1] = id
+		res, err := tx.Exec(text, q.Args...)
+		if err != nil {
+			return 0, err
+		}
+		removed += int(res.RowsAffected())
+	}
+	return removed, nil
+}
+
+const sqlPruneTasksScan = `SELECT t.task_no, t.id, t.updated_at,
+EXISTS (SELECT 1 FROM events e WHERE e.task_no = t.task_no)
+FROM tasks t WHERE t.project_no = ? AND t.id > ? AND t.id < ? ORDER BY t.id LIMIT ?`
+
+const sqlDeleteTaskNo = `DELETE FROM tasks WHERE task_no = ?`
+
+// pruneTasks looks at the scan next tasks in (after, before), oldest first, and removes those that were not changed
+// since the cutoff and have no events left. next is the last one looked at, the nil UUID at the end.
+func pruneTasks(tx *store.Tx, projectNo int64, cutoff time.Time, after, before uuid.UUID, scan int) (removed int, next uuid.UUID, err error) {
+	rows, err := tx.Query(sqlPruneTasksScan, projectNo, after, before, scan)
+	if err != nil {
+		return 0, next, err
+	}
+	defer rows.Close()
+	var gone []int64
+	seen := 0
+	for rows.Next() {
+		var no int64
+		var updated time.Time
+		var events bool
+		if err := rows.Scan(&no, &next, &updated, &events); err != nil {
+			return 0, next, err
+		}
+		if seen++; !events && updated.Before(cutoff) {
+			gone = append(gone, no)
+		}
+	}
+	if err := rows.Err(); err != nil {
+		return 0, next, err
+	}
+	if err := rows.Close(); err != nil {
+		return 0, next, err
+	}
+	for _, no := range gone {
+		if _, err := tx.Exec(sqlDeleteTaskNo, no); err != nil {
+			return 0, next, err
+		}
+	}
+	if seen < scan {
+		next = uuid.Nil
+	}
+	return len(gone), next, nil
+}
+
+func scanTask(s store.Scanner) (t Task, err error) {
+	var eta, received, started, finished sql.NullInt64
+	err = s.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.PriorityReported, &t.Args,
+		&t.Kwargs, &t.Result, &t.Exception, &t.Traceback, &t.RetryCount, &eta, &received, &started, &finished, &t.RuntimeMS,
+		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt)
+	t.ETA, t.ReceivedAt, t.StartedAt, t.FinishedAt = optionalTime(eta), optionalTime(received), optionalTime(started),
+		optionalTime(finished)
+	return t, err
+}
+
+// optionalTime is a nullable column of microseconds as a pointer.
+func optionalTime(n sql.NullInt64) *time.Time {
+	if !n.Valid {
+		return nil
+	}
+	t := time.UnixMicro(n.Int64).UTC()
+	return &t
+}
+
+// taskJSON binds optional JSON: columns of STRICT tables take text, not blobs.
+func taskJSON(b []byte) any {
+	if b == nil {
+		return nil
+	}
+	return string(b)
+}
+
+// taskEngines lists the engines that a project's tasks run on. It steps from one engine to the next through the index of
+// task identities.
+func taskEngines(tx store.Reader, projectNo int64) ([]string, error) {
+	var out []string
+	for last := ""; ; {
+		var engine string
+		err := store.NoRowIsZero(tx.QueryRow(`SELECT engine FROM tasks WHERE project_no = ? AND engine > ? ORDER BY engine LIMIT 1`,
+			projectNo, last).Scan(&engine))
+		if err != nil || engine == "" {
+			return out, err
+		}
+		out, last = append(out, engine), engine
+	}
+}
+
+// taskRefOf finds a task by its engine's id; the zero value when there is none.
+func taskRefOf(tx store.Reader, projectNo int64, engine, taskID string) (Ref, error) {
+	return taskRef(tx, `engine = ? AND task_id = ?`, projectNo, engine, taskID)
+}
+
+// taskRefByID finds a task by the id of its record; the zero value when there is none.
+func taskRefByID(tx store.Reader, projectNo int64, id uuid.UUID) (Ref, error) {
+	return taskRef(tx, `id = ?`, projectNo, id)
+}
+
+func taskRef(tx store.Reader, where string, args ...any) (t Ref, err error) {
+	err = tx.QueryRow(`SELECT id, engine, task_id FROM tasks WHERE project_no = ? AND `+where, args...).Scan(&t.ID, &t.Engine, &t.TaskID)
+	return t, store.NoRowIsZero(err)
+}
