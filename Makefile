@@ -21,7 +21,7 @@ export CGO_ENABLED := 0
 # Tests that prove nothing about disks keep their files in memory, where a commit takes a tenth of the time. That needs
 # 4 GiB free in /dev/shm and the right to run programs from it; `make test RAMDISK=` does without.
 RAMDISK ?= $(shell grep -qs ' /dev/shm .*noexec' /proc/mounts || df -Pk /dev/shm 2>/dev/null | awk '$$4+0 > 4194304 {print "/dev/shm"}')
-ON_DISK := ./store ./appliance/archive/beneath ./appliance/archive/copyfile ./appliance/archive/backend/directory
+ON_DISK := ./store ./appliance/archive/files/beneath ./appliance/archive/files/copyfile ./appliance/archive/backend/plain
 # A machine with that much memory can also let compiler and tests collect their garbage less often.
 IN_MEMORY := $(if $(RAMDISK),TMPDIR=$(RAMDISK) GOGC=300)
 
@@ -140,7 +140,7 @@ bench:
 ## iproute2, strace, systemd-analyze and, for namespaces, root
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) $(GOTEST) -tags interop -count=1 -parallel 8 \
-	  -timeout 20m -run '^TestInterop' -v ./commands/ ./transport/wire/
+	  -timeout 20m -run '^TestInterop' -v ./commands/ ./transport/agentwire/
 
 ## vuln: known vulnerabilities in what the binary links (needs the vulnerability database)
 vuln:

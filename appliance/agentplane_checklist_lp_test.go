@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/secret"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Checklist 8: the probe answers at once, claims nothing, and says who the agent is.
@@ -148,7 +148,7 @@ func TestSignatureFailureBlocksEveryNonce(t *testing.T) {
 	hanging := park(t, s, bad, 60*time.Second, 50)
 	old := park(t, s, valid, 60*time.Second, 50)
 	before := s.State()
-	frame, err := bad.Sign(agentclient.Outgoing{Type: wire.TypeEventBatch, ID: batchID(), Payload: batch("t-1", s.Now())})
+	frame, err := bad.Sign(agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: batchID(), Payload: batch("t-1", s.Now())})
 	must(t, err)
 	_, err = bad.UploadRaw(t.Context(), strings.Replace(frame, "task.succeeded", "task.failed", 1))
 	se := wantStatus(t, err, 409)
@@ -161,7 +161,7 @@ func TestSignatureFailureBlocksEveryNonce(t *testing.T) {
 		t.Helper()
 		_, err := lp.Poll(t.Context(), 0, 50)
 		wantStatus(t, err, 409)
-		_, err = lp.Upload(t.Context(), agentclient.Outgoing{Type: wire.TypeHeartbeat, ID: batchID(), Payload: []byte(agentclient.Heartbeat)})
+		_, err = lp.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeHeartbeat, ID: batchID(), Payload: []byte(agentclient.Heartbeat)})
 		wantStatus(t, err, 409)
 		_, err = agentclient.OpenLPNonce(t.Context(), m.Config, lp.Nonce)
 		if wantStatus(t, err, 409); t.Failed() {

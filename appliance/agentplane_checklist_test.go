@@ -15,7 +15,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/secret"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Checklist 2: hello_ack holds integers (the client reads nothing else), and an agent that sends a heartbeat every 10 s
@@ -36,7 +36,7 @@ func TestAgentStaysConnected(t *testing.T) {
 		for range 10 {
 			s.Clock.Advance(time.Second)
 		}
-		if err := ws.SendJSON(wire.TypeHeartbeat, batchID(), agentclient.Heartbeat); err != nil {
+		if err := ws.SendJSON(agentwire.TypeHeartbeat, batchID(), agentclient.Heartbeat); err != nil {
 			t.Fatal(err)
 		}
 		if err := ws.Conn().WriteControl(websocket.PingMessage, []byte("x"), time.Now().Add(appliancetest.Wait)); err != nil {
@@ -201,7 +201,7 @@ func TestDatabaseTroubleOverWebSocket(t *testing.T) {
 	s.Faults.FailCommits(appliancetest.ErrDatabase)
 	failed := s.Faults.Failed("dispatch frames")
 	lost, payload := batchID(), batch("t-1", s.Now())
-	must(t, ws.Send(wire.TypeEventBatch, lost, payload))
+	must(t, ws.Send(agentwire.TypeEventBatch, lost, payload))
 	s.Faults.AwaitFailed(t, "dispatch frames", failed+1)
 	s.Unchanged(before)
 	s.Faults.FailCommits(nil)
@@ -224,7 +224,7 @@ func TestDatabaseTroubleOverLongPoll(t *testing.T) {
 	m := s.Mint("a")
 	lp := openLP(t, m.Config)
 	before := s.State()
-	frame := agentclient.Outgoing{Type: wire.TypeEventBatch, ID: batchID(), Payload: batch("t-1", s.Now())}
+	frame := agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: batchID(), Payload: batch("t-1", s.Now())}
 	s.Faults.FailCommits(appliancetest.ErrDatabase)
 	up, err := lp.Upload(t.Context(), frame)
 	if err != nil || up.Accepted != 0 || up.Rejected != 1 || len(up.Errors) != 1 {

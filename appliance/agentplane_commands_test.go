@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Agent protocol E.3, E.4: issue, frame, ack, result over WebSocket; what comes late or from others changes nothing.
@@ -30,31 +30,31 @@ func TestCommandOverWebSocket(t *testing.T) {
 		t.Errorf("command is %s", c.Status)
 	}
 	success := agentclient.ResultPayload(true, `{"revoked":true}`, "")
-	answer(t, foreign, wire.TypeCommandResult, issued.ID, success)
-	answer(t, foreign, wire.TypeCommandAck, issued.ID, agentclient.AckPayload)
-	answer(t, ws, wire.TypeCommandResult, uuid.NewString(), success)
-	answer(t, ws, wire.TypeCommandAck, "not a uuid", agentclient.AckPayload)
+	answer(t, foreign, agentwire.TypeCommandResult, issued.ID, success)
+	answer(t, foreign, agentwire.TypeCommandAck, issued.ID, agentclient.AckPayload)
+	answer(t, ws, agentwire.TypeCommandResult, uuid.NewString(), success)
+	answer(t, ws, agentwire.TypeCommandAck, "not a uuid", agentclient.AckPayload)
 	if c := s.Command(m, issued.ID); c.Status != "dispatched" {
 		t.Errorf("command is %s by the answers of others", c.Status)
 	}
-	answer(t, ws, wire.TypeCommandAck, issued.ID, agentclient.AckPayload)
+	answer(t, ws, agentwire.TypeCommandAck, issued.ID, agentclient.AckPayload)
 	if d := s.Deliveries(m, issued.ID); len(d) != 1 || d[0].Outcome != "acked" || d[0].Transport != "ws" || d[0].SessionID != ws.SessionID {
 		t.Errorf("ledger %+v", d)
 	}
-	answer(t, ws, wire.TypeCommandResult, issued.ID, success)
+	answer(t, ws, agentwire.TypeCommandResult, issued.ID, success)
 	if c := s.Command(m, issued.ID); c.Status != "completed" || string(c.Result) != `{"revoked":true}` {
 		t.Errorf("command is %s with %s", c.Status, c.Result)
 	}
 	before := s.State()
-	answer(t, ws, wire.TypeCommandResult, issued.ID, agentclient.ResultPayload(false, "", "again"))
-	answer(t, ws, wire.TypeCommandAck, issued.ID, agentclient.AckPayload)
+	answer(t, ws, agentwire.TypeCommandResult, issued.ID, agentclient.ResultPayload(false, "", "again"))
+	answer(t, ws, agentwire.TypeCommandAck, issued.ID, agentclient.AckPayload)
 	s.Unchanged(before)
 	if n := s.Metric(`z4j_command_late_results_total{status="completed"}`); n != 1 {
 		t.Errorf("%v late results", n)
 	}
 	failing := s.Issue(m, "restart-worker", restartFields())
 	command(t, ws)
-	answer(t, ws, wire.TypeCommandResult, failing.ID, agentclient.ResultPayload(false, "", strings.Repeat("é", 5000)))
+	answer(t, ws, agentwire.TypeCommandResult, failing.ID, agentclient.ResultPayload(false, "", strings.Repeat("é", 5000)))
 	if c := s.Command(m, failing.ID); c.Status != "failed" || c.Error == nil || *c.Error != strings.Repeat("é", 1024) {
 		t.Errorf("command is %s", c.Status)
 	}
@@ -171,7 +171,7 @@ func TestSocketDiesBeforeTheAck(t *testing.T) {
 	for range 3 {
 		command(t, ws)
 	}
-	answer(t, ws, wire.TypeCommandAck, acked.ID, agentclient.AckPayload)
+	answer(t, ws, agentwire.TypeCommandAck, acked.ID, agentclient.AckPayload)
 	must(t, ws.Abort())
 	s.Eventually("the revert", func() bool { return s.Command(m, safe.ID).Status == "pending" })
 	for _, c := range []appliancetest.Command{acked, once} {
@@ -187,7 +187,7 @@ func TestSocketDiesBeforeTheAck(t *testing.T) {
 	if d := s.Deliveries(m, safe.ID); len(d) != 2 || d[0].Outcome != "send_failed" || d[0].Reason == nil || d[1].Attempt != 2 {
 		t.Errorf("ledger %+v", d)
 	}
-	answer(t, ws, wire.TypeCommandResult, safe.ID, agentclient.ResultPayload(true, "", ""))
+	answer(t, ws, agentwire.TypeCommandResult, safe.ID, agentclient.ResultPayload(true, "", ""))
 	must(t, ws.Close())
 	s.Pump(time.Second, "the deadline", func(wait <-chan time.Time) bool {
 		<-wait
@@ -214,7 +214,7 @@ func TestResultOutlivesDatabaseTrouble(t *testing.T) {
 	s.Eventually("the delivery being stamped", func() bool { return s.Count("SELECT count(*) FROM deliveries WHERE sent_at IS NOT NULL") == 1 })
 	failed := s.Faults.Failed("dispatch frames")
 	s.Faults.FailCommits(appliancetest.ErrDatabase)
-	must(t, ws.SendJSON(wire.TypeCommandResult, issued.ID, agentclient.ResultPayload(true, `{"n":1}`, "")))
+	must(t, ws.SendJSON(agentwire.TypeCommandResult, issued.ID, agentclient.ResultPayload(true, `{"n":1}`, "")))
 	for attempt := 1; attempt <= 2; attempt++ {
 		s.Pump(50*time.Millisecond, "another attempt", func(wait <-chan time.Time) bool {
 			<-wait
@@ -373,8 +373,8 @@ func TestReplacementTakesOverUnacknowledgedCommands(t *testing.T) {
 	if got := command(t, second); got.ID != safe.ID {
 		t.Errorf("got %s", got.ID)
 	}
-	answer(t, second, wire.TypeCommandResult, once.ID, agentclient.ResultPayload(true, "", "")) // any session may answer
-	answer(t, second, wire.TypeCommandResult, safe.ID, agentclient.ResultPayload(true, "", ""))
+	answer(t, second, agentwire.TypeCommandResult, once.ID, agentclient.ResultPayload(true, "", "")) // any session may answer
+	answer(t, second, agentwire.TypeCommandResult, safe.ID, agentclient.ResultPayload(true, "", ""))
 	for _, c := range []appliancetest.Command{safe, once} {
 		if got := s.Command(m, c.ID); got.Status != "completed" {
 			t.Errorf("%s is %s", got.Action, got.Status)

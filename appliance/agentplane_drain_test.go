@@ -7,7 +7,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Going down closes sockets with 1001 and answers parked polls at once, empty; what was acknowledged is there after the
@@ -28,7 +28,7 @@ func TestGracefulDrain(t *testing.T) {
 	sent := map[string][]byte{} // races with the drain on purpose: either acknowledged or not
 	for i := range 20 {
 		id, payload := batchID(), batch(fmt.Sprint("late-", i), s.Now())
-		if ws.Send(wire.TypeEventBatch, id, payload) != nil {
+		if ws.Send(agentwire.TypeEventBatch, id, payload) != nil {
 			break
 		}
 		sent[id] = payload
@@ -81,7 +81,7 @@ func TestGracefulDrain(t *testing.T) {
 func TestStopIsClean(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	ws := dial(t, s.Mint("a").Config)
-	must(t, ws.SendJSON(wire.TypeHeartbeat, batchID(), agentclient.Heartbeat))
+	must(t, ws.SendJSON(agentwire.TypeHeartbeat, batchID(), agentclient.Heartbeat))
 	s.Stop() // the agent answers nothing meanwhile
 	if code := closed(t, ws); code != 1001 {
 		t.Errorf("socket closed with %d", code)

@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 func TestHelloOfADepartedProcessKeepsNoCommandFromTheWorker(t *testing.T) {
@@ -56,7 +56,7 @@ func TestCancelIsJudgedByTheLatestRunOfATaskID(t *testing.T) {
 		}
 		id := s.Issue(one, "cancel-task", cancelFields(task)).ID
 		command(t, ws)
-		must(t, ws.SendJSON(wire.TypeCommandResult, id, `{"status":"success","result":`+c.result+`}`))
+		must(t, ws.SendJSON(agentwire.TypeCommandResult, id, `{"status":"success","result":`+c.result+`}`))
 		s.Eventually("the result", func() bool { return s.Command(one, id).Status != "dispatched" })
 		if got := s.Command(one, id).Status; got != c.status {
 			t.Errorf("after %v, %s is %s, want %s", c.kinds, c.result, got, c.status)

@@ -10,7 +10,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // The frames are shaped like those of Celery's and RQ's agents: no retry_count, and a stand-in where a name is missing.
@@ -36,7 +36,7 @@ func TestFiguresOfTasksWorkersAndQueues(t *testing.T) {
 	for task, name := range map[string]string{"t2": "<unknown:mail:t2>", "t3": "<unknown>", "t4": "t4"} {
 		report(0, "failed", task, name)
 	}
-	answer(t, ws, wire.TypeHeartbeat, batchID(), `{"adapter_health":{"celery.broker_type":"redis","celery.queue_depths":"{}",`+
+	answer(t, ws, agentwire.TypeHeartbeat, batchID(), `{"adapter_health":{"celery.broker_type":"redis","celery.queue_depths":"{}",`+
 		`"celery.worker_details":"{\"w1\":{\"active_queues\":[{\"name\":\"mail\"}]}}","rq.queue_depths":"{\"jobs\":7}","rq.broker_type":"redis"}}`)
 
 	for query, want := range map[string]string{

@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // fireState is a fire as the API shows it.
@@ -121,8 +121,8 @@ func TestFireWithAWebSocketAgent(t *testing.T) {
 	if c.ID != *f.CommandID {
 		t.Errorf("command %s, the fire says %s", c.ID, *f.CommandID)
 	}
-	answer(t, ws, wire.TypeCommandAck, c.ID, agentclient.AckPayload)
-	answer(t, ws, wire.TypeCommandResult, c.ID, agentclient.ResultPayload(true, `{"task_id":"t"}`, ""))
+	answer(t, ws, agentwire.TypeCommandAck, c.ID, agentclient.AckPayload)
+	answer(t, ws, agentwire.TypeCommandResult, c.ID, agentclient.ResultPayload(true, `{"task_id":"t"}`, ""))
 	s.Eventually("the result", func() bool { return fireOf(s, f).Status == "acked_success" })
 	if f = fireOf(s, f); f.LatencyMS == nil || f.ErrorCode != nil {
 		t.Errorf("%+v", f)
@@ -153,7 +153,7 @@ func TestBufferedFireIsReplayed(t *testing.T) {
 	}
 	ws := dial(t, s.With(m, nil))
 	c := fireOnce(t, ws, f)
-	answer(t, ws, wire.TypeCommandResult, c.ID, agentclient.ResultPayload(false, "", "no such task"))
+	answer(t, ws, agentwire.TypeCommandResult, c.ID, agentclient.ResultPayload(false, "", "no such task"))
 	s.Eventually("the result", func() bool { return fireOf(s, f).Status == "acked_failed" })
 }
 
@@ -174,7 +174,7 @@ func TestDeclaredEngines(t *testing.T) {
 	if err != nil || len(got) != 1 || got[0].Action != "schedule.fire" {
 		t.Fatalf("%+v, %v", got, err)
 	}
-	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: wire.TypeCommandResult, ID: got[0].ID,
+	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeCommandResult, ID: got[0].ID,
 		Payload: []byte(agentclient.ResultPayload(true, "{}", ""))})
 	if err != nil || up.Accepted != 1 || fireOf(s, f).Status != "acked_success" {
 		t.Fatalf("%+v, %v, %+v", up, err, fireOf(s, f))

@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // A HEAD has no room for commands, so it must not claim any.
@@ -68,7 +68,7 @@ func TestUploadInParts(t *testing.T) {
 		if i%4 != 0 {
 			data += `,"args":[` + tiny + `]`
 		}
-		all = append(all, agentclient.Outgoing{Type: wire.TypeEventBatch, ID: batchID(), Payload: []byte(`{"events":[{"engine":"celery",` +
+		all = append(all, agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: batchID(), Payload: []byte(`{"events":[{"engine":"celery",` +
 			`"kind":"task.sent","task_id":"t-` + fmt.Sprint(i) + `","data":{` + data + `}}]}`)})
 		want += fmt.Sprint("t-", i, " ")
 	}

@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 func TestRevokeEndsEveryWaitingPollWith401(t *testing.T) {
@@ -45,7 +45,7 @@ func TestFrameIsAcceptedOnceWhateverBecomesOfItsSession(t *testing.T) {
 		lp := openLP(t, cfg)
 		online(t, lp)
 		lose(cfg, lp)
-		frame, err := lp.Sign(agentclient.Outgoing{Type: wire.TypeHeartbeat, ID: batchID(), Payload: []byte(agentclient.Heartbeat)})
+		frame, err := lp.Sign(agentclient.Outgoing{Type: agentwire.TypeHeartbeat, ID: batchID(), Payload: []byte(agentclient.Heartbeat)})
 		must(t, err)
 		if up, err := lp.UploadRaw(t.Context(), frame); err != nil || up.Accepted != 1 {
 			t.Fatalf("%s: the agent cannot go on with a new frame: %+v, %v", name, up, err)

@@ -17,12 +17,12 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // heartbeatOf is a heartbeat to upload.
 func heartbeatOf() agentclient.Outgoing {
-	return agentclient.Outgoing{Type: wire.TypeHeartbeat, ID: batchID(), Payload: []byte(agentclient.Heartbeat)}
+	return agentclient.Outgoing{Type: agentwire.TypeHeartbeat, ID: batchID(), Payload: []byte(agentclient.Heartbeat)}
 }
 
 // Agent protocol F.4, F.5: what makes an upload a 422, with the shape of its body. None of them is a session or liveness.
@@ -237,7 +237,7 @@ func TestSignatureFailureInTheMiddleOfAnUpload(t *testing.T) {
 			lp := openLP(t, m.Config)
 			var texts []string
 			for i := range 3 {
-				text, err := lp.Sign(agentclient.Outgoing{Type: wire.TypeEventBatch, ID: batchID(), Payload: batch(fmt.Sprint("t-", i), s.Now())})
+				text, err := lp.Sign(agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: batchID(), Payload: batch(fmt.Sprint("t-", i), s.Now())})
 				must(t, err)
 				texts = append(texts, text)
 			}

@@ -20,7 +20,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -136,7 +136,7 @@ func batch(taskID string, at time.Time) []byte {
 }
 
 // receive returns the next frame, which must be of the type.
-func receive(t *testing.T, ws *agentclient.WS, typ wire.Type) wire.Frame {
+func receive(t *testing.T, ws *agentclient.WS, typ agentwire.Type) agentwire.Frame {
 	t.Helper()
 	f, err := ws.Receive()
 	if err != nil {
@@ -151,13 +151,13 @@ func receive(t *testing.T, ws *agentclient.WS, typ wire.Type) wire.Frame {
 // send sends an event_batch and returns its acknowledgement, which must be the next frame that comes.
 func send(t *testing.T, ws *agentclient.WS, id string, payload []byte) agentclient.Ack {
 	t.Helper()
-	if err := ws.Send(wire.TypeEventBatch, id, payload); err != nil {
+	if err := ws.Send(agentwire.TypeEventBatch, id, payload); err != nil {
 		t.Fatal(err)
 	}
-	f := receive(t, ws, wire.TypeEventBatchAck)
+	f := receive(t, ws, agentwire.TypeEventBatchAck)
 	defer f.Release()
 	ack := agentclient.ReadAck(&f)
-	if ack.ID != id || f.ID != wire.EventBatchAckID(id) {
+	if ack.ID != id || f.ID != agentwire.EventBatchAckID(id) {
 		t.Fatalf("ack %q of %q in frame %q", ack.ID, id, f.ID)
 	}
 	return ack
@@ -172,7 +172,7 @@ func settle(t *testing.T, ws *agentclient.WS) {
 // command receives a command.
 func command(t *testing.T, ws *agentclient.WS) agentclient.Command {
 	t.Helper()
-	f := receive(t, ws, wire.TypeCommand)
+	f := receive(t, ws, agentwire.TypeCommand)
 	defer f.Release()
 	c, err := agentclient.ReadCommand(&f)
 	if err != nil {
@@ -182,7 +182,7 @@ func command(t *testing.T, ws *agentclient.WS) agentclient.Command {
 }
 
 // answer sends an ack or a result and waits until it is stored.
-func answer(t *testing.T, ws *agentclient.WS, typ wire.Type, id, payload string) {
+func answer(t *testing.T, ws *agentclient.WS, typ agentwire.Type, id, payload string) {
 	t.Helper()
 	if err := ws.SendJSON(typ, id, payload); err != nil {
 		t.Fatal(err)
@@ -313,7 +313,7 @@ func retryFields(engine string) map[string]any {
 // online makes a long-poll agent online by an upload, as an agent's first heartbeat does.
 func online(t *testing.T, lp *agentclient.LP) {
 	t.Helper()
-	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: wire.TypeHeartbeat, ID: batchID(), Payload: []byte(agentclient.Heartbeat)})
+	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeHeartbeat, ID: batchID(), Payload: []byte(agentclient.Heartbeat)})
 	if err != nil || up.Accepted != 1 {
 		t.Fatalf("heartbeat: %+v, %v", up, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/secret"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // After a rotation an agent's token is still good and its HMAC secret is not: it connects and fails with its first frame.
@@ -28,7 +28,7 @@ func TestStaleSecretDoesNotConsumeCommands(t *testing.T) {
 	if got := s.Command(m, c.ID); got.Status != "pending" {
 		t.Errorf("the command is %s", got.Status)
 	}
-	f := receive(t, dial(t, m.Config), wire.TypeCommand)
+	f := receive(t, dial(t, m.Config), agentwire.TypeCommand)
 	if f.ID != c.ID {
 		t.Errorf("received %s", f.ID)
 	}

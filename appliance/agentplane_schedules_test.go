@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // One slot comes due while the server sends its agents away, the other while it is down.
@@ -99,7 +99,7 @@ func TestARecordFollowsItsSchedulersAnswer(t *testing.T) {
 		if state() != before {
 			t.Errorf("%s: the record is %s before the agent has answered", cmd.Action, state())
 		}
-		answer(t, ws, wire.TypeCommandResult, cmd.ID, c.result)
+		answer(t, ws, agentwire.TypeCommandResult, cmd.ID, c.result)
 		settle(t, ws)
 		<-answered
 		if status != c.status || !strings.Contains(string(body), c.says) || state() != c.state {

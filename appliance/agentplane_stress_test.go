@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Agent protocol B.6: a full queue stops the reading and drops nothing; acknowledgements come in the order of arrival.
@@ -26,7 +26,7 @@ func TestFullIngestQueueHoldsThePeerBack(t *testing.T) {
 	dispatched := s.Faults.Queued("dispatch frames")
 	go func() {
 		for i := range n {
-			if err := ws.Send(wire.TypeEventBatch, fmt.Sprint("ev_", i), batch(fmt.Sprint("t-", i), epoch)); err != nil {
+			if err := ws.Send(agentwire.TypeEventBatch, fmt.Sprint("ev_", i), batch(fmt.Sprint("t-", i), epoch)); err != nil {
 				sent <- err
 				return
 			}
@@ -36,7 +36,7 @@ func TestFullIngestQueueHoldsThePeerBack(t *testing.T) {
 	s.Faults.AwaitQueued(t, "dispatch frames", dispatched+1)
 	close(release)
 	for i := range n {
-		f := receive(t, ws, wire.TypeEventBatchAck)
+		f := receive(t, ws, agentwire.TypeEventBatchAck)
 		if ack := agentclient.ReadAck(&f); ack.ID != fmt.Sprint("ev_", i) || ack.Accepted != 1 {
 			t.Fatalf("acknowledgement %d: %+v", i, ack)
 		}
@@ -106,7 +106,7 @@ func flaky(ctx context.Context, cfg agentclient.Config, random *rand.Rand) {
 		}
 		id, typ := f.ID, f.Type
 		f.Release()
-		if typ != wire.TypeCommand {
+		if typ != agentwire.TypeCommand {
 			continue
 		}
 		if random.IntN(6) == 0 {
@@ -114,7 +114,7 @@ func flaky(ctx context.Context, cfg agentclient.Config, random *rand.Rand) {
 		}
 		// No ack before it: a socket that dies may lose the one and not the other, and a command that was acknowledged is
 		// the agent's until its deadline.
-		if ws.SendJSON(wire.TypeCommandResult, id, agentclient.ResultPayload(true, "", "")) != nil {
+		if ws.SendJSON(agentwire.TypeCommandResult, id, agentclient.ResultPayload(true, "", "")) != nil {
 			return
 		}
 	}
@@ -133,8 +133,8 @@ func pollAndAnswer(ctx context.Context, cfg agentclient.Config) {
 			return
 		}
 		for _, c := range got {
-			if _, err := lp.Upload(ctx, agentclient.Outgoing{Type: wire.TypeCommandAck, ID: c.ID, Payload: []byte(agentclient.AckPayload)},
-				agentclient.Outgoing{Type: wire.TypeCommandResult, ID: c.ID, Payload: []byte(agentclient.ResultPayload(true, "", ""))}); err != nil {
+			if _, err := lp.Upload(ctx, agentclient.Outgoing{Type: agentwire.TypeCommandAck, ID: c.ID, Payload: []byte(agentclient.AckPayload)},
+				agentclient.Outgoing{Type: agentwire.TypeCommandResult, ID: c.ID, Payload: []byte(agentclient.ResultPayload(true, "", ""))}); err != nil {
 				return
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/secret"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // stalled holds the writer back inside a commit until a write of the operation stands in the queue behind it. The
@@ -74,7 +74,7 @@ func TestUploadLosesToARevocation(t *testing.T) {
 		{archived, "DELETE", "/projects/other", 403},
 	} {
 		lp := openLP(t, c.m.Config)
-		frame := agentclient.Outgoing{Type: wire.TypeEventBatch, ID: batchID(), Payload: batch("t", s.Now())}
+		frame := agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: batchID(), Payload: batch("t", s.Now())}
 		op := "revoke agent"
 		if c.status == 403 {
 			op = "archive project"
@@ -111,7 +111,7 @@ func TestFramesLoseToARevocation(t *testing.T) {
 	stalled(t, s, "dispatch frames", func() {
 		go s.Attempt("DELETE", "/projects/default/agents/"+m.ID.String())
 		s.Faults.AwaitQueued(t, "revoke agent", 1)
-		must(t, ws.Send(wire.TypeEventBatch, batchID(), batch("t", s.Now())))
+		must(t, ws.Send(agentwire.TypeEventBatch, batchID(), batch("t", s.Now())))
 	})
 	if code := closed(t, ws); code != 4003 {
 		t.Errorf("closed with %d", code)
@@ -132,7 +132,7 @@ func TestFailingLivenessWriteChangesNothing(t *testing.T) {
 			s.Faults.FailCommits(appliancetest.ErrDatabase)
 		}
 	})
-	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: wire.TypeEventBatch, ID: batchID(), Payload: batch("t", s.Now())})
+	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: batchID(), Payload: batch("t", s.Now())})
 	if err != nil || up.Accepted != 1 || up.Rejected != 0 {
 		t.Errorf("%+v, %v", up, err)
 	}
@@ -184,9 +184,9 @@ func TestUnknownCommitIsNotAcknowledged(t *testing.T) {
 	failed := s.Faults.Failed("dispatch frames")
 	s.Faults.LoseReplies(errors.New("lost"))
 	id, payload := batchID(), batch("t-1", s.Now())
-	must(t, ws.Send(wire.TypeEventBatch, id, payload))
+	must(t, ws.Send(agentwire.TypeEventBatch, id, payload))
 	s.Faults.AwaitFailed(t, "dispatch frames", failed+1)
-	frame := agentclient.Outgoing{Type: wire.TypeEventBatch, ID: batchID(), Payload: batch("t-2", s.Now())}
+	frame := agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: batchID(), Payload: batch("t-2", s.Now())}
 	up, err := lp.Upload(t.Context(), frame)
 	if err != nil || up.Accepted != 0 || up.Rejected != 1 {
 		t.Errorf("%+v, %v", up, err)

@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/secret"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // The common inputs of agent protocol C.9.
@@ -137,10 +137,10 @@ func TestServerSignsLikeTheVectors(t *testing.T) {
 	wantSigned(t, answer.Frames[0], `{"agent_id":"`+vectorAgent+`","id":"`+issued.ID+`","nonce":"NONCE","payload":{"action":"cancel_task","delivery_claim_token":null,"issued_by":"local","parameters":{"engine":"celery","task_id":"t-1"},"target":{"engine":"celery","id":"celery:t-1","type":"task"},"timeout_seconds":60},"project_id":"`+vectorProject+`","seq":1,"session_id":"`+vectorNonce+`","ts":"TS","type":"command","v":2}`)
 
 	ws := dial(t, m.Config)
-	if err := ws.Send(wire.TypeEventBatch, "ev_0011", batch("t-2", epoch)); err != nil {
+	if err := ws.Send(agentwire.TypeEventBatch, "ev_0011", batch("t-2", epoch)); err != nil {
 		t.Fatal(err)
 	}
-	f := receive(t, ws, wire.TypeEventBatchAck)
+	f := receive(t, ws, agentwire.TypeEventBatchAck)
 	defer f.Release()
 	wantSigned(t, string(f.Raw()), `{"agent_id":"`+vectorAgent+`","id":"eba_ev_0011","nonce":"NONCE","payload":{"accepted":1,"acked_id":"ev_0011","received":1,"rejected":0},"project_id":"`+vectorProject+`","seq":1,"session_id":"`+ws.SessionID+`","ts":"TS","type":"event_batch_ack","v":2}`)
 }

@@ -15,11 +15,11 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // seal signs the text of a frame that has no hmac: for frames that no signer would make.
-func seal(t *testing.T, b wire.Binding, frame string) []byte {
+func seal(t *testing.T, b agentwire.Binding, frame string) []byte {
 	t.Helper()
 	doc, err := rawjson.Parse([]byte(frame))
 	if err != nil {
@@ -31,8 +31,8 @@ func seal(t *testing.T, b wire.Binding, frame string) []byte {
 	return []byte(frame[:len(frame)-1] + `,"hmac":"` + hex.EncodeToString(mac.Sum(nil)) + `"}`)
 }
 
-func bindingOf(m *appliancetest.Minted, project uuid.UUID, session string) wire.Binding {
-	return wire.Binding{Secret: m.ProjectSecret, AgentID: m.ID, ProjectID: project, Session: session}
+func bindingOf(m *appliancetest.Minted, project uuid.UUID, session string) agentwire.Binding {
+	return agentwire.Binding{Secret: m.ProjectSecret, AgentID: m.ID, ProjectID: project, Session: session}
 }
 
 // raw is the text of a heartbeat with the members of the replay guard as JSON texts.
@@ -130,7 +130,7 @@ func TestReplayGuardOverWebSocket(t *testing.T) {
 		good(ws, raw("11", `"`+strings.Repeat("é", 32)+`"`, stamp(s.Now().Add(-60*time.Second))))
 		good(ws, raw("13", `"n3"`, stamp(s.Now().Add(60*time.Second))))
 		good(ws, batchOf(17, "n7")) // a gap
-		f := receive(t, ws, wire.TypeEventBatchAck)
+		f := receive(t, ws, agentwire.TypeEventBatchAck)
 		f.Release()
 		good(ws, again)
 		if code := closed(t, ws); code != 4403 {
@@ -139,7 +139,7 @@ func TestReplayGuardOverWebSocket(t *testing.T) {
 	}
 	ws := dial(t, m.Config)
 	good(ws, batchOf(9223372036854775807, "last"))
-	receive(t, ws, wire.TypeEventBatchAck)
+	receive(t, ws, agentwire.TypeEventBatchAck)
 }
 
 // Agent protocol B.6: a frame of exactly the cap passes; the smaller of both settings counts and is what hello_ack tells.
@@ -155,7 +155,7 @@ func TestFrameCap(t *testing.T) {
 			`{"v":2,"id":"ev_1","type":"event_batch","payload":{"events":[]},"seq":11,"nonce":"n","ts":%s,"pad":"%s"}`, stamp(s.Now()), strings.Repeat("x", pad)))
 	}
 	must(t, ws.SendRaw(frame(9000-len(frame(0)))))
-	f := receive(t, ws, wire.TypeEventBatchAck)
+	f := receive(t, ws, agentwire.TypeEventBatchAck)
 	f.Release()
 	must(t, ws.SendRaw(make([]byte, 9001)))
 	if code := closed(t, ws); code != 4400 {
@@ -192,7 +192,7 @@ func TestFurtherHelloIsIgnored(t *testing.T) {
 	if now := s.Count("SELECT last_seen_at FROM agents"); now != seen {
 		t.Error("a further hello counts as liveness")
 	}
-	must(t, ws.Send(wire.TypeEventBatch, "ev_after", []byte(`{"events":[]}`)))
+	must(t, ws.Send(agentwire.TypeEventBatch, "ev_after", []byte(`{"events":[]}`)))
 	select {
 	case got := <-read:
 		if !strings.Contains(got, "eba_ev_after") {

@@ -95,7 +95,7 @@ type Appliance struct {
 	metricsHandler       *transport.MetricsHandler
 	readiness            *transport.Readiness
 	server               *transport.Server
-	notifier             *transport.Notifier
+	notifier             *transport.ServiceManager
 
 	reload sync.Mutex
 	effect *config.Config // what is in effect, under reload

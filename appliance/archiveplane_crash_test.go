@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/frame"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/wire/frame"
 )
 
 // TestArchiveCrashes ends daemons between two durable writes.

@@ -15,8 +15,8 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend/hashcache"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/beneath/beneathtest"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/store/daemonstore"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
 // trash lists what is in the trash of a machine.

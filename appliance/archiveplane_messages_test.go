@@ -14,11 +14,11 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/beneath/beneathtest"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/frame"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/appliance/archive/wire/frame"
 )
 
 func TestArchiveContentAsPeopleHaveIt(t *testing.T) {

@@ -179,7 +179,7 @@ const propUnanswered = `SELECT count(*) FROM daemon_commands c JOIN archive_jobs
 
 const propUntold = `SELECT count(*) FROM daemon_commands c JOIN archive_jobs j USING (job_no) WHERE j.state >= 90 AND c.state = 'parked'`
 
-// settled tells whether nothing is left to do for any job, anywhere.
+// settled reports whether nothing is left to do for any job, anywhere.
 func (f *propFleet) settled() bool {
 	f.t.Helper()
 	for _, j := range f.jobs() {

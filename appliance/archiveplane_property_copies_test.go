@@ -5,7 +5,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 func (p *propJob) name() string   { return p.definition.GetSource().GetResourceId() }

@@ -21,8 +21,8 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/config"
 	"signalbox/store/daemonstore"
 )
@@ -244,7 +244,7 @@ func (d *propDaemon) halt() {
 	}
 }
 
-// died tells whether the process has died by itself.
+// died reports whether the process has died by itself.
 func (d *propDaemon) died() bool {
 	if d.db == nil {
 		return true

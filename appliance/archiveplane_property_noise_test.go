@@ -10,7 +10,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/frame"
+	"signalbox/appliance/archive/wire/frame"
 	"signalbox/transport/archiveclient"
 )
 
@@ -75,7 +75,7 @@ func (n *propNet) setNoisy(on bool) {
 	n.noisy = on
 }
 
-// waiting tells whether somebody owes an answer that does not depend on the clock.
+// waiting reports whether somebody owes an answer that does not depend on the clock.
 func (n *propNet) waiting() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -232,7 +232,7 @@ func (f *propFleet) resolve() {
 	}
 }
 
-// effective tells whether the job's result stands.
+// effective reports whether the job's result stands.
 func (w *propWorld) effective(id uuid.UUID) bool {
 	stands := w.effects(id).stands
 	_, committed := stands[pb.JobStep_JOB_STEP_COMMIT]

@@ -18,7 +18,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/clock"
 )
 
@@ -96,7 +96,7 @@ type propSteps struct {
 
 const propName = "content"
 
-// propTampered tells whether a daemon may have lost what it knew.
+// propTampered reports whether a daemon may have lost what it knew.
 func propTampered(d *propDaemon) bool { return d.fleet.tampered.Load() }
 
 // enter begins work for a job. Nobody may be at work for it, here or at the other machine.

@@ -11,9 +11,9 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/frame"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/wire/frame"
 	"signalbox/transport/archiveclient"
 )
 

@@ -15,9 +15,9 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/inventory"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 	"signalbox/transport/archiveclient"
 	"signalbox/transport/archivesim"
 )

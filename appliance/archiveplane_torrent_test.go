@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
 // torrentRig is a rig whose machines read torrent files from a metainfo directory; vault also has a library.

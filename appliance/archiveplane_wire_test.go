@@ -21,8 +21,8 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame"
-	"signalbox/appliance/archive/valid/validtest"
+	"signalbox/appliance/archive/wire/frame"
+	"signalbox/appliance/archive/wire/valid/validtest"
 	"signalbox/appliance/config"
 )
 

@@ -90,7 +90,7 @@ func (a *Appliance) buildTransport(context.Context) (err error) {
 	a.refusals = transport.NewRefusalWindow(a.clock, transport.RefusalRowWindow)
 	a.allowAgent, a.allowAPI = transport.NewNetworks(srv.AgentIPAllowlist), transport.NewNetworks(srv.APIIPAllowlist)
 	a.allowDashboard = transport.NewNetworks(srv.DashboardIPAllowlist)
-	a.notifier = transport.NewNotifier(a.opts.Getenv, os.Getpid())
+	a.notifier = transport.NewServiceManager(a.opts.Getenv, os.Getpid())
 	a.readiness = transport.NewReadiness(func(ctx context.Context) error {
 		if err := a.db.Trouble(); err != nil { // it can be read and not written: a full disk
 			return err

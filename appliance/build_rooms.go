@@ -90,7 +90,7 @@ func (a *Appliance) forgetRoomAgent(tx *store.Tx, deleted room.Agent) error {
 	return a.rooms.directory.AgentDeleted(tx, deleted.No)
 }
 
-// roomExists tells whether a room is there for the agent: a private room of others is not.
+// roomExists reports whether a room is there for the agent: a private room of others is not.
 func (a *Appliance) roomExists(ctx context.Context, agentNo int64, id uuid.UUID) (bool, error) {
 	asker, err := a.rooms.identity.AgentByNo(ctx, agentNo)
 	if err == nil {
@@ -125,10 +125,10 @@ func (a *Appliance) buildRoomTransport(context.Context) error {
 	return nil
 }
 
-// isUpload tells whether a request brings files.
+// isUpload reports whether a request brings files.
 func isUpload(r *http.Request) bool { return roomapi.IsUpload(r) || gateway.IsUpload(r) }
 
-// takesRoomTexts tells whether a request may bring what rooms keep: messages, documents, instructions, profiles. Signing in
+// takesRoomTexts reports whether a request may bring what rooms keep: messages, documents, instructions, profiles. Signing in
 // is not among them, since it is open to everybody.
 func takesRoomTexts(r *http.Request) bool {
 	path := r.URL.Path

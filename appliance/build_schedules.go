@@ -48,7 +48,7 @@ func (a *Appliance) scheduleWorkers() []worker {
 // it may have.
 const scheduleBodyLimit = 4 << 20
 
-// takesSchedules tells whether a request may bring schedules with their arguments.
+// takesSchedules reports whether a request may bring schedules with their arguments.
 func takesSchedules(r *http.Request) bool {
 	path, ok := strings.CutPrefix(r.URL.Path, "/api/v1/projects/")
 	if !ok {

@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // The clock stands still, so no periodic look issues the children: only the claim itself can.
@@ -32,7 +32,7 @@ func TestBulkRetryChildrenComeWithTheFirstClaim(t *testing.T) {
 	}
 	finish := func(lp *agentclient.LP, id string) {
 		t.Helper()
-		_, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: wire.TypeCommandResult, ID: id,
+		_, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeCommandResult, ID: id,
 			Payload: []byte(agentclient.ResultPayload(true, `{"new_task_id":"n"}`, ""))})
 		must(t, err)
 	}
@@ -54,7 +54,7 @@ func TestBulkRetryChildrenComeWithTheFirstClaim(t *testing.T) {
 	s.Restart()
 	finish(session(), id)
 	ws = dial(t, s.With(m, retrier))
-	must(t, ws.SendJSON(wire.TypeHeartbeat, batchID(), agentclient.Heartbeat))
+	must(t, ws.SendJSON(agentwire.TypeHeartbeat, batchID(), agentclient.Heartbeat))
 	child := command(t, ws)
 	if child.Action != "retry_task" {
 		t.Fatalf("a new socket got %s first", child.Action)

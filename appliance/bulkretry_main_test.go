@@ -15,7 +15,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 const bulkPath = "/projects/default/bulk-retry-requests"
@@ -71,7 +71,7 @@ func newWorker() *worker {
 func (w *worker) run(ws *agentclient.WS) {
 	w.mu.Lock()
 	for id, result := range w.done {
-		_ = ws.SendJSON(wire.TypeCommandResult, id, result)
+		_ = ws.SendJSON(agentwire.TypeCommandResult, id, result)
 	}
 	w.mu.Unlock()
 	for {
@@ -79,7 +79,7 @@ func (w *worker) run(ws *agentclient.WS) {
 		if err != nil {
 			return
 		}
-		if f.Type != wire.TypeCommand {
+		if f.Type != agentwire.TypeCommand {
 			f.Release()
 			continue
 		}
@@ -94,8 +94,8 @@ func (w *worker) run(ws *agentclient.WS) {
 		w.done[c.ID] = result
 		n := len(w.done)
 		w.mu.Unlock()
-		_ = ws.SendJSON(wire.TypeCommandAck, c.ID, agentclient.AckPayload)
-		_ = ws.SendJSON(wire.TypeCommandResult, c.ID, result)
+		_ = ws.SendJSON(agentwire.TypeCommandAck, c.ID, agentclient.AckPayload)
+		_ = ws.SendJSON(agentwire.TypeCommandResult, c.ID, result)
 		w.count <- n
 	}
 }
@@ -374,8 +374,8 @@ func TestBulkRetryCancelAndTimeout(t *testing.T) {
 	if b.Status != "cancelled" || b.Cancelled != 3 || b.InFlight != 2 {
 		t.Errorf("cancelled %+v", b)
 	}
-	answer(t, ws, wire.TypeCommandResult, one.ID, agentclient.ResultPayload(true, `{}`, ""))
-	answer(t, ws, wire.TypeCommandResult, two.ID, agentclient.ResultPayload(false, "", "no such task"))
+	answer(t, ws, agentwire.TypeCommandResult, one.ID, agentclient.ResultPayload(true, `{}`, ""))
+	answer(t, ws, agentwire.TypeCommandResult, two.ID, agentclient.ResultPayload(false, "", "no such task"))
 	s.Do("GET", bulkPath+"/"+b.ID, nil, http.StatusOK, &b)
 	if b.Completed != 1 || b.Failed != 1 || b.Status != "cancelled" {
 		t.Errorf("after the answers %+v", b)

@@ -8,9 +8,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/archive/job"
-	"signalbox/appliance/archive/registry"
-	"signalbox/appliance/archive/route"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 const deadPath = "/projects/default/dead-letters"
@@ -59,7 +59,7 @@ func TestDeadLettersAreListedByAnAgent(t *testing.T) {
 		if c.Action != "dlq.list" || string(c.Parameters) != `{"cursor":"abc","engine":"celery","limit":2,"queue":"mail"}` {
 			t.Fatalf("%s: command %+v", name, c)
 		}
-		answer(t, ws, wire.TypeCommandResult, c.ID, agentclient.ResultPayload(tc.success, tc.result, tc.errText))
+		answer(t, ws, agentwire.TypeCommandResult, c.ID, agentclient.ResultPayload(tc.success, tc.result, tc.errText))
 		got := <-done
 		if got.status != tc.want {
 			t.Errorf("%s: answered %d %s", name, got.status, got.body)
@@ -102,7 +102,7 @@ func TestDeadLettersWithoutAnAnswer(t *testing.T) {
 	if err != nil || len(got) != 1 || got[0].Action != "dlq.list" {
 		t.Fatalf("%v, %v", got, err)
 	}
-	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: wire.TypeCommandResult, ID: got[0].ID,
+	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeCommandResult, ID: got[0].ID,
 		Payload: []byte(agentclient.ResultPayload(true, `{"entries":[{"task_id":"t"}]}`, ""))})
 	if err != nil || up.Accepted != 1 {
 		t.Fatalf("%+v, %v", up, err)
@@ -154,7 +154,7 @@ func TestStartedTasksAreReconciled(t *testing.T) {
 	if c.Action != "reconcile_task" || string(c.Parameters) != `{"engine":"celery","task_id":"lost"}` {
 		t.Fatalf("command %+v", c)
 	}
-	answer(t, ws, wire.TypeCommandResult, c.ID, agentclient.ResultPayload(true, `{"engine_state":"failure","exception":"WorkerLostError","finished_at":null}`, ""))
+	answer(t, ws, agentwire.TypeCommandResult, c.ID, agentclient.ResultPayload(true, `{"engine_state":"failure","exception":"WorkerLostError","finished_at":null}`, ""))
 	if got := s.Text("SELECT state FROM tasks WHERE task_id = 'lost'"); got != "failure" {
 		t.Errorf("the task is %s", got)
 	}

@@ -30,21 +30,21 @@ var forbidden = []struct {
 	{"signalbox/appliance/room/feed", true, []string{"signalbox/appliance/room/timeline", "signalbox/appliance/room/connection"}},
 	{"signalbox/appliance/archive", true, append([]string{"signalbox/appliance/agent", "signalbox/appliance/room", "signalbox/appliance/config"},
 		domainMustNot...)},
-	{"signalbox/appliance/archive", false, []string{"signalbox/appliance/archive/registry", "signalbox/appliance/archive/daemon",
-		"signalbox/appliance/archive/layout"}},
+	{"signalbox/appliance/archive", false, []string{"signalbox/appliance/archive/control/registry", "signalbox/appliance/archive/daemon",
+		"signalbox/appliance/archive/files/layout"}},
 	{"signalbox/appliance/archive/archivepb", true, []string{"signalbox/"}},
-	{"signalbox/appliance/archive/pathrule", true, []string{"signalbox/appliance/archive/frame", "signalbox/appliance/archive/beneath"}},
-	{"signalbox/appliance/archive/frame", true, pureMustNot},
-	{"signalbox/appliance/archive/valid", true, pureMustNot},
-	{"signalbox/appliance/archive/decide", true, pureMustNot},
-	{"signalbox/appliance/archive/beneath", true, pureMustNot},
-	{"signalbox/appliance/archive/torrent", true, pureMustNot},
+	{"signalbox/appliance/archive/files/pathrule", true, []string{"signalbox/appliance/archive/wire/frame", "signalbox/appliance/archive/files/beneath"}},
+	{"signalbox/appliance/archive/wire/frame", true, pureMustNot},
+	{"signalbox/appliance/archive/wire/valid", true, pureMustNot},
+	{"signalbox/appliance/archive/control/decide", true, pureMustNot},
+	{"signalbox/appliance/archive/files/beneath", true, pureMustNot},
+	{"signalbox/appliance/archive/files/torrent", true, pureMustNot},
 	{"signalbox/appliance/archive/daemon", true, controlParts},
 	{"signalbox/appliance/archive/backend", true, append([]string{"signalbox/appliance/archive/daemon"}, controlParts...)},
-	{"signalbox/appliance/archive/registry", true, controlParts[1:]},
-	{"signalbox/appliance/archive/command", true, controlParts[2:]},
-	{"signalbox/appliance/archive/job", true, []string{"signalbox/appliance/archive/preflight", "signalbox/appliance/archive/inventory",
-		"signalbox/appliance/archive/route", "signalbox/appliance/archive/daemon"}},
+	{"signalbox/appliance/archive/control/registry", true, controlParts[1:]},
+	{"signalbox/appliance/archive/control/command", true, controlParts[2:]},
+	{"signalbox/appliance/archive/control/job", true, []string{"signalbox/appliance/archive/control/preflight", "signalbox/appliance/archive/control/inventory",
+		"signalbox/appliance/archive/control/route", "signalbox/appliance/archive/daemon"}},
 	{"signalbox/appliance/notify", true, append([]string{"signalbox/appliance/room", "signalbox/appliance/archive", "signalbox/appliance/config"},
 		domainMustNot...)},
 	{"signalbox/appliance/agent", true, []string{"signalbox/appliance/notify"}},
@@ -55,7 +55,7 @@ var forbidden = []struct {
 		"signalbox/appliance/audit"}},
 	{"signalbox/store", true, []string{"signalbox/transport", "signalbox/commands", "github.com/gorilla", "github.com/spf13"}},
 	{"signalbox/transport", true, []string{"signalbox/store", "signalbox/commands", "database/sql", "modernc.org", "github.com/spf13"}},
-	{"signalbox/transport/wire", true, []string{"signalbox/transport/session", "signalbox/appliance/agent", "net/http", "github.com/gorilla", "github.com/rs"}},
+	{"signalbox/transport/agentwire", true, []string{"signalbox/transport/session", "signalbox/appliance/agent", "net/http", "github.com/gorilla", "github.com/rs"}},
 	{"signalbox/transport/session", true, []string{"signalbox/appliance/agent", "signalbox/appliance/room", "signalbox/transport/agentconn",
 		"signalbox/transport/roomconn"}},
 	{"signalbox/appliance", false, []string{"signalbox/commands", "github.com/spf13"}},
@@ -66,11 +66,11 @@ var domainMustNot = []string{"signalbox/transport", "signalbox/commands", "datab
 	"net/http", "github.com/gorilla", "github.com/rs/zerolog", "github.com/spf13"}
 
 // controlParts are the parts of Archive Control, lowest first. A daemon knows none of them.
-var controlParts = []string{"signalbox/appliance/archive/registry", "signalbox/appliance/archive/command", "signalbox/appliance/archive/inventory",
-	"signalbox/appliance/archive/route", "signalbox/appliance/archive/job", "signalbox/appliance/archive/preflight"}
+var controlParts = []string{"signalbox/appliance/archive/control/registry", "signalbox/appliance/archive/control/command", "signalbox/appliance/archive/control/inventory",
+	"signalbox/appliance/archive/control/route", "signalbox/appliance/archive/control/job", "signalbox/appliance/archive/control/preflight"}
 
 // pureMustNot is what the ground of the archive plane does not know.
-var pureMustNot = append([]string{"signalbox/store", "signalbox/appliance/archive/daemon", "signalbox/appliance/archive/layout"}, controlParts...)
+var pureMustNot = append([]string{"signalbox/store", "signalbox/appliance/archive/daemon", "signalbox/appliance/archive/files/layout"}, controlParts...)
 
 func TestImportsPointOneWay(t *testing.T) {
 	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "signalbox/...").Output()

@@ -7,8 +7,8 @@ import (
 	"github.com/rs/zerolog"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/inventory"
-	"signalbox/appliance/archive/job"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/job"
 	"signalbox/transport/archiveconn"
 )
 

@@ -13,8 +13,8 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/secret"
 	"signalbox/transport/agentclient"
+	"signalbox/transport/agentwire"
 	"signalbox/transport/roomclient"
-	"signalbox/transport/wire"
 )
 
 // sentencesAt joins the notes and sentences that the API has at the path.
@@ -32,14 +32,14 @@ var firstBatch = map[string]func(*testing.T, agentclient.Config) error{
 			return err
 		}
 		defer guarded(t, ws).Abort()
-		must(t, ws.SendJSON(wire.TypeEventBatch, batchID(), `{"events":[]}`))
+		must(t, ws.SendJSON(agentwire.TypeEventBatch, batchID(), `{"events":[]}`))
 		_, _, err = ws.Conn().ReadMessage()
 		return err
 	},
 	"longpoll": func(t *testing.T, cfg agentclient.Config) error {
 		lp, err := agentclient.OpenLP(t.Context(), cfg)
 		if err == nil {
-			_, err = lp.Upload(t.Context(), agentclient.Outgoing{Type: wire.TypeEventBatch, ID: batchID(), Payload: []byte(`{"events":[]}`)})
+			_, err = lp.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: batchID(), Payload: []byte(`{"events":[]}`)})
 		}
 		return err
 	},

@@ -74,7 +74,7 @@ func (k *keepAlive) pass(ctx context.Context, d time.Duration, streams []*roomcl
 	return nil
 }
 
-// due tells whether a stream owes a sign of life. Those that do are lost from now on when it is over.
+// due reports whether a stream owes a sign of life. Those that do are lost from now on when it is over.
 func (k *keepAlive) due(streams []*roomclient.Stream, over bool) (due bool) {
 	now := k.clock.Now()
 	for _, s := range streams {

@@ -71,7 +71,7 @@ func (n *numbered) stop() {
 	}
 }
 
-// noticed tells whether a start since the last call has said that the database was restored.
+// noticed reports whether a start since the last call has said that the database was restored.
 func (n *numbered) noticed() bool {
 	defer n.log.Reset()
 	return strings.Contains(n.log.String(), "was restored")

@@ -14,7 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/archive/beneath/beneathtest"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 )
 
 // TestContentScripts runs testdata/content: trees as people have them are copied, refreshed, moved and restored.

@@ -163,7 +163,7 @@ func (o *options) sayCopyFiles(cfg *config.Config) {
 	}
 }
 
-// holdsMedia tells whether there are files; what cannot be read may hold some.
+// holdsMedia reports whether there are files; what cannot be read may hold some.
 func holdsMedia(dir string) bool {
 	shards, err := os.ReadDir(dir)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 
 	"signalbox/appliance/secret"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 func newBenchCommand(opts *options) *cobra.Command {
@@ -229,7 +229,7 @@ func (b *benchAgents) open(ctx context.Context, cfg agentclient.Config) (s bench
 	} else {
 		if s.lp, err = agentclient.OpenLP(ctx, cfg); err == nil {
 			// Polls do not count as liveness, and commands for an agent that is not online are not counted as accepted.
-			_, err = s.lp.Upload(ctx, agentclient.Outgoing{Type: wire.TypeHeartbeat, ID: "hb_1", Payload: []byte(agentclient.Heartbeat)})
+			_, err = s.lp.Upload(ctx, agentclient.Outgoing{Type: agentwire.TypeHeartbeat, ID: "hb_1", Payload: []byte(agentclient.Heartbeat)})
 		}
 	}
 	return s, err

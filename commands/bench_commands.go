@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // commandsResult is what the round trips measured.
@@ -109,8 +109,8 @@ func (s benchSession) serve(ctx context.Context, received chan<- receipt) error 
 		}
 		for _, c := range cmds {
 			if _, err := s.lp.Upload(ctx,
-				agentclient.Outgoing{Type: wire.TypeCommandAck, ID: c.ID, Payload: []byte(agentclient.AckPayload)},
-				agentclient.Outgoing{Type: wire.TypeCommandResult, ID: c.ID, Payload: []byte(agentclient.ResultPayload(true, "{}", ""))}); err != nil {
+				agentclient.Outgoing{Type: agentwire.TypeCommandAck, ID: c.ID, Payload: []byte(agentclient.AckPayload)},
+				agentclient.Outgoing{Type: agentwire.TypeCommandResult, ID: c.ID, Payload: []byte(agentclient.ResultPayload(true, "{}", ""))}); err != nil {
 				return unlessOver(ctx, err)
 			}
 			received <- receipt{c.ID, at}
@@ -128,11 +128,11 @@ func (s benchSession) serveWS(ctx context.Context, received chan<- receipt) erro
 		}
 		typ, id := f.Type, f.ID
 		f.Release()
-		if typ != wire.TypeCommand {
+		if typ != agentwire.TypeCommand {
 			continue
 		}
-		if err := errors.Join(s.ws.SendJSON(wire.TypeCommandAck, id, agentclient.AckPayload),
-			s.ws.SendJSON(wire.TypeCommandResult, id, agentclient.ResultPayload(true, "{}", ""))); err != nil {
+		if err := errors.Join(s.ws.SendJSON(agentwire.TypeCommandAck, id, agentclient.AckPayload),
+			s.ws.SendJSON(agentwire.TypeCommandResult, id, agentclient.ResultPayload(true, "{}", ""))); err != nil {
 			return unlessOver(ctx, err)
 		}
 		received <- receipt{id, at}

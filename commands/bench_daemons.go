@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/archive/inventory"
+	"signalbox/appliance/archive/control/inventory"
 )
 
 // benchDaemons are the settings of `bench daemons`.

@@ -135,7 +135,7 @@ func (p *roomsPool) makeRoom(ctx context.Context, room *benchRoom, name string) 
 	room.id, p.made = r.V.ID, append(p.made, r.V.ID)
 	if late := ids[len(founders):]; len(late) > 0 {
 		body := map[string]any{"agent_ids": late}
-		if err := p.client.post(context.WithoutCancel(ctx), roomPath("rooms", room.id, "agents"), body, nil); err != nil {
+		if err := p.client.post(context.WithoutCancel(ctx), apiPath("rooms", room.id, "agents"), body, nil); err != nil {
 			return fmt.Errorf("invite into room %s: %w", name, err)
 		}
 	}
@@ -153,7 +153,7 @@ func (p *roomsPool) close() error {
 	)
 	remove := func(kind string, ids []string) {
 		_ = inParallel(ctx, len(ids), benchParallel, func(ctx context.Context, i int) error {
-			if err := p.client.do(ctx, http.MethodDelete, roomPath(kind, ids[i]), nil, nil, nil); err != nil {
+			if err := p.client.do(ctx, http.MethodDelete, apiPath(kind, ids[i]), nil, nil, nil); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				errs = append(errs, fmt.Errorf("delete %s %s: %w", kind, ids[i], err))

@@ -110,7 +110,7 @@ func (v *roomReceiver) read() {
 	}
 }
 
-// over tells whether the stream is not to be opened again.
+// over reports whether the stream is not to be opened again.
 func (v *roomReceiver) over() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

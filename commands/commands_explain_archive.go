@@ -141,7 +141,7 @@ func (o *options) pointToArchive(cmd *cobra.Command, arg string, err error) erro
 // explainDaemonCommand says where a command to a daemon stands.
 func (o *options) explainDaemonCommand(ctx context.Context, c *client, id string) error {
 	var e record[daemonCommandExplanation]
-	if err := c.get(ctx, roomPath("archive", "commands", id, "explain"), nil, &e); err != nil {
+	if err := c.get(ctx, apiPath("archive", "commands", id, "explain"), nil, &e); err != nil {
 		return err
 	}
 	if o.json {
@@ -153,7 +153,7 @@ func (o *options) explainDaemonCommand(ctx context.Context, c *client, id string
 // explainJob says where a job stands.
 func (o *options) explainJob(ctx context.Context, c *client, id string) error {
 	var e record[jobExplanation]
-	if err := c.get(ctx, roomPath("jobs", id, "explain"), nil, &e); err != nil {
+	if err := c.get(ctx, apiPath("jobs", id, "explain"), nil, &e); err != nil {
 		return err
 	}
 	if o.json {

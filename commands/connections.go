@@ -107,7 +107,7 @@ func newConnectionsShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var r record[connectionRow]
-			if err := c.get(cmd.Context(), roomPath("connections", id), nil, &r); err != nil {
+			if err := c.get(cmd.Context(), apiPath("connections", id), nil, &r); err != nil {
 				return err
 			}
 			if opts.json {
@@ -163,7 +163,7 @@ after the last event it handled; to keep an agent out, rotate its key first.`,
 			if err := confirm.ask(opts, fmt.Sprintf("End connection %s?", id)); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, roomPath("connections", id), nil, nil, nil); err != nil {
+			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("connections", id), nil, nil, nil); err != nil {
 				return err
 			}
 			if opts.json {

@@ -99,7 +99,7 @@ func (o *options) runDaemon(ctx context.Context, c *daemonconfig.Config) error {
 	}
 	ctx, stop := handleSignals(ctx, log, func() { log.Info().Msg("SIGHUP: a daemon takes its configuration only when it starts") })
 	defer stop()
-	notifier := transport.NewNotifier(o.stdio.env, os.Getpid())
+	notifier := transport.NewServiceManager(o.stdio.env, os.Getpid())
 	watching, quiet := context.WithCancel(ctx)
 	defer quiet()
 	err = h.Run(ctx, func() {

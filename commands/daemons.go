@@ -66,7 +66,7 @@ func newDaemonsShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var d record[daemonRow]
-			if err := c.get(cmd.Context(), roomPath("daemons", daemon.ID), nil, &d); err != nil {
+			if err := c.get(cmd.Context(), apiPath("daemons", daemon.ID), nil, &d); err != nil {
 				return err
 			}
 			if opts.json {
@@ -148,7 +148,7 @@ and no route may name it. The jobs that it took part in stay. When it registers 
 			if err := confirm.ask(opts, fmt.Sprintf("Forget daemon %s and what is known of its inventory?", daemon.Name)); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, roomPath("daemons", daemon.ID), nil, nil, nil); err != nil {
+			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("daemons", daemon.ID), nil, nil, nil); err != nil {
 				return err
 			}
 			if opts.json {
@@ -216,7 +216,7 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.post(cmd.Context(), roomPath("alerts", args[0], "dismiss"), nil, nil); err != nil {
+			if err := c.post(cmd.Context(), apiPath("alerts", args[0], "dismiss"), nil, nil); err != nil {
 				return err
 			}
 			if opts.json {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/archive/pathrule"
+	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/fault"
 )
 
@@ -140,7 +140,7 @@ func (o *options) askInventory(ctx context.Context, c *client, daemon idName, bo
 		o.out.say("asking %s", oneLine(daemon.Name))
 	}
 	var a queryAnswer
-	if err := patient.post(ctx, roomPath("daemons", daemon.ID, "inventory"), body, &a); err != nil {
+	if err := patient.post(ctx, apiPath("daemons", daemon.ID, "inventory"), body, &a); err != nil {
 		return a, err
 	}
 	switch a.State {
@@ -212,7 +212,7 @@ func (o *options) completeResources(cmd *cobra.Command, args []string, prefix st
 	}
 	query := url.Values{}
 	setNonEmpty(query, "text", prefix)
-	rows, _, err := list[resourceRow](ctx, c, roomPath("daemons", daemon.ID, "resources"), query, 100)
+	rows, _, err := list[resourceRow](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 100)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

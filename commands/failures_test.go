@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // TestFailureScripts runs testdata/failures against a real server with a connected agent: `fail TASK_ID NAME EXCEPTION`
@@ -24,12 +24,12 @@ func TestFailureScripts(t *testing.T) {
 		data, err := json.Marshal(map[string]string{"task_name": args[1], "exception": args[2],
 			"traceback": "Traceback (most recent call last):\n  File \"/srv/app/billing/tasks.py\", line 12, in charge\n    pay()\n" + args[2] + "\n"})
 		ts.Check(err)
-		ts.Check(a.Send(wire.TypeEventBatch, "batch-"+args[0], agentclient.AppendEventBatch(nil, []agentclient.Event{{
+		ts.Check(a.Send(agentwire.TypeEventBatch, "batch-"+args[0], agentclient.AppendEventBatch(nil, []agentclient.Event{{
 			Kind: "task.failed", Engine: "celery", TaskID: args[0], OccurredAt: time.Now(), Data: string(data)}})))
 		for {
 			f, err := a.Receive()
 			ts.Check(err)
-			acked := f.Type == wire.TypeEventBatchAck
+			acked := f.Type == agentwire.TypeEventBatchAck
 			f.Release()
 			if acked {
 				return

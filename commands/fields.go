@@ -97,7 +97,7 @@ func typedAs(cmd *cobra.Command, field string) string {
 	return strings.Join(has, " or ")
 }
 
-// takes tells whether the usage line of a command names the argument.
+// takes reports whether the usage line of a command names the argument.
 func takes(cmd *cobra.Command, argument string) bool {
 	for _, word := range strings.Fields(cmd.Use)[1:] {
 		if strings.Trim(word, "[]….,") == argument || strings.HasPrefix(word, "["+argument+"[") {

@@ -80,7 +80,7 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 			if err := fresh.ask(ctx, opts, c, daemon, ask); err != nil {
 				return err
 			}
-			path := roomPath("daemons", daemon.ID, "resources")
+			path := apiPath("daemons", daemon.ID, "resources")
 			view, err := resourceView(ctx, c, path)
 			if err != nil {
 				return err
@@ -232,7 +232,7 @@ func (o *options) storage(ctx context.Context, c *client, daemon idName, fresh *
 	if err := fresh.ask(ctx, o, c, daemon, ask); err != nil {
 		return nil, err
 	}
-	path := roomPath("daemons", daemon.ID, "storage")
+	path := apiPath("daemons", daemon.ID, "storage")
 	if err := c.get(ctx, path, nil, &rows); err != nil || len(rows) > 0 || fresh.refresh {
 		return rows, err
 	}

@@ -114,7 +114,7 @@ func (t *tree) shown() (map[string]any, error) {
 var errTreeMoved = errors.New("the content changes while it is read; try again")
 
 func readTree(ctx context.Context, c *client, daemon, resource idName, entries string, limit int) (*tree, error) {
-	path := roomPath("daemons", daemon.ID, "tree")
+	path := apiPath("daemons", daemon.ID, "tree")
 	for range 3 { // a tree that is replaced between two pages is read from its beginning
 		t := &tree{}
 		query := url.Values{"resource": {resource.ID}}

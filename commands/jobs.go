@@ -115,10 +115,10 @@ func newJobsShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var j record[jobDetail]
-			if err := c.get(ctx, roomPath("jobs", id.ID), nil, &j); err != nil {
+			if err := c.get(ctx, apiPath("jobs", id.ID), nil, &j); err != nil {
 				return err
 			}
-			story, next, err := list[jobEntry](ctx, c, roomPath("jobs", id.ID, "timeline"), url.Values{}, limit)
+			story, next, err := list[jobEntry](ctx, c, apiPath("jobs", id.ID, "timeline"), url.Values{}, limit)
 			if err != nil {
 				return err
 			}
@@ -213,7 +213,7 @@ func newJobsExplainCommand(opts *options) *cobra.Command {
 // decideJob sends a decision and shows the job as it is then.
 func (o *options) decideJob(ctx context.Context, c *client, id, verb string, body map[string]any) error {
 	var j record[jobDetail]
-	if err := c.post(ctx, roomPath("jobs", id, verb), body, &j); err != nil {
+	if err := c.post(ctx, apiPath("jobs", id, verb), body, &j); err != nil {
 		return err
 	}
 	if o.json {
@@ -231,7 +231,7 @@ func (o *options) theJob(ctx context.Context, arg string) (*client, record[jobDe
 	var j record[jobDetail]
 	c, id, err := o.archiveClient(ctx, kindJob, arg)
 	if err == nil {
-		err = c.get(ctx, roomPath("jobs", id.ID), nil, &j)
+		err = c.get(ctx, apiPath("jobs", id.ID), nil, &j)
 	}
 	return c, j, err
 }

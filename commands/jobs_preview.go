@@ -38,7 +38,7 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 	}
 	fields := []field{{"preview", preview}}
 	if p.listFiles && preview.V.planned() {
-		files, _, err := list[plannedFile](ctx, c, roomPath("job-previews", preview.V.ID, "files"), url.Values{}, allPlanned)
+		files, _, err := list[plannedFile](ctx, c, apiPath("job-previews", preview.V.ID, "files"), url.Values{}, allPlanned)
 		if err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 			return err
 		}
 		// The job is done, whether or not this can still be told.
-		if p.refresh && c.get(ctx, roomPath("jobs", j.V.ID), nil, &j) == nil && j.V.OldVersions != nil {
+		if p.refresh && c.get(ctx, apiPath("jobs", j.V.ID), nil, &j) == nil && j.V.OldVersions != nil {
 			o.out.say("old versions: %s", j.V.OldVersions)
 		}
 		return nil
@@ -126,7 +126,7 @@ func (o *options) preview(ctx context.Context, c *client, body map[string]any, w
 			exit.hint = "the daemons may have to read much: try again with a longer --wait"
 			return v, exit
 		}
-		method, path, body = http.MethodGet, roomPath("job-previews", v.V.ID), nil
+		method, path, body = http.MethodGet, apiPath("job-previews", v.V.ID), nil
 		select {
 		case <-time.After(o.retryDelay): // a server that does not wait is not asked without a pause
 		case <-ctx.Done():

@@ -32,7 +32,7 @@ func (f *plannedFile) shownPath() string {
 
 // changed reads the entries of a preview that have the change.
 func (c *client) changed(ctx context.Context, preview, change string, limit int) ([]plannedFile, error) {
-	rows, _, err := list[plannedFile](ctx, c, roomPath("job-previews", preview, "files"), url.Values{"change": {change}}, limit)
+	rows, _, err := list[plannedFile](ctx, c, apiPath("job-previews", preview, "files"), url.Values{"change": {change}}, limit)
 	return values(rows), err
 }
 

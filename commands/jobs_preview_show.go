@@ -32,12 +32,12 @@ no job was made of is kept for 30 days.`,
 				return err
 			}
 			var v record[previewRow]
-			if err := c.get(ctx, roomPath("job-previews", id.String()), nil, &v); err != nil {
+			if err := c.get(ctx, apiPath("job-previews", id.String()), nil, &v); err != nil {
 				return err
 			}
 			query := url.Values{}
 			setNonEmpty(query, "cursor", f.cursor)
-			files, next, err := list[plannedFile](ctx, c, roomPath("job-previews", id.String(), "files"), query, f.limit)
+			files, next, err := list[plannedFile](ctx, c, apiPath("job-previews", id.String(), "files"), query, f.limit)
 			if err != nil {
 				return err
 			}

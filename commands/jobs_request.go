@@ -188,7 +188,7 @@ func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args 
 func (c *client) resourceRow(ctx context.Context, daemon, resource idName) (resourceRow, error) {
 	query := url.Values{}
 	setNonEmpty(query, "text", resource.Name)
-	rows, _, err := list[resourceRow](ctx, c, roomPath("daemons", daemon.ID, "resources"), query, 1000)
+	rows, _, err := list[resourceRow](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 1000)
 	for _, r := range rows {
 		if r.V.ResourceID == resource.ID {
 			return r.V, nil
@@ -222,7 +222,7 @@ func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *job
 		if err != nil {
 			return err
 		}
-		return c.get(ctx, roomPath("jobs", id), nil, &parent)
+		return c.get(ctx, apiPath("jobs", id), nil, &parent)
 	}
 	if len(args) == 1 {
 		if p.parent != "" {

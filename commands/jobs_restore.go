@@ -45,7 +45,7 @@ Nothing is replaced: when the name of a file is taken, the job is held. Move tha
 			if !watch {
 				return opts.decideJob(ctx, c, j.V.ID, "restore", body)
 			}
-			if err := c.post(ctx, roomPath("jobs", j.V.ID, "restore"), body, &j); err != nil {
+			if err := c.post(ctx, apiPath("jobs", j.V.ID, "restore"), body, &j); err != nil {
 				return err
 			}
 			return opts.watchJob(ctx, c, j.V.ID, "", true, contentBack)

@@ -60,12 +60,12 @@ type jobRow struct {
 	EndedAt     *time.Time    `json:"ended_at"`
 }
 
-// ended tells whether nothing more happens to the job.
+// ended reports whether nothing more happens to the job.
 func (j *jobRow) ended() bool {
 	return j.State == "completed" || j.State == "failed" || j.State == "cancelled"
 }
 
-// held tells whether only a person can get the job on.
+// held reports whether only a person can get the job on.
 func (j *jobRow) held() bool {
 	return j.State == "manual" || j.Waiting != nil && j.Waiting.Reason == "operator_hold"
 }

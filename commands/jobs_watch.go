@@ -66,7 +66,7 @@ func (o *options) watchJob(ctx context.Context, c *client, id, cursor string, fo
 	defer stop()
 	show := o.watcher()
 	defer show.close()
-	s := &stream{client: c, path: roomPath("jobs", id, "stream"), cursor: cursor, follow: follow, delay: o.retryDelay, notice: show.notice}
+	s := &stream{client: c, path: apiPath("jobs", id, "stream"), cursor: cursor, follow: follow, delay: o.retryDelay, notice: show.notice}
 	var last jobRow
 	err := s.run(ctx, func(rec *streamRecord) error {
 		if rec.Type != "job" && rec.Type != "end" {
@@ -177,7 +177,7 @@ func (w *lineWatcher) record(rec *streamRecord, r *jobRecord) error {
 	return nil
 }
 
-// worthALine tells whether the job differs visibly from what was written last.
+// worthALine reports whether the job differs visibly from what was written last.
 func (w *lineWatcher) worthALine(j *jobRow, now time.Time) bool {
 	whole := func(f float64) int { return int(clamp(f) * 100) }
 	p, q := &j.Progress, &w.said.Progress
@@ -226,7 +226,7 @@ func (o *options) newLiveWatcher() *liveWatcher {
 	return w
 }
 
-// speaksUTF8 tells whether the terminal shows more than ASCII.
+// speaksUTF8 reports whether the terminal shows more than ASCII.
 func (s Stdio) speaksUTF8() bool {
 	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
 		if v := s.env(name); v != "" {

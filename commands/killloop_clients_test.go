@@ -16,7 +16,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // ledger is what the clients know, whatever the server says later.
@@ -125,7 +125,7 @@ func (a *killAgent) ingestWS(ctx context.Context) {
 		s.Deadline(time.Now().Add(5 * time.Second))
 		due := 0
 		for id, e := range a.pending {
-			if s.Send(wire.TypeEventBatch, id, agentclient.AppendEventBatch(nil, []agentclient.Event{e})) != nil {
+			if s.Send(agentwire.TypeEventBatch, id, agentclient.AppendEventBatch(nil, []agentclient.Event{e})) != nil {
 				return
 			}
 			due++
@@ -135,7 +135,7 @@ func (a *killAgent) ingestWS(ctx context.Context) {
 			if err != nil {
 				return
 			}
-			if f.Type == wire.TypeEventBatchAck {
+			if f.Type == agentwire.TypeEventBatchAck {
 				a.ack(agentclient.ReadAck(&f).ID)
 			}
 			f.Release()
@@ -153,7 +153,7 @@ func (a *killAgent) ingestLP(ctx context.Context) {
 		var frames []agentclient.Outgoing
 		var ids []string
 		for id, e := range a.pending {
-			frames = append(frames, agentclient.Outgoing{Type: wire.TypeEventBatch, ID: id,
+			frames = append(frames, agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: id,
 				Payload: agentclient.AppendEventBatch(nil, []agentclient.Event{e})})
 			ids = append(ids, id)
 		}
@@ -205,12 +205,12 @@ func (a *killAgent) executeWS(ctx context.Context) {
 		typ, id := f.Type, f.ID
 		c, err := agentclient.ReadCommand(&f)
 		f.Release()
-		if typ != wire.TypeCommand || err != nil {
+		if typ != agentwire.TypeCommand || err != nil {
 			continue
 		}
 		a.run(id, c.Action)
-		if s.SendJSON(wire.TypeCommandAck, id, agentclient.AckPayload) != nil ||
-			s.SendJSON(wire.TypeCommandResult, id, agentclient.ResultPayload(true, "{}", "")) != nil {
+		if s.SendJSON(agentwire.TypeCommandAck, id, agentclient.AckPayload) != nil ||
+			s.SendJSON(agentwire.TypeCommandResult, id, agentclient.ResultPayload(true, "{}", "")) != nil {
 			return
 		}
 	}
@@ -228,8 +228,8 @@ func (a *killAgent) executeLP(ctx context.Context) {
 		}
 		for _, c := range cmds {
 			a.run(c.ID, c.Action)
-			up, err := s.Upload(ctx, agentclient.Outgoing{Type: wire.TypeCommandAck, ID: c.ID, Payload: []byte(agentclient.AckPayload)},
-				agentclient.Outgoing{Type: wire.TypeCommandResult, ID: c.ID, Payload: []byte(agentclient.ResultPayload(true, "{}", ""))})
+			up, err := s.Upload(ctx, agentclient.Outgoing{Type: agentwire.TypeCommandAck, ID: c.ID, Payload: []byte(agentclient.AckPayload)},
+				agentclient.Outgoing{Type: agentwire.TypeCommandResult, ID: c.ID, Payload: []byte(agentclient.ResultPayload(true, "{}", ""))})
 			if err != nil {
 				return
 			}

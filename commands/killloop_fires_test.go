@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // fireLedger is what the agents of the loop know of fires.
@@ -116,7 +116,7 @@ func (l *fireLedger) serve(ctx context.Context, cfg agentclient.Config) {
 		typ, id := f.Type, f.ID
 		c, err := agentclient.ReadCommand(&f)
 		f.Release()
-		if typ != wire.TypeCommand || err != nil {
+		if typ != agentwire.TypeCommand || err != nil {
 			continue
 		}
 		var fire struct {
@@ -130,8 +130,8 @@ func (l *fireLedger) serve(ctx context.Context, cfg agentclient.Config) {
 			l.commands[fire.FireID][id] = true
 			l.mu.Unlock()
 		}
-		if s.SendJSON(wire.TypeCommandAck, id, agentclient.AckPayload) != nil ||
-			s.SendJSON(wire.TypeCommandResult, id, agentclient.ResultPayload(true, "{}", "")) != nil {
+		if s.SendJSON(agentwire.TypeCommandAck, id, agentclient.AckPayload) != nil ||
+			s.SendJSON(agentwire.TypeCommandResult, id, agentclient.ResultPayload(true, "{}", "")) != nil {
 			return
 		}
 	}

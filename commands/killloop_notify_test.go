@@ -18,7 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // taskFailure is the failure of a task of the name, which is a cause of its own.
@@ -48,7 +48,7 @@ func tell(ctx context.Context, p *process, cfg agentclient.Config, e agentclient
 
 // tellOver sends an event over a session and reports whether it was acknowledged.
 func tellOver(s *agentclient.WS, e agentclient.Event) bool {
-	if s.Send(wire.TypeEventBatch, "ev_"+uuid.NewString(), agentclient.AppendEventBatch(nil, []agentclient.Event{e})) != nil {
+	if s.Send(agentwire.TypeEventBatch, "ev_"+uuid.NewString(), agentclient.AppendEventBatch(nil, []agentclient.Event{e})) != nil {
 		return false
 	}
 	for {
@@ -56,7 +56,7 @@ func tellOver(s *agentclient.WS, e agentclient.Event) bool {
 		if err != nil {
 			return false
 		}
-		acked := f.Type == wire.TypeEventBatchAck
+		acked := f.Type == agentwire.TypeEventBatchAck
 		f.Release()
 		if acked {
 			return true

@@ -15,7 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // maxRetryKills bounds the loop: each kill takes a bulk retry some way further.
@@ -104,7 +104,7 @@ func (m *mintedAgent) failTasks(t *testing.T, n int) {
 		events = append(events, agentclient.Event{ID: uuid.New(), Kind: "task.failed", Engine: "celery", TaskID: fmt.Sprintf("t-%d", i),
 			OccurredAt: time.Now().UTC(), Data: `{"exception":"ValueError('x')","task_name":"tasks.broken"}`})
 	}
-	if err := s.Send(wire.TypeEventBatch, "failures", agentclient.AppendEventBatch(nil, events)); err != nil {
+	if err := s.Send(agentwire.TypeEventBatch, "failures", agentclient.AppendEventBatch(nil, events)); err != nil {
 		t.Fatal(err)
 	}
 	for {
@@ -112,7 +112,7 @@ func (m *mintedAgent) failTasks(t *testing.T, n int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		acked := f.Type == wire.TypeEventBatchAck
+		acked := f.Type == agentwire.TypeEventBatchAck
 		f.Release()
 		if acked {
 			return
@@ -161,7 +161,7 @@ func (l *retryLedger) serve(ctx context.Context, cfg agentclient.Config) {
 	}
 	l.mu.Unlock()
 	for id, result := range said {
-		if s.SendJSON(wire.TypeCommandResult, id, result) != nil {
+		if s.SendJSON(agentwire.TypeCommandResult, id, result) != nil {
 			return
 		}
 	}
@@ -173,12 +173,12 @@ func (l *retryLedger) serve(ctx context.Context, cfg agentclient.Config) {
 		typ, id := f.Type, f.ID
 		c, err := agentclient.ReadCommand(&f)
 		f.Release()
-		if typ != wire.TypeCommand || err != nil || c.Action != "retry_task" {
+		if typ != agentwire.TypeCommand || err != nil || c.Action != "retry_task" {
 			continue
 		}
 		result := l.retry(id, string(c.Target))
 		<-time.After(time.Duration(rand.Int64N(int64(10 * time.Millisecond)))) // the work
-		if s.SendJSON(wire.TypeCommandAck, id, agentclient.AckPayload) != nil || s.SendJSON(wire.TypeCommandResult, id, result) != nil {
+		if s.SendJSON(agentwire.TypeCommandAck, id, agentclient.AckPayload) != nil || s.SendJSON(agentwire.TypeCommandResult, id, result) != nil {
 			return
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/layout"
 )
 
 func newManifestCommand(opts *options) *cobra.Command {

@@ -61,7 +61,7 @@ func (f *channelFlags) given(s notify.Field) bool {
 	return f.set.Changed(s.Name) || f.set.Changed(s.Name+"-file")
 }
 
-// changed tells whether any of the settings was given.
+// changed reports whether any of the settings was given.
 func (f *channelFlags) changed() bool { return slices.ContainsFunc(f.fields, f.given) }
 
 // settings are those of the kind, as the server takes them.

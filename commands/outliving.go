@@ -97,9 +97,9 @@ func (r credentialRow) holder(slug string) survivor {
 		return survivor{Kind: "worker", ID: id, path: "/projects/" + slug + "/agents/" + id,
 			EndCommand: "signalbox agents revoke " + id + " --project " + slug}
 	case "room_agent":
-		return survivor{Kind: "room agent", ID: id, path: roomPath("room-agents", id), EndCommand: "signalbox roomagents delete " + id}
+		return survivor{Kind: "room agent", ID: id, path: apiPath("room-agents", id), EndCommand: "signalbox roomagents delete " + id}
 	default:
-		return survivor{Kind: "person", ID: id, path: roomPath("people", id), EndCommand: "signalbox people disable " + id}
+		return survivor{Kind: "person", ID: id, path: apiPath("people", id), EndCommand: "signalbox people disable " + id}
 	}
 }
 

@@ -72,7 +72,7 @@ func newPeopleShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var p record[personRow]
-			if err := c.get(cmd.Context(), roomPath("people", id), nil, &p); err != nil {
+			if err := c.get(cmd.Context(), apiPath("people", id), nil, &p); err != nil {
 				return err
 			}
 			return opts.showPerson(p)
@@ -199,7 +199,7 @@ never from the arguments, which other users of the machine can see.`,
 				return err
 			}
 			body := map[string]any{"password": password}
-			if err := c.do(cmd.Context(), http.MethodPut, roomPath("people", id, "password"), nil, body, nil); err != nil {
+			if err := c.do(cmd.Context(), http.MethodPut, apiPath("people", id, "password"), nil, body, nil); err != nil {
 				return err
 			}
 			if opts.json {
@@ -237,7 +237,7 @@ func (o *options) changePerson(cmd *cobra.Command, arg, method, what string, que
 		return err
 	}
 	var p record[personRow]
-	if err := c.do(cmd.Context(), method, roomPath("people", id, what), query, body, &p); err != nil {
+	if err := c.do(cmd.Context(), method, apiPath("people", id, what), query, body, &p); err != nil {
 		return err
 	}
 	return o.showPerson(p)

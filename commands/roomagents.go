@@ -89,7 +89,7 @@ func newRoomAgentsShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var a record[roomAgentRow]
-			if err := c.get(cmd.Context(), roomPath("room-agents", id), nil, &a); err != nil {
+			if err := c.get(cmd.Context(), apiPath("room-agents", id), nil, &a); err != nil {
 				return err
 			}
 			if opts.json {
@@ -161,7 +161,7 @@ stays in the rooms. Its name is free again, for another agent.`,
 			if err := confirm.ask(opts, fmt.Sprintf("Delete room agent %s? This cannot be undone.", args[0])); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, roomPath("room-agents", id), nil, nil, nil); err != nil {
+			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("room-agents", id), nil, nil, nil); err != nil {
 				return err
 			}
 			if opts.json {
@@ -231,7 +231,7 @@ policy is shown; --file takes what that prints with --json, too.`,
 			if err != nil {
 				return err
 			}
-			path := roomPath("room-agents", id, "policy")
+			path := apiPath("room-agents", id, "policy")
 			var p record[agentPolicy]
 			if change {
 				err = c.do(cmd.Context(), http.MethodPut, path, nil, map[string]any{"policy": rules}, &p)

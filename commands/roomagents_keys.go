@@ -158,7 +158,7 @@ func newRegistrationKeysRevokeCommand(opts *options) *cobra.Command {
 			if err := confirm.ask(opts, fmt.Sprintf("Revoke registration key %s? This cannot be undone.", args[0])); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, roomPath("registration-keys", id), nil, nil, nil); err != nil {
+			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("registration-keys", id), nil, nil, nil); err != nil {
 				return err
 			}
 			return opts.tellRevoked(cmd.Context(), c, "registration key", "registration_key_id", id)

@@ -160,11 +160,11 @@ end. An open WebSocket stays until it ends or is evicted. Profile, rooms and pol
 				return err
 			}
 			var a record[roomAgentRow]
-			if err := c.get(cmd.Context(), roomPath("room-agents", id), nil, &a); err != nil {
+			if err := c.get(cmd.Context(), apiPath("room-agents", id), nil, &a); err != nil {
 				return err
 			}
 			return opts.showKeyOnce(cmd.Context(), c, a.V.Name, out, true, func(into *registeredAgent) error {
-				return c.do(cmd.Context(), http.MethodPost, roomPath("room-agents", id, "rotate"), nil, nil, into)
+				return c.do(cmd.Context(), http.MethodPost, apiPath("room-agents", id, "rotate"), nil, nil, into)
 			})
 		},
 	}

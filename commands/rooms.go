@@ -89,7 +89,7 @@ func newRoomsShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var r record[roomRow]
-			if err := c.get(cmd.Context(), roomPath("rooms", id), nil, &r); err != nil {
+			if err := c.get(cmd.Context(), apiPath("rooms", id), nil, &r); err != nil {
 				return err
 			}
 			return opts.showRoom(r)
@@ -306,7 +306,7 @@ func newRoomsUpdateCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var r record[roomRow]
-			if err := c.do(cmd.Context(), http.MethodPatch, roomPath("rooms", id), nil, body, &r); err != nil {
+			if err := c.do(cmd.Context(), http.MethodPatch, apiPath("rooms", id), nil, body, &r); err != nil {
 				return err
 			}
 			return opts.showRoom(r)
@@ -337,7 +337,7 @@ func newRoomVerbCommand(opts *options, v roomVerb) *cobra.Command {
 				return err
 			}
 			var r record[roomRow]
-			if err := c.post(cmd.Context(), roomPath("rooms", id, v.name), nil, &r); err != nil {
+			if err := c.post(cmd.Context(), apiPath("rooms", id, v.name), nil, &r); err != nil {
 				return err
 			}
 			if opts.json {
@@ -378,7 +378,7 @@ history, archive it instead.`,
 			if err := confirm.ask(opts, fmt.Sprintf("Delete room %s with its history? This cannot be undone.", args[0])); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, roomPath("rooms", id), nil, nil, nil); err != nil {
+			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", id), nil, nil, nil); err != nil {
 				return err
 			}
 			if opts.json {

@@ -19,7 +19,7 @@ func (o *options) adviseAddressed(ctx context.Context, s speaker, text string, p
 	note := "it addresses no agent"
 	if strings.Contains(text, "@") {
 		var r record[roomRow]
-		if s.client.get(ctx, roomPath("rooms", s.room), nil, &r) == nil {
+		if s.client.get(ctx, apiPath("rooms", s.room), nil, &r) == nil {
 			if unknown := strangers(text, r.V); len(unknown) > 0 {
 				note += "; nobody in the room is called " + strings.Join(unknown, ", ")
 			}

@@ -36,7 +36,7 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Deliveries are remem
 				return err
 			}
 			var e record[itemExplanation]
-			if err := c.get(cmd.Context(), roomPath("rooms", "messages", id, "explain"), url.Values{"agent": {agentID}}, &e); err != nil {
+			if err := c.get(cmd.Context(), apiPath("rooms", "messages", id, "explain"), url.Values{"agent": {agentID}}, &e); err != nil {
 				return err
 			}
 			if opts.json {

@@ -33,7 +33,7 @@ func newLinksListCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var links []record[roomLink]
-			if err := c.get(cmd.Context(), roomPath("rooms", id, "links"), nil, &links); err != nil {
+			if err := c.get(cmd.Context(), apiPath("rooms", id, "links"), nil, &links); err != nil {
 				return err
 			}
 			if opts.json {
@@ -72,7 +72,7 @@ func newLinksAddCommand(opts *options) *cobra.Command {
 			}
 			body := map[string]any{"target_room_id": ids[1], "label": label}
 			var l record[roomLink]
-			if err := c.post(cmd.Context(), roomPath("rooms", ids[0], "links"), body, &l); err != nil {
+			if err := c.post(cmd.Context(), apiPath("rooms", ids[0], "links"), body, &l); err != nil {
 				return err
 			}
 			if opts.json {
@@ -102,7 +102,7 @@ func newLinksRemoveCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, roomPath("rooms", ids[0], "links", ids[1]), nil, nil, nil); err != nil {
+			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", ids[0], "links", ids[1]), nil, nil, nil); err != nil {
 				return err
 			}
 			if opts.json {

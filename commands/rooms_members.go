@@ -59,13 +59,13 @@ An agent is told of what is said after it joined. Its own policy decides who may
 				if cmd.Flags().Changed("listening") {
 					body["listening"] = listening
 				}
-				if err := c.post(cmd.Context(), roomPath("rooms", id, "agents"), body, nil); err != nil {
+				if err := c.post(cmd.Context(), apiPath("rooms", id, "agents"), body, nil); err != nil {
 					return blameArchive(err, args[0])
 				}
 			}
 			if len(personIDs) > 0 {
 				body := map[string]any{"person_ids": personIDs, "manager": manager}
-				if err := c.post(cmd.Context(), roomPath("rooms", id, "people"), body, nil); err != nil {
+				if err := c.post(cmd.Context(), apiPath("rooms", id, "people"), body, nil); err != nil {
 					return blameArchive(err, args[0])
 				}
 			}
@@ -83,7 +83,7 @@ An agent is told of what is said after it joined. Its own policy decides who may
 // showRoomOf shows a room after it was changed.
 func (o *options) showRoomOf(ctx context.Context, c *client, id string) error {
 	var r record[roomRow]
-	if err := c.get(ctx, roomPath("rooms", id), nil, &r); err != nil {
+	if err := c.get(ctx, apiPath("rooms", id), nil, &r); err != nil {
 		return err
 	}
 	return o.showRoom(r)
@@ -117,12 +117,12 @@ gap; what was said stays in the room's history.`,
 				return err
 			}
 			for _, a := range agentIDs {
-				if err := c.do(cmd.Context(), http.MethodDelete, roomPath("rooms", id, "agents", a), nil, nil, nil); err != nil {
+				if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", id, "agents", a), nil, nil, nil); err != nil {
 					return err
 				}
 			}
 			for _, p := range personIDs {
-				if err := c.do(cmd.Context(), http.MethodDelete, roomPath("rooms", id, "people", p), nil, nil, nil); err != nil {
+				if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", id, "people", p), nil, nil, nil); err != nil {
 					return err
 				}
 			}
@@ -152,7 +152,7 @@ arrives; it is not addressed, so an agent that acts only on what is addressed to
 			var answer struct {
 				Agents []record[roomPolicyRow] `json:"agents"`
 			}
-			if err := c.get(cmd.Context(), roomPath("rooms", id, "policy"), url.Values{}, &answer); err != nil {
+			if err := c.get(cmd.Context(), apiPath("rooms", id, "policy"), url.Values{}, &answer); err != nil {
 				return err
 			}
 			if opts.json {

@@ -21,8 +21,8 @@ const (
 var kindWords = map[string]string{kindRoom: "room", kindRoomAgent: "room agent", kindPerson: "person",
 	kindRegistrationKey: "registration key", kindConnection: "connection"}
 
-// roomPath joins segments below the API, each escaped.
-func roomPath(segments ...string) string {
+// apiPath joins segments below the API, each escaped.
+func apiPath(segments ...string) string {
 	var b strings.Builder
 	for _, s := range segments {
 		b.WriteByte('/')

@@ -34,7 +34,7 @@ func newRolesListCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var roles []record[roomRole]
-			if err := c.get(cmd.Context(), roomPath("rooms", id, "roles"), nil, &roles); err != nil {
+			if err := c.get(cmd.Context(), apiPath("rooms", id, "roles"), nil, &roles); err != nil {
 				return err
 			}
 			if opts.json {
@@ -80,7 +80,7 @@ func newRolesDefineCommand(opts *options) *cobra.Command {
 			}
 			body := map[string]any{"name": args[1], "instructions": words, "exclusive": exclusive}
 			var r record[roomRole]
-			if err := c.post(cmd.Context(), roomPath("rooms", id, "roles"), body, &r); err != nil {
+			if err := c.post(cmd.Context(), apiPath("rooms", id, "roles"), body, &r); err != nil {
 				return err
 			}
 			return opts.showRole(r)
@@ -133,7 +133,7 @@ func newRolesEditCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var r record[roomRole]
-			if err := c.do(cmd.Context(), http.MethodPatch, roomPath("rooms", id, "roles", args[1]), nil, body, &r); err != nil {
+			if err := c.do(cmd.Context(), http.MethodPatch, apiPath("rooms", id, "roles", args[1]), nil, body, &r); err != nil {
 				return err
 			}
 			return opts.showRole(r)
@@ -158,7 +158,7 @@ func newRolesDeleteCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, roomPath("rooms", id, "roles", args[1]), nil, nil, nil); err != nil {
+			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", id, "roles", args[1]), nil, nil, nil); err != nil {
 				return err
 			}
 			if opts.json {

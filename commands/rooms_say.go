@@ -42,7 +42,7 @@ func (s speaker) say(ctx context.Context, text, thread, requestID string) (recor
 		body["as"] = s.as
 	}
 	var p record[postedItem]
-	err := s.client.post(ctx, roomPath("rooms", s.room, "messages"), body, &p)
+	err := s.client.post(ctx, apiPath("rooms", s.room, "messages"), body, &p)
 	return p, blameArchive(err, s.called)
 }
 
@@ -56,7 +56,7 @@ func blameArchive(err error, called string) error {
 	return err
 }
 
-// unsure tells whether a post may have been stored though no answer says so.
+// unsure reports whether a post may have been stored though no answer says so.
 func unsure(err error) bool {
 	var unreachable *unreachableError
 	return errors.As(err, &unreachable) || fault.Is(err, fault.OutcomeUnknown) || fault.Is(err, fault.Unavailable)
@@ -158,7 +158,7 @@ func (c *client) findItem(ctx context.Context, arg string) (string, error) {
 	}
 	var p roomItemPage
 	query := url.Values{"after": {itoa(position - 1)}, "limit": {"1"}}
-	if err := c.get(ctx, roomPath("rooms", room, "messages"), query, &p); err != nil {
+	if err := c.get(ctx, apiPath("rooms", room, "messages"), query, &p); err != nil {
 		return "", err
 	}
 	if len(p.Items) == 0 || p.Items[0].Position != position {

@@ -82,7 +82,7 @@ func roomStream(c *client, room string, w *streamFlags, last int) (*stream, erro
 	if w.limit < 0 {
 		return nil, usagef("--limit: must not be negative, got %d", w.limit)
 	}
-	s := &stream{client: c, path: roomPath("rooms", room, "messages", "stream"), cursor: w.cursor, follow: w.follow}
+	s := &stream{client: c, path: apiPath("rooms", room, "messages", "stream"), cursor: w.cursor, follow: w.follow}
 	switch {
 	case last > 0:
 		s.query = url.Values{"last": {itoa(last)}}

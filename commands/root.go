@@ -59,7 +59,7 @@ func (o *options) execute(ctx context.Context, args []string) int {
 	return exitCode(err)
 }
 
-// asksForJSON tells whether the arguments hold the bare --json flag.
+// asksForJSON reports whether the arguments hold the bare --json flag.
 func asksForJSON(args []string) bool {
 	if end := slices.Index(args, "--"); end >= 0 {
 		args = args[:end]

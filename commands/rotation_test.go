@@ -15,7 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // TestRotation rotates the master secret of the real binary as docs/operations.md tells, and drops the old one in the end:
@@ -126,9 +126,9 @@ func firstRefusal(t *testing.T, cfg agentclient.Config) error {
 	}
 	defer s.Abort()
 	events := []agentclient.Event{taskFailure("before.rotation")}
-	err = s.Send(wire.TypeEventBatch, "ev_"+uuid.NewString(), agentclient.AppendEventBatch(nil, events))
+	err = s.Send(agentwire.TypeEventBatch, "ev_"+uuid.NewString(), agentclient.AppendEventBatch(nil, events))
 	for err == nil {
-		var f wire.Frame
+		var f agentwire.Frame
 		if f, err = s.Receive(); err == nil {
 			f.Release()
 		}

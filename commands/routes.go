@@ -97,7 +97,7 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 				return err
 			}
 			if wait > 0 {
-				if r, err = opts.awaitRoute(ctx, c, http.MethodGet, roomPath("routes", r.V.ID), wait); err != nil {
+				if r, err = opts.awaitRoute(ctx, c, http.MethodGet, apiPath("routes", r.V.ID), wait); err != nil {
 					return err
 				}
 			}
@@ -181,7 +181,7 @@ func newRoutesShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var r record[routeRow]
-			if err := c.get(cmd.Context(), roomPath("routes", id.ID), nil, &r); err != nil {
+			if err := c.get(cmd.Context(), apiPath("routes", id.ID), nil, &r); err != nil {
 				return err
 			}
 			return opts.showRoute(r)
@@ -247,7 +247,7 @@ func newRoutesTestCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r, err := opts.awaitRoute(cmd.Context(), c, http.MethodPost, roomPath("routes", id.ID, "test"), wait)
+			r, err := opts.awaitRoute(cmd.Context(), c, http.MethodPost, apiPath("routes", id.ID, "test"), wait)
 			if err != nil {
 				return err
 			}
@@ -284,7 +284,7 @@ it; no content is touched.`,
 			if err := confirm.ask(opts, fmt.Sprintf("Remove route %s?", id.Name)); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, roomPath("routes", id.ID), nil, nil, nil); err != nil {
+			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("routes", id.ID), nil, nil, nil); err != nil {
 				return err
 			}
 			if opts.json {

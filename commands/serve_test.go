@@ -16,7 +16,7 @@ import (
 
 	"signalbox/appliance/secret"
 	"signalbox/transport/agentclient"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // shortDir is a temporary directory whose path leaves room for a socket address.
@@ -215,18 +215,18 @@ func (a *testAgent) serve(t testing.TB) {
 			return // the test closed the socket
 		}
 		switch f.Type {
-		case wire.TypeCommand:
+		case agentwire.TypeCommand:
 			c, err := agentclient.ReadCommand(&f)
 			result := agentclient.ResultPayload(true, `{"echo":"`+c.Action+`"}`, "")
 			if c.Action == "restart_worker" {
 				result = agentclient.ResultPayload(false, "", "no such worker")
 			}
-			err = errors.Join(err, a.ws.SendJSON(wire.TypeCommandAck, c.ID, agentclient.AckPayload),
-				a.ws.SendJSON(wire.TypeCommandResult, c.ID, result))
+			err = errors.Join(err, a.ws.SendJSON(agentwire.TypeCommandAck, c.ID, agentclient.AckPayload),
+				a.ws.SendJSON(agentwire.TypeCommandResult, c.ID, result))
 			if err != nil {
 				t.Errorf("answer command: %v", err)
 			}
-		case wire.TypeEventBatchAck:
+		case agentwire.TypeEventBatchAck:
 			a.acks <- agentclient.ReadAck(&f).ID
 		}
 		f.Release()
@@ -237,7 +237,7 @@ func (a *testAgent) serve(t testing.TB) {
 func (a *testAgent) report(t *testing.T, events ...agentclient.Event) {
 	t.Helper()
 	id := uuid.NewString()
-	if err := a.ws.Send(wire.TypeEventBatch, id, agentclient.AppendEventBatch(nil, events)); err != nil {
+	if err := a.ws.Send(agentwire.TypeEventBatch, id, agentclient.AppendEventBatch(nil, events)); err != nil {
 		t.Fatal(err)
 	}
 	select {

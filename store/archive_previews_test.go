@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"signalbox/appliance/archive/preflight"
+	"signalbox/appliance/archive/control/preflight"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

@@ -44,7 +44,7 @@ func lockFile(path string) (*fileLock, error) {
 // detailLock is the detail of the error about a lock that somebody else holds.
 const detailLock = "lock_file"
 
-// InUse tells whether err says that another process holds the database.
+// InUse reports whether err says that another process holds the database.
 func InUse(err error) bool { return fault.Details(err)[detailLock] != nil }
 
 func writeOwner(f *os.File) error {

@@ -33,7 +33,7 @@ type Certificates struct {
 	stamp [2]fileStamp
 }
 
-// fileStamp tells whether a file has changed.
+// fileStamp reports whether a file has changed.
 type fileStamp struct {
 	modified time.Time
 	size     int64

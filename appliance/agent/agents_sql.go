@@ -101,7 +101,7 @@ func AgentByID(tx store.Reader, projectNo int64, id uuid.UUID) (Agent, error) {
 	return a.agent()
 }
 
-// agentNameTaken tells whether a live agent of the project has the name.
+// agentNameTaken reports whether a live agent of the project has the name.
 func agentNameTaken(tx store.Reader, projectNo int64, name string) (taken bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents WHERE project_no = ? AND name = ? AND revoked_at IS NULL)`,
 		projectNo, name).Scan(&taken)
@@ -140,7 +140,7 @@ func agentIDsNamed(tx store.Reader, projectNo int64, name string) ([]uuid.UUID, 
 	return store.Column[uuid.UUID](tx, `SELECT id FROM agents WHERE project_no = ? AND name = ? AND revoked_at IS NULL`, projectNo, name)
 }
 
-// agentAccess tells whether the agent is revoked and whether its project is active.
+// agentAccess reports whether the agent is revoked and whether its project is active.
 func agentAccess(tx store.Reader, agentNo int64) (a AgentAccess, err error) {
 	err = tx.QueryRow(`SELECT a.id, p.id, a.revoked_at IS NOT NULL, p.is_active`+FromAgents+` WHERE a.agent_no = ?`, agentNo).
 		Scan(&a.ID, &a.ProjectID, &a.Revoked, &a.ProjectActive)

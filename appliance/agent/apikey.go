@@ -123,7 +123,7 @@ func (d *Directory) ListAPIKeys(ctx context.Context, who Principal) ([]APIKey, e
 	return out, err
 }
 
-// HasNoAPIKey tells whether the database never had a key: then the appliance starts for the first time.
+// HasNoAPIKey reports whether the database never had a key: then the appliance starts for the first time.
 func (d *Directory) HasNoAPIKey(ctx context.Context) (bool, error) {
 	var any bool
 	err := d.st.View(ctx, func(tx store.Reader) (err error) {

@@ -90,7 +90,7 @@ func apiKeyIDsBetween(tx store.Reader, from, to uuid.UUID, project *uuid.UUID, l
 		only, from, to, limit)
 }
 
-// anyAPIKey tells whether a key was ever made.
+// anyAPIKey reports whether a key was ever made.
 func anyAPIKey(tx store.Reader) (any bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM api_keys)`).Scan(&any)
 	return any, err

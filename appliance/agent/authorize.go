@@ -63,7 +63,7 @@ func (r Role) Rank() int {
 	return 0
 }
 
-// atLeast tells whether role r may do what needs role need. Only an admin and an auditor are as good as an auditor.
+// atLeast reports whether role r may do what needs role need. Only an admin and an auditor are as good as an auditor.
 func (r Role) atLeast(need Role) bool {
 	if need == Auditor {
 		return r == Auditor || r == Admin
@@ -71,7 +71,7 @@ func (r Role) atLeast(need Role) bool {
 	return need.Rank() > 0 && r.Rank() >= need.Rank()
 }
 
-// hasScope tells whether the scopes grant access to the resource: write implies read, admin:* implies all.
+// hasScope reports whether the scopes grant access to the resource: write implies read, admin:* implies all.
 func hasScope(scopes []string, resource string, write bool) bool {
 	if alias, ok := resourceAliases[resource]; ok {
 		resource = alias
@@ -143,7 +143,7 @@ func checkScopes(scopes []string) error {
 	return nil
 }
 
-// mayGrant tells whether a principal may give a key what it asks for: nobody gives more than they have.
+// mayGrant reports whether a principal may give a key what it asks for: nobody gives more than they have.
 func mayGrant(who Principal, role Role, scopes []string, project *uuid.UUID) error {
 	switch {
 	case who.ProjectID != nil && (project == nil || *project != *who.ProjectID):

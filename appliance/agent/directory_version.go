@@ -17,7 +17,7 @@ const (
 	VersionUnknown      = "unknown"
 )
 
-// IsOutdated tells whether the agent connected once and speaks another protocol version than ours (agent protocol H.4).
+// IsOutdated reports whether the agent connected once and speaks another protocol version than ours (agent protocol H.4).
 func (a *Agent) IsOutdated() bool {
 	return a.LastConnectAt != nil && a.ProtocolVersion != CurrentProtocol
 }

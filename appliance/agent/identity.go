@@ -54,7 +54,7 @@ type Agent struct {
 	CreatedAt         time.Time
 }
 
-// ReportedInventory tells whether the agent ever said which engines it has. An inventory that was not reported is
+// ReportedInventory reports whether the agent ever said which engines it has. An inventory that was not reported is
 // unknown, never empty: a long-poll-only agent stays so (agent protocol A.1, F.8).
 func (a *Agent) ReportedInventory() bool { return a.LastConnectAt != nil || len(a.EngineAdapters) > 0 }
 

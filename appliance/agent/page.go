@@ -18,5 +18,5 @@ type Cursor struct {
 	ID uuid.UUID
 }
 
-// IsZero tells whether the cursor is the beginning.
+// IsZero reports whether the cursor is the beginning.
 func (c Cursor) IsZero() bool { return c.ID == uuid.Nil && c.At.IsZero() }

@@ -109,7 +109,7 @@ func (p *ProjectPatch) Apply(to Project) Project {
 	return to
 }
 
-// ValidSlugPath tells whether a slug in a path can name a project at all; one that cannot is answered NotFound without
+// ValidSlugPath reports whether a slug in a path can name a project at all; one that cannot is answered NotFound without
 // a lookup (agent protocol A.1).
 func ValidSlugPath(slug string) bool { return slugPath.MatchString(slug) }
 

@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame/canonical"
+	"signalbox/appliance/archive/wire/frame/canonical"
 )
 
 // DefinitionDigest returns the digest of a job definition: 64 hex digits over its deterministic binary form

@@ -33,7 +33,7 @@ func (l *loader) checkLeftovers() {
 	}
 }
 
-// refused tells whether the key has a problem already, so that one mistake is told once.
+// refused reports whether the key has a problem already, so that one mistake is told once.
 func (l *loader) refused(path string) bool {
 	return slices.ContainsFunc(l.problems, func(p Problem) bool { return p.Path == path })
 }
@@ -67,6 +67,6 @@ func (l *loader) checkSecrets(b *binding, secrets ...Secret) {
 	}
 }
 
-// keyMaterial tells whether the key holds master secrets. They are bytes, not text: decoding or trimming one would make
+// keyMaterial reports whether the key holds master secrets. They are bytes, not text: decoding or trimming one would make
 // every token and API key void that was derived from it.
 func (b *binding) keyMaterial() bool { return b.Section() == "secret" }

@@ -3,7 +3,7 @@ package daemonhost
 import (
 	"fmt"
 
-	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/fault"
 )

@@ -9,14 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/backend/directory"
-	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/backend/plain"
+	"signalbox/appliance/archive/files/beneath"
 )
 
 // told is the directory backend as inventory: what a scan refuses is told once, and again after it was mended and came
 // back.
 type told struct {
-	*directory.Backend
+	*plain.Backend
 	tell  func(error)
 	mu    sync.Mutex
 	known map[string]bool

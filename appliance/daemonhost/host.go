@@ -17,12 +17,12 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/backend/directory"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/copyfile"
+	"signalbox/appliance/archive/backend/plain"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/daemon/work"
-	"signalbox/appliance/archive/verify"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/archive/files/verify"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/store"
@@ -139,7 +139,7 @@ var roles = map[string]pb.ClientRole{
 }
 
 // backend makes the directory backend.
-func (h *Host) backend() (*directory.Backend, error) {
+func (h *Host) backend() (*plain.Backend, error) {
 	c := h.o.Config
 	quiet := h.o.QuietWith
 	if quiet == nil {
@@ -153,14 +153,14 @@ func (h *Host) backend() (*directory.Backend, error) {
 	if depth == 0 {
 		depth = -1 // only the root itself
 	}
-	o := directory.Options{Cache: h.db.HashCache(), Clock: quiet, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
+	o := plain.Options{Cache: h.db.HashCache(), Clock: quiet, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
 		SearchDepth: depth, CheckOpenFiles: c.Backend.CheckOpenFiles, Verify: verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}}
 	for _, r := range h.roots.list {
 		if r.Kind == daemonconfig.Content {
 			if err := sweep(r.dir); err != nil {
 				return nil, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, err)
 			}
-			o.Roots = append(o.Roots, directory.Root{ID: r.ID, Dir: r.dir})
+			o.Roots = append(o.Roots, plain.Root{ID: r.ID, Dir: r.dir})
 		}
 	}
 	for _, d := range []struct {
@@ -177,11 +177,11 @@ func (h *Host) backend() (*directory.Backend, error) {
 		h.others = append(h.others, dir)
 		*d.to = dir
 	}
-	return directory.New(o)
+	return plain.New(o)
 }
 
 // worker makes what does the steps.
-func (h *Host) worker(content *directory.Backend, p *pb.Publishing) *work.Worker {
+func (h *Host) worker(content *plain.Backend, p *pb.Publishing) *work.Worker {
 	c := h.o.Config
 	file, dir, group := fs.FileMode(p.FileMode), fs.FileMode(p.DirectoryMode), -1
 	if p.FixedGroup {

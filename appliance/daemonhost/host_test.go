@@ -15,9 +15,9 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/fault"

@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/transport/archiveclient"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/daemonconfig"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/archive/beneath/beneathtest"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/daemonconfig"
 )
 

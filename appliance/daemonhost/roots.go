@@ -10,8 +10,8 @@ import (
 	"syscall"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
 )
 

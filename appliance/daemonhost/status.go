@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/daemonconfig"
 )
 

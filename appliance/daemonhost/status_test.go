@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/layout"
 )
 
 func TestOldVersionsAreNoForgottenTrash(t *testing.T) {

@@ -2,7 +2,7 @@ package notify
 
 import "unicode/utf8"
 
-// matches tells whether the whole name fits the pattern, in which * stands for any text and ? for one character.
+// matches reports whether the whole name fits the pattern, in which * stands for any text and ? for one character.
 func matches(pattern, name string) bool {
 	if pattern == "" {
 		return true

@@ -18,7 +18,7 @@ const (
 	TroubleArchive  = "archive"  // a purge waits, or the copy that it rests on is lost
 )
 
-// Probe tells whether the appliance is in one kind of trouble.
+// Probe reports whether the appliance is in one kind of trouble.
 type Probe struct {
 	Name  string
 	Check func() (trouble string) // a sentence; "" when all is well. It must not block for long

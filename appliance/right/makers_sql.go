@@ -4,7 +4,7 @@ import (
 	"signalbox/store"
 )
 
-// MakerRevoked tells whether the principal is an API key that was revoked.
+// MakerRevoked reports whether the principal is an API key that was revoked.
 func MakerRevoked(tx *store.Tx, principal string) (revoked bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM api_keys WHERE id = unhex(?, '-') AND revoked_at IS NOT NULL)`, principal).
 		Scan(&revoked)

@@ -6,7 +6,7 @@ type Addressing struct {
 	Refused   []int64        // agents meant by the item whose policy refuses its sender, in the order of the cast
 }
 
-// IsNotice tells whether an item addresses nobody whatever it says: an answer of the server, or anything else it says
+// IsNotice reports whether an item addresses nobody whatever it says: an answer of the server, or anything else it says
 // on its own account. What it says on behalf of a person is that person's.
 func (it Item) IsNotice() bool {
 	return it.Automatic || it.SenderKind == KindPlatform && it.OnBehalfOf == ""
@@ -43,7 +43,7 @@ func Address(cast *Cast, it Item, sender Actor, held map[int64]string) Addressin
 	return out
 }
 
-// Addressed tells whether a message that somebody said means the member, before its policy is asked (D.8, rules 2 to
+// Addressed reports whether a message that somebody said means the member, before its policy is asked (D.8, rules 2 to
 // 6). The role is the one the agent live-holds in the room, or "".
 func Addressed(channel ChannelType, m Mentioned, member *Member, role string) bool {
 	return channel == ChannelDirect || m.Name(member.Agent.Name) || m.Alias(member.Alias) || m.Name(role)

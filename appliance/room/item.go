@@ -64,12 +64,12 @@ func (r Room) MayRead(a Actor) bool {
 	return a.Admin || r.ReadVisibility == Public || r.ownedBy(a)
 }
 
-// MayWrite tells whether the actor may edit, invite and attach.
+// MayWrite reports whether the actor may edit, invite and attach.
 func (r Room) MayWrite(a Actor) bool {
 	return a.Admin || r.WriteVisibility == Public || r.ownedBy(a)
 }
 
-// MayDelete tells whether the actor may delete.
+// MayDelete reports whether the actor may delete.
 func (r Room) MayDelete(a Actor) bool { return a.Admin || r.ownedBy(a) }
 
 func (r Room) ownedBy(a Actor) bool { return r.OwnerNo != 0 && a.OwnerNo == r.OwnerNo }

@@ -64,17 +64,17 @@ func ats(body string) func(yield func(string) bool) {
 	}
 }
 
-// Nobody tells whether no name can be mentioned.
+// Nobody reports whether no name can be mentioned.
 func (m Mentioned) Nobody() bool { return m.raw.body == "" }
 
-// Name tells whether an agent's or a role's name is mentioned; the marks * and ~ in the body do not count. Whatever is
+// Name reports whether an agent's or a role's name is mentioned; the marks * and ~ in the body do not count. Whatever is
 // called everyone is not mentioned by that.
 func (m Mentioned) Name(name string) bool { return m.bare.mentions(name) }
 
-// Alias tells whether an alias is mentioned; it is sought in the body as written.
+// Alias reports whether an alias is mentioned; it is sought in the body as written.
 func (m Mentioned) Alias(alias string) bool { return m.raw.mentions(alias) }
 
-// Mentions tells whether the body mentions the name (D.8). To ask one body about many names use ReadMentions.
+// Mentions reports whether the body mentions the name (D.8). To ask one body about many names use ReadMentions.
 func Mentions(body, name string) bool { return ReadMentions(body).Name(name) }
 
 func (t text) mentions(name string) bool {
@@ -93,7 +93,7 @@ func (t text) mentions(name string) bool {
 	return false
 }
 
-// startsWithName tells whether the text starts with the name, in whatever case, and the name ends there.
+// startsWithName reports whether the text starts with the name, in whatever case, and the name ends there.
 func startsWithName(text, name string) bool {
 	if name == "" {
 		return false

@@ -12,7 +12,7 @@ func OwnerOnly() *Policy {
 	return &Policy{Rules: []Rule{{Rooms: everywhere, RoomGroups: everywhere, Owner: true}}}
 }
 
-// OwnerOnly tells whether nobody but the agent's owner can be admitted, so that the agent seems deaf to all others.
+// OwnerOnly reports whether nobody but the agent's owner can be admitted, so that the agent seems deaf to all others.
 func (p *Policy) OwnerOnly() bool {
 	if p == nil || len(p.Rules) == 0 {
 		return false
@@ -25,7 +25,7 @@ func (p *Policy) OwnerOnly() bool {
 	return true
 }
 
-// Admits tells whether the sender may address the agent in the room (D.8). No policy and no rules admit everybody, any
+// Admits reports whether the sender may address the agent in the room (D.8). No policy and no rules admit everybody, any
 // rule denies whom no rule admits. Being an admin opens nothing: the policy is the agent's, not a matter of ownership.
 // What the platform says on behalf of a person counts as said by a person with no id.
 func (p *Policy) Admits(in *Room, sender Actor, a *Agent) bool {
@@ -51,7 +51,7 @@ func (r *Rule) admits(in *Room, sender Actor, a *Agent) bool {
 	return r.Users.Has(sender.ID) || r.Owner && owners
 }
 
-// Has tells whether the selector matches the id. uuid.Nil, which is no id, is matched by "*" alone.
+// Has reports whether the selector matches the id. uuid.Nil, which is no id, is matched by "*" alone.
 func (s Selector) Has(id uuid.UUID) bool {
 	return s.All || id != uuid.Nil && len(s.IDs) > 0 && slices.Contains(s.IDs, id.String())
 }

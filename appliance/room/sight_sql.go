@@ -6,7 +6,7 @@ import (
 	"signalbox/store"
 )
 
-// RoomVisible tells whether the room is there and the actor may read it, is in it, or has an owner who is.
+// RoomVisible reports whether the room is there and the actor may read it, is in it, or has an owner who is.
 func RoomVisible(tx store.Reader, by Actor, id uuid.UUID) (visible bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM rooms r WHERE (`+VisibleSQL+` OR ?) AND r.id = ? AND r.deleted_at IS NULL)`,
 		append(VisibleArgs(by), by.Admin, id)...).Scan(&visible)

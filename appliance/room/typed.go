@@ -75,13 +75,13 @@ func firstToken(args string) string {
 	return ""
 }
 
-// Nobody tells whether no token names anybody.
+// Nobody reports whether no token names anybody.
 func (t Target) Nobody() bool { return t.bare == "" && t.raw == "" }
 
 // String is the token as it was typed, without the @.
 func (t Target) String() string { return t.raw }
 
-// Is tells whether the target is the member, by its name, its alias, or the role it live-holds in the room.
+// Is reports whether the target is the member, by its name, its alias, or the role it live-holds in the room.
 func (t Target) Is(member *Member, role string) bool {
 	return startsWithName(t.bare, member.Agent.Name) || startsWithName(t.raw, member.Alias) ||
 		startsWithName(t.bare, role) && !strings.EqualFold(role, EveryoneName)

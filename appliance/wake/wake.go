@@ -80,7 +80,7 @@ func (h *Hub) Announce(key any) (wake func()) {
 	}
 }
 
-// Announced tells whether the database may hold a change of which the watcher has had no hint yet.
+// Announced reports whether the database may hold a change of which the watcher has had no hint yet.
 func (w *Watch) Announced() bool {
 	w.hub.mu.Lock()
 	defer w.hub.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 
 	"signalbox/appliance/rawjson"
 	"signalbox/appliance/secret"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Config says who connects where.
@@ -111,7 +111,7 @@ func (e *Event) append(dst []byte) []byte {
 	dst = rawjson.AppendString(append(dst, `,"engine":`...), e.Engine)
 	dst = append(append(dst, `,"id":"`...), e.ID.String()...)
 	dst = rawjson.AppendString(append(dst, `","kind":`...), e.Kind)
-	dst = wire.AppendTime(append(dst, `,"occurred_at":"`...), e.OccurredAt)
+	dst = agentwire.AppendTime(append(dst, `,"occurred_at":"`...), e.OccurredAt)
 	dst = rawjson.AppendString(append(dst, `","task_id":`...), e.TaskID)
 	return append(dst, '}')
 }
@@ -140,7 +140,7 @@ type Command struct {
 	ClaimToken     *string         `json:"delivery_claim_token"`
 }
 
-func readCommand(f *wire.Frame) (Command, error) {
+func readCommand(f *agentwire.Frame) (Command, error) {
 	c := Command{ID: f.ID}
 	if err := json.Unmarshal(f.Payload.Raw(), &c); err != nil {
 		return Command{}, fmt.Errorf("command %s: %w", f.ID, err)

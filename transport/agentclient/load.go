@@ -11,7 +11,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/google/uuid"
 
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Load describes what one session sends until its context ends.
@@ -110,7 +110,7 @@ func (l Load) RunWS(ctx context.Context, w *WS, rec *Recorder) error {
 		mu.Lock()
 		sent[id] = time.Now()
 		mu.Unlock()
-		if err := w.Send(wire.TypeEventBatch, id, payload); err != nil {
+		if err := w.Send(agentwire.TypeEventBatch, id, payload); err != nil {
 			return err
 		}
 	}
@@ -143,7 +143,7 @@ func (l Load) readAcks(w *WS, rec *Recorder, mu *sync.Mutex, sent map[string]tim
 		if err != nil {
 			return err
 		}
-		if f.Type != wire.TypeEventBatchAck {
+		if f.Type != agentwire.TypeEventBatchAck {
 			f.Release()
 			continue
 		}
@@ -171,7 +171,7 @@ func (l Load) RunLP(ctx context.Context, lp *LP, rec *Recorder) error {
 		frames := make([]string, l.Window)
 		for i := range frames {
 			id, payload := src.batch()
-			frames[i] = string(lp.signer.Sign(lp.cfg.now(), wire.TypeEventBatch, id, payload))
+			frames[i] = string(lp.signer.Sign(lp.cfg.now(), agentwire.TypeEventBatch, id, payload))
 		}
 		at := time.Now()
 		// Not under ctx: an upload that was cut off would have an unknown outcome.

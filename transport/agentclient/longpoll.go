@@ -16,7 +16,7 @@ import (
 
 	"signalbox/appliance/rawjson"
 	"signalbox/appliance/secret"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Headers of the long-poll routes (agent protocol F.1, F.2).
@@ -37,13 +37,13 @@ type LP struct {
 
 	cfg      Config
 	client   *http.Client
-	signer   *wire.Signer
-	verifier *wire.Verifier
+	signer   *agentwire.Signer
+	verifier *agentwire.Verifier
 }
 
 // Outgoing is one frame to upload. Payload is in any spelling.
 type Outgoing struct {
-	Type    wire.Type
+	Type    agentwire.Type
 	ID      string
 	Payload []byte
 }
@@ -77,8 +77,8 @@ func OpenLPNonce(ctx context.Context, cfg Config, nonce string) (*LP, error) {
 	if l.ProjectID, err = uuid.Parse(resp.Get(headerProject)); err != nil {
 		return nil, fmt.Errorf("probe: %s: %w", headerProject, err)
 	}
-	b := wire.Binding{Secret: cfg.ProjectSecret, AgentID: l.AgentID, ProjectID: l.ProjectID, Session: nonce}
-	l.signer, l.verifier = wire.NewSigner(b), wire.NewVerifier(b)
+	b := agentwire.Binding{Secret: cfg.ProjectSecret, AgentID: l.AgentID, ProjectID: l.ProjectID, Session: nonce}
+	l.signer, l.verifier = agentwire.NewSigner(b), agentwire.NewVerifier(b)
 	return l, nil
 }
 
@@ -158,7 +158,7 @@ func (l *LP) Poll(ctx context.Context, wait time.Duration, limit int) ([]Command
 }
 
 func (l *LP) verify(text string) (Command, error) {
-	f, err := wire.ParseFrame([]byte(text))
+	f, err := agentwire.ParseFrame([]byte(text))
 	if err != nil {
 		return Command{}, err
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/gorilla/websocket"
 
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // WS is one WebSocket session. Send may be called from any goroutine, Receive from one at a time.
@@ -29,9 +29,9 @@ type WS struct {
 
 	cfg      Config
 	conn     *websocket.Conn
-	verifier *wire.Verifier
+	verifier *agentwire.Verifier
 	mu       sync.Mutex // sign and write in one order
-	signer   *wire.Signer
+	signer   *agentwire.Signer
 }
 
 // helloTimeout is how long the published agent waits for hello_ack.
@@ -46,7 +46,7 @@ func DialWS(ctx context.Context, cfg Config) (*WS, error) {
 	}
 	err = w.hello()
 	if err == nil {
-		err = w.SendJSON(wire.TypeHeartbeat, "hb_connect", Heartbeat)
+		err = w.SendJSON(agentwire.TypeHeartbeat, "hb_connect", Heartbeat)
 	}
 	if err != nil {
 		w.conn.Close()
@@ -96,7 +96,7 @@ func (w *WS) AwaitAck() error {
 
 // HelloFrame is the hello that DialWS sends.
 func (c *Config) HelloFrame() []byte {
-	h := wire.Hello{ID: "hello_" + strings.ReplaceAll(uuid.NewString(), "-", "")[:16], ProtocolVersion: wire.ProtocolVersion,
+	h := agentwire.Hello{ID: "hello_" + strings.ReplaceAll(uuid.NewString(), "-", "")[:16], ProtocolVersion: agentwire.ProtocolVersion,
 		AgentVersion: c.AgentVersion, Framework: "bare", Engines: c.Engines, Schedulers: c.Schedulers,
 		Capabilities: c.Capabilities, RuntimeFeatures: c.Features}
 	if h.AgentVersion == "" {
@@ -105,7 +105,7 @@ func (c *Config) HelloFrame() []byte {
 	if c.WorkerID != "" {
 		h.WorkerID = &c.WorkerID
 	}
-	return wire.AppendHello(nil, &h)
+	return agentwire.AppendHello(nil, &h)
 }
 
 // accept reads hello_ack and binds the session.
@@ -125,26 +125,26 @@ func (w *WS) accept(data []byte) error {
 	if err := json.Unmarshal(data, &ack); err != nil {
 		return fmt.Errorf("hello_ack: %w", err)
 	}
-	if ack.V != wire.Version || ack.Type != string(wire.TypeHelloAck) || ack.Payload.ProtocolVersion != wire.ProtocolVersion {
-		return fmt.Errorf("first frame is not a hello_ack of version %d: %s", wire.Version, data)
+	if ack.V != agentwire.Version || ack.Type != string(agentwire.TypeHelloAck) || ack.Payload.ProtocolVersion != agentwire.ProtocolVersion {
+		return fmt.Errorf("first frame is not a hello_ack of version %d: %s", agentwire.Version, data)
 	}
 	p := ack.Payload
 	w.AgentID, w.ProjectID, w.SessionID, w.MaxFrame = p.AgentID, p.ProjectID, p.SessionID, p.MaxFrame
 	w.Heartbeat = time.Duration(p.Heartbeat) * time.Second
-	b := wire.Binding{Secret: w.cfg.ProjectSecret, AgentID: p.AgentID, ProjectID: p.ProjectID, Session: p.SessionID}
-	w.signer, w.verifier = wire.NewSigner(b), wire.NewVerifier(b)
+	b := agentwire.Binding{Secret: w.cfg.ProjectSecret, AgentID: p.AgentID, ProjectID: p.ProjectID, Session: p.SessionID}
+	w.signer, w.verifier = agentwire.NewSigner(b), agentwire.NewVerifier(b)
 	return nil
 }
 
 // Send signs and sends one frame. payload must be canonical; Canonical makes it so.
-func (w *WS) Send(typ wire.Type, id string, payload []byte) error {
+func (w *WS) Send(typ agentwire.Type, id string, payload []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.write(w.signer.Sign(w.cfg.now(), typ, id, payload))
 }
 
 // SendJSON is Send for a payload in any spelling.
-func (w *WS) SendJSON(typ wire.Type, id, payload string) error {
+func (w *WS) SendJSON(typ agentwire.Type, id, payload string) error {
 	p, err := canonical(payload)
 	if err != nil {
 		return err
@@ -167,18 +167,18 @@ func (w *WS) write(frame []byte) error {
 }
 
 // Receive returns the next verified frame; the caller releases it. A close by the server is a *CloseError.
-func (w *WS) Receive() (wire.Frame, error) {
+func (w *WS) Receive() (agentwire.Frame, error) {
 	data, err := w.receive()
 	if err != nil {
-		return wire.Frame{}, err
+		return agentwire.Frame{}, err
 	}
-	f, err := wire.ParseFrame(data)
+	f, err := agentwire.ParseFrame(data)
 	if err != nil {
-		return wire.Frame{}, err
+		return agentwire.Frame{}, err
 	}
 	if err := w.verifier.Verify(&f, w.cfg.now()); err != nil {
 		f.Release()
-		return wire.Frame{}, err
+		return agentwire.Frame{}, err
 	}
 	return f, nil
 }
@@ -202,7 +202,7 @@ type Ack struct {
 }
 
 // ReadAck reads an event_batch_ack.
-func ReadAck(f *wire.Frame) Ack {
+func ReadAck(f *agentwire.Frame) Ack {
 	var a Ack
 	a.ID, _ = f.Payload.Get("acked_id").Str()
 	a.Received, _ = f.Payload.Get("received").Int64()
@@ -212,7 +212,7 @@ func ReadAck(f *wire.Frame) Ack {
 }
 
 // ReadCommand reads a command frame.
-func ReadCommand(f *wire.Frame) (Command, error) { return readCommand(f) }
+func ReadCommand(f *agentwire.Frame) (Command, error) { return readCommand(f) }
 
 // Deadline bounds the next reads and writes; the zero time lifts the bound.
 func (w *WS) Deadline(t time.Time) {

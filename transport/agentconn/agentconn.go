@@ -16,7 +16,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/secret"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Directory is what the transports ask about agents.
@@ -70,8 +70,8 @@ const (
 const cleanupTimeout = 10 * time.Second
 
 // binding is what the signatures of a session cover.
-func binding(secretOf func(uuid.UUID) secret.Bytes, id agent.Identity, session string) wire.Binding {
-	return wire.Binding{Secret: secretOf(id.Project.ID), AgentID: id.Agent.ID, ProjectID: id.Project.ID, Session: session}
+func binding(secretOf func(uuid.UUID) secret.Bytes, id agent.Identity, session string) agentwire.Binding {
+	return agentwire.Binding{Secret: secretOf(id.Project.ID), AgentID: id.Agent.ID, ProjectID: id.Project.ID, Session: session}
 }
 
 func peerOf(id agent.Identity, t agent.Transport, session, worker string) agent.Peer {
@@ -80,7 +80,7 @@ func peerOf(id agent.Identity, t agent.Transport, session, worker string) agent.
 }
 
 // domainFrames gives the router what it needs of verified frames. The payloads stay in the frames' memory.
-func domainFrames(frames []wire.Frame) []agent.Frame {
+func domainFrames(frames []agentwire.Frame) []agent.Frame {
 	out := make([]agent.Frame, len(frames))
 	for i := range frames {
 		f := &frames[i]

@@ -94,7 +94,7 @@ func (o *oneAgent) end(what string, c command.Claimed) error {
 	return nil
 }
 
-// idle tells whether nobody has claimed for a while.
+// idle reports whether nobody has claimed for a while.
 func (o *oneAgent) idle() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -20,7 +20,7 @@ import (
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
 	"signalbox/transport"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Paths of the long-poll routes (agent protocol F).
@@ -56,8 +56,8 @@ type LongPoll struct {
 type lpState struct {
 	peer     agent.Peer
 	remote   string
-	signer   *wire.Signer
-	verifier *wire.Verifier
+	signer   *agentwire.Signer
+	verifier *agentwire.Verifier
 
 	admitted  sync.Once  // at the first upload that verifies
 	verifying sync.Mutex // uploads of one session are verified one after the other
@@ -67,7 +67,7 @@ type lpState struct {
 	retry   []string // engines of the last claiming poll's retry contracts
 }
 
-func (s *lpState) accepted() wire.Accepted { return s.verifier.Accepted() }
+func (s *lpState) accepted() agentwire.Accepted { return s.verifier.Accepted() }
 
 // touchDue reports whether the liveness is to be written again, and takes note that it will be.
 func (s *lpState) touchDue(now time.Time) bool {
@@ -144,11 +144,11 @@ func (l *LongPoll) lease(id agent.Identity, r *http.Request, probe bool) (*lpSes
 		return nil, transport.Validation(transport.ValidationItem{Type: "string_too_long", Loc: []any{"header", headerNonce},
 			Msg: headerNonce + ": must be at most " + strconv.Itoa(maxNonce) + " bytes"})
 	}
-	s, err := l.registry.acquire(id.Agent.ID, nonce, probe, func(before wire.Accepted) *lpState {
+	s, err := l.registry.acquire(id.Agent.ID, nonce, probe, func(before agentwire.Accepted) *lpState {
 		b := binding(l.opts.ProjectSecret, id, nonce)
 		return &lpState{peer: peerOf(id, agent.LongPoll, nonce, ""),
 			remote: transport.AddrKey(transport.ClientAddr(r.Context())),
-			signer: wire.NewSigner(b), verifier: wire.ResumeVerifier(b, before)}
+			signer: agentwire.NewSigner(b), verifier: agentwire.ResumeVerifier(b, before)}
 	})
 	if errors.Is(err, errFull) {
 		l.gate.refused(callerOf(r), id, tooManySessions(l.opts.Limits))
@@ -180,7 +180,7 @@ func (l *LongPoll) Sessions(agentID uuid.UUID) []command.SessionInfo {
 // Count returns the number of entries in the session registry.
 func (l *LongPoll) Count() int { return l.registry.size() }
 
-// draining tells whether a parked request ended because the process goes down.
+// draining reports whether a parked request ended because the process goes down.
 func draining(ctx context.Context) bool { return errors.Is(context.Cause(ctx), transport.ErrDraining) }
 
 // readBody reads the whole body; its size was bounded before the handler.

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Ranges of a poll (agent protocol F.6).
@@ -164,7 +164,7 @@ func (l *LongPoll) sign(s *lpSession[*lpState], claimed []command.Claimed) (fram
 			l.signFailed(c, err)
 			continue
 		}
-		frames = append(frames, s.State.signer.Sign(now, wire.TypeCommand, c.Command.ID.String(), payload))
+		frames = append(frames, s.State.signer.Sign(now, agentwire.TypeCommand, c.Command.ID.String(), payload))
 		sent = append(sent, c.DeliveryNo)
 	}
 	return frames, sent

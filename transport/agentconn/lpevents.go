@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // Limits of an upload (agent protocol F.5).
@@ -181,7 +181,7 @@ func (l *LongPoll) verify(s *lpSession[*lpState], frames [][]byte, answer *uploa
 	now := l.clock.Now()
 	size := 0
 	for _, text := range frames {
-		f, err := wire.ParseFrame(text)
+		f, err := agentwire.ParseFrame(text)
 		if err == nil && f.Unsigned() {
 			f.Release()
 			answer.count(agent.Drop, "")
@@ -200,9 +200,9 @@ func (l *LongPoll) verify(s *lpSession[*lpState], frames [][]byte, answer *uploa
 				continue
 			}
 			verified = append(verified, held{text: text, frame: f, open: true})
-		case wire.IsSignatureClass(err):
+		case agentwire.IsSignatureClass(err):
 			return verified, err
-		case errors.Is(err, wire.ErrVersionSkew):
+		case errors.Is(err, agentwire.ErrVersionSkew):
 			answer.count(agent.Transient, err.Error())
 		default:
 			answer.count(agent.Drop, err.Error())
@@ -244,7 +244,7 @@ func (l *LongPoll) dispatch(ctx context.Context, id agent.Identity, s *lpSession
 
 // route is the router's Dispatch. Frames whose handling crashes count as rejected, so that they come again (agent protocol
 // F.5).
-func (l *LongPoll) route(ctx context.Context, peer agent.Peer, verified []wire.Frame) (outcomes []agent.Outcome) {
+func (l *LongPoll) route(ctx context.Context, peer agent.Peer, verified []agentwire.Frame) (outcomes []agent.Outcome) {
 	defer func() {
 		v := recover()
 		if v == nil {

@@ -2,7 +2,7 @@ package agentconn
 
 import (
 	"signalbox/appliance/fault"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // maxOpenFrames bounds the memory of the frames of one upload that are parsed at once, in bytes. One frame always fits.
@@ -12,18 +12,18 @@ const maxOpenFrames = 16 << 20
 // been given up meanwhile: a frame of tiny values takes ten times its length.
 type held struct {
 	text  []byte
-	frame wire.Frame // when open
+	frame agentwire.Frame // when open
 	open  bool
 }
 
 // openFrames returns the first of the frames, as many as may be parsed at once. They stay open until closeFrames.
-func openFrames(frames []held) ([]wire.Frame, error) {
-	group := make([]wire.Frame, 0, len(frames))
+func openFrames(frames []held) ([]agentwire.Frame, error) {
+	group := make([]agentwire.Frame, 0, len(frames))
 	size := 0
 	for i := range frames {
 		h := &frames[i]
 		if !h.open {
-			f, err := wire.ParseFrame(h.text)
+			f, err := agentwire.ParseFrame(h.text)
 			if err != nil {
 				return nil, fault.Wrap(fault.Internal, err, "a verified frame cannot be read again")
 			}

@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // LPLimits bound the registry of long-poll sessions (agent protocol F.7).
@@ -34,7 +34,7 @@ var (
 )
 
 // verifying is the state of a session, as far as the registry needs it.
-type verifying interface{ accepted() wire.Accepted }
+type verifying interface{ accepted() agentwire.Accepted }
 
 // lpRegistry is the table of long-poll sessions, keyed by agent and nonce (agent protocol F.7). S is the state of a
 // valid session: signer and verifier. A session is leased for the whole of each request and is neither evicted nor
@@ -104,7 +104,7 @@ func newLPRegistry[S verifying](limits LPLimits, c clock.Clock) *lpRegistry[S] {
 
 // acquire leases the session of the agent and nonce, making it with open when the registry does not know it. probe says
 // that the request is the non-claiming connect probe, the only one that retires markers. The caller must release.
-func (r *lpRegistry[S]) acquire(agent uuid.UUID, nonce string, probe bool, open func(wire.Accepted) S) (*lpSession[S], error) {
+func (r *lpRegistry[S]) acquire(agent uuid.UUID, nonce string, probe bool, open func(agentwire.Accepted) S) (*lpSession[S], error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.clock.Now()
@@ -125,7 +125,7 @@ func (r *lpRegistry[S]) acquire(agent uuid.UUID, nonce string, probe bool, open 
 }
 
 // admit applies the table of F.7.
-func (r *lpRegistry[S]) admit(a *lpAgent[S], nonce string, probe bool, open func(wire.Accepted) S, now time.Time) (*lpSession[S], error) {
+func (r *lpRegistry[S]) admit(a *lpAgent[S], nonce string, probe bool, open func(agentwire.Accepted) S, now time.Time) (*lpSession[S], error) {
 	s := a.entries[nonce]
 	switch {
 	case s != nil && s.marker:

@@ -9,14 +9,14 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/clock"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 var start = time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC)
 
-type bounds struct{ wire.Accepted }
+type bounds struct{ agentwire.Accepted }
 
-func (b *bounds) accepted() wire.Accepted { return b.Accepted }
+func (b *bounds) accepted() agentwire.Accepted { return b.Accepted }
 
 type lpFixture struct {
 	*lpRegistry[*bounds]
@@ -33,7 +33,7 @@ func newLPFixture(t *testing.T) *lpFixture {
 }
 
 func (f *lpFixture) get(agent uuid.UUID, nonce string, probe bool) (*lpSession[*bounds], error) {
-	return f.acquire(agent, nonce, probe, func(before wire.Accepted) *bounds { f.made++; return &bounds{before} })
+	return f.acquire(agent, nonce, probe, func(before agentwire.Accepted) *bounds { f.made++; return &bounds{before} })
 }
 
 func (f *lpFixture) want(nonce string, probe bool, want error) *lpSession[*bounds] {
@@ -216,7 +216,7 @@ func TestLPPollingIsVisible(t *testing.T) {
 
 func TestLPRemembersAcceptedFramesInBoundedMemory(t *testing.T) {
 	f := newLPFixture(t)
-	used := wire.Accepted{Seq: 7, Time: start}
+	used := agentwire.Accepted{Seq: 7, Time: start}
 	for i := range 2 * maxSpent {
 		s := f.want(fmt.Sprint("n", i), false, nil)
 		s.State.Accepted = used
@@ -226,7 +226,7 @@ func TestLPRemembersAcceptedFramesInBoundedMemory(t *testing.T) {
 	if n := len(f.agents[f.agent].spent.sessions); n != maxSpent {
 		t.Fatalf("%d departed sessions are kept", n)
 	}
-	f.clock.Advance(wire.MaxSkew)
+	f.clock.Advance(agentwire.MaxSkew)
 	for i := range 2 * maxSpent {
 		s := f.want(fmt.Sprint("n", i), false, nil)
 		if s.State.Accepted != used {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // maxSpent is how many departed sessions of one agent are remembered one by one.
@@ -16,15 +16,15 @@ type spentFrames struct {
 	sessions []spentSession // oldest first
 	// overflow covers the sessions that did not fit, and holds for every nonce. That may turn away a new worker with a slow
 	// clock for two minutes, but it never lets a frame in twice.
-	overflow wire.Accepted
+	overflow agentwire.Accepted
 }
 
 type spentSession struct {
 	nonce    string
-	accepted wire.Accepted
+	accepted agentwire.Accepted
 }
 
-func (s *spentFrames) add(nonce string, accepted wire.Accepted) {
+func (s *spentFrames) add(nonce string, accepted agentwire.Accepted) {
 	if accepted.Seq == 0 {
 		return
 	}
@@ -36,7 +36,7 @@ func (s *spentFrames) add(nonce string, accepted wire.Accepted) {
 }
 
 // take hands what is known of the nonce to its new session, which gives it back when it departs.
-func (s *spentFrames) take(nonce string) wire.Accepted {
+func (s *spentFrames) take(nonce string) agentwire.Accepted {
 	accepted := s.overflow
 	if i := slices.IndexFunc(s.sessions, func(e spentSession) bool { return e.nonce == nonce }); i >= 0 {
 		accepted = accepted.Join(s.sessions[i].accepted)
@@ -48,7 +48,7 @@ func (s *spentFrames) take(nonce string) wire.Accepted {
 func (s *spentFrames) expire(now time.Time) {
 	s.sessions = slices.DeleteFunc(s.sessions, func(e spentSession) bool { return e.accepted.Expired(now) })
 	if s.overflow.Expired(now) {
-		s.overflow = wire.Accepted{}
+		s.overflow = agentwire.Accepted{}
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"signalbox/appliance/refusal"
-	"signalbox/transport/wire"
+	"signalbox/transport/agentwire"
 )
 
 // What the operator is told of an agent that is turned away.
@@ -20,7 +20,7 @@ var (
 		Remedy: "Add the address; behind a proxy, check server.trusted_proxies."}
 	tooOften = refusal.Reason{Cause: "rate", Why: "its address makes too many requests",
 		Remedy: "Raise agent.connect_rate_limit; behind a proxy, check server.trusted_proxies."}
-	otherProtocol = refusal.Reason{Cause: "version", Why: "it does not speak version " + wire.ProtocolVersion + " of the protocol",
+	otherProtocol = refusal.Reason{Cause: "version", Why: "it does not speak version " + agentwire.ProtocolVersion + " of the protocol",
 		Remedy: "Upgrade the agent."}
 )
 
@@ -44,7 +44,7 @@ func tooManySessions(l LPLimits) refusal.Reason {
 
 // unverified explains a signature-class error of a frame from the named agent.
 func unverified(err error, name string) refusal.Reason {
-	var off *wire.ClockError
+	var off *agentwire.ClockError
 	switch {
 	case errors.As(err, &off):
 		direction := "ahead of"
@@ -52,8 +52,8 @@ func unverified(err error, name string) refusal.Reason {
 			direction = "behind"
 		}
 		return refusal.Reason{Cause: "clock", Remedy: "Synchronize the clocks of both machines, for example with NTP.",
-			Why: fmt.Sprintf("its clock is %.0f s %s the server's, and %.0f s are allowed", off.Ahead.Abs().Seconds(), direction, wire.MaxSkew.Seconds())}
-	case errors.Is(err, wire.ErrSignature):
+			Why: fmt.Sprintf("its clock is %.0f s %s the server's, and %.0f s are allowed", off.Ahead.Abs().Seconds(), direction, agentwire.MaxSkew.Seconds())}
+	case errors.Is(err, agentwire.ErrSignature):
 		return refusal.Reason{Cause: "secret", Why: "its token is good, but its signing secret is stale or that of another project",
 			Remedy: "Set Z4J_HMAC_SECRET to what `signalbox agents secret " + name + "` prints, and restart it."}
 	}

@@ -15,8 +15,8 @@ import (
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
 	"signalbox/transport"
+	"signalbox/transport/agentwire"
 	"signalbox/transport/session"
-	"signalbox/transport/wire"
 )
 
 // WebSocketPath is where agents connect (agent protocol B.1).
@@ -80,7 +80,7 @@ type Services struct {
 func NewWebSocket(group *session.Group, gate *Gate, s Services, o WebSocketOptions) *WebSocket {
 	w := &WebSocket{opts: o, gate: gate, directory: s.Directory, router: s.Router, commands: s.Commands,
 		retries: s.BulkRetries, clock: s.Clock, log: s.Log, metrics: s.Metrics, slots: newSlots[*wsConn](o.PerAgentCap)}
-	w.slots.replace = (*wsConn).succeed
+	w.slots.replace = (*wsConn).followedBy
 	w.feeds = newFeeds(w, s.Hub)
 	w.plane = group.NewPlane(session.Options{
 		Kind:              "agent",
@@ -154,11 +154,11 @@ func (w *WebSocket) handshake(ctx context.Context, s *session.Session, c caller)
 	if err != nil {
 		return nil, err
 	}
-	hello, err := wire.ParseHello(first)
+	hello, err := agentwire.ParseHello(first)
 	if err != nil {
 		return nil, session.Fail(session.Protocol, err)
 	}
-	if hello.ProtocolVersion != wire.ProtocolVersion {
+	if hello.ProtocolVersion != agentwire.ProtocolVersion {
 		w.gate.refused(c, id, otherProtocol)
 		return nil, session.Fail(session.Incompatible, nil)
 	}
@@ -169,7 +169,7 @@ func (w *WebSocket) handshake(ctx context.Context, s *session.Session, c caller)
 		return nil, closeFor(err)
 	}
 	conn.rowAt = conn.connectedAt
-	ack := wire.AppendHelloAck(nil, w.clock.Now(), wire.HelloAck{BrainVersion: w.opts.Version, AgentID: id.Agent.ID,
+	ack := agentwire.AppendHelloAck(nil, w.clock.Now(), agentwire.HelloAck{BrainVersion: w.opts.Version, AgentID: id.Agent.ID,
 		ProjectID: id.Project.ID, SessionID: sessionID, Heartbeat: w.opts.Heartbeat, MaxFrameBytes: w.opts.MaxFrame})
 	if err := s.Send(ack); err != nil {
 		return nil, w.abandon(conn, err)
@@ -267,7 +267,7 @@ func (w *WebSocket) Sessions(agentID uuid.UUID) []command.SessionInfo {
 // Count returns the number of connected worker slots.
 func (w *WebSocket) Count() int { return w.slots.count() }
 
-func domainHello(h *wire.Hello) agent.Hello {
+func domainHello(h *agentwire.Hello) agent.Hello {
 	out := agent.Hello{ProtocolVersion: h.ProtocolVersion, AgentVersion: h.AgentVersion, Framework: h.Framework,
 		Engines: h.Engines, Schedulers: h.Schedulers, Capabilities: h.Capabilities, Host: h.Host,
 		RuntimeFeatures: h.RuntimeFeatures, WorkerStartedAt: h.WorkerStartedAt}

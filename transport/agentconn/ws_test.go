@@ -15,8 +15,8 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/transport/agentclient"
+	"signalbox/transport/agentwire"
 	"signalbox/transport/session"
-	"signalbox/transport/wire"
 )
 
 // Two hellos of one worker slot may be written in one order and registered in the other. The connection that is left
@@ -107,7 +107,7 @@ func TestUpgradeRequired(t *testing.T) {
 	o.dispatch = verdict(agent.UpgradeRequired)
 	cfg := o.serve(t)
 	ws := connect(t, cfg)
-	if err := ws.SendJSON(wire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil {
+	if err := ws.SendJSON(agentwire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil {
 		t.Fatal(err)
 	}
 	f, err := ws.Receive()
@@ -119,14 +119,14 @@ func TestUpgradeRequired(t *testing.T) {
 		Code, Message string
 		Fatal         bool
 	}
-	if err := json.Unmarshal(f.Payload.Raw(), &p); err != nil || f.Type != wire.TypeError || f.ID != "err_ev_1" || p.Code != "scheduler_upgrade_required" || !p.Fatal {
+	if err := json.Unmarshal(f.Payload.Raw(), &p); err != nil || f.Type != agentwire.TypeError || f.ID != "err_ev_1" || p.Code != "scheduler_upgrade_required" || !p.Fatal {
 		t.Errorf("answered %s, %v", f.Raw(), err)
 	}
 	lp, err := agentclient.OpenLP(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: wire.TypeEventBatch, ID: "ev_2", Payload: []byte(`{}`)})
+	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: "ev_2", Payload: []byte(`{}`)})
 	if err != nil || up.Rejected != 1 || up.Accepted != 0 || up.ErrorCode == nil || *up.ErrorCode != "scheduler_upgrade_required" {
 		t.Errorf("upload: %+v, %v", up, err)
 	}
@@ -144,7 +144,7 @@ func TestHandlerCrash(t *testing.T) {
 	}
 	cfg := o.serve(t)
 	ws := connect(t, cfg)
-	if err := ws.SendJSON(wire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil {
+	if err := ws.SendJSON(agentwire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil {
 		t.Fatal(err)
 	}
 	_, err := ws.Receive()
@@ -156,7 +156,7 @@ func TestHandlerCrash(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	frame := agentclient.Outgoing{Type: wire.TypeHeartbeat, ID: "h", Payload: []byte(`{}`)}
+	frame := agentclient.Outgoing{Type: agentwire.TypeHeartbeat, ID: "h", Payload: []byte(`{}`)}
 	up, err := lp.Upload(t.Context(), frame, frame)
 	if err != nil || up.Rejected != 2 || up.Accepted != 0 || up.ErrorCode != nil {
 		t.Errorf("upload: %+v, %v", up, err)
@@ -220,7 +220,7 @@ func TestBacklogWaitsForASlowPeer(t *testing.T) {
 		want[i] = o.pending[i].Command.ID.String()
 	}
 	ws := connect(t, o.serve(t))
-	if err := ws.SendJSON(wire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil { // acknowledged behind the first commands
+	if err := ws.SendJSON(agentwire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil { // acknowledged behind the first commands
 		t.Fatal(err)
 	}
 	for !o.idle() { // the feed has filled what it may
@@ -237,7 +237,7 @@ func TestBacklogWaitsForASlowPeer(t *testing.T) {
 		if err != nil {
 			t.Fatalf("after %d commands: %v", i, err)
 		}
-		if f.Type == wire.TypeCommand {
+		if f.Type == agentwire.TypeCommand {
 			if f.ID != want[i] {
 				t.Fatalf("command %d is %s", i, f.ID)
 			}

@@ -14,8 +14,8 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/refusal"
+	"signalbox/transport/agentwire"
 	"signalbox/transport/session"
-	"signalbox/transport/wire"
 )
 
 // Bounds of what one transaction takes from a connection, and of what a connection may keep waiting in memory beside
@@ -40,17 +40,17 @@ type wsConn struct {
 	verified     bool // a frame has verified; only the reader uses it
 	retryEngines []string
 	adapters     *command.Adapters
-	verifier     *wire.Verifier
+	verifier     *agentwire.Verifier
 	connectedAt  time.Time
 	rowAt        time.Time    // latest connect time in the slot's row that we answer for; see succeed
 	lastFrame    atomic.Int64 // nanoseconds
 	proven       atomic.Bool  // a frame verified: the agent holds the right secret; or it had its time
 
 	signing sync.Mutex // a frame is sent in the order it was signed
-	signer  *wire.Signer
+	signer  *agentwire.Signer
 
 	mu      sync.Mutex // guards all below
-	queue   []wire.Frame
+	queue   []agentwire.Frame
 	bytes   int
 	working bool
 	space   chan struct{}              // receives when the worker has taken frames
@@ -58,7 +58,7 @@ type wsConn struct {
 	unacked map[string]command.Claimed // redeliverable commands handed over and not acked, by frame id
 }
 
-func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *wire.Hello, sessionID uuid.UUID) *wsConn {
+func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire.Hello, sessionID uuid.UUID) *wsConn {
 	c := &wsConn{ws: w, session: s, name: id.Agent.Name, space: make(chan struct{}, 1)}
 	worker := ""
 	if h.WorkerID != nil {
@@ -76,20 +76,20 @@ func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *wire.Hell
 	slices.Sort(c.retryEngines)
 	c.adapters = &command.Adapters{Engines: h.Engines, Schedulers: h.Schedulers, Capabilities: h.Capabilities}
 	b := binding(w.opts.ProjectSecret, id, c.peer.Session)
-	c.verifier, c.signer = wire.NewVerifier(b), wire.NewSigner(b)
+	c.verifier, c.signer = agentwire.NewVerifier(b), agentwire.NewSigner(b)
 	c.lastFrame.Store(w.clock.Now().UnixNano())
 	return c
 }
 
-// succeed makes next answer for the slot's row: of two connections, the one that wrote the row last may be registered
+// followedBy makes next answer for the slot's row: of two connections, the one that wrote the row last may be registered
 // first. It runs under the lock of the slots.
-func (c *wsConn) succeed(next *wsConn) {
+func (c *wsConn) followedBy(next *wsConn) {
 	if c.rowAt.After(next.rowAt) {
 		next.rowAt = c.rowAt
 	}
 }
 
-// closing tells whether the session takes nothing more.
+// closing reports whether the session takes nothing more.
 func (c *wsConn) closing() bool { return c.session.Reason() != session.None }
 
 func (c *wsConn) info() command.SessionInfo {
@@ -101,7 +101,7 @@ func (c *wsConn) info() command.SessionInfo {
 // OnMessage verifies one frame and queues it (agent protocol B.6). A full queue stops the reading, and with it the
 // peer; nothing is dropped.
 func (c *wsConn) OnMessage(ctx context.Context, _ session.MessageType, data []byte) error {
-	f, err := wire.ParseFrame(slices.Clone(data)) // the frame outlives this call
+	f, err := agentwire.ParseFrame(slices.Clone(data)) // the frame outlives this call
 	if err != nil {
 		return session.Fail(session.Protocol, err)
 	}
@@ -113,7 +113,7 @@ func (c *wsConn) OnMessage(ctx context.Context, _ session.MessageType, data []by
 	}
 	if err := c.verifier.Verify(&f, now); err != nil {
 		f.Release()
-		if wire.IsSignatureClass(err) {
+		if agentwire.IsSignatureClass(err) {
 			c.ws.metrics.verifyFailures.WithLabelValues(string(agent.WebSocket)).Inc()
 			c.refused(unverified(err, c.name))
 			return session.Fail(session.Signature, err)
@@ -134,7 +134,7 @@ func (c *wsConn) refused(why refusal.Reason) {
 		Remote: c.session.Peer()})
 }
 
-func (c *wsConn) enqueue(ctx context.Context, f wire.Frame) error {
+func (c *wsConn) enqueue(ctx context.Context, f agentwire.Frame) error {
 	size := f.Size()
 	for {
 		c.mu.Lock()
@@ -160,7 +160,7 @@ func (c *wsConn) enqueue(ctx context.Context, f wire.Frame) error {
 }
 
 // take removes the next group, or ends the worker when nothing waits.
-func (c *wsConn) take() []wire.Frame {
+func (c *wsConn) take() []agentwire.Frame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n, size := 0, 0
@@ -199,7 +199,7 @@ func (c *wsConn) work() {
 	}
 }
 
-func (c *wsConn) dispatch(group []wire.Frame) {
+func (c *wsConn) dispatch(group []agentwire.Frame) {
 	defer func() {
 		for i := range group {
 			group[i].Release()
@@ -218,21 +218,21 @@ func (c *wsConn) dispatch(group []wire.Frame) {
 }
 
 // answer does for one frame what agent protocol D.2 says of its outcome.
-func (c *wsConn) answer(f *wire.Frame, o agent.Outcome) {
+func (c *wsConn) answer(f *agentwire.Frame, o agent.Outcome) {
 	switch {
 	case o.Verdict == agent.Revoked:
 		c.session.Close(session.Revoked)
-	case f.Type == wire.TypeCommandAck || f.Type == wire.TypeCommandResult:
+	case f.Type == agentwire.TypeCommandAck || f.Type == agentwire.TypeCommandResult:
 		c.mu.Lock()
 		delete(c.unacked, f.ID)
 		c.mu.Unlock()
-	case f.Type != wire.TypeEventBatch:
+	case f.Type != agentwire.TypeEventBatch:
 	case o.Verdict == agent.Durable || o.Verdict == agent.Drop:
-		_ = c.send(wire.TypeEventBatchAck, wire.EventBatchAckID(f.ID),
-			wire.AppendEventBatchAck(nil, f.ID, o.Received, o.Accepted))
+		_ = c.send(agentwire.TypeEventBatchAck, agentwire.EventBatchAckID(f.ID),
+			agentwire.AppendEventBatchAck(nil, f.ID, o.Received, o.Accepted))
 	case o.Verdict == agent.UpgradeRequired:
-		_ = c.send(wire.TypeError, wire.ErrorID(f.ID),
-			wire.AppendError(nil, "scheduler_upgrade_required", o.Message, true))
+		_ = c.send(agentwire.TypeError, agentwire.ErrorID(f.ID),
+			agentwire.AppendError(nil, "scheduler_upgrade_required", o.Message, true))
 	}
 }
 
@@ -261,7 +261,7 @@ func (c *wsConn) awaitProof() {
 }
 
 // send signs and queues one frame. Its error is session.ErrClosed or session.ErrSlow: the frame was not queued.
-func (c *wsConn) send(typ wire.Type, id string, payload []byte) error {
+func (c *wsConn) send(typ agentwire.Type, id string, payload []byte) error {
 	c.signing.Lock()
 	defer c.signing.Unlock()
 	return c.session.Send(c.signer.Sign(c.ws.clock.Now(), typ, id, payload))
@@ -270,7 +270,7 @@ func (c *wsConn) send(typ wire.Type, id string, payload []byte) error {
 // pruneUnacked is after how many unacknowledged commands those whose time is over are forgotten.
 const pruneUnacked = 256
 
-// over tells whether the command's deadline has passed: it has timed out, and is not given back after that.
+// over reports whether the command's deadline has passed: it has timed out, and is not given back after that.
 func (c *wsConn) over(cmd command.Claimed) bool {
 	return cmd.Command.TimeoutAt.Before(c.ws.clock.Now())
 }
@@ -289,7 +289,7 @@ func (c *wsConn) sendCommand(cmd command.Claimed, payload []byte) error {
 		c.unacked[id] = cmd
 		c.mu.Unlock()
 	}
-	if err := c.send(wire.TypeCommand, id, payload); err != nil {
+	if err := c.send(agentwire.TypeCommand, id, payload); err != nil {
 		c.mu.Lock()
 		delete(c.unacked, id)
 		c.mu.Unlock()

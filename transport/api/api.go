@@ -155,7 +155,7 @@ func (a *API) logTrouble(r *http.Request, err error, msg string) {
 		Str("path", r.URL.Path).Msg(msg)
 }
 
-// isNetwork tells whether the error is of the connection to the peer.
+// isNetwork reports whether the error is of the connection to the peer.
 func isNetwork(err error) bool {
 	var e net.Error
 	return errors.As(err, &e)

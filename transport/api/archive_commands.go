@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/archive/command"
-	"signalbox/appliance/archive/job"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/job"
 )
 
 // daemonCommandExplained says where a command to a daemon stands and why; of one that belongs to a job, what the job waits for.

@@ -11,8 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/inventory"
-	"signalbox/appliance/archive/registry"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/fault"
 )
 

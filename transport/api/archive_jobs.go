@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/job"
+	"signalbox/appliance/archive/control/job"
 )
 
 func (a *API) listJobs(w http.ResponseWriter, c *call) error {

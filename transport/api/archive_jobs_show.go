@@ -8,9 +8,9 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/command"
-	"signalbox/appliance/archive/job"
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/files/layout"
 )
 
 type peerPublic struct {
@@ -315,7 +315,7 @@ func (a *API) showEntry(e *job.Entry) entryPublic {
 	return entryPublic{a.streamCursor(e.No), stamp(e.At), e.Event, enumText(e.State), orNull(e.Daemon), orNoID(e.CommandID), raw(e.Detail)}
 }
 
-// ended tells whether nothing more happens to a job by itself or by a person.
+// ended reports whether nothing more happens to a job by itself or by a person.
 func ended(s pb.JobState) bool {
 	return s == pb.JobState_JOB_STATE_COMPLETED || s == pb.JobState_JOB_STATE_FAILED || s == pb.JobState_JOB_STATE_CANCELLED
 }

@@ -15,8 +15,8 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/job"
-	"signalbox/appliance/archive/preflight"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/rawjson"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/archive/inventory"
-	"signalbox/appliance/archive/job"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/job"
 )
 
 const (

@@ -6,12 +6,12 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/command"
-	"signalbox/appliance/archive/inventory"
-	"signalbox/appliance/archive/job"
-	"signalbox/appliance/archive/preflight"
-	"signalbox/appliance/archive/registry"
-	ways "signalbox/appliance/archive/route"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/archive/control/registry"
+	ways "signalbox/appliance/archive/control/route"
 	"signalbox/appliance/fault"
 )
 

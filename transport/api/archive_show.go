@@ -9,9 +9,9 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/inventory"
-	"signalbox/appliance/archive/registry"
-	ways "signalbox/appliance/archive/route"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/registry"
+	ways "signalbox/appliance/archive/control/route"
 )
 
 // enumText is a value of the schema as REST and CLI write it: in lower case, without the prefix of its enum.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/archive/job"
+	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/fault"
 	"signalbox/transport"
 )

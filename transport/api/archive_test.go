@@ -13,11 +13,11 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/inventory"
-	"signalbox/appliance/archive/job"
-	"signalbox/appliance/archive/preflight"
-	"signalbox/appliance/archive/registry"
-	ways "signalbox/appliance/archive/route"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/archive/control/registry"
+	ways "signalbox/appliance/archive/control/route"
 	"signalbox/appliance/fault"
 )
 

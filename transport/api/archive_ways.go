@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	ways "signalbox/appliance/archive/route"
+	ways "signalbox/appliance/archive/control/route"
 )
 
 func (a *API) listRoutes(w http.ResponseWriter, c *call) error {
@@ -66,7 +66,7 @@ func (a *API) replyRoute(w http.ResponseWriter, c *call, status int, name string
 	}{showRoute(&v), each(updates, showRouteUpdate)})
 }
 
-// probing tells whether a verdict is to come: a side that is online owes an answer.
+// probing reports whether a verdict is to come: a side that is online owes an answer.
 func probing(v *ways.View) bool {
 	owes := func(d *ways.Daemon, s *ways.Side) bool {
 		switch {

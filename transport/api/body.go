@@ -91,7 +91,7 @@ func (b *body) only(names ...string) {
 	}
 }
 
-// has tells whether the member is there, be it null.
+// has reports whether the member is there, be it null.
 func (b *body) has(name string) bool { return b.root.Has(name) }
 
 // required is a text that must be there.

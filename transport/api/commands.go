@@ -64,7 +64,7 @@ func issueRoute(name string) func(*API, http.ResponseWriter, *call) error {
 	}
 }
 
-// namesTasks tells whether a request is for one bulk_retry command that names its tasks.
+// namesTasks reports whether a request is for one bulk_retry command that names its tasks.
 func namesTasks(req command.IssueRequest) bool {
 	if req.Action != "bulk_retry" {
 		return false
@@ -77,7 +77,7 @@ func namesTasks(req command.IssueRequest) bool {
 	return !doc.Root().Get("filter").Get("task_ids").IsAbsent()
 }
 
-// badFilter tells whether err is about the filter of a bulk action.
+// badFilter reports whether err is about the filter of a bulk action.
 func badFilter(err error) bool {
 	field, _ := fault.Details(err)["field"].(string)
 	return fault.Is(err, fault.Invalid) && (field == "filter" || strings.HasPrefix(field, "filter."))

@@ -156,7 +156,7 @@ func cut(s string, n int) string {
 	return s
 }
 
-// between tells whether the text has from low to high characters.
+// between reports whether the text has from low to high characters.
 func between(s string, low, high int) bool {
 	n := utf8.RuneCountInString(s)
 	return n >= low && n <= high

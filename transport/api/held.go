@@ -16,7 +16,7 @@ var waitingWrites = []string{"/daemons/{id}/inventory", "/routes/{id}/test", "/j
 	schedulesBase + "/{id}/enable", schedulesBase + "/{id}/disable", schedulesBase + "/{id}/trigger",
 	"/projects/{slug}/notifications/channels/{id}/send"}
 
-// held tells whether a request lasts only as long as its caller's right: every read, since streams, exports and waits are
+// held reports whether a request lasts only as long as its caller's right: every read, since streams, exports and waits are
 // among them. A write that does not wait is answered whatever happens meanwhile; it may be what revokes its own key.
 func (rt route) held() bool {
 	return rt.method == http.MethodGet || slices.Contains(waitingWrites, rt.path)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/archive/preflight"
+	"signalbox/appliance/archive/control/preflight"
 )
 
 func (g *rig) adminKeyPath() string {

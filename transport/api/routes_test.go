@@ -19,7 +19,7 @@ func (rt *route) url(slug string) string {
 		Replace(rt.path) + map[bool]string{true: "?follow=false"}[strings.HasSuffix(rt.path, "/stream")]
 }
 
-// admitted tells whether an answer came from behind the check of rights.
+// admitted reports whether an answer came from behind the check of rights.
 func admitted(status int) bool {
 	return status != http.StatusUnauthorized && status != http.StatusForbidden
 }

@@ -331,7 +331,7 @@ func (a *API) recordScheduleRefusal(r *http.Request, c *call, refused error) {
 	}
 }
 
-// changesSchedules tells whether a route is one whose refusals are audited.
+// changesSchedules reports whether a route is one whose refusals are audited.
 func (rt *route) changesSchedules() bool {
 	return rt.write && strings.HasPrefix(rt.path, schedulesBase)
 }

@@ -24,8 +24,8 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/frame"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/frame"
+	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/secret"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // queue is the bulk lane: bounded by count and by bytes, and blocking its producers when it is full (daemon protocol 5.2).

@@ -11,7 +11,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/command"
+	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame"
-	"signalbox/appliance/archive/registry"
+	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/wire/frame"
 	"signalbox/transport/session"
 )
 

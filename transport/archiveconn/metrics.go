@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/command"
-	"signalbox/appliance/archive/registry"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/registry"
 )
 
 // Metrics count what the archive plane's connections do. They are the observers of the registry and of the queue too.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 const (

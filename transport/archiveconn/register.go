@@ -6,9 +6,9 @@ import (
 	"errors"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame"
-	"signalbox/appliance/archive/registry"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/wire/frame"
+	"signalbox/appliance/archive/wire/valid"
 	"signalbox/transport/session"
 )
 

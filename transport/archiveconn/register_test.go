@@ -18,7 +18,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/registry"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/transport/archiveconn"
 )
 

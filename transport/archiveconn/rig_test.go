@@ -23,9 +23,9 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/command"
-	"signalbox/appliance/archive/frame"
-	"signalbox/appliance/archive/registry"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/wake"
 	"signalbox/store"

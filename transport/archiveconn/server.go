@@ -9,8 +9,8 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/command"
-	"signalbox/appliance/archive/registry"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/refusal"

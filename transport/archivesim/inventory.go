@@ -9,7 +9,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // inventoryRevision is that of all views: nothing ever changes.

@@ -113,7 +113,7 @@ func (s *Server) setCookie(w http.ResponseWriter, r *http.Request, value string,
 		SameSite: http.SameSiteLaxMode, Secure: s.secure(r)})
 }
 
-// secure tells whether the browser asked over TLS.
+// secure reports whether the browser asked over TLS.
 func (s *Server) secure(r *http.Request) bool {
 	if r.TLS != nil {
 		return true

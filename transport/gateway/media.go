@@ -10,7 +10,7 @@ import (
 	"signalbox/transport/roomhttp"
 )
 
-// IsUpload tells whether the request is an upload of files, whose body is read as it arrives and may be as large as
+// IsUpload reports whether the request is an upload of files, whose body is read as it arrives and may be as large as
 // roomhttp.UploadLimit.
 func IsUpload(r *http.Request) bool {
 	parts := strings.Split(r.URL.Path, "/") // "", gateway, rooms, room, media

@@ -13,7 +13,7 @@ import (
 	"signalbox/transport/roomhttp"
 )
 
-// IsUpload tells whether the request is an upload of files, whose body is read as it arrives and may be as large as
+// IsUpload reports whether the request is an upload of files, whose body is read as it arrives and may be as large as
 // roomhttp.UploadLimit.
 func IsUpload(r *http.Request) bool {
 	if r.Method != http.MethodPost || !strings.HasPrefix(r.URL.Path, "/agents/") {

@@ -27,7 +27,7 @@ const (
 	FrameJoin     = "room_join"
 )
 
-// IsEvent tells whether the frame is a domain event. A frame of a name that is not known is one when it says its type
+// IsEvent reports whether the frame is a domain event. A frame of a name that is not known is one when it says its type
 // (D.5).
 func (f *Frame) IsEvent() bool {
 	switch f.Event {

@@ -148,7 +148,7 @@ func (s *Stream) Pings() int64 { return s.pings.Load() }
 // Beats is how many signs of life were given: pongs sent, or beats accepted (C.3).
 func (s *Stream) Beats() int64 { return s.alive.Load() }
 
-// Silent tells whether the stream was silenced.
+// Silent reports whether the stream was silenced.
 func (s *Stream) Silent() bool { return s.silent.Load() }
 
 // Done is closed when the stream has ended; frames may still wait.

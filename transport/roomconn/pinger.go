@@ -127,7 +127,7 @@ func (p *pinger) run() {
 	}
 }
 
-// behind tells whether another tick has passed already.
+// behind reports whether another tick has passed already.
 func (p *pinger) behind() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -264,7 +264,7 @@ func clipBytes(s string, n int) string {
 	return s[:n]
 }
 
-// wantsStream tells whether the request asks for Server-Sent Events (G.1).
+// wantsStream reports whether the request asks for Server-Sent Events (G.1).
 func wantsStream(h http.Header) bool {
 	for _, accept := range h.Values("Accept") {
 		for part := range strings.SplitSeq(accept, ",") {

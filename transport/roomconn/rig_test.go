@@ -471,7 +471,7 @@ func (r *rig) beats(s *roomclient.Stream) int64 {
 	return i.Beats
 }
 
-// live tells whether the connection lives.
+// live reports whether the connection lives.
 func (r *rig) live(id string) bool {
 	_, ok := r.reg.Get(id)
 	return ok

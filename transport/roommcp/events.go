@@ -299,7 +299,7 @@ func (c *session) tell(r *feed.Reader, cursor int64) int64 {
 	return cursor
 }
 
-// covers tells whether the session is in the room now.
+// covers reports whether the session is in the room now.
 func (c *session) covers(roomNo int64) bool {
 	c.mu.Lock()
 	stream := c.stream

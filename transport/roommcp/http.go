@@ -166,7 +166,7 @@ func (s *Server) checkOrigin(r *http.Request) error {
 	return nil
 }
 
-// isLoopback tells whether a host, with or without port, is the machine itself.
+// isLoopback reports whether a host, with or without port, is the machine itself.
 func isLoopback(host string) bool {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h

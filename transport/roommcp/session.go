@@ -230,7 +230,7 @@ func (c *session) awaitAnswers() {
 	}
 }
 
-// present tells whether the host counts as there, and whether the session has been idle for too long.
+// present reports whether the host counts as there, and whether the session has been idle for too long.
 func (c *session) present() (here, expired bool) {
 	c.srv.mu.Lock()
 	defer c.srv.mu.Unlock()

@@ -248,7 +248,7 @@ func (r *Request) digest() []byte {
 	return sum[:]
 }
 
-// plain tells whether a text can be stored and compared.
+// plain reports whether a text can be stored and compared.
 func plain(s string) bool { return utf8.ValidString(s) && !slices.Contains([]byte(s), 0) }
 
 // cut shortens a text to n characters.

@@ -62,7 +62,7 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// overdue tells whether it is time to look at all. A time that lies further ahead than the interval was set by a clock that was
+// overdue reports whether it is time to look at all. A time that lies further ahead than the interval was set by a clock that was
 // ahead.
 func (r *runner) overdue() bool {
 	now := r.s.opts.Clock.Now()
@@ -356,7 +356,7 @@ func childRequest(b *BulkRetry, row *TaskRow, target command.Standing) command.I
 		Payload: retryPayload(b.Engine, row.TaskID), ParentNo: b.CommandNo}
 }
 
-// keyTaken tells whether a command that is no child of the bulk retry has the key: one from before these keys were kept for
+// keyTaken reports whether a command that is no child of the bulk retry has the key: one from before these keys were kept for
 // children. The child does without then.
 func keyTaken(tx store.Reader, b *BulkRetry, key string) (bool, error) {
 	cmd, err := command.ByKey(tx, b.ProjectNo, key)

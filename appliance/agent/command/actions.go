@@ -191,7 +191,7 @@ func LookupAction(name string) (*ActionSpec, bool) {
 	return a, ok
 }
 
-// Redeliverable tells whether an action is of the closed list that may be handed over again (agent protocol E.6).
+// Redeliverable reports whether an action is of the closed list that may be handed over again (agent protocol E.6).
 func Redeliverable(action string) bool {
 	a, ok := actionIndex[action]
 	return ok && a.Redeliverable

@@ -50,7 +50,7 @@ func commandAgent(tx store.Reader, where string, args ...any) (Agent, error) {
 	return a, store.FromJSON(capabilities, &a.Capabilities)
 }
 
-// commandAgentAlive tells whether the agent is revoked or its project archived: the check before every claim.
+// commandAgentAlive reports whether the agent is revoked or its project archived: the check before every claim.
 func commandAgentAlive(tx store.Reader, agentNo int64) (revoked, archived bool, err error) {
 	err = tx.QueryRow(`SELECT a.revoked_at IS NOT NULL, p.is_active = 0`+agent.FromAgents+` WHERE a.agent_no = ?`, agentNo).
 		Scan(&revoked, &archived)
@@ -66,7 +66,7 @@ func commandTask(tx store.Reader, projectNo int64, engine, taskID string) (t Tas
 	return t, err
 }
 
-// holdsArguments tells whether reported arguments are anything beside nothing.
+// holdsArguments reports whether reported arguments are anything beside nothing.
 func holdsArguments(text *string, empty string) bool {
 	return text != nil && *text != empty && *text != "null"
 }

@@ -332,7 +332,7 @@ func signFailure(tx *store.Tx, cl Claimed) (string, error) {
 	return string(agent.LongPoll) + " sign failed", nil
 }
 
-// sameHandOver tells whether the stored command still stands where the claim left it.
+// sameHandOver reports whether the stored command still stands where the claim left it.
 func sameHandOver(stored, claimed Command) bool {
 	return stored.DispatchedAt != nil && claimed.DispatchedAt != nil && stored.DispatchedAt.Equal(*claimed.DispatchedAt)
 }

@@ -212,7 +212,7 @@ func commandsExpired(tx store.Reader, now time.Time, limit int) ([]int64, error)
 		ORDER BY timeout_at LIMIT ?`, now, limit)
 }
 
-// commandDeadlineAfter tells whether an open command's deadline lies after the time. This and the next methods pass over
+// commandDeadlineAfter reports whether an open command's deadline lies after the time. This and the next methods pass over
 // the parents of bulk retries, which have no agent: their deadline is that of the whole.
 func commandDeadlineAfter(tx store.Reader, latest time.Time) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands WHERE `+tooFarAhead+`)`, latest, tx.Now()).Scan(&found)

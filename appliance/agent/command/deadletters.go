@@ -222,7 +222,7 @@ func reported(v rawjson.Value, limit int) *string {
 	return &s
 }
 
-// sendable tells whether a cursor can be given back to the agent.
+// sendable reports whether a cursor can be given back to the agent.
 func sendable(cursor string) bool {
 	for i := range len(cursor) {
 		if cursor[i] < 0x20 || cursor[i] > 0x7e {

@@ -23,7 +23,7 @@ const (
 		"is gone, or has not restarted; " + restartSetting
 )
 
-// awaitsEffect tells whether the agent has answered and the command stays open for the worker's next report.
+// awaitsEffect reports whether the agent has answered and the command stays open for the worker's next report.
 func (c Command) awaitsEffect() bool { return c.Status == Dispatched && c.Result != nil }
 
 // awaitRestart keeps a restart open. Celery's agent reports success whether or not the worker allows restarts, and does not

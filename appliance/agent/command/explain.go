@@ -191,7 +191,7 @@ func (e *explanation) candidates() {
 	}
 }
 
-// judge tells whether a session can take the command, and why.
+// judge reports whether a session can take the command, and why.
 func (e *explanation) judge(s SessionInfo) (eligible bool, reason string) {
 	switch {
 	case e.agent.RevokedAt != nil:
@@ -217,7 +217,7 @@ func (e *explanation) judge(s SessionInfo) (eligible bool, reason string) {
 	return true, "it is not polling right now: its next poll takes the command"
 }
 
-// judgeRedispatch tells whether a session can get a dispatched command once more.
+// judgeRedispatch reports whether a session can get a dispatched command once more.
 func (e *explanation) judgeRedispatch(s SessionInfo) (eligible bool, reason string) {
 	due, until, ok := e.redispatch()
 	switch {

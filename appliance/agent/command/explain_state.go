@@ -28,7 +28,7 @@ func (e *explanation) pending() {
 	e.deadline()
 }
 
-// ready tells whether a session takes the command without waiting for anything.
+// ready reports whether a session takes the command without waiting for anything.
 func (e *explanation) ready() bool {
 	for i, c := range e.out.Candidates {
 		if c.Eligible && (c.Transport == agent.WebSocket || e.sessions[i].Polling) {

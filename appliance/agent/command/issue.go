@@ -96,7 +96,7 @@ func (c *Commands) IssueIn(tx *store.Tx, p agent.Principal, r IssueRequest) (Iss
 	return c.issue(tx, p, d, target)
 }
 
-// connected tells whether the agent holds a socket. A parked poll does not count: a long-poll agent is there when its
+// connected reports whether the agent holds a socket. A parked poll does not count: a long-poll agent is there when its
 // uploads say so (agent protocol E.5).
 func (c *Commands) connected(agentID uuid.UUID) bool {
 	for _, s := range c.presence.Sessions(agentID) {

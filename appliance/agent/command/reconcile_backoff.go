@@ -16,7 +16,7 @@ type ReconcileWait struct {
 	Until   time.Time
 }
 
-// over tells whether the task may be asked about.
+// over reports whether the task may be asked about.
 func (w ReconcileWait) over(startedAt, now time.Time) bool {
 	// A time that lies beyond the longest wait was set by a clock that was ahead.
 	return !w.Run.Equal(startedAt) || !w.Until.After(now) || w.Until.After(now.Add(reconcileAgainMax))

@@ -351,7 +351,7 @@ func (r *commandRig) rows(table string) (n int) {
 	return n
 }
 
-// hinted tells whether the watch got a hint.
+// hinted reports whether the watch got a hint.
 func hinted(w *wake.Watch) bool {
 	select {
 	case <-w.C():

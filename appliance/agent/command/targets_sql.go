@@ -22,7 +22,7 @@ func commandWorker(tx store.Reader, projectNo int64, name string) (w Worker, fou
 	return w, true, store.FromJSON(report, &w.Report)
 }
 
-// commandWorkerMayBeStarting tells whether a process has said hello after the time and has not reported as a worker since.
+// commandWorkerMayBeStarting reports whether a process has said hello after the time and has not reported as a worker since.
 func commandWorkerMayBeStarting(tx store.Reader, projectNo int64, after time.Time) (may bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a JOIN agent_workers s ON s.agent_no = a.agent_no
 		WHERE a.project_no = ? AND s.state = 'online' AND s.pid IS NOT NULL AND s.last_connect_at > ?
@@ -42,7 +42,7 @@ func commandReportingWorkers(tx store.Reader, projectNo int64, limit int) (names
 	return names, err
 }
 
-// commandWorkersLack tells whether Celery workers are known and each has listed its tasks without this one.
+// commandWorkersLack reports whether Celery workers are known and each has listed its tasks without this one.
 func commandWorkersLack(tx store.Reader, projectNo int64, task string) (lack bool, err error) {
 	err = tx.QueryRow(`SELECT coalesce(min(json_type(report, '$.tasks') IS 'array'
 		AND NOT EXISTS (SELECT 1 FROM json_each(report, '$.tasks') WHERE value = ?)), 0)

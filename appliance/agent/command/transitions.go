@@ -27,7 +27,7 @@ const TimeoutError = "command timed out before agent responded"
 // maxErrorRunes is what is kept of an agent's error text (agent protocol E.3).
 const maxErrorRunes = 1024
 
-// Terminal tells whether results and acks change nothing any more. Only Revert leaves TimedOut.
+// Terminal reports whether results and acks change nothing any more. Only Revert leaves TimedOut.
 func (s Status) Terminal() bool {
 	switch s {
 	case Completed, Failed, TimedOut, Cancelled:
@@ -36,7 +36,7 @@ func (s Status) Terminal() bool {
 	return false
 }
 
-// Valid tells whether s is a status.
+// Valid reports whether s is a status.
 func (s Status) Valid() bool { return s == Pending || s == Dispatched || s.Terminal() }
 
 // refuse is the error of an event that the command's status does not allow.

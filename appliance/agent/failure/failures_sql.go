@@ -230,7 +230,7 @@ AND NOT EXISTS (SELECT 1 FROM failures f WHERE f.failure_group_no = g.failure_gr
 	sqlPruneFailureGroups = `DELETE FROM failure_groups WHERE failure_group_no IN (SELECT g.failure_group_no ` + sqlOldFailureGroups + ` LIMIT ?3)`
 )
 
-// failuresExpired tells whether the project has failures, or groups to remove, before the cutoff.
+// failuresExpired reports whether the project has failures, or groups to remove, before the cutoff.
 func failuresExpired(tx store.Reader, projectNo int64, cutoff time.Time) (found bool, err error) {
 	err = tx.QueryRow(sqlFailuresExpired, projectNo, cutoff.UnixMicro()).Scan(&found)
 	return found, err

@@ -42,7 +42,7 @@ type Group struct {
 	Sample    Sample
 }
 
-// CatchAll tells whether the group takes what lies beyond the cap of groups.
+// CatchAll reports whether the group takes what lies beyond the cap of groups.
 func (g *Group) CatchAll() bool { return g.Fingerprint == CatchAll }
 
 // Sample is the newest failure of a group.

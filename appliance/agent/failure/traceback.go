@@ -132,7 +132,7 @@ func frameOf(line string) (f frame, ok bool) {
 	return frame{file, function}, ok && n > 0 && function != ""
 }
 
-// isMarkedCut tells whether the text ends with what agents append to a text that they have cut: "[... traceback truncated
+// isMarkedCut reports whether the text ends with what agents append to a text that they have cut: "[... traceback truncated
 // ...]", "…[truncated]".
 func isMarkedCut(text string) bool {
 	text = strings.TrimRight(text, " \r\n")

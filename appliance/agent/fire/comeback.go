@@ -16,7 +16,7 @@ import (
 // comebackEnd is when agents have had their time to reconnect.
 func (f *Fires) comebackEnd() time.Time { return f.started.Add(f.opts.Comeback) }
 
-// inComeback tells whether agents still have time to reconnect. A clock that is set back does not prolong it.
+// inComeback reports whether agents still have time to reconnect. A clock that is set back does not prolong it.
 func (f *Fires) inComeback(now time.Time) bool {
 	return !now.Before(f.started) && now.Before(f.comebackEnd())
 }
@@ -31,7 +31,7 @@ func (f *Fires) targets(tx store.Reader, g Group, limit int) ([]Target, error) {
 	return targets, err
 }
 
-// holds tells whether a fire of the group that is buffered now is held: an agent for it has yet to come back.
+// holds reports whether a fire of the group that is buffered now is held: an agent for it has yet to come back.
 func (f *Fires) holds(tx store.Reader, g Group) (bool, error) {
 	if !f.inComeback(tx.Now()) {
 		return false, nil

@@ -66,7 +66,7 @@ func (v *agentView) engines() (names []string, declared bool) {
 	return v.EngineAdapters, false
 }
 
-// longPoll tells whether every session of the agent is a long poll.
+// longPoll reports whether every session of the agent is a long poll.
 func (v *agentView) longPoll() bool {
 	return len(v.sessions) > 0 && !slices.ContainsFunc(v.sessions, func(s command.SessionInfo) bool { return s.Transport != agent.LongPoll })
 }
@@ -332,7 +332,7 @@ func waitFor(engine string, agents []agentView) wait {
 	return w
 }
 
-// judgeAgent tells whether a fire of the engine can be routed to the agent, and why.
+// judgeAgent reports whether a fire of the engine can be routed to the agent, and why.
 func judgeAgent(engine string, v *agentView) Candidate {
 	names, declared := v.engines()
 	c := Candidate{AgentID: v.ID, Agent: v.Name, State: v.State, Engines: names, Declared: declared}

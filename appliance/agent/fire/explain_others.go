@@ -28,7 +28,7 @@ type ScheduleExplanation struct {
 // lastFires is how many fires an explanation of a schedule looks back at.
 const lastFires = 10
 
-// ExplainSchedule tells whether and when a schedule fires, what became of its last fires, what its buffered fires wait
+// ExplainSchedule reports whether and when a schedule fires, what became of its last fires, what its buffered fires wait
 // for, and that they would have to wait. NotFound when the project has no such schedule.
 func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UUID) (ScheduleExplanation, error) {
 	var (

@@ -29,7 +29,7 @@ func (f *Fires) NextTurn(ctx context.Context) (time.Time, error) {
 	return w.turn(ctx, true)
 }
 
-// Asked tells whether Run was asked for a turn, and takes the hint.
+// Asked reports whether Run was asked for a turn, and takes the hint.
 func (f *Fires) Asked() bool {
 	select {
 	case <-f.buffer.kick:

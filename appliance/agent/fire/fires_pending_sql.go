@@ -98,7 +98,7 @@ func pendingNextExpiry(tx store.Reader) (at time.Time, err error) {
 	return at, err
 }
 
-// pendingExpiryAfter tells whether a fire's expires_at lies after the time.
+// pendingExpiryAfter reports whether a fire's expires_at lies after the time.
 func pendingExpiryAfter(tx store.Reader, latest time.Time) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM pending_fires WHERE expires_at > ?)`, latest).Scan(&found)
 	return found, err
@@ -123,7 +123,7 @@ func pendingExpired(tx store.Reader, now time.Time, limit int) ([]Pending, error
 	return out, rows.Err()
 }
 
-// pendingBefore tells whether fires of the schedule wait in the buffer for the engine.
+// pendingBefore reports whether fires of the schedule wait in the buffer for the engine.
 func pendingBefore(tx store.Reader, scheduleNo int64, engine string) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM pending_fires WHERE schedule_no = ? AND engine = ?)`, scheduleNo, engine).Scan(&found)
 	return found, err

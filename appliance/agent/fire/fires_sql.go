@@ -187,7 +187,7 @@ func fireTargets(tx store.Reader, projectNo int64, engine string, limit int) ([]
 	return out, rows.Err()
 }
 
-// fireTargetAway tells whether an agent that could take fires of the group was last seen before the time.
+// fireTargetAway reports whether an agent that could take fires of the group was last seen before the time.
 func fireTargetAway(tx store.Reader, g Group, since time.Time) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a WHERE a.project_no = ?1 AND a.revoked_at IS NULL AND a.last_seen_at < ?2
 		AND (instr(a.engine_adapters, '"' || ?3 || '"') > 0 OR a.last_connect_at IS NULL

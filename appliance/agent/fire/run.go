@@ -64,7 +64,7 @@ func newWatcher(f *Fires) *watcher {
 	return &watcher{fires: f, groups: map[Group]bool{}, watches: map[int64]*wake.Watch{}, rests: map[Group]*pass{}}
 }
 
-// overdue tells whether it is time to look at every group. A time that lies further ahead than the interval was set by a clock
+// overdue reports whether it is time to look at every group. A time that lies further ahead than the interval was set by a clock
 // that was ahead.
 func (w *watcher) overdue() bool {
 	now := w.fires.opts.Clock.Now()

@@ -106,7 +106,7 @@ func (f *Fires) stored(tx *store.Tx, n *schedule.NewFire) (fire Fire, found bool
 	return fire, true, nil
 }
 
-// behind tells whether a slot must wait although an agent could take it: older fires of the schedule are still in the buffer,
+// behind reports whether a slot must wait although an agent could take it: older fires of the schedule are still in the buffer,
 // and its slots keep their order. With catch_up skip those are not handed over any more.
 func (f *Fires) behind(tx *store.Tx, n *schedule.NewFire) (bool, error) {
 	if n.SlotAt == nil || n.Schedule.CatchUp == schedule.Skip {

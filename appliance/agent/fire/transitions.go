@@ -34,7 +34,7 @@ func Statuses() []Status {
 	return []Status{StatusPending, Accepted, Buffered, Delivered, Failed, AckedSuccess, AckedFailed, BufferExpired}
 }
 
-// Valid tells whether it is one of the statuses.
+// Valid reports whether it is one of the statuses.
 func (s Status) Valid() bool {
 	for _, known := range Statuses() {
 		if s == known {
@@ -44,15 +44,15 @@ func (s Status) Valid() bool {
 	return false
 }
 
-// Finished tells whether the status ends a fire as far as the circuit breaker is concerned.
+// Finished reports whether the status ends a fire as far as the circuit breaker is concerned.
 func (s Status) Finished() bool {
 	return s == Failed || s == AckedSuccess || s == AckedFailed || s == BufferExpired
 }
 
-// Bad tells whether the status counts towards the circuit breaker.
+// Bad reports whether the status counts towards the circuit breaker.
 func (s Status) Bad() bool { return s == Failed || s == AckedFailed }
 
-// May tells whether a fire may go from s to another status: the table of agent protocol G.5.
+// May reports whether a fire may go from s to another status: the table of agent protocol G.5.
 func (s Status) May(to Status) bool {
 	switch s {
 	case StatusPending, Accepted:

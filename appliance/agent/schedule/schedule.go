@@ -67,7 +67,7 @@ type Schedule struct {
 	UpdatedAt           time.Time
 }
 
-// Ours tells whether the schedule is fired here.
+// Ours reports whether the schedule is fired here.
 func (s *Schedule) Ours() bool { return s.Scheduler == Own }
 
 // MisfireReason says why slots were passed over.

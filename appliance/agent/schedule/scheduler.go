@@ -252,7 +252,7 @@ func (s *Scheduler) rewind(ctx context.Context) error {
 	}
 }
 
-// passing tells whether an error is the database's and will pass, or ends everything: it is not about one schedule.
+// passing reports whether an error is the database's and will pass, or ends everything: it is not about one schedule.
 func passing(err error) bool {
 	switch fault.CodeOf(err) {
 	case fault.Unavailable, fault.Canceled, fault.OutcomeUnknown, fault.Corrupt:

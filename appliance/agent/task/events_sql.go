@@ -157,7 +157,7 @@ func querySequence(tx store.Reader, table string) (int64, error) {
 
 const sqlEventsExpired = `SELECT EXISTS (SELECT 1 FROM events WHERE project_no = ? AND occurred_at < ?)`
 
-// eventsExpired tells whether the project has events before the cutoff.
+// eventsExpired reports whether the project has events before the cutoff.
 func eventsExpired(tx store.Reader, projectNo int64, cutoff time.Time) (found bool, err error) {
 	err = tx.QueryRow(sqlEventsExpired, projectNo, cutoff.UnixMicro()).Scan(&found)
 	return found, err

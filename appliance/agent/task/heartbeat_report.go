@@ -62,5 +62,5 @@ func readWorkerReport(details rawjson.Value) *WorkerReport {
 	return r
 }
 
-// Rigid tells whether the pool can neither change its size nor stop a task.
+// Rigid reports whether the pool can neither change its size nor stop a task.
 func (r *WorkerReport) Rigid() bool { return r.Pool == "solo" || r.Pool == "thread" }

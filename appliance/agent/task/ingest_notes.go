@@ -39,7 +39,7 @@ type noted struct {
 	note touchNote
 }
 
-// fresh tells whether the row was written with the same state less than a second before.
+// fresh reports whether the row was written with the same state less than a second before.
 func (t *touchNotes) fresh(n noted) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

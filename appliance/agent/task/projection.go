@@ -81,7 +81,7 @@ const (
 	FieldPriority                     // priority, priority_reported
 )
 
-// Terminal tells whether the state is of the terminal tier.
+// Terminal reports whether the state is of the terminal tier.
 func Terminal(state string) bool {
 	return state == Success || state == Failure || state == Revoked
 }

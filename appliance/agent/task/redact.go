@@ -85,7 +85,7 @@ func (r *Redactor) Append(dst []byte, v rawjson.Value) (out []byte, changed bool
 	}, RedactedMask)
 }
 
-// holdsText tells whether there is a string somewhere inside a list or an object.
+// holdsText reports whether there is a string somewhere inside a list or an object.
 func holdsText(v rawjson.Value) (found bool) {
 	rawjson.AppendEdited(nil, v, func(_ []byte, inner rawjson.Value) (string, bool) {
 		found = found || inner.Kind() == rawjson.String
@@ -102,7 +102,7 @@ func (r *Redactor) Text(v rawjson.Value) string {
 	return string(v.Raw())
 }
 
-// verdict tells whether a member with this key holds a secret. key is neither kept nor changed.
+// verdict reports whether a member with this key holds a secret. key is neither kept nor changed.
 func (r *Redactor) verdict(key []byte) *keyVerdict {
 	if len(key) > maxCachedKey {
 		return r.judge(string(key))
@@ -140,7 +140,7 @@ func namesSecret(words []string) bool {
 	return slices.ContainsFunc(secretParts, func(part string) bool { return strings.Contains(flat.String(), part) })
 }
 
-// describes tells whether the key names a fact about a secret, and not the secret: token_count, password_changed_at.
+// describes reports whether the key names a fact about a secret, and not the secret: token_count, password_changed_at.
 func describes(words []string) bool {
 	n := len(words)
 	if n < 2 || slices.ContainsFunc(words, func(w string) bool { return slices.Contains(linkWords, w) }) {

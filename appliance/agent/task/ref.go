@@ -21,7 +21,7 @@ type Ref struct {
 	TaskID string
 }
 
-// Stored tells whether there is a record of the task.
+// Stored reports whether there is a record of the task.
 func (r Ref) Stored() bool { return r.ID != uuid.Nil }
 
 // Resolve reads a task's id in any form that is printed: ENGINE:TASK_ID, the bare TASK_ID, or the id of the record.

@@ -24,7 +24,7 @@ func (g *group) writes() bool {
 	return false
 }
 
-// mustPersist tells whether the group holds what its sender never sends again.
+// mustPersist reports whether the group holds what its sender never sends again.
 func (g *group) mustPersist() bool {
 	if g.peer.Transport != agent.WebSocket {
 		return false

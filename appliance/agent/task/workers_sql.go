@@ -93,7 +93,7 @@ func listWorkers(tx store.Reader, projectNo int64, limit int) ([]Worker, error) 
 	return out, rows.Err()
 }
 
-// anyWorkerSilent tells whether an online worker was last heard before the time, or is said to be heard in the future.
+// anyWorkerSilent reports whether an online worker was last heard before the time, or is said to be heard in the future.
 func anyWorkerSilent(tx store.Reader, before time.Time) (any bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers WHERE state = 'online' AND last_heartbeat < ?)
 		OR EXISTS (SELECT 1 FROM workers WHERE state = 'online' AND last_heartbeat > ?)`, before, tx.Now()).Scan(&any)

@@ -15,7 +15,7 @@ import (
 	"context"
 
 	"signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/verify"
+	"signalbox/appliance/archive/files/verify"
 )
 
 // Backend is what the daemon needs of a program or directory that holds content. Implementations are safe for

@@ -8,8 +8,8 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/pathrule"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/fault"
 )
 

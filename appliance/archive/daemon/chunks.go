@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame"
+	"signalbox/appliance/archive/wire/frame"
 )
 
 // room is how many bytes of a frame the entries may fill: 90 % of the limit (5.2), less the envelope around them.

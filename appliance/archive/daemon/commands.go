@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame"
+	"signalbox/appliance/archive/wire/frame"
 )
 
 // command decides about one command in one transaction and answers after its COMMIT (2.6).

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame"
+	"signalbox/appliance/archive/wire/frame"
 )
 
 // Lane is a way out of a connection. Heartbeats and acknowledgements have their own, so that bulk cannot starve liveness

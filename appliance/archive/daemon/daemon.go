@@ -13,7 +13,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/frame"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // Machine is what this daemon can and may do; it does not change while the process runs.

@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame"
+	"signalbox/appliance/archive/wire/frame"
 )
 
 // world is the state that Decide works on, kept in memory the way the engine keeps it in the database.

@@ -11,8 +11,8 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/frame"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 var (

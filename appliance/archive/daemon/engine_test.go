@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 func TestAdoptFromAssignmentToClose(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/backend/directory"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/beneath/beneathtest"
+	"signalbox/appliance/archive/backend/plain"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/clock"
 )
 
@@ -29,7 +29,7 @@ func withTrees(t *testing.T, accepted ...string) (w *wire, dir string, ids map[s
 		}
 		beneathtest.Write(t, root, name+"/a", []byte(name))
 	}
-	b, err := directory.New(directory.Options{Roots: []directory.Root{{ID: "content", Dir: root}}, Clock: clock.NewFake(time.Unix(1<<33, 0))})
+	b, err := plain.New(plain.Options{Roots: []plain.Root{{ID: "content", Dir: root}}, Clock: clock.NewFake(time.Unix(1<<33, 0))})
 	if err := errors.Join(err, root.Link("plain/a", root, "plain/b"), root.Symlink("a", "plain/l"), syscall.Mkfifo(dir+"/piped/p", 0o600)); err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,8 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/frame"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/frame"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // Inventory is the part of a backend that queries are answered from; every backend.Backend is one.

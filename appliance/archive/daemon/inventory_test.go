@@ -10,9 +10,9 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // files is a file list that is made on demand.

@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/frame"
+	"signalbox/appliance/archive/wire/frame"
 )
 
 // plan is a job of the tests, and control's view of its cursor.

@@ -9,8 +9,8 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // Share is where this machine sees the outbox of another one.

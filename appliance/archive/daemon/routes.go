@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // RouteKind is what the daemon does for its side of the routes of one kind (6.1). Implementations are safe for concurrent

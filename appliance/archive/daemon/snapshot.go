@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // snapshotEvents bounds the events of a snapshot that are in memory; an outbox never comes near it (keptProgress).

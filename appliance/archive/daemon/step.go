@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/fault"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/files/beneath"
 )
 
 // Root is a configured directory.

@@ -250,7 +250,7 @@ func (a *agent) newConn(id string, openedAt time.Time) *conn {
 	return c
 }
 
-// live tells whether the connection counts at registry time now. It takes no lock.
+// live reports whether the connection counts at registry time now. It takes no lock.
 func (c *conn) live(now time.Duration) bool {
 	return !c.ended.Load() && now-time.Duration(c.lastBeat.Load()) < LapseAfter
 }

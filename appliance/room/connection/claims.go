@@ -62,7 +62,7 @@ func (r *Registry) Subscribe(ctx context.Context, agentNo int64, id string, gene
 	return s, nil
 }
 
-// existence tells whether a room exists, as far as the agent may know.
+// existence reports whether a room exists, as far as the agent may know.
 type existence func(ctx context.Context, agentNo int64, id uuid.UUID) (bool, error)
 
 // refusal is the refusal of a room the agent is not in: 404 when there is no such room, else 403 (F.4).

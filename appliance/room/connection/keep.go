@@ -40,7 +40,7 @@ func (k *keeper) touch(agentNo int64) {
 	}
 }
 
-// saved tells whether every change of the agent is on disk.
+// saved reports whether every change of the agent is on disk.
 func (k *keeper) saved(agentNo int64) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

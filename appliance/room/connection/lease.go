@@ -33,7 +33,7 @@ type lease struct {
 	at      time.Duration // of the last renewal, registry time
 }
 
-// live tells whether the lease counts: its connection does, or it was renewed lately.
+// live reports whether the lease counts: its connection does, or it was renewed lately.
 func (l *lease) live(now time.Duration) bool {
 	if l.conn != nil {
 		return l.conn.live(now)

@@ -39,7 +39,7 @@ func (d Declaration) Normal() Declaration {
 
 func (d Declaration) atLeast(revision int) bool { return d.Speaks != nil && *d.Speaks >= revision }
 
-// ReadsPositions tells whether the client is sent a position with every event.
+// ReadsPositions reports whether the client is sent a position with every event.
 func (d Declaration) ReadsPositions() bool { return d.atLeast(revisionPosition) }
 
 // Incompatible is the refusal of a client whose range of revisions does not meet the server's (B.4).

@@ -68,7 +68,7 @@ func (r *Registry) now() time.Duration {
 	return t - m.stalled
 }
 
-// standing tells whether registry time stands still until the next sweep, or for good.
+// standing reports whether registry time stands still until the next sweep, or for good.
 func (r *Registry) standing() bool {
 	return r.stopped.Load() != nil || r.elapsed()-r.mark.Load().swept-SweepEvery > StallAfter
 }

@@ -126,7 +126,7 @@ func (r *Registry) Serving() {
 	}
 }
 
-// isCurrent tells whether a client that names this generation is the connection's holder. A crash leaves open which one
+// isCurrent reports whether a client that names this generation is the connection's holder. A crash leaves open which one
 // the holder has: it may have resumed since the row was written, or never have read the connection_state of the attach that
 // wrote it. Being refused is final for a client, so a revived connection refuses only those known to be superseded.
 func (c *conn) isCurrent(generation int64) bool {

@@ -76,7 +76,7 @@ func (s *Stream) info() Info {
 	return i
 }
 
-// Held tells whether the stream reads nothing for now: single, and without a claim ever since it attached (E.4). The
+// Held reports whether the stream reads nothing for now: single, and without a claim ever since it attached (E.4). The
 // claim that ends it wakes the stream.
 func (s *Stream) Held() bool { return s.held.Load() }
 
@@ -155,7 +155,7 @@ func (s *Stream) Deadline() time.Duration {
 	return s.conn.agent.reg.deadline(s.conn, s.conn.agent.reg.now())
 }
 
-// differs tells whether the claims of the stream's connection differ between two views; on all, whether what it covers
+// differs reports whether the claims of the stream's connection differ between two views; on all, whether what it covers
 // does (D.3).
 func (s *Stream) differs(x, y *view) bool {
 	c := s.conn
@@ -188,7 +188,7 @@ func anyKey[V any](m map[int64]V, f func(int64) bool) bool {
 	return false
 }
 
-// Covers tells whether an event of the room may be written to the stream right now (F.2). It neither waits nor
+// Covers reports whether an event of the room may be written to the stream right now (F.2). It neither waits nor
 // allocates, except once after claims or memberships changed. An ended stream covers nothing.
 func (s *Stream) Covers(roomNo int64) bool {
 	return s.end.Load() == nil && s.conn.agent.current().covers(s.conn, s.scope, roomNo)

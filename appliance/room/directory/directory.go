@@ -174,7 +174,7 @@ func mayWrite(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
 	return isManager(tx, by, r)
 }
 
-// manages tells whether the actor decides about the people in the room: owner, admin or manager. A visibility that lets
+// manages reports whether the actor decides about the people in the room: owner, admin or manager. A visibility that lets
 // everybody write is not enough.
 func manages(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
 	if r.MayDelete(by) {
@@ -191,7 +191,7 @@ func isManager(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
 	return manager, err
 }
 
-// isIn tells whether the actor, or the person whose rights it has, is in the room.
+// isIn reports whether the actor, or the person whose rights it has, is in the room.
 func isIn(tx store.Reader, roomNo int64, by room.Actor) (bool, error) {
 	if by.Kind == room.KindAgent {
 		if in, err := agentIn(tx, roomNo, by.No); err != nil || in {

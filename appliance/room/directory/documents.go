@@ -229,7 +229,7 @@ func (d *Directory) Document(ctx context.Context, by room.Actor, id uuid.UUID) (
 	return doc, nil
 }
 
-// shownTo tells whether the actor sees a document of a room that it may read: an agent's own only that agent, and people
+// shownTo reports whether the actor sees a document of a room that it may read: an agent's own only that agent, and people
 // who may write to the room.
 func (doc Document) shownTo(by room.Actor, mayWrite bool) bool {
 	own := by.Kind == room.KindAgent && doc.CreatedBy == by.ID

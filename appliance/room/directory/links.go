@@ -109,7 +109,7 @@ func (d *Directory) Links(ctx context.Context, by room.Actor, id uuid.UUID) (lin
 	return links, err
 }
 
-// memberOf tells whether the actor itself is in the room.
+// memberOf reports whether the actor itself is in the room.
 func memberOf(tx store.Reader, by room.Actor, roomNo int64) (in bool, err error) {
 	switch by.Kind {
 	case room.KindAgent:

@@ -348,7 +348,7 @@ func (d *Directory) Members(ctx context.Context, id uuid.UUID) (agents []room.Me
 	return agents, people, err
 }
 
-// IsMember tells whether the agent is a member of the room.
+// IsMember reports whether the agent is a member of the room.
 func (d *Directory) IsMember(ctx context.Context, roomNo, agentNo int64) (in bool, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
 		in, err = agentIn(tx, roomNo, agentNo)

@@ -9,7 +9,7 @@ import (
 	"signalbox/store"
 )
 
-// agentIn tells whether the agent is a member.
+// agentIn reports whether the agent is a member.
 func agentIn(tx store.Reader, roomNo, agentNo int64) (in bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_members WHERE room_no = ? AND room_agent_no = ?)`, roomNo, agentNo).
 		Scan(&in)
@@ -79,7 +79,7 @@ func countMembers(tx store.Reader, roomNo int64) (n int, err error) {
 	return n, err
 }
 
-// personIn tells whether the person is in the room, and as a manager.
+// personIn reports whether the person is in the room, and as a manager.
 func personIn(tx store.Reader, roomNo, personNo int64) (in, manager bool, err error) {
 	err = tx.QueryRow(`SELECT 1, manager FROM room_people WHERE room_no = ? AND person_no = ?`, roomNo, personNo).
 		Scan(&in, &manager)

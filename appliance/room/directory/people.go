@@ -211,7 +211,7 @@ func (d *Directory) SetManager(ctx context.Context, by room.Actor, id, personID 
 	})
 }
 
-// Manages tells whether the actor decides about the people in the room (canManage of I): its owner, a manager of it, an
+// Manages reports whether the actor decides about the people in the room (canManage of I): its owner, a manager of it, an
 // admin.
 func (d *Directory) Manages(ctx context.Context, by room.Actor, id uuid.UUID) (ok bool, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
@@ -225,7 +225,7 @@ func (d *Directory) Manages(ctx context.Context, by room.Actor, id uuid.UUID) (o
 	return ok, err
 }
 
-// PersonIn tells whether the person is in the room.
+// PersonIn reports whether the person is in the room.
 func (d *Directory) PersonIn(ctx context.Context, roomNo, personNo int64) (in bool, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
 		in, _, err = personIn(tx, roomNo, personNo)

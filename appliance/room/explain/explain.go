@@ -209,7 +209,7 @@ func (e *explanation) paths() (waiting string) {
 	return waiting
 }
 
-// notifiable tells whether filter=addressed lets the event through (D.9).
+// notifiable reports whether filter=addressed lets the event through (D.9).
 func (e *explanation) notifiable() bool { return e.Item.Kind != room.ItemCommand && e.Queued.Flag }
 
 func (e *explanation) path(c *Connection) Path {

@@ -35,7 +35,7 @@ type Missed struct {
 	Reason string // "" for none
 }
 
-// Notifiable tells whether filter=addressed lets the event through (D.9).
+// Notifiable reports whether filter=addressed lets the event through (D.9).
 func (e *Event) Notifiable() bool { return e.Kind != room.EventCommand && e.Flag }
 
 // AppendData appends the `data` object of the event: one line of JSON (D.1, D.6, D.7). m may be nil.

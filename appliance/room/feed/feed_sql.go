@@ -283,7 +283,7 @@ func selectMembers(tx store.Reader, roomNo int64) ([]Member, error) {
 	return out, rows.Err()
 }
 
-// itemIs tells whether the item is stored under this id.
+// itemIs reports whether the item is stored under this id.
 func itemIs(tx store.Reader, itemNo int64, id uuid.UUID) (bool, error) {
 	n, err := queryNumber(tx, `SELECT 1 FROM room_items WHERE item_no = ? AND id = ?`, itemNo, id)
 	return n == 1, err

@@ -170,7 +170,7 @@ func (d *Identity) recordAgent(ctx context.Context, tx *store.Tx, by room.Actor,
 	return d.record(ctx, tx, by, action, "room_agent", a.ID, meta)
 }
 
-// mayManage tells whether the actor may change the agent: its owner and admins, and with self the agent itself.
+// mayManage reports whether the actor may change the agent: its owner and admins, and with self the agent itself.
 func mayManage(by room.Actor, a room.Agent, self bool) error {
 	owner := by.Kind == room.KindPerson && a.OwnerNo != 0 && by.OwnerNo == a.OwnerNo
 	if by.Admin && by.Kind != room.KindAgent || owner || self && by.Kind == room.KindAgent && by.No == a.No {

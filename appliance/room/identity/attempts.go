@@ -141,7 +141,7 @@ func (a *attempts) full(keys [2]attemptKey) *counter {
 	return nil
 }
 
-// firstLockout tells whether a sign-in that begin refused is the first of its lockout.
+// firstLockout reports whether a sign-in that begin refused is the first of its lockout.
 func (a *attempts) firstLockout(email, addr string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -88,7 +88,7 @@ func (h *hasher) hash(ctx context.Context, password secret.Text) (string, error)
 	return format(h.params, salt, h.params.derive(password, salt)), nil
 }
 
-// verify tells whether the password is the one that was hashed, and whether its hash is not what hash would make today.
+// verify reports whether the password is the one that was hashed, and whether its hash is not what hash would make today.
 // No hash costs the same time and is nobody's password.
 func (h *hasher) verify(ctx context.Context, stored string, password secret.Text) (ok, stale bool, err error) {
 	leave, err := h.enter(ctx)

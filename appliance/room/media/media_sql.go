@@ -29,7 +29,7 @@ func selectRoom(tx store.Reader, id uuid.UUID) (no int64, err error) {
 	return no, err
 }
 
-// selectMember tells whether the actor is in the room.
+// selectMember reports whether the actor is in the room.
 func selectMember(tx store.Reader, roomNo int64, kind room.ActorKind, no int64) (in bool, err error) {
 	query := `SELECT EXISTS (SELECT 1 FROM room_members WHERE room_no = ? AND room_agent_no = ?)`
 	if kind == room.KindPerson {
@@ -95,7 +95,7 @@ func selectNamed(tx store.Reader, m Record, after int64, limit int) (found bool,
 	return found, next, err
 }
 
-// hasContent tells whether any row has the digest.
+// hasContent reports whether any row has the digest.
 func hasContent(tx store.Reader, digest [32]byte) (has bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_media WHERE sha256 = ?)`, digest[:]).Scan(&has)
 	return has, err

@@ -25,7 +25,7 @@ func (op *operation) spelt(given map[string]json.RawMessage, name string) (strin
 
 func isAbsent(raw json.RawMessage) bool { return raw == nil || string(raw) == "null" }
 
-// knows tells whether the name is that of an argument, or its alias.
+// knows reports whether the name is that of an argument, or its alias.
 func (op *operation) knows(name string) bool {
 	return slices.ContainsFunc(op.args, func(a arg) bool { return name == a.name || name == cmp.Or(op.aliases[a.name], a.name) })
 }
@@ -33,7 +33,7 @@ func (op *operation) knows(name string) bool {
 // field is an argument's name for an error: as the caller wrote it.
 func (r *request) field(name string) string { return cmp.Or(r.args.spelt[name], name) }
 
-// wrote tells whether the call names one of the arguments, be it with null.
+// wrote reports whether the call names one of the arguments, be it with null.
 func (r *request) wrote(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return r.args.spelt[name] != "" })
 }

@@ -134,7 +134,7 @@ func queryRoles(tx store.Reader, roomNo int64) ([]string, error) {
 	return out, rows.Err()
 }
 
-// hasPerson tells whether the person is in the room.
+// hasPerson reports whether the person is in the room.
 func hasPerson(tx store.Reader, roomNo, personNo int64) (bool, error) {
 	var in bool
 	err := tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_people WHERE room_no = ? AND person_no = ?)`, roomNo, personNo).

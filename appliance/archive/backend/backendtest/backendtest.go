@@ -16,9 +16,9 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/torrent"
-	"signalbox/appliance/archive/torrent/torrenttest"
-	"signalbox/appliance/archive/verify"
+	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/appliance/archive/files/verify"
 )
 
 // Fixture is an empty backend with one content root.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/fault"
 )
 

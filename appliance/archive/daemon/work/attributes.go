@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/files/beneath"
 )
 
 // account is what this process may do to the owners of files.

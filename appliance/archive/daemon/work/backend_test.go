@@ -11,7 +11,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
 // strange is a backend that answers as a test tells it.

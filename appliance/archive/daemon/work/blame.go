@@ -11,11 +11,11 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
-	"signalbox/appliance/archive/valid"
-	"signalbox/appliance/archive/verify"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/verify"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // advise adds the machine to the message of a step that failed, and what to do about a damaged copy.

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/copyfile"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
 )
 
 // buildBatch builds a few files under their names in the work area, with two writes of the journal.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"signalbox/appliance/archive/backend/hashcache"
-	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/files/beneath"
 )
 
 // inodes carries what the cache knows about files over changes that this program itself makes to their inodes by adding or

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
 // scene is one job whose processes are killed at every point.

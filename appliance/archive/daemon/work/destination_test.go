@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/beneath/beneathtest"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
 // TestDestinationTaken (rows 20 and 22): other content is shown with both sizes and dates and stays; equal content is used

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
 )
 
 // dressDir gives a directory that the job made the owner and mode of the one with this final name, whatever the umask is. It

@@ -7,9 +7,9 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/valid"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // failure is a step that fails with the code; kv are facts for the details.

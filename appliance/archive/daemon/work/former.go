@@ -8,8 +8,8 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
 )
 
 // formerStep is the step under which any job journals the attributes that it may have to give back to a name.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
 // TestReleaseKeepsTheOnlyCopy lets both machines see the same files, as with one network file system: an eviction rests on

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/torrent"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/torrent"
 )
 
 // linkText is what a symbolic link is to say. Those of torrents and of older daemons come with their target alone.

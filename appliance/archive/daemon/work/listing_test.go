@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/files/beneath"
 )
 
 // line describes one name below a directory.

@@ -5,10 +5,10 @@ import (
 	"path"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/copyfile"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/archive/files/layout"
 )
 
 // What a daemon finds of a job that it has no record of, because its database was lost (daemon protocol 9, row 13). A step

@@ -11,7 +11,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/layout"
 )
 
 // loseDatabase makes the machine forget all that it has done for the job.

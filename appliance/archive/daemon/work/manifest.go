@@ -10,8 +10,8 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/layout"
-	"signalbox/appliance/archive/pathrule"
+	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/pathrule"
 )
 
 // describe begins the manifest.

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/copyfile"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
-	"signalbox/appliance/archive/torrent"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/torrent"
 )
 
 // materialize gives the requested files their final names on the content root's file system (daemon protocol 3.2, 7.4,

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath/beneathtest"
-	"signalbox/appliance/archive/copyfile"
 	"signalbox/appliance/archive/daemon/work"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/clock"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
 )
 
 // startOver takes back a refresh that an earlier call has begun. Half refreshed, the copy has revisions that nobody consented

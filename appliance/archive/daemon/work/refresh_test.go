@@ -12,7 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/layout"
 )
 
 // refresh writes the definition of a refresh of t, and brings its payload to the target.

@@ -7,10 +7,10 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
-	"signalbox/appliance/archive/torrent"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/torrent"
 )
 
 // resourceEntry is the name of the journal entry about the content in the target's backend, from VERIFY on: an intent

@@ -8,7 +8,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon/work"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/clock"
 )
 

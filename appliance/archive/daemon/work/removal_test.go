@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"signalbox/appliance/archive/backend/hashcache"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/beneath/beneathtest"
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/files/layout"
 )
 
 // What an interrupted removal of a job directory leaves is never complete: its marker goes before the first of its payload.

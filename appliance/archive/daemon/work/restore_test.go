@@ -8,7 +8,7 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
 const restore = pb.JobStep_JOB_STEP_RESTORE

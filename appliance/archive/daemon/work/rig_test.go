@@ -20,11 +20,11 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/backend/directory"
 	"signalbox/appliance/archive/backend/hashcache"
-	"signalbox/appliance/archive/beneath"
+	"signalbox/appliance/archive/backend/plain"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/daemon/work"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/clock"
 )
 
@@ -168,13 +168,13 @@ type side struct {
 	shared   map[string]string // marker to path
 	shares   map[string]*beneath.Root
 	backend  backend.Backend
-	dirs     *directory.Backend
+	dirs     *plain.Backend
 	worker   *work.Worker
 	cache    hashcache.Cache
 	hooks    map[string]beneath.Hook // by root ID or marker
 	options  func(*work.Options)
 	reached  func(point string)
-	settings func(*directory.Options)
+	settings func(*plain.Options)
 	progress []*pb.Progress
 	stop     *stopper
 }
@@ -247,12 +247,12 @@ func (s *side) start(stop *stopper) {
 	if s.cache == nil {
 		s.cache = hashcache.NewMemory()
 	}
-	o := directory.Options{Roots: []directory.Root{{ID: "content", Dir: s.roots["content"]}}, Metainfo: s.roots["metainfo"],
+	o := plain.Options{Roots: []plain.Root{{ID: "content", Dir: s.roots["content"]}}, Metainfo: s.roots["metainfo"],
 		Library: s.roots["library"], Cache: s.cache, Clock: ahead{clock.System()}, QuietTime: time.Nanosecond}
 	if s.settings != nil {
 		s.settings(&o)
 	}
-	b, err := directory.New(o)
+	b, err := plain.New(o)
 	must(s.t, err)
 	s.backend, s.dirs = b, b
 	s.useBackend(b)

@@ -7,9 +7,9 @@ import (
 	"sort"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
 )
 
 // Undo implements daemon.Steps: it takes back what the job made and nobody else has touched since (daemon protocol 3.5,

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
 // manyFiles makes a tree of n small files, a thousand to a directory.

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
 )
 
 // shapeProof compares what was published with what a manifest says beyond the bytes of its files.

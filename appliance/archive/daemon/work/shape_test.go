@@ -17,10 +17,10 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/beneath/beneathtest"
 	"signalbox/appliance/archive/daemon/work"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
 // everyKind is a rig with a tree of every kind of name, and two file systems between its machines.

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/copyfile"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/archive/files/layout"
 )
 
 // lookAgain is how long TRANSFER waits before it looks again at a job directory that is not complete: network file

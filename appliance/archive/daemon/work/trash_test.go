@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/beneath/beneathtest"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 )
 
 // heedModes makes the rest of the test obey permission bits, also when root runs it. Its thread ends with it.

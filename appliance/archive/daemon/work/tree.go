@@ -7,10 +7,10 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
-	"signalbox/appliance/archive/verify"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/verify"
 )
 
 // treeOf reads a resource's content tree, hashing what the backend does not know yet.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/torrent/torrenttest"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
 // TestUndoKeepsTorrentFilesOfOthers has somebody put the same torrent into the target's metainfo directory while a job that

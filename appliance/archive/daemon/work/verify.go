@@ -13,12 +13,12 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/beneath"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/layout"
-	"signalbox/appliance/archive/torrent"
-	"signalbox/appliance/archive/valid"
-	"signalbox/appliance/archive/verify"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/archive/files/verify"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // verify reads every byte once for all digests, then has the backend hold the content, stopped (daemon protocol 3.2).

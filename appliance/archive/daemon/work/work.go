@@ -15,9 +15,9 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
-	"signalbox/appliance/archive/beneath"
-	"signalbox/appliance/archive/copyfile"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/clock"
 )
 

@@ -1,0 +1,115 @@
+package plain
+
+import (
+	"context"
+	"crypto/sha256"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/wire/valid"
+)
+
+// What the backend finds out so that messages can name a file.
+
+const letItRest = "stop what writes to it, or wait until it is finished"
+
+func keepsChanging(f *diskFile) error {
+	return backend.Fail("UNSAFE_STATE", "the file %s keeps changing and has %d bytes now; %s", shown(f.path), f.stat.Size, letItRest).
+		With("path", shown(f.path))
+}
+
+// digest implements backend.Tree.Digest.
+func (s *snapshot) digest(i int) ([sha256.Size]byte, bool) {
+	return s.files[i].digest, s.files[i].digest != [sha256.Size]byte{}
+}
+
+// touchedLast is the file with the latest ctime, which no program can set back; an empty one if none is there.
+func (s *snapshot) touchedLast() *diskFile {
+	last := &diskFile{}
+	for i := range s.files {
+		if f := &s.files[i]; f.there && f.stat.CtimeNS > last.stat.CtimeNS {
+			last = f
+		}
+	}
+	return last
+}
+
+// beside counts the files in a torrent's directory that are not the torrent's, and names the first ones. A directory that
+// cannot be read counts as one: it must not keep the torrent from being copied.
+func (s *snapshot) beside(ctx context.Context) (names []string, count uint32) {
+	if !s.anythingThere() || s.files[0].path == s.res.name {
+		return nil, 0
+	}
+	own := make(map[string]bool, len(s.files))
+	for i := range s.files {
+		own[s.files[i].path] = true
+	}
+	note := func(p string) {
+		count++
+		names = append(names, shown(p))
+		slices.Sort(names)
+		names = names[:min(len(names), valid.MaxFilesBeside)]
+	}
+	for dirs := []string{s.res.name}; len(dirs) > 0 && ctx.Err() == nil; dirs = dirs[1:] {
+		dir := dirs[0]
+		err := s.root.ReadDir(join(s.res.dir, dir), func(e beneath.Entry) error {
+			if p := join(dir, e.Name); e.Type.IsDir() {
+				dirs = append(dirs, p)
+			} else if !own[p] {
+				note(p)
+			}
+			return nil
+		})
+		if err != nil {
+			note(dir + "/")
+		}
+	}
+	return names, count
+}
+
+// restless finds content that changes faster than it can be hashed: whoever waits for its tree would wait in vain.
+type restless struct {
+	mu   sync.Mutex
+	last map[string]sighting // by resource
+}
+
+type sighting struct {
+	stat    beneath.Stat
+	at      time.Time
+	changes int // in a row
+}
+
+const (
+	restlessChanges = 3
+	restlessMemory  = time.Minute // longer than a preview pauses between two looks
+)
+
+// look notes the newest file of unhashed content, and reports whether something was written between each of the last looks.
+func (r *restless) look(id string, stat beneath.Stat, now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.last, func(_ string, s sighting) bool { return now.Sub(s.at) > restlessMemory })
+	next := sighting{stat: stat, at: now}
+	if was, ok := r.last[id]; ok && !was.stat.Unchanged(stat) {
+		next.changes = was.changes + 1
+	}
+	if next.changes == restlessChanges {
+		delete(r.last, id) // the next one to ask may have stopped the writer
+		return true
+	}
+	if r.last == nil {
+		r.last = map[string]sighting{}
+	}
+	r.last[id] = next
+	return false
+}
+
+func (r *restless) forget(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.last, id)
+}

@@ -1,0 +1,116 @@
+package plain
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"iter"
+	"path"
+
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/hashcache"
+	"signalbox/appliance/archive/files/pathrule"
+)
+
+// What a plain tree has beyond the bytes of its files.
+
+// entries gives the files and then the others.
+func (s *snapshot) entries() iter.Seq[*diskFile] {
+	return func(yield func(*diskFile) bool) {
+		for _, list := range [][]diskFile{s.files, s.others} {
+			for i := range list {
+				if !yield(&list[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// groupLinks numbers the inodes that have several names in the tree. The numbers follow from the paths alone, so a faithful
+// copy has the same.
+func (s *snapshot) groupLinks() {
+	first := map[hashcache.Key]*diskFile{}
+	var groups uint32
+	for i := range s.files {
+		f := &s.files[i]
+		if f.kind != archivepb.FileKind_FILE_KIND_REGULAR || f.stat.Nlink < 2 {
+			continue
+		}
+		key := hashcache.KeyOf(f.stat)
+		key.CtimeNS = 0 // a job may link the file between the looks at two of its names
+		other := first[key]
+		if other == nil {
+			first[key] = f
+			continue
+		}
+		if other.group == 0 {
+			groups++
+			other.group = groups
+		}
+		f.group = other.group
+	}
+}
+
+// shape is the shape_revision; a torrent has none. Jobs keep it over upgrades, so the wording of notes has no part in it.
+func (s *snapshot) shape() string {
+	if s.m != nil {
+		return ""
+	}
+	h := sha256.New()
+	var b []byte
+	for f := range s.entries() {
+		b = append(append(b[:0], f.path...), 0)
+		b = append(append(b, f.text...), 0)
+		for _, n := range [...]uint32{uint32(f.kind), f.stat.UnixMode, f.stat.UID, f.stat.GID, f.group} {
+			b = binary.BigEndian.AppendUint32(b, n)
+		}
+		h.Write(b)
+	}
+	return hexSum(h)
+}
+
+// note is what a person should know of the entry. An odd name of a directory is noted there, not on all below it.
+func (f *diskFile) note() string {
+	if f.reason == "" && pathrule.Odd(path.Base(f.path)) {
+		return `its name has a backslash, a control character or bytes that are not UTF-8, shown as \xNN`
+	}
+	return f.reason
+}
+
+func (s *snapshot) countNotes() (noted, uncarried uint32) {
+	for f := range s.entries() {
+		if f.note() != "" {
+			noted++
+		}
+		if f.kind == archivepb.FileKind_FILE_KIND_UNCARRIED {
+			uncarried++
+		}
+	}
+	return noted, uncarried
+}
+
+// odd implements backend.Tree.Odd.
+func (s *snapshot) odd() error {
+	if s.m != nil {
+		return nil
+	}
+	for f := range s.entries() {
+		switch f.kind {
+		case archivepb.FileKind_FILE_KIND_DIRECTORY:
+			continue
+		case archivepb.FileKind_FILE_KIND_UNCARRIED:
+			return backend.Fail("UNSUPPORTED_FORMAT", "%s cannot be carried: %s", shown(f.path), f.reason).With("path", shown(f.path))
+		}
+		if err := pathrule.Check(pathrule.Raw(f.path)); err != nil {
+			return err
+		}
+		if f.kind == archivepb.FileKind_FILE_KIND_SYMLINK && pathrule.CheckSymlink(f.path, f.target) != nil {
+			return backend.Fail("PATH_UNSAFE", "the symbolic link %q leads out of its tree", shown(f.path)).With("path", shown(f.path))
+		}
+	}
+	if len(s.files) == 0 {
+		return backend.Fail("RESOURCE_INCOMPLETE", "the directory %q holds no files", s.res.name).With("path", shown(s.res.name))
+	}
+	return nil
+}

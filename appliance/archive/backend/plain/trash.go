@@ -1,0 +1,138 @@
+package plain
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/files/torrent"
+)
+
+// maxTrashBase leaves room in a name for the number and the ending that a file gets in the trash.
+const maxTrashBase = 230
+
+func checkJob(job string) error {
+	if err := pathrule.Check(job); err != nil || strings.Contains(job, "/") {
+		return backend.Fail("INVALID_ARGUMENT", "job: must be one path component")
+	}
+	return nil
+}
+
+// trashedFile is a file of an entry in the trash area of dir.
+type trashedFile struct {
+	backend.Trashed
+	dir *beneath.Root
+}
+
+// trashedFiles lists what an entry left in the trash of a job, by root and name.
+func (b *Backend) trashedFiles(id, job string) ([]trashedFile, error) {
+	if err := checkJob(job); err != nil || !strings.Contains(id, ":") {
+		return nil, err
+	}
+	var out []trashedFile
+	for _, r := range append([]Root{{Dir: b.o.Metainfo}, {Dir: b.o.Library}}, b.o.Roots...) {
+		if r.Dir == nil {
+			continue
+		}
+		err := r.Dir.ReadDir(trashDir+"/"+job, func(e beneath.Entry) error {
+			if strings.HasPrefix(e.Name, entryPrefix(id)) {
+				out = append(out, trashedFile{backend.Trashed{RootID: r.ID, Name: trashDir + "/" + job + "/" + e.Name}, r.Dir})
+			}
+			return nil
+		})
+		if err != nil && !beneath.IsNotFound(err) {
+			return nil, err
+		}
+	}
+	slices.SortFunc(out, func(x, y trashedFile) int {
+		return cmp.Or(cmp.Compare(x.RootID, y.RootID), cmp.Compare(x.Name, y.Name))
+	})
+	return out, nil
+}
+
+// TrashedEntry implements backend.Backend.
+func (b *Backend) TrashedEntry(_ context.Context, id, job string) ([]backend.Trashed, error) {
+	files, err := b.trashedFiles(id, job)
+	var out []backend.Trashed
+	for _, f := range files {
+		out = append(out, f.Trashed)
+	}
+	return out, err
+}
+
+// RestoreEntry implements backend.Backend. The name of each file in the trash tells where it came from.
+func (b *Backend) RestoreEntry(ctx context.Context, id, job string) error {
+	b.change.Lock()
+	defer b.change.Unlock()
+	files, err := b.trashedFiles(id, job)
+	if err != nil {
+		return err
+	}
+	for _, f := range slices.Backward(files) { // sidecars before their torrents, and the library, which others watch, last
+		if err := b.untrash(f, id); err != nil {
+			return err
+		}
+	}
+	_, err = b.scan(ctx, nil)
+	return err
+}
+
+func (b *Backend) untrash(f trashedFile, id string) error {
+	data, err := f.dir.ReadFile(f.Name, torrent.MaxMetainfoBytes)
+	if err != nil {
+		return err
+	}
+	from, name := formerName(path.Base(f.Name), id, data)
+	to := map[string]*beneath.Root{fromRoot.String(): f.dir, fromMetainfo.String(): b.o.Metainfo, fromLibrary.String(): b.o.Library}[from]
+	if to == nil {
+		return backend.Fail("NOT_FOUND", "%s came from backend.%s_dir, which is not configured any more", shown(name), shown(from))
+	}
+	if from == fromRoot.String() {
+		if err := makeDir(to, torrentsDir); err != nil {
+			return err
+		}
+		name = torrentsDir + "/" + name
+	}
+	if same, _ := sameFile(to, name, data); same { // somebody has added it again
+		err = f.dir.Unlink(f.Name)
+	} else {
+		err = f.dir.RenameNoReplace(f.Name, to, name)
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := to.SyncDir(path.Dir(name)); err != nil {
+		return err
+	}
+	_, err = f.dir.SyncDir(path.Dir(f.Name))
+	return err
+}
+
+// formerName reads origin and name out of what trashFile made of them. A name that was cut gets its ending back: a sidecar is
+// JSON, a torrent file is not.
+func formerName(trashed, id string, data []byte) (from, name string) {
+	base := strings.TrimSuffix(trashed, ".released")
+	base = strings.TrimSuffix(base, path.Ext(base))
+	from, name, _ = strings.Cut(strings.TrimPrefix(base, entryPrefix(id)), "-")
+	if len(base) < maxTrashBase {
+		return from, name
+	}
+	const ending = ".torrent.json"
+	for n := len(ending); n > 0; n-- {
+		if stem, cut := strings.CutSuffix(name, ending[:n]); cut {
+			name = stem
+			break
+		}
+	}
+	name = strings.ToValidUTF8(name, "")
+	if bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
+		return from, name + ending
+	}
+	return from, name + ".torrent"
+}

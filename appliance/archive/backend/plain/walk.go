@@ -1,0 +1,190 @@
+package plain
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/hashcache"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/archive/files/verify"
+)
+
+// maxOthers bounds the directories and uncarried entries of one tree: control takes a million entries in all.
+const maxOthers = 1_000_000 - torrent.MaxFiles
+
+// walker fills the snapshot of a plain tree. Trouble with one entry becomes that entry's note.
+type walker struct {
+	*snapshot
+	unreadable map[hashcache.Key]error
+}
+
+// readTree lists a top-level entry without following links, sorted by path.
+func (s *snapshot) readTree(ctx context.Context, unreadable map[hashcache.Key]error) error {
+	top := diskFile{path: s.res.name}
+	if err := (walker{s, unreadable}).add(ctx, &top); err != nil {
+		return err
+	}
+	s.files, s.others = byPath(s.files), byPath(s.others)
+	s.groupLinks()
+	return nil
+}
+
+// byPath sorts. A directory that changes while it is read may give a name twice.
+func byPath(list []diskFile) []diskFile {
+	slices.SortFunc(list, func(a, b diskFile) int { return strings.Compare(a.path, b.path) })
+	return slices.CompactFunc(list, func(a, b diskFile) bool { return a.path == b.path })
+}
+
+// add enters what stands at f.path, and all below it.
+func (w walker) add(ctx context.Context, f *diskFile) (err error) {
+	name := join(w.res.dir, f.path)
+	if f.stat, err = w.root.Lstat(name); err != nil {
+		return err
+	}
+	f.there = true
+	switch {
+	case f.stat.Mode.IsDir():
+		return w.addDir(ctx, f)
+	case f.stat.Mode.IsRegular():
+		if err := w.unreadable[hashcache.KeyOf(f.stat)]; err != nil {
+			return w.leave(f, whyUnreadable(f, err))
+		}
+		f.kind, f.logical, f.completed = archivepb.FileKind_FILE_KIND_REGULAR, f.stat.Size, f.stat.Size
+	case f.stat.Mode&fs.ModeSymlink != 0:
+		text, err := w.root.Readlink(name)
+		if err != nil {
+			return err
+		}
+		if pathrule.CheckLinkText(text) != nil {
+			return w.leave(f, "a symbolic link whose text is too long")
+		}
+		f.kind, f.text, f.known = archivepb.FileKind_FILE_KIND_SYMLINK, text, true
+		w.resolve(f)
+	default:
+		return w.leave(f, specialKind(f.stat))
+	}
+	if len(w.files) == torrent.MaxFiles {
+		return w.tooMany(torrent.MaxFiles, "files")
+	}
+	f.selected = true
+	w.files = append(w.files, *f)
+	return nil
+}
+
+func (w walker) addDir(ctx context.Context, dir *diskFile) error {
+	var names []string
+	err := w.root.ReadDir(join(w.res.dir, dir.path), func(e beneath.Entry) error {
+		if names = append(names, e.Name); len(names) > torrent.MaxFiles+maxOthers {
+			return w.tooMany(torrent.MaxFiles, "files")
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := w.addChild(ctx, dir.path+"/"+name); err != nil {
+			return err
+		}
+	}
+	dir.kind = archivepb.FileKind_FILE_KIND_DIRECTORY
+	return w.addOther(dir)
+}
+
+func (w walker) addChild(ctx context.Context, p string) error {
+	if pathrule.CheckSpelled(p) != nil { // only a length can be wrong with what a file system gave
+		return w.leave(&diskFile{path: shortened(p)}, "its path or name is too long, and is shortened here")
+	}
+	f := diskFile{path: p}
+	err := w.add(ctx, &f)
+	switch {
+	case beneath.IsNotFound(err):
+		return nil // gone since its directory was read
+	case verify.IsUnreadable(err), beneath.CodeOf(err) == beneath.PathUnsafe:
+		return w.leave(&f, whyUnreadable(&f, err))
+	}
+	return err
+}
+
+// shortened names what no message can name: as many of its directories as fit, and a digest that tells it from others.
+func shortened(p string) string {
+	sum := sha256.Sum256([]byte(p))
+	tail := fmt.Sprintf("/...%x", sum[:8])
+	return p[:strings.LastIndexByte(p[:min(len(p), pathrule.MaxPath-len(tail))], '/')] + tail
+}
+
+// leave enters something that cannot be carried.
+func (w walker) leave(f *diskFile, why string) error {
+	f.kind, f.reason = archivepb.FileKind_FILE_KIND_UNCARRIED, why
+	if f.there && f.stat.Mode.IsRegular() {
+		f.logical = f.stat.Size
+	}
+	return w.addOther(f)
+}
+
+func (w walker) addOther(f *diskFile) error {
+	if len(w.others) == maxOthers {
+		return w.tooMany(maxOthers, "directories and special files")
+	}
+	w.others = append(w.others, *f)
+	return nil
+}
+
+func (w walker) tooMany(most int, what string) error {
+	name := shown(w.res.name)
+	return backend.Fail("LIMIT_EXCEEDED", "%s has more than %d %s; split it into several directories at the top of its root", name, most, what).
+		With("path", name)
+}
+
+// resolve gives a link its target, a path from the save directory, if its text leads below the top of the tree.
+func (w walker) resolve(f *diskFile) {
+	target := path.Join(path.Dir(f.path), f.text)
+	switch {
+	case path.IsAbs(f.text) || !strings.HasPrefix(target+"/", w.res.name+"/"):
+		f.reason = "a symbolic link that leads out of the tree: the link is copied, not what it leads to"
+	case target != w.res.name && pathrule.CheckSpelled(target) == nil:
+		f.target = target
+	}
+}
+
+func specialKind(s beneath.Stat) string {
+	switch s.UnixMode & syscall.S_IFMT {
+	case syscall.S_IFSOCK:
+		return "a socket"
+	case syscall.S_IFIFO:
+		return "a named pipe (fifo)"
+	}
+	return "a device"
+}
+
+// readDirectories enters the directories above those files of a torrent that are there.
+func (s *snapshot) readDirectories() error {
+	seen := map[string]bool{".": true}
+	for i := range s.files {
+		for dir := path.Dir(s.files[i].path); s.files[i].there && !seen[dir]; dir = path.Dir(dir) {
+			seen[dir] = true
+			stat, err := s.root.Lstat(join(s.res.dir, dir))
+			if err != nil && !beneath.IsNotFound(err) {
+				return err
+			}
+			if stat.Mode.IsDir() {
+				s.others = append(s.others, diskFile{path: dir, kind: archivepb.FileKind_FILE_KIND_DIRECTORY, there: true, stat: stat})
+			}
+		}
+	}
+	s.others = byPath(s.others)
+	return nil
+}

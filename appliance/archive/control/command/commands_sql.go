@@ -1,0 +1,208 @@
+package command
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+// daemonCommandColumns are the columns of a row; the payload is one of two expressions.
+func daemonCommandColumns(payload string) string {
+	return `SELECT c.command_no, c.id, c.daemon_no, d.id, coalesce(c.job_no, 0), c.kind, c.step, c.step_attempt,
+		` + payload + `, length(c.payload), c.payload_sha256, c.expected_revision, c.expected_sequence, c.attempts, c.allowance, c.state, c.ack, c.lease,
+		c.issued_at, c.first_sent_at, c.last_sent_at, c.acked_at, c.closed_at
+	FROM daemon_commands c JOIN daemons d ON d.daemon_no = c.daemon_no `
+}
+
+var (
+	daemonCommandSelect = daemonCommandColumns(`c.payload`)
+	// The condition on the state is that of the index, word for word: otherwise SQLite would scan the table.
+	daemonCommandsToSend = daemonCommandColumns(`NULL`) + `WHERE c.daemon_no = ? AND c.state IN ('pending', 'sent', 'parked')
+			AND c.state <> 'parked'
+		ORDER BY CASE c.kind WHEN 19 THEN 0 WHEN 18 THEN 1 WHEN 25 THEN 2 ELSE 3 END, c.attempts = 0, c.command_no`
+)
+
+func scanDaemonCommand(scan func(...any) error) (r Row, err error) {
+	var ack []byte
+	err = scan(&r.No, &r.ID, &r.Daemon.No, &r.Daemon.ID, &r.JobNo, &r.Kind, &r.Step, &r.StepAttempt, &r.Payload, &r.Size, &r.SHA256,
+		&r.ExpectedRevision, &r.ExpectedSequence, &r.Attempts, &r.Allowance, &r.State, &ack, &r.Lease, &r.IssuedAt,
+		&r.FirstSentAt, &r.LastSentAt, &r.AckedAt, &r.ClosedAt)
+	if err != nil || ack == nil {
+		return r, err
+	}
+	r.Ack = &pb.CommandAck{}
+	_, err = archive.ReadStored(ack, r.Ack)
+	return r, err
+}
+
+func daemonCommands(tx store.Reader, query string, args ...any) ([]Row, error) {
+	rows, err := tx.Query(query, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var list []Row
+	for rows.Next() {
+		row, err := scanDaemonCommand(rows.Scan)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, row)
+	}
+	return list, rows.Err()
+}
+
+func DaemonCommand(tx store.Reader, commandNo int64) (Row, error) {
+	return scanDaemonCommand(tx.QueryRow(daemonCommandSelect+`WHERE c.command_no = ?`, commandNo).Scan)
+}
+
+func DaemonCommandByID(tx store.Reader, id uuid.UUID) (Row, error) {
+	return scanDaemonCommand(tx.QueryRow(daemonCommandSelect+`WHERE c.id = ?`, id).Scan)
+}
+
+// daemonCommandsBetween returns up to limit ids in [low, high], ascending.
+func daemonCommandsBetween(tx store.Reader, low, high uuid.UUID, limit int) ([]uuid.UUID, error) {
+	return store.Column[uuid.UUID](tx, `SELECT id FROM daemon_commands WHERE id BETWEEN ? AND ? ORDER BY id LIMIT ?`, low, high, limit)
+}
+
+// daemonCommandOwners returns the name of the command's daemon, and the id of its job; uuid.Nil: it is of no job.
+func daemonCommandOwners(tx store.Reader, commandNo int64) (daemon string, job uuid.UUID, err error) {
+	var id uuid.NullUUID
+	err = tx.QueryRow(`SELECT d.name, j.id FROM daemon_commands c JOIN daemons d ON d.daemon_no = c.daemon_no
+		LEFT JOIN archive_jobs j ON j.job_no = c.job_no WHERE c.command_no = ?`, commandNo).Scan(&daemon, &id)
+	return daemon, id.UUID, err
+}
+
+// DaemonCommandsOfJob returns every command of the job, oldest first.
+func DaemonCommandsOfJob(tx store.Reader, jobNo int64) ([]Row, error) {
+	return daemonCommands(tx, daemonCommandSelect+`WHERE c.job_no = ? ORDER BY c.command_no`, jobNo)
+}
+
+// selectDaemonCommandsToSend returns the commands of the daemon in state pending or sent, in the order of sends, without their
+// payloads: many may wait for something else, and each may be large.
+// The order is that of daemon protocol 4.5: ReconcileJob (19), CancelJob
+// (18), CloseJob (25), what was sent before, what is new.
+func selectDaemonCommandsToSend(tx store.Reader, daemonNo int64) ([]Row, error) {
+	return daemonCommands(tx, daemonCommandsToSend, daemonNo)
+}
+
+const daemonCommandsWaiting = `SELECT EXISTS (SELECT 1 FROM daemon_commands c WHERE c.daemon_no = ?
+	AND c.state IN ('pending', 'sent', 'parked') AND c.state <> 'parked')`
+
+// selectDaemonCommandsWaiting reports whether there are any of those.
+func selectDaemonCommandsWaiting(tx store.Reader, daemonNo int64) (waiting bool, err error) {
+	err = tx.QueryRow(daemonCommandsWaiting, daemonNo).Scan(&waiting)
+	return waiting, err
+}
+
+// daemonCommandInsert adds a row and sets its number. Conflict when its id, or its step attempt, exists.
+func daemonCommandInsert(tx *store.Tx, r *Row) error {
+	res, err := tx.Exec(`INSERT INTO daemon_commands (id, daemon_no, job_no, kind, step, step_attempt, payload, payload_sha256,
+			expected_revision, expected_sequence, attempts, allowance, state, lease, issued_at)
+		VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)`, r.ID, r.Daemon.No, store.OrNull(r.JobNo), int64(r.Kind), int64(r.Step),
+		int64(r.StepAttempt), r.Payload, r.SHA256, int64(r.ExpectedRevision), int64(r.ExpectedSequence), int64(r.Attempts),
+		int64(r.Allowance), string(r.State), int64(r.Lease), r.IssuedAt)
+	if err != nil {
+		return err
+	}
+	r.No = res.LastInsertID()
+	return nil
+}
+
+// DaemonCommandUpdate writes attempts, allowance, state, ack, lease and times.
+func DaemonCommandUpdate(tx *store.Tx, r *Row) error {
+	var ack []byte
+	if r.Ack != nil {
+		var err error
+		if ack, err = archive.Stored(r.Ack); err != nil {
+			return err
+		}
+	}
+	res, err := tx.Exec(`UPDATE daemon_commands SET attempts = ?, allowance = ?, state = ?, ack = ?, lease = ?, first_sent_at = ?,
+			last_sent_at = ?, acked_at = ?, closed_at = ?
+		WHERE command_no = ?`, int64(r.Attempts), int64(r.Allowance), string(r.State), ack, int64(r.Lease), r.FirstSentAt,
+		r.LastSentAt, r.AckedAt, r.ClosedAt, r.No)
+	if err == nil && res.RowsAffected() == 0 {
+		return fault.New(fault.NotFound, "there is no command number %d", r.No)
+	}
+	return err
+}
+
+// DaemonDeliveries returns the ledger of a command, oldest first.
+func DaemonDeliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
+	rows, err := tx.Query(`SELECT delivery_no, command_no, attempt, generation, claimed_at, sent_at, acked_at, outcome, reason
+		FROM daemon_deliveries WHERE command_no = ? ORDER BY attempt`, commandNo)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var list []Delivery
+	for rows.Next() {
+		var d Delivery
+		if err := rows.Scan(&d.No, &d.CommandNo, &d.Attempt, &d.Generation, &d.ClaimedAt, &d.SentAt, &d.AckedAt, &d.Outcome,
+			&d.Reason); err != nil {
+			return nil, err
+		}
+		list = append(list, d)
+	}
+	return list, rows.Err()
+}
+
+// daemonDeliveryInsert adds an attempt in flight and ends those in flight before it as superseded.
+func daemonDeliveryInsert(tx *store.Tx, d *Delivery) error {
+	if _, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'superseded', reason = 'not answered, sent again'
+		WHERE command_no = ? AND outcome = 'in_flight'`, d.CommandNo); err != nil {
+		return err
+	}
+	res, err := tx.Exec(`INSERT INTO daemon_deliveries (command_no, attempt, generation, claimed_at, outcome) VALUES (?,?,?,?,?)`,
+		d.CommandNo, int64(d.Attempt), d.Generation, d.ClaimedAt, string(d.Outcome))
+	if err != nil {
+		return err
+	}
+	d.No = res.LastInsertID()
+	return nil
+}
+
+// daemonDeliverySent stamps an attempt once, unless it failed.
+func daemonDeliverySent(tx *store.Tx, deliveryNo int64, at time.Time) error {
+	_, err := tx.Exec(`UPDATE daemon_deliveries SET sent_at = ?
+		WHERE delivery_no = ? AND sent_at IS NULL AND outcome <> 'send_failed'`, at, deliveryNo)
+	return err
+}
+
+// daemonDeliveryFailed ends an attempt that is still in flight and not stamped.
+func daemonDeliveryFailed(tx *store.Tx, deliveryNo int64, reason string) error {
+	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'send_failed', reason = ?
+		WHERE delivery_no = ? AND outcome = 'in_flight' AND sent_at IS NULL`, reason, deliveryNo)
+	return err
+}
+
+// daemonDeliveriesAcked ends the attempts in flight of a command: the latest as acked, the others as superseded.
+func daemonDeliveriesAcked(tx *store.Tx, commandNo int64, at time.Time, reason string) error {
+	if _, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'acked', acked_at = ?2, reason = ?3
+		WHERE command_no = ?1 AND attempt = (SELECT max(attempt) FROM daemon_deliveries WHERE command_no = ?1)
+			AND outcome <> 'acked'`, commandNo, at, reason); err != nil {
+		return err
+	}
+	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'superseded', reason = 'answered through another send'
+		WHERE command_no = ? AND outcome = 'in_flight'`, commandNo)
+	return err
+}
+
+// daemonCommandsPrune deletes up to limit closed commands of no job that nothing refers to and that ended before the
+// time, with their ledger, and returns how many.
+func daemonCommandsPrune(tx *store.Tx, before time.Time, limit int) (int64, error) {
+	res, err := tx.Exec(`DELETE FROM daemon_commands WHERE command_no IN (SELECT c.command_no FROM daemon_commands c
+		WHERE c.job_no IS NULL AND c.state = 'closed' AND c.closed_at < ?
+			AND NOT EXISTS (SELECT 1 FROM inventory_queries i WHERE i.command_no = c.command_no)
+			AND NOT EXISTS (SELECT 1 FROM archive_timeline t WHERE t.command_no = c.command_no)
+			AND NOT EXISTS (SELECT 1 FROM archive_events e WHERE e.command_no = c.command_no)
+			AND NOT EXISTS (SELECT 1 FROM archive_evidence v WHERE v.command_no = c.command_no)
+		ORDER BY c.command_no LIMIT ?)`, before, limit)
+	return res.RowsAffected(), err
+}

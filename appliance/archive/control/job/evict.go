@@ -1,0 +1,114 @@
+package job
+
+import (
+	"context"
+	"encoding/json"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/decide"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+// parent returns the definition of the job that an EVICT rests on, and its commit.
+func (b *book) parent() (*pb.JobDefinition, *pb.CommitEvidence, error) {
+	return parentOf(b.rtx, b.row.ParentNo)
+}
+
+func parentOf(tx store.Reader, no int64) (*pb.JobDefinition, *pb.CommitEvidence, error) {
+	row, err := jobByNo(tx, no)
+	if err != nil {
+		return nil, nil, err
+	}
+	def, err := parse(row.Definition, &pb.JobDefinition{})
+	if err != nil {
+		return nil, nil, err
+	}
+	p, ok, err := jobProof(tx, no, int32(pb.JobStep_JOB_STEP_COMMIT))
+	if err != nil {
+		return nil, nil, err
+	}
+	if !ok {
+		return nil, nil, fault.New(fault.Conflict, "job %s has no evidence of a commit", row.ID)
+	}
+	e, err := parse(p.Evidence, &pb.StepEvidence{})
+	return def, e.GetCommit(), err
+}
+
+// followUp makes the EVICT of a move: a job of its own, with this one as its parent. It has no preview: its preflight plans
+// afresh.
+func (b *book) followUp() error {
+	var req Request
+	if err := json.Unmarshal([]byte(b.row.Request), &req); err != nil {
+		return fault.Wrap(fault.Internal, err, "the request of job %s cannot be read", b.row.ID)
+	}
+	if !req.EvictAfter || b.row.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER {
+		return nil
+	}
+	next := Request{Operation: pb.JobOperation_JOB_OPERATION_EVICT, Source: req.Source, Target: req.Target,
+		ResourceID: req.ResourceID, Policies: req.Policies, Parent: b.row.ID, MaxVerifyAge: req.MaxVerifyAge,
+		AllowLibraryLinks: req.AllowLibraryLinks}
+	f, err := b.e.create(b.tx, newJob{request: next, sourceNo: b.row.SourceNo, targetNo: b.row.TargetNo, parentNo: b.row.No,
+		title: b.row.Title, by: b.row.CreatedBy})
+	if err != nil {
+		return err
+	}
+	if err := b.entry(EntryMove, 0, 0, map[string]any{"evict_job": f.row.ID}); err != nil {
+		return err
+	}
+	if err := f.advance(decide.OperatorStart{}, cause{what: "the move goes on with giving up the source copy",
+		by: By{Principal: b.row.CreatedBy}}); err != nil {
+		return err
+	}
+	f.done()
+	return nil
+}
+
+// expired reports whether a command gives something up on a proof that has become too old. A RELEASE past its commit point
+// only rolls forward; a PURGE is issued at the moment of its proof.
+func (b *book) expired(c command.Row) bool {
+	switch c.Step {
+	case pb.JobStep_JOB_STEP_RELEASE:
+		return !b.view.VerifyFresh && !b.row.Committed
+	case pb.JobStep_JOB_STEP_PURGE:
+		return b.rtx.Now().Sub(c.IssuedAt).Abs() > archive.PurgeDelay
+	}
+	return false
+}
+
+// expire takes an unanswered command back that has expired; the job proves the target's copy again (daemon protocol 3.2).
+func (e *Engine) expire(ctx context.Context, jobNo int64) error {
+	return e.update(ctx, "job_expire", func(tx *store.Tx) error {
+		row, err := jobByNo(tx, jobNo)
+		if err != nil || row.Operation != pb.JobOperation_JOB_OPERATION_EVICT {
+			return err
+		}
+		b, err := e.load(tx, row)
+		if err != nil {
+			return err
+		}
+		for _, c := range b.cmds {
+			if !b.expired(c) || !c.State.Unanswered() || c.State == command.Parked {
+				continue
+			}
+			if err := e.commands.Supersede(tx, c.No); err != nil {
+				return err
+			}
+			if err := b.entry(EntryWithdrawn, c.Daemon.No, c.No, map[string]any{"command": c.Kind.String(),
+				"note": "the verification before it is too old"}); err != nil {
+				return err
+			}
+			if err := b.refresh(); err != nil {
+				return err
+			}
+			if err := b.advance(decide.TimePassed{}, cause{what: "the verification is too old"}); err != nil {
+				return err
+			}
+			break
+		}
+		b.done()
+		return nil
+	})
+}

@@ -1,0 +1,147 @@
+package job
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/decide"
+	"signalbox/store"
+)
+
+// doubted reports whether the target was held, put right, or told to read again since a verification. Somebody may have
+// mended its copy meanwhile, so the bytes are read anew however young the evidence is.
+func (b *book) doubted(verified Proof) bool {
+	return slices.ContainsFunc(b.cmds, func(c command.Row) bool {
+		return c.No > verified.CommandNo && c.Daemon.No == b.row.TargetNo && (c.Kind == archive.ReconcileJob || c.Kind == archive.ExecuteStep)
+	})
+}
+
+// askTarget has the target checked after the commit. The job's own time brings it up again should that be lost.
+func (b *book) askTarget() {
+	b.row.RetryAt = b.tx.Now().Add(putOff)
+	e, no := b.e, b.row.No
+	b.tx.Hint(func() { e.work.add(task{jobNo: no, kind: taskKept}) })
+}
+
+// checkTarget looks at the copy that stays and moves the job by what it finds (daemon protocol 3.2).
+func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
+	var asked *book
+	var revision string
+	err := e.st.View(ctx, func(tx store.Reader) error {
+		row, err := jobByNo(tx, jobNo)
+		if err != nil {
+			return err
+		}
+		if asked, err = e.read(tx, row); err != nil {
+			return err
+		}
+		proofs, err := asked.proofs()
+		revision = proofs[pb.JobStep_JOB_STEP_VERIFY].evidence.GetVerify().GetContentRevision()
+		return err
+	})
+	if err != nil || !asked.view.AwaitsTargetCheck() {
+		return err
+	}
+	target := asked.peers[asked.row.TargetNo]
+	found, err := e.preflight.CheckKept(ctx, target, asked.def, revision)
+	if err != nil {
+		return err
+	}
+	return e.update(ctx, "job_target_checked", func(tx *store.Tx) error {
+		row, err := jobByNo(tx, jobNo)
+		if err != nil {
+			return err
+		}
+		b, err := e.load(tx, row)
+		// A job that has moved meanwhile has asked for a check of its own, if it needs one.
+		if err != nil || !b.view.AwaitsTargetCheck() || len(b.cmds) != len(asked.cmds) {
+			return err
+		}
+		if found == nil {
+			if err := b.entry(EntryKept, target.No, 0, map[string]any{"content_revision": revision}); err != nil {
+				return err
+			}
+		}
+		if err := b.advance(decide.TargetChecked{Code: found.GetCode()}, cause{what: "the copy that stays was looked at", detail: found}); err != nil {
+			return err
+		}
+		b.done()
+		return nil
+	})
+}
+
+// StopPurges stops the purges that rest on the copies of a daemon whose socket has closed.
+func (e *Engine) StopPurges(ctx context.Context, link archive.Link) error {
+	return e.update(ctx, "job_target_disconnected", func(tx *store.Tx) error {
+		jobs, err := jobsAt(tx, link.Daemon.No)
+		if err != nil {
+			return err
+		}
+		for _, no := range jobs {
+			row, err := jobByNo(tx, no)
+			if err == nil && row.TargetNo == link.Daemon.No && !row.RetainUntil.IsZero() && (row.State == stateRunning || row.State == stateStalled) {
+				err = e.move(tx, row, decide.TargetDisconnected{}, "the connection to the target has ended")
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// alertPurge keeps the alert about a purge that is due and cannot begin: it is raised by a wait that needs a person or has
+// lasted, and closed when the job gets on.
+func (b *book) alertPurge(out decide.Outcome) error {
+	j := &b.row
+	if !out.Job.RetentionOver {
+		return nil
+	}
+	if !out.Job.PurgeDue() || j.State == stateManual || has[decide.Execute](out.Actions) {
+		return b.e.daemons.ClearAlert(b.tx, archive.AlertPurgeWaits, j.SourceNo, j.No)
+	}
+	why := j.WaitDetail
+	switch j.Wait {
+	case waitNone, waitRetention, waitReconcile:
+		return nil
+	case waitOffline:
+		why = "there is no connection to " + b.waitsFor(stateUnknown)
+	case waitUnacked:
+		why = "a command was never acknowledged"
+	case waitOperator:
+	default:
+		if b.tx.Now().Sub(j.RetainUntil) < b.e.o.RetryCap {
+			return nil
+		}
+	}
+	return b.alarm(archive.AlertPurgeWaits, j.SourceNo, fmt.Sprintf(
+		"%s stays in the trash of daemon %s until the copy at daemon %s is proven again: %s", j.Title, b.peers[j.SourceNo].Name,
+		b.peers[j.TargetNo].Name, strings.TrimSuffix(why, ".")))
+}
+
+// alertLastCopy raises the alert about a target that has lost its copy.
+func (b *book) alertLastCopy(why string) error {
+	j := &b.row
+	return b.alarm(archive.AlertLastCopy, j.TargetNo, fmt.Sprintf(
+		"the trash of daemon %s may hold the last copy of %s: %s. `signalbox jobs restore %s` puts it back", b.peers[j.SourceNo].Name, j.Title,
+		strings.TrimSuffix(why, "."), j.ID))
+}
+
+// alarm raises an alert, and tells people when it is a new one. Messages go to the channels of projects, which have no right
+// to the archive: they name the job, and neither content nor machines.
+func (b *book) alarm(kind archive.AlertKind, daemonNo int64, detail string) error {
+	open, err := jobAlerted(b.tx, kind, daemonNo, b.row.No)
+	if err != nil {
+		return err
+	}
+	if err := b.e.daemons.RaiseAlert(b.tx, kind, daemonNo, b.row.No, detail); err != nil || open {
+		return err
+	}
+	return b.e.people.Tell(b.tx, b.row.ID, kind, kind.Alarm(), b.does("%s says why; ", "jobs explain")+b.does("%s puts the content back.", "jobs restore")+
+		" `signalbox daemons alerts list` names the content and its machines, also of other jobs.")
+}

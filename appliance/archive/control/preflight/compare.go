@@ -1,0 +1,269 @@
+package preflight
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/pathrule"
+)
+
+// comparison holds a plain tree against the one that stands at its destination.
+type comparison struct {
+	tree    *Tree
+	at      map[string]*File // its entries
+	present archive.IndexSet // of the source
+	// again says why files of the source are made anew although the copy has their bytes.
+	again   map[uint32]string
+	gone    []*File          // of the copy, in a refresh
+	retired archive.IndexSet // of the copy: what is gone or changed
+}
+
+// standing is the plain tree at the destination of a plain tree; nil: there is none, or no digests to compare it by.
+func (f *Facts) standing() *Tree {
+	t := f.OccupantTree
+	if f.TargetTree != nil && f.atDestination(f.TargetResource) {
+		t = f.TargetTree
+	}
+	if !f.WithTree || !f.SourceTree.plain() || !t.plain() {
+		return nil
+	}
+	return t
+}
+
+// sameContent reports whether t, which may be nil, is proven to be what s is.
+func sameContent(s, t *File) bool {
+	if t == nil || s.Kind != t.Kind {
+		return false
+	}
+	switch s.Kind {
+	case kindRegular:
+		return s.Logical == t.Logical && t.complete() && (s.Logical == 0 || s.SHA256 == t.SHA256 && s.SHA256 != [32]byte{})
+	case kindSymlink:
+		return s.LinkText == t.LinkText
+	}
+	return s.Kind == kindDirectory
+}
+
+func compare(f *Facts, there *Tree) *comparison {
+	c := &comparison{tree: there, at: there.byPath(), again: map[uint32]string{}}
+	var same []*File
+	for s := range f.requestedFiles {
+		if sameContent(s, c.at[s.Path]) {
+			same = append(same, s)
+		}
+	}
+	if f.Refresh {
+		same = c.reusable(f, same)
+	}
+	var present []uint32
+	for _, s := range c.fit(f, same) {
+		present = append(present, s.Index)
+	}
+	c.present = archive.Indices(present...)
+	if f.Refresh {
+		c.retire(f)
+	}
+	return c
+}
+
+// reusable keeps those of the equal files that a refresh can put right where they are.
+func (c *comparison) reusable(f *Facts, same []*File) []*File {
+	names := map[uint32]uint32{} // of an inode of the copy, among the equal files
+	for _, s := range same {
+		names[c.at[s.Path].LinkGroup]++
+	}
+	// An inode of the copy serves one of the source, and the other way round: the first pair wins.
+	serves, servedBy := map[uint64]uint64{}, map[uint64]uint64{}
+	return slices.DeleteFunc(same, func(s *File) bool {
+		t := c.at[s.Path]
+		from, to := s.inode(), t.inode()
+		differs := f.attributesDiffer(s, t)
+		switch {
+		case cmp.Or(serves[to], from) != from, cmp.Or(servedBy[from], to) != to && f.profile().GetSupportsHardlink():
+			c.again[s.Index] = "its hard links have changed"
+		case differs && t.Kind == kindSymlink: // a snapshot may share it, and no daemon counts the names of a link
+			c.again[s.Index] = "its owner or time has changed"
+		case differs && t.outsideNames(names) > 0:
+			c.again[s.Index] = "its mode, owner or time has changed, and the copy has other names that keep theirs"
+		case differs && !f.mayChange(t):
+			c.again[s.Index] = "its mode, owner or time has changed, and the copy belongs to another user"
+		default:
+			serves[to], servedBy[from] = from, to
+			return false
+		}
+		return true
+	})
+}
+
+const (
+	// rangeBytes is the most that one range of indices takes as JSON.
+	rangeBytes = 33
+	// definitionRoom is left for the rest of a definition.
+	definitionRoom = 8 << 10
+)
+
+// fit keeps as many runs of equal files as a definition has room for, the largest ones. The others are carried again.
+func (c *comparison) fit(f *Facts, same []*File) []*File {
+	type stretch struct {
+		from, to int
+		bytes    uint64
+	}
+	var runs []stretch
+	for i, s := range same {
+		if i == 0 || s.Index != same[i-1].Index+1 || f.Refresh && c.at[s.Path].Index != c.at[same[i-1].Path].Index+1 {
+			runs = append(runs, stretch{from: i})
+		}
+		last := &runs[len(runs)-1]
+		last.to, last.bytes = i+1, last.bytes+s.Logical
+	}
+	limit := int(min(definitionLimit(&f.Source), definitionLimit(&f.Target)))
+	most := max((limit-envelopeRoom-definitionRoom)/rangeBytes-len(f.Requested.Message().GetRanges()), 0)
+	if f.Refresh {
+		most /= 3 // between two runs lie retired files, and perhaps retired directories
+	}
+	if limit == 0 || len(runs) <= most {
+		return same
+	}
+	slices.SortStableFunc(runs, func(a, b stretch) int { return cmp.Compare(b.bytes, a.bytes) })
+	for _, r := range runs[most:] {
+		for _, s := range same[r.from:r.to] {
+			c.again[s.Index] = "unchanged, but carried again: the changes are too scattered for one job to list"
+		}
+	}
+	return slices.DeleteFunc(same, func(s *File) bool { return c.again[s.Index] != "" })
+}
+
+// retire finds what a refresh takes out of the copy. What the source has and the job does not take stays, as does all below
+// a directory that the source cannot read.
+func (c *comparison) retire(f *Facts) {
+	source := f.SourceTree.byPath()
+	var leaving []*File
+	holds := map[string]bool{} // directories in which something stays
+	for t := range c.tree.entries {
+		if c.outlived(f, t, source) {
+			leaving = append(leaving, t)
+		} else {
+			markAbove(holds, t.Path)
+		}
+	}
+	var retired []uint32
+	for _, t := range leaving {
+		if holds[t.Path] {
+			continue
+		}
+		retired = append(retired, t.Index)
+		if source[t.Path] == nil {
+			c.gone = append(c.gone, t)
+		}
+	}
+	c.retired = archive.Indices(retired...)
+}
+
+// outlived reports whether an entry of the copy is changed or gone at the source.
+func (c *comparison) outlived(f *Facts, t *File, source map[string]*File) bool {
+	if t.Kind == kindUncarried {
+		return false
+	}
+	if s := source[t.Path]; s != nil {
+		return f.takes(s) && !c.has(s)
+	}
+	for dir := parentOf(t.Path); dir != ""; dir = parentOf(dir) {
+		if s := source[dir]; s != nil && s.Kind != kindDirectory {
+			return f.takes(s)
+		}
+	}
+	return f.Choice.covers(t.Path)
+}
+
+// has reports whether the job uses what the copy has under the name of an entry of the source.
+func (c *comparison) has(s *File) bool {
+	return c.present.Contains(s.Index) || s.Kind == kindDirectory && sameContent(s, c.at[s.Path])
+}
+
+// change tells what a refresh does for an entry that it takes.
+func (c *comparison) change(f *Facts, s *File) Change {
+	switch t := c.at[s.Path]; {
+	case t == nil:
+		return Added
+	case !c.has(s):
+		return Changed
+	case f.attributesDiffer(s, t):
+		return Attributes
+	}
+	return ""
+}
+
+// lacksDirectory reports whether the job has a directory to make in the tree at its destination.
+func (f *Facts) lacksDirectory() bool {
+	for d := range f.SourceTree.directories {
+		if f.compared != nil && f.takes(d) && !f.compared.has(d) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkCompared refuses what stands under a name of the job and is neither used nor retired.
+func checkCompared(f *Facts) *pb.ErrorDetail {
+	c := f.compared
+	staying := map[string]*File{}
+	for t := range c.tree.entries {
+		if !c.retired.Contains(t.Index) {
+			staying[pathrule.Fold(t.Path, f.profile())] = t
+		}
+	}
+	adopts := f.Refresh || c.tree == f.TargetTree || f.Policies.GetConflictPolicy() == pb.ConflictPolicy_CONFLICT_POLICY_ADOPT_IDENTICAL
+	for s := range f.taken {
+		t := staying[pathrule.Fold(s.Path, f.profile())]
+		if t == nil || t.Path == s.Path && sameContent(s, t) && (adopts || s.Kind == kindDirectory) {
+			continue
+		}
+		next := "refresh the copy (signalbox jobs refresh), choose another destination, or move that file away"
+		if f.Refresh || t.Kind == kindUncarried {
+			next = "move it away there"
+		}
+		if s.Kind == kindRegular && t.Kind == kindRegular && s.Logical == t.Logical && !sameContent(s, t) {
+			next = "their bytes differ; " + next
+		}
+		return nameTaken(f, s, t, next)
+	}
+	return nil
+}
+
+// nameTaken is the refusal of a name under which the target has something else.
+func nameTaken(f *Facts, s, t *File, next string) *pb.ErrorDetail {
+	return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, next,
+		fmt.Sprintf("daemon %s has another file under the name %s: %s there, %s at the source", f.Target.Name, quote(t.Path), t.describe(), s.describe()),
+		"path", s.Path, "expected", fmt.Sprint(s.Logical), "found", fmt.Sprint(max(t.Disk, t.Logical)),
+		"expected_mtime", dateText(s.Mtime), "found_mtime", dateText(t.Mtime))
+}
+
+// checkRefresh makes sure that there is a copy, and that nothing rests on it as it is.
+func checkRefresh(f *Facts) *pb.ErrorDetail {
+	place := fmt.Sprintf("%s in root %s", quote(f.destinationPath(f.SourceTree.top())), f.Destination.GetContentRootId())
+	switch {
+	case !f.SourceTree.plain():
+		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "copy it: only the files that are missing are carried",
+			"the content is a torrent, whose files never change, so it cannot be refreshed")
+	case f.compared == nil && f.OccupantTree == nil:
+		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "copy it first, or name the place of the copy as the destination",
+			fmt.Sprintf("daemon %s has no copy to refresh under the name %s", f.Target.Name, place), "daemon", f.Target.Name)
+	case f.compared == nil || f.PlaceShared:
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "remove that torrent there, or copy to another destination",
+			fmt.Sprintf("a torrent of daemon %s uses the files of %s", f.Target.Name, place), "daemon", f.Target.Name)
+	case f.compared.tree.top() != f.SourceTree.top():
+		return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, "give both the same name",
+			fmt.Sprintf("daemon %s has %s where %s would be", f.Target.Name, quote(f.compared.tree.top()), place), "daemon", f.Target.Name)
+	}
+	for t := range f.compared.tree.entries {
+		if f.compared.retired.Contains(t.Index) {
+			if d := checkTrashName(&f.Target, f.Destination.GetRelativeDir(), t); d != nil {
+				return d
+			}
+		}
+	}
+	return checkCompared(f)
+}

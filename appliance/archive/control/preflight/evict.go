@@ -1,0 +1,215 @@
+package preflight
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/pathrule"
+)
+
+// byDigest reports whether an eviction compares the files of both sides by path and digest.
+func (f *Facts) byDigest() bool { return f.WithTree && f.SourceTree.plain() }
+
+// asInParent reports whether the source has the files that the parent job knew, so that its indices still hold.
+func (f *Facts) asInParent() bool {
+	return archive.IdentityMatch(f.Parent.GetSource().GetIdentity(), f.SourceTree.Header.GetResource().GetIdentity())
+}
+
+// omitUnkept leaves at the source what the target does not keep.
+func (f *Facts) omitUnkept() {
+	if !f.byDigest() || !f.TargetTree.plain() {
+		return
+	}
+	there := f.TargetTree.byPath()
+	for s := range f.requestedFiles {
+		switch t := there[s.Path]; {
+		case t == nil:
+			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "it is not in the copy"}
+		case !sameContent(s, t):
+			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the copy has another version"}
+		}
+	}
+	if f.asInParent() && f.Parent.GetTree() != nil && !f.Parent.GetTree().GetAllDirectories() {
+		f.allDirectories = false
+	}
+	for d := range f.SourceTree.directories {
+		if !sameContent(d, there[d.Path]) {
+			f.allDirectories = false
+		}
+	}
+}
+
+// checkCommitted ties the digests that omitUnkept has compared to the target's proof: VERIFY reads every byte and holds it
+// against the fingerprint of the commit, so the tree that was compared must have that fingerprint.
+func checkCommitted(f *Facts) *pb.ErrorDetail {
+	switch {
+	case !f.TargetTree.plain() || f.TargetTree.top() != f.SourceTree.top():
+		return otherContent(f)
+	case f.Unattended && !f.asInParent():
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "refresh the copy (signalbox jobs refresh), and evict on that job",
+			fmt.Sprintf("the content at daemon %s has changed since it was copied%s", f.Source.Name, f.SourceTree.touched()))
+	case archive.IdentityMatch(f.Commit.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()):
+		return nil
+	}
+	text := f.TargetTree.touched()
+	var details []string
+	if first, list := f.omissions(); first != nil {
+		text, details = ": "+list, []string{"path", first.Path}
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "if nobody changed it on purpose, check its disk, refresh it (signalbox jobs refresh) "+
+		"and evict on that job; else evict on the job that changed it last, or adopt it first",
+		fmt.Sprintf("the copy at daemon %s has changed since job %s%s", f.Target.Name, f.ParentID, text), details...)
+}
+
+func otherContent(f *Facts) *pb.ErrorDetail {
+	next := "compare both resources"
+	if old := f.outdated(); old != nil && f.SourceTree.plain() {
+		next += ", or upgrade daemon " + old.Name + " to have them compared file by file"
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, next,
+		fmt.Sprintf("what daemon %s would give up is not what the job has brought to daemon %s", f.Source.Name, f.Target.Name))
+}
+
+// checkKept makes sure that what the source gives up is at the target.
+func checkKept(f *Facts) *pb.ErrorDetail {
+	switch {
+	case f.Commit == nil:
+		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "name a completed job", "an eviction rests on the commit of a transfer or an adoption")
+	case f.Commit.GetClientId() != f.Target.Ref.ID.String():
+		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "name the daemon that keeps the content",
+			fmt.Sprintf("the commit is not of daemon %s", f.Target.Name))
+	case !f.byDigest() && !archive.IdentityMatch(f.Commit.GetResource().GetIdentity(), f.SourceTree.Header.GetResource().GetIdentity()):
+		return otherContent(f)
+	case f.TargetTree == nil:
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "copy it again first",
+			fmt.Sprintf("daemon %s no longer has the content", f.Target.Name))
+	case f.byDigest():
+		return checkCommitted(f)
+	}
+	for i := range f.SourceTree.Files {
+		s := &f.SourceTree.Files[i]
+		if !s.worthKeeping() && (s.Kind != kindSymlink || !f.Requested.Contains(s.Index)) {
+			continue
+		}
+		t, ok := f.TargetTree.find(s.Index)
+		if f.Requested.Contains(s.Index) && ok && t.Path == s.Path && t.Logical == s.Logical && t.complete() &&
+			t.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME {
+			continue
+		}
+		if ok && t.Path == s.Path && t.Disk > 0 && !t.complete() && f.Requested.Contains(s.Index) {
+			t, doubt := f.TargetTree.blame(t)
+			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "move what is there of it away, and copy it again first",
+				fmt.Sprintf("file %s is not complete at daemon %s%s: it would be lost", quote(t.Path), f.Target.Name, doubt), "path", t.Path)
+		}
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "copy it too, or remove it at the source by hand",
+			fmt.Sprintf("daemon %s has file %s, which daemon %s does not keep: it would be lost", f.Source.Name, quote(s.Path), f.Target.Name), "path", s.Path)
+	}
+	return nil
+}
+
+// checkRelease refuses what RELEASE would.
+func checkRelease(f *Facts) *pb.ErrorDetail {
+	if shared := f.SourceTree.Header.GetSharedWith(); len(shared) > 0 {
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "remove the other entry first",
+			fmt.Sprintf("resource %s of daemon %s uses the same files", quote(shared[0]), f.Source.Name), "resource_id", shared[0])
+	}
+	if list := f.libraryLinks(); len(list) > 0 && !f.AllowLibraryLinks {
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "allow library links (--allow-library-links) if the other names are to stay",
+			fmt.Sprintf("file %s has %d names at daemon %s", quote(list[0].Path), list[0].Links, f.Source.Name), "path", list[0].Path)
+	}
+	if e := f.sourceRoot(); e != nil && e.GetError() == nil && !e.GetWritable() {
+		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, "let the daemon write there",
+			fmt.Sprintf("daemon %s cannot write to content root %s, so it can give up nothing there", f.Source.Name, e.GetRootId()), "root_id", e.GetRootId())
+	}
+	for s := range f.requestedFiles {
+		if d := checkTrashName(&f.Source, f.Resource.GetRelativeDir(), s); d != nil {
+			return d
+		}
+	}
+	return nil
+}
+
+// libraryLinks are the requested files that have names outside the job.
+func (f *Facts) libraryLinks() (list []*File) {
+	names := map[uint32]uint32{}
+	for s := range f.requestedFiles {
+		names[s.LinkGroup]++
+	}
+	for s := range f.requestedFiles {
+		if s.outsideNames(names) > 0 {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+var anyTrash = layout.TrashDir(uuid.Max.String())
+
+// checkTrashName refuses an entry whose path would be too long in the trash.
+func checkTrashName(p *Peer, dir string, s *File) *pb.ErrorDetail {
+	if len(path.Join(anyTrash, dir, s.Path)) < pathrule.MaxPath {
+		return nil
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, "give it a shorter one",
+		fmt.Sprintf("the path of %s is too long for the trash of daemon %s", quote(s.Path), p.Name), "path", s.Path)
+}
+
+// copyToMove has a move within one file system copy its files, unless the operator chose otherwise: linked ones would have two
+// names, and not be given up. A refusal would also hit two mounts of one file system, between which no link can be made.
+func (f *Facts) copyToMove() {
+	if f.copiesToMove = f.EvictAfter && !f.ChoseStage && !f.AllowLibraryLinks && f.sharesBytes(); f.copiesToMove {
+		f.Policies.StageMethods = slices.DeleteFunc(f.Policies.StageMethods, func(m pb.MaterializeMethod) bool {
+			return m == pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK
+		})
+	}
+}
+
+// checkMove refuses a move whose eviction would be refused when all has been carried.
+func checkMove(f *Facts) *pb.ErrorDetail {
+	if !f.EvictAfter {
+		return nil
+	}
+	if d := checkRelease(f); d != nil {
+		return d
+	}
+	if f.sharesBytes() && !f.AllowLibraryLinks {
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "copy the bytes (--copy), or allow library links (--allow-library-links)",
+			fmt.Sprintf("daemons %s and %s seem to share a file system: the files would be linked, not copied, and a file with two names is "+
+				"not given up", f.Source.Name, f.Target.Name))
+	}
+	if f.byDigest() {
+		return nil
+	}
+	if old := f.outdated(); old != nil && f.SourceTree.plain() && (f.Requested.Count() != uint64(len(f.SourceTree.Files)) || f.occupantHasMore()) {
+		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade that daemon, or copy without --evict-after",
+			fmt.Sprintf("daemon %s is too old to move a part of a directory, one with symbolic links, or one into a directory that holds more", old.Name),
+			"daemon", old.Name, "capability", archive.CapTree)
+	}
+	for i := range f.SourceTree.Files {
+		if s := &f.SourceTree.Files[i]; s.worthKeeping() && !f.Requested.Contains(s.Index) {
+			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "request it too, or copy without --evict-after",
+				fmt.Sprintf("a torrent is given up as a whole, and file %s is not requested: it would be lost", quote(s.Path)), "path", s.Path)
+		}
+	}
+	if mode, gaps, _ := f.partfile(); gaps > 0 && mode == pb.PartfileMode_PARTFILE_MODE_DROP && f.TargetTree == nil && f.OccupantTree == nil {
+		return failure(pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, "copy without --evict-after",
+			fmt.Sprintf("%d pieces cannot be proven at daemon %s, so the source cannot be given up", gaps, f.Target.Name))
+	}
+	return nil
+}
+
+func (f *Facts) occupantHasMore() bool {
+	source := f.SourceTree.byPath()
+	return f.OccupantTree != nil && countFiles(f.OccupantTree, func(t *File) bool { return source[t.Path] == nil }) > 0
+}
+
+// worthKeeping reports whether a file has bytes beyond fragments of pieces that it shares with selected files.
+func (f *File) worthKeeping() bool {
+	return f.Kind != kindPadding && (f.Completed > 0 || f.Disk > 0) && (f.Selected || f.complete())
+}

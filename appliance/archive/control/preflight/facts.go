@@ -1,0 +1,245 @@
+package preflight
+
+import (
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+const (
+	transfer = pb.JobOperation_JOB_OPERATION_TRANSFER
+	adopt    = pb.JobOperation_JOB_OPERATION_ADOPT
+	evict    = pb.JobOperation_JOB_OPERATION_EVICT
+)
+
+// Peer is what checks look at of a daemon.
+type Peer struct {
+	Ref          archive.DaemonRef
+	Name         string
+	Role         pb.ClientRole
+	Online       bool
+	Paused       bool // two databases answer to its id: no new assignments
+	Capabilities []string
+	Limits       *pb.Limits
+	ActiveJobs   int
+}
+
+// Has reports whether the daemon announced the capability.
+func (p *Peer) Has(capability string) bool {
+	for _, c := range p.Capabilities {
+		if c == capability {
+			return true
+		}
+	}
+	return false
+}
+
+// RouteFacts are what checks look at of a route.
+type RouteFacts struct {
+	No      int64
+	Name    string
+	Message *pb.Route
+	Ready   bool
+	Why     string // why it is not
+}
+
+// Holder is a job that holds a name which this one needs.
+type Holder struct {
+	Job  uuid.UUID
+	What string // the name, in words
+}
+
+// Eviction is a job that gives up, or has given up, a source for a copy.
+type Eviction struct {
+	Job    uuid.UUID
+	Active bool
+}
+
+// Facts are everything that checks look at.
+type Facts struct {
+	Operation pb.JobOperation
+	Source    Peer
+	Target    Peer // for ADOPT the same as Source
+	Route     *RouteFacts
+	Holder    *Holder
+
+	Resource   *pb.ResourceSummary // at the source; nil: it is not there
+	SourceTree *Tree
+	// TargetResource is the resource of the same identity at the target, TargetTree its tree; nil: proven absent.
+	TargetResource *pb.ResourceSummary
+	TargetTree     *Tree
+	// Occupant is another resource that stands at the destination's name, OccupantTree its tree; nil: there is none.
+	Occupant      *pb.ResourceSummary
+	OccupantTree  *Tree
+	Eviction      *Eviction // the latest one for the plain tree at the destination
+	PlaceShared   bool      // another resource has its files in the copy that is to be refreshed
+	SourceStorage []*pb.StorageEntry
+	TargetStorage []*pb.StorageEntry
+
+	Choice      Choice
+	Requested   archive.IndexSet
+	Destination *pb.Destination // TRANSFER and ADOPT
+	Policies    *pb.JobPolicies // complete
+	// ChoseStage and ChoseMaterialize: the operator named the methods, so all of them must be possible.
+	ChoseStage, ChoseMaterialize  bool
+	AcceptDrop                    bool
+	LeaveOut, Refresh, EvictAfter bool
+	WithTree                      bool // the job gets a TreePlan
+
+	// PreviewedSource and PreviewedTarget are the content revisions of the preview that the job was started from;
+	// Previewed reports whether there was one.
+	Previewed                        bool
+	PreviewedSource, PreviewedTarget string
+	PreviewedShape, PreviewedPlan    string
+	Unattended                       bool // the eviction of a move, which has no preview
+
+	Parent            *pb.JobDefinition // EVICT
+	ParentID          string
+	Commit            *pb.CommitEvidence
+	MaxVerifyAge      time.Duration
+	AllowLibraryLinks bool
+
+	copiesToMove bool // copyToMove has changed the policies
+
+	// Set by resolve.
+	leftOut        map[uint32]omission // by index at the source
+	allDirectories bool
+	directories    archive.IndexSet
+	compared       *comparison // nil: no plain tree stands at the destination
+}
+
+func (f *Facts) requestedFiles(yield func(*File) bool) {
+	for i := range f.SourceTree.Files {
+		if s := &f.SourceTree.Files[i]; f.Requested.Contains(s.Index) && !yield(s) {
+			return
+		}
+	}
+}
+
+// linked are the files of the delta that need no payload, for another name of theirs is present or carried.
+func (f *Facts) linked() archive.IndexSet {
+	if !f.WithTree || f.Operation != transfer {
+		return archive.IndexSet{}
+	}
+	present, have := f.present(), map[uint32]bool{}
+	for s := range f.requestedFiles {
+		if present.Contains(s.Index) {
+			have[s.LinkGroup] = true
+		}
+	}
+	var list []uint32
+	for s := range f.requestedFiles {
+		if s.LinkGroup != 0 && have[s.LinkGroup] && !present.Contains(s.Index) {
+			list = append(list, s.Index)
+		}
+		have[s.LinkGroup] = true
+	}
+	return archive.Indices(list...)
+}
+
+// delta are the requested files that the job has to bring.
+func (f *Facts) delta() archive.IndexSet { return f.Requested.Minus(f.present()) }
+
+// present are the requested files that the target is proven to have: complete, at the destination under the same name, and
+// with the same digest or of a resource of the same identity.
+func (f *Facts) present() archive.IndexSet {
+	if f.compared != nil {
+		return f.compared.present
+	}
+	if f.Operation != transfer || f.TargetTree == nil || f.TargetResource == nil ||
+		!archive.IdentityMatch(f.SourceTree.Header.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()) ||
+		!f.atDestination(f.TargetResource) {
+		return archive.IndexSet{}
+	}
+	var have []uint32
+	for index := range f.Requested.All() {
+		s, ok := f.SourceTree.find(index)
+		if !ok {
+			continue
+		}
+		if t, ok := f.TargetTree.find(index); ok && t.Path == s.Path && t.Logical == s.Logical && t.Kind == s.Kind && t.complete() &&
+			t.Present != pb.DiskPresence_DISK_PRESENCE_ABSENT { // an empty file is complete without being there
+			have = append(have, index)
+		}
+	}
+	return archive.Indices(have...)
+}
+
+// atDestination reports whether a resource of the target stands where the job is to put it.
+func (f *Facts) atDestination(r *pb.ResourceSummary) bool {
+	return r.GetContentRootId() == f.Destination.GetContentRootId() && r.GetRelativeDir() == f.Destination.GetRelativeDir()
+}
+
+// root finds a root by its ID.
+func root(list []*pb.StorageEntry, id string) *pb.StorageEntry {
+	for _, e := range list {
+		if e.GetRootId() == id {
+			return e
+		}
+	}
+	return nil
+}
+
+// sameFilesystem reports whether two roots of one daemon are on one file system.
+func sameFilesystem(a, b *pb.StorageEntry) bool {
+	if a == nil || b == nil {
+		return false
+	}
+	if a.GetRootId() == b.GetRootId() {
+		return true
+	}
+	for _, id := range a.GetSameFilesystemAs() {
+		if id == b.GetRootId() {
+			return true
+		}
+	}
+	for _, id := range b.GetSameFilesystemAs() {
+		if id == a.GetRootId() {
+			return true
+		}
+	}
+	return false
+}
+
+// failure makes an ErrorDetail: what is wrong and, in next, what to do about it. details are pairs of key and value.
+func failure(code pb.ErrorCode, next, message string, details ...string) *pb.ErrorDetail {
+	if next != "" {
+		message += "; " + next
+	}
+	d := &pb.ErrorDetail{Code: code, Retryable: archive.Retryable(code), Message: clip(message)}
+	for i := 0; i+1 < len(details); i += 2 {
+		if d.Details == nil {
+			d.Details = map[string]string{}
+		}
+		d.Details[details[i]] = clip(details[i+1])
+	}
+	return d
+}
+
+// clip makes a text fit a message or a detail: valid UTF-8 of at most 1024 bytes.
+func clip(s string) string {
+	s = strings.ToValidUTF8(s, "\uFFFD")
+	if len(s) <= 1024 {
+		return s
+	}
+	cut := 1021
+	for !utf8.RuneStart(s[cut]) {
+		cut--
+	}
+	return s[:cut] + "..."
+}
+
+// quote shows a path in a message, spelled as everywhere else.
+func quote(path string) string {
+	more := ""
+	if len(path) > 200 {
+		path, more = strings.ToValidUTF8(path[:200], ""), "..."
+	}
+	return strings.ReplaceAll(strconv.Quote(path), `\\x`, `\x`) + more
+}

@@ -1,0 +1,112 @@
+package preflight
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/job"
+)
+
+// CheckKept implements job.Preflight.
+func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobDefinition, revision string) (*pb.ErrorDetail, error) {
+	requested, err := archive.ReadIndexSet("requested", def.GetRequested())
+	if err != nil {
+		return nil, err
+	}
+	kept := def.GetEviction().GetTargetCommit().GetResource()
+	peer := Peer{Ref: archive.DaemonRef{No: target.No, ID: target.ID}, Name: target.Name}
+	was, dates := p.earlier(ctx, target.ID, def, revision)
+	tree, d, err := (&collector{Preflight: p}).tree(ctx, &peer, kept.GetResourceId())
+	switch {
+	case d.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND:
+		return failure(d.GetCode(), "", fmt.Sprintf("daemon %s no longer has the content", peer.Name)), nil
+	case d != nil || err != nil:
+		return d, err
+	}
+	if def.GetTree() != nil && tree.plain() {
+		// The indices are the source's. That this fingerprint holds every released file was proven before the job began.
+		requested = archive.Span(0, uint32(max(requested.Count(), uint64(len(tree.Files)))))
+	}
+	d = stillKept(peer.Name, tree, kept.GetIdentity(), requested, revision)
+	if want := def.GetTree().GetKeptDirectoriesSha256(); d == nil && want != "" && want != tree.directoriesDigest() {
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("empty directories of the content at daemon %s were removed, renamed "+
+			"or added since the eviction began", peer.Name)), nil
+	}
+	if d == nil || d.GetDetails()["path"] != "" {
+		return d, nil
+	}
+	if was != nil {
+		if path, how := tree.difference(was, dates); path != "" {
+			return failure(d.GetCode(), "", fmt.Sprintf("%s: file %s %s", d.GetMessage(), quote(path), how), "path", path), nil
+		}
+	}
+	if d.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT {
+		d.Message = clip(d.GetMessage() + tree.touched())
+	}
+	return d, nil
+}
+
+// earlier finds a stored tree of the content as it was verified: the target's, or else the source's, whose dates may differ.
+// It only serves a message, so one that cannot be read is done without.
+func (p *Preflight) earlier(ctx context.Context, target uuid.UUID, def *pb.JobDefinition, revision string) (was *Tree, dates bool) {
+	if t, err := p.storedTree(ctx, target, def.GetEviction().GetTargetCommit().GetResource().GetResourceId()); err == nil && t.Revision == revision {
+		return t, true
+	}
+	if !archive.IdentityMatch(def.GetSource().GetIdentity(), def.GetEviction().GetTargetCommit().GetResource().GetIdentity()) {
+		return nil, false
+	}
+	source, _ := uuid.Parse(def.GetSource().GetClientId())
+	if t, err := p.storedTree(ctx, source, def.GetSource().GetResourceId()); err == nil && t.Revision == def.GetSourceContentRevision() {
+		return t, false
+	}
+	return nil, false
+}
+
+// stillKept compares a tree with the copy that was verified. A daemon need not name the revision that it verified.
+func stillKept(daemon string, tree *Tree, id *pb.ResourceIdentity, requested archive.IndexSet, revision string) *pb.ErrorDetail {
+	for index := range requested.All() {
+		switch f, ok := tree.find(index); {
+		case !ok:
+			return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "", fmt.Sprintf("daemon %s has %d files of the content, and had %d",
+				daemon, len(tree.Files), requested.Count()))
+		case !f.complete():
+			f, doubt := tree.blame(f)
+			return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "", fmt.Sprintf("file %s is no longer complete at daemon %s%s",
+				quote(f.Path), daemon, doubt), "path", f.Path)
+		}
+	}
+	found := tree.Header.GetResource().GetIdentity()
+	if !archive.IdentityMatch(id, found) || archive.IdentityConflict(id, found) || revision != "" && revision != tree.Revision {
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("the content at daemon %s has changed since it was verified", daemon))
+	}
+	return nil
+}
+
+// keptDirectories is the digest of the copy's directories if an eviction gives up empty ones: no fingerprint covers those.
+func (f *Facts) keptDirectories() string {
+	if f.Operation != evict || !f.allDirectories {
+		return ""
+	}
+	above := map[string]bool{}
+	for s := range f.requestedFiles {
+		markAbove(above, s.Path)
+	}
+	if f.directories.Count() <= uint64(len(above)) {
+		return ""
+	}
+	return f.TargetTree.directoriesDigest()
+}
+
+// directoriesDigest covers the paths alone. Jobs keep it over upgrades.
+func (t *Tree) directoriesDigest() string {
+	h := sha256.New()
+	for d := range t.directories {
+		h.Write([]byte(d.Path + "\x00"))
+	}
+	return fmt.Sprintf("%x", h.Sum(nil))
+}

@@ -1,0 +1,261 @@
+package preflight
+
+import (
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/registry"
+	"signalbox/store"
+)
+
+// selectPeer reads a daemon; jobNo is a job that is not counted among its active ones.
+func selectPeer(tx store.Reader, id uuid.UUID, jobNo int64) (p Peer, ok bool, err error) {
+	var limits []byte
+	err = tx.QueryRow(`SELECT daemon_no, id, name, role, online, paused, limits,
+			(SELECT count(*) FROM archive_participants a WHERE a.daemon_no = d.daemon_no AND a.closed = 0 AND a.job_no <> ?)
+		FROM daemons d WHERE id = ? AND forgotten_at IS NULL`, jobNo, id).
+		Scan(&p.Ref.No, &p.Ref.ID, &p.Name, &p.Role, &p.Online, &p.Paused, &limits, &p.ActiveJobs)
+	if ok, err = store.Found(err); !ok {
+		return p, false, err
+	}
+	p.Limits = &pb.Limits{}
+	if _, err := archive.ReadStored(limits, p.Limits); err != nil {
+		return p, false, err
+	}
+	p.Capabilities, err = registry.DaemonCapabilities(tx, p.Ref.No)
+	return p, err == nil, err
+}
+
+// reservedWords say what a reserved name is.
+var reservedWords = map[string]string{"infohash_v1": "the same torrent", "infohash_v2": "the same torrent", "tree": "the same content",
+	"resource": "the same resource", "destination": "the same destination"}
+
+// selectHolder finds an active job other than jobNo that holds one of the names at a daemon.
+func selectHolder(tx store.Reader, names []Name, jobNo int64) (h Holder, ok bool, err error) {
+	for _, n := range names {
+		if n.Name == "" {
+			continue
+		}
+		err := tx.QueryRow(`SELECT j.id FROM archive_reservations v JOIN archive_jobs j ON j.job_no = v.job_no
+			WHERE v.daemon_no = ? AND v.kind = ? AND v.name = ? AND v.released_at IS NULL AND v.job_no <> ?`, n.DaemonNo, n.Kind, n.Name,
+			jobNo).Scan(&h.Job)
+		if found, err := store.Found(err); err != nil || found {
+			h.What = reservedWords[n.Kind]
+			return h, found, err
+		}
+	}
+	return h, false, nil
+}
+
+// selectEviction finds the latest EVICT that rests on a resource of a daemon, or has given up its source for it.
+func selectEviction(tx store.Reader, daemonNo int64, resourceID string) (e Eviction, ok bool, err error) {
+	ok, err = store.Found(tx.QueryRow(`SELECT j.id, v.released_at IS NULL AS active FROM archive_jobs j JOIN archive_reservations v ON v.job_no = j.job_no
+		WHERE j.operation = ?1 AND j.target_daemon_no = ?2 AND v.daemon_no = ?2 AND v.kind = 'resource' AND v.name = ?3
+			AND (v.released_at IS NULL OR j.state = ?4)
+		ORDER BY active DESC, j.job_no DESC LIMIT 1`, int32(pb.JobOperation_JOB_OPERATION_EVICT), daemonNo, resourceID,
+		int32(pb.JobState_JOB_STATE_COMPLETED)).Scan(&e.Job, &e.Active))
+	return e, ok, err
+}
+
+// selectParent reads the definition and the commit of a completed job.
+func selectParent(tx store.Reader, id uuid.UUID) (*pb.JobDefinition, *pb.CommitEvidence, bool, error) {
+	var definition, evidence []byte
+	err := tx.QueryRow(`SELECT j.definition, e.evidence FROM archive_jobs j
+			JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
+		WHERE j.id = ? AND j.state = ? AND j.operation IN (1, 2) AND j.definition IS NOT NULL`, int32(pb.JobStep_JOB_STEP_COMMIT), id,
+		int32(pb.JobState_JOB_STATE_COMPLETED)).Scan(&definition, &evidence)
+	ok, err := store.Found(err)
+	if !ok {
+		return nil, nil, false, err
+	}
+	def, step := &pb.JobDefinition{}, &pb.StepEvidence{}
+	if _, err := archive.ReadStored(definition, def); err != nil {
+		return nil, nil, false, err
+	}
+	if _, err := archive.ReadStored(evidence, step); err != nil {
+		return nil, nil, false, err
+	}
+	return def, step.GetCommit(), true, nil
+}
+
+const previewSelect = `SELECT preview_no, id, operation, request, state, created_by, coalesce(source_content_revision, ''),
+		coalesce(target_content_revision, ''), draft, summary, warnings, error, coalesce(job_no, 0),
+		(SELECT j.id FROM archive_jobs j WHERE j.job_no = archive_previews.job_no), created_at, finished_at, plan_sha256
+	FROM archive_previews WHERE `
+
+func scanPreview(scan func(...any) error) (p Preview, err error) {
+	var (
+		draft, detail     []byte
+		summary, warnings string
+		job               uuid.NullUUID
+	)
+	if err := scan(&p.No, &p.ID, &p.Operation, &p.Request, &p.State, &p.By, &p.SourceRev, &p.TargetRev, &draft, &summary, &warnings,
+		&detail, &p.JobNo, &job, &p.CreatedAt, &p.FinishedAt, &p.PlanSHA256); err != nil {
+		return p, err
+	}
+	if err := store.FromJSON(summary, &p.Summary); err != nil {
+		return p, err
+	}
+	if err := store.FromJSON(warnings, &p.Warnings); err != nil {
+		return p, err
+	}
+	if draft != nil {
+		p.Draft = &pb.JobDefinition{}
+		if _, err := archive.ReadStored(draft, p.Draft); err != nil {
+			return p, err
+		}
+	}
+	p.Job = job.UUID
+	p.Error, err = archive.ReadStoredDetail(detail)
+	return p, err
+}
+
+func queryPreviews(tx store.Reader, where string, args ...any) ([]Preview, error) {
+	rows, err := tx.Query(previewSelect+where, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []Preview
+	for rows.Next() {
+		p, err := scanPreview(rows.Scan)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, p)
+	}
+	return out, rows.Err()
+}
+
+func firstPreview(list []Preview, err error) (Preview, bool, error) {
+	if err != nil || len(list) == 0 {
+		return Preview{}, false, err
+	}
+	return list[0], true, nil
+}
+
+func PreviewByNo(tx store.Reader, no int64) (Preview, bool, error) {
+	return firstPreview(queryPreviews(tx, `preview_no = ?`, no))
+}
+
+func previewByID(tx store.Reader, id uuid.UUID) (Preview, bool, error) {
+	return firstPreview(queryPreviews(tx, `id = ?`, id))
+}
+
+// selectPreviews returns up to limit previews below the number, newest first; before 0 means from the newest.
+func selectPreviews(tx store.Reader, before int64, limit int) ([]Preview, error) {
+	return queryPreviews(tx, `(?1 = 0 OR preview_no < ?1) ORDER BY preview_no DESC LIMIT ?2`, before, limit)
+}
+
+func previewsRunning(tx store.Reader) ([]Preview, error) {
+	return queryPreviews(tx, `state = 'running' ORDER BY preview_no`)
+}
+
+// PreviewFiles returns up to limit planned files after the index; with changes, only those that have one of them.
+func PreviewFiles(tx store.Reader, previewNo, after int64, limit int, changes ...Change) ([]PlannedFile, error) {
+	only, err := store.JSONText(changes)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := tx.Query(`SELECT file_index, path, action, method, logical_bytes, warning, kind, change FROM archive_preview_files
+		WHERE preview_no = ? AND file_index > ? AND (? = 0 OR change IN (SELECT value FROM json_each(?))) ORDER BY file_index LIMIT ?`,
+		previewNo, after, len(changes), only, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var out []PlannedFile
+	for rows.Next() {
+		var (
+			f       PlannedFile
+			logical int64
+		)
+		if err := rows.Scan(&f.Index, &f.Path, &f.Action, &f.Method, &logical, &f.Warning, &f.Kind, &f.Change); err != nil {
+			return nil, err
+		}
+		f.Logical = uint64(logical)
+		out = append(out, f)
+	}
+	return out, rows.Err()
+}
+
+func previewInsert(tx *store.Tx, p *Preview) error {
+	summary, err := store.JSONText(p.Summary)
+	if err != nil {
+		return err
+	}
+	res, err := tx.Exec(`INSERT INTO archive_previews (id, operation, request, state, created_by, summary, created_at)
+		VALUES (?, ?, ?, ?, ?, ?, ?)`, p.ID, int32(p.Operation), p.Request, string(p.State), p.By, summary, p.CreatedAt)
+	p.No = res.LastInsertID()
+	return err
+}
+
+func previewUpdate(tx *store.Tx, p *Preview) error {
+	draft, err := archive.Stored(p.Draft)
+	if err != nil {
+		return err
+	}
+	detail, err := archive.Stored(p.Error)
+	if err != nil {
+		return err
+	}
+	summary, err := store.JSONText(p.Summary)
+	if err != nil {
+		return err
+	}
+	if p.Warnings == nil {
+		p.Warnings = []string{}
+	}
+	warnings, err := store.JSONText(p.Warnings)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE archive_previews SET request = ?, state = ?, source_content_revision = ?, target_content_revision = ?,
+		draft = ?, summary = ?, warnings = ?, error = ?, finished_at = ?, plan_sha256 = ? WHERE preview_no = ?`, p.Request, string(p.State),
+		store.OrNull(p.SourceRev), store.OrNull(p.TargetRev), draft, summary, warnings, detail, p.FinishedAt, p.PlanSHA256, p.No)
+	return err
+}
+
+// previewRows inserts n planned files; 8 a statement save half of the time.
+func previewRows(n int) string {
+	return `INSERT INTO archive_preview_files (preview_no, file_index, path, action, method, logical_bytes, warning, kind, change)
+		VALUES (?,?,?,?,?,?,?,?,?)` + strings.Repeat(`,(?,?,?,?,?,?,?,?,?)`, n-1)
+}
+
+var previewInserts = map[int]string{1: previewRows(1), 8: previewRows(8)}
+
+func previewInsertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) error {
+	args := make([]any, 0, 9*8)
+	for len(files) > 0 {
+		n := 8
+		if len(files) < n {
+			n = 1
+		}
+		args = args[:0]
+		for _, f := range files[:n] {
+			args = append(args, previewNo, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change))
+		}
+		if _, err := tx.Exec(previewInserts[n], args...); err != nil {
+			return err
+		}
+		tx.CountRows(n - 1)
+		files = files[n:]
+	}
+	return nil
+}
+
+func previewDropFiles(tx *store.Tx, previewNo int64) error {
+	_, err := tx.Exec(`DELETE FROM archive_preview_files WHERE preview_no = ?`, previewNo)
+	return err
+}
+
+// previewPrune deletes up to limit finished previews that were made before the time and that no job names.
+func previewPrune(tx *store.Tx, before time.Time, limit int) (int64, error) {
+	res, err := tx.Exec(`DELETE FROM archive_previews WHERE preview_no IN (SELECT preview_no FROM archive_previews
+		WHERE job_no IS NULL AND state <> 'running' AND created_at < ? ORDER BY preview_no LIMIT ?)`, before, limit)
+	return res.RowsAffected(), err
+}
