@@ -66,7 +66,7 @@ func (a *Appliance) buildArchive(ctx context.Context) error {
 	p.commands = command.NewQueue(a.db, p.registry,
 		command.Options{Clock: a.clock, Hub: a.hub, Observer: p.metrics.conn})
 	p.inventory = inventory.New(a.db, inventory.Options{
-		Commands: inventory.Queued{Queue: p.commands}, Clock: a.clock, Hub: a.hub, Observer: p.metrics,
+		Commands: p.commands, Clock: a.clock, Hub: a.hub, Observer: p.metrics,
 		Upkeep: a.db.Upkeep(),
 		Fence: func(tx *store.Tx, link archive.Link) error {
 			return p.registry.Fence(tx, link)
@@ -74,7 +74,7 @@ func (a *Appliance) buildArchive(ctx context.Context) error {
 		OnRoutes: func(tx *store.Tx, link archive.Link, requestNo int64, list []*pb.RouteSnapshot) error {
 			return p.routes.OnRoutes(tx, link, requestNo, list)
 		}})
-	p.routes = route.NewRoutes(a.db, route.Options{Commands: route.Queued{Queue: p.commands}, Hub: a.hub,
+	p.routes = route.NewRoutes(a.db, route.Options{Commands: p.commands, Hub: a.hub,
 		Fence: func(tx *store.Tx, link archive.Link) error { return p.registry.Fence(tx, link) },
 		Ask: func(tx *store.Tx, daemon archive.DaemonRef) (int64, error) {
 			r, err := p.inventory.Ask(tx, daemon, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ROUTES},
@@ -93,7 +93,7 @@ func (a *Appliance) buildArchive(ctx context.Context) error {
 		Hub: a.hub, Upkeep: a.db.Upkeep(),
 		Trouble: func(err error) { p.metrics.Trouble("preview", err) }})
 	p.jobs = job.New(job.Parts{Store: a.db, Commands: p.commands, Daemons: p.registry, Audit: a.auditLog,
-		Hub: a.hub, Preflight: p.preflight, Storage: p.preflight, Routes: jobRoutes{p.routes}, People: jobPeople{a.notify.service, log}},
+		Hub: a.hub, Preflight: p.preflight, Storage: p.preflight, Routes: p.routes, People: jobPeople{a.notify.service, log}},
 		job.Options{Clock: a.clock, Observer: p.metrics, CommandRetry: c.CommandRetry.Std()})
 	p.handleCommands()
 	hooks := p.hooks()
@@ -173,19 +173,6 @@ func (p *archivePlane) hooks() registry.Hooks {
 			func(tx *store.Tx, no int64) error { return p.routes.OnForget(tx, no) },
 		},
 	}
-}
-
-// jobRoutes are the routes as the job engine asks about them.
-type jobRoutes struct{ routes *route.Routes }
-
-// Ready implements job.Routes.
-func (r jobRoutes) Ready(tx store.Reader, routeNo int64) (bool, string, error) {
-	return r.routes.Ready(tx, routeNo)
-}
-
-// Reconciled implements job.Routes.
-func (r jobRoutes) Reconciled(tx store.Reader, routeNo, _ int64) (bool, error) {
-	return r.routes.Reconciled(tx, routeNo)
 }
 
 // buildArchiveTransport makes what daemons connect to.

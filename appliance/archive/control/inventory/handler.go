@@ -9,20 +9,6 @@ import (
 
 var _ command.Handler = (*Inventory)(nil)
 
-// Queued is the command queue as the inventory uses it.
-type Queued struct{ Queue *command.Queue }
-
-// Enqueue implements Commands.
-func (q Queued) Enqueue(tx *store.Tx, daemon archive.DaemonRef, c *pb.Command) (int64, error) {
-	row, err := q.Queue.Enqueue(tx, command.New{Daemon: daemon, Command: c})
-	return row.No, err
-}
-
-// Close implements Commands.
-func (q Queued) Close(tx *store.Tx, commandNo int64) error {
-	return q.Queue.Close(tx, commandNo)
-}
-
 // CommandAcked implements command.Handler.
 func (i *Inventory) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, ack *pb.CommandAck) error {
 	if row.State == command.Accepted {

@@ -12,23 +12,16 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )
 
-// Commands is what the inventory needs of the command queue.
-type Commands interface {
-	// Enqueue stores the command for the daemon and sets its command_id.
-	Enqueue(tx *store.Tx, daemon archive.DaemonRef, c *pb.Command) (commandNo int64, err error)
-	// Close ends a command that no longer matters: it is not sent again.
-	Close(tx *store.Tx, commandNo int64) error
-}
-
 // Options of an Inventory.
 type Options struct {
-	Commands Commands
+	Commands *command.Queue
 	// Fence refuses the write of a link that no longer owns its generation.
 	Fence func(tx *store.Tx, link archive.Link) error
 	Clock clock.Clock
@@ -184,11 +177,11 @@ func (i *Inventory) send(tx *store.Tx, daemon archive.DaemonRef, r *Request, at 
 		}
 	}
 	c := &pb.Command{Operation: &pb.Command_InventoryQuery{InventoryQuery: wire}}
-	no, err := i.o.Commands.Enqueue(tx, daemon, c)
+	row, err := i.o.Commands.Enqueue(tx, command.New{Daemon: daemon, Command: c})
 	if err != nil {
 		return err
 	}
-	q.CommandNo = no
+	q.CommandNo = row.No
 	if q.CommandID, err = uuid.Parse(c.GetCommandId()); err != nil {
 		return fault.Wrap(fault.Internal, err, "the command of an inventory query has no ID")
 	}

@@ -79,7 +79,7 @@ func (r *rig) start() {
 	r.hub = wake.New()
 	r.queue = command.NewQueue(r.db, owners{}, command.Options{Clock: r.clock, Hub: r.hub})
 	r.inv = inventory.New(r.db, inventory.Options{
-		Commands: inventory.Queued{Queue: r.queue}, Clock: r.clock, Hub: r.hub,
+		Commands: r.queue, Clock: r.clock, Hub: r.hub,
 		Fence: func(tx *store.Tx, link archive.Link) error { _, err := owners{}.Owned(tx, link); return err },
 		OnRoutes: func(_ *store.Tx, _ archive.Link, _ int64, list []*pb.RouteSnapshot) error {
 			r.routes = append(r.routes, list)

@@ -44,8 +44,8 @@ type Routes interface {
 	// Ready reports whether the route is ready (daemon protocol 6.3), and if not why, in one phrase. tx is the
 	// transaction that asks.
 	Ready(tx store.Reader, routeNo int64) (ready bool, why string, err error)
-	// Reconciled reports whether the updates of the daemon's side of the route agree with what the daemon last reported.
-	Reconciled(tx store.Reader, routeNo, daemonNo int64) (bool, error)
+	// Reconciled reports whether both daemons have their side of the route and neither is in quarantine.
+	Reconciled(tx store.Reader, routeNo int64) (bool, error)
 }
 
 // People are those who do not look at alerts. It is implemented above this package.

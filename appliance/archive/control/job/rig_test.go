@@ -147,7 +147,7 @@ func (r *routes) Ready(store.Reader, int64) (bool, string, error) {
 	return r.ready, "the test says so", nil
 }
 
-func (r *routes) Reconciled(store.Reader, int64, int64) (bool, error) {
+func (r *routes) Reconciled(store.Reader, int64) (bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.reconciled, nil

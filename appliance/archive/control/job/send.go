@@ -91,7 +91,7 @@ func (b *book) heldStep(row command.Row) (string, error) {
 	if b.row.RouteNo == 0 {
 		return "", nil
 	}
-	reconciled, err := b.e.routes.Reconciled(b.rtx, b.row.RouteNo, row.Daemon.No)
+	reconciled, err := b.e.routes.Reconciled(b.rtx, b.row.RouteNo)
 	if err != nil {
 		return "", err
 	}

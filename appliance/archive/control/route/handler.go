@@ -9,28 +9,6 @@ import (
 
 var _ command.Handler = (*Routes)(nil)
 
-// Queued is the command queue as routes use it.
-type Queued struct{ Queue *command.Queue }
-
-// Enqueue implements Commands.
-func (q Queued) Enqueue(tx *store.Tx, daemon archive.DaemonRef, c *pb.Command) (int64, error) {
-	row, err := q.Queue.Enqueue(tx, command.New{Daemon: daemon, Command: c})
-	return row.No, err
-}
-
-// Close implements Commands.
-func (q Queued) Close(tx *store.Tx, commandNo int64) error {
-	return q.Queue.Close(tx, commandNo)
-}
-
-// grantAttempts is how often a command that a person sends again goes out.
-const grantAttempts = 3
-
-// Grant implements Commands.
-func (q Queued) Grant(tx *store.Tx, commandNo int64) error {
-	return q.Queue.Grant(tx, commandNo, grantAttempts)
-}
-
 // CommandAcked implements command.Handler.
 func (r *Routes) CommandAcked(tx *store.Tx, _ archive.Link, row command.Row, ack *pb.CommandAck) error {
 	if row.State == command.Accepted {

@@ -92,7 +92,7 @@ func newRig(t *testing.T) *rig {
 	r.queue = command.NewQueue(r.db, owners{}, command.Options{Clock: r.clock, Hub: hub})
 	fence := func(tx *store.Tx, link archive.Link) error { _, err := owners{}.Owned(tx, link); return err }
 	r.routes = route.NewRoutes(r.db, route.Options{
-		Commands: route.Queued{Queue: r.queue}, Hub: hub,
+		Commands: r.queue, Hub: hub,
 		Fence: func(tx *store.Tx, link archive.Link) error { return fence(tx, link) },
 		Ask: func(tx *store.Tx, d archive.DaemonRef) (int64, error) {
 			q, err := r.inv.Ask(tx, d, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ROUTES},
@@ -103,7 +103,7 @@ func newRig(t *testing.T) *rig {
 		OnChange:     func(_ *store.Tx, no int64, ready bool) error { r.ready = append(r.ready, ready); return nil },
 		Alert:        func(_ *store.Tx, _ int64, detail string) error { r.alert = detail; return nil }})
 	r.inv = inventory.New(r.db, inventory.Options{
-		Commands: inventory.Queued{Queue: r.queue}, Clock: r.clock, Hub: hub,
+		Commands: r.queue, Clock: r.clock, Hub: hub,
 		Fence: func(tx *store.Tx, link archive.Link) error { return fence(tx, link) },
 		OnRoutes: func(tx *store.Tx, link archive.Link, no int64, list []*pb.RouteSnapshot) error {
 			return r.routes.OnRoutes(tx, link, no, list)

@@ -14,25 +14,19 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )
 
-// Commands is what routes need of the command queue.
-type Commands interface {
-	// Enqueue stores the command for the daemon and sets its command_id unless it has one.
-	Enqueue(tx *store.Tx, daemon archive.DaemonRef, c *pb.Command) (commandNo int64, err error)
-	// Close ends a command that a newer one replaces: it is not sent again.
-	Close(tx *store.Tx, commandNo int64) error
-	// Grant lets a command that was sent as often as it may be go out again.
-	Grant(tx *store.Tx, commandNo int64) error
-}
+// grantAttempts is how often a command that a person sends again goes out.
+const grantAttempts = 3
 
 // Options of Routes.
 type Options struct {
-	Commands Commands
+	Commands *command.Queue
 	// Fence refuses the write of a link that no longer owns its generation.
 	Fence func(tx *store.Tx, link archive.Link) error
 	// Ask makes a ROUTES request for reconciliation. It is refused with Unavailable when the daemon has too many open.
@@ -251,9 +245,11 @@ func (r *Routes) ask(tx *store.Tx, row *Route, role pb.ParticipantRole, nonce st
 	}
 	s.Latest, s.Nonce, s.Accepted, s.FreshAfter, s.UpdatedAt = id, nonce, false, s.LastSequence, tx.Now()
 	s.Error, s.Probe = nil, nil
-	if s.LatestNo, err = r.o.Commands.Enqueue(tx, daemon, c); err != nil {
+	queued, err := r.o.Commands.Enqueue(tx, command.New{Daemon: daemon, Command: c})
+	if err != nil {
 		return err
 	}
+	s.LatestNo = queued.No
 	return routePutSide(tx, &s)
 }
 
@@ -282,7 +278,7 @@ func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
 			if ok && !s.Accepted && s.Error.GetCode() == pb.ErrorCode_ERROR_CODE_TIMEOUT {
 				// Nobody knows whether the daemon has the command: only the same one may go out again.
 				s.Error = nil
-				if err := r.o.Commands.Grant(tx, s.LatestNo); err != nil {
+				if err := r.o.Commands.Grant(tx, s.LatestNo, grantAttempts); err != nil {
 					return err
 				}
 				if err := routePutSide(tx, &s); err != nil {
@@ -365,9 +361,10 @@ func (r *Routes) askRemoval(tx *store.Tx, s *Side, routeID uuid.UUID, provisione
 	}
 	id := uuid.New()
 	s.Remove, s.UpdatedAt = id, tx.Now()
-	if _, err := r.o.Commands.Enqueue(tx, s.Daemon, &pb.Command{CommandId: id.String(), Operation: &pb.Command_RemoveRoute{
+	remove := &pb.Command{CommandId: id.String(), Operation: &pb.Command_RemoveRoute{
 		RemoveRoute: &pb.RemoveRoute{RouteId: routeID.String(), Side: s.Role, ExpectedSequence: s.LastSequence,
-			RemoveProvisioned: provisioned}}}); err != nil {
+			RemoveProvisioned: provisioned}}}
+	if _, err := r.o.Commands.Enqueue(tx, command.New{Daemon: s.Daemon, Command: remove}); err != nil {
 		return err
 	}
 	return routePutSide(tx, s)

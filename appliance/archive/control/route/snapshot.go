@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
 	"signalbox/store"
 )
 
@@ -63,8 +64,9 @@ func (r *Routes) removeUnknown(tx *store.Tx, daemon archive.DaemonRef, id uuid.U
 	if err != nil || asked {
 		return err
 	}
-	_, err = r.o.Commands.Enqueue(tx, daemon, &pb.Command{CommandId: uuid.NewString(), Operation: &pb.Command_RemoveRoute{
-		RemoveRoute: &pb.RemoveRoute{RouteId: id.String(), Side: snap.GetSide(), ExpectedSequence: snap.GetLastSequence()}}})
+	remove := &pb.Command{CommandId: uuid.NewString(), Operation: &pb.Command_RemoveRoute{
+		RemoveRoute: &pb.RemoveRoute{RouteId: id.String(), Side: snap.GetSide(), ExpectedSequence: snap.GetLastSequence()}}}
+	_, err = r.o.Commands.Enqueue(tx, command.New{Daemon: daemon, Command: remove})
 	return err
 }
 
