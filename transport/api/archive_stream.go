@@ -4,16 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/fault"
-	"signalbox/transport"
 )
 
 // jobRecord is one change of a job, with the job as it is now.
@@ -27,7 +24,7 @@ type jobRecord struct {
 
 // jobStream follows one job until it ends. It keeps a cursor and one page of its story.
 type jobStream struct {
-	stream
+	*stream
 	jobs ArchiveJobs
 	id   uuid.UUID
 	last []byte // the job as it was written last
@@ -41,34 +38,16 @@ func (a *API) streamJob(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return a.onJob(c, func(s *Archive, id uuid.UUID) error {
-		done, err := a.streams.take(c.who.ID)
-		if err != nil {
-			return err
-		}
-		defer done()
-		ctx, cancel := transport.Parked(c.Context())
-		defer cancel()
-		js := &jobStream{jobs: s.Jobs, id: id, stream: stream{api: a, call: c, w: w, rc: http.NewResponseController(w),
-			follow: follow && c.Method != http.MethodHead, proved: a.opts.Clock.Now()}}
-		js.enc = json.NewEncoder(&js.buf)
-		js.enc.SetEscapeHTML(false)
-		watch, change, err := js.begin(ctx, at)
-		if err != nil {
-			if errors.Is(context.Cause(ctx), transport.ErrDraining) {
-				return &fault.Error{Code: fault.Unavailable, Msg: "the server is draining", Retry: time.Second}
+		return a.withStream(w, c, follow, func(ctx context.Context, out *stream) error {
+			js := &jobStream{stream: out, jobs: s.Jobs, id: id}
+			watch, change, err := js.begin(ctx, at)
+			if err != nil {
+				return err
 			}
-			return err
-		}
-		defer watch.Stop()
-		h := w.Header()
-		h.Set("Content-Type", "application/x-ndjson")
-		h.Set("Cache-Control", "no-store")
-		h.Set("X-Accel-Buffering", "no")
-		h.Set("X-Content-Type-Options", "nosniff")
-		h.Set(cursorHeader, a.streamCursor(js.pos))
-		w.WriteHeader(http.StatusOK)
-		js.finish(ctx, js.run(ctx, watch, change))
-		return nil
+			defer watch.Stop()
+			js.answer(ctx, func() error { return js.run(ctx, watch, change) })
+			return nil
+		})
 	})
 }
 
@@ -110,8 +89,6 @@ func cursorNo(s string) int64 {
 
 // run writes changes until the job has ended, ctx has, or, without follow, all that is there was written.
 func (s *jobStream) run(ctx context.Context, watch *job.Watch, change job.Change) (err error) {
-	s.timer = s.api.opts.Clock.NewTimer(heartbeat)
-	defer s.timer.Stop()
 	for {
 		over := !change.More && ended(change.Job.State)
 		if err := s.write(change, over); err != nil || over {
@@ -136,39 +113,30 @@ func (s *jobStream) run(ctx context.Context, watch *job.Watch, change job.Change
 
 // write sends what changed; nothing when that is nothing.
 func (s *jobStream) write(c job.Change, over bool) error {
-	s.buf.Reset()
 	shown := showJob(&c.Job)
 	now, err := json.Marshal(shown)
 	if err != nil {
 		return err
 	}
-	if s.reason != "" {
-		if err := s.enc.Encode(gapRecord{"gap", s.api.streamCursor(s.pos), s.reason}); err != nil {
-			return err
-		}
-		s.reason = ""
+	if err := s.announceGap(s.pos); err != nil {
+		return err
 	}
 	for i := range c.Entries {
 		e := s.api.showEntry(&c.Entries[i])
-		if err := s.enc.Encode(jobRecord{"job", e.Cursor, &e, shown, over || c.More || i < len(c.Entries)-1}); err != nil {
+		if err := s.add(jobRecord{"job", e.Cursor, &e, shown, over || c.More || i < len(c.Entries)-1}); err != nil {
 			return err
-		}
-		if s.buf.Len() >= streamBuffer {
-			if err := s.flush(); err != nil {
-				return err
-			}
 		}
 	}
 	s.pos = cursorNo(c.Cursor)
 	switch {
 	case over:
-		err = s.enc.Encode(jobRecord{"end", s.api.streamCursor(s.pos), nil, shown, false})
+		err = s.add(jobRecord{"end", s.api.streamCursor(s.pos), nil, shown, false})
 	case len(c.Entries) == 0 && !bytes.Equal(now, s.last):
-		err = s.enc.Encode(jobRecord{"job", s.api.streamCursor(s.pos), nil, shown, false})
+		err = s.add(jobRecord{"job", s.api.streamCursor(s.pos), nil, shown, false})
 	}
 	if err != nil {
 		return err
 	}
 	s.last = now
-	return s.flush()
+	return s.out.Flush()
 }

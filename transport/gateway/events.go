@@ -115,7 +115,8 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, p room.Person) e
 	defer leave()
 	ctx, cancel := transport.Parked(r.Context())
 	defer cancel()
-	e := &eventStream{srv: s, who: p, w: w, rc: http.NewResponseController(w), hint: make(chan struct{}, 1),
+	out := transport.NewStream(w, transport.StreamOptions{Timeout: writeTimeout})
+	e := &eventStream{srv: s, who: p, out: out, hint: make(chan struct{}, 1),
 		rooms: map[int64]*followed{}, dirty: map[int64]bool{}, after: after}
 	defer e.close()
 	if epoch := r.URL.Query().Get("epoch"); epoch != "" && epoch != s.opts.Epoch {
@@ -125,12 +126,8 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, p room.Person) e
 		}
 	}
 	e.person = s.svc.Hub.Notify(timeline.PersonKey{PersonNo: p.No}, e.roomsChanged)
-	h := w.Header()
-	h.Set("Content-Type", "text/event-stream")
-	h.Set("Cache-Control", "no-store")
-	h.Set("X-Accel-Buffering", "no")
-	h.Set("X-Content-Type-Options", "nosniff")
-	w.WriteHeader(http.StatusOK)
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	out.Begin("text/event-stream", "no-store")
 	if r.Method == http.MethodHead {
 		return nil
 	}
@@ -156,13 +153,11 @@ var errGone = errors.New("the client is gone")
 type eventStream struct {
 	srv    *Server
 	who    room.Person
-	w      http.ResponseWriter
-	rc     *http.ResponseController
+	out    *transport.Stream
 	person *wake.Watch
 	rooms  map[int64]*followed
 	after  map[uuid.UUID]int64 // where the client wants to go on; only for rooms not followed yet
-	buf    []byte
-	seen   int // changes of the person's rooms that were noticed
+	seen   int                 // changes of the person's rooms that were noticed
 
 	hint    chan struct{}
 	mu      sync.Mutex
@@ -253,7 +248,7 @@ func (e *eventStream) run(ctx context.Context) error {
 
 // ping keeps the stream open.
 func (e *eventStream) ping(timer clock.Timer) error {
-	e.buf = append(e.buf, ": ping\n\n"...)
+	e.out.Add([]byte(": ping\n\n"))
 	timer.Reset(pingEvery)
 	return e.flush()
 }
@@ -422,27 +417,21 @@ func (e *eventStream) event(name, id string, v any) {
 	if err != nil { // none of ours can fail
 		return
 	}
-	e.buf = append(append(append(e.buf, "event: "...), name...), '\n')
+	e.out.Add([]byte("event: " + name + "\n"))
 	if id != "" {
-		e.buf = append(append(append(e.buf, "id: "...), id...), '\n')
+		e.out.Add([]byte("id: " + id + "\n"))
 	}
-	e.buf = append(append(append(e.buf, "data: "...), b...), "\n\n"...)
+	e.out.Add([]byte("data: "))
+	e.out.Add(b)
+	e.out.Add([]byte("\n\n"))
 }
 
 // flush writes what was added.
 func (e *eventStream) flush() error {
-	if len(e.buf) == 0 {
+	if e.out.Buffered() == 0 {
 		return nil
 	}
-	_ = e.rc.SetWriteDeadline(time.Now().Add(writeTimeout)) // the kernel's time, whatever the clock is
-	_, err := e.w.Write(e.buf)
-	if e.buf = e.buf[:0]; cap(e.buf) > 256<<10 {
-		e.buf = nil
-	}
-	if err == nil {
-		err = e.rc.Flush()
-	}
-	if err != nil {
+	if err := e.out.Flush(); err != nil {
 		return errors.Join(errGone, err)
 	}
 	return nil

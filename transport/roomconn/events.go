@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"os"
-	"slices"
 	"time"
 
 	"signalbox/appliance/clock"
@@ -59,7 +58,8 @@ func (v *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 		return errDraining
 	}
 	c.lastEventID = r.Header.Get("Last-Event-ID")
-	s := &eventStream{srv: v, w: w, rc: http.NewResponseController(w), wake: make(chan struct{}, 1)}
+	out := transport.NewStream(w, transport.StreamOptions{Timeout: v.opts.WriteTimeout, Piece: session.WritePiece, Keep: 4 * pageBytes})
+	s := &eventStream{srv: v, out: out, wake: make(chan struct{}, 1)}
 	p, first, err := v.attach(ctx, c, connection.SSE, streamFrames{}, s.hint)
 	if err != nil {
 		if ctx.Err() != nil && r.Context().Err() == nil {
@@ -74,7 +74,8 @@ func (v *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 	s.pump = p
 	why := session.Panic
 	defer func() { v.metrics.closed(connection.SSE, why) }()
-	if why = s.run(ctx, first); why == session.Draining && s.failed == nil {
+	w.Header().Set("Connection", "keep-alive")
+	if why = s.run(ctx, first); why == session.Draining && out.Err() == nil {
 		p.arrived()
 	}
 	return nil
@@ -82,15 +83,11 @@ func (v *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 
 // eventStream writes one stream. It belongs to the request's goroutine.
 type eventStream struct {
-	srv  *Server
-	pump *pump
-	w    http.ResponseWriter
-	rc   *http.ResponseController
-	wake chan struct{}
-
-	buf    []byte
-	wrote  time.Time
-	failed error // of the last write
+	srv   *Server
+	pump  *pump
+	out   *transport.Stream
+	wake  chan struct{}
+	wrote time.Time
 }
 
 // hint wakes the stream. It never blocks.
@@ -104,13 +101,8 @@ func (s *eventStream) hint() {
 // run writes until the stream is over, the client gone, or the server going down: then the body just ends, and the
 // connection stays, detached. It returns what the stream ended for, by the names of sessions.
 func (s *eventStream) run(ctx context.Context, first *page) session.Reason {
-	h := s.w.Header()
-	h.Set("Content-Type", "text/event-stream")
-	h.Set("Cache-Control", "no-cache")
-	h.Set("Connection", "keep-alive")
-	h.Set("X-Accel-Buffering", "no")
-	s.w.WriteHeader(http.StatusOK)
-	defer s.finish()
+	s.out.Begin("text/event-stream", "no-cache")
+	defer s.out.RenewDeadline() // for the end of the body
 	timer := s.srv.clock.NewTimer(keepaliveAfter)
 	defer timer.Stop()
 	if !s.write(first) {
@@ -145,7 +137,7 @@ func (s *eventStream) run(ctx context.Context, first *page) session.Reason {
 // broken is why a stream ended that the protocol did not end: a client that takes nothing is told from one that is gone.
 func (s *eventStream) broken(ctx context.Context) session.Reason {
 	switch {
-	case errors.Is(s.failed, os.ErrDeadlineExceeded):
+	case errors.Is(s.out.Err(), os.ErrDeadlineExceeded):
 		return session.WriteFailed
 	case errors.Is(context.Cause(ctx), transport.ErrDraining):
 		return session.Draining
@@ -168,7 +160,8 @@ func (s *eventStream) wait(ctx context.Context, timer clock.Timer, lapse time.Du
 	case <-timer.C():
 	}
 	if s.srv.clock.Now().Sub(s.wrote) >= keepaliveAfter {
-		return s.flush(keepalive)
+		s.out.Add(keepalive)
+		return s.flush()
 	}
 	return true
 }
@@ -176,39 +169,14 @@ func (s *eventStream) wait(ctx context.Context, timer clock.Timer, lapse time.Du
 // write sends a page at once. It returns false when the client does not take it.
 func (s *eventStream) write(w *page) bool {
 	defer w.release()
-	s.buf = s.buf[:0]
 	for _, f := range w.frames {
-		s.buf = append(s.buf, f...)
+		s.out.Add(f)
 	}
-	ok := s.flush(s.buf)
-	if cap(s.buf) > 4*pageBytes {
-		s.buf = nil
-	}
-	return ok
+	return s.flush()
 }
 
-func (s *eventStream) flush(b []byte) bool {
-	var err error
-	for piece := range slices.Chunk(b, session.WritePiece) {
-		s.allow()
-		if _, err = s.w.Write(piece); err != nil {
-			break
-		}
-	}
-	if err == nil {
-		err = s.rc.Flush()
-	}
-	s.failed = err
+func (s *eventStream) flush() bool {
+	err := s.out.Flush()
 	s.wrote = s.srv.clock.Now()
 	return err == nil
-}
-
-// allow bounds the next write. It uses the system's time whatever the clock is: the kernel does not know that one.
-func (s *eventStream) allow() { _ = s.rc.SetWriteDeadline(time.Now().Add(s.srv.opts.WriteTimeout)) }
-
-// finish gives the end of the body its time. A client that has not taken what came before gets none.
-func (s *eventStream) finish() {
-	if s.failed == nil {
-		s.allow()
-	}
 }
