@@ -44,7 +44,7 @@ func substitute(t *testing.T, path string, content []byte) {
 // jobDir is the first job directory of a root.
 func jobDir(m *machine, root, job string) string { return m.Path(root, "jobs/"+job+"-1") }
 
-// sceneManifestAltered: row 14.
+// sceneManifestAltered: archive 9 row 14.
 func sceneManifestAltered(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -63,7 +63,7 @@ func sceneManifestAltered(r *archiveRig) {
 	kept()
 }
 
-// scenePayloadComesLate: rows 15 and 48. Marker, manifest and payload may appear in any order: TRANSFER waits for all of
+// scenePayloadComesLate: archive 9 rows 15 and 48. Marker, manifest and payload may appear in any order: TRANSFER waits for all of
 // them, and says when nothing moves.
 func scenePayloadComesLate(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -95,7 +95,7 @@ func scenePayloadComesLate(r *archiveRig) {
 	}
 }
 
-// sceneStrayFiles: row 49. What the manifest does not list is not content. It is reported, and goes with the job directory.
+// sceneStrayFiles: archive 9 row 49. What the manifest does not list is not content. It is reported, and goes with the job directory.
 func sceneStrayFiles(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -121,7 +121,7 @@ func sceneStrayFiles(r *archiveRig) {
 	kept()
 }
 
-// scenePayloadAltered: row 16. The file is named, and nothing is committed.
+// scenePayloadAltered: archive 9 row 16. The file is named, and nothing is committed.
 func scenePayloadAltered(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -139,7 +139,7 @@ func scenePayloadAltered(r *archiveRig) {
 	kept()
 }
 
-// sceneSourceChangesWhileStaged: row 17.
+// sceneSourceChangesWhileStaged: archive 9 row 17.
 func sceneSourceChangesWhileStaged(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -149,7 +149,7 @@ func sceneSourceChangesWhileStaged(r *archiveRig) {
 	sameListing(t, listing(t, r.nas.Path("content", "")), map[string]string{"films/a": string(noise(2, 1001))})
 }
 
-// sceneSourceChangesThroughLink: row 18. Staging gave the source's file one more name, and somebody wrote into it.
+// sceneSourceChangesThroughLink: archive 9 row 18. Staging gave the source's file one more name, and somebody wrote into it.
 func sceneSourceChangesThroughLink(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -164,7 +164,7 @@ func sceneSourceChangesThroughLink(r *archiveRig) {
 	sameListing(t, listing(t, r.nas.Path("content", "")), map[string]string{"films/a": string(noise(2, 1000))})
 }
 
-// sceneNameTaken: row 20. Another file shows in the preview, with both sizes and dates; one that comes later
+// sceneNameTaken: archive 9 row 20. Another file shows in the preview, with both sizes and dates; one that comes later
 // shows when the job compares it. Nothing is written over.
 func sceneNameTaken(r *archiveRig) {
 	t := r.t
@@ -195,7 +195,7 @@ func sceneNameTaken(r *archiveRig) {
 	kept()
 }
 
-// sceneNameAppears: row 21. Somebody takes the name between the look and the rename.
+// sceneNameAppears: archive 9 row 21. Somebody takes the name between the look and the rename.
 func sceneNameAppears(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -208,7 +208,7 @@ func sceneNameAppears(r *archiveRig) {
 	kept()
 }
 
-// sceneIdenticalFile: row 22. What is there already is used, and a job that is taken back leaves it.
+// sceneIdenticalFile: archive 9 row 22. What is there already is used, and a job that is taken back leaves it.
 func sceneIdenticalFile(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -230,7 +230,7 @@ func sceneIdenticalFile(r *archiveRig) {
 	kept()
 }
 
-// scenePlantedLink: row 29. Nothing is written where a link leads.
+// scenePlantedLink: archive 9 row 29. Nothing is written where a link leads.
 func scenePlantedLink(r *archiveRig) {
 	t := r.t
 	outside := t.TempDir()
@@ -263,7 +263,7 @@ func scenePlantedLink(r *archiveRig) {
 	kept()
 }
 
-// sceneSparseLost: row 25. A file came dense over the route: an error or a warning, as the job says.
+// sceneSparseLost: archive 9 row 25. A file came dense over the route: an error or a warning, as the job says.
 func sceneSparseLost(r *archiveRig) {
 	t := r.t
 	const size = 8 << 20

@@ -35,7 +35,7 @@ func (r *archiveRig) crashed(m *machine) {
 	m.Start()
 }
 
-// scenePublishedUnjournaled: row 3. The published directory is found again; there is no second copy.
+// scenePublishedUnjournaled: archive 9 row 3. The published directory is found again; there is no second copy.
 func scenePublishedUnjournaled(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
@@ -59,7 +59,7 @@ func scenePublishedUnjournaled(r *archiveRig) {
 	kept()
 }
 
-// sceneCompletedUnsent: row 4. The event is sent after the next registration, and the step is not done again.
+// sceneCompletedUnsent: archive 9 row 4. The event is sent after the next registration, and the step is not done again.
 func sceneCompletedUnsent(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
@@ -77,7 +77,7 @@ func sceneCompletedUnsent(r *archiveRig) {
 	kept()
 }
 
-// sceneRepeatedCommand: row 5. A command that comes again after a restart is answered and not carried out again.
+// sceneRepeatedCommand: archive 9 row 5. A command that comes again after a restart is answered and not carried out again.
 func sceneRepeatedCommand(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
@@ -130,7 +130,7 @@ func (c *heldConn) envelope(e *pb.Envelope) *pb.Envelope {
 	return e
 }
 
-// sceneChangedCommand: row 6. The same id with another payload is a conflict: nothing is carried out, and a person decides.
+// sceneChangedCommand: archive 9 row 6. The same id with another payload is a conflict: nothing is carried out, and a person decides.
 func sceneChangedCommand(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
@@ -168,7 +168,7 @@ func (r *archiveRig) resolve(id, decision string) {
 	}
 }
 
-// sceneClosedOffline: row 53. A source that is away at the end keeps its staged files until it hears of it.
+// sceneClosedOffline: archive 9 row 53. A source that is away at the end keeps its staged files until it hears of it.
 func sceneClosedOffline(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
@@ -186,7 +186,7 @@ func sceneClosedOffline(r *archiveRig) {
 	kept()
 }
 
-// sceneKilledWhileClosing: row 54.
+// sceneKilledWhileClosing: archive 9 row 54.
 func sceneKilledWhileClosing(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
@@ -203,7 +203,7 @@ func sceneKilledWhileClosing(r *archiveRig) {
 	kept()
 }
 
-// scenePowerLossAtManifest: row 50. The manifest's name is lost, or it is there and whole; either way staging goes on.
+// scenePowerLossAtManifest: archive 9 row 50. The manifest's name is lost, or it is there and whole; either way staging goes on.
 func scenePowerLossAtManifest(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
@@ -315,7 +315,7 @@ func TestArchiveDaemonRestarts(t *testing.T) {
 	})
 }
 
-// TestArchiveCancel: rows 36 and 37. A job is cancelled in the middle of each step: what it made is taken back, what
+// TestArchiveCancel: archive 9 rows 36 and 37. A job is cancelled in the middle of each step: what it made is taken back, what
 // others made stays; behind the record the cancel comes too late and the job completes.
 func TestArchiveCancel(t *testing.T) {
 	t.Parallel()

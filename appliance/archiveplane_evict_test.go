@@ -79,7 +79,7 @@ func sceneMove(r *archiveRig) {
 	sameListing(r.t, listing(r.t, r.vault.Path("content", "films")), had)
 }
 
-// sceneLibraryLinks: row 40. Names that the files have elsewhere stop the eviction, or stay and are counted.
+// sceneLibraryLinks: archive 9 row 40. Names that the files have elsewhere stop the eviction, or stay and are counted.
 func sceneLibraryLinks(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	copied := r.await(r.run("films", map[string]any{"policies": map[string]any{"keep_free_bytes": 1, "stage_methods": []string{"copy"}}}).ID, "completed")
@@ -104,7 +104,7 @@ func sceneLibraryLinks(r *archiveRig) {
 	}
 }
 
-// sceneStaleVerification: row 41. The verification has become too old before the release begins: it is made again.
+// sceneStaleVerification: archive 9 row 41. The verification has become too old before the release begins: it is made again.
 func sceneStaleVerification(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	copied := r.await(r.run("films", map[string]any{"policies": map[string]any{"keep_free_bytes": 1, "stage_methods": []string{"copy"}}}).ID, "completed")
@@ -136,7 +136,7 @@ func sceneStaleVerification(r *archiveRig) {
 	}
 }
 
-// TestArchiveSharedTorrents: row 40. Two torrents use the same files: they cannot be given up.
+// TestArchiveSharedTorrents: archive 9 row 40. Two torrents use the same files: they cannot be given up.
 func TestArchiveSharedTorrents(t *testing.T) {
 	t.Parallel()
 	r := torrentRig(t, false)

@@ -17,7 +17,7 @@ import (
 	"signalbox/appliance/appliancetest"
 )
 
-// TestArchiveClockBehind: row 8. Both daemons' clocks are days behind control's, and retention is over by control's alone: the
+// TestArchiveClockBehind: archive 9 row 8. Both daemons' clocks are days behind control's, and retention is over by control's alone: the
 // jobs end as with right clocks, and PURGE waits for the source's own clock, and then for a new proof of the target.
 func TestArchiveClockBehind(t *testing.T) {
 	t.Parallel()
@@ -53,7 +53,7 @@ func TestArchiveClockBehind(t *testing.T) {
 	}
 }
 
-// TestArchiveDirectoryThatTakesNothing: row 23, by the file system itself. One of the directories at the destination takes no
+// TestArchiveDirectoryThatTakesNothing: archive 9 row 23, by the file system itself. One of the directories at the destination takes no
 // new names, from nobody: what was published into the others is taken back, and the file is named with user and mode.
 func TestArchiveDirectoryThatTakesNothing(t *testing.T) {
 	t.Parallel()
@@ -99,7 +99,7 @@ func immutable(t *testing.T, dir string) {
 	})
 }
 
-// TestArchiveReleaseTooLate: row 41 at the source. A RELEASE that has waited there for longer than its verification counts
+// TestArchiveReleaseTooLate: archive 9 row 41 at the source. A RELEASE that has waited there for longer than its verification counts
 // gives nothing up, although by control's clock all is well.
 func TestArchiveReleaseTooLate(t *testing.T) {
 	t.Parallel()
@@ -128,7 +128,7 @@ func TestArchiveReleaseTooLate(t *testing.T) {
 	kept()
 }
 
-// TestArchiveSlowReader: row 45. A daemon that asks and does not read what it is told is cut off; it, and all others, lose
+// TestArchiveSlowReader: archive 9 row 45. A daemon that asks and does not read what it is told is cut off; it, and all others, lose
 // nothing durable.
 func TestArchiveSlowReader(t *testing.T) {
 	t.Parallel()

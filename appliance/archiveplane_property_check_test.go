@@ -271,7 +271,7 @@ func (f *propFleet) compare() {
 			return err
 		})
 		// A daemon gives up what it has no confirmation of when the lease is retired, and control may have stored it: then no
-		// snapshot may begin before it (2.9).
+		// snapshot may begin before it (archive 2.9).
 		f.read(d.database(), `SELECT job_id, command_id, trimmed_through FROM leases JOIN jobs USING (job_id) WHERE leases.state = 4`,
 			func(scan func(...any) error) error {
 				var id, lease []byte

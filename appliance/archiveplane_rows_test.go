@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// failureRows maps every row of daemon protocol 9 that this version covers to the functions that show it: tests and
+// failureRows maps every row of archive 9 that this version covers to the functions that show it: tests and
 // scenes of this package, and tests of the packages named before the dot, which go deeper.
 var failureRows = map[int][]string{
 	1:  {"sceneTargetDiskFull", "archive/daemon/work.TestTargetDiskFills"},

@@ -74,7 +74,7 @@ func (w *heapWatch) above(base int64) (grown int64, looks int) {
 }
 
 // TestScaleOfDaemons: 50 daemons register at once, and one of them tells 10,000 resources and a tree of 200,000 files,
-// while the memory of both ends stays within the limits of daemon protocol 5.2. Not parallel: the heap must be its own.
+// while the memory of both ends stays within the limits of archive 5.2. Not parallel: the heap must be its own.
 // Under the race detector the whole of it takes minutes on a busy machine; there it tells a tenth.
 func TestScaleOfDaemons(t *testing.T) {
 	const (

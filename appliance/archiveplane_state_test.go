@@ -45,7 +45,7 @@ func removeDatabase(t *testing.T, path string) {
 // database is the file of the machine's daemon.
 func (m *machine) database() string { return m.Path("state", daemonhost.DatabaseFile) }
 
-// TestArchiveDaemonDatabaseDeleted: row 13. Before a COMMIT is out the daemon is told the job and the route again, and the step
+// TestArchiveDaemonDatabaseDeleted: archive 9 row 13. Before a COMMIT is out the daemon is told the job and the route again, and the step
 // is made again; behind it a person decides. Nothing that the lost database had made is removed by itself.
 func TestArchiveDaemonDatabaseDeleted(t *testing.T) {
 	t.Parallel()
@@ -171,7 +171,7 @@ func (m *machine) lastStatus() any {
 	return s
 }
 
-// TestArchiveDaemonDatabaseRestored: row 12. The daemon comes with a copy of its database from before the commit.
+// TestArchiveDaemonDatabaseRestored: archive 9 row 12. The daemon comes with a copy of its database from before the commit.
 func TestArchiveDaemonDatabaseRestored(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t)
@@ -209,7 +209,7 @@ func TestArchiveDaemonDatabaseRestored(t *testing.T) {
 	kept()
 }
 
-// TestArchiveControlDatabaseRestored: row 11. Control comes with a copy of its database from before the commit; the job is
+// TestArchiveControlDatabaseRestored: archive 9 row 11. Control comes with a copy of its database from before the commit; the job is
 // known, or a daemon has to tell of it.
 func TestArchiveControlDatabaseRestored(t *testing.T) {
 	t.Parallel()
@@ -286,7 +286,7 @@ func (r *archiveRig) awaitHeld(id string) (j archiveJob) {
 	return j
 }
 
-// TestArchiveClockOff: row 8. A clock that is a day off gives a warning and changes nothing.
+// TestArchiveClockOff: archive 9 row 8. A clock that is a day off gives a warning and changes nothing.
 func TestArchiveClockOff(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t)
@@ -312,7 +312,7 @@ func TestArchiveClockOff(t *testing.T) {
 	r.clean()
 }
 
-// TestArchiveTwoDaemonsOneID: row 47. The newest connection wins each time; no job begins until one of the two has stayed.
+// TestArchiveTwoDaemonsOneID: archive 9 row 47. The newest connection wins each time; no job begins until one of the two has stayed.
 func TestArchiveTwoDaemonsOneID(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t)
@@ -348,7 +348,7 @@ func TestArchiveTwoDaemonsOneID(t *testing.T) {
 	r.arrived()
 }
 
-// TestArchiveReplacedSocket: row 7. The old socket still delivers an event: nothing changes by it, and it is closed.
+// TestArchiveReplacedSocket: archive 9 row 7. The old socket still delivers an event: nothing changes by it, and it is closed.
 func TestArchiveReplacedSocket(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t)

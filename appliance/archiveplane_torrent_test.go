@@ -83,7 +83,7 @@ func TestArchiveTorrentTrouble(t *testing.T) {
 	r.scenes(scenePartialSelection, sceneOwnHashWins, sceneEvilTorrents, sceneBackendError)
 }
 
-// scenePartialSelection: row 30. Pieces that hold bytes of files that stay behind cannot be had: refused, or accepted.
+// scenePartialSelection: archive 9 row 30. Pieces that hold bytes of files that stay behind cannot be had: refused, or accepted.
 func scenePartialSelection(r *archiveRig) {
 	r.torrent(torrenttest.Options{Version: torrenttest.V1, Name: "pack"}, torrenttest.Entry{Path: "a", Data: torrenttest.Bytes(1, 40_000)},
 		torrenttest.Entry{Path: "b", Data: torrenttest.Bytes(2, 50_000)})
@@ -117,7 +117,7 @@ func (r *archiveRig) forget(name string) {
 	r.wipe(r.vault)
 }
 
-// sceneOwnHashWins: rows 16 and 33. The payload changes behind the marker: the torrent's own hashes decide, the file is
+// sceneOwnHashWins: archive 9 rows 16 and 33. The payload changes behind the marker: the torrent's own hashes decide, the file is
 // named, and nothing is committed or registered.
 func sceneOwnHashWins(r *archiveRig) {
 	r.torrent(torrenttest.Options{Version: torrenttest.Hybrid, Name: "other"}, torrenttest.Entry{Path: "a", Data: torrenttest.Bytes(1, 40_000)},
@@ -139,7 +139,7 @@ func sceneOwnHashWins(r *archiveRig) {
 	r.forget("other")
 }
 
-// sceneEvilTorrents: row 28. Paths that leave their place are refused where they are found.
+// sceneEvilTorrents: archive 9 row 28. Paths that leave their place are refused where they are found.
 func sceneEvilTorrents(r *archiveRig) {
 	outside := filepath.Join(r.nas.Dir, "outside")
 	for i, path := range []string{"../../outside", "/etc/passwd", "a/../../b"} {
@@ -183,7 +183,7 @@ func sceneEvilTorrents(r *archiveRig) {
 	r.forget("evil")
 }
 
-// sceneBackendError: row 19, as far as a directory can show it. While the content is staged its backend no longer stands
+// sceneBackendError: archive 9 row 19, as far as a directory can show it. While the content is staged its backend no longer stands
 // behind it: a second place fits the torrent as well.
 func sceneBackendError(r *archiveRig) {
 	entries := []torrenttest.Entry{{Path: "a", Data: torrenttest.Bytes(1, 40_000)}}

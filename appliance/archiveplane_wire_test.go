@@ -56,7 +56,7 @@ func (r *archiveRig) filesOf(m *machine, resource string) int {
 	return len(page.Files)
 }
 
-// sceneTreeCutOff: row 9. The connection ends inside a tree: nothing of it is kept, and the tree before stays.
+// sceneTreeCutOff: archive 9 row 9. The connection ends inside a tree: nothing of it is kept, and the tree before stays.
 func sceneTreeCutOff(r *archiveRig) {
 	for i := range 120 {
 		r.nas.Put("content", fmt.Sprintf("films/%03d", i), nil)
@@ -88,7 +88,7 @@ func sceneTreeCutOff(r *archiveRig) {
 	}
 }
 
-// sceneChunkLost: row 10. A snapshot with a hole is thrown away, and the query is made once more.
+// sceneChunkLost: archive 9 row 10. A snapshot with a hole is thrown away, and the query is made once more.
 func sceneChunkLost(r *archiveRig) {
 	for i := range 120 {
 		r.nas.Put("content", fmt.Sprintf("films/%03d", i), nil)
@@ -119,7 +119,7 @@ func sceneChunkLost(r *archiveRig) {
 	}
 }
 
-// sceneUnansweredCommand: row 44. Three sends without an answer, then the first answer comes after all.
+// sceneUnansweredCommand: archive 9 row 44. Three sends without an answer, then the first answer comes after all.
 func sceneUnansweredCommand(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
@@ -172,7 +172,7 @@ func sceneUnansweredCommand(r *archiveRig) {
 	kept()
 }
 
-// sceneUnknownStep: row 52. A newer control sends a step that this daemon does not know.
+// sceneUnknownStep: archive 9 row 52. A newer control sends a step that this daemon does not know.
 func sceneUnknownStep(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	kept := untouched(r.t, r.nas.Path("content", ""))
@@ -199,7 +199,7 @@ func sceneUnknownStep(r *archiveRig) {
 	kept()
 }
 
-// sceneRouteGap: row 39. An update of a route is lost: the route is held back until the daemon's own list agrees.
+// sceneRouteGap: archive 9 row 39. An update of a route is lost: the route is held back until the daemon's own list agrees.
 func sceneRouteGap(r *archiveRig) {
 	var lost atomic.Int64
 	r.vault.onSend(func(_ *heldConn, e *pb.Envelope) bool {
@@ -289,7 +289,7 @@ func compact(t *testing.T, text []byte) string {
 	return b.String()
 }
 
-// TestArchiveStrangers: rows 46 and 51. Frames that break the rules end the connection and leave nothing.
+// TestArchiveStrangers: archive 9 rows 46 and 51. Frames that break the rules end the connection and leave nothing.
 func TestArchiveStrangers(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t)

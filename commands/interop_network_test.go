@@ -14,7 +14,7 @@ const slack = 20 * time.Second
 
 // TestInteropNetwork puts control and two daemons into network namespaces of their own, with the test as the only way
 // between them: packets are lost, doubled and overtaken, a machine falls silent or changes its address. The timings are those
-// of daemon protocol 2.5, on the real clock.
+// of archive 2.5, on the real clock.
 func TestInteropNetwork(t *testing.T) {
 	needNetworks(t)
 	t.Parallel()

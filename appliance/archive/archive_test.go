@@ -26,7 +26,7 @@ const (
 	rsync    = pb.RouteKind_ROUTE_KIND_RSYNC_SSH
 )
 
-// TestPlans holds the plans to the table of 3.1.
+// TestPlans holds the plans to the table of archive 3.1.
 func TestPlans(t *testing.T) {
 	t.Parallel()
 	for op, want := range map[pb.JobOperation][]struct {

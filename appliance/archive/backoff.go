@@ -2,7 +2,7 @@ package archive
 
 import "time"
 
-// Liveness and delivery defaults (daemon protocol 2.5). A daemon uses the values it receives.
+// Liveness and delivery defaults (archive 2.5). A daemon uses the values it receives.
 const (
 	HeartbeatInterval    = 15 * time.Second
 	OfflineThreshold     = 45 * time.Second
@@ -14,7 +14,7 @@ const (
 	RegistrationDeadline = 10 * time.Second
 )
 
-// Backoff computes the delays between attempts (daemon protocol 2.5).
+// Backoff computes the delays between attempts (archive 2.5).
 type Backoff struct {
 	Initial time.Duration
 	Cap     time.Duration

@@ -6,7 +6,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Capabilities that gate optional behaviour (daemon protocol 2.4). A name that is not announced is never assumed.
+// Capabilities that gate optional behaviour (archive 2.4). A name that is not announced is never assumed.
 const (
 	CapRouteSharedDirectory = "route.shared_directory"
 	CapRouteRsyncSSH        = "route.rsync_ssh"

@@ -13,7 +13,7 @@ type DaemonRef struct {
 }
 
 // Link is one registered connection of a daemon. Every write that a message causes carries it and is fenced by it
-// (daemon protocol 2.5).
+// (archive 2.5).
 type Link struct {
 	Daemon       DaemonRef
 	Generation   int64
@@ -51,7 +51,7 @@ type (
 	JobsKey struct{}
 )
 
-// CommandKind is the field number of an operation in Command (daemon protocol 2.6).
+// CommandKind is the field number of an operation in Command (archive 2.6).
 type CommandKind int32
 
 // The operations.

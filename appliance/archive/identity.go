@@ -7,11 +7,11 @@ func identities(r *pb.ResourceIdentity) [3]string {
 	return [3]string{r.GetInfohashV1(), r.GetInfohashV2(), r.GetTreeFingerprint()}
 }
 
-// Identified reports whether at least one of the three identities is set (daemon protocol 2.4).
+// Identified reports whether at least one of the three identities is set (archive 2.4).
 func Identified(r *pb.ResourceIdentity) bool { return identities(r) != [3]string{} }
 
 // IdentityMatch reports whether two identities name the same content: one of the three is set in both and equal
-// (daemon protocol 2.4).
+// (archive 2.4).
 func IdentityMatch(a, b *pb.ResourceIdentity) bool {
 	x, y := identities(a), identities(b)
 	for i := range x {
@@ -23,7 +23,7 @@ func IdentityMatch(a, b *pb.ResourceIdentity) bool {
 }
 
 // IdentityConflict reports whether two identities match and yet disagree: one of the three is set in both and differs
-// (daemon protocol 2.4). A preflight fails for it with RESOURCE_CONFLICT.
+// (archive 2.4). A preflight fails for it with RESOURCE_CONFLICT.
 func IdentityConflict(a, b *pb.ResourceIdentity) bool {
 	if !IdentityMatch(a, b) {
 		return false

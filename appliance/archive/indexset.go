@@ -17,7 +17,7 @@ type IndexSet struct{ ranges []indexRange }
 
 type indexRange struct{ first, last uint32 }
 
-// ReadIndexSet reads a set of the schema. Ranges must be sorted and must not overlap (daemon protocol 2.7); ranges that
+// ReadIndexSet reads a set of the schema. Ranges must be sorted and must not overlap (archive 2.7); ranges that
 // touch are joined. The error is an Invalid fault that names the field below name.
 func ReadIndexSet(name string, m *pb.IndexSet) (IndexSet, error) {
 	var s IndexSet

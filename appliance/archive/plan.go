@@ -2,7 +2,7 @@ package archive
 
 import pb "signalbox/appliance/archive/archivepb"
 
-// Planned is one step of a plan (daemon protocol 3.1).
+// Planned is one step of a plan (archive 3.1).
 type Planned struct {
 	Step   pb.JobStep
 	Weight uint32 // ‰ of the job's progress
@@ -45,7 +45,7 @@ func Position(op pb.JobOperation, step pb.JobStep) (int, bool) {
 	return 0, false
 }
 
-// Carrier returns the participant that executes TRANSFER over a route of the kind (daemon protocol 6.1), UNSPECIFIED
+// Carrier returns the participant that executes TRANSFER over a route of the kind (archive 6.1), UNSPECIFIED
 // for an unknown kind.
 func Carrier(kind pb.RouteKind) pb.ParticipantRole {
 	switch kind {
@@ -57,7 +57,7 @@ func Carrier(kind pb.RouteKind) pb.ParticipantRole {
 	return pb.ParticipantRole_PARTICIPANT_ROLE_UNSPECIFIED
 }
 
-// Executor returns the participant that executes a step (daemon protocol 3.1); kind matters for TRANSFER only.
+// Executor returns the participant that executes a step (archive 3.1); kind matters for TRANSFER only.
 func Executor(step pb.JobStep, kind pb.RouteKind) pb.ParticipantRole {
 	switch step {
 	case pb.JobStep_JOB_STEP_STAGE, pb.JobStep_JOB_STEP_RELEASE, pb.JobStep_JOB_STEP_PURGE, pb.JobStep_JOB_STEP_RESTORE:
@@ -81,7 +81,7 @@ func Roles(op pb.JobOperation) []pb.ParticipantRole {
 	return nil
 }
 
-// Commits reports whether a step sets the commit flag (daemon protocol 3.2).
+// Commits reports whether a step sets the commit flag (archive 3.2).
 func Commits(step pb.JobStep) bool {
 	return step == pb.JobStep_JOB_STEP_COMMIT || step == pb.JobStep_JOB_STEP_RELEASE
 }

@@ -8,7 +8,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Defaults and bounds of policies (daemon protocol 2.7).
+// Defaults and bounds of policies (archive 2.7).
 const (
 	DefaultKeepFreeBytes  uint64        = 1 << 30
 	DefaultTrashRetention time.Duration = 7 * 24 * time.Hour
@@ -19,10 +19,10 @@ const (
 // PurgeDelay is how long a PURGE may wait, to be sent or between two files, before the target's copy has to be proven again.
 const PurgeDelay = time.Minute
 
-// StepAttempts is how often a step may fail with a retryable error before a person is asked (daemon protocol 3.4).
+// StepAttempts is how often a step may fail with a retryable error before a person is asked (archive 3.4).
 const StepAttempts = 5
 
-// DefaultPolicies returns the policies of a job that asks for nothing special (daemon protocol 2.7): a new message.
+// DefaultPolicies returns the policies of a job that asks for nothing special (archive 2.7): a new message.
 func DefaultPolicies() *pb.JobPolicies {
 	return &pb.JobPolicies{
 		VerifyLevel:    pb.VerifyLevel_VERIFY_LEVEL_STANDARD,
@@ -42,7 +42,7 @@ func DefaultPolicies() *pb.JobPolicies {
 	}
 }
 
-// Retryable reports column R of the error table (daemon protocol 2.12): the same work may succeed later without a change
+// Retryable reports whether a code is retryable (archive 2.12): the same work may succeed later without a change
 // by a person.
 func Retryable(code pb.ErrorCode) bool {
 	switch code {
@@ -54,7 +54,7 @@ func Retryable(code pb.ErrorCode) bool {
 	return false
 }
 
-// WaitFor returns the reason for which a job waits after a retryable failure of a step (daemon protocol 2.12, 3.4),
+// WaitFor returns the reason for which a job waits after a retryable failure of a step (archive 2.12, 3.4),
 // UNSPECIFIED for a code that is not retryable.
 func WaitFor(code pb.ErrorCode) pb.WaitReason {
 	switch {

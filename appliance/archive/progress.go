@@ -7,13 +7,13 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Progress economy (daemon protocol 2.8, 3.5): a daemon sends a PROGRESS at most and, while bytes move, at least this
+// Progress economy (archive 2.8, 3.5): a daemon sends a PROGRESS at most and, while bytes move, at least this
 // often; a step whose counters stand still this long is STALLED.
 const (
 	ProgressAtMost  = 2 * time.Second
 	ProgressAtLeast = 30 * time.Second
 	StalledAfter    = 120 * time.Second
-	// QuietAfterStale is how long a daemon adds no PROGRESS, STALLED or RESUMED to a job after a stale refusal (2.6).
+	// QuietAfterStale is how long a daemon adds no PROGRESS, STALLED or RESUMED to a job after a stale refusal (archive 2.6).
 	QuietAfterStale = 30 * time.Second
 )
 
@@ -40,7 +40,7 @@ func CompletedPermille(op pb.JobOperation, completed int) uint32 {
 }
 
 // OverallPermille returns the progress of a job with so many completed steps whose active step is at the fraction, in ‰,
-// rounded down (daemon protocol 3.1). It is never below the sum of the completed steps.
+// rounded down (archive 3.1). It is never below the sum of the completed steps.
 func OverallPermille(op pb.JobOperation, completed int, fraction float64) uint32 {
 	sum := CompletedPermille(op, completed)
 	if p := plans[op]; completed >= 0 && completed < len(p) {
@@ -58,7 +58,7 @@ func Overall(op pb.JobOperation, completed int, fraction float64) float64 {
 	return Clamp(sum / CompleteWeight)
 }
 
-// Moved reports whether a counter differs between two progresses. A newer time alone is no movement (daemon protocol 2.8).
+// Moved reports whether a counter differs between two progresses. A newer time alone is no movement (archive 2.8).
 func Moved(before, after *pb.Progress) bool {
 	b, a := before.GetBytes(), after.GetBytes()
 	return b.GetLogicalDone() != a.GetLogicalDone() || b.GetAllocatedDone() != a.GetAllocatedDone() ||

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Archive is the [archive] section: the settings of the archive plane (daemon protocol 2.5, 2.6, 5.2).
+// Archive is the [archive] section: the settings of the archive plane (archive 2.5, 2.6, 5.2).
 type Archive struct {
 	// Enabled serves daemons.
 	Enabled bool `toml:"enabled"`
@@ -22,7 +22,7 @@ type Archive struct {
 	CommandRetry         Duration `toml:"command_retry"`
 	CommandAttempts      int      `toml:"command_attempts"`
 	RegistrationDeadline Duration `toml:"registration_deadline"`
-	// What control offers of the limits of 5.2; the smaller of both offers holds.
+	// What control offers of the limits of archive 5.2; the smaller of both offers holds.
 	MaxEnvelopeSize      Size `toml:"max_envelope_size"`
 	MaxChunkEntries      int  `toml:"max_chunk_entries"`
 	MaxOutboundEnvelopes int  `toml:"max_outbound_envelopes"`

@@ -133,7 +133,7 @@ func (v *validator) listeners() {
 	}
 }
 
-// liveness holds the rules without which a daemon that answers in time could be taken for dead (daemon protocol 2.5).
+// liveness holds the rules without which a daemon that answers in time could be taken for dead (archive 2.5).
 func (v *validator) liveness() {
 	a := &v.c.Archive
 	const beat, offline, first, limit = "archive.heartbeat_interval", "archive.offline_threshold", "archive.reconnect_initial",

@@ -1,6 +1,6 @@
 // Package daemonconfig holds the settings of an archive daemon: one TOML file with what the machine has and may do.
 //
-// The token is never in it: the file names the file that holds it (daemon protocol 8.7).
+// The token is never in it: the file names the file that holds it (archive 8.7).
 package daemonconfig
 
 import (
@@ -110,7 +110,7 @@ type Publish struct {
 // RootKind says what a root is for.
 type RootKind string
 
-// The kinds of roots (daemon protocol 1).
+// The kinds of roots (archive 1).
 const (
 	Content RootKind = "content"
 	Receive RootKind = "receive"

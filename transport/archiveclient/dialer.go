@@ -1,6 +1,6 @@
 // Package archiveclient is the daemon's end of its connection to Archive Control: a WebSocket that is dialled with the
-// system's roots or a pinned certificate, registers with the token, and carries checked frames both ways (daemon protocol
-// 2.2, 2.5, 8.7). It implements daemon.Dialer; reconnecting is the daemon's.
+// system's roots or a pinned certificate, registers with the token, and carries checked frames both ways
+// (archive 2.2, 2.5, 8.7). It implements daemon.Dialer; reconnecting is the daemon's.
 package archiveclient
 
 import (
@@ -124,7 +124,7 @@ func tlsConfig(o Options) (*tls.Config, error) {
 	return c, nil
 }
 
-// Bounds of a token (2.5) and of its file.
+// Bounds of a token (archive 2.5) and of its file.
 const (
 	minToken  = 32
 	maxToken  = 512

@@ -7,7 +7,7 @@ import (
 	"signalbox/appliance/archive/wire/valid"
 )
 
-// queue is the bulk lane: bounded by count and by bytes, and blocking its producers when it is full (daemon protocol 5.2).
+// queue is the bulk lane: bounded by count and by bytes, and blocking its producers when it is full (archive 5.2).
 type queue struct {
 	c chan []byte
 

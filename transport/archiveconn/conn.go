@@ -142,7 +142,7 @@ func (c *conn) violated(v *frame.Violation) error {
 }
 
 // Next gives the writer what follows once the answers are written: go-aheads, then commands, each counted before its bytes
-// leave (daemon protocol 4.5, 2.6).
+// leave (archive 4.5, 2.6).
 func (c *conn) Next(ctx context.Context, maxBytes int) ([][]byte, error) {
 	frames, err := c.pull(ctx, maxBytes)
 	switch {

@@ -164,8 +164,8 @@ func TestStaleGenerationIsDropped(t *testing.T) {
 	}
 }
 
-// A message that was read from the old socket before the takeover, and is handled after it, changes nothing (failure
-// table, row 7).
+// A message that was read from the old socket before the takeover, and is handled after it, changes nothing
+// (archive 9 row 7).
 func TestTakeoverWhileTheOldSocketDelivers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -239,7 +239,7 @@ func TestErrorsOfServices(t *testing.T) {
 	})
 }
 
-// A daemon that sends and does not read is cut off; what is stored stays (failure table, row 45).
+// A daemon that sends and does not read is cut off; what is stored stays (archive 9 row 45).
 func TestSlowReader(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -322,7 +322,7 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// Three sends without an answer, then none; the late answer counts (failure table, row 44).
+// Three sends without an answer, then none; the late answer counts (archive 9 row 44).
 func TestResendsAndLateAnswer(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

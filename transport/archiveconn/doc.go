@@ -1,5 +1,5 @@
-// Package archiveconn is control's end of the daemons' WebSocket: /daemon/v2, subprotocol archive-control.v2 (daemon
-// protocol 2.2 to 2.6).
+// Package archiveconn is control's end of the daemons' WebSocket: /daemon/v2, subprotocol archive-control.v2
+// (archive 2.2 to 2.6).
 //
 // The reader goroutine of a session checks each frame, hands its payload to one service, and queues the answer. Answers
 // are the small lane: they wait in the session's queue, which is bounded by the negotiated limits and closes as too slow.

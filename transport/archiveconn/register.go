@@ -12,7 +12,7 @@ import (
 	"signalbox/transport/session"
 )
 
-// open is the registration: the first frame, within the deadline (daemon protocol 2.5).
+// open is the registration: the first frame, within the deadline (archive 2.5).
 func (v *Server) open(ctx context.Context, s *session.Session) (session.Handler, error) {
 	place, ok := v.places.enter(s)
 	if !ok {

@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	// Path is where daemons connect, Subprotocol what they must offer (daemon protocol 2.2).
+	// Path is where daemons connect, Subprotocol what they must offer (archive 2.2).
 	Path        = "/daemon/v2"
 	Subprotocol = "archive-control.v2"
 
-	// maxFirstFrame is the largest frame before the registration (daemon protocol 5.2).
+	// maxFirstFrame is the largest frame before the registration (archive 5.2).
 	maxFirstFrame = 512 << 10
-	// MaxUnregistered is how many sockets may be without a registration (daemon protocol 2.5); places tells whose.
+	// MaxUnregistered is how many sockets may be without a registration (archive 2.5); places tells whose.
 	MaxUnregistered = 64
 	// maxSockets bounds all sockets, those being closed included; more are refused before the upgrade.
 	maxSockets = 2048
@@ -53,7 +53,7 @@ type Commands interface {
 type Jobs interface {
 	Event(ctx context.Context, link archive.Link, event *pb.JobEvent) (*pb.JobEventAck, error)
 	Snapshot(ctx context.Context, link archive.Link, part *pb.JobSnapshot) error
-	// Acks returns the acknowledgements to be sent now, the go-aheads of daemon protocol 4.5. It is asked whenever the
+	// Acks returns the acknowledgements to be sent now, the go-aheads of archive 4.5. It is asked whenever the
 	// connection is woken, must be cheap, and gives each only once.
 	Acks(ctx context.Context, link archive.Link) ([]*pb.JobEventAck, error)
 	// StopPurges is for a closed socket: no purge may rest on that daemon's copies any more.
@@ -102,7 +102,7 @@ type Server struct {
 	places places
 }
 
-// closeCodes are those of daemon protocol 2.2.
+// closeCodes are those of archive 2.2.
 var closeCodes = map[session.Reason]session.CloseCode{
 	session.Normal:           {Code: 1000},
 	session.PeerClosed:       {Code: 1000},

@@ -39,7 +39,7 @@ func (d *Daemon) command(c *pb.Command) error {
 	return nil
 }
 
-// decide answers as a daemon with nothing against it would (daemon protocol 2.6). then is the work that follows the answer.
+// decide answers as a daemon with nothing against it would (archive 2.6). then is the work that follows the answer.
 func (d *Daemon) decide(c *pb.Command) (ack *pb.CommandAck, then func() error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

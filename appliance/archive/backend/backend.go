@@ -1,14 +1,14 @@
 // Package backend is the one seam between the archive daemon and whatever holds the content: plain directories now,
-// qBittorrent and Transmission behind the same interface later (daemon protocol 8.1).
+// qBittorrent and Transmission behind the same interface later (archive 8.1).
 //
 // What holds for every implementation, and is checked by package backendtest:
 //
 //   - Every call has a timeout of its own beside ctx where it talks to another program, tries again only reads, and
 //     reads back after each change before it reports success.
-//   - Nothing moves, renames, overwrites or deletes content, whatever is asked (product rules P1, P3).
-//   - Nothing starts a torrent but Activate, Unquiesce and RestoreEntry, and nothing lets one download (P3).
+//   - Nothing moves, renames, overwrites or deletes content, whatever is asked.
+//   - Nothing starts a torrent but Activate, Unquiesce and RestoreEntry, and nothing lets one download.
 //   - Errors are fault errors with the daemon protocol's code in their details, or errors of beneath and pathrule;
-//     Detail turns all of them into an ErrorDetail. None holds an announce URL or a credential (8.7).
+//     Detail turns all of them into an ErrorDetail. None holds an announce URL or a credential (archive 8.7).
 package backend
 
 import (
@@ -39,7 +39,7 @@ type Backend interface {
 	// Unquiesce. It fails with UNSAFE_STATE when the resource does not come to rest. Repeating it is harmless. The
 	// caller stores the backend state that ContentTree gave before, so that it survives a crash.
 	Quiesce(ctx context.Context, resourceID string) error
-	// Unquiesce restores the state from before Quiesce. A resource that was downloading is left stopped (P3).
+	// Unquiesce restores the state from before Quiesce. A resource that was downloading is left stopped.
 	Unquiesce(ctx context.Context, resourceID string, earlier archivepb.BackendState) error
 
 	// AddStopped registers content that stands at its final place. It is idempotent by identity, never starts anything
@@ -75,7 +75,7 @@ type Backend interface {
 type Description struct {
 	Kind         string   // "directory", "qbittorrent", "transmission": backend_kind of manifests
 	Version      string   // for people
-	Capabilities []string // capability strings of daemon protocol 2.4 that the backend brings, sorted
+	Capabilities []string // capability strings of archive 2.4 that the backend brings, sorted
 	MaxFiles     int      // most files of one resource
 	// PartfileFormat names the format of its partfiles; empty: it has none.
 	PartfileFormat string
@@ -96,7 +96,7 @@ type Location struct {
 // Listing is the answer of ListResources.
 type Listing struct {
 	// Token changes whenever the set of resources, a selection, a completion, a path, a size or an mtime differs from the
-	// list before; equal tokens mean equal lists. The inventory revision (5.4) is raised when it changes.
+	// list before; equal tokens mean equal lists. The inventory revision (archive 5.4) is raised when it changes.
 	Token string
 	// Resources are sorted by resource ID. client_id is empty: the daemon fills it in. A resource that is content without
 	// a torrent and has not been hashed yet has an identity with nothing but a display name; see TreeOptions.

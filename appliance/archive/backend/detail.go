@@ -58,7 +58,7 @@ func CodeOf(err error) archivepb.ErrorCode {
 	return archivepb.ErrorCode_ERROR_CODE_INTERNAL
 }
 
-// Detail is the ErrorDetail of an error of the archive packages: code, retryable as daemon protocol 2.12 has it, the
+// Detail is the ErrorDetail of an error of the archive packages: code, retryable as archive 2.12 has it, the
 // message and the facts, all within their limits.
 func Detail(err error) *archivepb.ErrorDetail {
 	d := &archivepb.ErrorDetail{Code: CodeOf(err), Details: map[string]string{}}

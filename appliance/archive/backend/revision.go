@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/archive/archivepb"
 )
 
-// Revision computes a content_revision (daemon protocol 5.4): SHA-256 over all in a content tree that a plan depends on.
+// Revision computes a content_revision (archive 5.4): SHA-256 over all in a content tree that a plan depends on.
 // What is volatile (ratios, peers, allocated bytes, link count, access and change times) is left out, so seeding does
 // not change it. Strings are written as 8 bytes of length, big-endian, and their bytes; numbers as 8 bytes, big-endian;
 // booleans as the numbers 0 and 1:

@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/archive/wire/frame"
 )
 
-// room is how many bytes of a frame the entries may fill: 90 % of the limit (5.2), less the envelope around them.
+// room is how many bytes of a frame the entries may fill: 90 % of the limit (archive 5.2), less the envelope around them.
 func room(limits *pb.Limits) int { return int(limits.GetMaxEnvelopeBytes()/10)*9 - 4<<10 }
 
 // jsonSize is the size of the message in a frame, with the comma behind it.

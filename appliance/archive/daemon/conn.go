@@ -8,7 +8,7 @@ import (
 )
 
 // Lane is a way out of a connection. Heartbeats and acknowledgements have their own, so that bulk cannot starve liveness
-// (daemon protocol 5.2).
+// (archive 5.2).
 type Lane uint8
 
 // The lanes.
@@ -51,7 +51,7 @@ type Negotiated struct {
 	Limits              *pb.Limits
 }
 
-// Close codes that the daemon uses (2.2).
+// Close codes that the daemon uses (archive 2.2).
 const (
 	CloseNormal    = 1000
 	CloseViolation = 4400

@@ -56,7 +56,7 @@ func (x *effect) Run(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, err
 func (x *effect) Undo(context.Context, *daemon.Job, pb.CleanupPolicy) error { return nil }
 func (x *effect) Close(context.Context, *daemon.Job) error                  { return nil }
 
-// TestCrashAtEveryPoint ends the daemon at each letter of 3.7 while a RELEASE runs, starts it again on the same file, and
+// TestCrashAtEveryPoint ends the daemon at each letter of archive 3.7 while a RELEASE runs, starts it again on the same file, and
 // lets a control that lost its connection carry on: the effect happens once and every event comes once, in order.
 func TestCrashAtEveryPoint(t *testing.T) {
 	t.Parallel()

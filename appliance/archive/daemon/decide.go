@@ -107,7 +107,7 @@ func accepted() Outcome {
 // highestCounter bounds the revisions and sequences that a command may name: above it the local counters could run out.
 const highestCounter = math.MaxInt64 >> 8
 
-// Decide is the decision table of daemon protocol 2.6, row by row from the top. It is pure.
+// Decide is the decision table of archive 2.6, row by row from the top. It is pure.
 func Decide(c *pb.Command, f Facts) Outcome {
 	if f.Known != nil {
 		return repeated(c, f)
@@ -224,7 +224,7 @@ func decideJob(c *pb.Command, f Facts) Outcome {
 	return o
 }
 
-// decideState is the part of the decision that depends on the state of the job (3.5). The cursor fits.
+// decideState is the part of the decision that depends on the state of the job (archive 3.5). The cursor fits.
 func decideState(c *pb.Command, f Facts) Outcome {
 	row := f.Job.Row
 	switch op := c.GetOperation().(type) {

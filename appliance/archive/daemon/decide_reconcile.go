@@ -9,7 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// decideReconcile is the rules of ReconcileJob (2.6, 3.5) for a job that is known and has not ended.
+// decideReconcile is the rules of ReconcileJob (archive 2.6, 3.5) for a job that is known and has not ended.
 func decideReconcile(c *pb.Command, f Facts) Outcome {
 	x, row, p := c.GetReconcileJob(), f.Job.Row, c.GetPrecondition()
 	a := x.GetAuthoritative()

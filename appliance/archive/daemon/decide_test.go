@@ -114,7 +114,7 @@ const (
 	roleSource  = pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE
 )
 
-// TestDecisionTable has a case for every row of 2.6 and for every command row of 3.5.
+// TestDecisionTable has a case for every row of archive 2.6 and for every command row of archive 3.5.
 func TestDecisionTable(t *testing.T) {
 	t.Parallel()
 	ids := func(f Facts, ids ...uuid.UUID) Facts { f.Job.Unacked = ids; return f }

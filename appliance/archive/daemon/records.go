@@ -22,7 +22,7 @@ type Identity struct {
 	Reconnect         Reconnect
 }
 
-// Reconnect holds what control said about coming back, kept for the next start (2.5). Zero fields: nothing said yet.
+// Reconnect holds what control said about coming back, kept for the next start (archive 2.5). Zero fields: nothing said yet.
 type Reconnect struct {
 	Initial     time.Duration
 	Cap         time.Duration
@@ -53,7 +53,7 @@ type JobRow struct {
 	Role       pb.ParticipantRole
 	// Revision and Sequence are the local cursor.
 	Revision, Sequence uint64
-	// ConfirmedRevision and ConfirmedSequence are what control has confirmed to this daemon (2.6).
+	// ConfirmedRevision and ConfirmedSequence are what control has confirmed to this daemon (archive 2.6).
 	ConfirmedRevision, ConfirmedSequence uint64
 	// TrimmedThrough is the highest sequence of a dropped event; snapshots begin above it.
 	TrimmedThrough uint64

@@ -7,7 +7,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Limits of daemon protocol 2.4, 2.8, 2.9 and 5.2.
+// Limits of archive 2.4, 2.8, 2.9 and 5.2.
 const (
 	maxOpenSnapshots  = 4    // inventory answers at work
 	maxListedCommands = 4    // open and settled IDs in a cursor, each

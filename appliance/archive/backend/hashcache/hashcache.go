@@ -1,4 +1,4 @@
-// Package hashcache remembers what reading a file has proven, for as long as the file is untouched (daemon protocol 8.2:
+// Package hashcache remembers what reading a file has proven, for as long as the file is untouched (archive 8.2:
 // cached by device, inode, size, mtime and ctime).
 package hashcache
 

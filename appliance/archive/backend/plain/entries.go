@@ -210,7 +210,7 @@ func (b *Backend) learnDigests(ctx context.Context, s *snapshot, r *verify.Resul
 
 // Activate implements backend.Backend: the torrent file goes into the library directory by the atomic procedure, if
 // there is one, and a marker says that it was done. With a library every file must be selected: whoever watches it would
-// download the others (product rule P3).
+// download the others.
 func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendState, error) {
 	none := archivepb.BackendState_BACKEND_STATE_UNSPECIFIED
 	proven, err := b.completed(ctx, id, backend.TreeOptions{}) // may take hours

@@ -1,5 +1,5 @@
 // Package plain is the backend for plain directories: content roots, torrent files that lie beside them, and no
-// torrent client (daemon protocol 8.2).
+// torrent client (archive 8.2).
 //
 // # Where torrents come from
 //

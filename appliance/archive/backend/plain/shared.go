@@ -9,7 +9,7 @@ import (
 // inode names a file across the roots.
 type inode struct{ dev, ino uint64 }
 
-// sharedWith lists the other resources that name a file or an inode of this one (daemon protocol 2.10, 9 row 40). Other
+// sharedWith lists the other resources that name a file or an inode of this one (archive 2.10, 9 row 40). Other
 // resources are only looked at if they lie at the same place, or if a file here has more than one name.
 func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error) {
 	if s.root == nil {

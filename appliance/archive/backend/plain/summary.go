@@ -150,7 +150,7 @@ func (s *snapshot) incomplete() int {
 	return -1
 }
 
-// state is the backend state (daemon protocol 2.10). A torrent whose file lies in the library, or that was activated
+// state is the backend state (archive 2.10). A torrent whose file lies in the library, or that was activated
 // without one, counts as seeding: whoever watches the library has it.
 func (r *resource) state(complete bool) archivepb.BackendState {
 	switch {

@@ -14,7 +14,7 @@ import (
 
 const tempPrefix = ".archive-control-tmp-"
 
-// placeFile writes a file by the atomic procedure (daemon protocol 7.3): exclusive temporary file, flush, rename without
+// placeFile writes a file by the atomic procedure (archive 7.3): exclusive temporary file, flush, rename without
 // replacement, flush of the directory, read back. A file that is there with the same bytes is success; with others it is
 // RESOURCE_CONFLICT and stays.
 func placeFile(dir *beneath.Root, name string, data []byte, mode fs.FileMode) error {

@@ -13,7 +13,7 @@ import (
 	"signalbox/store"
 )
 
-// Acked takes a daemon's answer, in one transaction with whatever its handler makes of it (daemon protocol 2.6). It is
+// Acked takes a daemon's answer, in one transaction with whatever its handler makes of it (archive 2.6). It is
 // taken in every state, also after automatic delivery stopped; a repetition changes nothing. Stale: the link no longer owns
 // the daemon. An answer to a command that this database does not know is counted and dropped.
 func (q *Queue) Acked(ctx context.Context, link archive.Link, ack *pb.CommandAck) error {

@@ -90,7 +90,7 @@ func TestSendAndAcknowledge(t *testing.T) {
 	}
 }
 
-// Three sends over all connections, then parked; a late answer is taken (failure table, row 44).
+// Three sends over all connections, then parked; a late answer is taken (archive 9 row 44).
 func TestExhaustionAndLateAnswer(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -1,4 +1,4 @@
-// Package command delivers durable commands to daemons (daemon protocol 2.6).
+// Package command delivers durable commands to daemons (archive 2.6).
 //
 // A command is a row before it is sent. It is sent at least once, with the attempt counted in the database before the
 // bytes leave, until it is acknowledged or its attempts, counted over all connections, are used up; then it is parked. An

@@ -29,7 +29,7 @@ type Handler interface {
 	CommandExhausted(tx *store.Tx, row Row) error
 	// MaySend reports whether the command, whose payload is not loaded, may be sent on the link now. False leaves it as it is: whoever makes it sendable
 	// later wakes archive.DaemonKey after the commit. For a command that was sent on an earlier connection, true also says
-	// that it was compared with what the daemon reported (daemon protocol 4.3).
+	// that it was compared with what the daemon reported (archive 4.3).
 	MaySend(tx store.Reader, link archive.Link, row Row) (bool, error)
 }
 
@@ -218,7 +218,7 @@ func (q *Queue) Grant(tx *store.Tx, commandNo int64, attempts uint32) error {
 }
 
 // MarkAccepted records an acknowledgement that was found in a cursor of the daemon: the command is listed there as open or
-// settled (daemon protocol 4.3). Answered and closed commands are left as they are.
+// settled (archive 4.3). Answered and closed commands are left as they are.
 func (q *Queue) MarkAccepted(tx *store.Tx, commandNo int64) error {
 	found := false
 	err := q.change(tx, commandNo, func(r *Row) bool {

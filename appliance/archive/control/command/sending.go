@@ -42,7 +42,7 @@ func (q *Queue) Connect(link archive.Link, wake func()) *Sending {
 	return s
 }
 
-// Next claims what may be sent now, in the order of daemon protocol 4.5: ReconcileJob, CancelJob, CloseJob, what was sent
+// Next claims what may be sent now, in the order of archive 4.5: ReconcileJob, CancelJob, CloseJob, what was sent
 // before, what is new. It takes commands until their payloads reach about maxBytes, at least one. The attempt of each is
 // counted, and written to the ledger, before Next returns; the caller calls Next again only after it has written them. A
 // command whose attempts are used up is parked instead, and its handler told. Stale: the link no longer owns the daemon.
@@ -216,7 +216,7 @@ func (s *Sending) Unsendable(ctx context.Context, c Claimed, reason string) erro
 }
 
 // Close ends the sending. What was claimed last and not stamped is noted as not sent; the attempt stays counted, for the
-// bytes may have left (daemon protocol 3.7). Call it after the last Next has returned.
+// bytes may have left (archive 3.7). Call it after the last Next has returned.
 func (s *Sending) Close(ctx context.Context, reason string) error {
 	s.q.mu.Lock()
 	delete(s.q.open, s)

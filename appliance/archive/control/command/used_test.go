@@ -3,7 +3,7 @@ package command_test
 import "testing"
 
 // TestSendingUsesNoGeneration: what control sends right after a registration shows nothing about the daemon, which may die
-// before it stores the generation. Its database must not be taken for an old copy then (daemon protocol 4.6).
+// before it stores the generation. Its database must not be taken for an old copy then (archive 4.6).
 func TestSendingUsesNoGeneration(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

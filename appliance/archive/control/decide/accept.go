@@ -12,14 +12,14 @@ func refuseEvent(code pb.ErrorCode, reason string) Verdict { return Verdict{Refu
 
 func dropEvent(reason string) Verdict { return Verdict{Drop, codeNone, reason} }
 
-// Judge decides what becomes of an event that came over the current generation of a connection (2.8). The message is
+// Judge decides what becomes of an event that came over the current generation of a connection (archive 2.8). The message is
 // valid field by field; its ids are parsed.
 func Judge(j *Job, a Arrival) Verdict {
 	m, p := a.Message, j.Party(a.Role)
 	if p == nil {
 		return refuseEvent(codeLease, "the daemon is no participant of the job")
 	}
-	if !p.Decided || j.reconciling(a.Role) { // 4.1
+	if !p.Decided || j.reconciling(a.Role) { // archive 4.1
 		return dropEvent("the job is not decided at the daemon")
 	}
 	if j.leftOut(a.Role) {
@@ -106,7 +106,7 @@ func judgeCursor(j *Job, p *Participant, r *Command, m *pb.JobEvent, sequence ui
 	return j.Record.judge(m)
 }
 
-// revisionStep is how far an event moves the revision (2.8, field 4).
+// revisionStep is how far an event moves the revision (archive 2.8).
 func revisionStep(k pb.JobEventKind) uint64 {
 	switch k {
 	case progressed, stalledEvent, resumedEvent:

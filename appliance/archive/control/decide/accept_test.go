@@ -28,7 +28,7 @@ func arrive(m *pb.JobEvent) Arrival {
 	return Arrival{Role: target, Message: m, ID: uuid.MustParse(m.GetEventId()), Command: uuid.MustParse(m.GetCommandId())}
 }
 
-// TestJudge walks the acceptance rules of 2.8.
+// TestJudge walks the acceptance rules of archive 2.8.
 func TestJudge(t *testing.T) {
 	t.Parallel()
 	plain := eventOf(progressed)
@@ -206,7 +206,7 @@ func TestValidateSnapshot(t *testing.T) {
 	}
 }
 
-// TestSnapshotFailed: MANUAL if a commit is involved, else RESUME to control's cursor (4.4).
+// TestSnapshotFailed: MANUAL if a commit is involved, else RESUME to control's cursor (archive 4.4).
 func TestSnapshotFailed(t *testing.T) {
 	t.Parallel()
 	in := class{state: running, k: running, step: materializeStep, lease: ackedOpen, position: 1}.input()

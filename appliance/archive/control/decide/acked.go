@@ -65,7 +65,7 @@ func (c *change) accepted(r *Command, p *Participant, k *Cursor) {
 	if r.isLease() {
 		r.Lease = leaseOpen
 		if s := j.effective(); k != nil && !k.Lists(r.ID) && s != manual && !terminal(s) {
-			// It was accepted once and is neither open nor settled there: row 13a (control may be the old copy).
+			// It was accepted once and is neither open nor settled there: archive 4.2 row 13a (control may be the old copy).
 			p.Position, p.Decided = p.Position.Max(r.Expected), false
 			c.do(DecideAgain{Role: r.Role})
 			return
@@ -93,7 +93,7 @@ func (c *change) accepted(r *Command, p *Participant, k *Cursor) {
 		c.closeSteps(r.Role)
 		c.do(TakeAside{r.ID})
 		if s := j.effective(); s != cancelling && s != manual && !terminal(s) {
-			p.Decided = false // it undoes what the job goes on with: row 7b
+			p.Decided = false // it undoes what the job goes on with: archive 4.2 row 7b
 			c.do(DecideAgain{Role: r.Role})
 		}
 	case archive.CloseJob:
@@ -117,7 +117,7 @@ func (c *change) reconciled(r *Command, p *Participant) {
 		p.Position = r.Position
 		p.Assigned, p.Absent, p.Resuming, p.Decided = true, false, false, false
 		c.do(DropAside{p.Role})
-		c.do(DecideAgain{Role: p.Role}) // 4.5: the go-ahead follows
+		c.do(DecideAgain{Role: p.Role}) // archive 4.5: the go-ahead follows
 	case hold:
 		p.State = manual
 		if j.State != manual && !terminal(j.State) {
@@ -140,7 +140,7 @@ func (c *change) ended(r *Command, p *Participant) {
 	j := &c.job
 	c.closed(p)
 	if p.Reported != nil && (!terminal(j.State) || r.Kind == archive.ReconcileJob && p.Reported.Committed && !p.Committed) {
-		p.Decided = false // row 1a; or row 4, a commit that the person who ended the job did not know of
+		p.Decided = false // archive 4.2 row 1a; or archive 4.2 row 4, a commit that the person who ended the job did not know of
 		c.do(DecideAgain{Role: p.Role})
 	}
 }
@@ -165,7 +165,7 @@ func (c *change) rejected(r *Command, p *Participant) {
 		// ASSIGNING | a REJECTED acknowledgement other than STALE_* | CANCELLING (FAILED) | wind-down
 		c.startWindDown(failed, r.Code)
 	case decidable(r.Code) && !(r.Kind == archive.AssignJob && s == assigning && !stale(r.Code)):
-		// any active | REJECTED with STALE_*, NOT_FOUND, BUSY, UNSAFE_STATE or COMMIT_CONFLICT | decide again (4.2) with the
+		// any active | REJECTED with STALE_*, NOT_FOUND, BUSY, UNSAFE_STATE or COMMIT_CONFLICT | decide again (archive 4.2) with the
 		// cursor of the acknowledgement
 		p.Decided = false
 		c.do(DecideAgain{r.Role, refused})

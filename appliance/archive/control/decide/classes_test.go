@@ -14,7 +14,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// The classes of each dimension of a decision (4.1). One value of every dimension makes one input.
+// The classes of each dimension of a decision (archive 4.1). One value of every dimension makes one input.
 type class struct {
 	state    pb.JobState // of control; WAITING comes with kept and wait
 	kept     pb.JobState
@@ -63,7 +63,7 @@ var positions = []struct {
 	{"mixed the other way", Position{4, 11}, Position{5, 9}},
 }
 
-// The shapes of 4.3: what control's row says | where K has it.
+// The shapes of archive 4.3: what control's row says | where K has it.
 const (
 	leaseless = iota
 	sentOpen
@@ -183,7 +183,7 @@ func (c class) input() Input {
 	return in
 }
 
-// rule is a row of the tables with its condition over the classes, written from the reference and not from the code.
+// rule is a row of the tables with its condition over the classes, written from the protocol and not from the code.
 type rule struct {
 	row  Row
 	when func(class) bool

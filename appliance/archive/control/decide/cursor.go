@@ -52,7 +52,7 @@ func (c *Cursor) Message() *pb.JobCursor {
 	return m
 }
 
-// View returns control's cursor for a participant, as RegisterResponse shows it (2.5): the position that control has of
+// View returns control's cursor for a participant, as RegisterResponse shows it (archive 2.5): the position that control has of
 // this daemon, and the leases it holds open there.
 func View(j *Job, role pb.ParticipantRole) Cursor {
 	p := j.Party(role)

@@ -6,7 +6,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Event is something that happens to a job (3.4). The concrete types follow.
+// Event is something that happens to a job (archive 3.4). The concrete types follow.
 type Event interface{ event() }
 
 type (
@@ -51,7 +51,7 @@ type (
 	// Exhausted: the row's attempts are used up.
 	Exhausted struct{ ID uuid.UUID }
 
-	// Happened: an event of a daemon was accepted (2.8).
+	// Happened: an event of a daemon was accepted (archive 2.8).
 	Happened struct {
 		Role           pb.ParticipantRole
 		Command        uuid.UUID
@@ -63,12 +63,12 @@ type (
 		Code           pb.ErrorCode // STEP_FAILED, HELD
 		Moved          bool         // a counter moved since the last progress
 	}
-	// CommitSeen: a valid snapshot showed the commit flag without an event (4.4).
+	// CommitSeen: a valid snapshot showed the commit flag without an event (archive 4.4).
 	CommitSeen struct {
 		Role           pb.ParticipantRole
 		CommitEvidence string
 	}
-	// EventRefused: an event was refused (2.8) with the code.
+	// EventRefused: an event was refused (archive 2.8) with the code.
 	EventRefused struct {
 		Role    pb.ParticipantRole
 		Command uuid.UUID

@@ -21,7 +21,7 @@ func EventOf(role pb.ParticipantRole, m *pb.JobEvent, before *pb.Progress) (Happ
 	return h, nil
 }
 
-// happened applies an accepted event (2.8).
+// happened applies an accepted event (archive 2.8).
 func (c *change) happened(e Happened) error {
 	j, p, r := &c.job, c.party(e.Role), c.job.Command(e.Command)
 	if p == nil || r == nil || r.Role != e.Role || !r.isLease() {
@@ -142,7 +142,7 @@ func (c *change) stepCancelled(r *Command, p *Participant) {
 	case cancelling: // the next participant follows, or the end
 		c.goOn()
 	case manual:
-	default: // 4.2 row 7b: an undo cannot be taken back
+	default: // archive 4.2 row 7b: an undo cannot be taken back
 		c.conflict(p.Role, codeLost)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// hold moves the job to MANUAL by a row of 4.2.
+// hold moves the job to MANUAL by a row of archive 4.2.
 func (d *decision) hold(code pb.ErrorCode) {
 	d.manual(code)
 	d.holdAll()

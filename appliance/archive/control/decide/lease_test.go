@@ -43,7 +43,7 @@ func TestCancelClosesSteps(t *testing.T) {
 }
 
 // TestUnconfirmedStepIsRetiredFirst: a withdrawn ExecuteStep may have arrived; the next waits until its retirement is
-// acknowledged (2.6).
+// acknowledged (archive 2.6).
 func TestUnconfirmedStepIsRetiredFirst(t *testing.T) {
 	t.Parallel()
 	j, actions := advanced(t, jobIn(waiting).with(func(j *Job) { j.Commands[2].Status, j.Commands[2].Lease = Withdrawn, leaseNone }), Cleared{})
@@ -155,7 +155,7 @@ func TestEndedByPerson(t *testing.T) {
 	}
 }
 
-// TestVerifyAgain: EVICT verifies again when the evidence is too old before RELEASE starts (3.2).
+// TestVerifyAgain: EVICT verifies again when the evidence is too old before RELEASE starts (archive 3.2).
 func TestVerifyAgain(t *testing.T) {
 	t.Parallel()
 	j := evicting(true).with(func(j *Job) {

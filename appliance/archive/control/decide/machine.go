@@ -9,7 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Advance is the control state machine (3.4). It returns the job after the event and what to write in the same transaction.
+// Advance is the control state machine (archive 3.4). It returns the job after the event and what to write in the same transaction.
 // An event that its state does not take is refused with a Conflict fault, one that names what does not exist with Invalid;
 // the returned job is then the given one.
 func Advance(j Job, e Event) (Job, []Action, error) {
@@ -338,7 +338,7 @@ func (c *change) cleared() error {
 	return nil
 }
 
-// displaced holds a job whose reservation went back to a job that a conflict made MANUAL again (3.4, last row).
+// displaced holds a job whose reservation went back to a job that a conflict made MANUAL again (archive 3.4, last row).
 func (c *change) displaced() error {
 	j := &c.job
 	switch s := j.effective(); {
@@ -350,7 +350,7 @@ func (c *change) displaced() error {
 }
 
 // eventRefused: a refused event is not acknowledged; a ReconcileJob RESUME with control's job cursor names the leases that
-// control holds open there and the event's own (2.8).
+// control holds open there and the event's own (archive 2.8).
 func (c *change) eventRefused(e EventRefused) error {
 	j, p := &c.job, c.party(e.Role)
 	switch {

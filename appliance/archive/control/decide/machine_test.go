@@ -35,7 +35,7 @@ const (
 	codeUnsupported = pb.ErrorCode_ERROR_CODE_UNSUPPORTED
 )
 
-// TestEveryRowOfTheMachine walks the table of 3.4 from the top.
+// TestEveryRowOfTheMachine walks the table of archive 3.4 from the top.
 func TestEveryRowOfTheMachine(t *testing.T) {
 	t.Parallel()
 	lastStep := func(j *Job) { // COMMIT is active

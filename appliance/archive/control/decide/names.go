@@ -2,7 +2,7 @@ package decide
 
 import pb "signalbox/appliance/archive/archivepb"
 
-// Short names of the schema's values, as the reference writes them.
+// Short names of the schema's values, as the protocol writes them.
 const (
 	source = pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE
 	target = pb.ParticipantRole_PARTICIPANT_ROLE_TARGET

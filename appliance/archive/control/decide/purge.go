@@ -5,7 +5,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// The last copy is never deleted (3.2). targetChecked is the only place that commands a PURGE, so each one rests on a
+// The last copy is never deleted (archive 10.2). targetChecked is the only place that commands a PURGE, so each one rests on a
 // content tree that has just arrived. No proof is kept for later: a PURGE that is interrupted is taken back, and the next
 // one needs its own.
 

@@ -7,7 +7,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Rows of the tables of section 4. RowResend, RowForeign and RowSnapshot stand for rules that the reference gives in its
+// Rows of the tables of archive 4. RowResend, RowForeign and RowSnapshot stand for rules that the protocol gives in its
 // text.
 const (
 	RowResend   Row = "4.1"         // an unacknowledged ReconcileJob is sent again; its answer decides
@@ -30,7 +30,7 @@ const (
 	Row13a      Row = "4.2/13a"
 	Row14       Row = "4.2/14"
 	Row15       Row = "4.2/15"
-	Row16       Row = "4.2/16" // row 8 is a condition of this one
+	Row16       Row = "4.2/16" // archive 4.2 row 8 is a condition of this one
 	Row17       Row = "4.2/17"
 	Row18       Row = "4.2/18"
 	Row19       Row = "4.2/19"
@@ -38,8 +38,8 @@ const (
 	RowRestore  Row = "restore" // a person wants released content back, whatever the daemon remembers
 )
 
-// Decide decides about one job at one participant: 4.1, then the rows of 4.3 that record acknowledgements, then the rows
-// of 4.2 from the top. It is called for every job in the union of those that the daemon lists and those that control
+// Decide decides about one job at one participant: archive 4.1, then the rows of archive 4.3 that record acknowledgements, then the rows
+// of archive 4.2 from the top. It is called for every job in the union of those that the daemon lists and those that control
 // believes active there, and again with the cursor of an acknowledgement or snapshot that made it necessary.
 func Decide(in Input) Outcome {
 	if in.Job == nil {
@@ -57,7 +57,7 @@ func Decide(in Input) Outcome {
 	return Outcome{row, c.job, c.actions}
 }
 
-// unknownJob is rows 2 and 3 for a job that control has no row of (control restored from an old copy).
+// unknownJob is archive 4.2 rows 2 and 3 for a job that control has no row of (control restored from an old copy).
 func unknownJob(in Input) Outcome {
 	if in.K == nil {
 		return Outcome{Row: RowForeign}
@@ -89,7 +89,7 @@ func (d *decision) report() {
 	p, k := d.p, d.k
 	p.Reported, p.Absent, p.Online, p.Decided, p.Expecting = k, k == nil, true, false, false
 	if k != nil && !k.Ended() {
-		p.Closed = false // 4.6: its closing no longer counts
+		p.Closed = false // archive 4.6: its closing no longer counts
 	}
 	p.Registered = p.Registered || d.in.Registration
 	if k != nil {
@@ -108,7 +108,7 @@ func (d *decision) decide() Row {
 		return RowRestore
 	}
 
-	// 4.1: an unacknowledged ReconcileJob is first sent again, not to a new or rolled-back database; without attempts left
+	// archive 4.1: an unacknowledged ReconcileJob is first sent again, not to a new or rolled-back database; without attempts left
 	// the new decision takes its place.
 	if r := j.pendingReconcile(p.Role); r != nil {
 		if !d.in.NewEpoch && !d.in.RolledBack && r.Status != Parked {
@@ -124,21 +124,21 @@ func (d *decision) decide() Row {
 		return RowRestore
 	}
 
-	if row := d.conflicts(); row != "" { // rows 1 to 7b
+	if row := d.conflicts(); row != "" { // archive 4.2 rows 1 to 7b
 		return row
 	}
 	if k == nil {
-		return d.unlisted() // rows 9 to 11, and 13 for a job that is over on both sides
+		return d.unlisted() // archive 4.2 rows 9 to 11, and 13 for a job that is over on both sides
 	}
 	switch {
-	case k.State == manual && !j.EndedByPerson && !p.Resuming && j.Restore != Restored: // row 12
+	case k.State == manual && !j.EndedByPerson && !p.Resuming && j.Restore != Restored: // archive 4.2 row 12
 		d.hold(codeManual)
 		return Row12
-	case terminal(j.State): // row 13
+	case terminal(j.State): // archive 4.2 row 13
 		d.over()
 		return Row13
 	}
-	return d.compare() // rows 13a to 19
+	return d.compare() // archive 4.2 rows 13a to 19
 }
 
 // endSnapshots closes the snapshot requests whose answer is judged or can never come.
@@ -156,7 +156,7 @@ func (d *decision) endSnapshots() {
 	})
 }
 
-// record applies the rows of 4.3 that record acknowledgements; P takes the expected cursor of each such command.
+// record applies the rows of archive 4.3 that record acknowledgements; P takes the expected cursor of each such command.
 func (d *decision) record() {
 	j, p, k := &d.job, d.p, d.k
 	if k == nil || j.Definition == "" || k.Definition != j.Definition {
@@ -165,12 +165,12 @@ func (d *decision) record() {
 	d.each(p.Role, func(r *Command) {
 		switch {
 		case r.Kind == archive.AssignJob && !p.Assigned && (r.unacked() || r.Status == Superseded):
-			// 4.3: AssignJob not acknowledged | job listed, same digest
+			// archive 4.3: AssignJob not acknowledged | job listed, same digest
 			d.acknowledge(r)
 		case r.Kind == archive.AssignJob && r.unacked():
 			d.supersede(r)
 		case r.isLease() && (r.unacked() || r.Status == Withdrawn) && !r.closed() && k.Lists(r.ID):
-			// 4.3: sent, not acknowledged | open or settled; withdrawn step, control CANCELLING | open
+			// archive 4.3: sent, not acknowledged | open or settled; withdrawn step, control CANCELLING | open
 			d.acknowledge(r)
 			p.Position = p.Position.Max(r.Expected)
 			if r.Kind == archive.CancelJob {
@@ -191,7 +191,7 @@ func (d *decision) known() bool {
 	return d.job.EndedByPerson && terminal(d.job.State) && (d.p.Committed || !d.k.Committed)
 }
 
-// conflicts is rows 1 to 7b. It returns "" when none matches.
+// conflicts is archive 4.2 rows 1 to 7b. It returns "" when none matches.
 func (d *decision) conflicts() Row {
 	j, p, k := &d.job, d.p, d.k
 	if k != nil {
@@ -207,7 +207,7 @@ func (d *decision) conflicts() Row {
 			d.hold(codeLost)
 			return Row1a
 		case undefined && !known && !(j.Placeholder && j.State == manual):
-			return d.placeholder() // rows 2 and 3
+			return d.placeholder() // archive 4.2 rows 2 and 3
 		case known: // a person has decided about this claim
 		case k.Committed && (j.told() == cancelled || j.State == failed || !j.commitSent(p.Role)):
 			d.claim()
@@ -226,7 +226,7 @@ func (d *decision) conflicts() Row {
 		}
 	}
 	switch {
-	case j.State == manual: // row 7a
+	case j.State == manual: // archive 4.2 row 7a
 		d.holdAll()
 		return Row7a
 	case k != nil && (k.State == cancelling || k.State == cancelled) && j.effective() != cancelling && !terminal(j.State):
@@ -254,18 +254,18 @@ func (d *decision) claim() {
 	}
 }
 
-// placeholder is rows 2 and 3: the daemon has a job that control has no definition of.
+// placeholder is archive 4.2 rows 2 and 3: the daemon has a job that control has no definition of.
 func (d *decision) placeholder() Row {
 	j, p, k := &d.job, d.p, d.k
 	p.Assigned = true
-	if k.Committed { // row 2
+	if k.Committed { // archive 4.2 row 2
 		j.Placeholder = true
 		d.claim()
 		d.do(Alert{archive.AlertPlaceholder, p.Role, codeLost})
 		d.hold(codeLost)
 		return Row2
 	}
-	// Row 3. What has ended already keeps its end.
+	// archive 4.2 row 3. What has ended already keeps its end.
 	if !terminal(j.State) {
 		j.Placeholder, j.State, j.Kept, j.Wait, j.Code = true, failed, noState, 0, codeLost
 		d.do(Release{})
@@ -279,7 +279,7 @@ func (d *decision) placeholder() Row {
 	return Row3
 }
 
-// unlisted is rows 9 to 11: the daemon does not list a job that control believes active there.
+// unlisted is archive 4.2 rows 9 to 11: the daemon does not list a job that control believes active there.
 func (d *decision) unlisted() Row {
 	j, p := &d.job, d.p
 	switch {
@@ -287,9 +287,9 @@ func (d *decision) unlisted() Row {
 		p.Decided = true
 		d.closed(d.p)
 		return Row13
-	case p.WoundDown, !j.everAcked(p): // row 9; a participant that is wound down has nothing left to lose
+	case p.WoundDown, !j.everAcked(p): // archive 4.2 row 9; a participant that is wound down has nothing left to lose
 		if j.effective() == cancelling && d.in.Refused != nil && d.in.Refused.Kind == archive.CancelJob {
-			d.windDown(false) // 3.4: NOT_FOUND without ever having acknowledged the assignment
+			d.windDown(false) // archive 3.4: NOT_FOUND without ever having acknowledged the assignment
 		}
 		p.Decided = true
 		d.inFlight()
@@ -314,7 +314,7 @@ func (d *decision) unlisted() Row {
 	return row
 }
 
-// over is row 13: the job has ended at control and not at the daemon.
+// over is archive 4.2 row 13: the job has ended at control and not at the daemon.
 func (d *decision) over() {
 	j, p, k := &d.job, d.p, d.k
 	p.Decided = true
@@ -322,7 +322,7 @@ func (d *decision) over() {
 		d.closed(d.p)
 		return
 	}
-	p.Closed = false // 4.6: its closing no longer counts
+	p.Closed = false // archive 4.6: its closing no longer counts
 	if k.OutboxFirst != 0 {
 		d.do(Ack{Role: p.Role, Through: j.Sequence})
 	}
@@ -370,7 +370,7 @@ func (c *change) closed(p *Participant) {
 }
 
 // resume makes a ReconcileJob RESUME to control's job cursor. A daemon that cancels or has cancelled would refuse it
-// (2.6): CANCELLED counts as wound down (3.4), CANCELLING is held unless its undoing is known already.
+// (archive 2.6): CANCELLED counts as wound down (archive 3.4), CANCELLING is held unless its undoing is known already.
 func (d *decision) resume(retire []uuid.UUID, code pb.ErrorCode) {
 	k, p := d.k, d.p
 	switch k.State {
@@ -394,7 +394,7 @@ func (d *decision) resume(retire []uuid.UUID, code pb.ErrorCode) {
 	d.reconcile(a)
 }
 
-// abandon makes a ReconcileJob ABANDON. Its state is COMPLETED or FAILED (3.5): CANCELLED is told as FAILED.
+// abandon makes a ReconcileJob ABANDON. Its state is COMPLETED or FAILED (archive 3.5): CANCELLED is told as FAILED.
 func (d *decision) abandon(code pb.ErrorCode) {
 	d.change.abandon(d.p, code)
 }
@@ -451,7 +451,7 @@ func (d *decision) windDown(undone bool) {
 	})
 }
 
-// backOff waits after a rejection that a new decision found no reason for (3.4): the same command at once would be
+// backOff waits after a rejection that a new decision found no reason for (archive 3.4): the same command at once would be
 // refused again. One that an event crossed is followed at once by another that expects the cursor behind the event.
 func (d *decision) backOff(row Row) {
 	j, r := &d.job, d.in.Refused

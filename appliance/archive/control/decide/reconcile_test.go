@@ -55,7 +55,7 @@ func shortIDs(list []uuid.UUID) string {
 	return strings.Join(out, "+")
 }
 
-// TestEveryRowOfTheDecision shows the outcome of each row of 4.2 and 4.3 by an input that it decides.
+// TestEveryRowOfTheDecision shows the outcome of each row of archive 4.2 and 4.3 by an input that it decides.
 func TestEveryRowOfTheDecision(t *testing.T) {
 	t.Parallel()
 	const step = materializeStep
@@ -158,7 +158,7 @@ func TestEveryRowOfTheDecision(t *testing.T) {
 	}
 }
 
-// TestUnknownJobs: rows 2 and 3 where control has no row at all.
+// TestUnknownJobs: archive 4.2 rows 2 and 3 where control has no row at all.
 func TestUnknownJobs(t *testing.T) {
 	t.Parallel()
 	k := Cursor{Position: Position{4, 7}, Job: testID(1), State: running, Role: target, Definition: definitionA}

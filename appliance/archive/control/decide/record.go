@@ -77,7 +77,7 @@ func (j *Job) withPerson() bool { return j.State == manual || j.EndedByPerson }
 const OtherCommit = "the daemon has other evidence of its commit than control has stored"
 
 // ClaimsOtherCommit reports whether a digest of commit evidence, from an event or from the cursor of an acknowledgement, is
-// not that of the participant's stored commit, and the job is to be held for it: row 6 of 4.2 outside a reconciliation.
+// not that of the participant's stored commit, and the job is to be held for it: archive 4.2 row 6 outside a reconciliation.
 func (j *Job) ClaimsOtherCommit(role pb.ParticipantRole, digest string) bool {
 	return !j.withPerson() && differ(digest, j.Party(role).CommitEvidence)
 }

@@ -88,14 +88,14 @@ func (j *Job) everAcked(p *Participant) bool {
 	})
 }
 
-// commitSent reports whether a COMMIT or RELEASE was ever sent to the participant (4.2 row 4, 4.4).
+// commitSent reports whether a COMMIT or RELEASE was ever sent to the participant (archive 4.2 row 4, 4.4).
 func (j *Job) commitSent(role pb.ParticipantRole) bool {
 	return slices.ContainsFunc(j.Commands, func(r Command) bool {
 		return r.Role == role && r.Kind == archive.ExecuteStep && archive.Commits(r.Step) && (r.EverSent || r.Status == Accepted || r.Status == Closed)
 	})
 }
 
-// irreversibleOut reports whether a COMMIT, RELEASE or PURGE was ever sent there and is not closed (4.2 rows 10, 13a).
+// irreversibleOut reports whether a COMMIT, RELEASE or PURGE was ever sent there and is not closed (archive 4.2 rows 10, 13a).
 func (j *Job) irreversibleOut(role pb.ParticipantRole) bool {
 	return slices.ContainsFunc(j.Commands, func(r Command) bool {
 		return r.Role == role && r.Kind == archive.ExecuteStep && archive.Irreversible(r.Step) && r.unclosed()
@@ -129,7 +129,7 @@ func (j *Job) reconciling(role pb.ParticipantRole) bool {
 	return r != nil && r.Disposition != hold || j.openSnapshot(role) != nil
 }
 
-// undecided reports whether no event of the participant may be applied and no command sent to it (4.1).
+// undecided reports whether no event of the participant may be applied and no command sent to it (archive 4.1).
 func (j *Job) undecided(p *Participant) bool { return !p.Decided || j.reconciling(p.Role) }
 
 // lastAttempt returns the highest step_attempt of a step.
@@ -143,7 +143,7 @@ func (j *Job) lastAttempt(step pb.JobStep) uint32 {
 	return n
 }
 
-// executing returns the ExecuteStep row that keeps another from being made (2.6): not yet sent, or unretired and without
+// executing returns the ExecuteStep row that keeps another from being made (archive 2.6): not yet sent, or unretired and without
 // its terminal event.
 func (j *Job) executing() *Command {
 	for i := range j.Commands {

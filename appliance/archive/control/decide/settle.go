@@ -77,7 +77,7 @@ func (c *change) blocked(state pb.JobState) pb.WaitReason {
 	return 0
 }
 
-// actors returns the participants that must act next in a state (2.5).
+// actors returns the participants that must act next in a state (archive 2.5).
 func (c *change) actors(state pb.JobState) []pb.ParticipantRole {
 	j := &c.job
 	switch state {
@@ -112,7 +112,7 @@ func NextStep(j *Job) (pb.JobStep, pb.ParticipantRole, bool) {
 	return step, j.executor(step), true
 }
 
-// NextWindDown returns the participant that the CancelJob goes to, one at a time (3.4): first the one whose step is active,
+// NextWindDown returns the participant that the CancelJob goes to, one at a time (archive 3.4): first the one whose step is active,
 // the next only when that one is wound down. False: every participant is.
 func NextWindDown(j *Job) (pb.ParticipantRole, bool) {
 	for i := range j.Commands { // the one that is being asked stays the one, whatever its step came to
@@ -210,11 +210,11 @@ func (c *change) settleRunning() bool {
 	}
 	switch {
 	case step == release && !j.VerifyFresh && !j.Committed:
-		// 3.2: the evidence expired before RELEASE started; VERIFY comes again first.
+		// archive 3.2: the evidence expired before RELEASE started; VERIFY comes again first.
 		j.Completed, _ = archive.Position(j.Operation, verify)
 		j.Failures, j.Allowance = 0, archive.StepAttempts
 		return true
-	case step == transfer && j.RouteDown: // 3.2, 6.3: running ones go on; new ones wait
+	case step == transfer && j.RouteDown: // archive 3.2, 6.3: running ones go on; new ones wait
 		c.wait(waitRoute, codeNone)
 		return false
 	case step == purge && !j.RetentionOver:
@@ -228,7 +228,7 @@ func (c *change) settleRunning() bool {
 	return false
 }
 
-// takeBack ends an ExecuteStep. If it may have arrived, another one is allowed only once its retirement is acknowledged (2.6).
+// takeBack ends an ExecuteStep. If it may have arrived, another one is allowed only once its retirement is acknowledged (archive 2.6).
 func (c *change) takeBack(r *Command) {
 	if r.unacked() {
 		c.withdraw(r)
@@ -271,7 +271,7 @@ func (c *change) settleCancelling() bool {
 	return false
 }
 
-// end makes the job terminal: reservations are released and every participant that has the job is told (3.4).
+// end makes the job terminal: reservations are released and every participant that has the job is told (archive 3.4).
 func (c *change) end(state pb.JobState) {
 	j := &c.job
 	op := j.Operation
@@ -303,7 +303,7 @@ func (c *change) releaseWhenClosed() {
 	c.do(Release{})
 }
 
-// MaySend reports whether a row that wants sending may go out now: its participant is decided (4.1), nothing of 4.6 holds
+// MaySend reports whether a row that wants sending may go out now: its participant is decided (archive 4.1), nothing of archive 4.6 holds
 // it back, and the job is in the state that made it. What decides a job may always go.
 func MaySend(j *Job, r *Command) bool {
 	if !r.unacked() || r.Status == Parked {
@@ -320,7 +320,7 @@ func MaySend(j *Job, r *Command) bool {
 	if state == waiting && derived(j.Wait) {
 		state = j.Kept
 	}
-	if j.OldCopy && !terminal(state) { // 4.6
+	if j.OldCopy && !terminal(state) { // archive 4.6
 		for _, role := range j.roles() {
 			if !j.Party(role).Registered {
 				return false

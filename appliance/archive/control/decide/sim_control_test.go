@@ -300,7 +300,7 @@ func (c *control) send(role pb.ParticipantRole, m any) {
 	}
 }
 
-// pump sends what may go out: ReconcileJob, CancelJob, CloseJob, resends, new commands (4.5). retry sends again what was
+// pump sends what may go out: ReconcileJob, CancelJob, CloseJob, resends, new commands (archive 4.5). retry sends again what was
 // sent on this connection before.
 func (c *control) pump(role pb.ParticipantRole, retry bool) {
 	l := c.link(role)
@@ -339,7 +339,7 @@ func (c *control) pump(role pb.ParticipantRole, retry bool) {
 	if retry && p != nil && p.Decided && !c.db.job.reconciling(role) && c.db.job.State != manual && !terminal(c.db.job.State) {
 		for i := range c.db.job.Commands {
 			if r := &c.db.job.Commands[i]; r.Role == role && r.open() {
-				c.send(role, wireEventAck{c.db.job.Sequence, c.db.job.Revision, true}) // 4.5: the go-ahead again
+				c.send(role, wireEventAck{c.db.job.Sequence, c.db.job.Revision, true}) // archive 4.5: the go-ahead again
 				break
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// A model of a daemon, written from the tables 2.6, 3.5 and 3.7 of the protocol alone. Its database is a value, so that it
+// A model of a daemon, written from archive 2.6, 3.5 and 3.7 alone. Its database is a value, so that it
 // can be copied and put back; the effects it has on the world are not in it.
 
 type wireCommand struct {
@@ -182,7 +182,7 @@ func (d *model) openLease() *modelLease {
 	return nil
 }
 
-// command decides about a command (2.6) and returns the answer.
+// command decides about a command (archive 2.6) and returns the answer.
 func (d *model) command(c *wireCommand) wireAck {
 	if old, ok := d.db.commands[c.id]; ok {
 		if old.digest != c.digest() {
@@ -464,7 +464,7 @@ func (d *model) events() []*pb.JobEvent {
 	return out
 }
 
-// snapshot answers a RequestJobSnapshot (2.9).
+// snapshot answers a RequestJobSnapshot (archive 2.9).
 func (d *model) snapshot(request uuid.UUID) wireSnapshot {
 	s := Snapshot{Epoch: d.db.epoch, Complete: true}
 	j := d.db.job

@@ -29,7 +29,7 @@ func (d *model) work(faults bool) {
 	}
 	if l.kind == archive.CancelJob {
 		if d.world.done[pb.JobStep_JOB_STEP_COMMIT]+d.world.done[release] > 0 && d.rolled {
-			d.emit(l, held, manual, codeLost) // the look at the effect that precedes a clean-up (3.7)
+			d.emit(l, held, manual, codeLost) // the look at the effect that precedes a clean-up (archive 3.7)
 			return
 		}
 		d.undo()
@@ -52,7 +52,7 @@ func (d *model) work(faults bool) {
 		d.emit(l, kind, state, codeNone)
 	case l.phase == 1 && archive.Commits(l.step):
 		if !d.confirmed[l.id] {
-			return // 3.5: the database may be an old copy
+			return // archive 3.5: the database may be an old copy
 		}
 		if d.world.done[l.step] > 0 {
 			d.emit(l, held, manual, codeLost)

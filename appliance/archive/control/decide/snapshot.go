@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/archive/wire/valid"
 )
 
-// ValidateSnapshot checks a snapshot of a participant whose cursor is ahead of control's (4.4). The events of a valid one
+// ValidateSnapshot checks a snapshot of a participant whose cursor is ahead of control's (archive 4.4). The events of a valid one
 // are those that control does not hold, in order.
 func ValidateSnapshot(j *Job, role pb.ParticipantRole, s Snapshot, known Known) Checked {
 	v := &snapshotCheck{job: begin(j).job, role: role, s: s, known: known}
@@ -19,7 +19,7 @@ func ValidateSnapshot(j *Job, role pb.ParticipantRole, s Snapshot, known Known) 
 	}
 	v.out.Defect = v.run()
 	if v.out.Defect != "" || terminal(j.State) || j.State == manual {
-		v.out.Events, v.out.CommitSeen = nil, nil // an ended or held job takes nothing from it (4.2 row 12)
+		v.out.Events, v.out.CommitSeen = nil, nil // an ended or held job takes nothing from it (archive 4.2 row 12)
 	}
 	return v.out
 }
@@ -71,7 +71,7 @@ func (v *snapshotCheck) run() string {
 }
 
 // compareHeld compares the events that control holds already and returns the rest. A daemon may have dropped the oldest
-// ones (2.9); from the lowest it kept, none of its own may be missing.
+// ones (archive 2.9); from the lowest it kept, none of its own may be missing.
 func (v *snapshotCheck) compareHeld() ([]*pb.JobEvent, string) {
 	last := v.job.Sequence
 	held := map[uint64]Stored{}
@@ -121,7 +121,7 @@ func (v *snapshotCheck) missing(shown map[uint64]bool) string {
 	return ""
 }
 
-// follow applies one new event to the copy of the job, by the acceptance rule of 2.8 with the snapshot's leases.
+// follow applies one new event to the copy of the job, by the acceptance rule of archive 2.8 with the snapshot's leases.
 func (v *snapshotCheck) follow(p *Participant, m *pb.JobEvent) string {
 	if m.GetJobId() != v.job.ID.String() {
 		return "an event is of another job"
@@ -248,7 +248,7 @@ func (v *snapshotCheck) completedAnew(step pb.JobStep) bool {
 	return false
 }
 
-// SnapshotFailed is what follows a snapshot that is not valid (4.4): MANUAL if the cursor or an event is committed, else a
+// SnapshotFailed is what follows a snapshot that is not valid (archive 4.4): MANUAL if the cursor or an event is committed, else a
 // ReconcileJob RESUME to control's job cursor that retires all in K's lists and every unclosed lease of the daemon.
 // in.K is the snapshot's cursor, or the last one reported when the snapshot has none; in.Snapshot the request.
 func SnapshotFailed(in Input, checked Checked) Outcome {

@@ -9,7 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Position is a place in a job's history. Revision and Sequence move together but are compared apart (4.2).
+// Position is a place in a job's history. Revision and Sequence move together but are compared apart (archive 4.2).
 type Position struct {
 	Revision uint64
 	Sequence uint64
@@ -94,13 +94,13 @@ type Participant struct {
 	Committed      bool        // never goes back to false
 	CommitEvidence string      // digest
 	Assigned       bool        // an AssignJob or RESTORE_DEFINITION was acknowledged, or the job was in its cursor
-	Decided        bool        // decided under the daemon's present generation (4.1)
+	Decided        bool        // decided under the daemon's present generation (archive 4.1)
 	Absent         bool        // it last said, by its list or by NOT_FOUND, that it does not have the job
 	WoundDown      bool
 	Resuming       bool // a person resumed the job and its ReconcileJob RESUME is not acknowledged yet
 	Closed         bool // CloseJob or ABANDON took effect there
-	Expecting      bool // after a go-ahead, until the next event in order has come (2.8)
-	Registered     bool // registered since control started; counts only with Job.OldCopy (4.6)
+	Expecting      bool // after a go-ahead, until the next event in order has come (archive 2.8)
+	Registered     bool // registered since control started; counts only with Job.OldCopy (archive 4.6)
 
 	// Reported is the last cursor that the daemon sent: K. Nil before the first and when it said that it has no such job.
 	Reported *Cursor
@@ -111,7 +111,7 @@ type Job struct {
 	ID          uuid.UUID
 	Operation   pb.JobOperation
 	Carrier     pb.ParticipantRole // executor of TRANSFER, by the route's kind
-	Placeholder bool               // made for a job that only a daemon knew (4.2 rows 2, 3)
+	Placeholder bool               // made for a job that only a daemon knew (archive 4.2 rows 2, 3)
 	Definition  string             // digest; "" before ASSIGNING and in a placeholder
 	Cleanup     pb.CleanupPolicy   // of the definition's policies
 
@@ -135,7 +135,7 @@ type Job struct {
 	RetentionOver bool   // EVICT: the time before PURGE is over
 	VerifyFresh   bool   // EVICT: the VERIFY evidence is younger than max_verify_age
 	RouteDown     bool   // the step TRANSFER is still to come and the route is not ready for it
-	OldCopy       bool   // control found that it runs an old copy of its database (4.6)
+	OldCopy       bool   // control found that it runs an old copy of its database (archive 4.6)
 	Record        Record // needed to judge evidence only
 
 	Parties  [2]Participant // by role: source, target
@@ -174,7 +174,7 @@ func (j *Job) Step() pb.JobStep { return j.Restore.Step(archive.StepAt(j.Operati
 type Action interface{ action() }
 
 type (
-	// Acknowledge: the row was found in the daemon's cursor; store it as ACCEPTED (4.3).
+	// Acknowledge: the row was found in the daemon's cursor; store it as ACCEPTED (archive 4.3).
 	Acknowledge struct{ ID uuid.UUID }
 	// CloseLease: what the row asked for has ended: its terminal event is stored, a CancelJob closed its lease, or the
 	// snapshot it asked for is judged. A lease becomes SETTLED.
@@ -189,7 +189,7 @@ type (
 	Park struct{ ID uuid.UUID }
 	// Grant: a new allowance of attempts for the same row.
 	Grant struct{ ID uuid.UUID }
-	// Resend: send the unacknowledged row again under its id. The queue does that by itself; the action says that 4.3
+	// Resend: send the unacknowledged row again under its id. The queue does that by itself; the action says that archive 4.3
 	// has compared the row and found it not in flight.
 	Resend struct{ ID uuid.UUID }
 
@@ -228,7 +228,7 @@ type (
 	// RequestSnapshot: a new RequestJobSnapshot row for the full job (from sequence 1, with evidence).
 	RequestSnapshot struct{ Role pb.ParticipantRole }
 
-	// Ack: a JobEventAck, with the go-ahead of 4.5 or without.
+	// Ack: a JobEventAck, with the go-ahead of archive 4.5 or without.
 	Ack struct {
 		Role    pb.ParticipantRole
 		Through uint64
@@ -328,7 +328,7 @@ type Refused struct {
 	Code        pb.ErrorCode
 }
 
-// Input is what a decision of 4.2 rests on: one job at one participant.
+// Input is what a decision of archive 4.2 rests on: one job at one participant.
 type Input struct {
 	Job  *Job // nil: control does not know the job
 	Role pb.ParticipantRole
@@ -337,7 +337,7 @@ type Input struct {
 	Snapshot     uuid.UUID // K comes from the complete answer to this RequestJobSnapshot
 	Registration bool      // K comes from a registration; otherwise from an acknowledgement or a snapshot
 	NewEpoch     bool      // the daemon's database is a new one
-	RolledBack   bool      // the daemon's database is an old copy (4.6)
+	RolledBack   bool      // the daemon's database is an old copy (archive 4.6)
 	Refused      *Refused  // the rejection that K came with
 }
 

@@ -6,7 +6,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Ruling is what becomes of an event that arrived (2.8).
+// Ruling is what becomes of an event that arrived (archive 2.8).
 type Ruling int
 
 // The rulings.
@@ -37,10 +37,10 @@ type Arrival struct {
 	Aside   int          // events already set aside for this job
 }
 
-// MaxAside is the most events that are set aside for one job (2.8).
+// MaxAside is the most events that are set aside for one job (archive 2.8).
 const MaxAside = 64
 
-// Snapshot is a complete job snapshot, its parts joined (2.9).
+// Snapshot is a complete job snapshot, its parts joined (archive 2.9).
 type Snapshot struct {
 	Cursor   Cursor
 	Epoch    uuid.UUID
@@ -67,13 +67,13 @@ type Known struct {
 // Checked is the result of ValidateSnapshot: either Defect is "" and the events are to be applied in order, each with
 // Happened, then CommitSeen if set, then Decide with the snapshot's cursor; or the outcome of SnapshotFailed is to be.
 type Checked struct {
-	Defect     string // the condition of 4.4 that does not hold
+	Defect     string // the condition of archive 4.4 that does not hold
 	Committed  bool   // the cursor or an event of the snapshot is committed
 	Events     []*pb.JobEvent
 	CommitSeen *CommitSeen
 }
 
-// Registration is what 4.6 looks at.
+// Registration is what archive 4.6 looks at.
 type Registration struct {
 	LastGeneration uint64 // of the request
 	Issued         uint64 // highest that control has issued to the daemon

@@ -38,7 +38,7 @@ func violation(format string, args ...any) step {
 		Message: fmt.Sprintf(format, args...)}}
 }
 
-// accept applies the snapshot rules (daemon protocol 5.3) to the next chunk of the query, and moves q on when the chunk
+// accept applies the snapshot rules (archive 5.3) to the next chunk of the query, and moves q on when the chunk
 // counts. It looks at nothing but its arguments.
 func accept(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) step {
 	snapshot, err := uuid.Parse(c.GetSnapshotId())

@@ -16,7 +16,7 @@ func bytesOf(m proto.Message) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.Marshal(m)
 }
 
-// Chunk takes one part of an answer (daemon protocol 5.3). A part that no open query of this connection asked for is
+// Chunk takes one part of an answer (archive 5.3). A part that no open query of this connection asked for is
 // dropped. A faulty answer ends the query and not the connection; the error is Stale for a link that lost its generation,
 // or one of the database.
 func (i *Inventory) Chunk(ctx context.Context, link archive.Link, c *pb.InventoryChunk) error {

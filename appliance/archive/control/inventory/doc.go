@@ -1,4 +1,4 @@
-// Package inventory asks daemons what they hold and keeps the answers (daemon protocol 5).
+// Package inventory asks daemons what they hold and keeps the answers (archive 5).
 //
 // What control wants to know is a request: one view of resources, of one content tree, of storage, routes or active
 // jobs. A request takes one durable query a page. The chunks of a page are staged by daemon, generation, query and

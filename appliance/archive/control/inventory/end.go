@@ -10,7 +10,7 @@ import (
 	"signalbox/store"
 )
 
-// faulted ends an answer that breaks a rule. The request begins anew once (daemon protocol 9, row 10).
+// faulted ends an answer that breaks a rule. The request begins anew once (archive 9 row 10).
 func (i *Inventory) faulted(tx *store.Tx, r *Request, detail *pb.ErrorDetail) error {
 	if r.Faults >= maxFaults {
 		return i.end(tx, r, Failed, detail)
@@ -109,7 +109,7 @@ func outlives(r *Request) bool {
 	return r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ROUTES || r.Purpose == pb.InventoryPurpose_INVENTORY_PURPOSE_RECONCILIATION
 }
 
-// interrupted ends a request whose connection has ended in the middle of its answer (daemon protocol 9, row 9).
+// interrupted ends a request whose connection has ended in the middle of its answer (archive 9 row 9).
 func (i *Inventory) interrupted(tx *store.Tx, r *Request, message string) error {
 	if outlives(r) {
 		return i.again(tx, r)
@@ -136,7 +136,7 @@ func (i *Inventory) OnRegister(tx *store.Tx, link archive.Link) error {
 	return i.cut(tx, link.Daemon.No, link.Generation-1)
 }
 
-// Reread asks anew for what is stored of a daemon that came with another or an older database (daemon protocol 4.6): its
+// Reread asks anew for what is stored of a daemon that came with another or an older database (archive 4.6): its
 // resources and its storage, as far as a full view of them was ever stored. Trees are fetched when they are needed.
 func (i *Inventory) Reread(tx *store.Tx, daemon archive.DaemonRef) error {
 	views, err := selectViews(tx, daemon.No)
@@ -237,7 +237,7 @@ func (i *Inventory) endOf(tx *store.Tx, commandNo int64, detail *pb.ErrorDetail)
 }
 
 // maySend reports whether the query of the command may go out now: a daemon has at most MaxOpen to answer at a time
-// (5.2), and one that has ended is not sent.
+// (archive 5.2), and one that has ended is not sent.
 func (i *Inventory) maySend(tx store.Reader, commandNo int64) (bool, error) {
 	q, ok, err := queryOfCommand(tx, commandNo)
 	if err != nil || !ok || q.State != Open {

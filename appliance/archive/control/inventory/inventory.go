@@ -76,7 +76,7 @@ func New(store store.Lane, o Options) *Inventory {
 
 // Query asks a daemon, for the purpose, and returns at once. wait blocks until the request has ended or ctx has; its error
 // is a *QueryError when the request failed. A query without page_size is followed through all its pages; one with a
-// page_size is for a single page. Invalid names the field that breaks a rule (5.1); NotFound: no such daemon; Unavailable:
+// page_size is for a single page. Invalid names the field that breaks a rule (archive 5.1); NotFound: no such daemon; Unavailable:
 // the daemon is offline, or has too many requests open.
 func (i *Inventory) Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
 	id uuid.UUID, wait func(context.Context) (Result, error), err error) {
@@ -131,7 +131,7 @@ func (i *Inventory) Ask(tx *store.Tx, daemon archive.DaemonRef, q *pb.InventoryQ
 	return r, i.send(tx, daemon, &r, Query{AfterIndex: -1})
 }
 
-// validQuery applies the table of daemon protocol 5.1.
+// validQuery applies the rules of archive 5.1.
 func validQuery(q *pb.InventoryQuery) error {
 	tree := q.GetScope() == pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE
 	n := len(q.GetResourceIds())

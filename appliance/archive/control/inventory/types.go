@@ -8,7 +8,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Limits of daemon protocol 5.2, and our own.
+// Limits of archive 5.2, and our own.
 const (
 	// MaxTreeFiles is the most files of one content tree.
 	MaxTreeFiles = 200_000
@@ -29,7 +29,7 @@ const (
 	treePage = 10_000
 	// maxRestarts is how often a request begins anew because the inventory changed under it or the connection ended.
 	maxRestarts = 3
-	// maxFaults is how often a request begins anew after a faulty answer (daemon protocol 9, row 10).
+	// maxFaults is how often a request begins anew after a faulty answer (archive 9 row 10).
 	maxFaults = 1
 )
 
@@ -115,7 +115,7 @@ type Staged struct {
 type Result struct {
 	RequestNo int64
 	RequestID uuid.UUID
-	Epoch     uuid.UUID // (Epoch, Revision) is the comparable pair (5.4)
+	Epoch     uuid.UUID // (Epoch, Revision) is the comparable pair (archive 5.4)
 	Revision  uint64
 	Entries   int64
 	NextPage  string // of a request for a single page

@@ -10,7 +10,7 @@ import (
 )
 
 // CommandAcked implements command.Handler: it is called in the queue's transaction with the first answer to a command of a
-// job, however late it comes (daemon protocol 2.6, 3.4).
+// job, however late it comes (archive 2.6, 3.4).
 func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, ack *pb.CommandAck) error {
 	b, err := e.ofCommand(tx, row)
 	if err != nil {
@@ -139,7 +139,7 @@ func (e *Engine) CommandExhausted(tx *store.Tx, row command.Row) error {
 	return nil
 }
 
-// decideAgain makes a new decision of 4.2 with the cursor that came with the message, or the one reported last.
+// decideAgain makes a new decision of archive 4.2 with the cursor that came with the message, or the one reported last.
 func (b *book) decideAgain(a decide.DecideAgain, c cause) error {
 	p := b.view.Party(a.Role)
 	if p == nil {
@@ -152,7 +152,7 @@ func (b *book) decideAgain(a decide.DecideAgain, c cause) error {
 	return b.reconciled(decide.Input{Job: &b.view, Role: a.Role, K: k, Refused: a.Refused}, c.what)
 }
 
-// reconciled makes one decision of 4.2 and writes it.
+// reconciled makes one decision of archive 4.2 and writes it.
 func (b *book) reconciled(in decide.Input, what string) error {
 	if err := b.current(); err != nil {
 		return err
@@ -160,7 +160,7 @@ func (b *book) reconciled(in decide.Input, what string) error {
 	return b.decided(decide.Decide(in), in, what)
 }
 
-// decided writes a decision of 4.2.
+// decided writes a decision of archive 4.2.
 func (b *book) decided(out decide.Outcome, in decide.Input, what string) error {
 	e, row := b.e, string(out.Row)
 	b.tx.AfterCommit(func() { e.observer.Decided(row) })

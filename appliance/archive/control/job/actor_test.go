@@ -135,7 +135,7 @@ func (a *actor) nothing() {
 	}
 }
 
-// accept takes a command as daemon protocol 2.6 says and acknowledges it.
+// accept takes a command as archive 2.6 says and acknowledges it.
 func (a *actor) accept(c *pb.Command) {
 	a.r.t.Helper()
 	a.send(a.take1(c))

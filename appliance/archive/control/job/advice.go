@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/archive/control/decide"
 )
 
-// advice names the one next action of a person for a job (product rule P6), with a command line that works as it stands, but
+// advice names the one next action of a person for a job, with a command line that works as it stands, but
 // for what only the person knows.
 func (b *book) advice(d Detail) (string, error) {
 	j := &b.row

@@ -8,7 +8,7 @@ import (
 )
 
 // In every state that asks for a person there is exactly one next action, with a command line; and in every other one, what
-// there is to see (product rule P6).
+// there is to see.
 func TestEveryStateHasOneNextAction(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

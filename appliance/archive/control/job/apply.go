@@ -22,7 +22,7 @@ type cause struct {
 	detail *pb.ErrorDetail // the error that came with it, if any
 	event  *pb.JobEvent    // the accepted event
 	from   command.Row     // the command that the event or acknowledgement belongs to
-	input  *decide.Input   // of a decision of 4.2
+	input  *decide.Input   // of a decision of archive 4.2
 	k      *decide.Cursor  // that came with the message
 	def    *pb.JobDefinition
 	by     By     // for decisions of a person
@@ -450,7 +450,7 @@ func (b *book) alert(a decide.Alert, c cause) error {
 	return b.e.daemons.RaiseAlert(b.tx, a.Kind, daemonNo, b.row.No, words)
 }
 
-// advance moves the job by an event of the state machine (daemon protocol 3.4). Conflict: the job's state does not take it.
+// advance moves the job by an event of the state machine (archive 3.4). Conflict: the job's state does not take it.
 func (b *book) advance(ev decide.Event, c cause) error {
 	if err := b.current(); err != nil {
 		return err

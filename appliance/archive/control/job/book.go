@@ -27,7 +27,7 @@ type book struct {
 	cmds  []command.Row
 	peers map[int64]Peer
 	def   *pb.JobDefinition // nil before ASSIGNING and in a placeholder
-	hold  time.Time         // 4.6; zero: none
+	hold  time.Time         // archive 4.6; zero: none
 	view  decide.Job
 	stale bool // the view is of before the last change: see current
 

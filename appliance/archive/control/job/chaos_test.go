@@ -149,7 +149,7 @@ func (c *chaos) acked(p *peer, ack *pb.JobEventAck) {
 	})
 }
 
-// answer decides on the first command of the inbox as daemon protocol 2.6 says. The answer may be lost.
+// answer decides on the first command of the inbox as archive 2.6 says. The answer may be lost.
 func (c *chaos) answer(p *peer) {
 	if len(p.inbox) == 0 {
 		return

@@ -50,7 +50,7 @@ func (b *book) runChecks() error {
 	return nil
 }
 
-// full tells, when a daemon that is to take part has as many jobs as it can list at a registration, which (3.3 row 4).
+// full tells, when a daemon that is to take part has as many jobs as it can list at a registration, which (archive 3.3 check 4).
 func (b *book) full() (string, error) {
 	for _, role := range archive.Roles(b.row.Operation) {
 		no := b.daemonOf(role)

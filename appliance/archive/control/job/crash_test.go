@@ -219,7 +219,7 @@ func (d *driver) check(id uuid.UUID) {
 }
 
 // TestKilledAtEveryCommit kills control before or after every commit of a whole TRANSFER, ten and more times in each run
-// (daemon protocol 3.7, the letters of control): the job ends all the same, and each step was done once. Every other commit
+// (archive 3.7, the letters of control): the job ends all the same, and each step was done once. Every other commit
 // is killed before it and the rest after it; SIGNALBOX_CRASH=all does both at each.
 func TestKilledAtEveryCommit(t *testing.T) {
 	t.Parallel()

@@ -4,5 +4,5 @@
 // transaction that reads the job, lets decide say what follows, and writes all of it: event, cursor, state, evidence,
 // timeline and the rows of the next commands. What stays in memory are hints: which go-aheads a connection was sent, the
 // parts of a snapshot that is not complete, and one timer. A process that is killed at any instruction goes on from the
-// database (daemon protocol 3.7).
+// database (archive 3.7).
 package job

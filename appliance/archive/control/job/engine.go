@@ -41,7 +41,7 @@ type Daemons interface {
 
 // Routes is what the engine asks about routes. It is implemented above this package.
 type Routes interface {
-	// Ready reports whether the route is ready (daemon protocol 6.3), and if not why, in one phrase. tx is the
+	// Ready reports whether the route is ready (archive 6.3), and if not why, in one phrase. tx is the
 	// transaction that asks.
 	Ready(tx store.Reader, routeNo int64) (ready bool, why string, err error)
 	// Reconciled reports whether both daemons have their side of the route and neither is in quarantine.
@@ -65,7 +65,7 @@ type Observer interface {
 	Refused(code pb.ErrorCode)
 	// Moved is told of every change of a job's state; from is UNSPECIFIED for a new job.
 	Moved(from, to pb.JobState)
-	// Decided is told of every decision of reconciliation by the row of the table that made it (daemon protocol 4.2).
+	// Decided is told of every decision of reconciliation by the row of the table that made it (archive 4.2).
 	Decided(row string)
 	// Failed is background work of the engine that did not succeed and will be tried again.
 	Failed(what string, err error)
@@ -111,7 +111,7 @@ type Options struct {
 	// SnapshotWait is how long a snapshot may take after its request was accepted before it is asked for again: 2 min.
 	SnapshotWait time.Duration
 	// KeepProgress is how many PROGRESS, STALLED and RESUMED rows of one daemon a job keeps, up to an eighth more: 2000.
-	// Daemons keep the newest 1,000 (daemon protocol 2.9), and a snapshot must not show one that control no longer has.
+	// Daemons keep the newest 1,000 (archive 2.9), and a snapshot must not show one that control no longer has.
 	KeepProgress int
 	// Checks is how many preflights and looks at storage run at once: 8.
 	Checks int
@@ -155,7 +155,7 @@ type Engine struct {
 	clock     clock.Clock
 	observer  Observer
 	o         Options
-	started   time.Time // of this process, for 4.6
+	started   time.Time // of this process, for archive 4.6
 	looked    time.Time // the clock's date at the last turn
 
 	defs  definitions

@@ -10,7 +10,7 @@ import (
 	"signalbox/store"
 )
 
-// Event takes an event that arrived on the link and was validated by field (daemon protocol 2.8). An ack is to be sent; a
+// Event takes an event that arrived on the link and was validated by field (archive 2.8). An ack is to be sent; a
 // nil one means that the event was dropped, set aside or refused, and that there is nothing to say now. Stale: the link no
 // longer owns its daemon, and nothing was changed.
 func (e *Engine) Event(ctx context.Context, link archive.Link, m *pb.JobEvent) (ack *pb.JobEventAck, err error) {

@@ -78,7 +78,7 @@ func (b *book) expired(c command.Row) bool {
 	return false
 }
 
-// expire takes an unanswered command back that has expired; the job proves the target's copy again (daemon protocol 3.2).
+// expire takes an unanswered command back that has expired; the job proves the target's copy again (archive 10.2).
 func (e *Engine) expire(ctx context.Context, jobNo int64) error {
 	return e.update(ctx, "job_expire", func(tx *store.Tx) error {
 		row, err := jobByNo(tx, jobNo)

@@ -91,7 +91,7 @@ func TestPermanentFailureAfterReleaseIsHeld(t *testing.T) {
 	}
 }
 
-func TestVerificationExpiresBeforeRelease(t *testing.T) { // failure table row 41
+func TestVerificationExpiresBeforeRelease(t *testing.T) { // archive 9 row 41
 	t.Parallel()
 	r := newRig(t)
 	id := r.move()
@@ -175,7 +175,7 @@ func TestTransferAndItsNeighbourOfAnotherNameShareNothing(t *testing.T) {
 	r.in(r.begin(), waiting, pb.WaitReason_WAIT_REASON_RESOURCE_RESERVED)
 }
 
-func TestActiveCursorsAreLimited(t *testing.T) { // 3.3 row 4
+func TestActiveCursorsAreLimited(t *testing.T) { // archive 3.3 check 4
 	t.Parallel()
 	r := newRig(t)
 	for i := range 16 {
@@ -191,7 +191,7 @@ func TestActiveCursorsAreLimited(t *testing.T) { // 3.3 row 4
 	}
 }
 
-func TestEndedJobTakesItsReservationBack(t *testing.T) { // 3.4, last row
+func TestEndedJobTakesItsReservationBack(t *testing.T) { // archive 3.4, last row
 	t.Parallel()
 	r := newRig(t)
 	id, ev := r.committed()

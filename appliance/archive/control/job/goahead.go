@@ -127,7 +127,7 @@ func (a *acks) next(retry time.Duration, now time.Time) (at time.Time, due []int
 
 // Acks returns the JobEventAcks to send on the link now: go-aheads after a decision of reconciliation, and acks for events
 // that were stored later than they came. It is asked whenever archive.DaemonKey is woken, which the engine does when one is
-// to be repeated; without any it reads nothing (daemon protocol 4.5).
+// to be repeated; without any it reads nothing (archive 4.5).
 func (e *Engine) Acks(ctx context.Context, link archive.Link) (list []*pb.JobEventAck, err error) {
 	now := e.clock.Now()
 	due := e.acks.due(link, now, e.o.CommandRetry)

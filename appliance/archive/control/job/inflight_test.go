@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/control/job"
 )
 
-// TestInFlight covers the rows of daemon protocol 4.3.
+// TestInFlight covers the rows of archive 4.3.
 func TestInFlight(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -81,7 +81,7 @@ func TestInFlight(t *testing.T) {
 			}
 			r.nas.step(id, stage)
 		}},
-		// Retiring drops what the outbox has of a lease. With equal cursors (4.2 row 14) control has all of it: only the
+		// Retiring drops what the outbox has of a lease. With equal cursors (archive 4.2 row 14) control has all of it: only the
 		// acknowledgement was lost.
 		{"unknown to control, open there, beside the end of a step that control has: retired, and the evidence is kept",
 			func(t *testing.T, r *rig, id uuid.UUID) {
@@ -107,7 +107,7 @@ func TestInFlight(t *testing.T) {
 				r.nas.nothing()
 				r.vault.step(id, transfer)
 			}},
-		// An end that control has not seen puts the daemon ahead: row 16 takes it over before anything is retired.
+		// An end that control has not seen puts the daemon ahead: archive 4.2 row 16 takes it over before anything is retired.
 		{"unknown to control, open there, beside the end of a step that control has not: nothing is dropped",
 			func(t *testing.T, r *rig, id uuid.UUID) {
 				r.nas.accept(r.nas.one(archive.ExecuteStep))
@@ -229,7 +229,7 @@ func TestSnapshotPartsAreAllOrNothing(t *testing.T) {
 	r.vault.step(id, transfer)
 }
 
-func TestControlRestoredFromAnOldCopy(t *testing.T) { // 4.6, failure table row 11
+func TestControlRestoredFromAnOldCopy(t *testing.T) { // archive 4.6, 9 row 11
 	t.Parallel()
 	r := newRig(t)
 	id := r.begin()
@@ -255,7 +255,7 @@ func TestControlRestoredFromAnOldCopy(t *testing.T) { // 4.6, failure table row 
 	r.vault.step(id, transfer)
 }
 
-func TestUndecidedJobHoldsTheOthersBack(t *testing.T) { // 4.5
+func TestUndecidedJobHoldsTheOthersBack(t *testing.T) { // archive 4.5
 	t.Parallel()
 	r := newRig(t)
 	first := r.staging()
@@ -275,7 +275,7 @@ func TestUndecidedJobHoldsTheOthersBack(t *testing.T) { // 4.5
 	_ = second
 }
 
-func TestStaleGenerationChangesNothing(t *testing.T) { // failure table row 7
+func TestStaleGenerationChangesNothing(t *testing.T) { // archive 9 row 7
 	t.Parallel()
 	r := newRig(t)
 	id := r.staging()
@@ -372,7 +372,7 @@ func TestAssignedJobThatControlHasForgottenToAssign(t *testing.T) {
 }
 
 // TestUnknownJobOfBothDaemons: control knows a job only from its daemons, and the one that has not committed tells first
-// (failure table row 11): the claim of the other counts all the same.
+// (archive 9 row 11): the claim of the other counts all the same.
 func TestUnknownJobOfBothDaemons(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

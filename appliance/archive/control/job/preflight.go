@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// Preflight finds out whether a job can be done, and how (daemon protocol 3.3). It is implemented above this package.
+// Preflight finds out whether a job can be done, and how (archive 3.3). It is implemented above this package.
 type Preflight interface {
 	// Check runs the checks afresh for a job in state PREFLIGHT and returns when they have an outcome. With a preview,
 	// both content revisions must equal the previewed ones; without one (the EVICT that follows a move) it plans afresh.
@@ -68,7 +68,7 @@ type RoomRequest struct {
 	Need       uint64 // bytes; details["needed_bytes"] of the NO_SPACE error, or 0
 }
 
-// Request is what an operator asks for. Unset policies take the defaults of daemon protocol 2.7.
+// Request is what an operator asks for. Unset policies take the defaults of archive 2.7.
 type Request struct {
 	Operation  pb.JobOperation
 	Source     uuid.UUID    // daemon that has the content; for ADOPT the same as Target

@@ -28,7 +28,7 @@ func (b *book) askTarget() {
 	b.tx.Hint(func() { e.work.add(task{jobNo: no, kind: taskKept}) })
 }
 
-// checkTarget looks at the copy that stays and moves the job by what it finds (daemon protocol 3.2).
+// checkTarget looks at the copy that stays and moves the job by what it finds (archive 10.2).
 func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 	var asked *book
 	var revision string

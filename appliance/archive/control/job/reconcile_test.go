@@ -68,7 +68,7 @@ func (r *rig) staging() uuid.UUID {
 	return id
 }
 
-// TestReconciliation covers the rows of daemon protocol 4.2, each as a registration on a real database.
+// TestReconciliation covers the rows of archive 4.2, each as a registration on a real database.
 func TestReconciliation(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -233,7 +233,7 @@ func TestReconciliation(t *testing.T) {
 			r.nas.nothing()
 			r.vault.reconciles(hold)
 		}},
-		{"4.2/13", func(t *testing.T, r *rig) { // over here, active there (failure table row 53)
+		{"4.2/13", func(t *testing.T, r *rig) { // over here, active there (archive 9 row 53)
 			id, ev := r.committed()
 			r.nas.offline()
 			r.vault.deliver(ev)

@@ -12,14 +12,14 @@ import (
 )
 
 // OnRegister is the registry's hook: every job that the daemon lists, and every one that control believes active there, is
-// decided in the transaction of the registration, before anything else is sent (daemon protocol 4.1, 4.2). It returns
+// decided in the transaction of the registration, before anything else is sent (archive 4.1, 4.2). It returns
 // control's cursor of each, in the order of the jobs' numbers.
 func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobCursor, found registry.Rollback) (
 	[]*pb.JobCursor, error) {
 	tx := rtx
 	if found.Control {
 		// This database is an old copy: until every participant has registered since this process started, nobody knows
-		// what was already commanded (4.6).
+		// what was already commanded (archive 4.6).
 		if err := jobSetHold(tx, e.started); err != nil {
 			return nil, err
 		}
@@ -146,7 +146,7 @@ func (e *Engine) register(tx *store.Tx, row Job, link archive.Link, k *decide.Cu
 	p.Epoch = link.Epoch
 	role := p.Role
 	for _, q := range b.parts {
-		b.wakes[q.DaemonNo] = true // what waited for this registration may go now, also to the others (4.6)
+		b.wakes[q.DaemonNo] = true // what waited for this registration may go now, also to the others (archive 4.6)
 	}
 	in := decide.Input{Job: &b.view, Role: role, K: k, Registration: true, NewEpoch: found.NewEpoch, RolledBack: found.Daemon}
 	if row.State == statePending || row.State == statePreflight || row.State == stateWaiting && row.Kept == statePreflight {
@@ -206,7 +206,7 @@ func (b *book) join(daemonNo int64, role pb.ParticipantRole) (*Participant, erro
 	return b.at(daemonNo), b.refresh()
 }
 
-// unknown decides a job that only the daemon knows: a placeholder stands for it (4.2 rows 2, 3).
+// unknown decides a job that only the daemon knows: a placeholder stands for it (archive 4.2 rows 2, 3).
 func (e *Engine) unknown(tx *store.Tx, link archive.Link, k *decide.Cursor, found registry.Rollback) (*book, error) {
 	b := &book{e: e, tx: tx, rtx: tx, peers: map[int64]Peer{}, wakes: map[int64]bool{}}
 	var err error

@@ -21,7 +21,7 @@ const (
 )
 
 // reservations are the names that a job of the definition keeps for itself: every identity it touches at both
-// participants, the resources, and the name it builds at the target (daemon protocol 3.3 row 4, 11). A draft will do.
+// participants, the resources, and the name it builds at the target (archive 3.3 check 4). A draft will do.
 func reservations(def *pb.JobDefinition, sourceNo, targetNo int64) []Reservation {
 	var out []Reservation
 	seen := map[Reservation]bool{}

@@ -11,7 +11,7 @@ import (
 )
 
 // MaySend implements command.Handler: a command of a job goes out once the job is decided at the daemon and nothing of
-// 4.5 or 4.6 holds it back.
+// archive 4.5 or 4.6 holds it back.
 func (e *Engine) MaySend(tx store.Reader, link archive.Link, row command.Row) (bool, error) {
 	why, err := e.held(tx, row)
 	if err != nil || why != "" {

@@ -9,7 +9,7 @@ import (
 )
 
 // longestAfterStart bounds the waits that a process finds in the database: no wait that time ends is meant to be longer,
-// except that for the end of a retention (daemon protocol 2.4, ErrorDetail).
+// except that for the end of a retention (archive 2.4, ErrorDetail).
 const longestAfterStart = 24 * time.Hour
 
 // longest bounds the waits that this process begins by itself. A job without space may be looked at before its time.

@@ -115,7 +115,7 @@ func (c *collected) join(m *pb.JobSnapshot) {
 	}
 }
 
-// Snapshot takes one part of an answer to RequestJobSnapshot. With the last one, the whole is checked (daemon protocol 4.4),
+// Snapshot takes one part of an answer to RequestJobSnapshot. With the last one, the whole is checked (archive 4.4),
 // its events are applied and the job is decided again, in one transaction. A part of an answer that nobody waits for is
 // dropped. Stale: the link no longer owns its daemon.
 func (e *Engine) Snapshot(ctx context.Context, link archive.Link, m *pb.JobSnapshot) error {

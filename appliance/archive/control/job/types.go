@@ -63,7 +63,7 @@ func (j Job) Asked() (r Request) {
 	return r
 }
 
-// Participant is one row of participants: the cursor of a daemon as control knows it (P of daemon protocol 4.1), and what
+// Participant is one row of participants: the cursor of a daemon as control knows it (P of archive 4.1), and what
 // the daemon last said (K).
 type Participant struct {
 	JobNo             int64
@@ -82,7 +82,7 @@ type Participant struct {
 	Absent            bool  // it last said that it does not have the job
 	Resuming          bool  // a person resumed the job, and this one has not followed
 	Expecting         bool  // after a go-ahead, until the next event has come
-	Decided           int64 // generation under which the job was decided (4.1); 0: not decided
+	Decided           int64 // generation under which the job was decided (archive 4.1); 0: not decided
 	Reported          []byte
 	ReportedAt        time.Time
 	Epoch             uuid.UUID // state epoch of the database that Reported came from
@@ -115,7 +115,7 @@ type Stored struct {
 	At        time.Time
 }
 
-// Aside is an event that waits for the acknowledgement of its command (2.8).
+// Aside is an event that waits for the acknowledgement of its command (archive 2.8).
 type Aside struct {
 	No         int64
 	JobNo      int64

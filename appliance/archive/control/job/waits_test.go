@@ -155,7 +155,7 @@ func TestQuickReconnectResumesByGoAhead(t *testing.T) {
 	}
 }
 
-func TestLateAcknowledgement(t *testing.T) { // failure table row 44
+func TestLateAcknowledgement(t *testing.T) { // archive 9 row 44
 	t.Parallel()
 	r := newRig(t)
 	id := r.begin()
@@ -257,7 +257,7 @@ func TestCancelThatCrossedAnEventIsSentAgainAtOnce(t *testing.T) {
 	r.nas.accept(r.nas.one(archive.CancelJob))
 }
 
-func TestUnsupportedStepFailsTheJob(t *testing.T) { // failure table row 52
+func TestUnsupportedStepFailsTheJob(t *testing.T) { // archive 9 row 52
 	t.Parallel()
 	r := newRig(t)
 	id := r.begin()

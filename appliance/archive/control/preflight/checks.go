@@ -8,7 +8,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// check is one row of the table of daemon protocol 3.3.
+// check is one row of the table of archive 3.3.
 type check struct {
 	no   int
 	name string

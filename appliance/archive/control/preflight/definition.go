@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/wire/frame"
 )
 
-// draft makes the definition of a job whose checks have passed: everything but job_id and created_at (daemon protocol 2.7).
+// draft makes the definition of a job whose checks have passed: everything but job_id and created_at (archive 2.7).
 func draft(f *Facts) *pb.JobDefinition {
 	h := f.SourceTree.Header
 	def := &pb.JobDefinition{Operation: f.Operation, Source: proto.CloneOf(h.GetResource()), TargetClientId: f.Target.Ref.ID.String(),
@@ -75,7 +75,7 @@ const envelopeRoom = 4 << 10
 func definitionLimit(p *Peer) uint64 { return uint64(p.Limits.GetMaxEnvelopeBytes()) * 9 / 10 }
 
 // checkDefinitionSize makes sure that the definition fits one envelope of every participant: 90 % of its limit, as JSON
-// (daemon protocol 2.7).
+// (archive 2.7).
 func checkDefinitionSize(f *Facts, def *pb.JobDefinition) *pb.ErrorDetail {
 	whole := proto.CloneOf(def)
 	whole.JobId, whole.CreatedAt = uuid.Max.String(), timestamppb.Now()
@@ -95,7 +95,7 @@ func checkDefinitionSize(f *Facts, def *pb.JobDefinition) *pb.ErrorDetail {
 	return nil
 }
 
-// completePolicies gives the fields that are not set their defaults (daemon protocol 2.7), and takes the methods out of a
+// completePolicies gives the fields that are not set their defaults (archive 2.7), and takes the methods out of a
 // default list that a daemon does not announce.
 func completePolicies(f *Facts, asked *pb.JobPolicies) {
 	p := archive.DefaultPolicies()

@@ -1,5 +1,5 @@
-// Package preflight finds out, before anything is assigned, whether an archive job can be done and how (daemon protocol
-// 3.3).
+// Package preflight finds out, before anything is assigned, whether an archive job can be done and how
+// (archive 3.3).
 //
 // It collects facts - the registry's, the route's, what active jobs reserve, and fresh answers of both daemons: content
 // trees, resources and storage - and judges them by a table of pure checks, in the order of their numbers. What passes

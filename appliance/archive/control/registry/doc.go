@@ -1,5 +1,5 @@
 // Package registry knows the daemons of the archive plane: who registered, under which generation, and who is there
-// (daemon protocol 2.5, 4.6).
+// (archive 2.5, 4.6).
 //
 // A generation is the right of one connection to change anything. A registration issues the next one in a transaction;
 // every write that a message causes is fenced by it in its own transaction, so a message that was read from an older

@@ -21,7 +21,7 @@ const (
 	retryEvery = time.Second
 )
 
-// Heartbeat takes a sign of life and returns its acknowledgement (daemon protocol 2.5). Stale: the generation is not
+// Heartbeat takes a sign of life and returns its acknowledgement (archive 2.5). Stale: the generation is not
 // current, or was released. Invalid: the sequence is not the next one. The first of a connection is written to the
 // database, for it proves that the daemon has stored its generation; the others cost no commit.
 func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Heartbeat) (*pb.HeartbeatAck, error) {

@@ -230,7 +230,7 @@ func TestOfflineIsOneTransaction(t *testing.T) {
 	}
 }
 
-// A clock that is a day off is shown and changes nothing (failure table, row 8).
+// A clock that is a day off is shown and changes nothing (archive 9 row 8).
 func TestClockSkewIsShown(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -65,7 +65,7 @@ func (r *Registry) unavailable(err error) *Refusal {
 	return f
 }
 
-// Authentic reports whether the token is one that is accepted. The time it takes depends on neither (daemon protocol 2.5).
+// Authentic reports whether the token is one that is accepted. The time it takes depends on neither (archive 2.5).
 func (r *Registry) Authentic(token []byte) bool {
 	given := DigestOf(token)
 	ok := 0
@@ -220,7 +220,7 @@ const (
 )
 
 // judgeEpoch tells a database that was replaced once from two that take turns: an epoch that was there before comes back,
-// or the epoch changes again before it was stable (daemon protocol 2.5).
+// or the epoch changes again before it was stable (archive 2.5).
 func judgeEpoch(d *Daemon, epoch uuid.UUID, now time.Time, stable time.Duration) epochChange {
 	age := now.Sub(d.EpochSince) // negative: the clock was set back
 	switch {
@@ -260,7 +260,7 @@ func (r *Registry) alert(tx *store.Tx, d *Daemon, change epochChange, found Roll
 // SkewShown is the difference of clocks from which operators are told. Nothing else depends on it.
 const SkewShown = 5 * time.Minute
 
-// alertSkew tells operators of a clock that is far off (daemon protocol 9, row 8), and that it no longer is.
+// alertSkew tells operators of a clock that is far off (archive 9 row 8), and that it no longer is.
 func (r *Registry) alertSkew(tx *store.Tx, d *Daemon) error {
 	if d.ClockSkew.Abs() < SkewShown {
 		return r.ClearAlert(tx, archive.AlertClockSkew, d.No, 0)

@@ -261,7 +261,7 @@ func link(r *rig, p *peer, generation int64) archive.Link {
 	return archive.Link{Daemon: archive.DaemonRef{No: r.daemon(p.id).No, ID: p.id}, Generation: generation}
 }
 
-// Two machines with one id (failure table, row 47).
+// Two machines with one id (archive 9 row 47).
 func TestTwoDaemonsWithOneID(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

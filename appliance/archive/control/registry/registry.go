@@ -126,7 +126,7 @@ func (r *Registry) willing(announced []string) []string {
 }
 
 // Fence fails with Stale unless the link still owns its daemon's generation. Every write that a message causes calls it
-// first, in its own transaction (daemon protocol 2.5). It also notes, once, that the generation was used.
+// first, in its own transaction (archive 2.5). It also notes, once, that the generation was used.
 func (r *Registry) Fence(tx *store.Tx, link archive.Link) error {
 	_, err := r.Owned(tx, link)
 	return err
@@ -143,7 +143,7 @@ func (r *Registry) Owned(tx *store.Tx, link archive.Link) (Owner, error) {
 }
 
 // Owner is the fence of what control does by itself under a link, like sending: it notes no use, which only a message of
-// the daemon shows. The daemon stores a generation before it sends the first one under it, and may die before that (4.6).
+// the daemon shows. The daemon stores a generation before it sends the first one under it, and may die before that (archive 4.6).
 func (r *Registry) Owner(tx *store.Tx, link archive.Link) (Owner, error) {
 	o, err := SelectOwner(tx, link.Daemon.No)
 	switch {
@@ -208,7 +208,7 @@ func (r *Registry) Attach(link archive.Link, s Sender) (ok bool) {
 }
 
 // Detach tells that the socket of the link is closed. The daemon stays online until the threshold, so that a quick
-// reconnect moves no job (daemon protocol 2.5).
+// reconnect moves no job (archive 2.5).
 func (r *Registry) Detach(link archive.Link) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -355,7 +355,7 @@ func (r *Registry) Dismiss(ctx context.Context, alertNo int64) error {
 	})
 }
 
-// limitsOf fills what is not set with the defaults of daemon protocol 5.2.
+// limitsOf fills what is not set with the defaults of archive 5.2.
 func limitsOf(l *pb.Limits) *pb.Limits {
 	out := &pb.Limits{}
 	if l != nil {

@@ -54,7 +54,7 @@ type Owner struct {
 	Paused     bool
 }
 
-// Rollback is what a registration shows of databases that went back in time or were replaced (daemon protocol 4.6).
+// Rollback is what a registration shows of databases that went back in time or were replaced (archive 4.6).
 type Rollback struct {
 	// Daemon: the daemon runs an old copy of the database it had.
 	Daemon bool

@@ -34,7 +34,7 @@ type Verdict struct {
 	Error *pb.ErrorDetail
 }
 
-// Judge computes the readiness of a route (daemon protocol 6.3). It looks at nothing but the facts.
+// Judge computes the readiness of a route (archive 6.3). It looks at nothing but the facts.
 func Judge(f Facts) Verdict {
 	v := Verdict{State: pb.RouteState_ROUTE_STATE_READY, Error: f.Error}
 	if f.Removing {

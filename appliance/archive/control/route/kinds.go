@@ -12,7 +12,7 @@ type kind struct {
 	capability string
 	// endpoints makes both ends from what an operator asked.
 	endpoints func(n New, sourceRoot, targetRoot string) (source, target *pb.RouteEndpoint, err error)
-	// cross is condition 4 of daemon protocol 6.3: it looks at both probes and says what is wrong, or nothing. Both sides
+	// cross is condition 4 of archive 6.3: it looks at both probes and says what is wrong, or nothing. Both sides
 	// are READY and fresh.
 	cross func(source, target *Side) string
 }
@@ -22,7 +22,7 @@ var kinds = map[pb.RouteKind]kind{
 }
 
 // sharedEndpoints marks both ends with the name under which the target finds the source's outbox: the ID of the outbox
-// root, which the owner file in it holds (7.1), unless the operator names another.
+// root, which the owner file in it holds (archive 7.1), unless the operator names another.
 func sharedEndpoints(n New, sourceRoot, targetRoot string) (*pb.RouteEndpoint, *pb.RouteEndpoint, error) {
 	marker := n.SharedMarker
 	if marker == "" {

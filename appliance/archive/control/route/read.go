@@ -101,7 +101,7 @@ func (r *Routes) Ready(tx store.Reader, routeNo int64) (ready bool, why string, 
 }
 
 // Reconciled reports whether both daemons have their side of the route and none is in quarantine: normal delivery of the
-// jobs that use it waits for that (daemon protocol 4.5).
+// jobs that use it waits for that (archive 4.5).
 func (r *Routes) Reconciled(tx store.Reader, routeNo int64) (bool, error) {
 	for _, role := range []pb.ParticipantRole{source, target} {
 		s, ok, err := routeSide(tx, routeNo, role)

@@ -13,7 +13,7 @@ import (
 	"signalbox/store"
 )
 
-// OnRoutes compares the complete routes of a daemon with what is stored (daemon protocol 6.4). It is called in the
+// OnRoutes compares the complete routes of a daemon with what is stored (archive 6.4). It is called in the
 // transaction that completes the inventory request.
 func (r *Routes) OnRoutes(tx *store.Tx, link archive.Link, requestNo int64, list []*pb.RouteSnapshot) error {
 	shown := map[sideKey]bool{}
@@ -273,7 +273,7 @@ type Came int
 const (
 	// Same is the database from before.
 	Same Came = iota
-	// OldCopy: the daemon's database, or control's, is an older copy (4.6).
+	// OldCopy: the daemon's database, or control's, is an older copy (archive 4.6).
 	OldCopy
 	// NewDatabase: the daemon's state epoch is another than before.
 	NewDatabase
@@ -281,7 +281,7 @@ const (
 
 // OnRegister is told of a registration in its transaction. Routes of a daemon that came with another database, or an older
 // copy, are read anew. A side that a new database does not know is created there again, under the same route ID: jobs name
-// the route in definitions that never change (daemon protocol 9, row 13).
+// the route in definitions that never change (archive 9 row 13).
 func (r *Routes) OnRegister(tx *store.Tx, link archive.Link, came Came) error {
 	rows, err := routesOf(tx, link.Daemon.No)
 	if err != nil {

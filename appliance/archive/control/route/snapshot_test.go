@@ -180,7 +180,7 @@ func TestDaemonThatCameBackWithAnOlderDatabase(t *testing.T) {
 	r.wantState(pb.RouteState_ROUTE_STATE_FAILED, "no longer knows the route")
 }
 
-// TestDaemonThatCameBackWithANewDatabase: row 13. A side that the new database does not know is created again under the
+// TestDaemonThatCameBackWithANewDatabase: archive 9 row 13. A side that the new database does not know is created again under the
 // same route ID, by a command of its own, and the route becomes ready by itself.
 func TestDaemonThatCameBackWithANewDatabase(t *testing.T) {
 	t.Parallel()
@@ -284,7 +284,7 @@ func (r *rig) answerAll() {
 	}
 }
 
-// Two databases with one ID take turns (row 47): each has its own creation, and what comes back goes on with the one it had.
+// Two databases with one ID take turns (archive 9 row 47): each has its own creation, and what comes back goes on with the one it had.
 func TestDatabasesThatTakeTurns(t *testing.T) {
 	t.Parallel()
 	for _, side := range []pb.ParticipantRole{source, target} {
@@ -338,7 +338,7 @@ func TestDatabasesThatTakeTurns(t *testing.T) {
 	}
 }
 
-// A database that comes back while a query of before is open answers that one first. Nothing is judged by it (row 47).
+// A database that comes back while a query of before is open answers that one first. Nothing is judged by it (archive 9 row 47).
 func TestQueryOfBeforeDecidesNothing(t *testing.T) {
 	t.Parallel()
 	for _, side := range []pb.ParticipantRole{source, target} {

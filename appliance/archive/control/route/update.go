@@ -15,7 +15,7 @@ import (
 	"signalbox/store"
 )
 
-// maxBuffered is how many updates above a gap are kept (daemon protocol 6.4).
+// maxBuffered is how many updates above a gap are kept (archive 6.4).
 const maxBuffered = 16
 
 // arrival is what an update is to the side it belongs to.
@@ -28,7 +28,7 @@ const (
 	tooHigh                     // above a gap
 )
 
-// place decides what an update is (daemon protocol 6.4): at is what is stored under its sequence and byID what is stored
+// place decides what an update is (archive 6.4): at is what is stored under its sequence and byID what is stored
 // under its ID, nil for nothing.
 func place(last uint64, u *pb.RouteUpdate, at, byID *pb.RouteUpdate) arrival {
 	switch {

@@ -51,7 +51,7 @@ func (s *side) odd() *strange {
 	return b
 }
 
-// TestBackendAtWorkWhileStaging (row 19): a check or a move that begins stops the step.
+// TestBackendAtWorkWhileStaging (archive 9 row 19): a check or a move that begins stops the step.
 func TestBackendAtWorkWhileStaging(t *testing.T) {
 	for _, state := range []pb.BackendState{pb.BackendState_BACKEND_STATE_CHECKING, pb.BackendState_BACKEND_STATE_MOVING, pb.BackendState_BACKEND_STATE_DOWNLOADING} {
 		for at := 1; at <= 2; at++ { // at the begin, and while the files are read
@@ -78,7 +78,7 @@ func TestBackendAtWorkWhileStaging(t *testing.T) {
 	}
 }
 
-// TestOwnHashesWin (row 33): the backend says that everything is complete, the torrent's hashes say otherwise.
+// TestOwnHashesWin (archive 9 row 33): the backend says that everything is complete, the torrent's hashes say otherwise.
 func TestOwnHashesWin(t *testing.T) {
 	r := newRig(t)
 	r.dst.paths["metainfo"] = filepath.Join(r.dst.dir, "metainfo")
@@ -120,7 +120,7 @@ func TestStrictAsksTheBackendToo(t *testing.T) {
 	}
 }
 
-// TestDownloadAfterStart (row 34): stopped at once, and for a person.
+// TestDownloadAfterStart (archive 9 row 34): stopped at once, and for a person.
 func TestDownloadAfterStart(t *testing.T) {
 	r := newRig(t)
 	r.torrent(torrenttest.Options{Version: torrenttest.V2, Name: "shows"}, entries())
@@ -138,7 +138,7 @@ func TestDownloadAfterStart(t *testing.T) {
 	same(t, "target", listing(t, r.dst.paths["content"]), before)
 }
 
-// TestBackendAwayAtCommit (row 35): the commit record stands, and the job rolls forward when the backend is back.
+// TestBackendAwayAtCommit (archive 9 row 35): the commit record stands, and the job rolls forward when the backend is back.
 func TestBackendAwayAtCommit(t *testing.T) {
 	r := newRig(t)
 	r.torrent(torrenttest.Options{Version: torrenttest.Hybrid, Name: "shows"}, entries())

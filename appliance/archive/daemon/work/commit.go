@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 )
 
-// commit makes the target's content count (daemon protocol 3.2, 3.7): the record first, durable, then what the backend is
+// commit makes the target's content count (archive 3.2, 3.7): the record first, durable, then what the backend is
 // asked to do, then the evidence. With a record from before it only rolls forward.
 func (w *Worker) commit(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	want := t.Execute.GetCommit().GetVerifyEvidenceSha256()
@@ -55,7 +55,7 @@ func (w *Worker) commit(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 		state = tree.Header.GetBackendState()
 	}
 	if state == pb.BackendState_BACKEND_STATE_DOWNLOADING {
-		// The backend is never to fetch what is missing (product rule P3): stopped at once, and for a person.
+		// The backend is never to fetch what is missing: stopped at once, and for a person.
 		if err := w.o.Backend.Quiesce(ctx, resource); err != nil {
 			return nil, err
 		}
@@ -104,8 +104,8 @@ func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) err
 	return w.mayStart(t.Job, tree)
 }
 
-// mayStart refuses to start what the backend could not run without fetching something (daemon protocol 3.3, product rule
-// P3): pieces that were dropped, or files that are not selected where it cannot leave them out. It is asked before the
+// mayStart refuses to start what the backend could not run without fetching something (archive 3.3):
+// pieces that were dropped, or files that are not selected where it cannot leave them out. It is asked before the
 // record: afterwards the job could neither go on nor back.
 func (w *Worker) mayStart(job *daemon.Job, tree *backend.Tree) error {
 	want, err := requestedSet(job)

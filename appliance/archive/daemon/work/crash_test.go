@@ -155,7 +155,7 @@ func TestKillAtEveryPoint(t *testing.T) {
 						stopped = true
 					}
 				}
-				if stop != nil && stop.stopped() { // the removal of the job's own files goes on (row 54)
+				if stop != nil && stop.stopped() { // the removal of the job's own files goes on (archive 9 row 54)
 					stopped = true
 					r.restart(nil)
 					r.close()
@@ -223,7 +223,7 @@ func TestFailAtEveryPoint(t *testing.T) {
 	}
 }
 
-// TestCancelAtEveryPoint kills the machine at every point before the commit and cancels the job then (row 37): everything
+// TestCancelAtEveryPoint kills the machine at every point before the commit and cancels the job then (archive 9 row 37): everything
 // is as it was before the job.
 func TestCancelAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {

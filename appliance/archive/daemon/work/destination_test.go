@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
-// TestDestinationTaken (rows 20 and 22): other content is shown with both sizes and dates and stays; equal content is used
+// TestDestinationTaken (archive 9 rows 20 and 22): other content is shown with both sizes and dates and stays; equal content is used
 // and never removed.
 func TestDestinationTaken(t *testing.T) {
 	for _, c := range []struct {
@@ -76,7 +76,7 @@ func TestDestinationTaken(t *testing.T) {
 	})
 }
 
-// TestDestinationAppears (row 21): between the check and the rename.
+// TestDestinationAppears (archive 9 row 21): between the check and the rename.
 func TestDestinationAppears(t *testing.T) {
 	for _, whole := range []bool{true, false} {
 		r := newRig(t)

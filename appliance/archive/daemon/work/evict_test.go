@@ -195,7 +195,7 @@ func TestEvictKilledAtEveryPoint(t *testing.T) {
 	}
 }
 
-// TestReleaseRefuses holds every reason to keep the source copy (daemon protocol 9, rows 40 and 41): nothing is moved, and
+// TestReleaseRefuses holds every reason to keep the source copy (archive 9 rows 40 and 41): nothing is moved, and
 // there is no commit record.
 func TestReleaseRefuses(t *testing.T) {
 	link := func(r *rig, name string) {
@@ -302,7 +302,7 @@ func held(t *testing.T, err error, code pb.ErrorCode) {
 }
 
 // TestPurgeWaitsForTheRetention has control's PURGE come too early by the source's own clock, whichever of the two is wrong
-// (row 8): the step waits and does not fail, nothing leaves the trash meanwhile, and it ends with its context.
+// (archive 9 row 8): the step waits and does not fail, nothing leaves the trash meanwhile, and it ends with its context.
 func TestPurgeWaitsForTheRetention(t *testing.T) {
 	const day = 24 * time.Hour
 	for name, c := range map[string]struct {

@@ -42,7 +42,7 @@ func (s *side) onTmpfs(t *testing.T, root string, size string) {
 	t.Cleanup(s.end) // before the unmount
 }
 
-// TestTargetDiskFills (row 1): what is finished is kept and not copied again, also not what is partly there.
+// TestTargetDiskFills (archive 9 row 1): what is finished is kept and not copied again, also not what is partly there.
 func TestTargetDiskFills(t *testing.T) {
 	r := newRig(t)
 	r.src.put("shows/one", torrenttest.Bytes(1, 600_000), 0o644)
@@ -74,7 +74,7 @@ func TestTargetDiskFills(t *testing.T) {
 	copied(t, listing(t, r.dst.paths["content"]), listing(t, r.src.paths["content"]))
 }
 
-// TestOutboxDiskFills (row 2): the directory of the attempt goes, the source's content stays.
+// TestOutboxDiskFills (archive 9 row 2): the directory of the attempt goes, the source's content stays.
 func TestOutboxDiskFills(t *testing.T) {
 	r := newRig(t)
 	r.src.put("shows/one", torrenttest.Bytes(1, 600_000), 0o644)
@@ -92,7 +92,7 @@ func TestOutboxDiskFills(t *testing.T) {
 	copied(t, listing(t, r.dst.paths["content"]), before)
 }
 
-// TestKilledAfterPublishing (row 3): the published file is recognised by its inode; there is no second copy.
+// TestKilledAfterPublishing (archive 9 row 3): the published file is recognised by its inode; there is no second copy.
 func TestKilledAfterPublishing(t *testing.T) {
 	for _, whole := range []bool{true, false} {
 		r := newRig(t)
@@ -135,7 +135,7 @@ func TestKilledAfterPublishing(t *testing.T) {
 	}
 }
 
-// TestAlteredManifest (row 14).
+// TestAlteredManifest (archive 9 row 14).
 func TestAlteredManifest(t *testing.T) {
 	alter := func(r *rig, s *side, root string) {
 		file := r.jobDir(s, root, "manifest.json")
@@ -164,7 +164,7 @@ func TestAlteredManifest(t *testing.T) {
 	}
 }
 
-// TestManifestMissing (row 15): TRANSFER waits and goes on when the directory is complete, or ends with its context.
+// TestManifestMissing (archive 9 row 15): TRANSFER waits and goes on when the directory is complete, or ends with its context.
 func TestManifestMissing(t *testing.T) {
 	for _, comes := range []bool{true, false} {
 		fake := clock.NewFake(time.Now().Add(time.Hour))
@@ -210,7 +210,7 @@ func TestManifestMissing(t *testing.T) {
 	}
 }
 
-// TestPayloadAltered (row 16), also of a torrent: VERIFY fails with the file's name, and there is no commit.
+// TestPayloadAltered (archive 9 row 16), also of a torrent: VERIFY fails with the file's name, and there is no commit.
 func TestPayloadAltered(t *testing.T) {
 	for _, torrent := range []bool{false, true} {
 		for _, list := range []methods{{byRename}, {bySparse}} {
@@ -286,7 +286,7 @@ func TestTorrentFileAltered(t *testing.T) {
 	}
 }
 
-// TestSourceChangesWhileStaged (row 17): the attempt is discarded.
+// TestSourceChangesWhileStaged (archive 9 row 17): the attempt is discarded.
 func TestSourceChangesWhileStaged(t *testing.T) {
 	for _, change := range []func(file string) error{
 		func(file string) error { return os.WriteFile(file, []byte("other"), 0o600) },
@@ -315,7 +315,7 @@ func TestSourceChangesWhileStaged(t *testing.T) {
 	r.noLeftovers()
 }
 
-// TestSourceChangesThroughItsLink (row 18): VERIFY finds it, and the message says where to look.
+// TestSourceChangesThroughItsLink (archive 9 row 18): VERIFY finds it, and the message says where to look.
 func TestSourceChangesThroughItsLink(t *testing.T) {
 	r := newRig(t)
 	r.plainTree()
@@ -333,7 +333,7 @@ func TestSourceChangesThroughItsLink(t *testing.T) {
 	}
 }
 
-// TestPermissionDenied (row 23): own names are rolled back; the message names file, user and mode.
+// TestPermissionDenied (archive 9 row 23): own names are rolled back; the message names file, user and mode.
 func TestPermissionDenied(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root to become somebody else")
@@ -374,7 +374,7 @@ func TestPermissionDenied(t *testing.T) {
 	same(t, "target", listing(t, r.dst.paths["content"]), before)
 }
 
-// TestReceiveRootUnmounted (row 24): another file system, or none, in the place of the root gets nothing.
+// TestReceiveRootUnmounted (archive 9 row 24): another file system, or none, in the place of the root gets nothing.
 func TestReceiveRootUnmounted(t *testing.T) {
 	r := newRig(t)
 	r.plainTree()
@@ -390,7 +390,7 @@ func TestReceiveRootUnmounted(t *testing.T) {
 	}
 }
 
-// TestPlantedSymlink (row 29): nothing is written outside.
+// TestPlantedSymlink (archive 9 row 29): nothing is written outside.
 func TestPlantedSymlink(t *testing.T) {
 	for _, name := range []string{"shows", "shows/s 2"} {
 		r := newRig(t)
@@ -423,7 +423,7 @@ func TestPlantedSymlink(t *testing.T) {
 	same(t, "behind the link", listing(t, moved), before)
 }
 
-// TestUnreadableSector (row 42): the file is named, and nothing is tried again.
+// TestUnreadableSector (archive 9 row 42): the file is named, and nothing is tried again.
 func TestUnreadableSector(t *testing.T) {
 	r := newRig(t)
 	r.plainTree()
@@ -444,7 +444,7 @@ func TestUnreadableSector(t *testing.T) {
 	r.noLeftovers()
 }
 
-// TestFlushFails (row 43): the next attempt uses new files.
+// TestFlushFails (archive 9 row 43): the next attempt uses new files.
 func TestFlushFails(t *testing.T) {
 	for _, at := range []struct {
 		step    pb.JobStep
@@ -499,7 +499,7 @@ func TestFlushFails(t *testing.T) {
 	}
 }
 
-// TestStrayFiles (row 49): conflict copies and temporary files in the job directory are ignored and reported.
+// TestStrayFiles (archive 9 row 49): conflict copies and temporary files in the job directory are ignored and reported.
 func TestStrayFiles(t *testing.T) {
 	r := newRig(t)
 	r.plainTree()

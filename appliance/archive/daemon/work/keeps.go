@@ -19,7 +19,7 @@ import (
 
 // keeps is the file in the work area of an EVICT's target that names the copy which stays: where its first file is, below
 // the content root. Two machines may see one directory, a network file system for one: the copy that the target verifies
-// can then be the very files that the source is to give up, and nothing else tells (product rule P1).
+// can then be the very files that the source is to give up, and nothing else tells.
 func keeps(job *daemon.Job) string { return path.Join(layout.WorkDir(job.ID.String()), "keeps") }
 
 // markKept leaves the mark. It is removed with the work area at the end of the job.

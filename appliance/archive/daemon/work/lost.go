@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// What a daemon finds of a job that it has no record of, because its database was lost (daemon protocol 9, row 13). A step
+// What a daemon finds of a job that it has no record of, because its database was lost (archive 9 row 13). A step
 // is then made again from what proves itself by digest; the rest is put aside.
 
 // transferred returns the job directory that TRANSFER brought. Without a record of it, it is the one whose manifest has the

@@ -28,7 +28,7 @@ func (s *side) putAside(root string) (names []string) {
 	return names
 }
 
-// TestDatabaseLostAtEveryPoint (row 13) kills the machine at work at a change of a file system or a write of its journal,
+// TestDatabaseLostAtEveryPoint (archive 9 row 13) kills the machine at work at a change of a file system or a write of its journal,
 // and takes its database away: the step is made again, the copy is equal, and nothing that was there is removed.
 func TestDatabaseLostAtEveryPoint(t *testing.T) {
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/files/torrent"
 )
 
-// materialize gives the requested files their final names on the content root's file system (daemon protocol 3.2, 7.4,
+// materialize gives the requested files their final names on the content root's file system (archive 3.2, 7.4,
 // 7.6): built in the job's work area, then published without replacing anything. ADOPT finds them in place.
 func (w *Worker) materialize(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT {
@@ -143,7 +143,7 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 	return m, nil
 }
 
-// covered applies the piece coverage rule (daemon protocol 3.3, check 11) once more, before anything is made: bytes of
+// covered applies the piece coverage rule (archive 3.3 check 11) once more, before anything is made: bytes of
 // unselected neighbours are not brought, so the pieces that hold them can be neither verified nor seeded. A job that does
 // not accept that ends here.
 func (m *build) covered(dir string) error {
@@ -189,7 +189,7 @@ func (m *build) run(ctx context.Context) error {
 }
 
 // settle looks at every final name before anything is made: what an earlier call has published, what stands there
-// already and is identical, and what is in the way (daemon protocol 9, rows 20 and 22).
+// already and is identical, and what is in the way (archive 9 rows 20 and 22).
 func (m *build) settle(ctx context.Context) error {
 	var present []daemon.JournalEntry
 	for _, f := range m.files {
@@ -202,7 +202,7 @@ func (m *build) settle(ctx context.Context) error {
 		}
 		switch {
 		case there && (f.entry.State == daemon.Published || f.entry.State == daemon.Built) && holds(f.entry, st):
-			// Published, perhaps by a process that did not live to say so (row 3).
+			// Published, perhaps by a process that did not live to say so (archive 9 row 3).
 			f.done = true
 		case there:
 			if err := m.identical(ctx, f, st); err != nil {
@@ -332,7 +332,7 @@ func (m *build) watchesHoles(f *target) bool {
 		m.job.Definition.GetPolicies().GetSparsePolicy() != pb.SparsePolicy_SPARSE_POLICY_DENSE
 }
 
-// dense reports that a file with holes takes more here than it may (daemon protocol 7.5). Blocks that are reserved and not
+// dense reports that a file with holes takes more here than it may (archive 7.5). Blocks that are reserved and not
 // written count as holes: the hole map decides where the block count says too much.
 func (m *build) dense(f *target, name string, st beneath.Stat) (bool, error) {
 	if !copyfile.SparseLost(int64(f.file.GetAllocatedBytes()), st.Allocated) {

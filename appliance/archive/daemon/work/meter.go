@@ -22,7 +22,7 @@ type counter struct{ total, done, inside uint64 }
 
 func (c *counter) now() uint64 { return min(c.done+c.inside, c.total) }
 
-// reportEvery bounds how often a report is made; the engine sends far fewer (daemon protocol 2.8).
+// reportEvery bounds how often a report is made; the engine sends far fewer (archive 2.8).
 const reportEvery = 200 * time.Millisecond
 
 // newMeter begins a step over so many files with so many logical bytes, of which data are no holes.

@@ -125,7 +125,7 @@ func allocated(t *testing.T, file string) int64 {
 	return info.Sys().(*syscall.Stat_t).Blocks * 512
 }
 
-// TestSparse keeps holes over every method, and holds a file that lost them to the policy (row 25).
+// TestSparse keeps holes over every method, and holds a file that lost them to the policy (archive 9 row 25).
 func TestSparse(t *testing.T) {
 	for _, list := range []methods{{byRename}, {bySparse}} {
 		r, file := sparseRig(t)

@@ -17,7 +17,7 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// publish moves what was built to its final names (daemon protocol 7.4). Content below one new top-level directory
+// publish moves what was built to its final names (archive 7.4). Content below one new top-level directory
 // appears whole, by one rename; otherwise file by file.
 func (m *build) publish(ctx context.Context) error {
 	if err := m.makeDirs(ctx, []string{m.job.Definition.GetDestination().GetRelativeDir()}); err != nil {

@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// purge removes the trash of the job, entry by entry, and only what still is what was put there (daemon protocol 3.2).
+// purge removes the trash of the job, entry by entry, and only what still is what was put there (archive 3.2).
 func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	if err := w.until(ctx, t); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 
 // until waits for the end of the retention by this machine's clock: for not_before, and for the whole retention after the
 // RELEASE that this daemon itself made. Control sends PURGE when it is over by its own clock; whichever of the two clocks is
-// behind, or was put forward, makes this wait, and never fail (daemon protocol 3.2 and 9, row 8).
+// behind, or was put forward, makes this wait, and never fail (archive 3.2 and 9 row 8).
 func (w *Worker) until(ctx context.Context, t *daemon.Task) error {
 	released, err := t.Job.Evidence(ctx, pb.JobStep_JOB_STEP_RELEASE)
 	if err != nil {

@@ -55,7 +55,7 @@ func holds(e daemon.JournalEntry, st beneath.Stat) bool {
 	return same(e, st)
 }
 
-// same reports whether the name still has the file of the entry: device, inode, size and time (daemon protocol 7.6).
+// same reports whether the name still has the file of the entry: device, inode, size and time (archive 7.6).
 func same(e daemon.JournalEntry, st beneath.Stat) bool {
 	return sameInode(e, st) && e.Size == uint64(st.Size) && e.MtimeNs == st.MtimeNS
 }
@@ -84,7 +84,7 @@ func reached(r *beneath.Root, name string) (beneath.Stat, bool, error) {
 }
 
 // makeTree makes a directory that will be the job's with all below it, journaled as one thing. One that is there without
-// an entry was made by a database that is gone (daemon protocol 9, row 13), for its name holds the job's ID: nobody knows
+// an entry was made by a database that is gone (archive 9 row 13), for its name holds the job's ID: nobody knows
 // what it is worth, so it is put aside, whole, for a person.
 func (w *Worker) makeTree(ctx context.Context, job *daemon.Job, step pb.JobStep, known entries, r *beneath.Root, rootID, name string, create func() error) error {
 	e, ours := known[name]

@@ -190,7 +190,7 @@ func (w *Worker) removeTrashed(job *daemon.Job, rootID string, list []backend.Tr
 }
 
 // notStarted holds a job whose content the backend has at work although this daemon has no commit record: its database is
-// then older than what it did (daemon protocol 3.7). Content that the backend had before may well be at work.
+// then older than what it did (archive 3.7). Content that the backend had before may well be at work.
 func (w *Worker) notStarted(ctx context.Context, job *daemon.Job) error {
 	e, known, err := registered(ctx, job)
 	if err != nil || !known || e.State != daemon.Published || e.Method != newHere {

@@ -27,7 +27,7 @@ type released struct {
 	names uint32 // of the inode, all of them
 }
 
-// release gives up the source copy (daemon protocol 3.2): everything is checked first, then the flag is set, then the
+// release gives up the source copy (archive 3.2): everything is checked first, then the flag is set, then the
 // torrent is forgotten without its data, and the data is renamed into the trash area of the same file system.
 func (w *Worker) release(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	var files []daemon.JournalEntry
@@ -80,7 +80,7 @@ func recorded(ctx context.Context, job *daemon.Job) ([]daemon.JournalEntry, erro
 	return files, err
 }
 
-// mayRelease checks that the content is what was verified elsewhere and that nothing else uses it (daemon protocol 9,
+// mayRelease checks that the content is what was verified elsewhere and that nothing else uses it (archive 9
 // rows 40 and 41). It returns what is to be moved, journaled so that it outlives the record, and where it is.
 func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon.JournalEntry, at backend.Location, err error) {
 	if err := w.noTrash(t.Job); err != nil {

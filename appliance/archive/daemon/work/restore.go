@@ -31,7 +31,7 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 			return nil, err
 		}
 	}
-	// Before the entry: a client that is given the torrent would download what is missing (product rule P3).
+	// Before the entry: a client that is given the torrent would download what is missing.
 	e, err := w.allBack(ctx, t.Job)
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// Undo implements daemon.Steps: it takes back what the job made and nobody else has touched since (daemon protocol 3.5,
+// Undo implements daemon.Steps: it takes back what the job made and nobody else has touched since (archive 3.5,
 // 7.6). Names of others stay.
 func (w *Worker) Undo(ctx context.Context, job *daemon.Job, cleanup pb.CleanupPolicy) error {
 	return outcome(w.undo(ctx, job, cleanup))
@@ -305,7 +305,7 @@ func (w *Worker) rollbackDirs(ctx context.Context, job *daemon.Job, to *beneath.
 }
 
 // lookForEffects finds what only a commit can have made while the job has no commit record: then the database is older
-// than the disk, and nothing is undone (daemon protocol 3.7).
+// than the disk, and nothing is undone (archive 3.7).
 func (w *Worker) lookForEffects(ctx context.Context, job *daemon.Job) error {
 	if job.Record != nil {
 		return nil

@@ -17,14 +17,14 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// stage makes the job directory in the outbox (daemon protocol 3.2, 7.1, 7.3). Every requested inode is read once from its
+// stage makes the job directory in the outbox (archive 3.2, 7.1, 7.3). Every requested inode is read once from its
 // first to its last byte; those that the target lacks are linked, cloned or copied under neutral names; manifest and
 // marker come last. The source's content is only read.
 func (w *Worker) stage(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	s := &staging{w: w, t: t, job: t.Job, attempt: t.Execute.GetStepAttempt()}
 	err := s.run(ctx)
 	if err != nil && !ended(ctx, err) {
-		// An attempt that failed is given up whole: the next one has a directory of its own (row 2).
+		// An attempt that failed is given up whole: the next one has a directory of its own (archive 9 row 2).
 		err = afterwards(err, w.giveUp(ctx, t.Job, s.rootID, s.dir))
 	}
 	if wake := w.wake(ctx, t.Job); err == nil && wake != nil {
@@ -93,7 +93,7 @@ func (s *staging) run(ctx context.Context) error {
 	if err := s.artifacts(ctx); err != nil {
 		return err
 	}
-	// The tree again: nothing of it changed while it was read (row 17), and nobody began to work on it (row 19).
+	// The tree again: nothing of it changed while it was read (archive 9 row 17), and nobody began to work on it (archive 9 row 19).
 	again, err := s.w.treeOf(ctx, s.t, s.job.Definition.GetSource().GetResourceId())
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 // systems tell nobody when a name appears.
 const lookAgain = 5 * time.Second
 
-// transfer brings the job directory into the receive root (daemon protocol 3.2, 6.1).
+// transfer brings the job directory into the receive root (archive 3.2, 6.1).
 func (w *Worker) transfer(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	switch kind := t.Job.Route.GetKind(); kind {
 	case pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY:
@@ -58,7 +58,7 @@ func (w *Worker) transferShared(ctx context.Context, t *daemon.Task) (*pb.StepEv
 	e, err := c.carry(ctx, got)
 	if err != nil && !ended(ctx, err) && codeOf(err) == pb.ErrorCode_ERROR_CODE_WRITE_ERROR {
 		// What could not be flushed may be lost, and flushing it again proves nothing: the next attempt begins with new files
-		// (row 43). After every other failure it goes on with these (row 1).
+		// (archive 9 row 43). After every other failure it goes on with these (archive 9 row 1).
 		err = afterwards(err, w.removeTrees(ctx, t.Job, c.dir, pb.JobStep_JOB_STEP_TRANSFER))
 	}
 	return e, err
@@ -70,7 +70,7 @@ func sameDirectory(r *beneath.Root, device, inode uint64) bool {
 	return d == device && i == inode
 }
 
-// complete waits until the job directory is complete, and refuses one that no waiting mends (rows 14, 15).
+// complete waits until the job directory is complete, and refuses one that no waiting mends (archive 9 rows 14, 15).
 func (w *Worker) complete(ctx context.Context, t *daemon.Task, r *beneath.Root, dir, digest string) (*layout.Received, error) {
 	id, attempt, ok := layout.ParseJobDir(dir)
 	if !ok || id != t.Job.ID.String() {
@@ -126,7 +126,7 @@ type carried struct {
 	begun bool // some of it is there
 }
 
-// carriers are the methods of a shared directory, the best first (daemon protocol 6.1).
+// carriers are the methods of a shared directory, the best first (archive 6.1).
 var carriers = []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK, pb.MaterializeMethod_MATERIALIZE_METHOD_REFLINK,
 	pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}
 
@@ -207,7 +207,7 @@ func (c *carrying) some(ctx context.Context, files []carried) error {
 	}
 	c.w.o.Reached("transfer: effect")
 	if len(after) > 0 && ctx.Err() == nil {
-		// Finished files count also when a later one failed: they are not copied again (row 1).
+		// Finished files count also when a later one failed: they are not copied again (archive 9 row 1).
 		if err := c.t.Job.Journal.Put(ctx, after...); err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ import (
 	"signalbox/appliance/archive/wire/valid"
 )
 
-// verify reads every byte once for all digests, then has the backend hold the content, stopped (daemon protocol 3.2).
+// verify reads every byte once for all digests, then has the backend hold the content, stopped (archive 3.2).
 //
 // Every level reads every byte: nothing that MATERIALIZE has compared is taken on trust, for a copy is proven by what the
 // disk gives back and not by what was written. QUICK and STANDARD are the same here. STRICT has the backend read everything
@@ -109,11 +109,11 @@ func listed(tree *backend.Tree, m *pb.TransferManifest) error {
 }
 
 // confirm compares the backend's view of the content with the job. The daemon's own reading counts more: it has already
-// found everything right when the backend is asked (daemon protocol 9, row 33).
+// found everything right when the backend is asked (archive 9 row 33).
 //
 // Of a torrent of version 1, a file may share pieces with files that are not part of the job; without their bytes the
 // pieces cannot be proven, and the backend does not hold the file as complete. A job with partfile mode DROP accepts this,
-// and the evidence counts the pieces; whether the content may be started is for COMMIT to say (3.3).
+// and the evidence counts the pieces; whether the content may be started is for COMMIT to say (archive 3.3).
 func (w *Worker) confirm(ctx context.Context, t *daemon.Task, tree *backend.Tree, r *verify.Result, indexed bool, e *pb.VerifyEvidence) error {
 	want, err := requestedSet(t.Job)
 	if err != nil {
@@ -343,7 +343,7 @@ func wanted(f *pb.ManifestFile) (digest [32]byte, known bool) {
 }
 
 // explained adds to a mismatch that the bytes may have changed at the source: a payload that was staged or carried as a
-// hard link shares its inode (daemon protocol 9, row 18).
+// hard link shares its inode (archive 9 row 18).
 func explained(err error, m *pb.TransferManifest) error {
 	var step *daemon.StepError
 	if err == nil || !errors.As(outcome(err), &step) || step.Detail.GetCode() != pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE {

@@ -1,7 +1,7 @@
 // Package work does the steps of archive jobs: it stages, transfers, materializes, verifies, commits, releases, purges and
-// restores content, beneath the daemon's roots and through its backend (daemon protocol 3.2, 7).
+// restores content, beneath the daemon's roots and through its backend (archive 3.2, 7).
 //
-// Every effect on the disk is journaled before and after (7.6). A step that is called again goes on from the journal: a
+// Every effect on the disk is journaled before and after (archive 7.6). A step that is called again goes on from the journal: a
 // name that stands where an entry says, as the inode that it says, is ours; a name without an entry is somebody else's,
 // and is never changed or removed. Nothing is ever replaced.
 package work
@@ -22,7 +22,7 @@ import (
 )
 
 // Roots opens the daemon's configured directories. A root is valid until the daemon ends; both methods check that it is
-// still the directory that was opened, and fail with UNAVAILABLE when it is not (daemon protocol 9, row 24).
+// still the directory that was opened, and fail with UNAVAILABLE when it is not (archive 9 row 24).
 type Roots interface {
 	// Root returns a configured root by its ID; NOT_FOUND when there is none.
 	Root(id string) (*beneath.Root, error)
@@ -55,7 +55,7 @@ type Options struct {
 	// Group owns published files; below zero: each keeps its own if the daemon may give it.
 	Group int
 	// StartsWhole says that the backend starts only content of which every file is selected, as the directory backend does
-	// with a library that a torrent client watches (product rule P3). A COMMIT that has to start anything else is then
+	// with a library that a torrent client watches. A COMMIT that has to start anything else is then
 	// refused before its record.
 	StartsWhole bool
 	// Reached is called at the named points of the work, for tests that end the process there; nil: nothing.

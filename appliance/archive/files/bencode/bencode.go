@@ -5,7 +5,7 @@
 // the same bytes can therefore not see different content, and an infohash names one content only.
 //
 // Errors give an offset and a rule and never quote the input: a torrent file carries announce URLs, which are secrets
-// (daemon protocol 8.7).
+// (archive 8.7).
 package bencode
 
 import (

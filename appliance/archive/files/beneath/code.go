@@ -2,7 +2,7 @@ package beneath
 
 import pb "signalbox/appliance/archive/archivepb"
 
-// Code is the machine meaning of a failure (daemon protocol 2.12).
+// Code is the machine meaning of a failure (archive 2.12).
 type Code = pb.ErrorCode
 
 // The codes that file-system work can end with.

@@ -1,5 +1,5 @@
 // Package beneath gives access to one directory tree through an open handle of its root: every operation names a path
-// relative to that handle, is resolved beneath it, and refuses symbolic links in every component (daemon protocol 7.4).
+// relative to that handle, is resolved beneath it, and refuses symbolic links in every component (archive 7.4).
 //
 // A *Root stays bound to the directory that was opened. When another file system is mounted over it, or it is unmounted,
 // operations still reach the old directory or fail; they never reach what took its place. Verify tells whether the

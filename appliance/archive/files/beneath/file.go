@@ -119,7 +119,7 @@ func (f *File) Truncate(size int64) error {
 }
 
 // Sync flushes the file to the medium. After a failure the content must be taken as lost: syncing again proves nothing
-// (daemon protocol 2.12, WRITE_ERROR).
+// (archive 2.12, WRITE_ERROR).
 func (f *File) Sync() error {
 	if err := f.root.before(OpSync, f.name); err != nil {
 		return f.wrap(OpSync, err)
@@ -176,7 +176,7 @@ func (f *File) Allocate(size int64) error {
 }
 
 // Extents calls each for the runs of data in the file, in order and without overlap, as the file system reports them
-// (daemon protocol 7.5). What lies between is a hole according to the file system, which may be wrong shortly after a
+// (archive 7.5). What lies between is a hole according to the file system, which may be wrong shortly after a
 // write. Where there is no such report the whole file is one run. An error of each ends it and is returned as it is.
 func (f *File) Extents(each func(off, length int64) error) error {
 	st, err := f.Stat()

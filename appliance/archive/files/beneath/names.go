@@ -296,7 +296,7 @@ func mtimeOnly(t time.Time) ([]unix.Timespec, error) {
 }
 
 // SyncDir flushes a directory, so that names made or removed in it survive a power loss. supported is false, without an
-// error, where the file system has no such flush (daemon protocol 7.3); every other failure is WRITE_ERROR.
+// error, where the file system has no such flush (archive 7.3); every other failure is WRITE_ERROR.
 func (r *Root) SyncDir(name string) (supported bool, err error) {
 	checked, err := check(OpSyncDir, name)
 	if err != nil {

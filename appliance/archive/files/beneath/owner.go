@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ControlDir is the directory of this product's own files in every root (daemon protocol 7.1).
+// ControlDir is the directory of this product's own files in every root (archive 7.1).
 const ControlDir = ".archive-control"
 
 // OwnerFile says whose a root is.

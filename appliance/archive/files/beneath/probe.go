@@ -29,7 +29,7 @@ const (
 	sparseBytes = 8 << 20   // length of the file that shows whether holes take blocks
 )
 
-// Probe measures the file system by doing in ControlDir what jobs do, and removes everything again (daemon protocol 7.4).
+// Probe measures the file system by doing in ControlDir what jobs do, and removes everything again (archive 7.4).
 // The result is kept: later calls return it without touching the disk. Failures for want of space or rights are returned
 // and not taken for a property of the file system.
 func (r *Root) Probe(ctx context.Context) (*Measured, error) {

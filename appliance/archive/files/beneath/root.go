@@ -70,7 +70,7 @@ func (r *Root) Identity() (device, inode uint64) { return r.dev, r.ino }
 func (r *Root) SameFilesystem(other *Root) bool { return r.dev == other.dev }
 
 // Verify checks that the configured path still leads to the directory that was opened and, after Claim, that it still
-// carries the owner file. It fails with UNAVAILABLE when it does not (daemon protocol 7.4).
+// carries the owner file. It fails with UNAVAILABLE when it does not (archive 7.4).
 func (r *Root) Verify() error {
 	if err := r.before(OpVerify, ""); err != nil {
 		return &Error{Code: Unavailable, Op: OpVerify, Err: err}

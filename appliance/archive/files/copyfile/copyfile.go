@@ -1,5 +1,5 @@
 // Package copyfile brings one file from a place in a root to a place in a root, by rename, hard link, clone or copy, and
-// says how and with which digest (daemon protocol 7.5, 7.6).
+// says how and with which digest (archive 7.5, 7.6).
 //
 // Digests come from an ordinary sequential read of the whole logical length; the hole map only decides what is written.
 // Nothing is ever replaced. Every function compares the source before and after and fails with STALE_FINGERPRINT when it
@@ -334,5 +334,5 @@ func reflink(ctx context.Context, src *beneath.Root, from string, dst *beneath.R
 }
 
 // SparseLost reports whether allocation grew by more than a copy may cost: by more than 1 MiB and by more than 5 % of what
-// the source has (daemon protocol 7.5). Both are bytes of blocks in use.
+// the source has (archive 7.5). Both are bytes of blocks in use.
 func SparseLost(source, target int64) bool { return target-source > max(1<<20, source/20) }

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 )
 
-// Sizes that are read and written, in bytes (daemon protocol 7.3).
+// Sizes that are read and written, in bytes (archive 7.3).
 const (
 	MaxManifest = 256 << 20
 	MaxMarker   = 64 << 10
@@ -25,7 +25,7 @@ type Written struct {
 }
 
 // WriteAtomic writes content under a name so that at every moment, a power loss included, the name either does not exist
-// or holds all of it (daemon protocol 7.3). A name that holds exactly this content already is accepted; one with other
+// or holds all of it (archive 7.3). A name that holds exactly this content already is accepted; one with other
 // content is MANIFEST_INVALID and stays as it is. After WRITE_ERROR the directory must be given up: a second flush proves
 // nothing about the first.
 func WriteAtomic(root *beneath.Root, name string, content []byte) (Written, error) {

@@ -1,4 +1,4 @@
-// Package layout is the transfer layout on disk (daemon protocol 7.1 to 7.3): the names of job directories and their
+// Package layout is the transfer layout on disk (archive 7.1 to 7.3): the names of job directories and their
 // files, the atomic procedure that writes manifest and marker, the receiver's checks in their order, and the check of a
 // whole job directory without any job at hand.
 //

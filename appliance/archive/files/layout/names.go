@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/archive/wire/valid"
 )
 
-// The names of daemon protocol 7.1, relative to a root or to a job directory.
+// The names of archive 7.1, relative to a root or to a job directory.
 const (
 	Jobs         = "jobs"
 	Payload      = "payload"

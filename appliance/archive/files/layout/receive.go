@@ -40,8 +40,8 @@ func (x *Extras) add(name string, temporary bool) {
 	}
 }
 
-// Receive looks at a job directory in an outbox or receive root as its receiver must, in the order of daemon protocol
-// 7.3: both files there, marker, size and digest of the manifest, only then its content, only then the payload. It fails
+// Receive looks at a job directory in an outbox or receive root as its receiver must, in the order of
+// archive 7.3: both files there, marker, size and digest of the manifest, only then its content, only then the payload. It fails
 // with *NotReady while something is missing (with the Received so far once the manifest was accepted), and with
 // MANIFEST_INVALID or the code of a path for what no waiting mends. Payload is compared by size, the torrent file by its
 // digests; everything else is read by VERIFY.

@@ -41,7 +41,7 @@ func digest(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// ValidateManifest holds a manifest to daemon protocol 7.2: its own parts, then what the receiver expects, then whether
+// ValidateManifest holds a manifest to archive 7.2: its own parts, then what the receiver expects, then whether
 // the target can hold its names. It looks at no file. The code is MANIFEST_INVALID, or that of a path.
 func ValidateManifest(m *pb.TransferManifest, exp Expect) error {
 	if err := valid.TransferManifest(m); err != nil {

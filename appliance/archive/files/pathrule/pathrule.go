@@ -1,5 +1,5 @@
-// Package pathrule holds the rules for names that come from strangers: torrents, manifests and job definitions (daemon
-// protocol 7.4). It touches no file system.
+// Package pathrule holds the rules for names that come from strangers: torrents, manifests and job definitions
+// (archive 7.4). It touches no file system.
 //
 // A path is relative, separated by "/", and named byte for byte as in the torrent: nothing here changes a name. Check is
 // the syntax that holds everywhere; CheckTarget and Conflicts ask whether one file system can hold the names.

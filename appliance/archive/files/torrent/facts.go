@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// Facts is the TorrentFacts message (daemon protocol 2.10). v1_layout_aligned is set for pure v2 as well: its files lie
+// Facts is the TorrentFacts message (archive 2.10). v1_layout_aligned is set for pure v2 as well: its files lie
 // on piece boundaries by nature.
 func (m *Metainfo) Facts() *archivepb.TorrentFacts {
 	return &archivepb.TorrentFacts{
@@ -44,7 +44,7 @@ func DisplayName(name string) string {
 	return name[:cut]
 }
 
-// TreeFingerprint computes the identity of content without a torrent (daemon protocol 2.4, tree_fingerprint): SHA-256
+// TreeFingerprint computes the identity of content without a torrent (archive 2.4, tree_fingerprint): SHA-256
 // over path, size and file digest of all files. Files are added in ascending byte order of their paths; each gives
 //
 //	8 bytes  length of the path in bytes, big-endian

@@ -219,7 +219,7 @@ func TestManyDirectories(t *testing.T) {
 
 func TestNamesThatAreAllowed(t *testing.T) {
 	t.Parallel()
-	// Normal forms and case are not ours to fold: a byte-exact client would not find the file (daemon protocol 7.4).
+	// Normal forms and case are not ours to fold: a byte-exact client would not find the file (archive 7.4).
 	m, err := torrent.Parse(torrenttest.Encode(v1With(entry(strings.Repeat("x", 255)), entry("é"), entry("e\u0301"), entry("A"), entry("a"),
 		entry("sub", ".archive-control"), dict{"length": 5, "attr": "p", "path": []any{".pad", "5"}}, dict{"length": 5, "attr": "p", "path": []any{".pad", "5"}})))
 	if err != nil {

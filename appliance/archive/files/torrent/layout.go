@@ -22,8 +22,8 @@ func (m *Metainfo) Span(index int) Span {
 	return Span{First: int(first), Last: int(last), Count: int(last - first + 1)}
 }
 
-// GoodBytes counts the bytes of the file at index that lie in good pieces: completed_bytes of a file entry (daemon
-// protocol 2.10).
+// GoodBytes counts the bytes of the file at index that lie in good pieces: completed_bytes of a file entry
+// (archive 2.10).
 func (m *Metainfo) GoodBytes(index int, states []PieceState) int64 {
 	f, s := &m.Files[index], m.Span(index)
 	var good int64
@@ -64,7 +64,7 @@ type Gap struct {
 	For   int // first requested entry that shares the piece
 }
 
-// Coverage applies the piece coverage rule (daemon protocol 3.3 check 11) to a file list in the torrent's order: every
+// Coverage applies the piece coverage rule (archive 3.3 check 11) to a file list in the torrent's order: every
 // piece with requested bytes must be obtainable from requested files, padding, or fragments that stored knows. It
 // returns the pieces that are not, in ascending order; none means the rule holds. stored may be nil. Entries whose spans
 // are not in ascending order make the answer meaningless, so check the tree first.

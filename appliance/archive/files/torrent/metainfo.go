@@ -2,8 +2,8 @@
 //
 // It is strict where leniency could hurt: a path that leaves the torrent's own directory, two files of one name, a file
 // below another file, sizes that do not add up, a hybrid whose two file lists differ and a piece layer that does not
-// lead to its file's root are all refused with the file's name (daemon protocol 7.4, 9 row 28). It never looks at
-// announce URLs: they are secrets (8.7), are not kept, and no error quotes the input except for the path it is about.
+// lead to its file's root are all refused with the file's name (archive 7.4, 9 row 28). It never looks at
+// announce URLs: they are secrets (archive 8.7), are not kept, and no error quotes the input except for the path it is about.
 package torrent
 
 import (
@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/files/bencode"
 )
 
-// Limits of what Parse accepts (daemon protocol 5.2).
+// Limits of what Parse accepts (archive 5.2).
 const (
 	MaxFiles         = 200_000   // entries in the file list, padding included
 	MaxMetainfoBytes = 100 << 20 // size of a torrent file

@@ -14,7 +14,7 @@ import (
 
 // Run reads the content and returns what it found. Bad content is a finding, not an error: see Result.Err. An error is
 // the end of ctx, or a file that could not be opened or read (READ_ERROR and the like, naming it; it is not tried again,
-// daemon protocol 9 row 42); the result is then nil.
+// archive 9 row 42); the result is then nil.
 func Run(ctx context.Context, c Content, open Opener, o Options) (*Result, error) {
 	if c.Torrent != nil && c.Files != nil {
 		return nil, fault.New(fault.Internal, "verify: a torrent and a list of files are given")

@@ -1,5 +1,5 @@
 // Package verify reads content once and proves it: one sequential read of every file feeds its SHA-256 and the torrent's
-// piece hashes together (daemon protocol 3.2 VERIFY, 8.2).
+// piece hashes together (archive 3.2, 8.2).
 //
 // Reading and the hashes run side by side, each in its own goroutine, over a few buffers of fixed size; v1 pieces that
 // span files are fed in the order of the file list. Memory does not depend on the size of the content, apart from one

@@ -20,7 +20,7 @@ func Marshal(m proto.Message) ([]byte, error) {
 	return b, nil
 }
 
-// Deterministic returns the deterministic binary form of m (daemon protocol 2.2), without unknown fields. It panics if a
+// Deterministic returns the deterministic binary form of m (archive 2.2), without unknown fields. It panics if a
 // string of m is not valid UTF-8; no message that was decoded or found valid has one.
 func Deterministic(m proto.Message) []byte { return canonical.Bytes(m) }
 
@@ -28,7 +28,7 @@ func Deterministic(m proto.Message) []byte { return canonical.Bytes(m) }
 func Digest(m proto.Message) string { return canonical.Sum(m) }
 
 // PayloadIdentity returns what makes two sends of a command the same payload: the deterministic binary form of c with
-// attempt cleared, and its SHA-256 as 64 lowercase hex digits (daemon protocol 2.6).
+// attempt cleared, and its SHA-256 as 64 lowercase hex digits (archive 2.6).
 func PayloadIdentity(c *pb.Command) (payload []byte, sha256 string) {
 	if c.GetAttempt() != 0 {
 		c = proto.CloneOf(c)
@@ -51,7 +51,7 @@ func Equal(a, b proto.Message) bool {
 }
 
 // TakeToken returns the token of a registration and clears the field, so that the message can be shown to anything else
-// (daemon protocol 2.5). Call it before the message reaches any other code.
+// (archive 2.5). Call it before the message reaches any other code.
 func TakeToken(r *pb.RegisterRequest) []byte {
 	token := []byte(r.GetToken())
 	if r != nil {

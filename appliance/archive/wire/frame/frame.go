@@ -1,5 +1,5 @@
-// Package frame checks and decodes the frames of the daemon protocol and the JSON files of a job directory (daemon
-// protocol 2.2, 7.2). It is pure: bytes in, a message or the first failed check out. Checks 1 and 2, the type and length
+// Package frame checks and decodes the frames of the daemon protocol and the JSON files of a job directory
+// (archive 2.2, 7.2). It is pure: bytes in, a message or the first failed check out. Checks 1 and 2, the type and length
 // of a WebSocket frame, belong to the socket.
 package frame
 
@@ -39,7 +39,7 @@ type Frame struct {
 	Envelope *pb.Envelope
 
 	// Refusal is set for a command that the receiver must answer with REJECTED and this error instead of doing anything
-	// (2.6): its command_id is valid, but something else of it is unknown or outside its rules. A command for another
+	// (archive 2.6): its command_id is valid, but something else of it is unknown or outside its rules. A command for another
 	// client comes without one; the receiver decides on it.
 	Refusal *pb.ErrorDetail
 	// Partial tells, beside a Refusal, that the command had an unknown key or enum name, so that Envelope does not hold all
@@ -48,7 +48,7 @@ type Frame struct {
 	Partial bool
 }
 
-// The directions of the payloads by field number (2.3).
+// The directions of the payloads by field number (archive 2.3).
 var directions = map[int32]Side{
 	16: FromClient, 17: FromControl, 18: FromControl, 20: FromClient, 21: FromControl, 24: FromControl, 25: FromClient,
 	28: FromClient, 29: FromControl, 30: FromClient, 32: FromClient, 36: FromClient, 37: FromControl,
@@ -61,7 +61,7 @@ const (
 	fieldRegisterRejected = 18
 )
 
-// Decode checks one frame in the order of 2.2, from check 3 on, and returns its envelope, or the first failed check. It
+// Decode checks one frame in the order of archive 2.2, from check 3 on, and returns its envelope, or the first failed check. It
 // needs no more memory than a fixed multiple of the frame. The stale generation of a registered client is no failed
 // check: the receiver compares connection_generation and drops the frame.
 func Decode(data []byte, o Options) (*Frame, *Violation) {
@@ -197,7 +197,7 @@ func refused(err error) *Violation {
 }
 
 // DecodeFile checks the bytes of a manifest or ready marker and fills m with them: checks 3 to 6 and 8, with no unknown
-// fields (7.2). Code of the violation is MANIFEST_INVALID, or PATH_UNSAFE for a path.
+// fields (archive 7.2). Code of the violation is MANIFEST_INVALID, or PATH_UNSAFE for a path.
 func DecodeFile(data []byte, m proto.Message) *Violation {
 	const invalid = pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID
 	if _, v := scan(data, roleNone, bounds{}); v != nil {

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// MaxNesting is the deepest nesting of objects and arrays in a frame or file (daemon protocol 2.2, check 3).
+// MaxNesting is the deepest nesting of objects and arrays in a frame or file (archive 2.2 check 3).
 const MaxNesting = 32
 
 // level is one open object or array of a scan.

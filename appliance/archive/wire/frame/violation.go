@@ -8,15 +8,15 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Violation is a frame or file that failed a check of daemon protocol 2.2. Nothing of the input stands in it, so that it
+// Violation is a frame or file that failed a check of archive 2.2. Nothing of the input stands in it, so that it
 // can go to any log or peer.
 type Violation struct {
-	Check  int          // row of the table in 2.2: 3 to 8
+	Check  int          // row of the table in archive 2.2: 3 to 8
 	Offset int          // byte offset in the input, -1 where no single place is at fault
 	Code   pb.ErrorCode // PROTOCOL_VIOLATION; VERSION_MISMATCH for another major; a file's own code
 	Reason string       // what is wrong: fixed text, field names of the schema and rules
 
-	// EnvelopeID and ClientID are those of the envelope, for an answer (2.5). They are empty where the frame has none that
+	// EnvelopeID and ClientID are those of the envelope, for an answer (archive 2.5). They are empty where the frame has none that
 	// is a UUID, and after checks 3 and 4.
 	EnvelopeID, ClientID string
 }

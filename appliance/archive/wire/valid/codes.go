@@ -9,7 +9,7 @@ import (
 
 func itoa(n int) string { return strconv.Itoa(n) }
 
-// Limits of an ErrorDetail (daemon protocol 2.4).
+// Limits of an ErrorDetail (archive 2.4).
 const (
 	MaxErrorMessage = 1024
 	MaxErrorDetails = 32

@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// TestErrorCodes holds every code to its line of daemon protocol 2.12.
+// TestErrorCodes holds every code to its line of archive 2.12.
 func TestErrorCodes(t *testing.T) {
 	table := map[string]bool{"BUSY": true, "UNAVAILABLE": true, "TIMEOUT": true, "BACKEND_UNAVAILABLE": true, "TRANSFER_INTERRUPTED": true,
 		"ROUTE_NOT_READY": true, "NO_SPACE": true}

@@ -14,7 +14,7 @@ func CommandID(m *pb.Command) error {
 }
 
 // Command checks a command. The code of the error is what the command is refused with: UNSUPPORTED for an operation or
-// required enum that is unset or unknown, INVALID_ARGUMENT otherwise (daemon protocol 2.6). Whether the command is for
+// required enum that is unset or unknown, INVALID_ARGUMENT otherwise (archive 2.6). Whether the command is for
 // this client is the receiver's to check.
 func Command(m *pb.Command) error { return run(m, (*checker).command) }
 

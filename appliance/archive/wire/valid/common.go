@@ -13,7 +13,7 @@ const (
 	MajorText = "2"
 )
 
-// Sizes of daemon protocol 2.4.
+// Sizes of archive 2.4.
 const (
 	MaxDisplayName = 512
 	MaxResourceID  = 160
@@ -29,7 +29,7 @@ func (c *checker) version(m *pb.ProtocolVersion) {
 	}
 }
 
-// ResourceIdentity checks an identity (daemon protocol 2.4).
+// ResourceIdentity checks an identity (archive 2.4).
 func ResourceIdentity(m *pb.ResourceIdentity) error { return run(m, (*checker).identity) }
 
 func (c *checker) identity(m *pb.ResourceIdentity) {
@@ -42,7 +42,7 @@ func (c *checker) identity(m *pb.ResourceIdentity) {
 	}
 }
 
-// ResourceRef checks a resource (daemon protocol 2.4).
+// ResourceRef checks a resource (archive 2.4).
 func ResourceRef(m *pb.ResourceRef) error { return run(m, (*checker).resource) }
 
 func (c *checker) resource(m *pb.ResourceRef) {
@@ -51,7 +51,7 @@ func (c *checker) resource(m *pb.ResourceRef) {
 	required(c, "identity", m.Identity, (*checker).identity)
 }
 
-// ByteCounters checks byte counters (daemon protocol 2.4).
+// ByteCounters checks byte counters (archive 2.4).
 func ByteCounters(m *pb.ByteCounters) error { return run(m, (*checker).bytes) }
 
 func (c *checker) bytes(m *pb.ByteCounters) {
@@ -73,7 +73,7 @@ func (c *checker) progress(m *pb.Progress) {
 
 func finite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
 
-// JobCursor checks a cursor (daemon protocol 2.4).
+// JobCursor checks a cursor (archive 2.4).
 func JobCursor(m *pb.JobCursor) error { return run(m, (*checker).cursor) }
 
 func (c *checker) cursor(m *pb.JobCursor) {
@@ -110,7 +110,7 @@ func (c *checker) counter(field string, v uint64) {
 	c.must(v <= MaxCounter, field, "is higher than such a number can ever come")
 }
 
-// Limits checks the ranges of daemon protocol 5.2.
+// Limits checks the ranges of archive 5.2.
 func Limits(m *pb.Limits) error { return run(m, (*checker).limits) }
 
 func (c *checker) limits(m *pb.Limits) {
@@ -124,7 +124,7 @@ func (c *checker) limits(m *pb.Limits) {
 	within("max_active_cursors", m.MaxActiveCursors, MinActiveCursors, MaxActiveCursors)
 }
 
-// ErrorDetail checks an error (daemon protocol 2.4): the retryable mark must be that of the code.
+// ErrorDetail checks an error (archive 2.4): the retryable mark must be that of the code.
 func ErrorDetail(m *pb.ErrorDetail) error { return run(m, (*checker).detail) }
 
 func (c *checker) detail(m *pb.ErrorDetail) {
@@ -140,7 +140,7 @@ func (c *checker) detail(m *pb.ErrorDetail) {
 	c.duration("retry_after", m.RetryAfter, day)
 }
 
-// ProtocolError checks a protocol error (daemon protocol 2.11).
+// ProtocolError checks a protocol error (archive 2.11).
 func ProtocolError(m *pb.ProtocolError) error { return run(m, (*checker).protocolError) }
 
 func (c *checker) protocolError(m *pb.ProtocolError) {

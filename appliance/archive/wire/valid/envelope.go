@@ -2,7 +2,7 @@ package valid
 
 import pb "signalbox/appliance/archive/archivepb"
 
-// Envelope checks the envelope alone (daemon protocol 2.3), the version first: another major has the code
+// Envelope checks the envelope alone (archive 2.3), the version first: another major has the code
 // VERSION_MISMATCH.
 func Envelope(m *pb.Envelope) error { return run(m, (*checker).envelope) }
 

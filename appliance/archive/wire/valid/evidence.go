@@ -28,7 +28,7 @@ func EvidenceStep(m *pb.StepEvidence) pb.JobStep {
 	return pb.JobStep_JOB_STEP_UNSPECIFIED
 }
 
-// StepEvidence checks an evidence (daemon protocol 2.8).
+// StepEvidence checks an evidence (archive 2.8).
 func StepEvidence(m *pb.StepEvidence) error { return run(m, (*checker).evidence) }
 
 func (c *checker) evidence(m *pb.StepEvidence) {

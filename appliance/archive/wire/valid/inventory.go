@@ -2,7 +2,7 @@ package valid
 
 import pb "signalbox/appliance/archive/archivepb"
 
-// Sizes of daemon protocol 5.1.
+// Sizes of archive 5.1.
 const (
 	MaxQueryResources = 1000
 	MaxPageSize       = 10_000
@@ -12,7 +12,7 @@ const (
 	MaxGroups         = 256
 )
 
-// FileEntry checks one file of a resource (daemon protocol 2.10).
+// FileEntry checks one file of a resource (archive 2.10).
 func FileEntry(m *pb.FileEntry) error { return run(m, (*checker).file) }
 
 func (c *checker) file(m *pb.FileEntry) {
@@ -104,7 +104,7 @@ func (c *checker) storage(m *pb.StorageEntry) {
 	optional(c, "error", m.Error, (*checker).detail)
 }
 
-// InventoryQuery checks a query (daemon protocol 5.1).
+// InventoryQuery checks a query (archive 5.1).
 func InventoryQuery(m *pb.InventoryQuery) error { return run(m, (*checker).inventoryQuery) }
 
 func (c *checker) inventoryQuery(m *pb.InventoryQuery) {
@@ -133,7 +133,7 @@ func (c *checker) filter(m *pb.ResourceFilter) {
 	optional(c, "identity", m.Identity, (*checker).identity)
 }
 
-// InventoryChunk checks one chunk (daemon protocol 5.1) as far as it can be alone: its scope and place in the stream are
+// InventoryChunk checks one chunk (archive 5.1) as far as it can be alone: its scope and place in the stream are
 // the receiver's to check.
 func InventoryChunk(m *pb.InventoryChunk) error { return run(m, (*checker).chunk) }
 

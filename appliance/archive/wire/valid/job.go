@@ -4,10 +4,10 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// longestTrash is the longest trash_retention (daemon protocol 2.7).
+// longestTrash is the longest trash_retention (archive 2.7).
 const longestTrash = 90 * day
 
-// JobDefinition checks a definition (daemon protocol 2.7).
+// JobDefinition checks a definition (archive 2.7).
 func JobDefinition(m *pb.JobDefinition) error { return run(m, (*checker).definition) }
 
 func (c *checker) definition(m *pb.JobDefinition) {
@@ -90,7 +90,7 @@ func (c *checker) policies(m *pb.JobPolicies) {
 	chosen(c, "cleanup", m.Cleanup, pb.CleanupPolicy_name)
 }
 
-// JobEvent checks an event (daemon protocol 2.8) as far as it can be alone.
+// JobEvent checks an event (archive 2.8) as far as it can be alone.
 func JobEvent(m *pb.JobEvent) error { return run(m, (*checker).event) }
 
 // eventStates is the client's state after an event of each kind.
@@ -148,7 +148,7 @@ func JobEventAck(m *pb.JobEventAck) error { return run(m, (*checker).eventAck) }
 
 func (c *checker) eventAck(m *pb.JobEventAck) { c.uuid("job_id", m.JobId) }
 
-// JobSnapshot checks one part of a snapshot (daemon protocol 2.9).
+// JobSnapshot checks one part of a snapshot (archive 2.9).
 func JobSnapshot(m *pb.JobSnapshot) error { return run(m, (*checker).snapshot) }
 
 func (c *checker) snapshot(m *pb.JobSnapshot) {

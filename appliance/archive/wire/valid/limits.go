@@ -2,7 +2,7 @@ package valid
 
 import pb "signalbox/appliance/archive/archivepb"
 
-// Sizes and counts of daemon protocol 5.2.
+// Sizes and counts of archive 5.2.
 const (
 	// RegistrationBytes is the longest frame before the registration, and of a RegisterResponse.
 	RegistrationBytes = 512 << 10
@@ -28,7 +28,7 @@ func DefaultLimits() *pb.Limits {
 	}
 }
 
-// LowerLimits returns the lower of both offers, field by field (daemon protocol 2.5).
+// LowerLimits returns the lower of both offers, field by field (archive 2.5).
 func LowerLimits(a, b *pb.Limits) *pb.Limits {
 	return &pb.Limits{
 		MaxEnvelopeBytes:     min(a.GetMaxEnvelopeBytes(), b.GetMaxEnvelopeBytes()),

@@ -12,7 +12,7 @@ import (
 const ManifestFormat = 1
 
 // TransferManifest checks a manifest as far as it can be alone: its parts fit each other. The receiver compares it with
-// the directory, the definition and the files (daemon protocol 7.2).
+// the directory, the definition and the files (archive 7.2).
 func TransferManifest(m *pb.TransferManifest) error { return run(m, (*checker).manifest) }
 
 func (c *checker) manifest(m *pb.TransferManifest) {
@@ -125,7 +125,7 @@ func (c *checker) routeIdentity(m *pb.RouteIdentity) {
 }
 
 // ManifestFile checks one file of a manifest. Exactly the files of the action TRANSFER that hold bytes of their own have
-// a payload, payload/ and the index in eight digits (daemon protocol 7.1), and its digest.
+// a payload, payload/ and the index in eight digits (archive 7.1), and its digest.
 func ManifestFile(m *pb.ManifestFile) error { return run(m, (*checker).manifestFile) }
 
 func (c *checker) manifestFile(m *pb.ManifestFile) {
@@ -148,7 +148,7 @@ func (c *checker) manifestFile(m *pb.ManifestFile) {
 	c.hash("sha256", m.Sha256)
 }
 
-// PayloadName returns the name of a file's payload relative to the job directory (daemon protocol 7.1).
+// PayloadName returns the name of a file's payload relative to the job directory (archive 7.1).
 func PayloadName(index uint32) string {
 	return fmt.Sprintf("payload/%08d", index)
 }

@@ -6,7 +6,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// Sizes of daemon protocol 2.5.
+// Sizes of archive 2.5.
 const (
 	MaxClientName = 128
 	MaxSoftware   = 128

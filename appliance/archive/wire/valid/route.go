@@ -5,7 +5,7 @@ import pb "signalbox/appliance/archive/archivepb"
 // nonceDigits is the length of a probe nonce.
 const nonceDigits = 32
 
-// Route checks a route (daemon protocol 6.2).
+// Route checks a route (archive 6.2).
 func Route(m *pb.Route) error { return run(m, (*checker).route) }
 
 func (c *checker) route(m *pb.Route) {
@@ -156,7 +156,7 @@ func (c *checker) routeUpdateAck(m *pb.RouteUpdateAck) {
 }
 
 // RouteSnapshot checks the history of one side of a route. That it has no gap is the receiver's to check: a gap
-// quarantines the route and does not end the connection (daemon protocol 6.4).
+// quarantines the route and does not end the connection (archive 6.4).
 func RouteSnapshot(m *pb.RouteSnapshot) error { return run(m, (*checker).routeSnapshot) }
 
 func (c *checker) routeSnapshot(m *pb.RouteSnapshot) {

@@ -141,7 +141,7 @@ func chosenAll[E enum](c *checker, field string, list []E, names map[int32]strin
 	}
 }
 
-// The range of timestamps (daemon protocol 2.2).
+// The range of timestamps (archive 2.2).
 var (
 	earliest = int64(archive.EarliestClock)
 	latest   = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC).Unix()
@@ -182,7 +182,7 @@ func (c *checker) duration(field string, d *durationpb.Duration, longest time.Du
 	}
 }
 
-// path checks the syntax of a relative path (daemon protocol 7.4).
+// path checks the syntax of a relative path (archive 7.4).
 func (c *checker) path(field, s string) { c.pathRule(field, pathrule.Check(s)) }
 
 // spelled checks the path of a file that may belong to a plain tree.
@@ -216,7 +216,7 @@ func (c *checker) printable(field, s string) {
 	}
 }
 
-// The limits of capabilities (daemon protocol 2.4).
+// The limits of capabilities (archive 2.4).
 const (
 	MaxCapabilities    = 64
 	MaxCapabilityBytes = 64

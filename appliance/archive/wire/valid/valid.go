@@ -1,4 +1,4 @@
-// Package valid holds the rules for the messages of the daemon protocol: the tables of sections 2, 5.1, 6.2 and 7.2. It
+// Package valid holds the rules for the messages of the daemon protocol: those of the schema (archive 2, 5.1, 6.2, 7.2). It
 // looks at one message at a time; what depends on stored state belongs to the receiver.
 //
 // Each function takes one message and returns nil or an *Error that names the first field that breaks a rule, in the

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Bytes returns the deterministic binary form of m (daemon protocol 2.2): known fields in ascending number, defaults
+// Bytes returns the deterministic binary form of m (archive 2.2): known fields in ascending number, defaults
 // omitted, map entries sorted by key, repeated numbers packed, no unknown fields. It panics if a string of m is not valid
 // UTF-8; no message that was decoded or found valid has one.
 func Bytes(m proto.Message) []byte {
