@@ -64,7 +64,7 @@ CREATE INDEX agents_online ON agents (last_seen_at) WHERE state = 'online';
 CREATE INDEX agents_untold ON agents (offline_since, agent_no)
   WHERE state = 'offline' AND revoked_at IS NULL AND offline_told IS NOT offline_since;
 
--- One row per worker slot of an agent (agent protocol B.5). worker_id '' is the legacy slot of agents that send none.
+-- One row per worker slot of an agent (agents B.5). worker_id '' is the legacy slot of agents that send none.
 CREATE TABLE agent_workers (
   agent_worker_no INTEGER PRIMARY KEY AUTOINCREMENT,
   id              BLOB    NOT NULL UNIQUE CHECK (length(id) = 16),
@@ -82,7 +82,7 @@ CREATE TABLE agent_workers (
   UNIQUE (agent_no, worker_id)
 ) STRICT;
 
--- History of agent_status frames (agent protocol D.3). payload is the frame's payload as it arrived.
+-- History of agent_status frames (agents D.3). payload is the frame's payload as it arrived.
 CREATE TABLE agent_status (
   status_no   INTEGER PRIMARY KEY AUTOINCREMENT,
   agent_no    INTEGER NOT NULL REFERENCES agents (agent_no),
@@ -93,7 +93,7 @@ CREATE TABLE agent_status (
 
 CREATE INDEX agent_status_by_agent ON agent_status (agent_no, status_no);
 
--- Telemetry the agent says it lost, the newest figures per buffer and runtime (agent protocol D.3 telemetry_loss).
+-- Telemetry the agent says it lost, the newest figures per buffer and runtime (agents D.3 telemetry_loss).
 CREATE TABLE telemetry_losses (
   agent_no    INTEGER NOT NULL REFERENCES agents (agent_no),
   buffer_id   TEXT    NOT NULL,
@@ -168,7 +168,7 @@ CREATE INDEX tasks_failed ON tasks (project_no, id) WHERE state = 'failure';
 CREATE INDEX tasks_started ON tasks (started_at) WHERE state = 'started';
 CREATE INDEX tasks_root ON tasks (project_no, root_task_id) WHERE root_task_id IS NOT NULL;
 
--- The log of events, in arrival order. id is the identity of agent protocol D.5; being random it never leads an index.
+-- The log of events, in arrival order. id is the identity of agents D.5; being random it never leads an index.
 CREATE TABLE events (
   event_no    INTEGER PRIMARY KEY AUTOINCREMENT,
   id          BLOB    NOT NULL CHECK (length(id) = 16),
@@ -184,7 +184,7 @@ CREATE TABLE events (
 ) STRICT;
 
 CREATE UNIQUE INDEX events_identity ON events (project_no, occurred_at, id);
--- Where the time was replaced, a replay would bring another one: identity without it (agent protocol L35).
+-- Where the time was replaced, a replay would bring another one: identity without it (agents D.5).
 CREATE UNIQUE INDEX events_replaced ON events (project_no, id) WHERE time_replaced = 1;
 -- task_no grows with arrival, so this index grows at its end, unlike one on the task's own random id.
 CREATE INDEX events_of_task ON events (task_no, event_no) WHERE task_no IS NOT NULL;
@@ -1073,7 +1073,7 @@ CREATE TABLE daemon_storage (
 ) STRICT, WITHOUT ROWID;
 
 -- ---------------------------------------------------------------------------------------------------------------------
--- Schedules and fires (agent protocol G)
+-- Schedules and fires (agents G)
 -- ---------------------------------------------------------------------------------------------------------------------
 
 CREATE TABLE schedules (
@@ -1129,7 +1129,7 @@ CREATE TABLE schedule_misfires (
 CREATE INDEX schedule_misfires_of_schedule ON schedule_misfires (schedule_no, misfire_no);
 CREATE INDEX schedule_misfires_by_time ON schedule_misfires (at);
 
--- Fire history (agent protocol G.5).
+-- Fire history (agents G.5).
 CREATE TABLE fires (
   fire_no       INTEGER PRIMARY KEY AUTOINCREMENT,
   id            BLOB    NOT NULL UNIQUE CHECK (length(id) = 16),
@@ -1160,7 +1160,7 @@ CREATE INDEX fires_by_time ON fires (project_no, fired_at);
 CREATE INDEX fires_by_status ON fires (project_no, status, fired_at);
 CREATE INDEX fires_of_command ON fires (command_no) WHERE command_no IS NOT NULL;
 
--- Fires that wait for an eligible agent (agent protocol G.4).
+-- Fires that wait for an eligible agent (agents G.4).
 CREATE TABLE pending_fires (
   pending_fire_no INTEGER PRIMARY KEY AUTOINCREMENT,
   id              BLOB    NOT NULL UNIQUE CHECK (length(id) = 16),
@@ -1190,7 +1190,7 @@ CREATE TABLE declared_engines (
 ) STRICT;
 
 -- ---------------------------------------------------------------------------------------------------------------------
--- Durable bulk retry: one parent command, one child command per task (agent protocol E.9, F.6, L14)
+-- Durable bulk retry: one parent command, one child command per task (agents E.9, F.6)
 -- ---------------------------------------------------------------------------------------------------------------------
 
 CREATE TABLE bulk_retries (

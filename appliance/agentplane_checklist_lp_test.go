@@ -15,7 +15,7 @@ import (
 	"signalbox/transport/agentwire"
 )
 
-// Checklist 8: the probe answers at once, claims nothing, and says who the agent is.
+// The probe answers at once, claims nothing, and says who the agent is.
 func TestProbe(t *testing.T) {
 	s := appliancetest.Start(t)
 	m := s.Mint("a")
@@ -35,13 +35,13 @@ func TestProbe(t *testing.T) {
 	if c := s.Command(m, issued.ID); c.Status != "pending" {
 		t.Errorf("the probe claimed: %s", c.Status)
 	}
-	// Not a hello: no slot, no inventory (agent protocol F).
+	// Not a hello: no slot, no inventory (agents F).
 	if n := s.Count("SELECT count(*) FROM agent_workers") + s.Count("SELECT count(*) FROM agents WHERE last_connect_at IS NOT NULL OR engine_adapters <> '[]'"); n != 0 {
 		t.Error("a long-poll agent got an inventory")
 	}
 }
 
-// Checklist 8: the retry family goes only to a request that states the engine's retry contract.
+// The retry family goes only to a request that states the engine's retry contract.
 func TestRetryContractOverLongPoll(t *testing.T) {
 	s := appliancetest.Start(t)
 	m := s.Mint("a")
@@ -77,7 +77,7 @@ func redispatching(t *testing.T) (*appliancetest.Server, *appliancetest.Minted, 
 	return s, m, lp
 }
 
-// Checklist 8: a dropped response is sent again to a poll 10 to 60 s later, to none later; each time under a new
+// A dropped response is sent again to a poll 10 to 60 s later, to none later; each time under a new
 // signature and with a row in the ledger. What may happen once only is never sent again.
 func TestDroppedResponseIsSentAgain(t *testing.T) {
 	s, m, lp := redispatching(t)
@@ -111,7 +111,7 @@ func TestDroppedResponseIsSentAgain(t *testing.T) {
 	}
 }
 
-// Checklist 8: a parked poll is woken when the redispatch comes due, without a look in between.
+// A parked poll is woken when the redispatch comes due, without a look in between.
 func TestParkedPollGetsARedispatchWhenItIsDue(t *testing.T) {
 	s, m, lp := redispatching(t)
 	issued := s.Issue(m, "cancel-task", cancelFields("t-1"))
@@ -139,7 +139,7 @@ func TestParkedPollGetsARedispatchWhenItIsDue(t *testing.T) {
 	}
 }
 
-// Checklist 9: a signature failure blocks every nonce of the agent until a fresh probe, which may come while an old poll
+// A signature failure blocks every nonce of the agent until a fresh probe, which may come while an old poll
 // still hangs.
 func TestSignatureFailureBlocksEveryNonce(t *testing.T) {
 	s := appliancetest.Start(t)
@@ -197,7 +197,7 @@ func TestSignatureFailureBlocksEveryNonce(t *testing.T) {
 	wantCommands(t, p.commands, p.err, issued.ID)
 }
 
-// Checklist 10: the 17th concurrent session of one agent is refused, an idle one makes room.
+// The 17th concurrent session of one agent is refused, an idle one makes room.
 func TestSessionsOfOneAgentAreBounded(t *testing.T) {
 	s := appliancetest.Start(t)
 	m := s.Mint("a")
@@ -233,7 +233,7 @@ func TestSessionsOfOneAgentAreBounded(t *testing.T) {
 	s.Revoke(m) // ends the poll that is left
 }
 
-// Checklist 11: a heartbeat upload makes a minted agent online; polling alone lets it go offline after 30 s.
+// A heartbeat upload makes a minted agent online; polling alone lets it go offline after 30 s.
 func TestOnlyUploadsAreLiveness(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(unlimited))
 	m := s.Mint("a")
@@ -276,7 +276,7 @@ func TestOnlyUploadsAreLiveness(t *testing.T) {
 	}
 }
 
-// Checklist 13: 600 requests of one address in a minute, both transports together; refused ones do not count.
+// 600 requests of one address in a minute, both transports together; refused ones do not count.
 func TestConnectRateIsSharedByBothTransports(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) {
 		c.Server.TrustedProxies = networks("127.0.0.1/32")
@@ -319,7 +319,7 @@ func TestConnectRateIsSharedByBothTransports(t *testing.T) {
 	dial(t, m.Config)
 }
 
-// Checklist 14: one audit row per agent or address in 600 s, over both transports; the metric counts every refusal.
+// One audit row per agent or address in 600 s, over both transports; the metric counts every refusal.
 func TestRefusalsLeaveOneAuditRowPerWindow(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) {
 		c.Server.TrustedProxies = networks("127.0.0.1/32")

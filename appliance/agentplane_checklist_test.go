@@ -18,7 +18,7 @@ import (
 	"signalbox/transport/agentwire"
 )
 
-// Checklist 2: hello_ack holds integers (the client reads nothing else), and an agent that sends a heartbeat every 10 s
+// hello_ack holds integers (the client reads nothing else), and an agent that sends a heartbeat every 10 s
 // stays connected while both sides' pings are answered.
 func TestAgentStaysConnected(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
@@ -57,7 +57,7 @@ func TestAgentStaysConnected(t *testing.T) {
 	}
 }
 
-// Checklist 3, wrong token: 4401 and 401, whatever is wrong with it, and nothing changed but one audit row.
+// Wrong token: 4401 and 401, whatever is wrong with it, and nothing changed but one audit row.
 func TestWrongTokenIsRefused(t *testing.T) {
 	s := appliancetest.Start(t)
 	m, gone := s.Mint("a"), s.Mint("gone")
@@ -101,7 +101,7 @@ func TestWrongTokenIsRefused(t *testing.T) {
 	}
 }
 
-// wantNoIdentity checks that a refusal does not tell who the agent is (agent protocol F.2).
+// wantNoIdentity checks that a refusal does not tell who the agent is (agents F.2).
 func wantNoIdentity(t *testing.T, r reply) {
 	t.Helper()
 	for _, h := range []string{"X-Z4J-Agent-Id", "X-Z4J-Project-Id", "X-Z4J-LongPoll-Worker"} {
@@ -111,7 +111,7 @@ func wantNoIdentity(t *testing.T, r reply) {
 	}
 }
 
-// Checklist 3, archived project: 4401 at hello and 403, and admitted again once the project is active.
+// Archived project: 4401 at hello and 403, and admitted again once the project is active.
 func TestArchivedProjectIsRefusedUntilActive(t *testing.T) {
 	s := appliancetest.Start(t)
 	s.NewProject("other")
@@ -144,7 +144,7 @@ func TestArchivedProjectIsRefusedUntilActive(t *testing.T) {
 	openLP(t, m.Config)
 }
 
-// Checklist 3, unlisted address: 4403 and 403 before the token is looked at.
+// Unlisted address: 4403 and 403 before the token is looked at.
 func TestUnlistedAddressIsRefusedBeforeTheToken(t *testing.T) {
 	s := appliancetest.Start(t, configure(func(c *config.Config) {
 		c.Server.TrustedProxies = networks("127.0.0.1/32")
@@ -192,7 +192,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// Checklist 4 over WebSocket: what the database did not take is not acknowledged, and is stored once when it comes again.
+// Over WebSocket: what the database did not take is not acknowledged, and is stored once when it comes again.
 func TestDatabaseTroubleOverWebSocket(t *testing.T) {
 	s := appliancetest.Start(t)
 	ws := dial(t, s.Mint("a").Config)
@@ -209,7 +209,7 @@ func TestDatabaseTroubleOverWebSocket(t *testing.T) {
 	if ack := send(t, ws, lost, payload); ack.Received != 1 || ack.Accepted != 1 || ack.Rejected != 0 {
 		t.Errorf("second copy: %+v", ack)
 	}
-	// Checklist 5: a duplicate is acknowledged.
+	// A duplicate is acknowledged.
 	if ack := send(t, ws, lost, payload); ack.Received != 1 || ack.Accepted != 0 || ack.Rejected != 1 {
 		t.Errorf("duplicate: %+v", ack)
 	}
@@ -218,7 +218,7 @@ func TestDatabaseTroubleOverWebSocket(t *testing.T) {
 	}
 }
 
-// Checklist 4 over long-poll: rejected, then stored once. A liveness write that fails with it does not change the answer.
+// Over long-poll: rejected, then stored once. A liveness write that fails with it does not change the answer.
 func TestDatabaseTroubleOverLongPoll(t *testing.T) {
 	s := appliancetest.Start(t)
 	m := s.Mint("a")
@@ -248,7 +248,7 @@ func TestDatabaseTroubleOverLongPoll(t *testing.T) {
 	}
 }
 
-// Checklist 6: two worker ids coexist; the second connection of one worker id takes the slot of the first, whose end
+// Two worker ids coexist; the second connection of one worker id takes the slot of the first, whose end
 // does not disturb it.
 func TestWorkerSlots(t *testing.T) {
 	s := appliancetest.Start(t)
@@ -285,7 +285,7 @@ func TestWorkerSlots(t *testing.T) {
 	s.Eventually("the agent going offline", func() bool { return state(s, m) == "offline" })
 }
 
-// Checklist 7: a revocation closes sockets with 4003 and ends a parked poll with 401.
+// A revocation closes sockets with 4003 and ends a parked poll with 401.
 func TestRevocationReachesLiveSessions(t *testing.T) {
 	s := appliancetest.Start(t)
 	m, other := s.Mint("a"), s.Mint("b")
@@ -312,7 +312,7 @@ func TestRevocationReachesLiveSessions(t *testing.T) {
 	}
 }
 
-// Checklist 7: a revocation between two claims of one poll does not cost the first one.
+// A revocation between two claims of one poll does not cost the first one.
 func TestRevocationAfterAClaimStillDeliversIt(t *testing.T) {
 	s := appliancetest.Start(t)
 	m := s.Mint("a")

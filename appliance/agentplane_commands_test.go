@@ -15,7 +15,7 @@ import (
 	"signalbox/transport/agentwire"
 )
 
-// Agent protocol E.3, E.4: issue, frame, ack, result over WebSocket; what comes late or from others changes nothing.
+// Agents E.3, E.4: issue, frame, ack, result over WebSocket; what comes late or from others changes nothing.
 func TestCommandOverWebSocket(t *testing.T) {
 	s := appliancetest.Start(t)
 	m, other := s.Mint("a"), s.Mint("b")
@@ -65,7 +65,7 @@ func TestCommandOverWebSocket(t *testing.T) {
 	}
 }
 
-// Agent protocol B.5: one session gets a command, the newest; when it has gone, the next newest.
+// Agents B.5: one session gets a command, the newest; when it has gone, the next newest.
 func TestNewestSessionGetsTheCommand(t *testing.T) {
 	s := appliancetest.Start(t)
 	m := s.Mint("a")
@@ -90,7 +90,7 @@ func TestNewestSessionGetsTheCommand(t *testing.T) {
 	}
 }
 
-// Agent protocol B.5, E.6: the retry family goes only to a session whose hello listed the contract for the engine, also
+// Agents B.5, E.6: the retry family goes only to a session whose hello listed the contract for the engine, also
 // when a newer one did not.
 func TestRetryGoesToASessionThatStatesTheContract(t *testing.T) {
 	s := appliancetest.Start(t)
@@ -139,7 +139,7 @@ func withAgent(m *appliancetest.Minted, fields map[string]any) map[string]any {
 	return body
 }
 
-// Agent protocol B.2 step 17: what waits is drained on connect, in the order of issue, in more than one transaction.
+// Agents B.2 step 10: what waits is drained on connect, in the order of issue, in more than one transaction.
 func TestPendingCommandsAreDrainedOnConnect(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) { c.Agent.CommandTimeout = config.Duration(time.Hour) }))
 	m := s.Mint("a")
@@ -161,7 +161,7 @@ func TestPendingCommandsAreDrainedOnConnect(t *testing.T) {
 	settle(t, ws)
 }
 
-// Agent protocol E.6: when the socket dies before the ack, what may be handed over again is, at the next connect; what
+// Agents E.6: when the socket dies before the ack, what may be handed over again is, at the next connect; what
 // may not stays dispatched until its deadline.
 func TestSocketDiesBeforeTheAck(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
@@ -204,7 +204,7 @@ func TestSocketDiesBeforeTheAck(t *testing.T) {
 	}
 }
 
-// Agent protocol D.2: acks and results come once over WebSocket, so storing them is tried again.
+// Agents D.2: acks and results come once over WebSocket, so storing them is tried again.
 func TestResultOutlivesDatabaseTrouble(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -229,7 +229,7 @@ func TestResultOutlivesDatabaseTrouble(t *testing.T) {
 	settle(t, ws)
 }
 
-// Agent protocol F.6: of two concurrent polls only one gets a command; the other one still waits.
+// Agents F.6: of two concurrent polls only one gets a command; the other one still waits.
 func TestOneOfTwoPollsGetsTheCommand(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -382,7 +382,7 @@ func TestReplacementTakesOverUnacknowledgedCommands(t *testing.T) {
 	}
 }
 
-// Agent protocol E.3: a command ends when its deadline has passed, not before, and the sweep sleeps until then.
+// Agents E.3: a command ends when its deadline has passed, not before, and the sweep sleeps until then.
 func TestDeadlineIsExact(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")

@@ -67,7 +67,7 @@ func fireOnce(t *testing.T, ws *agentclient.WS, f fireState) agentclient.Command
 	return c
 }
 
-// Checklist 12: with a long-poll agent alone a fire is buffered, says why, and expires.
+// With a long-poll agent alone a fire is buffered, says why, and expires.
 func TestFireWithALongPollAgentAlone(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) { c.Schedules.PendingFiresRetentionDays = 1 }))
 	m := s.Mint("lp-1")
@@ -109,7 +109,7 @@ func TestFireWithALongPollAgentAlone(t *testing.T) {
 	}
 }
 
-// Checklist 12: with a WebSocket agent that lists the engine a fire is delivered and acknowledged.
+// With a WebSocket agent that lists the engine a fire is delivered and acknowledged.
 func TestFireWithAWebSocketAgent(t *testing.T) {
 	s := appliancetest.Start(t)
 	ws := dial(t, s.Mint("ws-1").Config)
@@ -132,7 +132,7 @@ func TestFireWithAWebSocketAgent(t *testing.T) {
 	}
 }
 
-// Checklist 12: what is buffered is handed over when an agent that lists the engine connects, also after a restart, and not
+// What is buffered is handed over when an agent that lists the engine connects, also after a restart, and not
 // to one that lists another.
 func TestBufferedFireIsReplayed(t *testing.T) {
 	s := appliancetest.Start(t)
@@ -186,7 +186,7 @@ func TestDeclaredEngines(t *testing.T) {
 	}
 }
 
-// Agent protocol G.7: nothing of an external schedule is projected here, and every schedule event is confirmed, or an
+// Agents G.7: nothing of an external schedule is projected here, and every schedule event is confirmed, or an
 // agent would send it for ever.
 func TestScheduleEventsAreConfirmed(t *testing.T) {
 	s := appliancetest.Start(t)

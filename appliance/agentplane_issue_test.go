@@ -12,7 +12,7 @@ import (
 	"signalbox/transport/agentclient"
 )
 
-// Agent protocol E.5, E.9: what is not admitted is refused with the status of its rule and leaves no row.
+// Agents E.5, E.9: what is not admitted is refused with the status of its rule and leaves no row.
 func TestRefusedCommandsLeaveNothing(t *testing.T) {
 	s := appliancetest.Start(t)
 	s.NewProject("other")
@@ -130,7 +130,7 @@ func TestRefusedCommandsLeaveNothing(t *testing.T) {
 	s.Unchanged(before)
 }
 
-// wantAdmission checks the detail of agent protocol E.5.
+// wantAdmission checks the detail of agents E.5.
 func wantAdmission(t *testing.T, answer []byte, agent uuid.UUID) {
 	t.Helper()
 	var body struct{ Details, Detail map[string]any }
@@ -148,7 +148,7 @@ func wantAdmission(t *testing.T, answer []byte, agent uuid.UUID) {
 	}
 }
 
-// Agent protocol E.5: with nobody there the command is kept, audited and answered 503; with an online agent it is 202.
+// Agents E.5: with nobody there the command is kept, audited and answered 503; with an online agent it is 202.
 func TestOfflineAgentKeepsTheCommand(t *testing.T) {
 	s := appliancetest.Start(t)
 	m := s.Mint("a")
@@ -174,7 +174,7 @@ func TestOfflineAgentKeepsTheCommand(t *testing.T) {
 	}
 }
 
-// Agent protocol E.8: a repeat finds the stored command; another request under the same key is a conflict.
+// Agents E.8: a repeat finds the stored command; another request under the same key is a conflict.
 func TestIdempotencyKeys(t *testing.T) {
 	s := appliancetest.Start(t)
 	m, other := s.Mint("a"), s.Mint("b")

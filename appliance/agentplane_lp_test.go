@@ -25,7 +25,7 @@ func heartbeatOf() agentclient.Outgoing {
 	return agentclient.Outgoing{Type: agentwire.TypeHeartbeat, ID: batchID(), Payload: []byte(agentclient.Heartbeat)}
 }
 
-// Agent protocol F.4, F.5: what makes an upload a 422, with the shape of its body. None of them is a session or liveness.
+// Agents F.4, F.5: what makes an upload a 422, with the shape of its body. None of them is a session or liveness.
 func TestUploadsThatAreRefusedWhole(t *testing.T) {
 	s := appliancetest.Start(t, configure(unlimited))
 	m := s.Mint("a")
@@ -56,7 +56,7 @@ func TestUploadsThatAreRefusedWhole(t *testing.T) {
 	}
 }
 
-// wantValidation checks the body of a 422 (agent protocol F.4).
+// wantValidation checks the body of a 422 (agents F.4).
 func wantValidation(t *testing.T, r reply) {
 	t.Helper()
 	wantNoIdentity(t, r)
@@ -75,7 +75,7 @@ func wantValidation(t *testing.T, r reply) {
 	}
 }
 
-// Agent protocol F.6: the ranges of a poll's query and its defaults.
+// Agents F.6: the ranges of a poll's query and its defaults.
 func TestPollQuery(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(unlimited))
 	m := s.Mint("a")
@@ -131,7 +131,7 @@ func TestPollTakesNoMoreThanAsked(t *testing.T) {
 	wantCommands(t, got, err, ids[2:]...)
 }
 
-// Agent protocol F.4, I.2: the three reasons of a 413, on the cap of the events route.
+// Agents F.4, I.2: the three reasons of a 413, on the cap of the events route.
 func TestBodiesAboveTheCap(t *testing.T) {
 	s := appliancetest.Start(t, configure(func(c *config.Config) { c.Server.EventsBodyLimit = 64 << 10 }))
 	m := s.Mint("a")
@@ -178,7 +178,7 @@ func rawRequest(t *testing.T, s *appliancetest.Server, text string) reply {
 	return reply{resp.StatusCode, resp.Header, []byte(b.String())}
 }
 
-// Agent protocol F.5: how each kind of frame of one upload is counted, in one batch with good ones around it.
+// Agents F.5: how each kind of frame of one upload is counted, in one batch with good ones around it.
 func TestUploadCounts(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -223,7 +223,7 @@ func lp2(t *testing.T, s *appliancetest.Server, m *appliancetest.Minted) *agentc
 	return lp
 }
 
-// Agent protocol F.5: a signature or replay failure refuses its frame and all after it with 409; what came before stays
+// Agents F.5: a signature or replay failure refuses its frame and all after it with 409; what came before stays
 // stored, and its liveness too.
 func TestSignatureFailureInTheMiddleOfAnUpload(t *testing.T) {
 	for name, failure := range map[string]func(frames []string) string{
@@ -261,7 +261,7 @@ func TestSignatureFailureInTheMiddleOfAnUpload(t *testing.T) {
 	}
 }
 
-// Agent protocol F.5: no session id makes one shared session per agent, and nonces are sessions of their own.
+// Agents F.5: no session id makes one shared session per agent, and nonces are sessions of their own.
 func TestLegacySessionIsShared(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -276,7 +276,7 @@ func TestLegacySessionIsShared(t *testing.T) {
 	wantStatus(t, err, 409) // seq 1 was used in the shared session
 }
 
-// Agent protocol F.7: an unused session is forgotten after 300 s, a marker 300 s after the failure, whoever asks.
+// Agents F.7: an unused session is forgotten after 300 s, a marker 300 s after the failure, whoever asks.
 func TestSessionsExpire(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -301,7 +301,7 @@ func TestSessionsExpire(t *testing.T) {
 	wantStatus(t, err, 409)
 }
 
-// Agent protocol F.6: stop waiting when the client has gone, before anything is claimed.
+// Agents F.6: stop waiting when the client has gone, before anything is claimed.
 func TestAbandonedPollClaimsNothing(t *testing.T) {
 	s := appliancetest.Start(t)
 	m := s.Mint("a")
@@ -323,7 +323,7 @@ func TestAbandonedPollClaimsNothing(t *testing.T) {
 	wantCommands(t, got, err, issued.ID)
 }
 
-// Agent protocol F.3: of several reasons to refuse a request the first in order is told, and none of them makes a session.
+// Agents F.3: of several reasons to refuse a request the first in order is told, and none of them makes a session.
 func TestOrderOfRefusals(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) {
 		c.Agent.ConnectRateLimit = 4

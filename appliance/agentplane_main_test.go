@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// epoch is where the clocks of these tests begin: near the vectors of agent protocol C.9.
+// epoch is where the clocks of these tests begin: near the vectors of agents C.9.
 var epoch = time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC)
 
 func frozen() appliancetest.Option { return appliancetest.WithFakeClock(epoch) }

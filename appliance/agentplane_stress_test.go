@@ -14,7 +14,7 @@ import (
 	"signalbox/transport/agentwire"
 )
 
-// Agent protocol B.6: a full queue stops the reading and drops nothing; acknowledgements come in the order of arrival.
+// Agents B.6: a full queue stops the reading and drops nothing; acknowledgements come in the order of arrival.
 func TestFullIngestQueueHoldsThePeerBack(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) { c.Agent.WSIngestQueue = 16 }))
 	ws := dial(t, s.Mint("a").Config)

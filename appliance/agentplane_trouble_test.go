@@ -58,7 +58,7 @@ func stalled(t *testing.T, s *appliancetest.Server, until string, behind func())
 	s.Faults.OnQueued(nil)
 }
 
-// Agent protocol F.5: a revocation, or an archive, that commits between the bearer check and the storing of an upload
+// Agents F.5: a revocation, or an archive, that commits between the bearer check and the storing of an upload
 // ends it with 401 or 403; nothing of it is stored and it is no liveness.
 func TestUploadLosesToARevocation(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
@@ -102,7 +102,7 @@ func TestUploadLosesToARevocation(t *testing.T) {
 	}
 }
 
-// Agent protocol B.6, B.8: frames behind a revocation end the session with 4003 and are not stored.
+// Agents B.6, B.8: frames behind a revocation end the session with 4003 and are not stored.
 func TestFramesLoseToARevocation(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -121,7 +121,7 @@ func TestFramesLoseToARevocation(t *testing.T) {
 	}
 }
 
-// Agent protocol F.5: a failing liveness write does not change the answer, and is made up for by the next upload.
+// Agents F.5: a failing liveness write does not change the answer, and is made up for by the next upload.
 func TestFailingLivenessWriteChangesNothing(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -152,7 +152,7 @@ func TestFailingLivenessWriteChangesNothing(t *testing.T) {
 	}
 }
 
-// Agent protocol I.4: a refusal stands when its audit row cannot be written; the next one writes it.
+// Agents I.4: a refusal stands when its audit row cannot be written; the next one writes it.
 func TestAuditRowOfARefusalIsMadeUpFor(t *testing.T) {
 	s := appliancetest.Start(t)
 	unknown := s.With(s.Mint("a"), func(c *agentclient.Config) { c.Token = secret.NewToken() })
@@ -224,7 +224,7 @@ func TestDatabaseTroubleAtTheDoor(t *testing.T) {
 	}
 }
 
-// Agent protocol F.1: a probe's features are stored, kept when the header is absent, cleared when it is empty; other
+// Agents F.1: a probe's features are stored, kept when the header is absent, cleared when it is empty; other
 // requests do not touch them.
 func TestRuntimeFeaturesOfAProbe(t *testing.T) {
 	s := appliancetest.Start(t)
@@ -253,7 +253,7 @@ func TestRuntimeFeaturesOfAProbe(t *testing.T) {
 	features(probe, `["`+strings.Join(names[:64], `","`)+`"]`, header, strings.Join(names, ","))
 }
 
-// Agent protocol F.6: a poll whose session became a marker claims nothing more.
+// Agents F.6: a poll whose session became a marker claims nothing more.
 func TestPollUnderAMarkerClaimsNothing(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")

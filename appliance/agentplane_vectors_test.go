@@ -17,7 +17,7 @@ import (
 	"signalbox/transport/agentwire"
 )
 
-// The common inputs of agent protocol C.9.
+// The common inputs of agents C.9.
 const (
 	vectorMaster  = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 	vectorProject = "3f2b8c1e-6a4d-4e7f-9b10-2c5d7e8f9a01"
@@ -52,7 +52,7 @@ func startVectors(t *testing.T) (*appliancetest.Server, *appliancetest.Minted) {
 	return s, m
 }
 
-// Checklist 1: the frames of the vectors pass a running server, and no changed one does.
+// The frames of the vectors pass a running server, and no changed one does.
 func TestVectorsPassARunningServer(t *testing.T) {
 	s, m := startVectors(t)
 	lp, err := agentclient.OpenLPNonce(t.Context(), m.Config, vectorNonce)
@@ -90,7 +90,7 @@ func TestVectorsPassARunningServer(t *testing.T) {
 	}
 }
 
-// Checklist 1, negative checks of agent protocol C.9.
+// The negative checks of agents C.9.
 func TestVectorsFailWhenChanged(t *testing.T) {
 	for name, c := range map[string]struct{ nonce, frame string }{
 		"another session":    {"Zk3rT0Qw9yXbN7uLs2Vd4B", vectorV2},
@@ -120,7 +120,7 @@ func TestVectorsFailWhenChanged(t *testing.T) {
 	}
 }
 
-// Checklist 1: what the server signs is V3 and V4 with its own nonce and time, computed here without its code.
+// What the server signs is V3 and V4 with its own nonce and time, computed here without its code.
 func TestServerSignsLikeTheVectors(t *testing.T) {
 	s, m := startVectors(t)
 	lp, err := agentclient.OpenLPNonce(t.Context(), m.Config, vectorNonce)

@@ -37,7 +37,7 @@ func text(n int) string { return `"` + strings.Repeat("é", n) + `"` }
 
 func list(n int) string { return `["a"` + strings.Repeat(`,"a"`, n-1) + `]` }
 
-// Agent protocol B.2 step 7: everything that is no valid hello closes with 4400, and another protocol version with 4426
+// Agents B.2 step 4: everything that is no valid hello closes with 4400, and another protocol version with 4426
 // (step 8). Nothing is stored.
 func TestFirstFrameRefusals(t *testing.T) {
 	s := appliancetest.Start(t, configure(unlimited), configure(func(c *config.Config) { c.Agent.WSMaxFrame = 8 << 10 }))
@@ -98,7 +98,7 @@ func TestFirstFrameRefusals(t *testing.T) {
 	}
 }
 
-// Agent protocol B.1, B.3: every limit of a hello may be used up, unknown fields are ignored, and text messages are as
+// Agents B.1, B.3: every limit of a hello may be used up, unknown fields are ignored, and text messages are as
 // good as binary ones.
 func TestHelloAtItsLimits(t *testing.T) {
 	s := appliancetest.Start(t)
@@ -124,7 +124,7 @@ func TestHelloAtItsLimits(t *testing.T) {
 	}
 }
 
-// Agent protocol B.2 step 7: no hello in 10 s.
+// Agents B.2 step 4: no hello in 10 s.
 func TestFirstFrameTimeout(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -159,7 +159,7 @@ func TestFirstFrameTimeout(t *testing.T) {
 	s.Unchanged(before)
 }
 
-// Agent protocol B.1: a request without Upgrade learns where to go instead.
+// Agents B.1: a request without Upgrade learns where to go instead.
 func TestPlainHTTPOnTheWebSocketPath(t *testing.T) {
 	s := appliancetest.Start(t)
 	r := request(t, s, "GET", "/ws/agent", "", "Authorization", "Bearer x")
@@ -172,7 +172,7 @@ func TestPlainHTTPOnTheWebSocketPath(t *testing.T) {
 	}
 }
 
-// Agent protocol B.2 step 10: revoked or archived between bearer and hello is 4401, without hello_ack.
+// Agents B.2 step 7: revoked or archived between bearer and hello is 4401, without hello_ack.
 func TestRevokedBetweenBearerAndHello(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	s.NewProject("other")
@@ -195,7 +195,7 @@ func TestRevokedBetweenBearerAndHello(t *testing.T) {
 	}
 }
 
-// Agent protocol B.2 step 14: revoked between hello and registration is 4003, and nothing of the session is left.
+// Agents B.2 step 9: revoked between hello and registration is 4003, and nothing of the session is left.
 func TestRevokedWhileTheSessionIsMade(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -225,7 +225,7 @@ func TestRevokedWhileTheSessionIsMade(t *testing.T) {
 	}
 }
 
-// Agent protocol B.5: the cap counts slots; who takes an occupied slot is welcome.
+// Agents B.5: the cap counts slots; who takes an occupied slot is welcome.
 func TestWorkerCap(t *testing.T) {
 	s := appliancetest.Start(t, configure(func(c *config.Config) { c.Agent.WSPerAgentCap = 2 }))
 	m := s.Mint("a")
@@ -260,7 +260,7 @@ func dialOrRefused(t *testing.T, cfg agentclient.Config) *agentclient.WS {
 	return ws
 }
 
-// Agent protocol B.1: the path is exact; subprotocols, query, Origin and extensions are ignored; a message may come in
+// Agents B.1: the path is exact; subprotocols, query, Origin and extensions are ignored; a message may come in
 // fragments.
 func TestUpgradeIgnoresWhatItDoesNotNeed(t *testing.T) {
 	s := appliancetest.Start(t)

@@ -42,7 +42,7 @@ func raw(seq, nonce, ts string) string {
 
 func stamp(at time.Time) string { return `"` + at.Format("2006-01-02T15:04:05.000000Z") + `"` }
 
-// Agent protocol B.6, C.7, C.8: a later frame that is malformed closes with 4400, one whose signature or replay check
+// Agents B.6, C.7, C.8: a later frame that is malformed closes with 4400, one whose signature or replay check
 // fails with 4403. Nothing of it is stored.
 func TestLaterFrameRefusals(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(unlimited), configure(func(c *config.Config) { c.Agent.WSMaxFrame = 8 << 10 }))
@@ -113,7 +113,7 @@ func TestLaterFrameRefusals(t *testing.T) {
 	s.Unchanged(before)
 }
 
-// Agent protocol C.6: frames that were accepted once are not accepted again, gaps are, and the guard's edges hold.
+// Agents C.6: frames that were accepted once are not accepted again, gaps are, and the guard's edges hold.
 func TestReplayGuardOverWebSocket(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -142,7 +142,7 @@ func TestReplayGuardOverWebSocket(t *testing.T) {
 	receive(t, ws, agentwire.TypeEventBatchAck)
 }
 
-// Agent protocol B.6: a frame of exactly the cap passes; the smaller of both settings counts and is what hello_ack tells.
+// Agents B.6: a frame of exactly the cap passes; the smaller of both settings counts and is what hello_ack tells.
 func TestFrameCap(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) { c.Agent.WSFrameLimit = 9000 }))
 	m := s.Mint("a")
@@ -163,7 +163,7 @@ func TestFrameCap(t *testing.T) {
 	}
 }
 
-// Agent protocol B.6: a further hello or hello_ack is ignored, whatever it holds; it is neither liveness nor answered.
+// Agents B.6: a further hello or hello_ack is ignored, whatever it holds; it is neither liveness nor answered.
 func TestFurtherHelloIsIgnored(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -203,7 +203,7 @@ func TestFurtherHelloIsIgnored(t *testing.T) {
 	}
 }
 
-// Agent protocol B.6: no message for 90 s.
+// Agents B.6: no message for 90 s.
 func TestIdleTimeout(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m := s.Mint("a")
@@ -244,7 +244,7 @@ func TestIdleTimeout(t *testing.T) {
 	s.Eventually("the agent going offline", func() bool { return state(s, m) == "offline" })
 }
 
-// Agent protocol B.8: archiving a project closes its sockets with 4003 and ends its parked polls with 403.
+// Agents B.8: archiving a project closes its sockets with 4003 and ends its parked polls with 403.
 func TestArchiveReachesLiveSessions(t *testing.T) {
 	s := appliancetest.Start(t)
 	s.NewProject("other")

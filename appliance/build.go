@@ -78,7 +78,7 @@ func (a *Appliance) purgeToken(project uuid.UUID, queue string, depth int64) str
 	return secret.PurgeToken(a.projectSecret(project), queue, depth)
 }
 
-// Windows of the rate buckets (agent protocol I.1).
+// Windows of the rate buckets (agents I.1).
 const rateWindow = time.Minute
 
 // buildTransport makes both agent transports and the operators' API on top of the services.
@@ -126,7 +126,7 @@ func (a *Appliance) buildTransport(context.Context) (err error) {
 // their own and warn in their log when they differ.
 const wireVersion = "1.13.0"
 
-// heartbeat is what hello_ack asks for (agent protocol B.3).
+// heartbeat is what hello_ack asks for (agents B.3).
 const heartbeat = 10 * time.Second
 
 // front is what every request of the main listener passes; adminFront is that of the admin socket, where no host is named

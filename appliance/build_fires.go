@@ -22,7 +22,7 @@ type fireCounter struct{ became *prometheus.CounterVec }
 // FireBecame counts one.
 func (c fireCounter) FireBecame(s fire.Status) { c.became.WithLabelValues(string(s)).Inc() }
 
-// leastComeback covers the longest wait of an agent between two attempts to connect: 30 s and 30 % (agent protocol J.1).
+// leastComeback covers the longest wait of an agent between two attempts to connect: 30 s and 30 % (agents J.1).
 const leastComeback = time.Minute
 
 // buildFires makes the service of fires and has it follow the commands.

@@ -115,7 +115,7 @@ func (w *worker) await(t *testing.T, n int) {
 	}
 }
 
-// Agent protocol E.9, L14: 500 failed tasks, the server restarted in the middle: each is retried exactly once.
+// Agents E.9: 500 failed tasks, the server restarted in the middle: each is retried exactly once.
 func TestBulkRetryGoesOnThroughARestart(t *testing.T) {
 	s := appliancetest.Start(t, configure(unlimited))
 	m := s.Mint("a")
@@ -200,7 +200,7 @@ func TestBulkRetryStartIsWholeOrNothing(t *testing.T) {
 	}
 }
 
-// Agent protocol E.9: what is refused, and what a dry run says.
+// Agents E.9: what is refused, and what a dry run says.
 func TestBulkRetryRefusals(t *testing.T) {
 	s := appliancetest.Start(t, configure(unlimited))
 	m := s.Mint("a")
@@ -292,7 +292,7 @@ func TestBulkRetryRefusals(t *testing.T) {
 	}
 }
 
-// Agent protocol F.6, F.8: children come before older commands, over long-poll only under the contracts header; an agent
+// Agents F.6, F.8: children come before older commands, over long-poll only under the contracts header; an agent
 // that reports nothing is used when it states the contract and no other can.
 func TestBulkRetryChildrenComeFirst(t *testing.T) {
 	s := appliancetest.Start(t, configure(unlimited))

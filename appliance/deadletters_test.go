@@ -26,7 +26,7 @@ func deadListing(s *appliancetest.Server, query string) <-chan reply {
 	return done
 }
 
-// Agent protocol E.10: an agent is asked, and its answer is checked and bounded.
+// Agents E.10: an agent is asked, and its answer is checked and bounded.
 func TestDeadLettersAreListedByAnAgent(t *testing.T) {
 	s := appliancetest.Start(t, configure(unlimited))
 	m := s.Mint("a")
@@ -90,7 +90,7 @@ func TestDeadLettersAreListedByAnAgent(t *testing.T) {
 	s.Unchanged(before)
 }
 
-// Agent protocol E.10: without an answer the listing ends as 504 after 15 seconds; over long-poll it is answered too.
+// Agents E.10: without an answer the listing ends as 504 after 15 seconds; over long-poll it is answered too.
 func TestDeadLettersWithoutAnAnswer(t *testing.T) {
 	clock := appliancetest.NewJump(0)
 	s := appliancetest.Start(t, configure(unlimited), appliancetest.WithClock(clock))
@@ -120,7 +120,7 @@ func TestDeadLettersWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// Agent protocol E.2, K: a task that runs for too long is asked about, once at a time, by the agent that told of it; the
+// Agents E.2: a task that runs for too long is asked about, once at a time, by the agent that told of it; the
 // answer corrects it. Nothing is asked when nobody can answer.
 func TestStartedTasksAreReconciled(t *testing.T) {
 	clock := appliancetest.NewJump(0)

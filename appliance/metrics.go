@@ -44,7 +44,7 @@ func (s *labelSet) value(v string) string {
 	return v
 }
 
-// metrics observes the agent plane, by the names of agent protocol I.5. Projects are labelled with their id.
+// metrics observes the agent plane, by the names of agents I.5. Projects are labelled with their id.
 type metrics struct {
 	transport *transport.Metrics
 	log       zerolog.Logger

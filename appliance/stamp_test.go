@@ -166,7 +166,7 @@ func (n *numbered) checkJumped(agentNo, head int64) {
 	if o.Head < head+jump {
 		n.t.Errorf("agent %d: head %d after %d", agentNo, o.Head, head)
 	}
-	// E.5 case 1b: all that was issued before is behind the gap, and nothing of it is kept.
+	// All that was issued before is behind the gap, and nothing of it is kept.
 	want := []feed.Gap{{From: head - 1, ResumedAt: o.Head, AllRooms: true, Reset: true}}
 	if !reflect.DeepEqual(o.Gaps, want) || o.Cursor != o.Head {
 		n.t.Errorf("agent %d: opening %+v, want %+v", agentNo, o, want)

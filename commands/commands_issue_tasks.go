@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/agent/command"
 )
 
-// issueVerbs lists the subcommands of `commands issue`: one for every action of the agent protocol (E.2), and raw.
+// issueVerbs lists the subcommands of `commands issue`: one for every action (agents E.2), and raw.
 func issueVerbs() []issueVerb {
 	return []issueVerb{
 		retryTaskVerb(), cancelTaskVerb(), requeueDeadLetterVerb(), bulkRetryVerb(), submitTaskVerb(), reconcileTaskVerb(),
@@ -157,7 +157,7 @@ on through restarts and shows its progress.`,
 				}
 				value = fields
 			}
-			// Its own route takes no task ids any more (agent protocol E.9); this one is for what the published adapters want.
+			// Its own route takes no task ids any more (agents E.9); this one is for what the published adapters want.
 			return genericRequest("bulk_retry", "bulk", "", map[string]any{"filter": value, "max": most}), nil
 		},
 	}

@@ -134,7 +134,7 @@ func consumerVerb(route string) issueVerb {
 	return verb
 }
 
-// rateForm is the form of a rate limit (agent protocol E.9).
+// rateForm is the form of a rate limit (agents E.9).
 var rateForm = regexp.MustCompile(`^(0|[1-9][0-9]*(/[smh])?)$`)
 
 func rateLimitVerb() issueVerb {

@@ -53,10 +53,10 @@ func (n *Networks) Contains(addr netip.Addr) bool {
 }
 
 // Allows reports whether an allowlist of these ranges lets the address in: an empty one lets in everybody, any other
-// only its ranges, loopback included, and never an address that could not be determined (agent protocol I.3).
+// only its ranges, loopback included, and never an address that could not be determined (agents I.3).
 func (n *Networks) Allows(addr netip.Addr) bool { return n.Empty() || n.Contains(addr) }
 
-// ResolveClient returns the client's address (agent protocol I.3): that of the peer unless the peer is a trusted proxy,
+// ResolveClient returns the client's address (agents I.3): that of the peer unless the peer is a trusted proxy,
 // else the rightmost X-Forwarded-For entry that is not one, else the leftmost. An entry that is no address where one had
 // to be read makes the whole undeterminable: the zero Addr.
 func ResolveClient(r *http.Request, trusted *Networks) netip.Addr {

@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// Allowlist guards one surface by source address (agent protocol I.3).
+// Allowlist guards one surface by source address (agents I.3).
 type Allowlist struct {
 	surface  string
 	networks *Networks
@@ -45,7 +45,7 @@ func (a *Allowlist) Allows(addr netip.Addr) bool { return a.networks.Allows(addr
 // deniedTimeout bounds the write of a refusal's audit row, which outlives the request.
 const deniedTimeout = 5 * time.Second
 
-// RecordDenied writes the audit row of a refused request (agent protocol I.4), once per address and window. A row that could
+// RecordDenied writes the audit row of a refused request (agents I.4), once per address and window. A row that could
 // not be written is tried again at the next refusal.
 func (a *Allowlist) RecordDenied(r *http.Request, window *RefusalWindow, write func(context.Context, audit.Entry) error) error {
 	const action = "auth.ip_denied"

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// The reasons of a 413 (agent protocol I.2).
+// The reasons of a 413 (agents I.2).
 const (
 	reasonContentLength = "content_length_exceeded"
 	reasonStreamed      = "streamed_body_exceeded"
@@ -37,7 +37,7 @@ func (l BodyLimit) exceeded(reason string) *fault.Error {
 		With("reason", reason)
 }
 
-// Bodies caps request bodies before any handler sees the request (agent protocol I.2).
+// Bodies caps request bodies before any handler sees the request (agents I.2).
 type Bodies struct {
 	limit    func(*http.Request) BodyLimit
 	streamed func(*http.Request) bool

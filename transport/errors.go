@@ -55,7 +55,7 @@ func ClassOf(err error) Class {
 	return classes[fault.Internal]
 }
 
-// Envelope is the body of every error (agent protocol H.2), with the framework's detail beside it, as F.4 allows: older
+// Envelope is the body of every error (agents H.2), with the framework's detail beside it: older
 // clients read only that one.
 type Envelope struct {
 	Error     string         `json:"error"`
@@ -65,7 +65,7 @@ type Envelope struct {
 	Detail    any            `json:"detail"` // the message, or []ValidationItem
 }
 
-// ValidationItem is one entry of a 422 body's detail array (agent protocol F.4).
+// ValidationItem is one entry of a 422 body's detail array (agents F.4).
 type ValidationItem struct {
 	Type  string `json:"type"`
 	Loc   []any  `json:"loc"` // "body", "query" or "header", then the names and indexes that lead to the value
@@ -120,7 +120,7 @@ func validationDetail(msg string, details map[string]any) (any, map[string]any) 
 		}
 		return items, rest
 	}
-	if _, ok := details["error"]; ok { // an admission refusal: the object is the detail (agent protocol E.5)
+	if _, ok := details["error"]; ok { // an admission refusal: the object is the detail (agents E.5)
 		return details, details
 	}
 	item := ValidationItem{Type: "value_error", Loc: []any{"body"}, Msg: msg}

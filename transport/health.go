@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Reasons for not being ready (agent protocol H.7).
+// Reasons for not being ready (agents H.7).
 const (
 	ReasonStarting = "starting"
 	ReasonDatabase = "database"
@@ -65,7 +65,7 @@ type healthBody struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// Routes adds /healthz, /readyz, /api/v1/health and /api/v1/health/ready (agent protocol H.7).
+// Routes adds /healthz, /readyz, /api/v1/health and /api/v1/health/ready (agents H.7).
 func (r *Readiness) Routes(mux Router) {
 	health := func(w http.ResponseWriter, req *http.Request) {
 		WriteJSON(w, req, http.StatusOK, healthBody{Status: "ok"})

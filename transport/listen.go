@@ -83,7 +83,7 @@ func (l headListener) Accept() (net.Conn, error) {
 }
 
 // headConn turns net/http's own refusal of an unparseable Content-Length, a bare 400 that no handler sees, into the 413
-// that the protocol wants (agent protocol I.2). net/http writes that refusal straight to the connection, as exactly
+// that the protocol wants (agents I.2). net/http writes that refusal straight to the connection, as exactly
 // bareRefusal, before any handler of the connection runs, so what was read last is still the buffer it was read into.
 type headConn struct {
 	net.Conn

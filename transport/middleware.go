@@ -68,10 +68,10 @@ func (f Front) tellAnswer(next http.Handler) http.Handler {
 	})
 }
 
-// maxRequestID is the longest id kept from a caller (agent protocol H.1).
+// maxRequestID is the longest id kept from a caller (agents H.1).
 const maxRequestID = 64
 
-// HeaderRequestID carries the request's id both ways (agent protocol H.1).
+// HeaderRequestID carries the request's id both ways (agents H.1).
 const HeaderRequestID = "X-Request-Id"
 
 // RequestIDs gives every request an id: the caller's when it is 1 to 64 printable ASCII characters, otherwise
@@ -279,7 +279,7 @@ func hostName(host string) string {
 	return strings.TrimSuffix(host, ".")
 }
 
-// ClientAddresses resolves the client's address (agent protocol I.3) for ClientAddr.
+// ClientAddresses resolves the client's address (agents I.3) for ClientAddr.
 func ClientAddresses(trusted *Networks) Middleware {
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

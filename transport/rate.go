@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// Bounds of a rate bucket (agent protocol I.1).
+// Bounds of a rate bucket (agents I.1).
 const (
 	maxRateKeys   = 10_000
 	maxRateKeyLen = 120

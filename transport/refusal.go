@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/clock"
 )
 
-// Bounds of the audit rows written for refused peers (agent protocol I.4).
+// Bounds of the audit rows written for refused peers (agents I.4).
 const (
 	// RefusalRowWindow is the longest back-off step of a refused agent.
 	RefusalRowWindow = 600 * time.Second

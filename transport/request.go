@@ -46,7 +46,7 @@ func RequestID(ctx context.Context) string {
 	return ""
 }
 
-// ClientAddr returns the resolved address of the client (agent protocol I.3). It is not valid when it could not be
+// ClientAddr returns the resolved address of the client (agents I.3). It is not valid when it could not be
 // determined; allowlists refuse that.
 func ClientAddr(ctx context.Context) netip.Addr {
 	if info := infoOf(ctx); info != nil {

@@ -272,7 +272,7 @@ func TestClassesCoverEveryCode(t *testing.T) {
 	if ClassOf(errors.New("any")).Status != http.StatusInternalServerError {
 		t.Error("an error without a code is internal")
 	}
-	// Fixed by the protocol (agent protocol F.4, H.2).
+	// Fixed by the protocol (agents F.4, H.2).
 	for code, status := range map[fault.Code]int{fault.Unauthenticated: 401, fault.IPDenied: 403,
 		fault.ProjectInactive: 403, fault.NotFound: 404, fault.Conflict: 409, fault.TooLarge: 413, fault.Invalid: 422,
 		fault.Incompatible: 426, fault.RateLimited: 429, fault.Internal: 500, fault.AdapterError: 502,

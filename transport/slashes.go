@@ -23,7 +23,7 @@ func Routed(mux *http.ServeMux, around ...Middleware) http.Handler {
 
 func hasSpareSlash(mux *http.ServeMux, r *http.Request) bool {
 	path := r.URL.EscapedPath()
-	// The path of agents' sockets is exact by protocol (B.1); agents build it themselves.
+	// The path of agents' sockets is exact (agents B.1); agents build it themselves.
 	if path == "/" || path == "/ws/agent/" || !strings.HasSuffix(path, "/") {
 		return false
 	}

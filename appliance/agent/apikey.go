@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	maxKeyDays = 3650 // agent protocol H.7
+	maxKeyDays = 3650 // agents H.7
 	// keyPrefixLen is how much of a key is kept for people to recognise it: the common start and 6 of 43 characters.
 	keyPrefixLen = len(secret.APIKeyPrefix) + 6
 	minKeyLen    = 32 // of a key that was not made here

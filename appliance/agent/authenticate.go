@@ -23,7 +23,7 @@ type Identity struct {
 	Agent   Agent
 }
 
-// ParseBearer takes the credential out of an Authorization header (agent protocol A.2).
+// ParseBearer takes the credential out of an Authorization header (agents A.2).
 func ParseBearer(header string) (credential string, ok bool) {
 	header = strings.TrimSpace(header)
 	i := strings.IndexFunc(header, unicode.IsSpace)

@@ -12,14 +12,14 @@ import (
 // scopeAll is the scope that implies every other.
 const scopeAll = "admin:*"
 
-// maxScopes bounds the scopes of one key (agent protocol H.7).
+// maxScopes bounds the scopes of one key (agents H.7).
 const maxScopes = 64
 
-// scopeResources are the resources that scopes speak of (agent protocol H.1), rooms and the archive plane.
+// scopeResources are the resources that scopes speak of (agents H.1), rooms and the archive plane.
 var scopeResources = []string{"auth", "home", "projects", "tasks", "workers", "queues", "agents", "commands",
 	"schedules", "audit", "memberships", "notifications", "users", "rooms", "archive"}
 
-// resourceAliases are resources whose access goes with another one's scope (agent protocol H.1).
+// resourceAliases are resources whose access goes with another one's scope (agents H.1).
 var resourceAliases = map[string]string{"events": "tasks", "stats": "tasks", "dead-letters": "tasks",
 	"failures": "tasks"}
 
@@ -82,7 +82,7 @@ func hasScope(scopes []string, resource string, write bool) bool {
 	return !write && slices.Contains(scopes, resource+":read")
 }
 
-// Authorize decides whether a principal may read or write a resource (agent protocol H.1). project is the project acted
+// Authorize decides whether a principal may read or write a resource (agents H.1). project is the project acted
 // in; nil is an act on all of them, which a principal bound to a project may not do. A write needs an operator even
 // where minRole says less: viewers and auditors only read. The error is Forbidden and says what is missing.
 func Authorize(who Principal, resource string, write bool, minRole Role, project *uuid.UUID) error {

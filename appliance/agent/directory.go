@@ -26,14 +26,14 @@ type AgentAccess struct {
 // AgentCounts counts live agents of all projects.
 type AgentCounts struct{ Online, Total int }
 
-// AgentLoss is what an agent says it lost of one buffer and run (agent protocol D.3).
+// AgentLoss is what an agent says it lost of one buffer and run (agents D.3).
 type AgentLoss struct {
 	BufferID, RuntimeID string
 	FirstAt, UpdatedAt  time.Time
 	Payload             []byte // JSON object of the figures
 }
 
-// AgentSample is one stored agent_status frame (agent protocol D.3).
+// AgentSample is one stored agent_status frame (agents D.3).
 type AgentSample struct {
 	CapturedAt time.Time // the agent's time
 	ReceivedAt time.Time
@@ -62,7 +62,7 @@ func (s SecretSet) each(fn func(secret.Bytes) (bool, error)) error {
 	return nil
 }
 
-// DirectoryOptions are the Directory's settings. Zero values take the defaults of agent protocol K.
+// DirectoryOptions are the Directory's settings. Zero values take the defaults of agents K.
 type DirectoryOptions struct {
 	OfflineTimeout time.Duration // silence after which an agent is offline; 0 is 30 s
 	StalePruneDays int           // days offline after which an agent is revoked; 0 never prunes
@@ -98,7 +98,7 @@ func NewDirectory(st store.Lane, secrets SecretSet, log *audit.Log, hub *wake.Hu
 	return &Directory{st: st, secrets: secrets, log: log, hub: hub, opts: opts}
 }
 
-// RecordRefusal writes an audit row about somebody who was turned away (agent protocol I.4). Which refusals get a row is
+// RecordRefusal writes an audit row about somebody who was turned away (agents I.4). Which refusals get a row is
 // the caller's to decide.
 func (d *Directory) RecordRefusal(ctx context.Context, e audit.Entry) error {
 	return d.st.Update(ctx, "audit refusal", func(tx *store.Tx) error { return d.log.Append(tx, e) })

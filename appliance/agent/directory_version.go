@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// CurrentProtocol is the protocol version we speak (agent protocol B.2 step 8).
+// CurrentProtocol is the protocol version we speak (agents B.2 step 5).
 const CurrentProtocol = "2"
 
-// The values of version_status (agent protocol H.4). "" stands for null: the agent never reported a version.
+// The values of version_status (agents H.4). "" stands for null: the agent never reported a version.
 const (
 	VersionCurrent      = "current"
 	VersionOutdated     = "outdated"
@@ -17,12 +17,12 @@ const (
 	VersionUnknown      = "unknown"
 )
 
-// IsOutdated reports whether the agent connected once and speaks another protocol version than ours (agent protocol H.4).
+// IsOutdated reports whether the agent connected once and speaks another protocol version than ours (agents H.4).
 func (a *Agent) IsOutdated() bool {
 	return a.LastConnectAt != nil && a.ProtocolVersion != CurrentProtocol
 }
 
-// VersionStatus compares the agent's software with the version we know, both "major.minor…" (agent protocol B.2 step 9,
+// VersionStatus compares the agent's software with the version we know, both "major.minor…" (agents B.2 step 6,
 // H.4). Another protocol version or major number is incompatible; patch numbers do not count; 0.0.0 and what is no
 // version are unknown.
 func (a *Agent) VersionStatus(known string) string {

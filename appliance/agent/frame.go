@@ -6,7 +6,7 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// Frame is one authenticated frame of an agent (agent protocol C.7): signature and replay guard have passed.
+// Frame is one authenticated frame of an agent (agents C.7): signature and replay guard have passed.
 // Payload points into the frame's bytes and is valid until the Router returns.
 type Frame struct {
 	Type    string
@@ -15,7 +15,7 @@ type Frame struct {
 	Payload rawjson.Value
 }
 
-// Verdict is how a verified frame ended (agent protocol D.2).
+// Verdict is how a verified frame ended (agents D.2).
 type Verdict uint8
 
 // The verdicts. Durable and Drop are final for the sender; Transient asks it to send again.

@@ -6,7 +6,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// Project is a tenant: agents, events and commands belong to exactly one (agent protocol A.1).
+// Project is a tenant: agents, events and commands belong to exactly one (agents A.1).
 type Project struct {
 	No                    int64 // key inside the database, never shown
 	ID                    uuid.UUID
@@ -32,7 +32,7 @@ const (
 	Unknown State = "unknown"
 )
 
-// Agent is one minted agent (agent protocol A.1). Its token exists only as a hash.
+// Agent is one minted agent (agents A.1). Its token exists only as a hash.
 type Agent struct {
 	No                int64
 	ID                uuid.UUID
@@ -55,7 +55,7 @@ type Agent struct {
 }
 
 // ReportedInventory reports whether the agent ever said which engines it has. An inventory that was not reported is
-// unknown, never empty: a long-poll-only agent stays so (agent protocol A.1, F.8).
+// unknown, never empty: a long-poll-only agent stays so (agents A.1, F.8).
 func (a *Agent) ReportedInventory() bool { return a.LastConnectAt != nil || len(a.EngineAdapters) > 0 }
 
 // Transport names how a session reaches us.
@@ -78,7 +78,7 @@ type Peer struct {
 	Worker    string // worker slot; "" is the legacy slot. Always "" over long-poll.
 }
 
-// Hello is the inventory of a WebSocket hello (agent protocol B.3), already checked against its limits.
+// Hello is the inventory of a WebSocket hello (agents B.3), already checked against its limits.
 type Hello struct {
 	ProtocolVersion string
 	AgentVersion    string
@@ -94,7 +94,7 @@ type Hello struct {
 	RuntimeFeatures []string
 }
 
-// AgentWorker is one worker slot of an agent (agent protocol B.5).
+// AgentWorker is one worker slot of an agent (agents B.5).
 type AgentWorker struct {
 	ID            uuid.UUID
 	AgentID       uuid.UUID
@@ -115,7 +115,7 @@ type AgentWorker struct {
 // a viewer reads.
 type Role string
 
-// The roles of agent protocol H.1.
+// The roles of agents H.1.
 const (
 	Viewer   Role = "viewer"
 	Operator Role = "operator"
@@ -129,7 +129,7 @@ type Principal struct {
 	ID        string     // "local", or the API key's UUID
 	Name      string     // for people
 	Role      Role       // within ProjectID, or everywhere
-	Scopes    []string   // H.1 scopes, e.g. "agents:write"; "admin:*" implies all
+	Scopes    []string   // e.g. "agents:write"; "admin:*" implies all
 	ProjectID *uuid.UUID // nil: every project
 	ExpiresAt time.Time  // of the API key; zero: never
 	SourceIP  string     // resolved client address; "" on the unix socket

@@ -18,13 +18,13 @@ const (
 	slotKeep = 7 * 24 * time.Hour
 )
 
-// Limits of the runtime features that a long-poll agent states (agent protocol F.1).
+// Limits of the runtime features that a long-poll agent states (agents F.1).
 const (
 	maxFeatures   = 64
 	maxFeatureLen = 64
 )
 
-// MarkOnline stores a hello (agent protocol B.2 steps 10 and 15): the agent is online with the inventory it stated, and
+// MarkOnline stores a hello (agents B.2 step 7): the agent is online with the inventory it stated, and
 // its worker slot with it, in one transaction. It returns the connect time it wrote, which WorkerOffline needs back.
 // Unauthenticated when the agent was revoked meanwhile, ProjectInactive when its project was archived.
 func (d *Directory) MarkOnline(ctx context.Context, p Peer, h Hello) (connectedAt time.Time, err error) {
@@ -50,7 +50,7 @@ func (d *Directory) MarkOnline(ctx context.Context, p Peer, h Hello) (connectedA
 	return connectedAt, err
 }
 
-// WorkerOffline records the end of a WebSocket session that connected at connectedAt (agent protocol B.6): its slot goes
+// WorkerOffline records the end of a WebSocket session that connected at connectedAt (agents B.6): its slot goes
 // offline unless a newer connection has taken it, and the agent with it when this was its last slot and nothing
 // connected since.
 func (d *Directory) WorkerOffline(ctx context.Context, p Peer, lastSlot bool, connectedAt time.Time) error {
@@ -73,7 +73,7 @@ func (d *Directory) ResetWorkers(ctx context.Context) (n int, err error) {
 	return n, err
 }
 
-// TouchLongPoll records that a verified frame came over long-poll (agent protocol F.5): the agent was heard now, and is
+// TouchLongPoll records that a verified frame came over long-poll (agents F.5): the agent was heard now, and is
 // online whatever it was before. A revoked agent, or one of an archived project, stays as it is.
 func (d *Directory) TouchLongPoll(ctx context.Context, p Peer) error {
 	return d.st.Update(ctx, "touch agent", func(tx *store.Tx) error {
@@ -120,7 +120,7 @@ func boundFeatures(features []string) []string {
 	return out
 }
 
-// SweepOffline marks agents offline that were silent for the offline timeout (agent protocol B.7) and returns how many.
+// SweepOffline marks agents offline that were silent for the offline timeout (agents B.7) and returns how many.
 // It writes nothing when there are none.
 func (d *Directory) SweepOffline(ctx context.Context) (n int, err error) {
 	for {
@@ -147,7 +147,7 @@ func (d *Directory) SweepOffline(ctx context.Context) (n int, err error) {
 	}
 }
 
-// PruneStale revokes the agents that have been offline for longer than StalePruneDays (agent protocol B.7), each with
+// PruneStale revokes the agents that have been offline for longer than StalePruneDays (agents B.7), each with
 // an audit row, and returns how many. It does nothing when pruning is off.
 func (d *Directory) PruneStale(ctx context.Context) (n int, err error) {
 	if d.opts.StalePruneDays <= 0 {

@@ -18,7 +18,7 @@ type Minted struct {
 	HMACSecret secret.Text // the project's signing secret as agents are configured with it; the same for all of them
 }
 
-// MintAgent creates an agent of an active project (agent protocol A.4). NotFound for the project, Invalid for the name,
+// MintAgent creates an agent of an active project (agents A.4). NotFound for the project, Invalid for the name,
 // Conflict with details.name when a live agent has it.
 func (d *Directory) MintAgent(ctx context.Context, who Principal, slug, name string) (Minted, error) {
 	if err := checkLabel("name", name); err != nil {
@@ -54,7 +54,7 @@ func (d *Directory) MintAgent(ctx context.Context, who Principal, slug, name str
 	return m, nil
 }
 
-// mintedAgent is an agent nobody has heard of yet (agent protocol A.1).
+// mintedAgent is an agent nobody has heard of yet (agents A.1).
 func mintedAgent(p Project, id uuid.UUID, name string) Agent {
 	return Agent{
 		ID: id, ProjectNo: p.No, ProjectID: p.ID, Name: name, ProtocolVersion: "0", FrameworkAdapter: "unknown",
@@ -64,7 +64,7 @@ func mintedAgent(p Project, id uuid.UUID, name string) Agent {
 }
 
 // AgentSecret shows the signing secret that a live agent must be configured with now: the way on after the master secret was
-// rotated, when tokens go on and signing secrets do not (agent protocol A.3). It leaves an audit row. NotFound for the
+// rotated, when tokens go on and signing secrets do not (agents A.3). It leaves an audit row. NotFound for the
 // project, and for an agent that does not exist or is revoked.
 func (d *Directory) AgentSecret(ctx context.Context, who Principal, slug string, id uuid.UUID) (secret.Text, error) {
 	var text secret.Text
@@ -145,7 +145,7 @@ func (d *Directory) CountAgents(ctx context.Context) (AgentCounts, error) {
 const maxSlots = 1000
 
 // AgentWorkers returns the worker slots of one agent, or of all live agents of the project for uuid.Nil, the latest
-// connected first and at most 1,000 (agent protocol B.5).
+// connected first and at most 1,000 (agents B.5).
 func (d *Directory) AgentWorkers(ctx context.Context, projectNo int64, id uuid.UUID) ([]AgentWorker, error) {
 	var out []AgentWorker
 	err := d.st.View(ctx, func(tx store.Reader) error {
@@ -164,7 +164,7 @@ func (d *Directory) AgentWorkers(ctx context.Context, projectNo int64, id uuid.U
 	return out, err
 }
 
-// healthSamples is how many samples AgentHealth returns (agent protocol H.4).
+// healthSamples is how many samples AgentHealth returns (agents H.4).
 const healthSamples = 100
 
 // AgentHealth returns the newest 100 status samples of an agent, newest first.

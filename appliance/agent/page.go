@@ -12,7 +12,7 @@ type Page struct {
 	After Cursor // start after this row; the zero Cursor is the beginning
 }
 
-// Cursor is the place of a row in a list that is ordered newest first (agent protocol H.3).
+// Cursor is the place of a row in a list that is ordered newest first (agents H.3).
 type Cursor struct {
 	At time.Time
 	ID uuid.UUID

@@ -17,7 +17,7 @@ import (
 	"signalbox/store"
 )
 
-// Defaults of a new project (agent protocol A.1).
+// Defaults of a new project (agents A.1).
 const (
 	DefaultEnvironment    = "production"
 	DefaultTimezone       = "UTC"
@@ -110,11 +110,11 @@ func (p *ProjectPatch) Apply(to Project) Project {
 }
 
 // ValidSlugPath reports whether a slug in a path can name a project at all; one that cannot is answered NotFound without
-// a lookup (agent protocol A.1).
+// a lookup (agents A.1).
 func ValidSlugPath(slug string) bool { return slugPath.MatchString(slug) }
 
-// Validate checks a project, but for its zone, against agent protocol A.1 and names the first that breaks its rule. A bad
-// slug is a Conflict, as a taken one is (agent protocol H.4); everything else is Invalid.
+// Validate checks a project, but for its zone, against agents A.1 and names the first that breaks its rule. A bad
+// slug is a Conflict, as a taken one is (agents H.4); everything else is Invalid.
 func (p *Project) Validate() error {
 	if !slugRule.MatchString(p.Slug) {
 		return fault.New(fault.Conflict,

@@ -158,7 +158,7 @@ type Command struct {
 	DispatchedAt *string         `json:"dispatched_at"`
 }
 
-// Issue issues a command by one of the routes of agent protocol E.9, such as "cancel-task". The fields are those beside
+// Issue issues a command by one of the routes of agents E.9, such as "cancel-task". The fields are those beside
 // agent_id. An answer other than 202, or 503 for an agent that is offline, fails the test.
 func (s *Server) Issue(m *Minted, route string, fields map[string]any) Command {
 	s.t.Helper()

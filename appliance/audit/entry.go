@@ -19,7 +19,7 @@ import (
 	"signalbox/appliance/input"
 )
 
-// The outcomes of a row (agent protocol H.7).
+// The outcomes of a row (agents H.7).
 const (
 	Allow   = "allow"
 	Deny    = "deny"
@@ -33,7 +33,7 @@ const (
 	Failed  = "failed"
 )
 
-// Limits of an entry's fields. User agents are strangers' text and are cut (agent protocol I.4); metadata is ours, so
+// Limits of an entry's fields. User agents are strangers' text and are cut (agents I.4); metadata is ours, so
 // more of it than this is a mistake of the caller.
 const (
 	MaxUserAgent = 256       // characters

@@ -7,7 +7,7 @@ import (
 	"signalbox/store"
 )
 
-// Filter chooses rows (agent protocol H.7). Zero fields choose all.
+// Filter chooses rows (agents H.7). Zero fields choose all.
 type Filter struct {
 	ProjectNo    int64 // one project; 0: every project and the rows without one
 	ActionPrefix string

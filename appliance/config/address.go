@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// maxPrefixLen is the longest allowlist entry in characters (agent protocol I.3).
+// maxPrefixLen is the longest allowlist entry in characters (agents I.3).
 const maxPrefixLen = 64
 
 // Prefixes is a list of canonical address ranges: masked, without zones, IPv4-mapped IPv6 written as IPv4.

@@ -64,15 +64,15 @@ type Server struct {
 	BehindProxy bool `toml:"behind_proxy"`
 	// AllowedHosts is the Host header allowlist; empty allows every host.
 	AllowedHosts Hosts `toml:"allowed_hosts"`
-	// TrustedProxies are the peers whose X-Forwarded-For is believed (agent protocol I.3).
+	// TrustedProxies are the peers whose X-Forwarded-For is believed (agents I.3).
 	TrustedProxies Prefixes `toml:"trusted_proxies"`
-	// AgentIPAllowlist, APIIPAllowlist and DashboardIPAllowlist restrict the three surfaces (agent protocol I.3).
+	// AgentIPAllowlist, APIIPAllowlist and DashboardIPAllowlist restrict the three surfaces (agents I.3).
 	AgentIPAllowlist     Prefixes `toml:"agent_ip_allowlist"`
 	APIIPAllowlist       Prefixes `toml:"api_ip_allowlist"`
 	DashboardIPAllowlist Prefixes `toml:"dashboard_ip_allowlist"`
 	// DrainTimeout bounds an orderly shutdown.
 	DrainTimeout Duration `toml:"drain_timeout"`
-	// MaxPayloadSize caps every HTTP request body except /agent/events (agent protocol I.2) and those of the rooms plane.
+	// MaxPayloadSize caps every HTTP request body except /agent/events (agents I.2) and those of the rooms plane.
 	MaxPayloadSize Size `toml:"max_payload_size"`
 	// EventsBodyLimit caps the body of /agent/events.
 	EventsBodyLimit Size `toml:"events_body_limit"`
@@ -118,7 +118,7 @@ type Store struct {
 	QueueMaxWrites int `toml:"queue_max_writes"`
 }
 
-// Agent is the [agent] section: the settings of the agent plane (agent protocol K).
+// Agent is the [agent] section: the settings of the agent plane (agents K).
 type Agent struct {
 	// CommandTimeout is how long an issued command may take.
 	CommandTimeout Duration `toml:"command_timeout"`
@@ -164,11 +164,11 @@ type Agent struct {
 	WSIngestQueue int `toml:"ws_ingest_queue"`
 	// RateLimits turns the rate buckets on.
 	RateLimits bool `toml:"rate_limits"`
-	// ConnectRateLimit is WS connects and long-poll requests per client address and 60 s (agent protocol I.1).
+	// ConnectRateLimit is WS connects and long-poll requests per client address and 60 s (agents I.1).
 	ConnectRateLimit int `toml:"connect_rate_limit"`
-	// BulkRateLimit is bulk actions per client address and 60 s (agent protocol I.1).
+	// BulkRateLimit is bulk actions per client address and 60 s (agents I.1).
 	BulkRateLimit int `toml:"bulk_rate_limit"`
-	// ChannelTestRateLimit is tests of notification channels per client address and 60 s (agent protocol I.1).
+	// ChannelTestRateLimit is tests of notification channels per client address and 60 s (agents I.1).
 	ChannelTestRateLimit int `toml:"channel_test_rate_limit"`
 	// NotificationRetentionDays is how long delivered and dead notifications are kept.
 	NotificationRetentionDays int `toml:"notification_retention_days"`
@@ -186,7 +186,7 @@ type Agent struct {
 	RedactionExtraKeyPatterns []string `toml:"redaction_extra_key_patterns"`
 	// RegistryReconcileInterval is the slow look for pending commands whose wake-up was lost.
 	RegistryReconcileInterval Duration `toml:"registry_reconcile_interval"`
-	// LongPollSessions and LongPollSessionsPerAgent size the session registry (agent protocol F.7).
+	// LongPollSessions and LongPollSessionsPerAgent size the session registry (agents F.7).
 	LongPollSessions         int `toml:"longpoll_sessions"`
 	LongPollSessionsPerAgent int `toml:"longpoll_sessions_per_agent"`
 	// LongPollSessionIdle is how long an idle long-poll session is remembered.

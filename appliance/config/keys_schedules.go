@@ -2,7 +2,7 @@ package config
 
 import "time"
 
-// Schedules is the [schedules] section: the embedded scheduler and the fires that it makes (agent protocol G, K).
+// Schedules is the [schedules] section: the embedded scheduler and the fires that it makes (agents G, K).
 type Schedules struct {
 	// Grace is how late a slot may be and still counts as on time.
 	Grace Duration `toml:"grace"`

@@ -123,7 +123,7 @@ func openListen(addr string) string {
 		"server.tls_key_file, or server.behind_proxy = true when a proxy in front terminates TLS"
 }
 
-// TestRanges holds every numeric key to the bounds the agent protocol documents (K): both ends pass, one beyond fails.
+// TestRanges holds every numeric key to its documented bounds (agents K): both ends pass, one beyond fails.
 func TestRanges(t *testing.T) {
 	s := func(n int64) int64 { return n * int64(time.Second) }
 	documented := map[string][2]int64{

@@ -191,7 +191,7 @@ func secretsValue(p *[]Secret) value {
 	}
 }
 
-// masterSecretRule is the rule of a set master secret (agent protocol K).
+// masterSecretRule is the rule of a set master secret (agents K).
 func masterSecretRule(s Secret) error {
 	if n := len(s.Reveal()); n < minSecretBytes {
 		return fmt.Errorf("must be at least %d bytes long, got %d", minSecretBytes, n)

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// agentVariables are the agent's own settings (agent protocol A.6). A worker and the server may share an environment,
+// agentVariables are the agent's own settings (agents A.6). A worker and the server may share an environment,
 // so these say nothing about the server; a trailing * covers a prefix.
 func agentVariables() []string {
 	return []string{

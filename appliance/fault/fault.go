@@ -14,7 +14,7 @@ import (
 // Code names a class of failure. Codes are wire values: append only, never renamed.
 type Code string
 
-// The closed set of codes. The texts are those of the error envelope (agent.md H.2) where it has one.
+// The closed set of codes. The texts are those of the error envelope (agents H.2) where it has one.
 const (
 	// Internal is everything we did not foresee. Its message never carries the cause.
 	Internal Code = "internal_error"

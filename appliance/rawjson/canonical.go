@@ -16,7 +16,7 @@ type Member struct {
 	Value []byte // canonical JSON, copied as it is
 }
 
-// AppendCanonical appends the canonical form of v (agent protocol C.3 and C.4): no white space, keys sorted by code
+// AppendCanonical appends the canonical form of v (agents C.3 and C.4): no white space, keys sorted by code
 // point with the last duplicate kept, integers unchanged except -0, floats as in AppendFloat, strings with the fewest
 // escapes. A missing value appends nothing.
 func AppendCanonical(dst []byte, v Value) []byte {
@@ -30,7 +30,7 @@ func AppendCanonical(dst []byte, v Value) []byte {
 }
 
 // AppendCanonicalObject appends the canonical form of the object v without the member named drop (none when empty) and
-// with the members of set added, replacing those of the same key (agent protocol C.2). set must be sorted by key and
+// with the members of set added, replacing those of the same key (agents C.2). set must be sorted by key and
 // free of duplicates. A value that is not an object is written as if it had no members.
 func AppendCanonicalObject(dst []byte, v Value, drop string, set []Member) []byte {
 	w := newWriter(v.doc)

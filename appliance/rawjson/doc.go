@@ -2,7 +2,7 @@
 //
 // A parsed Doc is a flat array of nodes that point into the caller's bytes. Nothing is copied or converted until asked
 // for, so a signature can be checked over exactly what arrived: unknown keys, absent versus null, and the spelling of
-// numbers all survive. AppendCanonical writes the one spelling that is signed (agent protocol C.3 and C.4).
+// numbers all survive. AppendCanonical writes the one spelling that is signed (agents C.3 and C.4).
 //
 // Parsing takes time linear in the input. Canonical writing, and everything that has to find duplicate keys, takes
 // O(n log n), so an object of a hundred thousand keys is as harmless as any other input of its size.
@@ -14,10 +14,10 @@ import (
 	"sync"
 )
 
-// MaxDepth is the deepest nesting of arrays and objects that Parse accepts (agent protocol C.3).
+// MaxDepth is the deepest nesting of arrays and objects that Parse accepts (agents C.3).
 const MaxDepth = 512
 
-// MaxIntDigits is the longest integer token, in digits without the sign (agent protocol C.3: longer ones cannot be read
+// MaxIntDigits is the longest integer token, in digits without the sign (agents C.3: longer ones cannot be read
 // by the agent software).
 const MaxIntDigits = 4300
 

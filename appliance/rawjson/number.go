@@ -118,7 +118,7 @@ func writtenExponent(tok []byte) int {
 	return sign * e
 }
 
-// AppendFloat appends a finite double in the spelling of agent protocol C.4: the shortest digits that round-trip,
+// AppendFloat appends a finite double in the spelling of agents C.4: the shortest digits that round-trip,
 // plain from 1e-4 up to below 1e16 with ".0" on integral values, d.ddde±XX outside. NaN and infinities, which JSON
 // cannot express, become null.
 func AppendFloat(dst []byte, f float64) []byte {

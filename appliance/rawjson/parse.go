@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// Parse reads one JSON text by the input grammar of agent protocol C.3: RFC 8259 and nothing beside it, valid UTF-8
+// Parse reads one JSON text by the input grammar of agents C.3: RFC 8259 and nothing beside it, valid UTF-8
 // without a byte order mark, no lone surrogate escapes, at most MaxDepth levels, integers of at most MaxIntDigits digits,
 // no float that overflows a double, nothing but white space after the value. Every error is a *SyntaxError.
 //

@@ -8,7 +8,7 @@ import (
 // ErrTime is the class of every error of ParseTime.
 var ErrTime = errors.New("not a timestamp of the form YYYY-MM-DDTHH:MM:SS[.fraction](Z|±HH:MM)")
 
-// ParseTime reads an ISO 8601 instant (agent protocol C.5): an upper-case Z or a numeric offset is required, up to nine
+// ParseTime reads an ISO 8601 instant (agents C.5): an upper-case Z or a numeric offset is required, up to nine
 // fraction digits are allowed, and the date must exist. The result is in UTC.
 func ParseTime(s string) (time.Time, error) {
 	t, zoned, ok := parseTime(s)
@@ -18,8 +18,8 @@ func ParseTime(s string) (time.Time, error) {
 	return t, nil
 }
 
-// ParseTimeOrUTC is ParseTime that reads a time without an offset as UTC, the rule for the occurred_at of events (agent
-// protocol D.4).
+// ParseTimeOrUTC is ParseTime that reads a time without an offset as UTC, the rule for the occurred_at of events
+// (agents D.4).
 func ParseTimeOrUTC(s string) (time.Time, error) {
 	t, _, ok := parseTime(s)
 	if !ok {
@@ -124,7 +124,7 @@ func zone(s string) (offset time.Duration, ok bool) {
 }
 
 // AppendTime appends an instant as frames carry it: UTC, six fraction digits, or none when the microseconds are zero
-// (agent protocol C.5). Anything finer is cut off.
+// (agents C.5). Anything finer is cut off.
 func AppendTime(dst []byte, t time.Time) []byte {
 	t = t.UTC().Truncate(time.Microsecond)
 	if t.Nanosecond() == 0 {

@@ -119,8 +119,8 @@ func (v Value) StrEqual(s string) bool {
 	return v.Kind() == String && v.doc.keyEqual(v.node(), s)
 }
 
-// Get returns the member of an object whose decoded key equals key: the last one when there are several (agent protocol
-// C.3). It is Missing for an absent key and for any value that is not an object. Cost is linear in the number of
+// Get returns the member of an object whose decoded key equals key: the last one when there are several
+// (agents C.3). It is Missing for an absent key and for any value that is not an object. Cost is linear in the number of
 // members; walk Members once instead of calling Get for very many keys.
 func (v Value) Get(key string) Value {
 	if v.Kind() != Object {

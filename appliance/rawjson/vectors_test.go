@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestCanonicalNumbers holds the table of agent protocol C.4.
+// TestCanonicalNumbers holds the table of agents C.4.
 func TestCanonicalNumbers(t *testing.T) {
 	nines := strings.Repeat("0", 10000)
 	for _, c := range []struct{ in, want string }{

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// MinMasterBytes is the shortest master secret (agent protocol A.2).
+// MinMasterBytes is the shortest master secret (agents A.2).
 const MinMasterBytes = 32
 
 // APIKeyPrefix starts every operator API key, so that leaked ones can be recognised.
@@ -34,23 +34,23 @@ func sum(key []byte, message ...string) []byte {
 	return h.Sum(nil)
 }
 
-// labelled is the hash key of A.2 and A.5: master || label, in new memory.
+// labelled is the hash key of agents A.2 and A.5: master || label, in new memory.
 func labelled(master []byte, label string) []byte {
 	key := make([]byte, 0, len(master)+len(label))
 	return append(append(key, master...), label...)
 }
 
-// TokenHash returns the stored form of an agent bearer token, 64 lowercase hex digits (agent protocol A.2).
+// TokenHash returns the stored form of an agent bearer token, 64 lowercase hex digits (agents A.2).
 func TokenHash(master []byte, token string) string {
 	return hex.EncodeToString(sum(labelled(master, tokenLabel), token))
 }
 
-// APIKeyHash returns the stored form of an operator API key, 64 lowercase hex digits (agent protocol A.5).
+// APIKeyHash returns the stored form of an operator API key, 64 lowercase hex digits (agents A.5).
 func APIKeyHash(master []byte, key string) string {
 	return hex.EncodeToString(sum(labelled(master, apiKeyLabel), key))
 }
 
-// ProjectSecret returns the 32-byte key that signs the frames of a project's agents (agent protocol A.3). master must be
+// ProjectSecret returns the 32-byte key that signs the frames of a project's agents (agents A.3). master must be
 // the current master secret: the previous ones only keep tokens alive.
 func ProjectSecret(master []byte, project uuid.UUID) Bytes {
 	p := guid(project)
@@ -64,17 +64,17 @@ func guid(u uuid.UUID) [16]byte {
 }
 
 // HMACSecretText returns a project secret as the agent is configured with it: 44 characters of URL-safe base64 with
-// padding (agent protocol A.4).
+// padding (agents A.4).
 func HMACSecretText(projectSecret Bytes) Text {
 	return NewText(base64.URLEncoding.EncodeToString(projectSecret.Reveal()))
 }
 
-// PurgeToken returns the confirmation that a purge of a queue at this depth must carry (agent protocol A.5).
+// PurgeToken returns the confirmation that a purge of a queue at this depth must carry (agents A.5).
 func PurgeToken(projectSecret Bytes, queue string, depth int64) string {
 	return hex.EncodeToString(sum(projectSecret.Reveal(), "purge|", queue, "|", strconv.FormatInt(depth, 10)))
 }
 
-// NewToken mints an agent bearer token: 32 random bytes in 43 characters of URL-safe base64 (agent protocol A.2).
+// NewToken mints an agent bearer token: 32 random bytes in 43 characters of URL-safe base64 (agents A.2).
 func NewToken() Text { return NewText(random(32)) }
 
 // NewAPIKey mints an operator API key: APIKeyPrefix and 32 random bytes in 43 characters of URL-safe base64.

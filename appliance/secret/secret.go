@@ -1,5 +1,5 @@
 // Package secret holds the key material of the appliance: types that do not print themselves, minting, and every
-// derivation of agent protocol A.2 to A.5. It is pure.
+// derivation of agents A.2 to A.5. It is pure.
 package secret
 
 import (

@@ -97,7 +97,7 @@ func TestMinting(t *testing.T) {
 	}
 }
 
-// TestDerivations holds the check values of agent protocol C.9 and keeps the derivations apart.
+// TestDerivations holds the check values of agents C.9 and keeps the derivations apart.
 func TestDerivations(t *testing.T) {
 	master := []byte(strings.Repeat("0123456789abcdef", 4))
 	project := uuid.MustParse("3f2b8c1e-6a4d-4e7f-9b10-2c5d7e8f9a01")

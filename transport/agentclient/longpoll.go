@@ -19,7 +19,7 @@ import (
 	"signalbox/transport/agentwire"
 )
 
-// Headers of the long-poll routes (agent protocol F.1, F.2).
+// Headers of the long-poll routes (agents F.1, F.2).
 const (
 	headerNonce   = "X-Z4J-Session-Nonce"
 	headerFeature = "X-Z4J-Runtime-Features"

@@ -75,7 +75,7 @@ func OpenWS(ctx context.Context, cfg Config) (*WS, error) {
 
 var writeBuffers = &sync.Pool{}
 
-// hello is agent protocol B.3.
+// hello is agents B.3.
 func (w *WS) hello() error {
 	if err := w.SendRaw(w.cfg.HelloFrame()); err != nil {
 		return err

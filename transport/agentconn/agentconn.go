@@ -1,5 +1,5 @@
-// Package agentconn is the agent protocol on its two transports: the WebSocket at /ws/agent (agent protocol B) and the
-// long-poll routes below /api/v1/agent/ (agent protocol F).
+// Package agentconn is the agent protocol on its two transports: the WebSocket at /ws/agent (agents B) and the
+// long-poll routes below /api/v1/agent/ (agents F).
 //
 // Both pass the same gate (rate bucket, allowlist, bearer, project), feed the same router, and claim commands from the
 // same service. What a frame does is the domain's business; what is here is order of checks, sessions, signatures, and

@@ -15,7 +15,7 @@ import (
 	"signalbox/transport"
 )
 
-// Audit actions of refused agents (agent protocol I.4).
+// Audit actions of refused agents (agents I.4).
 const (
 	actionIPDenied  = "auth.ip_denied"
 	actionInactive  = "agent.auth.project_inactive"
@@ -31,7 +31,7 @@ func projectInactive(id agent.Identity) error {
 }
 
 // Gate is what every agent passes before it is served, over WebSocket and long-poll alike: one rate bucket, one
-// allowlist, one record of the audit rows that refusals leave (agent protocol I).
+// allowlist, one record of the audit rows that refusals leave (agents I).
 type Gate struct {
 	Bucket    *transport.RateBucket
 	Allow     *transport.Allowlist // counts every address it refuses, also those that leave no audit row

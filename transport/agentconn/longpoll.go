@@ -23,7 +23,7 @@ import (
 	"signalbox/transport/agentwire"
 )
 
-// Paths of the long-poll routes (agent protocol F).
+// Paths of the long-poll routes (agents F).
 const (
 	EventsPath   = "/api/v1/agent/events"
 	CommandsPath = "/api/v1/agent/commands"
@@ -111,8 +111,8 @@ func (l *LongPoll) Routes(mux transport.Router) {
 	})
 }
 
-// guarded runs the checks that come before anything of the request is read: rate bucket, then allowlist (agent protocol
-// F.3; the body's size was checked before). It renders the handler's error.
+// guarded runs the checks that come before anything of the request is read: rate bucket, then allowlist
+// (agents F.3; the body's size was checked before). It renders the handler's error.
 func (l *LongPoll) guarded(serve func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c := callerOf(r)
@@ -156,7 +156,7 @@ func (l *LongPoll) lease(id agent.Identity, r *http.Request, probe bool) (*lpSes
 	return s, err
 }
 
-// identify sets the headers of a 200; refusals never carry them (agent protocol F.2).
+// identify sets the headers of a 200; refusals never carry them (agents F.2).
 func (l *LongPoll) identify(w http.ResponseWriter, id agent.Identity) {
 	h := w.Header()
 	h.Set(headerAgentID, id.Agent.ID.String())

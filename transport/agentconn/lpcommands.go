@@ -14,7 +14,7 @@ import (
 	"signalbox/transport/agentwire"
 )
 
-// Ranges of a poll (agent protocol F.6).
+// Ranges of a poll (agents F.6).
 const (
 	maxWait       = 60 // seconds
 	defaultWait   = 30

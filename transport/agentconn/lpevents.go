@@ -13,7 +13,7 @@ import (
 	"signalbox/transport/agentwire"
 )
 
-// Limits of an upload (agent protocol F.5).
+// Limits of an upload (agents F.5).
 const (
 	maxUploadFrames = 500
 	maxUploadFrame  = 1 << 20
@@ -27,7 +27,7 @@ const (
 // offline timeout, far above the rate of uploads under load.
 const touchEvery = time.Second
 
-// upload is the answer to POST /agent/events (agent protocol F.5).
+// upload is the answer to POST /agent/events (agents F.5).
 type upload struct {
 	accepted, rejected int
 	errors             []string
@@ -242,8 +242,8 @@ func (l *LongPoll) dispatch(ctx context.Context, id agent.Identity, s *lpSession
 	return nil
 }
 
-// route is the router's Dispatch. Frames whose handling crashes count as rejected, so that they come again (agent protocol
-// F.5).
+// route is the router's Dispatch. Frames whose handling crashes count as rejected, so that they come again
+// (agents F.5).
 func (l *LongPoll) route(ctx context.Context, peer agent.Peer, verified []agentwire.Frame) (outcomes []agent.Outcome) {
 	defer func() {
 		v := recover()

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// Headers of the long-poll routes (agent protocol F.1, F.2).
+// Headers of the long-poll routes (agents F.1, F.2).
 const (
 	headerNonce    = "X-Z4J-Session-Nonce"
 	headerFeatures = "X-Z4J-Runtime-Features"

@@ -25,7 +25,7 @@ func headerOf(name string, values []string) http.Header {
 	return h
 }
 
-// Agent protocol F.1, X-Z4J-Runtime-Features.
+// Agents F.1, X-Z4J-Runtime-Features.
 func TestRuntimeFeatures(t *testing.T) {
 	long := strings.Repeat("x", 65)
 	for _, c := range []struct {
@@ -54,7 +54,7 @@ func TestRuntimeFeatures(t *testing.T) {
 	}
 }
 
-// Agent protocol F.1, X-Z4J-Retry-Contracts: one malformed pair voids the header.
+// Agents F.1, X-Z4J-Retry-Contracts: one malformed pair voids the header.
 func TestRetryContracts(t *testing.T) {
 	pairs := func(n int) string { return strings.Join(numbered(n), "=1,") + "=1" }
 	for _, c := range []struct {

@@ -11,7 +11,7 @@ import (
 	"signalbox/transport/agentwire"
 )
 
-// LPLimits bound the registry of long-poll sessions (agent protocol F.7).
+// LPLimits bound the registry of long-poll sessions (agents F.7).
 type LPLimits struct {
 	PerAgent int           // entries of one agent, markers included
 	Total    int           // entries of all agents
@@ -36,7 +36,7 @@ var (
 // verifying is the state of a session, as far as the registry needs it.
 type verifying interface{ accepted() agentwire.Accepted }
 
-// lpRegistry is the table of long-poll sessions, keyed by agent and nonce (agent protocol F.7). S is the state of a
+// lpRegistry is the table of long-poll sessions, keyed by agent and nonce (agents F.7). S is the state of a
 // valid session: signer and verifier. A session is leased for the whole of each request and is neither evicted nor
 // expired meanwhile. Safe for concurrent use.
 type lpRegistry[S verifying] struct {
@@ -124,7 +124,7 @@ func (r *lpRegistry[S]) acquire(agent uuid.UUID, nonce string, probe bool, open 
 	return s, nil
 }
 
-// admit applies the table of F.7.
+// admit applies the table of agents F.7.
 func (r *lpRegistry[S]) admit(a *lpAgent[S], nonce string, probe bool, open func(agentwire.Accepted) S, now time.Time) (*lpSession[S], error) {
 	s := a.entries[nonce]
 	switch {

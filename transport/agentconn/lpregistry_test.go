@@ -73,7 +73,7 @@ func TestLPSessionIsKeptAndLeased(t *testing.T) {
 	}
 }
 
-// Every row of the request table of agent protocol F.7.
+// Every row of the request table of agents F.7.
 func TestLPMarkerRules(t *testing.T) {
 	f := newLPFixture(t)
 	hung := f.want("bad", false, nil) // a poll that hangs on

@@ -9,7 +9,7 @@ import (
 )
 
 // checkSkew warns of an agent whose version is not one we speak for: another major, or a minor that is neither ours nor
-// the one before. It is advice for the log and refuses nobody (agent protocol B.2 step 9).
+// the one before. It is advice for the log and refuses nobody (agents B.2 step 6).
 func (w *WebSocket) checkSkew(id agent.Identity, h *agentwire.Hello) {
 	if skewed(h.AgentVersion, w.opts.Version) {
 		w.log.Warn().Str(fieldAgent, id.Agent.ID.String()).Str("agent_version", h.AgentVersion).

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// slots is the table of live WebSocket sessions, keyed by agent and worker slot (agent protocol B.5). C is the
+// slots is the table of live WebSocket sessions, keyed by agent and worker slot (agents B.5). C is the
 // connection. Safe for concurrent use.
 type slots[C comparable] struct {
 	perAgent int               // most slots of one agent; 0: no cap

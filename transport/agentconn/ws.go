@@ -19,10 +19,10 @@ import (
 	"signalbox/transport/session"
 )
 
-// WebSocketPath is where agents connect (agent protocol B.1).
+// WebSocketPath is where agents connect (agents B.1).
 const WebSocketPath = "/ws/agent"
 
-// Keepalive of the WebSocket layer (agent protocol B.1).
+// Keepalive of the WebSocket layer (agents B.1).
 const (
 	pingInterval = 60 * time.Second
 	pongWait     = 60 * time.Second
@@ -98,7 +98,7 @@ func NewWebSocket(group *session.Group, gate *Gate, s Services, o WebSocketOptio
 	return w
 }
 
-// closeCodes are those of agent protocol B.4.
+// closeCodes are those of agents B.4.
 var closeCodes = map[session.Reason]session.CloseCode{
 	session.Normal:           {Code: 1000},
 	session.PeerClosed:       {Code: 1000},
@@ -120,7 +120,7 @@ var closeCodes = map[session.Reason]session.CloseCode{
 }
 
 // ServeHTTP upgrades the request. Every refusal but a missing Upgrade is a close code after an accepted upgrade, in the
-// order of agent protocol B.2.
+// order of agents B.2.
 func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	if !session.IsUpgrade(r) {
 		rw.Header().Set("Upgrade", "websocket")
@@ -143,7 +143,7 @@ func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// handshake is agent protocol B.2 from step 4 on.
+// handshake is agents B.2 from step 2 on.
 func (w *WebSocket) handshake(ctx context.Context, s *session.Session, c caller) (session.Handler, error) {
 	id, err := w.admit(ctx, c)
 	if err != nil {

@@ -100,7 +100,7 @@ func verdict(v agent.Verdict) func([]agent.Frame) []agent.Outcome {
 	}
 }
 
-// Agent protocol D.2: a frame of an adapter that must be upgraded gets a signed fatal error frame instead of an
+// Agents D.2: a frame of an adapter that must be upgraded gets a signed fatal error frame instead of an
 // acknowledgement, and over long-poll a rejection with the code.
 func TestUpgradeRequired(t *testing.T) {
 	o := newOneAgent(now)
@@ -132,7 +132,7 @@ func TestUpgradeRequired(t *testing.T) {
 	}
 }
 
-// A handler that crashes costs its session over WebSocket, and counts as a rejection over long-poll (agent protocol F.5).
+// A handler that crashes costs its session over WebSocket, and counts as a rejection over long-poll (agents F.5).
 func TestHandlerCrash(t *testing.T) {
 	o := newOneAgent(now)
 	var calm atomic.Bool

@@ -26,7 +26,7 @@ const (
 	maxQueuedBytes = 16 << 20
 )
 
-// featureRetry is the capability token that an engine of a session must list to be sent the retry family (B.5).
+// featureRetry is the capability token that an engine of a session must list to be sent the retry family (agents B.5).
 const featureRetry = "retry_by_reference_v1"
 
 // wsConn is one connected worker slot. The session's reader goroutine verifies and queues; a second goroutine, alive
@@ -98,7 +98,7 @@ func (c *wsConn) info() command.SessionInfo {
 		RetryEngines: c.retryEngines, Adapters: c.adapters}
 }
 
-// OnMessage verifies one frame and queues it (agent protocol B.6). A full queue stops the reading, and with it the
+// OnMessage verifies one frame and queues it (agents B.6). A full queue stops the reading, and with it the
 // peer; nothing is dropped.
 func (c *wsConn) OnMessage(ctx context.Context, _ session.MessageType, data []byte) error {
 	f, err := agentwire.ParseFrame(slices.Clone(data)) // the frame outlives this call
@@ -217,7 +217,7 @@ func (c *wsConn) dispatch(group []agentwire.Frame) {
 	}
 }
 
-// answer does for one frame what agent protocol D.2 says of its outcome.
+// answer does for one frame what agents D.2 says of its outcome.
 func (c *wsConn) answer(f *agentwire.Frame, o agent.Outcome) {
 	switch {
 	case o.Verdict == agent.Revoked:

@@ -1,7 +1,7 @@
 // Package agentwire is the agent protocol on the byte level: frames, signatures, the replay guard, and the payloads that the
-// appliance writes (agent protocol C and D). It is pure: no sockets, no clock, no store. Times are passed in.
+// appliance writes (agents C and D). It is pure: no sockets, no clock, no store. Times are passed in.
 //
-// A received frame goes through ParseFrame (steps 1 to 4 of agent protocol C.7) and then through the Verifier of its
+// A received frame goes through ParseFrame (steps 1 to 4 of agents C.7) and then through the Verifier of its
 // session (steps 5 to 7). A sent frame comes from the Signer of its session. Both sides of a connection use the same two
 // types, so a client is built from the same parts.
 package agentwire
@@ -20,13 +20,13 @@ const Version = 2
 // ProtocolVersion is Version as hello and hello_ack spell it.
 const ProtocolVersion = "2"
 
-// MaxIDLen is the longest frame id, in characters. Ids of frames we make are cut to it (agent protocol D.1).
+// MaxIDLen is the longest frame id, in characters. Ids of frames we make are cut to it (agents D.1).
 const MaxIDLen = 64
 
 // Type is the type of a frame.
 type Type string
 
-// The frame types (agent protocol D.1). TypeHello and TypeHelloAck are unsigned, all others are signed.
+// The frame types (agents D.1). TypeHello and TypeHelloAck are unsigned, all others are signed.
 const (
 	TypeHello         Type = "hello"
 	TypeHelloAck      Type = "hello_ack"
@@ -61,7 +61,7 @@ func typeOf(v rawjson.Value) Type {
 	return ""
 }
 
-// The classes of refusal (agent protocol C.7 and C.8), for errors.Is. Errors name the step that failed and never quote
+// The classes of refusal (agents C.7 and C.8), for errors.Is. Errors name the step that failed and never quote
 // the frame or a secret.
 var (
 	// ErrMalformed: not a frame. A WebSocket session ends, a long-poll upload counts the frame as accepted and drops it.
@@ -94,7 +94,7 @@ type Frame struct {
 	Type Type
 	ID   string // "" when absent or not a string
 	TS   string // the ts text; "" when absent or not a string
-	// Time is TS as an instant, the zero Time when TS does not follow agent protocol C.5.
+	// Time is TS as an instant, the zero Time when TS does not follow agents C.5.
 	Time  time.Time
 	Nonce string // "" when absent or not a string
 	Seq   int64  // 0 when absent, not a JSON integer, or outside 1..2^63-1
@@ -120,7 +120,7 @@ func (f *Frame) Release() {
 	f.Doc, f.Payload = nil, rawjson.Value{}
 }
 
-// ParseFrame reads one frame by steps 1 to 4 of agent protocol C.7 and fails with ErrMalformed or ErrVersionSkew. A hello
+// ParseFrame reads one frame by steps 1 to 4 of agents C.7 and fails with ErrMalformed or ErrVersionSkew. A hello
 // or hello_ack returns without an error as soon as its type is known, whatever its version and content: use ParseHello
 // for the handshake. The frame is not authenticated yet.
 //

@@ -112,7 +112,7 @@ func TestParseFrameFields(t *testing.T) {
 	}
 }
 
-// TestVerifyOrder checks steps 5 to 7 of agent protocol C.7, and that a refused frame does not move the guard.
+// TestVerifyOrder checks steps 5 to 7 of agents C.7, and that a refused frame does not move the guard.
 func TestVerifyOrder(t *testing.T) {
 	const ts = `"ts":"2026-01-02T03:04:05Z"`
 	for _, c := range []struct {

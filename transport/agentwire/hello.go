@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// Hello is what an agent says about itself when it connects (agent protocol B.3). Nothing of it is signed; the bearer
+// Hello is what an agent says about itself when it connects (agents B.3). Nothing of it is signed; the bearer
 // token of the connection is what makes it believable. It owns its memory.
 type Hello struct {
 	ID              string // frame id
@@ -28,7 +28,7 @@ type Hello struct {
 	RuntimeFeatures []string
 }
 
-// The limits of agent protocol B.3. Text is counted in characters.
+// The limits of agents B.3. Text is counted in characters.
 const (
 	maxVersionLen = 40
 	maxHelloList  = 64

@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// HelloAck is the answer to a hello (agent protocol B.3).
+// HelloAck is the answer to a hello (agents B.3).
 type HelloAck struct {
 	BrainVersion  string // at most 40 characters; major.minor like the agent's keeps its log quiet
 	AgentID       uuid.UUID
@@ -41,10 +41,10 @@ func AppendHelloAck(dst []byte, now time.Time, a HelloAck) []byte {
 	return append(dst, `}}`...)
 }
 
-// EventBatchAckID is the frame id of the acknowledgement of an event_batch (agent protocol D.1).
+// EventBatchAckID is the frame id of the acknowledgement of an event_batch (agents D.1).
 func EventBatchAckID(batchID string) string { return CutID("eba_" + batchID) }
 
-// ErrorID is the frame id of an error about a frame (agent protocol D.1).
+// ErrorID is the frame id of an error about a frame (agents D.1).
 func ErrorID(frameID string) string { return CutID("err_" + frameID) }
 
 // AppendEventBatchAck appends the payload of an event_batch_ack in canonical form: batchID is the id of the event_batch,

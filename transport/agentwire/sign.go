@@ -34,7 +34,7 @@ func NewSigner(b Binding) *Signer {
 		mac: hmac.New(sha256.New, b.Secret.Reveal()), nonce: randomNonce}
 }
 
-// nonceLen is the length of the nonces we make: 16 bytes in URL-safe base64 without padding (agent protocol C.6).
+// nonceLen is the length of the nonces we make: 16 bytes in URL-safe base64 without padding (agents C.6).
 const nonceLen = 22
 
 func randomNonce(dst *[nonceLen]byte) {
@@ -45,7 +45,7 @@ func randomNonce(dst *[nonceLen]byte) {
 
 // Sign returns the complete wire bytes of one frame. payload must be a JSON object in canonical form, as the Append
 // functions of this package and rawjson.Canonical make it: the bytes are signed as they are. now becomes ts. An id longer
-// than MaxIDLen characters is cut (agent protocol D.1).
+// than MaxIDLen characters is cut (agents D.1).
 //
 // A frame that is sent again is signed again: it keeps its id and gets a new ts, nonce and seq.
 func (s *Signer) Sign(now time.Time, typ Type, id string, payload []byte) []byte {

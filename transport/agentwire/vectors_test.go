@@ -173,7 +173,7 @@ func TestPayloadsReproduceVectors(t *testing.T) {
 	}
 }
 
-// TestVectorsRefuseChanges holds the negative checks of agent protocol C.9.
+// TestVectorsRefuseChanges holds the negative checks of agents C.9.
 func TestVectorsRefuseChanges(t *testing.T) {
 	v := readVectors(t)
 	for _, c := range v.Frames {

@@ -17,7 +17,7 @@ import (
 	"signalbox/appliance/secret"
 )
 
-// The replay guard (agent protocol C.6).
+// The replay guard (agents C.6).
 const (
 	// MaxSkew is the furthest that a frame's ts may be from the receiver's clock, either way.
 	MaxSkew = 60 * time.Second
@@ -29,9 +29,9 @@ const (
 	MaxNonceLen = 32
 )
 
-// Binding is what every signature of a session covers beside the frame itself (agent protocol C.2).
+// Binding is what every signature of a session covers beside the frame itself (agents C.2).
 type Binding struct {
-	// Secret is the project secret of agent protocol A.3.
+	// Secret is the project secret of agents A.3.
 	Secret    secret.Bytes
 	AgentID   uuid.UUID
 	ProjectID uuid.UUID
@@ -63,7 +63,7 @@ func freeBuffer(p *[]byte, b []byte) {
 }
 
 // AppendSigned appends the bytes that are signed for a frame: its top-level object as received, without hmac, with the
-// bound members set, in canonical form (agent protocol C.2).
+// bound members set, in canonical form (agents C.2).
 func (b Binding) AppendSigned(dst []byte, frame rawjson.Value) []byte {
 	return rawjson.AppendCanonicalObject(dst, frame, "hmac", b.bound())
 }
@@ -115,7 +115,7 @@ func (v *Verifier) Accepted() Accepted {
 }
 
 // Verify authenticates a frame that ParseFrame returned: signature, command_result status, then the replay guard, in
-// that order (steps 5 to 7 of agent protocol C.7). It fails with ErrSignature, ErrMalformed or ErrReplay. The guard
+// that order (steps 5 to 7 of agents C.7). It fails with ErrSignature, ErrMalformed or ErrReplay. The guard
 // moves on only when nil is returned. An unsigned frame never verifies.
 func (v *Verifier) Verify(f *Frame, now time.Time) error {
 	if f.Unsigned() {
@@ -132,7 +132,7 @@ func (v *Verifier) Verify(f *Frame, now time.Time) error {
 	v.mac.Write(canonical)
 	var text [2 * sha256.Size]byte
 	hex.Encode(text[:], v.mac.Sum(sum[:0]))
-	// Text is compared, so upper-case hex fails (agent protocol C.9).
+	// Text is compared, so upper-case hex fails (agents C.9).
 	if len(f.HMAC) != len(text) || subtle.ConstantTimeCompare([]byte(f.HMAC), text[:]) != 1 {
 		return ErrSignature
 	}

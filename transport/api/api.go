@@ -17,7 +17,7 @@ import (
 	"signalbox/transport"
 )
 
-// Prefix is where the surface begins (agent protocol H.1).
+// Prefix is where the surface begins (agents H.1).
 const Prefix = "/api/v1"
 
 // Options are the settings of the surface.
@@ -27,9 +27,9 @@ type Options struct {
 
 	Allow    *transport.Allowlist     // surface "api"; nil admits every address
 	Refusals *transport.RefusalWindow // shared with the other surfaces; nil writes no audit rows of refusals
-	Bulk     *transport.RateBucket    // of bulk actions (agent protocol I.1); nil admits all
+	Bulk     *transport.RateBucket    // of bulk actions (agents I.1); nil admits all
 
-	ChannelTests *transport.RateBucket // of tests of notification channels (agent protocol I.1); nil admits all
+	ChannelTests *transport.RateBucket // of tests of notification channels (agents I.1); nil admits all
 
 	DefaultPage int // rows of a page when the request names no limit; 0 is 50
 	MaxPage     int // most rows of a page; 0 is 500

@@ -16,7 +16,7 @@ import (
 // maxCursor bounds what is decoded for a client; ours have some 110 characters.
 const maxCursor = 512
 
-// encodeCursor writes the place of a row (agent protocol H.3): base64url of [["dt","<time>"],"<id>"].
+// encodeCursor writes the place of a row (agents H.3): base64url of [["dt","<time>"],"<id>"].
 func encodeCursor(c agent.Cursor) string {
 	b := append([]byte(nil), `[["dt","`...)
 	b = rawjson.AppendTime(b, c.At)
@@ -26,7 +26,7 @@ func encodeCursor(c agent.Cursor) string {
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// decodeCursor reads a cursor; one that is malformed is the first page (agent protocol H.3).
+// decodeCursor reads a cursor; one that is malformed is the first page (agents H.3).
 func decodeCursor(s string) agent.Cursor {
 	if s == "" || len(s) > maxCursor {
 		return agent.Cursor{}

@@ -1,4 +1,4 @@
-// Package api is the REST surface for operators (agent protocol E.9, H) with Signalbox's own additions.
+// Package api is the REST surface for operators (agents E.9, H) with Signalbox's own additions.
 //
 // One table (table.go) says of every route who may use it, what it takes and what it answers; it drives the mux, the
 // check of rights, a test of every role and scope, and docs/api.md. Handlers hold no rules: they read a request, call one

@@ -55,7 +55,7 @@ func (a *API) principal(r *http.Request) (agent.Principal, error) {
 	return who, nil
 }
 
-// recordDenied writes the audit row of a refused address (agent protocol I.4), once per address and window.
+// recordDenied writes the audit row of a refused address (agents I.4), once per address and window.
 func (a *API) recordDenied(r *http.Request) {
 	if a.opts.Refusals == nil {
 		return

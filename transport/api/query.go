@@ -14,7 +14,7 @@ import (
 	"signalbox/transport"
 )
 
-// maxLimit is the largest limit a request may name (agent protocol H.3).
+// maxLimit is the largest limit a request may name (agents H.3).
 const maxLimit = 5000
 
 // query reads the parameters of a URL and notes every one that breaks its rule.
@@ -130,7 +130,7 @@ func (q *query) number(name string, absent, most int) int {
 	return n
 }
 
-// page reads cursor and limit (agent protocol H.3).
+// page reads cursor and limit (agents H.3).
 func (a *API) page(q *query) agent.Page {
 	p := agent.Page{Limit: a.opts.DefaultPage, After: decodeCursor(q.values.Get("cursor"))}
 	if q.values.Has("limit") {

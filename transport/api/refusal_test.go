@@ -134,8 +134,8 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// checkDetail holds a 422 to the field it must name; "admission" is the object that a refused command gets instead (agent
-// protocol E.5).
+// checkDetail holds a 422 to the field it must name; "admission" is the object that a refused command gets instead
+// (agents E.5).
 func checkDetail(t *testing.T, name, text string, loc []string) {
 	t.Helper()
 	if len(loc) == 1 && loc[0] == "admission" {

@@ -76,7 +76,7 @@ func TestRights(t *testing.T) {
 	}
 }
 
-// mayCall is agent protocol H.1 in another spelling than the code's.
+// mayCall is agents H.1 in another spelling than the code's.
 func mayCall(rt route, role agent.Role, scopes []string, bound bool) bool {
 	if rt.local {
 		return false // no key, whatever it may do

@@ -22,7 +22,7 @@ const (
 type route struct {
 	method, path string // path below Prefix
 	where        where
-	resource     string // of the scope (agent protocol H.1); "" leaves the check to the handler
+	resource     string // of the scope (agents H.1); "" leaves the check to the handler
 	write        bool
 	role         agent.Role // least role
 	archived     bool       // finds archived projects too
@@ -202,7 +202,7 @@ func commandRoutes() []route {
 	}
 }
 
-// issueRoutes are the routes of agent protocol E.9, from the table of actions.
+// issueRoutes are the routes of agents E.9, from the table of actions.
 func issueRoutes() []route {
 	var out []route
 	for _, spec := range command.Actions() {

@@ -1,4 +1,4 @@
-// Package bulkretry retries many tasks durably (agent protocol E.9, F.6, L14): a parent command, which is handed to nobody,
+// Package bulkretry retries many tasks durably (agents E.9, F.6): a parent command, which is handed to nobody,
 // and for each task a child, an ordinary retry_task command to an agent that is claimed before anything else.
 //
 // What is to be retried is settled at the start and written down; it then goes on through restarts until every task has

@@ -15,7 +15,7 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// MaxTasks is the most tasks one bulk retry takes (agent protocol E.9), DefaultMax what it takes when nothing is said.
+// MaxTasks is the most tasks one bulk retry takes (agents E.9), DefaultMax what it takes when nothing is said.
 const (
 	MaxTasks   = 10000
 	DefaultMax = 1000

@@ -248,8 +248,8 @@ func withParent(tx store.Reader, no int64) (BulkRetry, error) {
 	return b, err
 }
 
-// targets are the agents that the next children may go to: the one named, or the best of those that can (agent protocol
-// E.5, F.8). reason says why there is none.
+// targets are the agents that the next children may go to: the one named, or the best of those that can
+// (agents E.5, F.8). reason says why there is none.
 func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []command.Standing, reason string, err error) {
 	active := false
 	err = s.st.View(ctx, func(tx store.Reader) error {

@@ -9,7 +9,7 @@ import (
 )
 
 // Supply issues the children that are due and that a session with the retry contracts of these engines could take. A session
-// calls it before it claims: Run would learn of the session too late for the children to come first (agent protocol F.6).
+// calls it before it claims: Run would learn of the session too late for the children to come first (agents F.6).
 // While no bulk retry is open it reads nothing. A failure must not hold up the session's other commands, so it goes to Trouble.
 func (s *Service) Supply(ctx context.Context, p agent.Peer, engines []string) {
 	s.mu.Lock()

@@ -25,8 +25,8 @@ type Standing struct {
 }
 
 // Able judges every agent of a project for an action of an engine, the best target first: those that reported the engine
-// over a WebSocket, others that reported it, and last those that report nothing, as long-poll agents do (agent protocol
-// E.5, F.8). Agents that cannot take it come behind, each with the reason.
+// over a WebSocket, others that reported it, and last those that report nothing, as long-poll agents do
+// (agents E.5, F.8). Agents that cannot take it come behind, each with the reason.
 func (c *Commands) Able(ctx context.Context, projectNo int64, action, engine string) ([]Standing, error) {
 	spec, ok := LookupAction(action)
 	if !ok {
@@ -96,7 +96,7 @@ func rankFor(a *Agent, spec *ActionSpec, engine string, sessions []SessionInfo) 
 	return rank, ""
 }
 
-// AdmitRetry applies the checks of agent protocol E.5 for a retry that gives no arguments: of the engine alone when a is
+// AdmitRetry applies the checks of agents E.5 for a retry that gives no arguments: of the engine alone when a is
 // nil, of the agent's reported inventory besides.
 func AdmitRetry(a *Agent, engine string) error {
 	spec, _ := LookupAction("retry_task")

@@ -31,7 +31,7 @@ type ActionField struct {
 	Doc      string
 }
 
-// ActionSpec is everything there is to know of one action (agent protocol E.2, E.5, E.6, E.9). One table of them serves
+// ActionSpec is everything there is to know of one action (agents E.2, E.5, E.6, E.9). One table of them serves
 // validation, the REST routes, the CLI's help and the documentation.
 type ActionSpec struct {
 	Name       string
@@ -39,7 +39,7 @@ type ActionSpec struct {
 	// TargetField is the payload field whose value becomes target_id when the request names none; "task" stands for
 	// engine:task_id, "" for no target id.
 	TargetField string
-	Route       string     // path of its own route below /commands (agent protocol E.9); "" has only the generic one
+	Route       string     // path of its own route below /commands (agents E.9); "" has only the generic one
 	Role        agent.Role // least role that may issue it
 	Bulk        bool       // counts in the bulk rate bucket
 	Fields      []ActionField
@@ -72,7 +72,7 @@ var (
 	fieldSchedID  = ActionField{Name: "schedule_id", Kind: KindString, Required: true, Min: 1, Max: 200, Doc: "schedule id"}
 )
 
-// ratePattern is the form of a rate limit (agent protocol E.9).
+// ratePattern is the form of a rate limit (agents E.9).
 const ratePattern = `^(?:0|[1-9]\d*(?:/[smh])?)$`
 
 var actionTable = []ActionSpec{
@@ -191,13 +191,13 @@ func LookupAction(name string) (*ActionSpec, bool) {
 	return a, ok
 }
 
-// Redeliverable reports whether an action is of the closed list that may be handed over again (agent protocol E.6).
+// Redeliverable reports whether an action is of the closed list that may be handed over again (agents E.6).
 func Redeliverable(action string) bool {
 	a, ok := actionIndex[action]
 	return ok && a.Redeliverable
 }
 
-// RedeliverableActions returns the closed list of agent protocol E.6.
+// RedeliverableActions returns the closed list of agents E.6.
 func RedeliverableActions() []string {
 	var names []string
 	for i := range actionTable {

@@ -13,7 +13,7 @@ import (
 
 // Limits of a payload.
 const (
-	// maxOverride is the longest JSON text of each of a task's given arguments (agent protocol E.9).
+	// maxOverride is the longest JSON text of each of a task's given arguments (agents E.9).
 	maxOverride = 64 << 10
 	// maxPayload keeps a command frame, with its signature, below the smallest frame limit a peer may have set.
 	maxPayload = 256 << 10
@@ -166,7 +166,7 @@ func (a *ActionSpec) checkTogether(payload rawjson.Value) error {
 	return nil
 }
 
-// bulkFilterKeys are the filter keys that a bulk retry may carry (agent protocol E.9).
+// bulkFilterKeys are the filter keys that a bulk retry may carry (agents E.9).
 var bulkFilterKeys = map[string]bool{"task_ids": true, "engine": true, "state": true, "status": true, "queue": true,
 	"name": true, "since": true, "until": true}
 

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// enginePattern is what an engine name must match (agent protocol E.5).
+// enginePattern is what an engine name must match (agents E.5).
 var enginePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,39}$`)
 
 // byReference lists the engines whose agents find the original arguments of a retried task themselves.
@@ -23,7 +23,7 @@ type Adapters struct {
 	Capabilities        map[string][]string
 }
 
-// admit applies the checks of agent protocol E.5 that look at the agent and the payload, in their order. An inventory
+// admit applies the checks of agents E.5 that look at the agent and the payload, in their order. An inventory
 // that was never reported is unknown and admits everything; the agent checks such commands itself.
 func admit(a *Agent, spec *ActionSpec, payload rawjson.Value) error {
 	engine, path, err := admitEngine(spec, payload)
@@ -130,7 +130,7 @@ var capabilityHints = map[string]string{
 	"dramatiq cancel_task": "add the Abortable middleware of dramatiq-abort to the broker",
 }
 
-// admission makes the error of a refused command with the details of agent protocol E.5.
+// admission makes the error of a refused command with the details of agents E.5.
 func admission(code fault.Code, a *Agent, spec *ActionSpec, adapter, reason, text string) *fault.Error {
 	kind := "engine"
 	if spec.ForScheduler {

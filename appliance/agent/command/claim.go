@@ -14,7 +14,7 @@ import (
 type ClaimRequest struct {
 	Limit        int      // most commands
 	RetryEngines []string // engines whose retry contract it states; nil withholds the retry family
-	// Redispatch also hands over again what was possibly lost (agent protocol F.6): long-poll only.
+	// Redispatch also hands over again what was possibly lost (agents F.6): long-poll only.
 	Redispatch bool
 	// Stop, when closed, ends the claiming: a session that is no longer valid takes nothing more. nil never stops.
 	Stop <-chan struct{}
@@ -47,7 +47,7 @@ const maxClaimBytes = 8 << 20
 // claimRounds bounds how often a pass that lost every row to others looks again.
 const claimRounds = 3
 
-// ClaimPending takes commands for a session, in the order of issue (agent protocol E.3, E.6, F.6), possibly fewer than
+// ClaimPending takes commands for a session, in the order of issue (agents E.3, E.6, F.6), possibly fewer than
 // are there: a session that means to drain its queue calls until nothing is claimed. Each claim is durable, with its
 // ledger row, before it is returned. Over long-poll every claim is a transaction of its own that looks at the agent
 // first; over WebSocket all are one transaction. When nothing is there it writes nothing.
@@ -256,7 +256,7 @@ func (c *Commands) MarkSent(ctx context.Context, deliveries ...int64) error {
 	})
 }
 
-// SendFailed records that the frame of a claim could not be sent (agent protocol E.6). A redeliverable command that has
+// SendFailed records that the frame of a claim could not be sent (agents E.6). A redeliverable command that has
 // not moved on meanwhile goes back to pending and wakes the agent's sessions; any other stays dispatched until its
 // result or its deadline. reason is for people.
 func (c *Commands) SendFailed(ctx context.Context, cl Claimed, reason string) error {
@@ -290,7 +290,7 @@ func (c *Commands) SendFailed(ctx context.Context, cl Claimed, reason string) er
 	return nil
 }
 
-// SignFailed ends a claimed command whose frame could not be signed (agent protocol F.6).
+// SignFailed ends a claimed command whose frame could not be signed (agents F.6).
 func (c *Commands) SignFailed(ctx context.Context, cl Claimed) error {
 	err := c.st.Update(ctx, "record a failed signature", func(tx *store.Tx) error {
 		cmd, err := ByNo(tx, cl.Command.No)
@@ -318,7 +318,7 @@ func (c *Commands) SignFailed(ctx context.Context, cl Claimed) error {
 }
 
 // signFailure is the error text of a command whose frame could not be signed: "longpoll sign failed" on that transport
-// (agent protocol F.6).
+// (agents F.6).
 func signFailure(tx *store.Tx, cl Claimed) (string, error) {
 	ledger, err := Deliveries(tx, cl.Command.No)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/agent"
 )
 
-// Status is the state of a command (agent protocol E.3).
+// Status is the state of a command (agents E.3).
 type Status string
 
 // The statuses of a command.
@@ -28,7 +28,7 @@ const (
 	Cancelled  Status = "cancelled"
 )
 
-// Command is a durable request to one agent (agent protocol E.1). Archive jobs have commands too, with other rules;
+// Command is a durable request to one agent (agents E.1). Archive jobs have commands too, with other rules;
 // the package tells them apart.
 type Command struct {
 	No             int64

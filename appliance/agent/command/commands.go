@@ -60,13 +60,13 @@ type Options struct {
 	RedispatchWindow      time.Duration // how long after a hand-over a redeliverable command counts as possibly lost
 	RedispatchMinInterval time.Duration // least time between two hand-overs of one command; strictly below the window
 	Clock                 clock.Clock
-	// PurgeToken computes the confirmation of a queue purge under the project's current secret (agent protocol A.5).
+	// PurgeToken computes the confirmation of a queue purge under the project's current secret (agents A.5).
 	PurgeToken func(projectID uuid.UUID, queue string, depth int64) string
 	Observer   Observer      // nil counts nothing
 	Refused    *refusal.Book // for Explain; may be nil
 }
 
-// Commands issues, hands over and ends commands, and keeps the ledger that Explain reads (agent protocol E). Safe for
+// Commands issues, hands over and ends commands, and keeps the ledger that Explain reads (agents E). Safe for
 // concurrent use. Every method returns after COMMIT.
 type Commands struct {
 	st       store.Lane

@@ -16,7 +16,7 @@ import (
 	"signalbox/store"
 )
 
-// Bounds of a listing of dead letters (agent protocol E.10).
+// Bounds of a listing of dead letters (agents E.10).
 const (
 	deadLetterWait    = 15 * time.Second
 	deadLetterCursor  = 200
@@ -53,7 +53,7 @@ type DeadLetters struct {
 	CommandID  uuid.UUID
 }
 
-// ListDeadLetters asks an agent for dead letters and waits at most 15 s for its answer (agent protocol E.10). The agent is
+// ListDeadLetters asks an agent for dead letters and waits at most 15 s for its answer (agents E.10). The agent is
 // one whose reported inventory lists list_dead_letters for the engine, otherwise one that reports nothing. Audited as
 // dead_letters.list beside command.issue.dlq.list.
 //

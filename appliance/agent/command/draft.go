@@ -15,7 +15,7 @@ import (
 	"signalbox/store"
 )
 
-// maxTargetID is the longest target_id that is stored (agent protocol E.1). The agent acts on the payload, so a longer
+// maxTargetID is the longest target_id that is stored (agents E.1). The agent acts on the payload, so a longer
 // one is cut.
 const maxTargetID = 200
 
@@ -203,7 +203,7 @@ func (d *draft) describeTask(tx store.Reader, projectNo int64, set map[string][]
 	return nil
 }
 
-// confirmPurge computes the confirmation from the depth the operator saw (agent protocol A.5).
+// confirmPurge computes the confirmation from the depth the operator saw (agents A.5).
 func (c *Commands) confirmPurge(d *draft, target *Agent, set map[string][]byte) {
 	root := d.doc.Root()
 	depth, ok := root.Get("observed_depth").Int64()
@@ -244,7 +244,7 @@ func filterValue(name string, v rawjson.Value) []byte {
 	return rawjson.AppendCanonical(nil, v)
 }
 
-// matches compares a repeat with the stored command (agent protocol E.8, case 1). A fire is the same when its target
+// matches compares a repeat with the stored command (agents E.8, case 1). A fire is the same when its target
 // is: another agent may take it over.
 func (d *draft) matches(stored Command, payload []byte, target Agent) (bool, error) {
 	if stored.Action != d.spec.Name || stored.TargetType != d.targetType || !equalText(stored.TargetID, d.targetID) {

@@ -24,7 +24,7 @@ type IssueRequest struct {
 	TargetType  string  // "" is the action's own
 	TargetID    *string // nil: taken from the payload
 	Payload     []byte  // JSON object
-	// IdempotencyKey makes a repeat of the request return the stored command (agent protocol E.8).
+	// IdempotencyKey makes a repeat of the request return the stored command (agents E.8).
 	IdempotencyKey *string
 	// ParentNo is the bulk_retry command that this one is a child of; 0: none. Children are claimed before anything else.
 	ParentNo int64
@@ -41,8 +41,8 @@ type Issued struct {
 	Replayed bool // found, not stored
 }
 
-// Issue stores a command for an agent and wakes the agent's sessions (agent protocol E.5, E.8). Checks come in the
-// order of E.5 and leave no row; the audit row command.issue.<action> is written with the command.
+// Issue stores a command for an agent and wakes the agent's sessions (agents E.5, E.8). Checks come in the
+// order of agents E.5 and leave no row; the audit row command.issue.<action> is written with the command.
 //
 // Errors: Invalid for a request that breaks a rule of the actions table or that the agent's reported inventory cannot
 // serve, Forbidden for a role below the action's, NotFound for an unknown or revoked agent, Conflict for a retry without
@@ -97,7 +97,7 @@ func (c *Commands) IssueIn(tx *store.Tx, p agent.Principal, r IssueRequest) (Iss
 }
 
 // connected reports whether the agent holds a socket. A parked poll does not count: a long-poll agent is there when its
-// uploads say so (agent protocol E.5).
+// uploads say so (agents E.5).
 func (c *Commands) connected(agentID uuid.UUID) bool {
 	for _, s := range c.presence.Sessions(agentID) {
 		if s.Transport == agent.WebSocket {
@@ -131,7 +131,7 @@ func (c *Commands) admitted(tx *store.Tx, d *draft) (Agent, error) {
 }
 
 // receiverAdmits asks the hello of the session that would get the command, because the agent's last hello may be that of a
-// process that has left. For a command that names an engine, agent protocol E.5 lets the last hello alone decide.
+// process that has left. For a command that names an engine, agents E.5 lets the last hello alone decide.
 func (c *Commands) receiverAdmits(a Agent, d *draft) bool {
 	if engine, _, _ := admitEngine(d.spec, d.doc.Root()); engine != "" {
 		return false
@@ -224,7 +224,7 @@ func (c *Commands) auditBy(tx *store.Tx, p agent.Principal, cmd Command, action 
 		SourceIP: agent.TextOrNil(p.SourceIP), UserAgent: agent.TextOrNil(p.UserAgent)})
 }
 
-// replay answers a repeat of an idempotency key (agent protocol E.8, cases 1 to 6).
+// replay answers a repeat of an idempotency key (agents E.8, cases 1 to 6).
 func (c *Commands) replay(tx *store.Tx, d *draft, stored Command, payload []byte, target Agent) (Issued, error) {
 	same, err := d.matches(stored, payload, target)
 	if err != nil {
@@ -264,7 +264,7 @@ const (
 	replayRevert
 )
 
-// replayOf decides cases 2 to 6 of agent protocol E.8.
+// replayOf decides cases 2 to 6 of agents E.8.
 func replayOf(stored Command, now time.Time, window time.Duration) replayAction {
 	switch stored.Status {
 	case Pending:

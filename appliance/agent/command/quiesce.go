@@ -7,7 +7,7 @@ import (
 	"signalbox/appliance/agent"
 )
 
-// flight is what Quiesce waits for: the commands that are handed over once only (agent protocol E.6) and lie unanswered with
+// flight is what Quiesce waits for: the commands that are handed over once only (agents E.6) and lie unanswered with
 // an agent that took them over a WebSocket and is still connected to this process. The zero value is ready. Safe for
 // concurrent use.
 type flight struct {

@@ -43,7 +43,7 @@ func (t *AskedTask) answeredState(result rawjson.Value) string {
 	return state
 }
 
-// correctedBy reports whether the engine_state of an answer is evidence against the stored state (agent protocol E.2).
+// correctedBy reports whether the engine_state of an answer is evidence against the stored state (agents E.2).
 func (t *AskedTask) correctedBy(answer string, asked time.Time) bool {
 	overtaken := t.HeardAt.After(asked)
 	switch {

@@ -12,7 +12,7 @@ import (
 	"signalbox/store"
 )
 
-// maxReconcile is the most tasks one sweep asks about (agent protocol K); reconcilePages is how often it looks for as many,
+// maxReconcile is the most tasks one sweep asks about (agents K); reconcilePages is how often it looks for as many,
 // past those that it need not ask about.
 const (
 	maxReconcile   = 100
@@ -41,7 +41,7 @@ type startedPlace struct {
 }
 
 // SweepStarted asks about tasks that began before the cutoff and are still `started`: each gets a reconcile_task command,
-// whose answer corrects the task (agent protocol E.2, K). It asks about no more than 100 tasks and looks at no more than
+// whose answer corrects the task (agents E.2). It asks about no more than 100 tasks and looks at no more than
 // 1000, goes on behind them the next time, and returns how many commands it issued. A task that the answer leaves started is
 // asked about again after its ReconcileWait.
 //

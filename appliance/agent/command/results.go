@@ -10,11 +10,11 @@ import (
 	"signalbox/store"
 )
 
-// maxResultError is the longest error text of a command_result frame (agent protocol D.3).
+// maxResultError is the longest error text of a command_result frame (agents D.3).
 const maxResultError = 8192
 
 // lookup finds the command an ack or result speaks of; ok is false when the id is not a UUID or names no command of
-// this agent and project, which is a durable no-op (agent protocol E.4).
+// this agent and project, which is a durable no-op (agents E.4).
 func lookupOwn(tx *store.Tx, p agent.Peer, frameID string) (cmd Command, ok bool, err error) {
 	id, err := uuid.Parse(frameID)
 	if err != nil {
@@ -27,7 +27,7 @@ func lookupOwn(tx *store.Tx, p agent.Peer, frameID string) (cmd Command, ok bool
 	return cmd, err == nil, err
 }
 
-// ApplyAck records that the agent accepted a command (agent protocol E.3, E.4), inside the Router's transaction. An ack
+// ApplyAck records that the agent accepted a command (agents E.3, E.4), inside the Router's transaction. An ack
 // of a foreign, unknown or terminal command, and a repeated one, change nothing. Errors are the store's.
 func (c *Commands) ApplyAck(tx *store.Tx, p agent.Peer, frameID string, _ rawjson.Value) error {
 	cmd, ok, err := lookupOwn(tx, p, frameID)
@@ -56,9 +56,9 @@ type resultFrame struct {
 	err     *string
 }
 
-// parseResult reads a command_result payload (agent protocol D.3). The status must be known; a result or error that is not
+// parseResult reads a command_result payload (agents D.3). The status must be known; a result or error that is not
 // what it should be reads as null, and a longer error is cut: the agent sends its result once, and what it says must not be
-// lost over a detail (agent protocol C.7).
+// lost over a detail (agents C.7).
 func parseResult(payload rawjson.Value) (r resultFrame, err error) {
 	status := payload.Get("status")
 	switch {
@@ -78,7 +78,7 @@ func parseResult(payload rawjson.Value) (r resultFrame, err error) {
 	return r, nil
 }
 
-// ApplyResult ends a command with the agent's result (agent protocol E.3, E.4), inside the Router's transaction. A
+// ApplyResult ends a command with the agent's result (agents E.3, E.4), inside the Router's transaction. A
 // result of a foreign or unknown command changes nothing; one of a terminal command changes nothing and is counted.
 // A success that demonstrably had no effect fails the command.
 // Errors: Invalid for a payload that breaks the rules of command_result, otherwise the store's.

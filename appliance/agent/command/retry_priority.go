@@ -31,7 +31,7 @@ func checkRetryPriority(payload rawjson.Value) error {
 }
 
 // retryPriority is the priority that a retry takes over from its task; "" when there is none. To agents "normal" is a
-// priority like the others: on Redis it puts a Celery task behind all that have none (agent protocol E.2).
+// priority like the others: on Redis it puts a Celery task behind all that have none (agents E.2).
 func (t *Task) retryPriority(engine string) string {
 	if t.Priority == task.DefaultPriority && !t.PriorityReported {
 		return ""

@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// ParseRoute reads the body of one of the routes of agent protocol E.9, such as "retry-task": the common fields
+// ParseRoute reads the body of one of the routes of agents E.9, such as "retry-task": the common fields
 // agent_id, idempotency_key and timeout_seconds, and beside them the fields of the action. The caller adds the project.
 //
 // Errors: NotFound for an unknown route, Invalid naming field and rule.

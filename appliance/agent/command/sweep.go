@@ -16,7 +16,7 @@ const (
 	pruneScan  = 100
 )
 
-// SweepTimeouts ends every open command whose deadline has passed and returns how many (agent protocol E.3). It works
+// SweepTimeouts ends every open command whose deadline has passed and returns how many (agents E.3). It works
 // in slices of 200, one transaction each, and writes nothing when there is none. A deadline that lies further ahead than a
 // command's whole timeout was set by a clock that was ahead: it is brought forward to that.
 func (c *Commands) SweepTimeouts(ctx context.Context) (n int, err error) {

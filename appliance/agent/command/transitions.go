@@ -21,10 +21,10 @@ const (
 	EventCancelled   = "cancelled"
 )
 
-// TimeoutError is the error text of a command that the sweep ended (agent protocol E.3).
+// TimeoutError is the error text of a command that the sweep ended (agents E.3).
 const TimeoutError = "command timed out before agent responded"
 
-// maxErrorRunes is what is kept of an agent's error text (agent protocol E.3).
+// maxErrorRunes is what is kept of an agent's error text (agents E.3).
 const maxErrorRunes = 1024
 
 // Terminal reports whether results and acks change nothing any more. Only Revert leaves TimedOut.
@@ -59,7 +59,7 @@ func (c Command) Claim(now time.Time, timeout time.Duration) (Command, error) {
 	return c, nil
 }
 
-// Redispatch hands a dispatched command over once more, its deadline unchanged (agent protocol E.3, F.6). Conflict when
+// Redispatch hands a dispatched command over once more, its deadline unchanged (agents E.3, F.6). Conflict when
 // it is not dispatched or at-most-once; Stale when the last hand-over is too young, too old or its deadline has passed.
 func (c Command) Redispatch(now time.Time, window, minInterval time.Duration) (Command, error) {
 	if c.Status != Dispatched || !Redeliverable(c.Action) {

@@ -8,7 +8,7 @@ import (
 )
 
 // appendTarget appends the target of a command frame in canonical JSON: type and id, the engine when the payload names one,
-// and the scheduler for actions that are addressed to one (agent protocol E.2, L23).
+// and the scheduler for actions that are addressed to one (agents E.2).
 func appendTarget(dst []byte, cmd Command, payload rawjson.Value) []byte {
 	dst = append(dst, '{')
 	if engine := payloadEngine(payload); engine != "" {
@@ -39,7 +39,7 @@ func payloadEngine(payload rawjson.Value) string {
 	return engine
 }
 
-// WirePayload is the payload of a command frame (agent protocol D.3) in canonical JSON.
+// WirePayload is the payload of a command frame (agents D.3) in canonical JSON.
 func WirePayload(cmd Command, timeoutSeconds int) ([]byte, error) {
 	doc, err := rawjson.Parse(cmd.Payload)
 	if err != nil {

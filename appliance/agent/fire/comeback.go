@@ -10,7 +10,7 @@ import (
 )
 
 // After a start no agent is connected, through no fault of its own. Fires that are buffered for that reason alone are held:
-// nobody is alerted, and catch_up does not apply to them (agent protocol G.4 step 3). If no agent has come when the comeback
+// nobody is alerted, and catch_up does not apply to them (agents G.4 step 3). If no agent has come when the comeback
 // time is over, they are released and become buffered fires like any other.
 
 // comebackEnd is when agents have had their time to reconnect.

@@ -19,7 +19,7 @@ import (
 // MaxDeclared is how many engines may be declared of one agent.
 const MaxDeclared = 16
 
-// enginePattern is what an engine name must match (agent protocol E.5).
+// enginePattern is what an engine name must match (agents E.5).
 var enginePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,39}$`)
 
 // Declaration is what was declared of an agent. Declared engines count for fires while the agent reports no inventory, as

@@ -16,7 +16,7 @@ const (
 	pruneScan   = 100 // rows that one transaction of retention looks at
 )
 
-// Expired ends the buffered fires whose buffer time has run out (agent protocol G.4 step 1) and returns how many. A fire
+// Expired ends the buffered fires whose buffer time has run out (agents G.4 step 1) and returns how many. A fire
 // expires at its expires_at, not after it. A time that lies further ahead than the whole retention was set by a clock that was
 // ahead, or under a longer retention: it is brought forward to that.
 func (f *Fires) Expired(ctx context.Context) (n int, err error) {

@@ -1,4 +1,4 @@
-// Package fire keeps the fires of schedules (agent protocol G.2 to G.5): each is handed to an online agent that lists the
+// Package fire keeps the fires of schedules (agents G.2 to G.5): each is handed to an online agent that lists the
 // schedule's engine, or buffered until one comes, and its history says what became of it. Who decides that a schedule
 // fires is package schedule's concern.
 //
@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 )
 
-// Fire is one row of the history of fires (agent protocol G.5).
+// Fire is one row of the history of fires (agents G.5).
 type Fire struct {
 	No           int64
 	ID           uuid.UUID
@@ -40,7 +40,7 @@ type Fire struct {
 
 // Error codes of fires.
 const (
-	CodeCatchUp   = "catch_up"          // dropped at replay by the schedule's catch_up (agent protocol L34)
+	CodeCatchUp   = "catch_up"          // dropped at replay by the schedule's catch_up (agents G.4)
 	CodeExpired   = "expired"           // no agent came before the buffer time ran out
 	CodeAgent     = "agent_failed"      // the agent answered with a failure
 	CodeCommand   = "command_failed"    // the command ended without an answer of the agent, for one because it could not be signed
@@ -48,13 +48,13 @@ const (
 	CodeRefused   = "issue_refused"     // the command could not be issued
 )
 
-// Limits of agent protocol G.5, in characters.
+// Limits of agents G.5, in characters.
 const (
 	maxErrorCode    = 64
 	maxErrorMessage = 2000
 )
 
-// Pending is a fire in the buffer (agent protocol G.4).
+// Pending is a fire in the buffer (agents G.4).
 type Pending struct {
 	No           int64
 	ID           uuid.UUID

@@ -45,7 +45,7 @@ func (noNews) BreakerTripped(*store.Tx, schedule.Schedule, string) error { retur
 
 // Options are the settings of Fires.
 type Options struct {
-	// Retention is how long a fire waits in the buffer (agent protocol K, pending fires retention).
+	// Retention is how long a fire waits in the buffer (agents K, pending fires retention).
 	Retention time.Duration
 	// ReplayInterval is how often buffered fires are looked at besides the events that make replay possible.
 	ReplayInterval time.Duration

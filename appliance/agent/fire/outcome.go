@@ -47,7 +47,7 @@ func (f *Fires) save(tx *store.Tx, from Status, next Fire) error {
 	return f.became(tx, from, next)
 }
 
-// trip disables a schedule whose last fires all failed (agent protocol G.5). Enabling it again starts the count afresh.
+// trip disables a schedule whose last fires all failed (agents G.5). Enabling it again starts the count afresh.
 func (f *Fires) trip(tx *store.Tx, scheduleNo int64) error {
 	if f.opts.BreakerThreshold <= 0 {
 		return nil
@@ -90,7 +90,7 @@ func fireOf(tx *store.Tx, cmd command.Command) (fire Fire, ok bool, err error) {
 	return fire, err == nil, err
 }
 
-// CommandAnswered moves the fire with its agent's result, whatever has become of the command (agent protocol E.4, G.5).
+// CommandAnswered moves the fire with its agent's result, whatever has become of the command (agents E.4, G.5).
 func (f *Fires) CommandAnswered(tx *store.Tx, cmd command.Command, success bool, errText *string) error {
 	fire, ok, err := fireOf(tx, cmd)
 	if err != nil || !ok {
@@ -107,7 +107,7 @@ func (f *Fires) CommandAnswered(tx *store.Tx, cmd command.Command, success bool,
 }
 
 // CommandEnded ends the fire of a command that ended without a result. A command that timed out leaves it to a later
-// result (agent protocol G.5).
+// result (agents G.5).
 func (f *Fires) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	if cmd.Action != actionFire {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"signalbox/store"
 )
 
-// TestWhatEndsAFire walks the ends of a delivered fire (agent protocol E.4, G.5).
+// TestWhatEndsAFire walks the ends of a delivered fire (agents E.4, G.5).
 func TestWhatEndsAFire(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

@@ -12,7 +12,7 @@ import (
 	"signalbox/store"
 )
 
-// Limits of lists of fires (agent protocol H.6).
+// Limits of lists of fires (agents H.6).
 const (
 	MaxOfSchedule = 1000
 	MaxRuns       = 500  // of each schedule

@@ -19,7 +19,7 @@ const (
 	// replayIdle is how many batches that bring nothing one turn looks at: the next one goes on behind them.
 	replayIdle = 5
 	// replayWindow is how many schedule.fire commands an agent may have open for replay to give it another: what stands in
-	// the queue longer than the command timeout would be lost to it (agent protocol G.4: 200 for each turn of 10 s).
+	// the queue longer than the command timeout would be lost to it (agents G.4).
 	replayWindow = 200
 )
 
@@ -40,7 +40,7 @@ const (
 	drop
 )
 
-// judge applies the schedule's catch_up (agent protocol G.4 step 3).
+// judge applies the schedule's catch_up (agents G.4 step 3).
 func (f *Fires) judge(w *Waiting) verdict {
 	if w.Held && !w.EnqueuedAt.Before(f.heldSince()) {
 		return deliver
@@ -142,7 +142,7 @@ func (f *Fires) bestTarget(tx store.Reader, g Group) (t *Target, room int, err e
 	return &targets[0], replayWindow - open, err
 }
 
-// replayBatch decides about the next buffered fires of a group (agent protocol G.4 steps 2 to 4).
+// replayBatch decides about the next buffered fires of a group (agents G.4 steps 2 to 4).
 func (f *Fires) replayBatch(tx *store.Tx, g Group, p *pass) (r replayed, err error) {
 	t, room, err := f.bestTarget(tx, g)
 	if err != nil || t == nil {

@@ -15,7 +15,7 @@ import (
 	"signalbox/store"
 )
 
-// TestReplayByCatchUp is agent protocol G.4 steps 2 to 4.
+// TestReplayByCatchUp is agents G.4 steps 2 to 4.
 func TestReplayByCatchUp(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

@@ -18,7 +18,7 @@ import (
 // maxTargets is how many agents are tried for one fire: the next one is asked only when the best refuses the command.
 const maxTargets = 3
 
-// StartFire stores a fire and hands it to an agent or puts it into the buffer (agent protocol G.2 to G.4), inside the
+// StartFire stores a fire and hands it to an agent or puts it into the buffer (agents G.2 to G.4), inside the
 // caller's transaction. A fire that is there already is answered with what is stored. A command that cannot be issued makes
 // the fire failed: errors are the store's, and Conflict naming fire_id when somebody triggers under the id of another fire.
 func (f *Fires) StartFire(tx *store.Tx, n schedule.NewFire) (schedule.Fired, error) {
@@ -142,7 +142,7 @@ func (f *Fires) issue(tx *store.Tx, by agent.Principal, fire Fire, scheduleID uu
 	return nil, why, nil
 }
 
-// issueTo issues the schedule.fire command of agent protocol G.3 for one agent.
+// issueTo issues the schedule.fire command of agents G.3 for one agent.
 func (f *Fires) issueTo(tx *store.Tx, by agent.Principal, t Target, fire Fire, scheduleID uuid.UUID, payload []byte) (*command.Command, error) {
 	id := scheduleID.String()
 	key := "schedule:" + id + ":fire:" + fire.FireID.String()
@@ -191,7 +191,7 @@ func (f *Fires) enqueue(tx *store.Tx, fire Fire, payload []byte, behind bool) er
 	return nil
 }
 
-// commandPayload is the payload of agent protocol G.3.
+// commandPayload is the payload of agents G.3.
 func commandPayload(s *schedule.Schedule, fire Fire) []byte {
 	text := func(v string) []byte { return rawjson.AppendString(nil, v) }
 	queue := []byte("null")

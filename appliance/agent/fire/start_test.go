@@ -163,7 +163,7 @@ func TestACommandThatCannotBeIssuedFailsTheFire(t *testing.T) {
 	}
 }
 
-func TestWithALongPollAgentAlone(t *testing.T) { // F.8
+func TestWithALongPollAgentAlone(t *testing.T) { // agents F.8
 	t.Parallel()
 	r := newRig(t)
 	a := r.agent("lp", agent.Online)

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// Status is where a fire stands (agent protocol G.5).
+// Status is where a fire stands (agents G.5).
 type Status string
 
 // The statuses of a fire.
@@ -52,7 +52,7 @@ func (s Status) Finished() bool {
 // Bad reports whether the status counts towards the circuit breaker.
 func (s Status) Bad() bool { return s == Failed || s == AckedFailed }
 
-// May reports whether a fire may go from s to another status: the table of agent protocol G.5.
+// May reports whether a fire may go from s to another status: the table of agents G.5.
 func (s Status) May(to Status) bool {
 	switch s {
 	case StatusPending, Accepted:

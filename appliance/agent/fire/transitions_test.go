@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// allowed is the table of agent protocol G.5, row by row.
+// allowed is the table of agents G.5, row by row.
 var allowed = map[Status]string{
 	StatusPending: "buffered delivered failed acked_success acked_failed",
 	Accepted:      "buffered delivered failed acked_success acked_failed",

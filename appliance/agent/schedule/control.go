@@ -18,7 +18,7 @@ type Triggered struct {
 	Fire     *Fired
 }
 
-// Trigger fires a schedule once, now, beside its slots (agent protocol G.2). fireID makes a repeat of the request harmless:
+// Trigger fires a schedule once, now, beside its slots (agents G.2). fireID makes a repeat of the request harmless:
 // it answers with the fire that is there, whatever has become of the schedule since, and writes nothing. uuid.Nil makes a new
 // id. Errors: NotFound; Conflict for a disabled schedule, and naming fire_id for the id of another fire; RateLimited when it
 // was triggered a moment ago.
@@ -120,8 +120,8 @@ type Resynced struct {
 	SchedulersObserved int // different schedulers among them
 }
 
-// Resync asks every online agent of the project that lists a scheduler adapter for all schedules of each (agent protocol
-// G.6).
+// Resync asks every online agent of the project that lists a scheduler adapter for all schedules of each
+// (agents G.6).
 func (s *Schedules) Resync(ctx context.Context, who agent.Principal, projectNo int64) (out Resynced, err error) {
 	err = s.st.Update(ctx, "resync schedules", func(tx *store.Tx) error {
 		out = Resynced{}

@@ -1,4 +1,4 @@
-// Package schedule holds the schedules of the agent plane and the scheduler that fires them (agent protocol G.1, G.2).
+// Package schedule holds the schedules of the agent plane and the scheduler that fires them (agents G.1, G.2).
 //
 // It has three parts: the pure rules of slots (when a cron, interval or clocked schedule is due, through days on which the
 // clocks change), the service Schedules that people and scripts use, and Scheduler, which decides slots as they come due.

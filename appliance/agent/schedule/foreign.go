@@ -16,7 +16,7 @@ import (
 )
 
 // A schedule of another scheduler is a record of what that scheduler does. So a request only asks it, and the record follows
-// in the transaction that stores the agent's success (agent protocol G.6).
+// in the transaction that stores the agent's success (agents G.6).
 
 // The commands that control such a schedule.
 const (

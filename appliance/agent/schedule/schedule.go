@@ -7,13 +7,13 @@ import (
 )
 
 // Own is the scheduler whose schedules are fired here. Schedules of any other scheduler are records of an adapter's or an
-// external process's: they are never fired by us (agent protocol G.6).
+// external process's: they are never fired by us (agents G.6).
 const Own = "signalbox"
 
 // Kind tells how an expression is read.
 type Kind string
 
-// The kinds of agent protocol G.1.
+// The kinds of agents G.1.
 const (
 	Cron     Kind = "cron"
 	Interval Kind = "interval"
@@ -21,7 +21,7 @@ const (
 	Solar    Kind = "solar" // refused for our own scheduler
 )
 
-// CatchUp says what becomes of missed slots (agent protocol G.1, G.4).
+// CatchUp says what becomes of missed slots (agents G.1, G.4).
 type CatchUp string
 
 // The three ways.
@@ -31,7 +31,7 @@ const (
 	FireAll CatchUp = "fire_all_missed"
 )
 
-// Schedule is one schedule (agent protocol G.1).
+// Schedule is one schedule (agents G.1).
 type Schedule struct {
 	No         int64 // key inside the database, never shown
 	ID         uuid.UUID

@@ -31,7 +31,7 @@ type Options struct {
 	Trouble func(op string, err error)
 }
 
-// Schedules keeps schedules for people and scripts (agent protocol G.1, G.6, H.6). Its methods are safe for concurrent use;
+// Schedules keeps schedules for people and scripts (agents G.1, G.6, H.6). Its methods are safe for concurrent use;
 // those that write return only when the write is durable, and have written their audit row with it.
 type Schedules struct {
 	st      store.Lane

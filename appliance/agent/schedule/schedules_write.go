@@ -45,7 +45,7 @@ func (s *Schedules) create(tx *store.Tx, who agent.Principal, p agent.Project, d
 		"source": row.Source})
 }
 
-// allowed applies the project's list of schedulers (agent protocol A.1). Ours is part of the appliance and needs no leave.
+// allowed applies the project's list of schedulers (agents A.1). Ours is part of the appliance and needs no leave.
 func allowed(p agent.Project, scheduler string) error {
 	if scheduler == Own || p.AllowedSchedulers == nil {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// Limits of agent protocol G.1, in characters, and of arguments in bytes of JSON.
+// Limits of agents G.1, in characters, and of arguments in bytes of JSON.
 const (
 	maxAdapter    = 40
 	maxName       = 200
@@ -130,7 +130,7 @@ func orDefault[T ~string](s *T, def T) {
 	}
 }
 
-// validate checks every field against agent protocol G.1 and names the first that breaks its rule.
+// validate checks every field against agents G.1 and names the first that breaks its rule.
 func (s *Schedule) validate() error {
 	if err := checkText("name", s.Name, 1, maxName); err != nil {
 		return err
@@ -225,7 +225,7 @@ func (s *Schedule) checkArguments() error {
 	return nil
 }
 
-// reservedPrefix begins the names that agents use for themselves (agent protocol E.9).
+// reservedPrefix begins the names that agents use for themselves (agents E.9).
 const reservedPrefix = "__z4j_"
 
 func checkArgument(name, rule string, v rawjson.Value, kind rawjson.Kind) error {

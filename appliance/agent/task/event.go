@@ -12,16 +12,16 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// EventNamespace is the namespace of event identities (agent protocol D.5).
+// EventNamespace is the namespace of event identities (agents D.5).
 var EventNamespace = uuid.MustParse("c4d2c84e-2f0a-4b6c-9c5b-1d6f9a1e7c2a")
 
 const (
-	// maxEventBatch is how many events of one event_batch are read; the rest is left to the sender (agent protocol D.3).
+	// maxEventBatch is how many events of one event_batch are read; the rest is left to the sender (agents D.3).
 	maxEventBatch = 5000
-	// maxEngineChars and maxTaskIDChars are the limits of agent protocol D.4, in characters.
+	// maxEngineChars and maxTaskIDChars are the limits of agents D.4, in characters.
 	maxEngineChars = 40
 	maxTaskIDChars = 200
-	// maxEventAge and maxEventLead bound a believable occurred_at (agent protocol D.5).
+	// maxEventAge and maxEventLead bound a believable occurred_at (agents D.5).
 	maxEventAge  = 400 * 24 * time.Hour
 	maxEventLead = 60 * time.Second
 	// maxRowNameChars bounds the names of workers and queues that events may create rows for: longer ones are data, not
@@ -46,7 +46,7 @@ const (
 	kindWorkerOffline = "worker.offline"
 )
 
-// knownKinds is the table of agent protocol D.4. The values are the keys again, so that a stored kind never keeps the
+// knownKinds is the table of agents D.4. The values are the keys again, so that a stored kind never keeps the
 // bytes of a frame alive.
 var knownKinds = func() map[string]string {
 	m := map[string]string{}
@@ -70,8 +70,8 @@ type NewEvent struct {
 	TaskID     string
 	Kind       string
 	OccurredAt time.Time // stored form: whole seconds for events with a task id
-	// TimeReplaced tells that OccurredAt is ours: the sender's was unusable, so identity holds without it (agent
-	// protocol L35).
+	// TimeReplaced tells that OccurredAt is ours: the sender's was unusable, so identity holds without it
+	// (agents D.5).
 	TimeReplaced bool
 	Payload      string // JSON object, redacted
 }
@@ -100,13 +100,13 @@ func newEventDecoder(p agent.Peer, now time.Time, r *Redactor) *eventDecoder {
 	return &eventDecoder{peer: p, project: p.ProjectID.String(), now: now.UTC().Truncate(time.Microsecond), redact: r}
 }
 
-// decode reads one event (agent protocol D.5, steps 1 to 4). ok is false when the event is to be skipped.
+// decode reads one event (agents D.5, steps 1 to 4). ok is false when the event is to be skipped.
 func (d *eventDecoder) decode(v rawjson.Value) (ev ingestEvent, ok bool) {
 	if v.Kind() != rawjson.Object {
 		return ev, false
 	}
 	var id, kind, engine, taskID, occurred, data rawjson.Value
-	for key, m := range v.EachRawMember() { // the last duplicate wins, as everywhere (agent protocol C.3)
+	for key, m := range v.EachRawMember() { // the last duplicate wins, as everywhere (agents C.3)
 		switch string(key) {
 		case "id":
 			id = m
@@ -156,7 +156,7 @@ func (d *eventDecoder) when(ev *ingestEvent, v rawjson.Value) {
 	ev.at, ev.OccurredAt = at, at
 }
 
-// identify gives the event its identity (agent protocol D.5 step 4, L35).
+// identify gives the event its identity (agents D.5 step 4).
 func (d *eventDecoder) identify(ev *ingestEvent, id rawjson.Value) {
 	var agentID uuid.UUID
 	var valid bool

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// vectorPeer is the project of agent protocol C.9.
+// vectorPeer is the project of agents C.9.
 var vectorPeer = agent.Peer{ProjectNo: 1, ProjectID: uuid.MustParse("3f2b8c1e-6a4d-4e7f-9b10-2c5d7e8f9a01"), AgentNo: 1}
 
 func newTestRedactor(t testing.TB, extra ...string) *Redactor {

@@ -2,7 +2,7 @@ package task
 
 import "time"
 
-// ParseTime reads an ISO 8601 date and time as agents write them (agent protocol C.5, D.4): a date, any one character
+// ParseTime reads an ISO 8601 date and time as agents write them (agents C.5, D.4): a date, any one character
 // of T, t or space, hours and minutes, optional seconds with a fraction, and an optional offset. Without an offset the
 // time is UTC. A fraction beyond microseconds is cut. The result is UTC.
 func ParseTime(s string) (time.Time, bool) {

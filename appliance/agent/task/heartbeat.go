@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxHealthKeys is how many keys of adapter_health are read (agent protocol D.3).
+	// maxHealthKeys is how many keys of adapter_health are read (agents D.3).
 	maxHealthKeys = 256
 	// maxQueueDepths is how many entries of one queue_depths are read.
 	maxQueueDepths = 1024
@@ -22,15 +22,15 @@ const (
 	maxHeartbeatQueues = 4 * maxQueueDepths
 )
 
-// workerConfKeys is the allowlist of agent protocol D.3: what of a worker's conf may be kept as metadata. Other keys may
+// workerConfKeys is the allowlist of agents D.3: what of a worker's conf may be kept as metadata. Other keys may
 // hold broker URLs and secrets.
 var workerConfKeys = []string{"task_serializer", "result_serializer", "accept_content", "task_default_queue",
 	"worker_concurrency", "worker_prefetch_multiplier", "worker_max_tasks_per_child", "worker_max_memory_per_child",
 	"task_acks_late", "task_reject_on_worker_lost", "task_time_limit", "task_soft_time_limit", "broker_pool_limit",
 	"broker_heartbeat", "timezone", "enable_utc"}
 
-// Heartbeat is what a heartbeat frame says of others than its sender's buffer, as far as it could be read (agent protocol
-// D.3). Unreadable parts are left out; a heartbeat is never refused. The figures of the buffer itself come again in
+// Heartbeat is what a heartbeat frame says of others than its sender's buffer, as far as it could be read
+// (agents D.3). Unreadable parts are left out; a heartbeat is never refused. The figures of the buffer itself come again in
 // agent_status, whose history is kept.
 type Heartbeat struct {
 	Loss    *TelemetryLoss
@@ -72,7 +72,7 @@ type WorkerDetails struct {
 	Report      *WorkerReport // nil: none came
 }
 
-// TelemetryLoss is what an agent says it lost of one buffer, the figures since its runtime started (agent protocol D.3).
+// TelemetryLoss is what an agent says it lost of one buffer, the figures since its runtime started (agents D.3).
 type TelemetryLoss struct {
 	BufferID  string
 	RuntimeID string

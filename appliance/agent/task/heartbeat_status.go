@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxStatusPerMinute is how many agent_status frames of one connection are kept per minute (agent protocol D.3).
+	// maxStatusPerMinute is how many agent_status frames of one connection are kept per minute (agents D.3).
 	maxStatusPerMinute = 12
 	statusWindow       = time.Minute
 	// maxStatusBytes is the largest agent_status kept, in bytes; a real one has a few hundred.
@@ -18,7 +18,7 @@ const (
 	maxStatusConnections = 1 << 16
 )
 
-// AgentStatusSample is one agent_status frame (agent protocol D.3).
+// AgentStatusSample is one agent_status frame (agents D.3).
 type AgentStatusSample struct {
 	AgentNo    int64
 	CapturedAt time.Time // the frame's time

@@ -78,7 +78,7 @@ func (w *ingest) apply() error {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	// Over long-poll liveness belongs to the upload, not to its frames (agent protocol F.5).
+	// Over long-poll liveness belongs to the upload, not to its frames (agents F.5).
 	if live && w.g.peer.Transport == agent.WebSocket {
 		if err := w.seen(); err != nil {
 			return err
@@ -283,7 +283,7 @@ func (w *ingest) flush() error {
 	return w.r.failed(w.tx, w.failed)
 }
 
-// heartbeat stores the gauges of a heartbeat (agent protocol D.3).
+// heartbeat stores the gauges of a heartbeat (agents D.3).
 func (w *ingest) heartbeat(h *Heartbeat) error {
 	project := w.g.peer.ProjectNo
 	for i := range h.Depths {
@@ -328,7 +328,7 @@ func (w *ingest) status(j *job) error {
 		Payload: j.status})
 }
 
-// seen refreshes the peer's liveness (agent protocol B.7, L20): always when it was not online, else at most about once a
+// seen refreshes the peer's liveness (agents B.7): always when it was not online, else at most about once a
 // second.
 func (w *ingest) seen() error {
 	p, st := w.g.peer, w.g.standing

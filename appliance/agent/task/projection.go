@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// The states of a task (agent protocol D.6). Success, failure and revoked are the terminal tier. No event sets rejected
+// The states of a task (agents D.6). Success, failure and revoked are the terminal tier. No event sets rejected
 // or unknown.
 const (
 	Pending  = "pending"  // in by creation, before any event that sets a state
@@ -33,7 +33,7 @@ func States() []string {
 func Priorities() []string { return []string{"critical", "high", "normal", "low"} }
 
 const (
-	// maxFailureChars is where exception and traceback are cut (agent protocol D.6).
+	// maxFailureChars is where exception and traceback are cut (agents D.6).
 	maxFailureChars = 8192
 	// maxTaskNameChars is where a task name is cut: a name is a label, not a place for data.
 	maxTaskNameChars = 500
@@ -117,7 +117,7 @@ func taskStateOf(kind string) string {
 	return ""
 }
 
-// ProjectTask applies an event to a task (agent protocol D.6) and tells what it wrote. now bounds stored times that lie in
+// ProjectTask applies an event to a task (agents D.6) and tells what it wrote. now bounds stored times that lie in
 // the future.
 //
 // A terminal event beats a non-terminal state whatever the times, and never the other way round. Within a tier an event

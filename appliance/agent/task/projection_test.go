@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/rawjson"
 )
 
-// TestProjectTaskTable walks every state × kind × order of times and compares with the rules of agent protocol D.6 as
+// TestProjectTaskTable walks every state × kind × order of times and compares with the rules of agents D.6 as
 // the table states them, not as the code does.
 func TestProjectTaskTable(t *testing.T) {
 	base := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)

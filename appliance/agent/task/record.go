@@ -6,7 +6,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// Event is one stored event (agent protocol D.4, D.5).
+// Event is one stored event (agents D.4, D.5).
 type Event struct {
 	No         int64 // position in the log of events
 	ID         uuid.UUID
@@ -19,7 +19,7 @@ type Event struct {
 	Payload    []byte // JSON object, redacted
 }
 
-// Task is the projection of a task's events (agent protocol D.6). JSON fields hold the text that arrived, redacted; nil
+// Task is the projection of a task's events (agents D.6). JSON fields hold the text that arrived, redacted; nil
 // when absent.
 type Task struct {
 	No           int64
@@ -53,7 +53,7 @@ type Task struct {
 	PriorityReported bool
 }
 
-// Worker is a process that executes tasks, as events and heartbeats describe it (agent protocol D.7).
+// Worker is a process that executes tasks, as events and heartbeats describe it (agents D.7).
 type Worker struct {
 	ID            uuid.UUID
 	ProjectID     uuid.UUID
@@ -75,7 +75,7 @@ type Worker struct {
 	CreatedAt     time.Time
 }
 
-// Queue is a task queue, as events and heartbeats describe it (agent protocol D.7).
+// Queue is a task queue, as events and heartbeats describe it (agents D.7).
 type Queue struct {
 	ID            uuid.UUID
 	ProjectID     uuid.UUID

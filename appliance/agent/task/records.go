@@ -19,7 +19,7 @@ const (
 	// maxStreamScan is how many positions of the log one StreamEvents looks at: a reader of a quiet project beside busy
 	// ones moves on in bounded steps.
 	maxStreamScan = 5000
-	// maxTreeNodes is the cap of a task tree (agent protocol H.5).
+	// maxTreeNodes is the cap of a task tree (agents H.5).
 	maxTreeNodes = 500
 	// maxBulkDeleteIDs is how many tasks one bulk-delete may name.
 	maxBulkDeleteIDs = 1000
@@ -89,7 +89,7 @@ type Node struct {
 	FinishedAt   *time.Time
 }
 
-// Tree is a task's whole family (agent protocol H.5).
+// Tree is a task's whole family (agents H.5).
 type Tree struct {
 	RootTaskID string
 	Truncated  bool // there are more nodes than the cap

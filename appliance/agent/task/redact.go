@@ -38,7 +38,7 @@ var (
 	linkWords = []string{"by", "per", "for", "with", "and", "or", "to", "of"}
 )
 
-// Redactor scrubs the values of members whose key looks like that of a secret (agent protocol D.5 step 1). The agent
+// Redactor scrubs the values of members whose key looks like that of a secret (agents D.5 step 1). The agent
 // has redacted already; this is the second line, with the operator's own patterns. Safe for concurrent use.
 type Redactor struct {
 	extra []*regexp.Regexp

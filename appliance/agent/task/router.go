@@ -17,10 +17,10 @@ import (
 const (
 	// maxGroupEvents is how many events of one Dispatch share a transaction: enough to make the commit cheap, few enough
 	// that others do not wait long for theirs. A frame with more has a transaction to itself, for its events commit
-	// together (agent protocol D.5 step 8).
+	// together (agents D.5 step 6).
 	maxGroupEvents = 2000
 	// resultAttempts and resultPause are the persistence of acks and results that came over a WebSocket, which the agent
-	// never sends again (agent protocol D.2). The pause is multiplied by the attempt's number.
+	// never sends again (agents D.2). The pause is multiplied by the attempt's number.
 	resultAttempts = 3
 	resultPause    = 100 * time.Millisecond
 	// seenEvery is how stale a stored last_seen_at or heartbeat may become before it is written again: liveness is
@@ -28,7 +28,7 @@ const (
 	seenEvery = time.Second
 )
 
-// The types of frames that agents send (agent protocol D.1).
+// The types of frames that agents send (agents D.1).
 const (
 	FrameHello         = "hello"
 	FrameHelloAck      = "hello_ack"
@@ -76,7 +76,7 @@ type Head struct {
 type WorkerTally struct{ Succeeded, Failed, Retried int }
 
 // ResultApplier applies acks and results of commands inside the Router's transaction. A frame that names no command of
-// this agent is no error and changes nothing (agent protocol D.3).
+// this agent is no error and changes nothing (agents D.3).
 type ResultApplier interface {
 	ApplyWorkerReport(tx *store.Tx, projectNo int64, worker string, report *WorkerReport) error
 	ApplyAck(tx *store.Tx, p agent.Peer, frameID string, payload rawjson.Value) error
@@ -275,7 +275,7 @@ func (r *Router) checkOnly(ctx context.Context, g *group) {
 	})
 }
 
-// isTransient classifies an error of the store (agent protocol D.2): passing conditions of storage ask for another try,
+// isTransient classifies an error of the store (agents D.2): passing conditions of storage ask for another try,
 // while broken constraints, bad data and broken rules would break again. What we did not foresee counts as passing:
 // an unneeded re-send is harmless, a lost frame is not.
 func isTransient(err error) bool {

@@ -116,7 +116,7 @@ func (r *Router) logFrame(p agent.Peer, f agent.Frame) {
 	r.obs.FrameLogged(p, f)
 }
 
-// prepareEvents reads the events of an event_batch (agent protocol D.3). A missing list is an empty one and is
+// prepareEvents reads the events of an event_batch (agents D.3). A missing list is an empty one and is
 // acknowledged, as the sender waits for that; anything else than a list is refused for good.
 func (r *Router) prepareEvents(dec *eventDecoder, j *job) {
 	list := j.frame.Payload.Get("events")

@@ -1,6 +1,6 @@
 """Reference for the canonical form: reads one hex-encoded JSON text a line, answers "ok <hex>" or "no".
 
-The rules are those of agent protocol C.3: Python's own reader and writer, with what cannot be represented refused.
+The rules are those of agents C.3: Python's own reader and writer, with what cannot be represented refused.
 """
 import json
 import sys
