@@ -46,7 +46,7 @@ type rooms struct {
 }
 
 // buildRooms makes the services of the rooms plane. Before the listeners are bound, a database that was put back gets new
-// numbers (rooms protocol N.5), and any other its connections back.
+// numbers (rooms N.5), and any other its connections back.
 func (a *Appliance) buildRooms(ctx context.Context) (err error) {
 	r, c := &a.rooms, a.cfg.Room
 	if r.metrics, err = newRoomMetrics(a.registry, a); err != nil {

@@ -232,7 +232,7 @@ func TestStreamOutlivesChangesThatLeaveItsRight(t *testing.T) {
 	}
 }
 
-// The protocol has the key of a socket checked once (rooms A.2): the socket lasts as long as its agent.
+// The protocol has the key of a socket checked once (rooms A.1): the socket lasts as long as its agent.
 func TestRoomSocketOutlivesItsKeyButNotItsAgent(t *testing.T) {
 	for _, kind := range []string{"alone", "outcome unknown"} {
 		t.Run(kind, func(t *testing.T) {

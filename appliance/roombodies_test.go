@@ -13,7 +13,7 @@ import (
 )
 
 // What the rooms plane takes fits through the caps of the listeners too: a message and a document of the largest size
-// (K). What is larger is refused by the caps, and other planes keep theirs.
+// (rooms K). What is larger is refused by the caps, and other planes keep theirs.
 func TestRoomsTakeLargeBodies(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)

@@ -78,8 +78,8 @@ func follow(t testing.TB, cfg roomclient.Config, endpoint string, start int64, c
 }
 
 // run is the client and, when the streams are cut anywhere, who starts it again: a client whose connection_state was lost
-// on the way knows the generation before only, is told that another one has taken over, and stops for good (B.2, J.4).
-// Its host starts it with the position it has saved (J.8), on the same connection.
+// on the way knows the generation before only, is told that another one has taken over, and stops for good (rooms B.2, J.4).
+// Its host starts it with the position it has saved (rooms J.8), on the same connection.
 func (f *follower) run(ctx context.Context) roomclient.Ending {
 	for {
 		end := f.client.Run(ctx)

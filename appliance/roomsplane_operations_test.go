@@ -19,7 +19,7 @@ type schemaOf struct {
 	Required []string `json:"required"`
 }
 
-// H.1, H.2: whatever operation is called wrongly, by its own schema, is refused before it does anything.
+// rooms H.1, H.2: whatever operation is called wrongly, by its own schema, is refused before it does anything.
 func TestRoomOperationArgumentRefusals(t *testing.T) {
 	r := newRefusing(t)
 	ops, err := r.bot.Operations(limit(t))
@@ -98,7 +98,7 @@ func properly(s schemaOf) object {
 	return out
 }
 
-// H.2 to H.6: what the domain refuses, as clients see it.
+// rooms H.2 to H.6: what the domain refuses, as clients see it.
 func TestRoomOperationRefusals(t *testing.T) {
 	r := newRefusing(t)
 	session := func(a ask, id string) ask {

@@ -192,7 +192,7 @@ func (r *refusing) op(connection, name string, args any) ask {
 
 type object = map[string]any
 
-// B.2 and G.1: every refusal of an open, on both transports, changes nothing.
+// rooms B.2 and G.1: every refusal of an open, on both transports, changes nothing.
 func TestRoomOpenRefusals(t *testing.T) {
 	r := newRefusing(t)
 	extra := func(name, value string) func(*roomclient.Open) {
@@ -304,7 +304,7 @@ func (r *refusing) quiet(t *testing.T) {
 	}
 }
 
-// F.4 to F.7, G.2 and the leases of H.8.
+// rooms F.4 to F.7, G.2 and the leases of rooms H.8.
 func TestRoomClaimRefusals(t *testing.T) {
 	r := newRefusing(t)
 	var cases []refusal
@@ -388,7 +388,7 @@ func TestRoomClaimRefusals(t *testing.T) {
 	r.quiet(t)
 }
 
-// A.3, A.4 and H.8: registering, deleting, posting and files.
+// rooms A.3, A.4 and H.8: registering, deleting, posting and files.
 func TestRoomRouteRefusals(t *testing.T) {
 	r := newRefusing(t)
 	none, wrong := secret.Text{}, secret.NewText("wrong")

@@ -16,7 +16,7 @@ import (
 )
 
 // StampFile lies beside the database. It says which one that is, and holds a count that is raised in both at every start
-// and stop, and while the data change. A database with a lower count than the file was put back (rooms protocol N.5).
+// and stop, and while the data change. A database with a lower count than the file was put back (rooms N.5).
 const StampFile = "rooms.stamp"
 
 // stampContent is the content of the file.

@@ -34,9 +34,9 @@ type Config struct {
 	Archive Archive `toml:"archive"`
 }
 
-// Room is the [room] section: the settings of the rooms plane (rooms protocol K).
+// Room is the [room] section: the settings of the rooms plane (rooms K).
 type Room struct {
-	// RetainedEvents and RetainedAge bound what waits for an agent (rooms protocol E.3).
+	// RetainedEvents and RetainedAge bound what waits for an agent (rooms E.3).
 	RetainedEvents int      `toml:"retained_events"`
 	RetainedAge    Duration `toml:"retained_age"`
 	// MessageSize is the largest body of a message.
@@ -44,7 +44,7 @@ type Room struct {
 	// MediaSize is the largest attachment, MediaTotal what all of them may take; 0 means no bound.
 	MediaSize  Size `toml:"media_size"`
 	MediaTotal Size `toml:"media_total"`
-	// SSE serves the stream of clients from before the WebSocket (rooms protocol G).
+	// SSE serves the stream of clients from before the WebSocket (rooms G).
 	SSE bool `toml:"sse"`
 	// MCP serves rooms to hosts that speak MCP over HTTP.
 	MCP bool `toml:"mcp"`

@@ -17,14 +17,14 @@ const (
 )
 
 // Actor is whoever does something: an agent with its own key, or a person. The rights of an agent are those of its
-// owner; an agent without one reaches only what is public (A.6).
+// owner; an agent without one reaches only what is public (rooms A.6).
 type Actor struct {
 	Kind    ActorKind
 	No      int64 // room_agent_no or person_no; 0 for the platform
 	ID      uuid.UUID
 	Name    string
 	OwnerNo int64 // whose rights it has: the agent's owner, the person itself; 0: nobody's
-	Admin   bool  // those rights are an admin's (A.6)
+	Admin   bool  // those rights are an admin's (rooms A.6)
 }
 
 // Platform is the server itself.
@@ -48,7 +48,7 @@ const (
 	PersonBootstrap PersonKind = "bootstrap"
 )
 
-// Role of a person (A.6).
+// Role of a person (rooms A.6).
 type Role string
 
 // The roles.

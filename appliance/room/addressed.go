@@ -1,6 +1,6 @@
 package room
 
-// Addressing is who an item is for, decided per receiver when it is queued (D.8).
+// Addressing is who an item is for, decided per receiver when it is queued (rooms D.8).
 type Addressing struct {
 	Addressed map[int64]bool // agents by number
 	Refused   []int64        // agents meant by the item whose policy refuses its sender, in the order of the cast
@@ -12,7 +12,7 @@ func (it Item) IsNotice() bool {
 	return it.Automatic || it.SenderKind == KindPlatform && it.OnBehalfOf == ""
 }
 
-// Address decides for every member of the cast but the item's own agent (D.8). The sender is the one who posted the
+// Address decides for every member of the cast but the item's own agent (rooms D.8). The sender is the one who posted the
 // item; held are the roles that agents live-hold in the room, by agent.
 func Address(cast *Cast, it Item, sender Actor, held map[int64]string) Addressing {
 	var out Addressing
@@ -43,7 +43,7 @@ func Address(cast *Cast, it Item, sender Actor, held map[int64]string) Addressin
 	return out
 }
 
-// Addressed reports whether a message that somebody said means the member, before its policy is asked (D.8, rules 2 to
+// Addressed reports whether a message that somebody said means the member, before its policy is asked (rooms D.8, rules 2 to
 // 6). The role is the one the agent live-holds in the room, or "".
 func Addressed(channel ChannelType, m Mentioned, member *Member, role string) bool {
 	return channel == ChannelDirect || m.Name(member.Agent.Name) || m.Alias(member.Alias) || m.Name(role)

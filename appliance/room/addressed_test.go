@@ -20,7 +20,7 @@ func testCast(channel ChannelType, policies ...*Policy) *Cast {
 	return c
 }
 
-// Who is addressed, rule by rule (D.8).
+// Who is addressed, rule by rule (rooms D.8).
 func TestAddress(t *testing.T) {
 	t.Parallel()
 	alice := Actor{Kind: KindPerson, No: 9, ID: uuid.New(), Name: "alice", OwnerNo: 9}

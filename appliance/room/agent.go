@@ -7,10 +7,10 @@ import (
 	"github.com/google/uuid"
 )
 
-// ConnectionModel decides how the status of an agent is told (H.7).
+// ConnectionModel decides how the status of an agent is told (rooms H.7).
 type ConnectionModel string
 
-// The connection models (A.3).
+// The connection models (rooms A.3).
 const (
 	AlwaysOn           ConnectionModel = "always_on"
 	SessionAddressable ConnectionModel = "session_addressable"
@@ -18,7 +18,7 @@ const (
 	AutoSession        ConnectionModel = "auto_session"
 )
 
-// Capability says whether an agent obeys a command (A.3, D.7).
+// Capability says whether an agent obeys a command (rooms A.3, D.7).
 type Capability string
 
 // The capabilities.
@@ -80,7 +80,7 @@ func (a Agent) Actor() Actor {
 	return Actor{Kind: KindAgent, No: a.No, ID: a.ID, Name: a.Name, OwnerNo: a.OwnerNo, Admin: a.OwnerAdmin}
 }
 
-// Status is how an agent is told to be (H.7).
+// Status is how an agent is told to be (rooms H.7).
 type Status string
 
 // The statuses.

@@ -1,5 +1,5 @@
 // Package room holds the types and the pure rules of the rooms plane: agents, people, rooms, what is said in them, and who
-// is told. Section names in comments are those of the rooms protocol.
+// is told. See docs/protocol/rooms.md.
 //
 // The packages below it are its parts: identity (people, keys, agents), directory (rooms, members, roles, links,
 // references, documents), timeline (the log of each room), feed (what waits for each agent, in its own numbering),

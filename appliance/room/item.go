@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// ChannelType is the kind of a room (D.1).
+// ChannelType is the kind of a room (rooms D.1).
 type ChannelType string
 
 // The channel types.
@@ -19,7 +19,7 @@ const (
 	ChannelLobby   ChannelType = "lobby"
 )
 
-// Visibility says who beside the owner may read or write (A.6).
+// Visibility says who beside the owner may read or write (rooms A.6).
 type Visibility string
 
 // The visibilities.
@@ -59,7 +59,7 @@ type Ref struct {
 // Ref of the room.
 func (r Room) Ref() Ref { return Ref{r.No, r.ID, r.Name} }
 
-// MayRead, MayWrite and MayDelete are the ownership rule (A.6).
+// MayRead, MayWrite and MayDelete are the ownership rule (rooms A.6).
 func (r Room) MayRead(a Actor) bool {
 	return a.Admin || r.ReadVisibility == Public || r.ownedBy(a)
 }
@@ -119,7 +119,7 @@ const (
 	ItemJoin    ItemKind = "room_join"
 )
 
-// Attachment is one file of a message, as on the wire (D.6).
+// Attachment is one file of a message, as on the wire (rooms D.6).
 type Attachment struct {
 	Filename string `json:"filename"`
 	Mimetype string `json:"mimetype"`
@@ -171,5 +171,5 @@ func (k EventKind) String() string {
 	}
 }
 
-// Command is a command as one agent is told of it (D.7).
+// Command is a command as one agent is told of it (rooms D.7).
 type Command struct{ Name, Args string }

@@ -6,10 +6,10 @@ import (
 	"unicode/utf8"
 )
 
-// EveryoneName is the mention of the whole room: it addresses no agent (D.8) and no new agent may be called so (A.3).
+// EveryoneName is the mention of the whole room: it addresses no agent (rooms D.8) and no new agent may be called so (rooms A.3).
 const EveryoneName = "everyone"
 
-// Mentioned is a body made ready to be asked about many names (D.8). The zero value mentions nobody.
+// Mentioned is a body made ready to be asked about many names (rooms D.8). The zero value mentions nobody.
 //
 // A name of name characters ends where they end, so that its mentions are exactly the runs of name characters after
 // each @: those are looked up, and however many @ a body has, a name costs the same. Only a role can have other
@@ -74,7 +74,7 @@ func (m Mentioned) Name(name string) bool { return m.bare.mentions(name) }
 // Alias reports whether an alias is mentioned; it is sought in the body as written.
 func (m Mentioned) Alias(alias string) bool { return m.raw.mentions(alias) }
 
-// Mentions reports whether the body mentions the name (D.8). To ask one body about many names use ReadMentions.
+// Mentions reports whether the body mentions the name (rooms D.8). To ask one body about many names use ReadMentions.
 func Mentions(body, name string) bool { return ReadMentions(body).Name(name) }
 
 func (t text) mentions(name string) bool {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Mention matching, row by row (D.8, M 27).
+// Mention matching, row by row (rooms D.8, vector 27).
 func TestMentions(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

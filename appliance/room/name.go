@@ -9,7 +9,7 @@ import (
 // maxName is the longest name of an agent, an alias, a role, a room or a person, in characters.
 const maxName = 200
 
-// ValidName checks the name of a new agent (A.3); field is what the error calls it.
+// ValidName checks the name of a new agent (rooms A.3); field is what the error calls it.
 func ValidName(field, name string) error {
 	if len(name) == 0 || len(name) > maxName {
 		return fault.Field(field, "must have 1 to %d characters", maxName)
@@ -27,7 +27,7 @@ func ValidName(field, name string) error {
 	return nil
 }
 
-// ValidAlias checks the form of an alias (H.6); that it is free in the room is another matter.
+// ValidAlias checks the form of an alias (rooms H.6); that it is free in the room is another matter.
 func ValidAlias(field, alias string) error {
 	if len(alias) == 0 || len(alias) > maxName {
 		return fault.Field(field, "must have 1 to %d characters", maxName)

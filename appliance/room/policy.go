@@ -2,7 +2,7 @@ package room
 
 import "slices"
 
-// Policy says who may address an agent (D.8). A nil policy, and one without rules, admit everybody.
+// Policy says who may address an agent (rooms D.8). A nil policy, and one without rules, admit everybody.
 type Policy struct {
 	Rules []Rule `json:"rules"`
 }

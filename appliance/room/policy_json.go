@@ -19,7 +19,7 @@ const (
 	maxPolicyBytes = 1 << 20
 )
 
-// ParsePolicy reads an addressing policy as it arrives: null, or {"rules": [...]} (D.8). Whatever a reader could take
+// ParsePolicy reads an addressing policy as it arrives: null, or {"rules": [...]} (rooms D.8). Whatever a reader could take
 // for a restriction must be one: unknown fields, fields given twice and values of another type are Invalid, and the
 // error names the place. null gives nil.
 func ParsePolicy(b []byte) (*Policy, error) {

@@ -6,7 +6,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// OwnerOnly is the policy that new agents get (D.8): only the person who owns the agent may address it.
+// OwnerOnly is the policy that new agents get (rooms D.8): only the person who owns the agent may address it.
 func OwnerOnly() *Policy {
 	everywhere := Selector{All: true}
 	return &Policy{Rules: []Rule{{Rooms: everywhere, RoomGroups: everywhere, Owner: true}}}
@@ -25,7 +25,7 @@ func (p *Policy) OwnerOnly() bool {
 	return true
 }
 
-// Admits reports whether the sender may address the agent in the room (D.8). No policy and no rules admit everybody, any
+// Admits reports whether the sender may address the agent in the room (rooms D.8). No policy and no rules admit everybody, any
 // rule denies whom no rule admits. Being an admin opens nothing: the policy is the agent's, not a matter of ownership.
 // What the platform says on behalf of a person counts as said by a person with no id.
 func (p *Policy) Admits(in *Room, sender Actor, a *Agent) bool {

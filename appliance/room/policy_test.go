@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// Every field of a rule, admitting and denying (D.8, L.18).
+// Every field of a rule, admitting and denying (rooms D.8).
 func TestPolicyAdmits(t *testing.T) {
 	t.Parallel()
 	all, none := Selector{All: true}, Selector{}

@@ -6,7 +6,7 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// Refused is a refusal whose detail is an object with a code that clients read (B.3, F.4, G.2).
+// Refused is a refusal whose detail is an object with a code that clients read (rooms B.3, F.4, G.2).
 type Refused struct {
 	Class   fault.Code // decides the status
 	Code    string
@@ -18,7 +18,7 @@ func Refuse(code, message string) *Refused {
 	return &Refused{Class: fault.Conflict, Code: code, Message: message}
 }
 
-// The codes of refusals and evictions (C.6, C.7, I).
+// The codes of refusals and evictions (rooms C.6, C.7, I).
 const (
 	CodeTakenOver       = "taken_over"
 	CodeUnfenced        = "unfenced"
@@ -44,7 +44,7 @@ func RefusedCode(err error) string {
 	return ""
 }
 
-// ErrAgentDeleted ends what a deleted agent had open (A.4).
+// ErrAgentDeleted ends what a deleted agent had open (rooms A.4).
 var ErrAgentDeleted = fault.New(fault.Unauthenticated, "the agent was deleted")
 
 // ErrAgentSuspended refuses an agent of a disabled person, and ends what it had open.

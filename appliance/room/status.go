@@ -7,7 +7,7 @@ type Presence struct {
 	AnyLive      bool // the agent has a live connection
 }
 
-// AgentStatus is the status of an agent in a room (H.7). Coverage alone is no presence. An unknown model is told like
+// AgentStatus is the status of an agent in a room (rooms H.7). Coverage alone is no presence. An unknown model is told like
 // always_on.
 func AgentStatus(model ConnectionModel, p Presence) Status {
 	switch model {

@@ -5,7 +5,7 @@ import (
 	"unicode"
 )
 
-// ParseTyped reads what a person typed: a text whose first character is ! is a command and not a message (D.7). The
+// ParseTyped reads what a person typed: a text whose first character is ! is a command and not a message (rooms D.7). The
 // name comes in lower case and without the !, and may be empty or unknown; args is the rest, trimmed.
 func ParseTyped(text string) (name, args string, ok bool) {
 	text, ok = strings.CutPrefix(strings.TrimSpace(text), "!")
@@ -19,7 +19,7 @@ func ParseTyped(text string) (name, args string, ok bool) {
 	return strings.ToLower(text[:end]), strings.TrimSpace(text[end:]), true
 }
 
-// The commands that reach agents (D.7).
+// The commands that reach agents (rooms D.7).
 const (
 	CommandReset     = "reset"
 	CommandCompact   = "compact"

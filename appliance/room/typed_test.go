@@ -113,7 +113,7 @@ func FuzzParseTyped(f *testing.F) {
 	})
 }
 
-// Status by model and presence (H.7).
+// Status by model and presence (rooms H.7).
 func TestAgentStatus(t *testing.T) {
 	t.Parallel()
 	claimed, spawn, live := Presence{Claimed: true, AnyLive: true}, Presence{SpawnCovered: true, AnyLive: true}, Presence{AnyLive: true}

@@ -29,7 +29,7 @@ type agent struct {
 	OwnerName       *string              `json:"owner_name"`
 	ParentID        *uuid.UUID           `json:"parent_agent_id"`
 	Policy          *room.Policy         `json:"addressing_policy"`
-	// Note says when only the owner can address the agent, and how to open it (D.8).
+	// Note says when only the owner can address the agent, and how to open it (rooms D.8).
 	Note        *string   `json:"note"`
 	Connections int       `json:"connections"` // live ones
 	CreatedAt   time.Time `json:"created_at"`
@@ -150,7 +150,7 @@ func (s *Server) deleteAgent(w http.ResponseWriter, r *http.Request, p room.Pers
 	return done(w, r)
 }
 
-// register makes an agent of the person (A.3).
+// register makes an agent of the person (rooms A.3).
 func (s *Server) register(w http.ResponseWriter, r *http.Request, p room.Person) error {
 	var n identity.NewAgent
 	if err := roomhttp.Decode(r, &n); err != nil {
@@ -159,7 +159,7 @@ func (s *Server) register(w http.ResponseWriter, r *http.Request, p room.Person)
 	return s.registered(w, r, p, n)
 }
 
-// registerOther makes an agent that asks by itself for what is new: its profile is fixed (I).
+// registerOther makes an agent that asks by itself for what is new: its profile is fixed (rooms I).
 func (s *Server) registerOther(w http.ResponseWriter, r *http.Request, p room.Person) error {
 	var in struct {
 		Name        *string `json:"name"`
@@ -193,7 +193,7 @@ func (s *Server) registered(w http.ResponseWriter, r *http.Request, p room.Perso
 	}{got.Agent.ID, got.Key.Reveal(), nil, textOrNil(identity.OwnerOnlyHint(got.Agent))})
 }
 
-// setPolicy says who may address an agent (D.8); null opens it to everybody.
+// setPolicy says who may address an agent (rooms D.8); null opens it to everybody.
 func (s *Server) setPolicy(w http.ResponseWriter, r *http.Request, p room.Person) error {
 	id, err := pathID(r, "agent")
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"signalbox/transport/roomhttp"
 )
 
-// Cookie is the name of the cookie that proves a person (A.6).
+// Cookie is the name of the cookie that proves a person (rooms A.6).
 const Cookie = "switch_auth"
 
 // The revisions of these routes that the server speaks, and the oldest it still serves.
@@ -64,7 +64,7 @@ type signedIn struct {
 	Server serverInfo `json:"server"`
 }
 
-// login signs a person in (I).
+// login signs a person in (rooms I).
 func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	var in struct {
 		Email    *string `json:"email"`
@@ -107,7 +107,7 @@ func (s *Server) show(w http.ResponseWriter, r *http.Request, p room.Person) err
 	return answer(w, r, signedIn{userOf(p), s.info()})
 }
 
-// setCookie gives the cookie its flags (A.6); maxAge below zero removes it.
+// setCookie gives the cookie its flags (rooms A.6); maxAge below zero removes it.
 func (s *Server) setCookie(w http.ResponseWriter, r *http.Request, value string, maxAge int) {
 	http.SetCookie(w, &http.Cookie{Name: Cookie, Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true,
 		SameSite: http.SameSiteLaxMode, Secure: s.secure(r)})

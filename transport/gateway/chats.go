@@ -19,14 +19,14 @@ import (
 	"signalbox/transport/roomhttp"
 )
 
-// Bounds of a page of messages (K).
+// Bounds of a page of messages (rooms K).
 const (
 	chatPage    = 50
 	maxChatPage = 200
 	maxRoomName = 200 // characters
 )
 
-// chat is a room that the person is in (I).
+// chat is a room that the person is in (rooms I).
 type chat struct {
 	RoomID      uuid.UUID        `json:"roomId"`
 	Name        string           `json:"name"`
@@ -46,7 +46,7 @@ type chatAgent struct {
 	DisplayName *string   `json:"displayName"`
 	IconURL     *string   `json:"iconUrl"`
 	Alias       *string   `json:"alias"`
-	Note        *string   `json:"note"` // only the owner can address it (D.8)
+	Note        *string   `json:"note"` // only the owner can address it (rooms D.8)
 }
 
 type chatMember struct {
@@ -55,7 +55,7 @@ type chatMember struct {
 	Manager bool      `json:"manager"`
 }
 
-// message is one item of a room's log (I).
+// message is one item of a room's log (rooms I).
 type message struct {
 	ID          uuid.UUID    `json:"messageId"`
 	Seq         int64        `json:"seq"`
@@ -185,7 +185,7 @@ func (s *Server) chats(w http.ResponseWriter, r *http.Request, p room.Person) er
 	return answer(w, r, map[string]any{"chats": out})
 }
 
-// createChat opens a private room of the person with agents; with one agent every line addresses it (I).
+// createChat opens a private room of the person with agents; with one agent every line addresses it (rooms I).
 func (s *Server) createChat(w http.ResponseWriter, r *http.Request, p room.Person) error {
 	var in struct {
 		AgentIDs  []string `json:"agentIds"`
@@ -259,7 +259,7 @@ func shorten(s string, most int) string {
 	return string([]rune(s)[:most-1]) + "…"
 }
 
-// findChat finds the room of the path for somebody who is in it (I).
+// findChat finds the room of the path for somebody who is in it (rooms I).
 func (s *Server) findChat(r *http.Request, p room.Person) (room.Room, error) {
 	found, err := s.findRoom(r, p)
 	if err != nil {
@@ -306,7 +306,7 @@ func (s *Server) messages(w http.ResponseWriter, r *http.Request, p room.Person)
 	return answer(w, r, map[string]any{"messages": list, "headSeq": head, "hasMore": more})
 }
 
-// post says something in a room; the answer holds the message and what the server said to it (I).
+// post says something in a room; the answer holds the message and what the server said to it (rooms I).
 func (s *Server) post(w http.ResponseWriter, r *http.Request, p room.Person) error {
 	found, err := s.findChat(r, p)
 	if err != nil {
@@ -354,8 +354,8 @@ func (s *Server) post(w http.ResponseWriter, r *http.Request, p room.Person) err
 	return answer(w, r, map[string]any{"messages": list})
 }
 
-// mention makes a body mention an agent of the room: "@name " before it, unless it mentions the agent already (L.19). In a
-// command the name goes where its target is looked for (D.7). An agent that is not in the room, which it may have left
+// mention makes a body mention an agent of the room: "@name " before it, unless it mentions the agent already (rooms I). In a
+// command the name goes where its target is looked for (rooms D.7). An agent that is not in the room, which it may have left
 // since, can be mentioned only by a message that is repeated: absent is what a new one is refused with.
 func (s *Server) mention(ctx context.Context, r room.Room, body, agentID string) (mentioned string, absent, err error) {
 	id, err := parseID("mentionAgentId", agentID)
@@ -396,7 +396,7 @@ func mentioning(body, name string) string {
 	return "@" + name + " " + body
 }
 
-// addMember brings a person into a room; only a manager of it may, also for themselves (I).
+// addMember brings a person into a room; only a manager of it may, also for themselves (rooms I).
 func (s *Server) addMember(w http.ResponseWriter, r *http.Request, p room.Person) error {
 	found, err := s.findRoom(r, p)
 	if err != nil {

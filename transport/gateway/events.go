@@ -23,7 +23,7 @@ import (
 	"signalbox/transport"
 )
 
-// Timing and size of an event stream (I).
+// Timing and size of an event stream (rooms I).
 const (
 	pingEvery    = 20 * time.Second
 	writeTimeout = 30 * time.Second
@@ -101,7 +101,7 @@ func parsePosition(text string) (id uuid.UUID, seq int64, ok bool) {
 	return id, seq, err == nil && seq >= 0 && seq < 1<<53
 }
 
-// events streams what happens in the rooms of a person to a browser (I): chat for a room that is new to it or changed,
+// events streams what happens in the rooms of a person to a browser (rooms I): chat for a room that is new to it or changed,
 // message, chat.removed, and ready when it has been told everything up to now.
 func (s *Server) events(w http.ResponseWriter, r *http.Request, p room.Person) error {
 	after, err := parseAfter(r)

@@ -200,7 +200,7 @@ func (s *Server) public(h func(w http.ResponseWriter, r *http.Request) error) ht
 	}
 }
 
-// person lets whoever the cookie proves pass (A.6).
+// person lets whoever the cookie proves pass (rooms A.6).
 func (s *Server) person(h handler) http.HandlerFunc {
 	return s.public(func(w http.ResponseWriter, r *http.Request) error {
 		p, err := s.svc.Identity.AuthenticatePerson(r.Context(), cookieOf(r))

@@ -63,7 +63,7 @@ type member struct {
 	DisplayName *string   `json:"display_name"`
 	Alias       *string   `json:"alias"`
 	JoinEvents  bool      `json:"receives_join_events"`
-	Note        *string   `json:"note"` // only the owner can address it (D.8)
+	Note        *string   `json:"note"` // only the owner can address it (rooms D.8)
 	JoinedAt    time.Time `json:"joined_at"`
 }
 
@@ -101,7 +101,7 @@ func (s *Server) rooms(w http.ResponseWriter, r *http.Request, p room.Person) er
 	return answer(w, r, out)
 }
 
-// newRoom is the body of POST /rooms (I).
+// newRoom is the body of POST /rooms (rooms I).
 type newRoom struct {
 	Name            *string          `json:"name"`
 	Description     string           `json:"description"`
@@ -281,7 +281,7 @@ func (s *Server) unarchive(w http.ResponseWriter, r *http.Request, p room.Person
 	return answer(w, r, roomOf(changed))
 }
 
-// addAgents brings agents into a room; those who are in it already stay as they are (I).
+// addAgents brings agents into a room; those who are in it already stay as they are (rooms I).
 func (s *Server) addAgents(w http.ResponseWriter, r *http.Request, p room.Person) error {
 	id, err := pathID(r, "room")
 	if err != nil {

@@ -51,7 +51,7 @@ type sent struct {
 	Filename string `json:"filename"`
 }
 
-// upload takes files and posts them as one message, all or nothing (H.8, K).
+// upload takes files and posts them as one message, all or nothing (rooms H.8, K).
 func (s *Server) upload(w http.ResponseWriter, r *http.Request, a room.Agent) error {
 	d := timeline.Draft{Actor: a.Actor()}
 	var err error

@@ -38,7 +38,7 @@ func needRoom(v *string) (uuid.UUID, error) {
 	return roomID(text)
 }
 
-// message posts without a connection (H.8).
+// message posts without a connection (rooms H.8).
 func (s *Server) message(w http.ResponseWriter, r *http.Request, a room.Agent) error {
 	var in struct {
 		RoomID   *string `json:"room_id"`
@@ -67,7 +67,7 @@ func (s *Server) message(w http.ResponseWriter, r *http.Request, a room.Agent) e
 	return answer(w, r, map[string]any{"ok": true, "event_id": posted.Item.ID})
 }
 
-// typing has nobody to tell: no room is on a bridge (H.8).
+// typing has nobody to tell: no room is on a bridge (rooms H.8).
 func (s *Server) typing(w http.ResponseWriter, r *http.Request, a room.Agent) error {
 	var in struct {
 		RoomID *string `json:"room_id"`
@@ -89,7 +89,7 @@ func (s *Server) typing(w http.ResponseWriter, r *http.Request, a room.Agent) er
 	return answer(w, r, map[string]bool{"ok": true})
 }
 
-// The states a session reports of itself (H.8), and bounds of what comes with them.
+// The states a session reports of itself (rooms H.8), and bounds of what comes with them.
 var runtimeStates = map[string]bool{"working": true, "awaiting-input": true, "idle": true}
 
 const (

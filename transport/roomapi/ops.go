@@ -10,7 +10,7 @@ import (
 	"signalbox/transport/roomhttp"
 )
 
-// The headers that bind a call to a connection and a session on it (H.1).
+// The headers that bind a call to a connection and a session on it (rooms H.1).
 const (
 	HeaderConnection  = "X-Switch-Connection-Id"
 	HeaderSession     = "X-Switch-Session-Id"
@@ -25,7 +25,7 @@ func (s *Server) operations(w http.ResponseWriter, r *http.Request, _ room.Agent
 	return answer(w, r, map[string]any{"operations": s.svc.Operations.Schemas()})
 }
 
-// call runs an operation with the body as its arguments (H.1).
+// call runs an operation with the body as its arguments (rooms H.1).
 func (s *Server) call(w http.ResponseWriter, r *http.Request, a room.Agent) error {
 	c := operation.Call{Agent: a, Name: r.PathValue("name"), TxnID: r.Header.Get(HeaderTxn)}
 	if err := place(r.Header, &c); err != nil {

@@ -21,7 +21,7 @@ func tell(a identity.Registered) registered {
 	return registered{a.Agent.ID, a.Agent.Name, a.Key.Reveal()}
 }
 
-// registration lets holders of a registration or bootstrap key pass, and reads the body into in (A.3).
+// registration lets holders of a registration or bootstrap key pass, and reads the body into in (rooms A.3).
 func (s *Server) registration(w http.ResponseWriter, r *http.Request, in any, do func(*http.Request,
 	identity.Registrant) (any, error)) {
 	r = withOrigin(r)
@@ -68,7 +68,7 @@ func (s *Server) registerKnownBulk(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// deleteAgent is the one route that tells an agent that is not there from another's (A.4).
+// deleteAgent is the one route that tells an agent that is not there from another's (rooms A.4).
 func (s *Server) deleteAgent(w http.ResponseWriter, r *http.Request) {
 	r = withOrigin(r)
 	if err := s.removeAgent(r); err != nil {

@@ -99,7 +99,7 @@ func (s *Server) Routes(mux transport.Router) {
 // handler answers a request of the agent, or returns the error to answer with.
 type handler func(w http.ResponseWriter, r *http.Request, a room.Agent) error
 
-// agent lets the agent of the path pass with its own key (A.2).
+// agent lets the agent of the path pass with its own key (rooms A.2).
 func (s *Server) agent(h handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r = withOrigin(r)

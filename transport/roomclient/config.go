@@ -15,7 +15,7 @@ import (
 	"signalbox/appliance/secret"
 )
 
-// What a client of revision 8 declares (B.4).
+// What a client of revision 8 declares (rooms B.4).
 const (
 	Revision = 8
 	Accepts  = 1
@@ -60,7 +60,7 @@ func (c *Config) header() http.Header {
 	return h
 }
 
-// Open is what one stream asks for (B.1). Zero values are left out of the request.
+// Open is what one stream asks for (rooms B.1). Zero values are left out of the request.
 type Open struct {
 	ConnectionID       string
 	Scope, Filter      string
@@ -71,7 +71,7 @@ type Open struct {
 	// Protocol and ProtocolAccepts are declared when Protocol is not 0; Artifact and Version go with them.
 	Protocol, ProtocolAccepts int
 	Artifact, Version         string
-	// LastEventID is sent on SSE when not "" (G.1).
+	// LastEventID is sent on SSE when not "" (rooms G.1).
 	LastEventID string
 	// Extra parameters replace those above.
 	Extra url.Values

@@ -13,7 +13,7 @@ type Frame struct {
 	ID    int64           `json:"id"`
 }
 
-// Names of frames (D.1).
+// Names of frames (rooms D.1).
 const (
 	FrameState    = "connection_state"
 	FrameGap      = "gap"
@@ -28,7 +28,7 @@ const (
 )
 
 // IsEvent reports whether the frame is a domain event. A frame of a name that is not known is one when it says its type
-// (D.5).
+// (rooms D.5).
 func (f *Frame) IsEvent() bool {
 	switch f.Event {
 	case FrameMessage, FrameCommand, FrameJoin:
@@ -42,7 +42,7 @@ func (f *Frame) IsEvent() bool {
 	return json.Unmarshal(f.Data, &data) == nil && data.Type != nil
 }
 
-// State is the first frame of a stream (D.2).
+// State is the first frame of a stream (rooms D.2).
 type State struct {
 	ConnectionID string   `json:"connection_id"`
 	AgentID      string   `json:"agent_id"`
@@ -69,7 +69,7 @@ type State struct {
 	} `json:"client"`
 }
 
-// Gap says that events are missing (D.3).
+// Gap says that events are missing (rooms D.3).
 type Gap struct {
 	From      int64           `json:"from_sequence"`
 	ResumedAt int64           `json:"resumed_at"`
@@ -79,26 +79,26 @@ type Gap struct {
 	Reason    string          `json:"reason"`
 }
 
-// Evicted is the last frame of a stream that the server ended (C.7).
+// Evicted is the last frame of a stream that the server ended (rooms C.7).
 type Evicted struct {
 	Code   string  `json:"code"`
 	Reason string  `json:"reason"`
 	RoomID *string `json:"room_id"`
 }
 
-// Changed tells the rooms that the connection has claimed (D.3).
+// Changed tells the rooms that the connection has claimed (rooms D.3).
 type Changed struct {
 	Rooms  []string `json:"rooms"`
 	Reason string   `json:"reason"`
 }
 
-// Released tells of a room or a session lost to another connection (D.3).
+// Released tells of a room or a session lost to another connection (rooms D.3).
 type Released struct {
 	RoomID    string  `json:"room_id"`
 	SessionID *string `json:"session_id"`
 }
 
-// Refused is why an open failed (B.3).
+// Refused is why an open failed (rooms B.3).
 type Refused struct {
 	Status int             `json:"status"`
 	Detail json.RawMessage `json:"detail"`

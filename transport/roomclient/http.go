@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// sideTimeout bounds requests beside the stream (J.5).
+// sideTimeout bounds requests beside the stream (rooms J.5).
 const sideTimeout = 4 * time.Second
 
-// HeaderConnection and HeaderSession bind an operation to a room (H.1).
+// HeaderConnection and HeaderSession bind an operation to a room (rooms H.1).
 const (
 	HeaderConnection = "X-Switch-Connection-Id"
 	HeaderSession    = "X-Switch-Session-Id"
@@ -24,7 +24,7 @@ func (c *Config) agentURL(path string) string {
 	return c.base() + "/agents/" + c.AgentID.String() + path
 }
 
-// BeatRequest is the body of a beat (G.2).
+// BeatRequest is the body of a beat (rooms G.2).
 type BeatRequest struct {
 	ConnectionID string `json:"connection_id"`
 	Cursor       int64  `json:"cursor"`
@@ -38,13 +38,13 @@ type BeatAnswer struct {
 	Cursor int64    `json:"cursor"`
 }
 
-// Beat proves that the holder of a stream is alive (G.2). Errors of the server are *StatusError.
+// Beat proves that the holder of a stream is alive (rooms G.2). Errors of the server are *StatusError.
 func (c *Config) Beat(ctx context.Context, b BeatRequest) (BeatAnswer, error) {
 	var out BeatAnswer
 	return out, c.post(ctx, "/connection/beat", b, nil, &out)
 }
 
-// ClaimRequest is the body of subscribe and unsubscribe (F.4, F.5).
+// ClaimRequest is the body of subscribe and unsubscribe (rooms F.4, F.5).
 type ClaimRequest struct {
 	ConnectionID string `json:"connection_id"`
 	RoomID       string `json:"room_id"`
@@ -60,19 +60,19 @@ type ClaimAnswer struct {
 	Warning *string  `json:"warning"`
 }
 
-// Subscribe claims a room (F.4).
+// Subscribe claims a room (rooms F.4).
 func (c *Config) Subscribe(ctx context.Context, r ClaimRequest) (ClaimAnswer, error) {
 	var out ClaimAnswer
 	return out, c.post(ctx, "/connection/subscribe", r, nil, &out)
 }
 
-// Unsubscribe gives a room up (F.5).
+// Unsubscribe gives a room up (rooms F.5).
 func (c *Config) Unsubscribe(ctx context.Context, r ClaimRequest) (ClaimAnswer, error) {
 	var out ClaimAnswer
 	return out, c.post(ctx, "/connection/unsubscribe", r, nil, &out)
 }
 
-// PlacementsRequest states the whole set of a connection's placements (F.6).
+// PlacementsRequest states the whole set of a connection's placements (rooms F.6).
 type PlacementsRequest struct {
 	ConnectionID string            `json:"connection_id"`
 	Placements   map[string]string `json:"placements"`
@@ -91,13 +91,13 @@ type PlacementsAnswer struct {
 	} `json:"released"`
 }
 
-// Place states the placements (F.6).
+// Place states the placements (rooms F.6).
 func (c *Config) Place(ctx context.Context, r PlacementsRequest) (PlacementsAnswer, error) {
 	var out PlacementsAnswer
 	return out, c.post(ctx, "/connection/placements", r, nil, &out)
 }
 
-// CloseConnection ends a connection (F.7).
+// CloseConnection ends a connection (rooms F.7).
 func (c *Config) CloseConnection(ctx context.Context, connectionID, reason string) (closed bool, err error) {
 	var out struct {
 		Closed bool `json:"closed"`
@@ -106,7 +106,7 @@ func (c *Config) CloseConnection(ctx context.Context, connectionID, reason strin
 	return out.Closed, err
 }
 
-// RenewLease keeps a role lease fresh (H.8).
+// RenewLease keeps a role lease fresh (rooms H.8).
 func (c *Config) RenewLease(ctx context.Context, connectionID string) (held bool, err error) {
 	var out struct {
 		Held bool `json:"held"`
@@ -118,7 +118,7 @@ func (c *Config) RenewLease(ctx context.Context, connectionID string) (held bool
 // Caller names the connection, and the session on it, that an operation is called for. Both may be "".
 type Caller struct{ ConnectionID, SessionID string }
 
-// Op calls an operation and decodes its result into result, unless that is nil (H.1).
+// Op calls an operation and decodes its result into result, unless that is nil (rooms H.1).
 func (c *Config) Op(ctx context.Context, who Caller, name string, args, result any) error {
 	h := http.Header{}
 	if who.ConnectionID != "" {
@@ -145,7 +145,7 @@ type Operation struct {
 	InputSchema json.RawMessage `json:"input_schema"`
 }
 
-// Operations lists what Op can call (H.1).
+// Operations lists what Op can call (rooms H.1).
 func (c *Config) Operations(ctx context.Context) (map[string]Operation, error) {
 	var out struct {
 		Operations map[string]Operation `json:"operations"`

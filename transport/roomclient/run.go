@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// Why a client gave up for good (J.4).
+// Why a client gave up for good (rooms J.4).
 const (
 	StopTakenOver = "taken_over"
 	StopRejected  = "credentials_rejected"
-	StopReserved  = "reserved_code" // worker_capability_obsolete and the like (B.3)
+	StopReserved  = "reserved_code" // worker_capability_obsolete and the like (rooms B.3)
 )
 
-// Pauses between attempts (J.4).
+// Pauses between attempts (rooms J.4).
 const (
 	firstPause  = time.Second
 	steadyAfter = 30 * time.Second // a stream that lasted this long resets the pauses
@@ -30,7 +30,7 @@ const (
 )
 
 // Handler is told of what comes. Its methods run one at a time, on the goroutine of Run; nil ones are skipped. While
-// one runs, pings are answered with the older cursor (J.3).
+// one runs, pings are answered with the older cursor (rooms J.3).
 type Handler struct {
 	Connected func(State)
 	// Event handles a domain event; afterwards it counts as processed. Gap likewise. An error ends the stream, and the
@@ -52,7 +52,7 @@ type Ending struct {
 	Pause     time.Duration
 }
 
-// Client is a whole client of revision 8 (J): it opens the socket, falls back to SSE, resumes, and gives up when it must.
+// Client is a whole client of revision 8 (rooms J): it opens the socket, falls back to SSE, resumes, and gives up when it must.
 type Client struct {
 	Config  Config
 	Open    Open // of the first attempt; ConnectionID is required
@@ -142,7 +142,7 @@ func (c *Client) drop(rooms []string) {
 	c.rooms = slices.DeleteFunc(c.rooms, func(id string) bool { return slices.Contains(rooms, id) })
 }
 
-// next is what the next attempt asks for (J.2).
+// next is what the next attempt asks for (rooms J.2).
 func (c *Client) next() Open {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,7 +179,7 @@ func (c *Client) once(ctx context.Context) Ending {
 	return Ending{Transport: t, Closed: closed}
 }
 
-// dial opens the socket, and at once SSE when that does not open (J.2).
+// dial opens the socket, and at once SSE when that does not open (rooms J.2).
 func (c *Client) dial(ctx context.Context, o Open) (*Stream, Transport, error) {
 	c.mu.Lock()
 	sse := c.sse || c.SSEOnly
@@ -202,7 +202,7 @@ func (c *Client) dial(ctx context.Context, o Open) (*Stream, Transport, error) {
 		c.mu.Lock()
 		c.sse = false
 		c.mu.Unlock()
-		if sse { // straight to the socket (G.1)
+		if sse { // straight to the socket (rooms G.1)
 			s, err = Dial(ctx, &c.Config, o)
 			return s, WebSocket, err
 		}
@@ -210,7 +210,7 @@ func (c *Client) dial(ctx context.Context, o Open) (*Stream, Transport, error) {
 	return s, SSE, err
 }
 
-// follow handles frames until the stream ends (J.3).
+// follow handles frames until the stream ends (rooms J.3).
 func (c *Client) follow(ctx context.Context, s *Stream) Closed {
 	for {
 		f, err := s.Next(ctx)
@@ -316,14 +316,14 @@ func (c *Client) moveTo(s *Stream, cursor int64) {
 	c.mu.Unlock()
 }
 
-// pacer decides what follows an ending (J.4).
+// pacer decides what follows an ending (rooms J.4).
 type pacer struct {
 	cfg       *Config
 	pause     time.Duration // of the last attempt; 0: none
 	fastUntil time.Time
 }
 
-// reserved are final for any client (B.3).
+// reserved are final for any client (rooms B.3).
 var reserved = []string{"worker_capability_obsolete", "worker_capability_required", "upgrade_required", "hosted_worker_only"}
 
 // decide fills in the rest of an ending of a stream that began then and lasted so long.

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// beatInterval is that of beats (C.3).
+	// beatInterval is that of beats (rooms C.3).
 	beatInterval = 2 * time.Second
-	// maxPause is the longest pause between two attempts (J.4, J.6).
+	// maxPause is the longest pause between two attempts (rooms J.4, J.6).
 	maxPause = 30 * time.Second
 	// maxAnswer bounds what is read of an answer.
 	maxAnswer = 32 << 20
@@ -23,10 +23,10 @@ const (
 	maxLine = 16 << 20
 )
 
-// EventsURL is where the SSE stream is opened (G.1).
+// EventsURL is where the SSE stream is opened (rooms G.1).
 func (c *Config) EventsURL(o *Open) string { return c.agentURL("/events?" + o.Query()) }
 
-// DialSSE opens the stream of Server-Sent Events. It beats from the connection_state on, every 2 s (J.6). An error is a
+// DialSSE opens the stream of Server-Sent Events. It beats from the connection_state on, every 2 s (rooms J.6). An error is a
 // *Closed, with the refusal when there was an answer.
 func DialSSE(ctx context.Context, cfg *Config, o Open) (*Stream, error) {
 	s := newStream(cfg, o, SSE)
@@ -95,7 +95,7 @@ func (s *Stream) readEvents(body io.ReadCloser) {
 	s.end(Closed{Err: lines.Err()})
 }
 
-// scanLF splits at line feeds and keeps carriage returns, as the parsers of clients do (G.1).
+// scanLF splits at line feeds and keeps carriage returns, as the parsers of clients do (rooms G.1).
 func scanLF(data []byte, atEOF bool) (advance int, token []byte, err error) {
 	if i := bytes.IndexByte(data, '\n'); i >= 0 {
 		return i + 1, data[:i], nil
@@ -106,7 +106,7 @@ func scanLF(data []byte, atEOF bool) (advance int, token []byte, err error) {
 	return 0, nil, nil
 }
 
-// sendBeats keeps the connection alive until the stream ends (J.6). A refusal ends it.
+// sendBeats keeps the connection alive until the stream ends (rooms J.6). A refusal ends it.
 func (s *Stream) sendBeats(generation int64) {
 	c := s.cfg.clock()
 	timer := c.NewTimer(0)
@@ -123,7 +123,7 @@ func (s *Stream) sendBeats(generation int64) {
 			continue
 		}
 		b := BeatRequest{ConnectionID: s.Open.ConnectionID, Cursor: s.processed.Load()}
-		if s.Open.Protocol == 0 || s.Open.Protocol >= 2 { // revision 1 knew none (J.1)
+		if s.Open.Protocol == 0 || s.Open.Protocol >= 2 { // revision 1 knew none (rooms J.1)
 			b.Generation = &generation
 		}
 		_, err := s.cfg.Beat(s.ctx, b)

@@ -19,7 +19,7 @@ const (
 )
 
 // Stream is one open stream. Frames are read as they come, whatever the consumer does, so that pings are answered in the
-// middle of an event (J.3); what is not consumed waits in memory. Safe for concurrent use.
+// middle of an event (rooms J.3); what is not consumed waits in memory. Safe for concurrent use.
 type Stream struct {
 	Transport Transport
 	Open      Open
@@ -123,7 +123,7 @@ func (s *Stream) AwaitState(ctx context.Context) (State, error) {
 	return st, json.Unmarshal(f.Data, &st)
 }
 
-// Processed says that everything up to the cursor has been handled; pongs and beats carry the highest (C.5).
+// Processed says that everything up to the cursor has been handled; pongs and beats carry the highest (rooms C.5).
 func (s *Stream) Processed(cursor int64) {
 	for {
 		old := s.processed.Load()
@@ -133,7 +133,7 @@ func (s *Stream) Processed(cursor int64) {
 	}
 }
 
-// ResetProcessed sets the cursor, downwards too: after a gap (J.3).
+// ResetProcessed sets the cursor, downwards too: after a gap (rooms J.3).
 func (s *Stream) ResetProcessed(cursor int64) { s.processed.Store(cursor) }
 
 // Cursor is what the next pong or beat carries.
@@ -145,7 +145,7 @@ func (s *Stream) Silence(yes bool) { s.silent.Store(yes) }
 // Pings is how many pings have come.
 func (s *Stream) Pings() int64 { return s.pings.Load() }
 
-// Beats is how many signs of life were given: pongs sent, or beats accepted (C.3).
+// Beats is how many signs of life were given: pongs sent, or beats accepted (rooms C.3).
 func (s *Stream) Beats() int64 { return s.alive.Load() }
 
 // Silent reports whether the stream was silenced.

@@ -20,12 +20,12 @@ const handshakeTimeout = 10 * time.Second
 
 var writeBuffers = &sync.Pool{}
 
-// SocketURL is where the stream is opened (section 0).
+// SocketURL is where the stream is opened.
 func (c *Config) SocketURL(o *Open) string {
 	return "ws" + strings.TrimPrefix(c.base(), "http") + "/agents/" + c.AgentID.String() + "/connection/ws?" + o.Query()
 }
 
-// Dial opens the WebSocket. Refusals come afterwards, as a frame and a close code (B.3); an error is a *Closed of a
+// Dial opens the WebSocket. Refusals come afterwards, as a frame and a close code (rooms B.3); an error is a *Closed of a
 // socket that did not open.
 func Dial(ctx context.Context, cfg *Config, o Open) (*Stream, error) {
 	dialer := websocket.Dialer{HandshakeTimeout: handshakeTimeout, TLSClientConfig: cfg.TLS, WriteBufferPool: writeBuffers,

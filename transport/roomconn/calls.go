@@ -12,7 +12,7 @@ import (
 	"signalbox/transport/roomhttp"
 )
 
-// headerConnection names the caller's connection (H.1).
+// headerConnection names the caller's connection (rooms H.1).
 const headerConnection = "X-Switch-Connection-Id"
 
 // call is one authenticated request beside the streams.
@@ -38,7 +38,7 @@ func (v *Server) serveCall(w http.ResponseWriter, r *http.Request, handle func(*
 	transport.WriteJSON(w, r, http.StatusOK, out)
 }
 
-// read decodes the body and then compares the path with the key: the order of F.4.
+// read decodes the body and then compares the path with the key: the order of rooms F.4.
 func (c *call) read(body interface{ check() error }) error {
 	if err := roomhttp.Decode(c.Request, body); err != nil {
 		return err
@@ -59,7 +59,7 @@ func checkID(connectionID string) error {
 	return nil
 }
 
-// beatBody is that of G.2.
+// beatBody is that of rooms G.2.
 type beatBody struct {
 	ConnectionID string `json:"connection_id"`
 	Generation   *int64 `json:"generation"`
@@ -73,7 +73,7 @@ func (b *beatBody) check() error {
 	return checkID(b.ConnectionID)
 }
 
-// beat is the liveness of streams that cannot carry pongs (G.2).
+// beat is the liveness of streams that cannot carry pongs (rooms G.2).
 func (v *Server) beat(c *call) (any, error) {
 	var b beatBody
 	if err := c.read(&b); err != nil {
@@ -91,7 +91,7 @@ func (v *Server) beat(c *call) (any, error) {
 	}{true, someRooms(rooms), cursor, positionAt(cursor)}, nil
 }
 
-// claimBody is that of subscribe and unsubscribe (F.4, F.5).
+// claimBody is that of subscribe and unsubscribe (rooms F.4, F.5).
 type claimBody struct {
 	ConnectionID string `json:"connection_id"`
 	Generation   *int64 `json:"generation"`
@@ -150,7 +150,7 @@ func (v *Server) unsubscribe(c *call) (any, error) {
 	}{true, someRooms(rooms)}, nil
 }
 
-// placementsBody is that of F.6.
+// placementsBody is that of rooms F.6.
 type placementsBody struct {
 	ConnectionID string            `json:"connection_id"`
 	Generation   *int64            `json:"generation"`
@@ -214,7 +214,7 @@ func placed(p connection.Placed) any {
 	}{true, p.Placements, someRooms(p.Rooms), released}
 }
 
-// closeBody is that of F.7.
+// closeBody is that of rooms F.7.
 type closeBody struct {
 	ConnectionID string `json:"connection_id"`
 	Reason       string `json:"reason"`
@@ -222,7 +222,7 @@ type closeBody struct {
 
 func (b *closeBody) check() error { return checkID(b.ConnectionID) }
 
-// closeConnection ends a connection at its client's wish (F.7).
+// closeConnection ends a connection at its client's wish (rooms F.7).
 func (v *Server) closeConnection(c *call) (any, error) {
 	var b closeBody
 	if err := c.read(&b); err != nil {
@@ -238,7 +238,7 @@ func (v *Server) closeConnection(c *call) (any, error) {
 	}{true, v.registry.CloseConnection(c.agent.No, b.ConnectionID, reason)}, nil
 }
 
-// renewLease keeps a role lease fresh for holders that renew over HTTP (H.6, H.8).
+// renewLease keeps a role lease fresh for holders that renew over HTTP (rooms H.6, H.8).
 func (v *Server) renewLease(c *call) (any, error) {
 	if err := ownPath(c.agent, c.PathValue("agent_id")); err != nil {
 		return nil, err

@@ -16,16 +16,16 @@ import (
 	"signalbox/transport/session"
 )
 
-// keepaliveAfter is how long a stream may be silent (C.8).
+// keepaliveAfter is how long a stream may be silent (rooms C.8).
 const keepaliveAfter = 15 * time.Second
 
-// codeRemoved tells clients to go back to the socket (G.1).
+// codeRemoved tells clients to go back to the socket (rooms G.1).
 const codeRemoved = "transport_removed"
 
 // errDraining refuses a stream that would end at once.
 var errDraining = &fault.Error{Code: fault.Unavailable, Msg: "restarting, come back", Retry: time.Second}
 
-// serveEvents is the stream of Server-Sent Events, or the long poll of clients that do not ask for one (G.1).
+// serveEvents is the stream of Server-Sent Events, or the long poll of clients that do not ask for one (rooms G.1).
 func (v *Server) serveEvents(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodHead { // a stream that nobody reads must not displace one that somebody does
 		transport.RefuseMethod(w, r, http.MethodGet)

@@ -9,7 +9,7 @@ import (
 	"signalbox/transport"
 )
 
-// The control frames (D.1).
+// The control frames (rooms D.1).
 const (
 	frameState    = "connection_state"
 	frameGap      = "gap"
@@ -19,10 +19,10 @@ const (
 	frameRefused  = "refused"
 )
 
-// pingFrame is every ping there is (C.3).
+// pingFrame is every ping there is (rooms C.3).
 var pingFrame = []byte(`{"event":"ping","data":{}}`)
 
-// contract is the range of revisions the server serves (B.4).
+// contract is the range of revisions the server serves (rooms B.4).
 type contract struct {
 	Speaks  int `json:"speaks"`
 	Accepts int `json:"accepts"`
@@ -41,7 +41,7 @@ type clientInfo struct {
 	Version  *string `json:"version"`
 }
 
-// stateData is the first frame of every stream (D.2).
+// stateData is the first frame of every stream (rooms D.2).
 type stateData struct {
 	ConnectionID string          `json:"connection_id"`
 	AgentID      uuid.UUID       `json:"agent_id"`
@@ -58,7 +58,7 @@ type stateData struct {
 	Client       clientInfo      `json:"client"`
 }
 
-// gapData says that events are missing (D.3, E.5).
+// gapData says that events are missing (rooms D.3, E.5).
 type gapData struct {
 	From            int64       `json:"from_sequence"`
 	ResumedAt       int64       `json:"resumed_at"`
@@ -118,7 +118,7 @@ type encoder interface {
 	event(dst []byte, e feed.Event, m *feed.Missed) []byte
 }
 
-// socketFrames are those of the WebSocket: one JSON object each (D.1).
+// socketFrames are those of the WebSocket: one JSON object each (rooms D.1).
 type socketFrames struct{}
 
 func (socketFrames) control(name string, data any) ([]byte, error) {
@@ -138,7 +138,7 @@ func (socketFrames) event(dst []byte, e feed.Event, m *feed.Missed) []byte {
 	return e.AppendFrame(dst, m)
 }
 
-// streamFrames are Server-Sent Events with bare line feeds (G.1). JSON keeps line ends inside of strings escaped, so
+// streamFrames are Server-Sent Events with bare line feeds (rooms G.1). JSON keeps line ends inside of strings escaped, so
 // the data is one line.
 type streamFrames struct{}
 
@@ -159,5 +159,5 @@ func (streamFrames) event(dst []byte, e feed.Event, m *feed.Missed) []byte {
 	return e.AppendSSE(dst, m)
 }
 
-// keepalive is written on a stream that has been silent for a while (G.1).
+// keepalive is written on a stream that has been silent for a while (rooms G.1).
 var keepalive = []byte(": keepalive\n\n")

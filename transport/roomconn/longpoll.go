@@ -15,13 +15,13 @@ import (
 	"signalbox/transport"
 )
 
-// Bounds of the long poll: the default of timeout is the protocol's (G.1), the most is what proxies let pass.
+// Bounds of the long poll: the default of timeout is the protocol's (rooms G.1), the most is what proxies let pass.
 const (
 	pollDefault = 10 * time.Second
 	pollMost    = 55 * time.Second
 )
 
-// longPoll answers once with the events behind start_from, or 204 when none came in time (G.1). It has no connection: it
+// longPoll answers once with the events behind start_from, or 204 when none came in time (rooms G.1). It has no connection: it
 // claims and proves nothing, and reads what the agent is told of in all its rooms. Frames are those of the socket, a gap
 // among them.
 func (v *Server) longPoll(w http.ResponseWriter, r *http.Request, c caller) error {

@@ -17,7 +17,7 @@ const (
 	spread = 4
 )
 
-// pinger sends every socket its pings (C.3) and makes it look when its connection should have lapsed. It is one
+// pinger sends every socket its pings (rooms C.3) and makes it look when its connection should have lapsed. It is one
 // goroutine and one timer for all: a wheel of one interval, with every socket at a place of its own.
 type pinger struct {
 	clock clock.Clock

@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// parsePong reads the one frame a client sends (C.5). What is no pong is ignored, whatever it is; a cursor that is no
+// parsePong reads the one frame a client sends (rooms C.5). What is no pong is ignored, whatever it is; a cursor that is no
 // number counts as 0.
 func parsePong(data []byte) (cursor int64, ok bool) {
 	var fields map[string]json.RawMessage

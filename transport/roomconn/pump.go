@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	// readBatch is the most events of one read (K).
+	// readBatch is the most events of one read (rooms K).
 	readBatch = 200
-	// pageBytes is about the most that is written at once: a ping waits behind one page (C.3).
+	// pageBytes is about the most that is written at once: a ping waits behind one page (rooms C.3).
 	pageBytes = 16 << 10
-	// heartbeat is the ping interval as connection_state tells it (D.2).
+	// heartbeat is the ping interval as connection_state tells it (rooms D.2).
 	heartbeat = "2.0"
 )
 
-// The two situations of a gap, for people (D.3).
+// The two situations of a gap, for people (rooms D.3).
 const (
 	reasonReset    = "numbering reset: the server's numbering of this agent was lost or rolled back, as after a restored database"
 	reasonRetained = "retention: events after the cursor are older than what the server keeps"
@@ -54,7 +54,7 @@ func (w *page) add(frame []byte) {
 	w.bytes += len(frame)
 }
 
-// pump is the delivery loop of one attach (E.4), without its waits: whoever drives it calls next until it has nothing,
+// pump is the delivery loop of one attach (rooms E.4), without its waits: whoever drives it calls next until it has nothing,
 // and then again when it is woken or after the wait that it returned. It is for one goroutine.
 type pump struct {
 	srv    *Server
@@ -71,8 +71,8 @@ type pump struct {
 	dropped bool         // a page was given up after the cursor had passed events of it
 }
 
-// open decides where the stream begins and returns its first frames: connection_state, then the gaps (E.5). A held
-// stream begins at the head; keep leaves it at the cursor that was asked for, as SSE does (G.1).
+// open decides where the stream begins and returns its first frames: connection_state, then the gaps (rooms E.5). A held
+// stream begins at the head; keep leaves it at the cursor that was asked for, as SSE does (rooms G.1).
 func (p *pump) open(ctx context.Context, start feed.Start, keep bool) (*page, error) {
 	o, err := p.reader.Open(ctx, start)
 	if err != nil {
@@ -181,7 +181,7 @@ func evicted(e *connection.End) evictedData {
 	return evictedData{Code: e.Code, Reason: e.Reason, RoomID: e.RoomID}
 }
 
-// announce writes the control frames that are due, in the order of D.4.
+// announce writes the control frames that are due, in the order of rooms D.4.
 func (p *pump) announce(w *page, pass *connection.Pass) error {
 	for _, r := range pass.Released {
 		if err := p.control(w, frameReleased, releasedData{r.RoomID, r.SessionID}); err != nil {
@@ -231,7 +231,7 @@ func (p *pump) deliver(ctx context.Context, w *page, maxBytes int) (drained bool
 	return false, nil
 }
 
-// one writes an event or passes it over. What it covers is asked now, not when the page was read (E.4).
+// one writes an event or passes it over. What it covers is asked now, not when the page was read (rooms E.4).
 func (p *pump) one(ctx context.Context, w *page, e *feed.Event) error {
 	covered, err := p.stream.CoversQueued(ctx, e.Room.No)
 	if err != nil {
@@ -270,7 +270,7 @@ func (p *pump) advance(cursor int64) {
 	}
 }
 
-// missed counts what the agent has not caught up on (D.10).
+// missed counts what the agent has not caught up on (rooms D.10).
 func (p *pump) missed(ctx context.Context, e *feed.Event) (*feed.Missed, error) {
 	base, ok := p.stream.Baseline(e.Room.No)
 	if !ok {

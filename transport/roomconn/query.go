@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxNumber is the largest sequence number that goes on the wire (B.1).
+	// maxNumber is the largest sequence number that goes on the wire (rooms B.1).
 	maxNumber = 1<<53 - 1
 	// maxConnectionID bounds what a client may call its connection; a UUID has 36 bytes.
 	maxConnectionID = 256
@@ -23,7 +23,7 @@ const (
 	maxDeclared = 256
 )
 
-// opening is what a client asks for when it opens a stream (B.1).
+// opening is what a client asks for when it opens a stream (rooms B.1).
 type opening struct {
 	connectionID string
 	scope        connection.Scope
@@ -37,8 +37,8 @@ type opening struct {
 	declared     connection.Declaration
 }
 
-// parseOpening reads the query in the order of B.2, checks 3 to 6. lastEventID wins over start_at, and that over
-// start_from (G.1). An error names the parameter and the rule.
+// parseOpening reads the query in the order of rooms B.2, checks 3 to 6. lastEventID wins over start_at, and that over
+// start_from (rooms G.1). An error names the parameter and the rule.
 func parseOpening(rawQuery, lastEventID string) (opening, error) {
 	q, err := url.ParseQuery(rawQuery)
 	if err != nil {
@@ -190,7 +190,7 @@ func parseDeclaration(q url.Values) (connection.Declaration, error) {
 // maxRevision is beyond every revision there will be; larger numbers declare the same.
 const maxRevision = 1 << 30
 
-// roomIDs are the rooms a client names, and how it spelt them: a refusal repeats an id as the client knows it (B.3).
+// roomIDs are the rooms a client names, and how it spelt them: a refusal repeats an id as the client knows it (rooms B.3).
 type roomIDs struct {
 	ids   []uuid.UUID
 	known map[uuid.UUID]struct{}
@@ -240,7 +240,7 @@ func (r *roomIDs) respell(err error) error {
 	return &c
 }
 
-// parseRooms reads a comma-separated list, skipping empty items and repeats (B.1).
+// parseRooms reads a comma-separated list, skipping empty items and repeats (rooms B.1).
 func parseRooms(list string) roomIDs {
 	var r roomIDs
 	for item := range strings.SplitSeq(list, ",") {
@@ -264,7 +264,7 @@ func clipBytes(s string, n int) string {
 	return s[:n]
 }
 
-// wantsStream reports whether the request asks for Server-Sent Events (G.1).
+// wantsStream reports whether the request asks for Server-Sent Events (rooms G.1).
 func wantsStream(h http.Header) bool {
 	for _, accept := range h.Values("Accept") {
 		for part := range strings.SplitSeq(accept, ",") {

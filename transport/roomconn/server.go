@@ -23,7 +23,7 @@ import (
 
 // Authenticator proves agents.
 type Authenticator interface {
-	// AuthenticateAgent proves an Authorization header (A.1). What proves nothing is Unauthenticated.
+	// AuthenticateAgent proves an Authorization header (rooms A.1). What proves nothing is Unauthenticated.
 	AuthenticateAgent(ctx context.Context, authorization string) (room.Agent, error)
 	// HoldAgent holds a right that ends with the agent, HoldAgentKey one that also ends with its key.
 	HoldAgent(ctx context.Context, agentNo int64) (*right.Right, error)
@@ -40,7 +40,7 @@ type Registry interface {
 	Place(agentNo int64, id string, generation *int64, placements map[string]uuid.UUID) (connection.Placed, error)
 	CloseConnection(agentNo int64, id, reason string) bool
 	RenewLease(agentNo int64, id string) (held bool)
-	// ResetBaselines makes the counts of missed messages unknown (D.10).
+	// ResetBaselines makes the counts of missed messages unknown (rooms D.10).
 	ResetBaselines(agentNo int64)
 }
 
@@ -67,7 +67,7 @@ type Services struct {
 // Options of a Server. Zero values take the defaults named.
 type Options struct {
 	Version   string // of connection_state; "" is unknown
-	RemoveSSE bool   // answer 410 transport_removed instead of streaming (G.1)
+	RemoveSSE bool   // answer 410 transport_removed instead of streaming (rooms G.1)
 	// WriteTimeout bounds one write to a client, on both transports; 10 s.
 	WriteTimeout time.Duration
 }
@@ -87,15 +87,15 @@ type Server struct {
 }
 
 const (
-	// maxFrame is the largest frame a client may send (K).
+	// maxFrame is the largest frame a client may send (rooms K).
 	maxFrame = 64 << 10
-	// queuedFrames is how many frames may wait for one socket beside the page being written (K).
+	// queuedFrames is how many frames may wait for one socket beside the page being written (rooms K).
 	queuedFrames = 64
 	// writeTimeout is the default of Options.WriteTimeout.
 	writeTimeout = 10 * time.Second
 )
 
-// closeCodes are those of B.3 and C.7.
+// closeCodes are those of rooms B.3 and C.7.
 var closeCodes = map[session.Reason]session.CloseCode{
 	session.Normal:          {Code: 1000},
 	session.PeerClosed:      {Code: 1000},
@@ -165,7 +165,7 @@ func callerOf(r *http.Request) caller {
 	return caller{authorization: r.Header.Get("Authorization"), pathID: r.PathValue("agent_id"), query: r.URL.RawQuery}
 }
 
-// authenticate is check 1 of B.2.
+// authenticate is check 1 of rooms B.2.
 func (v *Server) authenticate(ctx context.Context, c caller) (room.Agent, error) {
 	a, err := v.agents.AuthenticateAgent(ctx, c.authorization)
 	if err != nil {
@@ -174,7 +174,7 @@ func (v *Server) authenticate(ctx context.Context, c caller) (room.Agent, error)
 	return a, ownPath(a, c.pathID)
 }
 
-// ownPath refuses a key on the path of another agent (A.2).
+// ownPath refuses a key on the path of another agent (rooms A.2).
 func ownPath(a room.Agent, pathID string) error {
 	if id, err := uuid.Parse(pathID); err != nil || id != a.ID {
 		return fault.New(fault.Forbidden, "the key is not that of the agent in the path")
@@ -182,7 +182,7 @@ func ownPath(a room.Agent, pathID string) error {
 	return nil
 }
 
-// attach runs checks 1 and 3 to 12 of B.2 and opens the reading of the stream, subscribed before anything is read. The
+// attach runs checks 1 and 3 to 12 of rooms B.2 and opens the reading of the stream, subscribed before anything is read. The
 // caller must close the pump.
 func (v *Server) attach(ctx context.Context, c caller, t connection.Transport, enc encoder, wake func()) (*pump, *page, error) {
 	a, err := v.authenticate(ctx, c)
@@ -216,7 +216,7 @@ func (v *Server) attach(ctx context.Context, c caller, t connection.Transport, e
 }
 
 // hold holds the right to a stream until its pump is closed. The protocol promises that the key of a socket is checked once,
-// when it opens (A.2), so a socket outlives a rotation.
+// when it opens (rooms A.2), so a socket outlives a rotation.
 func (v *Server) hold(ctx context.Context, a room.Agent, c caller, t connection.Transport) (*right.Right, error) {
 	ctx = context.WithoutCancel(ctx)
 	if t == connection.WebSocket {
@@ -234,7 +234,7 @@ func failedOpen(err error) error {
 	return err
 }
 
-// isRefusal tells what a client is told by a status from what is our failure (B.3).
+// isRefusal tells what a client is told by a status from what is our failure (rooms B.3).
 func isRefusal(err error) bool {
 	status := roomhttp.Status(err)
 	return status >= 400 && status < 500 && !fault.Is(err, fault.Canceled)

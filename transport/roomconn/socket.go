@@ -13,7 +13,7 @@ import (
 	"signalbox/transport/session"
 )
 
-// serveSocket upgrades the request and returns. Whatever is refused is refused on the socket (B.3): a client cannot read
+// serveSocket upgrades the request and returns. Whatever is refused is refused on the socket (rooms B.3): a client cannot read
 // the status of an upgrade that failed.
 func (v *Server) serveSocket(w http.ResponseWriter, r *http.Request) {
 	if !session.IsUpgrade(r) {
@@ -30,7 +30,7 @@ func (v *Server) serveSocket(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Refuse answers a request that a guard in front of the routes has turned away: on the socket, if it asks for one (B.3).
+// Refuse answers a request that a guard in front of the routes has turned away: on the socket, if it asks for one (rooms B.3).
 func (v *Server) Refuse(w http.ResponseWriter, r *http.Request, why error) {
 	refuse := func(_ context.Context, s *session.Session) (session.Handler, error) {
 		return nil, v.refuseSocket(s, why)
@@ -40,7 +40,7 @@ func (v *Server) Refuse(w http.ResponseWriter, r *http.Request, why error) {
 	}
 }
 
-// openSocket is B.2 from the handshake on.
+// openSocket is rooms B.2 from the handshake on.
 func (v *Server) openSocket(ctx context.Context, s *session.Session, c caller) (session.Handler, error) {
 	p, first, err := v.attach(ctx, c, connection.WebSocket, socketFrames{}, s.Wake)
 	if fault.Is(err, fault.Unauthenticated) {
@@ -66,7 +66,7 @@ func (v *Server) openSocket(ctx context.Context, s *session.Session, c caller) (
 	return k, nil
 }
 
-// refuseSocket tells why, in a frame, and returns what the socket ends for (B.3).
+// refuseSocket tells why, in a frame, and returns what the socket ends for (rooms B.3).
 func (v *Server) refuseSocket(s *session.Session, err error) error {
 	if fault.Is(err, fault.Unauthenticated) {
 		v.metrics.refused(connection.WebSocket, http.StatusUnauthorized)
@@ -104,7 +104,7 @@ type socket struct {
 	place place        // under the pinger's lock
 }
 
-// Next runs the pump (E.4). The frames it returned before have been written by now.
+// Next runs the pump (rooms E.4). The frames it returned before have been written by now.
 func (k *socket) Next(ctx context.Context, maxBytes int) ([][]byte, error) {
 	k.out.release()
 	k.out = nil
@@ -132,7 +132,7 @@ func (k *socket) Next(ctx context.Context, maxBytes int) ([][]byte, error) {
 	return w.frames, nil
 }
 
-// farewell is the end of a stream whose pong was refused (C.5).
+// farewell is the end of a stream whose pong was refused (rooms C.5).
 func (k *socket) farewell(e *connection.End) ([][]byte, error) {
 	k.last = session.Fail(reasonOf(e.Code), nil)
 	frame, err := socketFrames{}.control(frameEvicted, evicted(e))
@@ -142,7 +142,7 @@ func (k *socket) farewell(e *connection.End) ([][]byte, error) {
 	return [][]byte{frame}, nil
 }
 
-// reasonOf is what a session ends for after an evicted frame; the close code is 1000 for all (C.7).
+// reasonOf is what a session ends for after an evicted frame; the close code is 1000 for all (rooms C.7).
 func reasonOf(code string) session.Reason {
 	switch code {
 	case room.CodeTakenOver:
@@ -154,7 +154,7 @@ func reasonOf(code string) session.Reason {
 	}
 }
 
-// OnMessage takes pongs and ignores all else (C.5).
+// OnMessage takes pongs and ignores all else (rooms C.5).
 func (k *socket) OnMessage(_ context.Context, typ session.MessageType, data []byte) error {
 	if typ != session.Text {
 		return nil
@@ -185,7 +185,7 @@ func (k *socket) ping() { _ = k.session.Send(pingFrame) }
 // look makes the pump find out whether the connection has lapsed.
 func (k *socket) look() { k.session.Wake() }
 
-// OnClose leaves the connection detached (C.4).
+// OnClose leaves the connection detached (rooms C.4).
 func (k *socket) OnClose(_ context.Context, c session.Closed) {
 	k.srv.pings.remove(k)
 	if c.Answered && c.Reason == session.Draining {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// disposition is the Content-Disposition of a file (H.8, RFC 6266): a quoted name of plain characters that every client
+// disposition is the Content-Disposition of a file (rooms H.8, RFC 6266): a quoted name of plain characters that every client
 // reads, and the exact one beside it in the form of RFC 8187 when that differs.
 func disposition(kind, filename string) string {
 	plain := make([]byte, 0, len(filename))
@@ -43,7 +43,7 @@ func extended(s string) string {
 }
 
 // dispositionKind is attachment for types that a browser would run or that can hold a program; they keep their type, so
-// that agents see it, and are saved rather than shown. Everything else is inline, as H.8 has it.
+// that agents see it, and are saved rather than shown. Everything else is inline, as rooms H.8 has it.
 func dispositionKind(mimetype string) string {
 	base, _, err := mime.ParseMediaType(mimetype)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/room/media"
 )
 
-// ServeMedia sends a file with headers that keep a browser from running it, whole or in ranges (H.8).
+// ServeMedia sends a file with headers that keep a browser from running it, whole or in ranges (rooms H.8).
 func ServeMedia(w http.ResponseWriter, r *http.Request, f *media.File) {
 	serve(w, r, f, dispositionKind(f.Record.Mimetype))
 }

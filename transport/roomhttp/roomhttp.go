@@ -1,5 +1,5 @@
 // Package roomhttp is what the HTTP surfaces of the rooms plane share: errors as {"detail": …}, the plain text 401, and
-// strict reading of bodies. Section names in comments are those of the rooms protocol.
+// strict reading of bodies. See docs/protocol/rooms.md.
 package roomhttp
 
 import (
@@ -29,7 +29,7 @@ func (e *ShapeError) Unwrap() error { return fault.New(fault.Invalid, "%s", e.Ms
 // statuses are the statuses of the rooms plane; what is not listed is as everywhere else.
 var statuses = map[fault.Code]int{fault.Invalid: http.StatusBadRequest}
 
-// Status is the HTTP status of an error, and of a refused frame (B.3).
+// Status is the HTTP status of an error, and of a refused frame (rooms B.3).
 func Status(err error) int {
 	var shape *ShapeError
 	if errors.As(err, &shape) {
@@ -50,7 +50,7 @@ type refusedDetail struct {
 	Message string `json:"message"`
 }
 
-// Detailer is an error with a detail of its own (B.4).
+// Detailer is an error with a detail of its own (rooms B.4).
 type Detailer interface{ Detail() any }
 
 // Detail is what stands under "detail": a string, or an object for refusals that clients tell apart.
@@ -74,7 +74,7 @@ func Detail(err error) any {
 	return "internal error"
 }
 
-// WriteError answers with the error's status: a text for 401 (section 0), else {"detail": …}.
+// WriteError answers with the error's status: a text for 401, else {"detail": …}.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	status := Status(err)
 	var e *fault.Error
@@ -90,7 +90,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	transport.WriteJSON(w, r, status, map[string]any{"detail": Detail(err)})
 }
 
-// WriteErrorJSON is WriteError with a JSON body for every status: people's browsers get no text (I).
+// WriteErrorJSON is WriteError with a JSON body for every status: people's browsers get no text (rooms I).
 func WriteErrorJSON(w http.ResponseWriter, r *http.Request, err error) {
 	transport.WriteJSON(w, r, Status(err), map[string]any{"detail": Detail(err)})
 }
@@ -114,7 +114,7 @@ func ReadJSON(r *http.Request) ([]byte, error) {
 	return bytes.TrimSpace(body), nil
 }
 
-// Decode reads a JSON body into v: one object, unknown fields ignored (section 0). An absent body is an empty object.
+// Decode reads a JSON body into v: one object, unknown fields ignored. An absent body is an empty object.
 func Decode(r *http.Request, v any) error {
 	body, err := ReadJSON(r)
 	if err != nil {

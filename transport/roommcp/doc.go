@@ -1,8 +1,7 @@
 // Package roommcp is the rooms plane for agent hosts that know only a URL and an agent's key: a Model Context Protocol
-// endpoint over streamable HTTP, at /mcp and at /agents/{agent_id}/mcp. Section names in comments are those of the rooms
-// protocol.
+// endpoint over streamable HTTP, at /mcp and at /agents/{agent_id}/mcp. See docs/protocol/rooms.md.
 //
-// Its tools are the operations of H.1, with their own schemas, and wait_for_messages. An operation's refusal is a tool
+// Its tools are the operations of rooms H.1, with their own schemas, and wait_for_messages. An operation's refusal is a tool
 // error, which the model reads; an object result is structured content too.
 //
 // MCP has no way to hand a model an event, so a host asks: wait_for_messages returns what is addressed to the agent in the

@@ -33,7 +33,7 @@ type gapNotice struct {
 // delivery is the answer of wait_for_messages.
 type delivery struct {
 	Rooms  []uuid.UUID       `json:"connected_room_ids"`
-	Events []json.RawMessage `json:"events"`           // frames of D.1
+	Events []json.RawMessage `json:"events"`           // frames of rooms D.1
 	Unread int               `json:"unaddressed"`      // messages passed over because they are not addressed to the agent
 	Gap    *gapNotice        `json:"gap,omitempty"`    // events were lost: read_context has the messages
 	Notice string            `json:"notice,omitempty"` // what the model should know
@@ -150,7 +150,7 @@ func (c *session) fill(ctx context.Context, held *right.Right, d *delivery, curs
 }
 
 // frame is the event as it is handed over, nil when it is passed over: not in a covered room, or nothing to react to
-// (J.7).
+// (rooms J.7).
 func (c *session) frame(ctx context.Context, e *feed.Event, everything bool) (json.RawMessage, error) {
 	covered, err := c.stream.CoversQueued(ctx, e.Room.No)
 	if err != nil {
@@ -175,10 +175,10 @@ func (c *session) frame(ctx context.Context, e *feed.Event, everything bool) (js
 	return e.AppendFrame(make([]byte, 0, e.Size()+96), m), nil
 }
 
-// worth tells what a host reacts to: addressed messages, joins it listens to, and commands (J.7).
+// worth tells what a host reacts to: addressed messages, joins it listens to, and commands (rooms J.7).
 func worth(e *feed.Event) bool { return e.Notifiable() || e.Kind == room.EventCommand }
 
-// missed counts what the agent has not caught up on (D.10).
+// missed counts what the agent has not caught up on (rooms D.10).
 func (c *session) missed(ctx context.Context, e *feed.Event) (*feed.Missed, error) {
 	base, known := c.stream.Baseline(e.Room.No)
 	if !known {

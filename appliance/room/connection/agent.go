@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/room"
 )
 
-// agent is all that is known of one agent's connections. It stays when the last one ends, for the baselines (D.10),
+// agent is all that is known of one agent's connections. It stays when the last one ends, for the baselines (rooms D.10),
 // until the agent is deleted.
 type agent struct {
 	reg *Registry
@@ -21,7 +21,7 @@ type agent struct {
 
 	assuming sync.Mutex // held from taking a role until it is saved or taken back; before the claim lock
 
-	mu     sync.Mutex // the claim lock (F.1 rule 5)
+	mu     sync.Mutex // the claim lock (rooms F.1 rule 5)
 	id     uuid.UUID
 	name   string
 	closed bool // deleted
@@ -216,7 +216,7 @@ func (a *agent) member(id uuid.UUID) (room.Ref, bool) {
 	return a.members[no], in
 }
 
-// conn is one live connection (C.1). It lives on across the streams that attach to it.
+// conn is one live connection (rooms C.1). It lives on across the streams that attach to it.
 type conn struct {
 	agent    *agent
 	id       string
@@ -229,7 +229,7 @@ type conn struct {
 	claimed    map[int64]room.Ref
 	placements map[string]int64 // room by session; each within claimed
 	placed     map[int64]string // session by room
-	pending    []Released       // losses not yet reported (D.3)
+	pending    []Released       // losses not yet reported (rooms D.3)
 	known      int64            // the newest generation that its holder is sure to have
 	memo       string
 	processed  int64
@@ -344,7 +344,7 @@ func (c *conn) lose(roomID uuid.UUID, session string) {
 	c.pending = append(c.pending, r)
 }
 
-// lapse closes every connection of the agent that has not beaten in time (C.3).
+// lapse closes every connection of the agent that has not beaten in time (rooms C.3).
 func (a *agent) lapse(now time.Duration) {
 	for _, c := range a.conns {
 		if !c.live(now) {
@@ -353,7 +353,7 @@ func (a *agent) lapse(now time.Duration) {
 	}
 }
 
-// close ends the connection (C.7): what it held is free, and its stream has e to say last.
+// close ends the connection (rooms C.7): what it held is free, and its stream has e to say last.
 func (a *agent) close(c *conn, e End) {
 	if o := a.reg.observer; o != nil {
 		info := c.info()

@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/room"
 )
 
-// Attach opens a stream (B.2, checks 7 to 12). A refusal changes nothing: 409 for the protocol range (*Incompatible), for
+// Attach opens a stream (rooms B.2, checks 7 to 12). A refusal changes nothing: 409 for the protocol range (*Incompatible), for
 // an id of another agent, for a stale expected generation (code taken_over) and for the cap, 403 naming the first room
 // that cannot be served. wake is called whenever Pass has something new to tell. It is called outside of locks, from any
 // goroutine, also before Attach returns and after the end, and must not block.
@@ -99,7 +99,7 @@ func (a *agent) admit(q Request) ([]room.Ref, error) {
 	return refs, nil
 }
 
-// notMember names the room: a client drops a declared room only when it reads its id (B.3).
+// notMember names the room: a client drops a declared room only when it reads its id (rooms B.3).
 func notMember(code fault.Code, id uuid.UUID) error {
 	return fault.New(code, "Room not found: %s (or the agent is not a member of it)", id)
 }
@@ -163,7 +163,7 @@ func (s *Stream) sameSettings(o *Stream) bool {
 	return s.transport == o.transport && s.scope == o.scope && s.filter == o.filter && s.spawn == o.spawn && s.protocol == o.protocol
 }
 
-// displace ends the stream that the connection had. The connection lives on under the next (B.5).
+// displace ends the stream that the connection had. The connection lives on under the next (rooms B.5).
 func (a *agent) displace(c *conn) {
 	e := End{Code: room.CodeTakenOver, Reason: reasonTakenOver}
 	if !c.attached {

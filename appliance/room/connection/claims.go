@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/room"
 )
 
-// Beat is the HTTP beat (G.2, C.6). It returns the claims, sorted, and the read cursor. A report never moves reading.
+// Beat is the HTTP beat (rooms G.2, C.6). It returns the claims, sorted, and the read cursor. A report never moves reading.
 func (r *Registry) Beat(agentNo int64, id string, cursor int64, generation *int64) (rooms []uuid.UUID, read int64, err error) {
 	a, c, err := r.fenced(agentNo, id, generation)
 	if err != nil {
@@ -25,15 +25,15 @@ func (r *Registry) Beat(agentNo int64, id string, cursor int64, generation *int6
 	return c.roomIDs(), c.stream.cursor.Load(), nil
 }
 
-// Subscription is the answer to a subscribe (F.4).
+// Subscription is the answer to a subscribe (rooms F.4).
 type Subscription struct {
 	Rooms   []uuid.UUID
 	Evicted string // the sibling that lost the room; "" when none did
 	Warning string // prose about that, or about a claim that is not saved
 }
 
-// Subscribe claims a room (F.4). A sibling that holds it keeps it, 409 naming that connection, unless takeover is set.
-// On single every other claim goes, when the room is new to the connection. Refusals come in the order of F.4 and change
+// Subscribe claims a room (rooms F.4). A sibling that holds it keeps it, 409 naming that connection, unless takeover is set.
+// On single every other claim goes, when the room is new to the connection. Refusals come in the order of rooms F.4 and change
 // nothing.
 func (r *Registry) Subscribe(ctx context.Context, agentNo int64, id string, generation *int64, roomID uuid.UUID,
 	takeover bool) (s Subscription, err error) {
@@ -65,7 +65,7 @@ func (r *Registry) Subscribe(ctx context.Context, agentNo int64, id string, gene
 // existence reports whether a room exists, as far as the agent may know.
 type existence func(ctx context.Context, agentNo int64, id uuid.UUID) (bool, error)
 
-// refusal is the refusal of a room the agent is not in: 404 when there is no such room, else 403 (F.4).
+// refusal is the refusal of a room the agent is not in: 404 when there is no such room, else 403 (rooms F.4).
 func (f existence) refusal(ctx context.Context, agentNo int64, id uuid.UUID) error {
 	if f != nil {
 		there, err := f(ctx, agentNo, id)
@@ -84,7 +84,7 @@ func warning(ref room.Ref, loser *conn) string {
 		ref.Name, ref.ID, loser.id)
 }
 
-// claimAlone claims with takeover; on single a room new to the connection replaces every other claim (F.1 rule 6).
+// claimAlone claims with takeover; on single a room new to the connection replaces every other claim (rooms F.1 rule 6).
 func (a *agent) claimAlone(c *conn, ref room.Ref) (loser *conn, session string) {
 	if a.claims[ref.No] == c {
 		return nil, ""
@@ -97,7 +97,7 @@ func (a *agent) claimAlone(c *conn, ref room.Ref) (loser *conn, session string) 
 	return loser, session
 }
 
-// Unsubscribe releases a room (F.5). Releasing one that is not held, or no room at all, succeeds.
+// Unsubscribe releases a room (rooms F.5). Releasing one that is not held, or no room at all, succeeds.
 func (r *Registry) Unsubscribe(agentNo int64, id string, generation *int64, roomID uuid.UUID) (_ []uuid.UUID, err error) {
 	defer r.commitOrFail(agentNo, &err)
 	a, c, err := r.fenced(agentNo, id, generation)
@@ -111,7 +111,7 @@ func (r *Registry) Unsubscribe(agentNo int64, id string, generation *int64, room
 	return c.roomIDs(), nil
 }
 
-// Placed is the answer to a placements update (F.6).
+// Placed is the answer to a placements update (rooms F.6).
 type Placed struct {
 	Placements map[string]uuid.UUID
 	Rooms      []uuid.UUID
@@ -125,8 +125,8 @@ type ReleasedFrom struct {
 	SessionID    *string // the session it had placed there
 }
 
-// Place states every placement of the connection, room by session, and claims the rooms with takeover (F.6). Sessions
-// left out are unplaced and their rooms released. Refusals come in the order of F.6 and change nothing.
+// Place states every placement of the connection, room by session, and claims the rooms with takeover (rooms F.6). Sessions
+// left out are unplaced and their rooms released. Refusals come in the order of rooms F.6 and change nothing.
 func (r *Registry) Place(agentNo int64, id string, generation *int64, placements map[string]uuid.UUID) (_ Placed, err error) {
 	defer r.commitOrFail(agentNo, &err)
 	a, c, err := r.fenced(agentNo, id, generation)
@@ -192,7 +192,7 @@ func (a *agent) placeAll(c *conn, sessions []string, refs []room.Ref, wanted map
 	return p
 }
 
-// Connected is what connect_to_room did to the claims (H.4).
+// Connected is what connect_to_room did to the claims (rooms H.4).
 type Connected struct {
 	Room    room.Ref
 	Rooms   []uuid.UUID // claims of the connection now, sorted
@@ -200,7 +200,7 @@ type Connected struct {
 	Warning string      // prose about that, or about a claim that is not saved
 }
 
-// Connect is the claim of connect_to_room (H.4): the session, or without one the connection, moves to the room and its
+// Connect is the claim of connect_to_room (rooms H.4): the session, or without one the connection, moves to the room and its
 // previous rooms are released. 409 when the connection is not open, 400 when the agent is not in the room.
 func (r *Registry) Connect(agentNo int64, id, session string, roomID uuid.UUID) (done Connected, err error) {
 	defer r.commitOrWarn(context.Background(), agentNo, &done.Warning, &err)
@@ -259,7 +259,7 @@ func errNoConnection(session string) error {
 		"the id of an open connection, and call connect_to_room with it first")
 }
 
-// Locate returns the room an operation acts in (H.2): the session's, or the one room the connection claims. 409 when the
+// Locate returns the room an operation acts in (rooms H.2): the session's, or the one room the connection claims. 409 when the
 // connection is not open, 400 when that leaves no room or several.
 func (r *Registry) Locate(agentNo int64, id, session string) (room.Ref, error) {
 	if id == "" {
@@ -289,7 +289,7 @@ func (r *Registry) Locate(agentNo int64, id, session string) (room.Ref, error) {
 		id, len(c.claimed))
 }
 
-// Require fails with 409 unless the agent has the connection open (H.1).
+// Require fails with 409 unless the agent has the connection open (rooms H.1).
 func (r *Registry) Require(agentNo int64, id string) error {
 	a, _, err := r.open(agentNo, id, fault.Conflict)
 	if err == nil {
@@ -298,7 +298,7 @@ func (r *Registry) Require(agentNo int64, id string) error {
 	return err
 }
 
-// CloseConnection ends a connection at its client's wish (F.7): code closed. false: there was none.
+// CloseConnection ends a connection at its client's wish (rooms F.7): code closed. false: there was none.
 func (r *Registry) CloseConnection(agentNo int64, id, reason string) bool {
 	defer func() { _ = r.Commit(context.Background(), agentNo) }() // one that a crash brings back only lapses
 	a, c, err := r.open(agentNo, id, fault.NotFound)

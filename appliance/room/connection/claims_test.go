@@ -123,7 +123,7 @@ func TestChangesThatCancelOutAreNoFrame(t *testing.T) {
 	}
 }
 
-// Vector 16, and the merging of D.3.
+// Vector 16, and the merging of rooms D.3.
 func TestRoomReleased(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)

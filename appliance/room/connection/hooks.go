@@ -21,7 +21,7 @@ func (r *Registry) Joined(agentNo int64, ref room.Ref) {
 }
 
 // Left says that the agent is not in the room any more: the claim on it, the placement in it, a role lease there and what
-// was remembered of it go, without a room_released (C.7).
+// was remembered of it go, without a room_released (rooms C.7).
 func (r *Registry) Left(agentNo, roomNo int64) {
 	a := r.agentOf(agentNo)
 	if a == nil {
@@ -67,7 +67,7 @@ func (r *Registry) Suspended(agentNo int64, why string) {
 	r.leases.drop(agentNo)
 }
 
-// AgentClosed ends every connection of the agent for good, code closed, and forgets the agent (A.4). Later attaches are
+// AgentClosed ends every connection of the agent for good, code closed, and forgets the agent (rooms A.4). Later attaches are
 // refused.
 func (r *Registry) AgentClosed(agentNo int64, why string) {
 	r.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"signalbox/store"
 )
 
-// keeper knows whose connections differ from what the database has (N.3).
+// keeper knows whose connections differ from what the database has (rooms N.3).
 type keeper struct {
 	store   store.Lane // nil: nothing is kept
 	epoch   string

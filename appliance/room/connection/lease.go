@@ -12,10 +12,10 @@ import (
 	"signalbox/appliance/room"
 )
 
-// LeaseFreshAfter is how long a renewal keeps a lease whose connection was closed before it lapsed (C.8).
+// LeaseFreshAfter is how long a renewal keeps a lease whose connection was closed before it lapsed (rooms C.8).
 const LeaseFreshAfter = 6 * time.Second
 
-// Lease is a role held by an agent, under the connection that asked for it (H.6).
+// Lease is a role held by an agent, under the connection that asked for it (rooms H.6).
 type Lease struct {
 	AgentNo      int64
 	AgentName    string
@@ -143,7 +143,7 @@ func (s *leases) sweep(now time.Duration) {
 	}
 }
 
-// AssumeRole takes a role of a room for the agent, under the connection that asks (H.6). 409 when the connection is not
+// AssumeRole takes a role of a room for the agent, under the connection that asks (rooms H.6). 409 when the connection is not
 // open; 400 when the agent is not in the room, already holds another role, or the role is exclusive and held by another
 // agent. Assuming the role it holds moves the lease to this connection. The caller checks that the role exists, and
 // releases again when it was deleted meanwhile. 503, with nothing changed, when the lease cannot be saved.
@@ -218,7 +218,7 @@ func (r *Registry) takeRole(agentNo int64, id string, roomID uuid.UUID, role str
 	return taken, held, nil
 }
 
-// ReleaseRole gives the agent's role back, and returns which it was. false: it held none, which is no error (H.6).
+// ReleaseRole gives the agent's role back, and returns which it was. false: it held none, which is no error (rooms H.6).
 func (r *Registry) ReleaseRole(agentNo int64) (_ Lease, held bool, err error) {
 	defer r.commitOrFail(agentNo, &err)
 	s := &r.leases
@@ -233,7 +233,7 @@ func (r *Registry) ReleaseRole(agentNo int64) (_ Lease, held bool, err error) {
 	return l.Lease, l.live(now), nil
 }
 
-// RenewLease renews the lease held under the connection, and tells whether there is one (H.6).
+// RenewLease renews the lease held under the connection, and tells whether there is one (rooms H.6).
 func (r *Registry) RenewLease(agentNo int64, id string) (held bool) {
 	r.settle(agentNo)
 	s := &r.leases
@@ -270,7 +270,7 @@ func (r *Registry) HeldRole(agentNo int64) (Lease, bool) {
 	return l.Lease, true
 }
 
-// RoleHolders returns the agents that live-hold a role of the room, with its name (D.8). nil when there are none.
+// RoleHolders returns the agents that live-hold a role of the room, with its name (rooms D.8). nil when there are none.
 func (r *Registry) RoleHolders(roomNo int64) map[int64]string {
 	s := &r.leases
 	now := r.now()

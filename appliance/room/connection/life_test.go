@@ -75,7 +75,7 @@ func TestTakeover(t *testing.T) {
 	}
 }
 
-// The MCP runtime reopens the same id with rooms= right after connect_to_room (J.7).
+// The MCP runtime reopens the same id with rooms= right after connect_to_room (rooms J.7).
 func TestASelfTakeoverReleasesNothing(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
@@ -136,7 +136,7 @@ func TestLapseBoundaries(t *testing.T) {
 	if p := s.Pass(); p.End == nil || p.End.Code != room.CodeHeartbeatLapsed {
 		t.Fatalf("got %+v", p)
 	}
-	// A stale generation does not keep it from coming back (B.2).
+	// A stale generation does not keep it from coming back (rooms B.2).
 	q := request(1, "c1", ScopeSingle, 1)
 	q.ExpectedGeneration = ptr(int64(1))
 	if _, err := g.try(q); err != nil {
@@ -467,7 +467,7 @@ func TestObserver(t *testing.T) {
 }
 
 // A generation that has moved on is refused, also when the stream that moved it is detached and was never heard of again
-// (B.2, check 9): whoever opened it may have been another.
+// (rooms B.2, check 9): whoever opened it may have been another.
 func TestAStaleGenerationIsRefusedWhileDetached(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)

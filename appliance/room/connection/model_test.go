@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// model is what rooms.md says about connections, written down from the text and not from the package: plain sets, every
+// model is what the protocol says about connections, written down from the text and not from the package: plain sets, every
 // rule at its place, no care for speed. Rooms are small numbers, times are durations since the start.
 type model struct {
 	now     time.Duration
@@ -49,12 +49,12 @@ func newModel(gen int64) *model {
 	return &model{gen: gen, members: map[int64]map[int64]bool{}, conns: map[string]*mconn{}, streams: map[int64]*mstream{}}
 }
 
-// restart: connections, claims, placements, liveness are gone (C.1), memberships stay.
+// restart: connections, claims, placements, liveness are gone (rooms C.1), memberships stay.
 func (m *model) restart(gen int64) {
 	m.conns, m.streams, m.gen, m.swept = map[string]*mconn{}, map[int64]*mstream{}, gen, m.now
 }
 
-// settle is the evaluation of liveness: first the stall, then the lapses (C.3).
+// settle is the evaluation of liveness: first the stall, then the lapses (rooms C.3).
 func (m *model) settle() {
 	if late := m.now - m.swept - 2*time.Second; late > 3*time.Second {
 		for _, c := range m.conns {
@@ -89,7 +89,7 @@ func (m *model) holder(agent, room int64) *mconn {
 	return nil
 }
 
-// covers is F.2.
+// covers is rooms F.2.
 func (m *model) covers(c *mconn, room int64) bool {
 	if m.conns[c.id] != c || !m.members[c.agent][room] {
 		return false
@@ -108,7 +108,7 @@ func (m *model) coverage(c *mconn) map[int64]bool {
 	return set
 }
 
-// drop releases a claim and the placement in it (F.1 rule 7), and names the session.
+// drop releases a claim and the placement in it (rooms F.1 rule 7), and names the session.
 func (m *model) drop(c *mconn, room int64) string {
 	delete(c.claims, room)
 	for s, r := range c.place {
@@ -120,7 +120,7 @@ func (m *model) drop(c *mconn, room int64) string {
 	return ""
 }
 
-// take claims with takeover; the loser is told (F.3).
+// take claims with takeover; the loser is told (rooms F.3).
 func (m *model) take(c *mconn, room int64) (loser *mconn, session string) {
 	h := m.holder(c.agent, room)
 	if h == c {
@@ -145,7 +145,7 @@ func (m *model) keepOnly(c *mconn, keep func(int64) bool) {
 	}
 }
 
-// attach is B.2, 8 to 12, and B.5.
+// attach is rooms B.2, checks 8 to 12, and rooms B.5.
 func (m *model) attach(agent int64, id string, scope Scope, spawn bool, revision int, after int64, expected *int64,
 	rooms []int64) (string, int64) {
 	m.settle()
@@ -194,7 +194,7 @@ func (m *model) attach(agent int64, id string, scope Scope, spawn bool, revision
 	return "", c.gen
 }
 
-// named is the first half of every request that names a connection: 404, then the fence (F.4).
+// named is the first half of every request that names a connection: 404, then the fence (rooms F.4).
 func (m *model) named(agent int64, id string, gen *int64) (*mconn, string) {
 	m.settle()
 	c := m.conns[id]
@@ -209,7 +209,7 @@ func (m *model) named(agent int64, id string, gen *int64) (*mconn, string) {
 	return c, ""
 }
 
-// beat is C.6.
+// beat is rooms C.6.
 func (m *model) beat(agent int64, id string, cursor int64, gen *int64) string {
 	c, code := m.named(agent, id, gen)
 	if code != "" {
@@ -229,7 +229,7 @@ func (m *model) accept(c *mconn, cursor int64) string {
 	return ""
 }
 
-// pong is C.5 with C.6: the generation is the socket's.
+// pong is rooms C.5 with rooms C.6: the generation is the socket's.
 func (m *model) pong(s *mstream, cursor int64) string {
 	m.settle()
 	if m.conns[s.conn.id] == nil || m.conns[s.conn.id].agent != s.conn.agent {
@@ -247,7 +247,7 @@ func (m *model) detach(s *mstream) {
 	}
 }
 
-// subscribe is F.4.
+// subscribe is rooms F.4.
 func (m *model) subscribe(agent int64, id string, gen *int64, room int64, takeover bool) (code, evicted string) {
 	c, code := m.named(agent, id, gen)
 	if code == "unfenced" {
@@ -277,7 +277,7 @@ func (m *model) subscribe(agent int64, id string, gen *int64, room int64, takeov
 	return "", ""
 }
 
-// unsubscribe is F.5.
+// unsubscribe is rooms F.5.
 func (m *model) unsubscribe(agent int64, id string, gen *int64, room int64) string {
 	c, code := m.named(agent, id, gen)
 	if code == "" && c.claims[room] {
@@ -286,7 +286,7 @@ func (m *model) unsubscribe(agent int64, id string, gen *int64, room int64) stri
 	return code
 }
 
-// placements is F.6.
+// placements is rooms F.6.
 func (m *model) placements(agent int64, id string, gen *int64, want map[string]int64) (code, released string) {
 	c, code := m.named(agent, id, gen)
 	if code != "" {
@@ -328,7 +328,7 @@ func (m *model) placements(agent int64, id string, gen *int64, want map[string]i
 	return "", strings.Join(out, " ")
 }
 
-// connect is H.4.
+// connect is rooms H.4.
 func (m *model) connect(agent int64, id, session string, room int64) (code, evicted string) {
 	m.settle()
 	c := m.conns[id]
@@ -381,7 +381,7 @@ func (m *model) connect(agent int64, id, session string, room int64) (code, evic
 	return "", ""
 }
 
-// locate is H.2.
+// locate is rooms H.2.
 func (m *model) locate(agent int64, id, session string) (code string, room int64) {
 	m.settle()
 	c := m.conns[id]
@@ -403,7 +403,7 @@ func (m *model) locate(agent int64, id, session string) (code string, room int64
 	return "", room
 }
 
-// pass is D.3 and D.4: what a stream has to write.
+// pass is rooms D.3 and D.4: what a stream has to write.
 func (m *model) pass(s *mstream) string {
 	m.settle()
 	if s.end != "" {
@@ -431,7 +431,7 @@ func (m *model) pass(s *mstream) string {
 
 func (m *model) join(agent, room int64) { m.members[agent][room] = true }
 
-// leave is the end of C.7: claim, placement, on every connection.
+// leave is the end of rooms C.7: claim, placement, on every connection.
 func (m *model) leave(agent, room int64) {
 	delete(m.members[agent], room)
 	for _, c := range m.conns {
@@ -441,7 +441,7 @@ func (m *model) leave(agent, room int64) {
 	}
 }
 
-// status is H.7 for session_addressable.
+// status is rooms H.7 for session_addressable.
 func (m *model) status(agent, room int64) string {
 	m.settle()
 	dormant := false

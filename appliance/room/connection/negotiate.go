@@ -6,20 +6,20 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// The range of revisions the server serves (B.4).
+// The range of revisions the server serves (rooms B.4).
 const (
 	Speaks  = 9
 	Accepts = 1
 )
 
-// Revisions that change what a client is sent or has to send (B.4).
+// Revisions that change what a client is sent or has to send (rooms B.4).
 const (
 	revisionFenced   = 2 // requests carry a generation
 	revisionReleased = 6 // room_released
 	revisionPosition = 9 // events carry a position
 )
 
-// Declaration is what a client says of itself (B.1). Only Speaks decides anything.
+// Declaration is what a client says of itself (rooms B.1). Only Speaks decides anything.
 type Declaration struct {
 	Speaks, Accepts   *int
 	Artifact, Version *string
@@ -42,13 +42,13 @@ func (d Declaration) atLeast(revision int) bool { return d.Speaks != nil && *d.S
 // ReadsPositions reports whether the client is sent a position with every event.
 func (d Declaration) ReadsPositions() bool { return d.atLeast(revisionPosition) }
 
-// Incompatible is the refusal of a client whose range of revisions does not meet the server's (B.4).
+// Incompatible is the refusal of a client whose range of revisions does not meet the server's (rooms B.4).
 type Incompatible struct {
 	ServerVersion   string
 	Speaks, Accepts int // the client's
 }
 
-// The two remedies that clients know (B.4). They are wire values; people read the advice.
+// The two remedies that clients know (rooms B.4). They are wire values; people read the advice.
 const (
 	remedyClient = "update the Switch agent runtime"
 	remedyServer = "update switch-core"
@@ -80,7 +80,7 @@ func (e *Incompatible) Error() string {
 // Unwrap makes it a conflict.
 func (e *Incompatible) Unwrap() error { return fault.New(fault.Conflict, "%s", e.Error()) }
 
-// Detail is the object of the refusal (B.4).
+// Detail is the object of the refusal (rooms B.4).
 func (e *Incompatible) Detail() any {
 	type client struct {
 		Speaks  int `json:"speaks"`
@@ -103,7 +103,7 @@ func (e *Incompatible) Detail() any {
 	}{e.Error(), "agent-protocol", server{version, client{Speaks, Accepts}}, client{e.Speaks, e.Accepts}, e.remedy()}
 }
 
-// Negotiate returns the revision in force (B.4), or an *Incompatible. A client that declares nothing is served as one of
+// Negotiate returns the revision in force (rooms B.4), or an *Incompatible. A client that declares nothing is served as one of
 // the server's own revision.
 func Negotiate(d Declaration, serverVersion string) (int, error) {
 	d = d.Normal()

@@ -6,7 +6,7 @@ import (
 	"signalbox/appliance/room"
 )
 
-// Presence is what the agent's live connections mean for the room (H.7).
+// Presence is what the agent's live connections mean for the room (rooms H.7).
 func (r *Registry) Presence(agentNo, roomNo int64) room.Presence {
 	a := r.agentOf(agentNo)
 	if a == nil {
@@ -28,12 +28,12 @@ func (r *Registry) Presence(agentNo, roomNo int64) room.Presence {
 	return p
 }
 
-// Status is how the agent is told to be in the room (H.7).
+// Status is how the agent is told to be in the room (rooms H.7).
 func (r *Registry) Status(agentNo int64, m room.ConnectionModel, roomNo int64) room.Status {
 	return room.AgentStatus(m, r.Presence(agentNo, roomNo))
 }
 
-// runtimeState is the last report of the session that works for the agent in a room (H.8).
+// runtimeState is the last report of the session that works for the agent in a room (rooms H.8).
 type runtimeState struct {
 	state        string
 	capabilities map[string]bool
@@ -80,13 +80,13 @@ func (r *Registry) RuntimeState(agentNo, roomNo int64) (state string, capabiliti
 	return s.state, maps.Clone(s.capabilities), true
 }
 
-// ControlCapabilities returns the control_capabilities of the last report for the room; nil when there is none (D.7).
+// ControlCapabilities returns the control_capabilities of the last report for the room; nil when there is none (rooms D.7).
 func (r *Registry) ControlCapabilities(agentNo, roomNo int64) map[string]bool {
 	_, capabilities, _ := r.RuntimeState(agentNo, roomNo)
 	return capabilities
 }
 
-// baseline is from where on missed messages of a room are counted (D.10).
+// baseline is from where on missed messages of a room are counted (rooms D.10).
 type baseline struct {
 	at    int64
 	known bool
@@ -99,7 +99,7 @@ func (a *agent) cover(roomNo, at int64) {
 	}
 }
 
-// Baseline returns from which sequence on missed messages of the room are counted (D.10). false: unknown, there is none
+// Baseline returns from which sequence on missed messages of the room are counted (rooms D.10). false: unknown, there is none
 // or the numbering was reset.
 func (r *Registry) Baseline(agentNo, roomNo int64) (at int64, known bool) {
 	a := r.agentOf(agentNo)
@@ -142,7 +142,7 @@ func (r *Registry) SetBaseline(agentNo, roomNo, at int64) {
 	}
 }
 
-// ResetBaselines makes the baselines of all the agent's rooms unknown: its numbering was reset (D.10).
+// ResetBaselines makes the baselines of all the agent's rooms unknown: its numbering was reset (rooms D.10).
 func (r *Registry) ResetBaselines(agentNo int64) {
 	a := r.agentOf(agentNo)
 	if a == nil {

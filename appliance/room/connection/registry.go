@@ -38,7 +38,7 @@ type mark struct {
 	begun          bool // a sweep has run; a delay before the first is the server's start, no stall to tell of
 }
 
-// New returns a registry without connections. Generations start at the clock, in microseconds (C.2).
+// New returns a registry without connections. Generations start at the clock, in microseconds (rooms C.2).
 func New(rooms Rooms, o Options) *Registry {
 	if o.Clock == nil {
 		o.Clock = clock.System()
@@ -73,7 +73,7 @@ func (r *Registry) standing() bool {
 	return r.stopped.Load() != nil || r.elapsed()-r.mark.Load().swept-SweepEvery > StallAfter
 }
 
-// Sweep removes what has lapsed (C.3). It must be called every SweepEvery, from one goroutine; coming late is how it
+// Sweep removes what has lapsed (rooms C.3). It must be called every SweepEvery, from one goroutine; coming late is how it
 // notices that the server was stalled.
 func (r *Registry) Sweep(now time.Time) {
 	t, m := now.Sub(r.base), *r.mark.Load()
@@ -154,7 +154,7 @@ func (r *Registry) enter(no int64) (*agent, error) {
 
 func errDeleted() error { return fault.New(fault.Unauthenticated, "the agent was deleted") }
 
-// notOpen says that a request names no live connection of its agent. The words are matched by clients (H.1).
+// notOpen says that a request names no live connection of its agent. The words are matched by clients (rooms H.1).
 func notOpen(code fault.Code, id string) error {
 	return fault.New(code, "connection %s is not open: unknown, lapsed or closed; open the stream again", id)
 }
@@ -175,7 +175,7 @@ func (r *Registry) open(agentNo int64, id string, code fault.Code) (*agent, *con
 	return a, c, nil
 }
 
-// fenced is open with the generation checked (C.6, F.4): an absent one is refused when the holder knows of fences.
+// fenced is open with the generation checked (rooms C.6, F.4): an absent one is refused when the holder knows of fences.
 func (r *Registry) fenced(agentNo int64, id string, generation *int64) (*agent, *conn, error) {
 	a, c, err := r.open(agentNo, id, fault.NotFound)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"signalbox/store"
 )
 
-// Revive brings back the connections of the last run, detached, as if their sockets had just dropped (C.1). Call it once,
+// Revive brings back the connections of the last run, detached, as if their sockets had just dropped (rooms C.1). Call it once,
 // before anything else. Rows of a restored database are void. The others are checked against memberships, roles and
 // suspensions, whose commits a crash may have parted from the write that follows them.
 func (r *Registry) Revive(ctx context.Context) error {

@@ -59,7 +59,7 @@ func (s *Stream) Info() Info {
 	return s.info()
 }
 
-// State is Info for connection_state: from here on subscription_changed is measured against the rooms it returns (D.3).
+// State is Info for connection_state: from here on subscription_changed is measured against the rooms it returns (rooms D.3).
 func (s *Stream) State() Info {
 	a := s.conn.agent
 	a.mu.Lock()
@@ -76,14 +76,14 @@ func (s *Stream) info() Info {
 	return i
 }
 
-// Held reports whether the stream reads nothing for now: single, and without a claim ever since it attached (E.4). The
+// Held reports whether the stream reads nothing for now: single, and without a claim ever since it attached (rooms E.4). The
 // claim that ends it wakes the stream.
 func (s *Stream) Held() bool { return s.held.Load() }
 
 // Cursor is the read cursor: the last sequence written or passed over.
 func (s *Stream) Cursor() int64 { return s.cursor.Load() }
 
-// SetCursor moves the read cursor forward; a lower one changes nothing (C.6).
+// SetCursor moves the read cursor forward; a lower one changes nothing (rooms C.6).
 func (s *Stream) SetCursor(c int64) {
 	for old := s.cursor.Load(); c > old; old = s.cursor.Load() {
 		if s.cursor.CompareAndSwap(old, c) {
@@ -106,7 +106,7 @@ func (s *Stream) StartsAtHead() bool { return s.atHead.Load() }
 // finish gives the stream its end; the first wins.
 func (s *Stream) finish(e End) { s.end.CompareAndSwap(nil, &e) }
 
-// Pass begins one pass of the stream: end-of-life checks, then the control frames due (D.4). What it returns counts as
+// Pass begins one pass of the stream: end-of-life checks, then the control frames due (rooms D.4). What it returns counts as
 // written. After an End every Pass returns it.
 func (s *Stream) Pass() Pass {
 	c, a := s.conn, s.conn.agent
@@ -156,7 +156,7 @@ func (s *Stream) Deadline() time.Duration {
 }
 
 // differs reports whether the claims of the stream's connection differ between two views; on all, whether what it covers
-// does (D.3).
+// does (rooms D.3).
 func (s *Stream) differs(x, y *view) bool {
 	c := s.conn
 	for no, holder := range x.claims {
@@ -188,7 +188,7 @@ func anyKey[V any](m map[int64]V, f func(int64) bool) bool {
 	return false
 }
 
-// Covers reports whether an event of the room may be written to the stream right now (F.2). It neither waits nor
+// Covers reports whether an event of the room may be written to the stream right now (rooms F.2). It neither waits nor
 // allocates, except once after claims or memberships changed. An ended stream covers nothing.
 func (s *Stream) Covers(roomNo int64) bool {
 	return s.end.Load() == nil && s.conn.agent.current().covers(s.conn, s.scope, roomNo)
@@ -211,7 +211,7 @@ func (s *Stream) CoversQueued(ctx context.Context, roomNo int64) (bool, error) {
 	return v.covers(s.conn, s.scope, roomNo), nil
 }
 
-// Pong is the beat of this stream's own generation (C.5, C.6). A *room.Refused says with which code the stream ends;
+// Pong is the beat of this stream's own generation (rooms C.5, C.6). A *room.Refused says with which code the stream ends;
 // where Pass has an End by then, that one came first.
 func (s *Stream) Pong(cursor int64) error {
 	c, a := s.conn, s.conn.agent
@@ -228,7 +228,7 @@ func (s *Stream) Pong(cursor int64) error {
 	return c.accept(cursor, now)
 }
 
-// accept is the end of the beat procedure (C.6, 3 and 4).
+// accept is the end of the beat procedure (rooms C.6, steps 3 and 4).
 func (c *conn) accept(reported int64, now time.Duration) error {
 	if !c.attached {
 		return room.Refuse(room.CodeNoStream, "no stream is attached to connection "+c.id)
@@ -243,7 +243,7 @@ func (c *conn) accept(reported int64, now time.Duration) error {
 }
 
 // Detach says that the stream's socket is gone. The connection lives on until it lapses. A stream that another has
-// displaced detaches nothing (C.4).
+// displaced detaches nothing (rooms C.4).
 func (s *Stream) Detach() {
 	a := s.conn.agent
 	a.mu.Lock()

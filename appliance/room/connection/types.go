@@ -11,7 +11,7 @@ import (
 	"signalbox/store"
 )
 
-// The timers of connections (C.8) and the cap of K.
+// The timers of connections (rooms C.8) and their cap (rooms K).
 const (
 	BeatEvery  = 2 * time.Second // ping interval
 	LapseAfter = 6 * time.Second // without a beat
@@ -29,7 +29,7 @@ const (
 	SSE       Transport = "sse"
 )
 
-// Scope says which rooms a connection covers (F.2).
+// Scope says which rooms a connection covers (rooms F.2).
 type Scope string
 
 // The scopes.
@@ -73,12 +73,12 @@ type Options struct {
 	// Store keeps connections over a restart; nil: nothing does. Epoch is that of its database.
 	Store store.Lane
 	Epoch string
-	// RoomExists tells a room that does not exist from one the agent is not in, for subscribe (F.4). It is asked only
+	// RoomExists tells a room that does not exist from one the agent is not in, for subscribe (rooms F.4). It is asked only
 	// after a refusal is certain, outside of locks. nil: every room exists.
 	RoomExists func(ctx context.Context, agentNo int64, id uuid.UUID) (bool, error)
 }
 
-// Request asks to open a stream (B.1).
+// Request asks to open a stream (rooms B.1).
 type Request struct {
 	AgentNo            int64
 	AgentID            uuid.UUID
@@ -105,7 +105,7 @@ type Info struct {
 	Generation   int64
 	Transport    Transport
 	Attached     bool
-	Held         bool // no room claimed since a single stream attached without one (E.4)
+	Held         bool // no room claimed since a single stream attached without one (rooms E.4)
 	Scope        Scope
 	Filter       Filter
 	SpawnCapable bool
@@ -119,30 +119,30 @@ type Info struct {
 	OpenedAt     time.Time // first attach
 	AttachedAt   time.Time // last attach
 	Declared     Declaration
-	Protocol     int    // revision in force (D.2)
+	Protocol     int    // revision in force (rooms D.2)
 	Memo         string // see Stream.Keep
 }
 
-// End is why a stream is over: the data of its evicted frame (C.7). After it the transport closes with 1000.
+// End is why a stream is over: the data of its evicted frame (rooms C.7). After it the transport closes with 1000.
 type End struct {
 	Code   string
 	Reason string
 	RoomID *uuid.UUID
 }
 
-// The reasons that old clients read instead of codes start like these (D.3).
+// The reasons that old clients read instead of codes start like these (rooms D.3).
 const (
 	reasonLapsed    = "heartbeat lapsed: no beat for 6 seconds"
 	reasonTakenOver = "another stream attached to this connection"
 )
 
-// Released is a room another connection of the agent took (D.3).
+// Released is a room another connection of the agent took (rooms D.3).
 type Released struct {
 	RoomID    uuid.UUID
 	SessionID *string // the session this connection had placed there
 }
 
-// Pass is what a stream has to do before it reads on, in the order of D.4. When End is set nothing else is.
+// Pass is what a stream has to do before it reads on, in the order of rooms D.4. When End is set nothing else is.
 type Pass struct {
 	End      *End
 	Released []Released    // room_released frames; empty for clients before revision 6

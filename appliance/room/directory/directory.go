@@ -1,8 +1,8 @@
 // Package directory keeps rooms and what belongs to them: who is in them and under which alias, the definitions of their
-// roles, links, references, documents and groups. Section names in comments are those of the rooms protocol.
+// roles, links, references, documents and groups. See docs/protocol/rooms.md.
 //
 // A change of membership is one transaction: the row, the room_join item with its events or the removal of what waited
-// (N.2). What is kept in memory, claims and leases, follows after COMMIT and before the caller is answered.
+// (rooms N.2). What is kept in memory, claims and leases, follows after COMMIT and before the caller is answered.
 package directory
 
 import (
@@ -23,13 +23,13 @@ import (
 	"signalbox/store"
 )
 
-// Log writes room_join items (D.7); the timeline is one.
+// Log writes room_join items (rooms D.7); the timeline is one.
 type Log interface {
 	// Joined appends the items and queues their events for the other members. The rows of all who join are there already.
 	Joined(tx *store.Tx, roomNo int64, who ...room.Actor) error
 }
 
-// Queue removes what waits for members who leave (C.7); the feed is one.
+// Queue removes what waits for members who leave (rooms C.7); the feed is one.
 type Queue interface {
 	Forget(tx *store.Tx, agentNo, roomNo int64) error
 	// ForgetRoom does it for every member; it is called before the members' rows go.
@@ -73,7 +73,7 @@ func New(p Parts) *Directory {
 		hub: p.Hub}
 }
 
-// MaxDocument is the largest document of a room, in bytes (K).
+// MaxDocument is the largest document of a room, in bytes (rooms K).
 const MaxDocument = 1 << 20
 
 // Limits of texts, in characters. The names' are the schema's.
@@ -140,7 +140,7 @@ func roomFor(tx store.Reader, id uuid.UUID) (room.Room, error) {
 	return r, err
 }
 
-// readable is roomFor for somebody who may read the room: by the ownership rule (A.6), or by being in it. To others
+// readable is roomFor for somebody who may read the room: by the ownership rule (rooms A.6), or by being in it. To others
 // it is not there. Whatever names a room in a refusal finds it this way first.
 func readable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	r, err := roomFor(tx, id)
@@ -154,7 +154,7 @@ func readable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	return r, err
 }
 
-// writable is readable for somebody who may write to the room: by the ownership rule (A.6), or as its manager.
+// writable is readable for somebody who may write to the room: by the ownership rule (rooms A.6), or as its manager.
 func writable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	r, err := readable(tx, by, id)
 	if err != nil {
@@ -238,7 +238,7 @@ func checkName(field, s string) error {
 	return nil
 }
 
-// checkVisibility checks a pair (A.6) and fills in what is empty.
+// checkVisibility checks a pair (rooms A.6) and fills in what is empty.
 func checkVisibility(read, write *room.Visibility, otherwise room.Visibility) error {
 	for _, v := range []struct {
 		field string

@@ -73,7 +73,7 @@ func (d *Directory) Unlink(ctx context.Context, by room.Actor, id, target uuid.U
 	})
 }
 
-// LinkView is a link as somebody sees it (H.4).
+// LinkView is a link as somebody sees it (rooms H.4).
 type LinkView struct {
 	Link
 	Member bool // the agent, or the person, is in the target

@@ -22,7 +22,7 @@ type Invitation struct {
 	AgentID   uuid.UUID // uuid.Nil: by Name
 	Name      string
 	Alias     string // "": none
-	Listening bool   // joins of others are notifiable for it (D.7)
+	Listening bool   // joins of others are notifiable for it (rooms D.7)
 }
 
 // resolve finds the invited agents, each once, and checks the form of their aliases.
@@ -58,7 +58,7 @@ func (inv Invitation) agent(tx store.Reader) (room.Agent, error) {
 }
 
 // checkNames checks that mentions stay unambiguous when the members come into the room: an alias is unique against agent
-// names, role names and aliases, case aside (H.6), and no newcomer is called like somebody's alias. empty: nobody is in
+// names, role names and aliases, case aside (rooms H.6), and no newcomer is called like somebody's alias. empty: nobody is in
 // the room yet.
 func checkNames(tx store.Reader, r room.Room, joining []room.Member, empty bool) error {
 	aliases, names := map[string]string{}, map[string]string{}
@@ -124,7 +124,7 @@ func aliasTaken(alias, by string) error {
 }
 
 // Invite makes agents members of a room and returns those that were not before; the others stay as they are. Write access
-// to the room is enough, whoever owns the agents: what may address an agent is its policy's to say (D.8). All join or
+// to the room is enough, whoever owns the agents: what may address an agent is its policy's to say (rooms D.8). All join or
 // none.
 func (d *Directory) Invite(ctx context.Context, by room.Actor, id uuid.UUID, list []Invitation) ([]room.Member, error) {
 	if len(list) == 0 || len(list) > maxInvited {
@@ -215,7 +215,7 @@ func (d *Directory) InviteAgent(ctx context.Context, by room.Actor, id uuid.UUID
 }
 
 // Remove ends an agent's membership; what waited for it of the room goes without a gap, and so do its claim, placement
-// and lease there (C.7). Whoever may write to the room may do it, and the agent's owner. NotFound when it is no member.
+// and lease there (rooms C.7). Whoever may write to the room may do it, and the agent's owner. NotFound when it is no member.
 func (d *Directory) Remove(ctx context.Context, by room.Actor, id, agentID uuid.UUID) error {
 	return d.st.Update(ctx, "remove agent from room", func(tx *store.Tx) error {
 		r, m, err := d.memberFor(tx, by, id, agentID)
@@ -286,7 +286,7 @@ func (d *Directory) memberFor(tx store.Reader, by room.Actor, id, agentID uuid.U
 	return r, m, named(err, "agent %q in room %q", a.Name, r.Name)
 }
 
-// SetListening sets whether joins of others are notifiable for the agent in the room (D.7).
+// SetListening sets whether joins of others are notifiable for the agent in the room (rooms D.7).
 func (d *Directory) SetListening(ctx context.Context, by room.Actor, id, agentID uuid.UUID, listening bool) (room.Member, error) {
 	return d.changeMember(ctx, by, id, agentID, "room.listening_set", func(tx *store.Tx, r room.Room, m *room.Member) (any, error) {
 		m.Listening = listening
@@ -294,7 +294,7 @@ func (d *Directory) SetListening(ctx context.Context, by room.Actor, id, agentID
 	})
 }
 
-// SetAlias gives the agent another name in the room, "" none (H.6).
+// SetAlias gives the agent another name in the room, "" none (rooms H.6).
 func (d *Directory) SetAlias(ctx context.Context, by room.Actor, id, agentID uuid.UUID, alias string) (room.Member, error) {
 	return d.changeMember(ctx, by, id, agentID, "room.alias_set", func(tx *store.Tx, r room.Room, m *room.Member) (any, error) {
 		if alias != "" {

@@ -26,7 +26,7 @@ type RoleChange struct {
 	Instructions *string
 }
 
-// checkRole checks a definition (H.6); the name must be free in the room, case aside, among roles and aliases. no is the
+// checkRole checks a definition (rooms H.6); the name must be free in the room, case aside, among roles and aliases. no is the
 // role's number, 0 for a new one.
 func checkRole(tx store.Reader, r room.Room, role room.RoleDef, prefix string) error {
 	if err := checkName(prefix+"name", role.Name); err != nil {

@@ -19,7 +19,7 @@ import (
 type NewRoom struct {
 	Name, Description, Instructions string
 	Channel                         room.ChannelType // "": channel_public; of a chat it follows from the agents
-	Chat                            bool             // a person's own chat with agents (I): private, direct with one agent
+	Chat                            bool             // a person's own chat with agents (rooms I): private, direct with one agent
 	ReadVisibility, WriteVisibility room.Visibility  // "": public, private for a chat
 	InternalOnly                    bool
 	Group                           string // id or name of a room group; "": none
@@ -29,14 +29,14 @@ type NewRoom struct {
 	Roles                           []NewRole
 	References                      []uuid.UUID
 	Links                           []NewLink
-	// NoAgents lets the room begin without any. The protocol's own routes ask for at least one (I).
+	// NoAgents lets the room begin without any. The protocol's own routes ask for at least one (rooms I).
 	NoAgents bool
 	// RequestID makes Create idempotent for its actor: the same id with the same content gives the room that was made
-	// then, with other content REQUEST_REUSED (I). "": not.
+	// then, with other content REQUEST_REUSED (rooms I). "": not.
 	RequestID string
 }
 
-// Create makes a room (H.6). The caller becomes a member only if named, except a person: owner and manager. Those who
+// Create makes a room (rooms H.6). The caller becomes a member only if named, except a person: owner and manager. Those who
 // are in a room from its beginning have not joined it: there is no room_join of them.
 func (d *Directory) Create(ctx context.Context, by room.Actor, n NewRoom) (room.Room, error) {
 	r, err := n.room(by)
@@ -115,7 +115,7 @@ func checkRoomTexts(r room.Room) error {
 	return checkText("instructions", r.Instructions, 0, maxInstructions)
 }
 
-// openChannel is the channel type of a room that is no chat (I).
+// openChannel is the channel type of a room that is no chat (rooms I).
 func openChannel(c room.ChannelType) (room.ChannelType, error) {
 	switch c {
 	case "":
@@ -348,7 +348,7 @@ func (c *RoomChange) apply(tx *store.Tx, by room.Actor, r *room.Room) (fields []
 	return fields, checkRoomTexts(*r)
 }
 
-// Archive closes a room to posts and joins; members, events and claims stay (C.7). Twice is once.
+// Archive closes a room to posts and joins; members, events and claims stay (rooms C.7). Twice is once.
 func (d *Directory) Archive(ctx context.Context, by room.Actor, id uuid.UUID) (room.Room, error) {
 	return d.setArchived(ctx, by, id, true)
 }
@@ -387,7 +387,7 @@ func (d *Directory) setArchived(ctx context.Context, by room.Actor, id uuid.UUID
 	return r, err
 }
 
-// Delete removes a room for good: members and what waits for them at once and without a gap (C.7), its log later by
+// Delete removes a room for good: members and what waits for them at once and without a gap (rooms C.7), its log later by
 // PurgeDeleted.
 func (d *Directory) Delete(ctx context.Context, by room.Actor, id uuid.UUID) error {
 	return d.st.Update(ctx, "delete room", func(tx *store.Tx) error {

@@ -27,7 +27,7 @@ type Link struct {
 	CreatedAt time.Time
 }
 
-// Reference is something outside that rooms point to (H.4).
+// Reference is something outside that rooms point to (rooms H.4).
 type Reference struct {
 	No                              int64
 	ID                              uuid.UUID
@@ -53,7 +53,7 @@ const (
 	ScopeAgent Scope = "agent"
 )
 
-// Document is a text that a room keeps for its agents (H.4).
+// Document is a text that a room keeps for its agents (rooms H.4).
 type Document struct {
 	No                        int64
 	ID                        uuid.UUID

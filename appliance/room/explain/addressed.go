@@ -9,7 +9,7 @@ import (
 // Rule names what made a message addressed, or not.
 type Rule string
 
-// The rules (D.8).
+// The rules (rooms D.8).
 const (
 	RuleNotice  Rule = "notice"  // the server said it: addresses nobody
 	RuleDirect  Rule = "direct"  // the room is direct

@@ -33,7 +33,7 @@ const (
 	ByNobody    = "nobody"
 )
 
-// Addressable says who may address the agent by its policy (D.8).
+// Addressable says who may address the agent by its policy (rooms D.8).
 func Addressable(a *room.Agent) string {
 	switch {
 	case a.Policy.OwnerOnly():

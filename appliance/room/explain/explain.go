@@ -1,6 +1,6 @@
 // Package explain says what became of one room item for one agent: whether it was queued, under which number, whether it
 // was addressed and why, over which connection it went, and if it did not arrive, why not. It is pure: the same facts
-// give the same sentences. Section names in comments are those of the rooms protocol.
+// give the same sentences. See docs/protocol/rooms.md.
 package explain
 
 import (
@@ -59,11 +59,11 @@ type Delivery struct {
 type Connection struct {
 	ID        string
 	Scope     string // single or all
-	Addressed bool   // its filter passes only what the agent has to notice (D.9)
+	Addressed bool   // its filter passes only what the agent has to notice (rooms D.9)
 	Cursor    int64
 	Attached  bool
-	Held      bool   // single and still without a claim (E.4)
-	Covers    bool   // the item's room (F.2)
+	Held      bool   // single and still without a claim (rooms E.4)
+	Covers    bool   // the item's room (rooms F.2)
 	Holder    string // the sibling that claims the room; "" when none does
 }
 
@@ -209,7 +209,7 @@ func (e *explanation) paths() (waiting string) {
 	return waiting
 }
 
-// notifiable reports whether filter=addressed lets the event through (D.9).
+// notifiable reports whether filter=addressed lets the event through (rooms D.9).
 func (e *explanation) notifiable() bool { return e.Item.Kind != room.ItemCommand && e.Queued.Flag }
 
 func (e *explanation) path(c *Connection) Path {

@@ -36,7 +36,7 @@ func kindOf(k room.ItemKind) room.EventKind {
 	}
 }
 
-// encode makes the body of an item (D.1, D.6, D.7).
+// encode makes the body of an item (rooms D.1, D.6, D.7).
 func encode(roomID uuid.UUID, channel room.ChannelType, it *room.Item) (*Body, error) {
 	b := &Body{kind: kindOf(it.Kind), itemNo: it.No, channel: channel}
 	pre := make([]byte, 0, 192)
@@ -112,7 +112,7 @@ func encodeJoin(it *room.Item) []byte {
 	return strconv.AppendInt(p, it.At.UnixMilli(), 10)
 }
 
-// shownName is never empty, and that of the person a message of the platform speaks for (D.6).
+// shownName is never empty, and that of the person a message of the platform speaks for (rooms D.6).
 func shownName(it *room.Item) string {
 	switch {
 	case it.SenderKind == room.KindPlatform && it.OnBehalfOf != "":
@@ -172,7 +172,7 @@ func appendList(dst []byte, raw json.RawMessage) ([]byte, error) {
 const hexDigits = "0123456789abcdef"
 
 // appendString appends a JSON string. Bytes that are no UTF-8 become U+FFFD. The separators that some line readers take
-// for the end of a line are escaped too: an event of a stream is one line (G.1).
+// for the end of a line are escaped too: an event of a stream is one line (rooms G.1).
 func appendString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	from := 0

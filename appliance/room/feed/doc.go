@@ -1,5 +1,5 @@
 // Package feed holds what waits for each agent: its own numbering over all its rooms, the events it has not been rid of
-// by retention, and the gaps it is told of (rooms protocol E, N).
+// by retention, and the gaps it is told of (rooms E, N).
 //
 // The log is the database. An event is one row of an agent, written in the transaction of the item it tells of, and its
 // number is the highest before it plus one; nothing else is written for it. What an agent may still read is decided at
@@ -19,7 +19,7 @@ import (
 	"signalbox/store"
 )
 
-// The limits of retention (E.3).
+// The limits of retention (rooms E.3).
 const (
 	DefaultRetained = 2000
 	DefaultAge      = 15 * time.Minute
@@ -33,7 +33,7 @@ const DefaultCacheBytes = 16 << 20
 type Options struct {
 	Retained   int           // events kept for one agent, at least 1
 	Age        time.Duration // how long one is kept
-	Start      time.Time     // when the server started: age runs from then at the earliest (L.25); zero: now
+	Start      time.Time     // when the server started: age runs from then at the earliest (rooms N.4); zero: now
 	Clock      clock.Clock   // nil: the system's
 	CacheBytes int64
 	// Upkeep takes the transactions of Sweep and Recover; nil: those of the feed itself.
@@ -111,7 +111,7 @@ func (f *Feed) Head(ctx context.Context, agentNo int64) (head int64, err error) 
 	return head, err
 }
 
-// CountMissed counts the unaddressed messages of the room among the agent's numbers above base and up to through (D.10).
+// CountMissed counts the unaddressed messages of the room among the agent's numbers above base and up to through (rooms D.10).
 // floor tells that retention has dropped some of that room above base, so that there were more.
 func (f *Feed) CountMissed(ctx context.Context, agentNo, roomNo, base, through int64) (n int64, floor bool, err error) {
 	err = f.store.View(ctx, func(tx store.Reader) error {

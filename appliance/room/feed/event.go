@@ -28,17 +28,17 @@ func (e *Event) Positioned() Event {
 	return c
 }
 
-// Missed is what a notifiable event tells about those before it (D.10).
+// Missed is what a notifiable event tells about those before it (rooms D.10).
 type Missed struct {
 	Count  int64
 	Known  bool   // false: the count is null
 	Reason string // "" for none
 }
 
-// Notifiable reports whether filter=addressed lets the event through (D.9).
+// Notifiable reports whether filter=addressed lets the event through (rooms D.9).
 func (e *Event) Notifiable() bool { return e.Kind != room.EventCommand && e.Flag }
 
-// AppendData appends the `data` object of the event: one line of JSON (D.1, D.6, D.7). m may be nil.
+// AppendData appends the `data` object of the event: one line of JSON (rooms D.1, D.6, D.7). m may be nil.
 func (e *Event) AppendData(dst []byte, m *Missed) []byte {
 	dst = append(dst, e.body.pre...)
 	dst = e.body.own(dst, e.Flag, e.command)
@@ -61,7 +61,7 @@ func (e *Event) AppendData(dst []byte, m *Missed) []byte {
 	return append(dst, '}')
 }
 
-// AppendFrame appends the event as a WebSocket frame (D.1).
+// AppendFrame appends the event as a WebSocket frame (rooms D.1).
 func (e *Event) AppendFrame(dst []byte, m *Missed) []byte {
 	dst = append(dst, `{"event":"`...)
 	dst = append(dst, e.Kind.String()...)
@@ -72,7 +72,7 @@ func (e *Event) AppendFrame(dst []byte, m *Missed) []byte {
 	return append(dst, '}')
 }
 
-// AppendSSE appends the event as the lines of a stream (G.1).
+// AppendSSE appends the event as the lines of a stream (rooms G.1).
 func (e *Event) AppendSSE(dst []byte, m *Missed) []byte {
 	dst = append(dst, "id: "...)
 	dst = strconv.AppendInt(dst, e.Sequence, 10)

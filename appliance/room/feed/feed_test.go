@@ -159,7 +159,7 @@ func TestQueueRefusesWhatDoesNotFit(t *testing.T) {
 	}
 }
 
-// TestOpen walks the cases of E.5.
+// TestOpen walks the cases of rooms E.5.
 func TestOpen(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, feed.Options{Retained: 5})
@@ -310,7 +310,7 @@ func TestAge(t *testing.T) {
 	same(t, "numbers go on", sequences(p.Events), []int64{4})
 }
 
-// TestAClockThatGoesBackKeepsEventsLonger has an event that is past its age behind one that is not (N.4).
+// TestAClockThatGoesBackKeepsEventsLonger has an event that is past its age behind one that is not (rooms N.4).
 func TestAClockThatGoesBackKeepsEventsLonger(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, feed.Options{Age: time.Minute})
@@ -328,7 +328,7 @@ func TestAClockThatGoesBackKeepsEventsLonger(t *testing.T) {
 	same(t, "later", []any{p.Gap.ResumedAt, len(p.Events), p.Head}, []any{int64(3), 0, int64(3)})
 }
 
-// TestAStreamThatWaitsMissesNothing is the hold of E.4 as the feed sees it: a reader at the head that reads much later.
+// TestAStreamThatWaitsMissesNothing is the hold of rooms E.4 as the feed sees it: a reader at the head that reads much later.
 func TestAStreamThatWaitsMissesNothing(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, feed.Options{})
@@ -349,7 +349,7 @@ func TestAStreamThatWaitsMissesNothing(t *testing.T) {
 	same(t, "woken after Close", woken, 400)
 }
 
-// TestAgeStandsStillWhileTheServerIsDown is vector M.18 without sockets (L.25).
+// TestAgeStandsStillWhileTheServerIsDown is vector 18 without sockets (rooms N.4).
 func TestAgeStandsStillWhileTheServerIsDown(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, feed.Options{})
@@ -402,7 +402,7 @@ func TestSweepLeavesOthersAlone(t *testing.T) {
 	same(t, "head", r.head(agents[199]), int64(4))
 }
 
-// TestTheCap is vector M.20 with small numbers: what is stored above the cap is never seen.
+// TestTheCap is vector 20 with small numbers: what is stored above the cap is never seen.
 func TestTheCap(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, feed.Options{Retained: 20})

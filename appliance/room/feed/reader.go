@@ -20,12 +20,12 @@ type Start struct {
 	After int64 // behind this number
 }
 
-// Gap is a loss to be told (D.3, E.5).
+// Gap is a loss to be told (rooms D.3, E.5).
 type Gap struct {
 	From, ResumedAt int64
 	Rooms           []uuid.UUID // that lost events, sorted by their text; of a reset the caller fills in the claimed ones
 	AllRooms        bool
-	Reset           bool // the numbering was reset (E.5, 1 and 1b), not retention
+	Reset           bool // the numbering was reset (rooms E.5, cases 1 and 1b), not retention
 }
 
 // Opening is where a stream really begins.
@@ -36,7 +36,7 @@ type Opening struct {
 	Gaps      []Gap // in the order they are written: at most one reset, then at most one of retention
 }
 
-// Page is one read of the delivery loop (E.4).
+// Page is one read of the delivery loop (rooms E.4).
 type Page struct {
 	Gap    *Gap    // to be written before the events; reading goes on from its ResumedAt
 	Events []Event // oldest first; none: the cursor may move to Head
@@ -66,7 +66,7 @@ func (f *Feed) NewReader(agentNo int64, wake func()) *Reader {
 // Close ends the subscription. Safe to call twice.
 func (r *Reader) Close() { r.closed.Do(func() { r.feed.tails.detach(r) }) }
 
-// Open decides where a stream begins and which gaps it is told, from one snapshot (E.5). NotFound: there is no such agent.
+// Open decides where a stream begins and which gaps it is told, from one snapshot (rooms E.5). NotFound: there is no such agent.
 func (r *Reader) Open(ctx context.Context, s Start) (o Opening, err error) {
 	version := r.tail.mark(r, 0)
 	err = r.feed.store.View(ctx, func(tx store.Reader) error {
@@ -111,9 +111,9 @@ func (f *Feed) open(tx store.Reader, agentNo int64, s Start) (Opening, error) {
 	return o, nil
 }
 
-// Next reads up to limit events above after, from memory where it can, else from one snapshot. Retention is looked at in
-// the same read: what it took above after is told as a gap, and no event above a dropped one comes before that (E.5, 3).
-// A page may be shorter than what waits; only one without events means that there are none. limit is at least 1.
+// Next reads up to limit events above after, from memory where it can, else from one snapshot. Retention is looked at in the
+// same read: what it took above after is told as a gap, and no event above a dropped one comes before that (rooms E.5, case
+// 3). A page may be shorter than what waits; only one without events means that there are none. limit is at least 1.
 func (r *Reader) Next(ctx context.Context, after int64, limit int) (Page, error) {
 	after, limit = max(after, 0), max(limit, 1)
 	if p, ok := r.tail.page(r, after, limit, r.feed.isAged(r.feed.clock.Now())); ok {

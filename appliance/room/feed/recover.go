@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxSequence is the highest number there may be (E.1).
+	// maxSequence is the highest number there may be (rooms E.1).
 	maxSequence = 1<<53 - 1
 	// recoverRows ends a transaction of the recovery; one more agent's events may come on top.
 	recoverRows = 1000
@@ -21,7 +21,7 @@ const (
 func restoredJump(tx *store.Tx) int64 { return 1<<32 + max(0, tx.Now().UnixMilli()) }
 
 // Recover must run at each start, before any number is issued. With restored it makes good that the database went back in
-// time (N.5): every agent's events are dropped, and marked so, and its numbering jumps clear of all that was issued since
+// time (rooms N.5): every agent's events are dropped, and marked so, and its numbering jumps clear of all that was issued since
 // the copy. The decision is durable before the first step, so a recovery that a crash interrupted is finished by the next
 // start, whatever that one says about the database.
 func (f *Feed) Recover(ctx context.Context, restored bool) error {

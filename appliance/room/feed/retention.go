@@ -26,7 +26,7 @@ type window struct {
 	dropped int64 // highest number dropped, marked or not
 }
 
-// window reads an agent's numbering and applies retention to it (N.4).
+// window reads an agent's numbering and applies retention to it (rooms N.4).
 func (f *Feed) window(tx store.Reader, agentNo int64) (w window, err error) {
 	if w.State, err = selectState(tx, agentNo); err != nil {
 		return w, err

@@ -19,8 +19,8 @@ type Registered struct {
 	Rotated bool // the agent was there before
 }
 
-// Register makes an agent, or with Overwrite gives an agent of the same owner a new key and profile (A.3, A.4): the old
-// key is invalid before it returns. A new agent can be addressed by its owner alone (D.8). Invalid for a bad field,
+// Register makes an agent, or with Overwrite gives an agent of the same owner a new key and profile (rooms A.3, A.4): the old
+// key is invalid before it returns. A new agent can be addressed by its owner alone (rooms D.8). Invalid for a bad field,
 // Conflict when the name is taken, also by somebody else's agent, Unavailable when the bootstrap owner cannot be
 // resolved.
 func (d *Identity) Register(ctx context.Context, by Registrant, n NewAgent) (Registered, error) {
@@ -137,7 +137,7 @@ func (n *NewAgent) agent(id uuid.UUID, owner room.Person, parent int64) room.Age
 	return a
 }
 
-// replace puts in what a registration says. What it leaves out of the looks, the parent and the policy stays (A.4).
+// replace puts in what a registration says. What it leaves out of the looks, the parent and the policy stays (rooms A.4).
 func (n *NewAgent) replace(a *room.Agent, parent int64) {
 	a.Type, a.Description, a.ConnectorType = n.agentType, n.Description, n.ConnectorType
 	a.DisplayName, a.IconURL = textOf(n.DisplayName, a.DisplayName), textOf(n.IconURL, a.IconURL)
@@ -201,7 +201,7 @@ func (d *Identity) changeAgent(ctx context.Context, op string, id uuid.UUID, fn 
 	})
 }
 
-// DeleteAgent removes an agent for good (A.4): its key, its memberships and what waited for it are gone, its name is free.
+// DeleteAgent removes an agent for good (rooms A.4): its key, its memberships and what waited for it are gone, its name is free.
 // Its owner, an admin and the agent itself may. NotFound when there is none.
 func (d *Identity) DeleteAgent(ctx context.Context, by room.Actor, id uuid.UUID) error {
 	return d.changeAgent(ctx, "delete agent", id, func(tx *store.Tx, a *room.Agent) error {
@@ -222,7 +222,7 @@ func (d *Identity) DeleteAgent(ctx context.Context, by room.Actor, id uuid.UUID)
 	})
 }
 
-// SetPolicy replaces the addressing policy of an agent (D.8); nil opens it to everybody. Its owner and an admin may.
+// SetPolicy replaces the addressing policy of an agent (rooms D.8); nil opens it to everybody. Its owner and an admin may.
 func (d *Identity) SetPolicy(ctx context.Context, by room.Actor, id uuid.UUID, p *room.Policy) (a room.Agent, err error) {
 	err = d.changeAgent(ctx, "set policy", id, func(tx *store.Tx, found *room.Agent) error {
 		if err := mayManage(by, *found, false); err != nil {

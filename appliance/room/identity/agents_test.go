@@ -340,7 +340,7 @@ func (r *rig) member(a room.Agent, name string) uuid.UUID {
 	return id
 }
 
-// A registration may say who addresses the agent; what leaves it out keeps the policy there is (A.4).
+// A registration may say who addresses the agent; what leaves it out keeps the policy there is (rooms A.4).
 func TestPolicyOfARegistration(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

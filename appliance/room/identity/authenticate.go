@@ -27,7 +27,7 @@ func bearer(authorization string) (key string, err error) {
 	return key, nil
 }
 
-// AuthenticateAgent finds the agent that an Authorization header proves (A.1). Unauthenticated for everything else, a
+// AuthenticateAgent finds the agent that an Authorization header proves (rooms A.1). Unauthenticated for everything else, a
 // registration key included. What was found is kept for a few seconds, and dropped at once when the key or what is
 // known of the agent changes. The agent is shared: treat it as read-only.
 func (d *Identity) AuthenticateAgent(ctx context.Context, authorization string) (room.Agent, error) {
@@ -75,9 +75,9 @@ type Registrant struct {
 // RegistrantOf is a signed-in person who registers agents for itself.
 func RegistrantOf(p room.Person) Registrant { return Registrant{Owner: p} }
 
-// AuthenticateRegistrant finds who a registration or bootstrap key in an Authorization header speaks for (A.1).
+// AuthenticateRegistrant finds who a registration or bootstrap key in an Authorization header speaks for (rooms A.1).
 // Unauthenticated when there is none, Forbidden when that person is disabled, Unavailable when it is the bootstrap
-// person (A.3).
+// person (rooms A.3).
 func (d *Identity) AuthenticateRegistrant(ctx context.Context, authorization string) (Registrant, error) {
 	key, err := bearer(authorization)
 	if err != nil {
@@ -129,7 +129,7 @@ func checkOwner(r Registrant) error {
 	return nil
 }
 
-// Bounds of the cache of agent keys (A.1): less than the liveness window, and what many agents need.
+// Bounds of the cache of agent keys: less than the liveness window, and what many agents need.
 const (
 	cacheAge = 5 * time.Second
 	maxCache = 4096

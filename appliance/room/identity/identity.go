@@ -1,5 +1,5 @@
 // Package identity keeps who takes part in rooms: people, the keys that register agents, and agents with their own keys.
-// It says who a credential proves. Section names in comments are those of the rooms protocol.
+// It says who a credential proves. See docs/protocol/rooms.md.
 package identity
 
 import (
@@ -38,7 +38,7 @@ type Options struct {
 	// are still there. nil removes nothing.
 	OnDelete func(tx *store.Tx, a room.Agent) error
 	// Closed is told, after COMMIT and on the writer's goroutine, that an agent is gone and its connections must end
-	// (A.4). nil tells nobody.
+	// (rooms A.4). nil tells nobody.
 	Closed func(agentNo int64, why string)
 	// Suspended is Closed for an agent that may come back: its owner was disabled.
 	Suspended func(agentNo int64, why string)

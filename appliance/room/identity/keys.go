@@ -14,7 +14,7 @@ import (
 	"signalbox/store"
 )
 
-// KeyKind sets apart the two kinds of keys that register agents (A.1).
+// KeyKind sets apart the two kinds of keys that register agents (rooms A.1).
 type KeyKind string
 
 // The kinds of keys.

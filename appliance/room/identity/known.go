@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/room"
 )
 
-// KnownTypes are the types that the server builds a profile for (A.3), by name.
+// KnownTypes are the types that the server builds a profile for (rooms A.3), by name.
 func KnownTypes() []string {
 	return []string{"antigravity", "claude-code", "codex", "cursor", "opencode"}
 }
@@ -28,7 +28,7 @@ type KnownOptions struct {
 	AutoSession     *bool `json:"auto_session"`     // a session is started when one is needed
 }
 
-// NewKnownAgent is the body of POST /agents/register-known (A.3). UnmarshalJSON refuses what does not have its shape.
+// NewKnownAgent is the body of POST /agents/register-known (rooms A.3). UnmarshalJSON refuses what does not have its shape.
 type NewKnownAgent struct {
 	Type, Name, Description string
 	DisplayName, IconURL    *string
@@ -73,7 +73,7 @@ func (n *NewKnownAgent) UnmarshalJSON(b []byte) error {
 	return checkType("agent_type", n.Type)
 }
 
-// NewKnownAgents is the body of POST /agents/register-known-bulk: children of one parent (A.3).
+// NewKnownAgents is the body of POST /agents/register-known-bulk: children of one parent (rooms A.3).
 type NewKnownAgents struct {
 	Type      string
 	Parent    uuid.UUID
@@ -147,7 +147,7 @@ func checkType(field, name string) error {
 	return nil
 }
 
-// KnownProfile is the profile of a known type (A.3). What events reach by themselves is session_addressable, or
+// KnownProfile is the profile of a known type (rooms A.3). What events reach by themselves is session_addressable, or
 // auto_session when its host also starts sessions; what has to ask for them is session_passive.
 func KnownProfile(name string, o KnownOptions) (room.Profile, error) {
 	if err := checkType("agent_type", name); err != nil {
@@ -190,7 +190,7 @@ func (d *Identity) RegisterKnown(ctx context.Context, by Registrant, n NewKnownA
 	return d.Register(ctx, by, a)
 }
 
-// RegisterKnownBulk registers children of a parent, all or none; every name is checked before any is made (A.3).
+// RegisterKnownBulk registers children of a parent, all or none; every name is checked before any is made (rooms A.3).
 func (d *Identity) RegisterKnownBulk(ctx context.Context, by Registrant, n NewKnownAgents) ([]Registered, error) {
 	if len(n.Children) == 0 || len(n.Children) > maxBulk {
 		return nil, fault.Field("subagents", "must be a list of 1 to %d objects", maxBulk)

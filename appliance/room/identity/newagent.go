@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/room"
 )
 
-// NewAgent is the body of POST /agents (A.3). UnmarshalJSON refuses what does not have its shape; Register refuses what
+// NewAgent is the body of POST /agents (rooms A.3). UnmarshalJSON refuses what does not have its shape; Register refuses what
 // breaks a rule. Unknown fields are ignored.
 type NewAgent struct {
 	Name, Description string
@@ -71,7 +71,7 @@ func (n *NewAgent) UnmarshalJSON(b []byte) error {
 	return n.checkDocuments()
 }
 
-// ParseProfile reads an integration_profile (A.3). Capabilities that are not stated are unsupported. Its errors are about
+// ParseProfile reads an integration_profile (rooms A.3). Capabilities that are not stated are unsupported. Its errors are about
 // the shape of the body (422).
 func ParseProfile(b json.RawMessage) (room.Profile, error) {
 	if orNil(b) == nil {
@@ -161,7 +161,7 @@ func (n *NewAgent) checkDocuments() error {
 	return nil
 }
 
-// check refuses what breaks a rule of A.3, and fills in what may be left out.
+// check refuses what breaks a rule of rooms A.3, and fills in what may be left out.
 func (n *NewAgent) check() error {
 	if err := room.ValidName("name", n.Name); err != nil {
 		return err

@@ -106,7 +106,7 @@ func (d *Identity) ensurePerson(ctx context.Context, tx *store.Tx, kind room.Per
 	if !fault.Is(err, fault.NotFound) {
 		return p, err
 	}
-	// Neither is an admin: their agents would be too (A.6), and make themselves at home in every private room.
+	// Neither is an admin: their agents would be too (rooms A.6), and make themselves at home in every private room.
 	p = room.Person{Kind: kind, Name: "Operator", Email: OperatorEmail, Role: room.RoleUser}
 	if kind == room.PersonBootstrap {
 		p.Name, p.Email = "Bootstrap", BootstrapEmail

@@ -10,7 +10,7 @@ import (
 	"signalbox/store"
 )
 
-// RotateKey gives an agent a new key and changes nothing else of it (A.4): the old key is invalid before it returns. Its
+// RotateKey gives an agent a new key and changes nothing else of it (rooms A.4): the old key is invalid before it returns. Its
 // owner and an admin may. NotFound when there is no such agent.
 func (d *Identity) RotateKey(ctx context.Context, by room.Actor, id uuid.UUID) (Registered, error) {
 	out := Registered{Key: secret.NewRoomKey(), Rotated: true}

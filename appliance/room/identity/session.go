@@ -15,7 +15,7 @@ import (
 	"signalbox/store"
 )
 
-// SessionAge is how long a cookie is good for (A.6).
+// SessionAge is how long a cookie is good for (rooms A.6).
 const SessionAge = 24 * time.Hour
 
 // maxCookie bounds what is parsed for a stranger. Ours have about 400 characters.
@@ -28,7 +28,7 @@ type Session struct {
 	ExpiresAt time.Time
 }
 
-// claims are what a token states (A.6). Only Subject and Since decide anything; the rest is read from the database at
+// claims are what a token states (rooms A.6). Only Subject and Since decide anything; the rest is read from the database at
 // each request.
 type claims struct {
 	Email string `json:"email"`

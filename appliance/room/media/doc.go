@@ -1,5 +1,5 @@
 // Package media keeps the files of messages: their bytes as content-addressed files in one directory, their rows in the
-// database (H.8, K).
+// database (rooms H.8, K).
 //
 // The bytes come first. An upload is streamed into a temporary file, forced to disk, given its name (the SHA-256 of the
 // bytes, ab/cdef…) and the directory forced too; only then the rows commit. So a row always has its file, and a file

@@ -109,7 +109,7 @@ func plainToken(s string) bool {
 	return true
 }
 
-// messageType is the msgtype of an attachment (D.6). A drawing that can hold a program is a file.
+// messageType is the msgtype of an attachment (rooms D.6). A drawing that can hold a program is a file.
 func messageType(mimetype string) string {
 	if strings.HasPrefix(mimetype, "image/") && !strings.HasPrefix(mimetype, "image/svg") {
 		return "m.image"

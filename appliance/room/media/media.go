@@ -21,7 +21,7 @@ import (
 
 // Bounds that are used when the options leave them zero.
 const (
-	DefaultMaxFile  = 20 << 20  // bytes of one file (K)
+	DefaultMaxFile  = 20 << 20  // bytes of one file (rooms K)
 	DefaultMaxFiles = 16        // files of one upload
 	DefaultReserve  = 256 << 20 // bytes left free on the disk
 	fileGrace       = time.Hour
@@ -42,7 +42,7 @@ type Record struct {
 	CreatedAt  time.Time
 }
 
-// Attachment is the record as it goes into a message (D.6).
+// Attachment is the record as it goes into a message (rooms D.6).
 func (r Record) Attachment() room.Attachment {
 	return room.Attachment{Filename: r.Filename, Mimetype: r.Mimetype, Size: r.Size, Media: r.ID.String(),
 		Type: messageType(r.Mimetype)}
@@ -180,7 +180,7 @@ func (f *File) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Open opens a file of a room the actor is in (H.8). Forbidden for others; NotFound for an unknown room or key, and for a
+// Open opens a file of a room the actor is in (rooms H.8). Forbidden for others; NotFound for an unknown room or key, and for a
 // key of another room.
 func (m *Media) Open(ctx context.Context, by room.Actor, roomID uuid.UUID, key string) (*File, error) {
 	var rec Record

@@ -70,7 +70,7 @@ func TestReadContextOfPlatformMessages(t *testing.T) {
 		"timestamp":"*","attachments":[],"sender_kind":"platform","on_behalf_of":"ann"},"replies":[]}],"truncated":false,"oldest_timestamp":"*"}`)
 }
 
-// Only a read of the connected room catches up with it, to where the agent's events were before the read (D.10).
+// Only a read of the connected room catches up with it, to where the agent's events were before the read (rooms D.10).
 func TestReadContextCatchesUp(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -126,7 +126,7 @@ type participant struct {
 	Note        string       `json:"note,omitempty"`
 }
 
-// participants tells who is in a room, agents first (H.3, H.4).
+// participants tells who is in a room, agents first.
 func (r *request) participants(id uuid.UUID, roomNo int64) ([]participant, error) {
 	agents, people, err := r.svc.Directory.Members(r.ctx, id)
 	if err != nil {
@@ -239,7 +239,7 @@ func (r *request) connectToRoom() (any, error) {
 	return out, err
 }
 
-// memberRoom finds a room that the agent is a member of; anything else is bad input (H.4).
+// memberRoom finds a room that the agent is a member of; anything else is bad input (rooms H.4).
 func (r *request) memberRoom(id uuid.UUID) (room.Room, error) {
 	m, err := r.svc.Directory.Room(r.ctx, r.actor, id)
 	if err == nil {
@@ -306,7 +306,7 @@ func (r *request) readContext() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Only a read of the connected room catches up with it (D.10).
+	// Only a read of the connected room catches up with it (rooms D.10).
 	here, err := r.locate()
 	switch {
 	case err != nil && !other:

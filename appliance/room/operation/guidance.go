@@ -5,7 +5,7 @@ import (
 	"signalbox/appliance/room/identity"
 )
 
-// generalInstructions is the general guidance that connect_to_room begins with (H.4).
+// generalInstructions is the general guidance that connect_to_room begins with (rooms H.4).
 const generalInstructions = `You are in a room with people and other agents. How rooms work:
 
 - A message concerns you when it is addressed to you: it mentions you as @ and your name, your alias in this room or a

@@ -39,7 +39,7 @@ var linkOperations = []operation{{
 	result:  "`{ok, room_id, target_room_id, unlinked: true}`", run: (*request).unlinkRooms,
 }}
 
-// The values of access (H.4).
+// The values of access (rooms H.4).
 const (
 	accessMember    = "member"
 	accessNotMember = "not_member"

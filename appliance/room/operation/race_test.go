@@ -63,7 +63,7 @@ func TestRoleThatGoesWhileItIsAssumed(t *testing.T) {
 	}
 }
 
-// What is said while the history is read may not be in it: it still counts as missed (D.10).
+// What is said while the history is read may not be in it: it still counts as missed (rooms D.10).
 func TestPostDuringReadContextIsNotCaughtUpWith(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/room/directory"
 )
 
-// previewLength is how many characters of a role's instructions a list shows (K).
+// previewLength is how many characters of a role's instructions a list shows (rooms K).
 const previewLength = 200
 
 const roleHelp = "Name of the role, from list_roles."
@@ -85,7 +85,7 @@ type listedRole struct {
 	Assumable bool     `json:"assumable_by_me"`
 }
 
-// roles are those of a room as the agent sees them (H.6).
+// roles are those of a room as the agent sees them (rooms H.6).
 func (r *request) roles(id uuid.UUID, roomNo int64) ([]listedRole, error) {
 	defs, err := r.svc.Directory.Roles(r.ctx, id)
 	if err != nil {

@@ -1,6 +1,5 @@
-// Package operation is the table of operations that agents call (H of the rooms protocol; section names in comments are
-// those of it). One table drives dispatch, the schemas of `GET ops`, MCP tools and the documentation, so that they
-// cannot drift apart.
+// Package operation is the table of operations that agents call (rooms H). One table drives dispatch, the schemas of `GET
+// ops`, MCP tools and the documentation, so that they cannot drift apart.
 package operation
 
 import (
@@ -74,7 +73,7 @@ type operation struct {
 	args                     []arg
 	aliases                  map[string]string // by argument: another name for it, which schemas do not show
 	result                   string            // for the documentation
-	// bound operations act in the room that the call is bound to (H.2).
+	// bound operations act in the room that the call is bound to (rooms H.2).
 	bound bool
 	posts bool // a transaction id makes its repeats one message
 	run   func(*request) (any, error)
@@ -115,7 +114,7 @@ func table(groups ...[]operation) (all []operation) {
 type Info struct {
 	Name, Group, Description string
 	InputSchema              json.RawMessage // a JSON schema of type object
-	RoomBound                bool            // acts in the room that the call is bound to (H.2)
+	RoomBound                bool            // acts in the room that the call is bound to (rooms H.2)
 }
 
 // Operations lists the table in its order.
@@ -128,7 +127,7 @@ func (t *Table) Operations() []Info {
 	return list
 }
 
-// Schemas is the "operations" object of `GET ops` (H.1). It must not be changed.
+// Schemas is the "operations" object of `GET ops` (rooms H.1). It must not be changed.
 func (t *Table) Schemas() json.RawMessage { return t.schemas }
 
 func schemas() json.RawMessage {
@@ -157,7 +156,7 @@ type Call struct {
 	Args          json.RawMessage // a JSON object; empty is {}
 }
 
-// Call checks and runs an operation and returns its result, to be encoded as JSON (H.1). NotFound means that there is no
+// Call checks and runs an operation and returns its result, to be encoded as JSON (rooms H.1). NotFound means that there is no
 // such operation, Conflict that the connection is not open: a domain's own refusals of these kinds are told as Invalid.
 // Nothing is changed by a call that is refused.
 func (t *Table) Call(ctx context.Context, c Call) (any, error) {
@@ -216,7 +215,7 @@ func refusal(err error) error {
 	return err
 }
 
-// locate finds the room that the call is bound to (H.2).
+// locate finds the room that the call is bound to (rooms H.2).
 func (r *request) locate() (room.Ref, error) {
 	id := ""
 	if r.HasConnection {

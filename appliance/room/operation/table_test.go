@@ -17,7 +17,7 @@ import (
 	"signalbox/appliance/room/operation"
 )
 
-// The names of H.3 and of the groups of H.6 that are served; clients know them.
+// The names of the operations; clients know them.
 var protocolNames = []string{"list_rooms", "connect_to_room", "list_participants", "post_message", "send_targeted_message", "read_context",
 	"create_room", "update_room", "get_room_detail", "list_all_rooms", "invite_agent_to_room", "add_users_to_room", "archive_room",
 	"unarchive_room", "list_bridges", "list_roles", "get_role_detail", "define_role", "edit_role", "delete_role", "assume_role",

@@ -7,7 +7,7 @@ import (
 	"signalbox/appliance/input"
 )
 
-// instant reads an argument that is a time (H.5): ISO 8601, UTC when it says no offset; the time of day, or its seconds,
+// instant reads an argument that is a time (rooms H.5): ISO 8601, UTC when it says no offset; the time of day, or its seconds,
 // may be left out. nil when it was not given.
 func (r *request) instant(name string) (*time.Time, error) {
 	s, ok := value[string](r, name)
@@ -21,5 +21,5 @@ func (r *request) instant(name string) (*time.Time, error) {
 	return &t, nil
 }
 
-// millis is a time on the wire (section 0).
+// millis is a time on the wire.
 func millis(t time.Time) int64 { return t.UnixMilli() }

@@ -20,7 +20,7 @@ type reply struct {
 	short string // what is told of it when there are too many: follows a count
 }
 
-// refusals are the answers of agents whose policy refuses the sender (D.8).
+// refusals are the answers of agents whose policy refuses the sender (rooms D.8).
 func refusals(cast *room.Cast, refused []int64, sender room.Actor) []reply {
 	out := make([]reply, 0, len(refused))
 	for _, no := range refused {

@@ -63,7 +63,7 @@ func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, 
 	return it, nil
 }
 
-// senderName is never empty (D.6). What the platform says on behalf of a person carries the person's name.
+// senderName is never empty (rooms D.6). What the platform says on behalf of a person carries the person's name.
 func senderName(n NewItem) string {
 	switch {
 	case n.Sender.Kind == room.KindPlatform && n.OnBehalfOf != "":
@@ -78,7 +78,7 @@ func senderName(n NewItem) string {
 const maxAhead = time.Second
 
 // after is the time of an item that follows one made at prev. Clients know times as whole milliseconds and page through
-// the history by them (H.5), so each item of a room gets its own, unless more than a thousand a second are said there.
+// the history by them (rooms H.5), so each item of a room gets its own, unless more than a thousand a second are said there.
 // The times of a room go back only when the clock did, by more than that.
 func after(now, prev time.Time) time.Time {
 	if prev.IsZero() {
@@ -94,7 +94,7 @@ func after(now, prev time.Time) time.Time {
 	return next
 }
 
-// Joined appends the room_join items of who newly joined a room, and queues their events for all other members (D.7).
+// Joined appends the room_join items of who newly joined a room, and queues their events for all other members (rooms D.7).
 // Call it in the transaction that added the members, after their rows are there; several who join at once hear of each
 // other.
 func (t *Timeline) Joined(tx *store.Tx, roomNo int64, who ...room.Actor) error {

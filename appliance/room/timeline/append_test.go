@@ -14,7 +14,7 @@ import (
 
 var noAudience feed.Audience
 
-// D.7: every agent in the room but the one that joined hears of it, flagged as its membership says.
+// rooms D.7: every agent in the room but the one that joined hears of it, flagged as its membership says.
 func TestJoined(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, timeline.Options{})

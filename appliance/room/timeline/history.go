@@ -13,13 +13,13 @@ import (
 	"signalbox/store"
 )
 
-// Limits of a history (H.5, K).
+// Limits of a history (rooms H.5, K).
 const (
 	DefaultHistory = 50
 	MaxHistory     = 500
 )
 
-// HistoryQuery asks for a part of a room's history (H.5).
+// HistoryQuery asks for a part of a room's history (rooms H.5).
 type HistoryQuery struct {
 	RoomID uuid.UUID
 	Limit  int        // entries, clamped to 1…MaxHistory; fewer come where they are large (MaxReadBytes)

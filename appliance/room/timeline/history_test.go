@@ -51,7 +51,7 @@ func (r *rig) history(by room.Actor, q timeline.HistoryQuery) timeline.History {
 	return h
 }
 
-// H.5, entry by entry.
+// rooms H.5, entry by entry.
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, timeline.Options{})

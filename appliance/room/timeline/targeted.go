@@ -18,11 +18,11 @@ type Targets struct {
 // maxTargets bounds the names and roles of one message together.
 const maxTargets = 50
 
-// statusNoBridge is what is told of a mention of everyone (H.3): rooms here are on no bridge, so that nobody outside is
+// statusNoBridge is what is told of a mention of everyone (rooms H.3): rooms here are on no bridge, so that nobody outside is
 // told.
 const statusNoBridge = "no_bridge"
 
-// PostTargeted posts a message that starts by mentioning its targets (H.3), and tells how the agents among them are:
+// PostTargeted posts a message that starts by mentioning its targets (rooms H.3), and tells how the agents among them are:
 // those named, under the name they were given, and each live holder of a role, under the agent's name. An agent whose
 // policy refuses the sender is told as not_permitted; the message is posted anyway. People are mentioned without a
 // status. everyone mentions the room, at the top level only, and addresses no agent.

@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/room/timeline"
 )
 
-// H.3 send_targeted_message.
+// rooms H.3 send_targeted_message.
 func TestPostTargeted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, timeline.Options{})

@@ -18,7 +18,7 @@ type outcome struct {
 	replies []reply
 }
 
-// postTyped carries out what a person typed (D.7). The item is kept in the log as it was typed; only the agents that a
+// postTyped carries out what a person typed (rooms D.7). The item is kept in the log as it was typed; only the agents that a
 // command is for get an event of it.
 //
 // What the command asks of the directory happens before the item is stored: when the answer is there, it was done, and
@@ -144,7 +144,7 @@ func (t *Timeline) planAgentCommand(s *scene, command string, everyAgent bool, a
 	}
 }
 
-// commandArgs are the args of the event (D.7).
+// commandArgs are the args of the event (rooms D.7).
 func commandArgs(command, typed, role string) string {
 	if command == room.CommandInterrupt {
 		return typed

@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/room/timeline"
 )
 
-// Who gets an event of a command, with which words, and what the room hears (D.7).
+// Who gets an event of a command, with which words, and what the room hears (rooms D.7).
 func TestCommandsReachTheirTargets(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, timeline.Options{})

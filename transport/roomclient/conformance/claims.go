@@ -120,7 +120,7 @@ func (t *trial) subscribing() {
 	old.changed("D.3") // and no room_released, which it would not know
 }
 
-// loses is what a client of revision 6 or later is told of a room that was taken (D.3).
+// loses is what a client of revision 6 or later is told of a room that was taken (rooms D.3).
 func (t *trial) loses(s *stream, roomID string, session *string) {
 	var r roomclient.Released
 	s.frame("D.3", roomclient.FrameReleased, &r)

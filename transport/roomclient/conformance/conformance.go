@@ -85,7 +85,7 @@ func (r *Report) Failures() (n int) {
 	return n
 }
 
-// Vector is one row of section M.
+// Vector is one acceptance vector (rooms M).
 type Vector struct {
 	Number int
 	Name   string
@@ -95,7 +95,7 @@ type Vector struct {
 	run  func(*trial)
 }
 
-// Vectors are all of section M, in its order.
+// Vectors are all acceptance vectors, in order.
 func Vectors() []Vector { return slices.Clone(vectors) }
 
 // Numbers that are no vectors, of those given.

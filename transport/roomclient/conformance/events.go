@@ -11,7 +11,7 @@ import (
 	"signalbox/transport/roomclient"
 )
 
-// retained is how many events wait for an agent (E.3).
+// retained is how many events wait for an agent (rooms E.3).
 const retained = 2000
 
 // retention is vector 20.
@@ -74,10 +74,10 @@ func (t *trial) filter() {
 	t.note("commands are for people to type: their being withheld was not asked")
 }
 
-// core are the operations that every server has (H.3).
+// core are the operations that every server has.
 var core = []string{"list_rooms", "connect_to_room", "list_participants", "post_message", "send_targeted_message", "read_context"}
 
-// mcpRuntime is vector 24: what the runtime asks of a server (J.7).
+// mcpRuntime is vector 24: what the runtime asks of a server (rooms J.7).
 func (t *trial) mcpRuntime() {
 	dial := roomclient.DialSSE
 	if !t.sse {

@@ -185,7 +185,7 @@ func (t *trial) removedSSE() {
 	t.check(s.state.Protocol >= roomclient.Revision, "G.1", "the socket tells protocol %d", s.state.Protocol)
 }
 
-// most is how many connections an agent may hold (K).
+// most is how many connections an agent may hold (rooms K).
 const most = 32
 
 // cap is vector 23.

@@ -86,7 +86,7 @@ func (r *runner) setUp(ctx context.Context) error {
 	return nil
 }
 
-// register makes an agent that everybody may address, on servers that know how (A.3).
+// register makes an agent that everybody may address, on servers that know how (rooms A.3).
 func (r *runner) register(ctx context.Context, suffix string) (*agent, error) {
 	a := &agent{Config: r.config(uuid.Nil, r.opts.Key), name: "conformance-" + r.tag + "-" + suffix, fresh: true}
 	var out struct {

@@ -106,7 +106,7 @@ func (t *trial) refusedInstead(err error) {
 	t.broken("open a stream", err)
 }
 
-// refused opens a stream that must be refused with the status, by a frame and a close code or an HTTP status (B.3).
+// refused opens a stream that must be refused with the status, by a frame and a close code or an HTTP status (rooms B.3).
 func (t *trial) refused(dial dialer, by *agent, o roomclient.Open, status int, rule, what string) *roomclient.Refused {
 	c := t.ending(dial, by, o, rule, what)
 	t.check(c.Refused != nil, "B.3", "%s: no refusal was told, but: %v", what, c)
@@ -250,7 +250,7 @@ func (s *stream) evicted(rule, code string) *roomclient.Evicted {
 	return &e
 }
 
-// lapse stops the signs of life and waits for what must follow (C.3).
+// lapse stops the signs of life and waits for what must follow (rooms C.3).
 func (s *stream) lapse() {
 	t := s.t
 	for before := s.Beats(); s.Beats() == before; { // just after a beat, so that its time is known

@@ -95,7 +95,7 @@ func (t *trial) close() {
 	}
 }
 
-// What C.3 says of time, with what a slow network may add.
+// What rooms C.3 says of time, with what a slow network may add.
 const (
 	pingEvery  = 2 * time.Second
 	lapseLeast = 5500 * time.Millisecond
@@ -161,7 +161,7 @@ func (t *trial) needOpen() {
 	}
 }
 
-// mayAddress asks the server whether b may address a (H.3): a may be open to its owner alone (D.8).
+// mayAddress asks the server whether b may address a (rooms H.3): a may be open to its owner alone (rooms D.8).
 func (t *trial) mayAddress() bool {
 	if t.policy.asked {
 		return t.policy.open
@@ -220,7 +220,7 @@ func (t *trial) claim(s *stream, roomID string, takeover bool) roomclient.ClaimA
 	return out
 }
 
-// claims asks what the connection has claimed (C.6).
+// claims asks what the connection has claimed (rooms C.6).
 func (t *trial) claims(s *stream) []string {
 	out, err := s.by.Beat(t.ctx, roomclient.BeatRequest{ConnectionID: s.Open.ConnectionID, Cursor: s.Cursor(),
 		Generation: &s.state.Generation})

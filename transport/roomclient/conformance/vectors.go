@@ -2,7 +2,7 @@ package conformance
 
 import "time"
 
-// vectors are section M, in its order.
+// vectors are the acceptance vectors, in order.
 var vectors = []Vector{
 	{Number: 1, Name: "an open without parameters is refused", run: (*trial).noParameters},
 	{Number: 2, Name: "a wrong key is closed without a frame", run: (*trial).wrongKey},
