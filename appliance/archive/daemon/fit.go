@@ -22,7 +22,7 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapTree) {
 			m.Sha256, m.Ownership, m.LinkText, m.LinkGroup, m.Note = "", nil, "", 0, ""
 			if m.Kind == pb.FileKind_FILE_KIND_SYMLINK {
-				m.Mtime = nil
+				m.Mtime, m.LinkCount = nil, 0
 			}
 		}
 	case *pb.ResourceSummary:

@@ -80,7 +80,9 @@ func (s *session) answerInventory(command string, q *pb.InventoryQuery) error {
 		return nil
 	}
 	detail := errorDetail(err)
-	s.d.tell(Notice{What: WhatInventory, Code: detail.GetCode(), Generation: s.generation, Err: err})
+	if detail.GetCode() != pb.ErrorCode_ERROR_CODE_BUSY { // a preview that waits for content to be read is no trouble
+		s.d.tell(Notice{What: WhatInventory, Code: detail.GetCode(), Generation: s.generation, Err: err})
+	}
 	return t.fail(detail)
 }
 

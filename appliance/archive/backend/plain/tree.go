@@ -212,6 +212,8 @@ func (l *fileList) Entry(i int) *archivepb.FileEntry {
 	}
 	if f.there && f.stat.Mode.IsRegular() {
 		e.AllocatedBytes = uint64(f.stat.Allocated)
+	}
+	if f.there && (f.stat.Mode.IsRegular() || f.kind == archivepb.FileKind_FILE_KIND_SYMLINK) {
 		e.LinkCount = f.stat.Nlink
 	}
 	if m := l.s.m; m != nil && f.kind != archivepb.FileKind_FILE_KIND_DIRECTORY {

@@ -38,7 +38,7 @@ func losses(f *Facts) (out []string) {
 		return out
 	}
 	if first, text := f.omissions(); first != nil {
-		out = append(out, fmt.Sprintf("%s will be left out and stay at daemon %s: %s", entryCount(len(f.leftOut)), f.Source.Name, text))
+		out = append(out, fmt.Sprintf("%s will be left out and will stay at daemon %s: %s", entryCount(len(f.leftOut)), f.Source.Name, text))
 	}
 	var t tally
 	present, linked, inodes := f.present(), f.linked(), pairing{}
@@ -147,6 +147,9 @@ func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	target, p := f.Target.Name, f.contentRoot().GetPublishing()
 	if s.LeadsOut {
 		t.add(s, "symbolic links that lead out of the content are copied as links, without what they lead to")
+	}
+	if s.HardLinked {
+		t.add(s, "symbolic links with several names become separate links of the same text")
 	}
 	if linked && !f.profile().GetSupportsHardlink() {
 		t.add(s, "the file system of daemon %s has no hard links, so further names of a file become copies", target)

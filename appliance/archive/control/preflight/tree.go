@@ -34,12 +34,13 @@ type File struct {
 	Sparse      bool
 
 	// Told by daemons with archive.CapTree.
-	LeadsOut  bool // a symbolic link that leaves its tree
-	LinkGroup uint32
-	Ownership ownership
-	SHA256    [32]byte // zero: not known
-	LinkText  string
-	Note      string
+	LeadsOut   bool // a symbolic link that leaves its tree
+	HardLinked bool // a symbolic link with several names
+	LinkGroup  uint32
+	Ownership  ownership
+	SHA256     [32]byte // zero: not known
+	LinkText   string
+	Note       string
 }
 
 // fileOf keeps what checks look at.
@@ -48,6 +49,9 @@ func fileOf(e *pb.FileEntry) File {
 		Disk: e.GetDiskBytes(), Index: e.GetIndex(), First: e.GetFirstPiece(), Last: e.GetLastPiece(), Links: e.GetLinkCount(),
 		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(),
 		LinkGroup: e.GetLinkGroup(), LinkText: e.GetLinkText(), Note: e.GetNote(), LeadsOut: e.GetLinkText() != "" && e.GetSymlinkTarget() == ""}
+	if f.Kind == kindSymlink { // it holds no bytes that other names would keep
+		f.HardLinked, f.Links = f.Links > 1, 0
+	}
 	if sum, err := hex.DecodeString(e.GetSha256()); err == nil {
 		copy(f.SHA256[:], sum)
 	}
