@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/clock"
+	"signalbox/appliance/loop"
 )
 
 // ServiceManager tells systemd about the life of the service (sd_notify). Without a socket it does nothing.
@@ -52,19 +53,11 @@ func (n *ServiceManager) Watchdog(ctx context.Context, c clock.Clock, alive func
 	if n.socket == "" || n.watchdog == 0 {
 		return
 	}
-	timer := c.NewTimer(n.watchdog / 2)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C():
-			if alive() {
-				_ = n.send("WATCHDOG=1") // systemd acts on a missing ping; there is no better way to tell
-			}
-			timer.Reset(n.watchdog / 2)
+	loop.Every(ctx, c, n.watchdog/2, n.watchdog/2, func() {
+		if alive() {
+			_ = n.send("WATCHDOG=1") // systemd acts on a missing ping; there is no better way to tell
 		}
-	}
+	})
 }
 
 // send writes one datagram. net turns a leading @ into the zero byte of an abstract name.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -123,14 +124,14 @@ func boundFeatures(features []string) []string {
 // SweepOffline marks agents offline that were silent for the offline timeout (agents B.7) and returns how many.
 // It writes nothing when there are none.
 func (d *Directory) SweepOffline(ctx context.Context) (n int, err error) {
-	for {
+	return sliced.Run(ctx, func(ctx context.Context) (int, bool, error) {
 		var silent int
 		err := d.st.View(ctx, func(tx store.Reader) (err error) {
 			silent, err = silentAgents(tx, tx.Now().Add(-d.opts.OfflineTimeout), 1)
 			return err
 		})
 		if err != nil || silent == 0 {
-			return n, err
+			return 0, false, err
 		}
 		var batch int
 		err = d.st.Update(ctx, "sweep offline", func(tx *store.Tx) (err error) {
@@ -138,13 +139,8 @@ func (d *Directory) SweepOffline(ctx context.Context) (n int, err error) {
 			batch, err = setSilentOffline(tx, tx.Now().Add(-d.opts.OfflineTimeout), sweepBatch)
 			return err
 		})
-		if err != nil {
-			return n, err
-		}
-		if n += batch; batch < sweepBatch {
-			return n, nil
-		}
-	}
+		return batch, batch >= sweepBatch, err
+	})
 }
 
 // PruneStale revokes the agents that have been offline for longer than StalePruneDays (agents B.7), each with
@@ -154,14 +150,14 @@ func (d *Directory) PruneStale(ctx context.Context) (n int, err error) {
 		return 0, nil
 	}
 	age := time.Duration(d.opts.StalePruneDays) * 24 * time.Hour
-	for {
+	return sliced.Run(ctx, func(ctx context.Context) (int, bool, error) {
 		var batch []Agent
 		stale := func(tx store.Reader) (err error) {
 			batch, err = staleAgents(tx, tx.Now().Add(-age), pruneBatch)
 			return err
 		}
 		if err := d.st.View(ctx, stale); err != nil || len(batch) == 0 {
-			return n, err
+			return 0, false, err
 		}
 		err := d.st.Update(ctx, "prune agents", func(tx *store.Tx) error {
 			if err := stale(tx); err != nil {
@@ -175,28 +171,13 @@ func (d *Directory) PruneStale(ctx context.Context) (n int, err error) {
 			}
 			return nil
 		})
-		if err != nil {
-			return n, err
-		}
-		if n += len(batch); len(batch) < pruneBatch {
-			return n, nil
-		}
-	}
+		return len(batch), len(batch) >= pruneBatch, err
+	})
 }
 
 // PruneWorkers removes worker slots that have been offline for a week and returns how many. The agents stay.
 func (d *Directory) PruneWorkers(ctx context.Context) (n int, err error) {
-	for {
-		var batch int
-		err := d.st.Update(ctx, "prune worker slots", func(tx *store.Tx) (err error) {
-			batch, err = deleteSlots(tx, tx.Now().Add(-slotKeep), slotBatch)
-			return err
-		})
-		if err != nil {
-			return n, err
-		}
-		if n += batch; batch < slotBatch {
-			return n, nil
-		}
-	}
+	return sliced.Update(ctx, d.st, "prune worker slots", slotBatch, func(tx *store.Tx) (int, error) {
+		return deleteSlots(tx, tx.Now().Add(-slotKeep), slotBatch)
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -59,13 +60,10 @@ func (l *Log) last(tx store.Reader) (no int64, mac []byte, err error) {
 // the anchor along. It returns how many went, also beside an error.
 func (l *Log) Prune(ctx context.Context, st store.Lane, before time.Time, batch int) (removed int64, err error) {
 	batch = max(batch, 1)
-	for {
+	return sliced.Run(ctx, func(ctx context.Context) (int64, bool, error) {
 		n, err := l.pruneBatch(ctx, st, before, batch)
-		removed += n
-		if err != nil || n < int64(batch) {
-			return removed, err
-		}
-	}
+		return n, n >= int64(batch), err
+	})
 }
 
 func (l *Log) pruneBatch(ctx context.Context, st store.Lane, before time.Time, batch int) (removed int64, err error) {

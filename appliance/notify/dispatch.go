@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -29,7 +30,8 @@ type dispatcher struct {
 	busy  map[int64]bool // channels with an attempt under way; only the loop touches it
 	turn  int64
 	last  map[int64]int64 // the turn of a due channel's latest attempt
-	freed chan int64
+	freed chan int64      // channels whose attempt has ended; has room for all that are busy
+	hint  chan struct{}   // follows a send on freed
 	wg    sync.WaitGroup
 }
 
@@ -38,36 +40,26 @@ type dispatcher struct {
 // nobody else, and a channel that fails is tried with one message now and then while the others wait. An attempt that ctx
 // cuts short counts for nothing: the next start makes it again.
 func (s *Service) Run(ctx context.Context) error {
-	d := &dispatcher{Service: s, busy: map[int64]bool{}, last: map[int64]int64{}, freed: make(chan int64)}
+	d := &dispatcher{Service: s, busy: map[int64]bool{}, last: map[int64]int64{},
+		freed: make(chan int64, s.opts.Parallel), hint: make(chan struct{}, 1)}
 	watch := s.hub.Watch(Due{})
 	defer watch.Stop()
-	timer := s.opts.Clock.NewTimer(0)
-	defer timer.Stop()
 	defer d.wg.Wait()
-	pause := storePause
-	for {
-		select {
-		case <-timer.C():
-		case <-watch.C():
-		case no := <-d.freed:
-			delete(d.busy, no)
-		case <-ctx.Done():
-			return nil
-		}
-		next, err := d.step(ctx)
-		switch {
-		case err != nil && ctx.Err() == nil:
-			s.opts.Observer.NotifyTrouble("dispatch", err)
-			timer.Reset(pause)
-			pause = min(2*pause, maxStorePause)
-			continue
-		case next.IsZero():
-			timer.Stop()
-		default:
-			timer.ResetAt(next)
-		}
-		pause = storePause
-	}
+	loop.Loop{
+		Clock:     s.opts.Clock,
+		Hint:      watch.C(),
+		OtherHint: d.hint,
+		Pause:     storePause,
+		MaxPause:  maxStorePause,
+		Turn: func(ctx context.Context, _ bool) (time.Time, error) {
+			for len(d.freed) > 0 {
+				delete(d.busy, <-d.freed)
+			}
+			return d.step(ctx)
+		},
+		Trouble: func(err error) { s.opts.Observer.NotifyTrouble("dispatch", err) },
+	}.Run(ctx)
+	return nil
 }
 
 // step does what is due and returns when something is due next; the zero time when nothing is.
@@ -213,9 +205,10 @@ func (d *dispatcher) launch(ctx context.Context, channelNo int64) error {
 	d.last[channelNo] = d.turn
 	d.wg.Go(func() {
 		d.attempt(ctx, &out)
+		d.freed <- channelNo
 		select {
-		case d.freed <- channelNo:
-		case <-ctx.Done():
+		case d.hint <- struct{}{}:
+		default:
 		}
 	})
 	return nil
@@ -289,11 +282,6 @@ func (s *Service) keep(ctx context.Context, fn func(*store.Tx) error) {
 			return
 		}
 		s.opts.Observer.NotifyTrouble("record an attempt", err)
-		t := s.opts.Clock.NewTimer(pause)
-		select {
-		case <-t.C():
-		case <-ctx.Done():
-			t.Stop()
-		}
+		loop.Sleep(ctx, s.opts.Clock, pause)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -17,30 +18,15 @@ const offlineBatch = 200
 func (s *Service) WatchOffline(ctx context.Context) error {
 	watch := s.hub.Watch(agent.AgentsOffline{})
 	defer watch.Stop()
-	timer := s.opts.Clock.NewTimer(0)
-	defer timer.Stop()
-	pause := storePause
-	for {
-		select {
-		case <-timer.C():
-		case <-watch.C():
-		case <-ctx.Done():
-			return nil
-		}
-		next, err := s.lookOffline(ctx)
-		switch {
-		case err != nil && ctx.Err() == nil:
-			s.opts.Observer.NotifyTrouble("look for offline agents", err)
-			timer.Reset(pause)
-			pause = min(2*pause, maxStorePause)
-			continue
-		case next.IsZero():
-			timer.Stop()
-		default:
-			timer.ResetAt(next)
-		}
-		pause = storePause
-	}
+	loop.Loop{
+		Clock:    s.opts.Clock,
+		Hint:     watch.C(),
+		Pause:    storePause,
+		MaxPause: maxStorePause,
+		Turn:     func(ctx context.Context, _ bool) (time.Time, error) { return s.lookOffline(ctx) },
+		Trouble:  func(err error) { s.opts.Observer.NotifyTrouble("look for offline agents", err) },
+	}.Run(ctx)
+	return nil
 }
 
 // lookOffline collects what is due and returns when the next period is old enough; the zero time when there is none.

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -129,24 +130,16 @@ const pruneBatch = 500
 // Prune removes messages that ended before the time, and returns how many. It also brings forward what a clock that was
 // set back would have waited for too long.
 func (s *Service) Prune(ctx context.Context, before time.Time) (n int, err error) {
-	for {
-		var batch int
-		err := s.upkeep.Update(ctx, "prune notifications", func(tx *store.Tx) (err error) {
-			if n == 0 {
-				if err := boundWaits(tx, tx.Now().Add(2*maxBackoff)); err != nil {
-					return err
-				}
+	bounded := false
+	return sliced.Update(ctx, s.upkeep, "prune notifications", pruneBatch, func(tx *store.Tx) (int, error) {
+		if !bounded {
+			if err := boundWaits(tx, tx.Now().Add(2*maxBackoff)); err != nil {
+				return 0, err
 			}
-			batch, err = pruneNotifications(tx, before, pruneBatch)
-			return err
-		})
-		if err != nil {
-			return n, err
+			tx.AfterCommit(func() { bounded = true })
 		}
-		if n += batch; batch < pruneBatch {
-			return n, nil
-		}
-	}
+		return pruneNotifications(tx, before, pruneBatch)
+	})
 }
 
 // Waiting counts the messages that wait, of all projects.

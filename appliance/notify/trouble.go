@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -39,14 +40,7 @@ const (
 // has a rule about it. When the database takes no write, the message is sent directly: there is no outbox then.
 func (s *Service) WatchTrouble(ctx context.Context, probes []Probe) error {
 	seen := make([]int, len(probes))
-	timer := s.opts.Clock.NewTimer(probeEvery)
-	defer timer.Stop()
-	for {
-		select {
-		case <-timer.C():
-		case <-ctx.Done():
-			return nil
-		}
+	loop.Every(ctx, s.opts.Clock, probeEvery, probeEvery, func() {
 		for i, p := range probes {
 			text := p.Check()
 			if text == "" {
@@ -57,8 +51,8 @@ func (s *Service) WatchTrouble(ctx context.Context, probes []Probe) error {
 				s.Trouble(ctx, p.Name, text)
 			}
 		}
-		timer.Reset(probeEvery)
-	}
+	})
+	return nil
 }
 
 // Trouble tells of a trouble of the appliance: through the outbox, or directly when the database takes no write.
@@ -156,8 +150,7 @@ func (s *Service) sendDirect(r *IndexRow, c *Channel, o *Occurrence) {
 		}
 		s.opts.Observer.NotificationTried(c.Kind, OutcomeFailed)
 		m.Reached = reached(m.Reached, err)
-		t := s.opts.Clock.NewTimer(pause)
-		<-t.C()
+		loop.Sleep(context.Background(), s.opts.Clock, pause)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"signalbox/appliance/loop"
 )
 
 // Why a client gave up for good (rooms J.4).
@@ -120,14 +122,7 @@ func (c *Client) pause(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
 	}
-	t := c.Config.clock().NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C():
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return loop.Sleep(ctx, c.Config.clock(), d)
 }
 
 func (c *Client) declared() []string {

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )
@@ -34,32 +35,24 @@ func (s *Service) Run(ctx context.Context) error {
 	changed := s.hub.Watch(Changed{})
 	defer changed.Stop()
 	defer r.stopWatching()
-	timer := s.opts.Clock.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-changed.C():
-		case <-r.again:
-		case <-timer.C():
-			s.markAll()
-		case <-ctx.Done():
-			return nil
-		}
-		if r.overdue() {
-			s.markAll()
-		}
-		err := r.turn(ctx)
-		if err != nil && ctx.Err() == nil {
-			s.opts.Trouble("carry on bulk retries", err)
-			s.markAll()
-		}
-		switch {
-		case err == nil && len(r.open) == 0:
-			timer.Stop()
-		default:
-			timer.ResetAt(r.next())
-		}
-	}
+	loop.Loop{
+		Clock:     s.opts.Clock,
+		Hint:      changed.C(),
+		OtherHint: r.again,
+		Turn: func(ctx context.Context, hinted bool) (time.Time, error) {
+			if !hinted || r.overdue() {
+				s.markAll()
+			}
+			if err := r.turn(ctx); err != nil && ctx.Err() == nil { // no fixed pause: a deadline may come sooner
+				s.opts.Trouble("carry on bulk retries", err)
+				s.markAll()
+			} else if len(r.open) == 0 {
+				return time.Time{}, nil
+			}
+			return r.next(), nil
+		},
+	}.Run(ctx)
+	return nil
 }
 
 // overdue reports whether it is time to look at all. A time that lies further ahead than the interval was set by a clock that was

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -16,31 +17,21 @@ const rescueReason = "the server ended before the agent acknowledged"
 // were still pending get a new deadline too, or the time down would be taken from their agent's time to come back. Every
 // other command stays with its deadline, for it may have run.
 func (c *Commands) Rescue(ctx context.Context) (n int, err error) {
-	for {
-		found, rescued := 0, 0
-		err := c.st.Update(ctx, "rescue commands", func(tx *store.Tx) error {
-			rescued = 0
-			nos, err := commandsStranded(tx, tx.Now(), sweepSlice)
-			if err != nil {
-				return err
-			}
-			found = len(nos)
-			for _, no := range nos {
-				if err := c.rescue(tx, no); err != nil {
-					return fmt.Errorf("rescue command %d: %w", no, err)
-				}
-				rescued++
-			}
-			if found == sweepSlice {
-				return nil
-			}
-			return commandsRenewFires(tx, tx.Now().Add(c.opts.Timeout))
-		})
-		n += rescued
-		if err != nil || found < sweepSlice {
-			return n, err
+	return sliced.Update(ctx, c.st, "rescue commands", sweepSlice, func(tx *store.Tx) (int, error) {
+		nos, err := commandsStranded(tx, tx.Now(), sweepSlice)
+		if err != nil {
+			return 0, err
 		}
-	}
+		for _, no := range nos {
+			if err := c.rescue(tx, no); err != nil {
+				return 0, fmt.Errorf("rescue command %d: %w", no, err)
+			}
+		}
+		if len(nos) == sweepSlice {
+			return len(nos), nil
+		}
+		return len(nos), commandsRenewFires(tx, tx.Now().Add(c.opts.Timeout))
+	})
 }
 
 // WakePending wakes the sessions of every agent that has a pending command, and returns how many agents that were. It is

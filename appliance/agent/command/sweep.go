@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -23,13 +23,10 @@ func (c *Commands) SweepTimeouts(ctx context.Context) (n int, err error) {
 	if err := c.boundDeadlines(ctx); err != nil {
 		return 0, err
 	}
-	for {
+	return sliced.Run(ctx, func(ctx context.Context) (int, bool, error) {
 		due, done, err := c.sweepSlice(ctx)
-		n += done
-		if err != nil || due < sweepSlice {
-			return n, err
-		}
-	}
+		return done, due >= sweepSlice, err
+	})
 }
 
 // boundDeadlines brings the deadlines forward that a clock set which was set back since.
@@ -120,23 +117,7 @@ func (c *Commands) deadlineSet(at time.Time) {
 // PruneCommands removes terminal commands that ended before the cutoff, with their ledgers and timelines, and returns
 // how many. It works in slices, one short transaction each, and stops between two of them when ctx ends.
 func (c *Commands) PruneCommands(ctx context.Context, cutoff time.Time) (n int, err error) {
-	for after := int64(0); ; {
-		if ctx.Err() != nil {
-			return n, fault.Wrap(fault.Canceled, context.Cause(ctx), "prune commands was stopped")
-		}
-		var removed int
-		var next int64
-		err := c.st.Update(ctx, "prune commands", func(tx *store.Tx) error {
-			removed, next, err = pruneCommands(tx, after, cutoff, pruneScan)
-			return err
-		})
-		if err != nil {
-			return n, err
-		}
-		n += removed
-		if next == 0 {
-			return n, nil
-		}
-		after = next
-	}
+	return sliced.Walk(ctx, c.st, "prune commands", func(tx *store.Tx, after int64) (int, int64, error) {
+		return pruneCommands(tx, after, cutoff, pruneScan)
+	})
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -23,14 +23,14 @@ func (f *Fires) Expired(ctx context.Context) (n int, err error) {
 	if err := f.boundExpiry(ctx); err != nil {
 		return 0, err
 	}
-	for {
+	return sliced.Run(ctx, func(ctx context.Context) (int, bool, error) {
 		var due []Pending
 		look := func(tx store.Reader) (err error) {
 			due, err = pendingExpired(tx, tx.Now(), expiryBatch)
 			return err
 		}
 		if err := f.st.View(ctx, look); err != nil || len(due) == 0 {
-			return n, err
+			return 0, false, err
 		}
 		err := f.st.Update(ctx, "expire buffered fires", func(tx *store.Tx) error {
 			if err := look(tx); err != nil {
@@ -43,13 +43,8 @@ func (f *Fires) Expired(ctx context.Context) (n int, err error) {
 			}
 			return nil
 		})
-		if err != nil {
-			return n, err
-		}
-		if n += len(due); len(due) < expiryBatch {
-			return n, nil
-		}
-	}
+		return len(due), len(due) >= expiryBatch, err
+	})
 }
 
 func (f *Fires) boundExpiry(ctx context.Context) error {
@@ -93,7 +88,7 @@ func (f *Fires) TripBreakers(ctx context.Context) (n int, err error) {
 	if f.opts.BreakerThreshold <= 0 {
 		return 0, nil
 	}
-	for {
+	return sliced.Run(ctx, func(ctx context.Context) (int, bool, error) {
 		var found []int64
 		look := func(tx *store.Tx) (err error) {
 			found, err = schedulesFailing(tx, f.opts.BreakerThreshold, breakBatch)
@@ -105,7 +100,7 @@ func (f *Fires) TripBreakers(ctx context.Context) (n int, err error) {
 			any = len(nos) > 0
 			return err
 		}); err != nil || !any {
-			return n, err
+			return 0, false, err
 		}
 		err := f.st.Update(ctx, "trip circuit breakers", func(tx *store.Tx) error {
 			if err := look(tx); err != nil {
@@ -118,35 +113,14 @@ func (f *Fires) TripBreakers(ctx context.Context) (n int, err error) {
 			}
 			return nil
 		})
-		if err != nil {
-			return n, err
-		}
-		if n += len(found); len(found) < breakBatch {
-			return n, nil
-		}
-	}
+		return len(found), len(found) >= breakBatch, err
+	})
 }
 
 // Prune removes fires that were fired before the cutoff and are not buffered, in slices, and returns how many. It stops
 // between two slices when ctx ends.
 func (f *Fires) Prune(ctx context.Context, cutoff time.Time) (n int, err error) {
-	for after := int64(0); ; {
-		if ctx.Err() != nil {
-			return n, fault.Wrap(fault.Canceled, context.Cause(ctx), "prune fires was stopped")
-		}
-		var removed int
-		var next int64
-		err := f.st.Update(ctx, "prune fires", func(tx *store.Tx) (err error) {
-			removed, next, err = pruneFires(tx, after, cutoff, pruneScan)
-			return err
-		})
-		if err != nil {
-			return n, err
-		}
-		n += removed
-		if next == 0 {
-			return n, nil
-		}
-		after = next
-	}
+	return sliced.Walk(ctx, f.st, "prune fires", func(tx *store.Tx, after int64) (int, int64, error) {
+		return pruneFires(tx, after, cutoff, pruneScan)
+	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )
@@ -17,31 +18,18 @@ import (
 func (f *Fires) Run(ctx context.Context) {
 	w := newWatcher(f)
 	defer w.stop()
-	timer := f.opts.Clock.NewTimer(0)
-	defer timer.Stop()
-	every := false
-	for {
-		select {
-		case <-f.buffer.kick:
-			timer.Stop() // it is set anew after the turn
-		case <-timer.C():
-			every = true
-		case <-ctx.Done():
-			return
-		}
-		next, err := w.turn(ctx, every || w.overdue())
-		every = false
-		if err != nil && ctx.Err() == nil && !fault.Is(err, fault.Canceled) {
-			f.opts.Trouble("replay fires", err)
+	loop.Loop{
+		Clock: f.opts.Clock,
+		Hint:  f.buffer.kick,
+		Pause: f.opts.ReplayInterval,
+		Turn:  func(ctx context.Context, hinted bool) (time.Time, error) { return w.turn(ctx, !hinted || w.overdue()) },
+		Trouble: func(err error) {
+			if !fault.Is(err, fault.Canceled) {
+				f.opts.Trouble("replay fires", err)
+			}
 			f.buffer.again()
-			next = f.opts.Clock.Now().Add(f.opts.ReplayInterval)
-		}
-		if next.IsZero() {
-			timer.Stop()
-			continue
-		}
-		timer.ResetAt(next)
-	}
+		},
+	}.Run(ctx)
 }
 
 // again asks for everything to be read anew, without a hint: the timer is set.

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -156,17 +157,7 @@ func (s *Schedules) Resync(ctx context.Context, who agent.Principal, projectNo i
 // PruneMisfires removes misfires older than the time, in slices, and returns how many.
 func (s *Schedules) PruneMisfires(ctx context.Context, before time.Time) (n int, err error) {
 	const slice = 200
-	for {
-		removed := 0
-		err := s.st.Update(ctx, "prune misfires", func(tx *store.Tx) (err error) {
-			removed, err = pruneMisfires(tx, before, slice)
-			return err
-		})
-		if n += removed; err != nil || removed < slice {
-			return n, err
-		}
-		if ctx.Err() != nil {
-			return n, fault.Wrap(fault.Canceled, context.Cause(ctx), "prune misfires was stopped")
-		}
-	}
+	return sliced.Update(ctx, s.st, "prune misfires", slice, func(tx *store.Tx) (int, error) {
+		return pruneMisfires(tx, before, slice)
+	})
 }

@@ -4,7 +4,8 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -23,20 +24,17 @@ const (
 func (s *Schedules) RunPurge(ctx context.Context) error {
 	watch := s.hub.Watch(Gone{})
 	defer watch.Stop()
-	retry := s.opts.Clock.NewTimer(0)
-	defer retry.Stop()
-	for {
-		select {
-		case <-retry.C():
-		case <-watch.C():
-		case <-ctx.Done():
-			return nil
-		}
-		if _, err := s.Purge(ctx); err != nil && ctx.Err() == nil {
-			s.opts.Trouble("purge deleted schedules", err)
-			retry.Reset(retryPurge)
-		}
-	}
+	loop.Loop{
+		Clock: s.opts.Clock,
+		Hint:  watch.C(),
+		Pause: retryPurge,
+		Turn: func(ctx context.Context, _ bool) (time.Time, error) {
+			_, err := s.Purge(ctx)
+			return time.Time{}, err
+		},
+		Trouble: func(err error) { s.opts.Trouble("purge deleted schedules", err) },
+	}.Run(ctx)
+	return nil
 }
 
 // retryPurge is the wait after a failure of the purge.
@@ -54,18 +52,16 @@ func (s *Schedules) Purge(ctx context.Context) (n int, err error) {
 			return n, err
 		}
 		for _, no := range nos {
-			for gone := false; !gone; {
-				if ctx.Err() != nil {
-					return n, fault.Wrap(fault.Canceled, context.Cause(ctx), "purge deleted schedules was stopped")
-				}
-				removed := 0
-				err := s.st.Update(ctx, "purge deleted schedule", func(tx *store.Tx) (err error) {
+			removed, err := sliced.Run(ctx, func(ctx context.Context) (removed int, more bool, err error) {
+				var gone bool
+				err = s.st.Update(ctx, "purge deleted schedule", func(tx *store.Tx) (err error) {
 					removed, gone, err = purgeSchedule(tx, no, purgeSlice)
 					return err
 				})
-				if n += removed; err != nil {
-					return n, err
-				}
+				return removed, !gone, err
+			})
+			if n += removed; err != nil {
+				return n, err
 			}
 			n++ // the schedule itself
 		}

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -240,15 +241,7 @@ func (r *Records) SweepWorkers(ctx context.Context) (n int, err error) {
 	if err := r.st.View(ctx, func(tx store.Reader) (err error) { any, err = anyWorkerSilent(tx, before); return err }); err != nil || !any {
 		return 0, err
 	}
-	for {
-		changed := 0
-		err := r.st.Update(ctx, "silence workers", func(tx *store.Tx) (err error) {
-			changed, err = SilenceWorkers(tx, before, pruneSlice)
-			return err
-		})
-		n += changed
-		if err != nil || changed < pruneSlice {
-			return n, err
-		}
-	}
+	return sliced.Update(ctx, r.st, "silence workers", pruneSlice, func(tx *store.Tx) (int, error) {
+		return SilenceWorkers(tx, before, pruneSlice)
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
 	"signalbox/appliance/rawjson"
 	"signalbox/appliance/wake"
 	"signalbox/store"
@@ -230,11 +231,7 @@ func (r *Router) storeRetrying(ctx context.Context, g *group) error {
 		if err == nil || !isTransient(err) || attempt == resultAttempts || !g.mustPersist() || ctx.Err() != nil {
 			return err
 		}
-		t := r.clock.NewTimer(resultPause * time.Duration(attempt))
-		select {
-		case <-t.C():
-		case <-ctx.Done():
-			t.Stop()
+		if !loop.Sleep(ctx, r.clock, resultPause*time.Duration(attempt)) {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/loop"
 	"signalbox/transport/roomclient"
 )
 
@@ -111,14 +112,8 @@ func (t *trial) pass(d time.Duration) {
 			live = append(live, s.Stream)
 		}
 		err = t.opts.Pass(t.ctx, d, live)
-	} else {
-		timer := t.opts.Clock.NewTimer(d)
-		defer timer.Stop()
-		select {
-		case <-timer.C():
-		case <-t.ctx.Done():
-			err = context.Cause(t.ctx)
-		}
+	} else if !loop.Sleep(t.ctx, t.opts.Clock, d) {
+		err = context.Cause(t.ctx)
 	}
 	if err != nil {
 		t.broken("waiting", err)

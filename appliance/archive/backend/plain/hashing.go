@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
+	"signalbox/appliance/loop"
 )
 
 // scopes names, for every file of a torrent, what a proof about it rests on: the torrent, its place in it, and the state
@@ -254,14 +255,10 @@ func (b *Backend) waitForAge(ctx context.Context, s *snapshot, part []int) (stoo
 	if wait == 0 {
 		return false, nil
 	}
-	timer := b.o.Clock.NewTimer(min(wait, coarseTick))
-	defer timer.Stop()
-	select {
-	case <-timer.C():
-		return wait >= coarseTick, nil
-	case <-ctx.Done():
+	if !loop.Sleep(ctx, b.o.Clock, min(wait, coarseTick)) {
 		return false, context.Cause(ctx)
 	}
+	return wait >= coarseTick, nil
 }
 
 // outdated is the error of a reading after which a new snapshot will do: files are gone, or cannot be read.

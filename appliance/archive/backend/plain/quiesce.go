@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/loop"
 )
 
 // Quiesce implements backend.Backend: two looks at all files, QuietTime apart, must see the same, and no process may
@@ -19,11 +20,7 @@ func (b *Backend) Quiesce(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	timer := b.o.Clock.NewTimer(b.o.QuietTime)
-	defer timer.Stop()
-	select {
-	case <-timer.C():
-	case <-ctx.Done():
+	if !loop.Sleep(ctx, b.o.Clock, b.o.QuietTime) {
 		return context.Cause(ctx)
 	}
 	second, err := b.current(ctx, id, false)

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/sliced"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )
@@ -255,15 +256,7 @@ func (q *Queue) change(tx *store.Tx, commandNo int64, fn func(*Row) bool) error 
 // Prune deletes the closed commands of no job that ended before the time, in transactions of slice commands, and returns
 // how many. It takes all of them: what waits for space asks once a minute, and more may come in an hour than one slice has.
 func (q *Queue) Prune(ctx context.Context, before time.Time, slice int) (total int64, err error) {
-	for {
-		var n int64
-		err := q.store.Update(ctx, "archive.prune_commands", func(tx *store.Tx) error {
-			n, err = daemonCommandsPrune(tx, before, slice)
-			return err
-		})
-		total += n
-		if err != nil || n < int64(slice) {
-			return total, err
-		}
-	}
+	return sliced.Update(ctx, q.store, "archive.prune_commands", int64(slice), func(tx *store.Tx) (int64, error) {
+		return daemonCommandsPrune(tx, before, slice)
+	})
 }

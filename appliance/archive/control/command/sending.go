@@ -6,7 +6,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -258,32 +258,16 @@ func (q *Queue) plan(s *Sending, due time.Time) {
 // Run wakes connections whose unanswered commands are due to be sent again, on one timer, until ctx ends; it returns nil
 // then.
 func (q *Queue) Run(ctx context.Context) error {
-	var timer clock.Timer
-	for {
-		next, armed := q.due()
-		var fire <-chan time.Time
-		switch {
-		case !armed && timer != nil:
-			timer.Stop()
-		case armed && timer == nil: // a timer that exists means something that waits
-			timer = q.clock.NewTimer(time.Hour)
-			defer timer.Stop()
-			fallthrough
-		case armed:
-			timer.ResetAt(next)
-			fire = timer.C()
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-q.poke:
-		case <-fire:
-		}
-	}
+	loop.Loop{
+		Clock: q.clock,
+		Hint:  q.poke,
+		Turn:  func(context.Context, bool) (time.Time, error) { return q.due(), nil },
+	}.Run(ctx)
+	return nil
 }
 
-// due wakes who is due and returns the next time.
-func (q *Queue) due() (next time.Time, armed bool) {
+// due wakes who is due and returns the next time: the zero time when nobody waits.
+func (q *Queue) due() (next time.Time) {
 	now := q.clock.Now()
 	var wake []*Sending
 	q.mu.Lock()
@@ -293,13 +277,13 @@ func (q *Queue) due() (next time.Time, armed bool) {
 		case !now.Before(at):
 			q.open[s] = time.Time{}
 			wake = append(wake, s)
-		case !armed || at.Before(next):
-			next, armed = at, true
+		case next.IsZero() || at.Before(next):
+			next = at
 		}
 	}
 	q.mu.Unlock()
 	for _, s := range wake {
 		s.wake()
 	}
-	return next, armed
+	return next
 }

@@ -5,7 +5,8 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -61,28 +62,26 @@ func (i *Inventory) moved() {
 
 // Run times answers out until ctx ends: one timer for all of them.
 func (i *Inventory) Run(ctx context.Context) error {
-	timer := i.o.Clock.NewTimer(time.Hour)
-	defer timer.Stop()
+	loop.Loop{
+		Clock: i.o.Clock,
+		Hint:  i.move,
+		Turn:  func(ctx context.Context, _ bool) (time.Time, error) { return i.timeOutLate(ctx), nil },
+	}.Run(ctx)
+	return nil
+}
+
+// timeOutLate ends the queries whose time is over and returns when the next one is due.
+func (i *Inventory) timeOutLate(ctx context.Context) time.Time {
 	for {
 		next, late := i.late()
+		if len(late) == 0 {
+			return next
+		}
 		for _, no := range late {
 			if err := i.timeOut(ctx, no); err != nil && ctx.Err() == nil {
 				i.o.Observer.Trouble("time out of an inventory query", err)
 				i.retryLater(no)
 			}
-		}
-		if len(late) > 0 {
-			continue
-		}
-		timer.Stop()
-		if !next.IsZero() {
-			timer.ResetAt(next)
-		}
-		select {
-		case <-timer.C():
-		case <-i.move:
-		case <-ctx.Done():
-			return nil
 		}
 	}
 }
@@ -148,30 +147,16 @@ const (
 // early because every job that waits for space makes one each minute, for as long as the disk stays full, and each replaces
 // what the one before has told.
 func (i *Inventory) Prune(ctx context.Context) (int, error) {
-	total := 0
-	for {
-		var n int64
-		err := i.o.Upkeep.Update(ctx, "prune inventory", func(tx *store.Tx) error {
-			gone, err := pruneAbsent(tx, pruneSlice)
-			if err != nil {
-				return err
-			}
-			n = gone
-			gone, err = pruneRequests(tx, tx.Now().Add(-keepRequests).UnixMicro(), pruneSlice)
-			if err != nil {
-				return err
-			}
-			n += gone
-			gone, err = pruneLooks(tx, tx.Now().Add(-keepLooks).UnixMicro(), pruneSlice)
-			n += gone
-			return err
-		})
-		total += int(n)
-		if err != nil || n == 0 {
-			return total, err
+	return sliced.Update(ctx, i.o.Upkeep, "prune inventory", 1, func(tx *store.Tx) (int, error) {
+		absent, err := pruneAbsent(tx, pruneSlice)
+		if err != nil {
+			return 0, err
 		}
-		if ctx.Err() != nil {
-			return total, fault.Wrap(fault.Canceled, context.Cause(ctx), "pruning was ended")
+		requests, err := pruneRequests(tx, tx.Now().Add(-keepRequests).UnixMicro(), pruneSlice)
+		if err != nil {
+			return 0, err
 		}
-	}
+		looks, err := pruneLooks(tx, tx.Now().Add(-keepLooks).UnixMicro(), pruneSlice)
+		return int(absent + requests + looks), err
+	})
 }

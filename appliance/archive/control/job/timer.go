@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -117,29 +118,23 @@ func (e *Engine) Run(ctx context.Context) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	e.resumeWork(ctx)
-	t := e.clock.NewTimer(time.Hour)
-	defer t.Stop()
-	for {
-		next := e.turn(ctx)
-		if ctx.Err() != nil {
-			return nil
-		}
-		t.ResetAt(next)
-		for {
-			next, ok := e.work.take()
-			if !ok {
-				break
+	loop.Loop{
+		Clock:     e.clock,
+		Hint:      e.timer.c,
+		OtherHint: e.work.c,
+		Turn: func(ctx context.Context, _ bool) (time.Time, error) {
+			next := e.turn(ctx)
+			for ctx.Err() == nil {
+				t, ok := e.work.take()
+				if !ok {
+					break
+				}
+				tasks.Go(func() { e.do(ctx, t) })
 			}
-			tasks.Go(func() { e.do(ctx, next) })
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.C():
-		case <-e.timer.c:
-		case <-e.work.c:
-		}
-	}
+			return next, nil
+		},
+	}.Run(ctx)
+	return nil
 }
 
 // do runs one task. What fails is tried again after a pause, by the job's own time.

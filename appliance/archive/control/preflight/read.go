@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
 
@@ -74,16 +75,8 @@ const keepPreviews = 30 * 24 * time.Hour
 
 // Prune deletes previews of more than 30 days ago that no job was started from, and returns how many.
 func (p *Preflight) Prune(ctx context.Context) (int, error) {
-	total := 0
-	for {
-		var n int64
-		err := p.o.Upkeep.Update(ctx, "prune previews", func(tx *store.Tx) (err error) {
-			n, err = previewPrune(tx, tx.Now().Add(-keepPreviews), 1)
-			return err
-		})
-		total += int(n)
-		if err != nil || n == 0 || ctx.Err() != nil {
-			return total, err
-		}
-	}
+	return sliced.Update(ctx, p.o.Upkeep, "prune previews", 1, func(tx *store.Tx) (int, error) {
+		n, err := previewPrune(tx, tx.Now().Add(-keepPreviews), 1)
+		return int(n), err
+	})
 }

@@ -8,8 +8,8 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -74,35 +74,17 @@ func (r *Registry) rearm() {
 // Run marks silent daemons offline, ends pauses and stores signs of life, all on one timer, until ctx ends. It returns
 // nil then, with what was not stored stored.
 func (r *Registry) Run(ctx context.Context) error {
-	var timer clock.Timer
-	for {
-		next, armed := r.tick(ctx)
-		if ctx.Err() != nil {
-			r.flush(context.WithoutCancel(ctx))
-			return nil
-		}
-		var fire <-chan time.Time
-		switch {
-		case !armed && timer != nil:
-			timer.Stop()
-		case armed && timer == nil: // a timer that exists means something that waits
-			timer = r.clock.NewTimer(time.Hour)
-			defer timer.Stop()
-			fallthrough
-		case armed:
-			timer.ResetAt(next)
-			fire = timer.C()
-		}
-		select {
-		case <-ctx.Done():
-		case <-r.poke:
-		case <-fire:
-		}
-	}
+	loop.Loop{
+		Clock: r.clock,
+		Hint:  r.poke,
+		Turn:  func(ctx context.Context, _ bool) (time.Time, error) { return r.tick(ctx), nil },
+	}.Run(ctx)
+	r.flush(context.WithoutCancel(ctx))
+	return nil
 }
 
-// tick does what is due and returns when to come back; armed is false when nothing is planned.
-func (r *Registry) tick(ctx context.Context) (next time.Time, armed bool) {
+// tick does what is due and returns when to come back: the zero time when nothing is planned.
+func (r *Registry) tick(ctx context.Context) (next time.Time) {
 	now := r.clock.Now()
 	var lapsed []*member
 	resume := map[int64]pause{}
@@ -133,10 +115,10 @@ func (r *Registry) tick(ctx context.Context) (next time.Time, armed bool) {
 	return r.nextTime()
 }
 
-func (r *Registry) nextTime() (next time.Time, armed bool) {
+func (r *Registry) nextTime() (next time.Time) {
 	consider := func(t time.Time) {
-		if !armed || t.Before(next) {
-			next, armed = t, true
+		if next.IsZero() || t.Before(next) {
+			next = t
 		}
 	}
 	r.mu.Lock()
@@ -154,7 +136,7 @@ func (r *Registry) nextTime() (next time.Time, armed bool) {
 	if !r.flushAt.IsZero() {
 		consider(r.flushAt)
 	}
-	return next, armed
+	return next
 }
 
 // markOffline releases the generation of a daemon that was silent too long and moves its jobs, in one transaction. The

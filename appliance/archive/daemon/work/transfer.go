@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/loop"
 )
 
 // lookAgain is how long TRANSFER waits before it looks again at a job directory that is not complete: network file
@@ -85,12 +86,8 @@ func (w *Worker) complete(ctx context.Context, t *daemon.Task, r *beneath.Root, 
 			return nil, err
 		}
 		w.o.Reached("transfer: waiting")
-		timer := w.o.Clock.NewTimer(lookAgain)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if !loop.Sleep(ctx, w.o.Clock, lookAgain) {
 			return nil, context.Cause(ctx)
-		case <-timer.C():
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/clock"
+	"signalbox/appliance/loop"
 )
 
 // Bucket limits bytes per second over all who share it. A nil *Bucket does not limit. Safe for concurrent use.
@@ -58,12 +59,8 @@ func (b *Bucket) Wait(ctx context.Context, n int) error {
 	if wait == 0 {
 		return nil
 	}
-	timer := b.clock.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C():
-		return nil
-	case <-ctx.Done():
+	if !loop.Sleep(ctx, b.clock, wait) {
 		return context.Cause(ctx)
 	}
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/clock"
+	"signalbox/appliance/loop"
 )
 
 // stages makes the hashes of a segment, each with a queue as long as there are buffers.
@@ -221,12 +222,8 @@ func (p *pacer) wait(ctx context.Context, n int64) error {
 	p.free = p.free.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
 	delay := p.free.Sub(now)
 	p.mu.Unlock()
-	timer := p.clock.NewTimer(delay)
-	defer timer.Stop()
-	select {
-	case <-timer.C():
-		return nil
-	case <-ctx.Done():
+	if !loop.Sleep(ctx, p.clock, delay) {
 		return context.Cause(ctx)
 	}
+	return nil
 }
