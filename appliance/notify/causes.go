@@ -15,7 +15,7 @@ import (
 // OnTaskFailed collects a new failure of a task. groupKey is the fingerprint of the failure; "" groups by engine and task
 // name.
 func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string) error {
-	if told, err := s.told(tx, f.ProjectNo, TaskFailed); err != nil || !told {
+	if ok, err := s.hasRules(tx, f.ProjectNo, TaskFailed); err != nil || !ok {
 		return err
 	}
 	name := f.TaskName
@@ -44,7 +44,7 @@ func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	if cmd.Status != command.TimedOut {
 		return nil
 	}
-	if told, err := s.told(tx, cmd.ProjectNo, CommandTimeout); err != nil || !told {
+	if ok, err := s.hasRules(tx, cmd.ProjectNo, CommandTimeout); err != nil || !ok {
 		return err
 	}
 	key := "action:" + cmd.Action
@@ -92,7 +92,7 @@ func (s *Service) BreakerTripped(tx *store.Tx, f Fire) error {
 }
 
 func (s *Service) fire(tx *store.Tx, t Trigger, title string, f Fire) error {
-	if told, err := s.told(tx, f.ProjectNo, t); err != nil || !told {
+	if ok, err := s.hasRules(tx, f.ProjectNo, t); err != nil || !ok {
 		return err
 	}
 	links := map[string]string{"schedule_id": f.ScheduleID.String(), "schedule": f.ScheduleName}

@@ -128,8 +128,8 @@ func (s *Service) rules(tx *store.Tx, project int64, t Trigger) ([]IndexRow, err
 	return slices.DeleteFunc(rows, func(r IndexRow) bool { return r.ProjectNo != project || r.Trigger != t }), nil
 }
 
-// told reports whether a rule may fit: without one an occurrence need not be composed.
-func (s *Service) told(tx *store.Tx, project int64, t Trigger) (bool, error) {
+// hasRules reports whether a rule may fit: without one an occurrence need not be composed.
+func (s *Service) hasRules(tx *store.Tx, project int64, t Trigger) (bool, error) {
 	rules, err := s.rules(tx, project, t)
 	return len(rules) > 0, err
 }

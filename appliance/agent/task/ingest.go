@@ -11,7 +11,7 @@ import (
 	"signalbox/store"
 )
 
-// ingest applies the jobs of one group inside its transaction. Task rows are read and written once per transaction,
+// ingest applies the frames of one group inside its transaction. Task rows are read and written once per transaction,
 // however many of their events it holds; so are worker and queue rows.
 type ingest struct {
 	r       *Router
@@ -46,29 +46,29 @@ func newIngest(r *Router, tx *store.Tx, g *group) *ingest {
 	return &ingest{r: r, tx: tx, g: g, now: tx.Now(), tasks: map[taskKey]*taskRow{}, counts: map[countKey]int{}}
 }
 
-// apply runs the group's jobs in order.
+// apply runs the group's frames in order.
 func (w *ingest) apply() error {
 	live := false
-	for i := range w.g.jobs {
-		j := &w.g.jobs[i]
-		j.out.Accepted = 0
+	for i := range w.g.frames {
+		pf := &w.g.frames[i]
+		pf.out.Accepted = 0
 		var err error
-		switch j.do {
+		switch pf.do {
 		case doEvents:
 			live = true
-			err = w.events(j)
+			err = w.events(pf)
 		case doHeartbeat:
 			live = true
-			err = w.heartbeat(&j.heartbeat)
+			err = w.heartbeat(&pf.heartbeat)
 		case doStatus:
-			err = w.status(j)
+			err = w.status(pf)
 		case doAck:
 			if err = w.flushTasks(); err == nil {
-				err = w.r.cmds.ApplyAck(w.tx, w.g.peer, j.frame.ID, j.frame.Payload)
+				err = w.r.cmds.ApplyAck(w.tx, w.g.peer, pf.frame.ID, pf.frame.Payload)
 			}
 		case doResult:
 			if err = w.flushTasks(); err == nil {
-				err = w.r.cmds.ApplyResult(w.tx, w.g.peer, j.frame.ID, j.frame.Payload)
+				err = w.r.cmds.ApplyResult(w.tx, w.g.peer, pf.frame.ID, pf.frame.Payload)
 			}
 		}
 		if err != nil {
@@ -104,14 +104,14 @@ func (w *ingest) afterCommit() {
 }
 
 // events stores the events of one event_batch.
-func (w *ingest) events(j *job) error {
-	for i := range j.events {
-		added, err := w.event(&j.events[i])
+func (w *ingest) events(pf *preparedFrame) error {
+	for i := range pf.events {
+		added, err := w.event(&pf.events[i])
 		if err != nil {
 			return err
 		}
 		if added {
-			j.out.Accepted++
+			pf.out.Accepted++
 		}
 	}
 	return nil
@@ -314,18 +314,18 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 }
 
 // status appends to the history of an agent.
-func (w *ingest) status(j *job) error {
-	if j.loss != nil {
-		if err := setTelemetryLoss(w.tx, w.g.peer.AgentNo, j.loss); err != nil {
+func (w *ingest) status(pf *preparedFrame) error {
+	if pf.loss != nil {
+		if err := setTelemetryLoss(w.tx, w.g.peer.AgentNo, pf.loss); err != nil {
 			return err
 		}
 	}
-	captured := j.frame.At
+	captured := pf.frame.At
 	if captured.IsZero() {
 		captured = w.now
 	}
 	return addAgentStatus(w.tx, AgentStatusSample{AgentNo: w.g.peer.AgentNo, CapturedAt: captured, ReceivedAt: w.now,
-		Payload: j.status})
+		Payload: pf.status})
 }
 
 // seen refreshes the peer's liveness (agents B.7): always when it was not online, else at most about once a
@@ -362,8 +362,8 @@ func (w *ingest) report(obs Observer) {
 	for _, e := range w.ended {
 		obs.TaskEnded(project, e.name, e.kind, e.runtime)
 	}
-	for i := range w.g.jobs {
-		for _, d := range w.g.jobs[i].heartbeat.Depths {
+	for i := range w.g.frames {
+		for _, d := range w.g.frames[i].heartbeat.Depths {
 			obs.QueueDepth(project, d.Engine, d.Queue, d.Depth)
 		}
 	}

@@ -166,7 +166,7 @@ func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Fram
 				break
 			}
 			events += n
-			g.jobs = append(g.jobs, r.prepare(dec, p, &frames[next]))
+			g.frames = append(g.frames, r.prepare(dec, p, &frames[next]))
 		}
 		r.run(ctx, &g)
 		if g.revoked() {
@@ -175,8 +175,8 @@ func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Fram
 			}
 			return out
 		}
-		for i := range g.jobs {
-			out[from+i] = g.jobs[i].out
+		for i := range g.frames {
+			out[from+i] = g.frames[i].out
 		}
 		from = next
 	}
@@ -190,7 +190,7 @@ func countEvents(f *agent.Frame) int {
 	return min(f.Payload.Get("events").Len(), maxEventBatch)
 }
 
-// run stores one group and settles the outcomes of its jobs.
+// run stores one group and settles the outcomes of its frames.
 func (r *Router) run(ctx context.Context, g *group) {
 	if !g.writes() {
 		r.checkOnly(ctx, g)
@@ -200,21 +200,21 @@ func (r *Router) run(ctx context.Context, g *group) {
 	switch {
 	case err == nil:
 	case isTransient(err):
-		for i := range g.jobs {
-			g.jobs[i].fail(err)
+		for i := range g.frames {
+			g.frames[i].fail(err)
 		}
-	case len(g.jobs) == 1:
-		g.jobs[0].fail(err)
-		r.obs.FrameDropped(g.peer, g.jobs[0].frame.Type, err)
+	case len(g.frames) == 1:
+		g.frames[0].fail(err)
+		r.obs.FrameDropped(g.peer, g.frames[0].frame.Type, err)
 	default:
 		r.runApart(ctx, g)
 	}
 }
 
-// runApart gives each job a transaction of its own, so that each gets the verdict it deserves.
+// runApart gives each frame a transaction of its own, so that each gets the verdict it deserves.
 func (r *Router) runApart(ctx context.Context, g *group) {
-	for i := range g.jobs {
-		one := group{peer: g.peer, jobs: g.jobs[i : i+1 : i+1]}
+	for i := range g.frames {
+		one := group{peer: g.peer, frames: g.frames[i : i+1 : i+1]}
 		r.run(ctx, &one)
 		if one.revoked() {
 			g.standing = one.standing

@@ -9,15 +9,15 @@ import (
 // group is the frames of one transaction.
 type group struct {
 	peer     agent.Peer
-	jobs     []job
+	frames   []preparedFrame
 	standing PeerStanding
 }
 
 func (g *group) revoked() bool { return g.standing.Revoked || g.standing.Archived }
 
 func (g *group) writes() bool {
-	for i := range g.jobs {
-		if g.jobs[i].do != doNothing {
+	for i := range g.frames {
+		if g.frames[i].do != doNothing {
 			return true
 		}
 	}
@@ -29,8 +29,8 @@ func (g *group) mustPersist() bool {
 	if g.peer.Transport != agent.WebSocket {
 		return false
 	}
-	for i := range g.jobs {
-		if d := g.jobs[i].do; d == doAck || d == doResult {
+	for i := range g.frames {
+		if d := g.frames[i].do; d == doAck || d == doResult {
 			return true
 		}
 	}
@@ -49,8 +49,8 @@ const (
 	doResult
 )
 
-// job is one frame, read and redacted before the transaction begins.
-type job struct {
+// preparedFrame is one frame, read and redacted before the transaction begins.
+type preparedFrame struct {
 	frame     *agent.Frame
 	do        work
 	out       agent.Outcome
@@ -60,47 +60,47 @@ type job struct {
 	loss      *TelemetryLoss
 }
 
-// fail settles the outcome of a job that was not stored.
-func (j *job) fail(err error) {
-	j.out.Accepted = 0
-	j.out.Message = j.frame.Type + ": " + fault.Message(err)
-	if j.do == doNothing {
+// fail settles the outcome of a frame that was not stored.
+func (pf *preparedFrame) fail(err error) {
+	pf.out.Accepted = 0
+	pf.out.Message = pf.frame.Type + ": " + fault.Message(err)
+	if pf.do == doNothing {
 		// Nothing of it was to be stored: the trouble of the others is not its own.
-		j.out.Verdict, j.out.Message = agent.Durable, ""
+		pf.out.Verdict, pf.out.Message = agent.Durable, ""
 		return
 	}
-	j.out.Verdict = agent.Drop
+	pf.out.Verdict = agent.Drop
 	if isTransient(err) {
-		j.out.Verdict = agent.Transient
+		pf.out.Verdict = agent.Transient
 	}
 }
 
 // prepare reads a frame: everything that needs no database.
-func (r *Router) prepare(dec *eventDecoder, p agent.Peer, f *agent.Frame) job {
-	j := job{frame: f, out: agent.Outcome{Verdict: agent.Durable}}
+func (r *Router) prepare(dec *eventDecoder, p agent.Peer, f *agent.Frame) preparedFrame {
+	pf := preparedFrame{frame: f, out: agent.Outcome{Verdict: agent.Durable}}
 	switch f.Type {
 	case FrameEventBatch:
-		r.prepareEvents(dec, &j)
+		r.prepareEvents(dec, &pf)
 	case FrameHeartbeat:
-		j.do = doHeartbeat
-		j.heartbeat = readHeartbeat(f.Payload)
+		pf.do = doHeartbeat
+		pf.heartbeat = readHeartbeat(f.Payload)
 	case FrameAgentStatus:
 		var ok bool
 		if !r.status.allow(p, dec.now) {
 			r.obs.StatusDropped(p)
-		} else if j.status, j.loss, ok = readAgentStatus(f.Payload, r.redact); ok {
-			j.do = doStatus
+		} else if pf.status, pf.loss, ok = readAgentStatus(f.Payload, r.redact); ok {
+			pf.do = doStatus
 		} else {
 			r.obs.StatusDropped(p)
 		}
 	case FrameCommandAck:
-		j.do = doAck
+		pf.do = doAck
 	case FrameCommandResult:
-		j.do = doResult
+		pf.do = doResult
 	case FrameRegistryDelta, FrameError:
 		r.logFrame(p, *f)
 	}
-	return j
+	return pf
 }
 
 // logFrame hands a frame over for the log, without the secrets that its keys give away.
@@ -118,27 +118,27 @@ func (r *Router) logFrame(p agent.Peer, f agent.Frame) {
 
 // prepareEvents reads the events of an event_batch (agents D.3). A missing list is an empty one and is
 // acknowledged, as the sender waits for that; anything else than a list is refused for good.
-func (r *Router) prepareEvents(dec *eventDecoder, j *job) {
-	list := j.frame.Payload.Get("events")
-	j.do = doEvents
+func (r *Router) prepareEvents(dec *eventDecoder, pf *preparedFrame) {
+	list := pf.frame.Payload.Get("events")
+	pf.do = doEvents
 	if list.IsAbsent() {
 		return
 	}
 	if list.Kind() != rawjson.Array {
-		j.do = doNothing
-		j.out.Verdict = agent.Drop
-		j.out.Message = "event_batch: events is not a list"
-		r.obs.FrameDropped(dec.peer, j.frame.Type, fault.Field("events", "must be a list"))
+		pf.do = doNothing
+		pf.out.Verdict = agent.Drop
+		pf.out.Message = "event_batch: events is not a list"
+		r.obs.FrameDropped(dec.peer, pf.frame.Type, fault.Field("events", "must be a list"))
 		return
 	}
-	j.out.Received = list.Len()
-	j.events = make([]ingestEvent, 0, min(list.Len(), maxEventBatch))
+	pf.out.Received = list.Len()
+	pf.events = make([]ingestEvent, 0, min(list.Len(), maxEventBatch))
 	for i, v := range list.Each() {
 		if i >= maxEventBatch {
 			break
 		}
 		if ev, ok := dec.decode(v); ok {
-			j.events = append(j.events, ev)
+			pf.events = append(pf.events, ev)
 		}
 	}
 }

@@ -19,10 +19,10 @@ func (c *conn) info() Info {
 	for session, no := range c.placements {
 		i.Placements[session] = c.claimed[no].ID
 	}
-	book := &c.agent.reg.leases
-	book.mu.Lock()
-	defer book.mu.Unlock()
-	if l := book.byAgent[c.agent.no]; l != nil && l.conn == c {
+	leases := &c.agent.reg.leases
+	leases.mu.Lock()
+	defer leases.mu.Unlock()
+	if l := leases.byAgent[c.agent.no]; l != nil && l.conn == c {
 		held := l.Lease
 		i.Role = &held
 	}

@@ -209,7 +209,7 @@ func (d *decision) conflicts() Row {
 		case undefined && !known && !(j.Placeholder && j.State == manual):
 			return d.placeholder() // archive 4.2 rows 2 and 3
 		case known: // a person has decided about this claim
-		case k.Committed && (j.told() == cancelled || j.State == failed || !j.commitSent(p.Role)):
+		case k.Committed && (j.stateForDaemons() == cancelled || j.State == failed || !j.commitSent(p.Role)):
 			d.claim()
 			d.hold(codeCommit)
 			return Row4
@@ -345,7 +345,7 @@ func (d *decision) over() {
 	var same *Command
 	d.each(p.Role, func(r *Command) {
 		if r.Kind == archive.CloseJob && r.unacked() {
-			if r.Expected == expected && r.Final == j.told() && r.Status != Parked {
+			if r.Expected == expected && r.Final == j.stateForDaemons() && r.Status != Parked {
 				same = r
 			} else {
 				d.supersede(r)
@@ -401,7 +401,7 @@ func (d *decision) abandon(code pb.ErrorCode) {
 
 func (c *change) abandon(p *Participant, code pb.ErrorCode) {
 	final := failed
-	if c.job.told() == completed {
+	if c.job.stateForDaemons() == completed {
 		final = completed
 	}
 	a := Reconcile{Role: p.Role, Disposition: abandon, Authoritative: c.authoritativeOf(p, final), Retire: nil,

@@ -39,9 +39,9 @@ func (j *Job) leftOut(role pb.ParticipantRole) bool {
 	return role == target && j.Restore != NoRestore && !terminal(j.State)
 }
 
-// told is the state of the job as daemons are told it. To them a committed job cannot be cancelled: a restored one has
+// stateForDaemons is the state that daemons are sent. To them a committed job cannot be cancelled: a restored one has
 // completed its last step.
-func (j *Job) told() pb.JobState {
+func (j *Job) stateForDaemons() pb.JobState {
 	if j.State == cancelled && j.Restore == Restored {
 		return completed
 	}

@@ -267,7 +267,7 @@ func (c *change) cancel(role pb.ParticipantRole) {
 }
 
 func (c *change) closeJob(role pb.ParticipantRole, expected Position) {
-	a := Close{Role: role, Final: c.job.told(), Discard: c.job.told() == completed || c.job.Cleanup == discardFiles, Expected: expected}
+	a := Close{Role: role, Final: c.job.stateForDaemons(), Discard: c.job.stateForDaemons() == completed || c.job.Cleanup == discardFiles, Expected: expected}
 	c.do(a)
 	c.add(Command{Role: role, Kind: archive.CloseJob, Final: a.Final, Expected: expected})
 }

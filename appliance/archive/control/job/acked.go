@@ -12,7 +12,7 @@ import (
 // CommandAcked implements command.Handler: it is called in the queue's transaction with the first answer to a command of a
 // job, however late it comes (archive 2.6, 3.4).
 func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, ack *pb.CommandAck) error {
-	b, err := e.ofCommand(tx, row)
+	jt, err := e.ofCommand(tx, row)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, 
 	if row.Step != 0 {
 		detail["step"], detail["attempt"] = stepText(row.Step), row.StepAttempt
 	}
-	if err := b.entry(event, row.Daemon.No, row.No, detail); err != nil {
+	if err := jt.entry(event, row.Daemon.No, row.No, detail); err != nil {
 		return err
 	}
 	c := cause{what: words, detail: ack.GetError(), from: row}
@@ -49,47 +49,47 @@ func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, 
 	var what decide.Event = ev
 	if row.State == command.Conflict && row.Before != "" && row.Before.Answered() {
 		// It contradicts an answer that was applied long ago.
-		what = decide.ConflictSeen{Role: b.at(row.Daemon.No).Role, Code: ev.Code}
+		what = decide.ConflictSeen{Role: jt.at(row.Daemon.No).Role, Code: ev.Code}
 	} else {
-		b.unanswer(row)
+		jt.unanswer(row)
 	}
-	if err := b.advance(what, c); err != nil {
+	if err := jt.advance(what, c); err != nil {
 		return err
 	}
-	if err := b.compareCommit(b.at(row.Daemon.No).Role, ack.GetCursor().GetCommitEvidenceSha256()); err != nil {
+	if err := jt.compareCommit(jt.at(row.Daemon.No).Role, ack.GetCursor().GetCommitEvidenceSha256()); err != nil {
 		return err
 	}
-	if row.Kind == archive.RequestJobSnapshot && row.State == command.Accepted && b.row.State == stateWaiting &&
-		b.row.Wait == waitReconcile {
-		b.row.RetryAt = tx.Now().Add(e.o.SnapshotWait)
-		if err := jobUpdate(tx, &b.row); err != nil {
+	if row.Kind == archive.RequestJobSnapshot && row.State == command.Accepted && jt.row.State == stateWaiting &&
+		jt.row.Wait == waitReconcile {
+		jt.row.RetryAt = tx.Now().Add(e.o.SnapshotWait)
+		if err := jobUpdate(tx, &jt.row); err != nil {
 			return err
 		}
 	}
-	if p := b.at(row.Daemon.No); p != nil && row.State == command.Accepted {
+	if p := jt.at(row.Daemon.No); p != nil && row.State == command.Accepted {
 		p.ConfirmedRevision = max(p.ConfirmedRevision, int64(row.ExpectedRevision))
 		p.ConfirmedSequence = max(p.ConfirmedSequence, int64(row.ExpectedSequence))
 		if err := jobUpdateParticipant(tx, p); err != nil {
 			return err
 		}
 	}
-	b.done()
+	jt.done()
 	return nil
 }
 
 // compareCommit holds the job when the cursor of an acknowledgement names another commit than control has stored.
-func (b *book) compareCommit(role pb.ParticipantRole, digest string) error {
+func (jt *jobTx) compareCommit(role pb.ParticipantRole, digest string) error {
 	if digest == "" {
 		return nil
 	}
-	if err := b.current(); err != nil || !b.view.ClaimsOtherCommit(role, digest) {
+	if err := jt.current(); err != nil || !jt.view.ClaimsOtherCommit(role, digest) {
 		return err
 	}
-	return b.contradicted(role, pb.ErrorCode_ERROR_CODE_COMMIT_CONFLICT, decide.OtherCommit)
+	return jt.contradicted(role, pb.ErrorCode_ERROR_CODE_COMMIT_CONFLICT, decide.OtherCommit)
 }
 
-// calm reports whether actions do nothing but let things go on as they were.
-func calm(actions []decide.Action) bool {
+// changesNothing reports whether actions do nothing but let things go on as they were.
+func changesNothing(actions []decide.Action) bool {
 	for _, a := range actions {
 		switch a.(type) {
 		case decide.Ack, decide.Resend:
@@ -101,47 +101,47 @@ func calm(actions []decide.Action) bool {
 }
 
 // unanswer shows the row as it was before its answer: the answer is what is to be applied.
-func (b *book) unanswer(row command.Row) {
-	if v := b.view.Command(row.ID); v != nil {
+func (jt *jobTx) unanswer(row command.Row) {
+	if v := jt.view.Command(row.ID); v != nil {
 		v.Status, v.Code = decide.Status(row.Before), codeNone
 		v.Lease = pb.LeaseState_LEASE_STATE_NONE
 	}
 }
 
 // ofCommand loads the job of a command.
-func (e *Engine) ofCommand(tx *store.Tx, row command.Row) (*book, error) {
+func (e *Engine) ofCommand(tx *store.Tx, row command.Row) (*jobTx, error) {
 	j, err := jobByNo(tx, row.JobNo)
 	if err != nil {
 		return nil, err
 	}
-	b, err := e.load(tx, j)
-	if err == nil && b.at(row.Daemon.No) == nil {
+	jt, err := e.load(tx, j)
+	if err == nil && jt.at(row.Daemon.No) == nil {
 		err = fault.New(fault.Internal, "command %s is for a daemon that has no part in job %s", row.ID, j.ID)
 	}
-	return b, err
+	return jt, err
 }
 
 // CommandExhausted implements command.Handler: the attempts are used up, and the job waits for the answer or for a person.
 func (e *Engine) CommandExhausted(tx *store.Tx, row command.Row) error {
-	b, err := e.ofCommand(tx, row)
+	jt, err := e.ofCommand(tx, row)
 	if err != nil {
 		return err
 	}
-	if err := b.entry(EntryExhausted, row.Daemon.No, row.No, map[string]any{"command": row.Kind.String(),
+	if err := jt.entry(EntryExhausted, row.Daemon.No, row.No, map[string]any{"command": row.Kind.String(),
 		"attempts": row.Attempts}); err != nil {
 		return err
 	}
 	c := cause{what: row.Kind.String() + " was sent without an answer until its attempts were used up", from: row}
-	if err := b.advance(decide.Exhausted{ID: row.ID}, c); err != nil {
+	if err := jt.advance(decide.Exhausted{ID: row.ID}, c); err != nil {
 		return err
 	}
-	b.done()
+	jt.done()
 	return nil
 }
 
 // decideAgain makes a new decision of archive 4.2 with the cursor that came with the message, or the one reported last.
-func (b *book) decideAgain(a decide.DecideAgain, c cause) error {
-	p := b.view.Party(a.Role)
+func (jt *jobTx) decideAgain(a decide.DecideAgain, c cause) error {
+	p := jt.view.Party(a.Role)
 	if p == nil {
 		return fault.New(fault.Internal, "a decision about a participant that is not there")
 	}
@@ -149,33 +149,33 @@ func (b *book) decideAgain(a decide.DecideAgain, c cause) error {
 	if k == nil && c.detail.GetCode() != pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 		k = p.Reported
 	}
-	return b.reconciled(decide.Input{Job: &b.view, Role: a.Role, K: k, Refused: a.Refused}, c.what)
+	return jt.reconciled(decide.Input{Job: &jt.view, Role: a.Role, K: k, Refused: a.Refused}, c.what)
 }
 
 // reconciled makes one decision of archive 4.2 and writes it.
-func (b *book) reconciled(in decide.Input, what string) error {
-	if err := b.current(); err != nil {
+func (jt *jobTx) reconciled(in decide.Input, what string) error {
+	if err := jt.current(); err != nil {
 		return err
 	}
-	return b.decided(decide.Decide(in), in, what)
+	return jt.decided(decide.Decide(in), in, what)
 }
 
 // decided writes a decision of archive 4.2.
-func (b *book) decided(out decide.Outcome, in decide.Input, what string) error {
-	e, row := b.e, string(out.Row)
-	b.tx.AfterCommit(func() { e.observer.Decided(row) })
-	was := b.row
-	if err := b.apply(out, cause{what: what, input: &in}); err != nil {
+func (jt *jobTx) decided(out decide.Outcome, in decide.Input, what string) error {
+	e, row := jt.e, string(out.Row)
+	jt.tx.AfterCommit(func() { e.observer.Decided(row) })
+	was := jt.row
+	if err := jt.apply(out, cause{what: what, input: &in}); err != nil {
 		return err
 	}
-	p := b.part(in.Role)
+	p := jt.part(in.Role)
 	if p == nil {
 		return nil
 	}
 	daemonNo := p.DaemonNo
-	b.wakes[daemonNo] = true
-	if calm(out.Actions) && was.State == b.row.State && was.Wait == b.row.Wait {
+	jt.wakes[daemonNo] = true
+	if changesNothing(out.Actions) && was.State == jt.row.State && was.Wait == jt.row.Wait {
 		return nil // a daemon that comes and goes must not fill the story
 	}
-	return b.entry(EntryReconcile, daemonNo, 0, map[string]any{"rule": row, "because": what})
+	return jt.entry(EntryReconcile, daemonNo, 0, map[string]any{"rule": row, "because": what})
 }

@@ -31,53 +31,53 @@ type cause struct {
 }
 
 // apply writes an outcome: the rows, then its actions in their order, then what they ask to be decided at once.
-func (b *book) apply(out decide.Outcome, c cause) error {
-	before, was := slices.Clone(b.parts), b.row
+func (jt *jobTx) apply(out decide.Outcome, c cause) error {
+	before, was := slices.Clone(jt.parts), jt.row
 	for i := range before {
 		before[i].Reported = slices.Clone(before[i].Reported)
 	}
-	if err := b.take(out.Job, c); err != nil {
+	if err := jt.take(out.Job, c); err != nil {
 		return err
 	}
 	if has[decide.MakePlaceholder](out.Actions) {
-		if err := b.makePlaceholder(); err != nil {
+		if err := jt.makePlaceholder(); err != nil {
 			return err
 		}
 		before = nil
 	}
-	if err := b.timeOf(was, c); err != nil {
+	if err := jt.timeOf(was, c); err != nil {
 		return err
 	}
-	if err := b.alertsOfEnd(was); err != nil {
+	if err := jt.alertsOfEnd(was); err != nil {
 		return err
 	}
 	if has[decide.StoreDefinition](out.Actions) {
-		if err := b.storeDefinition(c.def); err != nil {
+		if err := jt.storeDefinition(c.def); err != nil {
 			return err
 		}
 	}
-	if err := b.tell(was, out, c); err != nil {
+	if err := jt.tell(was, out, c); err != nil {
 		return err
 	}
 	for _, a := range out.Actions {
-		if err := b.act(a, c); err != nil {
+		if err := jt.act(a, c); err != nil {
 			return err
 		}
 	}
-	if err := b.tellStop(&was); err != nil {
+	if err := jt.tellStop(&was); err != nil {
 		return err
 	}
-	if err := b.alertPurge(out); err != nil {
+	if err := jt.alertPurge(out); err != nil {
 		return err
 	}
-	if err := b.writeRows(before); err != nil {
+	if err := jt.writeRows(before); err != nil {
 		return err
 	}
-	b.stale = true
-	ends := b.ends
-	b.ends = nil
+	jt.stale = true
+	ends := jt.ends
+	jt.ends = nil
 	for _, fn := range ends {
-		if err := b.current(); err != nil {
+		if err := jt.current(); err != nil {
 			return err
 		}
 		if err := fn(); err != nil {
@@ -92,8 +92,8 @@ func has[A decide.Action](actions []decide.Action) bool {
 }
 
 // take copies the decided job into the rows.
-func (b *book) take(v decide.Job, c cause) error {
-	j := &b.row
+func (jt *jobTx) take(v decide.Job, c cause) error {
+	j := &jt.row
 	j.Operation, j.Placeholder, j.Digest = v.Operation, v.Placeholder, v.Definition
 	j.State, j.Kept, j.Wait, j.Outcome = v.State, v.Kept, v.Wait, v.Outcome
 	j.Revision, j.Sequence = int64(v.Revision), int64(v.Sequence)
@@ -102,7 +102,7 @@ func (b *book) take(v decide.Job, c cause) error {
 	switch {
 	case v.Code == codeNone:
 		j.Error = nil
-	case v.Code != b.view.Code || len(j.Error) == 0 || c.detail.GetCode() == v.Code:
+	case v.Code != jt.view.Code || len(j.Error) == 0 || c.detail.GetCode() == v.Code:
 		detail := c.detail
 		if detail.GetCode() != v.Code {
 			detail = &pb.ErrorDetail{Code: v.Code, Retryable: archive.Retryable(v.Code), Message: explainCode(v.Code)}
@@ -115,7 +115,7 @@ func (b *book) take(v decide.Job, c cause) error {
 	}
 	for _, role := range roles {
 		d := v.Party(role)
-		p := b.part(role)
+		p := jt.part(role)
 		if d == nil || p == nil {
 			continue
 		}
@@ -124,12 +124,12 @@ func (b *book) take(v decide.Job, c cause) error {
 		p.Assigned, p.Absent, p.WoundDown, p.Closed, p.Expecting = d.Assigned, d.Absent, d.WoundDown, d.Closed, d.Expecting
 		p.Resuming, p.Decided = d.Resuming, 0
 		if d.Decided {
-			p.Decided = b.peers[p.DaemonNo].Generation
+			p.Decided = jt.peers[p.DaemonNo].Generation
 		}
 		if c.event != nil && p.DaemonNo == c.from.Daemon.No { // what its acknowledgement will tell
 			p.ConfirmedRevision, p.ConfirmedSequence = j.Revision, j.Sequence
 		}
-		if err := p.report(d.Reported, b.tx.Now()); err != nil {
+		if err := p.report(d.Reported, jt.tx.Now()); err != nil {
 			return err
 		}
 	}
@@ -153,8 +153,8 @@ func (p *Participant) report(k *decide.Cursor, now time.Time) error {
 }
 
 // timeOf sets the columns that follow from a change of state.
-func (b *book) timeOf(was Job, c cause) error {
-	j, now := &b.row, b.tx.Now()
+func (jt *jobTx) timeOf(was Job, c cause) error {
+	j, now := &jt.row, jt.tx.Now()
 	if j.State != was.State && j.State == statePreflight && j.StartedAt.IsZero() {
 		j.StartedAt = now
 	}
@@ -180,13 +180,13 @@ func (b *book) timeOf(was Job, c cause) error {
 	j.RetryAt, j.WaitDetail = time.Time{}, waitText(c.detail)
 	switch j.Wait {
 	case waitBackoff, waitBackend, waitRoute:
-		pause := b.e.delay(j.Failures, b.e.o.RetryCap)
-		if b.view.AwaitsTargetCheck() { // looks at the tree are not counted: the pause grows with the time
-			pause = max(pause, min(now.Sub(b.row.RetainUntil)/2, b.e.o.RetryCap))
+		pause := jt.e.delay(j.Failures, jt.e.o.RetryCap)
+		if jt.view.AwaitsTargetCheck() { // looks at the tree are not counted: the pause grows with the time
+			pause = max(pause, min(now.Sub(jt.row.RetainUntil)/2, jt.e.o.RetryCap))
 		}
 		j.RetryAt = now.Add(max(pause, c.detail.GetRetryAfter().AsDuration()))
 	case waitSpace:
-		j.RetryAt = now.Add(max(b.e.o.SpaceEvery, b.e.delay(max(j.Attempt, j.Failures), b.e.o.SpaceCap)))
+		j.RetryAt = now.Add(max(jt.e.o.SpaceEvery, jt.e.delay(max(j.Attempt, j.Failures), jt.e.o.SpaceCap)))
 	case waitRetention:
 		j.RetryAt = j.RetainUntil
 	}
@@ -201,133 +201,133 @@ func (e *Engine) delay(failures int, longest time.Duration) time.Duration {
 func waitText(d *pb.ErrorDetail) string { return d.GetMessage() }
 
 // act writes one action.
-func (b *book) act(a decide.Action, c cause) error {
-	q := b.e.commands
+func (jt *jobTx) act(a decide.Action, c cause) error {
+	q := jt.e.commands
 	switch a := a.(type) {
 	case decide.Acknowledge:
-		return b.onCommand(a.ID, EntryAcked, "found in the daemon's cursor", q.MarkAccepted)
+		return jt.onCommand(a.ID, EntryAcked, "found in the daemon's cursor", q.MarkAccepted)
 	case decide.CloseLease:
-		return b.onCommand(a.ID, "", "", q.Close)
+		return jt.onCommand(a.ID, "", "", q.Close)
 	case decide.Retire:
-		return b.onCommand(a.ID, "", "", q.Retire)
+		return jt.onCommand(a.ID, "", "", q.Retire)
 	case decide.Withdraw:
-		return b.onCommand(a.ID, EntryWithdrawn, "taken back: it is not sent again", q.Withdraw)
+		return jt.onCommand(a.ID, EntryWithdrawn, "taken back: it is not sent again", q.Withdraw)
 	case decide.Supersede:
-		return b.onCommand(a.ID, EntryWithdrawn, "replaced by a newer decision", q.Supersede)
+		return jt.onCommand(a.ID, EntryWithdrawn, "replaced by a newer decision", q.Supersede)
 	case decide.Park:
-		return b.park(a.ID)
+		return jt.park(a.ID)
 	case decide.Grant:
-		return b.onCommand(a.ID, "", "", func(tx *store.Tx, no int64) error {
+		return jt.onCommand(a.ID, "", "", func(tx *store.Tx, no int64) error {
 			return q.Grant(tx, no, max(c.grant, 1))
 		})
 	case decide.Resend:
-		row, err := b.cmd(a.ID)
-		b.wakes[row.Daemon.No] = true
+		row, err := jt.cmd(a.ID)
+		jt.wakes[row.Daemon.No] = true
 		return err
 	case decide.Assign:
-		return b.assign(a.Role)
+		return jt.assign(a.Role)
 	case decide.Execute:
-		return b.execute(a)
+		return jt.execute(a)
 	case decide.Cancel:
-		return b.enqueue(a.Role, a.Expected, b.row.Digest, &pb.Command{Operation: &pb.Command_CancelJob{CancelJob: &pb.CancelJobCommand{
-			Reason: archive.Clip(b.cancelReason(c), 512), Cleanup: a.Cleanup}}})
+		return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_CancelJob{CancelJob: &pb.CancelJobCommand{
+			Reason: archive.Clip(jt.cancelReason(c), 512), Cleanup: a.Cleanup}}})
 	case decide.Close:
-		return b.enqueue(a.Role, a.Expected, b.row.Digest, &pb.Command{Operation: &pb.Command_CloseJob{CloseJob: &pb.CloseJob{
+		return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_CloseJob{CloseJob: &pb.CloseJob{
 			FinalState: a.Final, DiscardJobFiles: a.Discard}}})
 	case decide.Reconcile:
-		return b.reconcile(a)
+		return jt.reconcile(a)
 	case decide.RequestSnapshot:
-		return b.enqueue(a.Role, decide.Position{}, "", &pb.Command{Operation: &pb.Command_RequestJobSnapshot{
+		return jt.enqueue(a.Role, decide.Position{}, "", &pb.Command{Operation: &pb.Command_RequestJobSnapshot{
 			RequestJobSnapshot: &pb.RequestJobSnapshot{FromSequence: 1, IncludeEvidence: true}}})
 	case decide.Ack:
-		b.ack(a)
+		jt.ack(a)
 		return nil
 	case decide.DecideAgain:
-		b.ends = append(b.ends, func() error { return b.decideAgain(a, c) })
+		jt.ends = append(jt.ends, func() error { return jt.decideAgain(a, c) })
 		return nil
 	case decide.TakeAside:
-		b.ends = append(b.ends, func() error { return b.takeAside(a.ID) })
+		jt.ends = append(jt.ends, func() error { return jt.takeAside(a.ID) })
 		return nil
 	case decide.DropAside:
-		if p := b.part(a.Role); p != nil {
-			return jobDropAsides(b.tx, b.row.No, p.DaemonNo)
+		if p := jt.part(a.Role); p != nil {
+			return jobDropAsides(jt.tx, jt.row.No, p.DaemonNo)
 		}
 		return nil
 	case decide.MakePlaceholder, decide.StoreDefinition:
 		return nil // done before the rows were written
 	case decide.RunChecks:
-		b.ends = append(b.ends, b.runChecks)
+		jt.ends = append(jt.ends, jt.runChecks)
 		return nil
 	case decide.CheckTarget:
-		b.askTarget()
+		jt.askTarget()
 		return nil
 	case decide.Reserve:
 		return nil // runChecks does it, since it may find that it has to wait
 	case decide.ReserveAgain:
-		return b.reserveAgain()
+		return jt.reserveAgain()
 	case decide.Release:
-		return b.release()
+		return jt.release()
 	case decide.FollowUp:
-		b.ends = append(b.ends, b.followUp)
+		jt.ends = append(jt.ends, jt.followUp)
 		return nil
 	case decide.StoreEvidence:
-		return b.storeEvidence(a.Step, c)
+		return jt.storeEvidence(a.Step, c)
 	case decide.Audit:
-		return b.record(string(a.What), c)
+		return jt.record(string(a.What), c)
 	case decide.Alert:
-		return b.alert(a, c)
+		return jt.alert(a, c)
 	}
 	return fault.New(fault.Internal, "an action %T that nobody knows", a)
 }
 
 // onCommand changes a command row and notes it.
-func (b *book) onCommand(id uuid.UUID, event, words string, do func(*store.Tx, int64) error) error {
-	row, err := b.cmd(id)
+func (jt *jobTx) onCommand(id uuid.UUID, event, words string, do func(*store.Tx, int64) error) error {
+	row, err := jt.cmd(id)
 	if err != nil {
 		return err
 	}
-	if err := do(b.tx, row.No); err != nil {
+	if err := do(jt.tx, row.No); err != nil {
 		return err
 	}
-	b.wakes[row.Daemon.No] = true
+	jt.wakes[row.Daemon.No] = true
 	if event == "" {
 		return nil
 	}
-	return b.entry(event, row.Daemon.No, row.No, map[string]any{"command": row.Kind.String(), "note": words})
+	return jt.entry(event, row.Daemon.No, row.No, map[string]any{"command": row.Kind.String(), "note": words})
 }
 
-func (b *book) park(id uuid.UUID) error {
-	row, err := b.cmd(id)
+func (jt *jobTx) park(id uuid.UUID) error {
+	row, err := jt.cmd(id)
 	if err != nil || !row.State.Unanswered() {
 		return err
 	}
 	row.State = command.Parked
-	return command.DaemonCommandUpdate(b.tx, &row)
+	return command.DaemonCommandUpdate(jt.tx, &row)
 }
 
-func (b *book) assign(role pb.ParticipantRole) error {
-	return b.enqueue(role, decide.Position{}, b.row.Digest, &pb.Command{Operation: &pb.Command_AssignJob{AssignJob: &pb.AssignJob{
-		Definition: proto.CloneOf(b.def), Role: role, DefinitionSha256: b.row.Digest}}})
+func (jt *jobTx) assign(role pb.ParticipantRole) error {
+	return jt.enqueue(role, decide.Position{}, jt.row.Digest, &pb.Command{Operation: &pb.Command_AssignJob{AssignJob: &pb.AssignJob{
+		Definition: proto.CloneOf(jt.def), Role: role, DefinitionSha256: jt.row.Digest}}})
 }
 
-func (b *book) execute(a decide.Execute) error {
-	proofs, err := b.proofs()
+func (jt *jobTx) execute(a decide.Execute) error {
+	proofs, err := jt.proofs()
 	if err != nil {
 		return err
 	}
-	notBefore := b.row.RetainUntil
+	notBefore := jt.row.RetainUntil
 	if notBefore.IsZero() {
-		notBefore = b.tx.Now()
+		notBefore = jt.tx.Now()
 	}
-	step, err := executeStep(b.def, a.Step, a.Attempt, proofs, notBefore)
+	step, err := executeStep(jt.def, a.Step, a.Attempt, proofs, notBefore)
 	if err != nil {
 		return err
 	}
-	return b.enqueue(a.Role, a.Expected, b.row.Digest, &pb.Command{Operation: &pb.Command_ExecuteStep{ExecuteStep: step}})
+	return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_ExecuteStep{ExecuteStep: step}})
 }
 
-func (b *book) proofs() (map[pb.JobStep]proof, error) {
-	rows, err := jobProofs(b.rtx, b.row.No)
+func (jt *jobTx) proofs() (map[pb.JobStep]proof, error) {
+	rows, err := jobProofs(jt.rtx, jt.row.No)
 	if err != nil {
 		return nil, err
 	}
@@ -342,7 +342,7 @@ func (b *book) proofs() (map[pb.JobStep]proof, error) {
 	return out, nil
 }
 
-func (b *book) reconcile(a decide.Reconcile) error {
+func (jt *jobTx) reconcile(a decide.Reconcile) error {
 	m := &pb.ReconcileJobCommand{Authoritative: a.Authoritative.Message(), Disposition: a.Disposition}
 	for _, id := range a.Retire {
 		m.RetireCommandIds = append(m.RetireCommandIds, id.String())
@@ -351,28 +351,28 @@ func (b *book) reconcile(a decide.Reconcile) error {
 		m.Reason = &pb.ErrorDetail{Code: a.Code, Retryable: archive.Retryable(a.Code), Message: explainCode(a.Code)}
 	}
 	if a.Disposition == pb.ReconcileDisposition_RECONCILE_DISPOSITION_RESTORE_DEFINITION {
-		m.Definition = proto.CloneOf(b.def)
+		m.Definition = proto.CloneOf(jt.def)
 	}
-	return b.enqueue(a.Role, a.Expected, a.Definition, &pb.Command{Operation: &pb.Command_ReconcileJob{ReconcileJob: m}})
+	return jt.enqueue(a.Role, a.Expected, a.Definition, &pb.Command{Operation: &pb.Command_ReconcileJob{ReconcileJob: m}})
 }
 
 // enqueue stores a command for a participant.
-func (b *book) enqueue(role pb.ParticipantRole, at decide.Position, digest string, m *pb.Command) error {
-	p := b.part(role)
+func (jt *jobTx) enqueue(role pb.ParticipantRole, at decide.Position, digest string, m *pb.Command) error {
+	p := jt.part(role)
 	if p == nil {
-		return fault.New(fault.Internal, "job %s has no %s", b.row.ID, roleText(role))
+		return fault.New(fault.Internal, "job %s has no %s", jt.row.ID, roleText(role))
 	}
-	m.JobId = b.row.ID.String()
+	m.JobId = jt.row.ID.String()
 	if digest != "" {
 		m.Precondition = &pb.CommandPrecondition{ExpectedRevision: at.Revision, ExpectedLastEventSequence: at.Sequence,
 			DefinitionSha256: digest}
 	}
-	row, err := b.e.commands.Enqueue(b.tx, command.New{Daemon: archive.DaemonRef{No: p.DaemonNo, ID: b.peers[p.DaemonNo].ID},
-		JobNo: b.row.No, Command: m})
+	row, err := jt.e.commands.Enqueue(jt.tx, command.New{Daemon: archive.DaemonRef{No: p.DaemonNo, ID: jt.peers[p.DaemonNo].ID},
+		JobNo: jt.row.No, Command: m})
 	if err != nil {
 		return err
 	}
-	b.wakes[p.DaemonNo] = true
+	jt.wakes[p.DaemonNo] = true
 	detail := map[string]any{"command": row.Kind.String()}
 	if s := m.GetExecuteStep(); s != nil {
 		detail["step"], detail["attempt"] = stepText(s.GetStep()), s.GetStepAttempt()
@@ -380,16 +380,16 @@ func (b *book) enqueue(role pb.ParticipantRole, at decide.Position, digest strin
 	if r := m.GetReconcileJob(); r != nil {
 		detail["disposition"], detail["retires"] = dispositionText(r.GetDisposition()), r.GetRetireCommandIds()
 	}
-	return b.entry(EntryCommand, p.DaemonNo, row.No, detail)
+	return jt.entry(EntryCommand, p.DaemonNo, row.No, detail)
 }
 
 // cancelReason is what the daemon's operator may read.
-func (b *book) cancelReason(c cause) string {
+func (jt *jobTx) cancelReason(c cause) string {
 	switch {
 	case c.reason != "":
 		return c.reason
-	case len(b.row.Error) > 0:
-		if d, err := parse(b.row.Error, &pb.ErrorDetail{}); err == nil {
+	case len(jt.row.Error) > 0:
+		if d, err := parse(jt.row.Error, &pb.ErrorDetail{}); err == nil {
 			return d.GetMessage()
 		}
 	}
@@ -397,7 +397,7 @@ func (b *book) cancelReason(c cause) string {
 }
 
 // storeDefinition gives the draft its identity and makes it the job's.
-func (b *book) storeDefinition(def *pb.JobDefinition) error {
+func (jt *jobTx) storeDefinition(def *pb.JobDefinition) error {
 	if def == nil {
 		return fault.New(fault.Internal, "a definition is to be stored and there is none")
 	}
@@ -405,7 +405,7 @@ func (b *book) storeDefinition(def *pb.JobDefinition) error {
 	if err != nil {
 		return err
 	}
-	b.row.Definition, b.row.Digest, b.def = raw, archive.DefinitionDigest(def), def
+	jt.row.Definition, jt.row.Digest, jt.def = raw, archive.DefinitionDigest(def), def
 	return nil
 }
 
@@ -416,7 +416,7 @@ func withIdentity(draft *pb.JobDefinition, id uuid.UUID, at time.Time) *pb.JobDe
 	return def
 }
 
-func (b *book) storeEvidence(step pb.JobStep, c cause) error {
+func (jt *jobTx) storeEvidence(step pb.JobStep, c cause) error {
 	e := c.event.GetEvidence()
 	if e == nil {
 		return fault.New(fault.Internal, "evidence of %s is to be stored and there is none", stepText(step))
@@ -425,16 +425,16 @@ func (b *book) storeEvidence(step pb.JobStep, c cause) error {
 	if err != nil {
 		return err
 	}
-	p := Proof{JobNo: b.row.No, Step: step, CommandNo: c.from.No, SHA256: archive.EvidenceDigest(e), Evidence: raw, At: b.tx.Now()}
-	if err := jobPutProof(b.tx, &p); err != nil {
+	p := Proof{JobNo: jt.row.No, Step: step, CommandNo: c.from.No, SHA256: archive.EvidenceDigest(e), Evidence: raw, At: jt.tx.Now()}
+	if err := jobPutProof(jt.tx, &p); err != nil {
 		return err
 	}
-	return b.entry(EntryEvidence, c.from.Daemon.No, c.from.No, map[string]any{"step": stepText(step), "sha256": p.SHA256})
+	return jt.entry(EntryEvidence, c.from.Daemon.No, c.from.No, map[string]any{"step": stepText(step), "sha256": p.SHA256})
 }
 
-func (b *book) alert(a decide.Alert, c cause) error {
+func (jt *jobTx) alert(a decide.Alert, c cause) error {
 	var daemonNo int64
-	if p := b.part(a.Role); p != nil {
+	if p := jt.part(a.Role); p != nil {
 		daemonNo = p.DaemonNo
 	}
 	words := explainCode(a.Code)
@@ -445,19 +445,19 @@ func (b *book) alert(a decide.Alert, c cause) error {
 		words = c.what
 	}
 	if a.Kind == archive.AlertLastCopy {
-		return b.alertLastCopy(words)
+		return jt.alertLastCopy(words)
 	}
-	return b.e.daemons.RaiseAlert(b.tx, a.Kind, daemonNo, b.row.No, words)
+	return jt.e.daemons.RaiseAlert(jt.tx, a.Kind, daemonNo, jt.row.No, words)
 }
 
 // advance moves the job by an event of the state machine (archive 3.4). Conflict: the job's state does not take it.
-func (b *book) advance(ev decide.Event, c cause) error {
-	if err := b.current(); err != nil {
+func (jt *jobTx) advance(ev decide.Event, c cause) error {
+	if err := jt.current(); err != nil {
 		return err
 	}
-	j, actions, err := decide.Advance(b.view, ev)
+	j, actions, err := decide.Advance(jt.view, ev)
 	if err != nil {
 		return err
 	}
-	return b.apply(decide.Outcome{Job: j, Actions: actions}, c)
+	return jt.apply(decide.Outcome{Job: j, Actions: actions}, c)
 }

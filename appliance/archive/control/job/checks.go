@@ -13,59 +13,59 @@ import (
 )
 
 // runChecks reserves what the job needs and has its preflight run, or has it wait for the job that is in the way.
-func (b *book) runChecks() error {
-	names, err := b.wanted()
+func (jt *jobTx) runChecks() error {
+	names, err := jt.wanted()
 	if err != nil {
 		return err
 	}
-	holder, err := reserve(b.tx, b.row.No, names)
+	holder, err := reserve(jt.tx, jt.row.No, names)
 	if err != nil {
 		return err
 	}
 	words := ""
 	if holder != 0 {
-		other, err := jobByNo(b.tx, holder)
+		other, err := jobByNo(jt.tx, holder)
 		if err != nil {
 			return err
 		}
 		words = fmt.Sprintf("job %s holds the same content or destination", other.ID)
-	} else if words, err = b.full(); err != nil {
+	} else if words, err = jt.full(); err != nil {
 		return err
 	}
 	if words != "" {
 		if holder == 0 {
-			if err := jobRelease(b.tx, b.row.No); err != nil {
+			if err := jobRelease(jt.tx, jt.row.No); err != nil {
 				return err
 			}
 		}
 		detail := &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_BUSY, Retryable: true, Message: words}
-		return b.advance(decide.ChecksFailed{Code: detail.Code, Wait: waitReserved},
+		return jt.advance(decide.ChecksFailed{Code: detail.Code, Wait: waitReserved},
 			cause{what: words, detail: detail})
 	}
-	if err := b.joinAll(); err != nil {
+	if err := jt.joinAll(); err != nil {
 		return err
 	}
-	e, no := b.e, b.row.No
-	b.tx.Hint(func() { e.work.add(task{jobNo: no, kind: taskCheck}) })
+	e, no := jt.e, jt.row.No
+	jt.tx.Hint(func() { e.work.add(task{jobNo: no, kind: taskCheck}) })
 	return nil
 }
 
 // full tells, when a daemon that is to take part has as many jobs as it can list at a registration, which (archive 3.3 check 4).
-func (b *book) full() (string, error) {
-	for _, role := range archive.Roles(b.row.Operation) {
-		no := b.daemonOf(role)
-		if b.at(no) != nil {
+func (jt *jobTx) full() (string, error) {
+	for _, role := range archive.Roles(jt.row.Operation) {
+		no := jt.daemonOf(role)
+		if jt.at(no) != nil {
 			continue
 		}
-		if err := b.know(no); err != nil {
+		if err := jt.know(no); err != nil {
 			return "", err
 		}
-		peer := b.peers[no]
+		peer := jt.peers[no]
 		limits, err := parse(peer.Limits, &pb.Limits{})
 		if err != nil {
 			return "", err
 		}
-		n, err := jobCountAt(b.tx, no)
+		n, err := jobCountAt(jt.tx, no)
 		if err != nil {
 			return "", err
 		}
@@ -76,29 +76,29 @@ func (b *book) full() (string, error) {
 	return "", nil
 }
 
-func (b *book) daemonOf(role pb.ParticipantRole) int64 {
+func (jt *jobTx) daemonOf(role pb.ParticipantRole) int64 {
 	if role == roleSource {
-		return b.row.SourceNo
+		return jt.row.SourceNo
 	}
-	return b.row.TargetNo
+	return jt.row.TargetNo
 }
 
 // joinAll makes the daemons participants. A daemon knows nothing of a new job: it is decided.
-func (b *book) joinAll() error {
-	for _, role := range archive.Roles(b.row.Operation) {
-		if b.part(role) != nil {
+func (jt *jobTx) joinAll() error {
+	for _, role := range archive.Roles(jt.row.Operation) {
+		if jt.part(role) != nil {
 			continue
 		}
-		p, err := b.join(b.daemonOf(role), role)
+		p, err := jt.join(jt.daemonOf(role), role)
 		if err != nil {
 			return err
 		}
-		p.Decided = b.peers[p.DaemonNo].Generation
-		if err := jobUpdateParticipant(b.tx, p); err != nil {
+		p.Decided = jt.peers[p.DaemonNo].Generation
+		if err := jobUpdateParticipant(jt.tx, p); err != nil {
 			return err
 		}
 	}
-	return b.refresh()
+	return jt.refresh()
 }
 
 // check runs the preflight of a job in PREFLIGHT and moves the job by its outcome. Nothing happens to a job that has moved
@@ -153,17 +153,17 @@ func (e *Engine) checked(ctx context.Context, jobNo int64, out Outcome) error {
 		if err != nil || row.State != statePreflight {
 			return err
 		}
-		b, err := e.load(tx, row)
+		jt, err := e.load(tx, row)
 		if err != nil {
 			return err
 		}
 		if out.Definition != nil {
 			def := withIdentity(out.Definition, row.ID, tx.Now())
-			if words := b.mismatch(def); words != "" {
+			if words := jt.mismatch(def); words != "" {
 				return fault.New(fault.Internal, "the definition of job %s: %s", row.ID, words)
 			}
-			b.view.Failures = 0 // they were of the checks: the first step has its own
-			err = b.advance(decide.ChecksPassed{Definition: archive.DefinitionDigest(def)},
+			jt.view.Failures = 0 // they were of the checks: the first step has its own
+			err = jt.advance(decide.ChecksPassed{Definition: archive.DefinitionDigest(def)},
 				cause{what: "the preflight passed", def: def})
 		} else {
 			wait := out.Wait
@@ -172,23 +172,23 @@ func (e *Engine) checked(ctx context.Context, jobNo int64, out Outcome) error {
 			} else if wait == waitNone {
 				wait = waitBackoff
 			}
-			b.view.Failures++ // only for the growing delay: a preflight is tried again as long as it takes
+			jt.view.Failures++ // only for the growing delay: a preflight is tried again as long as it takes
 			detail := out.Error
-			err = b.advance(decide.ChecksFailed{Code: detail.GetCode(), Wait: wait},
+			err = jt.advance(decide.ChecksFailed{Code: detail.GetCode(), Wait: wait},
 				cause{what: "the preflight failed: " + detail.GetMessage(), detail: detail})
 		}
 		if err == nil {
-			b.done()
+			jt.done()
 		}
 		return err
 	})
 }
 
 // mismatch tells what of a definition is not of this job.
-func (b *book) mismatch(def *pb.JobDefinition) string {
-	source, target := b.peers[b.row.SourceNo].ID.String(), b.peers[b.row.TargetNo].ID.String()
+func (jt *jobTx) mismatch(def *pb.JobDefinition) string {
+	source, target := jt.peers[jt.row.SourceNo].ID.String(), jt.peers[jt.row.TargetNo].ID.String()
 	switch {
-	case def.GetOperation() != b.row.Operation:
+	case def.GetOperation() != jt.row.Operation:
 		return "it is of another operation"
 	case def.GetSource().GetClientId() != source:
 		return "its source is another daemon"

@@ -24,21 +24,21 @@ func (e *Engine) Event(ctx context.Context, link archive.Link, m *pb.JobEvent) (
 		if err != nil || !ok {
 			return err
 		}
-		b, err := e.load(tx, row)
+		jt, err := e.load(tx, row)
 		if err != nil {
 			return err
 		}
-		if b.at(link.Daemon.No) == nil {
+		if jt.at(link.Daemon.No) == nil {
 			verdict.Reason = "no participant"
 			return nil
 		}
-		if verdict, err = b.arrived(link, m); err != nil {
+		if verdict, err = jt.arrived(link, m); err != nil {
 			return err
 		}
 		if verdict.Ruling == decide.Accept || verdict.Ruling == decide.Repeat {
-			ack = b.eventAck(false)
+			ack = jt.eventAck(false)
 		}
-		b.done()
+		jt.done()
 		return nil
 	})
 	if err != nil {
@@ -64,19 +64,19 @@ func (e *Engine) count(v decide.Verdict, m *pb.JobEvent) {
 }
 
 // eventAck is what control has stored of the job.
-func (b *book) eventAck(goAhead bool) *pb.JobEventAck {
-	return &pb.JobEventAck{JobId: b.row.ID.String(), PersistedThrough: uint64(b.row.Sequence), Revision: uint64(b.row.Revision),
+func (jt *jobTx) eventAck(goAhead bool) *pb.JobEventAck {
+	return &pb.JobEventAck{JobId: jt.row.ID.String(), PersistedThrough: uint64(jt.row.Sequence), Revision: uint64(jt.row.Revision),
 		GoAhead: goAhead}
 }
 
 // arrived judges an event of a participant and does what the judgement says.
-func (b *book) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, error) {
-	if err := b.current(); err != nil {
+func (jt *jobTx) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, error) {
+	if err := jt.current(); err != nil {
 		return decide.Verdict{}, err
 	}
-	p := b.at(link.Daemon.No)
+	p := jt.at(link.Daemon.No)
 	a := decide.Arrival{Role: p.Role, Message: m, ID: idOf(m.GetEventId()), Command: idOf(m.GetCommandId())}
-	stored, ok, err := jobEventByID(b.tx, a.ID)
+	stored, ok, err := jobEventByID(jt.tx, a.ID)
 	if err != nil {
 		return decide.Verdict{}, err
 	}
@@ -85,8 +85,8 @@ func (b *book) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, error
 			return decide.Verdict{}, err
 		}
 	}
-	if m.GetSequence() <= uint64(b.row.Sequence) {
-		if stored, ok, err = jobEvent(b.tx, b.row.No, int64(m.GetSequence())); err != nil {
+	if m.GetSequence() <= uint64(jt.row.Sequence) {
+		if stored, ok, err = jobEvent(jt.tx, jt.row.No, int64(m.GetSequence())); err != nil {
 			return decide.Verdict{}, err
 		}
 		switch {
@@ -99,36 +99,36 @@ func (b *book) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, error
 			a.BySeq, a.ByID = m, m
 		}
 	}
-	asides, err := jobAsides(b.tx, b.row.No, p.DaemonNo)
+	asides, err := jobAsides(jt.tx, jt.row.No, p.DaemonNo)
 	if err != nil {
 		return decide.Verdict{}, err
 	}
 	a.Aside = len(asides)
 	if m.GetEvidence() != nil {
-		if err := b.readRecord(); err != nil {
+		if err := jt.readRecord(); err != nil {
 			return decide.Verdict{}, err
 		}
 	}
-	v := decide.Judge(&b.view, a)
+	v := decide.Judge(&jt.view, a)
 	switch v.Ruling {
 	case decide.Accept:
-		return v, b.happened(p, m)
+		return v, jt.happened(p, m)
 	case decide.Repeat:
 		return v, nil
 	case decide.Aside:
-		return v, b.setAside(link, asides, m)
+		return v, jt.setAside(link, asides, m)
 	case decide.Refuse:
-		return v, b.refused(p, m, v)
+		return v, jt.refused(p, m, v)
 	case decide.Clash:
-		return v, b.clashed(p, m, v)
+		return v, jt.clashed(p, m, v)
 	}
 	return v, nil
 }
 
 // readRecord adds to the view what evidence is held against. Few decisions need it, so refresh does not read it.
-func (b *book) readRecord() error {
-	proofs, err := b.proofs()
-	b.view.Record = decide.Record{Definition: b.def, Staged: proofs[pb.JobStep_JOB_STEP_STAGE].evidence.GetStage(),
+func (jt *jobTx) readRecord() error {
+	proofs, err := jt.proofs()
+	jt.view.Record = decide.Record{Definition: jt.def, Staged: proofs[pb.JobStep_JOB_STEP_STAGE].evidence.GetStage(),
 		Verified: proofs[pb.JobStep_JOB_STEP_VERIFY].evidence}
 	return err
 }
@@ -139,11 +139,11 @@ func isProgress(k pb.JobEventKind) bool {
 }
 
 // happened stores an accepted event and what follows from it.
-func (b *book) happened(p *Participant, m *pb.JobEvent) error {
-	if err := b.current(); err != nil {
+func (jt *jobTx) happened(p *Participant, m *pb.JobEvent) error {
+	if err := jt.current(); err != nil {
 		return err
 	}
-	row, err := b.cmd(idOf(m.GetCommandId()))
+	row, err := jt.cmd(idOf(m.GetCommandId()))
 	if err != nil {
 		return err
 	}
@@ -151,24 +151,24 @@ func (b *book) happened(p *Participant, m *pb.JobEvent) error {
 	if err != nil {
 		return err
 	}
-	if err := jobInsertEvent(b.tx, &Stored{JobNo: b.row.No, Sequence: int64(m.GetSequence()), EventID: idOf(m.GetEventId()),
-		DaemonNo: p.DaemonNo, CommandNo: row.No, Kind: m.GetKind(), Message: raw, At: b.tx.Now()}); err != nil {
+	if err := jobInsertEvent(jt.tx, &Stored{JobNo: jt.row.No, Sequence: int64(m.GetSequence()), EventID: idOf(m.GetEventId()),
+		DaemonNo: p.DaemonNo, CommandNo: row.No, Kind: m.GetKind(), Message: raw, At: jt.tx.Now()}); err != nil {
 		return err
 	}
-	if keep := b.e.o.KeepProgress; m.GetSequence()%uint64(max(keep/8, 1)) == 0 {
-		if err := jobTrimEvents(b.tx, b.row.No, p.DaemonNo, keep); err != nil {
+	if keep := jt.e.o.KeepProgress; m.GetSequence()%uint64(max(keep/8, 1)) == 0 {
+		if err := jobTrimEvents(jt.tx, jt.row.No, p.DaemonNo, keep); err != nil {
 			return err
 		}
 	}
-	before, err := b.progressed(m)
+	before, err := jt.progressed(m)
 	if err != nil {
 		return err
 	}
 	if m.GetKind() == pb.JobEventKind_JOB_EVENT_KIND_STEP_COMPLETED {
-		b.foresee(m.GetStep())
+		jt.foresee(m.GetStep())
 	}
 	if m.GetKind() != pb.JobEventKind_JOB_EVENT_KIND_PROGRESS {
-		if err := b.tellEvent(p, row.No, m); err != nil {
+		if err := jt.tellEvent(p, row.No, m); err != nil {
 			return err
 		}
 	}
@@ -180,26 +180,26 @@ func (b *book) happened(p *Participant, m *pb.JobEvent) error {
 	if s := stepText(m.GetStep()); m.GetStep() != 0 {
 		c.what = s + ": " + c.what
 	}
-	return b.advance(ev, c)
+	return jt.advance(ev, c)
 }
 
 // foresee sets what the view says of time for the decision about a step that is just completed: its evidence is of now.
-func (b *book) foresee(step pb.JobStep) {
+func (jt *jobTx) foresee(step pb.JobStep) {
 	switch step {
 	case pb.JobStep_JOB_STEP_VERIFY:
-		b.view.VerifyFresh = verifyAge(b.def) > 0
+		jt.view.VerifyFresh = verifyAge(jt.def) > 0
 	case pb.JobStep_JOB_STEP_RELEASE:
-		b.row.RetainUntil = b.tx.Now().Add(retention(b.def))
-		b.view.RetentionOver = retention(b.def) <= 0
+		jt.row.RetainUntil = jt.tx.Now().Add(retention(jt.def))
+		jt.view.RetentionOver = retention(jt.def) <= 0
 	}
 }
 
 // progressed keeps the counters of an event and returns those before it; the displayed overall progress never goes below
 // the completed steps.
-func (b *book) progressed(m *pb.JobEvent) (before *pb.Progress, err error) {
+func (jt *jobTx) progressed(m *pb.JobEvent) (before *pb.Progress, err error) {
 	before = &pb.Progress{}
-	if len(b.row.Progress) > 0 {
-		if before, err = parse(b.row.Progress, before); err != nil {
+	if len(jt.row.Progress) > 0 {
+		if before, err = parse(jt.row.Progress, before); err != nil {
 			return nil, err
 		}
 	}
@@ -207,21 +207,21 @@ func (b *book) progressed(m *pb.JobEvent) (before *pb.Progress, err error) {
 	if next == nil {
 		return before, nil
 	}
-	if b.row.Progress, err = marshal(next); err != nil {
+	if jt.row.Progress, err = marshal(next); err != nil {
 		return nil, err
 	}
 	if archive.Moved(before, next) {
-		b.row.MovedAt = b.tx.Now()
+		jt.row.MovedAt = jt.tx.Now()
 	}
 	fraction := next.GetFractionComplete()
-	if m.GetStep() == pb.JobStep_JOB_STEP_VERIFY && b.view.PurgeDue() && !isProgress(m.GetKind()) {
+	if m.GetStep() == pb.JobStep_JOB_STEP_VERIFY && jt.view.PurgeDue() && !isProgress(m.GetKind()) {
 		fraction = 0 // the reading before the PURGE has ended, and the step itself is still to come
 	}
-	b.row.Permille = int(archive.OverallPermille(b.row.Operation, b.row.Position, fraction))
+	jt.row.Permille = int(archive.OverallPermille(jt.row.Operation, jt.row.Position, fraction))
 	return before, nil
 }
 
-func (b *book) tellEvent(p *Participant, commandNo int64, m *pb.JobEvent) error {
+func (jt *jobTx) tellEvent(p *Participant, commandNo int64, m *pb.JobEvent) error {
 	detail := map[string]any{"event": kindText(m.GetKind()), "sequence": m.GetSequence()}
 	if m.GetStep() != 0 {
 		detail["step"] = stepText(m.GetStep())
@@ -236,11 +236,11 @@ func (b *book) tellEvent(p *Participant, commandNo int64, m *pb.JobEvent) error 
 	if at := m.GetOccurredAt(); at != nil {
 		detail["daemon_time"] = at.AsTime().Format(time.RFC3339)
 	}
-	return b.entry(EntryStep, p.DaemonNo, commandNo, detail)
+	return jt.entry(EntryStep, p.DaemonNo, commandNo, detail)
 }
 
 // setAside keeps an event until its command is acknowledged; a repetition takes no second row.
-func (b *book) setAside(link archive.Link, asides []Aside, m *pb.JobEvent) error {
+func (jt *jobTx) setAside(link archive.Link, asides []Aside, m *pb.JobEvent) error {
 	for _, a := range asides {
 		if a.Sequence == int64(m.GetSequence()) {
 			return nil
@@ -250,28 +250,28 @@ func (b *book) setAside(link archive.Link, asides []Aside, m *pb.JobEvent) error
 	if err != nil {
 		return err
 	}
-	return jobInsertAside(b.tx, &Aside{JobNo: b.row.No, DaemonNo: link.Daemon.No, Generation: link.Generation,
+	return jobInsertAside(jt.tx, &Aside{JobNo: jt.row.No, DaemonNo: link.Daemon.No, Generation: link.Generation,
 		Sequence: int64(m.GetSequence()), Message: raw})
 }
 
 // takeAside judges the events that waited for the acknowledgement of a command. The daemon learns of what was stored by a
 // plain ack.
-func (b *book) takeAside(id [16]byte) error {
-	row, err := b.cmd(id)
+func (jt *jobTx) takeAside(id [16]byte) error {
+	row, err := jt.cmd(id)
 	if err != nil {
 		return err
 	}
-	p := b.at(row.Daemon.No)
-	asides, err := jobAsides(b.tx, b.row.No, p.DaemonNo)
+	p := jt.at(row.Daemon.No)
+	asides, err := jobAsides(jt.tx, jt.row.No, p.DaemonNo)
 	if err != nil || len(asides) == 0 {
 		return err
 	}
-	if err := jobDropAsides(b.tx, b.row.No, p.DaemonNo); err != nil {
+	if err := jobDropAsides(jt.tx, jt.row.No, p.DaemonNo); err != nil {
 		return err
 	}
 	stored := false
 	for _, a := range asides {
-		peer := b.peers[p.DaemonNo]
+		peer := jt.peers[p.DaemonNo]
 		if a.Generation != peer.Generation {
 			continue // of a connection that is gone: the daemon sends it again
 		}
@@ -280,40 +280,40 @@ func (b *book) takeAside(id [16]byte) error {
 			return err
 		}
 		link := archive.Link{Daemon: archive.DaemonRef{No: peer.No, ID: peer.ID}, Generation: peer.Generation}
-		v, err := b.arrived(link, m)
+		v, err := jt.arrived(link, m)
 		if err != nil {
 			return err
 		}
-		b.tx.AfterCommit(func() { b.e.count(v, m) })
+		jt.tx.AfterCommit(func() { jt.e.count(v, m) })
 		stored = stored || v.Ruling == decide.Accept
 	}
 	if stored {
-		b.ack(decide.Ack{Role: p.Role, Through: uint64(b.row.Sequence)})
+		jt.ack(decide.Ack{Role: p.Role, Through: uint64(jt.row.Sequence)})
 	}
 	return nil
 }
 
 // refused has the daemon reconciled after an event that breaks a rule.
-func (b *book) refused(p *Participant, m *pb.JobEvent, v decide.Verdict) error {
-	if err := b.entry(EntryRefused, p.DaemonNo, 0, map[string]any{"event": kindText(m.GetKind()), "sequence": m.GetSequence(),
+func (jt *jobTx) refused(p *Participant, m *pb.JobEvent, v decide.Verdict) error {
+	if err := jt.entry(EntryRefused, p.DaemonNo, 0, map[string]any{"event": kindText(m.GetKind()), "sequence": m.GetSequence(),
 		"command": m.GetCommandId(), "code": codeText(v.Code), "because": v.Reason}); err != nil {
 		return err
 	}
 	detail := &pb.ErrorDetail{Code: v.Code, Retryable: archive.Retryable(v.Code), Message: "an event was refused: " + v.Reason}
-	return b.advance(decide.EventRefused{Role: p.Role, Command: idOf(m.GetCommandId()), Code: v.Code},
+	return jt.advance(decide.EventRefused{Role: p.Role, Command: idOf(m.GetCommandId()), Code: v.Code},
 		cause{what: "an event was refused: " + v.Reason, detail: detail})
 }
 
-func (b *book) clashed(p *Participant, m *pb.JobEvent, v decide.Verdict) error {
-	if err := b.entry(EntryRefused, p.DaemonNo, 0, map[string]any{"event": kindText(m.GetKind()), "sequence": m.GetSequence(),
+func (jt *jobTx) clashed(p *Participant, m *pb.JobEvent, v decide.Verdict) error {
+	if err := jt.entry(EntryRefused, p.DaemonNo, 0, map[string]any{"event": kindText(m.GetKind()), "sequence": m.GetSequence(),
 		"command": m.GetCommandId(), "code": codeText(v.Code), "because": v.Reason}); err != nil {
 		return err
 	}
-	return b.contradicted(p.Role, v.Code, v.Reason)
+	return jt.contradicted(p.Role, v.Code, v.Reason)
 }
 
 // contradicted holds the job for a person.
-func (b *book) contradicted(role pb.ParticipantRole, code pb.ErrorCode, reason string) error {
+func (jt *jobTx) contradicted(role pb.ParticipantRole, code pb.ErrorCode, reason string) error {
 	detail := &pb.ErrorDetail{Code: code, Retryable: archive.Retryable(code), Message: reason}
-	return b.advance(decide.ConflictSeen{Role: role, Code: code}, cause{what: reason, detail: detail})
+	return jt.advance(decide.ConflictSeen{Role: role, Code: code}, cause{what: reason, detail: detail})
 }

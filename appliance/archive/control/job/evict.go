@@ -13,8 +13,8 @@ import (
 )
 
 // parent returns the definition of the job that an EVICT rests on, and its commit.
-func (b *book) parent() (*pb.JobDefinition, *pb.CommitEvidence, error) {
-	return parentOf(b.rtx, b.row.ParentNo)
+func (jt *jobTx) parent() (*pb.JobDefinition, *pb.CommitEvidence, error) {
+	return parentOf(jt.rtx, jt.row.ParentNo)
 }
 
 func parentOf(tx store.Reader, no int64) (*pb.JobDefinition, *pb.CommitEvidence, error) {
@@ -39,27 +39,27 @@ func parentOf(tx store.Reader, no int64) (*pb.JobDefinition, *pb.CommitEvidence,
 
 // followUp makes the EVICT of a move: a job of its own, with this one as its parent. It has no preview: its preflight plans
 // afresh.
-func (b *book) followUp() error {
+func (jt *jobTx) followUp() error {
 	var req Request
-	if err := json.Unmarshal([]byte(b.row.Request), &req); err != nil {
-		return fault.Wrap(fault.Internal, err, "the request of job %s cannot be read", b.row.ID)
+	if err := json.Unmarshal([]byte(jt.row.Request), &req); err != nil {
+		return fault.Wrap(fault.Internal, err, "the request of job %s cannot be read", jt.row.ID)
 	}
-	if !req.EvictAfter || b.row.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER {
+	if !req.EvictAfter || jt.row.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER {
 		return nil
 	}
 	next := Request{Operation: pb.JobOperation_JOB_OPERATION_EVICT, Source: req.Source, Target: req.Target,
-		ResourceID: req.ResourceID, Policies: req.Policies, Parent: b.row.ID, MaxVerifyAge: req.MaxVerifyAge,
+		ResourceID: req.ResourceID, Policies: req.Policies, Parent: jt.row.ID, MaxVerifyAge: req.MaxVerifyAge,
 		AllowLibraryLinks: req.AllowLibraryLinks}
-	f, err := b.e.create(b.tx, newJob{request: next, sourceNo: b.row.SourceNo, targetNo: b.row.TargetNo, parentNo: b.row.No,
-		title: b.row.Title, by: b.row.CreatedBy})
+	f, err := jt.e.create(jt.tx, newJob{request: next, sourceNo: jt.row.SourceNo, targetNo: jt.row.TargetNo, parentNo: jt.row.No,
+		title: jt.row.Title, by: jt.row.CreatedBy})
 	if err != nil {
 		return err
 	}
-	if err := b.entry(EntryMove, 0, 0, map[string]any{"evict_job": f.row.ID}); err != nil {
+	if err := jt.entry(EntryMove, 0, 0, map[string]any{"evict_job": f.row.ID}); err != nil {
 		return err
 	}
 	if err := f.advance(decide.OperatorStart{}, cause{what: "the move goes on with giving up the source copy",
-		by: By{Principal: b.row.CreatedBy}}); err != nil {
+		by: By{Principal: jt.row.CreatedBy}}); err != nil {
 		return err
 	}
 	f.done()
@@ -68,12 +68,12 @@ func (b *book) followUp() error {
 
 // expired reports whether a command gives something up on a proof that has become too old. A RELEASE past its commit point
 // only rolls forward; a PURGE is issued at the moment of its proof.
-func (b *book) expired(c command.Row) bool {
+func (jt *jobTx) expired(c command.Row) bool {
 	switch c.Step {
 	case pb.JobStep_JOB_STEP_RELEASE:
-		return !b.view.VerifyFresh && !b.row.Committed
+		return !jt.view.VerifyFresh && !jt.row.Committed
 	case pb.JobStep_JOB_STEP_PURGE:
-		return b.rtx.Now().Sub(c.IssuedAt).Abs() > archive.PurgeDelay
+		return jt.rtx.Now().Sub(c.IssuedAt).Abs() > archive.PurgeDelay
 	}
 	return false
 }
@@ -85,30 +85,30 @@ func (e *Engine) expire(ctx context.Context, jobNo int64) error {
 		if err != nil || row.Operation != pb.JobOperation_JOB_OPERATION_EVICT {
 			return err
 		}
-		b, err := e.load(tx, row)
+		jt, err := e.load(tx, row)
 		if err != nil {
 			return err
 		}
-		for _, c := range b.cmds {
-			if !b.expired(c) || !c.State.Unanswered() || c.State == command.Parked {
+		for _, c := range jt.cmds {
+			if !jt.expired(c) || !c.State.Unanswered() || c.State == command.Parked {
 				continue
 			}
 			if err := e.commands.Supersede(tx, c.No); err != nil {
 				return err
 			}
-			if err := b.entry(EntryWithdrawn, c.Daemon.No, c.No, map[string]any{"command": c.Kind.String(),
+			if err := jt.entry(EntryWithdrawn, c.Daemon.No, c.No, map[string]any{"command": c.Kind.String(),
 				"note": "the verification before it is too old"}); err != nil {
 				return err
 			}
-			if err := b.refresh(); err != nil {
+			if err := jt.refresh(); err != nil {
 				return err
 			}
-			if err := b.advance(decide.TimePassed{}, cause{what: "the verification is too old"}); err != nil {
+			if err := jt.advance(decide.TimePassed{}, cause{what: "the verification is too old"}); err != nil {
 				return err
 			}
 			break
 		}
-		b.done()
+		jt.done()
 		return nil
 	})
 }

@@ -13,9 +13,9 @@ import (
 )
 
 // explain says what a job waits for.
-func (b *book) explain(d Detail) (x Explanation, err error) {
+func (jt *jobTx) explain(d Detail) (x Explanation, err error) {
 	say := func(format string, args ...any) { x.Sentences = append(x.Sentences, fmt.Sprintf(format, args...)) }
-	j, now := &b.row, b.rtx.Now()
+	j, now := &jt.row, jt.rtx.Now()
 	step := ""
 	if d.Step != 0 {
 		step = strings.ToUpper(stepText(d.Step))
@@ -26,14 +26,14 @@ func (b *book) explain(d Detail) (x Explanation, err error) {
 	case statePreflight:
 		x.Summary, x.WaitsFor = "The preflight checks the content and the daemons afresh.", "the preflight"
 	case stateAssigning:
-		x.Summary, x.WaitsFor = "The daemons are being told about the job.", b.waitsFor(stateAssigning)
+		x.Summary, x.WaitsFor = "The daemons are being told about the job.", jt.waitsFor(stateAssigning)
 	case stateRunning, stateStalled:
 		x.Summary = fmt.Sprintf("Step %s runs (%d of %d).", step, j.Position+1, max(len(d.Steps), 1))
-		x.WaitsFor = b.waitsFor(stateRunning)
+		x.WaitsFor = jt.waitsFor(stateRunning)
 		if c := heldBack(d); c != nil {
 			x.Summary = fmt.Sprintf("Step %s is to begin (%d of %d), and its command is held back.", step, j.Position+1, max(len(d.Steps), 1))
 		}
-		if b.view.PurgeDue() && slices.Contains(b.actors(stateRunning), roleTarget) {
+		if jt.view.PurgeDue() && slices.Contains(jt.actors(stateRunning), roleTarget) {
 			x.Summary = "The retention is over: the target proves its copy again before the trash is emptied."
 		}
 		if j.State == stateStalled {
@@ -43,37 +43,37 @@ func (b *book) explain(d Detail) (x Explanation, err error) {
 			}
 		}
 	case stateWaiting:
-		b.explainWait(&x, say, d, now)
+		jt.explainWait(&x, say, d, now)
 	case stateCancelling:
 		x.Summary = fmt.Sprintf("The job is being wound down, one daemon at a time; it ends as %s.", stateText(j.Outcome))
-		x.WaitsFor = b.waitsFor(stateCancelling)
+		x.WaitsFor = jt.waitsFor(stateCancelling)
 	case stateManual:
-		lastCopy, err := jobAlerted(b.rtx, archive.AlertLastCopy, j.TargetNo, j.No)
+		lastCopy, err := jobAlerted(jt.rtx, archive.AlertLastCopy, j.TargetNo, j.No)
 		if err != nil {
 			return x, err
 		}
-		b.explainManual(&x, say, d, lastCopy)
+		jt.explainManual(&x, say, d, lastCopy)
 	case stateCompleted, stateFailed, stateCancelled:
 		x.Summary, x.WaitsFor = fmt.Sprintf("The job is %s.", stateText(j.State)), "nothing"
 		if j.Restore == decide.Restored {
-			say("The content is back in its place at daemon %s.", b.peers[j.SourceNo].Name)
+			say("The content is back in its place at daemon %s.", jt.peers[j.SourceNo].Name)
 		}
 		if j.Placeholder {
 			say("Control does not know this job: only a daemon had it. It was abandoned there, and its files were left.")
 		}
 	}
-	if b.view.PurgeDue() && (j.State == stateWaiting || j.State == stateManual) {
+	if jt.view.PurgeDue() && (j.State == stateWaiting || j.State == stateManual) {
 		say("The purge waits: nothing is deleted from the trash of daemon %s before the copy at daemon %s is proven again.",
-			b.peers[j.SourceNo].Name, b.peers[j.TargetNo].Name)
+			jt.peers[j.SourceNo].Name, jt.peers[j.TargetNo].Name)
 	}
-	if x.NextAction, err = b.advice(d); err != nil {
+	if x.NextAction, err = jt.advice(d); err != nil {
 		return x, err
 	}
 	if d.Error != nil {
 		say("%s (%s).", strings.TrimSuffix(d.Error.GetMessage(), "."), codeText(d.Error.GetCode()))
 	}
 	for _, c := range d.Commands {
-		b.explainCommand(say, c, now)
+		jt.explainCommand(say, c, now)
 	}
 	for _, s := range d.Participants {
 		switch {
@@ -97,16 +97,16 @@ func heldBack(d Detail) *Sent {
 	return nil
 }
 
-func (b *book) explainWait(x *Explanation, say func(string, ...any), d Detail, now time.Time) {
-	j := &b.row
+func (jt *jobTx) explainWait(x *Explanation, say func(string, ...any), d Detail, now time.Time) {
+	j := &jt.row
 	switch j.Wait {
 	case waitOffline:
-		x.Summary, x.WaitsFor = "The job waits for a daemon that is offline.", b.waitsFor(j.Kept)
-		if b.view.PurgeDue() { // it needs both
-			x.WaitsFor = b.waitsFor(stateUnknown)
+		x.Summary, x.WaitsFor = "The job waits for a daemon that is offline.", jt.waitsFor(j.Kept)
+		if jt.view.PurgeDue() { // it needs both
+			x.WaitsFor = jt.waitsFor(stateUnknown)
 		}
 	case waitUnacked:
-		x.Summary, x.WaitsFor = "A command was sent as often as allowed and never acknowledged.", b.waitsFor(j.Kept)
+		x.Summary, x.WaitsFor = "A command was sent as often as allowed and never acknowledged.", jt.waitsFor(j.Kept)
 	case waitRoute:
 		x.Summary, x.WaitsFor = "The job waits for its route.", "the route"
 	case waitSpace:
@@ -116,7 +116,7 @@ func (b *book) explainWait(x *Explanation, say func(string, ...any), d Detail, n
 	case waitBackoff:
 		x.Summary, x.WaitsFor = "The job is tried again after a pause.", "time"
 	case waitReconcile:
-		x.Summary, x.WaitsFor = "Control and a daemon are agreeing on where the job stands.", b.waitsFor(j.Kept)
+		x.Summary, x.WaitsFor = "Control and a daemon are agreeing on where the job stands.", jt.waitsFor(j.Kept)
 	case waitReserved:
 		x.Summary, x.WaitsFor = "The job waits for another job.", "another job"
 	case waitOperator:
@@ -132,8 +132,8 @@ func (b *book) explainWait(x *Explanation, say func(string, ...any), d Detail, n
 	}
 	if j.Failures > 0 && j.Kept != statePreflight && d.Step != 0 {
 		step := d.Step
-		for _, c := range b.view.Commands { // before a PURGE it may be the target's VERIFY
-			if c.Kind == archive.ExecuteStep && b.view.PurgeDue() {
+		for _, c := range jt.view.Commands { // before a PURGE it may be the target's VERIFY
+			if c.Kind == archive.ExecuteStep && jt.view.PurgeDue() {
 				step = c.Step
 			}
 		}
@@ -142,10 +142,10 @@ func (b *book) explainWait(x *Explanation, say func(string, ...any), d Detail, n
 	say("It goes on as %s.", stateText(j.Kept))
 }
 
-func (b *book) explainManual(x *Explanation, say func(string, ...any), d Detail, lastCopy bool) {
+func (jt *jobTx) explainManual(x *Explanation, say func(string, ...any), d Detail, lastCopy bool) {
 	x.Summary, x.WaitsFor = "The job is held: control cannot decide it, and neither side cleans anything up.", "a person"
 	switch {
-	case b.row.Restore == decide.Restoring:
+	case jt.row.Restore == decide.Restoring:
 		x.Summary = "The job is held: the content could not be put back. Nothing is purged."
 		return
 	case lastCopy:
@@ -168,8 +168,8 @@ func (b *book) explainManual(x *Explanation, say func(string, ...any), d Detail,
 }
 
 // explainCommand tells of a command that wants an answer, or whose work is under way.
-func (b *book) explainCommand(say func(string, ...any), c Sent, now time.Time) {
-	name := b.peers[c.Daemon.No].Name
+func (jt *jobTx) explainCommand(say func(string, ...any), c Sent, now time.Time) {
+	name := jt.peers[c.Daemon.No].Name
 	what := c.Kind.String()
 	if c.Step != 0 {
 		what += " " + strings.ToUpper(stepText(c.Step))
@@ -194,33 +194,33 @@ func (b *book) explainCommand(say func(string, ...any), c Sent, now time.Time) {
 const stateUnknown = pb.JobState_JOB_STATE_UNSPECIFIED
 
 // actors are the participants that must act next in a state; in states where nobody has to, those that are offline.
-func (b *book) actors(state pb.JobState) []pb.ParticipantRole {
+func (jt *jobTx) actors(state pb.JobState) []pb.ParticipantRole {
 	var out []pb.ParticipantRole
 	switch state {
 	case stateAssigning:
-		for _, p := range b.parts {
+		for _, p := range jt.parts {
 			if !p.Assigned {
 				out = append(out, p.Role)
 			}
 		}
 	case stateRunning, stateStalled:
-		role := b.executor(b.view.Step())
-		if b.view.AwaitsTargetCheck() {
+		role := jt.executor(jt.view.Step())
+		if jt.view.AwaitsTargetCheck() {
 			role = roleTarget
 		}
-		for _, c := range b.view.Commands {
+		for _, c := range jt.view.Commands {
 			if c.Kind == archive.ExecuteStep && (command.State(c.Status).Unanswered() || c.Status == decide.Accepted && c.Lease == pb.LeaseState_LEASE_STATE_OPEN) {
 				role = c.Role
 			}
 		}
 		out = append(out, role)
 	case stateCancelling:
-		if role, ok := decide.NextWindDown(&b.view); ok {
+		if role, ok := decide.NextWindDown(&jt.view); ok {
 			out = append(out, role)
 		}
 	default:
-		for _, p := range b.parts {
-			if !b.peers[p.DaemonNo].Online {
+		for _, p := range jt.parts {
+			if !jt.peers[p.DaemonNo].Online {
 				out = append(out, p.Role)
 			}
 		}
@@ -229,11 +229,11 @@ func (b *book) actors(state pb.JobState) []pb.ParticipantRole {
 }
 
 // waitsFor names the daemons that must act next in a state.
-func (b *book) waitsFor(state pb.JobState) string {
+func (jt *jobTx) waitsFor(state pb.JobState) string {
 	var names []string
-	for _, r := range b.actors(state) {
-		if no := b.daemonOf(r); no != 0 {
-			names = append(names, "daemon "+b.peers[no].Name)
+	for _, r := range jt.actors(state) {
+		if no := jt.daemonOf(r); no != 0 {
+			names = append(names, "daemon "+jt.peers[no].Name)
 		}
 	}
 	if len(names) == 0 {

@@ -13,14 +13,14 @@ import (
 )
 
 // ack has a JobEventAck sent to a participant after the commit.
-func (b *book) ack(a decide.Ack) {
-	p := b.part(a.Role)
+func (jt *jobTx) ack(a decide.Ack) {
+	p := jt.part(a.Role)
 	if p == nil {
 		return
 	}
-	e, jobNo, daemonNo, generation := b.e, b.row.No, p.DaemonNo, b.peers[p.DaemonNo].Generation
-	b.wakes[daemonNo] = true
-	b.tx.AfterCommit(func() { e.acks.add(daemonNo, generation, jobNo, a.GoAhead) })
+	e, jobNo, daemonNo, generation := jt.e, jt.row.No, p.DaemonNo, jt.peers[p.DaemonNo].Generation
+	jt.wakes[daemonNo] = true
+	jt.tx.AfterCommit(func() { e.acks.add(daemonNo, generation, jobNo, a.GoAhead) })
 }
 
 // acks are the JobEventAcks that connections are still to be sent. They belong to a generation: a new connection gets new

@@ -116,18 +116,18 @@ func (e *Engine) Start(ctx context.Context, previewID uuid.UUID, o StartOptions,
 		if err := n.find(tx); err != nil {
 			return err
 		}
-		b, err := e.create(tx, n)
+		jt, err := e.create(tx, n)
 		if err != nil {
 			return err
 		}
-		if err := jobTakePreview(tx, p.No, b.row.No); err != nil {
+		if err := jobTakePreview(tx, p.No, jt.row.No); err != nil {
 			return err
 		}
-		id = b.row.ID
-		if err := b.advance(decide.OperatorStart{}, cause{what: "started", by: by}); err != nil {
+		id = jt.row.ID
+		if err := jt.advance(decide.OperatorStart{}, cause{what: "started", by: by}); err != nil {
 			return err
 		}
-		b.done()
+		jt.done()
 		return nil
 	})
 	return id, err
@@ -182,7 +182,7 @@ func (n *newJob) find(tx store.Reader) error {
 }
 
 // create inserts a PENDING job.
-func (e *Engine) create(tx *store.Tx, n newJob) (*book, error) {
+func (e *Engine) create(tx *store.Tx, n newJob) (*jobTx, error) {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "make a job id")
@@ -197,12 +197,12 @@ func (e *Engine) create(tx *store.Tx, n newJob) (*book, error) {
 	if err := jobInsert(tx, &row); err != nil {
 		return nil, err
 	}
-	b, err := e.load(tx, row)
+	jt, err := e.load(tx, row)
 	if err != nil {
 		return nil, err
 	}
 	tx.AfterCommit(func() { e.observer.Moved(0, statePending) })
-	return b, b.entry(EntryCreated, 0, 0, map[string]any{"operation": operationText(row.Operation), "title": row.Title,
+	return jt, jt.entry(EntryCreated, 0, 0, map[string]any{"operation": operationText(row.Operation), "title": row.Title,
 		"by": n.by})
 }
 
@@ -225,16 +225,16 @@ func (e *Engine) Restore(ctx context.Context, id uuid.UUID, reason string, by By
 }
 
 // mayRestore is decide's MayRestore with what the source has announced.
-func (b *book) mayRestore() error {
-	if err := b.view.MayRestore(); err != nil {
+func (jt *jobTx) mayRestore() error {
+	if err := jt.view.MayRestore(); err != nil {
 		return err
 	}
-	can, err := jobPeerHas(b.rtx, b.row.SourceNo, archive.CapRestore)
+	can, err := jobPeerHas(jt.rtx, jt.row.SourceNo, archive.CapRestore)
 	if err != nil || can {
 		return err
 	}
 	return fault.New(fault.Conflict, "daemon %s does not offer %s: upgrade it, and ask again once it has connected",
-		b.peers[b.row.SourceNo].Name, archive.CapRestore)
+		jt.peers[jt.row.SourceNo].Name, archive.CapRestore)
 }
 
 // Retry grants attempts: of the step, to a job that has used up its own (WAITING, OPERATOR_HOLD), or of sends, to one whose
@@ -281,45 +281,45 @@ func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c 
 		if err != nil {
 			return err
 		}
-		b, err := e.load(tx, row)
+		jt, err := e.load(tx, row)
 		if err != nil {
 			return err
 		}
 		if ev == (decide.OperatorRestore{}) {
-			if err := b.mayRestore(); err != nil {
+			if err := jt.mayRestore(); err != nil {
 				return err
 			}
 		}
-		if err := b.advance(ev, c); err != nil {
+		if err := jt.advance(ev, c); err != nil {
 			return err
 		}
-		if row.State == stateManual && b.row.State != stateManual {
-			if err := b.clearAlerts(); err != nil {
+		if row.State == stateManual && jt.row.State != stateManual {
+			if err := jt.clearAlerts(); err != nil {
 				return err
 			}
 		}
-		b.done()
+		jt.done()
 		return nil
 	})
 }
 
 // alertsOfEnd closes the alerts of a job that has just ended: nobody has anything more to do about it. Those that its end
 // itself is a reason for are raised after. A move whose source copy could not be given up is one until another eviction has.
-func (b *book) alertsOfEnd(was Job) error {
-	j := &b.row
+func (jt *jobTx) alertsOfEnd(was Job) error {
+	j := &jt.row
 	if !isTerminal(j.State) || isTerminal(was.State) || j.Placeholder {
 		return nil
 	}
-	if err := b.clearAlerts(); err != nil {
+	if err := jt.clearAlerts(); err != nil {
 		return err
 	}
 	if j.Operation != pb.JobOperation_JOB_OPERATION_EVICT || j.ParentNo == 0 || j.ByPerson && j.State != stateCompleted {
 		return nil
 	}
 	if j.State == stateCompleted {
-		return b.e.daemons.ClearAlert(b.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo)
+		return jt.e.daemons.ClearAlert(jt.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo)
 	}
-	parent, err := jobByNo(b.tx, j.ParentNo)
+	parent, err := jobByNo(jt.tx, j.ParentNo)
 	if err != nil || j.State != stateFailed {
 		return err
 	}
@@ -334,20 +334,20 @@ func (b *book) alertsOfEnd(was Job) error {
 		}
 		why = ": " + strings.TrimSuffix(detail.GetMessage(), ".")
 	}
-	return b.e.daemons.RaiseAlert(b.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo, fmt.Sprintf(
+	return jt.e.daemons.RaiseAlert(jt.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo, fmt.Sprintf(
 		"%s is copied and not given up: job %s failed%s. Put that right, then `signalbox jobs evict %s`", j.Title, j.ID, why, parent.ID))
 }
 
 // clearAlerts closes what the job's hold had raised: a person has looked at it.
-func (b *book) clearAlerts() error {
+func (jt *jobTx) clearAlerts() error {
 	for _, kind := range []archive.AlertKind{archive.AlertManual, archive.AlertCommitConflict, archive.AlertStateLost,
 		archive.AlertCommandConflict, archive.AlertPlaceholder, archive.AlertUndecided, archive.AlertLastCopy, archive.AlertPurgeWaits} {
-		for no := range b.peers {
-			if err := b.e.daemons.ClearAlert(b.tx, kind, no, b.row.No); err != nil {
+		for no := range jt.peers {
+			if err := jt.e.daemons.ClearAlert(jt.tx, kind, no, jt.row.No); err != nil {
 				return err
 			}
 		}
-		if err := b.e.daemons.ClearAlert(b.tx, kind, 0, b.row.No); err != nil {
+		if err := jt.e.daemons.ClearAlert(jt.tx, kind, 0, jt.row.No); err != nil {
 			return err
 		}
 	}

@@ -15,22 +15,22 @@ import (
 
 // doubted reports whether the target was held, put right, or told to read again since a verification. Somebody may have
 // mended its copy meanwhile, so the bytes are read anew however young the evidence is.
-func (b *book) doubted(verified Proof) bool {
-	return slices.ContainsFunc(b.cmds, func(c command.Row) bool {
-		return c.No > verified.CommandNo && c.Daemon.No == b.row.TargetNo && (c.Kind == archive.ReconcileJob || c.Kind == archive.ExecuteStep)
+func (jt *jobTx) doubted(verified Proof) bool {
+	return slices.ContainsFunc(jt.cmds, func(c command.Row) bool {
+		return c.No > verified.CommandNo && c.Daemon.No == jt.row.TargetNo && (c.Kind == archive.ReconcileJob || c.Kind == archive.ExecuteStep)
 	})
 }
 
 // askTarget has the target checked after the commit. The job's own time brings it up again should that be lost.
-func (b *book) askTarget() {
-	b.row.RetryAt = b.tx.Now().Add(putOff)
-	e, no := b.e, b.row.No
-	b.tx.Hint(func() { e.work.add(task{jobNo: no, kind: taskKept}) })
+func (jt *jobTx) askTarget() {
+	jt.row.RetryAt = jt.tx.Now().Add(putOff)
+	e, no := jt.e, jt.row.No
+	jt.tx.Hint(func() { e.work.add(task{jobNo: no, kind: taskKept}) })
 }
 
 // checkTarget looks at the copy that stays and moves the job by what it finds (archive 10.2).
 func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
-	var asked *book
+	var asked *jobTx
 	var revision string
 	err := e.st.View(ctx, func(tx store.Reader) error {
 		row, err := jobByNo(tx, jobNo)
@@ -57,20 +57,20 @@ func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 		if err != nil {
 			return err
 		}
-		b, err := e.load(tx, row)
+		jt, err := e.load(tx, row)
 		// A job that has moved meanwhile has asked for a check of its own, if it needs one.
-		if err != nil || !b.view.AwaitsTargetCheck() || len(b.cmds) != len(asked.cmds) {
+		if err != nil || !jt.view.AwaitsTargetCheck() || len(jt.cmds) != len(asked.cmds) {
 			return err
 		}
 		if found == nil {
-			if err := b.entry(EntryKept, target.No, 0, map[string]any{"content_revision": revision}); err != nil {
+			if err := jt.entry(EntryKept, target.No, 0, map[string]any{"content_revision": revision}); err != nil {
 				return err
 			}
 		}
-		if err := b.advance(decide.TargetChecked{Code: found.GetCode()}, cause{what: "the copy that stays was looked at", detail: found}); err != nil {
+		if err := jt.advance(decide.TargetChecked{Code: found.GetCode()}, cause{what: "the copy that stays was looked at", detail: found}); err != nil {
 			return err
 		}
-		b.done()
+		jt.done()
 		return nil
 	})
 }
@@ -97,51 +97,51 @@ func (e *Engine) StopPurges(ctx context.Context, link archive.Link) error {
 
 // alertPurge keeps the alert about a purge that is due and cannot begin: it is raised by a wait that needs a person or has
 // lasted, and closed when the job gets on.
-func (b *book) alertPurge(out decide.Outcome) error {
-	j := &b.row
+func (jt *jobTx) alertPurge(out decide.Outcome) error {
+	j := &jt.row
 	if !out.Job.RetentionOver {
 		return nil
 	}
 	if !out.Job.PurgeDue() || j.State == stateManual || has[decide.Execute](out.Actions) {
-		return b.e.daemons.ClearAlert(b.tx, archive.AlertPurgeWaits, j.SourceNo, j.No)
+		return jt.e.daemons.ClearAlert(jt.tx, archive.AlertPurgeWaits, j.SourceNo, j.No)
 	}
 	why := j.WaitDetail
 	switch j.Wait {
 	case waitNone, waitRetention, waitReconcile:
 		return nil
 	case waitOffline:
-		why = "there is no connection to " + b.waitsFor(stateUnknown)
+		why = "there is no connection to " + jt.waitsFor(stateUnknown)
 	case waitUnacked:
 		why = "a command was never acknowledged"
 	case waitOperator:
 	default:
-		if b.tx.Now().Sub(j.RetainUntil) < b.e.o.RetryCap {
+		if jt.tx.Now().Sub(j.RetainUntil) < jt.e.o.RetryCap {
 			return nil
 		}
 	}
-	return b.alarm(archive.AlertPurgeWaits, j.SourceNo, fmt.Sprintf(
-		"%s stays in the trash of daemon %s until the copy at daemon %s is proven again: %s", j.Title, b.peers[j.SourceNo].Name,
-		b.peers[j.TargetNo].Name, strings.TrimSuffix(why, ".")))
+	return jt.alarm(archive.AlertPurgeWaits, j.SourceNo, fmt.Sprintf(
+		"%s stays in the trash of daemon %s until the copy at daemon %s is proven again: %s", j.Title, jt.peers[j.SourceNo].Name,
+		jt.peers[j.TargetNo].Name, strings.TrimSuffix(why, ".")))
 }
 
 // alertLastCopy raises the alert about a target that has lost its copy.
-func (b *book) alertLastCopy(why string) error {
-	j := &b.row
-	return b.alarm(archive.AlertLastCopy, j.TargetNo, fmt.Sprintf(
-		"the trash of daemon %s may hold the last copy of %s: %s. `signalbox jobs restore %s` puts it back", b.peers[j.SourceNo].Name, j.Title,
+func (jt *jobTx) alertLastCopy(why string) error {
+	j := &jt.row
+	return jt.alarm(archive.AlertLastCopy, j.TargetNo, fmt.Sprintf(
+		"the trash of daemon %s may hold the last copy of %s: %s. `signalbox jobs restore %s` puts it back", jt.peers[j.SourceNo].Name, j.Title,
 		strings.TrimSuffix(why, "."), j.ID))
 }
 
 // alarm raises an alert, and tells people when it is a new one. Messages go to the channels of projects, which have no right
 // to the archive: they name the job, and neither content nor machines.
-func (b *book) alarm(kind archive.AlertKind, daemonNo int64, detail string) error {
-	open, err := jobAlerted(b.tx, kind, daemonNo, b.row.No)
+func (jt *jobTx) alarm(kind archive.AlertKind, daemonNo int64, detail string) error {
+	open, err := jobAlerted(jt.tx, kind, daemonNo, jt.row.No)
 	if err != nil {
 		return err
 	}
-	if err := b.e.daemons.RaiseAlert(b.tx, kind, daemonNo, b.row.No, detail); err != nil || open {
+	if err := jt.e.daemons.RaiseAlert(jt.tx, kind, daemonNo, jt.row.No, detail); err != nil || open {
 		return err
 	}
-	return b.e.people.Tell(b.tx, b.row.ID, kind, kind.Alarm(), b.does("%s says why; ", "jobs explain")+b.does("%s puts the content back.", "jobs restore")+
+	return jt.e.people.Tell(jt.tx, jt.row.ID, kind, kind.Alarm(), jt.does("%s says why; ", "jobs explain")+jt.does("%s puts the content back.", "jobs restore")+
 		" `signalbox daemons alerts list` names the content and its machines, also of other jobs.")
 }

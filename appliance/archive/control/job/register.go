@@ -55,15 +55,15 @@ func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobC
 	}
 	var views []*pb.JobCursor
 	limit := int(link.Limits.GetMaxActiveCursors())
-	add := func(b *book) error {
-		if err := b.current(); err != nil {
+	add := func(jt *jobTx) error {
+		if err := jt.current(); err != nil {
 			return err
 		}
-		p := b.at(link.Daemon.No)
-		if p == nil || limit > 0 && len(views) >= limit || b.row.Digest == "" && len(p.Reported) == 0 {
+		p := jt.at(link.Daemon.No)
+		if p == nil || limit > 0 && len(views) >= limit || jt.row.Digest == "" && len(p.Reported) == 0 {
 			return nil // the schema wants a definition's digest: a job that is not defined yet has no cursor
 		}
-		c := decide.View(&b.view, p.Role)
+		c := decide.View(&jt.view, p.Role)
 		views = append(views, c.Message())
 		return nil
 	}
@@ -72,20 +72,20 @@ func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobC
 		if err != nil {
 			return nil, err
 		}
-		b, err := e.register(tx, row, link, listed[no], found)
+		jt, err := e.register(tx, row, link, listed[no], found)
 		if err != nil {
 			return nil, err
 		}
-		if err := add(b); err != nil {
+		if err := add(jt); err != nil {
 			return nil, err
 		}
 	}
 	for _, k := range unknown {
-		b, err := e.unknown(tx, link, k, found)
+		jt, err := e.unknown(tx, link, k, found)
 		if err != nil {
 			return nil, err
 		}
-		if err := add(b); err != nil {
+		if err := add(jt); err != nil {
 			return nil, err
 		}
 	}
@@ -126,125 +126,125 @@ func (e *Engine) forgetDecisions(tx *store.Tx, jobs []int64, link archive.Link) 
 }
 
 // register decides one known job at a daemon that has just registered.
-func (e *Engine) register(tx *store.Tx, row Job, link archive.Link, k *decide.Cursor, found registry.Rollback) (*book, error) {
-	b, err := e.load(tx, row)
+func (e *Engine) register(tx *store.Tx, row Job, link archive.Link, k *decide.Cursor, found registry.Rollback) (*jobTx, error) {
+	jt, err := e.load(tx, row)
 	if err != nil {
 		return nil, err
 	}
-	p := b.at(link.Daemon.No)
+	p := jt.at(link.Daemon.No)
 	switch {
 	case p != nil:
-	case k != nil && b.part(k.Role) == nil && (b.daemonOf(k.Role) == link.Daemon.No ||
-		b.row.Placeholder && b.row.Digest == "" && b.daemonOf(k.Role) == 0):
+	case k != nil && jt.part(k.Role) == nil && (jt.daemonOf(k.Role) == link.Daemon.No ||
+		jt.row.Placeholder && jt.row.Digest == "" && jt.daemonOf(k.Role) == 0):
 		// Control had not assigned the job yet, or knows it only from its other daemon: it has an old copy.
-		if p, err = b.join(link.Daemon.No, k.Role); err != nil {
+		if p, err = jt.join(link.Daemon.No, k.Role); err != nil {
 			return nil, err
 		}
 	default:
-		return b, e.foreign(b, link)
+		return jt, e.foreign(jt, link)
 	}
 	p.Epoch = link.Epoch
 	role := p.Role
-	for _, q := range b.parts {
-		b.wakes[q.DaemonNo] = true // what waited for this registration may go now, also to the others (archive 4.6)
+	for _, q := range jt.parts {
+		jt.wakes[q.DaemonNo] = true // what waited for this registration may go now, also to the others (archive 4.6)
 	}
-	in := decide.Input{Job: &b.view, Role: role, K: k, Registration: true, NewEpoch: found.NewEpoch, RolledBack: found.Daemon}
+	in := decide.Input{Job: &jt.view, Role: role, K: k, Registration: true, NewEpoch: found.NewEpoch, RolledBack: found.Daemon}
 	if row.State == statePending || row.State == statePreflight || row.State == stateWaiting && row.Kept == statePreflight {
 		if k == nil {
-			return b, e.registeredEarly(b, p, link)
+			return jt, e.registeredEarly(jt, p, link)
 		}
 	}
-	if err := b.reconciled(in, "the daemon registered"); err != nil {
+	if err := jt.reconciled(in, "the daemon registered"); err != nil {
 		return nil, err
 	}
-	b.done()
-	return b, nil
+	jt.done()
+	return jt, nil
 }
 
 // foreign notes that a daemon lists a job of other daemons. Nothing is decided or sent: no cursor of it says anything about
 // the job.
-func (e *Engine) foreign(b *book, link archive.Link) error {
-	return e.daemons.RaiseAlert(b.tx, archive.AlertStateLost, link.Daemon.No, b.row.No,
+func (e *Engine) foreign(jt *jobTx, link archive.Link) error {
+	return e.daemons.RaiseAlert(jt.tx, archive.AlertStateLost, link.Daemon.No, jt.row.No,
 		"the daemon lists a job in which it has no part")
 }
 
 // registeredEarly is register for a job that the daemon cannot have: nothing was assigned yet. A preflight that waits for
 // the daemon runs again.
-func (e *Engine) registeredEarly(b *book, p *Participant, link archive.Link) error {
+func (e *Engine) registeredEarly(jt *jobTx, p *Participant, link archive.Link) error {
 	p.Decided = link.Generation
-	if err := jobUpdateParticipant(b.tx, p); err != nil {
+	if err := jobUpdateParticipant(jt.tx, p); err != nil {
 		return err
 	}
-	if err := b.refresh(); err != nil {
+	if err := jt.refresh(); err != nil {
 		return err
 	}
-	if b.row.State == stateWaiting && b.row.Wait == waitOffline {
-		if err := b.advance(decide.Cleared{}, cause{what: "the daemon registered"}); err != nil {
+	if jt.row.State == stateWaiting && jt.row.Wait == waitOffline {
+		if err := jt.advance(decide.Cleared{}, cause{what: "the daemon registered"}); err != nil {
 			return err
 		}
 	}
-	b.done()
+	jt.done()
 	return nil
 }
 
 // join makes a daemon a participant of a job.
-func (b *book) join(daemonNo int64, role pb.ParticipantRole) (*Participant, error) {
-	if err := b.know(daemonNo); err != nil {
+func (jt *jobTx) join(daemonNo int64, role pb.ParticipantRole) (*Participant, error) {
+	if err := jt.know(daemonNo); err != nil {
 		return nil, err
 	}
-	p := Participant{JobNo: b.row.No, DaemonNo: daemonNo, Role: role}
-	if err := jobInsertParticipant(b.tx, &p); err != nil {
+	p := Participant{JobNo: jt.row.No, DaemonNo: daemonNo, Role: role}
+	if err := jobInsertParticipant(jt.tx, &p); err != nil {
 		return nil, err
 	}
-	b.parts = append(b.parts, p)
-	if role == roleSource && b.row.SourceNo == 0 {
-		b.row.SourceNo = daemonNo
+	jt.parts = append(jt.parts, p)
+	if role == roleSource && jt.row.SourceNo == 0 {
+		jt.row.SourceNo = daemonNo
 	}
-	if role == roleTarget && b.row.TargetNo == 0 {
-		b.row.TargetNo = daemonNo
+	if role == roleTarget && jt.row.TargetNo == 0 {
+		jt.row.TargetNo = daemonNo
 	}
-	return b.at(daemonNo), b.refresh()
+	return jt.at(daemonNo), jt.refresh()
 }
 
 // unknown decides a job that only the daemon knows: a placeholder stands for it (archive 4.2 rows 2, 3).
-func (e *Engine) unknown(tx *store.Tx, link archive.Link, k *decide.Cursor, found registry.Rollback) (*book, error) {
-	b := &book{e: e, tx: tx, rtx: tx, peers: map[int64]Peer{}, wakes: map[int64]bool{}}
+func (e *Engine) unknown(tx *store.Tx, link archive.Link, k *decide.Cursor, found registry.Rollback) (*jobTx, error) {
+	jt := &jobTx{e: e, tx: tx, rtx: tx, peers: map[int64]Peer{}, wakes: map[int64]bool{}}
 	var err error
-	if b.hold, err = jobHold(tx); err != nil {
+	if jt.hold, err = jobHold(tx); err != nil {
 		return nil, err
 	}
-	if err := b.know(link.Daemon.No); err != nil {
+	if err := jt.know(link.Daemon.No); err != nil {
 		return nil, err
 	}
-	b.row = Job{ID: k.Job, Title: "unknown job of daemon " + strconv.Quote(b.peers[link.Daemon.No].Name), Request: `{}`,
+	jt.row = Job{ID: k.Job, Title: "unknown job of daemon " + strconv.Quote(jt.peers[link.Daemon.No].Name), Request: `{}`,
 		Allowance: archive.StepAttempts, CreatedAt: tx.Now()}
-	b.parts = []Participant{{DaemonNo: link.Daemon.No, Role: k.Role, Epoch: link.Epoch}}
+	jt.parts = []Participant{{DaemonNo: link.Daemon.No, Role: k.Role, Epoch: link.Epoch}}
 	if k.Role == roleSource {
-		b.row.SourceNo = link.Daemon.No
+		jt.row.SourceNo = link.Daemon.No
 	} else {
-		b.row.TargetNo = link.Daemon.No
+		jt.row.TargetNo = link.Daemon.No
 	}
 	in := decide.Input{Role: k.Role, K: k, Registration: true, NewEpoch: found.NewEpoch, RolledBack: found.Daemon}
-	if err := b.reconciled(in, "the daemon has a job that control does not know"); err != nil {
+	if err := jt.reconciled(in, "the daemon has a job that control does not know"); err != nil {
 		return nil, err
 	}
-	b.done()
-	return b, nil
+	jt.done()
+	return jt, nil
 }
 
 // makePlaceholder inserts the row and the participant of a job that only a daemon knows.
-func (b *book) makePlaceholder() error {
-	b.row.Placeholder = true
-	if err := jobInsert(b.tx, &b.row); err != nil {
+func (jt *jobTx) makePlaceholder() error {
+	jt.row.Placeholder = true
+	if err := jobInsert(jt.tx, &jt.row); err != nil {
 		return err
 	}
-	for i := range b.parts {
-		b.parts[i].JobNo = b.row.No
-		if err := jobInsertParticipant(b.tx, &b.parts[i]); err != nil {
+	for i := range jt.parts {
+		jt.parts[i].JobNo = jt.row.No
+		if err := jobInsertParticipant(jt.tx, &jt.parts[i]); err != nil {
 			return err
 		}
 	}
-	return b.entry(EntryCreated, b.parts[0].DaemonNo, 0, map[string]any{"placeholder": true})
+	return jt.entry(EntryCreated, jt.parts[0].DaemonNo, 0, map[string]any{"placeholder": true})
 }
 
 // OnOffline is the registry's hook: jobs in which the daemon must act next wait for it; none fails.
@@ -262,16 +262,16 @@ func (e *Engine) OnOffline(tx *store.Tx, daemonNo int64) error {
 		if isTerminal(row.State) || row.State == statePending {
 			continue
 		}
-		b, err := e.load(tx, row)
+		jt, err := e.load(tx, row)
 		if err != nil {
 			return err
 		}
-		p := b.at(daemonNo)
-		c := cause{what: "daemon " + b.peers[daemonNo].Name + " is offline"}
-		if err := b.advance(decide.Offline{Role: p.Role}, c); err != nil {
+		p := jt.at(daemonNo)
+		c := cause{what: "daemon " + jt.peers[daemonNo].Name + " is offline"}
+		if err := jt.advance(decide.Offline{Role: p.Role}, c); err != nil {
 			return err
 		}
-		b.done()
+		jt.done()
 	}
 	return nil
 }

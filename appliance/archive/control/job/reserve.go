@@ -83,10 +83,10 @@ func reserve(tx *store.Tx, jobNo int64, names []Reservation) (holder int64, err 
 }
 
 // wanted are the names that the job reserves: from its definition, its preview, or the job that it follows.
-func (b *book) wanted() ([]Reservation, error) {
-	def := b.def
+func (jt *jobTx) wanted() ([]Reservation, error) {
+	def := jt.def
 	if def == nil {
-		preview, ok, err := jobPreviewOf(b.rtx, b.row.No)
+		preview, ok, err := jobPreviewOf(jt.rtx, jt.row.No)
 		if err != nil {
 			return nil, err
 		}
@@ -96,54 +96,54 @@ func (b *book) wanted() ([]Reservation, error) {
 			}
 		}
 	}
-	if def == nil && b.row.ParentNo != 0 {
-		parent, commit, err := b.parent()
+	if def == nil && jt.row.ParentNo != 0 {
+		parent, commit, err := jt.parent()
 		if err != nil {
 			return nil, err
 		}
 		def = &pb.JobDefinition{Source: parent.GetSource(), Eviction: &pb.EvictionBasis{TargetCommit: commit}}
 	}
-	return reservations(def, b.row.SourceNo, b.row.TargetNo), nil
+	return reservations(def, jt.row.SourceNo, jt.row.TargetNo), nil
 }
 
 // reserveAgain takes back the names of a job that had ended and is now held; a job that has taken one since waits for a
 // person.
-func (b *book) reserveAgain() error {
-	names, err := b.wanted()
+func (jt *jobTx) reserveAgain() error {
+	names, err := jt.wanted()
 	if err != nil {
 		return err
 	}
 	displaced := map[int64]bool{}
 	for _, r := range names {
-		holder, err := jobHolder(b.tx, r)
+		holder, err := jobHolder(jt.tx, r)
 		if err != nil {
 			return err
 		}
-		if holder == b.row.No {
+		if holder == jt.row.No {
 			continue
 		}
 		if holder != 0 {
 			r.JobNo = holder
-			if err := jobUnreserve(b.tx, r); err != nil {
+			if err := jobUnreserve(jt.tx, r); err != nil {
 				return err
 			}
 			displaced[holder] = true
 		}
-		r.JobNo = b.row.No
-		if err := jobReserve(b.tx, r); err != nil {
+		r.JobNo = jt.row.No
+		if err := jobReserve(jt.tx, r); err != nil {
 			return err
 		}
 	}
 	for no := range displaced {
-		row, err := jobByNo(b.tx, no)
+		row, err := jobByNo(jt.tx, no)
 		if err != nil {
 			return err
 		}
-		other, err := b.e.load(b.tx, row)
+		other, err := jt.e.load(jt.tx, row)
 		if err != nil {
 			return err
 		}
-		words := fmt.Sprintf("job %s is held and has taken its reservation back", b.row.ID)
+		words := fmt.Sprintf("job %s is held and has taken its reservation back", jt.row.ID)
 		c := cause{what: words, detail: &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_BUSY, Retryable: true, Message: words}}
 		if err := other.advance(decide.Displaced{}, c); err != nil {
 			return err
@@ -154,31 +154,31 @@ func (b *book) reserveAgain() error {
 }
 
 // release gives the reservations up and lets the jobs that wait for some try again.
-func (b *book) release() error {
-	if err := jobRelease(b.tx, b.row.No); err != nil {
+func (jt *jobTx) release() error {
+	if err := jobRelease(jt.tx, jt.row.No); err != nil {
 		return err
 	}
 	after := int64(0)
 	for {
-		waiting, err := jobsWaiting(b.tx, int32(waitReserved), after, 100)
+		waiting, err := jobsWaiting(jt.tx, int32(waitReserved), after, 100)
 		if err != nil || len(waiting) == 0 {
 			return err
 		}
 		for _, no := range waiting {
 			after = no
-			if no == b.row.No {
+			if no == jt.row.No {
 				continue
 			}
-			row, err := jobByNo(b.tx, no)
+			row, err := jobByNo(jt.tx, no)
 			if err != nil {
 				return err
 			}
-			row.RetryAt = b.tx.Now()
-			if err := jobUpdate(b.tx, &row); err != nil {
+			row.RetryAt = jt.tx.Now()
+			if err := jobUpdate(jt.tx, &row); err != nil {
 				return err
 			}
 		}
-		e := b.e
-		b.tx.Hint(e.timer.poke)
+		e := jt.e
+		jt.tx.Hint(e.timer.poke)
 	}
 }

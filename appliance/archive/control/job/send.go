@@ -46,24 +46,24 @@ func (e *Engine) held(tx store.Reader, row command.Row) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	b, err := e.read(tx, j)
+	jt, err := e.read(tx, j)
 	if err != nil {
 		return "", err
 	}
-	p, v := b.at(row.Daemon.No), b.view.Command(row.ID)
+	p, v := jt.at(row.Daemon.No), jt.view.Command(row.ID)
 	if p == nil || v == nil {
 		return "The daemon has no part in the job.", nil
 	}
 	if v.Status == decide.Parked { // asked by a person; the queue does not ask for these
 		return "", nil
 	}
-	if !decide.MaySend(&b.view, v) {
-		return b.heldWords(p), nil
+	if !decide.MaySend(&jt.view, v) {
+		return jt.heldWords(p), nil
 	}
 	if decides(row.Kind) {
 		return "", nil
 	}
-	peer := b.peers[p.DaemonNo]
+	peer := jt.peers[p.DaemonNo]
 	if row.Kind == archive.AssignJob && peer.Paused {
 		return fmt.Sprintf("Two databases answer to the id of daemon %s: it gets no new jobs until one of them has been stable.",
 			peer.Name), nil
@@ -75,30 +75,30 @@ func (e *Engine) held(tx store.Reader, row command.Row) (string, error) {
 	if undecided {
 		return fmt.Sprintf("Not every job of daemon %s is reconciled since it registered.", peer.Name), nil
 	}
-	return b.heldStep(row)
+	return jt.heldStep(row)
 }
 
 // heldStep is held for what a step needs beside.
-func (b *book) heldStep(row command.Row) (string, error) {
+func (jt *jobTx) heldStep(row command.Row) (string, error) {
 	if row.Kind != archive.ExecuteStep {
 		return "", nil
 	}
-	if b.expired(row) {
-		e, no := b.e, b.row.No
+	if jt.expired(row) {
+		e, no := jt.e, jt.row.No
 		e.work.add(task{jobNo: no, kind: taskExpire})
 		return "The verification at the target is too old: it is made again before the source gives anything up.", nil
 	}
-	if b.row.RouteNo == 0 {
+	if jt.row.RouteNo == 0 {
 		return "", nil
 	}
-	reconciled, err := b.e.routes.Reconciled(b.rtx, b.row.RouteNo)
+	reconciled, err := jt.e.routes.Reconciled(jt.rtx, jt.row.RouteNo)
 	if err != nil {
 		return "", err
 	}
 	if reconciled && (row.Step != pb.JobStep_JOB_STEP_TRANSFER || row.EverSent()) {
 		return "", nil
 	}
-	ready, why, err := b.e.routes.Ready(b.rtx, b.row.RouteNo)
+	ready, why, err := jt.e.routes.Ready(jt.rtx, jt.row.RouteNo)
 	switch {
 	case err != nil:
 		return "", err
@@ -113,20 +113,20 @@ func (b *book) heldStep(row command.Row) (string, error) {
 }
 
 // heldWords tells why decide.MaySend refuses.
-func (b *book) heldWords(p *Participant) string {
-	peer := b.peers[p.DaemonNo]
+func (jt *jobTx) heldWords(p *Participant) string {
+	peer := jt.peers[p.DaemonNo]
 	switch {
 	case p.Decided == 0 || p.Decided != peer.Generation:
 		return fmt.Sprintf("The job is not reconciled with daemon %s.", peer.Name)
-	case b.view.OldCopy && !b.allRegistered():
+	case jt.view.OldCopy && !jt.allRegistered():
 		return "Control runs an older copy of its database: nothing is sent until every daemon of the job has registered."
 	}
-	return fmt.Sprintf("The job is %s.", stateText(b.row.State))
+	return fmt.Sprintf("The job is %s.", stateText(jt.row.State))
 }
 
-func (b *book) allRegistered() bool {
+func (jt *jobTx) allRegistered() bool {
 	for _, role := range roles {
-		if p := b.view.Party(role); p != nil && !p.Registered {
+		if p := jt.view.Party(role); p != nil && !p.Registered {
 			return false
 		}
 	}

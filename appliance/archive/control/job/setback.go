@@ -55,15 +55,15 @@ func (e *Engine) boundRetention(ctx context.Context, jobNo int64) error {
 		if err != nil || row.State != stateWaiting || row.Wait != waitRetention {
 			return err
 		}
-		b, err := e.load(tx, row)
-		if err != nil || b.def == nil {
+		jt, err := e.load(tx, row)
+		if err != nil || jt.def == nil {
 			return err
 		}
-		latest := tx.Now().Add(retention(b.def))
-		if !b.row.RetainUntil.After(latest) {
+		latest := tx.Now().Add(retention(jt.def))
+		if !jt.row.RetainUntil.After(latest) {
 			return nil
 		}
-		b.row.RetainUntil, b.row.RetryAt = latest, latest
-		return jobUpdate(tx, &b.row)
+		jt.row.RetainUntil, jt.row.RetryAt = latest, latest
+		return jobUpdate(tx, &jt.row)
 	})
 }

@@ -90,11 +90,11 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	if d.Listed, err = listed(tx, row); err != nil {
 		return d, err
 	}
-	b, err := e.read(tx, row)
+	jt, err := e.read(tx, row)
 	if err != nil {
 		return d, err
 	}
-	d.Definition = b.def
+	d.Definition = jt.def
 	if len(row.Error) > 0 && (row.State >= stateWaiting || row.Failures > 0) {
 		// A job that goes on shows its last failure only while that counts against the step.
 		if d.Error, err = parse(row.Error, &pb.ErrorDetail{}); err != nil {
@@ -113,8 +113,8 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	if ok {
 		d.Preview = preview.ID
 	}
-	for _, p := range b.parts {
-		s := Side{Participant: p, Peer: b.peers[p.DaemonNo]}
+	for _, p := range jt.parts {
+		s := Side{Participant: p, Peer: jt.peers[p.DaemonNo]}
 		if len(p.Reported) > 0 {
 			if s.Reported, err = parse(p.Reported, &pb.JobCursor{}); err != nil {
 				return d, err
@@ -122,10 +122,10 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 		}
 		d.Participants = append(d.Participants, s)
 	}
-	if d.Steps, err = b.steps(); err != nil {
+	if d.Steps, err = jt.steps(); err != nil {
 		return d, err
 	}
-	for _, c := range b.cmds {
+	for _, c := range jt.cmds {
 		s := Sent{Row: c}
 		if s.Deliveries, err = command.DaemonDeliveries(tx, c.No); err != nil {
 			return d, err
@@ -140,36 +140,36 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	if d.Reservations, err = jobReservations(tx, row.No); err != nil {
 		return d, err
 	}
-	d.Explanation, err = b.explain(d)
+	d.Explanation, err = jt.explain(d)
 	return d, err
 }
 
 // steps lists the plan with what has become of it.
-func (b *book) steps() ([]Step, error) {
-	proofs, err := jobProofs(b.rtx, b.row.No)
+func (jt *jobTx) steps() ([]Step, error) {
+	proofs, err := jobProofs(jt.rtx, jt.row.No)
 	if err != nil {
 		return nil, err
 	}
 	var out []Step
-	for i, planned := range archive.Plan(b.row.Operation) {
-		s := Step{Step: planned.Step, Weight: planned.Weight, State: StepPending, Role: b.executor(planned.Step)}
+	for i, planned := range archive.Plan(jt.row.Operation) {
+		s := Step{Step: planned.Step, Weight: planned.Weight, State: StepPending, Role: jt.executor(planned.Step)}
 		switch {
-		case s.Step == pb.JobStep_JOB_STEP_PURGE && b.row.Restore != decide.NoRestore:
+		case s.Step == pb.JobStep_JOB_STEP_PURGE && jt.row.Restore != decide.NoRestore:
 			s.Step = pb.JobStep_JOB_STEP_RESTORE
-			if b.row.Restore == decide.Restored {
+			if jt.row.Restore == decide.Restored {
 				s.State = StepDone
-			} else if !isTerminal(b.row.State) {
+			} else if !isTerminal(jt.row.State) {
 				s.State = StepActive
 			}
-		case i < b.row.Position:
+		case i < jt.row.Position:
 			s.State = StepDone
-		case i == b.row.Position && b.row.Definition != nil && !isTerminal(b.row.State):
+		case i == jt.row.Position && jt.row.Definition != nil && !isTerminal(jt.row.State):
 			s.State = StepActive
 		}
-		if no := b.daemonOf(s.Role); no != 0 && s.Role != roleNone {
-			s.Daemon = b.peers[no].Name
+		if no := jt.daemonOf(s.Role); no != 0 && s.Role != roleNone {
+			s.Daemon = jt.peers[no].Name
 		}
-		for _, c := range b.cmds {
+		for _, c := range jt.cmds {
 			if c.Kind == archive.ExecuteStep && c.Step == s.Step {
 				s.Attempts++
 			}
@@ -188,9 +188,9 @@ func (b *book) steps() ([]Step, error) {
 	return out, nil
 }
 
-func (b *book) executor(step pb.JobStep) pb.ParticipantRole {
+func (jt *jobTx) executor(step pb.JobStep) pb.ParticipantRole {
 	if step == pb.JobStep_JOB_STEP_TRANSFER {
-		return b.view.Carrier
+		return jt.view.Carrier
 	}
 	return archive.Executor(step, 0)
 }

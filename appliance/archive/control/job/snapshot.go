@@ -140,14 +140,14 @@ func (e *Engine) Snapshot(ctx context.Context, link archive.Link, m *pb.JobSnaps
 		if err != nil || !wanted {
 			return err
 		}
-		b, err := e.ofCommand(tx, row)
+		jt, err := e.ofCommand(tx, row)
 		if err != nil {
 			return err
 		}
-		if err := b.snapshot(link, row, c); err != nil {
+		if err := jt.snapshot(link, row, c); err != nil {
 			return err
 		}
-		b.done()
+		jt.done()
 		return nil
 	})
 }
@@ -163,8 +163,8 @@ func awaited(tx store.Reader, link archive.Link, m *pb.JobSnapshot) (row command
 }
 
 // snapshot judges a whole answer.
-func (b *book) snapshot(link archive.Link, request command.Row, c *collected) error {
-	p := b.at(link.Daemon.No)
+func (jt *jobTx) snapshot(link archive.Link, request command.Row, c *collected) error {
+	p := jt.at(link.Daemon.No)
 	role := p.Role
 	snap := decide.Snapshot{Epoch: idOf(c.joined.GetStateEpoch()), Complete: c.broken == "" && c.joined.GetLastPart(),
 		Events: c.joined.GetEvents(), Commands: c.joined.GetCommands(), Evidence: c.joined.GetEvidence(),
@@ -177,14 +177,14 @@ func (b *book) snapshot(link archive.Link, request command.Row, c *collected) er
 		}
 		snap.Cursor = *k
 	}
-	known, err := b.known(link)
+	known, err := jt.known(link)
 	if err != nil {
 		return err
 	}
-	if err := b.readRecord(); err != nil {
+	if err := jt.readRecord(); err != nil {
 		return err
 	}
-	checked := decide.ValidateSnapshot(&b.view, role, snap, known)
+	checked := decide.ValidateSnapshot(&jt.view, role, snap, known)
 	if c.broken != "" {
 		checked.Defect = c.broken
 	}
@@ -199,32 +199,32 @@ func (b *book) snapshot(link archive.Link, request command.Row, c *collected) er
 		}
 		detail["journal"] = json.RawMessage(raw)
 	}
-	if err := b.entry(EntrySnapshot, p.DaemonNo, request.No, detail); err != nil {
+	if err := jt.entry(EntrySnapshot, p.DaemonNo, request.No, detail); err != nil {
 		return err
 	}
 	if checked.Defect != "" {
-		in := decide.Input{Job: &b.view, Role: role, K: k, Snapshot: request.ID}
+		in := decide.Input{Job: &jt.view, Role: role, K: k, Snapshot: request.ID}
 		out := decide.SnapshotFailed(in, checked)
-		return b.apply(out, cause{what: "a snapshot does not hold: " + checked.Defect, input: &in})
+		return jt.apply(out, cause{what: "a snapshot does not hold: " + checked.Defect, input: &in})
 	}
 	for _, ev := range checked.Events {
-		if err := b.happened(b.part(role), ev); err != nil {
+		if err := jt.happened(jt.part(role), ev); err != nil {
 			return err
 		}
-		b.tx.AfterCommit(func() { b.e.observer.Accepted(ev.GetKind()) })
+		jt.tx.AfterCommit(func() { jt.e.observer.Accepted(ev.GetKind()) })
 	}
 	if seen := checked.CommitSeen; seen != nil {
-		if err := b.advance(*seen, cause{what: "a snapshot shows the commit flag"}); err != nil {
+		if err := jt.advance(*seen, cause{what: "a snapshot shows the commit flag"}); err != nil {
 			return err
 		}
 	}
-	return b.reconciled(decide.Input{Job: &b.view, Role: role, K: k, Snapshot: request.ID}, "a snapshot was applied")
+	return jt.reconciled(decide.Input{Job: &jt.view, Role: role, K: k, Snapshot: request.ID}, "a snapshot was applied")
 }
 
 // known is what control holds of the job beside a snapshot.
-func (b *book) known(link archive.Link) (decide.Known, error) {
+func (jt *jobTx) known(link archive.Link) (decide.Known, error) {
 	out := decide.Known{Epoch: link.Epoch, Evidence: map[pb.JobStep]*pb.StepEvidence{}}
-	rows, err := jobEvents(b.rtx, b.row.No)
+	rows, err := jobEvents(jt.rtx, jt.row.No)
 	if err != nil {
 		return out, err
 	}
@@ -233,11 +233,11 @@ func (b *book) known(link archive.Link) (decide.Known, error) {
 		if err != nil {
 			return out, err
 		}
-		if p := b.at(r.DaemonNo); p != nil {
+		if p := jt.at(r.DaemonNo); p != nil {
 			out.Events = append(out.Events, decide.Stored{Role: p.Role, Message: m})
 		}
 	}
-	proofs, err := b.proofs()
+	proofs, err := jt.proofs()
 	for step, p := range proofs {
 		out.Evidence[step] = p.evidence
 	}

@@ -29,9 +29,9 @@ func (j *Job) stop() Stop {
 }
 
 // tellStop tells people of a job that has just failed or come to be held.
-func (b *book) tellStop(was *Job) error {
-	if j := &b.row; j.held() && !was.held() || j.failed() && !was.failed() {
-		return b.e.people.Stopped(b.tx, j.stop())
+func (jt *jobTx) tellStop(was *Job) error {
+	if j := &jt.row; j.held() && !was.held() || j.failed() && !was.failed() {
+		return jt.e.people.Stopped(jt.tx, j.stop())
 	}
 	return nil
 }

@@ -15,14 +15,14 @@ import (
 )
 
 // tell adds to the story what a decision changed, and counts it once it is durable.
-func (b *book) tell(was Job, out decide.Outcome, c cause) error {
-	j := &b.row
+func (jt *jobTx) tell(was Job, out decide.Outcome, c cause) error {
+	j := &jt.row
 	if was.State == j.State && was.Wait == j.Wait && was.Kept == j.Kept && was.Outcome == j.Outcome {
 		return nil
 	}
-	e, from, to := b.e, was.State, j.State
+	e, from, to := jt.e, was.State, j.State
 	if from != to {
-		b.tx.AfterCommit(func() { e.observer.Moved(from, to) })
+		jt.tx.AfterCommit(func() { e.observer.Moved(from, to) })
 	}
 	detail := map[string]any{"from": stateText(was.State), "to": stateText(j.State)}
 	if c.what != "" {
@@ -53,19 +53,19 @@ func (b *book) tell(was Job, out decide.Outcome, c cause) error {
 		detail["outcome"] = stateText(j.Outcome)
 	case j.State == stateManual:
 		event = EntryManual
-		if err := b.tellManual(detail, c); err != nil {
+		if err := jt.tellManual(detail, c); err != nil {
 			return err
 		}
 	}
-	return b.entry(event, 0, 0, detail)
+	return jt.entry(event, 0, 0, detail)
 }
 
 // tellManual keeps what a person needs to decide: the cursors of both sides as they were when the job was held.
-func (b *book) tellManual(detail map[string]any, c cause) error {
+func (jt *jobTx) tellManual(detail map[string]any, c cause) error {
 	sides := []map[string]any{}
-	for i := range b.parts {
-		p := &b.parts[i]
-		side := map[string]any{"role": roleText(p.Role), "daemon": b.peers[p.DaemonNo].Name,
+	for i := range jt.parts {
+		p := &jt.parts[i]
+		side := map[string]any{"role": roleText(p.Role), "daemon": jt.peers[p.DaemonNo].Name,
 			"control": map[string]any{"revision": p.Revision, "sequence": p.Sequence, "state": stateText(p.State),
 				"committed": p.Committed, "commit_evidence_sha256": p.CommitDigest, "assigned": p.Assigned}}
 		if len(p.Reported) > 0 {
@@ -78,8 +78,8 @@ func (b *book) tellManual(detail map[string]any, c cause) error {
 		sides = append(sides, side)
 	}
 	detail["participants"] = sides
-	detail["job"] = map[string]any{"revision": b.row.Revision, "sequence": b.row.Sequence, "committed": b.row.Committed,
-		"completed_steps": b.row.Position}
+	detail["job"] = map[string]any{"revision": jt.row.Revision, "sequence": jt.row.Sequence, "committed": jt.row.Committed,
+		"completed_steps": jt.row.Position}
 	if in := c.input; in != nil {
 		what := map[string]any{"role": roleText(in.Role), "registration": in.Registration, "new_epoch": in.NewEpoch,
 			"rolled_back": in.RolledBack}
@@ -127,8 +127,8 @@ type By struct {
 }
 
 // record adds a decision to the audit log and to the story, in the transaction that carries it out.
-func (b *book) record(action string, c cause) error {
-	meta := map[string]any{"job_state": stateText(b.row.State), "title": b.row.Title}
+func (jt *jobTx) record(action string, c cause) error {
+	meta := map[string]any{"job_state": stateText(jt.row.State), "title": jt.row.Title}
 	if c.reason != "" {
 		meta["reason"] = c.reason
 	}
@@ -142,10 +142,10 @@ func (b *book) record(action string, c cause) error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", action)
 	}
-	target := b.row.ID.String()
+	target := jt.row.ID.String()
 	entry := audit.Entry{UserID: orNil(c.by.Principal), Action: "archive." + action, TargetType: "archive_job", TargetID: &target,
 		Result: audit.Success, Outcome: audit.Allow, Metadata: raw, SourceIP: orNil(c.by.SourceIP), UserAgent: orNil(c.by.UserAgent)}
-	if err := b.e.audit.Append(b.tx, entry); err != nil {
+	if err := jt.e.audit.Append(jt.tx, entry); err != nil {
 		return err
 	}
 	detail := map[string]any{"decision": action}
@@ -155,7 +155,7 @@ func (b *book) record(action string, c cause) error {
 	if c.reason != "" {
 		detail["reason"] = c.reason
 	}
-	return b.entry(EntryDecision, 0, 0, detail)
+	return jt.entry(EntryDecision, 0, 0, detail)
 }
 
 func orNil(s string) *string {

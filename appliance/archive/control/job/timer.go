@@ -29,8 +29,8 @@ func (t *timer) poke() {
 	}
 }
 
-// calm forgets that the timer was poked: by what has failed, which is tried again after a pause and not at once.
-func (t *timer) calm() {
+// dropPoke forgets a poke, so that work which has failed is tried again after a pause and not at once.
+func (t *timer) dropPoke() {
 	select {
 	case <-t.c:
 	default:
@@ -237,7 +237,7 @@ func (e *Engine) turn(ctx context.Context) time.Time {
 				if ctx.Err() == nil {
 					e.observer.Failed("timer", err)
 				}
-				e.timer.calm()
+				e.timer.dropPoke()
 				return now.Add(failedPause)
 			}
 		}
@@ -259,7 +259,7 @@ func (e *Engine) turn(ctx context.Context) time.Time {
 			if ctx.Err() == nil {
 				e.observer.Failed("timer", err)
 			}
-			e.timer.calm()
+			e.timer.dropPoke()
 			return now.Add(failedPause)
 		}
 		if len(due) > 0 {
@@ -336,37 +336,37 @@ func (e *Engine) due(ctx context.Context, jobNo int64) error {
 // askAgain makes a new decision about a job whose snapshot was promised and did not come.
 func (e *Engine) askAgain(tx *store.Tx, row Job) error {
 	row.RetryAt = time.Time{}
-	b, err := e.load(tx, row)
+	jt, err := e.load(tx, row)
 	if err != nil {
 		return err
 	}
-	for _, c := range b.cmds {
+	for _, c := range jt.cmds {
 		if c.Kind != archive.RequestJobSnapshot || c.State != command.Accepted {
 			continue
 		}
-		p := b.at(c.Daemon.No)
+		p := jt.at(c.Daemon.No)
 		if late := c.AckedAt.Add(e.o.SnapshotWait); p == nil || late.After(tx.Now()) && !c.AckedAt.After(tx.Now()) {
-			if p != nil && (b.row.RetryAt.IsZero() || late.Before(b.row.RetryAt)) {
-				b.row.RetryAt = late
+			if p != nil && (jt.row.RetryAt.IsZero() || late.Before(jt.row.RetryAt)) {
+				jt.row.RetryAt = late
 			}
 			continue
 		}
-		if err := b.current(); err != nil {
+		if err := jt.current(); err != nil {
 			return err
 		}
-		v := b.view.Party(p.Role)
+		v := jt.view.Party(p.Role)
 		if !v.Online {
 			continue // its next registration decides
 		}
-		in := decide.Input{Job: &b.view, Role: p.Role, K: v.Reported, Snapshot: c.ID}
-		if err := b.decided(decide.SnapshotLate(in), in, "the snapshot did not come"); err != nil {
+		in := decide.Input{Job: &jt.view, Role: p.Role, K: v.Reported, Snapshot: c.ID}
+		if err := jt.decided(decide.SnapshotLate(in), in, "the snapshot did not come"); err != nil {
 			return err
 		}
 	}
-	if err := jobUpdate(tx, &b.row); err != nil {
+	if err := jobUpdate(tx, &jt.row); err != nil {
 		return err
 	}
-	b.done()
+	jt.done()
 	return nil
 }
 
@@ -377,15 +377,15 @@ func (e *Engine) cleared(tx *store.Tx, row Job, what string) error {
 
 // move gives a job an event that makes its time obsolete.
 func (e *Engine) move(tx *store.Tx, row Job, ev decide.Event, what string) error {
-	b, err := e.load(tx, row)
+	jt, err := e.load(tx, row)
 	if err != nil {
 		return err
 	}
-	b.row.RetryAt = time.Time{}
-	if err := b.advance(ev, cause{what: what}); err != nil {
+	jt.row.RetryAt = time.Time{}
+	if err := jt.advance(ev, cause{what: what}); err != nil {
 		return err
 	}
-	b.done()
+	jt.done()
 	return nil
 }
 
@@ -436,14 +436,14 @@ func (e *Engine) OnRoute(tx *store.Tx, routeNo int64) error {
 
 // routeLost has a job whose TRANSFER is next wait for its route.
 func (e *Engine) routeLost(tx *store.Tx, row Job) error {
-	b, err := e.load(tx, row)
-	if err != nil || !b.view.RouteDown {
+	jt, err := e.load(tx, row)
+	if err != nil || !jt.view.RouteDown {
 		return err
 	}
-	if err := b.advance(decide.RouteLost{}, cause{what: "the route is not ready"}); err != nil {
+	if err := jt.advance(decide.RouteLost{}, cause{what: "the route is not ready"}); err != nil {
 		return err
 	}
-	b.done()
+	jt.done()
 	return nil
 }
 

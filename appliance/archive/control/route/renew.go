@@ -24,7 +24,7 @@ func (r *Routes) createAgain(tx *store.Tx, row *Route, s *Side) error {
 			return err
 		}
 	}
-	if err := r.calm(tx, s.Daemon.No); err != nil {
+	if err := r.clearAlertIfWell(tx, s.Daemon.No); err != nil {
 		return err
 	}
 	return r.settle(tx, row.No)

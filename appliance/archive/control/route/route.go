@@ -344,7 +344,7 @@ func (r *Routes) Remove(ctx context.Context, id uuid.UUID, provisioned bool) err
 				}
 			}
 			if ok {
-				if err := r.calm(tx, s.Daemon.No); err != nil {
+				if err := r.clearAlertIfWell(tx, s.Daemon.No); err != nil {
 					return err
 				}
 			}
@@ -388,8 +388,8 @@ func (r *Routes) alert(tx *store.Tx, daemonNo int64, route, why string) error {
 	return r.o.Alert(tx, daemonNo, fmt.Sprintf("route %s: %s", route, why))
 }
 
-// calm clears the alert about a daemon's routes when none of them is in quarantine or broken any more.
-func (r *Routes) calm(tx *store.Tx, daemonNo int64) error {
+// clearAlertIfWell clears the alert about a daemon's routes when none of them is in quarantine or broken any more.
+func (r *Routes) clearAlertIfWell(tx *store.Tx, daemonNo int64) error {
 	if r.o.Alert == nil {
 		return nil
 	}

@@ -124,7 +124,7 @@ func (r *Routes) compare(tx *store.Tx, row *Route, s *Side, requestNo int64, sna
 			return err
 		}
 	}
-	if err := r.calm(tx, s.Daemon.No); err != nil {
+	if err := r.clearAlertIfWell(tx, s.Daemon.No); err != nil {
 		return err
 	}
 	if left > 0 { // updates above a gap that came after the snapshot was taken
@@ -249,7 +249,7 @@ func (r *Routes) missing(tx *store.Tx, daemon archive.DaemonRef, requestNo int64
 				s.compared()
 				s.UpdatedAt = tx.Now()
 				if err = routePutSide(tx, &s); err == nil {
-					err = r.calm(tx, s.Daemon.No)
+					err = r.clearAlertIfWell(tx, s.Daemon.No)
 				}
 				if err == nil {
 					err = r.settle(tx, row.No)
