@@ -11,7 +11,7 @@ import (
 	"signalbox/transport/notifysend"
 )
 
-// kindsOfChannels are those of this binary; the command line uses only their names and fields.
+// kindsOfChannels lists the kinds that this binary knows; the command line uses only their names and fields.
 func kindsOfChannels() []notify.ChannelKind { return notifysend.New(notifysend.Options{}).Kinds() }
 
 func channelKindNames() (names []string) {
@@ -64,7 +64,7 @@ func (f *channelFlags) given(s notify.Field) bool {
 // changed reports whether any of the settings was given.
 func (f *channelFlags) changed() bool { return slices.ContainsFunc(f.fields, f.given) }
 
-// settings are those of the kind, as the server takes them.
+// settings returns the kind's settings, as the server takes them.
 func (f *channelFlags) settings(o *options, kind string) (out map[string]any, err error) {
 	out = map[string]any{}
 	for _, s := range f.fields {

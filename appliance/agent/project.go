@@ -241,7 +241,7 @@ func slugTaken(err error, slug string) error {
 	return err
 }
 
-// EnsureFirstProject creates the project "default" in a database that never had one, and tells whether it did.
+// EnsureFirstProject creates the project "default" in a database that never had one, and reports whether it did.
 func (d *Directory) EnsureFirstProject(ctx context.Context) (created bool, err error) {
 	var total int
 	count := func(tx store.Reader) (err error) {

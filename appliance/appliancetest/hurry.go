@@ -19,7 +19,7 @@ type hurry struct {
 
 func (h hurry) of(d time.Duration) time.Duration { return min(d/h.parts, h.most) }
 
-// NewTimer is that of a clock.
+// NewTimer implements clock.Clock.
 func (h hurry) NewTimer(d time.Duration) clock.Timer { return hurryTimer{h.Clock.NewTimer(h.of(d)), h} }
 
 type hurryTimer struct {
@@ -27,8 +27,8 @@ type hurryTimer struct {
 	clock hurry
 }
 
-// Reset is that of a timer.
+// Reset implements clock.Timer.
 func (t hurryTimer) Reset(d time.Duration) bool { return t.Timer.Reset(t.clock.of(d)) }
 
-// ResetAt is that of a timer.
+// ResetAt implements clock.Timer.
 func (t hurryTimer) ResetAt(at time.Time) bool { return t.Reset(at.Sub(t.clock.Now())) }

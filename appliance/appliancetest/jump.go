@@ -22,7 +22,7 @@ func NewJump(ahead time.Duration) *Jump {
 	return &Jump{ahead: ahead, timers: map[*jumpTimer]struct{}{}}
 }
 
-// Now is that of a clock.
+// Now implements clock.Clock.
 func (j *Jump) Now() time.Time {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -45,7 +45,7 @@ func (j *Jump) By(d time.Duration) {
 	}
 }
 
-// NewTimer is that of a clock.
+// NewTimer implements clock.Clock.
 func (j *Jump) NewTimer(d time.Duration) clock.Timer {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -73,10 +73,10 @@ type jumpTimer struct {
 	at    time.Time
 }
 
-// C is that of a timer.
+// C implements clock.Timer.
 func (t *jumpTimer) C() <-chan time.Time { return t.timer.C }
 
-// Stop is that of a timer.
+// Stop implements clock.Timer.
 func (t *jumpTimer) Stop() bool {
 	t.jump.mu.Lock()
 	defer t.jump.mu.Unlock()
@@ -84,14 +84,14 @@ func (t *jumpTimer) Stop() bool {
 	return t.timer.Stop()
 }
 
-// Reset is that of a timer.
+// Reset implements clock.Timer.
 func (t *jumpTimer) Reset(d time.Duration) bool {
 	t.jump.mu.Lock()
 	defer t.jump.mu.Unlock()
 	return t.arm(t.jump.now().Add(d))
 }
 
-// ResetAt is that of a timer.
+// ResetAt implements clock.Timer.
 func (t *jumpTimer) ResetAt(at time.Time) bool {
 	t.jump.mu.Lock()
 	defer t.jump.mu.Unlock()

@@ -115,7 +115,7 @@ func (x *index) troubles() []IndexRow {
 	return out
 }
 
-// rules are those of a project about the trigger: from memory, or as the transaction reads them while nobody knows whether
+// rules returns a project's rules for the trigger: from memory, or as the transaction reads them while nobody knows whether
 // the memory is right.
 func (s *Service) rules(tx *store.Tx, project int64, t Trigger) ([]IndexRow, error) {
 	if !s.index.stale.Load() {

@@ -28,7 +28,7 @@ const (
 	CapabilitySessionDependent Capability = "session_dependent"
 )
 
-// CommandCapabilities are those of the three commands that reach an agent.
+// CommandCapabilities describes an agent's support for the three commands that reach an agent.
 type CommandCapabilities struct {
 	Reset     Capability `json:"reset"`
 	Compact   Capability `json:"compact"`

@@ -98,7 +98,7 @@ func NewWebSocket(group *session.Group, gate *Gate, s Services, o WebSocketOptio
 	return w
 }
 
-// closeCodes are those of agents B.4.
+// closeCodes follows agents B.4.
 var closeCodes = map[session.Reason]session.CloseCode{
 	session.Normal:           {Code: 1000},
 	session.PeerClosed:       {Code: 1000},

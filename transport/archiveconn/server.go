@@ -102,7 +102,7 @@ type Server struct {
 	places places
 }
 
-// closeCodes are those of archive 2.2.
+// closeCodes follows archive 2.2.
 var closeCodes = map[session.Reason]session.CloseCode{
 	session.Normal:           {Code: 1000},
 	session.PeerClosed:       {Code: 1000},

@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive/wire/valid"
 )
 
-// inventoryRevision is that of all views: nothing ever changes.
+// inventoryRevision is shared by all views: nothing ever changes.
 const inventoryRevision = 1
 
 // listing is what a query is answered with, made entry by entry.

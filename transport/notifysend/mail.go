@@ -51,7 +51,7 @@ func (s *Sender) mailKind() notify.ChannelKind {
 		caField}}
 }
 
-// mailSettings are those of a mail server and who is written to.
+// mailSettings names a mail server and the recipients.
 type mailSettings struct {
 	Host, Security, Username, From, EHLO, CA string
 	Port                                     int

@@ -84,7 +84,7 @@ func (c *Client) Cursor() int64 {
 	return c.cursor
 }
 
-// Generation is that of the last connection_state, nil before the first.
+// Generation comes from the last connection_state, nil before the first.
 func (c *Client) Generation() *int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// beatInterval is that of beats (rooms C.3).
+	// beatInterval is the time between two beats (rooms C.3).
 	beatInterval = 2 * time.Second
 	// maxPause is the longest pause between two attempts (rooms J.4, J.6).
 	maxPause = 30 * time.Second

@@ -59,7 +59,7 @@ func checkID(connectionID string) error {
 	return nil
 }
 
-// beatBody is that of rooms G.2.
+// beatBody is the request body of a beat (rooms G.2).
 type beatBody struct {
 	ConnectionID string `json:"connection_id"`
 	Generation   *int64 `json:"generation"`
@@ -91,7 +91,7 @@ func (v *Server) beat(c *call) (any, error) {
 	}{true, someRooms(rooms), cursor, positionAt(cursor)}, nil
 }
 
-// claimBody is that of subscribe and unsubscribe (rooms F.4, F.5).
+// claimBody is the request body of subscribe and unsubscribe (rooms F.4, F.5).
 type claimBody struct {
 	ConnectionID string `json:"connection_id"`
 	Generation   *int64 `json:"generation"`
@@ -150,7 +150,7 @@ func (v *Server) unsubscribe(c *call) (any, error) {
 	}{true, someRooms(rooms)}, nil
 }
 
-// placementsBody is that of rooms F.6.
+// placementsBody is the request body that sets placements (rooms F.6).
 type placementsBody struct {
 	ConnectionID string            `json:"connection_id"`
 	Generation   *int64            `json:"generation"`
@@ -214,7 +214,7 @@ func placed(p connection.Placed) any {
 	}{true, p.Placements, someRooms(p.Rooms), released}
 }
 
-// closeBody is that of rooms F.7.
+// closeBody is the request body that closes a connection (rooms F.7).
 type closeBody struct {
 	ConnectionID string `json:"connection_id"`
 	Reason       string `json:"reason"`

@@ -118,7 +118,7 @@ type encoder interface {
 	event(dst []byte, e feed.Event, m *feed.Missed) []byte
 }
 
-// socketFrames are those of the WebSocket: one JSON object each (rooms D.1).
+// socketFrames encodes frames for the WebSocket: one JSON object each (rooms D.1).
 type socketFrames struct{}
 
 func (socketFrames) control(name string, data any) ([]byte, error) {

@@ -95,7 +95,7 @@ const (
 	writeTimeout = 10 * time.Second
 )
 
-// closeCodes are those of rooms B.3 and C.7.
+// closeCodes follows rooms B.3 and C.7.
 var closeCodes = map[session.Reason]session.CloseCode{
 	session.Normal:          {Code: 1000},
 	session.PeerClosed:      {Code: 1000},

@@ -64,7 +64,7 @@ func (h *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return h.socket, rw, nil
 }
 
-// upgrade performs the WebSocket handshake. hijacked tells whether the connection is no longer the HTTP server's; when
+// upgrade performs the WebSocket handshake. hijacked reports whether the connection is no longer the HTTP server's; when
 // it is not, nothing has been written and the caller answers the error. gorilla clears the HTTP server's deadlines.
 func upgrade(w http.ResponseWriter, r *http.Request, subprotocol string) (ws *websocket.Conn, conn *socket, hijacked bool, err error) {
 	var header http.Header

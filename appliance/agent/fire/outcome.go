@@ -130,6 +130,6 @@ func (f *Fires) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	if err != nil || !ok {
 		return err
 	}
-	// A result that came first has settled the fire: Failed is no step from there.
+	// If a result came first, the fire is settled and move leaves it as it is.
 	return f.move(tx, fire, Failed, &why)
 }

@@ -139,7 +139,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 // after that would find none, and count as missed.
 func (s *Scheduler) Halt() { s.halted.Store(true) }
 
-// wentBack notes the time and tells whether the clock was set back since the last look.
+// wentBack notes the time and reports whether the clock was set back since the last look.
 func (s *Scheduler) wentBack(now time.Time) bool {
 	if now.Before(s.last.Add(-setBack)) {
 		s.looked = false

@@ -44,7 +44,7 @@ type statusCount struct {
 	n     int
 }
 
-// allow counts one frame and tells whether it is to be kept.
+// allow counts one frame and reports whether it is to be kept.
 func (l *statusLimiter) allow(p agent.Peer, now time.Time) bool {
 	key := statusKey{p.AgentNo, p.Transport, p.Session, p.Worker}
 	l.mu.Lock()

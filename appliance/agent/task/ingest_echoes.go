@@ -44,7 +44,7 @@ func echoHash(no int64, texts [3]string) uint64 {
 	return maphash.Comparable(echoSeed, texts) + uint64(no)
 }
 
-// repeats notes an event, new or not, and tells whether another one has been counted in its place. Asking again gives the same
+// repeats notes an event, new or not, and reports whether another one has been counted in its place. Asking again gives the same
 // answer, so a transaction may be run again.
 func (e *echoes) repeats(p agent.Peer, ev *ingestEvent, isNew bool) bool {
 	if ev.Engine != "celery" || ev.wrk == "" || ev.TaskID == "" || ev.Kind != kindRetried && ev.Kind != kindSucceeded && ev.Kind != kindFailed {

@@ -25,7 +25,7 @@ type Machine struct {
 // Facts are everything that a decision about one command looks at, read in the transaction that stores the decision.
 type Facts struct {
 	Machine Machine
-	// Digest is that of the command's payload.
+	// Digest is the hash of the command's payload.
 	Digest string
 	// Refusal is what the checks of the frame found wrong with the command; Partial tells that it was not readable in
 	// full, so that its digest means nothing.
@@ -42,7 +42,7 @@ type Facts struct {
 	ActiveJobs int
 	// Named holds the leases that a ReconcileJob names and that exist, of any job.
 	Named map[uuid.UUID]Lease
-	// RouteKind is that of the job's route; unset while the route is unknown here.
+	// RouteKind is the kind of the job's route; unset while the route is unknown here.
 	RouteKind pb.RouteKind
 
 	// OpenQueries counts the inventory answers at work.

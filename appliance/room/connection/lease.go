@@ -233,7 +233,7 @@ func (r *Registry) ReleaseRole(agentNo int64) (_ Lease, held bool, err error) {
 	return l.Lease, l.live(now), nil
 }
 
-// RenewLease renews the lease held under the connection, and tells whether there is one (rooms H.6).
+// RenewLease renews the lease held under the connection, and reports whether there is one (rooms H.6).
 func (r *Registry) RenewLease(agentNo int64, id string) (held bool) {
 	r.settle(agentNo)
 	s := &r.leases

@@ -232,7 +232,7 @@ func (r *request) agent(a room.Agent) (any, error) {
 	return d, nil
 }
 
-// sessions are those of the agent that are placed in rooms which the caller may know of.
+// sessions returns the agent's sessions that are placed in rooms which the caller may know of.
 func (r *request) sessions(a room.Agent, visible []agentRoom) []agentSession {
 	list := []agentSession{}
 	for _, c := range r.svc.Connections.List(a.No) {

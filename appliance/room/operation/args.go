@@ -143,7 +143,7 @@ func (a arg) schema() string {
 	return `{` + a.kind.schema + `,"default":` + quote(a.otherwise) + said + `}`
 }
 
-// arguments are those of one call, by their names in the table.
+// arguments holds the values of one call, by their names in the table.
 type arguments struct {
 	values map[string]any    // given, or by default
 	spelt  map[string]string // of those that the call names: the name it used

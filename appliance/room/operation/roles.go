@@ -85,7 +85,7 @@ type listedRole struct {
 	Assumable bool     `json:"assumable_by_me"`
 }
 
-// roles are those of a room as the agent sees them (rooms H.6).
+// roles returns a room's roles as the agent sees them (rooms H.6).
 func (r *request) roles(id uuid.UUID, roomNo int64) ([]listedRole, error) {
 	defs, err := r.svc.Directory.Roles(r.ctx, id)
 	if err != nil {

@@ -92,7 +92,7 @@ func (c *casts) drop(e *list.Element) {
 	delete(c.byID, cast.Room.ID)
 }
 
-// number is that of a room whose cast was used lately; rooms keep their numbers.
+// number returns the number of a room whose cast was used lately; rooms keep their numbers.
 func (c *casts) number(id uuid.UUID) (no int64, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -25,7 +25,7 @@ const MaxReadBytes = 4 << 20
 type Presence interface {
 	// RoleHolders are the agents that live-hold a role in the room, with its name.
 	RoleHolders(roomNo int64) map[int64]string
-	// Status is that of an agent of the model in the room (rooms H.7).
+	// Status returns the status of an agent of the model in the room (rooms H.7).
 	Status(agentNo int64, m room.ConnectionModel, roomNo int64) room.Status
 	// ControlCapabilities are the commands that the agent's session in the room last said it obeys.
 	ControlCapabilities(agentNo, roomNo int64) map[string]bool

@@ -107,7 +107,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	return sum, nil
 }
 
-// identity is that of the torrent, or of the tree if it is known.
+// identity returns the torrent's identity, or the tree's if it is known.
 func (s *snapshot) identity() (*archivepb.ResourceIdentity, error) {
 	if s.m != nil {
 		return s.m.Identity(), nil

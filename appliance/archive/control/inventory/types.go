@@ -141,7 +141,7 @@ type Resource struct {
 	DaemonID uuid.UUID
 	Summary  *pb.ResourceSummary
 	Revision uint64
-	// FirstQuery is that of the request that saw it last.
+	// FirstQuery is the first query of the request that saw it last.
 	FirstQuery int64
 	Absent     bool // missing from a view that should have shown it
 	SeenAt     time.Time

@@ -158,7 +158,7 @@ func (f *Facts) targetNeeds() []Need {
 	return []Need{first}
 }
 
-// artifactBytes are those of the partfile that goes along.
+// artifactBytes is the size of the partfile that goes along.
 func (f *Facts) artifactBytes() uint64 {
 	if mode, n, _ := f.partfile(); n > 0 && mode == pb.PartfileMode_PARTFILE_MODE_COPY {
 		return f.SourceTree.Header.GetPartfile().GetBytes()

@@ -16,7 +16,7 @@ type Facts struct {
 	Target   SideFacts
 }
 
-// SideFacts are those of one side.
+// SideFacts is what is known about one side of a route.
 type SideFacts struct {
 	Daemon string // its name
 	Online bool

@@ -207,7 +207,7 @@ func (m *build) build(f *target, method pb.MaterializeMethod, st beneath.Stat) e
 	return m.sparse(f, st)
 }
 
-// methods are those of the job's policy, or the defaults.
+// methods returns the methods in the job's policy, or the defaults.
 func (m *build) methods() []pb.MaterializeMethod {
 	if list := m.job.Definition.GetPolicies().GetMaterializeMethods(); len(list) > 0 {
 		return list

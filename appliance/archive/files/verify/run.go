@@ -139,7 +139,7 @@ type buffer struct {
 	users atomic.Int32
 }
 
-// buffers are those of one reader, made when they are first needed: most files are read in one go.
+// buffers belong to one reader and are made when they are first needed: most files are read in one go.
 type buffers struct {
 	free  chan *buffer
 	bytes int64

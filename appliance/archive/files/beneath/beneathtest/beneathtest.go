@@ -72,7 +72,7 @@ func matches(pattern, name string) bool {
 }
 
 // Stop answers the n-th call of any operation, counted from 1, and every one after it with EIO: what a root looks like
-// afterwards is what a process killed at that point leaves. Reached tells whether the call was made at all.
+// afterwards is what a process killed at that point leaves. Reached reports whether the call was made at all.
 func Stop(n int) (hook beneath.Hook, reached func() bool) {
 	var mu sync.Mutex
 	seen := 0

@@ -37,7 +37,7 @@ func seconds(n int) *durationpb.Duration { return durationpb.New(time.Duration(n
 // Version is version 2.0.
 func Version() *pb.ProtocolVersion { return &pb.ProtocolVersion{Major: 2} }
 
-// Identity is that of a torrent of both versions.
+// Identity identifies a torrent of both versions.
 func Identity() *pb.ResourceIdentity {
 	return &pb.ResourceIdentity{InfohashV1: Hash(1)[24:], InfohashV2: Hash(2), TreeFingerprint: Hash(3), DisplayName: "A film (2020)"}
 }
@@ -60,7 +60,7 @@ func Progress() *pb.Progress {
 		FilesTotal: 4, FilesDone: 2, LastContentMovementAt: at(9), BytesPerSecond: 1000}
 }
 
-// Cursor is that of a running job.
+// Cursor returns the cursor of a running job.
 func Cursor(job string) *pb.JobCursor {
 	return &pb.JobCursor{JobId: job, Revision: 3, LastEventSequence: 5, State: pb.JobState_JOB_STATE_RUNNING, Committed: true,
 		Role: pb.ParticipantRole_PARTICIPANT_ROLE_TARGET, DefinitionSha256: canonical.Sum(Definition()), ActiveStep: pb.JobStep_JOB_STEP_COMMIT,
@@ -72,7 +72,7 @@ func Limits() *pb.Limits {
 	return &pb.Limits{MaxEnvelopeBytes: 1 << 20, MaxChunkEntries: 500, MaxOutboundEnvelopes: 256, MaxOutboundBytes: 8 << 20, MaxActiveCursors: 256}
 }
 
-// Profile is that of a usual Linux file system.
+// Profile describes a usual Linux file system.
 func Profile() *pb.FilesystemProfile {
 	return &pb.FilesystemProfile{CaseSensitive: true, NormalizationPreserving: true, WindowsNames: true, MaxFileBytes: 1 << 44, MaxNameBytes: 255,
 		SupportsSparse: true, SupportsHardlink: true, SupportsReflink: true, SupportsNoreplaceRename: true}
@@ -90,7 +90,7 @@ func baseline() *pb.TargetBaseline {
 	return &pb.TargetBaseline{TargetContentRevision: Hash(6), Present: indices(1, 1), FreeBytes: 1 << 40, BackendHasResource: true, FilesystemProfile: Profile()}
 }
 
-// Definition is that of a TRANSFER with everything that other operations have, too.
+// Definition defines a TRANSFER with everything that other operations have, too.
 func Definition() *pb.JobDefinition {
 	return &pb.JobDefinition{JobId: Job, Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, ParentJobId: UUID(3), Source: Resource(Client),
 		TargetClientId: Target, RouteId: UUID(4), Requested: indices(0, 2, 5, 5), SourceContentRevision: Hash(7), Baseline: baseline(),
