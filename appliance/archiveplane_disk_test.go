@@ -15,9 +15,10 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend/hashcache"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
-	"signalbox/store/daemonstore"
+	"signalbox/store"
 )
 
 // TestArchiveSmallDisks has receive root and outbox on small file systems of their own, so that bytes are copied.
@@ -263,12 +264,12 @@ func hashed(t *testing.T, m *machine, name string) {
 	if err := os.MkdirAll(m.Path("state", ""), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	db, err := daemonstore.Open(t.Context(), daemonstore.Options{Path: m.database(), ClientID: m.ID, Clock: m.clock})
+	db, err := daemon.OpenDatabase(t.Context(), m.ID, store.Options{Path: m.database(), Clock: m.clock})
 	if err != nil {
 		t.Fatal(err)
 	}
 	known := hashcache.Entry{Key: hashcache.KeyOf(st), Value: hashcache.Value{SHA256: sha256.Sum256([]byte(name)), Digested: true}}
-	if err := errors.Join(db.HashCache().Put(t.Context(), []hashcache.Entry{known}), db.Close()); err != nil {
+	if err := errors.Join(daemon.HashCache(db).Put(t.Context(), []hashcache.Entry{known}), db.Close()); err != nil {
 		t.Fatal(err)
 	}
 }

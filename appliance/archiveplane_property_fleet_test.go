@@ -24,7 +24,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/config"
-	"signalbox/store/daemonstore"
+	"signalbox/store"
 )
 
 // propContent, propReceive and propOutbox are the roots of every daemon.
@@ -146,7 +146,7 @@ type propDaemon struct {
 	items propInventory
 	away  atomic.Bool // it cannot reach control
 
-	db   *daemonstore.DB // nil while no process runs
+	db   *store.DB // nil while no process runs
 	stop context.CancelFunc
 	done chan error
 
@@ -194,7 +194,7 @@ func (d *propDaemon) database() string { return filepath.Join(d.dir, "state", "d
 func (d *propDaemon) start() {
 	t := d.fleet.t
 	t.Helper()
-	db, err := daemonstore.Open(context.Background(), daemonstore.Options{Path: d.database(), ClientID: d.id, Clock: d.fleet.Clock})
+	db, err := daemon.OpenDatabase(context.Background(), d.id, store.Options{Path: d.database(), Clock: d.fleet.Clock})
 	if err != nil {
 		t.Fatal(err)
 	}

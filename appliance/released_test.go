@@ -16,13 +16,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/config"
 	"signalbox/store"
-	"signalbox/store/daemonstore"
 	"signalbox/store/storetest"
 )
 
@@ -184,7 +185,7 @@ func upgradeReleased(t *testing.T, fixture, path string) string {
 	var db io.Closer
 	var err error
 	if strings.HasPrefix(filepath.Base(fixture), "daemon") {
-		db, err = daemonstore.Open(t.Context(), daemonstore.Options{Path: path, Log: log})
+		db, err = daemon.OpenDatabase(t.Context(), uuid.Nil, store.Options{Path: path, Log: log})
 	} else {
 		db, err = store.Open(t.Context(), store.Options{Path: path, Schema: storetest.Schema(t), Log: log})
 	}

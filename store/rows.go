@@ -2,6 +2,7 @@ package store
 
 import (
 	"database/sql"
+	"errors"
 
 	"signalbox/appliance/fault"
 )
@@ -9,18 +10,21 @@ import (
 // ErrNoRow is what Row.Scan returns when there is no row: a NotFound.
 var ErrNoRow = mapError(sql.ErrNoRows)
 
-// Scanner is one row of a query: *Row or *Rows.
-type Scanner interface{ Scan(dest ...any) error }
+// ErrStop is what the function of an Each returns to skip the remaining rows without an error.
+var ErrStop = errors.New("no more rows wanted")
 
-// Each calls fn for every row of a query, until fn fails.
-func Each(tx Reader, fn func(Scanner) error, query string, args ...any) error {
+// Each calls fn for every row of a query, until fn fails. The query has ended when it returns.
+func Each(tx Reader, fn func(*Row) error, query string, args ...any) error {
 	rows, err := tx.Query(query, args...)
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
+	rows.row = Row{rows: rows, each: true}
 	for rows.Next() {
-		if err := fn(rows); err != nil {
+		if err := fn(&rows.row); errors.Is(err, ErrStop) {
+			return rows.Close()
+		} else if err != nil {
 			return err
 		}
 	}
@@ -28,9 +32,9 @@ func Each(tx Reader, fn func(Scanner) error, query string, args ...any) error {
 }
 
 // All returns what scan makes of every row of a query; nil for no rows.
-func All[T any](tx Reader, scan func(Scanner) (T, error), query string, args ...any) ([]T, error) {
+func All[T any](tx Reader, scan func(*Row) (T, error), query string, args ...any) ([]T, error) {
 	var out []T
-	err := Each(tx, func(row Scanner) error {
+	err := Each(tx, func(row *Row) error {
 		v, err := scan(row)
 		out = append(out, v)
 		return err
@@ -41,9 +45,18 @@ func All[T any](tx Reader, scan func(Scanner) (T, error), query string, args ...
 	return out, nil
 }
 
+// List is All for a result that is shown as JSON: no rows are an empty list, not nil.
+func List[T any](tx Reader, scan func(*Row) (T, error), query string, args ...any) ([]T, error) {
+	out, err := All(tx, scan, query, args...)
+	if out == nil && err == nil {
+		out = []T{}
+	}
+	return out, err
+}
+
 // Column is All for a query of one column.
 func Column[T any](tx Reader, query string, args ...any) ([]T, error) {
-	return All(tx, func(row Scanner) (v T, err error) {
+	return All(tx, func(row *Row) (v T, err error) {
 		err = row.Scan(&v)
 		return v, err
 	}, query, args...)

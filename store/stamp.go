@@ -11,7 +11,7 @@ import (
 )
 
 // metaCount is the key in table meta of the count that tells a restored database; it is kept in decimal digits. The other half
-// of the stamp is the epoch, which a copy made by Backup does not have.
+// of the stamp is the epoch, which a copy made by Backup does not have. Stored databases have the key under this name.
 const metaCount = "rooms_starts"
 
 // StampCount reads what RaiseStamp stored; 0: never counted.

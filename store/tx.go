@@ -141,7 +141,11 @@ func (r *reader) Query(query string, args ...any) (*Rows, error) {
 // must be called.
 func (r *reader) QueryRow(query string, args ...any) *Row {
 	rows, err := r.Query(query, args...)
-	return &Row{rows: rows, err: err}
+	if err != nil {
+		return &Row{err: err}
+	}
+	rows.row = Row{rows: rows}
+	return &rows.row
 }
 
 // usable refuses statements after the end and inside a transaction that no longer exists.
@@ -221,6 +225,7 @@ type Rows struct {
 	s    *stmt
 	n    int
 	err  error
+	row  Row // what QueryRow and Each hand out, without an allocation of its own
 }
 
 // cancelEvery is how many rows of a View pass between two looks at the caller's context.
@@ -284,14 +289,19 @@ func (r *Rows) Close() error {
 	return r.err
 }
 
-// Row is the result of QueryRow.
+// Row is the result of QueryRow, or the row that Each has reached, so that one scan function serves both. It is not an
+// interface, because the arguments of every Scan would then go to the heap.
 type Row struct {
 	rows *Rows
 	err  error
+	each bool // Each moves and closes rows
 }
 
-// Scan copies the columns of the one row and ends the query. NotFound when there is no row; it wraps sql.ErrNoRows.
+// Scan copies the columns as Rows.Scan does. After QueryRow it also ends the query, and returns NotFound when there is no row.
 func (r *Row) Scan(dest ...any) error {
+	if r.each {
+		return r.rows.Scan(dest...)
+	}
 	if r.err != nil {
 		return r.err
 	}

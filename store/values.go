@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/fault"
 )
 
@@ -15,6 +17,17 @@ func OrNull[T int64 | string](v T) any {
 	}
 	return v
 }
+
+// BytesOrNull binds no bytes as NULL.
+func BytesOrNull(b []byte) any {
+	if len(b) == 0 {
+		return nil
+	}
+	return b
+}
+
+// IDOrNull binds uuid.Nil as NULL.
+func IDOrNull(id uuid.UUID) uuid.NullUUID { return uuid.NullUUID{UUID: id, Valid: id != uuid.Nil} }
 
 // TimeOrNil is nil for the zero time, which a NULL is scanned to.
 func TimeOrNil(t time.Time) *time.Time {

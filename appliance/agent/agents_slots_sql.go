@@ -19,23 +19,15 @@ func agentSlots(tx store.Reader, projectNo, agentNo int64, limit int) ([]AgentWo
 	if agentNo != 0 {
 		query, key = selectSlots+` WHERE w.agent_no = ?`, agentNo
 	}
-	rows, err := tx.Query(query+` ORDER BY w.last_connect_at DESC, w.agent_worker_no DESC LIMIT ?`, key, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []AgentWorker{}
-	for rows.Next() {
-		var w AgentWorker
+	return store.List(tx, func(row *store.Row) (w AgentWorker, err error) {
 		var started time.Time
-		if err := rows.Scan(&w.ID, &w.AgentID, &w.ProjectID, &w.WorkerID, &w.Role, &w.Framework, &w.PID, &started,
+		if err := row.Scan(&w.ID, &w.AgentID, &w.ProjectID, &w.WorkerID, &w.Role, &w.Framework, &w.PID, &started,
 			&w.State, &w.LastSeenAt, &w.LastConnectAt, &w.CreatedAt, &w.UpdatedAt); err != nil {
-			return nil, err
+			return w, err
 		}
 		w.StartedAt = store.TimeOrNil(started)
-		out = append(out, w)
-	}
-	return out, rows.Err()
+		return w, nil
+	}, query+` ORDER BY w.last_connect_at DESC, w.agent_worker_no DESC LIMIT ?`, key, limit)
 }
 
 // SetSlotOnline inserts or updates the worker slot of a hello. id is used when the slot is new.

@@ -53,24 +53,13 @@ func (r *agentRow) agent() (Agent, error) {
 }
 
 func queryAgents(tx store.Reader, query string, args ...any) ([]Agent, error) {
-	rows, err := tx.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Agent{}
-	for rows.Next() {
-		var row agentRow
-		if err := rows.Scan(row.dest()...); err != nil {
-			return nil, err
+	return store.List(tx, func(row *store.Row) (Agent, error) {
+		var r agentRow
+		if err := row.Scan(r.dest()...); err != nil {
+			return Agent{}, err
 		}
-		a, err := row.agent()
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, a)
-	}
-	return out, rows.Err()
+		return r.agent()
+	}, query, args...)
 }
 
 // agentByTokenHash finds an agent, also a revoked one, and its project.
@@ -149,21 +138,11 @@ func agentAccess(tx store.Reader, agentNo int64) (a AgentAccess, err error) {
 
 // agentSamples returns the newest status samples of the agent, newest first.
 func agentSamples(tx store.Reader, agentNo int64, limit int) ([]AgentSample, error) {
-	rows, err := tx.Query(`SELECT captured_at, received_at, payload FROM agent_status WHERE agent_no = ?
+	return store.List(tx, func(row *store.Row) (s AgentSample, err error) {
+		err = row.Scan(&s.CapturedAt, &s.ReceivedAt, &s.Payload)
+		return s, err
+	}, `SELECT captured_at, received_at, payload FROM agent_status WHERE agent_no = ?
 		ORDER BY status_no DESC LIMIT ?`, agentNo, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []AgentSample{}
-	for rows.Next() {
-		var s AgentSample
-		if err := rows.Scan(&s.CapturedAt, &s.ReceivedAt, &s.Payload); err != nil {
-			return nil, err
-		}
-		out = append(out, s)
-	}
-	return out, rows.Err()
 }
 
 // silentAgents returns how many online agents were last heard before the time, or are said to be heard in the future,
@@ -281,19 +260,9 @@ func setSilentOffline(tx *store.Tx, before time.Time, limit int) (int, error) {
 
 // agentLosses returns what the agent says it lost, the most recently changed first.
 func agentLosses(tx store.Reader, agentNo int64, limit int) ([]AgentLoss, error) {
-	rows, err := tx.Query(`SELECT buffer_id, runtime_id, first_at, updated_at, payload FROM telemetry_losses WHERE agent_no = ?
+	return store.All(tx, func(row *store.Row) (l AgentLoss, err error) {
+		err = row.Scan(&l.BufferID, &l.RuntimeID, &l.FirstAt, &l.UpdatedAt, &l.Payload)
+		return l, err
+	}, `SELECT buffer_id, runtime_id, first_at, updated_at, payload FROM telemetry_losses WHERE agent_no = ?
 		ORDER BY updated_at DESC LIMIT ?`, agentNo, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []AgentLoss
-	for rows.Next() {
-		var l AgentLoss
-		if err := rows.Scan(&l.BufferID, &l.RuntimeID, &l.FirstAt, &l.UpdatedAt, &l.Payload); err != nil {
-			return nil, err
-		}
-		out = append(out, l)
-	}
-	return out, rows.Err()
 }

@@ -58,25 +58,14 @@ func listAPIKeys(tx store.Reader, project *uuid.UUID) ([]APIKey, error) {
 	if project != nil {
 		only = uuid.NullUUID{UUID: *project, Valid: true}
 	}
-	rows, err := tx.Query(selectAPIKeys+` WHERE k.revoked_at IS NULL AND (?1 IS NULL OR p.id = ?1)
+	return store.List(tx, func(row *store.Row) (APIKey, error) {
+		var r apiKeyRow
+		if err := row.Scan(r.dest()...); err != nil {
+			return APIKey{}, err
+		}
+		return r.key()
+	}, selectAPIKeys+` WHERE k.revoked_at IS NULL AND (?1 IS NULL OR p.id = ?1)
 		ORDER BY k.name, k.api_key_no`, only)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []APIKey{}
-	for rows.Next() {
-		var row apiKeyRow
-		if err := rows.Scan(row.dest()...); err != nil {
-			return nil, err
-		}
-		k, err := row.key()
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, k)
-	}
-	return out, rows.Err()
 }
 
 // apiKeyIDsBetween returns ids of live keys in [from, to], at most limit; of all keys, or those bound to the project.

@@ -50,25 +50,14 @@ func projectByID(tx store.Reader, id uuid.UUID) (Project, error) {
 
 // selectProjects returns projects by slug.
 func selectProjects(tx store.Reader, includeArchived bool) ([]Project, error) {
-	rows, err := tx.Query(`SELECT `+projectColumns+` FROM projects p WHERE p.is_active = 1 OR ? ORDER BY p.slug`,
+	return store.List(tx, func(row *store.Row) (Project, error) {
+		var r projectRow
+		if err := row.Scan(r.dest()...); err != nil {
+			return Project{}, err
+		}
+		return r.project()
+	}, `SELECT `+projectColumns+` FROM projects p WHERE p.is_active = 1 OR ? ORDER BY p.slug`,
 		includeArchived)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Project{}
-	for rows.Next() {
-		var row projectRow
-		if err := rows.Scan(row.dest()...); err != nil {
-			return nil, err
-		}
-		p, err := row.project()
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, p)
-	}
-	return out, rows.Err()
 }
 
 // countProjects counts the active projects and all of them.

@@ -66,44 +66,26 @@ func insertAudit(tx *store.Tx, r *Row) error {
 
 // AuditRows returns up to limit rows above number after, oldest first.
 func AuditRows(tx store.Reader, after int64, limit int) ([]Row, error) {
-	rows, err := tx.Query(`SELECT `+auditColumns+` FROM audit_log l WHERE l.audit_no > ? ORDER BY l.audit_no LIMIT ?`,
+	return store.All(tx, func(row *store.Row) (r Row, err error) {
+		err = row.Scan(auditDest(&r)...)
+		return r, err
+	}, `SELECT `+auditColumns+` FROM audit_log l WHERE l.audit_no > ? ORDER BY l.audit_no LIMIT ?`,
 		after, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Row
-	for rows.Next() {
-		var row Row
-		if err := rows.Scan(auditDest(&row)...); err != nil {
-			return nil, err
-		}
-		out = append(out, row)
-	}
-	return out, rows.Err()
 }
 
 // auditRecords returns up to limit rows that match, with low <= number < high, newest first.
 func auditRecords(tx store.Reader, f Filter, low, high int64, limit int) ([]Record, error) {
 	query, args := auditQuery(f, low, high, limit)
-	rows, err := tx.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Record
-	for rows.Next() {
-		var rec Record
+	return store.All(tx, func(row *store.Row) (rec Record, err error) {
 		var project uuid.NullUUID
-		if err := rows.Scan(append(auditDest(&rec.Row), &project)...); err != nil {
-			return nil, err
+		if err := row.Scan(append(auditDest(&rec.Row), &project)...); err != nil {
+			return rec, err
 		}
 		if project.Valid {
 			rec.ProjectID = &project.UUID
 		}
-		out = append(out, rec)
-	}
-	return out, rows.Err()
+		return rec, nil
+	}, query, args...)
 }
 
 // auditQuery composes the query of a filter: a text per combination of conditions, values bound.
@@ -145,24 +127,20 @@ func auditAt(tx store.Reader, no int64) (found int64, at time.Time, err error) {
 // oldestAudits returns the last of the oldest limit rows that lies before the first of them written at or after the
 // time; 0 when there is none.
 func oldestAudits(tx store.Reader, before time.Time, limit int) (no int64, mac []byte, err error) {
-	rows, err := tx.Query(`SELECT audit_no, occurred_at, mac FROM audit_log ORDER BY audit_no LIMIT ?`, limit)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer rows.Close()
-	for rows.Next() {
+	err = store.Each(tx, func(row *store.Row) error {
 		var n int64
 		var at time.Time
 		var m []byte
-		if err := rows.Scan(&n, &at, &m); err != nil {
-			return 0, nil, err
+		if err := row.Scan(&n, &at, &m); err != nil {
+			return err
 		}
 		if !at.Before(before) {
-			break
+			return store.ErrStop
 		}
 		no, mac = n, m
-	}
-	return no, mac, rows.Err()
+		return nil
+	}, `SELECT audit_no, occurred_at, mac FROM audit_log ORDER BY audit_no LIMIT ?`, limit)
+	return no, mac, err
 }
 
 // deleteAudits removes every audit row up to and including number no, and says how many there were.

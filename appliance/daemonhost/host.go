@@ -26,7 +26,6 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/store"
-	"signalbox/store/daemonstore"
 	"signalbox/transport/archiveclient"
 )
 
@@ -56,7 +55,7 @@ type Options struct {
 type Host struct {
 	o      Options
 	log    zerolog.Logger
-	db     *daemonstore.DB
+	db     *store.DB
 	roots  *roots
 	others []*beneath.Root
 	engine *daemon.Daemon
@@ -87,7 +86,7 @@ func (h *Host) open(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("client_id: %w", err)
 	}
-	h.db, err = daemonstore.Open(ctx, daemonstore.Options{Path: filepath.Join(c.DataDir, DatabaseFile), ClientID: id, Clock: h.o.Clock,
+	h.db, err = daemon.OpenDatabase(ctx, id, store.Options{Path: filepath.Join(c.DataDir, DatabaseFile), Clock: h.o.Clock,
 		Log: h.log.With().Str("part", "store").Logger(), Hooks: h.o.Store, OnFatal: h.fail})
 	if err != nil {
 		return fmt.Errorf("open database: %w", err)
@@ -153,7 +152,7 @@ func (h *Host) backend() (*plain.Backend, error) {
 	if depth == 0 {
 		depth = -1 // only the root itself
 	}
-	o := plain.Options{Cache: h.db.HashCache(), Clock: quiet, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
+	o := plain.Options{Cache: daemon.HashCache(h.db), Clock: quiet, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
 		SearchDepth: depth, CheckOpenFiles: c.Backend.CheckOpenFiles, Verify: verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}}
 	for _, r := range h.roots.list {
 		if r.Kind == daemonconfig.Content {
@@ -191,7 +190,7 @@ func (h *Host) worker(content *plain.Backend, p *pb.Publishing) *work.Worker {
 	if rate == 0 {
 		rate = c.Work.ReadRate.Bytes()
 	}
-	return work.New(work.Options{Name: c.Name, Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: h.db.HashCache(),
+	return work.New(work.Options{Name: c.Name, Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: daemon.HashCache(h.db),
 		Read: copyfile.NewBucket(h.o.Clock, c.Work.ReadRate.Bytes()), ReadRate: c.Work.ReadRate.Bytes(), Write: copyfile.NewBucket(h.o.Clock, rate),
 		FileMode: file, DirMode: dir, Group: group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached})
 }

@@ -20,20 +20,10 @@ func channelFields(c *Channel) []any {
 }
 
 func queryChannels(tx store.Reader, where string, args ...any) ([]Channel, error) {
-	rows, err := tx.Query(selectChannels+where, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Channel{}
-	for rows.Next() {
-		var c Channel
-		if err := rows.Scan(channelFields(&c)...); err != nil {
-			return nil, err
-		}
-		out = append(out, c)
-	}
-	return out, rows.Err()
+	return store.List(tx, func(row *store.Row) (c Channel, err error) {
+		err = row.Scan(channelFields(&c)...)
+		return c, err
+	}, selectChannels+where, args...)
 }
 
 // listChannels lists the channels of a project by name.
@@ -75,22 +65,18 @@ func deleteChannel(tx *store.Tx, no int64) error {
 
 // selectIndex reads the enabled rules of all active projects.
 func selectIndex(tx store.Reader) ([]IndexRow, error) {
-	rows, err := tx.Query(`SELECT r.rule_no, r.id, r.project_no, p.id, p.slug, r.name, r.trigger, coalesce(r.pattern, '')
-		FROM notification_rules r JOIN projects p USING (project_no) WHERE r.is_enabled = 1 AND p.is_active = 1 ORDER BY r.rule_no`)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	var out []IndexRow
-	for rows.Next() {
+	err := store.Each(tx, func(row *store.Row) error {
 		var x IndexRow
-		if err := rows.Scan(&x.RuleNo, &x.RuleID, &x.ProjectNo, &x.ProjectID, &x.ProjectSlug, &x.RuleName, &x.Trigger,
+		if err := row.Scan(&x.RuleNo, &x.RuleID, &x.ProjectNo, &x.ProjectID, &x.ProjectSlug, &x.RuleName, &x.Trigger,
 			&x.Pattern); err != nil {
-			return nil, err
+			return err
 		}
 		out = append(out, x)
-	}
-	if err := rows.Err(); err != nil {
+		return nil
+	}, `SELECT r.rule_no, r.id, r.project_no, p.id, p.slug, r.name, r.trigger, coalesce(r.pattern, '')
+		FROM notification_rules r JOIN projects p USING (project_no) WHERE r.is_enabled = 1 AND p.is_active = 1 ORDER BY r.rule_no`)
+	if err != nil {
 		return nil, err
 	}
 	for i := range out {
@@ -110,23 +96,19 @@ const selectRules = `SELECT rule_no, id, project_no, name, trigger, coalesce(pat
 	updated_at FROM notification_rules `
 
 func queryRules(tx store.Reader, where string, args ...any) ([]Rule, error) {
-	rows, err := tx.Query(selectRules+where, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	out := []Rule{}
-	for rows.Next() {
+	err := store.Each(tx, func(row *store.Row) error {
 		var x Rule
 		var seconds int64
-		if err := rows.Scan(&x.No, &x.ID, &x.ProjectNo, &x.Name, &x.Trigger, &x.Pattern, &seconds, &x.IsEnabled, &x.CreatedAt,
+		if err := row.Scan(&x.No, &x.ID, &x.ProjectNo, &x.Name, &x.Trigger, &x.Pattern, &seconds, &x.IsEnabled, &x.CreatedAt,
 			&x.UpdatedAt); err != nil {
-			return nil, err
+			return err
 		}
 		x.Group = time.Duration(seconds) * time.Second
 		out = append(out, x)
-	}
-	if err := rows.Err(); err != nil {
+		return nil
+	}, selectRules+where, args...)
+	if err != nil {
 		return nil, err
 	}
 	for i := range out {
@@ -138,21 +120,11 @@ func queryRules(tx store.Reader, where string, args ...any) ([]Rule, error) {
 }
 
 func ruleChannelIDs(tx store.Reader, ruleNo int64) ([]uuid.UUID, error) {
-	rows, err := tx.Query(`SELECT c.id FROM notification_rule_channels rc JOIN notification_channels c USING (channel_no)
+	return store.List(tx, func(row *store.Row) (id uuid.UUID, err error) {
+		err = row.Scan(&id)
+		return id, err
+	}, `SELECT c.id FROM notification_rule_channels rc JOIN notification_channels c USING (channel_no)
 		WHERE rc.rule_no = ? ORDER BY c.id`, ruleNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []uuid.UUID{}
-	for rows.Next() {
-		var id uuid.UUID
-		if err := rows.Scan(&id); err != nil {
-			return nil, err
-		}
-		out = append(out, id)
-	}
-	return out, rows.Err()
 }
 
 // listRules lists the rules of a project by name.
@@ -234,20 +206,10 @@ const sqlNotifyOffline = `SELECT a.agent_no, a.id, a.name, a.project_no, p.is_ac
 
 // SelectOffline lists agents in an offline period that was not looked at, the longest first; revoked ones are not.
 func SelectOffline(tx store.Reader, limit int) ([]OfflineAgent, error) {
-	rows, err := tx.Query(sqlNotifyOffline, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []OfflineAgent
-	for rows.Next() {
-		var a OfflineAgent
-		if err := rows.Scan(&a.No, &a.ID, &a.Name, &a.ProjectNo, &a.Active, &a.Since, &a.LastSeenAt); err != nil {
-			return nil, err
-		}
-		out = append(out, a)
-	}
-	return out, rows.Err()
+	return store.All(tx, func(row *store.Row) (a OfflineAgent, err error) {
+		err = row.Scan(&a.No, &a.ID, &a.Name, &a.ProjectNo, &a.Active, &a.Since, &a.LastSeenAt)
+		return a, err
+	}, sqlNotifyOffline, limit)
 }
 
 // MarkOffline records that an offline period was looked at.

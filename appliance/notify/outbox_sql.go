@@ -25,23 +25,15 @@ const sqlNotifyDueGroups = `SELECT g.rule_no, r.id, r.name, r.project_no, p.id, 
 
 // dueGroups lists groups that are due.
 func dueGroups(tx store.Reader, now time.Time, limit int) ([]Group, error) {
-	rows, err := tx.Query(sqlNotifyDueGroups, now, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Group
-	for rows.Next() {
-		var g Group
+	return store.All(tx, func(row *store.Row) (g Group, err error) {
 		var seconds int64
-		if err := rows.Scan(&g.RuleNo, &g.RuleID, &g.RuleName, &g.ProjectNo, &g.ProjectID, &g.ProjectSlug, &g.Trigger, &seconds,
+		if err := row.Scan(&g.RuleNo, &g.RuleID, &g.RuleName, &g.ProjectNo, &g.ProjectID, &g.ProjectSlug, &g.Trigger, &seconds,
 			&g.Key, &g.Collected, &g.IsTold, &g.FirstAt, &g.LastAt, &g.Sample); err != nil {
-			return nil, err
+			return g, err
 		}
 		g.Silence = time.Duration(seconds) * time.Second
-		out = append(out, g)
-	}
-	return out, rows.Err()
+		return g, nil
+	}, sqlNotifyDueGroups, now, limit)
 }
 
 // groupTold empties a group and has it silent until the time.
@@ -87,22 +79,18 @@ const sqlNotifyDueChannels = `SELECT c.channel_no, c.failures, c.retry_at, (SELE
 
 // dueChannels lists the enabled channels with pending messages, and when the first of each is due.
 func dueChannels(tx store.Reader) ([]ChannelDue, error) {
-	rows, err := tx.Query(sqlNotifyDueChannels)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	var out []ChannelDue
-	for rows.Next() {
+	err := store.Each(tx, func(row *store.Row) error {
 		var c ChannelDue
-		if err := rows.Scan(&c.ChannelNo, &c.Failures, &c.RetryAt, &c.First); err != nil {
-			return nil, err
+		if err := row.Scan(&c.ChannelNo, &c.Failures, &c.RetryAt, &c.First); err != nil {
+			return err
 		}
 		if !c.First.IsZero() {
 			out = append(out, c)
 		}
-	}
-	return out, rows.Err()
+		return nil
+	}, sqlNotifyDueChannels)
+	return out, err
 }
 
 const sqlNotifyNextOf = `SELECT n.notification_no, n.id, n.created_at, n.subject, n.body, n.attempts, n.expires_at, n.reached,
@@ -226,27 +214,19 @@ const selectNotifications = `SELECT n.notification_no, n.id, n.project_no, r.id,
 	FROM notifications n JOIN notification_channels c USING (channel_no) LEFT JOIN notification_rules r ON r.rule_no = n.rule_no `
 
 func queryNotifications(tx store.Reader, where string, args ...any) ([]Notification, error) {
-	rows, err := tx.Query(selectNotifications+where, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Notification{}
-	for rows.Next() {
-		var n Notification
+	return store.List(tx, func(row *store.Row) (n Notification, err error) {
 		var rule uuid.NullUUID
 		var next, ended time.Time
-		if err := rows.Scan(&n.No, &n.ID, &n.ProjectNo, &rule, &n.RuleName, &n.ChannelID, &n.ChannelName, &n.Trigger, &n.Subject, &n.Body,
+		if err := row.Scan(&n.No, &n.ID, &n.ProjectNo, &rule, &n.RuleName, &n.ChannelID, &n.ChannelName, &n.Trigger, &n.Subject, &n.Body,
 			&n.Collected, &n.State, &n.Attempts, &next, &n.LastError, &n.CreatedAt, &ended); err != nil {
-			return nil, err
+			return n, err
 		}
 		if rule.Valid {
 			n.RuleID = &rule.UUID
 		}
 		n.NextAttemptAt, n.EndedAt = store.TimeOrNil(next), store.TimeOrNil(ended)
-		out = append(out, n)
-	}
-	return out, rows.Err()
+		return n, nil
+	}, selectNotifications+where, args...)
 }
 
 // listNotifications returns a page of the messages of a project, newest first.

@@ -12,7 +12,7 @@ import (
 func Plan(t testing.TB, db *store.DB, statement string) (steps []string) {
 	t.Helper()
 	err := db.View(t.Context(), func(tx store.Reader) (err error) {
-		steps, err = store.All(tx, func(row store.Scanner) (detail string, err error) {
+		steps, err = store.All(tx, func(row *store.Row) (detail string, err error) {
 			var id, parent, unused int
 			err = row.Scan(&id, &parent, &unused, &detail)
 			return detail, err

@@ -53,22 +53,14 @@ func bulkRetryNamed(tx store.Reader, projectNo int64, engine, taskID string) (t 
 }
 
 func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
-	rows, err := tx.Query(text, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Task
-	for rows.Next() {
-		var t Task
+	return store.All(tx, func(row *store.Row) (t Task, err error) {
 		var finished time.Time
-		if err := rows.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &finished, &t.Retried); err != nil {
-			return nil, err
+		if err := row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &finished, &t.Retried); err != nil {
+			return t, err
 		}
 		t.FinishedAt = store.TimeOrNil(finished)
-		out = append(out, t)
-	}
-	return out, rows.Err()
+		return t, nil
+	}, text, args...)
 }
 
 const sqlBulkRetry = `SELECT b.bulk_retry_no, coalesce(b.command_no, 0), b.project_no, coalesce(b.agent_no, 0), a.id, b.engine, b.filter,
@@ -76,11 +68,11 @@ const sqlBulkRetry = `SELECT b.bulk_retry_no, coalesce(b.command_no, 0), b.proje
 	b.ended_at, (SELECT count(*) FROM bulk_retry_tasks t WHERE t.bulk_retry_no = b.bulk_retry_no AND ` + command.OpenBulkTasks + `
 	AND t.status = 'issued') FROM bulk_retries b LEFT JOIN agents a ON a.agent_no = b.agent_no`
 
-func scanBulkRetry(s store.Scanner) (b BulkRetry, err error) {
+func scanBulkRetry(row *store.Row) (b BulkRetry, err error) {
 	var id uuid.NullUUID
 	var ended time.Time
 	var filter string
-	err = s.Scan(&b.No, &b.CommandNo, &b.ProjectNo, &b.AgentNo, &id, &b.Engine, &filter, &b.Request, &b.Total, &b.Completed, &b.Failed,
+	err = row.Scan(&b.No, &b.CommandNo, &b.ProjectNo, &b.AgentNo, &id, &b.Engine, &filter, &b.Request, &b.Total, &b.Completed, &b.Failed,
 		&b.TimedOut, &b.Refused, &b.Cancelled, &b.IsOpen, &b.WaitReason, &b.CreatedAt, &ended, &b.InFlight)
 	b.Filter, b.EndedAt, b.AgentID = json.RawMessage(filter), store.TimeOrNil(ended), id.UUID
 	return b, err
@@ -106,20 +98,10 @@ const (
 
 // bulkRetriesOpen lists open bulk retries above a number, by number.
 func bulkRetriesOpen(tx store.Reader, above int64, limit int) ([]Open, error) {
-	rows, err := tx.Query(sqlBulkRetriesOpen, above, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Open
-	for rows.Next() {
-		var o Open
-		if err := rows.Scan(&o.No, &o.ProjectNo, &o.Deadline); err != nil {
-			return nil, err
-		}
-		out = append(out, o)
-	}
-	return out, rows.Err()
+	return store.All(tx, func(row *store.Row) (o Open, err error) {
+		err = row.Scan(&o.No, &o.ProjectNo, &o.Deadline)
+		return o, err
+	}, sqlBulkRetriesOpen, above, limit)
 }
 
 // bulkRetriesStaged lists the bulk retries whose tasks were still being written.
@@ -146,30 +128,17 @@ func bulkRetryList(tx store.Reader, projectNo int64, open bool, page agent.Page)
 	if !page.After.IsZero() {
 		args = append(args, page.After.ID)
 	}
-	rows, err := tx.Query(bulkListQuery(open, !page.After.IsZero()), append(args, page.Limit)...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []BulkRetry{}
-	for rows.Next() {
-		b, err := scanBulkRetry(rows)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, b)
-	}
-	return out, rows.Err()
+	return store.List(tx, scanBulkRetry, bulkListQuery(open, !page.After.IsZero()), append(args, page.Limit)...)
 }
 
 const sqlBulkRow = `SELECT t.bulk_retry_no, t.position, t.task_id, t.task_name, coalesce(t.command_no, 0), c.id, a.id, t.status,
 	t.is_late, t.error, c.issued_at, c.completed_at FROM bulk_retry_tasks t LEFT JOIN commands c ON c.command_no = t.command_no
 	LEFT JOIN agents a ON a.agent_no = c.agent_no`
 
-func scanBulkRow(s store.Scanner) (t TaskRow, err error) {
+func scanBulkRow(row *store.Row) (t TaskRow, err error) {
 	var command, agentID uuid.NullUUID
 	var issued, ended time.Time
-	err = s.Scan(&t.BulkRetryNo, &t.Position, &t.TaskID, &t.TaskName, &t.CommandNo, &command, &agentID, &t.Status, &t.Late, &t.Error, &issued,
+	err = row.Scan(&t.BulkRetryNo, &t.Position, &t.TaskID, &t.TaskName, &t.CommandNo, &command, &agentID, &t.Status, &t.Late, &t.Error, &issued,
 		&ended)
 	t.CommandID, t.AgentID, t.IssuedAt, t.EndedAt = command.UUID, agentID.UUID, store.TimeOrNil(issued), store.TimeOrNil(ended)
 	return t, err
@@ -196,20 +165,7 @@ func bulkRetryTasks(tx store.Reader, no int64, status TaskStatus, after, limit i
 	if status != "" {
 		args = append(args, string(status))
 	}
-	rows, err := tx.Query(bulkRowsQuery(status), append(args, limit)...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []TaskRow
-	for rows.Next() {
-		t, err := scanBulkRow(rows)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, t)
-	}
-	return out, rows.Err()
+	return store.All(tx, scanBulkRow, bulkRowsQuery(status), append(args, limit)...)
 }
 
 // bulkRetryTaskOf finds the task that a command is the child of.

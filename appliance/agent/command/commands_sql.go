@@ -131,20 +131,13 @@ func commandList(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([
 			add(`c.issued_at < ?`, page.After.At)
 		}
 	}
-	rows, err := tx.Query(query+` ORDER BY c.command_no DESC LIMIT ?`, append(args, page.Limit)...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Command{}
-	for rows.Next() {
-		var row commandRow
-		if err := rows.Scan(row.dest()...); err != nil {
-			return nil, err
+	return store.List(tx, func(row *store.Row) (Command, error) {
+		var r commandRow
+		if err := row.Scan(r.dest()...); err != nil {
+			return Command{}, err
 		}
-		out = append(out, row.command())
-	}
-	return out, rows.Err()
+		return r.command(), nil
+	}, query+` ORDER BY c.command_no DESC LIMIT ?`, append(args, page.Limit)...)
 }
 
 // commandsWithPrefix returns ids of the project's commands in [from, to]. The plus keeps the query on the index of ids:
@@ -182,19 +175,15 @@ func commandsDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, erro
 }
 
 func queryDeliverable(tx store.Reader, out []DeliverableRow, text string, args ...any) ([]DeliverableRow, error) {
-	rows, err := tx.Query(text, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	for rows.Next() {
-		var row DeliverableRow
-		if err := rows.Scan(&row.CommandNo, &row.Status); err != nil {
-			return nil, err
+	err := store.Each(tx, func(row *store.Row) error {
+		var r DeliverableRow
+		if err := row.Scan(&r.CommandNo, &r.Status); err != nil {
+			return err
 		}
-		out = append(out, row)
-	}
-	return out, rows.Err()
+		out = append(out, r)
+		return nil
+	}, text, args...)
+	return out, err
 }
 
 // commandNextDispatchedAt returns the earliest hand-over after the given time among the agent's dispatched rows of

@@ -11,25 +11,17 @@ const openDeliveries = ` AND outcome IN ('in_flight', 'acked')`
 
 // Deliveries returns the ledger of a command, oldest first.
 func Deliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
-	rows, err := tx.Query(`SELECT delivery_no, command_no, attempt, transport, session_id, worker_id, claimed_at, sent_at,
-		acked_at, finished_at, outcome, reason FROM deliveries WHERE command_no = ? ORDER BY attempt`, commandNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Delivery{}
-	for rows.Next() {
-		var d Delivery
+	return store.List(tx, func(row *store.Row) (d Delivery, err error) {
 		var sent, acked, finished time.Time
-		err := rows.Scan(&d.No, &d.CommandNo, &d.Attempt, &d.Transport, &d.Session, &d.Worker, &d.ClaimedAt, &sent, &acked,
+		err = row.Scan(&d.No, &d.CommandNo, &d.Attempt, &d.Transport, &d.Session, &d.Worker, &d.ClaimedAt, &sent, &acked,
 			&finished, &d.Outcome, &d.Reason)
 		if err != nil {
-			return nil, err
+			return d, err
 		}
 		d.SentAt, d.AckedAt, d.FinishedAt = store.TimeOrNil(sent), store.TimeOrNil(acked), store.TimeOrNil(finished)
-		out = append(out, d)
-	}
-	return out, rows.Err()
+		return d, nil
+	}, `SELECT delivery_no, command_no, attempt, transport, session_id, worker_id, claimed_at, sent_at,
+		acked_at, finished_at, outcome, reason FROM deliveries WHERE command_no = ? ORDER BY attempt`, commandNo)
 }
 
 // InsertDelivery appends an attempt to the ledger, numbering it, after it has superseded the open ones.

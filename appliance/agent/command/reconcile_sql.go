@@ -21,23 +21,15 @@ const sqlOpenTargets = `SELECT project_no, coalesce(target_id, '') FROM commands
 // commandTasksStarted lists tasks of active projects that began before the cutoff and are still started, behind a place.
 // The plus keeps it on the index of started tasks, which holds what runs now.
 func commandTasksStarted(tx store.Reader, before, at time.Time, after int64, limit int) ([]StartedTask, error) {
-	rows, err := tx.Query(sqlTasksStarted, before.UnixMicro(), microsOrZero(at), after, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []StartedTask
-	for rows.Next() {
-		var t StartedTask
+	return store.All(tx, func(row *store.Row) (t StartedTask, err error) {
 		var reporter sql.NullInt64
-		if err := rows.Scan(&t.No, &t.ProjectNo, &t.Engine, &t.TaskID, &t.StartedAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until,
+		if err := row.Scan(&t.No, &t.ProjectNo, &t.Engine, &t.TaskID, &t.StartedAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until,
 			&reporter, &t.Revoked); err != nil {
-			return nil, err
+			return t, err
 		}
 		t.ReporterNo = reporter.Int64
-		out = append(out, t)
-	}
-	return out, rows.Err()
+		return t, nil
+	}, sqlTasksStarted, before.UnixMicro(), microsOrZero(at), after, limit)
 }
 
 func microsOrZero(t time.Time) int64 {
@@ -49,21 +41,17 @@ func microsOrZero(t time.Time) int64 {
 
 // commandsOpenTargets returns the targets of the open commands of an action, with their projects.
 func commandsOpenTargets(tx store.Reader, action string) (map[string]bool, error) {
-	rows, err := tx.Query(sqlOpenTargets, action)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	out := map[string]bool{}
-	for rows.Next() {
+	err := store.Each(tx, func(row *store.Row) error {
 		var project int64
 		var target string
-		if err := rows.Scan(&project, &target); err != nil {
-			return nil, err
+		if err := row.Scan(&project, &target); err != nil {
+			return err
 		}
 		out[OpenTarget(project, target)] = true
-	}
-	return out, rows.Err()
+		return nil
+	}, sqlOpenTargets, action)
+	return out, err
 }
 
 // commandAskedTask finds the task that a reconcile_task command asks about; NotFound when it is not stored.

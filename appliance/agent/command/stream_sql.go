@@ -8,22 +8,12 @@ import (
 
 // commandTransitions returns the newest rows of a command's timeline, oldest first.
 func commandTransitions(tx store.Reader, commandNo int64, limit int) ([]Transition, error) {
-	rows, err := tx.Query(`SELECT * FROM (SELECT transition_no, command_no, at, event, status, detail
+	return store.List(tx, func(row *store.Row) (t Transition, err error) {
+		err = row.Scan(&t.No, &t.CommandNo, &t.At, &t.Event, &t.Status, &t.Detail)
+		return t, err
+	}, `SELECT * FROM (SELECT transition_no, command_no, at, event, status, detail
 		FROM command_transitions WHERE command_no = ? ORDER BY transition_no DESC LIMIT ?) ORDER BY transition_no`,
 		commandNo, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Transition{}
-	for rows.Next() {
-		var t Transition
-		if err := rows.Scan(&t.No, &t.CommandNo, &t.At, &t.Event, &t.Status, &t.Detail); err != nil {
-			return nil, err
-		}
-		out = append(out, t)
-	}
-	return out, rows.Err()
 }
 
 // commandStream returns transitions of the project with numbers in (after, upTo], oldest first, with their commands.
@@ -49,22 +39,15 @@ func commandStream(tx store.Reader, projectNo, after, upTo int64, f StreamFilter
 		query += ` AND c.action = ?`
 		args = append(args, f.Action)
 	}
-	rows, err := tx.Query(query+` ORDER BY t.transition_no LIMIT ?`, append(args, limit)...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []StreamItem{}
-	for rows.Next() {
+	return store.List(tx, func(row *store.Row) (StreamItem, error) {
 		var t Transition
-		var row commandRow
-		dest := append([]any{&t.No, &t.CommandNo, &t.At, &t.Event, &t.Status, &t.Detail}, row.dest()...)
-		if err := rows.Scan(dest...); err != nil {
-			return nil, err
+		var r commandRow
+		dest := append([]any{&t.No, &t.CommandNo, &t.At, &t.Event, &t.Status, &t.Detail}, r.dest()...)
+		if err := row.Scan(dest...); err != nil {
+			return StreamItem{}, err
 		}
-		out = append(out, StreamItem{Transition: t, Command: row.command()})
-	}
-	return out, rows.Err()
+		return StreamItem{Transition: t, Command: r.command()}, nil
+	}, query+` ORDER BY t.transition_no LIMIT ?`, append(args, limit)...)
 }
 
 // commandStreamBounds returns the ends of the log of transitions. The head is the highest number ever given, which

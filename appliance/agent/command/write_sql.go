@@ -55,24 +55,18 @@ func prunedKey(projectNo int64) string {
 // pruneCommands removes terminal commands that ended before the cutoff among the scan rows after afterNo, with
 // their ledger and timeline, and raises the projects' watermarks. next is where to go on; 0 when nothing is left.
 func pruneCommands(tx *store.Tx, afterNo int64, cutoff time.Time, scan int) (removed int, next int64, err error) {
-	rows, err := tx.Query(`SELECT command_no, project_no, issued_at, completed_at FROM commands WHERE command_no > ?
-		ORDER BY command_no LIMIT ?`, afterNo, scan)
-	if err != nil {
-		return 0, 0, err
-	}
-	defer rows.Close()
 	type old struct{ no, project int64 }
 	var doomed []old
 	seen := 0
-	for rows.Next() {
+	err = store.Each(tx, func(row *store.Row) error {
 		var o old
 		var issued, completed time.Time
-		if err := rows.Scan(&o.no, &o.project, &issued, &completed); err != nil {
-			return 0, 0, err
+		if err := row.Scan(&o.no, &o.project, &issued, &completed); err != nil {
+			return err
 		}
 		if !issued.Before(cutoff) { // a command cannot end before it was issued, nor can the later ones
 			next = 0
-			break
+			return store.ErrStop
 		}
 		if seen++; seen == scan {
 			next = o.no
@@ -80,11 +74,10 @@ func pruneCommands(tx *store.Tx, afterNo int64, cutoff time.Time, scan int) (rem
 		if !completed.IsZero() && completed.Before(cutoff) {
 			doomed = append(doomed, o)
 		}
-	}
-	if err := rows.Err(); err != nil {
-		return 0, 0, err
-	}
-	if err := rows.Close(); err != nil {
+		return nil
+	}, `SELECT command_no, project_no, issued_at, completed_at FROM commands WHERE command_no > ?
+		ORDER BY command_no LIMIT ?`, afterNo, scan)
+	if err != nil {
 		return 0, 0, err
 	}
 	pruned := map[int64]int64{}

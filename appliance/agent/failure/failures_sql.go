@@ -1,7 +1,6 @@
 package failure
 
 import (
-	"database/sql"
 	"encoding/json"
 	"strings"
 	"time"
@@ -30,20 +29,16 @@ func failureHeads(tx *store.Tx, projectNo int64, fingerprints []string) ([]Head,
 		}
 		query, args = sqlFailureHeads, []any{list, projectNo}
 	}
-	rows, err := tx.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	out := make([]Head, 0, len(fingerprints))
-	for rows.Next() {
+	err := store.Each(tx, func(row *store.Row) error {
 		var h Head
-		if err := rows.Scan(&h.Fingerprint, &h.No, &h.ID, &h.State, &h.StateAt, &h.LastSeen); err != nil {
-			return nil, err
+		if err := row.Scan(&h.Fingerprint, &h.No, &h.ID, &h.State, &h.StateAt, &h.LastSeen); err != nil {
+			return err
 		}
 		out = append(out, h)
-	}
-	return out, rows.Err()
+		return nil
+	}, query, args...)
+	return out, err
 }
 
 const sqlCountFailureGroups = `SELECT count(*) FROM (SELECT 1 FROM failure_groups WHERE project_no = ? AND fingerprint <> ? LIMIT ?)`
@@ -70,7 +65,7 @@ func insertFailureGroup(tx *store.Tx, g *Group) (int64, error) {
 	}
 	res, err := tx.Exec(sqlInsertFailureGroup, g.ID, g.ProjectNo, g.Fingerprint, g.Engine, g.TaskName, g.Class, string(list),
 		g.State, g.StateAt, g.Failures, g.FirstSeen, g.LastSeen, g.Sample.TaskID, g.Sample.Exception,
-		emptyIsNull(g.Sample.Traceback))
+		store.OrNull(g.Sample.Traceback))
 	return res.LastInsertID(), err
 }
 
@@ -90,7 +85,7 @@ func addToFailureGroup(tx *store.Tx, c *Change) error {
 	if s := c.Sample; s == nil {
 		_, err = tx.Exec(sqlAddToFailureGroup, c.Failures, first, last, c.No)
 	} else {
-		_, err = tx.Exec(sqlSampleFailureGroup, c.Failures, first, last, s.TaskID, s.Exception, emptyIsNull(s.Traceback), c.No)
+		_, err = tx.Exec(sqlSampleFailureGroup, c.Failures, first, last, s.TaskID, s.Exception, store.OrNull(s.Traceback), c.No)
 	}
 	if err != nil || !c.Reopen {
 		return err
@@ -148,21 +143,8 @@ func failureGroups(tx store.Reader, projectNo int64, f Filter, page agent.Page) 
 	if !page.After.IsZero() {
 		q.And("(g.last_seen_at, g.id) < (?, ?)", page.After.At.UnixMicro(), page.After.ID)
 	}
-	rows, err := tx.Query(q.Text(`SELECT `+failureGroupColumns+`, ''`+fromFailureGroups)+
+	return store.All(tx, scanFailureGroup, q.Text(`SELECT `+failureGroupColumns+`, ''`+fromFailureGroups)+
 		` ORDER BY g.last_seen_at DESC, g.id DESC LIMIT ?`, append(q.Args, page.Limit)...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Group
-	for rows.Next() {
-		g, err := scanFailureGroup(rows)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, g)
-	}
-	return out, rows.Err()
 }
 
 // failureGroup finds a group of the project; NotFound when there is none.
@@ -171,9 +153,9 @@ func failureGroup(tx store.Reader, projectNo int64, id uuid.UUID) (Group, error)
 		` WHERE g.id = ? AND g.project_no = ?`, id, projectNo))
 }
 
-func scanFailureGroup(s store.Scanner) (g Group, err error) {
+func scanFailureGroup(row *store.Row) (g Group, err error) {
 	var frames string
-	if err := s.Scan(&g.No, &g.ID, &g.ProjectNo, &g.ProjectID, &g.Fingerprint, &g.Engine, &g.TaskName, &g.Class, &frames, &g.State,
+	if err := row.Scan(&g.No, &g.ID, &g.ProjectNo, &g.ProjectID, &g.Fingerprint, &g.Engine, &g.TaskName, &g.Class, &frames, &g.State,
 		&g.StateBy, &g.StateAt, &g.Reopened, &g.Failures, &g.FirstSeen, &g.LastSeen, &g.Sample.TaskID, &g.Sample.Exception,
 		&g.Sample.Traceback); err != nil {
 		return Group{}, err
@@ -195,20 +177,10 @@ WHERE f.failure_group_no = ? ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT 
 
 // failuresOf returns the latest failures of a group, newest first.
 func failuresOf(tx store.Reader, groupNo int64, limit int) ([]Failure, error) {
-	rows, err := tx.Query(sqlFailuresOf, groupNo, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Failure
-	for rows.Next() {
-		var f Failure
-		if err := rows.Scan(&f.EventID, &f.Engine, &f.TaskID, &f.OccurredAt, &f.TaskName, &f.TaskState); err != nil {
-			return nil, err
-		}
-		out = append(out, f)
-	}
-	return out, rows.Err()
+	return store.All(tx, func(row *store.Row) (f Failure, err error) {
+		err = row.Scan(&f.EventID, &f.Engine, &f.TaskID, &f.OccurredAt, &f.TaskName, &f.TaskState)
+		return f, err
+	}, sqlFailuresOf, groupNo, limit)
 }
 
 // setFailureState sets the state of a group as of the transaction's time.
@@ -248,6 +220,3 @@ func pruneFailureGroups(tx *store.Tx, projectNo int64, cutoff time.Time, limit i
 	res, err := tx.Exec(sqlPruneFailureGroups, projectNo, cutoff.UnixMicro(), limit)
 	return int(res.RowsAffected()), err
 }
-
-// emptyIsNull binds an optional text.
-func emptyIsNull(s string) sql.NullString { return sql.NullString{String: s, Valid: s != ""} }

@@ -182,19 +182,14 @@ func (w *world) dump(commands bool) string {
 	var out strings.Builder
 	for _, q := range queries {
 		err := w.db.View(context.Background(), func(tx store.Reader) error {
-			rows, err := tx.Query(q)
-			if err != nil {
-				return err
-			}
-			defer rows.Close()
-			for rows.Next() {
+			return store.Each(tx, func(row *store.Row) error {
 				var line string
-				if err := rows.Scan(&line); err != nil {
+				if err := row.Scan(&line); err != nil {
 					return err
 				}
 				fmt.Fprintln(&out, line)
-			}
-			return rows.Err()
+				return nil
+			}, q)
 		})
 		if err != nil {
 			w.t.Fatal(err)

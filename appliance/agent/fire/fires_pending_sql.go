@@ -34,20 +34,10 @@ SELECT project_no, engine FROM g`
 // pendingGroups lists the groups that have buffered fires. Each step of the recursion goes to the next group by the index,
 // however many fires one has.
 func pendingGroups(tx store.Reader) ([]Group, error) {
-	rows, err := tx.Query(sqlPendingGroups)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Group
-	for rows.Next() {
-		var g Group
-		if err := rows.Scan(&g.ProjectNo, &g.Engine); err != nil {
-			return nil, err
-		}
-		out = append(out, g)
-	}
-	return out, rows.Err()
+	return store.All(tx, func(row *store.Row) (g Group, err error) {
+		err = row.Scan(&g.ProjectNo, &g.Engine)
+		return g, err
+	}, sqlPendingGroups)
 }
 
 // pendingCount counts the buffered fires.
@@ -75,21 +65,12 @@ func pendingBuffers(tx store.Reader, projectNo, scheduleNo int64) ([]Buffer, err
 	if scheduleNo != 0 {
 		where, args = `schedule_no = ? AND +project_no = ?`, []any{scheduleNo, projectNo}
 	}
-	rows, err := tx.Query(`SELECT engine, count(*), min(scheduled_for), min(expires_at) FROM pending_fires
-		WHERE `+where+` AND schedule_no NOT IN `+goneSchedules+` GROUP BY engine ORDER BY engine`, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Buffer
-	for rows.Next() {
+	return store.All(tx, func(row *store.Row) (Buffer, error) {
 		b := Buffer{Group: Group{ProjectNo: projectNo}}
-		if err := rows.Scan(&b.Engine, &b.Fires, &b.Oldest, &b.Expiry); err != nil {
-			return nil, err
-		}
-		out = append(out, b)
-	}
-	return out, rows.Err()
+		err := row.Scan(&b.Engine, &b.Fires, &b.Oldest, &b.Expiry)
+		return b, err
+	}, `SELECT engine, count(*), min(scheduled_for), min(expires_at) FROM pending_fires
+		WHERE `+where+` AND schedule_no NOT IN `+goneSchedules+` GROUP BY engine ORDER BY engine`, args...)
 }
 
 // pendingNextExpiry returns the earliest expires_at; the zero time when nothing is buffered.
@@ -106,21 +87,11 @@ func pendingExpiryAfter(tx store.Reader, latest time.Time) (found bool, err erro
 
 // pendingExpired lists fires whose buffer time has run out, the earliest first.
 func pendingExpired(tx store.Reader, now time.Time, limit int) ([]Pending, error) {
-	rows, err := tx.Query(`SELECT `+pendingColumns+` FROM pending_fires b WHERE b.expires_at <= ? AND`+livePending+`
+	return store.All(tx, func(row *store.Row) (p Pending, err error) {
+		err = row.Scan(pendingDest(&p)...)
+		return p, err
+	}, `SELECT `+pendingColumns+` FROM pending_fires b WHERE b.expires_at <= ? AND`+livePending+`
 		ORDER BY b.expires_at, b.pending_fire_no LIMIT ?`, now, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Pending
-	for rows.Next() {
-		var p Pending
-		if err := rows.Scan(pendingDest(&p)...); err != nil {
-			return nil, err
-		}
-		out = append(out, p)
-	}
-	return out, rows.Err()
 }
 
 // pendingBefore reports whether fires of the schedule wait in the buffer for the engine.
@@ -136,20 +107,10 @@ func pendingToReplay(tx *store.Tx, g Group, after Position, limit int) ([]Waitin
 	if !after.ScheduledFor.IsZero() {
 		from = after.ScheduledFor.UnixMicro()
 	}
-	rows, err := tx.Query(sqlPendingToReplay, g.ProjectNo, g.Engine, from, after.No, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Waiting
-	for rows.Next() {
-		var w Waiting
-		if err := rows.Scan(append(pendingDest(&w.Pending), &w.FireID, &w.ScheduleID, &w.CatchUp, &w.Newest)...); err != nil {
-			return nil, err
-		}
-		out = append(out, w)
-	}
-	return out, rows.Err()
+	return store.All(tx, func(row *store.Row) (w Waiting, err error) {
+		err = row.Scan(append(pendingDest(&w.Pending), &w.FireID, &w.ScheduleID, &w.CatchUp, &w.Newest)...)
+		return w, err
+	}, sqlPendingToReplay, g.ProjectNo, g.Engine, from, after.No, limit)
 }
 
 const sqlPendingToReplay = `SELECT ` + pendingColumns + `, f.fire_id, s.id, s.catch_up, b.pending_fire_no =

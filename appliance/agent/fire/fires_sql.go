@@ -53,20 +53,13 @@ func queryFire(tx store.Reader, where string, args ...any) (Fire, error) {
 }
 
 func queryFires(tx store.Reader, query string, args ...any) ([]Fire, error) {
-	rows, err := tx.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Fire{}
-	for rows.Next() {
-		var row fireRow
-		if err := rows.Scan(row.dest()...); err != nil {
-			return nil, err
+	return store.List(tx, func(row *store.Row) (Fire, error) {
+		var r fireRow
+		if err := row.Scan(r.dest()...); err != nil {
+			return Fire{}, err
 		}
-		out = append(out, row.fire())
-	}
-	return out, rows.Err()
+		return r.fire(), nil
+	}, query, args...)
 }
 
 // fireByFireID finds a fire by what the agent de-duplicates by, over all projects.
@@ -165,26 +158,16 @@ func fireRuns(tx store.Reader, projectNo int64, perSchedule, limit int) ([]Fire,
 func fireTargets(tx store.Reader, projectNo int64, engine string, limit int) ([]Target, error) {
 	const live = ` FROM agents a WHERE a.project_no = ? AND a.state = 'online' AND a.revoked_at IS NULL
 		AND EXISTS (SELECT 1 FROM projects p WHERE p.project_no = a.project_no AND p.is_active = 1)`
-	rows, err := tx.Query(`SELECT a.agent_no, a.id, a.name, 0 AS declared, a.last_seen_at`+live+`
+	return store.All(tx, func(row *store.Row) (t Target, err error) {
+		err = row.Scan(&t.AgentNo, &t.AgentID, &t.Name, &t.Declared, &t.SeenAt)
+		return t, err
+	}, `SELECT a.agent_no, a.id, a.name, 0 AS declared, a.last_seen_at`+live+`
 			AND instr(a.engine_adapters, '"' || ? || '"') > 0
 		UNION ALL
 		SELECT a.agent_no, a.id, a.name, 1, a.last_seen_at`+live+`
 			AND a.last_connect_at IS NULL AND a.engine_adapters = '[]'
 			AND EXISTS (SELECT 1 FROM declared_engines d WHERE d.agent_no = a.agent_no AND d.engine = ?)
 		ORDER BY declared, 5 DESC, 1 LIMIT ?`, projectNo, engine, projectNo, engine, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Target
-	for rows.Next() {
-		var t Target
-		if err := rows.Scan(&t.AgentNo, &t.AgentID, &t.Name, &t.Declared, &t.SeenAt); err != nil {
-			return nil, err
-		}
-		out = append(out, t)
-	}
-	return out, rows.Err()
 }
 
 // fireTargetAway reports whether an agent that could take fires of the group was last seen before the time.
@@ -204,22 +187,12 @@ func fireCommandsOpen(tx store.Reader, agentNo int64) (n int, err error) {
 
 // declaredEngines lists what was declared of one agent, or of all of the project when agentNo is 0.
 func declaredEngines(tx store.Reader, projectNo, agentNo int64) ([]Declared, error) {
-	rows, err := tx.Query(`SELECT d.agent_no, d.engine, coalesce(d.declared_by, ''), d.declared_at FROM declared_engines d
+	return store.All(tx, func(row *store.Row) (d Declared, err error) {
+		err = row.Scan(&d.AgentNo, &d.Engine, &d.By, &d.At)
+		return d, err
+	}, `SELECT d.agent_no, d.engine, coalesce(d.declared_by, ''), d.declared_at FROM declared_engines d
 		JOIN agents a ON a.agent_no = d.agent_no WHERE a.project_no = ? AND (? = 0 OR d.agent_no = ?)
 		ORDER BY d.agent_no, d.engine`, projectNo, agentNo, agentNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Declared
-	for rows.Next() {
-		var d Declared
-		if err := rows.Scan(&d.AgentNo, &d.Engine, &d.By, &d.At); err != nil {
-			return nil, err
-		}
-		out = append(out, d)
-	}
-	return out, rows.Err()
 }
 
 // schedulesFailing lists enabled schedules with at least n consecutive failures.

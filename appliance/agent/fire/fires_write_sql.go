@@ -64,30 +64,24 @@ func pendingBoundExpiry(tx *store.Tx, latest time.Time) error {
 // pruneFires removes fires that were fired before the cutoff and are not buffered among the next scan rows. Numbers grow with
 // time, so that one older than the cutoff tells of those before it, also where a clock that was ahead has dated them.
 func pruneFires(tx *store.Tx, afterNo int64, cutoff time.Time, scan int) (removed int, next int64, err error) {
-	rows, err := tx.Query(`SELECT fire_no, fired_at FROM fires WHERE fire_no > ? ORDER BY fire_no LIMIT ?`, afterNo, scan)
-	if err != nil {
-		return 0, 0, err
-	}
-	defer rows.Close()
 	seen, upTo, last, more := 0, afterNo, afterNo, true
-	for more && rows.Next() {
+	err = store.Each(tx, func(row *store.Row) error {
 		var no int64
 		var fired time.Time
-		if err := rows.Scan(&no, &fired); err != nil {
-			return 0, 0, err
+		if err := row.Scan(&no, &fired); err != nil {
+			return err
 		}
 		switch {
 		case fired.Before(cutoff):
 			upTo = no
 		case !fired.After(tx.Now()): // the later ones are younger
 			more = false
+			return store.ErrStop
 		}
 		seen, last = seen+1, no
-	}
-	if err := rows.Err(); err != nil {
-		return 0, 0, err
-	}
-	if err := rows.Close(); err != nil {
+		return nil
+	}, `SELECT fire_no, fired_at FROM fires WHERE fire_no > ? ORDER BY fire_no LIMIT ?`, afterNo, scan)
+	if err != nil {
 		return 0, 0, err
 	}
 	if more && seen == scan {

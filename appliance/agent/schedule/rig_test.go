@@ -139,19 +139,14 @@ type made struct {
 func (r *rig) fires(s schedule.Schedule) (out []made) {
 	r.t.Helper()
 	err := r.db.View(context.Background(), func(tx store.Reader) error {
-		rows, err := tx.Query(`SELECT slot_at, origin FROM fires WHERE schedule_no = ? ORDER BY fire_no`, s.No)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		for rows.Next() {
+		return store.Each(tx, func(row *store.Row) error {
 			var f made
-			if err := rows.Scan(&f.slot, &f.origin); err != nil {
+			if err := row.Scan(&f.slot, &f.origin); err != nil {
 				return err
 			}
 			out = append(out, f)
-		}
-		return rows.Err()
+			return nil
+		}, `SELECT slot_at, origin FROM fires WHERE schedule_no = ? ORDER BY fire_no`, s.No)
 	})
 	if err != nil {
 		r.t.Fatal(err)

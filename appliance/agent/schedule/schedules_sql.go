@@ -46,20 +46,13 @@ func querySchedule(tx store.Reader, where string, args ...any) (Schedule, error)
 }
 
 func querySchedules(tx store.Reader, query string, args ...any) ([]Schedule, error) {
-	rows, err := tx.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Schedule{}
-	for rows.Next() {
-		var row scheduleRow
-		if err := rows.Scan(row.dest()...); err != nil {
-			return nil, err
+	return store.List(tx, func(row *store.Row) (Schedule, error) {
+		var r scheduleRow
+		if err := row.Scan(r.dest()...); err != nil {
+			return Schedule{}, err
 		}
-		out = append(out, row.schedule())
-	}
-	return out, rows.Err()
+		return r.schedule(), nil
+	}, query, args...)
 }
 
 // ScheduleByNo finds a schedule by its number.
@@ -137,21 +130,14 @@ func schedulesDue(tx store.Reader, q DueQuery) ([]Due, error) {
 		query += ` AND (s.catch_up = 'fire_all_missed') = ?`
 		args = append(args, *q.FireAll)
 	}
-	rows, err := tx.Query(query+` ORDER BY s.next_run_at, s.schedule_no LIMIT ?`, append(args, q.Limit)...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Due
-	for rows.Next() {
-		var row scheduleRow
+	return store.All(tx, func(row *store.Row) (Due, error) {
+		var r scheduleRow
 		var active bool
-		if err := rows.Scan(append(row.dest(), &active)...); err != nil {
-			return nil, err
+		if err := row.Scan(append(r.dest(), &active)...); err != nil {
+			return Due{}, err
 		}
-		out = append(out, Due{Schedule: row.schedule(), ProjectActive: active})
-	}
-	return out, rows.Err()
+		return Due{Schedule: r.schedule(), ProjectActive: active}, nil
+	}, query+` ORDER BY s.next_run_at, s.schedule_no LIMIT ?`, append(args, q.Limit)...)
 }
 
 // scheduleNextRun returns the earliest next slot that lies after the time; the zero time when there is none.
@@ -175,21 +161,11 @@ func scheduleMissed(tx store.Reader, scheduleNo int64, since time.Time) (n int64
 
 // scheduleMisfires returns the newest misfires of a schedule, newest first.
 func scheduleMisfires(tx store.Reader, scheduleNo int64, limit int) ([]Misfire, error) {
-	rows, err := tx.Query(`SELECT misfire_no, schedule_no, at, first_slot, last_slot, slots, reason FROM schedule_misfires
+	return store.List(tx, func(row *store.Row) (m Misfire, err error) {
+		err = row.Scan(&m.No, &m.ScheduleNo, &m.At, &m.FirstSlot, &m.LastSlot, &m.Slots, &m.Reason)
+		return m, err
+	}, `SELECT misfire_no, schedule_no, at, first_slot, last_slot, slots, reason FROM schedule_misfires
 		WHERE schedule_no = ? ORDER BY misfire_no DESC LIMIT ?`, scheduleNo, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Misfire{}
-	for rows.Next() {
-		var m Misfire
-		if err := rows.Scan(&m.No, &m.ScheduleNo, &m.At, &m.FirstSlot, &m.LastSlot, &m.Slots, &m.Reason); err != nil {
-			return nil, err
-		}
-		out = append(out, m)
-	}
-	return out, rows.Err()
 }
 
 const sqlSchedulesDeleted = `SELECT schedule_no FROM schedules WHERE deleted_at IS NOT NULL ORDER BY deleted_at, schedule_no LIMIT ?`
@@ -201,23 +177,15 @@ func schedulesDeleted(tx store.Reader, limit int) ([]int64, error) {
 
 // scheduleControllers returns the online agents of the project that list a scheduler adapter, the most recently seen first.
 func scheduleControllers(tx store.Reader, projectNo int64) ([]Controller, error) {
-	rows, err := tx.Query(`SELECT id, scheduler_adapters FROM agents WHERE project_no = ? AND revoked_at IS NULL AND state = 'online'
-		AND scheduler_adapters <> '[]' ORDER BY last_seen_at DESC, agent_no`, projectNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Controller
-	for rows.Next() {
-		var c Controller
+	return store.All(tx, func(row *store.Row) (c Controller, err error) {
 		var list string
-		if err := rows.Scan(&c.AgentID, &list); err != nil {
-			return nil, err
+		if err := row.Scan(&c.AgentID, &list); err != nil {
+			return c, err
 		}
 		if err := store.FromJSON(list, &c.Schedulers); err != nil {
-			return nil, err
+			return c, err
 		}
-		out = append(out, c)
-	}
-	return out, rows.Err()
+		return c, nil
+	}, `SELECT id, scheduler_adapters FROM agents WHERE project_no = ? AND revoked_at IS NULL AND state = 'online'
+		AND scheduler_adapters <> '[]' ORDER BY last_seen_at DESC, agent_no`, projectNo)
 }

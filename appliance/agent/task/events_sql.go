@@ -98,21 +98,11 @@ func matchEvents(q *store.Where, f EventFilter) {
 }
 
 func queryEvents(tx store.Reader, text string, args ...any) ([]Event, error) {
-	rows, err := tx.Query(text, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Event
-	for rows.Next() {
-		var e Event
-		if err := rows.Scan(&e.No, &e.ID, &e.ProjectID, &e.AgentID, &e.Engine, &e.TaskID, &e.Kind, &e.OccurredAt,
-			&e.Payload); err != nil {
-			return nil, err
-		}
-		out = append(out, e)
-	}
-	return out, rows.Err()
+	return store.All(tx, func(row *store.Row) (e Event, err error) {
+		err = row.Scan(&e.No, &e.ID, &e.ProjectID, &e.AgentID, &e.Engine, &e.TaskID, &e.Kind, &e.OccurredAt,
+			&e.Payload)
+		return e, err
+	}, text, args...)
 }
 
 const (
@@ -169,24 +159,17 @@ const sqlPruneEvents = `DELETE FROM events WHERE event_no IN
 // pruneEvents removes at most limit of the project's oldest events before the cutoff, and raises the low watermark of
 // its log to the highest position removed.
 func pruneEvents(tx *store.Tx, projectNo int64, cutoff time.Time, limit int) (removed int, err error) {
-	rows, err := tx.Query(sqlPruneEvents, projectNo, cutoff.UnixMicro(), limit)
-	if err != nil {
-		return 0, err
-	}
-	defer rows.Close()
 	var highest int64
-	for rows.Next() {
+	err = store.Each(tx, func(row *store.Row) error {
 		var no int64
-		if err := rows.Scan(&no); err != nil {
-			return 0, err
+		if err := row.Scan(&no); err != nil {
+			return err
 		}
 		highest = max(highest, no)
 		removed++
-	}
-	if err := rows.Close(); err != nil || removed == 0 {
-		return 0, err
-	}
-	if err := rows.Err(); err != nil {
+		return nil
+	}, sqlPruneEvents, projectNo, cutoff.UnixMicro(), limit)
+	if err != nil || removed == 0 {
 		return 0, err
 	}
 	_, err = tx.Exec(sqlRaiseMeta, eventsPrunedKey(projectNo), strconv.FormatInt(highest, 10))
@@ -197,18 +180,8 @@ const sqlRetention = `SELECT project_no, retention_days FROM projects ORDER BY p
 
 // SelectRetention lists the projects with how long they keep their records, archived ones included.
 func SelectRetention(tx store.Reader) ([]ProjectRetention, error) {
-	rows, err := tx.Query(sqlRetention)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []ProjectRetention
-	for rows.Next() {
-		var p ProjectRetention
-		if err := rows.Scan(&p.ProjectNo, &p.Days); err != nil {
-			return nil, err
-		}
-		out = append(out, p)
-	}
-	return out, rows.Err()
+	return store.All(tx, func(row *store.Row) (p ProjectRetention, err error) {
+		err = row.Scan(&p.ProjectNo, &p.Days)
+		return p, err
+	}, sqlRetention)
 }

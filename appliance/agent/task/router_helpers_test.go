@@ -137,14 +137,9 @@ func (g *ingestRig) text(query string, args ...any) string {
 	g.t.Helper()
 	var out []string
 	if err := g.db.View(context.Background(), func(tx store.Reader) error {
-		rows, err := tx.Query(query, args...)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		for rows.Next() {
+		return store.Each(tx, func(row *store.Row) error {
 			var s *string
-			if err := rows.Scan(&s); err != nil {
+			if err := row.Scan(&s); err != nil {
 				return err
 			}
 			if s == nil {
@@ -152,8 +147,8 @@ func (g *ingestRig) text(query string, args ...any) string {
 			} else {
 				out = append(out, *s)
 			}
-		}
-		return rows.Err()
+			return nil
+		}, query, args...)
 	}); err != nil {
 		g.t.Fatal(err)
 	}

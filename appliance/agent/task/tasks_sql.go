@@ -17,17 +17,15 @@ FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`
 
 // findTask reads what the projection needs; the zero Head when there is no such task.
 func findTask(tx store.Reader, projectNo int64, engine, taskID string) (h Head, err error) {
-	rows, err := tx.Query(sqlFindTask, projectNo, engine, taskID)
-	if err != nil {
-		return h, err
-	}
-	defer rows.Close()
-	if !rows.Next() {
-		return h, rows.Err()
-	}
-	var received, started, finished sql.NullInt64
-	err = rows.Scan(&h.No, &h.Name, &h.State, &h.Priority, &h.PriorityReported, &received, &started, &finished, &h.RetryCount)
-	h.ReceivedAt, h.StartedAt, h.FinishedAt = optionalTime(received), optionalTime(started), optionalTime(finished)
+	// Not QueryRow: a new task is the usual case of ingest, and should not cost an error.
+	err = store.Each(tx, func(row *store.Row) error {
+		var received, started, finished sql.NullInt64
+		if err := row.Scan(&h.No, &h.Name, &h.State, &h.Priority, &h.PriorityReported, &received, &started, &finished, &h.RetryCount); err != nil {
+			return err
+		}
+		h.ReceivedAt, h.StartedAt, h.FinishedAt = optionalTime(received), optionalTime(started), optionalTime(finished)
+		return store.ErrStop
+	}, sqlFindTask, projectNo, engine, taskID)
 	return h, err
 }
 
@@ -134,20 +132,7 @@ FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
 // listTasks returns a page of tasks, newest first.
 func listTasks(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Task, error) {
 	text, args := tasksQuery(projectNo, f, page)
-	rows, err := tx.Query(text, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Task
-	for rows.Next() {
-		t, err := scanTask(rows)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, t)
-	}
-	return out, rows.Err()
+	return store.All(tx, scanTask, text, args...)
 }
 
 func tasksQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
@@ -196,22 +181,14 @@ func tasksOfRoot(tx store.Reader, projectNo int64, engine, rootID string, limit 
 	const text = `SELECT task_id, name, state, parent_task_id, root_task_id, received_at, finished_at FROM (
 SELECT * FROM tasks WHERE project_no = ?1 AND root_task_id = ?3 AND root_task_id IS NOT NULL AND engine = ?2
 UNION SELECT * FROM tasks WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3) ORDER BY task_no LIMIT ?4`
-	rows, err := tx.Query(text, projectNo, engine, rootID, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Node
-	for rows.Next() {
-		var n Node
+	return store.All(tx, func(row *store.Row) (n Node, err error) {
 		var received, finished sql.NullInt64
-		if err := rows.Scan(&n.TaskID, &n.Name, &n.State, &n.ParentTaskID, &n.RootTaskID, &received, &finished); err != nil {
-			return nil, err
+		if err := row.Scan(&n.TaskID, &n.Name, &n.State, &n.ParentTaskID, &n.RootTaskID, &received, &finished); err != nil {
+			return n, err
 		}
 		n.ReceivedAt, n.FinishedAt = optionalTime(received), optionalTime(finished)
-		out = append(out, n)
-	}
-	return out, rows.Err()
+		return n, nil
+	}, text, projectNo, engine, rootID, limit)
 }
 
 const sqlDeleteTask = `DELETE FROM tasks WHERE project_no = ? AND id = ?`
@@ -256,28 +233,21 @@ const sqlDeleteTaskNo = `DELETE FROM tasks WHERE task_no = ?`
 // pruneTasks looks at the scan next tasks in (after, before), oldest first, and removes those that were not changed
 // since the cutoff and have no events left. next is the last one looked at, the nil UUID at the end.
 func pruneTasks(tx *store.Tx, projectNo int64, cutoff time.Time, after, before uuid.UUID, scan int) (removed int, next uuid.UUID, err error) {
-	rows, err := tx.Query(sqlPruneTasksScan, projectNo, after, before, scan)
-	if err != nil {
-		return 0, next, err
-	}
-	defer rows.Close()
 	var gone []int64
 	seen := 0
-	for rows.Next() {
+	err = store.Each(tx, func(row *store.Row) error {
 		var no int64
 		var updated time.Time
 		var events bool
-		if err := rows.Scan(&no, &next, &updated, &events); err != nil {
-			return 0, next, err
+		if err := row.Scan(&no, &next, &updated, &events); err != nil {
+			return err
 		}
 		if seen++; !events && updated.Before(cutoff) {
 			gone = append(gone, no)
 		}
-	}
-	if err := rows.Err(); err != nil {
-		return 0, next, err
-	}
-	if err := rows.Close(); err != nil {
+		return nil
+	}, sqlPruneTasksScan, projectNo, after, before, scan)
+	if err != nil {
 		return 0, next, err
 	}
 	for _, no := range gone {
@@ -291,9 +261,9 @@ func pruneTasks(tx *store.Tx, projectNo int64, cutoff time.Time, after, before u
 	return len(gone), next, nil
 }
 
-func scanTask(s store.Scanner) (t Task, err error) {
+func scanTask(row *store.Row) (t Task, err error) {
 	var eta, received, started, finished sql.NullInt64
-	err = s.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.PriorityReported, &t.Args,
+	err = row.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.PriorityReported, &t.Args,
 		&t.Kwargs, &t.Result, &t.Exception, &t.Traceback, &t.RetryCount, &eta, &received, &started, &finished, &t.RuntimeMS,
 		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt)
 	t.ETA, t.ReceivedAt, t.StartedAt, t.FinishedAt = optionalTime(eta), optionalTime(received), optionalTime(started),

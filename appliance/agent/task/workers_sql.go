@@ -77,20 +77,7 @@ FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no
 
 // listWorkers returns the project's workers by engine and name, at most limit.
 func listWorkers(tx store.Reader, projectNo int64, limit int) ([]Worker, error) {
-	rows, err := tx.Query(sqlWorkerSelect+` ORDER BY w.engine, w.name LIMIT ?`, projectNo, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Worker
-	for rows.Next() {
-		w, err := scanWorker(rows)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, w)
-	}
-	return out, rows.Err()
+	return store.All(tx, scanWorker, sqlWorkerSelect+` ORDER BY w.engine, w.name LIMIT ?`, projectNo, limit)
 }
 
 // anyWorkerSilent reports whether an online worker was last heard before the time, or is said to be heard in the future.
@@ -123,10 +110,10 @@ func GetWorker(tx store.Reader, projectNo int64, id uuid.UUID) (Worker, error) {
 	return scanWorker(tx.QueryRow(sqlWorkerSelect+` AND w.id = ?`, projectNo, id))
 }
 
-func scanWorker(s store.Scanner) (w Worker, err error) {
+func scanWorker(row *store.Row) (w Worker, err error) {
 	var heartbeat time.Time
 	var queues []byte
-	err = s.Scan(&w.ID, &w.ProjectID, &w.Engine, &w.Name, &w.Hostname, &w.PID, &w.Concurrency, &queues, &w.State, &heartbeat,
+	err = row.Scan(&w.ID, &w.ProjectID, &w.Engine, &w.Name, &w.Hostname, &w.PID, &w.Concurrency, &queues, &w.State, &heartbeat,
 		&w.LoadAverage, &w.ActiveTasks, &w.Processed, &w.Failed, &w.Succeeded, &w.Retried, &w.Metadata, &w.CreatedAt)
 	if err != nil {
 		return w, err
@@ -146,21 +133,11 @@ ORDER BY q.engine, q.name LIMIT ?`
 
 // listQueues returns the project's queues by engine and name, at most limit.
 func listQueues(tx store.Reader, projectNo int64, limit int) ([]Queue, error) {
-	rows, err := tx.Query(sqlListQueues, projectNo, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Queue
-	for rows.Next() {
-		var q Queue
-		if err := rows.Scan(&q.ID, &q.ProjectID, &q.Engine, &q.Name, &q.BrokerType, &q.BrokerURLHint, &q.PendingCount,
-			&q.LastSeenAt, &q.CreatedAt); err != nil {
-			return nil, err
-		}
-		out = append(out, q)
-	}
-	return out, rows.Err()
+	return store.All(tx, func(row *store.Row) (q Queue, err error) {
+		err = row.Scan(&q.ID, &q.ProjectID, &q.Engine, &q.Name, &q.BrokerType, &q.BrokerURLHint, &q.PendingCount,
+			&q.LastSeenAt, &q.CreatedAt)
+		return q, err
+	}, sqlListQueues, projectNo, limit)
 }
 
 const (

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // performUndo cleans up after a CancelJob and ends it with STEP_CANCELLED, or HELD when a person must look. A retryable
@@ -25,7 +26,7 @@ func (d *Daemon) performUndo(ctx context.Context, w *work) error {
 		kind = pb.JobEventKind_JOB_EVENT_KIND_HELD
 	}
 	failure := err
-	err = d.update(ctx, "daemon.cancelled", func(tx Tx) error {
+	err = d.update(ctx, "daemon.cancelled", func(tx *store.Tx) error {
 		row, l, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
 		if err != nil {
 			return err
@@ -51,15 +52,15 @@ func (d *Daemon) performUndo(ctx context.Context, w *work) error {
 }
 
 // settleCancelled gives the step leases that the CancelJob closed their terminal event: that of the cancel.
-func settleCancelled(tx Tx, row JobRow, cancel Lease) error {
-	leases, err := tx.JobLeases(row.ID)
+func settleCancelled(tx *store.Tx, row JobRow, cancel Lease) error {
+	leases, err := jobLeases(tx, row.ID)
 	if err != nil {
 		return err
 	}
 	for _, l := range leases {
 		if l.State == pb.LeaseState_LEASE_STATE_SETTLED && l.EndSequence == 0 {
 			l.EndSequence = cancel.EndSequence
-			if err := tx.PutLease(l); err != nil {
+			if err := putLease(tx, l); err != nil {
 				return err
 			}
 		}
@@ -78,12 +79,12 @@ func (d *Daemon) performClose(ctx context.Context, w *work) error {
 		d.tell(Notice{What: WhatCleanup, Job: w.row.ID, Code: detail.GetCode(), Err: err})
 		return err
 	}
-	return d.update(ctx, "daemon.closed", func(tx Tx) error {
-		row, ok, err := tx.Job(w.row.ID)
+	return d.update(ctx, "daemon.closed", func(tx *store.Tx) error {
+		row, ok, err := selectJob(tx, w.row.ID)
 		if err != nil || !ok {
 			return err
 		}
 		row.Closing = false
-		return tx.UpdateJob(row)
+		return updateJob(tx, row)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
+	"signalbox/store"
 )
 
 // command decides about one command in one transaction and answers after its COMMIT (2.6).
@@ -25,13 +26,13 @@ func (d *Daemon) command(ctx context.Context, s *session, f *frame.Frame) error 
 	facts.Digest = digest
 	var out Outcome
 	var ack *pb.CommandAck
-	err := d.update(ctx, "daemon.command", func(tx Tx) (err error) {
+	err := d.update(ctx, "daemon.command", func(tx *store.Tx) (err error) {
 		if err = readFacts(tx, c, job, &facts); err != nil {
 			return err
 		}
 		out = Decide(c, facts)
 		if out.Store {
-			if err = tx.InsertCommand(StoredCommand{ID: uuid.MustParse(c.GetCommandId()), JobID: job, Payload: payload, Digest: digest,
+			if err = insertCommand(tx, StoredCommand{ID: uuid.MustParse(c.GetCommandId()), JobID: job, Payload: payload, Digest: digest,
 				Unreadable: f.Partial, Status: out.Status, Error: out.Error, DecidedAt: tx.Now()}); err != nil {
 				return err
 			}
@@ -61,19 +62,19 @@ func (d *Daemon) command(ctx context.Context, s *session, f *frame.Frame) error 
 }
 
 // readFacts reads what a decision about the command looks at.
-func readFacts(tx ReadTx, c *pb.Command, job uuid.UUID, f *Facts) error {
+func readFacts(tx store.Reader, c *pb.Command, job uuid.UUID, f *Facts) error {
 	id, err := uuid.Parse(c.GetCommandId())
 	if err != nil {
 		return err
 	}
-	known, ok, err := tx.Command(id)
+	known, ok, err := selectCommand(tx, id)
 	if err != nil {
 		return err
 	}
 	if ok {
 		f.Known = &known
 	}
-	lease, ok, err := tx.Lease(id)
+	lease, ok, err := selectLease(tx, id)
 	if err != nil {
 		return err
 	}
@@ -86,7 +87,7 @@ func readFacts(tx ReadTx, c *pb.Command, job uuid.UUID, f *Facts) error {
 			return err
 		}
 	}
-	active, err := tx.ActiveJobs()
+	active, err := activeJobs(tx)
 	if err != nil {
 		return err
 	}
@@ -95,14 +96,14 @@ func readFacts(tx ReadTx, c *pb.Command, job uuid.UUID, f *Facts) error {
 }
 
 // readNamed finds the leases that a ReconcileJob names.
-func readNamed(tx ReadTx, c *pb.Command, f *Facts) error {
+func readNamed(tx store.Reader, c *pb.Command, f *Facts) error {
 	f.Named = map[uuid.UUID]Lease{}
 	for _, text := range c.GetReconcileJob().GetRetireCommandIds() {
 		id, err := uuid.Parse(text)
 		if err != nil {
 			continue
 		}
-		l, ok, err := tx.Lease(id)
+		l, ok, err := selectLease(tx, id)
 		if err != nil {
 			return err
 		}
@@ -113,7 +114,7 @@ func readNamed(tx ReadTx, c *pb.Command, f *Facts) error {
 	return nil
 }
 
-func readRouteFacts(tx ReadTx, c *pb.Command, active []JobRow, f *Facts) error {
+func readRouteFacts(tx store.Reader, c *pb.Command, active []JobRow, f *Facts) error {
 	if f.Job != nil {
 		kind, err := routeKind(tx, f.Job.Row)
 		if err != nil {
@@ -126,7 +127,7 @@ func readRouteFacts(tx ReadTx, c *pb.Command, active []JobRow, f *Facts) error {
 	if err != nil {
 		return nil
 	}
-	row, ok, err := tx.Route(id, side)
+	row, ok, err := selectRoute(tx, id, side)
 	if err != nil {
 		return err
 	}
@@ -142,12 +143,12 @@ func readRouteFacts(tx ReadTx, c *pb.Command, active []JobRow, f *Facts) error {
 }
 
 // routeKind returns the kind of the job's route, unset while it is unknown here.
-func routeKind(tx ReadTx, row JobRow) (pb.RouteKind, error) {
+func routeKind(tx store.Reader, row JobRow) (pb.RouteKind, error) {
 	id, err := uuid.Parse(row.Definition.GetRouteId())
 	if err != nil {
 		return pb.RouteKind_ROUTE_KIND_UNSPECIFIED, nil
 	}
-	r, ok, err := tx.Route(id, row.Role)
+	r, ok, err := selectRoute(tx, id, row.Role)
 	if err != nil || !ok {
 		return pb.RouteKind_ROUTE_KIND_UNSPECIFIED, err
 	}
@@ -155,9 +156,9 @@ func routeKind(tx ReadTx, row JobRow) (pb.RouteKind, error) {
 }
 
 // apply writes what the decision changes.
-func apply(tx Tx, o Outcome) error {
+func apply(tx *store.Tx, o Outcome) error {
 	if o.NewJob != nil {
-		if err := tx.InsertJob(*o.NewJob); err != nil {
+		if err := InsertJob(tx, *o.NewJob); err != nil {
 			return err
 		}
 	}
@@ -168,17 +169,17 @@ func apply(tx Tx, o Outcome) error {
 		if o.Job.Ended && o.Job.EndedAt.IsZero() {
 			o.Job.EndedAt = tx.Now()
 		}
-		if err := tx.UpdateJob(*o.Job); err != nil {
+		if err := updateJob(tx, *o.Job); err != nil {
 			return err
 		}
 	}
 	for _, l := range o.Leases {
-		if err := tx.PutLease(l); err != nil {
+		if err := putLease(tx, l); err != nil {
 			return err
 		}
 	}
 	if o.AckAll {
-		if _, err := tx.MarkAcked(o.Job.ID, o.Job.Sequence); err != nil {
+		if _, err := markAcked(tx, o.Job.ID, o.Job.Sequence); err != nil {
 			return err
 		}
 	}
@@ -190,21 +191,21 @@ func apply(tx Tx, o Outcome) error {
 
 // dropEvents removes what a ReconcileJob gives up. Control may hold an event through its cursor whose confirmation was lost:
 // none of the job may be missing in a later snapshot (2.9), which begins above the highest one removed.
-func dropEvents(tx Tx, o Outcome) error {
+func dropEvents(tx *store.Tx, o Outcome) error {
 	if o.DropAbove != nil {
-		if err := tx.DropAbove(o.Job.ID, *o.DropAbove); err != nil {
+		if err := dropEventsAbove(tx, o.Job.ID, *o.DropAbove); err != nil {
 			return err
 		}
 	}
 	for _, id := range o.DropEvents {
-		highest, err := tx.DropUnacked(id)
+		highest, err := dropUnacked(tx, id)
 		if err != nil {
 			return err
 		}
 		o.Job.TrimmedThrough = max(o.Job.TrimmedThrough, highest)
 	}
 	if o.DropOutbox {
-		highest, err := tx.DropOutbox(o.Job.ID)
+		highest, err := dropOutbox(tx, o.Job.ID)
 		if err != nil {
 			return err
 		}
@@ -214,13 +215,13 @@ func dropEvents(tx Tx, o Outcome) error {
 }
 
 // answer builds the acknowledgement. Its cursor is that after the decision.
-func answer(tx ReadTx, c *pb.Command, job uuid.UUID, f Facts, o Outcome) (*pb.CommandAck, error) {
+func answer(tx store.Reader, c *pb.Command, job uuid.UUID, f Facts, o Outcome) (*pb.CommandAck, error) {
 	ack := &pb.CommandAck{CommandId: c.GetCommandId(), Status: o.Status, StoredStatus: o.Stored, Error: o.Error,
 		DecidedAt: timestamppb.New(tx.Now()), PayloadSha256: f.Digest}
 	if f.Known != nil {
 		ack.DecidedAt, ack.PayloadSha256 = timestamppb.New(f.Known.DecidedAt), f.Known.Digest
 	}
-	row, ok, err := tx.Job(job)
+	row, ok, err := selectJob(tx, job)
 	if err != nil || !ok {
 		return ack, err
 	}

@@ -14,6 +14,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // ended tells how one attempt to be connected went.
@@ -117,8 +118,8 @@ func (d *Daemon) deadline(ctx context.Context, t time.Duration) (context.Context
 func (d *Daemon) register(ctx context.Context, conn Conn) (*pb.Envelope, error) {
 	q := &pb.RegisterRequest{ProtocolVersion: ownVersion(), ClientId: d.machine.ClientID, ClientName: d.o.Name, Role: d.o.Role,
 		ConnectionInstanceId: uuid.NewString(), Capabilities: d.machine.Capabilities, OfferedLimits: d.o.Offer, Software: d.o.Software}
-	err := d.o.Store.View(ctx, func(tx ReadTx) error {
-		id, err := tx.Identity()
+	err := d.o.Store.View(ctx, func(tx store.Reader) error {
+		id, err := selectIdentity(tx)
 		if err != nil {
 			return err
 		}
@@ -154,11 +155,11 @@ func (d *Daemon) registered(ctx context.Context, conn Conn, e *pb.Envelope) (*se
 	r := Reconnect{Initial: atLeast(l.GetReconnectInitial(), shortestDelay), Cap: atLeast(l.GetReconnectCap(), shortestDelay),
 		StableReset:      atLeast(l.GetStableReset(), 0),
 		MaxActiveCursors: limits.GetMaxActiveCursors()}
-	err := d.update(ctx, "daemon.registered", func(tx Tx) error {
-		if err := tx.SetLastGeneration(generation); err != nil {
+	err := d.update(ctx, "daemon.registered", func(tx *store.Tx) error {
+		if err := setLastGeneration(tx, generation); err != nil {
 			return err
 		}
-		return tx.SetReconnect(r)
+		return setReconnect(tx, r)
 	})
 	if err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/clock"
-	"signalbox/store/daemonstore"
+	"signalbox/store"
 )
 
 // spyClock records the timers that are made.
@@ -48,7 +48,7 @@ func TestReconnectBackoff(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		spy := &spyClock{Fake: r.clock}
-		db, err := daemonstore.Open(context.Background(), daemonstore.Options{Path: r.path, ClientID: self, Clock: r.clock})
+		db, err := daemon.OpenDatabase(context.Background(), self, store.Options{Path: r.path, Clock: r.clock})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,15 +4,16 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // cursorOf builds the cursor of a job (2.4).
-func cursorOf(tx ReadTx, row JobRow) (*pb.JobCursor, error) {
-	leases, err := tx.JobLeases(row.ID)
+func cursorOf(tx store.Reader, row JobRow) (*pb.JobCursor, error) {
+	leases, err := jobLeases(tx, row.ID)
 	if err != nil {
 		return nil, err
 	}
-	unacked, err := tx.UnackedEvents(row.ID, 0, 1)
+	unacked, err := unackedEvents(tx, row.ID, 0, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -50,15 +51,15 @@ func makeCursor(row JobRow, leases []Lease, first uint64) *pb.JobCursor {
 func lastOf(list []string, n int) []string { return list[max(0, len(list)-n):] }
 
 // jobFacts reads what a decision looks at.
-func jobFacts(tx ReadTx, id uuid.UUID) (*JobFacts, error) {
-	row, ok, err := tx.Job(id)
+func jobFacts(tx store.Reader, id uuid.UUID) (*JobFacts, error) {
+	row, ok, err := selectJob(tx, id)
 	if err != nil || !ok {
 		return nil, err
 	}
 	f := &JobFacts{Row: row}
-	if f.Leases, err = tx.JobLeases(id); err != nil {
+	if f.Leases, err = jobLeases(tx, id); err != nil {
 		return nil, err
 	}
-	f.Unacked, err = tx.UnackedCommands(id)
+	f.Unacked, err = unackedCommands(tx, id)
 	return f, err
 }

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/wake"
+	"signalbox/store"
 )
 
 // OwnMinor is the minor version of the protocol that this program speaks; the major is 2.
@@ -33,7 +34,7 @@ type Options struct {
 	CannotStart func() string
 	// Publishing is what holds for all content roots; what each file system can do is added. It may be nil.
 	Publishing *pb.Publishing
-	Store      Store
+	Store      store.Lane // of OpenDatabase
 	Dialer     Dialer
 	Steps      Steps
 	Inventory  Inventory
@@ -113,8 +114,8 @@ func New(ctx context.Context, o Options) (*Daemon, error) {
 	d := &Daemon{o: o, hub: wake.New(), confirmed: map[uuid.UUID]*session{}, quiet: map[uuid.UUID]time.Time{},
 		runners: map[uuid.UUID]*runner{}, slots: map[string]chan struct{}{}, probers: map[routeKey]*prober{},
 		hashing: map[string]*queuedReading{}, hasher: make(chan struct{}, 1), surveyor: make(chan struct{}, 1)}
-	err := o.Store.View(ctx, func(tx ReadTx) (err error) {
-		d.id, err = tx.Identity()
+	err := o.Store.View(ctx, func(tx store.Reader) (err error) {
+		d.id, err = selectIdentity(tx)
 		return err
 	})
 	if err != nil {
@@ -152,8 +153,8 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.ctx, d.cancel = context.WithCancelCause(ctx)
 	defer d.cancel(nil)
 	var working []uuid.UUID
-	err := d.o.Store.View(ctx, func(tx ReadTx) (err error) {
-		working, err = tx.WorkingJobs()
+	err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		working, err = workingJobs(tx)
 		return err
 	})
 	if err != nil {
@@ -196,8 +197,8 @@ func (d *Daemon) housekeeping() {
 		case <-t.C():
 		}
 		for more := true; more && d.ctx.Err() == nil; {
-			err := d.update(d.ctx, "daemon.expire", func(tx Tx) (err error) {
-				more, err = tx.Expire(tx.Now().Add(-keepEnded), expireBatch)
+			err := d.update(d.ctx, "daemon.expire", func(tx *store.Tx) (err error) {
+				more, err = deleteExpired(tx, tx.Now().Add(-keepEnded), expireBatch)
 				return err
 			})
 			if err != nil {
@@ -257,22 +258,22 @@ type Reading struct {
 // Status reads the state of the daemon.
 func (d *Daemon) Status(ctx context.Context) (Status, error) {
 	var s Status
-	err := d.o.Store.View(ctx, func(tx ReadTx) error {
-		id, err := tx.Identity()
+	err := d.o.Store.View(ctx, func(tx store.Reader) error {
+		id, err := selectIdentity(tx)
 		if err != nil {
 			return err
 		}
 		s.ClientID, s.Epoch, s.Generation, s.InventoryRevision = id.ClientID, id.Epoch, id.LastGeneration, id.InventoryRevision
-		if s.OutboxDepth, err = tx.OutboxDepth(); err != nil {
+		if s.OutboxDepth, err = outboxDepth(tx); err != nil {
 			return err
 		}
 		if s.Jobs, err = activeCursors(tx); err != nil {
 			return err
 		}
-		if s.Closing, err = tx.ClosingJobs(); err != nil {
+		if s.Closing, err = closingJobs(tx); err != nil {
 			return err
 		}
-		s.Routes, err = tx.Routes()
+		s.Routes, err = selectRoutes(tx)
 		return err
 	})
 	d.mu.Lock()
@@ -297,8 +298,8 @@ func (d *Daemon) Status(ctx context.Context) (Status, error) {
 }
 
 // activeCursors returns the cursor of every job that has not ended.
-func activeCursors(tx ReadTx) ([]*pb.JobCursor, error) {
-	rows, err := tx.ActiveJobs()
+func activeCursors(tx store.Reader) ([]*pb.JobCursor, error) {
+	rows, err := activeJobs(tx)
 	if err != nil {
 		return nil, err
 	}

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"signalbox/appliance/archive/daemon"
-	"signalbox/store/daemonstore"
+	"signalbox/store"
 )
 
 // TestRunThatIsOverBeforeItBegins ends in good order: SIGTERM may come at any time.
 func TestRunThatIsOverBeforeItBegins(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)
-		db, err := daemonstore.Open(context.Background(), daemonstore.Options{Path: r.path, ClientID: self, Clock: r.clock})
+		db, err := daemon.OpenDatabase(context.Background(), self, store.Options{Path: r.path, Clock: r.clock})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // eventState is the client's state after an event of the kind (2.8).
@@ -32,7 +33,7 @@ var terminalKinds = []pb.JobEventKind{pb.JobEventKind_JOB_EVENT_KIND_STEP_COMPLE
 
 // emit appends an event under an open lease to the outbox and moves the job's cursor with it; a terminal kind closes the
 // lease. row and lease are changed and written. fill adds what the kind needs beyond the common fields.
-func (d *Daemon) emit(tx Tx, row *JobRow, lease *Lease, kind pb.JobEventKind, fill func(*pb.JobEvent)) error {
+func (d *Daemon) emit(tx *store.Tx, row *JobRow, lease *Lease, kind pb.JobEventKind, fill func(*pb.JobEvent)) error {
 	if lease.State != pb.LeaseState_LEASE_STATE_OPEN {
 		return fault.New(fault.Internal, "event %s under a lease that is not open", kind)
 	}
@@ -47,7 +48,7 @@ func (d *Daemon) emit(tx Tx, row *JobRow, lease *Lease, kind pb.JobEventKind, fi
 	if fill != nil {
 		fill(e)
 	}
-	if err := tx.InsertEvent(e); err != nil {
+	if err := insertEvent(tx, e); err != nil {
 		return err
 	}
 	if kind == pb.JobEventKind_JOB_EVENT_KIND_STEP_STARTED {
@@ -56,10 +57,10 @@ func (d *Daemon) emit(tx Tx, row *JobRow, lease *Lease, kind pb.JobEventKind, fi
 	if slices.Contains(terminalKinds, kind) {
 		lease.State, lease.EndSequence = pb.LeaseState_LEASE_STATE_SETTLED, row.Sequence
 	}
-	if err := tx.PutLease(*lease); err != nil {
+	if err := putLease(tx, *lease); err != nil {
 		return err
 	}
-	if err := tx.UpdateJob(*row); err != nil {
+	if err := updateJob(tx, *row); err != nil {
 		return err
 	}
 	job := row.ID
@@ -68,12 +69,12 @@ func (d *Daemon) emit(tx Tx, row *JobRow, lease *Lease, kind pb.JobEventKind, fi
 }
 
 // leased reads the job and its lease; ok only while the lease is open and the job not held: then its worker may write.
-func leased(tx ReadTx, job, lease uuid.UUID) (row JobRow, l Lease, ok bool, err error) {
-	row, found, err := tx.Job(job)
+func leased(tx store.Reader, job, lease uuid.UUID) (row JobRow, l Lease, ok bool, err error) {
+	row, found, err := selectJob(tx, job)
 	if err != nil || !found {
 		return row, l, false, err
 	}
-	l, found, err = tx.Lease(lease)
+	l, found, err = selectLease(tx, lease)
 	if err != nil || !found {
 		return row, l, false, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // Point names a moment between two durable writes: the letters of daemon protocol 3.7, client side.
@@ -55,7 +56,7 @@ func (d *Daemon) at(p Point, job uuid.UUID) error {
 }
 
 // update runs a write transaction unless the daemon was ended by a hook.
-func (d *Daemon) update(ctx context.Context, op string, fn func(Tx) error) error {
+func (d *Daemon) update(ctx context.Context, op string, fn func(*store.Tx) error) error {
 	if d.dead.Load() {
 		return errKilled
 	}

@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
-type fullStore struct{ Store }
+type fullStore struct{ store.Lane }
 
-func (fullStore) Update(context.Context, string, func(Tx) error) error {
+func (fullStore) Update(context.Context, string, func(*store.Tx) error) error {
 	return fault.New(fault.Unavailable, "database or disk is full")
 }
 

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/store"
 )
 
 // Inventory is the part of a backend that queries are answered from; every backend.Backend is one.
@@ -166,23 +167,23 @@ func (d *Daemon) Rescan(ctx context.Context) (*backend.Listing, uint64, error) {
 		return nil, 0, err
 	}
 	var revision uint64
-	err = d.update(ctx, "daemon.inventory", func(tx Tx) error {
-		id, err := tx.Identity()
+	err = d.update(ctx, "daemon.inventory", func(tx *store.Tx) error {
+		id, err := selectIdentity(tx)
 		if revision = id.InventoryRevision; err != nil || id.InventoryToken == list.Token {
 			return err
 		}
 		if id.InventoryToken != "" { // the first scan of a database opens its revision
 			revision++
 		}
-		return tx.SetInventory(revision, list.Token)
+		return setInventory(tx, revision, list.Token)
 	})
 	return list, revision, err
 }
 
 func (d *Daemon) inventoryRevision(ctx context.Context) (uint64, error) {
 	var id Identity
-	err := d.o.Store.View(ctx, func(tx ReadTx) (err error) {
-		id, err = tx.Identity()
+	err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		id, err = selectIdentity(tx)
 		return err
 	})
 	return id.InventoryRevision, err
@@ -202,7 +203,7 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing) (listing,
 		return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, nil
 	}
 	var list []proto.Message
-	err := d.o.Store.View(ctx, func(tx ReadTx) (err error) {
+	err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
 		if t.query.GetScope() == pb.InventoryScope_INVENTORY_SCOPE_ROUTES {
 			list, err = routeSnapshots(tx, room(t.s.limits))
 			return err

@@ -8,6 +8,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // journal is the Journal of one job.
@@ -40,7 +41,7 @@ func (j *journal) Put(ctx context.Context, entries ...JournalEntry) error {
 			return err
 		}
 	}
-	if err := j.d.update(ctx, "daemon.journal", func(tx Tx) error { return tx.PutJournal(j.job, entries) }); err != nil {
+	if err := j.d.update(ctx, "daemon.journal", func(tx *store.Tx) error { return PutJournal(tx, j.job, entries) }); err != nil {
 		return err
 	}
 	if effect {
@@ -54,8 +55,8 @@ func (j *journal) List(ctx context.Context, fn func(JournalEntry) bool, steps ..
 	var after *JournalEntry
 	for {
 		var page []JournalEntry
-		err := j.d.o.Store.View(ctx, func(tx ReadTx) (err error) {
-			page, err = tx.JournalPage(j.job, after, journalPage)
+		err := j.d.o.Store.View(ctx, func(tx store.Reader) (err error) {
+			page, err = JournalPage(tx, j.job, after, journalPage)
 			return err
 		})
 		if err != nil {
@@ -75,8 +76,8 @@ func (j *journal) List(ctx context.Context, fn func(JournalEntry) bool, steps ..
 
 // Get returns one entry by its key.
 func (j *journal) Get(ctx context.Context, step pb.JobStep, index int64, name string) (e JournalEntry, ok bool, err error) {
-	err = j.d.o.Store.View(ctx, func(tx ReadTx) (err error) {
-		e, ok, err = tx.JournalEntry(j.job, step, index, name)
+	err = j.d.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		e, ok, err = SelectJournalEntry(tx, j.job, step, index, name)
 		return err
 	})
 	return e, ok, err

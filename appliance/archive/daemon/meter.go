@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // meter turns what a worker reports into PROGRESS, STALLED and RESUMED events (2.8).
@@ -143,7 +144,7 @@ func (m *meter) make(ctx context.Context, kind pb.JobEventKind, now time.Time) t
 	idle := now.Sub(m.movedAt)
 	m.mu.Unlock()
 	made := false
-	err := m.d.update(ctx, "daemon.progress", func(tx Tx) (err error) {
+	err := m.d.update(ctx, "daemon.progress", func(tx *store.Tx) (err error) {
 		made, err = m.d.progress(tx, m.w, kind, p)
 		return err
 	})
@@ -164,7 +165,7 @@ func (m *meter) make(ctx context.Context, kind pb.JobEventKind, now time.Time) t
 
 // progress writes a PROGRESS, STALLED or RESUMED. At most one PROGRESS of a job is unsent: a newer one replaces it in
 // place, keeping its sequence, and waits when other events have followed it. made tells whether p is on record.
-func (d *Daemon) progress(tx Tx, w *work, kind pb.JobEventKind, p *pb.Progress) (made bool, err error) {
+func (d *Daemon) progress(tx *store.Tx, w *work, kind pb.JobEventKind, p *pb.Progress) (made bool, err error) {
 	row, l, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
 	if err != nil || !ok {
 		return false, err
@@ -179,7 +180,7 @@ func (d *Daemon) progress(tx Tx, w *work, kind pb.JobEventKind, p *pb.Progress) 
 		kind = pb.JobEventKind_JOB_EVENT_KIND_RESUMED
 	}
 	if kind == pb.JobEventKind_JOB_EVENT_KIND_PROGRESS {
-		last, ok, err := tx.LastEvent(l.CommandID, kind)
+		last, ok, err := lastEvent(tx, l.CommandID, kind)
 		if err != nil {
 			return false, err
 		}
@@ -188,7 +189,7 @@ func (d *Daemon) progress(tx Tx, w *work, kind pb.JobEventKind, p *pb.Progress) 
 				return false, nil
 			}
 			last.Event.Progress, last.Event.OccurredAt = p, timestamppb.New(tx.Now())
-			return true, tx.ReplaceEvent(last.Event)
+			return true, replaceEvent(tx, last.Event)
 		}
 	}
 	return true, d.emit(tx, &row, &l, kind, func(e *pb.JobEvent) { e.Progress = p })

@@ -7,6 +7,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/clock"
+	"signalbox/store"
 )
 
 // flow is the delivery of one job's outbox over one connection.
@@ -77,24 +78,24 @@ func (s *session) eventAck(a *pb.JobEventAck) error {
 	}
 	var open []uuid.UUID
 	known := false
-	err = s.d.update(s.ctx, "daemon.event_ack", func(tx Tx) error {
+	err = s.d.update(s.ctx, "daemon.event_ack", func(tx *store.Tx) error {
 		open = open[:0]
-		row, ok, err := tx.Job(job)
+		row, ok, err := selectJob(tx, job)
 		if known = ok && !row.Ended; err != nil || !known {
 			return err
 		}
-		if _, err := tx.MarkAcked(job, min(a.GetPersistedThrough(), row.Sequence)); err != nil {
+		if _, err := markAcked(tx, job, min(a.GetPersistedThrough(), row.Sequence)); err != nil {
 			return err
 		}
 		// What the other participant has added since is not confirmed to this one: no command has told of it.
 		row.ConfirmedSequence = max(row.ConfirmedSequence, min(a.GetPersistedThrough(), row.Sequence))
 		row.ConfirmedRevision = max(row.ConfirmedRevision, min(a.GetRevision(), row.Revision))
-		trimmed, err := tx.TrimEvents(job, keptProgress)
+		trimmed, err := trimEvents(tx, job, keptProgress)
 		if err != nil {
 			return err
 		}
 		row.TrimmedThrough = max(row.TrimmedThrough, trimmed)
-		leases, err := tx.JobLeases(job)
+		leases, err := jobLeases(tx, job)
 		if err != nil {
 			return err
 		}
@@ -103,7 +104,7 @@ func (s *session) eventAck(a *pb.JobEventAck) error {
 				open = append(open, l.CommandID)
 			}
 		}
-		return tx.UpdateJob(row)
+		return updateJob(tx, row)
 	})
 	if err != nil || !known {
 		return err
@@ -212,12 +213,12 @@ func (s *session) deliver(job uuid.UUID) error {
 	f.dirty = false
 	s.mu.Unlock()
 	var page []OutboxEvent
-	err := s.d.update(s.ctx, "daemon.send", func(tx Tx) (err error) {
-		row, ok, err := tx.Job(job)
+	err := s.d.update(s.ctx, "daemon.send", func(tx *store.Tx) (err error) {
+		row, ok, err := selectJob(tx, job)
 		if page = nil; err != nil || !ok || row.Ended {
 			return err
 		}
-		if page, err = tx.UnackedEvents(job, from, outboxPage); err != nil {
+		if page, err = unackedEvents(tx, job, from, outboxPage); err != nil {
 			return err
 		}
 		var fresh []uint64
@@ -226,7 +227,7 @@ func (s *session) deliver(job uuid.UUID) error {
 				fresh = append(fresh, e.Event.GetSequence())
 			}
 		}
-		return tx.MarkSent(job, fresh)
+		return markSent(tx, job, fresh)
 	})
 	if err != nil {
 		return err

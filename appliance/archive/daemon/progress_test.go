@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/store"
 )
 
 func apart(a, b *pb.JobEvent) time.Duration {
@@ -163,8 +164,8 @@ func TestConfirmedProgressIsTrimmed(t *testing.T) {
 		r.call("run")
 		p.took(w, started)
 		// Many hours of progress, as the daemon would have stored it.
-		err := r.db.Update(context.Background(), "test", func(tx daemon.Tx) error {
-			row, _, err := tx.Job(p.id)
+		err := r.db.Update(context.Background(), "test", func(tx *store.Tx) error {
+			row, _, err := daemon.SelectJob(tx, p.id)
 			if err != nil {
 				return err
 			}
@@ -173,11 +174,11 @@ func TestConfirmedProgressIsTrimmed(t *testing.T) {
 				e := proto.CloneOf(&pb.JobEvent{EventId: uuid.NewString(), JobId: p.id.String(), Sequence: row.Sequence, ResultingRevision: row.Revision,
 					CommandId: x.GetCommandId(), Kind: progress, Step: verify, State: pb.JobState_JOB_STATE_RUNNING, Progress: bytesDone(1),
 					OccurredAt: timestamppb.New(epoch)})
-				if err := tx.InsertEvent(e); err != nil {
+				if err := daemon.InsertEvent(tx, e); err != nil {
 					return err
 				}
 			}
-			return tx.UpdateJob(row)
+			return daemon.UpdateJob(tx, row)
 		})
 		if err != nil {
 			t.Fatal(err)

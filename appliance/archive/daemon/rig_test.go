@@ -23,7 +23,7 @@ import (
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/clock"
-	"signalbox/store/daemonstore"
+	"signalbox/store"
 )
 
 // patience is how long a test waits, on the bubble's clock, for what must come; only a failing test waits so long.
@@ -52,7 +52,7 @@ type rig struct {
 	content *content
 	dials   chan *wire
 	options daemon.Options // of the next start
-	db      *daemonstore.DB
+	db      *store.DB
 	d       *daemon.Daemon
 	stop    context.CancelFunc
 	done    chan error
@@ -81,7 +81,7 @@ func (r *rig) start() {
 // startWith starts with workers of the test's own.
 func (r *rig) startWith(steps daemon.Steps) {
 	r.t.Helper()
-	db, err := daemonstore.Open(context.Background(), daemonstore.Options{Path: r.path, ClientID: self, Clock: r.clock})
+	db, err := daemon.OpenDatabase(context.Background(), self, store.Options{Path: r.path, Clock: r.clock})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -250,8 +250,8 @@ func (r *rig) cut(w *wire) {
 func (r *rig) outbox(p *plan) []daemon.OutboxEvent {
 	r.t.Helper()
 	var list []daemon.OutboxEvent
-	err := r.db.View(context.Background(), func(tx daemon.ReadTx) (err error) {
-		list, err = tx.Events(p.id, 0, 10_000)
+	err := r.db.View(context.Background(), func(tx store.Reader) (err error) {
+		list, err = daemon.SelectEvents(tx, p.id, 0, 10_000)
 		return err
 	})
 	if err != nil {

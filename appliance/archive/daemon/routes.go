@@ -13,6 +13,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/store"
 )
 
 // RouteKind is what the daemon does for its side of the routes of one kind (6.1). Implementations are safe for concurrent
@@ -91,13 +92,13 @@ func (d *Daemon) routeRefusal(_ context.Context, c *pb.Command) *pb.ErrorDetail 
 const maxOpenUpdates = 48
 
 // addRouteUpdate appends an update to the route's outbox and writes the row.
-func addRouteUpdate(tx Tx, row *RouteRow, state pb.RouteState, probe *pb.ProbeResult, detail *pb.ErrorDetail) error {
+func addRouteUpdate(tx *store.Tx, row *RouteRow, state pb.RouteState, probe *pb.ProbeResult, detail *pb.ErrorDetail) error {
 	row.State = state
 	row.LastSequence++
-	if err := tx.PutRoute(*row); err != nil {
+	if err := putRoute(tx, *row); err != nil {
 		return err
 	}
-	return tx.InsertRouteUpdate(&pb.RouteUpdate{UpdateId: uuid.NewString(), RouteId: row.ID.String(),
+	return insertRouteUpdate(tx, &pb.RouteUpdate{UpdateId: uuid.NewString(), RouteId: row.ID.String(),
 		CreationCommandId: row.CreationCommandID.String(), Sequence: row.LastSequence, CommandId: row.CommandID.String(), Side: row.Side,
 		State: state, Probe: probe, Error: detail, ObservedAt: timestamppb.New(tx.Now())})
 }
@@ -105,8 +106,8 @@ func addRouteUpdate(tx Tx, row *RouteRow, state pb.RouteState, probe *pb.ProbeRe
 // resumeRoutes takes up the routes of earlier processes.
 func (d *Daemon) resumeRoutes(ctx context.Context) error {
 	var rows []RouteRow
-	err := d.o.Store.View(ctx, func(tx ReadTx) (err error) {
-		rows, err = tx.Routes()
+	err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		rows, err = selectRoutes(tx)
 		return err
 	})
 	for _, r := range rows {
@@ -176,8 +177,8 @@ func (d *Daemon) keepRoute(key routeKey, p *prober) {
 // lookAtRoute probes or removes the side of the route. done: there is nothing left to look at. An error: look again soon.
 func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, failures int) (done bool, err error) {
 	var row RouteRow
-	err = d.o.Store.View(ctx, func(tx ReadTx) (err error) {
-		row, _, err = tx.Route(key.id, key.side)
+	err = d.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		row, _, err = selectRoute(tx, key.id, key.side)
 		return err
 	})
 	if err != nil {
@@ -221,8 +222,8 @@ func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, failures int) (d
 // routeState tells a new state of the route, unless a command has changed it meanwhile.
 func (d *Daemon) routeState(ctx context.Context, was RouteRow, state pb.RouteState, probe *pb.ProbeResult, detail *pb.ErrorDetail) error {
 	told := false
-	err := d.update(ctx, "daemon.route_state", func(tx Tx) error {
-		row, ok, err := tx.Route(was.ID, was.Side)
+	err := d.update(ctx, "daemon.route_state", func(tx *store.Tx) error {
+		row, ok, err := selectRoute(tx, was.ID, was.Side)
 		if told = ok && row.CommandID == was.CommandID && row.State == was.State; err != nil || !told {
 			return err
 		}
@@ -247,14 +248,14 @@ func (d *Daemon) routeState(ctx context.Context, was RouteRow, state pb.RouteSta
 
 // routeSnapshots are the answer to a ROUTES query: every side with its history, of which each takes at most so many bytes. What
 // is cut is the oldest, all of it acknowledged; the sequence of the first update tells how much.
-func routeSnapshots(tx ReadTx, most int) ([]proto.Message, error) {
-	rows, err := tx.Routes()
+func routeSnapshots(tx store.Reader, most int) ([]proto.Message, error) {
+	rows, err := selectRoutes(tx)
 	if err != nil {
 		return nil, err
 	}
 	var out []proto.Message
 	for _, r := range rows {
-		updates, err := tx.RouteUpdates(r.ID, r.Side, 1)
+		updates, err := selectRouteUpdates(tx, r.ID, r.Side, 1)
 		if err == nil {
 			updates, err = newest(updates, r.AckedSequence, most-routeSnapshotFrame)
 		}
@@ -311,9 +312,9 @@ func (s *session) pumpRoutes() error {
 // sendRoutes sends what is neither acknowledged nor sent.
 func (s *session) sendRoutes(sent map[routeKey]uint64) error {
 	var updates []*pb.RouteUpdate
-	err := s.d.o.Store.View(s.ctx, func(tx ReadTx) error {
+	err := s.d.o.Store.View(s.ctx, func(tx store.Reader) error {
 		updates = nil
-		rows, err := tx.Routes()
+		rows, err := selectRoutes(tx)
 		if err != nil {
 			return err
 		}
@@ -322,7 +323,7 @@ func (s *session) sendRoutes(sent map[routeKey]uint64) error {
 			if from > r.LastSequence {
 				continue
 			}
-			list, err := tx.RouteUpdates(r.ID, r.Side, from)
+			list, err := selectRouteUpdates(tx, r.ID, r.Side, from)
 			if err != nil {
 				return err
 			}
@@ -343,8 +344,8 @@ func (s *session) routeAck(a *pb.RouteUpdateAck) error {
 	if err != nil {
 		return nil
 	}
-	return s.d.update(s.ctx, "daemon.route_ack", func(tx Tx) error {
-		row, ok, err := tx.Route(id, a.GetSide())
+	return s.d.update(s.ctx, "daemon.route_ack", func(tx *store.Tx) error {
+		row, ok, err := selectRoute(tx, id, a.GetSide())
 		if err != nil || !ok || row.CreationCommandID.String() != a.GetCreationCommandId() {
 			return err
 		}
@@ -353,9 +354,9 @@ func (s *session) routeAck(a *pb.RouteUpdateAck) error {
 			return nil
 		}
 		row.AckedSequence = through
-		if err := tx.PutRoute(row); err != nil || row.LastSequence <= archive.KeptRouteUpdates {
+		if err := putRoute(tx, row); err != nil || row.LastSequence <= archive.KeptRouteUpdates {
 			return err
 		}
-		return tx.TrimRouteUpdates(id, row.Side, min(through, row.LastSequence-archive.KeptRouteUpdates))
+		return trimRouteUpdates(tx, id, row.Side, min(through, row.LastSequence-archive.KeptRouteUpdates))
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/store"
 )
 
 // TestALongHistoryFitsAnEnvelope gives a route a history of 1,500 updates: with the smallest envelope the snapshot shows the
@@ -31,8 +32,8 @@ func TestALongHistoryFitsAnEnvelope(t *testing.T) {
 		ctx := context.Background()
 		stored := func() (n int, last uint64) {
 			t.Helper()
-			if err := r.db.View(ctx, func(tx daemon.ReadTx) error {
-				list, err := tx.RouteUpdates(id, sourceSide, 1)
+			if err := r.db.View(ctx, func(tx store.Reader) error {
+				list, err := daemon.SelectRouteUpdates(tx, id, sourceSide, 1)
 				if n = len(list); n > 0 {
 					last = list[n-1].GetSequence()
 				}
@@ -42,18 +43,18 @@ func TestALongHistoryFitsAnEnvelope(t *testing.T) {
 			}
 			return n, last
 		}
-		if err := r.db.Update(ctx, "test", func(tx daemon.Tx) error {
-			row, _, err := tx.Route(id, sourceSide)
+		if err := r.db.Update(ctx, "test", func(tx *store.Tx) error {
+			row, _, err := daemon.SelectRoute(tx, id, sourceSide)
 			for err == nil && row.LastSequence < all {
 				row.LastSequence++
 				u := &pb.RouteUpdate{UpdateId: uuid.NewString(), RouteId: x.GetRouteId(), CreationCommandId: ready.GetCreationCommandId(),
 					Sequence: row.LastSequence, CommandId: ready.GetCommandId(), Side: sourceSide, State: row.State, Probe: ready.GetProbe(),
 					ObservedAt: ready.GetObservedAt()}
-				err = tx.InsertRouteUpdate(u)
+				err = daemon.InsertRouteUpdate(tx, u)
 			}
 			row.AckedSequence = row.LastSequence - 2
 			if err == nil {
-				err = tx.PutRoute(row)
+				err = daemon.PutRoute(tx, row)
 			}
 			return err
 		}); err != nil {
@@ -90,8 +91,8 @@ func TestARouteThatFlapsWhileControlIsAway(t *testing.T) {
 		id := uuid.MustParse(x.GetRouteId())
 		row := func() (row daemon.RouteRow) {
 			t.Helper()
-			if err := r.db.View(context.Background(), func(tx daemon.ReadTx) (err error) {
-				row, _, err = tx.Route(id, targetSide)
+			if err := r.db.View(context.Background(), func(tx store.Reader) (err error) {
+				row, _, err = daemon.SelectRoute(tx, id, targetSide)
 				return err
 			}); err != nil {
 				t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // runner is the one goroutine that works for a job: whatever it does next starts only after the last has stopped (3.5).
@@ -105,9 +106,9 @@ type work struct {
 // nextWork reads what the job asks for; nil when it asks for nothing.
 func (d *Daemon) nextWork(ctx context.Context, job uuid.UUID) (*work, error) {
 	var w *work
-	err := d.o.Store.View(ctx, func(tx ReadTx) error {
+	err := d.o.Store.View(ctx, func(tx store.Reader) error {
 		w = nil
-		row, ok, err := tx.Job(job)
+		row, ok, err := selectJob(tx, job)
 		if err != nil || !ok {
 			return err
 		}
@@ -122,7 +123,7 @@ func (d *Daemon) nextWork(ctx context.Context, job uuid.UUID) (*work, error) {
 			w = nil
 			return err
 		}
-		if w.record, err = tx.CommitRecord(job); err != nil {
+		if w.record, err = selectCommitRecord(tx, job); err != nil {
 			return err
 		}
 		return w.findRoute(tx)
@@ -131,8 +132,8 @@ func (d *Daemon) nextWork(ctx context.Context, job uuid.UUID) (*work, error) {
 }
 
 // findLease finds the open lease that the job's state gives work to.
-func (w *work) findLease(tx ReadTx) (bool, error) {
-	leases, err := tx.JobLeases(w.row.ID)
+func (w *work) findLease(tx store.Reader) (bool, error) {
+	leases, err := jobLeases(tx, w.row.ID)
 	if err != nil {
 		return false, err
 	}
@@ -145,7 +146,7 @@ func (w *work) findLease(tx ReadTx) (bool, error) {
 		if !wanted {
 			continue
 		}
-		c, ok, err := tx.Command(l.CommandID)
+		c, ok, err := selectCommand(tx, l.CommandID)
 		if err != nil || !ok {
 			return false, err
 		}
@@ -159,12 +160,12 @@ func (w *work) findLease(tx ReadTx) (bool, error) {
 	return false, nil
 }
 
-func (w *work) findRoute(tx ReadTx) error {
+func (w *work) findRoute(tx store.Reader) error {
 	id, err := uuid.Parse(w.row.Definition.GetRouteId())
 	if err != nil {
 		return nil
 	}
-	r, ok, err := tx.Route(id, w.row.Role)
+	r, ok, err := selectRoute(tx, id, w.row.Role)
 	if err == nil && ok && r.State != pb.RouteState_ROUTE_STATE_REMOVED {
 		w.route = &r
 	}
@@ -191,8 +192,8 @@ func (d *Daemon) job(w *work) *Job {
 		j.Route, j.RouteSide = w.route.Route, w.route.Side
 	}
 	j.Evidence = func(ctx context.Context, step pb.JobStep) (e *pb.StepEvidence, err error) {
-		err = d.o.Store.View(ctx, func(tx ReadTx) (err error) {
-			e, err = tx.StepEvidence(w.row.ID, step)
+		err = d.o.Store.View(ctx, func(tx store.Reader) (err error) {
+			e, err = stepEvidence(tx, w.row.ID, step)
 			return err
 		})
 		return e, err

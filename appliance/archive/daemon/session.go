@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // session is one registered connection. Its reader handles frames one by one; the other goroutines beat, deliver the
@@ -146,8 +147,8 @@ func (s *session) beat() error {
 // outboxDepth is the number of unconfirmed events; the last known one when the database does not answer.
 func (d *Daemon) outboxDepth(ctx context.Context) uint32 {
 	var n uint64
-	err := d.o.Store.View(ctx, func(tx ReadTx) (err error) {
-		n, err = tx.OutboxDepth()
+	err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		n, err = outboxDepth(tx)
 		return err
 	})
 	d.mu.Lock()

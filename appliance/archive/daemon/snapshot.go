@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/store"
 )
 
 // snapshotEvents bounds the events of a snapshot that are in memory; an outbox never comes near it (keptProgress).
@@ -32,7 +33,7 @@ func (s *session) answerSnapshot(c *pb.Command) error {
 		return err
 	}
 	var v *jobView
-	err = s.d.update(s.ctx, "daemon.snapshot", func(tx Tx) (err error) {
+	err = s.d.update(s.ctx, "daemon.snapshot", func(tx *store.Tx) (err error) {
 		if v, err = readJob(tx, job, c.GetRequestJobSnapshot()); err != nil || v == nil {
 			return err
 		}
@@ -42,7 +43,7 @@ func (s *session) answerSnapshot(c *pb.Command) error {
 				fresh = append(fresh, e.Event.GetSequence())
 			}
 		}
-		return tx.MarkSent(job, fresh)
+		return markSent(tx, job, fresh)
 	})
 	if err != nil {
 		return err
@@ -69,13 +70,13 @@ func (s *session) sendPart(p *pb.JobSnapshot) error {
 }
 
 // readJob reads the view; nil when the job is not active here.
-func readJob(tx ReadTx, job uuid.UUID, q *pb.RequestJobSnapshot) (*jobView, error) {
-	row, ok, err := tx.Job(job)
+func readJob(tx store.Reader, job uuid.UUID, q *pb.RequestJobSnapshot) (*jobView, error) {
+	row, ok, err := selectJob(tx, job)
 	if err != nil || !ok || row.Ended {
 		return nil, err
 	}
 	v := &jobView{leases: map[uuid.UUID]Lease{}}
-	id, err := tx.Identity()
+	id, err := selectIdentity(tx)
 	if err != nil {
 		return nil, err
 	}
@@ -83,13 +84,13 @@ func readJob(tx ReadTx, job uuid.UUID, q *pb.RequestJobSnapshot) (*jobView, erro
 	if v.cursor, err = cursorOf(tx, row); err != nil {
 		return nil, err
 	}
-	if v.events, err = tx.Events(job, max(q.GetFromSequence(), row.TrimmedThrough+1), snapshotEvents); err != nil {
+	if v.events, err = selectEvents(tx, job, max(q.GetFromSequence(), row.TrimmedThrough+1), snapshotEvents); err != nil {
 		return nil, err
 	}
-	if v.commands, err = tx.JobCommands(job); err != nil {
+	if v.commands, err = jobCommands(tx, job); err != nil {
 		return nil, err
 	}
-	leases, err := tx.JobLeases(job)
+	leases, err := jobLeases(tx, job)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +99,7 @@ func readJob(tx ReadTx, job uuid.UUID, q *pb.RequestJobSnapshot) (*jobView, erro
 	}
 	if q.GetIncludeEvidence() {
 		for _, p := range append(slices.Clone(archive.Plan(row.Definition.GetOperation())), archive.Planned{Step: pb.JobStep_JOB_STEP_RESTORE}) {
-			e, err := tx.StepEvidence(job, p.Step)
+			e, err := stepEvidence(tx, job, p.Step)
 			if err != nil {
 				return nil, err
 			}
@@ -107,7 +108,7 @@ func readJob(tx ReadTx, job uuid.UUID, q *pb.RequestJobSnapshot) (*jobView, erro
 			}
 		}
 	}
-	v.journal, err = tx.JournalSummary(job)
+	v.journal, err = journalSummary(tx, job)
 	return v, err
 }
 

@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // errLeaseGone tells a worker that its lease is not open any more.
@@ -78,7 +79,7 @@ func gone(err error) error {
 
 // begin makes STEP_STARTED unless an earlier call did; then it returns the last progress of that one.
 func (d *Daemon) begin(ctx context.Context, w *work) (resumed bool, made *pb.Progress, err error) {
-	err = d.update(ctx, "daemon.step_started", func(tx Tx) error {
+	err = d.update(ctx, "daemon.step_started", func(tx *store.Tx) error {
 		row, l, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
 		if err != nil {
 			return err
@@ -87,7 +88,7 @@ func (d *Daemon) begin(ctx context.Context, w *work) (resumed bool, made *pb.Pro
 			return errLeaseGone
 		}
 		if resumed = l.Started; resumed {
-			last, _, err := tx.LastEvent(l.CommandID, minorKinds...)
+			last, _, err := lastEvent(tx, l.CommandID, minorKinds...)
 			made = last.Event.GetProgress()
 			return err
 		}
@@ -109,7 +110,7 @@ func (d *Daemon) finish(ctx context.Context, w *work, last *pb.Progress, evidenc
 			kind = pb.JobEventKind_JOB_EVENT_KIND_HELD
 		}
 	}
-	err := d.update(ctx, "daemon.step_ended", func(tx Tx) error {
+	err := d.update(ctx, "daemon.step_ended", func(tx *store.Tx) error {
 		row, l, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
 		if err != nil {
 			return err
@@ -214,7 +215,7 @@ func (d *Daemon) commit(ctx context.Context, w *work, r CommitRecord) error {
 	if err := d.awaitConfirmed(ctx, w.lease); err != nil {
 		return err
 	}
-	err := d.update(ctx, "daemon.commit_record", func(tx Tx) error {
+	err := d.update(ctx, "daemon.commit_record", func(tx *store.Tx) error {
 		row, _, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
 		if err != nil {
 			return err
@@ -222,7 +223,7 @@ func (d *Daemon) commit(ctx context.Context, w *work, r CommitRecord) error {
 		if !ok {
 			return errLeaseGone
 		}
-		found, err := tx.CommitRecord(row.ID)
+		found, err := selectCommitRecord(tx, row.ID)
 		if err != nil {
 			return err
 		}
@@ -232,11 +233,11 @@ func (d *Daemon) commit(ctx context.Context, w *work, r CommitRecord) error {
 			}
 			return nil
 		}
-		if err := tx.PutCommitRecord(row.ID, r); err != nil {
+		if err := putCommitRecord(tx, row.ID, r); err != nil {
 			return err
 		}
 		row.Committed = true
-		return tx.UpdateJob(row)
+		return updateJob(tx, row)
 	})
 	if err != nil {
 		return err

@@ -1,7 +1,7 @@
 // Package daemon is the engine of an archive daemon: it decides about control's commands, keeps the durable state of
 // jobs, runs the work of leased steps in bounded workers, and delivers events, snapshots, inventory and route updates.
 //
-// The engine owns no socket and no SQL: a Dialer gives it connections, a Store its transactions, Steps the work itself.
+// The engine owns no socket: a Dialer gives it connections, and Steps does the work itself.
 package daemon
 
 import (

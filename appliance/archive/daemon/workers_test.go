@@ -10,6 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/store"
 )
 
 // crowd counts how many steps are at work for each root.
@@ -149,7 +150,7 @@ func TestUndoThatOnlyAPersonCanJudge(t *testing.T) {
 		}
 		// Control may have stored what is dropped without a confirmation: the row says that it is missing (2.9).
 		var row daemon.JobRow
-		if err := r.db.View(context.Background(), func(tx daemon.ReadTx) (err error) { row, _, err = tx.Job(p.id); return err }); err != nil {
+		if err := r.db.View(context.Background(), func(tx store.Reader) (err error) { row, _, err = daemon.SelectJob(tx, p.id); return err }); err != nil {
 			t.Fatal(err)
 		}
 		if list := r.outbox(p); len(list) != 0 || row.TrimmedThrough != e.GetSequence() {

@@ -6,26 +6,18 @@ import (
 
 // keptConnections reads every row.
 func keptConnections(tx store.Reader) ([]KeptRow, error) {
-	rows, err := tx.Query(`SELECT a.room_agent_no, a.id, a.name, coalesce(p.agents_suspended, 0), c.state
+	return store.All(tx, func(row *store.Row) (r KeptRow, err error) {
+		var state string
+		if err := row.Scan(&r.AgentNo, &r.AgentID, &r.AgentName, &r.Suspended, &state); err != nil {
+			return r, err
+		}
+		if err := store.FromJSON(state, &r.Kept); err != nil {
+			return r, err
+		}
+		return r, nil
+	}, `SELECT a.room_agent_no, a.id, a.name, coalesce(p.agents_suspended, 0), c.state
 		FROM room_connections c JOIN room_agents a ON a.room_agent_no = c.room_agent_no
 		LEFT JOIN people p ON p.person_no = a.owner_no`)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []KeptRow
-	for rows.Next() {
-		var row KeptRow
-		var state string
-		if err := rows.Scan(&row.AgentNo, &row.AgentID, &row.AgentName, &row.Suspended, &state); err != nil {
-			return nil, err
-		}
-		if err := store.FromJSON(state, &row.Kept); err != nil {
-			return nil, err
-		}
-		out = append(out, row)
-	}
-	return out, rows.Err()
 }
 
 // keptRoleExists reports whether the room has a role of exactly this name.

@@ -21,25 +21,17 @@ const dirMemberColumns = identity.RoomAgentColumns + `, coalesce(m.alias, ''), m
 const fromDirMembers = identity.FromRoomAgents + ` JOIN room_members m ON m.room_agent_no = a.room_agent_no`
 
 func queryMembers(tx store.Reader, query string, args ...any) ([]room.Member, error) {
-	rows, err := tx.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []room.Member{}
-	for rows.Next() {
-		var row identity.RoomAgentRow
-		var m room.Member
-		dest := append(row.Dest(), &m.Alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt)
-		if err := rows.Scan(dest...); err != nil {
-			return nil, err
+	return store.List(tx, func(row *store.Row) (m room.Member, err error) {
+		var r identity.RoomAgentRow
+		dest := append(r.Dest(), &m.Alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt)
+		if err := row.Scan(dest...); err != nil {
+			return m, err
 		}
-		if m.Agent, err = row.Agent(); err != nil {
-			return nil, err
+		if m.Agent, err = r.Agent(); err != nil {
+			return m, err
 		}
-		out = append(out, m)
-	}
-	return out, rows.Err()
+		return m, nil
+	}, query, args...)
 }
 
 // selectMember finds an agent of the room.
@@ -88,23 +80,15 @@ func personIn(tx store.Reader, roomNo, personNo int64) (in, manager bool, err er
 
 // peopleIn returns the people in the room by name.
 func peopleIn(tx store.Reader, roomNo int64) ([]room.PersonMember, error) {
-	rows, err := tx.Query(`SELECT `+identity.RoomPersonColumns+`, m.manager, m.joined_position, m.joined_at
-		FROM room_people m JOIN people p ON p.person_no = m.person_no WHERE m.room_no = ? ORDER BY p.name, p.person_no`, roomNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []room.PersonMember{}
-	for rows.Next() {
-		var row identity.RoomPersonRow
-		var m room.PersonMember
-		if err := rows.Scan(append(row.Dest(), &m.Manager, &m.JoinedPosition, &m.JoinedAt)...); err != nil {
-			return nil, err
+	return store.List(tx, func(row *store.Row) (m room.PersonMember, err error) {
+		var r identity.RoomPersonRow
+		if err := row.Scan(append(r.Dest(), &m.Manager, &m.JoinedPosition, &m.JoinedAt)...); err != nil {
+			return m, err
 		}
-		m.Person = row.Person()
-		out = append(out, m)
-	}
-	return out, rows.Err()
+		m.Person = r.Person()
+		return m, nil
+	}, `SELECT `+identity.RoomPersonColumns+`, m.manager, m.joined_position, m.joined_at
+		FROM room_people m JOIN people p ON p.person_no = m.person_no WHERE m.room_no = ? ORDER BY p.name, p.person_no`, roomNo)
 }
 
 // peopleOf returns the numbers of the people in the room.

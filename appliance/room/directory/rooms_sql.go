@@ -39,20 +39,13 @@ func (d *dirRoomRow) room() room.Room {
 }
 
 func queryRooms(tx store.Reader, query string, args ...any) ([]room.Room, error) {
-	rows, err := tx.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []room.Room{}
-	for rows.Next() {
-		var row dirRoomRow
-		if err := rows.Scan(row.dest()...); err != nil {
-			return nil, err
+	return store.List(tx, func(row *store.Row) (room.Room, error) {
+		var r dirRoomRow
+		if err := row.Scan(r.dest()...); err != nil {
+			return room.Room{}, err
 		}
-		out = append(out, row.room())
-	}
-	return out, rows.Err()
+		return r.room(), nil
+	}, query, args...)
 }
 
 // selectRoom finds a room that is not deleted.
@@ -105,7 +98,7 @@ func selectDeleted(tx store.Reader, limit int) ([]int64, error) {
 func insertRoom(tx *store.Tx, r room.Room) (int64, error) {
 	res, err := tx.Exec(`INSERT INTO rooms (id, name, description, instructions, channel_type, chat, owner_no, room_group_no,
 		read_visibility, write_visibility, internal_only, created_at, updated_at) VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?)`,
-		r.ID, r.Name, r.Description, r.Instructions, string(r.Channel), r.Chat, dirNoOrNull(r.OwnerNo), dirNoOrNull(r.GroupNo),
+		r.ID, r.Name, r.Description, r.Instructions, string(r.Channel), r.Chat, store.OrNull(r.OwnerNo), store.OrNull(r.GroupNo),
 		string(r.ReadVisibility), string(r.WriteVisibility), r.InternalOnly, r.CreatedAt, r.UpdatedAt)
 	return res.LastInsertID(), err
 }
@@ -114,7 +107,7 @@ func insertRoom(tx *store.Tx, r room.Room) (int64, error) {
 func updateRoom(tx *store.Tx, r room.Room) error {
 	_, err := tx.Exec(`UPDATE rooms SET name = ?, description = ?, instructions = ?, channel_type = ?, room_group_no = ?,
 		read_visibility = ?, write_visibility = ?, internal_only = ?, archived_at = ?, updated_at = ? WHERE room_no = ?`,
-		r.Name, r.Description, r.Instructions, string(r.Channel), dirNoOrNull(r.GroupNo), string(r.ReadVisibility),
+		r.Name, r.Description, r.Instructions, string(r.Channel), store.OrNull(r.GroupNo), string(r.ReadVisibility),
 		string(r.WriteVisibility), r.InternalOnly, store.TimeOrNull(r.ArchivedAt), r.UpdatedAt, r.No)
 	return err
 }
@@ -159,14 +152,6 @@ func purgeRoom(tx *store.Tx, roomNo int64, limit int) (removed int, done bool, e
 	return removed + int(res.RowsAffected()), true, err
 }
 
-// dirNoOrNull is nil, which is bound as NULL, for 0.
-func dirNoOrNull(no int64) *int64 {
-	if no == 0 {
-		return nil
-	}
-	return &no
-}
-
 const dirGroupColumns = `g.room_group_no, g.id, g.name, g.description, coalesce(g.owner_no, 0), g.created_at, g.color,
 	coalesce(g.parent_no, 0)`
 
@@ -186,20 +171,10 @@ func selectGroup(tx store.Reader, idOrName string) (g Group, err error) {
 
 // selectGroups returns the groups by name.
 func selectGroups(tx store.Reader) ([]Group, error) {
-	rows, err := tx.Query(`SELECT ` + dirGroupColumns + ` FROM room_groups g ORDER BY g.name`)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Group{}
-	for rows.Next() {
-		var g Group
-		if err := rows.Scan(dirGroupDest(&g)...); err != nil {
-			return nil, err
-		}
-		out = append(out, g)
-	}
-	return out, rows.Err()
+	return store.List(tx, func(row *store.Row) (g Group, err error) {
+		err = row.Scan(dirGroupDest(&g)...)
+		return g, err
+	}, `SELECT `+dirGroupColumns+` FROM room_groups g ORDER BY g.name`)
 }
 
 // groupDepth counts a group and those above it.
@@ -212,6 +187,6 @@ func groupDepth(tx store.Reader, no int64) (n int, err error) {
 // insertGroup stores a group and returns its number.
 func insertGroup(tx *store.Tx, g Group) (int64, error) {
 	res, err := tx.Exec(`INSERT INTO room_groups (id, name, description, owner_no, created_at, color, parent_no)
-		VALUES (?,?,?,?,?,?,?)`, g.ID, g.Name, g.Description, dirNoOrNull(g.OwnerNo), g.CreatedAt, g.Color, dirNoOrNull(g.ParentNo))
+		VALUES (?,?,?,?,?,?,?)`, g.ID, g.Name, g.Description, store.OrNull(g.OwnerNo), g.CreatedAt, g.Color, store.OrNull(g.ParentNo))
 	return res.LastInsertID(), err
 }

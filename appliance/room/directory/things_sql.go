@@ -22,20 +22,10 @@ func selectRole(tx store.Reader, roomNo int64, name string) (role room.RoleDef, 
 
 // selectRoles returns the roles of the room by name.
 func selectRoles(tx store.Reader, roomNo int64) ([]room.RoleDef, error) {
-	rows, err := tx.Query(`SELECT `+dirRoleColumns+` FROM room_roles WHERE room_no = ? ORDER BY name`, roomNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []room.RoleDef{}
-	for rows.Next() {
-		var role room.RoleDef
-		if err := rows.Scan(dirRoleDest(&role)...); err != nil {
-			return nil, err
-		}
-		out = append(out, role)
-	}
-	return out, rows.Err()
+	return store.List(tx, func(row *store.Row) (role room.RoleDef, err error) {
+		err = row.Scan(dirRoleDest(&role)...)
+		return role, err
+	}, `SELECT `+dirRoleColumns+` FROM room_roles WHERE room_no = ? ORDER BY name`, roomNo)
 }
 
 // insertRoleRow stores a role.
@@ -60,25 +50,17 @@ func deleteRole(tx *store.Tx, roleNo int64) error {
 
 // selectLinks returns the links from the room by the target's name, without those to deleted rooms.
 func selectLinks(tx store.Reader, roomNo int64) ([]Link, error) {
-	rows, err := tx.Query(`SELECT s.room_no, s.id, s.name, l.label, l.created_at, `+dirRoomColumns+`
-		FROM room_links l JOIN rooms s ON s.room_no = l.room_no JOIN rooms r ON r.room_no = l.target_room_no`+dirRoomJoins+`
-		WHERE l.room_no = ? AND r.deleted_at IS NULL ORDER BY r.name, r.room_no`, roomNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Link{}
-	for rows.Next() {
-		var l Link
+	return store.List(tx, func(row *store.Row) (l Link, err error) {
 		var target dirRoomRow
 		dest := append([]any{&l.Room.No, &l.Room.ID, &l.Room.Name, &l.Label, &l.CreatedAt}, target.dest()...)
-		if err := rows.Scan(dest...); err != nil {
-			return nil, err
+		if err := row.Scan(dest...); err != nil {
+			return l, err
 		}
 		l.Target = target.room()
-		out = append(out, l)
-	}
-	return out, rows.Err()
+		return l, nil
+	}, `SELECT s.room_no, s.id, s.name, l.label, l.created_at, `+dirRoomColumns+`
+		FROM room_links l JOIN rooms s ON s.room_no = l.room_no JOIN rooms r ON r.room_no = l.target_room_no`+dirRoomJoins+`
+		WHERE l.room_no = ? AND r.deleted_at IS NULL ORDER BY r.name, r.room_no`, roomNo)
 }
 
 // upsertLink stores a link or its new label.
@@ -111,31 +93,21 @@ func selectReference(tx store.Reader, id uuid.UUID) (f Reference, err error) {
 // selectReferences returns references by name: those that the actor may read, or those attached to the room when roomNo is
 // not 0.
 func selectReferences(tx store.Reader, roomNo int64, by room.Actor) ([]Reference, error) {
-	rows, err := tx.Query(`SELECT `+dirReferenceColumns+` FROM room_references f
+	return store.List(tx, func(row *store.Row) (f Reference, err error) {
+		err = row.Scan(dirReferenceDest(&f)...)
+		return f, err
+	}, `SELECT `+dirReferenceColumns+` FROM room_references f
 		WHERE CASE WHEN ?1 <> 0 THEN EXISTS (SELECT 1 FROM room_reference_uses u
 				WHERE u.room_no = ?1 AND u.room_reference_no = f.room_reference_no)
 			ELSE ?2 OR f.read_visibility = 'public' OR f.owner_no = ?3 END
 		ORDER BY f.name, f.room_reference_no`, roomNo, by.Admin, by.OwnerNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Reference{}
-	for rows.Next() {
-		var f Reference
-		if err := rows.Scan(dirReferenceDest(&f)...); err != nil {
-			return nil, err
-		}
-		out = append(out, f)
-	}
-	return out, rows.Err()
 }
 
 // insertReference stores a reference and returns its number.
 func insertReference(tx *store.Tx, f Reference) (int64, error) {
 	res, err := tx.Exec(`INSERT INTO room_references (id, type, name, description, instructions, value, owner_no,
 		read_visibility, write_visibility, created_at, updated_at) VALUES (?,?,?,?,?,?,?,?,?,?,?)`,
-		f.ID, f.Type, f.Name, f.Description, f.Instructions, f.Value, dirNoOrNull(f.OwnerNo), string(f.ReadVisibility),
+		f.ID, f.Type, f.Name, f.Description, f.Instructions, f.Value, store.OrNull(f.OwnerNo), string(f.ReadVisibility),
 		string(f.WriteVisibility), f.CreatedAt, f.UpdatedAt)
 	return res.LastInsertID(), err
 }
@@ -174,9 +146,9 @@ const dirDocumentColumns = `d.room_document_no, d.id, r.room_no, r.id, r.name, d
 
 const fromDirDocuments = ` FROM room_documents d JOIN rooms r ON r.room_no = d.room_no`
 
-func scanDirDocument(scan func(...any) error) (d Document, err error) {
+func scanDirDocument(row *store.Row) (d Document, err error) {
 	var by uuid.NullUUID
-	err = scan(&d.No, &d.ID, &d.Room.No, &d.Room.ID, &d.Room.Name, &d.Name, &d.Description, &d.Instructions, &d.Scope, &d.Size,
+	err = row.Scan(&d.No, &d.ID, &d.Room.No, &d.Room.ID, &d.Room.Name, &d.Name, &d.Description, &d.Instructions, &d.Scope, &d.Size,
 		&by, &d.CreatedAt, &d.UpdatedAt, &d.Content)
 	d.CreatedBy = by.UUID
 	return d, err
@@ -185,26 +157,13 @@ func scanDirDocument(scan func(...any) error) (d Document, err error) {
 // selectDocument finds a document.
 func selectDocument(tx store.Reader, id uuid.UUID) (Document, error) {
 	return scanDirDocument(tx.QueryRow(`SELECT `+dirDocumentColumns+`, d.content`+fromDirDocuments+
-		` WHERE d.id = ? AND r.deleted_at IS NULL`, id).Scan)
+		` WHERE d.id = ? AND r.deleted_at IS NULL`, id))
 }
 
 // selectDocuments returns the documents of the room without their content, oldest first.
 func selectDocuments(tx store.Reader, roomNo int64) ([]Document, error) {
-	rows, err := tx.Query(`SELECT `+dirDocumentColumns+`, ''`+fromDirDocuments+` WHERE d.room_no = ?
+	return store.List(tx, scanDirDocument, `SELECT `+dirDocumentColumns+`, ''`+fromDirDocuments+` WHERE d.room_no = ?
 		ORDER BY d.room_document_no`, roomNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Document{}
-	for rows.Next() {
-		d, err := scanDirDocument(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, d)
-	}
-	return out, rows.Err()
 }
 
 // countDocuments counts the documents of the room.
@@ -218,7 +177,7 @@ func insertDocument(tx *store.Tx, d Document) error {
 	_, err := tx.Exec(`INSERT INTO room_documents (id, room_no, name, description, instructions, scope, content, created_by,
 		created_at, updated_at) VALUES (?,?,?,?,?,?,?,?,?,?)`,
 		d.ID, d.Room.No, d.Name, d.Description, d.Instructions, string(d.Scope), d.Content,
-		uuid.NullUUID{UUID: d.CreatedBy, Valid: d.CreatedBy != uuid.Nil}, d.CreatedAt, d.UpdatedAt)
+		store.IDOrNull(d.CreatedBy), d.CreatedAt, d.UpdatedAt)
 	return err
 }
 

@@ -79,9 +79,9 @@ func queryNumber(tx store.Reader, query string, args ...any) (n int64, err error
 const feedColumns = `sequence, item_no, room_no, kind, flag, command, queued_at`
 
 // feedScan reads the columns of an event.
-func feedScan(scan func(...any) error) (s Stored, err error) {
+func feedScan(row *store.Row) (s Stored, err error) {
 	var command *string
-	if err := scan(&s.Sequence, &s.ItemNo, &s.RoomNo, &s.Kind, &s.Flag, &command, &s.QueuedAt); err != nil {
+	if err := row.Scan(&s.Sequence, &s.ItemNo, &s.RoomNo, &s.Kind, &s.Flag, &command, &s.QueuedAt); err != nil {
 		return s, err
 	}
 	if command != nil {
@@ -94,27 +94,14 @@ func feedScan(scan func(...any) error) (s Stored, err error) {
 
 // selectPage reads events above the number, oldest first.
 func selectPage(tx store.Reader, agentNo, after int64, limit int) ([]Stored, error) {
-	rows, err := tx.Query(`SELECT `+feedColumns+` FROM room_events WHERE room_agent_no = ? AND sequence > ?
+	return store.All(tx, feedScan, `SELECT `+feedColumns+` FROM room_events WHERE room_agent_no = ? AND sequence > ?
 		ORDER BY sequence LIMIT ?`, agentNo, after, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Stored
-	for rows.Next() {
-		s, err := feedScan(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, s)
-	}
-	return out, rows.Err()
 }
 
 // findEvent looks for the agent's event of an item.
 func findEvent(tx store.Reader, agentNo, itemNo int64) (Stored, bool, error) {
 	s, err := feedScan(tx.QueryRow(`SELECT `+feedColumns+` FROM room_events WHERE room_agent_no = ? AND item_no = ?
-		ORDER BY sequence LIMIT 1`, agentNo, itemNo).Scan)
+		ORDER BY sequence LIMIT 1`, agentNo, itemNo))
 	if fault.Is(err, fault.NotFound) {
 		return Stored{}, false, nil
 	}
@@ -162,22 +149,12 @@ func selectWhere(tx store.Reader, roomNo int64) (w Where, err error) {
 
 // selectOldest lists agents above the number with the time of their oldest event, zero for those without.
 func selectOldest(tx store.Reader, after int64, limit int) ([]OldestOf, error) {
-	rows, err := tx.Query(`SELECT a.room_agent_no,
+	return store.All(tx, func(row *store.Row) (o OldestOf, err error) {
+		err = row.Scan(&o.AgentNo, &o.At)
+		return o, err
+	}, `SELECT a.room_agent_no,
 			(SELECT e.queued_at FROM room_events e WHERE e.room_agent_no = a.room_agent_no ORDER BY e.sequence LIMIT 1)
 		FROM room_agents a WHERE a.room_agent_no > ? ORDER BY a.room_agent_no LIMIT ?`, after, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []OldestOf
-	for rows.Next() {
-		var o OldestOf
-		if err := rows.Scan(&o.AgentNo, &o.At); err != nil {
-			return nil, err
-		}
-		out = append(out, o)
-	}
-	return out, rows.Err()
 }
 
 // selectAgents lists agents above the number.
@@ -245,42 +222,34 @@ func insertOne(tx *store.Tx, dst []Placed, r Row, agentNo int64, flags Flags,
 }
 
 func feedPlace(tx *store.Tx, dst []Placed, query string, args ...any) ([]Placed, error) {
-	rows, err := tx.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	var p Placed
 	into := []any{&p.AgentNo, &p.Sequence, &p.Flag}
-	for rows.Next() {
-		if err := rows.Scan(into...); err != nil {
-			return nil, err
+	err := store.Each(tx, func(row *store.Row) error {
+		if err := row.Scan(into...); err != nil {
+			return err
 		}
 		dst = append(dst, p)
-	}
+		return nil
+	}, query, args...)
 	tx.CountRows(len(dst))
-	return dst, rows.Err()
+	return dst, err
 }
 
 // selectMembers lists the members of a room by number.
 func selectMembers(tx store.Reader, roomNo int64) ([]Member, error) {
-	rows, err := tx.Query(`SELECT room_agent_no, listening FROM room_members WHERE room_no = ? ORDER BY room_agent_no`, roomNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	var (
 		out []Member
 		m   Member
 	)
 	into := []any{&m.AgentNo, &m.Listening}
-	for rows.Next() {
-		if err := rows.Scan(into...); err != nil {
-			return nil, err
+	err := store.Each(tx, func(row *store.Row) error {
+		if err := row.Scan(into...); err != nil {
+			return err
 		}
 		out = append(out, m)
-	}
-	return out, rows.Err()
+		return nil
+	}, `SELECT room_agent_no, listening FROM room_members WHERE room_no = ? ORDER BY room_agent_no`, roomNo)
+	return out, err
 }
 
 // itemIs reports whether the item is stored under this id.

@@ -44,20 +44,13 @@ func roomPerson(tx store.Reader, where string, args ...any) (room.Person, error)
 }
 
 func QueryPeople(tx store.Reader, query string, args ...any) ([]room.Person, error) {
-	rows, err := tx.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []room.Person{}
-	for rows.Next() {
-		var row RoomPersonRow
-		if err := rows.Scan(row.Dest()...); err != nil {
-			return nil, err
+	return store.List(tx, func(row *store.Row) (room.Person, error) {
+		var r RoomPersonRow
+		if err := row.Scan(r.Dest()...); err != nil {
+			return room.Person{}, err
 		}
-		out = append(out, row.Person())
-	}
-	return out, rows.Err()
+		return r.Person(), nil
+	}, query, args...)
 }
 
 // RoomPersonByID finds a person.
@@ -155,11 +148,11 @@ const roomKeyColumns = `k.id, k.kind, k.label, k.person_no, p.id, p.name, k.crea
 
 const fromRoomKeys = ` FROM registration_keys k JOIN people p ON p.person_no = k.person_no`
 
-func scanRoomKey(scan func(...any) error, more ...any) (Key, error) {
+func scanRoomKey(row *store.Row, more ...any) (Key, error) {
 	var k Key
 	var revoked time.Time
 	dest := append([]any{&k.ID, &k.Kind, &k.Label, &k.PersonNo, &k.PersonID, &k.PersonName, &k.CreatedAt, &revoked}, more...)
-	if err := scan(dest...); err != nil {
+	if err := row.Scan(dest...); err != nil {
 		return Key{}, err
 	}
 	k.RevokedAt = store.TimeOrNil(revoked)
@@ -169,32 +162,20 @@ func scanRoomKey(scan func(...any) error, more ...any) (Key, error) {
 // roomKeyByHash finds a registration key that is not revoked, with the hash it is stored under.
 func roomKeyByHash(tx store.Reader, hash string) (k Key, stored string, err error) {
 	row := tx.QueryRow(`SELECT `+roomKeyColumns+`, k.key_hash`+fromRoomKeys+` WHERE k.key_hash = ? AND k.revoked_at IS NULL`, hash)
-	k, err = scanRoomKey(row.Scan, &stored)
+	k, err = scanRoomKey(row, &stored)
 	return k, stored, err
 }
 
 // roomKeyByID finds a registration key, revoked or not.
 func roomKeyByID(tx store.Reader, id uuid.UUID) (Key, error) {
-	return scanRoomKey(tx.QueryRow(`SELECT `+roomKeyColumns+fromRoomKeys+` WHERE k.id = ?`, id).Scan)
+	return scanRoomKey(tx.QueryRow(`SELECT `+roomKeyColumns+fromRoomKeys+` WHERE k.id = ?`, id))
 }
 
 // roomKeys returns the keys in the order they were made: of one person, or all when personNo is 0.
 func roomKeys(tx store.Reader, personNo int64, includeRevoked bool) ([]Key, error) {
-	rows, err := tx.Query(`SELECT `+roomKeyColumns+fromRoomKeys+` WHERE (? = 0 OR k.person_no = ?)
+	return store.List(tx, func(row *store.Row) (Key, error) { return scanRoomKey(row) },
+		`SELECT `+roomKeyColumns+fromRoomKeys+` WHERE (? = 0 OR k.person_no = ?)
 		AND (? OR k.revoked_at IS NULL) ORDER BY k.registration_key_no`, personNo, personNo, includeRevoked)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []Key{}
-	for rows.Next() {
-		k, err := scanRoomKey(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, k)
-	}
-	return out, rows.Err()
 }
 
 // insertRoomKey stores a key, which is revoked with its maker when that is an API key.
@@ -306,43 +287,22 @@ func roomAgents(tx store.Reader, f AgentFilter, limit int) ([]room.Agent, error)
 
 // QueryAgents lists the agents of a condition.
 func QueryAgents(tx store.Reader, where string, args ...any) ([]room.Agent, error) {
-	rows, err := tx.Query(`SELECT `+RoomAgentColumns+FromRoomAgents+` WHERE `+where, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []room.Agent{}
-	for rows.Next() {
-		var row RoomAgentRow
-		if err := rows.Scan(row.Dest()...); err != nil {
-			return nil, err
+	return store.List(tx, func(row *store.Row) (room.Agent, error) {
+		var r RoomAgentRow
+		if err := row.Scan(r.Dest()...); err != nil {
+			return room.Agent{}, err
 		}
-		a, err := row.Agent()
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, a)
-	}
-	return out, rows.Err()
+		return r.Agent()
+	}, `SELECT `+RoomAgentColumns+FromRoomAgents+` WHERE `+where, args...)
 }
 
 // RoomsOfAgent returns the rooms that the agent is a member of, by number.
 func RoomsOfAgent(tx store.Reader, agentNo int64) ([]room.Ref, error) {
-	rows, err := tx.Query(`SELECT r.room_no, r.id, r.name FROM room_members m JOIN rooms r ON r.room_no = m.room_no
+	return store.List(tx, func(row *store.Row) (ref room.Ref, err error) {
+		err = row.Scan(&ref.No, &ref.ID, &ref.Name)
+		return ref, err
+	}, `SELECT r.room_no, r.id, r.name FROM room_members m JOIN rooms r ON r.room_no = m.room_no
 		WHERE m.room_agent_no = ? AND r.deleted_at IS NULL ORDER BY m.room_no`, agentNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	out := []room.Ref{}
-	for rows.Next() {
-		var ref room.Ref
-		if err := rows.Scan(&ref.No, &ref.ID, &ref.Name); err != nil {
-			return nil, err
-		}
-		out = append(out, ref)
-	}
-	return out, rows.Err()
 }
 
 // insertRoomAgent stores an agent and returns its number; Conflict when the name is taken.

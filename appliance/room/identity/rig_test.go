@@ -114,20 +114,15 @@ func (r *rig) audits(prefix string) []auditRow {
 	r.t.Helper()
 	var out []auditRow
 	err := r.db.View(r.t.Context(), func(tx store.Reader) error {
-		rows, err := tx.Query(`SELECT action, coalesce(user_id, ''), coalesce(target_id, ''), result, coalesce(source_ip, ''),
-			metadata FROM audit_log WHERE action LIKE ? || '%' ORDER BY 1, rowid`, prefix)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		for rows.Next() {
+		return store.Each(tx, func(row *store.Row) error {
 			var a auditRow
-			if err := rows.Scan(&a.action, &a.user, &a.target, &a.result, &a.ip, &a.meta); err != nil {
+			if err := row.Scan(&a.action, &a.user, &a.target, &a.result, &a.ip, &a.meta); err != nil {
 				return err
 			}
 			out = append(out, a)
-		}
-		return rows.Err()
+			return nil
+		}, `SELECT action, coalesce(user_id, ''), coalesce(target_id, ''), result, coalesce(source_ip, ''),
+			metadata FROM audit_log WHERE action LIKE ? || '%' ORDER BY 1, rowid`, prefix)
 	})
 	if err != nil {
 		r.t.Fatal(err)

@@ -12,10 +12,10 @@ import (
 
 const mediaColumns = `room_media_no, id, room_no, sha256, size, mimetype, filename, sender_kind, sender_no, created_at`
 
-func scanMedia(scan func(...any) error) (Record, error) {
+func scanMedia(row *store.Row) (Record, error) {
 	var r Record
 	var digest []byte
-	if err := scan(&r.No, &r.ID, &r.RoomNo, &digest, &r.Size, &r.Mimetype, &r.Filename, &r.SenderKind, &r.SenderNo,
+	if err := row.Scan(&r.No, &r.ID, &r.RoomNo, &digest, &r.Size, &r.Mimetype, &r.Filename, &r.SenderKind, &r.SenderNo,
 		&r.CreatedAt); err != nil {
 		return r, err
 	}
@@ -43,26 +43,13 @@ func selectMember(tx store.Reader, roomNo int64, kind room.ActorKind, no int64) 
 
 // selectRecord finds a row of the room by its key; NotFound when there is none.
 func selectRecord(tx store.Reader, roomNo int64, id uuid.UUID) (Record, error) {
-	return scanMedia(tx.QueryRow(`SELECT `+mediaColumns+` FROM room_media WHERE id = ? AND room_no = ?`, id, roomNo).Scan)
+	return scanMedia(tx.QueryRow(`SELECT `+mediaColumns+` FROM room_media WHERE id = ? AND room_no = ?`, id, roomNo))
 }
 
 // selectRecords is a page of all files in the order of their numbers.
 func selectRecords(tx store.Reader, after int64, limit int) ([]Record, error) {
-	rows, err := tx.Query(`SELECT `+mediaColumns+` FROM room_media WHERE room_media_no > ?
+	return store.All(tx, scanMedia, `SELECT `+mediaColumns+` FROM room_media WHERE room_media_no > ?
 		ORDER BY room_media_no LIMIT ?`, after, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Record
-	for rows.Next() {
-		rec, err := scanMedia(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, rec)
-	}
-	return out, rows.Err()
 }
 
 // mediaSoon is how long after its upload a file is usually named by a message.

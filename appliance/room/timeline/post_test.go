@@ -387,20 +387,15 @@ type roomEvent struct{ sequence, room, position, sender int64 }
 func (r *rig) eventRooms(a room.Actor) (out []roomEvent) {
 	r.t.Helper()
 	err := r.db.View(ctx, func(tx store.Reader) error {
-		rows, err := tx.Query(`SELECT e.sequence, e.room_no, i.position, i.sender_no FROM room_events e
-			JOIN room_items i ON i.item_no = e.item_no WHERE e.room_agent_no = ? ORDER BY e.sequence`, a.No)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		for rows.Next() {
+		return store.Each(tx, func(row *store.Row) error {
 			var e roomEvent
-			if err := rows.Scan(&e.sequence, &e.room, &e.position, &e.sender); err != nil {
+			if err := row.Scan(&e.sequence, &e.room, &e.position, &e.sender); err != nil {
 				return err
 			}
 			out = append(out, e)
-		}
-		return rows.Err()
+			return nil
+		}, `SELECT e.sequence, e.room_no, i.position, i.sender_no FROM room_events e
+			JOIN room_items i ON i.item_no = e.item_no WHERE e.room_agent_no = ? ORDER BY e.sequence`, a.No)
 	})
 	if err != nil {
 		r.t.Fatal(err)

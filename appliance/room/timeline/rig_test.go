@@ -177,20 +177,15 @@ func (r *rig) events(agent room.Actor) []event {
 	r.t.Helper()
 	var out []event
 	err := r.db.View(ctx, func(tx store.Reader) error {
-		rows, err := tx.Query(`SELECT e.sequence, i.position, e.kind, e.flag, coalesce(e.command, ''), i.body FROM room_events e
-			JOIN room_items i ON i.item_no = e.item_no WHERE e.room_agent_no = ? ORDER BY e.sequence`, agent.No)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		for rows.Next() {
+		return store.Each(tx, func(row *store.Row) error {
 			var e event
-			if err := rows.Scan(&e.sequence, &e.position, &e.kind, &e.flag, &e.command, &e.body); err != nil {
+			if err := row.Scan(&e.sequence, &e.position, &e.kind, &e.flag, &e.command, &e.body); err != nil {
 				return err
 			}
 			out = append(out, e)
-		}
-		return rows.Err()
+			return nil
+		}, `SELECT e.sequence, i.position, e.kind, e.flag, coalesce(e.command, ''), i.body FROM room_events e
+			JOIN room_items i ON i.item_no = e.item_no WHERE e.room_agent_no = ? ORDER BY e.sequence`, agent.No)
 	})
 	if err != nil {
 		r.t.Fatal(err)

@@ -67,32 +67,24 @@ func queryMembers(tx store.Reader, roomNo int64) ([]room.Member, error) {
 	if err := tx.QueryRow(`SELECT count(*) FROM room_members WHERE room_no = ?`, roomNo).Scan(&n); err != nil {
 		return nil, err
 	}
-	rows, err := tx.Query(`SELECT a.room_agent_no, a.id, a.name, a.owner_no, p.id, a.connection_model, a.profile, a.policy,
-		m.alias, m.listening, m.joined_position, m.joined_at
-		FROM room_members m JOIN room_agents a ON a.room_agent_no = m.room_agent_no
-		LEFT JOIN people p ON p.person_no = a.owner_no WHERE m.room_no = ? ORDER BY m.room_agent_no`, roomNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	// Most agents of a room have one of few profiles and policies: each text is read once, and its policy shared.
 	profiles, policies := map[string]room.Profile{}, map[string]*room.Policy{}
 	out := make([]room.Member, 0, n)
-	for rows.Next() {
+	err := store.Each(tx, func(row *store.Row) (err error) {
 		var m room.Member
 		var ownerNo *int64
 		var ownerID uuid.NullUUID
 		var profile string
 		var policy, alias *string
 		a := &m.Agent
-		if err := rows.Scan(&a.No, &a.ID, &a.Name, &ownerNo, &ownerID, &a.Profile.ConnectionModel, &profile, &policy,
+		if err := row.Scan(&a.No, &a.ID, &a.Name, &ownerNo, &ownerID, &a.Profile.ConnectionModel, &profile, &policy,
 			&alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt); err != nil {
-			return nil, err
+			return err
 		}
 		read, known := profiles[profile]
 		if !known {
 			if err := store.FromJSON(profile, &read); err != nil {
-				return nil, err
+				return err
 			}
 			profiles[profile] = read
 		}
@@ -101,7 +93,7 @@ func queryMembers(tx store.Reader, roomNo int64) ([]room.Member, error) {
 		if policy != nil {
 			if a.Policy, known = policies[*policy]; !known {
 				if a.Policy, err = room.ParsePolicy([]byte(*policy)); err != nil {
-					return nil, fault.Wrap(fault.Internal, err, "read the policy of agent %s", a.ID)
+					return fault.Wrap(fault.Internal, err, "read the policy of agent %s", a.ID)
 				}
 				policies[*policy] = a.Policy
 			}
@@ -113,25 +105,16 @@ func queryMembers(tx store.Reader, roomNo int64) ([]room.Member, error) {
 			m.Alias = *alias
 		}
 		out = append(out, m)
-	}
-	return out, rows.Err()
+		return nil
+	}, `SELECT a.room_agent_no, a.id, a.name, a.owner_no, p.id, a.connection_model, a.profile, a.policy,
+		m.alias, m.listening, m.joined_position, m.joined_at
+		FROM room_members m JOIN room_agents a ON a.room_agent_no = m.room_agent_no
+		LEFT JOIN people p ON p.person_no = a.owner_no WHERE m.room_no = ? ORDER BY m.room_agent_no`, roomNo)
+	return out, err
 }
 
 func queryRoles(tx store.Reader, roomNo int64) ([]string, error) {
-	rows, err := tx.Query(`SELECT name FROM room_roles WHERE room_no = ? ORDER BY name`, roomNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []string
-	for rows.Next() {
-		var name string
-		if err := rows.Scan(&name); err != nil {
-			return nil, err
-		}
-		out = append(out, name)
-	}
-	return out, rows.Err()
+	return store.Column[string](tx, `SELECT name FROM room_roles WHERE room_no = ? ORDER BY name`, roomNo)
 }
 
 // hasPerson reports whether the person is in the room.
@@ -144,21 +127,8 @@ func hasPerson(tx store.Reader, roomNo, personNo int64) (bool, error) {
 
 // selectPeople returns the names of the people in the room, by name.
 func selectPeople(tx store.Reader, roomNo int64) ([]string, error) {
-	rows, err := tx.Query(`SELECT p.name FROM room_people m JOIN people p ON p.person_no = m.person_no WHERE m.room_no = ?
+	return store.Column[string](tx, `SELECT p.name FROM room_people m JOIN people p ON p.person_no = m.person_no WHERE m.room_no = ?
 		ORDER BY p.name`, roomNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []string
-	for rows.Next() {
-		var name string
-		if err := rows.Scan(&name); err != nil {
-			return nil, err
-		}
-		out = append(out, name)
-	}
-	return out, rows.Err()
 }
 
 const timelineColumns = `i.item_no, i.room_no, i.position, i.id, i.kind, i.sender_kind, i.sender_no, i.sender_id,
@@ -201,24 +171,22 @@ func (w *timelineRow) get() room.Item {
 // queryPage reads at most limit items, and fewer, but at least one, where their texts together reach
 // timeline.MaxReadBytes. more tells that the query has further ones.
 func queryPage(tx store.Reader, limit int, query string, args ...any) (items []room.Item, more bool, err error) {
-	rows, err := tx.Query(`SELECT `+timelineColumns+timelineFrom+query+` LIMIT ?`, append(args, limit+1)...)
-	if err != nil {
-		return nil, false, err
-	}
-	defer rows.Close()
 	items = []room.Item{}
-	for size := 0; rows.Next(); {
+	size := 0
+	err = store.Each(tx, func(row *store.Row) error {
 		if len(items) == limit || size >= MaxReadBytes {
-			return items, true, nil
+			more = true
+			return store.ErrStop
 		}
 		var w timelineRow
-		if err := rows.Scan(w.dest()...); err != nil {
-			return nil, false, err
+		if err := row.Scan(w.dest()...); err != nil {
+			return err
 		}
 		items = append(items, w.get())
 		size += len(w.item.Body) + len(items[len(items)-1].Attachments)
-	}
-	return items, false, rows.Err()
+		return nil
+	}, `SELECT `+timelineColumns+timelineFrom+query+` LIMIT ?`, append(args, limit+1)...)
+	return items, more, err
 }
 
 // selectItem finds an item of any room that is not deleted; NotFound when there is none.

@@ -27,9 +27,9 @@ var (
 		ORDER BY CASE c.kind WHEN 19 THEN 0 WHEN 18 THEN 1 WHEN 25 THEN 2 ELSE 3 END, c.attempts = 0, c.command_no`
 )
 
-func scanDaemonCommand(scan func(...any) error) (r Row, err error) {
+func scanDaemonCommand(row *store.Row) (r Row, err error) {
 	var ack []byte
-	err = scan(&r.No, &r.ID, &r.Daemon.No, &r.Daemon.ID, &r.JobNo, &r.Kind, &r.Step, &r.StepAttempt, &r.Payload, &r.Size, &r.SHA256,
+	err = row.Scan(&r.No, &r.ID, &r.Daemon.No, &r.Daemon.ID, &r.JobNo, &r.Kind, &r.Step, &r.StepAttempt, &r.Payload, &r.Size, &r.SHA256,
 		&r.ExpectedRevision, &r.ExpectedSequence, &r.Attempts, &r.Allowance, &r.State, &ack, &r.Lease, &r.IssuedAt,
 		&r.FirstSentAt, &r.LastSentAt, &r.AckedAt, &r.ClosedAt)
 	if err != nil || ack == nil {
@@ -41,28 +41,15 @@ func scanDaemonCommand(scan func(...any) error) (r Row, err error) {
 }
 
 func daemonCommands(tx store.Reader, query string, args ...any) ([]Row, error) {
-	rows, err := tx.Query(query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var list []Row
-	for rows.Next() {
-		row, err := scanDaemonCommand(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, row)
-	}
-	return list, rows.Err()
+	return store.All(tx, scanDaemonCommand, query, args...)
 }
 
 func DaemonCommand(tx store.Reader, commandNo int64) (Row, error) {
-	return scanDaemonCommand(tx.QueryRow(daemonCommandSelect+`WHERE c.command_no = ?`, commandNo).Scan)
+	return scanDaemonCommand(tx.QueryRow(daemonCommandSelect+`WHERE c.command_no = ?`, commandNo))
 }
 
 func DaemonCommandByID(tx store.Reader, id uuid.UUID) (Row, error) {
-	return scanDaemonCommand(tx.QueryRow(daemonCommandSelect+`WHERE c.id = ?`, id).Scan)
+	return scanDaemonCommand(tx.QueryRow(daemonCommandSelect+`WHERE c.id = ?`, id))
 }
 
 // daemonCommandsBetween returns up to limit ids in [low, high], ascending.
@@ -135,22 +122,12 @@ func DaemonCommandUpdate(tx *store.Tx, r *Row) error {
 
 // DaemonDeliveries returns the ledger of a command, oldest first.
 func DaemonDeliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
-	rows, err := tx.Query(`SELECT delivery_no, command_no, attempt, generation, claimed_at, sent_at, acked_at, outcome, reason
+	return store.All(tx, func(row *store.Row) (d Delivery, err error) {
+		err = row.Scan(&d.No, &d.CommandNo, &d.Attempt, &d.Generation, &d.ClaimedAt, &d.SentAt, &d.AckedAt, &d.Outcome,
+			&d.Reason)
+		return d, err
+	}, `SELECT delivery_no, command_no, attempt, generation, claimed_at, sent_at, acked_at, outcome, reason
 		FROM daemon_deliveries WHERE command_no = ? ORDER BY attempt`, commandNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var list []Delivery
-	for rows.Next() {
-		var d Delivery
-		if err := rows.Scan(&d.No, &d.CommandNo, &d.Attempt, &d.Generation, &d.ClaimedAt, &d.SentAt, &d.AckedAt, &d.Outcome,
-			&d.Reason); err != nil {
-			return nil, err
-		}
-		list = append(list, d)
-	}
-	return list, rows.Err()
 }
 
 // daemonDeliveryInsert adds an attempt in flight and ends those in flight before it as superseded.

@@ -13,13 +13,13 @@ import (
 const inventoryRequestColumns = `request_no, id, daemon_no, scope, purpose, query, single, state, faults, restarts, first_query,
 	state_epoch, coalesce(revision, 0), entries, next_page, error, created_at, finished_at`
 
-func scanInventoryRequest(scan func(...any) error) (r Request, err error) {
+func scanInventoryRequest(row *store.Row) (r Request, err error) {
 	var (
 		query, detail []byte
 		epoch         uuid.NullUUID
 		revision      int64
 	)
-	if err := scan(&r.No, &r.ID, &r.DaemonNo, &r.Scope, &r.Purpose, &query, &r.Single, &r.State, &r.Faults, &r.Restarts, &r.FirstQuery, &epoch,
+	if err := row.Scan(&r.No, &r.ID, &r.DaemonNo, &r.Scope, &r.Purpose, &query, &r.Single, &r.State, &r.Faults, &r.Restarts, &r.FirstQuery, &epoch,
 		&revision, &r.Entries, &r.NextPage, &detail, &r.CreatedAt, &r.FinishedAt); err != nil {
 		return r, err
 	}
@@ -36,31 +36,18 @@ func scanInventoryRequest(scan func(...any) error) (r Request, err error) {
 }
 
 func queryRequests(tx store.Reader, where string, args ...any) ([]Request, error) {
-	rows, err := tx.Query(`SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE `+where, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Request
-	for rows.Next() {
-		q, err := scanInventoryRequest(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, q)
-	}
-	return out, rows.Err()
+	return store.All(tx, scanInventoryRequest, `SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE `+where, args...)
 }
 
 func selectRequest(tx store.Reader, no int64) (Request, bool, error) {
 	q, err := scanInventoryRequest(tx.QueryRow(`SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE request_no = ?`,
-		no).Scan)
+		no))
 	ok, err := store.Found(err)
 	return q, ok, err
 }
 
 func requestByID(tx store.Reader, id uuid.UUID) (Request, bool, error) {
-	q, err := scanInventoryRequest(tx.QueryRow(`SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE id = ?`, id).Scan)
+	q, err := scanInventoryRequest(tx.QueryRow(`SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE id = ?`, id))
 	ok, err := store.Found(err)
 	return q, ok, err
 }
@@ -91,7 +78,7 @@ func updateRequest(tx *store.Tx, r *Request) error {
 	}
 	_, err = tx.Exec(`UPDATE inventory_requests SET state = ?, faults = ?, restarts = ?, first_query = ?, state_epoch = ?, revision = ?, entries = ?,
 		next_page = ?, error = ?, finished_at = ? WHERE request_no = ?`, string(r.State), r.Faults, r.Restarts, r.FirstQuery,
-		uuid.NullUUID{UUID: r.Epoch, Valid: r.Epoch != uuid.Nil}, int64(r.Revision), r.Entries, r.NextPage, detail, r.FinishedAt, r.No)
+		store.IDOrNull(r.Epoch), int64(r.Revision), r.Entries, r.NextPage, detail, r.FinishedAt, r.No)
 	return err
 }
 
@@ -101,20 +88,20 @@ const inventoryQuerySelect = `SELECT q.query_no, q.id, q.request_no, q.daemon_no
 		q.after_revision, q.created_at
 	FROM inventory_queries q JOIN daemon_commands c ON c.command_no = q.command_no WHERE `
 
-func scanInventoryQuery(scan func(...any) error, more ...any) (q Query, err error) {
+func scanInventoryQuery(row *store.Row) (q Query, err error) {
 	var (
 		snapshot uuid.NullUUID
 		revision int64
 	)
-	err = scan(append([]any{&q.No, &q.ID, &q.RequestNo, &q.DaemonNo, &q.CommandNo, &q.CommandID, &q.Page, &q.State, &q.Generation,
+	err = row.Scan(&q.No, &q.ID, &q.RequestNo, &q.DaemonNo, &q.CommandNo, &q.CommandID, &q.Page, &q.State, &q.Generation,
 		&snapshot, &revision, &q.Chunks, &q.Entries, &q.LastIndex, &q.ContentRevision, &q.AfterIndex, &q.AfterRevision,
-		&q.CreatedAt}, more...)...)
+		&q.CreatedAt)
 	q.Snapshot, q.Revision = snapshot.UUID, uint64(revision)
 	return q, err
 }
 
 func queryQuery(tx store.Reader, where string, args ...any) (Query, bool, error) {
-	q, err := scanInventoryQuery(func(dest ...any) error { return tx.QueryRow(inventoryQuerySelect+where, args...).Scan(dest...) })
+	q, err := scanInventoryQuery(tx.QueryRow(inventoryQuerySelect+where, args...))
 	ok, err := store.Found(err)
 	return q, ok, err
 }
@@ -143,20 +130,16 @@ const inventorySent = `SELECT query_no, sent FROM (SELECT q.query_no, (SELECT ma
 // sentQueries returns the open queries of the daemon whose command was written to a socket, oldest first,
 // with the highest generation of those sockets.
 func sentQueries(tx store.Reader, daemonNo int64) ([]Sent, error) {
-	rows, err := tx.Query(inventorySent, daemonNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	var out []Sent
-	for rows.Next() {
+	err := store.Each(tx, func(row *store.Row) error {
 		var s Sent
-		if err := rows.Scan(&s.No, &s.SentGeneration); err != nil {
-			return nil, err
+		if err := row.Scan(&s.No, &s.SentGeneration); err != nil {
+			return err
 		}
 		out = append(out, s)
-	}
-	if err := rows.Err(); err != nil {
+		return nil
+	}, inventorySent, daemonNo)
+	if err != nil {
 		return nil, err
 	}
 	for i := range out {
@@ -185,7 +168,7 @@ func updateQuery(tx *store.Tx, q *Query) error {
 	}
 	_, err := tx.Exec(`UPDATE inventory_queries SET state = ?, generation = ?, snapshot_id = ?, revision = ?, chunks = ?, entries = ?,
 		last_index = ?, content_revision = ?, finished_at = ? WHERE query_no = ?`, string(q.State), q.Generation,
-		uuid.NullUUID{UUID: q.Snapshot, Valid: q.Snapshot != uuid.Nil}, int64(q.Revision), q.Chunks, q.Entries, q.LastIndex,
+		store.IDOrNull(q.Snapshot), int64(q.Revision), q.Chunks, q.Entries, q.LastIndex,
 		q.ContentRevision, finished, q.No)
 	return err
 }

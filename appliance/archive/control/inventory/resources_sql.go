@@ -21,25 +21,18 @@ func selectViews(tx store.Reader, daemonNo int64) ([]View, error) {
 }
 
 func queryViews(tx store.Reader, where string, args ...any) ([]View, error) {
-	rows, err := tx.Query(`SELECT daemon_no, scope, state_epoch, revision, request_no, entries, committed_at FROM daemon_views
-		WHERE `+where+` ORDER BY scope`, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []View
-	for rows.Next() {
+	return store.All(tx, func(row *store.Row) (View, error) {
 		var (
 			v        View
 			revision int64
 		)
-		if err := rows.Scan(&v.DaemonNo, &v.Scope, &v.Epoch, &revision, &v.RequestNo, &v.Entries, &v.CommittedAt); err != nil {
-			return nil, err
+		if err := row.Scan(&v.DaemonNo, &v.Scope, &v.Epoch, &revision, &v.RequestNo, &v.Entries, &v.CommittedAt); err != nil {
+			return View{}, err
 		}
 		v.Revision = uint64(revision)
-		out = append(out, v)
-	}
-	return out, rows.Err()
+		return v, nil
+	}, `SELECT daemon_no, scope, state_epoch, revision, request_no, entries, committed_at FROM daemon_views
+		WHERE `+where+` ORDER BY scope`, args...)
 }
 
 func putView(tx *store.Tx, v View) error {
@@ -54,12 +47,12 @@ func putView(tx *store.Tx, v View) error {
 const resourceSelect = `SELECT r.resource_no, r.daemon_no, d.id, r.summary, r.revision, r.first_query, r.absent, r.seen_at
 	FROM daemon_resources r JOIN daemons d ON d.daemon_no = r.daemon_no`
 
-func scanResource(scan func(...any) error) (v Resource, err error) {
+func scanResource(row *store.Row) (v Resource, err error) {
 	var (
 		summary  []byte
 		revision int64
 	)
-	if err := scan(&v.No, &v.DaemonNo, &v.DaemonID, &summary, &revision, &v.FirstQuery, &v.Absent, &v.SeenAt); err != nil {
+	if err := row.Scan(&v.No, &v.DaemonNo, &v.DaemonID, &summary, &revision, &v.FirstQuery, &v.Absent, &v.SeenAt); err != nil {
 		return v, err
 	}
 	v.Revision, v.Summary = uint64(revision), &pb.ResourceSummary{}
@@ -68,7 +61,7 @@ func scanResource(scan func(...any) error) (v Resource, err error) {
 }
 
 func selectResource(tx store.Reader, daemonNo int64, resourceID string) (Resource, bool, error) {
-	v, err := scanResource(tx.QueryRow(resourceSelect+` WHERE r.daemon_no = ? AND r.resource_id = ?`, daemonNo, resourceID).Scan)
+	v, err := scanResource(tx.QueryRow(resourceSelect+` WHERE r.daemon_no = ? AND r.resource_id = ?`, daemonNo, resourceID))
 	ok, err := store.Found(err)
 	return v, ok, err
 }
@@ -98,21 +91,8 @@ func selectResources(tx store.Reader, f Filter, after Place, limit int) ([]Resou
 	if !f.Absent {
 		where = append(where, `r.absent = 0`)
 	}
-	rows, err := tx.Query(resourceSelect+` WHERE `+strings.Join(where, ` AND `)+` ORDER BY r.name, r.resource_no LIMIT ?`,
+	return store.All(tx, scanResource, resourceSelect+` WHERE `+strings.Join(where, ` AND `)+` ORDER BY r.name, r.resource_no LIMIT ?`,
 		append(args, limit)...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Resource
-	for rows.Next() {
-		v, err := scanResource(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, v)
-	}
-	return out, rows.Err()
 }
 
 // likeText escapes what LIKE would read as a pattern.
@@ -193,24 +173,17 @@ func putTree(tx *store.Tx, t *Tree) (former int64, err error) {
 }
 
 func SelectStorage(tx store.Reader, daemonNo int64) ([]Storage, error) {
-	rows, err := tx.Query(`SELECT entry, seen_at FROM daemon_storage WHERE daemon_no = ? ORDER BY root_id`, daemonNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Storage
-	for rows.Next() {
+	return store.All(tx, func(row *store.Row) (Storage, error) {
 		s := Storage{Entry: &pb.StorageEntry{}}
 		var entry []byte
-		if err := rows.Scan(&entry, &s.SeenAt); err != nil {
-			return nil, err
+		if err := row.Scan(&entry, &s.SeenAt); err != nil {
+			return Storage{}, err
 		}
 		if _, err := archive.ReadStored(entry, s.Entry); err != nil {
-			return nil, err
+			return Storage{}, err
 		}
-		out = append(out, s)
-	}
-	return out, rows.Err()
+		return s, nil
+	}, `SELECT entry, seen_at FROM daemon_storage WHERE daemon_no = ? ORDER BY root_id`, daemonNo)
 }
 
 func replaceStorage(tx *store.Tx, daemonNo int64, entries []*pb.StorageEntry) error {

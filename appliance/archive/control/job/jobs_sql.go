@@ -7,25 +7,8 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
 	"signalbox/store"
 )
-
-// jobBytesOrNull is NULL for no bytes.
-func jobBytesOrNull(b []byte) any {
-	if len(b) == 0 {
-		return nil
-	}
-	return b
-}
-
-// jobFound turns the NotFound of a query for one row into false.
-func jobFound(err error) (bool, error) {
-	if fault.Is(err, fault.NotFound) {
-		return false, nil
-	}
-	return err == nil, err
-}
 
 const jobColumns = `job_no, id, operation, coalesce(parent_job_no, 0), coalesce(source_daemon_no, 0),
 	coalesce(target_daemon_no, 0), coalesce(route_no, 0), title, request, placeholder, definition,
@@ -33,8 +16,8 @@ const jobColumns = `job_no, id, operation, coalesce(parent_job_no, 0), coalesce(
 	last_sequence, plan_position, step_attempt, step_failures, step_allowance, committed, undone, progress,
 	overall_permille, moved_at, retain_until, restore, ended_by_person, created_by, created_at, started_at, ended_at`
 
-func jobScan(scan func(...any) error) (j Job, err error) {
-	err = scan(&j.No, &j.ID, &j.Operation, &j.ParentNo, &j.SourceNo, &j.TargetNo, &j.RouteNo, &j.Title, &j.Request,
+func jobScan(row *store.Row) (j Job, err error) {
+	err = row.Scan(&j.No, &j.ID, &j.Operation, &j.ParentNo, &j.SourceNo, &j.TargetNo, &j.RouteNo, &j.Title, &j.Request,
 		&j.Placeholder, &j.Definition, &j.Digest, &j.State, &j.Kept, &j.Wait, &j.WaitDetail, &j.RetryAt, &j.Outcome,
 		&j.Error, &j.Revision, &j.Sequence, &j.Position, &j.Attempt, &j.Failures, &j.Allowance, &j.Committed, &j.Undone,
 		&j.Progress, &j.Permille, &j.MovedAt, &j.RetainUntil, &j.Restore, &j.ByPerson, &j.CreatedBy, &j.CreatedAt, &j.StartedAt,
@@ -43,12 +26,12 @@ func jobScan(scan func(...any) error) (j Job, err error) {
 }
 
 func jobByNo(tx store.Reader, no int64) (Job, error) {
-	return jobScan(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE job_no = ?`, no).Scan)
+	return jobScan(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE job_no = ?`, no))
 }
 
 func jobByID(tx store.Reader, id uuid.UUID) (Job, bool, error) {
-	j, err := jobScan(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE id = ?`, id).Scan)
-	ok, err := jobFound(err)
+	j, err := jobScan(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE id = ?`, id))
+	ok, err := store.Found(err)
 	return j, ok, err
 }
 
@@ -70,20 +53,7 @@ func jobList(tx store.Reader, f Filter, before int64, limit int) ([]Job, error) 
 		query += ` AND operation = ?`
 		args = append(args, int32(f.Operation))
 	}
-	rows, err := tx.Query(query+` ORDER BY job_no DESC LIMIT ?`, append(args, limit)...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Job
-	for rows.Next() {
-		j, err := jobScan(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, j)
-	}
-	return out, rows.Err()
+	return store.All(tx, jobScan, query+` ORDER BY job_no DESC LIMIT ?`, append(args, limit)...)
 }
 
 // The states stand as numbers so that the partial indexes are used: 40 waiting, 60 manual, 91 failed.
@@ -94,20 +64,10 @@ const sqlJobsStopped = `SELECT id, title, operation, state, wait_reason FROM arc
 
 // jobsStopped returns id, title, operation, state and wait of the jobs that Engine.Stops lists.
 func jobsStopped(tx store.Reader, since time.Time, limit int) ([]Job, error) {
-	rows, err := tx.Query(sqlJobsStopped, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD), int32(pb.WaitReason_WAIT_REASON_COMMAND_UNACKED), since, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Job
-	for rows.Next() {
-		var j Job
-		if err := rows.Scan(&j.ID, &j.Title, &j.Operation, &j.State, &j.Wait); err != nil {
-			return nil, err
-		}
-		out = append(out, j)
-	}
-	return out, rows.Err()
+	return store.All(tx, func(row *store.Row) (j Job, err error) {
+		err = row.Scan(&j.ID, &j.Title, &j.Operation, &j.State, &j.Wait)
+		return j, err
+	}, sqlJobsStopped, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD), int32(pb.WaitReason_WAIT_REASON_COMMAND_UNACKED), since, limit)
 }
 
 func jobInsert(tx *store.Tx, j *Job) error {
@@ -129,9 +89,9 @@ func jobUpdate(tx *store.Tx, j *Job) error {
 			step_failures = ?, step_allowance = ?, committed = ?, undone = ?, progress = ?, overall_permille = ?, moved_at = ?,
 			retain_until = ?, restore = ?, ended_by_person = ?, started_at = ?, ended_at = ?
 		WHERE job_no = ?`, store.OrNull(j.SourceNo), store.OrNull(j.TargetNo), store.OrNull(j.RouteNo), j.Title, j.Placeholder,
-		jobBytesOrNull(j.Definition), store.OrNull(j.Digest), int32(j.State), int32(j.Kept), int32(j.Wait), j.WaitDetail, j.RetryAt,
-		int32(j.Outcome), jobBytesOrNull(j.Error), j.Revision, j.Sequence, j.Position, j.Attempt, j.Failures, j.Allowance,
-		j.Committed, j.Undone, jobBytesOrNull(j.Progress), j.Permille, j.MovedAt, j.RetainUntil, int(j.Restore), j.ByPerson, j.StartedAt,
+		store.BytesOrNull(j.Definition), store.OrNull(j.Digest), int32(j.State), int32(j.Kept), int32(j.Wait), j.WaitDetail, j.RetryAt,
+		int32(j.Outcome), store.BytesOrNull(j.Error), j.Revision, j.Sequence, j.Position, j.Attempt, j.Failures, j.Allowance,
+		j.Committed, j.Undone, store.BytesOrNull(j.Progress), j.Permille, j.MovedAt, j.RetainUntil, int(j.Restore), j.ByPerson, j.StartedAt,
 		j.EndedAt, j.No)
 	return err
 }
@@ -140,25 +100,17 @@ const participantColumns = `job_no, daemon_no, role, revision, sequence, confirm
 	committed, commit_evidence_sha256, assigned, wound_down, closed, absent, expecting, resuming, decided_generation, reported, reported_at, state_epoch`
 
 func jobParticipants(tx store.Reader, jobNo int64) ([]Participant, error) {
-	rows, err := tx.Query(`SELECT `+participantColumns+` FROM archive_participants WHERE job_no = ?
-		ORDER BY role, daemon_no`, jobNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Participant
-	for rows.Next() {
-		var p Participant
+	return store.All(tx, func(row *store.Row) (p Participant, err error) {
 		var epoch uuid.NullUUID
-		if err := rows.Scan(&p.JobNo, &p.DaemonNo, &p.Role, &p.Revision, &p.Sequence, &p.ConfirmedRevision,
+		if err := row.Scan(&p.JobNo, &p.DaemonNo, &p.Role, &p.Revision, &p.Sequence, &p.ConfirmedRevision,
 			&p.ConfirmedSequence, &p.State, &p.Committed, &p.CommitDigest, &p.Assigned, &p.WoundDown, &p.Closed, &p.Absent, &p.Expecting, &p.Resuming, &p.Decided,
 			&p.Reported, &p.ReportedAt, &epoch); err != nil {
-			return nil, err
+			return p, err
 		}
 		p.Epoch = epoch.UUID
-		out = append(out, p)
-	}
-	return out, rows.Err()
+		return p, nil
+	}, `SELECT `+participantColumns+` FROM archive_participants WHERE job_no = ?
+		ORDER BY role, daemon_no`, jobNo)
 }
 
 func jobInsertParticipant(tx *store.Tx, p *Participant) error {
@@ -174,8 +126,8 @@ func jobUpdateParticipant(tx *store.Tx, p *Participant) error {
 			confirmed_sequence = ?, state = ?, committed = ?, commit_evidence_sha256 = ?, assigned = ?, wound_down = ?, closed = ?, absent = ?, expecting = ?, resuming = ?,
 			decided_generation = ?, reported = ?, reported_at = ?, state_epoch = ?
 		WHERE job_no = ? AND daemon_no = ? AND role = ?`, p.Revision, p.Sequence, p.ConfirmedRevision, p.ConfirmedSequence,
-		int32(p.State), p.Committed, p.CommitDigest, p.Assigned, p.WoundDown, p.Closed, p.Absent, p.Expecting, p.Resuming, p.Decided, jobBytesOrNull(p.Reported),
-		p.ReportedAt, uuid.NullUUID{UUID: p.Epoch, Valid: p.Epoch != uuid.Nil}, p.JobNo, p.DaemonNo, int32(p.Role))
+		int32(p.State), p.Committed, p.CommitDigest, p.Assigned, p.WoundDown, p.Closed, p.Absent, p.Expecting, p.Resuming, p.Decided, store.BytesOrNull(p.Reported),
+		p.ReportedAt, store.IDOrNull(p.Epoch), p.JobNo, p.DaemonNo, int32(p.Role))
 	return err
 }
 
@@ -245,19 +197,15 @@ func jobNextDue(tx store.Reader) (at time.Time, err error) {
 
 // jobCounts returns how many jobs are in each state.
 func jobCounts(tx store.Reader) (map[int32]int64, error) {
-	rows, err := tx.Query(`SELECT state, count(*) FROM archive_jobs GROUP BY state`)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	out := map[int32]int64{}
-	for rows.Next() {
+	err := store.Each(tx, func(row *store.Row) error {
 		var state int32
 		var n int64
-		if err := rows.Scan(&state, &n); err != nil {
-			return nil, err
+		if err := row.Scan(&state, &n); err != nil {
+			return err
 		}
 		out[state] = n
-	}
-	return out, rows.Err()
+		return nil
+	}, `SELECT state, count(*) FROM archive_jobs GROUP BY state`)
+	return out, err
 }

@@ -14,19 +14,19 @@ import (
 const peerColumns = `daemon_no, id, name, generation, online, paused, limits, negotiated_minor, registered_at, last_seen_at,
 	generation_used`
 
-func peerScan(scan func(...any) error) (p Peer, err error) {
-	err = scan(&p.No, &p.ID, &p.Name, &p.Generation, &p.Online, &p.Paused, &p.Limits, &p.Minor, &p.RegisteredAt,
+func peerScan(row *store.Row) (p Peer, err error) {
+	err = row.Scan(&p.No, &p.ID, &p.Name, &p.Generation, &p.Online, &p.Paused, &p.Limits, &p.Minor, &p.RegisteredAt,
 		&p.LastSeenAt, &p.GenerationUsed)
 	return p, err
 }
 
 func jobPeer(tx store.Reader, daemonNo int64) (Peer, error) {
-	return peerScan(tx.QueryRow(`SELECT `+peerColumns+` FROM daemons WHERE daemon_no = ?`, daemonNo).Scan)
+	return peerScan(tx.QueryRow(`SELECT `+peerColumns+` FROM daemons WHERE daemon_no = ?`, daemonNo))
 }
 
 func jobPeerByID(tx store.Reader, id uuid.UUID) (Peer, bool, error) {
-	p, err := peerScan(tx.QueryRow(`SELECT `+peerColumns+` FROM daemons WHERE id = ? AND forgotten_at IS NULL`, id).Scan)
-	ok, err := jobFound(err)
+	p, err := peerScan(tx.QueryRow(`SELECT `+peerColumns+` FROM daemons WHERE id = ? AND forgotten_at IS NULL`, id))
+	ok, err := store.Found(err)
 	return p, ok, err
 }
 
@@ -45,7 +45,7 @@ func jobAlerted(tx store.Reader, kind archive.AlertKind, daemonNo, jobNo int64) 
 }
 
 func jobRouteNo(tx store.Reader, id uuid.UUID) (no int64, ok bool, err error) {
-	ok, err = jobFound(tx.QueryRow(`SELECT route_no FROM archive_routes WHERE id = ? AND removed_at IS NULL`, id).Scan(&no))
+	ok, err = store.Found(tx.QueryRow(`SELECT route_no FROM archive_routes WHERE id = ? AND removed_at IS NULL`, id).Scan(&no))
 	return no, ok, err
 }
 
@@ -56,40 +56,27 @@ func jobRouteKind(tx store.Reader, routeNo int64) (kind pb.RouteKind, err error)
 
 const jobEventColumns = `job_no, sequence, event_id, daemon_no, command_no, kind, message, received_at`
 
-func jobEventScan(scan func(...any) error) (e Stored, err error) {
-	err = scan(&e.JobNo, &e.Sequence, &e.EventID, &e.DaemonNo, &e.CommandNo, &e.Kind, &e.Message, &e.At)
+func jobEventScan(row *store.Row) (e Stored, err error) {
+	err = row.Scan(&e.JobNo, &e.Sequence, &e.EventID, &e.DaemonNo, &e.CommandNo, &e.Kind, &e.Message, &e.At)
 	return e, err
 }
 
 func jobEvent(tx store.Reader, jobNo, sequence int64) (Stored, bool, error) {
 	e, err := jobEventScan(tx.QueryRow(`SELECT `+jobEventColumns+` FROM archive_events WHERE job_no = ? AND sequence = ?`,
-		jobNo, sequence).Scan)
-	ok, err := jobFound(err)
+		jobNo, sequence))
+	ok, err := store.Found(err)
 	return e, ok, err
 }
 
 func jobEventByID(tx store.Reader, id uuid.UUID) (Stored, bool, error) {
-	e, err := jobEventScan(tx.QueryRow(`SELECT `+jobEventColumns+` FROM archive_events WHERE event_id = ?`, id).Scan)
-	ok, err := jobFound(err)
+	e, err := jobEventScan(tx.QueryRow(`SELECT `+jobEventColumns+` FROM archive_events WHERE event_id = ?`, id))
+	ok, err := store.Found(err)
 	return e, ok, err
 }
 
 // jobEvents returns all that are kept, ascending.
 func jobEvents(tx store.Reader, jobNo int64) ([]Stored, error) {
-	rows, err := tx.Query(`SELECT `+jobEventColumns+` FROM archive_events WHERE job_no = ? ORDER BY sequence`, jobNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Stored
-	for rows.Next() {
-		e, err := jobEventScan(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, e)
-	}
-	return out, rows.Err()
+	return store.All(tx, jobEventScan, `SELECT `+jobEventColumns+` FROM archive_events WHERE job_no = ? ORDER BY sequence`, jobNo)
 }
 
 func jobInsertEvent(tx *store.Tx, e *Stored) error {
@@ -108,21 +95,11 @@ func jobTrimEvents(tx *store.Tx, jobNo, daemonNo int64, keep int) error {
 }
 
 func jobAsides(tx store.Reader, jobNo, daemonNo int64) ([]Aside, error) {
-	rows, err := tx.Query(`SELECT aside_no, job_no, daemon_no, generation, sequence, message FROM archive_events_aside
+	return store.All(tx, func(row *store.Row) (a Aside, err error) {
+		err = row.Scan(&a.No, &a.JobNo, &a.DaemonNo, &a.Generation, &a.Sequence, &a.Message)
+		return a, err
+	}, `SELECT aside_no, job_no, daemon_no, generation, sequence, message FROM archive_events_aside
 		WHERE job_no = ? AND daemon_no = ? ORDER BY sequence`, jobNo, daemonNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Aside
-	for rows.Next() {
-		var a Aside
-		if err := rows.Scan(&a.No, &a.JobNo, &a.DaemonNo, &a.Generation, &a.Sequence, &a.Message); err != nil {
-			return nil, err
-		}
-		out = append(out, a)
-	}
-	return out, rows.Err()
 }
 
 func jobInsertAside(tx *store.Tx, a *Aside) error {
@@ -138,33 +115,20 @@ func jobDropAsides(tx *store.Tx, jobNo, daemonNo int64) error {
 
 const proofColumns = `job_no, step, command_no, sha256, evidence, stored_at`
 
-func proofScan(scan func(...any) error) (p Proof, err error) {
-	err = scan(&p.JobNo, &p.Step, &p.CommandNo, &p.SHA256, &p.Evidence, &p.At)
+func proofScan(row *store.Row) (p Proof, err error) {
+	err = row.Scan(&p.JobNo, &p.Step, &p.CommandNo, &p.SHA256, &p.Evidence, &p.At)
 	return p, err
 }
 
 func jobProof(tx store.Reader, jobNo int64, step int32) (Proof, bool, error) {
 	p, err := proofScan(tx.QueryRow(`SELECT `+proofColumns+` FROM archive_evidence WHERE job_no = ? AND step = ?`, jobNo,
-		step).Scan)
-	ok, err := jobFound(err)
+		step))
+	ok, err := store.Found(err)
 	return p, ok, err
 }
 
 func jobProofs(tx store.Reader, jobNo int64) ([]Proof, error) {
-	rows, err := tx.Query(`SELECT `+proofColumns+` FROM archive_evidence WHERE job_no = ? ORDER BY step`, jobNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Proof
-	for rows.Next() {
-		p, err := proofScan(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, p)
-	}
-	return out, rows.Err()
+	return store.All(tx, proofScan, `SELECT `+proofColumns+` FROM archive_evidence WHERE job_no = ? ORDER BY step`, jobNo)
 }
 
 func jobPutProof(tx *store.Tx, p *Proof) error {
@@ -177,18 +141,18 @@ func jobPutProof(tx *store.Tx, p *Proof) error {
 
 const jobPreviewColumns = `preview_no, id, request, state, draft, coalesce(job_no, 0), error`
 
-func jobPreviewScan(scan func(...any) error) (p Preview, ok bool, err error) {
-	ok, err = jobFound(scan(&p.No, &p.ID, &p.Request, &p.State, &p.Draft, &p.JobNo, &p.Error))
+func jobPreviewScan(row *store.Row) (p Preview, ok bool, err error) {
+	ok, err = store.Found(row.Scan(&p.No, &p.ID, &p.Request, &p.State, &p.Draft, &p.JobNo, &p.Error))
 	return p, ok, err
 }
 
 func jobPreview(tx store.Reader, id uuid.UUID) (Preview, bool, error) {
-	return jobPreviewScan(tx.QueryRow(`SELECT `+jobPreviewColumns+` FROM archive_previews WHERE id = ?`, id).Scan)
+	return jobPreviewScan(tx.QueryRow(`SELECT `+jobPreviewColumns+` FROM archive_previews WHERE id = ?`, id))
 }
 
 func jobPreviewOf(tx store.Reader, jobNo int64) (Preview, bool, error) {
 	return jobPreviewScan(tx.QueryRow(`SELECT `+jobPreviewColumns+` FROM archive_previews WHERE job_no = ?
-		ORDER BY preview_no LIMIT 1`, jobNo).Scan)
+		ORDER BY preview_no LIMIT 1`, jobNo))
 }
 
 func jobTakePreview(tx *store.Tx, previewNo, jobNo int64) error {
@@ -198,27 +162,17 @@ func jobTakePreview(tx *store.Tx, previewNo, jobNo int64) error {
 
 // jobHolder returns the job that holds the name now; 0 when nobody does.
 func jobHolder(tx store.Reader, v Reservation) (no int64, err error) {
-	_, err = jobFound(tx.QueryRow(`SELECT job_no FROM archive_reservations WHERE daemon_no = ? AND kind = ? AND name = ?
+	_, err = store.Found(tx.QueryRow(`SELECT job_no FROM archive_reservations WHERE daemon_no = ? AND kind = ? AND name = ?
 		AND released_at IS NULL`, v.DaemonNo, v.Kind, v.Name).Scan(&no))
 	return no, err
 }
 
 func jobReservations(tx store.Reader, jobNo int64) ([]Reservation, error) {
-	rows, err := tx.Query(`SELECT job_no, daemon_no, kind, name FROM archive_reservations WHERE job_no = ?
+	return store.All(tx, func(row *store.Row) (v Reservation, err error) {
+		err = row.Scan(&v.JobNo, &v.DaemonNo, &v.Kind, &v.Name)
+		return v, err
+	}, `SELECT job_no, daemon_no, kind, name FROM archive_reservations WHERE job_no = ?
 		AND released_at IS NULL ORDER BY reservation_no`, jobNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Reservation
-	for rows.Next() {
-		var v Reservation
-		if err := rows.Scan(&v.JobNo, &v.DaemonNo, &v.Kind, &v.Name); err != nil {
-			return nil, err
-		}
-		out = append(out, v)
-	}
-	return out, rows.Err()
 }
 
 // jobReserve takes the name; Conflict when another job holds it.
@@ -255,28 +209,20 @@ func jobTimeline(tx store.Reader, jobNo, after int64, limit int) ([]Entry, error
 	if jobNo != 0 {
 		where, args = `t.job_no = ? AND `+where, []any{jobNo, after}
 	}
-	rows, err := tx.Query(`SELECT t.entry_no, t.job_no, j.id, coalesce(t.daemon_no, 0), coalesce(d.name, ''),
+	return store.All(tx, func(row *store.Row) (e Entry, err error) {
+		var command uuid.NullUUID
+		var detail string
+		if err := row.Scan(&e.No, &e.JobNo, &e.JobID, &e.DaemonNo, &e.Daemon, &e.CommandNo, &command, &e.At, &e.Event,
+			&e.State, &detail); err != nil {
+			return e, err
+		}
+		e.CommandID, e.Detail = command.UUID, json.RawMessage(detail)
+		return e, nil
+	}, `SELECT t.entry_no, t.job_no, j.id, coalesce(t.daemon_no, 0), coalesce(d.name, ''),
 			coalesce(t.command_no, 0), c.id, t.at, t.event, t.state, t.detail
 		FROM archive_timeline t JOIN archive_jobs j ON j.job_no = t.job_no LEFT JOIN daemons d ON d.daemon_no = t.daemon_no
 			LEFT JOIN daemon_commands c ON c.command_no = t.command_no
 		WHERE `+where+` ORDER BY t.entry_no LIMIT ?`, append(args, limit)...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Entry
-	for rows.Next() {
-		var e Entry
-		var command uuid.NullUUID
-		var detail string
-		if err := rows.Scan(&e.No, &e.JobNo, &e.JobID, &e.DaemonNo, &e.Daemon, &e.CommandNo, &command, &e.At, &e.Event,
-			&e.State, &detail); err != nil {
-			return nil, err
-		}
-		e.CommandID, e.Detail = command.UUID, json.RawMessage(detail)
-		out = append(out, e)
-	}
-	return out, rows.Err()
 }
 
 // jobTimelineHead is the number of the last entry.

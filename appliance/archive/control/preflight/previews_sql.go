@@ -87,13 +87,13 @@ const previewSelect = `SELECT preview_no, id, operation, request, state, created
 		(SELECT j.id FROM archive_jobs j WHERE j.job_no = archive_previews.job_no), created_at, finished_at, plan_sha256
 	FROM archive_previews WHERE `
 
-func scanPreview(scan func(...any) error) (p Preview, err error) {
+func scanPreview(row *store.Row) (p Preview, err error) {
 	var (
 		draft, detail     []byte
 		summary, warnings string
 		job               uuid.NullUUID
 	)
-	if err := scan(&p.No, &p.ID, &p.Operation, &p.Request, &p.State, &p.By, &p.SourceRev, &p.TargetRev, &draft, &summary, &warnings,
+	if err := row.Scan(&p.No, &p.ID, &p.Operation, &p.Request, &p.State, &p.By, &p.SourceRev, &p.TargetRev, &draft, &summary, &warnings,
 		&detail, &p.JobNo, &job, &p.CreatedAt, &p.FinishedAt, &p.PlanSHA256); err != nil {
 		return p, err
 	}
@@ -115,20 +115,7 @@ func scanPreview(scan func(...any) error) (p Preview, err error) {
 }
 
 func queryPreviews(tx store.Reader, where string, args ...any) ([]Preview, error) {
-	rows, err := tx.Query(previewSelect+where, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Preview
-	for rows.Next() {
-		p, err := scanPreview(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, p)
-	}
-	return out, rows.Err()
+	return store.All(tx, scanPreview, previewSelect+where, args...)
 }
 
 func firstPreview(list []Preview, err error) (Preview, bool, error) {
@@ -161,26 +148,19 @@ func PreviewFiles(tx store.Reader, previewNo, after int64, limit int, changes ..
 	if err != nil {
 		return nil, err
 	}
-	rows, err := tx.Query(`SELECT file_index, path, action, method, logical_bytes, warning, kind, change FROM archive_preview_files
-		WHERE preview_no = ? AND file_index > ? AND (? = 0 OR change IN (SELECT value FROM json_each(?))) ORDER BY file_index LIMIT ?`,
-		previewNo, after, len(changes), only, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []PlannedFile
-	for rows.Next() {
+	return store.All(tx, func(row *store.Row) (PlannedFile, error) {
 		var (
 			f       PlannedFile
 			logical int64
 		)
-		if err := rows.Scan(&f.Index, &f.Path, &f.Action, &f.Method, &logical, &f.Warning, &f.Kind, &f.Change); err != nil {
-			return nil, err
+		if err := row.Scan(&f.Index, &f.Path, &f.Action, &f.Method, &logical, &f.Warning, &f.Kind, &f.Change); err != nil {
+			return PlannedFile{}, err
 		}
 		f.Logical = uint64(logical)
-		out = append(out, f)
-	}
-	return out, rows.Err()
+		return f, nil
+	}, `SELECT file_index, path, action, method, logical_bytes, warning, kind, change FROM archive_preview_files
+		WHERE preview_no = ? AND file_index > ? AND (? = 0 OR change IN (SELECT value FROM json_each(?))) ORDER BY file_index LIMIT ?`,
+		previewNo, after, len(changes), only, limit)
 }
 
 func previewInsert(tx *store.Tx, p *Preview) error {

@@ -15,13 +15,13 @@ const daemonColumns = `daemon_no, id, name, role, software, major, minor, negoti
 	instance_id, state_epoch, epoch_since, first_epoch, previous_epoch, paused, online, registered_at, last_seen_at, offline_at,
 	clock_skew_ms, remote, created_at, forgotten_at`
 
-func scanDaemon(scan func(...any) error) (d Daemon, err error) {
+func scanDaemon(row *store.Row) (d Daemon, err error) {
 	var (
 		limits   []byte
 		previous uuid.NullUUID
 		skew     int64
 	)
-	err = scan(&d.No, &d.ID, &d.Name, &d.Role, &d.Software, &d.Major, &d.Minor, &d.Negotiated, &limits, &d.Generation,
+	err = row.Scan(&d.No, &d.ID, &d.Name, &d.Role, &d.Software, &d.Major, &d.Minor, &d.Negotiated, &limits, &d.Generation,
 		&d.GenerationUsed, &d.Instance, &d.Epoch, &d.EpochSince, &d.FirstEpoch, &previous, &d.Paused, &d.Online, &d.RegisteredAt,
 		&d.LastSeenAt, &d.OfflineAt, &skew, &d.Remote, &d.CreatedAt, &d.ForgottenAt)
 	if err != nil {
@@ -42,61 +42,42 @@ func daemonByID(tx store.Reader, id uuid.UUID) (Daemon, error) {
 }
 
 func oneDaemon(tx store.Reader, condition string, arg any) (Daemon, error) {
-	d, err := scanDaemon(tx.QueryRow(`SELECT `+daemonColumns+` FROM daemons WHERE `+condition, arg).Scan)
+	d, err := scanDaemon(tx.QueryRow(`SELECT `+daemonColumns+` FROM daemons WHERE `+condition, arg))
 	if err != nil {
 		return d, err
 	}
-	rows, err := tx.Query(`SELECT name FROM daemon_capabilities WHERE daemon_no = ? ORDER BY name`, d.No)
-	if err != nil {
-		return d, err
-	}
-	defer rows.Close()
-	for rows.Next() {
-		var name string
-		if err := rows.Scan(&name); err != nil {
-			return d, err
-		}
-		d.Capabilities = append(d.Capabilities, name)
-	}
-	return d, rows.Err()
+	d.Capabilities, err = DaemonCapabilities(tx, d.No)
+	return d, err
 }
 
 // selectDaemons returns all that are not forgotten, by name.
 func selectDaemons(tx store.Reader) ([]Daemon, error) {
-	rows, err := tx.Query(`SELECT ` + daemonColumns + ` FROM daemons WHERE forgotten_at IS NULL ORDER BY name, daemon_no`)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
 	var list []Daemon
 	at := map[int64]int{}
-	for rows.Next() {
-		d, err := scanDaemon(rows.Scan)
+	err := store.Each(tx, func(row *store.Row) error {
+		d, err := scanDaemon(row)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		at[d.No] = len(list)
 		list = append(list, d)
-	}
-	if err := rows.Err(); err != nil {
-		return nil, err
-	}
-	names, err := tx.Query(`SELECT daemon_no, name FROM daemon_capabilities ORDER BY daemon_no, name`)
+		return nil
+	}, `SELECT `+daemonColumns+` FROM daemons WHERE forgotten_at IS NULL ORDER BY name, daemon_no`)
 	if err != nil {
 		return nil, err
 	}
-	defer names.Close()
-	for names.Next() {
+	err = store.Each(tx, func(row *store.Row) error {
 		var no int64
 		var name string
-		if err := names.Scan(&no, &name); err != nil {
-			return nil, err
+		if err := row.Scan(&no, &name); err != nil {
+			return err
 		}
 		if i, ok := at[no]; ok {
 			list[i].Capabilities = append(list[i].Capabilities, name)
 		}
-	}
-	return list, names.Err()
+		return nil
+	}, `SELECT daemon_no, name FROM daemon_capabilities ORDER BY daemon_no, name`)
+	return list, err
 }
 
 // SelectOwner returns who owns the daemon's generation; NotFound without the daemon.
@@ -121,7 +102,7 @@ func daemonValues(d *Daemon) ([]any, error) {
 	}
 	return []any{d.Name, int64(d.Role), d.Software, int64(d.Major), int64(d.Minor), int64(d.Negotiated), limits, d.Generation,
 		d.GenerationUsed, d.Instance, d.Epoch, d.EpochSince, d.FirstEpoch,
-		uuid.NullUUID{UUID: d.PreviousEpoch, Valid: d.PreviousEpoch != uuid.Nil}, d.Paused, d.Online, d.RegisteredAt, d.LastSeenAt,
+		store.IDOrNull(d.PreviousEpoch), d.Paused, d.Online, d.RegisteredAt, d.LastSeenAt,
 		d.OfflineAt, d.ClockSkew.Milliseconds(), d.Remote, d.ForgottenAt}, nil
 }
 
@@ -205,20 +186,9 @@ func selectUses(tx store.Reader, daemonNo int64) (u Uses, err error) {
 		ORDER BY j.job_no LIMIT 10`, daemonNo); err != nil {
 		return u, err
 	}
-	rows, err := tx.Query(`SELECT name FROM archive_routes WHERE removed_at IS NULL
+	u.Routes, err = store.Column[string](tx, `SELECT name FROM archive_routes WHERE removed_at IS NULL
 		AND (source_daemon_no = ?1 OR target_daemon_no = ?1) ORDER BY route_no LIMIT 10`, daemonNo)
-	if err != nil {
-		return u, err
-	}
-	defer rows.Close()
-	for rows.Next() {
-		var name string
-		if err := rows.Scan(&name); err != nil {
-			return u, err
-		}
-		u.Routes = append(u.Routes, name)
-	}
-	return u, rows.Err()
+	return u, err
 }
 
 // forgetDaemon hides the daemon and drops what is kept for it alone.
@@ -267,43 +237,22 @@ func clearAlert(tx *store.Tx, alertNo int64) error {
 }
 
 func selectAlerts(tx store.Reader, f AlertFilter) ([]Alert, error) {
-	rows, err := tx.Query(`SELECT a.alert_no, coalesce(a.daemon_no, 0), d.id, coalesce(a.job_no, 0), j.id, a.kind, a.detail,
+	return store.List(tx, func(row *store.Row) (a Alert, err error) {
+		var daemon, job uuid.NullUUID
+		if err := row.Scan(&a.No, &a.DaemonNo, &daemon, &a.JobNo, &job, &a.Kind, &a.Detail, &a.RaisedAt, &a.LastAt, &a.Times,
+			&a.ClearedAt); err != nil {
+			return a, err
+		}
+		a.DaemonID, a.JobID = daemon.UUID, job.UUID
+		return a, nil
+	}, `SELECT a.alert_no, coalesce(a.daemon_no, 0), d.id, coalesce(a.job_no, 0), j.id, a.kind, a.detail,
 			a.raised_at, a.last_at, a.times, a.cleared_at
 		FROM archive_alerts a LEFT JOIN daemons d ON d.daemon_no = a.daemon_no LEFT JOIN archive_jobs j ON j.job_no = a.job_no
 		WHERE (?1 = 0 OR a.daemon_no = ?1) AND (?2 = 0 OR a.job_no = ?2) AND (?3 OR a.cleared_at IS NULL) AND ?5 IN ('', a.kind)
 		ORDER BY a.alert_no DESC LIMIT ?4`, f.DaemonNo, f.JobNo, f.Cleared, f.Limit, string(f.Kind))
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	list := []Alert{}
-	for rows.Next() {
-		var a Alert
-		var daemon, job uuid.NullUUID
-		if err := rows.Scan(&a.No, &a.DaemonNo, &daemon, &a.JobNo, &job, &a.Kind, &a.Detail, &a.RaisedAt, &a.LastAt, &a.Times,
-			&a.ClearedAt); err != nil {
-			return nil, err
-		}
-		a.DaemonID, a.JobID = daemon.UUID, job.UUID
-		list = append(list, a)
-	}
-	return list, rows.Err()
 }
 
 // DaemonCapabilities are what a daemon announced, sorted.
 func DaemonCapabilities(tx store.Reader, daemonNo int64) ([]string, error) {
-	rows, err := tx.Query(`SELECT name FROM daemon_capabilities WHERE daemon_no = ? ORDER BY name`, daemonNo)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []string
-	for rows.Next() {
-		var name string
-		if err := rows.Scan(&name); err != nil {
-			return nil, err
-		}
-		out = append(out, name)
-	}
-	return out, rows.Err()
+	return store.Column[string](tx, `SELECT name FROM daemon_capabilities WHERE daemon_no = ? ORDER BY name`, daemonNo)
 }

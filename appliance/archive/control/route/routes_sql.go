@@ -16,10 +16,10 @@ const routeSelect = `SELECT r.route_no, r.id, r.name, r.route, r.state, r.broken
 	FROM archive_routes r JOIN daemons s ON s.daemon_no = r.source_daemon_no JOIN daemons t ON t.daemon_no = r.target_daemon_no
 	WHERE `
 
-func scanRoute(scan func(...any) error) (v Route, err error) {
+func scanRoute(row *store.Row) (v Route, err error) {
 	var message, detail []byte
 	s, t := &v.Source, &v.Target
-	if err := scan(&v.No, &v.ID, &v.Name, &message, &v.State, &v.Broken, &detail, &v.CreatedAt, &v.UpdatedAt, &v.RemovedAt,
+	if err := row.Scan(&v.No, &v.ID, &v.Name, &message, &v.State, &v.Broken, &detail, &v.CreatedAt, &v.UpdatedAt, &v.RemovedAt,
 		&s.Ref.No, &s.Ref.ID, &s.Name, &s.Role, &s.Online, &t.Ref.No, &t.Ref.ID, &t.Name, &t.Role, &t.Online); err != nil {
 		return v, err
 	}
@@ -32,20 +32,7 @@ func scanRoute(scan func(...any) error) (v Route, err error) {
 }
 
 func queryRoutes(tx store.Reader, where string, args ...any) ([]Route, error) {
-	rows, err := tx.Query(routeSelect+where, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Route
-	for rows.Next() {
-		v, err := scanRoute(rows.Scan)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, v)
-	}
-	return out, rows.Err()
+	return store.All(tx, scanRoute, routeSelect+where, args...)
 }
 
 func queryRoute(tx store.Reader, where string, args ...any) (Route, bool, error) {
@@ -161,7 +148,7 @@ func routePutSide(tx *store.Tx, s *Side) error {
 			updated_at = excluded.updated_at`,
 		s.RouteNo, int32(s.Role), s.Daemon.No, s.Creation, s.Latest, s.Accepted, s.Nonce, int64(s.LastSequence), int64(s.FreshAfter),
 		int32(s.State), probe, detail, s.Quarantined, s.Quarantine, s.AskedNo, int64(s.AskedAfter),
-		uuid.NullUUID{UUID: s.Remove, Valid: s.Remove != uuid.Nil}, s.UpdatedAt)
+		store.IDOrNull(s.Remove), s.UpdatedAt)
 	return err
 }
 
@@ -169,28 +156,21 @@ const routeUpdateSelect = `SELECT route_no, side, creation_command_id, sequence,
 	FROM archive_route_updates WHERE `
 
 func queryRouteUpdates(tx store.Reader, where string, args ...any) ([]Update, error) {
-	rows, err := tx.Query(routeUpdateSelect+where, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []Update
-	for rows.Next() {
+	return store.All(tx, func(row *store.Row) (Update, error) {
 		var (
 			u        = Update{Message: &pb.RouteUpdate{}}
 			sequence int64
 			message  []byte
 		)
-		if err := rows.Scan(&u.RouteNo, &u.Side, &u.Creation, &sequence, &u.ID, &u.Buffered, &message, &u.At); err != nil {
-			return nil, err
+		if err := row.Scan(&u.RouteNo, &u.Side, &u.Creation, &sequence, &u.ID, &u.Buffered, &message, &u.At); err != nil {
+			return Update{}, err
 		}
 		u.Sequence = uint64(sequence)
 		if _, err := archive.ReadStored(message, u.Message); err != nil {
-			return nil, err
+			return Update{}, err
 		}
-		out = append(out, u)
-	}
-	return out, rows.Err()
+		return u, nil
+	}, routeUpdateSelect+where, args...)
 }
 
 func routeUpdateAt(tx store.Reader, s *Side, sequence uint64) (Update, bool, error) {

@@ -12,25 +12,25 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/store/daemonstore"
+	"signalbox/store"
 )
 
 // database is a journal in a daemon's real database.
 type database struct {
-	db  *daemonstore.DB
+	db  *store.DB
 	job uuid.UUID
 }
 
 func (d *database) Put(ctx context.Context, list ...daemon.JournalEntry) error {
-	return d.db.Update(ctx, "test.journal", func(tx daemon.Tx) error { return tx.PutJournal(d.job, list) })
+	return d.db.Update(ctx, "test.journal", func(tx *store.Tx) error { return daemon.PutJournal(tx, d.job, list) })
 }
 
 func (d *database) List(ctx context.Context, fn func(daemon.JournalEntry) bool, steps ...pb.JobStep) error {
 	var after *daemon.JournalEntry
 	for {
 		var page []daemon.JournalEntry
-		if err := d.db.View(ctx, func(tx daemon.ReadTx) (err error) {
-			page, err = tx.JournalPage(d.job, after, 7)
+		if err := d.db.View(ctx, func(tx store.Reader) (err error) {
+			page, err = daemon.JournalPage(tx, d.job, after, 7)
 			return err
 		}); err != nil {
 			return err
@@ -48,8 +48,8 @@ func (d *database) List(ctx context.Context, fn func(daemon.JournalEntry) bool, 
 }
 
 func (d *database) Get(ctx context.Context, step pb.JobStep, index int64, name string) (e daemon.JournalEntry, ok bool, err error) {
-	err = d.db.View(ctx, func(tx daemon.ReadTx) (err error) {
-		e, ok, err = tx.JournalEntry(d.job, step, index, name)
+	err = d.db.View(ctx, func(tx store.Reader) (err error) {
+		e, ok, err = daemon.SelectJournalEntry(tx, d.job, step, index, name)
 		return err
 	})
 	return e, ok, err
@@ -58,19 +58,19 @@ func (d *database) Get(ctx context.Context, step pb.JobStep, index int64, name s
 // openDatabases gives both machines the databases in their directories.
 func (r *rig) openDatabases(first bool) (closeAll func()) {
 	r.t.Helper()
-	var open []*daemonstore.DB
+	var open []*store.DB
 	for _, s := range []*side{r.src, r.dst} {
-		db, err := daemonstore.Open(r.t.Context(), daemonstore.Options{Path: filepath.Join(s.dir, "daemon.db"), ClientID: s.id, Log: zerolog.Nop()})
+		db, err := daemon.OpenDatabase(r.t.Context(), s.id, store.Options{Path: filepath.Join(s.dir, "daemon.db"), Log: zerolog.Nop()})
 		must(r.t, err)
 		open = append(open, db)
 		id := uuid.MustParse(r.def.GetJobId())
 		if first {
-			must(r.t, db.Update(r.t.Context(), "test.job", func(tx daemon.Tx) error {
-				return tx.InsertJob(daemon.JobRow{ID: id, Definition: r.def, Digest: archive.DefinitionDigest(r.def), Revision: 1,
+			must(r.t, db.Update(r.t.Context(), "test.job", func(tx *store.Tx) error {
+				return daemon.InsertJob(tx, daemon.JobRow{ID: id, Definition: r.def, Digest: archive.DefinitionDigest(r.def), Revision: 1,
 					Role: r.job(s).Role, State: pb.JobState_JOB_STATE_ASSIGNED})
 			}))
 		}
-		s.journal, s.cache = &database{db, id}, db.HashCache()
+		s.journal, s.cache = &database{db, id}, daemon.HashCache(db)
 	}
 	return func() {
 		for _, db := range open {

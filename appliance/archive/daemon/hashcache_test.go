@@ -1,4 +1,4 @@
-package daemonstore_test
+package daemon
 
 import (
 	"context"
@@ -7,24 +7,25 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/archive/backend/hashcache"
-	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/clock"
-	"signalbox/store/daemonstore"
+	"signalbox/store"
 )
 
 func TestHashCacheKeepsOneStateOfAFile(t *testing.T) {
 	ctx := context.Background()
 	path := filepath.Join(t.TempDir(), "daemon.db")
-	open := func() *daemonstore.DB {
-		db, err := daemonstore.Open(ctx, daemonstore.Options{Path: path})
+	open := func() *store.DB {
+		db, err := OpenDatabase(ctx, uuid.Nil, store.Options{Path: path})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return db
 	}
 	db := open()
-	c := db.HashCache()
+	c := HashCache(db)
 	k := hashcache.Key{Device: 1<<63 + 5, Inode: 1<<64 - 1, Size: 10, MtimeNS: -3, CtimeNS: 4}
 	sum := sha256.Sum256([]byte("x"))
 	scope := sha256.Sum256([]byte("torrent"))
@@ -39,7 +40,7 @@ func TestHashCacheKeepsOneStateOfAFile(t *testing.T) {
 	}
 	db = open()
 	defer func() { _ = db.Close() }()
-	c = db.HashCache()
+	c = HashCache(db)
 	changed := k
 	changed.CtimeNS++
 	get := func() map[int]hashcache.Value {
@@ -67,8 +68,8 @@ func TestHashCacheKeepsOneStateOfAFile(t *testing.T) {
 func TestHashCacheForgetsWhatNobodyUses(t *testing.T) {
 	ctx := context.Background()
 	c := clock.NewFake(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))
-	db := open(t, daemonstore.Options{Clock: c})
-	cache := db.HashCache()
+	db := open(t, uuid.Nil, store.Options{Clock: c})
+	cache := HashCache(db)
 	const n = 30
 	keys := make([]hashcache.Key, n)
 	entries := make([]hashcache.Entry, n)
@@ -87,8 +88,8 @@ func TestHashCacheForgetsWhatNobodyUses(t *testing.T) {
 	}
 	expire := func() {
 		for more := true; more; {
-			update(t, db, func(tx daemon.Tx) (err error) {
-				more, err = tx.Expire(tx.Now().Add(-31*24*time.Hour), 1)
+			update(t, db, func(tx *store.Tx) (err error) {
+				more, err = deleteExpired(tx, tx.Now().Add(-31*24*time.Hour), 1)
 				return err
 			})
 		}

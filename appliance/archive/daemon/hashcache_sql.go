@@ -1,8 +1,7 @@
-package daemonstore
+package daemon
 
 import (
 	"context"
-	"encoding/binary"
 	"time"
 
 	"signalbox/appliance/archive/backend/hashcache"
@@ -14,13 +13,11 @@ const proven = "proven"
 
 // HashCache returns the cache of what reading files has proven. Losing it costs time only, so a value that cannot be read
 // counts as not known.
-func (d *DB) HashCache() hashcache.Cache { return hashes{d.db} }
+func HashCache(db store.Lane) hashcache.Cache { return hashes{db} }
 
-type hashes struct{ db *store.DB }
+type hashes struct{ db store.Lane }
 
 var _ hashcache.Cache = hashes{}
-
-func eight(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 const (
 	// keepUnused is how long a row that nobody asked for is kept: the file may be gone, and the file system may never use its
@@ -31,11 +28,11 @@ const (
 )
 
 // cached reads the value of exactly this state of the file, and when it was used last.
-func cached(q queries, k hashcache.Key) (v hashcache.Value, used time.Time, ok bool, err error) {
+func cached(tx store.Reader, k hashcache.Key) (v hashcache.Value, used time.Time, ok bool, err error) {
 	var text []byte
-	err = q.QueryRow(`SELECT value, used_at FROM hash_cache WHERE device = ? AND inode = ? AND key = ? AND size = ? AND mtime_ns = ? AND ctime_ns = ?`,
-		eight(k.Device), eight(k.Inode), proven, k.Size, k.MtimeNS, k.CtimeNS).Scan(&text, &used)
-	if ok, err = found(err); !ok {
+	err = tx.QueryRow(`SELECT value, used_at FROM hash_cache WHERE device = ? AND inode = ? AND key = ? AND size = ? AND mtime_ns = ? AND ctime_ns = ?`,
+		wide(k.Device), wide(k.Inode), proven, k.Size, k.MtimeNS, k.CtimeNS).Scan(&text, &used)
+	if ok, err = store.Found(err); !ok {
 		return v, used, false, err
 	}
 	v, bad := hashcache.Parse(text)
@@ -79,8 +76,8 @@ func (h hashes) use(ctx context.Context, keys []hashcache.Key) error {
 	}
 	return h.db.Update(ctx, "daemon.hash_cache_used", func(tx *store.Tx) error {
 		for _, k := range keys {
-			if _, err := tx.Exec(`UPDATE hash_cache SET used_at = ? WHERE device = ? AND inode = ? AND key = ?`, tx.Now(), eight(k.Device),
-				eight(k.Inode), proven); err != nil {
+			if _, err := tx.Exec(`UPDATE hash_cache SET used_at = ? WHERE device = ? AND inode = ? AND key = ?`, tx.Now(), wide(k.Device),
+				wide(k.Inode), proven); err != nil {
 				return err
 			}
 		}
@@ -89,8 +86,8 @@ func (h hashes) use(ctx context.Context, keys []hashcache.Key) error {
 }
 
 // expireHashes deletes rows that were not used since the time, at most limit, and returns how many.
-func (t *tx) expireHashes(before time.Time, limit int) (int64, error) {
-	res, err := t.tx.Exec(`DELETE FROM hash_cache WHERE rowid IN (SELECT rowid FROM hash_cache WHERE used_at < ? ORDER BY used_at LIMIT ?)`,
+func expireHashes(tx *store.Tx, before time.Time, limit int) (int64, error) {
+	res, err := tx.Exec(`DELETE FROM hash_cache WHERE rowid IN (SELECT rowid FROM hash_cache WHERE used_at < ? ORDER BY used_at LIMIT ?)`,
 		before, int64(limit))
 	return res.RowsAffected(), err
 }
@@ -106,7 +103,7 @@ func (h hashes) Put(ctx context.Context, entries []hashcache.Entry) error {
 			_, err = tx.Exec(`INSERT INTO hash_cache(device, inode, size, mtime_ns, ctime_ns, key, value, used_at) VALUES(?, ?, ?, ?, ?, ?, ?, ?)
 				ON CONFLICT (device, inode, key) DO UPDATE SET size = excluded.size, mtime_ns = excluded.mtime_ns, ctime_ns = excluded.ctime_ns,
 					value = excluded.value, used_at = excluded.used_at`,
-				eight(e.Key.Device), eight(e.Key.Inode), e.Key.Size, e.Key.MtimeNS, e.Key.CtimeNS, proven, v.Merge(e.Value).Bytes(), tx.Now())
+				wide(e.Key.Device), wide(e.Key.Inode), e.Key.Size, e.Key.MtimeNS, e.Key.CtimeNS, proven, v.Merge(e.Value).Bytes(), tx.Now())
 			if err != nil {
 				return err
 			}

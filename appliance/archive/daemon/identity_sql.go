@@ -1,0 +1,36 @@
+package daemon
+
+import (
+	"time"
+
+	"signalbox/store"
+)
+
+// selectIdentity returns who this daemon is.
+func selectIdentity(tx store.Reader) (Identity, error) {
+	var i Identity
+	var initial, ceiling, stable int64
+	err := tx.QueryRow(`SELECT client_id, state_epoch, last_generation, inventory_revision, inventory_token,
+		reconnect_initial, reconnect_cap, stable_reset, max_active_cursors FROM identity`).Scan(&i.ClientID, &i.Epoch,
+		&i.LastGeneration, &i.InventoryRevision, &i.InventoryToken, &initial, &ceiling, &stable, &i.Reconnect.MaxActiveCursors)
+	i.Reconnect.Initial = time.Duration(initial) * time.Microsecond
+	i.Reconnect.Cap = time.Duration(ceiling) * time.Microsecond
+	i.Reconnect.StableReset = time.Duration(stable) * time.Microsecond
+	return i, err
+}
+
+// setLastGeneration stores the generation; a lower one than is stored changes nothing.
+func setLastGeneration(tx *store.Tx, generation uint64) error {
+	return exec(tx, "UPDATE identity SET last_generation = max(last_generation, ?)", int64(generation))
+}
+
+// setReconnect stores what control said about coming back.
+func setReconnect(tx *store.Tx, r Reconnect) error {
+	return exec(tx, "UPDATE identity SET reconnect_initial = ?, reconnect_cap = ?, stable_reset = ?, max_active_cursors = ?",
+		r.Initial.Microseconds(), r.Cap.Microseconds(), r.StableReset.Microseconds(), int64(r.MaxActiveCursors))
+}
+
+// setInventory stores the inventory's revision and the change token it stands for.
+func setInventory(tx *store.Tx, revision uint64, token string) error {
+	return exec(tx, "UPDATE identity SET inventory_revision = ?, inventory_token = ?", int64(revision), token)
+}
