@@ -7,46 +7,70 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/right"
 	"signalbox/transport"
-	"signalbox/transport/agentconn"
-	"signalbox/transport/roomhttp"
 	"signalbox/transport/session"
 )
 
-// addRoutes adds the routes of the main listener, each behind its allowlist. The REST API and the workers' transports check
-// theirs themselves, because their protocol says at which point.
-func (a *Appliance) addRoutes(mux transport.Router) {
-	agents := transport.NewAllowlist("agent", a.allowAgent, a.metrics.transport)
-	people := transport.NewAllowlist("dashboard", a.allowDashboard, a.metrics.transport)
-	a.readiness.Routes(mux)
-	a.api.Routes(mux)
-	mux.Handle(agentconn.WebSocketPath, a.websocket)
-	a.longpoll.Routes(a.watched(mux, agents))
-	r := &a.rooms
-	r.streams.Routes(a.behind(mux, agents, r.streams.Refuse))
-	r.agents.Routes(a.behind(mux, agents, roomhttp.WriteError))
-	if r.mcp != nil {
-		r.mcp.Routes(a.behind(mux, agents, roomhttp.WriteError))
+// doors are the allowlists of the main listener, which all planes share.
+type doors struct {
+	agents, api, people door
+	refusals            *transport.RefusalWindow // of audit rows about refused addresses
+	metrics             *transport.Metrics
+}
+
+// door is an allowlist with the networks that a reload replaces.
+type door struct {
+	list     *transport.Allowlist
+	networks *transport.Networks
+}
+
+func newDoors(b *base) (*doors, error) {
+	m, err := transport.NewMetrics(b.registry)
+	if err != nil {
+		return nil, err
 	}
-	if a.archive.conn != nil {
-		a.archive.conn.Routes(a.behind(mux, agents, transport.WriteError))
+	newDoor := func(surface string, networks *transport.Networks) door {
+		return door{list: transport.NewAllowlist(surface, networks, m), networks: networks}
 	}
-	r.people.Routes(a.behind(mux, people, roomhttp.WriteErrorJSON))
-	if m := a.cfg.Metrics; m.Enabled && m.Public {
-		mux.Handle("GET /metrics", a.metricsHandler)
+	c := b.cfg.Server
+	return &doors{
+		agents:   newDoor("agent", transport.NewNetworks(c.AgentIPAllowlist)),
+		api:      newDoor("api", transport.NewNetworks(c.APIIPAllowlist)),
+		people:   newDoor("dashboard", transport.NewNetworks(c.DashboardIPAllowlist)),
+		refusals: transport.NewRefusalWindow(b.clock, transport.RefusalRowWindow),
+		metrics:  m,
+	}, nil
+}
+
+// Windows of the rate buckets (agents I.1).
+const rateWindow = time.Minute
+
+// rateBucket admits so many requests in a window, or all when rate limits are turned off.
+func (b *base) rateBucket(name string, limit int) *transport.RateBucket {
+	if !b.cfg.Agent.RateLimits {
+		limit = 0
 	}
+	return transport.NewRateBucket(name, limit, rateWindow, b.clock)
+}
+
+// router takes the routes of the main listener. A plane has to say how each is guarded.
+type router struct {
+	*base
+	// unguarded is for routes that check their allowlist themselves, because their protocol says at which point.
+	unguarded     transport.Router
+	recordRefusal func(context.Context, audit.Entry) error
 }
 
 // behind puts routes behind an allowlist. refuse answers in the form of their protocol.
-func (a *Appliance) behind(mux transport.Router, list *transport.Allowlist,
-	refuse func(http.ResponseWriter, *http.Request, error)) transport.Router {
+func (rt router) behind(d door, refuse func(http.ResponseWriter, *http.Request, error)) transport.Router {
 	return transport.RouterFunc(func(pattern string, h http.Handler) {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			if denied := a.whileAllowed(w, r, list, h); denied != nil {
-				if err := list.RecordDenied(r, a.refusals, a.directory.RecordRefusal); err != nil {
-					a.log.Warn().Err(err).Msg("audit row of a refused address not written")
+		rt.unguarded.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			if denied := rt.whileAllowed(w, r, d.list, h); denied != nil {
+				if err := d.list.RecordDenied(r, rt.doors.refusals, rt.recordRefusal); err != nil {
+					rt.log.Warn().Err(err).Msg("audit row of a refused address not written")
 				}
 				refuse(w, r, denied)
 			}
@@ -55,12 +79,12 @@ func (a *Appliance) behind(mux transport.Router, list *transport.Allowlist,
 }
 
 // watched is for routes that refuse outsiders themselves: it only ends the polls that a reload shuts out.
-func (a *Appliance) watched(mux transport.Router, list *transport.Allowlist) transport.Router {
+func (rt router) watched(d door) transport.Router {
 	return transport.RouterFunc(func(pattern string, h http.Handler) {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			if r.Method != http.MethodGet || !list.Allows(transport.ClientAddr(r.Context())) {
+		rt.unguarded.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method != http.MethodGet || !d.list.Allows(transport.ClientAddr(r.Context())) {
 				h.ServeHTTP(w, r)
-			} else if denied := a.whileAllowed(w, r, list, h); denied != nil {
+			} else if denied := rt.whileAllowed(w, r, d.list, h); denied != nil {
 				transport.WriteError(w, r, denied)
 			}
 		})
@@ -71,9 +95,9 @@ func (a *Appliance) watched(mux transport.Router, list *transport.Allowlist) tra
 type allowlistsKey struct{}
 
 // whileAllowed serves a request for as long as its address is on the list. It returns the refusal if that is still to be sent.
-func (a *Appliance) whileAllowed(w http.ResponseWriter, r *http.Request, list *transport.Allowlist, h http.Handler) error {
+func (b *base) whileAllowed(w http.ResponseWriter, r *http.Request, list *transport.Allowlist, h http.Handler) error {
 	addr := transport.ClientAddr(r.Context())
-	held, err := right.Hold(r.Context(), a.hub, a.clock, allowlistsKey{}, func(context.Context) (time.Time, error) {
+	held, err := right.Hold(r.Context(), b.hub, b.clock, allowlistsKey{}, func(context.Context) (time.Time, error) {
 		return time.Time{}, list.Check(addr)
 	})
 	if err != nil {
@@ -85,26 +109,26 @@ func (a *Appliance) whileAllowed(w http.ResponseWriter, r *http.Request, list *t
 		return nil
 	})
 	if err != nil && session.IsUpgrade(r) { // the reload may have looked before this socket was there
-		a.closeDeniedSockets()
+		b.closeDeniedSockets()
 	}
 	return err
 }
 
 // setAllowlists replaces the allowlists and ends whatever is open to an address that they shut out.
-func (a *Appliance) setAllowlists(c *config.Config) {
-	a.allowAgent.Set(c.Server.AgentIPAllowlist)
-	a.allowAPI.Set(c.Server.APIIPAllowlist)
-	a.allowDashboard.Set(c.Server.DashboardIPAllowlist)
-	a.hub.Wake(agent.AccessKey{})
-	a.hub.Wake(allowlistsKey{})
-	a.closeDeniedSockets()
+func (b *base) setAllowlists(c *config.Config) {
+	b.doors.agents.networks.Set(c.Server.AgentIPAllowlist)
+	b.doors.api.networks.Set(c.Server.APIIPAllowlist)
+	b.doors.people.networks.Set(c.Server.DashboardIPAllowlist)
+	b.hub.Wake(agent.AccessKey{})
+	b.hub.Wake(allowlistsKey{})
+	b.closeDeniedSockets()
 }
 
 // closeDeniedSockets holds the sockets of workers, room agents and daemons to the agents' allowlist.
-func (a *Appliance) closeDeniedSockets() {
-	for _, s := range a.sessions.Sessions() {
+func (b *base) closeDeniedSockets() {
+	for _, s := range b.sessions.Sessions() {
 		addr, _ := netip.ParseAddr(s.Peer()) // an unknown address is the zero one, which is on no list
-		if !a.allowAgent.Allows(addr) {
+		if !b.doors.agents.networks.Allows(addr) {
 			s.Close(session.Denied)
 		}
 	}

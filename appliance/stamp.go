@@ -31,34 +31,34 @@ type stampContent struct {
 // The order makes a crash anywhere harmless: the decision to recover is durable before the first step, the count
 // is raised when all is done, and the file is written last. A crash before that may have the next start do it
 // once more, which only leaves a larger hole in numberings that nobody has seen.
-func (a *Appliance) noticeRestore(ctx context.Context, f *feed.Feed) error {
-	path := filepath.Join(a.cfg.DataDir, StampFile)
+func (p *rooms) noticeRestore(ctx context.Context, f *feed.Feed) error {
+	path := filepath.Join(p.cfg.DataDir, StampFile)
 	beside, err := readStamp(path)
 	if err != nil {
 		return fmt.Errorf("stamp of the database: %w", err)
 	}
 	var inside storedStamp
-	if err := a.db.View(ctx, func(tx store.Reader) (err error) {
+	if err := p.db.View(ctx, func(tx store.Reader) (err error) {
 		inside, err = selectStamp(tx)
 		return err
 	}); err != nil {
 		return fmt.Errorf("stamp of the database: %w", err)
 	}
-	why := restoredBecause(a.db.Epoch(), inside, beside)
+	why := restoredBecause(p.db.Epoch(), inside, beside)
 	if why != "" {
-		a.log.Warn().Str("because", why).Msg("the database was restored: whoever resumes from a cursor is told of a gap")
-		if err := a.db.NewEpoch(ctx); err != nil {
+		p.log.Warn().Str("because", why).Msg("the database was restored: whoever resumes from a cursor is told of a gap")
+		if err := p.db.NewEpoch(ctx); err != nil {
 			return err
 		}
 	}
 	if err := f.Recover(ctx, why != ""); err != nil {
 		return fmt.Errorf("recover the numbering of room agents: %w", err)
 	}
-	s := &stamp{db: a.db, path: path, count: inside.Count, changes: -1}
+	s := &stamp{db: p.db, path: path, count: inside.Count, changes: -1}
 	if _, err := s.raise(ctx); err != nil {
 		return err
 	}
-	a.stamp = s
+	p.stamp = s
 	return nil
 }
 

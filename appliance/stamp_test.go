@@ -25,12 +25,12 @@ const jump = int64(1) << 32
 
 // numbered is a data directory whose database has room agents; run is one start of it.
 type numbered struct {
-	t   *testing.T
-	dir string
-	db  *store.DB
-	fd  *feed.Feed
-	app *Appliance
-	log strings.Builder
+	t     *testing.T
+	dir   string
+	db    *store.DB
+	fd    *feed.Feed
+	rooms *rooms
+	log   strings.Builder
 }
 
 func newNumbered(t *testing.T) *numbered {
@@ -52,8 +52,8 @@ func (n *numbered) open(hooks store.Hooks) {
 }
 
 func (n *numbered) recover() error {
-	n.app = &Appliance{db: n.db, cfg: &config.Config{DataDir: n.dir}, log: zerolog.New(&n.log)}
-	return n.app.noticeRestore(context.Background(), n.fd)
+	n.rooms = &rooms{base: &base{db: n.db, cfg: &config.Config{DataDir: n.dir}, log: zerolog.New(&n.log)}}
+	return n.rooms.noticeRestore(context.Background(), n.fd)
 }
 
 func (n *numbered) start() {
@@ -257,7 +257,7 @@ func TestRestoresAreNoticed(t *testing.T) {
 			copied := n.copyTo("raw.db")
 			n.post(90)
 			for _, want := range []int{1, 0} { // the second time nothing has changed
-				if raised, err := n.app.stamp.raise(ctx); err != nil || raised != want {
+				if raised, err := n.rooms.stamp.raise(ctx); err != nil || raised != want {
 					t.Fatalf("raised %d times, want %d: %v", raised, want, err)
 				}
 			}

@@ -2,7 +2,6 @@ package appliance
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -32,19 +31,15 @@ type roomMetrics struct {
 // roomTransports are what connections are read over.
 var roomTransports = []connection.Transport{connection.WebSocket, connection.SSE, roommcp.Transport}
 
-func newRoomMetrics(reg prometheus.Registerer, a *Appliance) (*roomMetrics, error) {
+func newRoomMetrics(log zerolog.Logger) *roomMetrics {
 	opts := func(name, help string) prometheus.CounterOpts { return prometheus.CounterOpts{Name: name, Help: help} }
-	vec := func(name, help string, labels ...string) *prometheus.CounterVec {
-		return prometheus.NewCounterVec(opts(name, help), labels)
-	}
-	r := &a.rooms
 	m := &roomMetrics{
-		log:          a.log.With().Str("part", "rooms").Logger(),
-		attaches:     vec("signalbox_room_attaches_total", "Attaches of room agents; again to a connection that was there.", "transport", "again"),
-		ends:         vec("signalbox_room_ends_total", "Ended connections of room agents, and displaced streams, by code.", "code"),
-		queued:       vec("signalbox_room_events_queued_total", "Events queued, one for each receiver.", "kind"),
+		log:          log,
+		attaches:     counter("signalbox_room_attaches_total", "Attaches of room agents; again to a connection that was there.", "transport", "again"),
+		ends:         counter("signalbox_room_ends_total", "Ended connections of room agents, and displaced streams, by code.", "code"),
+		queued:       counter("signalbox_room_events_queued_total", "Events queued, one for each receiver.", "kind"),
 		dropped:      prometheus.NewCounter(opts("signalbox_room_events_dropped_total", "Events that retention removed, read or not.")),
-		items:        vec("signalbox_room_items_total", "Items stored in the logs of rooms.", "kind", "sender"),
+		items:        counter("signalbox_room_items_total", "Items stored in the logs of rooms.", "kind", "sender"),
 		stalls:       prometheus.NewCounter(opts("signalbox_room_stalls_total", "Times that the server stood still, as sweeps of connections noticed.")),
 		stallSeconds: prometheus.NewCounter(opts("signalbox_room_stall_seconds_total", "How long the server stood still.")),
 	}
@@ -65,37 +60,33 @@ func newRoomMetrics(reg prometheus.Registerer, a *Appliance) (*roomMetrics, erro
 		m.items.WithLabelValues(string(room.ItemJoin), string(sender))
 	}
 	m.items.WithLabelValues(string(room.ItemCommand), string(room.KindPerson))
-	gauge := func(name, help string, read func() float64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, read)
-	}
-	var errs []error
-	for _, c := range []prometheus.Collector{m.attaches, m.ends, m.queued, m.dropped, m.items, m.stalls, m.stallSeconds,
-		connectionGauge{r},
+	return m
+}
+
+func (p *rooms) collectors() []prometheus.Collector {
+	m := p.metrics
+	return []prometheus.Collector{
+		m.attaches, m.ends, m.queued, m.dropped, m.items, m.stalls, m.stallSeconds,
+		connectionGauge{p.connections},
 		scraped("signalbox_room_agents", "Registered room agents.", func(ctx context.Context) (float64, error) {
-			agents, _, err := a.roomCounts(ctx)
+			agents, _, err := p.roomCounts(ctx)
 			return float64(agents), err
 		}),
 		scraped("signalbox_rooms", "Rooms, archived ones too.", func(ctx context.Context) (float64, error) {
-			_, rooms, err := a.roomCounts(ctx)
+			_, rooms, err := p.roomCounts(ctx)
 			return float64(rooms), err
 		}),
 		gauge("signalbox_room_agents_connected", "Room agents that have a live connection.", func() float64 {
-			return float64(r.connections.Counts().Agents)
+			return float64(p.connections.Counts().Agents)
 		}),
-		gauge("signalbox_room_media_bytes", "Bytes of the files of messages.", func() float64 { return float64(r.media.Used()) }),
-		gauge("signalbox_room_mcp_sessions", "Open MCP sessions.", func() float64 { return float64(r.mcpSessions()) }),
-	} {
-		errs = append(errs, reg.Register(c))
+		gauge("signalbox_room_media_bytes", "Bytes of the files of messages.", func() float64 { return float64(p.media.Used()) }),
+		gauge("signalbox_room_mcp_sessions", "Open MCP sessions.", func() float64 { return float64(p.mcpSessions()) }),
 	}
-	if err := errors.Join(errs...); err != nil {
-		return nil, fmt.Errorf("register metrics of rooms: %w", err)
-	}
-	return m, nil
 }
 
 // roomCounts counts what is registered.
-func (a *Appliance) roomCounts(ctx context.Context) (agents, rooms int64, err error) {
-	err = a.db.View(ctx, func(tx store.Reader) (err error) {
+func (p *rooms) roomCounts(ctx context.Context) (agents, rooms int64, err error) {
+	err = p.db.View(ctx, func(tx store.Reader) (err error) {
 		agents, rooms, err = directory.RoomCounts(tx)
 		return err
 	})
@@ -103,7 +94,7 @@ func (a *Appliance) roomCounts(ctx context.Context) (agents, rooms int64, err er
 }
 
 // connectionGauge counts live connections when it is asked.
-type connectionGauge struct{ rooms *rooms }
+type connectionGauge struct{ connections *connection.Registry }
 
 var connectionsDesc = prometheus.NewDesc("signalbox_room_connections", "Live connections of room agents.",
 	[]string{"transport", "state"}, nil)
@@ -113,7 +104,7 @@ func (g connectionGauge) Describe(out chan<- *prometheus.Desc) { out <- connecti
 
 // Collect counts.
 func (g connectionGauge) Collect(out chan<- prometheus.Metric) {
-	n := g.rooms.connections.Counts()
+	n := g.connections.Counts()
 	for _, t := range roomTransports {
 		for state, count := range map[string]int{"attached": n.Attached[t], "detached": n.Detached[t]} {
 			out <- prometheus.MustNewConstMetric(connectionsDesc, prometheus.GaugeValue, float64(count), string(t), state)

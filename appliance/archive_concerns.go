@@ -40,36 +40,21 @@ func (p jobPeople) Stopped(tx *store.Tx, s job.Stop) error {
 }
 
 // daemonWentOffline needs no grace of its own: the registry has waited for the offline threshold, also after a start.
-func (a *Appliance) daemonWentOffline(tx *store.Tx, no int64) error {
+func (p *archiveControl) daemonWentOffline(tx *store.Tx, no int64) error {
 	d, err := registry.SelectDaemon(tx, no)
 	if err != nil {
 		return err
 	}
-	return a.notify.service.Began(tx, notify.DaemonConcern(d.ID, d.Name))
+	return p.notify.Began(tx, notify.DaemonConcern(d.ID, d.Name))
 }
 
-func (a *Appliance) routeBroke(tx *store.Tx, r *route.Route) error {
-	return a.notify.service.Began(tx, notify.RouteConcern(r.ID, r.Name))
+func (p *archiveControl) routeBroke(tx *store.Tx, r *route.Route) error {
+	return p.notify.Began(tx, notify.RouteConcern(r.ID, r.Name))
 }
 
-// concerns lists what needs a person now, the gravest first, and tells whether there is more.
-func (a *Appliance) concerns(ctx context.Context) (list []notify.Concern, more bool, err error) {
-	for _, p := range a.troubleProbes() {
-		if text := p.Check(); text != "" {
-			list = append(list, notify.TroubleConcern(p.Name, text))
-		}
-	}
-	if a.archive.registry == nil {
-		return list, false, nil
-	}
-	found, err := a.archive.concerns(ctx, a.clock.Now())
-	list = append(list, found...)
-	return list[:min(len(list), maxConcerns)], len(list) > maxConcerns, err
-}
-
-func (p *archivePlane) concerns(ctx context.Context, now time.Time) (list []notify.Concern, err error) {
+func (p *archiveControl) concerns(ctx context.Context, now time.Time) (list []notify.Concern, err error) {
 	for _, kind := range []archive.AlertKind{archive.AlertLastCopy, archive.AlertPurgeWaits} {
-		alerts, err := p.registry.Alerts(ctx, registry.AlertFilter{Kind: kind, Limit: maxConcerns + 1})
+		alerts, err := p.daemons.Alerts(ctx, registry.AlertFilter{Kind: kind, Limit: maxConcerns + 1})
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +62,7 @@ func (p *archivePlane) concerns(ctx context.Context, now time.Time) (list []noti
 			list = append(list, notify.AlertConcern(alert.JobID, string(kind), kind.Alarm()))
 		}
 	}
-	daemons, err := p.registry.Daemons(ctx)
+	daemons, err := p.daemons.Daemons(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -31,26 +31,22 @@ var (
 	_ inventory.Observer = (*archiveMetrics)(nil)
 )
 
-func newArchiveMetrics(reg prometheus.Registerer, a *Appliance, log zerolog.Logger) (*archiveMetrics, error) {
-	vec := func(name, help string, labels ...string) *prometheus.CounterVec {
-		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
+func newArchiveMetrics(reg prometheus.Registerer, log zerolog.Logger) *archiveMetrics {
+	return &archiveMetrics{
+		log:       log,
+		conn:      archiveconn.NewMetrics(reg),
+		events:    counter("signalbox_archive_events_total", "Job events of daemons by what became of them: accepted, repeated, set_aside, dropped.", "kind", "fate"),
+		refused:   counter("signalbox_archive_events_refused_total", "Job events that were refused, which begins a reconciliation.", "code"),
+		moves:     counter("signalbox_archive_job_moves_total", "Changes of a job's state, by the new state.", "state"),
+		decisions: counter("signalbox_archive_decisions_total", "Decisions of reconciliation, by the row of the protocol's table.", "row"),
+		entries:   counter("signalbox_archive_inventory_entries_total", "Entries of complete inventory answers.", "scope"),
+		queries:   counter("signalbox_archive_inventory_queries_total", "Inventory requests by how they ended.", "scope", "result"),
+		trouble:   counter("signalbox_archive_trouble_total", "Background work of the archive plane that did not succeed and is tried again.", "what"),
 	}
-	m := &archiveMetrics{log: log, conn: archiveconn.NewMetrics(reg),
-		events:    vec("signalbox_archive_events_total", "Job events of daemons by what became of them: accepted, repeated, set_aside, dropped.", "kind", "fate"),
-		refused:   vec("signalbox_archive_events_refused_total", "Job events that were refused, which begins a reconciliation.", "code"),
-		moves:     vec("signalbox_archive_job_moves_total", "Changes of a job's state, by the new state.", "state"),
-		decisions: vec("signalbox_archive_decisions_total", "Decisions of reconciliation, by the row of the protocol's table.", "row"),
-		entries:   vec("signalbox_archive_inventory_entries_total", "Entries of complete inventory answers.", "scope"),
-		queries:   vec("signalbox_archive_inventory_queries_total", "Inventory requests by how they ended.", "scope", "result"),
-		trouble:   vec("signalbox_archive_trouble_total", "Background work of the archive plane that did not succeed and is tried again.", "what"),
-	}
-	for _, c := range []prometheus.Collector{m.events, m.refused, m.moves, m.decisions, m.entries, m.queries, m.trouble} {
-		if err := reg.Register(c); err != nil {
-			return nil, err
-		}
-	}
-	m.conn.WatchRegistered(func() int { return a.archive.registry.AttachedCount() })
-	return m, nil
+}
+
+func (m *archiveMetrics) collectors() []prometheus.Collector {
+	return []prometheus.Collector{m.events, m.refused, m.moves, m.decisions, m.entries, m.queries, m.trouble}
 }
 
 // enumLabel is a value of the schema as a label.

@@ -1,0 +1,74 @@
+package appliance
+
+import (
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/fire"
+	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+// onFailure is all that follows new failures of tasks, in the transaction that stores their events.
+func (p *agents) onFailure(tx *store.Tx, failed []task.FailedTask) error {
+	groups, err := p.recorder.Record(tx, failed)
+	if err != nil {
+		return err
+	}
+	for i, g := range groups {
+		if g.State == failure.Ignored { // nobody is told of what people chose to ignore
+			continue
+		}
+		key := g.Fingerprint
+		if g.CatchAll() {
+			key = "" // by task then: what has no group of its own is not one kind
+		}
+		if err := p.notify.OnTaskFailed(tx, failed[i], key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// timedOutCommands collects commands that had no result in time.
+type timedOutCommands struct{ *notify.Service }
+
+// CommandAnswered implements command.Hook.
+func (timedOutCommands) CommandAnswered(*store.Tx, command.Command, bool, *string) error {
+	return nil
+}
+
+// fireNews collects what people want to know of fires.
+type fireNews struct{ n *notify.Service }
+
+func newsOf(f *fire.Fire, reason string) notify.Fire {
+	return notify.Fire{
+		ProjectNo:    f.ProjectNo,
+		ScheduleID:   f.ScheduleID,
+		ScheduleName: f.ScheduleName,
+		FireID:       f.FireID,
+		ScheduledFor: f.ScheduledFor,
+		Reason:       reason,
+	}
+}
+
+// FireBuffered implements fire.News.
+func (x fireNews) FireBuffered(tx *store.Tx, f fire.Fire) error {
+	return x.n.FireBuffered(tx, newsOf(&f, "No online agent lists the engine "+f.Engine+"."))
+}
+
+// FireExpired implements fire.News.
+func (x fireNews) FireExpired(tx *store.Tx, f fire.Fire) error {
+	return x.n.FireExpired(tx, newsOf(&f, "No online agent listed the engine "+f.Engine+" before the buffer time ran out."))
+}
+
+// BreakerTripped implements fire.News.
+func (x fireNews) BreakerTripped(tx *store.Tx, s schedule.Schedule, reason string) error {
+	return x.n.BreakerTripped(tx, notify.Fire{
+		ProjectNo:    s.ProjectNo,
+		ScheduleID:   s.ID,
+		ScheduleName: s.Name,
+		Reason:       reason,
+	})
+}

@@ -1,0 +1,99 @@
+package appliance
+
+import (
+	"context"
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
+	"signalbox/appliance/sliced"
+)
+
+func (p *agents) runners() []runner {
+	return []runner{
+		{"command deadlines", p.watchDeadlines},
+		{"bulk retries", p.bulkRetries.Run},
+		{"fires", func(ctx context.Context) error { p.fires.Run(ctx); return nil }},
+		{"scheduler", p.scheduler.Run},
+		{"deleted schedules", p.upkeep.schedules.RunPurge},
+	}
+}
+
+func (p *agents) workers() []worker {
+	g, s := p.cfg.Agent, p.cfg.Schedules
+	return []worker{
+		{"agent liveness", g.HealthSweep.Std(), p.directory.SweepOffline},
+		{"worker liveness", time.Minute, p.records.SweepWorkers},
+		{"pending commands", g.RegistryReconcileInterval.Std(), p.commands.WakePending},
+		{"agent hygiene", g.HygieneSweep.Std(), p.hygiene},
+		{"event retention", retentionEvery, p.pruneRecords},
+		{"command retention", retentionEvery, func(ctx context.Context) (int, error) {
+			return p.upkeep.commands.PruneCommands(ctx, p.daysAgo(g.EventRetentionDays))
+		}},
+		{"started tasks", g.ReconcileSweep.Std(), p.sweepStarted},
+		{"circuit breakers", s.CircuitBreakerInterval.Std(), p.fires.TripBreakers},
+		{"fire retention", retentionEvery, func(ctx context.Context) (int, error) {
+			return p.upkeep.fires.Prune(ctx, p.daysAgo(s.FiresRetentionDays))
+		}},
+		{"misfire retention", retentionEvery, func(ctx context.Context) (int, error) {
+			return p.upkeep.schedules.PruneMisfires(ctx, p.daysAgo(s.FiresRetentionDays))
+		}},
+	}
+}
+
+// watchDeadlines ends commands when their time is over. It sleeps until the next deadline exactly, wakes when an earlier one
+// is set, and looks at an interval besides, for the deadline that was missed while the database was in trouble.
+func (p *agents) watchDeadlines(ctx context.Context) error {
+	every := p.cfg.Agent.CommandTimeoutSweep.Std()
+	watch := p.hub.Watch(agent.SweepKey{})
+	defer watch.Stop()
+	loop.Loop{
+		Clock: p.clock,
+		Hint:  watch.C(),
+		Pause: every,
+		Turn: func(ctx context.Context, _ bool) (time.Time, error) {
+			if _, err := p.commands.SweepTimeouts(ctx); err != nil {
+				return time.Time{}, err
+			}
+			next, err := p.commands.NextDeadline(ctx) // zero when nothing is open: only a new command can set a deadline
+			if look := p.clock.Now().Add(every); next.After(look) {
+				next = look
+			}
+			return next, err
+		},
+		Trouble: func(err error) {
+			if !fault.Is(err, fault.Canceled) {
+				p.log.Warn().Err(err).Msg("command deadlines not swept; trying again")
+			}
+		},
+	}.Run(ctx)
+	return nil
+}
+
+func (p *agents) hygiene(ctx context.Context) (int, error) {
+	revoked, err := p.directory.PruneStale(ctx)
+	if err != nil {
+		return revoked, err
+	}
+	workers, err := p.directory.PruneWorkers(ctx)
+	return revoked + workers, err
+}
+
+// sweepStarted asks once about tasks that have been running for longer than agent.reconcile_after, and returns how many.
+func (p *agents) sweepStarted(ctx context.Context) (int, error) {
+	return p.commands.SweepStarted(ctx, p.clock.Now().Add(-p.cfg.Agent.ReconcileAfter.Std()))
+}
+
+// pruneRecords applies retention in slices, giving way to other writes between them.
+func (p *agents) pruneRecords(ctx context.Context) (total int, err error) {
+	u := &p.upkeep
+	for _, prune := range []sliced.Slice[int]{u.records.PruneEvents, u.records.PruneTasks, u.records.PruneAgentStatus, u.failures.Prune} {
+		n, err := sliced.Paced(ctx, p.clock, prune)
+		total += n
+		if err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}

@@ -1,0 +1,138 @@
+package appliance
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+
+	"signalbox/appliance/fault"
+	"signalbox/appliance/notify"
+	"signalbox/transport/api"
+)
+
+// buildAPI makes the operators' REST API over the services of all planes.
+func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
+	g := b.cfg.Agent
+	s.api = api.New(apiServices(b, s), api.Options{
+		Allow:             b.doors.api.list,
+		Refusals:          b.doors.refusals,
+		Acts:              b.auditLog,
+		Bulk:              b.rateBucket("bulk", g.BulkRateLimit),
+		ChannelTests:      b.rateBucket("channel-tests", g.ChannelTestRateLimit),
+		DefaultPage:       g.DefaultPageSize,
+		MaxPage:           g.MaxPageSize,
+		Epoch:             b.db.Epoch(),
+		KnownAgentVersion: wireVersion,
+		Clock:             b.clock,
+		Log:               b.logOf("api"),
+	})
+	return plane{
+		routes:      func(r router) { s.api.Routes(r.unguarded) },
+		adminRoutes: s.api.Routes,
+	}, nil
+}
+
+func apiServices(b *base, s *services) api.Services {
+	all := api.Services{
+		Directory:     s.agents.directory,
+		Commands:      s.agents.commands,
+		BulkRetries:   s.agents.bulkRetries,
+		Records:       s.agents.records,
+		Failures:      s.agents.failures,
+		Fires:         s.agents.fires,
+		Schedules:     s.agents.schedules,
+		Presence:      s.agents,
+		Notifications: s.notifications.service,
+		Audit:         api.BindAudit(b.auditLog, b.db),
+		System:        system{b, s},
+		Upkeep:        b.db,
+		Hub:           b.hub,
+		Refused: api.Refused{
+			Agents:     s.agents.refused,
+			RoomAgents: s.rooms.refused,
+			Daemons:    s.archive.refused,
+		},
+		Rooms: api.RoomServices{
+			Identity:    s.rooms.identity,
+			Directory:   s.rooms.directory,
+			Timeline:    s.rooms.timeline,
+			Feed:        s.rooms.feed,
+			Connections: s.rooms.connections,
+		},
+	}
+	if b.cfg.Archive.Enabled {
+		all.Archive = api.Archive{
+			Daemons:   s.archive.daemons,
+			Commands:  s.archive.commands,
+			Inventory: s.archive.inventory,
+			Routes:    s.archive.routes,
+			Jobs:      s.archive.jobs,
+			Previews:  s.archive.preflight,
+		}
+	}
+	return all
+}
+
+// system tells how the process is.
+type system struct {
+	*base
+	*services
+}
+
+// Status looks at files, tables in memory and counts of rows; it fails only when the database cannot be read.
+func (s system) Status(ctx context.Context) (api.Status, error) {
+	st := api.Status{
+		Version:    s.version,
+		StartedAt:  s.start,
+		StorePath:  s.db.Path(),
+		WebSockets: s.agents.websocket.Count(),
+		LongPolls:  s.agents.longpoll.Count(),
+		Degraded:   []string{},
+	}
+	var err error
+	if st.StoreBytes, err = fileSize(s.db.Path()); err != nil {
+		return api.Status{}, fault.Wrap(fault.Internal, err, "the database file cannot be read")
+	}
+	if st.WALBytes, err = fileSize(s.db.Path() + "-wal"); err != nil {
+		return api.Status{}, fault.Wrap(fault.Internal, err, "the write-ahead log cannot be read")
+	}
+	if st.RoomAgents, st.Rooms, err = s.rooms.roomCounts(ctx); err != nil {
+		return api.Status{}, err
+	}
+	if st.Attention, st.MoreAttention, err = s.concerns(ctx); err != nil {
+		return api.Status{}, err
+	}
+	st.MediaBytes = s.rooms.media.Used()
+	st.SchemaVersion = s.db.SchemaVersion()
+	if reason := s.readiness.Reason(ctx); reason != "" {
+		st.Degraded = append(st.Degraded, reason)
+	}
+	return st, nil
+}
+
+func fileSize(path string) (int64, error) {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil // the log is there only while it is needed
+	}
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+// concerns lists what needs a person now, the gravest first, and tells whether there is more.
+func (s system) concerns(ctx context.Context) (list []notify.Concern, more bool, err error) {
+	for _, p := range s.notifications.troubleProbes() {
+		if text := p.Check(); text != "" {
+			list = append(list, notify.TroubleConcern(p.Name, text))
+		}
+	}
+	if !s.cfg.Archive.Enabled {
+		return list, false, nil
+	}
+	found, err := s.archive.concerns(ctx, s.clock.Now())
+	list = append(list, found...)
+	return list[:min(len(list), maxConcerns)], len(list) > maxConcerns, err
+}

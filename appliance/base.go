@@ -1,0 +1,181 @@
+package appliance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/rs/zerolog"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/clock"
+	"signalbox/appliance/config"
+	"signalbox/appliance/refusal"
+	"signalbox/appliance/secret"
+	"signalbox/appliance/wake"
+	"signalbox/store"
+	"signalbox/transport"
+	"signalbox/transport/session"
+)
+
+// base is what every plane is built from. It knows no plane.
+type base struct {
+	cfg       *config.Config // of the start; what Reload may change is not read from here
+	version   string
+	start     time.Time
+	log       zerolog.Logger
+	clock     clock.Clock
+	hub       *wake.Hub
+	registry  *prometheus.Registry // for transports, which register their own metrics
+	master    agent.SecretSet
+	db        *store.DB
+	auditLog  *audit.Log
+	sessions  *session.Group
+	doors     *doors
+	readiness *transport.Readiness
+	swallowed *prometheus.CounterVec
+}
+
+// newBase makes the part of a base that needs no closing; open makes the rest.
+func newBase(o Options) *base {
+	b := &base{
+		cfg:       o.Config,
+		version:   o.Version,
+		start:     o.Clock.Now(),
+		log:       o.Log,
+		clock:     o.Clock,
+		hub:       wake.New(),
+		registry:  prometheus.NewRegistry(),
+		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that their caller was not told of.", "module", "site"),
+	}
+	b.readiness = transport.NewReadiness(b.checkDatabase)
+	b.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), b.swallowed)
+	return b
+}
+
+// open opens the data and makes what all transports share. onFatal is called when the database is damaged.
+func (b *base) open(ctx context.Context, o Options, onFatal func(error)) (err error) {
+	if err := b.openData(ctx, o, onFatal); err != nil {
+		return err
+	}
+	b.auditLog = audit.New(b.master.AuditKeys())
+	if b.sessions, err = session.NewGroup(b.clock, b.logOf("session"), b.registry); err != nil {
+		return err
+	}
+	b.doors, err = newDoors(b)
+	return err
+}
+
+// openData prepares the data directory, the master secret and the database.
+func (b *base) openData(ctx context.Context, o Options, onFatal func(error)) error {
+	if err := prepareDataDir(b.cfg.DataDir); err != nil {
+		return err
+	}
+	if err := b.loadSecrets(); err != nil {
+		return err
+	}
+	s := b.cfg.Store
+	db, err := store.Open(ctx, store.Options{
+		Path:    filepath.Join(b.cfg.DataDir, DatabaseFile),
+		Schema:  o.Schema,
+		Clock:   b.clock,
+		Log:     b.logOf("store"),
+		Readers: s.Readers,
+		Limits: store.Limits{
+			Queue:        s.QueueMaxWrites,
+			BatchCallers: s.BatchMaxWrites,
+			BatchRows:    s.BatchMaxRows,
+		},
+		Hooks:      o.Hooks,
+		OnFatal:    onFatal,
+		Registerer: b.registry,
+	})
+	if err != nil {
+		return fmt.Errorf("open database: %w", err)
+	}
+	b.db = db
+	// What a run that was killed has left. Only now is the directory ours.
+	return errors.Join(removeAddresses(b.cfg.DataDir), removeTemporary(b.cfg.DataDir))
+}
+
+// loadSecrets takes the master secret from the configuration, or from its file, which is made at the first start.
+func (b *base) loadSecrets() error {
+	for _, p := range b.cfg.Secret.PreviousSecrets {
+		b.master.Previous = append(b.master.Previous, secret.NewBytes([]byte(p.Reveal())))
+	}
+	if s := b.cfg.Secret.Secret; !s.IsZero() {
+		b.master.Current = secret.NewBytes([]byte(s.Reveal()))
+		return nil
+	}
+	path := filepath.Join(b.cfg.DataDir, SecretFile)
+	if err := checkMasterFile(b.cfg.DataDir); err != nil {
+		return fmt.Errorf("master secret: %w", err)
+	}
+	text, minted, err := ensureSecret(path, secret.NewToken)
+	if err != nil {
+		return fmt.Errorf("master secret: %w", err)
+	}
+	if minted {
+		b.log.Info().Str("file", path).Msg("master secret made; losing it makes every agent's credentials void")
+	}
+	b.master.Current = secret.NewBytes([]byte(text.Reveal()))
+	return nil
+}
+
+func (b *base) daysAgo(days int) time.Time { return b.clock.Now().AddDate(0, 0, -days) }
+
+// checkAuditKey warns of a master secret that is not the database's.
+func (b *base) checkAuditKey(ctx context.Context) error {
+	if broken, err := b.auditLog.CheckEnd(ctx, b.db); err != nil {
+		return fmt.Errorf("end of the audit log: %w", err)
+	} else if broken != nil && broken.Reason == audit.UnknownKey {
+		b.log.Error().Int64("audit_row", broken.No).Msg("this master secret is not the one the database was written under: " +
+			"agents and API keys made before are refused; put the right secret back, or name it among the previous ones")
+	}
+	return nil
+}
+
+func (b *base) checkDatabase(ctx context.Context) error {
+	if err := b.db.Trouble(); err != nil { // it can be read and not written: a full disk
+		return err
+	}
+	return b.db.View(ctx, func(store.Reader) error { return nil })
+}
+
+func (b *base) logOf(part string) zerolog.Logger { return b.log.With().Str("part", part).Logger() }
+
+// trouble takes a failure that its caller was not told of.
+func (b *base) trouble(op string, err error) {
+	b.swallowed.WithLabelValues("agent", op).Inc()
+	b.log.Warn().Str("part", "agent").Err(err).Str("op", op).Msg("minor write failed")
+}
+
+// newRefusalBook makes the book of one kind of peer. Refused peers come again and again, so it logs each cause once per window
+// and address. Only a recognized credential gets a line of its own: anybody can make up ids.
+func (b *base) newRefusalBook(part, kind string) *refusal.Book {
+	window := transport.NewRefusalWindow(b.clock, transport.RefusalRowWindow)
+	return refusal.NewBook(b.clock, func(r refusal.Refusal) {
+		key := r.Remote
+		if r.Name != "" {
+			key += " " + r.Peer.String()
+		}
+		if _, first := window.Claim(r.Cause, key); !first {
+			return
+		}
+		line := b.log.Warn().Str("part", part)
+		if r.Peer != uuid.Nil {
+			line = line.Stringer(kind, r.Peer)
+		}
+		if r.Name != "" {
+			line = line.Str("name", r.Name)
+		}
+		line.Str("cause", r.Cause).Str("transport", r.Transport).Str("peer", r.Remote).Str("remedy", r.Remedy).
+			Msg(kind + " refused: " + r.Why)
+	})
+}

@@ -1,0 +1,138 @@
+package appliance
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/notify"
+	"signalbox/appliance/secret"
+	"signalbox/transport/notifysend"
+)
+
+// notifications is the plane that tells people what happened. The transactions of the other planes collect its causes.
+type notifications struct {
+	*base
+	service *notify.Service
+	sender  *notifysend.Sender
+}
+
+func buildNotifications(_ context.Context, b *base, s *services) (plane, error) {
+	box, err := secret.NewSealer(b.master.Current, b.master.Previous...)
+	if err != nil {
+		return plane{}, fmt.Errorf("key of notification channels: %w", err)
+	}
+	m := newNotifyMetrics(b.logOf("notify"))
+	p := &notifications{base: b}
+	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock})
+	p.service = notify.New(b.db, b.db.Upkeep(), p.sender.Kinds(), box, b.auditLog, b.hub, notify.Options{
+		Grace:    b.cfg.Agent.OfflineAlertGrace.Std(),
+		Clock:    b.clock,
+		Observer: m,
+	})
+	waiting := scraped("signalbox_notifications_pending", "Notifications that wait to be sent.", func(ctx context.Context) (float64, error) {
+		n, err := p.service.Waiting(ctx)
+		return float64(n), err
+	})
+	s.notifications = p
+	return plane{
+		metrics: []prometheus.Collector{m.sent, m.tries, waiting},
+		runners: []runner{
+			{"notifications", p.service.Run},
+			{"offline agents", p.service.WatchOffline},
+			{"system trouble", func(ctx context.Context) error { return p.service.WatchTrouble(ctx, p.troubleProbes()) }},
+		},
+		workers: []worker{{"notification retention", retentionEvery, p.prune}},
+		prepare: p.prepare,
+		close:   p.close,
+	}, nil
+}
+
+// prepare reads the rules. It comes last, when nothing has been collected yet.
+func (p *notifications) prepare(ctx context.Context) error {
+	resealed, unreadable, err := p.service.Start(ctx)
+	if err != nil {
+		return fmt.Errorf("notification rules: %w", err)
+	}
+	if resealed > 0 {
+		p.log.Info().Int("channels", resealed).Msg("notification channels are sealed under the present master secret now")
+	}
+	if unreadable > 0 {
+		p.log.Error().Int("channels", unreadable).Msg("notification channels cannot be opened under the present master secret: " +
+			"name the previous one among the previous secrets, or set their settings again")
+	}
+	return nil
+}
+
+func (p *notifications) prune(ctx context.Context) (int, error) {
+	return p.service.Prune(ctx, p.daysAgo(p.cfg.Agent.NotificationRetentionDays))
+}
+
+// notifyGrace bounds the wait for the last messages at the end.
+const notifyGrace = 10 * time.Second
+
+// close waits for messages that are on their way and are in no outbox.
+func (p *notifications) close(context.Context) {
+	ctx, cancel := context.WithTimeout(context.Background(), notifyGrace)
+	defer cancel()
+	p.service.WaitDirect(ctx)
+	p.sender.Close()
+}
+
+func (p *notifications) troubleProbes() []notify.Probe {
+	return []notify.Probe{{Name: notify.TroubleDatabase, Check: p.databaseTrouble}, {Name: notify.TroubleDisk, Check: p.diskTrouble}}
+}
+
+func (p *notifications) databaseTrouble() string {
+	if p.db.Trouble() == nil {
+		return ""
+	}
+	return "Writes fail: a full or failing disk, or a lock of another program. What is not stored is not acknowledged. " +
+		"The log of the appliance tells more."
+}
+
+// diskTrouble looks at the free space of the data directory.
+func (p *notifications) diskTrouble() string {
+	least := p.cfg.Agent.DiskFreeWarning.Bytes()
+	var fs unix.Statfs_t
+	if least == 0 || unix.Statfs(p.cfg.DataDir, &fs) != nil {
+		return ""
+	}
+	free := uint64(fs.Bavail) * uint64(fs.Bsize)
+	if free >= uint64(least) {
+		return ""
+	}
+	return fmt.Sprintf("The data directory has %d MiB left, less than the %d MiB of agent.disk_free_warning.", free>>20, least>>20)
+}
+
+// notifyMetrics observes the notifications.
+type notifyMetrics struct {
+	log   zerolog.Logger
+	sent  *prometheus.CounterVec
+	tries *prometheus.CounterVec
+}
+
+func newNotifyMetrics(log zerolog.Logger) *notifyMetrics {
+	return &notifyMetrics{
+		log:   log,
+		sent:  counter("z4j_notifications_sent_total", "Notifications that a receiver accepted, by the kind of channel.", "channel"),
+		tries: counter("signalbox_notification_attempts_total", "Attempts to send a notification: sent, failed (tried again) or dead (given up).", "channel", "outcome"),
+	}
+}
+
+// NotificationTried implements notify.Observer.
+func (m *notifyMetrics) NotificationTried(kind notify.Kind, outcome string) {
+	m.tries.WithLabelValues(string(kind), outcome).Inc()
+	if outcome == notify.OutcomeSent {
+		m.sent.WithLabelValues(string(kind)).Inc()
+	}
+}
+
+// NotifyTrouble implements notify.Observer.
+func (m *notifyMetrics) NotifyTrouble(what string, err error) {
+	m.log.Warn().Err(err).Str("what", what).Msg("notifications are in trouble; it will be tried again")
+}

@@ -1,0 +1,217 @@
+package appliance
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
+	"signalbox/appliance/refusal"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/connection"
+	"signalbox/appliance/room/directory"
+	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/identity"
+	"signalbox/appliance/room/media"
+	"signalbox/appliance/room/timeline"
+	"signalbox/appliance/sliced"
+	"signalbox/store"
+	"signalbox/transport/gateway"
+	"signalbox/transport/roomapi"
+	"signalbox/transport/roomconn"
+	"signalbox/transport/roomhttp"
+	"signalbox/transport/roommcp"
+)
+
+// MediaDir holds the files of messages, in the data directory.
+const MediaDir = "media"
+
+// rooms is the plane of rooms, their agents and people.
+type rooms struct {
+	*base
+	metrics *roomMetrics
+	refused *refusal.Book
+	stamp   *stamp
+
+	feed        *feed.Feed
+	connections *connection.Registry
+	timeline    *timeline.Timeline
+	identity    *identity.Identity
+	directory   *directory.Directory
+	media       *media.Media
+
+	streams *roomconn.Server
+	agents  *roomapi.Server
+	mcp     *roommcp.Server // nil: turned off
+	people  *gateway.Server
+}
+
+func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
+	p := &rooms{base: b, metrics: newRoomMetrics(b.logOf("rooms")), refused: b.newRefusalBook("rooms", "agent")}
+	if err := p.buildServices(ctx); err != nil {
+		return plane{close: p.close}, err
+	}
+	p.buildTransports()
+	s.rooms = p
+	return plane{
+		routes:    p.routes,
+		bodyLimit: p.bodyLimits(),
+		isUpload:  isUpload,
+		answered:  roomhttp.WatchKeys(p.refused),
+		metrics:   p.collectors(),
+		runners: []runner{
+			{"room connections", p.sweepConnections},
+			{"saving room connections", p.saveConnections},
+		},
+		workers: []worker{
+			{"stamp", stampEvery, p.stamp.raise},
+			{"room event retention", eventSweepEvery, p.feed.Sweep},
+			{"deleted rooms", retentionEvery, p.directory.PurgeDeleted},
+			{"room files", retentionEvery, p.sweepMedia},
+		},
+		start:           p.startLiveness,
+		halt:            p.connections.Stopping,
+		drain:           p.drainMCP,
+		closeTransports: p.closeTransports,
+		close:           p.close,
+	}, nil
+}
+
+// buildServices makes the services of the rooms plane. Before the listeners are bound, a database that was put back gets new
+// numbers (rooms N.5), and any other its connections back.
+func (p *rooms) buildServices(ctx context.Context) (err error) {
+	c := p.cfg.Room
+	p.feed = feed.New(p.db, feed.Options{
+		Retained: c.RetainedEvents,
+		Age:      c.RetainedAge.Std(),
+		Start:    p.start,
+		Clock:    p.clock,
+		Upkeep:   p.db.Upkeep(),
+		Observer: p.metrics,
+	})
+	if err := p.noticeRestore(ctx, p.feed); err != nil {
+		return err
+	}
+	keys := identity.Keys{Current: p.master.Current, Previous: p.master.Previous}
+	p.identity = identity.New(p.db, p.auditLog, keys, identity.Options{
+		Clock:    p.clock,
+		OnDelete: p.forgetRoomAgent,
+		Trouble:  p.trouble,
+		// Closures, because the connections are made next, from the identities.
+		Suspended: func(agentNo int64, why string) { p.connections.Suspended(agentNo, why) },
+		Closed:    func(agentNo int64, why string) { p.connections.AgentClosed(agentNo, why) },
+	})
+	p.connections = connection.New(p.identity, connection.Options{
+		Clock:      p.clock,
+		Version:    p.version,
+		Observer:   p.metrics,
+		RoomExists: p.roomExists,
+		Store:      p.db,
+		Epoch:      p.db.Epoch(),
+	})
+	if err := p.connections.Revive(ctx); err != nil {
+		return fmt.Errorf("connections of room agents: %w", err)
+	}
+	p.timeline = timeline.New(p.db, p.feed, p.connections, p.hub, timeline.Options{MaxBody: int(c.MessageSize.Bytes()), Appended: p.metrics.appended})
+	p.directory = directory.New(directory.Parts{
+		Store:   p.db,
+		Upkeep:  p.db.Upkeep(),
+		Audit:   p.auditLog,
+		Log:     p.timeline,
+		Queue:   p.feed,
+		Changes: p.connections,
+		Hub:     p.hub,
+	})
+	p.timeline.UseDirectory(p.directory)
+	if _, err := p.identity.Operator(ctx); err != nil {
+		return err
+	}
+	p.media, err = media.New(ctx, p.db, media.Options{
+		Dir:      filepath.Join(p.cfg.DataDir, MediaDir),
+		MaxFile:  c.MediaSize.Bytes(),
+		MaxTotal: c.MediaTotal.Bytes(),
+		Clock:    p.clock,
+	})
+	return err
+}
+
+// forgetRoomAgent removes what the parts keep of an agent, in the transaction that deletes it.
+func (p *rooms) forgetRoomAgent(tx *store.Tx, deleted room.Agent) error {
+	if err := p.feed.ForgetAgent(tx, deleted.No); err != nil {
+		return err
+	}
+	return p.directory.AgentDeleted(tx, deleted.No)
+}
+
+// roomExists reports whether a room is there for the agent: a private room of others is not.
+func (p *rooms) roomExists(ctx context.Context, agentNo int64, id uuid.UUID) (bool, error) {
+	asker, err := p.identity.AgentByNo(ctx, agentNo)
+	if err == nil {
+		_, err = p.directory.Room(ctx, asker.Actor(), id)
+	}
+	if fault.Is(err, fault.NotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// sweepConnections ends what has lapsed. Its lateness is how the registry notices that the server stood still, so it has a
+// goroutine of its own.
+func (p *rooms) sweepConnections(ctx context.Context) error {
+	loop.Every(ctx, p.clock, connection.SweepEvery, connection.SweepEvery, func() { p.connections.Sweep(p.clock.Now()) })
+	return nil
+}
+
+// startLiveness starts the liveness of connections.
+func (p *rooms) startLiveness() {
+	p.connections.Serving()
+	if p.mcp != nil {
+		p.mcp.Revive(context.Background())
+	}
+}
+
+// saveAgainAfter is the pause after connections could not be written.
+const saveAgainAfter = 10 * time.Second
+
+// saveConnections writes the changes of connections that no request has written.
+func (p *rooms) saveConnections(ctx context.Context) error {
+	for {
+		select {
+		case <-p.connections.Unsaved():
+		case <-ctx.Done():
+			return nil
+		}
+		if err := p.connections.Save(ctx); err != nil && ctx.Err() == nil {
+			p.log.Warn().Err(err).Msg("connections of room agents are not saved, and a crash would undo their changes; it will be tried again")
+			loop.Sleep(ctx, p.clock, saveAgainAfter)
+		}
+	}
+}
+
+func (p *rooms) sweepMedia(ctx context.Context) (int, error) {
+	return sliced.Run(ctx, func(ctx context.Context) (int, bool, error) {
+		done, more, err := p.media.Sweep(ctx)
+		return done.Rows + done.Files, more, err
+	})
+}
+
+// close saves the connections and then raises the stamp, as far as they were built.
+func (p *rooms) close(ctx context.Context) {
+	if p.connections != nil {
+		if err := p.connections.Close(ctx); err != nil {
+			p.log.Warn().Err(err).Msg("connections of room agents were not saved at the stop")
+		}
+	}
+	if p.stamp != nil {
+		if _, err := p.stamp.raise(ctx); err != nil { // a full disk is no reason to fail a stop
+			p.log.Warn().Err(err).Msg("the stop was not counted")
+		}
+	}
+}
+
+// eventSweepEvery is how often aged events are removed. Readers do not wait for it: they pass over them already.
+const eventSweepEvery = 30 * time.Second
