@@ -13,9 +13,9 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 )
 
-// told is the directory backend as inventory: what a scan refuses is told once, and again after it was mended and came
-// back.
-type told struct {
+// reportingBackend is the plain backend as inventory. It reports what a scan refuses once, and again if that was mended and
+// came back.
+type reportingBackend struct {
 	*plain.Backend
 	tell  func(error)
 	mu    sync.Mutex
@@ -23,25 +23,25 @@ type told struct {
 }
 
 // ListResources lists, and tells what was refused.
-func (t *told) ListResources(ctx context.Context) (*backend.Listing, error) {
-	list, err := t.Backend.ListResources(ctx)
+func (b *reportingBackend) ListResources(ctx context.Context) (*backend.Listing, error) {
+	list, err := b.Backend.ListResources(ctx)
 	if err == nil {
-		t.look()
+		b.look()
 	}
 	return list, err
 }
 
-func (t *told) look() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (b *reportingBackend) look() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	now := map[string]bool{}
-	for _, err := range t.Refused() { // at most 100
+	for _, err := range b.Refused() { // at most 100
 		text := err.Error()
-		if now[text] = true; !t.known[text] {
-			t.tell(err)
+		if now[text] = true; !b.known[text] {
+			b.tell(err)
 		}
 	}
-	t.known = now
+	b.known = now
 }
 
 // sweep removes the temporary files that a process killed while it wrote left among the backend's own torrent files. No

@@ -59,8 +59,8 @@ type Host struct {
 	roots  *roots
 	others []*beneath.Root
 	engine *daemon.Daemon
-	// content is the backend, with what it refuses told once.
-	content *told
+	// content is the backend, with what it refuses reported once.
+	content *reportingBackend
 	status  *statusServer
 	fatal   chan error
 }
@@ -98,7 +98,7 @@ func (h *Host) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	h.content = &told{Backend: content, tell: h.refused}
+	h.content = &reportingBackend{Backend: content, tell: h.refused}
 	about, err := content.Describe(ctx)
 	if err != nil {
 		return fmt.Errorf("backend: %w", err)

@@ -14,6 +14,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -38,7 +39,7 @@ func (d *Daemon) connections() {
 		}
 		delay := archive.Backoff{Initial: r.Initial, Cap: r.Cap}.Delay(n, d.o.Random())
 		delay = max(delay, min(e.retryAfter, r.Cap))
-		if !d.sleep(d.ctx, delay) {
+		if !loop.Sleep(d.ctx, d.o.Clock, delay) {
 			return
 		}
 	}

@@ -16,6 +16,8 @@ import (
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
+	"signalbox/appliance/sliced"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )
@@ -188,38 +190,18 @@ const (
 
 // housekeeping expires what is kept only for repetitions.
 func (d *Daemon) housekeeping() {
-	t := d.o.Clock.NewTimer(0)
-	defer t.Stop()
-	for {
-		select {
-		case <-d.ctx.Done():
-			return
-		case <-t.C():
-		}
-		for more := true; more && d.ctx.Err() == nil; {
-			err := d.update(d.ctx, "daemon.expire", func(tx *store.Tx) (err error) {
+	loop.Every(d.ctx, d.o.Clock, 0, expireEvery, func() {
+		_, err := sliced.Run(d.ctx, func(ctx context.Context) (_ int, more bool, err error) {
+			err = d.update(ctx, "daemon.expire", func(tx *store.Tx) (err error) {
 				more, err = deleteExpired(tx, tx.Now().Add(-keepEnded), expireBatch)
 				return err
 			})
-			if err != nil {
-				d.tell(Notice{What: WhatStore, Err: err})
-				break
-			}
+			return 0, more, err
+		})
+		if err != nil && d.ctx.Err() == nil {
+			d.tell(Notice{What: WhatStore, Err: err})
 		}
-		t.Reset(expireEvery)
-	}
-}
-
-// sleep waits for the duration; false when ctx ended first.
-func (d *Daemon) sleep(ctx context.Context, t time.Duration) bool {
-	timer := d.o.Clock.NewTimer(t)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C():
-		return true
-	}
+	})
 }
 
 // State is what the daemon is doing about its connection.

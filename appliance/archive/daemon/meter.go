@@ -164,7 +164,7 @@ func (m *meter) make(ctx context.Context, kind pb.JobEventKind, now time.Time) t
 }
 
 // progress writes a PROGRESS, STALLED or RESUMED. At most one PROGRESS of a job is unsent: a newer one replaces it in
-// place, keeping its sequence, and waits when other events have followed it. made tells whether p is on record.
+// place, keeping its sequence, and waits when other events have followed it. made reports whether p is on record.
 func (d *Daemon) progress(tx *store.Tx, w *work, kind pb.JobEventKind, p *pb.Progress) (made bool, err error) {
 	row, l, ok, err := leased(tx, w.row.ID, w.lease.CommandID)
 	if err != nil || !ok {

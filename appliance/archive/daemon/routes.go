@@ -13,6 +13,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -165,7 +166,7 @@ func (d *Daemon) keepRoute(key routeKey, p *prober) {
 		case again:
 			failures = 0
 		default:
-			d.sleep(ctx, wait)
+			loop.Sleep(ctx, d.o.Clock, wait)
 			if ctx.Err() != nil {
 				failures = 0
 			}

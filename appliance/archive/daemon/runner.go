@@ -14,6 +14,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -77,7 +78,7 @@ func (d *Daemon) run(job uuid.UUID, r *runner) {
 			if fault.Is(err, fault.Unavailable) { // no event can be stored, so only the log can say it
 				d.tell(Notice{What: WhatStore, Job: job, Err: err})
 			}
-			d.sleep(ctx, retryBackoff.Delay(failures, d.o.Random()))
+			loop.Sleep(ctx, d.o.Clock, retryBackoff.Delay(failures, d.o.Random()))
 			failures++
 		}
 		cancel(nil)

@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -119,14 +120,7 @@ const missedBeats = 2
 
 // beat sends heartbeats and ends the connection when two were not acknowledged.
 func (s *session) beat() error {
-	t := s.d.o.Clock.NewTimer(s.heartbeat)
-	defer t.Stop()
-	for {
-		select {
-		case <-s.ctx.Done():
-			return nil
-		case <-t.C():
-		}
+	for loop.Sleep(s.ctx, s.d.o.Clock, s.heartbeat) {
 		s.mu.Lock()
 		missing := s.beats - s.acked
 		s.beats++
@@ -140,8 +134,8 @@ func (s *session) beat() error {
 		if err := s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_Heartbeat{Heartbeat: hb}}, Urgent, ""); err != nil {
 			return err
 		}
-		t.Reset(s.heartbeat)
 	}
+	return nil
 }
 
 // outboxDepth is the number of unconfirmed events; the last known one when the database does not answer.
