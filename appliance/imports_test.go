@@ -1,99 +1,173 @@
 package appliance_test
 
 import (
-	"os/exec"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// forbidden lists, per package prefix, what it must not import: the arrows main → commands → appliance →
-// transport/* → domains → store → pure packages, and nothing of drivers, sockets, logs or the CLI inside a domain.
-var forbidden = []struct {
-	pkg     string
-	subtree bool // pkg and everything below it
-	imports []string
-}{
-	{"signalbox/appliance/fault", true, []string{"signalbox/", "github.com/"}},
-	{"signalbox/appliance/rawjson", true, []string{"signalbox/", "github.com/"}},
-	{"signalbox/appliance/clock", true, []string{"signalbox/", "github.com/"}},
-	{"signalbox/appliance/wake", true, []string{"signalbox/", "github.com/"}},
-	{"signalbox/appliance/right", true, domainMustNot},
-	{"signalbox/appliance/secret", true, []string{"signalbox/store", "signalbox/transport", "signalbox/commands"}},
-	{"signalbox/appliance/agent", true, domainMustNot},
-	{"signalbox/appliance/agent", true, []string{"signalbox/appliance/room"}},
-	{"signalbox/appliance/agent", false, []string{"signalbox/appliance/agent/"}},
-	{"signalbox/appliance/agent/task", true, []string{"signalbox/appliance/agent/command"}},
-	{"signalbox/appliance/agent/command", true, []string{"signalbox/appliance/agent/fire", "signalbox/appliance/agent/schedule"}},
-	{"signalbox/appliance/agent/schedule", true, []string{"signalbox/appliance/agent/fire"}},
-	{"signalbox/appliance/room", true, append([]string{"signalbox/appliance/agent"}, domainMustNot...)},
-	{"signalbox/appliance/room/connection", true, []string{"signalbox/appliance/room/timeline", "signalbox/appliance/room/directory"}},
-	{"signalbox/appliance/room/feed", true, []string{"signalbox/appliance/room/timeline", "signalbox/appliance/room/connection"}},
-	{"signalbox/appliance/archive", true, append([]string{"signalbox/appliance/agent", "signalbox/appliance/room", "signalbox/appliance/config"},
-		domainMustNot...)},
-	{"signalbox/appliance/archive", false, []string{"signalbox/appliance/archive/control/registry", "signalbox/appliance/archive/daemon",
-		"signalbox/appliance/archive/files/layout"}},
-	{"signalbox/appliance/archive/archivepb", true, []string{"signalbox/"}},
-	{"signalbox/appliance/archive/files/pathrule", true, []string{"signalbox/appliance/archive/wire/frame", "signalbox/appliance/archive/files/beneath"}},
-	{"signalbox/appliance/archive/wire/frame", true, pureMustNot},
-	{"signalbox/appliance/archive/wire/valid", true, pureMustNot},
-	{"signalbox/appliance/archive/control/decide", true, pureMustNot},
-	{"signalbox/appliance/archive/files/beneath", true, pureMustNot},
-	{"signalbox/appliance/archive/files/torrent", true, pureMustNot},
-	{"signalbox/appliance/archive/daemon", true, controlParts},
-	{"signalbox/appliance/archive/backend", true, append([]string{"signalbox/appliance/archive/daemon"}, controlParts...)},
-	{"signalbox/appliance/archive/control/registry", true, controlParts[1:]},
-	{"signalbox/appliance/archive/control/command", true, controlParts[2:]},
-	{"signalbox/appliance/archive/control/job", true, []string{"signalbox/appliance/archive/control/preflight", "signalbox/appliance/archive/control/inventory",
-		"signalbox/appliance/archive/control/route", "signalbox/appliance/archive/daemon"}},
-	{"signalbox/appliance/notify", true, append([]string{"signalbox/appliance/room", "signalbox/appliance/archive", "signalbox/appliance/config"},
-		domainMustNot...)},
-	{"signalbox/appliance/agent", true, []string{"signalbox/appliance/notify"}},
-	{"signalbox/transport/notifysend", true, []string{"signalbox/transport/api", "github.com/rs/zerolog"}},
-	{"signalbox/appliance/audit", true, domainMustNot},
-	{"signalbox/appliance/config", true, append([]string{"signalbox/appliance/agent", "signalbox/store"}, domainMustNot...)},
-	{"signalbox/store", false, []string{"signalbox/appliance/agent", "signalbox/appliance/room", "signalbox/appliance/archive", "signalbox/appliance/notify",
-		"signalbox/appliance/audit"}},
-	{"signalbox/store", true, []string{"signalbox/transport", "signalbox/commands", "github.com/gorilla", "github.com/spf13"}},
-	{"signalbox/transport", true, []string{"signalbox/store", "signalbox/commands", "database/sql", "modernc.org", "github.com/spf13"}},
-	{"signalbox/transport/agentwire", true, []string{"signalbox/transport/session", "signalbox/appliance/agent", "net/http", "github.com/gorilla", "github.com/rs"}},
-	{"signalbox/transport/session", true, []string{"signalbox/appliance/agent", "signalbox/appliance/room", "signalbox/transport/agentconn",
-		"signalbox/transport/roomconn"}},
-	{"signalbox/appliance", false, []string{"signalbox/commands", "github.com/spf13"}},
-	{"signalbox", false, []string{"signalbox/appliance", "signalbox/store", "signalbox/transport", "github.com/"}},
+// An arrow forbids packages to import others. Its fields are lists of patterns, separated by spaces: "./x" is a package of this
+// module, and "x/..." is x with all below it.
+type arrow struct{ from, not, except string }
+
+const (
+	ground  = "./appliance/fault ./appliance/rawjson ./appliance/clock ./appliance/wake ./appliance/optional"
+	domains = "./appliance/agent/... ./appliance/room/... ./appliance/archive/... ./appliance/notify/... ./appliance/audit ./appliance/right"
+	// outerWorld is what no domain knows: drivers, sockets, logs and the command line.
+	outerWorld = "./transport/... ./commands/... modernc.org/... net/http/... github.com/gorilla/... github.com/rs/... github.com/spf13/..."
+)
+
+// arrows point main → commands → appliance → transport → domains → store → ground.
+var arrows = []arrow{
+	{from: ".", not: "./appliance/... ./store/... ./transport/... github.com/..."},
+	{from: "./appliance", not: "./commands/... github.com/spf13/..."},
+	{from: "./transport/...", not: "./store/... ./commands/... database/sql/... modernc.org/... github.com/spf13/..."},
+	{from: domains + " ./appliance/config", not: outerWorld},
+	{from: "./store/...", not: "./... github.com/gorilla/... github.com/spf13/...", except: "./store/... " + ground},
+	{from: ground, not: "./... github.com/...", except: ground},
+
+	{from: "./transport/agentwire/...", not: "./transport/session ./appliance/agent/... net/http/... github.com/gorilla/... github.com/rs/..."},
+	{from: "./transport/session/...", not: domains + " ./transport/agentconn ./transport/roomconn"},
+	{from: "./transport/notifysend/...", not: "./transport/api/... github.com/rs/..."},
+	{from: "./appliance/config", not: "./appliance/agent/... ./store/..."},
+	{from: "./appliance/secret", not: "./store/... ./transport/... ./commands/..."},
+
+	{from: "./appliance/agent/...", not: "./appliance/room/... ./appliance/archive/... ./appliance/notify/..."},
+	{from: "./appliance/room/...", not: "./appliance/agent/... ./appliance/archive/..."},
+	{from: "./appliance/archive/...", not: "./appliance/agent/... ./appliance/room/... ./appliance/config"},
+	{from: "./appliance/notify/...", not: "./appliance/room/... ./appliance/archive/... ./appliance/config"},
+
+	within("agent", ".", "..."),
+	within("agent", "task", "command"),
+	within("agent", "command", "fire schedule"),
+	within("agent", "schedule", "fire"),
+
+	within("room", "connection", "timeline directory"),
+	within("room", "feed", "timeline connection"),
+
+	{from: "./appliance/archive/archivepb", not: "./..."},
+	{from: "./appliance/archive/wire/... ./appliance/archive/files/... ./appliance/archive/backend/...", not: "./store/..."},
+	{from: "./appliance/archive/control/decide", not: "./store/... ./appliance/archive/control/..."},
+	within("archive", ". wire/... files/... backend/...", "control/... daemon/..."),
+	within("archive", ". wire/... files/beneath files/torrent control/decide", "files/layout"),
+	within("archive", "files/pathrule", "wire/frame files/beneath"),
+	within("archive", "daemon/...", "control/..."),
+	within("archive", "control/...", "daemon/..."),
+	within("archive/control", "registry", "command inventory route job preflight"),
+	within("archive/control", "command", "inventory route job preflight"),
+	within("archive/control", "job", "inventory route preflight"),
 }
 
-var domainMustNot = []string{"signalbox/transport", "signalbox/commands", "database/sql", "modernc.org",
-	"net/http", "github.com/gorilla", "github.com/rs/zerolog", "github.com/spf13"}
+// within is an arrow between the parts of one folder of appliance.
+func within(folder, from, not string) arrow {
+	full := func(patterns string) (out string) {
+		for p := range strings.FieldsSeq(patterns) {
+			out += " ./" + path.Join("appliance", folder, p)
+		}
+		return out
+	}
+	return arrow{from: full(from), not: full(not)}
+}
 
-// controlParts are the parts of Archive Control, lowest first. A daemon knows none of them.
-var controlParts = []string{"signalbox/appliance/archive/control/registry", "signalbox/appliance/archive/control/command", "signalbox/appliance/archive/control/inventory",
-	"signalbox/appliance/archive/control/route", "signalbox/appliance/archive/control/job", "signalbox/appliance/archive/control/preflight"}
+func matchesPackage(patterns, pkg string) bool {
+	return slices.ContainsFunc(strings.Fields(patterns), func(p string) bool {
+		top, tree := strings.CutSuffix(p, "/...")
+		return pkg == top || tree && strings.HasPrefix(pkg, top+"/")
+	})
+}
 
-// pureMustNot is what the ground of the archive plane does not know.
-var pureMustNot = append([]string{"signalbox/store", "signalbox/appliance/archive/daemon", "signalbox/appliance/archive/files/layout"}, controlParts...)
+// goFile is a file of the module that is no test. Packages are spelled as in an arrow.
+type goFile struct {
+	name, pkg string
+	imports   []string
+	syntax    *ast.File
+}
 
-func TestImportsPointOneWay(t *testing.T) {
-	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "signalbox/...").Output()
+func goFiles(t *testing.T) (files []goFile) {
+	t.Helper()
+	module := os.DirFS("..")
+	err := fs.WalkDir(module, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && name != "." && (d.Name() == "testdata" || d.Name()[0] == '.'):
+			return fs.SkipDir
+		case !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
+			return nil
+		}
+		f := goFile{name: name, pkg: strings.TrimSuffix("./"+path.Dir(name), "/.")}
+		if f.syntax, err = parser.ParseFile(token.NewFileSet(), "../"+name, nil, parser.SkipObjectResolution); err != nil {
+			return err
+		}
+		for _, spec := range f.syntax.Imports {
+			imported := strings.Trim(spec.Path.Value, `"`)
+			if rest, ok := strings.CutPrefix(imported, "signalbox/"); ok {
+				imported = "./" + rest
+			}
+			f.imports = append(f.imports, imported)
+		}
+		files = append(files, f)
+		return nil
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-	if len(lines) < 10 {
-		t.Fatalf("only %d packages listed", len(lines))
+	return files
+}
+
+func TestImportsPointOneWay(t *testing.T) {
+	t.Parallel()
+	files := goFiles(t)
+	var known []string
+	for _, f := range files {
+		known = append(append(known, f.pkg), f.imports...)
 	}
-	for _, line := range lines {
-		pkg, imports, _ := strings.Cut(line, " ")
-		for _, rule := range forbidden {
-			if pkg != rule.pkg && (!rule.subtree || !strings.HasPrefix(pkg, rule.pkg+"/")) {
+	for _, a := range arrows {
+		// A rule that outlived a rename would hold nothing.
+		for p := range strings.FieldsSeq(a.from + " " + a.not + " " + a.except) {
+			if !slices.ContainsFunc(known, func(pkg string) bool { return matchesPackage(p, pkg) }) {
+				t.Errorf("%s names no package", p)
+			}
+		}
+		for _, f := range files {
+			if !matchesPackage(a.from, f.pkg) {
 				continue
 			}
-			for _, imported := range strings.Fields(imports) {
-				for _, bad := range rule.imports {
-					if imported == strings.TrimSuffix(bad, "/") || strings.HasPrefix(imported, strings.TrimSuffix(bad, "/")+"/") {
-						t.Errorf("%s imports %s", pkg, imported)
-					}
+			for _, imported := range f.imports {
+				if matchesPackage(a.not, imported) && !matchesPackage(a.except, imported) {
+					t.Errorf("%s imports %s", f.name, imported)
 				}
 			}
+		}
+	}
+}
+
+var sqlWords = regexp.MustCompile(`\b(SELECT\s|(INSERT|REPLACE|IGNORE) INTO|UPDATE \w+ SET|DELETE FROM|WHERE\s|ORDER BY|PRAGMA\s|(CREATE|ALTER|DROP) (TABLE|INDEX))|\w = \?`)
+
+func TestSQLStandsInSQLFiles(t *testing.T) {
+	t.Parallel()
+	for _, f := range goFiles(t) {
+		if matchesPackage("./store/... ./appliance/appliancetest", f.pkg) {
+			continue
+		}
+		found := ""
+		if slices.Contains(f.imports, "database/sql") {
+			found = "database/sql"
+		}
+		for n := range ast.Preorder(f.syntax) {
+			if text, ok := n.(*ast.BasicLit); ok && sqlWords.MatchString(text.Value) {
+				found = text.Value
+			}
+		}
+		if found != "" && !strings.HasSuffix(f.name, "_sql.go") {
+			t.Errorf("%s has SQL, which belongs in a file named *_sql.go: %s", f.name, found)
 		}
 	}
 }

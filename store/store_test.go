@@ -98,18 +98,5 @@ func itemNames(t testing.TB, db *DB) []string {
 
 // testNames shows how a query is written once for both kinds of transaction.
 func testNames(r Reader) ([]string, error) {
-	rows, err := r.Query("SELECT name FROM items ORDER BY id")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = rows.Close() }()
-	var names []string
-	for rows.Next() {
-		var n string
-		if err := rows.Scan(&n); err != nil {
-			return nil, err
-		}
-		names = append(names, n)
-	}
-	return names, rows.Err()
+	return Column[string](r, "SELECT name FROM items ORDER BY id")
 }

@@ -48,8 +48,9 @@ func (x *collects) add(c *collect) {
 	x.all = append(x.all, c)
 }
 
-// collectInGroup counts an occurrence in its group when the transaction's function has returned. A group that is new speaks
-// at once, the group of all others after the rule's group time.
+// collectInGroup counts an occurrence in its group when the transaction's function has returned. A group that is new speaks at
+// once, the group of all others after the rule's group time. Beyond Most groups of the rule, it is counted in the group of "".
+// A rule that is gone, turned off or of an archived project changes nothing.
 func collectInGroup(tx *store.Tx, c Collected) error {
 	held, fresh := store.Local[collects](tx)
 	if fresh {

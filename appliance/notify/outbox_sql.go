@@ -98,7 +98,7 @@ const sqlNotifyNextOf = `SELECT n.notification_no, n.id, n.created_at, n.subject
 	FROM notifications n JOIN notification_channels c USING (channel_no)
 	WHERE n.channel_no = ? AND n.state = 'pending' ORDER BY n.next_attempt_at, n.notification_no LIMIT 1`
 
-// nextOf is the pending message of a channel whose turn is first.
+// nextOf is the pending message of a channel whose turn is first, due or not.
 func nextOf(tx store.Reader, channelNo int64) (o Outgoing, err error) {
 	var reached string
 	err = tx.QueryRow(sqlNotifyNextOf, channelNo).Scan(append([]any{&o.No, &o.ID, &o.CreatedAt, &o.Subject, &o.Body, &o.Attempts,
@@ -116,8 +116,8 @@ func insertNotification(tx *store.Tx, n Notification, ruleNo, channelNo int64) e
 	return err
 }
 
-// updateNotification stores what became of an attempt. A message that was given up while it was on its way stays so, unless it
-// arrived.
+// updateNotification stores state, attempts, next attempt, error, end and who was reached of a message that is still pending.
+// One that was given up while it was on its way is changed only when it arrived.
 func updateNotification(tx *store.Tx, n Notification) error {
 	_, err := tx.Exec(`UPDATE notifications SET state = ?1, attempts = ?2, next_attempt_at = ?3, last_error = ?4, ended_at = ?5, reached = ?7
 		WHERE notification_no = ?6 AND (state = 'pending' OR state = 'dead' AND ?1 = 'delivered')`, string(n.State), n.Attempts,
@@ -192,8 +192,8 @@ func pruneNotifications(tx *store.Tx, before time.Time, limit int) (int, error) 
 	return int(res.RowsAffected()), err
 }
 
-// boundWaits brings forward what is due later than can be meant: groups after their rule's time, messages and channels
-// after the latest.
+// boundWaits brings forward what is due later than can be meant, after the clock was set back: groups after their rule's time,
+// messages and channels after the latest.
 func boundWaits(tx *store.Tx, latest time.Time) error {
 	for _, statement := range []string{
 		`UPDATE notification_groups SET due_at = ?1 WHERE due_at > ?1 AND due_at > ?1 + 1000000 *

@@ -168,7 +168,7 @@ func bulkRetryTasks(tx store.Reader, no int64, status TaskStatus, after, limit i
 	return store.All(tx, scanBulkRow, bulkRowsQuery(status), append(args, limit)...)
 }
 
-// bulkRetryTaskOf finds the task that a command is the child of.
+// bulkRetryTaskOf finds the task whose newest child a command is.
 func bulkRetryTaskOf(tx store.Reader, commandNo int64) (TaskRow, error) {
 	return scanBulkRow(tx.QueryRow(sqlBulkTaskOf, commandNo))
 }
@@ -179,7 +179,7 @@ func bulkRetryCounts(tx store.Reader) (n OpenCounts, err error) {
 	return n, err
 }
 
-// insertBulkRetry stores a bulk retry that nobody sees yet and returns its number.
+// insertBulkRetry stores a bulk retry and returns its number. Nobody sees it before openBulkRetry gives it its parent.
 func insertBulkRetry(tx *store.Tx, b BulkRetry) (int64, error) {
 	res, err := tx.Exec(`INSERT INTO bulk_retries (project_no, agent_no, engine, filter, request, total, is_open, created_at)
 		VALUES (?, ?, ?, ?, ?, ?, 0, ?)`, b.ProjectNo, store.OrNull(b.AgentNo), b.Engine, string(b.Filter), b.Request, b.Total, tx.Now())
@@ -243,7 +243,7 @@ func updateBulkRetryTask(tx *store.Tx, t TaskRow) error {
 var bulkCounters = map[TaskStatus]string{Completed: "completed", Failed: "failed",
 	TimedOut: "timed_out", Refused: "refused", Cancelled: "cancelled"}
 
-// countBulkRetryTask counts a task that has ended.
+// countBulkRetryTask counts a task that ended with the status.
 func countBulkRetryTask(tx *store.Tx, no int64, status TaskStatus) error {
 	column, ok := bulkCounters[status]
 	if !ok {
@@ -266,7 +266,7 @@ func touchBulkRetry(tx *store.Tx, commandNo int64, deadline time.Time) error {
 	return err
 }
 
-// closeBulkRetry ends a bulk retry: what waits is cancelled.
+// closeBulkRetry ends a bulk retry; tasks that wait are cancelled with the reason.
 func closeBulkRetry(tx *store.Tx, no int64, reason string) error {
 	res, err := tx.Exec(sqlBulkCloseTasks, reason, no)
 	if err != nil {

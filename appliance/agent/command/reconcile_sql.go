@@ -18,8 +18,8 @@ const sqlTasksStarted = `SELECT t.task_no, t.project_no, t.engine, t.task_id, t.
 
 const sqlOpenTargets = `SELECT project_no, coalesce(target_id, '') FROM commands WHERE ` + OpenCommands + ` AND action = ?`
 
-// commandTasksStarted lists tasks of active projects that began before the cutoff and are still started, behind a place.
-// The plus keeps it on the index of started tasks, which holds what runs now.
+// commandTasksStarted lists tasks of active projects that began before the cutoff and are still started, by the time they
+// began, behind a place. The plus keeps it on the index of started tasks, which holds what runs now.
 func commandTasksStarted(tx store.Reader, before, at time.Time, after int64, limit int) ([]StartedTask, error) {
 	return store.All(tx, func(row *store.Row) (t StartedTask, err error) {
 		var reporter sql.NullInt64

@@ -19,7 +19,7 @@ WHERE project_no = ? AND fingerprint = ?`
 FROM json_each(?) j CROSS JOIN failure_groups g ON g.project_no = ? AND g.fingerprint = j.value`
 )
 
-// failureHeads returns those groups of the project that are stored.
+// failureHeads returns those groups of the project that are stored, in no order.
 func failureHeads(tx *store.Tx, projectNo int64, fingerprints []string) ([]Head, error) {
 	query, args := sqlFailureHead, []any{projectNo, fingerprints[0]}
 	if len(fingerprints) > 1 {

@@ -153,8 +153,9 @@ func fireRuns(tx store.Reader, projectNo int64, perSchedule, limit int) ([]Fire,
 	return queryFires(tx, sqlFireRuns, perSchedule, projectNo, limit)
 }
 
-// fireTargets returns agents that may take a fire of the engine. Names of engines hold no quotes, so a quoted one in the
-// JSON text of a list is an element of it.
+// fireTargets returns agents that may take a fire of the engine (agents G.3): first those that report the engine, the most
+// recently seen first, then those it is declared for. Names of engines hold no quotes, so a quoted one in the JSON text of a
+// list is an element of it.
 func fireTargets(tx store.Reader, projectNo int64, engine string, limit int) ([]Target, error) {
 	const live = ` FROM agents a WHERE a.project_no = ? AND a.state = 'online' AND a.revoked_at IS NULL
 		AND EXISTS (SELECT 1 FROM projects p WHERE p.project_no = a.project_no AND p.is_active = 1)`

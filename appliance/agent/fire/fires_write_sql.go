@@ -62,7 +62,8 @@ func pendingBoundExpiry(tx *store.Tx, latest time.Time) error {
 }
 
 // pruneFires removes fires that were fired before the cutoff and are not buffered among the next scan rows. Numbers grow with
-// time, so that one older than the cutoff tells of those before it, also where a clock that was ahead has dated them.
+// time, so that one older than the cutoff tells of those before it, also where a clock that was ahead has dated them. next is
+// where to go on; 0 when nothing is left.
 func pruneFires(tx *store.Tx, afterNo int64, cutoff time.Time, scan int) (removed int, next int64, err error) {
 	seen, upTo, last, more := 0, afterNo, afterNo, true
 	err = store.Each(tx, func(row *store.Row) error {

@@ -62,7 +62,8 @@ func purgeSchedule(tx *store.Tx, no int64, limit int) (removed int, gone bool, e
 	return removed, err == nil, err
 }
 
-// scheduleDecided stores what a decision changes. A schedule that was disabled stays without a next slot.
+// scheduleDecided stores what a decision changes: DecidedAt, NextRunAt, LastRunAt and TotalRuns. A schedule that was disabled
+// stays without a next slot.
 func scheduleDecided(tx *store.Tx, s Schedule) error {
 	_, err := tx.Exec(`UPDATE schedules SET decided_at = ?, next_run_at = CASE WHEN is_enabled = 1 THEN ? END, last_run_at = ?, total_runs = ?
 		WHERE schedule_no = ?`, s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.No)

@@ -129,7 +129,7 @@ t.args, t.kwargs, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.re
 t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at
 FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
 
-// listTasks returns a page of tasks, newest first.
+// listTasks returns a page, newest first by id.
 func listTasks(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Task, error) {
 	text, args := tasksQuery(projectNo, f, page)
 	return store.All(tx, scanTask, text, args...)
@@ -170,7 +170,7 @@ func MatchTasks(q *store.Where, projectNo int64, f Filter) {
 
 var likeEscaper = strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`)
 
-// Select finds a task by its identity.
+// Select finds a task by its identity; NotFound when there is none.
 func Select(tx store.Reader, projectNo int64, engine, taskID string) (Task, error) {
 	return scanTask(tx.QueryRow(sqlTaskSelect+` WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`, projectNo, engine,
 		taskID))

@@ -130,8 +130,8 @@ func deleteRoom(tx *store.Tx, roomNo int64) error {
 	return err
 }
 
-// purgeRoom removes at most limit rows of what a deleted room leaves, its log newest first so that threads go before
-// their roots, and the room itself at last.
+// purgeRoom removes at most limit rows of what a deleted room leaves, its log newest first so that threads go before their
+// roots, and the room itself at last. done reports that nothing is left.
 func purgeRoom(tx *store.Tx, roomNo int64, limit int) (removed int, done bool, err error) {
 	for _, stmt := range []string{
 		`DELETE FROM room_items WHERE item_no IN

@@ -12,6 +12,7 @@ func selectRecovery(tx store.Reader) (throughAgent int64, running bool, err erro
 	return store.MetaNumber(tx, metaRecovering)
 }
 
+// SetRecovery notes that a recovery is running, and through which agent it has come.
 func SetRecovery(tx *store.Tx, throughAgent int64) error {
 	return store.SetMetaNumber(tx, metaRecovering, throughAgent)
 }

@@ -43,6 +43,7 @@ func roomPerson(tx store.Reader, where string, args ...any) (room.Person, error)
 	return row.Person(), nil
 }
 
+// QueryPeople runs a query that selects RoomPersonColumns.
 func QueryPeople(tx store.Reader, query string, args ...any) ([]room.Person, error) {
 	return store.List(tx, func(row *store.Row) (room.Person, error) {
 		var r RoomPersonRow

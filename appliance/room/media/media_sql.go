@@ -55,7 +55,8 @@ func selectRecords(tx store.Reader, after int64, limit int) ([]Record, error) {
 // mediaSoon is how long after its upload a file is usually named by a message.
 const mediaSoon = 2 * time.Minute
 
-// namedSoon looks among the items whose ids were made about when the file came: these begin with their time.
+// namedSoon reports whether a message made within a few minutes of the file names it; false decides nothing. It looks by ids,
+// which begin with their time.
 func namedSoon(tx store.Reader, m Record) (named bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items
 		WHERE id >= ? AND id < ? AND +room_no = ? AND instr(attachments, ?) > 0)`,

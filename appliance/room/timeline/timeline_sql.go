@@ -168,8 +168,8 @@ func (w *timelineRow) get() room.Item {
 	return i
 }
 
-// queryPage reads at most limit items, and fewer, but at least one, where their texts together reach
-// timeline.MaxReadBytes. more tells that the query has further ones.
+// queryPage returns up to limit items; fewer, but at least one, where their texts together reach MaxReadBytes. more reports
+// that there are further ones.
 func queryPage(tx store.Reader, limit int, query string, args ...any) (items []room.Item, more bool, err error) {
 	items = []room.Item{}
 	size := 0

@@ -44,10 +44,12 @@ func daemonCommands(tx store.Reader, query string, args ...any) ([]Row, error) {
 	return store.All(tx, scanDaemonCommand, query, args...)
 }
 
+// DaemonCommand finds a command by its number; NotFound when there is none.
 func DaemonCommand(tx store.Reader, commandNo int64) (Row, error) {
 	return scanDaemonCommand(tx.QueryRow(daemonCommandSelect+`WHERE c.command_no = ?`, commandNo))
 }
 
+// DaemonCommandByID finds a command by its ID; NotFound when there is none.
 func DaemonCommandByID(tx store.Reader, id uuid.UUID) (Row, error) {
 	return scanDaemonCommand(tx.QueryRow(daemonCommandSelect+`WHERE c.id = ?`, id))
 }

@@ -172,6 +172,7 @@ func putTree(tx *store.Tx, t *Tree) (former int64, err error) {
 	return former, err
 }
 
+// SelectStorage returns what the daemon last reported of its roots.
 func SelectStorage(tx store.Reader, daemonNo int64) ([]Storage, error) {
 	return store.All(tx, func(row *store.Row) (Storage, error) {
 		s := Storage{Entry: &pb.StorageEntry{}}

@@ -125,6 +125,7 @@ func firstPreview(list []Preview, err error) (Preview, bool, error) {
 	return list[0], true, nil
 }
 
+// PreviewByNo finds a preview by its number.
 func PreviewByNo(tx store.Reader, no int64) (Preview, bool, error) {
 	return firstPreview(queryPreviews(tx, `preview_no = ?`, no))
 }

@@ -47,6 +47,7 @@ func routeByNo(tx store.Reader, no int64) (Route, bool, error) {
 	return queryRoute(tx, `r.route_no = ?`, no)
 }
 
+// RouteByID finds a route by its ID.
 func RouteByID(tx store.Reader, id uuid.UUID) (Route, bool, error) {
 	return queryRoute(tx, `r.id = ?`, id)
 }
@@ -306,7 +307,7 @@ func routeRemovals(tx store.Reader, daemonNo int64) ([]*pb.Command, error) {
 	return out, err
 }
 
-// Routes that a job names stay with it.
+// routeForget deletes the removed routes of a daemon. Routes that a job names stay with it.
 func routeForget(tx *store.Tx, daemonNo int64) error {
 	_, err := tx.Exec(`DELETE FROM archive_routes WHERE (source_daemon_no = ?1 OR target_daemon_no = ?1) AND removed_at IS NOT NULL
 		AND NOT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.route_no = archive_routes.route_no)`, daemonNo)
