@@ -25,7 +25,7 @@ func TestUpgradeKeepsTheDaysOnWhichSchedulesFire(t *testing.T) {
 	for scheduler, want := range map[string]schedule.DayRule{schedule.Own: schedule.EitherDay, "celery-beat": schedule.BothDays} {
 		var s schedule.Schedule
 		err := db.View(t.Context(), func(tx store.Reader) (err error) {
-			s, err = schedule.ScheduleByName(tx, 1, scheduler, "n")
+			s, err = schedule.ByName(tx, 1, scheduler, "n")
 			return err
 		})
 		if err != nil || s.DayRule != want {

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
 	"signalbox/store"
@@ -115,9 +116,9 @@ func (d *Directory) record(tx *store.Tx, who Principal, action string, projectNo
 		meta = nil
 	}
 	return d.log.Append(tx, audit.Entry{
-		ProjectNo: projectNo, UserID: TextOrNil(who.ID), Action: action, TargetType: targetType, TargetID: &targetID,
+		ProjectNo: projectNo, UserID: optional.Of(who.ID), Action: action, TargetType: targetType, TargetID: &targetID,
 		Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
-		SourceIP: TextOrNil(who.SourceIP), UserAgent: TextOrNil(who.UserAgent),
+		SourceIP: optional.Of(who.SourceIP), UserAgent: optional.Of(who.UserAgent),
 	})
 }
 

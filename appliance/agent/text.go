@@ -1,6 +1,8 @@
 package agent
 
-import "unicode/utf8"
+import (
+	"unicode/utf8"
+)
 
 // CutRunes returns the first n characters of s.
 func CutRunes(s string, n int) string {
@@ -13,12 +15,4 @@ func CutRunes(s string, n int) string {
 		i += size
 	}
 	return s[:i]
-}
-
-// TextOrNil is nil for the empty text.
-func TextOrNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }

@@ -199,21 +199,21 @@ func deleteRule(tx *store.Tx, no int64) error {
 	return err
 }
 
-const sqlNotifyOffline = `SELECT a.agent_no, a.id, a.name, a.project_no, p.is_active, a.offline_since, a.last_seen_at
+const sqlOffline = `SELECT a.agent_no, a.id, a.name, a.project_no, p.is_active, a.offline_since, a.last_seen_at
 	FROM agents a JOIN projects p USING (project_no)
 	WHERE a.state = 'offline' AND a.revoked_at IS NULL AND a.offline_told IS NOT a.offline_since
 	ORDER BY a.offline_since, a.agent_no LIMIT ?`
 
-// SelectOffline lists agents in an offline period that was not looked at, the longest first; revoked ones are not.
-func SelectOffline(tx store.Reader, limit int) ([]OfflineAgent, error) {
+// selectOffline lists agents in an offline period that was not looked at, the longest first; revoked ones are not.
+func selectOffline(tx store.Reader, limit int) ([]OfflineAgent, error) {
 	return store.All(tx, func(row *store.Row) (a OfflineAgent, err error) {
 		err = row.Scan(&a.No, &a.ID, &a.Name, &a.ProjectNo, &a.Active, &a.Since, &a.LastSeenAt)
 		return a, err
-	}, sqlNotifyOffline, limit)
+	}, sqlOffline, limit)
 }
 
-// MarkOffline records that an offline period was looked at.
-func MarkOffline(tx *store.Tx, agentNo int64, since time.Time) error {
+// markOffline records that an offline period was looked at.
+func markOffline(tx *store.Tx, agentNo int64, since time.Time) error {
 	_, err := tx.Exec(`UPDATE agents SET offline_told = ? WHERE agent_no = ?`, since, agentNo)
 	return err
 }

@@ -73,7 +73,7 @@ func flushCollected(tx *store.Tx, held *collects) error {
 		}
 		if !full[c.RuleNo] {
 			var groups int
-			if err := tx.QueryRow(sqlNotifyGroups, c.RuleNo).Scan(&groups); err != nil {
+			if err := tx.QueryRow(sqlGroups, c.RuleNo).Scan(&groups); err != nil {
 				return err
 			}
 			full[c.RuleNo] = groups >= c.Most
@@ -99,9 +99,9 @@ func flushCollected(tx *store.Tx, held *collects) error {
 	return nil
 }
 
-const sqlNotifyGroups = `SELECT count(*) FROM notification_groups WHERE rule_no = ?`
+const sqlGroups = `SELECT count(*) FROM notification_groups WHERE rule_no = ?`
 
-const sqlNotifyCount = `UPDATE notification_groups SET collected = collected + ?6,
+const sqlCount = `UPDATE notification_groups SET collected = collected + ?6,
 	first_at = CASE WHEN collected = 0 THEN ?3 ELSE min(first_at, ?3) END,
 	last_at = CASE WHEN collected = 0 THEN ?7 ELSE max(last_at, ?7) END, sample = ?4,
 	is_told = CASE WHEN collected = 0 AND due_at <= ?5 THEN 0 ELSE is_told END -- to be forgotten: it is new
@@ -113,7 +113,7 @@ func countInGroup(tx *store.Tx, c *collect) (known bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	res, err := tx.Exec(sqlNotifyCount, c.RuleNo, c.Key, c.first, string(sample), tx.Now(), c.count, c.last)
+	res, err := tx.Exec(sqlCount, c.RuleNo, c.Key, c.first, string(sample), tx.Now(), c.count, c.last)
 	return res.RowsAffected() == 1, err
 }
 

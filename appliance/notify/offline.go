@@ -34,7 +34,7 @@ func (s *Service) lookOffline(ctx context.Context) (next time.Time, err error) {
 	for {
 		var due bool
 		err := s.st.View(ctx, func(tx store.Reader) error {
-			first, err := SelectOffline(tx, 1)
+			first, err := selectOffline(tx, 1)
 			next = time.Time{}
 			if err == nil && len(first) > 0 {
 				next = s.tellAt(&first[0], tx.Now())
@@ -65,7 +65,7 @@ func (s *Service) tellAt(a *OfflineAgent, now time.Time) time.Time {
 }
 
 func (s *Service) tellOffline(tx *store.Tx) error {
-	agents, err := SelectOffline(tx, offlineBatch)
+	agents, err := selectOffline(tx, offlineBatch)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (s *Service) tellOffline(tx *store.Tx) error {
 		if s.tellAt(a, tx.Now()).After(tx.Now()) {
 			break // the others are later
 		}
-		if err := MarkOffline(tx, a.No, a.Since); err != nil {
+		if err := markOffline(tx, a.No, a.Since); err != nil {
 			return err
 		}
 		if !a.Active {

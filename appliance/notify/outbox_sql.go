@@ -10,15 +10,15 @@ import (
 	"signalbox/store"
 )
 
-const sqlNotifyNextGroup = `SELECT min(due_at) FROM notification_groups`
+const sqlNextGroup = `SELECT min(due_at) FROM notification_groups`
 
 // nextGroup is when the first group is due; the zero time when there is none.
 func nextGroup(tx store.Reader) (at time.Time, err error) {
-	err = tx.QueryRow(sqlNotifyNextGroup).Scan(&at)
+	err = tx.QueryRow(sqlNextGroup).Scan(&at)
 	return at, err
 }
 
-const sqlNotifyDueGroups = `SELECT g.rule_no, r.id, r.name, r.project_no, p.id, p.slug, r.trigger, r.group_seconds, g.group_key,
+const sqlDueGroups = `SELECT g.rule_no, r.id, r.name, r.project_no, p.id, p.slug, r.trigger, r.group_seconds, g.group_key,
 	g.collected, g.is_told, g.first_at, g.last_at, g.sample
 	FROM notification_groups g JOIN notification_rules r USING (rule_no) JOIN projects p USING (project_no)
 	WHERE g.due_at <= ? ORDER BY g.due_at LIMIT ?`
@@ -33,7 +33,7 @@ func dueGroups(tx store.Reader, now time.Time, limit int) ([]Group, error) {
 		}
 		g.Silence = time.Duration(seconds) * time.Second
 		return g, nil
-	}, sqlNotifyDueGroups, now, limit)
+	}, sqlDueGroups, now, limit)
 }
 
 // groupTold empties a group and has it silent until the time.
@@ -49,32 +49,32 @@ func forgetGroup(tx *store.Tx, ruleNo int64, key string) error {
 	return err
 }
 
-const sqlNotifyRuleChannels = `SELECT channel_no FROM notification_rule_channels JOIN notification_channels USING (channel_no)
+const sqlRuleChannels = `SELECT channel_no FROM notification_rule_channels JOIN notification_channels USING (channel_no)
 	WHERE rule_no = ? AND is_enabled = 1 ORDER BY channel_no`
 
 // ruleChannels lists the enabled channels of a rule.
 func ruleChannels(tx store.Reader, ruleNo int64) ([]int64, error) {
-	return store.Column[int64](tx, sqlNotifyRuleChannels, ruleNo)
+	return store.Column[int64](tx, sqlRuleChannels, ruleNo)
 }
 
-const sqlNotifyPendingOf = `SELECT count(*) FROM notifications WHERE channel_no = ? AND state = 'pending'`
+const sqlPendingOf = `SELECT count(*) FROM notifications WHERE channel_no = ? AND state = 'pending'`
 
 // pendingOf counts the pending messages of a channel.
 func pendingOf(tx store.Reader, channelNo int64) (n int, err error) {
-	err = tx.QueryRow(sqlNotifyPendingOf, channelNo).Scan(&n)
+	err = tx.QueryRow(sqlPendingOf, channelNo).Scan(&n)
 	return n, err
 }
 
-const sqlNotifyPendingCount = `SELECT count(*) FROM notifications WHERE state = 'pending'`
+const sqlPendingCount = `SELECT count(*) FROM notifications WHERE state = 'pending'`
 
 // pendingCount counts all pending messages.
 func pendingCount(tx store.Reader) (n int64, err error) {
-	err = tx.QueryRow(sqlNotifyPendingCount).Scan(&n)
+	err = tx.QueryRow(sqlPendingCount).Scan(&n)
 	return n, err
 }
 
 // One look into the index for each channel, however much waits for it.
-const sqlNotifyDueChannels = `SELECT c.channel_no, c.failures, c.retry_at, (SELECT min(n.next_attempt_at) FROM notifications n
+const sqlDueChannels = `SELECT c.channel_no, c.failures, c.retry_at, (SELECT min(n.next_attempt_at) FROM notifications n
 	WHERE n.channel_no = c.channel_no AND n.state = 'pending') FROM notification_channels c WHERE c.is_enabled = 1`
 
 // dueChannels lists the enabled channels with pending messages, and when the first of each is due.
@@ -89,11 +89,11 @@ func dueChannels(tx store.Reader) ([]ChannelDue, error) {
 			out = append(out, c)
 		}
 		return nil
-	}, sqlNotifyDueChannels)
+	}, sqlDueChannels)
 	return out, err
 }
 
-const sqlNotifyNextOf = `SELECT n.notification_no, n.id, n.created_at, n.subject, n.body, n.attempts, n.expires_at, n.reached,
+const sqlNextOf = `SELECT n.notification_no, n.id, n.created_at, n.subject, n.body, n.attempts, n.expires_at, n.reached,
 	` + channelColumns + `
 	FROM notifications n JOIN notification_channels c USING (channel_no)
 	WHERE n.channel_no = ? AND n.state = 'pending' ORDER BY n.next_attempt_at, n.notification_no LIMIT 1`
@@ -101,7 +101,7 @@ const sqlNotifyNextOf = `SELECT n.notification_no, n.id, n.created_at, n.subject
 // nextOf is the pending message of a channel whose turn is first, due or not.
 func nextOf(tx store.Reader, channelNo int64) (o Outgoing, err error) {
 	var reached string
-	err = tx.QueryRow(sqlNotifyNextOf, channelNo).Scan(append([]any{&o.No, &o.ID, &o.CreatedAt, &o.Subject, &o.Body, &o.Attempts,
+	err = tx.QueryRow(sqlNextOf, channelNo).Scan(append([]any{&o.No, &o.ID, &o.CreatedAt, &o.Subject, &o.Body, &o.Attempts,
 		&o.ExpiresAt, &reached}, channelFields(&o.Channel)...)...)
 	o.Reached = strings.Fields(reached)
 	return o, err
@@ -139,20 +139,20 @@ func resumeChannel(tx *store.Tx, channelNo int64, all bool) error {
 	if err != nil || !all {
 		return err
 	}
-	_, err = tx.Exec(sqlNotifyResume, channelNo, tx.Now())
+	_, err = tx.Exec(sqlResume, channelNo, tx.Now())
 	return err
 }
 
-const sqlNotifyResume = `UPDATE notifications SET next_attempt_at = min(created_at, ?2)
+const sqlResume = `UPDATE notifications SET next_attempt_at = min(created_at, ?2)
 	WHERE channel_no = ?1 AND state = 'pending' AND next_attempt_at > min(created_at, ?2)`
 
 // expireNotifications gives up the pending messages of a channel whose time is over; those that were never tried for the reason.
 func expireNotifications(tx *store.Tx, channelNo int64, reason string) error {
-	_, err := tx.Exec(sqlNotifyExpire, channelNo, tx.Now(), reason)
+	_, err := tx.Exec(sqlExpire, channelNo, tx.Now(), reason)
 	return err
 }
 
-const sqlNotifyExpire = `UPDATE notifications SET state = 'dead', next_attempt_at = NULL, last_error = coalesce(last_error, ?3),
+const sqlExpire = `UPDATE notifications SET state = 'dead', next_attempt_at = NULL, last_error = coalesce(last_error, ?3),
 	ended_at = ?2 WHERE channel_no = ?1 AND state = 'pending' AND expires_at <= ?2`
 
 // reviveNotification makes a dead message pending again, as if it were new; false when it is not dead.
@@ -162,8 +162,8 @@ func reviveNotification(tx *store.Tx, no int64, expires time.Time) (bool, error)
 	return res.RowsAffected() == 1, err
 }
 
-// notifySilence gives up the pending messages of a project, and forgets what its rules have collected.
-func notifySilence(tx *store.Tx, projectNo int64, reason string) error {
+// silenceProject gives up the pending messages of a project, and forgets what its rules have collected.
+func silenceProject(tx *store.Tx, projectNo int64, reason string) error {
 	if _, err := tx.Exec(`DELETE FROM notification_groups WHERE rule_no IN (SELECT rule_no FROM notification_rules
 		WHERE project_no = ?)`, projectNo); err != nil {
 		return err
@@ -174,21 +174,21 @@ func notifySilence(tx *store.Tx, projectNo int64, reason string) error {
 	return err
 }
 
-const sqlNotifyEndPending = `UPDATE notifications SET state = 'dead', next_attempt_at = NULL, last_error = ?, ended_at = ?
+const sqlEndPending = `UPDATE notifications SET state = 'dead', next_attempt_at = NULL, last_error = ?, ended_at = ?
 	WHERE channel_no = ? AND state = 'pending'`
 
 // endPending gives up the pending messages of a channel.
 func endPending(tx *store.Tx, channelNo int64, reason string) error {
-	_, err := tx.Exec(sqlNotifyEndPending, reason, tx.Now(), channelNo)
+	_, err := tx.Exec(sqlEndPending, reason, tx.Now(), channelNo)
 	return err
 }
 
-const sqlNotifyPrune = `DELETE FROM notifications WHERE notification_no IN
+const sqlPrune = `DELETE FROM notifications WHERE notification_no IN
 	(SELECT notification_no FROM notifications WHERE ended_at IS NOT NULL AND ended_at < ? ORDER BY ended_at LIMIT ?)`
 
 // pruneNotifications removes messages that ended before the time, at most limit.
 func pruneNotifications(tx *store.Tx, before time.Time, limit int) (int, error) {
-	res, err := tx.Exec(sqlNotifyPrune, before, limit)
+	res, err := tx.Exec(sqlPrune, before, limit)
 	return int(res.RowsAffected()), err
 }
 

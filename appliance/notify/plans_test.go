@@ -80,7 +80,7 @@ func TestOfflinePeriodsAreLookedAtOnce(t *testing.T) {
 		t.Helper()
 		var got []string
 		if err := db.View(context.Background(), func(tx store.Reader) error {
-			all, err := SelectOffline(tx, 10)
+			all, err := selectOffline(tx, 10)
 			for _, a := range all {
 				got = append(got, a.Name)
 			}
@@ -93,7 +93,7 @@ func TestOfflinePeriodsAreLookedAtOnce(t *testing.T) {
 		}
 	}
 	offline("agent-0", "agent-1", "agent-2")
-	update(func(tx *store.Tx) error { return MarkOffline(tx, no, since.Add(2*time.Second)) })
+	update(func(tx *store.Tx) error { return markOffline(tx, no, since.Add(2*time.Second)) })
 	offline("agent-0", "agent-1")
 	update(func(tx *store.Tx) error {
 		_, err := tx.Exec(`UPDATE agents SET offline_since = ? WHERE agent_no = ?`, since.Add(-time.Second), no)
@@ -104,8 +104,8 @@ func TestOfflinePeriodsAreLookedAtOnce(t *testing.T) {
 
 // frequentStatements are the statements that notifications run again and again, for the test of their plans.
 var frequentStatements = map[string]string{
-	"next group": sqlNotifyNextGroup, "due groups": sqlNotifyDueGroups, "groups of a rule": sqlNotifyGroups, "count": sqlNotifyCount,
-	"channels of a rule": sqlNotifyRuleChannels, "due channels": sqlNotifyDueChannels, "next message": sqlNotifyNextOf,
-	"pending of a channel": sqlNotifyPendingOf, "pending": sqlNotifyPendingCount, "resume": sqlNotifyResume,
-	"expire": sqlNotifyExpire, "end pending": sqlNotifyEndPending, "prune": sqlNotifyPrune, "offline": sqlNotifyOffline,
+	"next group": sqlNextGroup, "due groups": sqlDueGroups, "groups of a rule": sqlGroups, "count": sqlCount,
+	"channels of a rule": sqlRuleChannels, "due channels": sqlDueChannels, "next message": sqlNextOf,
+	"pending of a channel": sqlPendingOf, "pending": sqlPendingCount, "resume": sqlResume,
+	"expire": sqlExpire, "end pending": sqlEndPending, "prune": sqlPrune, "offline": sqlOffline,
 }

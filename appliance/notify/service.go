@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
 	"signalbox/store"
@@ -160,7 +161,7 @@ func (s *Service) reindex(tx *store.Tx) error {
 // archived one has collected is forgotten and what waits is given up; nothing is told of it from then on.
 func (s *Service) ProjectChanged(tx *store.Tx, p agent.Project) error {
 	if !p.IsActive {
-		if err := notifySilence(tx, p.No, "the project was archived"); err != nil {
+		if err := silenceProject(tx, p.No, "the project was archived"); err != nil {
 			return err
 		}
 	}
@@ -175,16 +176,9 @@ func (s *Service) record(tx *store.Tx, who agent.Principal, action string, proje
 		return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", action)
 	}
 	id := target.String()
-	return s.log.Append(tx, audit.Entry{ProjectNo: projectNo, UserID: orNil(who.ID), Action: action, TargetType: targetType,
-		TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: meta, SourceIP: orNil(who.SourceIP),
-		UserAgent: orNil(who.UserAgent)})
-}
-
-func orNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
+	return s.log.Append(tx, audit.Entry{ProjectNo: projectNo, UserID: optional.Of(who.ID), Action: action, TargetType: targetType,
+		TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: meta, SourceIP: optional.Of(who.SourceIP),
+		UserAgent: optional.Of(who.UserAgent)})
 }
 
 type noObserver struct{}

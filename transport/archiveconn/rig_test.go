@@ -254,7 +254,7 @@ func (r *rig) enqueue(c *client, size int) (row command.Row) {
 func (r *rig) row(no int64) (row command.Row) {
 	r.t.Helper()
 	if err := r.db.View(ctx, func(tx store.Reader) (err error) {
-		row, err = command.DaemonCommand(tx, no)
+		row, err = command.ByNo(tx, no)
 		return err
 	}); err != nil {
 		r.t.Fatal(err)

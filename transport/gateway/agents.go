@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
@@ -46,9 +47,9 @@ type agentDetail struct {
 }
 
 func (s *Server) agentOf(a room.Agent, parent *uuid.UUID, policy *room.Policy) agent {
-	out := agent{ID: a.ID, Name: a.Name, DisplayName: textOrNil(a.DisplayName), Description: a.Description,
-		IconURL: textOrNil(a.IconURL), Type: textOrNil(a.Type), ConnectorType: a.ConnectorType,
-		ConnectionModel: a.Profile.ConnectionModel, ParentID: parent, Policy: policy, Note: textOrNil(identity.OwnerOnlyHint(a)),
+	out := agent{ID: a.ID, Name: a.Name, DisplayName: optional.Of(a.DisplayName), Description: a.Description,
+		IconURL: optional.Of(a.IconURL), Type: optional.Of(a.Type), ConnectorType: a.ConnectorType,
+		ConnectionModel: a.Profile.ConnectionModel, ParentID: parent, Policy: policy, Note: optional.Of(identity.OwnerOnlyHint(a)),
 		Connections: len(s.svc.Connections.List(a.No)), CreatedAt: a.CreatedAt, UpdatedAt: a.UpdatedAt}
 	if a.OwnerNo != 0 {
 		out.OwnerID, out.OwnerName = &a.OwnerID, &a.OwnerName
@@ -70,14 +71,6 @@ func (s *Server) policiesFor(r *http.Request, p room.Person) (func(room.Agent) *
 		}
 		return a.Policy.WithoutRooms(func(id string) bool { return !known[strings.ToLower(id)] })
 	}, err
-}
-
-// textOrNil is null for the empty text.
-func textOrNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }
 
 // agents lists all agents by name: any may be put into a room.
@@ -190,7 +183,7 @@ func (s *Server) registered(w http.ResponseWriter, r *http.Request, p room.Perso
 		APIKey   string    `json:"api_key"`
 		ClientID *string   `json:"oauth_client_id"` // there is none: an agent has its key alone
 		Note     *string   `json:"note"`
-	}{got.Agent.ID, got.Key.Reveal(), nil, textOrNil(identity.OwnerOnlyHint(got.Agent))})
+	}{got.Agent.ID, got.Key.Reveal(), nil, optional.Of(identity.OwnerOnlyHint(got.Agent))})
 }
 
 // setPolicy says who may address an agent (rooms D.8); null opens it to everybody.

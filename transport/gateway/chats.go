@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
@@ -98,7 +99,7 @@ func messageOf(roomID uuid.UUID, it room.Item, to room.Person) (message, error) 
 	case room.KindPerson:
 		m.Sender.Kind, m.Sender.UserID = "user", &it.SenderID
 		if it.SenderNo == to.No {
-			m.ClientTxn = textOrNil(it.RequestID)
+			m.ClientTxn = optional.Of(it.RequestID)
 		}
 	}
 	switch {
@@ -154,8 +155,8 @@ func (s *Server) chatOf(ctx context.Context, r room.Room, p room.Person) (chat, 
 	}
 	c.Agents, c.Members = make([]chatAgent, len(agents)), make([]chatMember, len(people))
 	for i, m := range agents {
-		c.Agents[i] = chatAgent{m.Agent.ID, m.Agent.Name, textOrNil(m.Agent.DisplayName), textOrNil(m.Agent.IconURL),
-			textOrNil(m.Alias), textOrNil(identity.OwnerOnlyHint(m.Agent))}
+		c.Agents[i] = chatAgent{m.Agent.ID, m.Agent.Name, optional.Of(m.Agent.DisplayName), optional.Of(m.Agent.IconURL),
+			optional.Of(m.Alias), optional.Of(identity.OwnerOnlyHint(m.Agent))}
 	}
 	c.CanManage = r.MayDelete(p.Actor())
 	for i, m := range people {

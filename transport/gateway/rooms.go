@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
@@ -68,8 +69,8 @@ type member struct {
 }
 
 func memberOf(m room.Member) member {
-	return member{m.Agent.ID, m.Agent.Name, textOrNil(m.Agent.DisplayName), textOrNil(m.Alias), m.Listening,
-		textOrNil(identity.OwnerOnlyHint(m.Agent)), m.JoinedAt}
+	return member{m.Agent.ID, m.Agent.Name, optional.Of(m.Agent.DisplayName), optional.Of(m.Alias), m.Listening,
+		optional.Of(identity.OwnerOnlyHint(m.Agent)), m.JoinedAt}
 }
 
 // personMember is a person in a room.

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/transport"
@@ -124,14 +125,7 @@ func (v *Server) subscribe(c *call) (any, error) {
 		Rooms   []uuid.UUID `json:"rooms"`
 		Evicted *string     `json:"evicted_connection_id"`
 		Warning *string     `json:"warning"`
-	}{true, someRooms(s.Rooms), orNull(s.Evicted), orNull(s.Warning)}, nil
-}
-
-func orNull(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
+	}{true, someRooms(s.Rooms), optional.Of(s.Evicted), optional.Of(s.Warning)}, nil
 }
 
 func (v *Server) unsubscribe(c *call) (any, error) {

@@ -109,7 +109,7 @@ func bulkRetriesStaged(tx store.Reader, limit int) ([]int64, error) {
 	return store.Column[int64](tx, sqlBulkRetriesStaged, limit)
 }
 
-// bulkListQuery is the statement of bulkRetryList; its arguments are project, id of the parent that a cursor names, limit.
+// bulkListQuery is the statement of listBulkRetries; its arguments are project, id of the parent that a cursor names, limit.
 func bulkListQuery(open, after bool) string {
 	text := sqlBulkRetry + ` WHERE b.project_no = ? AND b.command_no IS NOT NULL`
 	if open {
@@ -122,8 +122,8 @@ func bulkListQuery(open, after bool) string {
 	return text + ` ORDER BY b.bulk_retry_no DESC LIMIT ?`
 }
 
-// bulkRetryList returns a page of a project's bulk retries, newest first. The page's cursor holds the id of a parent.
-func bulkRetryList(tx store.Reader, projectNo int64, open bool, page agent.Page) ([]BulkRetry, error) {
+// listBulkRetries returns a page of a project's bulk retries, newest first. The page's cursor holds the id of a parent.
+func listBulkRetries(tx store.Reader, projectNo int64, open bool, page agent.Page) ([]BulkRetry, error) {
 	args := []any{projectNo}
 	if !page.After.IsZero() {
 		args = append(args, page.After.ID)

@@ -101,7 +101,7 @@ func find(tx store.Reader, projectNo int64, id uuid.UUID) (BulkRetry, error) {
 // List returns a page of the project's bulk retries, newest first; the cursor's id is that of a parent.
 func (s *Service) List(ctx context.Context, projectNo int64, open bool, page agent.Page) (list []BulkRetry, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) error {
-		if list, err = bulkRetryList(tx, projectNo, open, page); err != nil {
+		if list, err = listBulkRetries(tx, projectNo, open, page); err != nil {
 			return err
 		}
 		for i := range list {

@@ -34,7 +34,7 @@ func (c *Commands) Able(ctx context.Context, projectNo int64, action, engine str
 	}
 	var agents []Agent
 	err := c.st.View(ctx, func(tx store.Reader) (err error) {
-		agents, err = commandAgents(tx, projectNo)
+		agents, err = selectAgents(tx, projectNo)
 		return err
 	})
 	if err != nil {

@@ -21,15 +21,15 @@ func SelectProject(tx store.Reader, no int64, slug string) (p Project, err error
 
 // SelectAgent finds an agent of the project, also when it is revoked.
 func SelectAgent(tx store.Reader, projectNo int64, id uuid.UUID) (Agent, error) {
-	return commandAgent(tx, `a.id = ? AND a.project_no = ?`, id, projectNo)
+	return queryAgent(tx, `a.id = ? AND a.project_no = ?`, id, projectNo)
 }
 
-// commandAgentByNo finds an agent by its number, also when it is revoked.
-func commandAgentByNo(tx store.Reader, agentNo int64) (Agent, error) {
-	return commandAgent(tx, `a.agent_no = ?`, agentNo)
+// agentByNo finds an agent by its number, also when it is revoked.
+func agentByNo(tx store.Reader, agentNo int64) (Agent, error) {
+	return queryAgent(tx, `a.agent_no = ?`, agentNo)
 }
 
-func commandAgent(tx store.Reader, where string, args ...any) (Agent, error) {
+func queryAgent(tx store.Reader, where string, args ...any) (Agent, error) {
 	var a Agent
 	var engines, schedulers, capabilities string
 	var seen, connected, revoked time.Time
@@ -50,15 +50,15 @@ func commandAgent(tx store.Reader, where string, args ...any) (Agent, error) {
 	return a, store.FromJSON(capabilities, &a.Capabilities)
 }
 
-// commandAgentAlive reports whether the agent is revoked or its project archived: the check before every claim.
-func commandAgentAlive(tx store.Reader, agentNo int64) (revoked, archived bool, err error) {
+// agentAlive reports whether the agent is revoked or its project archived: the check before every claim.
+func agentAlive(tx store.Reader, agentNo int64) (revoked, archived bool, err error) {
 	err = tx.QueryRow(`SELECT a.revoked_at IS NOT NULL, p.is_active = 0`+agent.FromAgents+` WHERE a.agent_no = ?`, agentNo).
 		Scan(&revoked, &archived)
 	return revoked, archived, err
 }
 
-// commandTask finds what a retry tells the agent of the task it retries.
-func commandTask(tx store.Reader, projectNo int64, engine, taskID string) (t Task, err error) {
+// selectTask finds what a retry tells the agent of the task it retries.
+func selectTask(tx store.Reader, projectNo int64, engine, taskID string) (t Task, err error) {
 	var args, kwargs *string
 	err = tx.QueryRow(`SELECT name, priority, priority_reported, args, kwargs FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`,
 		projectNo, engine, taskID).Scan(&t.Name, &t.Priority, &t.PriorityReported, &args, &kwargs)
@@ -71,15 +71,15 @@ func holdsArguments(text *string, empty string) bool {
 	return text != nil && *text != empty && *text != "null"
 }
 
-// commandAgents lists the agents of a project that are not revoked, by name.
-func commandAgents(tx store.Reader, projectNo int64) ([]Agent, error) {
+// selectAgents lists the agents of a project that are not revoked, by name.
+func selectAgents(tx store.Reader, projectNo int64) ([]Agent, error) {
 	nos, err := store.Column[int64](tx, `SELECT agent_no FROM agents WHERE project_no = ? AND revoked_at IS NULL ORDER BY name`, projectNo)
 	if err != nil {
 		return nil, err
 	}
 	out := make([]Agent, 0, len(nos))
 	for _, no := range nos {
-		a, err := commandAgentByNo(tx, no)
+		a, err := agentByNo(tx, no)
 		if err != nil {
 			return nil, err
 		}
@@ -88,8 +88,8 @@ func commandAgents(tx store.Reader, projectNo int64) ([]Agent, error) {
 	return out, nil
 }
 
-// commandBulk finds the bulk retry that a command is the parent or a child of; the zero value when there is none.
-func commandBulk(tx store.Reader, commandNo int64) (b BulkStanding, err error) {
+// bulkOfCommand finds the bulk retry that a command is the parent or a child of; the zero value when there is none.
+func bulkOfCommand(tx store.Reader, commandNo int64) (b BulkStanding, err error) {
 	const columns = `SELECT b.command_no, c.id, c.status, b.total, b.completed, b.failed, b.timed_out, b.refused, b.cancelled,
 		(SELECT count(*) FROM bulk_retry_tasks w WHERE w.bulk_retry_no = b.bulk_retry_no AND ` + OpenBulkTasks + ` AND w.status = 'issued'),
 		coalesce(b.wait_reason, ''), `

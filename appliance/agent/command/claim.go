@@ -86,17 +86,17 @@ func (c *Commands) ClaimPending(ctx context.Context, p agent.Peer, r ClaimReques
 func (c *Commands) deliverable(ctx context.Context, p agent.Peer, r ClaimRequest, res *ClaimResult) (rows []DeliverableRow, err error) {
 	res.NextDue = nil
 	err = c.st.View(ctx, func(tx store.Reader) error {
-		res.Revoked, res.Archived, err = commandAgentAlive(tx, p.AgentNo)
+		res.Revoked, res.Archived, err = agentAlive(tx, p.AgentNo)
 		if err != nil || res.Revoked || res.Archived {
 			return err
 		}
 		now := tx.Now()
 		q := Deliverable{AgentNo: p.AgentNo, RetryEngines: r.RetryEngines, Limit: r.Limit, Redispatch: r.Redispatch,
 			SentAfter: now.Add(-c.opts.RedispatchWindow), SentUpTo: now.Add(-c.opts.RedispatchMinInterval)}
-		if rows, err = commandsDeliverable(tx, q); err != nil || len(rows) > 0 || !r.Redispatch {
+		if rows, err = selectDeliverable(tx, q); err != nil || len(rows) > 0 || !r.Redispatch {
 			return err
 		}
-		last, err := commandNextDispatchedAt(tx, p.AgentNo, q.SentUpTo, c.opts.RedispatchMinInterval)
+		last, err := nextDispatchedAt(tx, p.AgentNo, q.SentUpTo, c.opts.RedispatchMinInterval)
 		if err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ func (c *Commands) claimEach(ctx context.Context, p agent.Peer, r ClaimRequest, 
 		var ok bool
 		err := c.st.Update(ctx, "claim command", func(tx *store.Tx) (err error) {
 			ok = false
-			res.Revoked, res.Archived, err = commandAgentAlive(tx, p.AgentNo)
+			res.Revoked, res.Archived, err = agentAlive(tx, p.AgentNo)
 			if err != nil || res.Revoked || res.Archived {
 				return err
 			}
@@ -153,7 +153,7 @@ func (c *Commands) claimAll(ctx context.Context, p agent.Peer, rows []Deliverabl
 	err := c.st.Update(ctx, "claim commands", func(tx *store.Tx) (err error) {
 		taken = taken[:0]
 		bytes := 0
-		res.Revoked, res.Archived, err = commandAgentAlive(tx, p.AgentNo)
+		res.Revoked, res.Archived, err = agentAlive(tx, p.AgentNo)
 		if err != nil || res.Revoked || res.Archived {
 			return err
 		}
@@ -201,7 +201,7 @@ func (c *Commands) claim(tx *store.Tx, p agent.Peer, no int64) (cl Claimed, ok b
 	if err != nil { // lost to another session, or ended meanwhile
 		return Claimed{}, false, nil
 	}
-	delivery, err := InsertDelivery(tx, Delivery{CommandNo: no, Transport: p.Transport, Session: p.Session,
+	delivery, err := insertDelivery(tx, Delivery{CommandNo: no, Transport: p.Transport, Session: p.Session,
 		Worker: p.Worker, ClaimedAt: now, Outcome: DeliveryInFlight})
 	if err != nil {
 		return Claimed{}, false, err
@@ -248,7 +248,7 @@ func (c *Commands) MarkSent(ctx context.Context, deliveries ...int64) error {
 	}
 	return c.st.Update(ctx, "mark deliveries sent", func(tx *store.Tx) error {
 		for _, no := range deliveries {
-			if err := MarkDeliverySent(tx, no, tx.Now()); err != nil {
+			if err := markDeliverySent(tx, no, tx.Now()); err != nil {
 				return fmt.Errorf("mark delivery %d sent: %w", no, err)
 			}
 		}
@@ -263,7 +263,7 @@ func (c *Commands) SendFailed(ctx context.Context, cl Claimed, reason string) er
 	reason = agent.CutRunes(reason, maxErrorRunes)
 	c.flight.remove(cl.Command.AgentNo, cl.Command.No) // nobody can answer it
 	err := c.st.Update(ctx, "record a failed send", func(tx *store.Tx) error {
-		open, err := FinishDelivery(tx, cl.DeliveryNo, tx.Now(), DeliverySendFailed, &reason)
+		open, err := finishDelivery(tx, cl.DeliveryNo, tx.Now(), DeliverySendFailed, &reason)
 		if err != nil || !Redeliverable(cl.Command.Action) {
 			return err
 		}
@@ -301,7 +301,7 @@ func (c *Commands) SignFailed(ctx context.Context, cl Claimed) error {
 		if err != nil {
 			return err
 		}
-		open, err := FinishDelivery(tx, cl.DeliveryNo, tx.Now(), DeliverySignFailed, &reason)
+		open, err := finishDelivery(tx, cl.DeliveryNo, tx.Now(), DeliverySignFailed, &reason)
 		if err != nil || !open || !sameHandOver(cmd, cl.Command) {
 			return err
 		}
@@ -320,7 +320,7 @@ func (c *Commands) SignFailed(ctx context.Context, cl Claimed) error {
 // signFailure is the error text of a command whose frame could not be signed: "longpoll sign failed" on that transport
 // (agents F.6).
 func signFailure(tx *store.Tx, cl Claimed) (string, error) {
-	ledger, err := Deliveries(tx, cl.Command.No)
+	ledger, err := selectDeliveries(tx, cl.Command.No)
 	if err != nil {
 		return "", err
 	}

@@ -110,7 +110,7 @@ var _ task.ResultApplier = (*Commands)(nil)
 // put stores a transition of before into after with its timeline row, and arranges the wake-ups for after the commit.
 // Stale when the row is not as before describes it.
 func (c *Commands) put(tx *store.Tx, before, after Command, event string, detail *string) error {
-	ok, err := UpdateCommand(tx, before, after)
+	ok, err := updateCommand(tx, before, after)
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (c *Commands) put(tx *store.Tx, before, after Command, event string, detail
 
 // record appends to the timeline and arranges the wake-ups and counts for after the commit.
 func (c *Commands) record(tx *store.Tx, cmd Command, event string, detail *string) error {
-	err := InsertTransition(tx, cmd.ProjectNo, Transition{
+	err := insertTransition(tx, cmd.ProjectNo, Transition{
 		CommandNo: cmd.No, At: tx.Now(), Event: event, Status: cmd.Status, Detail: detail})
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func (c *Commands) record(tx *store.Tx, cmd Command, event string, detail *strin
 // Counts returns how many commands are open, over all projects.
 func (c *Commands) Counts(ctx context.Context) (n Counts, err error) {
 	err = c.st.View(ctx, func(tx store.Reader) error {
-		n, err = commandCounts(tx)
+		n, err = countCommands(tx)
 		return err
 	})
 	return n, err

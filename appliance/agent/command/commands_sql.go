@@ -97,9 +97,9 @@ func ByKey(tx store.Reader, projectNo int64, idempotencyKey string) (Command, er
 	return queryCommand(tx, `c.project_no = ? AND c.idempotency_key = ?`, projectNo, idempotencyKey)
 }
 
-// commandList returns a page of the project's commands, newest first. Numbers grow with the time of issue, so the order
+// listCommands returns a page of the project's commands, newest first. Numbers grow with the time of issue, so the order
 // of numbers is the order of the list.
-func commandList(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Command, error) {
+func listCommands(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Command, error) {
 	query := `SELECT ` + commandColumns + fromCommands + ` WHERE c.project_no = ?`
 	args := []any{projectNo}
 	add := func(condition string, values ...any) {
@@ -147,17 +147,17 @@ func commandsWithPrefix(tx store.Reader, projectNo int64, from, to uuid.UUID, li
 		from, to, projectNo, limit)
 }
 
-// commandCounts counts the open commands.
-func commandCounts(tx store.Reader) (n Counts, err error) {
+// countCommands counts the open commands.
+func countCommands(tx store.Reader) (n Counts, err error) {
 	err = tx.QueryRow(`SELECT count(*) FILTER (WHERE status = 'pending'), count(*) FILTER (WHERE status = 'dispatched'),
 		min(dispatched_at) FILTER (WHERE status = 'dispatched' AND acked_at IS NULL)
 		FROM commands WHERE `+OpenCommands).Scan(&n.Pending, &n.Dispatched, &n.OldestUnacked)
 	return n, err
 }
 
-// commandsDeliverable lists what a session may try to claim: the children of bulk retries, then the others, each in the
+// selectDeliverable lists what a session may try to claim: the children of bulk retries, then the others, each in the
 // order of issue. Rows past their deadline are the sweep's.
-func commandsDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, error) {
+func selectDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, error) {
 	engines, err := agent.JSONList(q.RetryEngines)
 	if err != nil {
 		return nil, err
@@ -186,60 +186,60 @@ func queryDeliverable(tx store.Reader, out []DeliverableRow, text string, args .
 	return out, err
 }
 
-// commandNextDispatchedAt returns the earliest hand-over after the given time among the agent's dispatched rows of
+// nextDispatchedAt returns the earliest hand-over after the given time among the agent's dispatched rows of
 // redeliverable actions that live at least until interval after it; the zero time when there is none.
-func commandNextDispatchedAt(tx store.Reader, agentNo int64, after time.Time, interval time.Duration) (at time.Time, err error) {
+func nextDispatchedAt(tx store.Reader, agentNo int64, after time.Time, interval time.Duration) (at time.Time, err error) {
 	err = tx.QueryRow(`SELECT min(dispatched_at) FROM commands WHERE agent_no = ? AND `+OpenCommands+`
 		AND status = 'dispatched' AND action IN `+redeliverable+` AND dispatched_at > ? AND dispatched_at + ? <= timeout_at`,
 		agentNo, after, interval.Microseconds()).Scan(&at)
 	return at, err
 }
 
-// commandsExpired lists open commands whose deadline lies before now, the longest over first.
-func commandsExpired(tx store.Reader, now time.Time, limit int) ([]int64, error) {
+// expiredCommands lists open commands whose deadline lies before now, the longest over first.
+func expiredCommands(tx store.Reader, now time.Time, limit int) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT command_no FROM commands WHERE `+handedCommands+` AND timeout_at < ?
 		ORDER BY timeout_at LIMIT ?`, now, limit)
 }
 
-// commandDeadlineAfter reports whether an open command's deadline lies after the time. This and the next methods pass over
+// anyDeadlineAfter reports whether an open command's deadline lies after the time. This and the next methods pass over
 // the parents of bulk retries, which have no agent: their deadline is that of the whole.
-func commandDeadlineAfter(tx store.Reader, latest time.Time) (found bool, err error) {
+func anyDeadlineAfter(tx store.Reader, latest time.Time) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands WHERE `+tooFarAhead+`)`, latest, tx.Now()).Scan(&found)
 	return found, err
 }
 
-// commandsBoundDeadlines brings every deadline of an open command that lies after the time forward to it. A command
-// with a timeout of its own is held to that instead, here and in commandDeadlineAfter.
-func commandsBoundDeadlines(tx *store.Tx, latest time.Time) error {
+// boundDeadlines brings every deadline of an open command that lies after the time forward to it. A command
+// with a timeout of its own is held to that instead, here and in anyDeadlineAfter.
+func boundDeadlines(tx *store.Tx, latest time.Time) error {
 	_, err := tx.Exec(`UPDATE commands SET timeout_at = `+latestDeadline+` WHERE `+tooFarAhead, latest, tx.Now())
 	return err
 }
 
-// commandsRenewFires gives the deadline to the pending schedule.fire commands that are still in time and have no timeout of
+// renewFires gives the deadline to the pending schedule.fire commands that are still in time and have no timeout of
 // their own.
-func commandsRenewFires(tx *store.Tx, deadline time.Time) error {
+func renewFires(tx *store.Tx, deadline time.Time) error {
 	_, err := tx.Exec(`UPDATE commands SET timeout_at = ? WHERE `+handedCommands+` AND timeout_at >= ? AND status = 'pending'
 		AND action = 'schedule.fire' AND timeout_seconds IS NULL`, deadline, tx.Now())
 	return err
 }
 
-// commandsStranded lists dispatched, unacked commands of redeliverable actions whose deadline lies ahead of now and whose
+// strandedCommands lists dispatched, unacked commands of redeliverable actions whose deadline lies ahead of now and whose
 // last hand-over was to a WebSocket session.
-func commandsStranded(tx store.Reader, now time.Time, limit int) ([]int64, error) {
+func strandedCommands(tx store.Reader, now time.Time, limit int) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT c.command_no FROM commands c WHERE `+OpenCommands+` AND c.status = 'dispatched'
 		AND c.timeout_at >= ? AND c.acked_at IS NULL AND c.action IN `+redeliverable+`
 		AND (SELECT d.transport FROM deliveries d WHERE d.command_no = c.command_no ORDER BY d.attempt DESC LIMIT 1) = 'ws'
 		ORDER BY c.timeout_at LIMIT ?`, now, limit)
 }
 
-// commandsPendingAgents lists the agents above the number that have a pending command, by number.
-func commandsPendingAgents(tx store.Reader, above int64, limit int) ([]int64, error) {
+// agentsWithPending lists the agents above the number that have a pending command, by number.
+func agentsWithPending(tx store.Reader, above int64, limit int) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT DISTINCT agent_no FROM commands WHERE `+OpenCommands+` AND status = 'pending'
 		AND agent_no > ? ORDER BY agent_no LIMIT ?`, above, limit)
 }
 
-// commandNextDeadline returns the earliest deadline of an open command; the zero time when there is none.
-func commandNextDeadline(tx store.Reader) (at time.Time, err error) {
+// nextDeadline returns the earliest deadline of an open command; the zero time when there is none.
+func nextDeadline(tx store.Reader) (at time.Time, err error) {
 	err = tx.QueryRow(`SELECT min(timeout_at) FROM commands WHERE ` + handedCommands).Scan(&at)
 	return at, err
 }

@@ -31,7 +31,7 @@ func commandFixture(t *testing.T, db *store.DB) (c Command) {
 		key := "k"
 		c = Command{ID: uuid.New(), ProjectNo: project, AgentNo: no, Action: "cancel_task", TargetType: "task", Payload: []byte("{}"),
 			IdempotencyKey: &key, Status: Pending, IssuedAt: now, TimeoutAt: now.Add(time.Minute)}
-		c.No, err = InsertCommand(tx, c)
+		c.No, err = insertCommand(tx, c)
 		return err
 	})
 	if err != nil {
@@ -47,7 +47,7 @@ func TestUpdateCommandIsGuarded(t *testing.T) {
 	update := func(before, after Command) (ok bool) {
 		t.Helper()
 		err := db.Update(context.Background(), "update", func(tx *store.Tx) (err error) {
-			ok, err = UpdateCommand(tx, before, after)
+			ok, err = updateCommand(tx, before, after)
 			return err
 		})
 		if err != nil {
@@ -93,7 +93,7 @@ func TestIdempotencyKeyIsUniqueInItsProject(t *testing.T) {
 	c := commandFixture(t, db)
 	c.ID = uuid.New()
 	err := db.Update(context.Background(), "insert", func(tx *store.Tx) error {
-		_, err := InsertCommand(tx, c)
+		_, err := insertCommand(tx, c)
 		return err
 	})
 	if !fault.Is(err, fault.Conflict) {
@@ -109,26 +109,26 @@ func TestOneOpenDeliveryAtATime(t *testing.T) {
 	var late bool
 	err := db.Update(context.Background(), "deliver", func(tx *store.Tx) error {
 		for range 3 {
-			no, err := InsertDelivery(tx, Delivery{CommandNo: c.No, Transport: agent.LongPoll, ClaimedAt: tx.Now(), Outcome: DeliveryInFlight})
+			no, err := insertDelivery(tx, Delivery{CommandNo: c.No, Transport: agent.LongPoll, ClaimedAt: tx.Now(), Outcome: DeliveryInFlight})
 			if err != nil {
 				return err
 			}
 			nos = append(nos, no)
 		}
-		if err := AckDeliveries(tx, c.No, tx.Now()); err != nil {
+		if err := ackDeliveries(tx, c.No, tx.Now()); err != nil {
 			return err
 		}
 		var err error
-		if late, err = FinishDelivery(tx, nos[0], tx.Now(), DeliverySendFailed, nil); err != nil {
+		if late, err = finishDelivery(tx, nos[0], tx.Now(), DeliverySendFailed, nil); err != nil {
 			return err
 		}
-		return MarkDeliverySent(tx, nos[2], tx.Now())
+		return markDeliverySent(tx, nos[2], tx.Now())
 	})
 	if err != nil || late {
 		t.Fatalf("ended an old attempt: %v, %v", late, err)
 	}
 	err = db.View(context.Background(), func(tx store.Reader) error {
-		ds, err := Deliveries(tx, c.No)
+		ds, err := selectDeliveries(tx, c.No)
 		want := []DeliveryOutcome{DeliverySuperseded, DeliverySuperseded, DeliveryAcked}
 		for i, d := range ds {
 			if d.Outcome != want[i] || d.Attempt != i+1 || (d.FinishedAt == nil) != (i == 2) || (d.SentAt != nil) != (i == 2) {

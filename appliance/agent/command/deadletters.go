@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
@@ -143,10 +144,10 @@ func (c *Commands) auditDeadLetters(tx *store.Tx, p agent.Principal, r DeadLette
 	meta := appendAgentID([]byte(`{"agent_id":`), cmd)
 	meta = append(append(append(meta, `,"command_id":"`...), cmd.ID.String()...), '"')
 	meta = rawjson.AppendString(append(meta, `,"engine":`...), r.Engine)
-	meta = append(appendOptional(append(meta, `,"queue":`...), agent.TextOrNil(r.Queue)), '}')
-	return c.log.Append(tx, audit.Entry{ProjectNo: r.ProjectNo, UserID: agent.TextOrNil(p.ID), Action: "dead_letters.list", TargetType: "queue",
-		TargetID: agent.TextOrNil(r.Queue), Result: audit.Success, Outcome: audit.Allow, Metadata: meta, SourceIP: agent.TextOrNil(p.SourceIP),
-		UserAgent: agent.TextOrNil(p.UserAgent)})
+	meta = append(appendOptional(append(meta, `,"queue":`...), optional.Of(r.Queue)), '}')
+	return c.log.Append(tx, audit.Entry{ProjectNo: r.ProjectNo, UserID: optional.Of(p.ID), Action: "dead_letters.list", TargetType: "queue",
+		TargetID: optional.Of(r.Queue), Result: audit.Success, Outcome: audit.Allow, Metadata: meta, SourceIP: optional.Of(p.SourceIP),
+		UserAgent: optional.Of(p.UserAgent)})
 }
 
 // awaitEnd returns the command once it has ended, or as it stands after 15 s.
@@ -205,7 +206,7 @@ func readDeadLetters(cmd Command, r DeadLetterRequest, agentName string) (DeadLe
 		if !ok || !sendable(cursor) {
 			return out, malformed("next_cursor must be a string of at most 200 printable ASCII characters or null")
 		}
-		out.NextCursor = agent.TextOrNil(cursor)
+		out.NextCursor = optional.Of(cursor)
 	}
 	if n, ok := doc.Root().Get("total").Int64(); ok && n >= 0 {
 		out.Total = &n

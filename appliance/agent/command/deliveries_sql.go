@@ -9,8 +9,8 @@ import (
 // openDeliveries holds for attempts that have not ended.
 const openDeliveries = ` AND outcome IN ('in_flight', 'acked')`
 
-// Deliveries returns the ledger of a command, oldest first.
-func Deliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
+// selectDeliveries returns the ledger of a command, oldest first.
+func selectDeliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
 	return store.List(tx, func(row *store.Row) (d Delivery, err error) {
 		var sent, acked, finished time.Time
 		err = row.Scan(&d.No, &d.CommandNo, &d.Attempt, &d.Transport, &d.Session, &d.Worker, &d.ClaimedAt, &sent, &acked,
@@ -24,8 +24,8 @@ func Deliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
 		acked_at, finished_at, outcome, reason FROM deliveries WHERE command_no = ? ORDER BY attempt`, commandNo)
 }
 
-// InsertDelivery appends an attempt to the ledger, numbering it, after it has superseded the open ones.
-func InsertDelivery(tx *store.Tx, d Delivery) (int64, error) {
+// insertDelivery appends an attempt to the ledger, numbering it, after it has superseded the open ones.
+func insertDelivery(tx *store.Tx, d Delivery) (int64, error) {
 	if err := finishDeliveries(tx, d.CommandNo, d.ClaimedAt, DeliverySuperseded, nil); err != nil {
 		return 0, err
 	}
@@ -35,21 +35,21 @@ func InsertDelivery(tx *store.Tx, d Delivery) (int64, error) {
 	return res.LastInsertID(), err
 }
 
-// MarkDeliverySent stamps an attempt; a second stamp changes nothing.
-func MarkDeliverySent(tx *store.Tx, deliveryNo int64, at time.Time) error {
+// markDeliverySent stamps an attempt; a second stamp changes nothing.
+func markDeliverySent(tx *store.Tx, deliveryNo int64, at time.Time) error {
 	_, err := tx.Exec(`UPDATE deliveries SET sent_at = ? WHERE delivery_no = ? AND sent_at IS NULL`, at, deliveryNo)
 	return err
 }
 
-// AckDeliveries marks the open attempts of a command that were not acked yet.
-func AckDeliveries(tx *store.Tx, commandNo int64, at time.Time) error {
+// ackDeliveries marks the open attempts of a command that were not acked yet.
+func ackDeliveries(tx *store.Tx, commandNo int64, at time.Time) error {
 	_, err := tx.Exec(`UPDATE deliveries SET acked_at = ?, outcome = 'acked' WHERE command_no = ? AND outcome = 'in_flight'`,
 		at, commandNo)
 	return err
 }
 
-// FinishDelivery ends one attempt when it is still open, and reports whether it was.
-func FinishDelivery(tx *store.Tx, deliveryNo int64, at time.Time, outcome DeliveryOutcome, reason *string) (bool, error) {
+// finishDelivery ends one attempt when it is still open, and reports whether it was.
+func finishDelivery(tx *store.Tx, deliveryNo int64, at time.Time, outcome DeliveryOutcome, reason *string) (bool, error) {
 	res, err := tx.Exec(`UPDATE deliveries SET finished_at = ?, outcome = ?, reason = ? WHERE delivery_no = ?`+openDeliveries,
 		at, string(outcome), reason, deliveryNo)
 	return res.RowsAffected() == 1, err

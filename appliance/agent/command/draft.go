@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/input"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
@@ -183,7 +184,7 @@ func (d *draft) describeTask(tx store.Reader, projectNo int64, set map[string][]
 	}
 	engine, _ := root.Get("engine").Str()
 	taskID, _ := root.Get("task_id").Str()
-	task, err := commandTask(tx, projectNo, engine, taskID)
+	task, err := selectTask(tx, projectNo, engine, taskID)
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -197,7 +198,7 @@ func (d *draft) describeTask(tx store.Reader, projectNo int64, set map[string][]
 		case "original_had_args":
 			set[name] = strconv.AppendBool(nil, task.HadArgs)
 		case "priority":
-			set[name] = appendOptional(nil, agent.TextOrNil(task.retryPriority(engine)))
+			set[name] = appendOptional(nil, optional.Of(task.retryPriority(engine)))
 		}
 	}
 	return nil

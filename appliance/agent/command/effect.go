@@ -47,7 +47,7 @@ func judgeEffect(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error
 		if err != nil || seen.missing == "" {
 			return seen, err
 		}
-		if starting, err := commandWorkerMayBeStarting(tx, cmd.ProjectNo, tx.Now().Add(-firstReportWithin)); err != nil || starting {
+		if starting, err := workerMayBeStarting(tx, cmd.ProjectNo, tx.Now().Add(-firstReportWithin)); err != nil || starting {
 			return effect{}, err
 		}
 		return seen, nil
@@ -106,7 +106,7 @@ func judgeCancel(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error
 	case t.WorkerName == nil:
 		return effect{}, nil
 	}
-	worker, _, err := commandWorker(tx, cmd.ProjectNo, *t.WorkerName)
+	worker, _, err := selectWorker(tx, cmd.ProjectNo, *t.WorkerName)
 	if err != nil || worker.Report == nil {
 		return effect{}, err
 	}
@@ -135,30 +135,30 @@ func latestRunState(t *task.Task) string {
 // noteChurn records that a command has ended a process of the worker, so that this is not taken for proof of a restart.
 func noteChurn(tx *store.Tx, projectNo int64, worker string, report *task.WorkerReport) error {
 	report.Churns = true
-	return commandSetWorkerReport(tx, projectNo, worker, report)
+	return setWorkerReport(tx, projectNo, worker, report)
 }
 
 // judgeBroadcast comes after the broadcast and not before it, so that an outdated report never keeps a command from a worker.
 func judgeBroadcast(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error) {
 	// An agent that has just come back may answer before its first heartbeat tells of the worker as it is now.
-	if a, err := commandAgentByNo(tx, cmd.AgentNo); err != nil || a.LastConnectAt != nil && a.LastConnectAt.After(cmd.IssuedAt) {
+	if a, err := agentByNo(tx, cmd.AgentNo); err != nil || a.LastConnectAt != nil && a.LastConnectAt.After(cmd.IssuedAt) {
 		return effect{}, err
 	}
 	name, named := result.Get("worker").Str()
 	t, _ := result.Get("task_name").Str()
 	if !named {
-		lacking, err := commandWorkersLack(tx, cmd.ProjectNo, t)
+		lacking, err := workersLack(tx, cmd.ProjectNo, t)
 		if lacking && cmd.Action == "rate_limit" {
 			return noEffect("it was broadcast, but no worker that is known here has a task %s", t), err
 		}
 		return effect{}, err
 	}
-	worker, found, err := commandWorker(tx, cmd.ProjectNo, name)
+	worker, found, err := selectWorker(tx, cmd.ProjectNo, name)
 	if err != nil {
 		return effect{}, err
 	}
 	if !found || worker.Report != nil && !worker.Online {
-		others, err := commandReportingWorkers(tx, cmd.ProjectNo, 10)
+		others, err := reportingWorkers(tx, cmd.ProjectNo, 10)
 		if len(others) == 0 {
 			return effect{}, err // while no worker reports, the silence of this one says nothing
 		}

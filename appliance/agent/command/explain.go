@@ -58,16 +58,16 @@ func (c *Commands) Explain(ctx context.Context, projectNo int64, id uuid.UUID) (
 	in := explainInput{window: c.opts.RedispatchWindow, minInterval: c.opts.RedispatchMinInterval}
 	err := c.withCommand(ctx, projectNo, id, func(tx store.Reader, cmd Command) (err error) {
 		in.now, in.cmd = tx.Now(), cmd
-		if in.deliveries, err = Deliveries(tx, cmd.No); err != nil {
+		if in.deliveries, err = selectDeliveries(tx, cmd.No); err != nil {
 			return err
 		}
-		if in.timeline, err = commandTransitions(tx, cmd.No, maxTimeline); err != nil {
+		if in.timeline, err = selectTransitions(tx, cmd.No, maxTimeline); err != nil {
 			return err
 		}
-		if in.bulk, err = commandBulk(tx, cmd.No); err != nil {
+		if in.bulk, err = bulkOfCommand(tx, cmd.No); err != nil {
 			return err
 		}
-		in.agent, err = commandAgentByNo(tx, cmd.AgentNo)
+		in.agent, err = agentByNo(tx, cmd.AgentNo)
 		if fault.Is(err, fault.NotFound) { // a command without an agent
 			err = nil
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/optional"
 )
 
 // explained is a command of each situation, at commandEpoch, with a deadline 40 s ahead, a window of 60 s and an
@@ -162,14 +163,14 @@ var explainCases = []explained{
 	{name: "timed out, not sent", cmd: func(c *Command) { handedOver(3*time.Second, "restart_worker")(c); endedAs(TimedOut)(c) },
 		deliveries: []Delivery{attempt(3*time.Second, agent.WebSocket, DeliverySendFailed, "broken pipe")}, next: "nothing: it has ended", say: []string{"its frame could not be sent: broken pipe"}},
 	{name: "delivery lost, at most once", cmd: handedOver(3*time.Second, "restart_worker"), waits: WaitsForResult, next: "it ends as timeout", at: 40 * time.Second,
-		deliveries: []Delivery{{Attempt: 1, Transport: agent.WebSocket, ClaimedAt: *ago(3 * time.Second), SentAt: ago(3 * time.Second), Outcome: DeliverySendFailed, Reason: agent.TextOrNil("the connection ended")}},
+		deliveries: []Delivery{{Attempt: 1, Transport: agent.WebSocket, ClaimedAt: *ago(3 * time.Second), SentAt: ago(3 * time.Second), Outcome: DeliverySendFailed, Reason: optional.Of("the connection ended")}},
 		say:        []string{"Its frame was sent and its delivery lost: the connection ended; nobody knows whether agent worker-1 got it."}},
 	{name: "timed out, may be repeated", cmd: func(c *Command) { endedAs(TimedOut)(c); c.Action = "cancel_task"; key := "k"; c.IdempotencyKey = &key },
 		next: "nothing: it has ended", say: []string{"Repeating the request under its idempotency key"}},
 	{name: "timed out, safe to issue again", cmd: func(c *Command) { endedAs(TimedOut)(c); c.Action = "cancel_task" },
 		next: "nothing: it has ended", say: []string{"cancel_task is safe to issue again"}},
 	{name: "cancelled after the claim", cmd: func(c *Command) { handedOver(3*time.Second, "restart_worker")(c); endedAs(Cancelled)(c) },
-		deliveries: []Delivery{attempt(3*time.Second, agent.WebSocket, DeliverySuperseded, "")}, timeline: []Transition{{Event: EventCancelled, Detail: agent.TextOrNil("by ada")}},
+		deliveries: []Delivery{attempt(3*time.Second, agent.WebSocket, DeliverySuperseded, "")}, timeline: []Transition{{Event: EventCancelled, Detail: optional.Of("by ada")}},
 		next: "nothing: it has ended", say: []string{"It was cancelled by ada at", "counted as late"}},
 	{name: "cancelled before", cmd: endedAs(Cancelled), next: "nothing: it has ended", say: []string{"It was cancelled at"}, not: []string{"late"}},
 }

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
@@ -176,11 +177,11 @@ func (c *Commands) issue(tx *store.Tx, p agent.Principal, d *draft, target Agent
 	}
 	now := tx.Now()
 	cmd := Command{ID: uuid.New(), ProjectNo: target.ProjectNo, ProjectID: target.ProjectID, AgentNo: target.No,
-		AgentID: target.ID, IssuedBy: agent.TextOrNil(agent.CutRunes(p.ID, 64)), Action: d.spec.Name, TargetType: d.targetType,
+		AgentID: target.ID, IssuedBy: optional.Of(agent.CutRunes(p.ID, 64)), Action: d.spec.Name, TargetType: d.targetType,
 		TargetID: d.targetID, Payload: payload, RetryEngine: d.retryEngine(), IdempotencyKey: d.req.IdempotencyKey,
 		ParentNo: d.req.ParentNo, Status: Pending, IssuedAt: now, Timeout: d.req.Timeout,
-		TimeoutAt: now.Add(cmp.Or(d.req.Timeout, c.opts.Timeout)), SourceIP: agent.TextOrNil(p.SourceIP)}
-	if cmd.No, err = InsertCommand(tx, cmd); err != nil {
+		TimeoutAt: now.Add(cmp.Or(d.req.Timeout, c.opts.Timeout)), SourceIP: optional.Of(p.SourceIP)}
+	if cmd.No, err = insertCommand(tx, cmd); err != nil {
 		return Issued{}, err
 	}
 	if err := c.auditIssue(tx, p, d, cmd); err != nil {
@@ -219,9 +220,9 @@ func (c *Commands) auditIssue(tx *store.Tx, p agent.Principal, d *draft, cmd Com
 // auditBy records what a principal did to a command.
 func (c *Commands) auditBy(tx *store.Tx, p agent.Principal, cmd Command, action string, meta []byte) error {
 	id := cmd.ID.String()
-	return c.log.Append(tx, audit.Entry{ProjectNo: cmd.ProjectNo, UserID: agent.TextOrNil(p.ID), Action: action,
+	return c.log.Append(tx, audit.Entry{ProjectNo: cmd.ProjectNo, UserID: optional.Of(p.ID), Action: action,
 		TargetType: "command", TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
-		SourceIP: agent.TextOrNil(p.SourceIP), UserAgent: agent.TextOrNil(p.UserAgent)})
+		SourceIP: optional.Of(p.SourceIP), UserAgent: optional.Of(p.UserAgent)})
 }
 
 // replay answers a repeat of an idempotency key (agents E.8, cases 1 to 6).

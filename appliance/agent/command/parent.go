@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
@@ -14,9 +15,9 @@ import (
 func (c *Commands) InsertParent(tx *store.Tx, p agent.Principal, cmd Command, rejectedKeys []string) (Command, error) {
 	spec, _ := LookupAction("bulk_retry")
 	cmd.Action, cmd.TargetType, cmd.Status, cmd.AgentNo = spec.Name, spec.TargetType, Pending, 0
-	cmd.IssuedBy, cmd.SourceIP, cmd.IssuedAt = agent.TextOrNil(agent.CutRunes(p.ID, 64)), agent.TextOrNil(p.SourceIP), tx.Now()
+	cmd.IssuedBy, cmd.SourceIP, cmd.IssuedAt = optional.Of(agent.CutRunes(p.ID, 64)), optional.Of(p.SourceIP), tx.Now()
 	var err error
-	if cmd.No, err = InsertCommand(tx, cmd); err != nil {
+	if cmd.No, err = insertCommand(tx, cmd); err != nil {
 		return cmd, err
 	}
 	if err := c.auditIssue(tx, p, &draft{rejectedKeys: rejectedKeys}, cmd); err != nil {
@@ -44,7 +45,7 @@ func (c *Commands) SetResult(tx *store.Tx, cmd Command, result []byte) error {
 	}
 	after := cmd
 	after.Result = result
-	_, err := UpdateCommand(tx, cmd, after)
+	_, err := updateCommand(tx, cmd, after)
 	return err
 }
 
@@ -69,8 +70,8 @@ func (c *Commands) AuditRefusal(tx *store.Tx, p agent.Principal, projectNo int64
 	if metadata == nil {
 		metadata = []byte("{}")
 	}
-	return c.log.Append(tx, audit.Entry{ProjectNo: projectNo, UserID: agent.TextOrNil(p.ID), Action: action, TargetType: targetType,
-		Result: audit.Failed, Outcome: audit.Deny, Metadata: metadata, SourceIP: agent.TextOrNil(p.SourceIP), UserAgent: agent.TextOrNil(p.UserAgent)})
+	return c.log.Append(tx, audit.Entry{ProjectNo: projectNo, UserID: optional.Of(p.ID), Action: action, TargetType: targetType,
+		Result: audit.Failed, Outcome: audit.Deny, Metadata: metadata, SourceIP: optional.Of(p.SourceIP), UserAgent: optional.Of(p.UserAgent)})
 }
 
 // appendAgentID appends the id of a command's agent as JSON, null for the parent of a bulk retry.

@@ -26,7 +26,7 @@ func (c *Commands) List(ctx context.Context, projectNo int64, f Filter, page age
 		return nil, fault.Field("status", "must be pending, dispatched, completed, failed, timeout or cancelled")
 	}
 	err = c.st.View(ctx, func(tx store.Reader) error {
-		cmds, err = commandList(tx, projectNo, f, page)
+		cmds, err = listCommands(tx, projectNo, f, page)
 		return err
 	})
 	return cmds, err
@@ -49,7 +49,7 @@ func (c *Commands) Resolve(ctx context.Context, projectNo int64, prefix string) 
 // Deliveries returns the delivery ledger of a command, oldest first.
 func (c *Commands) Deliveries(ctx context.Context, projectNo int64, id uuid.UUID) (ds []Delivery, err error) {
 	err = c.withCommand(ctx, projectNo, id, func(tx store.Reader, cmd Command) error {
-		ds, err = Deliveries(tx, cmd.No)
+		ds, err = selectDeliveries(tx, cmd.No)
 		return err
 	})
 	return ds, err
@@ -61,7 +61,7 @@ const maxTimeline = 1000
 // Timeline returns the changes of a command, oldest first.
 func (c *Commands) Timeline(ctx context.Context, projectNo int64, id uuid.UUID) (ts []Transition, err error) {
 	err = c.withCommand(ctx, projectNo, id, func(tx store.Reader, cmd Command) error {
-		ts, err = commandTransitions(tx, cmd.No, maxTimeline)
+		ts, err = selectTransitions(tx, cmd.No, maxTimeline)
 		return err
 	})
 	return ts, err
@@ -125,7 +125,7 @@ const streamScan = 4096
 // Head returns the ends of the project's log of transitions. A stream that starts now starts after Head.
 func (c *Commands) Head(ctx context.Context, projectNo int64) (b StreamBounds, err error) {
 	err = c.st.View(ctx, func(tx store.Reader) error {
-		b, err = commandStreamBounds(tx, projectNo)
+		b, err = streamBounds(tx, projectNo)
 		return err
 	})
 	return b, err
@@ -136,13 +136,13 @@ func (c *Commands) Head(ctx context.Context, projectNo int64) (b StreamBounds, e
 func (c *Commands) StreamSince(ctx context.Context, projectNo, after int64, f StreamFilter, limit int) (StreamPage, error) {
 	var page StreamPage
 	err := c.st.View(ctx, func(tx store.Reader) error {
-		b, err := commandStreamBounds(tx, projectNo)
+		b, err := streamBounds(tx, projectNo)
 		if err != nil {
 			return err
 		}
 		page = startStream(after, b)
 		upTo := min(page.Next+streamScan, b.Head)
-		page.Items, err = commandStream(tx, projectNo, page.Next, upTo, f, limit)
+		page.Items, err = selectStream(tx, projectNo, page.Next, upTo, f, limit)
 		if err != nil {
 			return err
 		}

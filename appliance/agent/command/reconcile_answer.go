@@ -75,7 +75,7 @@ func (c *Commands) reconcile(tx *store.Tx, cmd Command, result rawjson.Value) er
 	defer doc.Release()
 	engine, _ := doc.Root().Get("engine").Str()
 	taskID, _ := doc.Root().Get("task_id").Str()
-	t, err := commandAskedTask(tx, cmd.ProjectNo, engine, taskID)
+	t, err := askedTask(tx, cmd.ProjectNo, engine, taskID)
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -90,11 +90,11 @@ func (c *Commands) reconcile(tx *store.Tx, cmd Command, result rawjson.Value) er
 	if !t.correctedBy(state, asked) {
 		// Questions by hand during a wait do not make it longer.
 		if t.State == task.Started && t.Wait.over(t.StartedAt, tx.Now()) {
-			return commandSetReconcileWait(tx, t.No, t.Wait.next(t.StartedAt, tx.Now()))
+			return setReconcileWait(tx, t.No, t.Wait.next(t.StartedAt, tx.Now()))
 		}
 		return nil
 	}
-	if err := commandCorrectTask(tx, t.No, t.correction(state, result, asked)); err != nil {
+	if err := correctTask(tx, t.No, t.correction(state, result, asked)); err != nil {
 		return err
 	}
 	target := engine + ":" + taskID

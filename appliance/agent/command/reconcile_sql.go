@@ -18,9 +18,9 @@ const sqlTasksStarted = `SELECT t.task_no, t.project_no, t.engine, t.task_id, t.
 
 const sqlOpenTargets = `SELECT project_no, coalesce(target_id, '') FROM commands WHERE ` + OpenCommands + ` AND action = ?`
 
-// commandTasksStarted lists tasks of active projects that began before the cutoff and are still started, by the time they
+// startedTasks lists tasks of active projects that began before the cutoff and are still started, by the time they
 // began, behind a place. The plus keeps it on the index of started tasks, which holds what runs now.
-func commandTasksStarted(tx store.Reader, before, at time.Time, after int64, limit int) ([]StartedTask, error) {
+func startedTasks(tx store.Reader, before, at time.Time, after int64, limit int) ([]StartedTask, error) {
 	return store.All(tx, func(row *store.Row) (t StartedTask, err error) {
 		var reporter sql.NullInt64
 		if err := row.Scan(&t.No, &t.ProjectNo, &t.Engine, &t.TaskID, &t.StartedAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until,
@@ -39,8 +39,8 @@ func microsOrZero(t time.Time) int64 {
 	return t.UnixMicro()
 }
 
-// commandsOpenTargets returns the targets of the open commands of an action, with their projects.
-func commandsOpenTargets(tx store.Reader, action string) (map[string]bool, error) {
+// openTargets returns the targets of the open commands of an action, with their projects.
+func openTargets(tx store.Reader, action string) (map[string]bool, error) {
 	out := map[string]bool{}
 	err := store.Each(tx, func(row *store.Row) error {
 		var project int64
@@ -54,8 +54,8 @@ func commandsOpenTargets(tx store.Reader, action string) (map[string]bool, error
 	return out, err
 }
 
-// commandAskedTask finds the task that a reconcile_task command asks about; NotFound when it is not stored.
-func commandAskedTask(tx store.Reader, projectNo int64, engine, taskID string) (t AskedTask, err error) {
+// askedTask finds the task that a reconcile_task command asks about; NotFound when it is not stored.
+func askedTask(tx store.Reader, projectNo int64, engine, taskID string) (t AskedTask, err error) {
 	err = tx.QueryRow(`SELECT task_no, state, started_at, updated_at, reconcile_run, reconcile_answers, reconcile_next_at,
 		retry_count > 0 OR state = 'retry' OR EXISTS (SELECT 1 FROM events e WHERE e.task_no = tasks.task_no AND e.kind = 'task.retried')
 		FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
@@ -63,16 +63,16 @@ func commandAskedTask(tx store.Reader, projectNo int64, engine, taskID string) (
 	return t, err
 }
 
-// commandCorrectTask gives a task the state that its engine knows.
-func commandCorrectTask(tx *store.Tx, taskNo int64, c TaskCorrection) error {
+// correctTask gives a task the state that its engine knows.
+func correctTask(tx *store.Tx, taskNo int64, c TaskCorrection) error {
 	_, err := tx.Exec(`UPDATE tasks SET state = ?1, started_at = coalesce(?2, started_at), finished_at = coalesce(?3, finished_at),
 		exception = CASE WHEN ?1 = 'failure' THEN coalesce(?4, exception) END, updated_at = ?5 WHERE task_no = ?6`,
 		c.State, store.TimeOrNull(c.StartedAt), store.TimeOrNull(c.FinishedAt), c.Exception, tx.Now(), taskNo)
 	return err
 }
 
-// commandSetReconcileWait stores when a task is asked about again. That is no news of the task: updated_at stays.
-func commandSetReconcileWait(tx *store.Tx, taskNo int64, w ReconcileWait) error {
+// setReconcileWait stores when a task is asked about again. That is no news of the task: updated_at stays.
+func setReconcileWait(tx *store.Tx, taskNo int64, w ReconcileWait) error {
 	_, err := tx.Exec(`UPDATE tasks SET reconcile_run = ?, reconcile_answers = ?, reconcile_next_at = ? WHERE task_no = ?`,
 		w.Run, w.Answers, w.Until, taskNo)
 	return err

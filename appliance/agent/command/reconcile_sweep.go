@@ -58,10 +58,10 @@ func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, e
 		var tasks []StartedTask
 		open := map[string]bool{}
 		err = c.st.View(ctx, func(tx store.Reader) error {
-			if tasks, err = commandTasksStarted(tx, before, c.started.at, c.started.after, limit); err != nil || len(tasks) == 0 {
+			if tasks, err = startedTasks(tx, before, c.started.at, c.started.after, limit); err != nil || len(tasks) == 0 {
 				return err
 			}
-			open, err = commandsOpenTargets(tx, "reconcile_task")
+			open, err = openTargets(tx, "reconcile_task")
 			return err
 		})
 		if err != nil {

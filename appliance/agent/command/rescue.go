@@ -18,7 +18,7 @@ const rescueReason = "the server ended before the agent acknowledged"
 // other command stays with its deadline, for it may have run.
 func (c *Commands) Rescue(ctx context.Context) (n int, err error) {
 	return sliced.Update(ctx, c.st, "rescue commands", sweepSlice, func(tx *store.Tx) (int, error) {
-		nos, err := commandsStranded(tx, tx.Now(), sweepSlice)
+		nos, err := strandedCommands(tx, tx.Now(), sweepSlice)
 		if err != nil {
 			return 0, err
 		}
@@ -30,7 +30,7 @@ func (c *Commands) Rescue(ctx context.Context) (n int, err error) {
 		if len(nos) == sweepSlice {
 			return len(nos), nil
 		}
-		return len(nos), commandsRenewFires(tx, tx.Now().Add(c.opts.Timeout))
+		return len(nos), renewFires(tx, tx.Now().Add(c.opts.Timeout))
 	})
 }
 
@@ -39,7 +39,7 @@ func (c *Commands) Rescue(ctx context.Context) (n int, err error) {
 func (c *Commands) WakePending(ctx context.Context) (n int, err error) {
 	var agents []int64
 	err = c.st.View(ctx, func(tx store.Reader) error {
-		agents, err = commandsPendingAgents(tx, c.woken.Load(), maxWoken)
+		agents, err = agentsWithPending(tx, c.woken.Load(), maxWoken)
 		return err
 	})
 	next := int64(0) // from the beginning again

@@ -40,7 +40,7 @@ func (c *Commands) ApplyAck(tx *store.Tx, p agent.Peer, frameID string, _ rawjso
 		return nil
 	}
 	// A redelivered command is acked again: its newest attempt has not been.
-	if err := AckDeliveries(tx, cmd.No, now); err != nil {
+	if err := ackDeliveries(tx, cmd.No, now); err != nil {
 		return err
 	}
 	if !changed {

@@ -47,7 +47,7 @@ func (d *draft) taskPriorities(tx store.Reader, projectNo int64) ([]byte, error)
 	engine, found := d.retryEngine(), map[string][]byte{}
 	for _, v := range d.doc.Root().Get("filter").Get("task_ids").Each() {
 		id, _ := v.Str()
-		task, err := commandTask(tx, projectNo, engine, id)
+		task, err := selectTask(tx, projectNo, engine, id)
 		if fault.Is(err, fault.NotFound) {
 			continue
 		}

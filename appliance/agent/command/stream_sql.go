@@ -6,8 +6,8 @@ import (
 	"signalbox/store"
 )
 
-// commandTransitions returns the newest rows of a command's timeline, oldest first.
-func commandTransitions(tx store.Reader, commandNo int64, limit int) ([]Transition, error) {
+// selectTransitions returns the newest rows of a command's timeline, oldest first.
+func selectTransitions(tx store.Reader, commandNo int64, limit int) ([]Transition, error) {
 	return store.List(tx, func(row *store.Row) (t Transition, err error) {
 		err = row.Scan(&t.No, &t.CommandNo, &t.At, &t.Event, &t.Status, &t.Detail)
 		return t, err
@@ -16,8 +16,8 @@ func commandTransitions(tx store.Reader, commandNo int64, limit int) ([]Transiti
 		commandNo, limit)
 }
 
-// commandStream returns transitions of the project with numbers in (after, upTo], oldest first, with their commands.
-func commandStream(tx store.Reader, projectNo, after, upTo int64, f StreamFilter, limit int) ([]StreamItem, error) {
+// selectStream returns transitions of the project with numbers in (after, upTo], oldest first, with their commands.
+func selectStream(tx store.Reader, projectNo, after, upTo int64, f StreamFilter, limit int) ([]StreamItem, error) {
 	query := `SELECT t.transition_no, t.command_no, t.at, t.event, t.status, t.detail, ` + commandColumns + `
 		FROM command_transitions t CROSS JOIN commands c ON c.command_no = t.command_no
 		JOIN projects p ON p.project_no = c.project_no LEFT JOIN agents a ON a.agent_no = c.agent_no
@@ -50,9 +50,9 @@ func commandStream(tx store.Reader, projectNo, after, upTo int64, f StreamFilter
 	}, query+` ORDER BY t.transition_no LIMIT ?`, append(args, limit)...)
 }
 
-// commandStreamBounds returns the ends of the log of transitions. The head is the highest number ever given, which
+// streamBounds returns the ends of the log of transitions. The head is the highest number ever given, which
 // pruning does not lower.
-func commandStreamBounds(tx store.Reader, projectNo int64) (b StreamBounds, err error) {
+func streamBounds(tx store.Reader, projectNo int64) (b StreamBounds, err error) {
 	if b.Pruned, err = prunedTransitions(tx, projectNo); err != nil {
 		return b, err
 	}

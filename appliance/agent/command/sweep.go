@@ -33,19 +33,19 @@ func (c *Commands) SweepTimeouts(ctx context.Context) (n int, err error) {
 func (c *Commands) boundDeadlines(ctx context.Context) error {
 	found := false
 	if err := c.st.View(ctx, func(tx store.Reader) (err error) {
-		found, err = commandDeadlineAfter(tx, tx.Now().Add(c.opts.Timeout))
+		found, err = anyDeadlineAfter(tx, tx.Now().Add(c.opts.Timeout))
 		return err
 	}); err != nil || !found {
 		return err
 	}
 	return c.st.Update(ctx, "bound command deadlines", func(tx *store.Tx) error {
-		return commandsBoundDeadlines(tx, tx.Now().Add(c.opts.Timeout))
+		return boundDeadlines(tx, tx.Now().Add(c.opts.Timeout))
 	})
 }
 
 // sweepSlice ends up to one slice: due were found, done of them ended.
 func (c *Commands) sweepSlice(ctx context.Context) (due, done int, err error) {
-	expired := func(tx store.Reader) ([]int64, error) { return commandsExpired(tx, tx.Now(), sweepSlice) }
+	expired := func(tx store.Reader) ([]int64, error) { return expiredCommands(tx, tx.Now(), sweepSlice) }
 	var found []int64
 	if err := c.st.View(ctx, func(tx store.Reader) error { found, err = expired(tx); return err }); err != nil || len(found) == 0 {
 		return 0, 0, err
@@ -95,7 +95,7 @@ func (c *Commands) NextDeadline(ctx context.Context) (at time.Time, err error) {
 	// Until the answer is known every new deadline wakes: none can fall between the read and the sleep.
 	c.deadline.Store(0)
 	err = c.st.View(ctx, func(tx store.Reader) error {
-		at, err = commandNextDeadline(tx)
+		at, err = nextDeadline(tx)
 		return err
 	})
 	if err != nil || at.IsZero() {

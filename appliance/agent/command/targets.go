@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
@@ -35,7 +36,7 @@ func (c *Commands) resolveTargets(ctx context.Context, r *IssueRequest) error {
 		resolve = func(tx store.Reader) error { return resolveFilterTasks(tx, r.ProjectNo, root.Get("filter"), set) }
 	case notID == nil:
 		resolve = func(tx store.Reader) error {
-			w, err := task.GetWorker(tx, r.ProjectNo, workerID)
+			w, err := task.SelectWorker(tx, r.ProjectNo, workerID)
 			if fault.Is(err, fault.NotFound) {
 				return nil // RQ names its workers with UUIDs
 			}
@@ -92,7 +93,7 @@ func resolveFilterTasks(tx store.Reader, projectNo int64, filter rawjson.Value, 
 	}
 	if changed {
 		set["filter"] = rawjson.AppendCanonicalObject(nil, filter, "", []rawjson.Member{
-			{Key: "engine", Value: appendOptional(nil, agent.TextOrNil(engine))}, {Key: "task_ids", Value: []byte("[" + strings.Join(ids, ",") + "]")}})
+			{Key: "engine", Value: appendOptional(nil, optional.Of(engine))}, {Key: "task_ids", Value: []byte("[" + strings.Join(ids, ",") + "]")}})
 	}
 	return nil
 }

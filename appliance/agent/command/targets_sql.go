@@ -11,8 +11,8 @@ import (
 
 const celeryWorkers = ` WHERE project_no = ? AND engine = 'celery'`
 
-// commandWorker finds a Celery worker by name.
-func commandWorker(tx store.Reader, projectNo int64, name string) (w Worker, found bool, err error) {
+// selectWorker finds a Celery worker by name.
+func selectWorker(tx store.Reader, projectNo int64, name string) (w Worker, found bool, err error) {
 	var report string
 	err = tx.QueryRow(`SELECT state = 'online', coalesce(report, 'null') FROM workers`+celeryWorkers+` AND name = ?`, projectNo, name).
 		Scan(&w.Online, &report)
@@ -22,8 +22,8 @@ func commandWorker(tx store.Reader, projectNo int64, name string) (w Worker, fou
 	return w, true, store.FromJSON(report, &w.Report)
 }
 
-// commandWorkerMayBeStarting reports whether a process has said hello after the time and has not reported as a worker since.
-func commandWorkerMayBeStarting(tx store.Reader, projectNo int64, after time.Time) (may bool, err error) {
+// workerMayBeStarting reports whether a process has said hello after the time and has not reported as a worker since.
+func workerMayBeStarting(tx store.Reader, projectNo int64, after time.Time) (may bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a JOIN agent_workers s ON s.agent_no = a.agent_no
 		WHERE a.project_no = ? AND s.state = 'online' AND s.pid IS NOT NULL AND s.last_connect_at > ?
 		AND NOT EXISTS (SELECT 1 FROM workers`+celeryWorkers+` AND last_heartbeat >= s.last_connect_at AND report ->> 'pid' = s.pid))`,
@@ -31,8 +31,8 @@ func commandWorkerMayBeStarting(tx store.Reader, projectNo int64, after time.Tim
 	return may, err
 }
 
-// commandReportingWorkers names online Celery workers that have a report.
-func commandReportingWorkers(tx store.Reader, projectNo int64, limit int) (names []string, err error) {
+// reportingWorkers names online Celery workers that have a report.
+func reportingWorkers(tx store.Reader, projectNo int64, limit int) (names []string, err error) {
 	var list string
 	err = tx.QueryRow(`SELECT json_group_array(name) FROM (SELECT name FROM workers`+celeryWorkers+`
 		AND state = 'online' AND report IS NOT NULL ORDER BY name LIMIT ?)`, projectNo, limit).Scan(&list)
@@ -42,16 +42,16 @@ func commandReportingWorkers(tx store.Reader, projectNo int64, limit int) (names
 	return names, err
 }
 
-// commandWorkersLack reports whether Celery workers are known and each has listed its tasks without this one.
-func commandWorkersLack(tx store.Reader, projectNo int64, task string) (lack bool, err error) {
+// workersLack reports whether Celery workers are known and each has listed its tasks without this one.
+func workersLack(tx store.Reader, projectNo int64, task string) (lack bool, err error) {
 	err = tx.QueryRow(`SELECT coalesce(min(json_type(report, '$.tasks') IS 'array'
 		AND NOT EXISTS (SELECT 1 FROM json_each(report, '$.tasks') WHERE value = ?)), 0)
 		FROM workers`+celeryWorkers+` AND state <> 'offline'`, task, projectNo).Scan(&lack)
 	return lack, err
 }
 
-// commandSetWorkerReport replaces the report of a Celery worker.
-func commandSetWorkerReport(tx *store.Tx, projectNo int64, name string, report *task.WorkerReport) error {
+// setWorkerReport replaces the report of a Celery worker.
+func setWorkerReport(tx *store.Tx, projectNo int64, name string, report *task.WorkerReport) error {
 	text, err := json.Marshal(report)
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode the report of a worker")

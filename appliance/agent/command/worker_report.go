@@ -13,7 +13,7 @@ type Worker struct {
 
 // ApplyWorkerReport stores a new report and ends the restarts that it decides, inside the Router's transaction.
 func (c *Commands) ApplyWorkerReport(tx *store.Tx, projectNo int64, worker string, report *task.WorkerReport) error {
-	known, _, err := commandWorker(tx, projectNo, worker)
+	known, _, err := selectWorker(tx, projectNo, worker)
 	if err != nil {
 		return err
 	}
@@ -25,5 +25,5 @@ func (c *Commands) ApplyWorkerReport(tx *store.Tx, projectNo int64, worker strin
 			return err
 		}
 	}
-	return commandSetWorkerReport(tx, projectNo, worker, report)
+	return setWorkerReport(tx, projectNo, worker, report)
 }

@@ -15,8 +15,8 @@ func textOrNull(b []byte) any {
 	return string(b)
 }
 
-// InsertCommand stores a new command and returns its number.
-func InsertCommand(tx *store.Tx, c Command) (int64, error) {
+// insertCommand stores a new command and returns its number.
+func insertCommand(tx *store.Tx, c Command) (int64, error) {
 	res, err := tx.Exec(`INSERT INTO commands (id, project_no, agent_no, issued_by, action, target_type, target_id, payload,
 		retry_engine, idempotency_key, status, issued_at, timeout_at, source_ip, parent_no, timeout_seconds)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
@@ -26,9 +26,9 @@ func InsertCommand(tx *store.Tx, c Command) (int64, error) {
 	return res.LastInsertID(), err
 }
 
-// UpdateCommand stores every changeable field of c, guarded by the status and hand-over that before had. It
+// updateCommand stores every changeable field of c, guarded by the status and hand-over that before had. It
 // reports whether the guard held; when it did not, nothing changed.
-func UpdateCommand(tx *store.Tx, before, c Command) (bool, error) {
+func updateCommand(tx *store.Tx, before, c Command) (bool, error) {
 	res, err := tx.Exec(`UPDATE commands SET status = ?, agent_no = ?, result = ?, error = ?, dispatched_at = ?,
 		acked_at = ?, completed_at = ?, timeout_at = ?, timeout_seconds = ?
 		WHERE command_no = ? AND status = ? AND dispatched_at IS ?`,
@@ -38,8 +38,8 @@ func UpdateCommand(tx *store.Tx, before, c Command) (bool, error) {
 	return res.RowsAffected() == 1, err
 }
 
-// InsertTransition appends to the timeline.
-func InsertTransition(tx *store.Tx, projectNo int64, t Transition) error {
+// insertTransition appends to the timeline.
+func insertTransition(tx *store.Tx, projectNo int64, t Transition) error {
 	_, err := tx.Exec(`INSERT INTO command_transitions (command_no, project_no, at, event, status, detail)
 		VALUES (?, ?, ?, ?, ?, ?)`, t.CommandNo, projectNo, t.At, t.Event, string(t.Status), t.Detail)
 	return err

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/store"
 )
 
@@ -132,9 +133,9 @@ func (s *Service) record(tx *store.Tx, who agent.Principal, g *Group, from State
 		return fault.Wrap(fault.Internal, err, "encode audit metadata")
 	}
 	target := g.ID.String()
-	return s.log.Append(tx, audit.Entry{ProjectNo: g.ProjectNo, UserID: optional(who.ID), Action: actions[g.State],
+	return s.log.Append(tx, audit.Entry{ProjectNo: g.ProjectNo, UserID: optional.Of(who.ID), Action: actions[g.State],
 		TargetType: "failure", TargetID: &target, Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
-		SourceIP: optional(who.SourceIP), UserAgent: optional(who.UserAgent)})
+		SourceIP: optional.Of(who.SourceIP), UserAgent: optional.Of(who.UserAgent)})
 }
 
 // Prune removes one slice of failures that are past the retention of events, and of groups that have none left and were
@@ -189,12 +190,4 @@ func group(tx store.Reader, projectNo int64, id uuid.UUID) (Group, error) {
 		return Group{}, fault.New(fault.NotFound, "failure group not found")
 	}
 	return g, err
-}
-
-// optional is nil for the empty text.
-func optional(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }

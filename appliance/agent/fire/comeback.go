@@ -79,7 +79,7 @@ func (f *Fires) releaseOne(tx *store.Tx, fireNo int64) error {
 	if err != nil {
 		return err
 	}
-	if err := pendingRelease(tx, fireNo); err != nil {
+	if err := releasePending(tx, fireNo); err != nil {
 		return err
 	}
 	return f.opts.News.FireBuffered(tx, fire)

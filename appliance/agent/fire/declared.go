@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
@@ -109,9 +110,9 @@ func (f *Fires) auditDeclared(tx *store.Tx, who agent.Principal, a agent.Agent, 
 	meta := append([]byte(`{"before":`), list(before)...)
 	meta = append(append(meta, `,"engines":`...), list(after)...)
 	meta = append(rawjson.AppendString(append(meta, `,"name":`...), a.Name), '}')
-	return f.log.Append(tx, audit.Entry{ProjectNo: a.ProjectNo, UserID: textOrNil(who.ID), Action: action, TargetType: "agent",
+	return f.log.Append(tx, audit.Entry{ProjectNo: a.ProjectNo, UserID: optional.Of(who.ID), Action: action, TargetType: "agent",
 		TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
-		SourceIP: textOrNil(who.SourceIP), UserAgent: textOrNil(who.UserAgent)})
+		SourceIP: optional.Of(who.SourceIP), UserAgent: optional.Of(who.UserAgent)})
 }
 
 // list is a JSON array of names that match enginePattern.

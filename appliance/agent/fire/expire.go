@@ -56,7 +56,7 @@ func (f *Fires) boundExpiry(ctx context.Context) error {
 		return err
 	}
 	return f.st.Update(ctx, "bound the buffer time of fires", func(tx *store.Tx) error {
-		return pendingBoundExpiry(tx, tx.Now().Add(f.opts.Retention))
+		return boundPendingExpiry(tx, tx.Now().Add(f.opts.Retention))
 	})
 }
 

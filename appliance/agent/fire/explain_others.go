@@ -40,7 +40,7 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	)
 	err := f.st.View(ctx, func(tx store.Reader) (err error) {
 		now = tx.Now()
-		if e.Schedule, err = schedule.ScheduleByID(tx, projectNo, id); err != nil {
+		if e.Schedule, err = schedule.ByID(tx, projectNo, id); err != nil {
 			return named(err, "schedule not found")
 		}
 		if last, err = firesOfSchedule(tx, projectNo, id, lastFires); err != nil {

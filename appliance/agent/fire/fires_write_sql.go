@@ -49,14 +49,14 @@ func deletePending(tx *store.Tx, no int64) error {
 	return err
 }
 
-// pendingRelease ends the hold of a fire.
-func pendingRelease(tx *store.Tx, fireNo int64) error {
+// releasePending ends the hold of a fire.
+func releasePending(tx *store.Tx, fireNo int64) error {
 	_, err := tx.Exec(`UPDATE pending_fires SET held = 0 WHERE fire_no = ?`, fireNo)
 	return err
 }
 
-// pendingBoundExpiry brings every expires_at after the time forward to it.
-func pendingBoundExpiry(tx *store.Tx, latest time.Time) error {
+// boundPendingExpiry brings every expires_at after the time forward to it.
+func boundPendingExpiry(tx *store.Tx, latest time.Time) error {
 	_, err := tx.Exec(`UPDATE pending_fires SET expires_at = ? WHERE expires_at > ?`, latest, latest)
 	return err
 }

@@ -17,11 +17,11 @@ func (f *Fires) became(tx *store.Tx, from Status, fire Fire) error {
 	case !status.Finished():
 		return nil
 	case !status.Bad():
-		return schedule.ScheduleCountFailure(tx, fire.ScheduleNo, 0)
+		return schedule.CountFailure(tx, fire.ScheduleNo, 0)
 	case from.Bad(): // a result that came after the command had failed: one fire, counted already
 		return nil
 	}
-	if err := schedule.ScheduleCountFailure(tx, fire.ScheduleNo, 1); err != nil {
+	if err := schedule.CountFailure(tx, fire.ScheduleNo, 1); err != nil {
 		return err
 	}
 	return f.trip(tx, fire.ScheduleNo)
@@ -52,7 +52,7 @@ func (f *Fires) trip(tx *store.Tx, scheduleNo int64) error {
 	if f.opts.BreakerThreshold <= 0 {
 		return nil
 	}
-	s, err := schedule.ScheduleByNo(tx, scheduleNo)
+	s, err := schedule.ByNo(tx, scheduleNo)
 	if fault.Is(err, fault.NotFound) { // deleted meanwhile
 		return nil
 	}
@@ -63,7 +63,7 @@ func (f *Fires) trip(tx *store.Tx, scheduleNo int64) error {
 	if s.ConsecutiveFailures == 1 {
 		reason = "circuit breaker: the last fire failed"
 	}
-	was, err := schedule.ScheduleDisable(tx, s.No, reason)
+	was, err := schedule.SetDisabled(tx, s.No, reason)
 	if err != nil || !was {
 		return err
 	}

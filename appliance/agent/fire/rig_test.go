@@ -174,7 +174,7 @@ func (r *rig) schedule(name, engine string, c schedule.CatchUp) schedule.Schedul
 		if err != nil {
 			return err
 		}
-		s, err = schedule.ScheduleByNo(tx, res.LastInsertID())
+		s, err = schedule.ByNo(tx, res.LastInsertID())
 		return err
 	})
 	return s

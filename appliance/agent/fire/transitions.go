@@ -3,6 +3,8 @@ package fire
 import (
 	"time"
 	"unicode/utf8"
+
+	"signalbox/appliance/optional"
 )
 
 // Status is where a fire stands (agents G.5).
@@ -82,7 +84,7 @@ func (f Fire) To(to Status, now time.Time, why *Trouble) (next Fire, ok bool) {
 	f.Status = to
 	f.ErrorCode, f.ErrorMessage, f.FinishedAt = nil, nil, nil
 	if why != nil {
-		f.ErrorCode, f.ErrorMessage = textOrNil(cut(why.Code, maxErrorCode)), textOrNil(cut(why.Message, maxErrorMessage))
+		f.ErrorCode, f.ErrorMessage = optional.Of(cut(why.Code, maxErrorCode)), optional.Of(cut(why.Message, maxErrorMessage))
 	}
 	if to.Finished() {
 		f.FinishedAt = &now
@@ -93,14 +95,6 @@ func (f Fire) To(to Status, now time.Time, why *Trouble) (next Fire, ok bool) {
 		f.AckedAt, f.LatencyMS = &now, &ms
 	}
 	return f, true
-}
-
-// textOrNil is nil for the empty text.
-func textOrNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }
 
 // cut returns the first n characters of s.

@@ -82,7 +82,7 @@ func (s *Schedules) fireNow(tx *store.Tx, who agent.Principal, row *Schedule, fi
 	now := tx.Now()
 	row.LastRunAt = &now
 	row.TotalRuns++
-	return scheduleDecided(tx, *row)
+	return setDecided(tx, *row)
 }
 
 // throttle takes the schedule's turn, or says when it comes. release gives the turn back.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/optional"
 )
 
 // A declared set comes from an application's Z4J_SCHEDULES or from `z4j-scheduler import`. Those clients write for
@@ -23,7 +24,7 @@ func (d *Definition) fromDeclared() {
 	if d.Kind == "one_shot" {
 		d.Kind = Clocked
 	}
-	d.Queue = textOrNil(orEmpty(d.Queue))
+	d.Queue = optional.Of(optional.Value(d.Queue))
 	orDefault(&d.Source, "imported")
 	if d.Kind != Cron || cmp.Or(d.Scheduler, Own) != Own {
 		return

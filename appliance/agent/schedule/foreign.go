@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/store"
 )
 
@@ -118,7 +119,7 @@ func undone(cmd command.Command) *fault.Error {
 	case command.Cancelled:
 		return fault.New(fault.AdapterError, "%s was cancelled", cmd.Action)
 	case command.Failed:
-		return fault.New(fault.AdapterError, "%s failed: %s", cmd.Action, cmp.Or(orEmpty(cmd.Error), "the agent gave no reason"))
+		return fault.New(fault.AdapterError, "%s failed: %s", cmd.Action, cmp.Or(optional.Value(cmd.Error), "the agent gave no reason"))
 	}
 	return fault.New(fault.Timeout, "the agent did not answer %s in time", cmd.Action)
 }
@@ -156,7 +157,7 @@ func (s *Schedules) follow(tx *store.Tx, cmd command.Command) error {
 	if err != nil {
 		return err
 	}
-	who := agent.Principal{ID: orEmpty(cmd.IssuedBy), SourceIP: orEmpty(cmd.SourceIP)}
+	who := agent.Principal{ID: optional.Value(cmd.IssuedBy), SourceIP: optional.Value(cmd.SourceIP)}
 	for _, before := range rows {
 		row := before
 		if cmd.Action == actionDelete {
@@ -170,11 +171,4 @@ func (s *Schedules) follow(tx *store.Tx, cmd command.Command) error {
 		}
 	}
 	return nil
-}
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }

@@ -218,7 +218,7 @@ func (in *Import) plan(tx store.Reader, p agent.Project) ([]step, error) {
 		return out, nil
 	}
 	for page := (Page{Limit: 500}); ; {
-		rows, err := scheduleList(tx, p.No, Filter{Scheduler: in.scheduler(), Source: in.Source}, page)
+		rows, err := listSchedules(tx, p.No, Filter{Scheduler: in.scheduler(), Source: in.Source}, page)
 		if err != nil {
 			return nil, err
 		}
@@ -246,7 +246,7 @@ func (in *Import) compare(tx store.Reader, p agent.Project, st *step) error {
 	if err := row.validate(); err != nil {
 		return err
 	}
-	before, err := ScheduleByName(tx, p.No, row.Scheduler, row.Name)
+	before, err := ByName(tx, p.No, row.Scheduler, row.Name)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		st.Action, st.Schedule = ImportCreate, row

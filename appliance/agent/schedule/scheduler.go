@@ -236,7 +236,7 @@ func (s *Scheduler) rewind(ctx context.Context) error {
 				}
 				row.DecidedAt = tx.Now()
 				row.NextRunAt = following(t, row.DecidedAt)
-				if err := scheduleDecided(tx, row); err != nil {
+				if err := setDecided(tx, row); err != nil {
 					return err
 				}
 			}

@@ -111,7 +111,7 @@ func (s *Scheduler) decideAll(ctx context.Context, due []Due) (b batch, err erro
 
 // decideOne decides the due slots of one schedule, as far as there is room, and returns how many missed ones it fired.
 func (s *Scheduler) decideOne(tx *store.Tx, no int64, active bool, left *room) (late int, err error) {
-	row, err := ScheduleByNo(tx, no)
+	row, err := ByNo(tx, no)
 	if fault.Is(err, fault.NotFound) { // deleted since it was found
 		return 0, nil
 	}
@@ -128,7 +128,7 @@ func (s *Scheduler) decideOne(tx *store.Tx, no int64, active bool, left *room) (
 	}
 	if !active { // an archived project has no slots
 		row.DecidedAt, row.NextRunAt = now, following(t, now)
-		return 0, scheduleDecided(tx, row)
+		return 0, setDecided(tx, row)
 	}
 	p := decide(t, row.CatchUp, row.DecidedAt, now,
 		limits{grace: s.opts.Grace, most: s.opts.CatchUpMost, fires: left.fires, scan: max(left.scan, 2*s.opts.CatchUpMost)})
@@ -158,14 +158,14 @@ func (s *Scheduler) decideOne(tx *store.Tx, no int64, active bool, left *room) (
 		tx.AfterCommit(func() { s.opts.Observer.Fired(row.ProjectID, f.origin, now.Sub(f.slot), fired.Buffered) })
 	}
 	row.DecidedAt, row.NextRunAt = p.decidedAt, p.next
-	return late, scheduleDecided(tx, row)
+	return late, setDecided(tx, row)
 }
 
 // disable stops a schedule whose timing cannot be read any more, such as one of a time zone that the machine's database has
 // dropped.
 func (s *Scheduler) disable(tx *store.Tx, row Schedule, cause error) error {
 	reason := "its timing cannot be read: " + cause.Error()
-	if _, err := ScheduleDisable(tx, row.No, reason); err != nil {
+	if _, err := SetDisabled(tx, row.No, reason); err != nil {
 		return err
 	}
 	id := row.ID.String()

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )
@@ -88,7 +89,7 @@ func (s *Schedules) Get(ctx context.Context, projectNo int64, id uuid.UUID) (out
 // List returns a page of the project's schedules by name.
 func (s *Schedules) List(ctx context.Context, projectNo int64, f Filter, page Page) (out []Shown, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) error {
-		rows, err := scheduleList(tx, projectNo, f, page)
+		rows, err := listSchedules(tx, projectNo, f, page)
 		if err != nil {
 			return err
 		}
@@ -121,7 +122,7 @@ func (s *Schedules) Resolve(ctx context.Context, projectNo int64, text string) (
 }
 
 func find(tx store.Reader, projectNo int64, id uuid.UUID) (Schedule, error) {
-	row, err := ScheduleByID(tx, projectNo, id)
+	row, err := ByID(tx, projectNo, id)
 	if fault.Is(err, fault.NotFound) {
 		return row, fault.New(fault.NotFound, "schedule not found")
 	}
@@ -140,22 +141,15 @@ func (s *Schedules) record(tx *store.Tx, who agent.Principal, action string, row
 	for k, v := range more {
 		meta[k] = v
 	}
-	return s.log.Append(tx, audit.Entry{ProjectNo: row.ProjectNo, UserID: textOrNil(who.ID), Action: action, TargetType: "schedule",
-		TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: metadata(meta), SourceIP: textOrNil(who.SourceIP),
-		UserAgent: textOrNil(who.UserAgent)})
+	return s.log.Append(tx, audit.Entry{ProjectNo: row.ProjectNo, UserID: optional.Of(who.ID), Action: action, TargetType: "schedule",
+		TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: metadata(meta), SourceIP: optional.Of(who.SourceIP),
+		UserAgent: optional.Of(who.UserAgent)})
 }
 
 // metadata encodes texts, numbers and lists, which cannot fail.
 func metadata(m map[string]any) []byte {
 	b, _ := json.Marshal(m)
 	return b
-}
-
-func textOrNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }
 
 // wakeAfter lets the Scheduler look again once the transaction is durable.

@@ -55,18 +55,18 @@ func querySchedules(tx store.Reader, query string, args ...any) ([]Schedule, err
 	}, query, args...)
 }
 
-// ScheduleByNo finds a schedule by its number.
-func ScheduleByNo(tx store.Reader, no int64) (Schedule, error) {
+// ByNo finds a schedule by its number.
+func ByNo(tx store.Reader, no int64) (Schedule, error) {
 	return querySchedule(tx, `s.schedule_no = ?`, no)
 }
 
-// ScheduleByID finds a schedule of the project.
-func ScheduleByID(tx store.Reader, projectNo int64, id uuid.UUID) (Schedule, error) {
+// ByID finds a schedule of the project.
+func ByID(tx store.Reader, projectNo int64, id uuid.UUID) (Schedule, error) {
 	return querySchedule(tx, `s.id = ? AND s.project_no = ?`, id, projectNo)
 }
 
-// ScheduleByName finds a schedule by its name in its project and scheduler.
-func ScheduleByName(tx store.Reader, projectNo int64, scheduler, name string) (Schedule, error) {
+// ByName finds a schedule by its name in its project and scheduler.
+func ByName(tx store.Reader, projectNo int64, scheduler, name string) (Schedule, error) {
 	return querySchedule(tx, `s.project_no = ? AND s.scheduler = ? AND s.name = ?`, projectNo, scheduler, name)
 }
 
@@ -80,8 +80,8 @@ func schedulesKnownAs(tx store.Reader, projectNo int64, scheduler, known string)
 	return querySchedules(tx, of+` AND s.name = ?`, projectNo, scheduler, known)
 }
 
-// scheduleList returns a page by name and id.
-func scheduleList(tx store.Reader, projectNo int64, f Filter, page Page) ([]Schedule, error) {
+// listSchedules returns a page by name and id.
+func listSchedules(tx store.Reader, projectNo int64, f Filter, page Page) ([]Schedule, error) {
 	query := `SELECT ` + scheduleColumns + fromSchedules + ` WHERE s.project_no = ?` + LiveSchedule
 	args := []any{projectNo}
 	add := func(condition string, values ...any) {

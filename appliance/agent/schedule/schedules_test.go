@@ -111,11 +111,11 @@ func TestUpdateEnableDisable(t *testing.T) {
 	// The circuit breaker's disabling says why; enabling forgets it.
 	r.update(func(tx *store.Tx) error {
 		for range 5 {
-			if err := schedule.ScheduleCountFailure(tx, s.No, 1); err != nil {
+			if err := schedule.CountFailure(tx, s.No, 1); err != nil {
 				return err
 			}
 		}
-		was, err := schedule.ScheduleDisable(tx, s.No, "5 fires in a row failed")
+		was, err := schedule.SetDisabled(tx, s.No, "5 fires in a row failed")
 		if !was {
 			t.Error("it was not enabled")
 		}

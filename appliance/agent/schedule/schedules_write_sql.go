@@ -62,23 +62,23 @@ func purgeSchedule(tx *store.Tx, no int64, limit int) (removed int, gone bool, e
 	return removed, err == nil, err
 }
 
-// scheduleDecided stores what a decision changes: DecidedAt, NextRunAt, LastRunAt and TotalRuns. A schedule that was disabled
+// setDecided stores what a decision changes: DecidedAt, NextRunAt, LastRunAt and TotalRuns. A schedule that was disabled
 // stays without a next slot.
-func scheduleDecided(tx *store.Tx, s Schedule) error {
+func setDecided(tx *store.Tx, s Schedule) error {
 	_, err := tx.Exec(`UPDATE schedules SET decided_at = ?, next_run_at = CASE WHEN is_enabled = 1 THEN ? END, last_run_at = ?, total_runs = ?
 		WHERE schedule_no = ?`, s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.No)
 	return err
 }
 
-// ScheduleDisable disables a schedule by itself and says why. It reports whether it was enabled.
-func ScheduleDisable(tx *store.Tx, no int64, reason string) (bool, error) {
+// SetDisabled disables a schedule by itself and says why. It reports whether it was enabled.
+func SetDisabled(tx *store.Tx, no int64, reason string) (bool, error) {
 	res, err := tx.Exec(`UPDATE schedules SET is_enabled = 0, next_run_at = NULL, disabled_reason = ?, updated_at = ?
 		WHERE schedule_no = ? AND is_enabled = 1`, reason, tx.Now(), no)
 	return res.RowsAffected() == 1, err
 }
 
-// ScheduleCountFailure adds n to the schedule's consecutive failures; n 0 sets them to 0.
-func ScheduleCountFailure(tx *store.Tx, no int64, n int) error {
+// CountFailure adds n to the schedule's consecutive failures; n 0 sets them to 0.
+func CountFailure(tx *store.Tx, no int64, n int) error {
 	_, err := tx.Exec(`UPDATE schedules SET consecutive_failures = CASE WHEN ? = 0 THEN 0 ELSE consecutive_failures + ? END
 		WHERE schedule_no = ?`, n, n, no)
 	return err

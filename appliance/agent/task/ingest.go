@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/optional"
 	"signalbox/store"
 )
 
@@ -149,8 +150,8 @@ func (w *ingest) noteFailure(row *taskRow, ev *ingestEvent) {
 	name := firstTaskName(ev.TaskID, row.task.Name, ev.task.Name)
 	w.failed = append(w.failed, FailedTask{ProjectNo: ev.ProjectNo, ProjectID: w.g.peer.ProjectID, AgentNo: ev.AgentNo,
 		EventNo: ev.No, EventID: ev.ID, Engine: ev.Engine, TaskID: ev.TaskID, TaskName: name, Queue: ev.queue,
-		Exception: withMessage(textOf(ev.task.Exception), textOf(ev.task.Message)),
-		Traceback: textOf(ev.task.Traceback), OccurredAt: ev.OccurredAt, ReceivedAt: w.now})
+		Exception: withMessage(optional.Value(ev.task.Exception), optional.Value(ev.task.Message)),
+		Traceback: optional.Value(ev.task.Traceback), OccurredAt: ev.OccurredAt, ReceivedAt: w.now})
 }
 
 // isTaskName tells a name from what stands in place of one: ours, or that of an agent that was not told it, which is made
@@ -178,14 +179,6 @@ func withMessage(exception, message string) string {
 		return message
 	}
 	return cutChars(exception+": "+message, maxFailureChars)
-}
-
-// textOf is "" for nil.
-func textOf(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }
 
 func (w *ingest) noteEnd(row *taskRow, ev *ingestEvent) {

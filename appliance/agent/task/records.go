@@ -265,7 +265,7 @@ func (r *Records) CountWorkersOnline(ctx context.Context) (n int, err error) {
 // GetWorker finds a worker of the project; NotFound when there is none.
 func (r *Records) GetWorker(ctx context.Context, projectNo int64, id uuid.UUID) (w Worker, err error) {
 	err = r.st.View(ctx, func(tx store.Reader) (err error) {
-		w, err = GetWorker(tx, projectNo, id)
+		w, err = SelectWorker(tx, projectNo, id)
 		return err
 	})
 	return w, err

@@ -8,9 +8,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
@@ -88,9 +88,9 @@ func (r *Records) recordDeleted(tx *store.Tx, projectNo int64, d BulkDelete, ids
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode the audit row of deleted tasks")
 	}
-	return r.log.Append(tx, audit.Entry{ProjectNo: projectNo, UserID: agent.TextOrNil(d.By.ID), Action: "task.bulk_deleted",
-		TargetType: "task", Result: audit.Success, Outcome: audit.Allow, Metadata: meta, SourceIP: agent.TextOrNil(d.By.SourceIP),
-		UserAgent: agent.TextOrNil(d.By.UserAgent)})
+	return r.log.Append(tx, audit.Entry{ProjectNo: projectNo, UserID: optional.Of(d.By.ID), Action: "task.bulk_deleted",
+		TargetType: "task", Result: audit.Success, Outcome: audit.Allow, Metadata: meta, SourceIP: optional.Of(d.By.SourceIP),
+		UserAgent: optional.Of(d.By.UserAgent)})
 }
 
 func (r *Records) deleteByID(ctx context.Context, projectNo int64, d BulkDelete) (deleted int, err error) {

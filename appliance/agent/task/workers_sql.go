@@ -105,8 +105,8 @@ func countWorkersOnline(tx store.Reader) (n int, err error) {
 	return n, err
 }
 
-// GetWorker finds a worker of the project.
-func GetWorker(tx store.Reader, projectNo int64, id uuid.UUID) (Worker, error) {
+// SelectWorker finds a worker of the project.
+func SelectWorker(tx store.Reader, projectNo int64, id uuid.UUID) (Worker, error) {
 	return scanWorker(tx.QueryRow(sqlWorkerSelect+` AND w.id = ?`, projectNo, id))
 }
 

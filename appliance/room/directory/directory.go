@@ -17,6 +17,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
 	"signalbox/appliance/wake"
@@ -103,16 +104,8 @@ func (d *Directory) record(ctx context.Context, tx *store.Tx, by room.Actor, act
 		who = by.ParticipantID()
 	}
 	return d.audit.Append(tx, audit.Entry{UserID: &who, Action: action, TargetType: targetType,
-		TargetID: textOrNil(target.String()), Result: audit.Success, Outcome: audit.Allow, Metadata: b,
-		SourceIP: textOrNil(from.SourceIP), UserAgent: textOrNil(from.UserAgent)})
-}
-
-// textOrNil is nil for the empty text.
-func textOrNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
+		TargetID: optional.Of(target.String()), Result: audit.Success, Outcome: audit.Allow, Metadata: b,
+		SourceIP: optional.Of(from.SourceIP), UserAgent: optional.Of(from.UserAgent)})
 }
 
 // changed hints, once the transaction is durable or may be, the people in the room who watch their rooms, and then whoever watches

@@ -50,10 +50,10 @@ func resolve(tx store.Reader, list []Invitation, field string) ([]room.Member, e
 
 func (inv Invitation) agent(tx store.Reader) (room.Agent, error) {
 	if inv.AgentID != uuid.Nil {
-		a, err := identity.RoomAgentByID(tx, inv.AgentID)
+		a, err := identity.AgentByID(tx, inv.AgentID)
 		return a, named(err, "agent %s", inv.AgentID)
 	}
-	a, err := identity.RoomAgentByName(tx, inv.Name)
+	a, err := identity.AgentByName(tx, inv.Name)
 	return a, named(err, "agent %q", inv.Name)
 }
 
@@ -269,7 +269,7 @@ func (d *Directory) memberFor(tx store.Reader, by room.Actor, id, agentID uuid.U
 	if err != nil {
 		return r, room.Member{}, err
 	}
-	a, err := identity.RoomAgentByID(tx, agentID)
+	a, err := identity.AgentByID(tx, agentID)
 	if err != nil {
 		return r, room.Member{}, named(err, "agent %s", agentID)
 	}

@@ -16,13 +16,13 @@ func agentIn(tx store.Reader, roomNo, agentNo int64) (in bool, err error) {
 	return in, err
 }
 
-const dirMemberColumns = identity.RoomAgentColumns + `, coalesce(m.alias, ''), m.listening, m.joined_position, m.joined_at`
+const memberColumns = identity.AgentColumns + `, coalesce(m.alias, ''), m.listening, m.joined_position, m.joined_at`
 
-const fromDirMembers = identity.FromRoomAgents + ` JOIN room_members m ON m.room_agent_no = a.room_agent_no`
+const fromMembers = identity.FromAgents + ` JOIN room_members m ON m.room_agent_no = a.room_agent_no`
 
 func queryMembers(tx store.Reader, query string, args ...any) ([]room.Member, error) {
 	return store.List(tx, func(row *store.Row) (m room.Member, err error) {
-		var r identity.RoomAgentRow
+		var r identity.AgentRow
 		dest := append(r.Dest(), &m.Alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt)
 		if err := row.Scan(dest...); err != nil {
 			return m, err
@@ -36,7 +36,7 @@ func queryMembers(tx store.Reader, query string, args ...any) ([]room.Member, er
 
 // selectMember finds an agent of the room.
 func selectMember(tx store.Reader, roomNo, agentNo int64) (room.Member, error) {
-	found, err := queryMembers(tx, `SELECT `+dirMemberColumns+fromDirMembers+` WHERE m.room_no = ? AND m.room_agent_no = ?`,
+	found, err := queryMembers(tx, `SELECT `+memberColumns+fromMembers+` WHERE m.room_no = ? AND m.room_agent_no = ?`,
 		roomNo, agentNo)
 	switch {
 	case err != nil:
@@ -49,7 +49,7 @@ func selectMember(tx store.Reader, roomNo, agentNo int64) (room.Member, error) {
 
 // selectMembers returns the agents of the room by name.
 func selectMembers(tx store.Reader, roomNo int64) ([]room.Member, error) {
-	return queryMembers(tx, `SELECT `+dirMemberColumns+fromDirMembers+` WHERE m.room_no = ? ORDER BY a.name`, roomNo)
+	return queryMembers(tx, `SELECT `+memberColumns+fromMembers+` WHERE m.room_no = ? ORDER BY a.name`, roomNo)
 }
 
 // namesIn returns whose name and whose alias in the room the text is, case aside; "" for none. Names of agents are in
@@ -81,13 +81,13 @@ func personIn(tx store.Reader, roomNo, personNo int64) (in, manager bool, err er
 // peopleIn returns the people in the room by name.
 func peopleIn(tx store.Reader, roomNo int64) ([]room.PersonMember, error) {
 	return store.List(tx, func(row *store.Row) (m room.PersonMember, err error) {
-		var r identity.RoomPersonRow
+		var r identity.PersonRow
 		if err := row.Scan(append(r.Dest(), &m.Manager, &m.JoinedPosition, &m.JoinedAt)...); err != nil {
 			return m, err
 		}
 		m.Person = r.Person()
 		return m, nil
-	}, `SELECT `+identity.RoomPersonColumns+`, m.manager, m.joined_position, m.joined_at
+	}, `SELECT `+identity.PersonColumns+`, m.manager, m.joined_position, m.joined_at
 		FROM room_people m JOIN people p ON p.person_no = m.person_no WHERE m.room_no = ? ORDER BY p.name, p.person_no`, roomNo)
 }
 
@@ -103,11 +103,11 @@ func selectChildren(tx store.Reader, agentNo int64) ([]room.Agent, error) {
 
 // peopleNamed returns the people with the email, or else with the name, at most limit.
 func peopleNamed(tx store.Reader, text string, limit int) ([]room.Person, error) {
-	found, err := identity.QueryPeople(tx, `SELECT `+identity.RoomPersonColumns+` FROM people p WHERE p.email = ?`, strings.ToLower(text))
+	found, err := identity.QueryPeople(tx, `SELECT `+identity.PersonColumns+` FROM people p WHERE p.email = ?`, strings.ToLower(text))
 	if err != nil || len(found) > 0 {
 		return found, err
 	}
-	return identity.RoomPeopleNamed(tx, text, limit)
+	return identity.PeopleNamed(tx, text, limit)
 }
 
 // insertMembers stores members that join at the room's present position.

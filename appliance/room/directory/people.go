@@ -21,7 +21,7 @@ type Introduction struct {
 
 func (in Introduction) person(tx store.Reader) (room.Person, error) {
 	if in.PersonID != uuid.Nil {
-		p, err := identity.RoomPersonByID(tx, in.PersonID)
+		p, err := identity.PersonByID(tx, in.PersonID)
 		return p, named(err, "person %s", in.PersonID)
 	}
 	found, err := peopleNamed(tx, in.Name, 2)
@@ -173,7 +173,7 @@ func personFor(tx store.Reader, by room.Actor, id, personID uuid.UUID) (r room.R
 		return r, p, fault.New(fault.Forbidden,
 			"people in room %q may be removed only by its owner, its managers, themselves or an admin", r.Name)
 	}
-	if p, err = identity.RoomPersonByID(tx, personID); err != nil {
+	if p, err = identity.PersonByID(tx, personID); err != nil {
 		return r, p, named(err, "person %s", personID)
 	}
 	in, _, err := personIn(tx, r.No, p.No)

@@ -218,7 +218,7 @@ func (n *NewRoom) members(tx *store.Tx) ([]room.Member, error) {
 		return nil, err
 	}
 	for i, name := range n.WithChildrenOf {
-		parent, err := identity.RoomAgentByName(tx, name)
+		parent, err := identity.AgentByName(tx, name)
 		if err != nil {
 			return nil, fieldOf(named(err, "agent %q", name), indexed("include_subagents_for", i))
 		}

@@ -10,37 +10,37 @@ import (
 	"signalbox/store"
 )
 
-const dirRoomColumns = `r.room_no, r.id, r.name, r.description, r.instructions, r.channel_type, r.chat,
+const roomColumns = `r.room_no, r.id, r.name, r.description, r.instructions, r.channel_type, r.chat,
 	coalesce(r.owner_no, 0), p.id, coalesce(r.room_group_no, 0), g.id, coalesce(g.name, ''), r.read_visibility,
 	r.write_visibility, r.internal_only, r.last_position, r.cast_revision, r.archived_at, r.created_at, r.updated_at`
 
-const dirRoomJoins = ` LEFT JOIN people p ON p.person_no = r.owner_no
+const roomJoins = ` LEFT JOIN people p ON p.person_no = r.owner_no
 	LEFT JOIN room_groups g ON g.room_group_no = r.room_group_no`
 
-const fromDirRooms = ` FROM rooms r` + dirRoomJoins
+const fromRooms = ` FROM rooms r` + roomJoins
 
-// dirRoomRow is where a room's columns are scanned to.
-type dirRoomRow struct {
+// roomRow is where a room's columns are scanned to.
+type roomRow struct {
 	r            room.Room
 	owner, group uuid.NullUUID
 	archived     time.Time
 }
 
-func (d *dirRoomRow) dest() []any {
+func (d *roomRow) dest() []any {
 	r := &d.r
 	return []any{&r.No, &r.ID, &r.Name, &r.Description, &r.Instructions, &r.Channel, &r.Chat, &r.OwnerNo, &d.owner,
 		&r.GroupNo, &d.group, &r.GroupName, &r.ReadVisibility, &r.WriteVisibility, &r.InternalOnly, &r.LastPosition,
 		&r.CastRevision, &d.archived, &r.CreatedAt, &r.UpdatedAt}
 }
 
-func (d *dirRoomRow) room() room.Room {
+func (d *roomRow) room() room.Room {
 	d.r.OwnerID, d.r.GroupID, d.r.ArchivedAt = d.owner.UUID, d.group.UUID, store.TimeOrNil(d.archived)
 	return d.r
 }
 
 func queryRooms(tx store.Reader, query string, args ...any) ([]room.Room, error) {
 	return store.List(tx, func(row *store.Row) (room.Room, error) {
-		var r dirRoomRow
+		var r roomRow
 		if err := row.Scan(r.dest()...); err != nil {
 			return room.Room{}, err
 		}
@@ -50,32 +50,32 @@ func queryRooms(tx store.Reader, query string, args ...any) ([]room.Room, error)
 
 // selectRoom finds a room that is not deleted.
 func selectRoom(tx store.Reader, id uuid.UUID) (room.Room, error) {
-	var row dirRoomRow
-	err := tx.QueryRow(`SELECT `+dirRoomColumns+fromDirRooms+` WHERE r.id = ? AND r.deleted_at IS NULL`, id).Scan(row.dest()...)
+	var row roomRow
+	err := tx.QueryRow(`SELECT `+roomColumns+fromRooms+` WHERE r.id = ? AND r.deleted_at IS NULL`, id).Scan(row.dest()...)
 	return row.room(), err
 }
 
 // roomsBetween returns rooms whose ids lie in [from, to], at most limit; with deleted ones when asked to.
 func roomsBetween(tx store.Reader, from, to uuid.UUID, deleted bool, limit int) ([]room.Room, error) {
-	return queryRooms(tx, `SELECT `+dirRoomColumns+fromDirRooms+` WHERE r.id BETWEEN ? AND ? AND (? OR r.deleted_at IS NULL)
+	return queryRooms(tx, `SELECT `+roomColumns+fromRooms+` WHERE r.id BETWEEN ? AND ? AND (? OR r.deleted_at IS NULL)
 		ORDER BY r.id LIMIT ?`, from, to, deleted, limit)
 }
 
 // roomsNamed returns the rooms of exactly the name, at most limit.
 func roomsNamed(tx store.Reader, name string, limit int) ([]room.Room, error) {
-	return queryRooms(tx, `SELECT `+dirRoomColumns+fromDirRooms+` WHERE r.name = ? AND r.deleted_at IS NULL
+	return queryRooms(tx, `SELECT `+roomColumns+fromRooms+` WHERE r.name = ? AND r.deleted_at IS NULL
 		ORDER BY r.room_no LIMIT ?`, name, limit)
 }
 
 // selectRooms returns rooms by name.
 func selectRooms(tx store.Reader, q RoomQuery) ([]room.Room, error) {
-	from, where, args := fromDirRooms, []string{`r.deleted_at IS NULL`}, []any{}
+	from, where, args := fromRooms, []string{`r.deleted_at IS NULL`}, []any{}
 	switch {
 	case q.AgentNo != 0:
-		from = ` FROM room_members m JOIN rooms r ON r.room_no = m.room_no` + dirRoomJoins
+		from = ` FROM room_members m JOIN rooms r ON r.room_no = m.room_no` + roomJoins
 		where, args = append(where, `m.room_agent_no = ?`), append(args, q.AgentNo)
 	case q.PersonNo != 0:
-		from = ` FROM room_people m JOIN rooms r ON r.room_no = m.room_no` + dirRoomJoins
+		from = ` FROM room_people m JOIN rooms r ON r.room_no = m.room_no` + roomJoins
 		where, args = append(where, `m.person_no = ?`), append(args, q.PersonNo)
 	case !q.By.Admin:
 		where, args = append(where, room.VisibleSQL), append(args, room.VisibleArgs(q.By)...)
@@ -86,7 +86,7 @@ func selectRooms(tx store.Reader, q RoomQuery) ([]room.Room, error) {
 	if !q.IncludeArchived {
 		where = append(where, `r.archived_at IS NULL`)
 	}
-	return queryRooms(tx, `SELECT `+dirRoomColumns+from+` WHERE `+strings.Join(where, ` AND `)+` ORDER BY r.name, r.room_no`, args...)
+	return queryRooms(tx, `SELECT `+roomColumns+from+` WHERE `+strings.Join(where, ` AND `)+` ORDER BY r.name, r.room_no`, args...)
 }
 
 // selectDeleted returns the numbers of rooms that were deleted, at most limit.
@@ -152,29 +152,29 @@ func purgeRoom(tx *store.Tx, roomNo int64, limit int) (removed int, done bool, e
 	return removed + int(res.RowsAffected()), true, err
 }
 
-const dirGroupColumns = `g.room_group_no, g.id, g.name, g.description, coalesce(g.owner_no, 0), g.created_at, g.color,
+const groupColumns = `g.room_group_no, g.id, g.name, g.description, coalesce(g.owner_no, 0), g.created_at, g.color,
 	coalesce(g.parent_no, 0)`
 
-func dirGroupDest(g *Group) []any {
+func groupDest(g *Group) []any {
 	return []any{&g.No, &g.ID, &g.Name, &g.Description, &g.OwnerNo, &g.CreatedAt, &g.Color, &g.ParentNo}
 }
 
 // selectGroup finds a group by id or by name.
 func selectGroup(tx store.Reader, idOrName string) (g Group, err error) {
 	if id, perr := uuid.Parse(idOrName); perr == nil {
-		err = tx.QueryRow(`SELECT `+dirGroupColumns+` FROM room_groups g WHERE g.id = ?`, id).Scan(dirGroupDest(&g)...)
+		err = tx.QueryRow(`SELECT `+groupColumns+` FROM room_groups g WHERE g.id = ?`, id).Scan(groupDest(&g)...)
 		return g, err
 	}
-	err = tx.QueryRow(`SELECT `+dirGroupColumns+` FROM room_groups g WHERE g.name = ?`, idOrName).Scan(dirGroupDest(&g)...)
+	err = tx.QueryRow(`SELECT `+groupColumns+` FROM room_groups g WHERE g.name = ?`, idOrName).Scan(groupDest(&g)...)
 	return g, err
 }
 
 // selectGroups returns the groups by name.
 func selectGroups(tx store.Reader) ([]Group, error) {
 	return store.List(tx, func(row *store.Row) (g Group, err error) {
-		err = row.Scan(dirGroupDest(&g)...)
+		err = row.Scan(groupDest(&g)...)
 		return g, err
-	}, `SELECT `+dirGroupColumns+` FROM room_groups g ORDER BY g.name`)
+	}, `SELECT `+groupColumns+` FROM room_groups g ORDER BY g.name`)
 }
 
 // groupDepth counts a group and those above it.

@@ -7,25 +7,25 @@ import (
 	"signalbox/store"
 )
 
-const dirRoleColumns = `room_role_no, room_no, name, exclusive, instructions, created_at, updated_at`
+const roleColumns = `room_role_no, room_no, name, exclusive, instructions, created_at, updated_at`
 
-func dirRoleDest(r *room.RoleDef) []any {
+func roleDest(r *room.RoleDef) []any {
 	return []any{&r.No, &r.RoomNo, &r.Name, &r.Exclusive, &r.Instructions, &r.CreatedAt, &r.UpdatedAt}
 }
 
 // selectRole finds a role by name, case aside.
 func selectRole(tx store.Reader, roomNo int64, name string) (role room.RoleDef, err error) {
-	err = tx.QueryRow(`SELECT `+dirRoleColumns+` FROM room_roles WHERE room_no = ? AND name = ?`, roomNo, name).
-		Scan(dirRoleDest(&role)...)
+	err = tx.QueryRow(`SELECT `+roleColumns+` FROM room_roles WHERE room_no = ? AND name = ?`, roomNo, name).
+		Scan(roleDest(&role)...)
 	return role, err
 }
 
 // selectRoles returns the roles of the room by name.
 func selectRoles(tx store.Reader, roomNo int64) ([]room.RoleDef, error) {
 	return store.List(tx, func(row *store.Row) (role room.RoleDef, err error) {
-		err = row.Scan(dirRoleDest(&role)...)
+		err = row.Scan(roleDest(&role)...)
 		return role, err
-	}, `SELECT `+dirRoleColumns+` FROM room_roles WHERE room_no = ? ORDER BY name`, roomNo)
+	}, `SELECT `+roleColumns+` FROM room_roles WHERE room_no = ? ORDER BY name`, roomNo)
 }
 
 // insertRoleRow stores a role.
@@ -51,15 +51,15 @@ func deleteRole(tx *store.Tx, roleNo int64) error {
 // selectLinks returns the links from the room by the target's name, without those to deleted rooms.
 func selectLinks(tx store.Reader, roomNo int64) ([]Link, error) {
 	return store.List(tx, func(row *store.Row) (l Link, err error) {
-		var target dirRoomRow
+		var target roomRow
 		dest := append([]any{&l.Room.No, &l.Room.ID, &l.Room.Name, &l.Label, &l.CreatedAt}, target.dest()...)
 		if err := row.Scan(dest...); err != nil {
 			return l, err
 		}
 		l.Target = target.room()
 		return l, nil
-	}, `SELECT s.room_no, s.id, s.name, l.label, l.created_at, `+dirRoomColumns+`
-		FROM room_links l JOIN rooms s ON s.room_no = l.room_no JOIN rooms r ON r.room_no = l.target_room_no`+dirRoomJoins+`
+	}, `SELECT s.room_no, s.id, s.name, l.label, l.created_at, `+roomColumns+`
+		FROM room_links l JOIN rooms s ON s.room_no = l.room_no JOIN rooms r ON r.room_no = l.target_room_no`+roomJoins+`
 		WHERE l.room_no = ? AND r.deleted_at IS NULL ORDER BY r.name, r.room_no`, roomNo)
 }
 
@@ -76,17 +76,17 @@ func deleteLink(tx *store.Tx, roomNo, targetNo int64) (bool, error) {
 	return res.RowsAffected() > 0, err
 }
 
-const dirReferenceColumns = `f.room_reference_no, f.id, f.type, f.name, f.description, f.instructions, f.value,
+const referenceColumns = `f.room_reference_no, f.id, f.type, f.name, f.description, f.instructions, f.value,
 	coalesce(f.owner_no, 0), f.read_visibility, f.write_visibility, f.created_at, f.updated_at`
 
-func dirReferenceDest(f *Reference) []any {
+func referenceDest(f *Reference) []any {
 	return []any{&f.No, &f.ID, &f.Type, &f.Name, &f.Description, &f.Instructions, &f.Value, &f.OwnerNo, &f.ReadVisibility,
 		&f.WriteVisibility, &f.CreatedAt, &f.UpdatedAt}
 }
 
 // selectReference finds a reference.
 func selectReference(tx store.Reader, id uuid.UUID) (f Reference, err error) {
-	err = tx.QueryRow(`SELECT `+dirReferenceColumns+` FROM room_references f WHERE f.id = ?`, id).Scan(dirReferenceDest(&f)...)
+	err = tx.QueryRow(`SELECT `+referenceColumns+` FROM room_references f WHERE f.id = ?`, id).Scan(referenceDest(&f)...)
 	return f, err
 }
 
@@ -94,9 +94,9 @@ func selectReference(tx store.Reader, id uuid.UUID) (f Reference, err error) {
 // not 0.
 func selectReferences(tx store.Reader, roomNo int64, by room.Actor) ([]Reference, error) {
 	return store.List(tx, func(row *store.Row) (f Reference, err error) {
-		err = row.Scan(dirReferenceDest(&f)...)
+		err = row.Scan(referenceDest(&f)...)
 		return f, err
-	}, `SELECT `+dirReferenceColumns+` FROM room_references f
+	}, `SELECT `+referenceColumns+` FROM room_references f
 		WHERE CASE WHEN ?1 <> 0 THEN EXISTS (SELECT 1 FROM room_reference_uses u
 				WHERE u.room_no = ?1 AND u.room_reference_no = f.room_reference_no)
 			ELSE ?2 OR f.read_visibility = 'public' OR f.owner_no = ?3 END
@@ -141,12 +141,12 @@ func detachReference(tx *store.Tx, roomNo, referenceNo int64) (bool, error) {
 	return res.RowsAffected() > 0, err
 }
 
-const dirDocumentColumns = `d.room_document_no, d.id, r.room_no, r.id, r.name, d.name, d.description, d.instructions, d.scope,
+const documentColumns = `d.room_document_no, d.id, r.room_no, r.id, r.name, d.name, d.description, d.instructions, d.scope,
 	length(CAST(d.content AS BLOB)), d.created_by, d.created_at, d.updated_at`
 
-const fromDirDocuments = ` FROM room_documents d JOIN rooms r ON r.room_no = d.room_no`
+const fromDocuments = ` FROM room_documents d JOIN rooms r ON r.room_no = d.room_no`
 
-func scanDirDocument(row *store.Row) (d Document, err error) {
+func scanDocument(row *store.Row) (d Document, err error) {
 	var by uuid.NullUUID
 	err = row.Scan(&d.No, &d.ID, &d.Room.No, &d.Room.ID, &d.Room.Name, &d.Name, &d.Description, &d.Instructions, &d.Scope, &d.Size,
 		&by, &d.CreatedAt, &d.UpdatedAt, &d.Content)
@@ -156,13 +156,13 @@ func scanDirDocument(row *store.Row) (d Document, err error) {
 
 // selectDocument finds a document.
 func selectDocument(tx store.Reader, id uuid.UUID) (Document, error) {
-	return scanDirDocument(tx.QueryRow(`SELECT `+dirDocumentColumns+`, d.content`+fromDirDocuments+
+	return scanDocument(tx.QueryRow(`SELECT `+documentColumns+`, d.content`+fromDocuments+
 		` WHERE d.id = ? AND r.deleted_at IS NULL`, id))
 }
 
 // selectDocuments returns the documents of the room without their content, oldest first.
 func selectDocuments(tx store.Reader, roomNo int64) ([]Document, error) {
-	return store.List(tx, scanDirDocument, `SELECT `+dirDocumentColumns+`, ''`+fromDirDocuments+` WHERE d.room_no = ?
+	return store.List(tx, scanDocument, `SELECT `+documentColumns+`, ''`+fromDocuments+` WHERE d.room_no = ?
 		ORDER BY d.room_document_no`, roomNo)
 }
 

@@ -76,10 +76,10 @@ func queryNumber(tx store.Reader, query string, args ...any) (n int64, err error
 	return n, err
 }
 
-const feedColumns = `sequence, item_no, room_no, kind, flag, command, queued_at`
+const eventColumns = `sequence, item_no, room_no, kind, flag, command, queued_at`
 
-// feedScan reads the columns of an event.
-func feedScan(row *store.Row) (s Stored, err error) {
+// scanEvent reads the columns of an event.
+func scanEvent(row *store.Row) (s Stored, err error) {
 	var command *string
 	if err := row.Scan(&s.Sequence, &s.ItemNo, &s.RoomNo, &s.Kind, &s.Flag, &command, &s.QueuedAt); err != nil {
 		return s, err
@@ -94,13 +94,13 @@ func feedScan(row *store.Row) (s Stored, err error) {
 
 // selectPage reads events above the number, oldest first.
 func selectPage(tx store.Reader, agentNo, after int64, limit int) ([]Stored, error) {
-	return store.All(tx, feedScan, `SELECT `+feedColumns+` FROM room_events WHERE room_agent_no = ? AND sequence > ?
+	return store.All(tx, scanEvent, `SELECT `+eventColumns+` FROM room_events WHERE room_agent_no = ? AND sequence > ?
 		ORDER BY sequence LIMIT ?`, agentNo, after, limit)
 }
 
 // findEvent looks for the agent's event of an item.
 func findEvent(tx store.Reader, agentNo, itemNo int64) (Stored, bool, error) {
-	s, err := feedScan(tx.QueryRow(`SELECT `+feedColumns+` FROM room_events WHERE room_agent_no = ? AND item_no = ?
+	s, err := scanEvent(tx.QueryRow(`SELECT `+eventColumns+` FROM room_events WHERE room_agent_no = ? AND item_no = ?
 		ORDER BY sequence LIMIT 1`, agentNo, itemNo))
 	if fault.Is(err, fault.NotFound) {
 		return Stored{}, false, nil
@@ -140,8 +140,8 @@ func selectItem(tx store.Reader, itemNo int64) (it room.Item, err error) {
 	return it, nil
 }
 
-// selectWhere reads what events tell of a room.
-func selectWhere(tx store.Reader, roomNo int64) (w Where, err error) {
+// selectRoom reads what events tell of a room.
+func selectRoom(tx store.Reader, roomNo int64) (w Where, err error) {
 	w.Room.No = roomNo
 	err = tx.QueryRow(`SELECT id, name, channel_type FROM rooms WHERE room_no = ?`, roomNo).Scan(&w.Room.ID, &w.Room.Name, &w.Channel)
 	return w, err
@@ -167,9 +167,9 @@ func roomAgents(tx store.Reader, roomNo int64) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT room_agent_no FROM room_members WHERE room_no = ? ORDER BY room_agent_no`, roomNo)
 }
 
-// feedInsert numbers an event for each member that the condition admits. The select reads the table it writes to, so
+// sqlInsertEvents numbers an event for each member that the condition admits. The select reads the table it writes to, so
 // SQLite collects the numbers before it writes the first row.
-func feedInsert(flag, condition string) string {
+func sqlInsertEvents(flag, condition string) string {
 	return `INSERT INTO room_events (room_agent_no, sequence, item_no, room_no, kind, flag, command, queued_at)
 		SELECT m.room_agent_no, 1 + max(a.head,
 				coalesce((SELECT max(e.sequence) FROM room_events e WHERE e.room_agent_no = m.room_agent_no), 0)),
@@ -181,11 +181,11 @@ func feedInsert(flag, condition string) string {
 
 // Of flag, the fourth parameter is a constant or a list of agents; of the condition, the seventh is an agent.
 var (
-	feedInsertAll       = feedInsert(`?4`, `m.room_agent_no <> ?7`)
-	feedInsertListening = feedInsert(`m.listening + 0 * ?4`, `m.room_agent_no <> ?7`)
-	feedInsertSome      = feedInsert(`m.room_agent_no IN (SELECT value FROM json_each(?4))`, `m.room_agent_no <> ?7`)
-	feedInsertOne       = feedInsert(`?4`, `m.room_agent_no = ?7`)
-	feedInsertOneJoin   = feedInsert(`m.listening + 0 * ?4`, `m.room_agent_no = ?7`)
+	feedInsertAll       = sqlInsertEvents(`?4`, `m.room_agent_no <> ?7`)
+	feedInsertListening = sqlInsertEvents(`m.listening + 0 * ?4`, `m.room_agent_no <> ?7`)
+	feedInsertSome      = sqlInsertEvents(`m.room_agent_no IN (SELECT value FROM json_each(?4))`, `m.room_agent_no <> ?7`)
+	feedInsertOne       = sqlInsertEvents(`?4`, `m.room_agent_no = ?7`)
+	feedInsertOneJoin   = sqlInsertEvents(`m.listening + 0 * ?4`, `m.room_agent_no = ?7`)
 )
 
 // insertEvents queues one event for every member of the room and appends what was placed.
@@ -197,7 +197,7 @@ func insertEvents(tx *store.Tx, dst []Placed, r Row, flags Flags) ([]Placed, err
 	case !flags.All && len(flags.Some) > 0:
 		query, flag = feedInsertSome, jsonNumbers(flags.Some)
 	}
-	return feedPlace(tx, dst, query, r.RoomNo, r.ItemNo, int(r.Kind), flag, nil, tx.Now(), r.Except)
+	return placeEvents(tx, dst, query, r.RoomNo, r.ItemNo, int(r.Kind), flag, nil, tx.Now(), r.Except)
 }
 
 // insertOne queues one event for one agent, if it is a member of the room.
@@ -218,10 +218,10 @@ func insertOne(tx *store.Tx, dst []Placed, r Row, agentNo int64, flags Flags,
 		}
 		command = &text
 	}
-	return feedPlace(tx, dst, query, r.RoomNo, r.ItemNo, int(r.Kind), flags.All && !flags.Listening, command, tx.Now(), agentNo)
+	return placeEvents(tx, dst, query, r.RoomNo, r.ItemNo, int(r.Kind), flags.All && !flags.Listening, command, tx.Now(), agentNo)
 }
 
-func feedPlace(tx *store.Tx, dst []Placed, query string, args ...any) ([]Placed, error) {
+func placeEvents(tx *store.Tx, dst []Placed, query string, args ...any) ([]Placed, error) {
 	var p Placed
 	into := []any{&p.AgentNo, &p.Sequence, &p.Flag}
 	err := store.Each(tx, func(row *store.Row) error {
@@ -258,24 +258,24 @@ func itemIs(tx store.Reader, itemNo int64, id uuid.UUID) (bool, error) {
 	return n == 1, err
 }
 
-// feedChunks are how many rows one statement inserts, largest first.
-var feedChunks = []struct {
+// insertChunks are how many rows one statement inserts, largest first.
+var insertChunks = []struct {
 	rows  int
 	query string
-}{{64, feedInsertRows(64)}, {8, feedInsertRows(8)}, {1, feedInsertRows(1)}}
+}{{64, sqlInsertRows(64)}, {8, sqlInsertRows(8)}, {1, sqlInsertRows(1)}}
 
-// feedInsertRows inserts n rows of one item: after what they have in common come agent, number and flag of each. The
+// sqlInsertRows inserts n rows of one item: after what they have in common come agent, number and flag of each. The
 // parameters have no numbers: to the driver those are names, which it would look up one by one. OR FAIL spares SQLite the
 // copy of each page that it would keep to undo half a statement: an error here ends the whole transaction anyway.
-func feedInsertRows(n int) string {
+func sqlInsertRows(n int) string {
 	return `INSERT OR FAIL INTO room_events (item_no, room_no, kind, queued_at, room_agent_no, sequence, flag, command)
 		SELECT ?, ?, ?, ?, column1, column2, column3, NULL FROM (VALUES (?,?,?)` + strings.Repeat(`,(?,?,?)`, n-1) + `)`
 }
 
 // insertPlaced queues one event for each of these, whose numbers are the next of their agents.
 func insertPlaced(tx *store.Tx, r Row, placed []Placed) error {
-	args := make([]any, 0, 4+3*min(len(placed), feedChunks[0].rows))
-	for _, chunk := range feedChunks {
+	args := make([]any, 0, 4+3*min(len(placed), insertChunks[0].rows))
+	for _, chunk := range insertChunks {
 		for len(placed) >= chunk.rows {
 			args = append(args[:0], r.ItemNo, r.RoomNo, int64(r.Kind), tx.Now().UnixMicro())
 			for _, p := range placed[:chunk.rows] {
@@ -305,8 +305,8 @@ func jsonNumbers(list []int64) string {
 	return b.String()
 }
 
-// feedMark raises the marks of the rooms whose events up to the number are about to be dropped.
-func feedMark(tx *store.Tx, agentNo, through int64) error {
+// markDropped raises the marks of the rooms whose events up to the number are about to be dropped.
+func markDropped(tx *store.Tx, agentNo, through int64) error {
 	_, err := tx.Exec(`INSERT INTO room_dropped (room_agent_no, room_no, dropped_through)
 		SELECT room_agent_no, room_no, max(sequence) FROM room_events WHERE room_agent_no = ? AND sequence <= ? GROUP BY room_no
 		ON CONFLICT DO UPDATE SET dropped_through = max(dropped_through, excluded.dropped_through)`, agentNo, through)

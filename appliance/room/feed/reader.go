@@ -163,7 +163,7 @@ func (f *Feed) fill(tx store.Reader, rows []Stored) ([]Event, error) {
 		at, ok := places[s.RoomNo]
 		if !ok {
 			var err error
-			if at, err = selectWhere(tx, s.RoomNo); err != nil {
+			if at, err = selectRoom(tx, s.RoomNo); err != nil {
 				return nil, broken(err, s)
 			}
 			places[s.RoomNo] = at

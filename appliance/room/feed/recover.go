@@ -78,7 +78,7 @@ func (f *Feed) recoverAgent(tx *store.Tx, agentNo int64) (n int64, err error) {
 		return 0, err
 	}
 	if st.Newest != 0 {
-		if err := feedMark(tx, agentNo, st.Newest); err != nil {
+		if err := markDropped(tx, agentNo, st.Newest); err != nil {
 			return 0, err
 		}
 		if n, err = deleteEvents(tx, agentNo, st.Newest); err != nil {

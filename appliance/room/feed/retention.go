@@ -88,7 +88,7 @@ func (w *window) gap(tx store.Reader, agentNo, after int64) (*Gap, error) {
 
 // drop removes an agent's events up to a number that is among the stored ones, and marks their rooms.
 func (f *Feed) drop(tx *store.Tx, agentNo int64, st State, through int64) (n int64, err error) {
-	if err := feedMark(tx, agentNo, through); err != nil {
+	if err := markDropped(tx, agentNo, through); err != nil {
 		return 0, err
 	}
 	if n, err = deleteEvents(tx, agentNo, through); err != nil {

@@ -45,7 +45,7 @@ func (d *Identity) registerAll(ctx context.Context, by Registrant, all []NewAgen
 	}
 	out := make([]Registered, len(all))
 	err := d.st.Update(ctx, "register agent", func(tx *store.Tx) error {
-		owner, err := roomPersonByNo(tx, by.Owner.No)
+		owner, err := personByNo(tx, by.Owner.No)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return err
 		}
@@ -78,12 +78,12 @@ func (d *Identity) register(ctx context.Context, tx *store.Tx, by Registrant, n 
 	}
 	out := Registered{Key: secret.NewRoomKey()}
 	hash := secret.RoomKeyHash(out.Key.Reveal())
-	out.Agent, err = RoomAgentByName(tx, n.Name)
+	out.Agent, err = AgentByName(tx, n.Name)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		out.Agent = n.agent(id, by.Owner, parent)
 		out.Agent.KeySetAt, out.Agent.CreatedAt, out.Agent.UpdatedAt = tx.Now(), tx.Now(), tx.Now()
-		if out.Agent.No, err = insertRoomAgent(tx, out.Agent, hash); err != nil {
+		if out.Agent.No, err = insertAgent(tx, out.Agent, hash); err != nil {
 			return Registered{}, err
 		}
 		return out, d.recordAgent(ctx, tx, by.actor(), "room_agent.registered", out.Agent, registeredBy(by))
@@ -119,7 +119,7 @@ func parentOf(tx *store.Tx, by Registrant, n *NewAgent) (int64, error) {
 	if !n.hasParent {
 		return 0, nil
 	}
-	p, err := RoomAgentByID(tx, n.parent)
+	p, err := AgentByID(tx, n.parent)
 	if fault.Is(err, fault.NotFound) || err == nil && p.OwnerNo != by.Owner.No {
 		return 0, fault.Field("parent_agent_id", "must be the id of an agent of yours")
 	}
@@ -155,7 +155,7 @@ func (d *Identity) updateAgent(tx *store.Tx, a *room.Agent) error {
 	no := a.No
 	a.UpdatedAt = tx.Now()
 	tx.Hint(func() { d.cache.drop(no) })
-	return updateRoomAgent(tx, *a)
+	return updateAgent(tx, *a)
 }
 
 func (d *Identity) recordAgent(ctx context.Context, tx *store.Tx, by room.Actor, action string, a room.Agent,
@@ -183,7 +183,7 @@ func mayManage(by room.Actor, a room.Agent, self bool) error {
 // owner without having anything to do with each other.
 func mayDescribe(tx store.Reader, by room.Actor, a room.Agent) error {
 	if by.Kind == room.KindAgent && a.OwnerNo != 0 && by.OwnerNo == a.OwnerNo {
-		if owner, err := roomPersonByNo(tx, a.OwnerNo); err != nil || owner.Kind != room.PersonBootstrap {
+		if owner, err := personByNo(tx, a.OwnerNo); err != nil || owner.Kind != room.PersonBootstrap {
 			return err
 		}
 	}
@@ -193,7 +193,7 @@ func mayDescribe(tx store.Reader, by room.Actor, a room.Agent) error {
 // changeAgent runs fn on an agent inside a transaction.
 func (d *Identity) changeAgent(ctx context.Context, op string, id uuid.UUID, fn func(*store.Tx, *room.Agent) error) error {
 	return d.st.Update(ctx, op, func(tx *store.Tx) error {
-		a, err := RoomAgentByID(tx, id)
+		a, err := AgentByID(tx, id)
 		if err != nil {
 			return named(err, "agent")
 		}
@@ -211,7 +211,7 @@ func (d *Identity) DeleteAgent(ctx context.Context, by room.Actor, id uuid.UUID)
 		if err := d.opts.OnDelete(tx, *a); err != nil {
 			return err
 		}
-		if err := deleteRoomAgent(tx, a.No); err != nil {
+		if err := deleteAgent(tx, a.No); err != nil {
 			return err
 		}
 		no := a.No
@@ -272,17 +272,17 @@ func (d *Identity) UpdateAgent(ctx context.Context, by room.Actor, id uuid.UUID,
 
 // Agent finds an agent by its id.
 func (d *Identity) Agent(ctx context.Context, id uuid.UUID) (room.Agent, error) {
-	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return RoomAgentByID(tx, id) })
+	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return AgentByID(tx, id) })
 }
 
 // AgentByNo finds an agent by its number.
 func (d *Identity) AgentByNo(ctx context.Context, no int64) (room.Agent, error) {
-	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return roomAgentByNo(tx, no) })
+	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return agentByNo(tx, no) })
 }
 
 // AgentNamed finds an agent by its name.
 func (d *Identity) AgentNamed(ctx context.Context, name string) (room.Agent, error) {
-	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return RoomAgentByName(tx, name) })
+	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return AgentByName(tx, name) })
 }
 
 func (d *Identity) viewAgent(ctx context.Context, find func(store.Reader) (room.Agent, error)) (a room.Agent, err error) {
@@ -310,7 +310,7 @@ func (d *Identity) Agents(ctx context.Context, f AgentFilter) (out []room.Agent,
 		f.Limit = MaxAgentPage
 	}
 	err = d.st.View(ctx, func(tx store.Reader) error {
-		out, err = roomAgents(tx, f, f.Limit+1)
+		out, err = listAgents(tx, f, f.Limit+1)
 		return err
 	})
 	if len(out) > f.Limit {

@@ -51,7 +51,7 @@ func (d *Identity) AuthenticateAgent(ctx context.Context, authorization string) 
 func (d *Identity) agentByHash(ctx context.Context, hash string) (a room.Agent, err error) {
 	var stored string
 	err = d.st.View(ctx, func(tx store.Reader) (err error) {
-		a, stored, err = roomAgentByHash(tx, hash)
+		a, stored, err = agentByHash(tx, hash)
 		return err
 	})
 	switch {
@@ -88,10 +88,10 @@ func (d *Identity) AuthenticateRegistrant(ctx context.Context, authorization str
 	var stored string
 	var owner room.Person
 	err = d.st.View(ctx, func(tx store.Reader) (err error) {
-		if k, stored, err = roomKeyByHash(tx, hash); err != nil {
+		if k, stored, err = keyByHash(tx, hash); err != nil {
 			return err
 		}
-		owner, err = roomPersonByNo(tx, k.PersonNo)
+		owner, err = personByNo(tx, k.PersonNo)
 		return named(err, "owner")
 	})
 	switch {
@@ -111,7 +111,7 @@ func checkKey(tx store.Reader, r Registrant) error {
 	if r.KeyID == uuid.Nil {
 		return nil
 	}
-	k, err := roomKeyByID(tx, r.KeyID)
+	k, err := keyByID(tx, r.KeyID)
 	if err == nil && k.RevokedAt != nil {
 		return errRegistrationKey
 	}

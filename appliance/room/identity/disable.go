@@ -32,7 +32,7 @@ func (d *Identity) DisableAndHandOver(ctx context.Context, by room.Actor, id, he
 	}
 	err = d.changePerson(ctx, "disable person", id, func(tx *store.Tx, found *room.Person) error {
 		p = *found
-		heir, err := RoomPersonByID(tx, heirID)
+		heir, err := PersonByID(tx, heirID)
 		if fault.Is(err, fault.NotFound) || heir.No == p.No || heir.DisabledAt != nil {
 			return fault.Field("hand_over_to", "must be the id of another person who is not disabled")
 		}
@@ -52,7 +52,7 @@ func (d *Identity) setDisabled(ctx context.Context, tx *store.Tx, by room.Actor,
 		return fault.Field("disabled", "the operator cannot be disabled")
 	}
 	// The two differ for a person whom an earlier release disabled: its agents go on until it is disabled once more.
-	changed, err := suspendRoomAgents(tx, p.No, disabled)
+	changed, err := suspendAgents(tx, p.No, disabled)
 	if err != nil || !changed && (p.DisabledAt != nil) == disabled {
 		return err
 	}
@@ -85,7 +85,7 @@ func (d *Identity) setDisabled(ctx context.Context, tx *store.Tx, by room.Actor,
 
 func (d *Identity) handOver(ctx context.Context, tx *store.Tx, by room.Actor, from, to room.Person) error {
 	meta := map[string]any{"from": from.ID, "to": to.ID}
-	keys, err := handOverRoomKeys(tx, from.No, to.No)
+	keys, err := handOverKeys(tx, from.No, to.No)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (d *Identity) handOver(ctx context.Context, tx *store.Tx, by room.Actor, fr
 // eachAgentOf calls fn for every agent of a person, reading a page at a time.
 func eachAgentOf(tx store.Reader, personNo int64, fn func(room.Agent) error) error {
 	for f := (AgentFilter{OwnerNo: personNo}); ; {
-		page, err := roomAgents(tx, f, MaxAgentPage)
+		page, err := listAgents(tx, f, MaxAgentPage)
 		if err != nil || len(page) == 0 {
 			return err
 		}

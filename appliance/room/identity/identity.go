@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
@@ -87,7 +88,7 @@ func New(st store.Lane, log *audit.Log, keys Keys, o Options) *Identity {
 // record audits a change.
 func (d *Identity) record(ctx context.Context, tx *store.Tx, by room.Actor, action, targetType string, target uuid.UUID,
 	metadata map[string]any) error {
-	return d.append(ctx, tx, by, audit.Entry{Action: action, TargetType: targetType, TargetID: textOrNil(target.String()),
+	return d.append(ctx, tx, by, audit.Entry{Action: action, TargetType: targetType, TargetID: optional.Of(target.String()),
 		Result: audit.Success, Outcome: audit.Allow}, metadata)
 }
 
@@ -105,7 +106,7 @@ func (d *Identity) append(ctx context.Context, tx *store.Tx, by room.Actor, e au
 	if who == "" && by.ID != uuid.Nil {
 		who = by.ParticipantID()
 	}
-	e.UserID, e.SourceIP, e.UserAgent = textOrNil(who), textOrNil(from.SourceIP), textOrNil(from.UserAgent)
+	e.UserID, e.SourceIP, e.UserAgent = optional.Of(who), optional.Of(from.SourceIP), optional.Of(from.UserAgent)
 	return d.log.Append(tx, e)
 }
 
@@ -116,14 +117,6 @@ func newID() (uuid.UUID, error) {
 		return id, fault.Wrap(fault.Internal, err, "make an id")
 	}
 	return id, nil
-}
-
-// textOrNil is nil for the empty text.
-func textOrNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }
 
 // named makes a NotFound that says what was not found, and passes any other error.

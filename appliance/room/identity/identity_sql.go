@@ -13,40 +13,40 @@ import (
 	"signalbox/store"
 )
 
-const RoomPersonColumns = `p.person_no, p.id, p.kind, p.name, p.email, p.role, p.password_hash IS NOT NULL, p.disabled_at,
+const PersonColumns = `p.person_no, p.id, p.kind, p.name, p.email, p.role, p.password_hash IS NOT NULL, p.disabled_at,
 	p.created_at, p.updated_at`
 
-// RoomPersonRow is where a person's columns are scanned to.
-type RoomPersonRow struct {
+// PersonRow is where a person's columns are scanned to.
+type PersonRow struct {
 	p        room.Person
 	disabled time.Time
 }
 
 // Dest is what Scan takes.
-func (r *RoomPersonRow) Dest() []any {
+func (r *PersonRow) Dest() []any {
 	p := &r.p
 	return []any{&p.No, &p.ID, &p.Kind, &p.Name, &p.Email, &p.Role, &p.HasPassword, &r.disabled, &p.CreatedAt, &p.UpdatedAt}
 }
 
 // Person is what was scanned.
-func (r *RoomPersonRow) Person() room.Person {
+func (r *PersonRow) Person() room.Person {
 	r.p.DisabledAt = store.TimeOrNil(r.disabled)
 	return r.p
 }
 
-// roomPerson finds one person; where names the row.
-func roomPerson(tx store.Reader, where string, args ...any) (room.Person, error) {
-	var row RoomPersonRow
-	if err := tx.QueryRow(`SELECT `+RoomPersonColumns+` FROM people p WHERE `+where, args...).Scan(row.Dest()...); err != nil {
+// queryPerson finds one person; where names the row.
+func queryPerson(tx store.Reader, where string, args ...any) (room.Person, error) {
+	var row PersonRow
+	if err := tx.QueryRow(`SELECT `+PersonColumns+` FROM people p WHERE `+where, args...).Scan(row.Dest()...); err != nil {
 		return room.Person{}, err
 	}
 	return row.Person(), nil
 }
 
-// QueryPeople runs a query that selects RoomPersonColumns.
+// QueryPeople runs a query that selects PersonColumns.
 func QueryPeople(tx store.Reader, query string, args ...any) ([]room.Person, error) {
 	return store.List(tx, func(row *store.Row) (room.Person, error) {
-		var r RoomPersonRow
+		var r PersonRow
 		if err := row.Scan(r.Dest()...); err != nil {
 			return room.Person{}, err
 		}
@@ -54,26 +54,26 @@ func QueryPeople(tx store.Reader, query string, args ...any) ([]room.Person, err
 	}, query, args...)
 }
 
-// RoomPersonByID finds a person.
-func RoomPersonByID(tx store.Reader, id uuid.UUID) (room.Person, error) {
-	return roomPerson(tx, `p.id = ?`, id)
+// PersonByID finds a person.
+func PersonByID(tx store.Reader, id uuid.UUID) (room.Person, error) {
+	return queryPerson(tx, `p.id = ?`, id)
 }
 
-// roomPersonByNo finds a person.
-func roomPersonByNo(tx store.Reader, no int64) (room.Person, error) {
-	return roomPerson(tx, `p.person_no = ?`, no)
+// personByNo finds a person.
+func personByNo(tx store.Reader, no int64) (room.Person, error) {
+	return queryPerson(tx, `p.person_no = ?`, no)
 }
 
-// roomPersonOfKind finds the operator or the bootstrap person.
-func roomPersonOfKind(tx store.Reader, kind room.PersonKind) (room.Person, error) {
-	return roomPerson(tx, `p.kind = ? AND p.kind <> 'person'`, string(kind))
+// personOfKind finds the operator or the bootstrap person.
+func personOfKind(tx store.Reader, kind room.PersonKind) (room.Person, error) {
+	return queryPerson(tx, `p.kind = ? AND p.kind <> 'person'`, string(kind))
 }
 
-// roomPersonSecrets finds what a sign-in is checked against, by the e-mail address in lower case.
-func roomPersonSecrets(tx store.Reader, email string) (room.Person, Secrets, error) {
-	var row RoomPersonRow
+// personSecrets finds what a sign-in is checked against, by the e-mail address in lower case.
+func personSecrets(tx store.Reader, email string) (room.Person, Secrets, error) {
+	var row PersonRow
 	var s Secrets
-	err := tx.QueryRow(`SELECT `+RoomPersonColumns+`, coalesce(p.password_hash, ''), p.sessions_after FROM people p
+	err := tx.QueryRow(`SELECT `+PersonColumns+`, coalesce(p.password_hash, ''), p.sessions_after FROM people p
 		WHERE p.email = ?`, email).Scan(append(row.Dest(), &s.PasswordHash, &s.SessionsAfter)...)
 	if err != nil {
 		return room.Person{}, Secrets{}, err
@@ -81,11 +81,11 @@ func roomPersonSecrets(tx store.Reader, email string) (room.Person, Secrets, err
 	return row.Person(), s, nil
 }
 
-// roomPersonSessions returns a person and the time before which its cookies are void.
-func roomPersonSessions(tx store.Reader, id uuid.UUID) (room.Person, time.Time, error) {
-	var row RoomPersonRow
+// personSessions returns a person and the time before which its cookies are void.
+func personSessions(tx store.Reader, id uuid.UUID) (room.Person, time.Time, error) {
+	var row PersonRow
 	var after time.Time
-	err := tx.QueryRow(`SELECT `+RoomPersonColumns+`, p.sessions_after FROM people p WHERE p.id = ?`, id).
+	err := tx.QueryRow(`SELECT `+PersonColumns+`, p.sessions_after FROM people p WHERE p.id = ?`, id).
 		Scan(append(row.Dest(), &after)...)
 	if err != nil {
 		return room.Person{}, time.Time{}, err
@@ -93,20 +93,20 @@ func roomPersonSessions(tx store.Reader, id uuid.UUID) (room.Person, time.Time, 
 	return row.Person(), after, nil
 }
 
-// roomPeople returns at most limit people above number after, in the order they were made.
-func roomPeople(tx store.Reader, after int64, limit int) ([]room.Person, error) {
-	return QueryPeople(tx, `SELECT `+RoomPersonColumns+` FROM people p WHERE p.person_no > ? ORDER BY p.person_no LIMIT ?`,
+// listPeople returns at most limit people above number after, in the order they were made.
+func listPeople(tx store.Reader, after int64, limit int) ([]room.Person, error) {
+	return QueryPeople(tx, `SELECT `+PersonColumns+` FROM people p WHERE p.person_no > ? ORDER BY p.person_no LIMIT ?`,
 		after, limit)
 }
 
-// RoomPeopleNamed returns at most limit people of exactly this name.
-func RoomPeopleNamed(tx store.Reader, name string, limit int) ([]room.Person, error) {
-	return QueryPeople(tx, `SELECT `+RoomPersonColumns+` FROM people p WHERE p.name = ? ORDER BY p.person_no LIMIT ?`,
+// PeopleNamed returns at most limit people of exactly this name.
+func PeopleNamed(tx store.Reader, name string, limit int) ([]room.Person, error) {
+	return QueryPeople(tx, `SELECT `+PersonColumns+` FROM people p WHERE p.name = ? ORDER BY p.person_no LIMIT ?`,
 		name, limit)
 }
 
-// insertRoomPerson stores a person and returns its number; Conflict when the e-mail address is taken.
-func insertRoomPerson(tx *store.Tx, p room.Person, s Secrets) (int64, error) {
+// insertPerson stores a person and returns its number; Conflict when the e-mail address is taken.
+func insertPerson(tx *store.Tx, p room.Person, s Secrets) (int64, error) {
 	res, err := tx.Exec(`INSERT INTO people (id, kind, name, email, password_hash, role, sessions_after, disabled_at,
 		created_at, updated_at) VALUES (?,?,?,?,?,?,?,?,?,?)`,
 		p.ID, string(p.Kind), p.Name, p.Email, store.OrNull(s.PasswordHash), string(p.Role), s.SessionsAfter,
@@ -114,42 +114,42 @@ func insertRoomPerson(tx *store.Tx, p room.Person, s Secrets) (int64, error) {
 	return res.LastInsertID(), err
 }
 
-// updateRoomPerson stores name, role and whether the person is disabled.
-func updateRoomPerson(tx *store.Tx, p room.Person) error {
+// updatePerson stores name, role and whether the person is disabled.
+func updatePerson(tx *store.Tx, p room.Person) error {
 	_, err := tx.Exec(`UPDATE people SET name = ?, role = ?, disabled_at = ?, updated_at = ? WHERE person_no = ?`,
 		p.Name, string(p.Role), store.TimeOrNull(p.DisabledAt), p.UpdatedAt, p.No)
 	return err
 }
 
-// suspendRoomAgents sets whether the keys of a person's agents are refused, and reports whether that is a change.
-func suspendRoomAgents(tx *store.Tx, personNo int64, suspended bool) (bool, error) {
+// suspendAgents sets whether the keys of a person's agents are refused, and reports whether that is a change.
+func suspendAgents(tx *store.Tx, personNo int64, suspended bool) (bool, error) {
 	res, err := tx.Exec(`UPDATE people SET agents_suspended = ?1 WHERE person_no = ?2 AND agents_suspended <> ?1`, suspended, personNo)
 	return res.RowsAffected() > 0, err
 }
 
-// handOverRoomKeys gives a person's live registration keys to another, and returns their ids.
-func handOverRoomKeys(tx *store.Tx, fromNo, toNo int64) ([]uuid.UUID, error) {
+// handOverKeys gives a person's live registration keys to another, and returns their ids.
+func handOverKeys(tx *store.Tx, fromNo, toNo int64) ([]uuid.UUID, error) {
 	return store.Column[uuid.UUID](tx, `UPDATE registration_keys SET person_no = ? WHERE person_no = ? AND kind = 'registration'
 		AND revoked_at IS NULL RETURNING id`, toNo, fromNo)
 }
 
-// setRoomPersonPassword stores a password hash.
-func setRoomPersonPassword(tx *store.Tx, personNo int64, hash string) error {
+// setPersonPassword stores a password hash.
+func setPersonPassword(tx *store.Tx, personNo int64, hash string) error {
 	_, err := tx.Exec(`UPDATE people SET password_hash = ?, updated_at = ? WHERE person_no = ?`, hash, tx.Now(), personNo)
 	return err
 }
 
-// setRoomPersonSessions voids the cookies that were issued before the time.
-func setRoomPersonSessions(tx *store.Tx, personNo int64, after time.Time) error {
+// setPersonSessions voids the cookies that were issued before the time.
+func setPersonSessions(tx *store.Tx, personNo int64, after time.Time) error {
 	_, err := tx.Exec(`UPDATE people SET sessions_after = ? WHERE person_no = ?`, after, personNo)
 	return err
 }
 
-const roomKeyColumns = `k.id, k.kind, k.label, k.person_no, p.id, p.name, k.created_at, k.revoked_at`
+const keyColumns = `k.id, k.kind, k.label, k.person_no, p.id, p.name, k.created_at, k.revoked_at`
 
-const fromRoomKeys = ` FROM registration_keys k JOIN people p ON p.person_no = k.person_no`
+const fromKeys = ` FROM registration_keys k JOIN people p ON p.person_no = k.person_no`
 
-func scanRoomKey(row *store.Row, more ...any) (Key, error) {
+func scanKey(row *store.Row, more ...any) (Key, error) {
 	var k Key
 	var revoked time.Time
 	dest := append([]any{&k.ID, &k.Kind, &k.Label, &k.PersonNo, &k.PersonID, &k.PersonName, &k.CreatedAt, &revoked}, more...)
@@ -160,48 +160,48 @@ func scanRoomKey(row *store.Row, more ...any) (Key, error) {
 	return k, nil
 }
 
-// roomKeyByHash finds a registration key that is not revoked, with the hash it is stored under.
-func roomKeyByHash(tx store.Reader, hash string) (k Key, stored string, err error) {
-	row := tx.QueryRow(`SELECT `+roomKeyColumns+`, k.key_hash`+fromRoomKeys+` WHERE k.key_hash = ? AND k.revoked_at IS NULL`, hash)
-	k, err = scanRoomKey(row, &stored)
+// keyByHash finds a registration key that is not revoked, with the hash it is stored under.
+func keyByHash(tx store.Reader, hash string) (k Key, stored string, err error) {
+	row := tx.QueryRow(`SELECT `+keyColumns+`, k.key_hash`+fromKeys+` WHERE k.key_hash = ? AND k.revoked_at IS NULL`, hash)
+	k, err = scanKey(row, &stored)
 	return k, stored, err
 }
 
-// roomKeyByID finds a registration key, revoked or not.
-func roomKeyByID(tx store.Reader, id uuid.UUID) (Key, error) {
-	return scanRoomKey(tx.QueryRow(`SELECT `+roomKeyColumns+fromRoomKeys+` WHERE k.id = ?`, id))
+// keyByID finds a registration key, revoked or not.
+func keyByID(tx store.Reader, id uuid.UUID) (Key, error) {
+	return scanKey(tx.QueryRow(`SELECT `+keyColumns+fromKeys+` WHERE k.id = ?`, id))
 }
 
-// roomKeys returns the keys in the order they were made: of one person, or all when personNo is 0.
-func roomKeys(tx store.Reader, personNo int64, includeRevoked bool) ([]Key, error) {
-	return store.List(tx, func(row *store.Row) (Key, error) { return scanRoomKey(row) },
-		`SELECT `+roomKeyColumns+fromRoomKeys+` WHERE (? = 0 OR k.person_no = ?)
+// listKeys returns the keys in the order they were made: of one person, or all when personNo is 0.
+func listKeys(tx store.Reader, personNo int64, includeRevoked bool) ([]Key, error) {
+	return store.List(tx, func(row *store.Row) (Key, error) { return scanKey(row) },
+		`SELECT `+keyColumns+fromKeys+` WHERE (? = 0 OR k.person_no = ?)
 		AND (? OR k.revoked_at IS NULL) ORDER BY k.registration_key_no`, personNo, personNo, includeRevoked)
 }
 
-// insertRoomKey stores a key, which is revoked with its maker when that is an API key.
-func insertRoomKey(tx *store.Tx, k Key, hash, maker string) error {
+// insertKey stores a key, which is revoked with its maker when that is an API key.
+func insertKey(tx *store.Tx, k Key, hash, maker string) error {
 	_, err := tx.Exec(`INSERT INTO registration_keys (id, kind, label, key_hash, person_no, created_at, created_by)
 		VALUES (?,?,?,?,?,?,?)`, k.ID, string(k.Kind), k.Label, hash, k.PersonNo, k.CreatedAt, maker)
 	return err
 }
 
-// revokeRoomKey revokes a live key and reports whether it was live.
-func revokeRoomKey(tx *store.Tx, id uuid.UUID) (bool, error) {
+// revokeKey revokes a live key and reports whether it was live.
+func revokeKey(tx *store.Tx, id uuid.UUID) (bool, error) {
 	res, err := tx.Exec(`UPDATE registration_keys SET revoked_at = ? WHERE id = ? AND revoked_at IS NULL`, tx.Now(), id)
 	return res.RowsAffected() == 1, err
 }
 
-// RoomAgentColumns and FromRoomAgents give what RoomAgentRow takes. An owner who is disabled is no admin.
-const RoomAgentColumns = `a.room_agent_no, a.id, a.name, coalesce(a.owner_no, 0), o.id, coalesce(o.name, ''),
+// AgentColumns and FromAgents give what AgentRow takes. An owner who is disabled is no admin.
+const AgentColumns = `a.room_agent_no, a.id, a.name, coalesce(a.owner_no, 0), o.id, coalesce(o.name, ''),
 	coalesce(o.role = 'admin' AND o.disabled_at IS NULL, 0), coalesce(a.parent_no, 0), coalesce(a.agent_type, ''),
 	a.description, coalesce(a.display_name, ''), coalesce(a.icon_url, ''), a.connector_type, a.profile, a.tools, a.models,
 	a.metadata, a.policy, a.key_set_at, a.created_at, a.updated_at, coalesce(o.agents_suspended, 0)`
 
-const FromRoomAgents = ` FROM room_agents a LEFT JOIN people o ON o.person_no = a.owner_no`
+const FromAgents = ` FROM room_agents a LEFT JOIN people o ON o.person_no = a.owner_no`
 
-// RoomAgentRow is where an agent's columns are scanned to.
-type RoomAgentRow struct {
+// AgentRow is where an agent's columns are scanned to.
+type AgentRow struct {
 	a                                room.Agent
 	owner                            uuid.NullUUID
 	profile, tools, models, metadata string
@@ -209,7 +209,7 @@ type RoomAgentRow struct {
 }
 
 // Dest is what Scan takes.
-func (r *RoomAgentRow) Dest() []any {
+func (r *AgentRow) Dest() []any {
 	a := &r.a
 	return []any{&a.No, &a.ID, &a.Name, &a.OwnerNo, &r.owner, &a.OwnerName, &a.OwnerAdmin, &a.ParentNo, &a.Type,
 		&a.Description, &a.DisplayName, &a.IconURL, &a.ConnectorType, &r.profile, &r.tools, &r.models, &r.metadata, &r.policy,
@@ -217,7 +217,7 @@ func (r *RoomAgentRow) Dest() []any {
 }
 
 // Agent is what was scanned.
-func (r *RoomAgentRow) Agent() (room.Agent, error) {
+func (r *AgentRow) Agent() (room.Agent, error) {
 	a := &r.a
 	a.OwnerID = r.owner.UUID
 	a.Profile.Commands = NoCommands()
@@ -236,21 +236,21 @@ func (r *RoomAgentRow) Agent() (room.Agent, error) {
 	return *a, nil
 }
 
-// roomAgent finds one agent; where names the row.
-func roomAgent(tx store.Reader, where string, args ...any) (room.Agent, error) {
-	var row RoomAgentRow
-	err := tx.QueryRow(`SELECT `+RoomAgentColumns+FromRoomAgents+` WHERE `+where, args...).Scan(row.Dest()...)
+// queryAgent finds one agent; where names the row.
+func queryAgent(tx store.Reader, where string, args ...any) (room.Agent, error) {
+	var row AgentRow
+	err := tx.QueryRow(`SELECT `+AgentColumns+FromAgents+` WHERE `+where, args...).Scan(row.Dest()...)
 	if err != nil {
 		return room.Agent{}, err
 	}
 	return row.Agent()
 }
 
-// roomAgentByHash finds an agent by the hash of its key, with the hash it is stored under.
-func roomAgentByHash(tx store.Reader, hash string) (room.Agent, string, error) {
-	var row RoomAgentRow
+// agentByHash finds an agent by the hash of its key, with the hash it is stored under.
+func agentByHash(tx store.Reader, hash string) (room.Agent, string, error) {
+	var row AgentRow
 	var stored string
-	err := tx.QueryRow(`SELECT `+RoomAgentColumns+`, a.key_hash`+FromRoomAgents+` WHERE a.key_hash = ?`, hash).
+	err := tx.QueryRow(`SELECT `+AgentColumns+`, a.key_hash`+FromAgents+` WHERE a.key_hash = ?`, hash).
 		Scan(append(row.Dest(), &stored)...)
 	if err != nil {
 		return room.Agent{}, "", err
@@ -259,23 +259,23 @@ func roomAgentByHash(tx store.Reader, hash string) (room.Agent, string, error) {
 	return a, stored, err
 }
 
-// RoomAgentByID finds an agent.
-func RoomAgentByID(tx store.Reader, id uuid.UUID) (room.Agent, error) {
-	return roomAgent(tx, `a.id = ?`, id)
+// AgentByID finds an agent.
+func AgentByID(tx store.Reader, id uuid.UUID) (room.Agent, error) {
+	return queryAgent(tx, `a.id = ?`, id)
 }
 
-// roomAgentByNo finds an agent.
-func roomAgentByNo(tx store.Reader, no int64) (room.Agent, error) {
-	return roomAgent(tx, `a.room_agent_no = ?`, no)
+// agentByNo finds an agent.
+func agentByNo(tx store.Reader, no int64) (room.Agent, error) {
+	return queryAgent(tx, `a.room_agent_no = ?`, no)
 }
 
-// RoomAgentByName finds an agent.
-func RoomAgentByName(tx store.Reader, name string) (room.Agent, error) {
-	return roomAgent(tx, `a.name = ?`, name)
+// AgentByName finds an agent.
+func AgentByName(tx store.Reader, name string) (room.Agent, error) {
+	return queryAgent(tx, `a.name = ?`, name)
 }
 
-// roomAgents returns at most limit agents by name that match the filter.
-func roomAgents(tx store.Reader, f AgentFilter, limit int) ([]room.Agent, error) {
+// listAgents returns at most limit agents by name that match the filter.
+func listAgents(tx store.Reader, f AgentFilter, limit int) ([]room.Agent, error) {
 	where, args := []string{`a.name > ?`}, []any{f.After}
 	if f.Prefix != "" {
 		where, args = append(where, `a.name >= ? AND substr(a.name, 1, length(?)) = ?`), append(args, f.Prefix, f.Prefix, f.Prefix)
@@ -289,12 +289,12 @@ func roomAgents(tx store.Reader, f AgentFilter, limit int) ([]room.Agent, error)
 // QueryAgents lists the agents of a condition.
 func QueryAgents(tx store.Reader, where string, args ...any) ([]room.Agent, error) {
 	return store.List(tx, func(row *store.Row) (room.Agent, error) {
-		var r RoomAgentRow
+		var r AgentRow
 		if err := row.Scan(r.Dest()...); err != nil {
 			return room.Agent{}, err
 		}
 		return r.Agent()
-	}, `SELECT `+RoomAgentColumns+FromRoomAgents+` WHERE `+where, args...)
+	}, `SELECT `+AgentColumns+FromAgents+` WHERE `+where, args...)
 }
 
 // RoomsOfAgent returns the rooms that the agent is a member of, by number.
@@ -306,8 +306,8 @@ func RoomsOfAgent(tx store.Reader, agentNo int64) ([]room.Ref, error) {
 		WHERE m.room_agent_no = ? AND r.deleted_at IS NULL ORDER BY m.room_no`, agentNo)
 }
 
-// insertRoomAgent stores an agent and returns its number; Conflict when the name is taken.
-func insertRoomAgent(tx *store.Tx, a room.Agent, keyHash string) (int64, error) {
+// insertAgent stores an agent and returns its number; Conflict when the name is taken.
+func insertAgent(tx *store.Tx, a room.Agent, keyHash string) (int64, error) {
 	policy, err := store.JSONOrNull(a.Policy, a.Policy == nil)
 	if err != nil {
 		return 0, err
@@ -325,8 +325,8 @@ func insertRoomAgent(tx *store.Tx, a room.Agent, keyHash string) (int64, error) 
 	return res.LastInsertID(), feed.BeginNumbers(tx, res.LastInsertID(), a.Name)
 }
 
-// updateRoomAgent stores every changeable field of the agent but its key.
-func updateRoomAgent(tx *store.Tx, a room.Agent) error {
+// updateAgent stores every changeable field of the agent but its key.
+func updateAgent(tx *store.Tx, a room.Agent) error {
 	policy, err := store.JSONOrNull(a.Policy, a.Policy == nil)
 	if err != nil {
 		return err
@@ -340,14 +340,14 @@ func updateRoomAgent(tx *store.Tx, a room.Agent) error {
 	return err
 }
 
-// setRoomAgentKey replaces the key of an agent.
-func setRoomAgentKey(tx *store.Tx, agentNo int64, keyHash string) error {
+// setAgentKey replaces the key of an agent.
+func setAgentKey(tx *store.Tx, agentNo int64, keyHash string) error {
 	_, err := tx.Exec(`UPDATE room_agents SET key_hash = ?, key_set_at = ? WHERE room_agent_no = ?`, keyHash, tx.Now(), agentNo)
 	return err
 }
 
-// deleteRoomAgent removes the agent and its memberships.
-func deleteRoomAgent(tx *store.Tx, agentNo int64) error {
+// deleteAgent removes the agent and its memberships.
+func deleteAgent(tx *store.Tx, agentNo int64) error {
 	if _, err := tx.Exec(`DELETE FROM room_members WHERE room_agent_no = ?`, agentNo); err != nil {
 		return err
 	}

@@ -69,7 +69,7 @@ func (d *Identity) CreateKey(ctx context.Context, by room.Actor, n NewKey) (Key,
 		if revoked, err := right.MakerRevoked(tx, maker); err != nil || revoked {
 			return cmp.Or[error](err, fault.New(fault.Unauthenticated, "invalid API key"))
 		}
-		if err := insertRoomKey(tx, k, secret.RoomKeyHash(text.Reveal()), maker); err != nil {
+		if err := insertKey(tx, k, secret.RoomKeyHash(text.Reveal()), maker); err != nil {
 			return err
 		}
 		return d.record(ctx, tx, by, "registration_key.created", "registration_key", k.ID,
@@ -113,7 +113,7 @@ func (d *Identity) keyOwner(ctx context.Context, tx *store.Tx, by room.Actor, n 
 	if n.Kind == KeyBootstrap {
 		return d.ensurePerson(ctx, tx, room.PersonBootstrap)
 	}
-	p, err := RoomPersonByID(tx, n.For)
+	p, err := PersonByID(tx, n.For)
 	if fault.Is(err, fault.NotFound) {
 		return p, fault.Field("for", "must be the id of a person")
 	}
@@ -127,7 +127,7 @@ func (d *Identity) keyOwner(ctx context.Context, tx *store.Tx, by room.Actor, n 
 func (d *Identity) Keys(ctx context.Context, personNo int64, includeRevoked bool) ([]Key, error) {
 	var out []Key
 	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		out, err = roomKeys(tx, personNo, includeRevoked)
+		out, err = listKeys(tx, personNo, includeRevoked)
 		return err
 	})
 	return out, err
@@ -137,14 +137,14 @@ func (d *Identity) Keys(ctx context.Context, personNo int64, includeRevoked bool
 // does not exist or, to others than admins, is somebody else's.
 func (d *Identity) RevokeKey(ctx context.Context, by room.Actor, id uuid.UUID) error {
 	return d.st.Update(ctx, "revoke registration key", func(tx *store.Tx) error {
-		k, err := roomKeyByID(tx, id)
+		k, err := keyByID(tx, id)
 		if err == nil && !by.Admin && k.PersonNo != by.OwnerNo {
 			return fault.New(fault.NotFound, "registration key not found")
 		}
 		if err != nil {
 			return named(err, "registration key")
 		}
-		live, err := revokeRoomKey(tx, id)
+		live, err := revokeKey(tx, id)
 		if err != nil || !live {
 			return err
 		}

@@ -69,7 +69,7 @@ func (d *Identity) insertPerson(ctx context.Context, tx *store.Tx, by room.Actor
 	p.CreatedAt, p.UpdatedAt = tx.Now(), tx.Now()
 	s.SessionsAfter, p.HasPassword = tx.Now(), s.PasswordHash != ""
 	var err error
-	if p.No, err = insertRoomPerson(tx, *p, s); fault.Is(err, fault.Conflict) {
+	if p.No, err = insertPerson(tx, *p, s); fault.Is(err, fault.Conflict) {
 		return fault.Wrap(fault.Conflict, err, "email: a person with this address exists already")
 	}
 	if err != nil {
@@ -87,7 +87,7 @@ func (d *Identity) Operator(ctx context.Context) (room.Person, error) {
 
 func (d *Identity) personOfKind(ctx context.Context, kind room.PersonKind) (p room.Person, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
-		p, err = roomPersonOfKind(tx, kind)
+		p, err = personOfKind(tx, kind)
 		return err
 	})
 	if !fault.Is(err, fault.NotFound) {
@@ -102,7 +102,7 @@ func (d *Identity) personOfKind(ctx context.Context, kind room.PersonKind) (p ro
 
 // ensurePerson returns one of the people the server makes itself, making it when it is not there.
 func (d *Identity) ensurePerson(ctx context.Context, tx *store.Tx, kind room.PersonKind) (room.Person, error) {
-	p, err := roomPersonOfKind(tx, kind)
+	p, err := personOfKind(tx, kind)
 	if !fault.Is(err, fault.NotFound) {
 		return p, err
 	}
@@ -120,7 +120,7 @@ func (d *Identity) ensurePerson(ctx context.Context, tx *store.Tx, kind room.Per
 // Person finds a person by its id.
 func (d *Identity) Person(ctx context.Context, id uuid.UUID) (p room.Person, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
-		p, err = RoomPersonByID(tx, id)
+		p, err = PersonByID(tx, id)
 		return named(err, "person")
 	})
 	return p, err
@@ -132,7 +132,7 @@ func (d *Identity) People(ctx context.Context) ([]room.Person, error) {
 	for after := int64(0); ; {
 		var page []room.Person
 		err := d.st.View(ctx, func(tx store.Reader) (err error) {
-			page, err = roomPeople(tx, after, peoplePage)
+			page, err = listPeople(tx, after, peoplePage)
 			return err
 		})
 		if err != nil {
@@ -151,14 +151,14 @@ func (d *Identity) People(ctx context.Context) ([]room.Person, error) {
 func (d *Identity) PersonNamed(ctx context.Context, text string) (p room.Person, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
 		if id, bad := uuid.Parse(text); bad == nil {
-			p, err = RoomPersonByID(tx, id)
+			p, err = PersonByID(tx, id)
 			return err
 		}
 		if email, bad := cleanEmail(text); bad == nil {
-			p, _, err = roomPersonSecrets(tx, email)
+			p, _, err = personSecrets(tx, email)
 			return err
 		}
-		found, err := RoomPeopleNamed(tx, text, 2)
+		found, err := PeopleNamed(tx, text, 2)
 		switch {
 		case err != nil:
 			return err
@@ -183,7 +183,7 @@ func (d *Identity) SetPassword(ctx context.Context, by room.Actor, id uuid.UUID,
 		return err
 	}
 	return d.changePerson(ctx, "set password", id, func(tx *store.Tx, p *room.Person) error {
-		if err := setRoomPersonPassword(tx, p.No, hash); err != nil {
+		if err := setPersonPassword(tx, p.No, hash); err != nil {
 			return err
 		}
 		if err := d.endSessions(tx, p); err != nil {
@@ -225,7 +225,7 @@ func (d *Identity) SetRole(ctx context.Context, by room.Actor, id uuid.UUID, rol
 // changePerson runs fn on a person inside a transaction.
 func (d *Identity) changePerson(ctx context.Context, op string, id uuid.UUID, fn func(*store.Tx, *room.Person) error) error {
 	return d.st.Update(ctx, op, func(tx *store.Tx) error {
-		p, err := RoomPersonByID(tx, id)
+		p, err := PersonByID(tx, id)
 		if err != nil {
 			return named(err, "person")
 		}
@@ -237,7 +237,7 @@ func (d *Identity) changePerson(ctx context.Context, op string, id uuid.UUID, fn
 func (d *Identity) updatePerson(tx *store.Tx, p *room.Person) error {
 	p.UpdatedAt = tx.Now()
 	tx.Hint(d.cache.clear)
-	return updateRoomPerson(tx, *p)
+	return updatePerson(tx, *p)
 }
 
 func adminOnly(by room.Actor) error {

@@ -78,5 +78,5 @@ func (d *Identity) agentActs(ctx context.Context, agentNo int64) error {
 // replaceKey gives the agent another key and ends what was opened with the one before.
 func (d *Identity) replaceKey(tx *store.Tx, agentNo int64, hash string) error {
 	right.Changing(tx, d.rights, keyOf(agentNo))
-	return setRoomAgentKey(tx, agentNo, hash)
+	return setAgentKey(tx, agentNo, hash)
 }

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
@@ -141,7 +142,7 @@ func (d *Identity) Login(ctx context.Context, email string, password secret.Text
 // secretsOf reads what a sign-in is checked against; nothing for an address nobody has.
 func (d *Identity) secretsOf(ctx context.Context, email string) (p room.Person, s Secrets, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
-		p, s, err = roomPersonSecrets(tx, email)
+		p, s, err = personSecrets(tx, email)
 		return err
 	})
 	if fault.Is(err, fault.NotFound) {
@@ -158,7 +159,7 @@ func (d *Identity) loginFailed(ctx context.Context, p room.Person, reason string
 	}
 	e := audit.Entry{Action: "person.login.failed", TargetType: "person", Result: audit.Failed, Outcome: audit.Deny}
 	if p.No != 0 {
-		e.TargetID = textOrNil(p.ID.String())
+		e.TargetID = optional.Of(p.ID.String())
 	}
 	err := d.st.Update(context.WithoutCancel(ctx), "audit failed login", func(tx *store.Tx) error {
 		return d.append(ctx, tx, room.Actor{}, e, map[string]any{"known": p.No != 0, "reason": reason})
@@ -173,11 +174,11 @@ func (d *Identity) rehash(ctx context.Context, p room.Person, old string, passwo
 	hash, err := d.hasher.hash(ctx, password)
 	if err == nil {
 		err = d.st.Update(ctx, "rehash password", func(tx *store.Tx) error {
-			_, now, err := roomPersonSecrets(tx, p.Email)
+			_, now, err := personSecrets(tx, p.Email)
 			if err != nil || now.PasswordHash != old { // it was changed meanwhile
 				return err
 			}
-			return setRoomPersonPassword(tx, p.No, hash)
+			return setPersonPassword(tx, p.No, hash)
 		})
 	}
 	if err != nil {
@@ -198,7 +199,7 @@ func (d *Identity) authenticatePerson(ctx context.Context, cookie string) (p roo
 		return p, since, noSession()
 	}
 	err = d.st.View(ctx, func(tx store.Reader) error {
-		p, since, err = roomPersonSessions(tx, id)
+		p, since, err = personSessions(tx, id)
 		return err
 	})
 	switch {
@@ -236,7 +237,7 @@ func (d *Identity) Logout(ctx context.Context, by room.Person) error {
 
 // endSessions voids every cookie of the person.
 func (d *Identity) endSessions(tx *store.Tx, p *room.Person) error {
-	_, since, err := roomPersonSessions(tx, p.ID)
+	_, since, err := personSessions(tx, p.ID)
 	if err != nil {
 		return err
 	}
@@ -245,7 +246,7 @@ func (d *Identity) endSessions(tx *store.Tx, p *room.Person) error {
 		at = since.Add(time.Microsecond)
 	}
 	right.Changing(tx, d.rights, sessionsOf(p.ID))
-	return setRoomPersonSessions(tx, p.No, at)
+	return setPersonSessions(tx, p.No, at)
 }
 
 func noSession() error { return fault.New(fault.Unauthenticated, "not signed in") }

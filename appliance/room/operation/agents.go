@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 )
@@ -83,10 +84,10 @@ func (r *request) shownAgent(a room.Agent) (listedAgent, error) {
 	if err := cmp.Or(json.Unmarshal(a.Tools, &tools), json.Unmarshal(a.Models, &models)); err != nil {
 		return listedAgent{}, fault.Wrap(fault.Internal, err, "read the tools and models of %s", a.Name)
 	}
-	shown := listedAgent{ID: a.ID, Name: a.Name, DisplayName: orNull(a.DisplayName), Description: a.Description,
-		Type: orNull(a.Type), Connected: r.svc.Connections.Presence(a.No, 0).AnyLive, Note: note(a), IconURL: orNull(a.IconURL),
+	shown := listedAgent{ID: a.ID, Name: a.Name, DisplayName: optional.Of(a.DisplayName), Description: a.Description,
+		Type: optional.Of(a.Type), Connected: r.svc.Connections.Presence(a.No, 0).AnyLive, Note: note(a), IconURL: optional.Of(a.IconURL),
 		ConnectorType: a.ConnectorType, ConnectionModel: a.Profile.ConnectionModel, ToolCount: len(tools), ModelCount: len(models),
-		OwnerID: idOrNull(a.OwnerID), OwnerName: orNull(a.OwnerName), CreatedAt: millis(a.CreatedAt), KnownType: orNull(a.Type)}
+		OwnerID: idOrNull(a.OwnerID), OwnerName: optional.Of(a.OwnerName), CreatedAt: millis(a.CreatedAt), KnownType: optional.Of(a.Type)}
 	if a.ParentNo != 0 {
 		parent, err := r.svc.Identity.AgentByNo(r.ctx, a.ParentNo)
 		if err != nil && !fault.Is(err, fault.NotFound) {
@@ -212,7 +213,7 @@ func (r *request) agent(a room.Agent) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := agentDetail{listedAgent: shown, Owner: orNull(a.OwnerName), CanDelegate: a.Profile.TaskProtocol.CanDelegate,
+	d := agentDetail{listedAgent: shown, Owner: optional.Of(a.OwnerName), CanDelegate: a.Profile.TaskProtocol.CanDelegate,
 		CanAccept: a.Profile.TaskProtocol.CanAccept, Profile: a.Profile, Tools: a.Tools, Models: a.Models, Rooms: []agentRoom{},
 		Children: children.Agents}
 	rooms, err := r.svc.Directory.RoomsOf(r.ctx, a.No, false)

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
 )
@@ -137,9 +138,9 @@ func (r *request) participants(id uuid.UUID, roomNo int64) ([]participant, error
 	for _, m := range agents {
 		status := r.svc.Connections.Status(m.Agent.No, m.Agent.Profile.ConnectionModel, roomNo)
 		list = append(list, participant{ID: m.Agent.ID.String(), Name: m.Agent.Name, Type: "agent",
-			AgentType: orNull(m.Agent.Type), CanDelegate: m.Agent.Profile.TaskProtocol.CanDelegate,
+			AgentType: optional.Of(m.Agent.Type), CanDelegate: m.Agent.Profile.TaskProtocol.CanDelegate,
 			CanAccept: m.Agent.Profile.TaskProtocol.CanAccept,
-			Status:    &status, RoomRole: orNull(held[m.Agent.No]), Alias: orNull(m.Alias), Note: note(m.Agent)})
+			Status:    &status, RoomRole: optional.Of(held[m.Agent.No]), Alias: optional.Of(m.Alias), Note: note(m.Agent)})
 	}
 	for _, m := range people {
 		list = append(list, participant{ID: m.Person.ID.String(), Name: m.Person.Name, Type: "user"})
@@ -216,7 +217,7 @@ func (r *request) connectToRoom() (any, error) {
 		if err != nil {
 			return nil, direct{err}
 		}
-		out.Warning = orNull(done.Warning)
+		out.Warning = optional.Of(done.Warning)
 	}
 	m, err := r.memberRoom(id)
 	if err != nil {
@@ -350,12 +351,4 @@ func history(h timeline.History) roomHistory {
 		out.Threads[i] = contextThread{root, replies}
 	}
 	return out
-}
-
-// orNull is nil for the empty text.
-func orNull(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }

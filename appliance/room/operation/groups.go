@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room/directory"
 )
 
@@ -69,7 +70,7 @@ func (r *request) groups() ([]roomGroup, error) {
 		for up := g; up.No != 0; up = byNo[up.ParentNo] {
 			path = slices.Insert(path, 0, up.Name)
 		}
-		out[i] = roomGroup{idAndName{g.ID, g.Name}, g.Description, orNull(g.Color), idOrNull(byNo[g.ParentNo].ID), counts[g.No], path}
+		out[i] = roomGroup{idAndName{g.ID, g.Name}, g.Description, optional.Of(g.Color), idOrNull(byNo[g.ParentNo].ID), counts[g.No], path}
 	}
 	return out, nil
 }

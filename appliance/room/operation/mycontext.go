@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 )
@@ -26,7 +27,7 @@ func (r *request) myContext() (any, error) {
 	members := slices.DeleteFunc(people, func(p room.Person) bool { return p.DisabledAt != nil || p.Kind == room.PersonBootstrap })
 	none, agents := []string{}, []object{}
 	err = r.eachAgent(identity.AgentFilter{OwnerNo: owner.No}, func(a room.Agent) bool {
-		agents = append(agents, object{"id": a.ID, "name": a.Name, "display_name": orNull(a.DisplayName),
+		agents = append(agents, object{"id": a.ID, "name": a.Name, "display_name": optional.Of(a.DisplayName),
 			"who_can_talk": whoCanTalk(a.Policy), "can_manage_agents": false, "services": none, "managed": nil})
 		return true
 	})
@@ -35,7 +36,7 @@ func (r *request) myContext() (any, error) {
 		"person": object{"name": owner.Name, "email": owner.Email, "workspace_role": role,
 			"workspace_admin": owner.Role == room.RoleAdmin, "runs_server": owner.Kind == room.PersonOperator},
 		"workspace":      object{"id": "signalbox", "name": "Signalbox", "members": len(members)},
-		"server":         object{"kind": "self_hosted", "version": orNull(r.svc.Version), "features": none},
+		"server":         object{"kind": "self_hosted", "version": optional.Of(r.svc.Version), "features": none},
 		"messaging_apps": object{"connected": none, "how_to_add": none},
 		"services":       none,
 		"agents":         agents,

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 )
@@ -255,7 +256,7 @@ type roomDetail struct {
 func (r *request) detail(m room.Room) (roomDetail, error) {
 	in, err := r.svc.Directory.IsMember(r.ctx, m.No, r.Agent.No)
 	return roomDetail{ID: m.ID, Name: m.Name, Description: m.Description, Instructions: m.Instructions, Channel: m.Channel,
-		OwnerID: idOrNull(m.OwnerID), Group: orNull(m.GroupName), ReadVisibility: m.ReadVisibility,
+		OwnerID: idOrNull(m.OwnerID), Group: optional.Of(m.GroupName), ReadVisibility: m.ReadVisibility,
 		WriteVisibility: m.WriteVisibility, InternalOnly: m.InternalOnly, Archived: m.ArchivedAt != nil, Member: in,
 		CreatedAt: millis(m.CreatedAt), UpdatedAt: millis(m.UpdatedAt)}, err
 }
@@ -319,7 +320,7 @@ func (r *request) readable(rooms []room.Room) ([]readableRoom, error) {
 	}
 	list := make([]readableRoom, len(rooms))
 	for i, m := range rooms {
-		list[i] = readableRoom{m.ID, m.Name, m.Description, m.Channel, orNull(m.GroupName), member[m.No], m.ArchivedAt != nil}
+		list[i] = readableRoom{m.ID, m.Name, m.Description, m.Channel, optional.Of(m.GroupName), member[m.No], m.ArchivedAt != nil}
 	}
 	return list, nil
 }

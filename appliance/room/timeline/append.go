@@ -51,7 +51,7 @@ func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, 
 			return room.Item{}, fault.Wrap(fault.Internal, err, "encode the attachments of a room item")
 		}
 	}
-	if it.No, err = appendTimelineItem(tx, it, n.Digest); err != nil {
+	if it.No, err = insertItem(tx, it, n.Digest); err != nil {
 		return room.Item{}, err
 	}
 	if err := t.feed.Queue(tx, cast, it, audience(it)); err != nil {

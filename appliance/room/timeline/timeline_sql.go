@@ -131,27 +131,27 @@ func selectPeople(tx store.Reader, roomNo int64) ([]string, error) {
 		ORDER BY p.name`, roomNo)
 }
 
-const timelineColumns = `i.item_no, i.room_no, i.position, i.id, i.kind, i.sender_kind, i.sender_no, i.sender_id,
+const itemColumns = `i.item_no, i.room_no, i.position, i.id, i.kind, i.sender_kind, i.sender_no, i.sender_id,
 	i.sender_name, i.on_behalf_of, i.body, i.thread_root_no, t.id, i.attachments, i.automatic, i.request_id, i.created_at`
 
 // A root that does not exist any more cannot be: the join finds one for every item in a thread.
-const timelineFrom = ` FROM room_items i LEFT JOIN room_items t ON t.item_no = i.thread_root_no `
+const fromItems = ` FROM room_items i LEFT JOIN room_items t ON t.item_no = i.thread_root_no `
 
-// timelineRow is where an item's columns are scanned to.
-type timelineRow struct {
+// itemRow is where an item's columns are scanned to.
+type itemRow struct {
 	item                             room.Item
 	onBehalf, attachments, requestID *string
 	threadNo                         *int64
 	threadID                         uuid.NullUUID
 }
 
-func (w *timelineRow) dest(more ...any) []any {
+func (w *itemRow) dest(more ...any) []any {
 	i := &w.item
 	return append([]any{&i.No, &i.RoomNo, &i.Position, &i.ID, &i.Kind, &i.SenderKind, &i.SenderNo, &i.SenderID, &i.SenderName,
 		&w.onBehalf, &i.Body, &w.threadNo, &w.threadID, &w.attachments, &i.Automatic, &w.requestID, &i.At}, more...)
 }
 
-func (w *timelineRow) get() room.Item {
+func (w *itemRow) get() room.Item {
 	i := w.item
 	if w.onBehalf != nil {
 		i.OnBehalfOf = *w.onBehalf
@@ -178,30 +178,30 @@ func queryPage(tx store.Reader, limit int, query string, args ...any) (items []r
 			more = true
 			return store.ErrStop
 		}
-		var w timelineRow
+		var w itemRow
 		if err := row.Scan(w.dest()...); err != nil {
 			return err
 		}
 		items = append(items, w.get())
 		size += len(w.item.Body) + len(items[len(items)-1].Attachments)
 		return nil
-	}, `SELECT `+timelineColumns+timelineFrom+query+` LIMIT ?`, append(args, limit+1)...)
+	}, `SELECT `+itemColumns+fromItems+query+` LIMIT ?`, append(args, limit+1)...)
 	return items, more, err
 }
 
 // selectItem finds an item of any room that is not deleted; NotFound when there is none.
 func selectItem(tx store.Reader, id uuid.UUID) (room.Item, error) {
-	var w timelineRow
-	err := tx.QueryRow(`SELECT `+timelineColumns+timelineFrom+`JOIN rooms r ON r.room_no = i.room_no
+	var w itemRow
+	err := tx.QueryRow(`SELECT `+itemColumns+fromItems+`JOIN rooms r ON r.room_no = i.room_no
 		WHERE i.id = ? AND r.deleted_at IS NULL`, id).Scan(w.dest()...)
 	return w.get(), err
 }
 
 // selectRequest finds what the poster made of a request id in the room, with the digest of its payload.
 func selectRequest(tx store.Reader, roomNo int64, kind room.ActorKind, no int64, requestID string) (room.Item, []byte, error) {
-	var w timelineRow
+	var w itemRow
 	var digest []byte
-	err := tx.QueryRow(`SELECT `+timelineColumns+`, i.request_digest`+timelineFrom+
+	err := tx.QueryRow(`SELECT `+itemColumns+`, i.request_digest`+fromItems+
 		`WHERE i.room_no = ? AND i.sender_kind = ? AND i.sender_no = ? AND i.request_id = ?`, roomNo, kind, no, requestID).
 		Scan(w.dest(&digest)...)
 	return w.get(), digest, err
@@ -252,8 +252,8 @@ func selectAt(tx store.Reader, roomNo, position int64) (time.Time, error) {
 	return at, err
 }
 
-// appendTimelineItem stores an item at its position, moves the end of the room's log there, and returns its number.
-func appendTimelineItem(tx *store.Tx, i room.Item, digest []byte) (int64, error) {
+// insertItem stores an item at its position, moves the end of the room's log there, and returns its number.
+func insertItem(tx *store.Tx, i room.Item, digest []byte) (int64, error) {
 	if _, err := tx.Exec(`UPDATE rooms SET last_position = ? WHERE room_no = ?`, i.Position, i.RoomNo); err != nil {
 		return 0, err
 	}

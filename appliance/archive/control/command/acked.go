@@ -29,7 +29,7 @@ func (q *Queue) Acked(ctx context.Context, link archive.Link, ack *pb.CommandAck
 		if _, err := q.owners.Owned(tx, link); err != nil {
 			return err
 		}
-		row, err = DaemonCommandByID(tx, id)
+		row, err = ByID(tx, id)
 		if fault.Is(err, fault.NotFound) || err == nil && row.Daemon.No != link.Daemon.No {
 			known = false
 			return nil
@@ -60,10 +60,10 @@ func (q *Queue) take(tx *store.Tx, link archive.Link, row Row, ack *pb.CommandAc
 			return "", nil
 		}
 		row.Ack, row.AckedAt = proto.CloneOf(ack), tx.Now()
-		if err := DaemonCommandUpdate(tx, &row); err != nil {
+		if err := UpdateRow(tx, &row); err != nil {
 			return "", err
 		}
-		return "", daemonDeliveriesAcked(tx, row.No, tx.Now(), "the command was closed")
+		return "", ackDeliveries(tx, row.No, tx.Now(), "the command was closed")
 	case row.State == state || row.State == Conflict:
 		return "", nil // a repetition, or a conflict that a person has to look at anyway
 	}
@@ -72,10 +72,10 @@ func (q *Queue) take(tx *store.Tx, link archive.Link, row Row, ack *pb.CommandAc
 	if state == Accepted && leases(row.Kind) {
 		row.Lease = pb.LeaseState_LEASE_STATE_OPEN
 	}
-	if err := DaemonCommandUpdate(tx, &row); err != nil {
+	if err := UpdateRow(tx, &row); err != nil {
 		return "", err
 	}
-	if err := daemonDeliveriesAcked(tx, row.No, tx.Now(), ""); err != nil {
+	if err := ackDeliveries(tx, row.No, tx.Now(), ""); err != nil {
 		return "", err
 	}
 	if state == Conflict {

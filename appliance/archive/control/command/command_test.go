@@ -495,7 +495,7 @@ func TestPrune(t *testing.T) {
 	if n, err := r.queue.Prune(ctx, begin.Add(time.Minute), 1); n != 2 || err != nil { // all of them, in slices of one
 		t.Fatalf("%d, %v", n, err)
 	}
-	if err := r.tryUpdate(func(tx *store.Tx) error { _, err := command.DaemonCommand(tx, old.No); return err }); !fault.Is(err, fault.NotFound) {
+	if err := r.tryUpdate(func(tx *store.Tx) error { _, err := command.ByNo(tx, old.No); return err }); !fault.Is(err, fault.NotFound) {
 		t.Error(err)
 	}
 	if r.row(fresh.No).State != command.Closed || r.row(open.No).State != command.Sent || len(r.ledger(old.No)) != 0 {

@@ -11,8 +11,8 @@ import (
 	"signalbox/store"
 )
 
-// daemonCommandColumns are the columns of a row; the payload is one of two expressions.
-func daemonCommandColumns(payload string) string {
+// commandColumns are the columns of a row; the payload is one of two expressions.
+func commandColumns(payload string) string {
 	return `SELECT c.command_no, c.id, c.daemon_no, d.id, coalesce(c.job_no, 0), c.kind, c.step, c.step_attempt,
 		` + payload + `, length(c.payload), c.payload_sha256, c.expected_revision, c.expected_sequence, c.attempts, c.allowance, c.state, c.ack, c.lease,
 		c.issued_at, c.first_sent_at, c.last_sent_at, c.acked_at, c.closed_at
@@ -20,14 +20,14 @@ func daemonCommandColumns(payload string) string {
 }
 
 var (
-	daemonCommandSelect = daemonCommandColumns(`c.payload`)
+	commandSelect = commandColumns(`c.payload`)
 	// The condition on the state is that of the index, word for word: otherwise SQLite would scan the table.
-	daemonCommandsToSend = daemonCommandColumns(`NULL`) + `WHERE c.daemon_no = ? AND c.state IN ('pending', 'sent', 'parked')
+	sqlToSend = commandColumns(`NULL`) + `WHERE c.daemon_no = ? AND c.state IN ('pending', 'sent', 'parked')
 			AND c.state <> 'parked'
 		ORDER BY CASE c.kind WHEN 19 THEN 0 WHEN 18 THEN 1 WHEN 25 THEN 2 ELSE 3 END, c.attempts = 0, c.command_no`
 )
 
-func scanDaemonCommand(row *store.Row) (r Row, err error) {
+func scanCommand(row *store.Row) (r Row, err error) {
 	var ack []byte
 	err = row.Scan(&r.No, &r.ID, &r.Daemon.No, &r.Daemon.ID, &r.JobNo, &r.Kind, &r.Step, &r.StepAttempt, &r.Payload, &r.Size, &r.SHA256,
 		&r.ExpectedRevision, &r.ExpectedSequence, &r.Attempts, &r.Allowance, &r.State, &ack, &r.Lease, &r.IssuedAt,
@@ -40,57 +40,57 @@ func scanDaemonCommand(row *store.Row) (r Row, err error) {
 	return r, err
 }
 
-func daemonCommands(tx store.Reader, query string, args ...any) ([]Row, error) {
-	return store.All(tx, scanDaemonCommand, query, args...)
+func queryCommands(tx store.Reader, query string, args ...any) ([]Row, error) {
+	return store.All(tx, scanCommand, query, args...)
 }
 
-// DaemonCommand finds a command by its number; NotFound when there is none.
-func DaemonCommand(tx store.Reader, commandNo int64) (Row, error) {
-	return scanDaemonCommand(tx.QueryRow(daemonCommandSelect+`WHERE c.command_no = ?`, commandNo))
+// ByNo finds a command by its number; NotFound when there is none.
+func ByNo(tx store.Reader, commandNo int64) (Row, error) {
+	return scanCommand(tx.QueryRow(commandSelect+`WHERE c.command_no = ?`, commandNo))
 }
 
-// DaemonCommandByID finds a command by its ID; NotFound when there is none.
-func DaemonCommandByID(tx store.Reader, id uuid.UUID) (Row, error) {
-	return scanDaemonCommand(tx.QueryRow(daemonCommandSelect+`WHERE c.id = ?`, id))
+// ByID finds a command by its ID; NotFound when there is none.
+func ByID(tx store.Reader, id uuid.UUID) (Row, error) {
+	return scanCommand(tx.QueryRow(commandSelect+`WHERE c.id = ?`, id))
 }
 
-// daemonCommandsBetween returns up to limit ids in [low, high], ascending.
-func daemonCommandsBetween(tx store.Reader, low, high uuid.UUID, limit int) ([]uuid.UUID, error) {
+// commandsBetween returns up to limit ids in [low, high], ascending.
+func commandsBetween(tx store.Reader, low, high uuid.UUID, limit int) ([]uuid.UUID, error) {
 	return store.Column[uuid.UUID](tx, `SELECT id FROM daemon_commands WHERE id BETWEEN ? AND ? ORDER BY id LIMIT ?`, low, high, limit)
 }
 
-// daemonCommandOwners returns the name of the command's daemon, and the id of its job; uuid.Nil: it is of no job.
-func daemonCommandOwners(tx store.Reader, commandNo int64) (daemon string, job uuid.UUID, err error) {
+// commandOwners returns the name of the command's daemon, and the id of its job; uuid.Nil: it is of no job.
+func commandOwners(tx store.Reader, commandNo int64) (daemon string, job uuid.UUID, err error) {
 	var id uuid.NullUUID
 	err = tx.QueryRow(`SELECT d.name, j.id FROM daemon_commands c JOIN daemons d ON d.daemon_no = c.daemon_no
 		LEFT JOIN archive_jobs j ON j.job_no = c.job_no WHERE c.command_no = ?`, commandNo).Scan(&daemon, &id)
 	return daemon, id.UUID, err
 }
 
-// DaemonCommandsOfJob returns every command of the job, oldest first.
-func DaemonCommandsOfJob(tx store.Reader, jobNo int64) ([]Row, error) {
-	return daemonCommands(tx, daemonCommandSelect+`WHERE c.job_no = ? ORDER BY c.command_no`, jobNo)
+// OfJob returns every command of the job, oldest first.
+func OfJob(tx store.Reader, jobNo int64) ([]Row, error) {
+	return queryCommands(tx, commandSelect+`WHERE c.job_no = ? ORDER BY c.command_no`, jobNo)
 }
 
-// selectDaemonCommandsToSend returns the commands of the daemon in state pending or sent, in the order of sends, without their
+// commandsToSend returns the commands of the daemon in state pending or sent, in the order of sends, without their
 // payloads: many may wait for something else, and each may be large.
 // The order is that of daemon protocol 4.5: ReconcileJob (19), CancelJob
 // (18), CloseJob (25), what was sent before, what is new.
-func selectDaemonCommandsToSend(tx store.Reader, daemonNo int64) ([]Row, error) {
-	return daemonCommands(tx, daemonCommandsToSend, daemonNo)
+func commandsToSend(tx store.Reader, daemonNo int64) ([]Row, error) {
+	return queryCommands(tx, sqlToSend, daemonNo)
 }
 
-const daemonCommandsWaiting = `SELECT EXISTS (SELECT 1 FROM daemon_commands c WHERE c.daemon_no = ?
+const sqlWaiting = `SELECT EXISTS (SELECT 1 FROM daemon_commands c WHERE c.daemon_no = ?
 	AND c.state IN ('pending', 'sent', 'parked') AND c.state <> 'parked')`
 
-// selectDaemonCommandsWaiting reports whether there are any of those.
-func selectDaemonCommandsWaiting(tx store.Reader, daemonNo int64) (waiting bool, err error) {
-	err = tx.QueryRow(daemonCommandsWaiting, daemonNo).Scan(&waiting)
+// commandsWaiting reports whether there are any of those.
+func commandsWaiting(tx store.Reader, daemonNo int64) (waiting bool, err error) {
+	err = tx.QueryRow(sqlWaiting, daemonNo).Scan(&waiting)
 	return waiting, err
 }
 
-// daemonCommandInsert adds a row and sets its number. Conflict when its id, or its step attempt, exists.
-func daemonCommandInsert(tx *store.Tx, r *Row) error {
+// insertCommand adds a row and sets its number. Conflict when its id, or its step attempt, exists.
+func insertCommand(tx *store.Tx, r *Row) error {
 	res, err := tx.Exec(`INSERT INTO daemon_commands (id, daemon_no, job_no, kind, step, step_attempt, payload, payload_sha256,
 			expected_revision, expected_sequence, attempts, allowance, state, lease, issued_at)
 		VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)`, r.ID, r.Daemon.No, store.OrNull(r.JobNo), int64(r.Kind), int64(r.Step),
@@ -103,8 +103,8 @@ func daemonCommandInsert(tx *store.Tx, r *Row) error {
 	return nil
 }
 
-// DaemonCommandUpdate writes attempts, allowance, state, ack, lease and times.
-func DaemonCommandUpdate(tx *store.Tx, r *Row) error {
+// UpdateRow writes attempts, allowance, state, ack, lease and times.
+func UpdateRow(tx *store.Tx, r *Row) error {
 	var ack []byte
 	if r.Ack != nil {
 		var err error
@@ -122,8 +122,8 @@ func DaemonCommandUpdate(tx *store.Tx, r *Row) error {
 	return err
 }
 
-// DaemonDeliveries returns the ledger of a command, oldest first.
-func DaemonDeliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
+// SelectDeliveries returns the ledger of a command, oldest first.
+func SelectDeliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
 	return store.All(tx, func(row *store.Row) (d Delivery, err error) {
 		err = row.Scan(&d.No, &d.CommandNo, &d.Attempt, &d.Generation, &d.ClaimedAt, &d.SentAt, &d.AckedAt, &d.Outcome,
 			&d.Reason)
@@ -132,8 +132,8 @@ func DaemonDeliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
 		FROM daemon_deliveries WHERE command_no = ? ORDER BY attempt`, commandNo)
 }
 
-// daemonDeliveryInsert adds an attempt in flight and ends those in flight before it as superseded.
-func daemonDeliveryInsert(tx *store.Tx, d *Delivery) error {
+// insertDelivery adds an attempt in flight and ends those in flight before it as superseded.
+func insertDelivery(tx *store.Tx, d *Delivery) error {
 	if _, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'superseded', reason = 'not answered, sent again'
 		WHERE command_no = ? AND outcome = 'in_flight'`, d.CommandNo); err != nil {
 		return err
@@ -147,22 +147,22 @@ func daemonDeliveryInsert(tx *store.Tx, d *Delivery) error {
 	return nil
 }
 
-// daemonDeliverySent stamps an attempt once, unless it failed.
-func daemonDeliverySent(tx *store.Tx, deliveryNo int64, at time.Time) error {
+// markDeliverySent stamps an attempt once, unless it failed.
+func markDeliverySent(tx *store.Tx, deliveryNo int64, at time.Time) error {
 	_, err := tx.Exec(`UPDATE daemon_deliveries SET sent_at = ?
 		WHERE delivery_no = ? AND sent_at IS NULL AND outcome <> 'send_failed'`, at, deliveryNo)
 	return err
 }
 
-// daemonDeliveryFailed ends an attempt that is still in flight and not stamped.
-func daemonDeliveryFailed(tx *store.Tx, deliveryNo int64, reason string) error {
+// markDeliveryFailed ends an attempt that is still in flight and not stamped.
+func markDeliveryFailed(tx *store.Tx, deliveryNo int64, reason string) error {
 	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'send_failed', reason = ?
 		WHERE delivery_no = ? AND outcome = 'in_flight' AND sent_at IS NULL`, reason, deliveryNo)
 	return err
 }
 
-// daemonDeliveriesAcked ends the attempts in flight of a command: the latest as acked, the others as superseded.
-func daemonDeliveriesAcked(tx *store.Tx, commandNo int64, at time.Time, reason string) error {
+// ackDeliveries ends the attempts in flight of a command: the latest as acked, the others as superseded.
+func ackDeliveries(tx *store.Tx, commandNo int64, at time.Time, reason string) error {
 	if _, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'acked', acked_at = ?2, reason = ?3
 		WHERE command_no = ?1 AND attempt = (SELECT max(attempt) FROM daemon_deliveries WHERE command_no = ?1)
 			AND outcome <> 'acked'`, commandNo, at, reason); err != nil {
@@ -173,9 +173,9 @@ func daemonDeliveriesAcked(tx *store.Tx, commandNo int64, at time.Time, reason s
 	return err
 }
 
-// daemonCommandsPrune deletes up to limit closed commands of no job that nothing refers to and that ended before the
+// pruneCommands deletes up to limit closed commands of no job that nothing refers to and that ended before the
 // time, with their ledger, and returns how many.
-func daemonCommandsPrune(tx *store.Tx, before time.Time, limit int) (int64, error) {
+func pruneCommands(tx *store.Tx, before time.Time, limit int) (int64, error) {
 	res, err := tx.Exec(`DELETE FROM daemon_commands WHERE command_no IN (SELECT c.command_no FROM daemon_commands c
 		WHERE c.job_no IS NULL AND c.state = 'closed' AND c.closed_at < ?
 			AND NOT EXISTS (SELECT 1 FROM inventory_queries i WHERE i.command_no = c.command_no)

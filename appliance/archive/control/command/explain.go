@@ -37,7 +37,7 @@ func (e Explanation) Over() bool {
 // Explain tells the story of a command; NotFound when it does not exist.
 func (q *Queue) Explain(ctx context.Context, id uuid.UUID) (e Explanation, err error) {
 	err = q.store.View(ctx, func(tx store.Reader) error {
-		row, err := DaemonCommandByID(tx, id)
+		row, err := ByID(tx, id)
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ const maxFound = 10
 // Find returns the ids of commands in [low, high], at most 10, ascending.
 func (q *Queue) Find(ctx context.Context, low, high uuid.UUID) (ids []uuid.UUID, err error) {
 	err = q.store.View(ctx, func(tx store.Reader) error {
-		ids, err = daemonCommandsBetween(tx, low, high, maxFound)
+		ids, err = commandsBetween(tx, low, high, maxFound)
 		return err
 	})
 	return ids, err
@@ -61,10 +61,10 @@ func (q *Queue) Find(ctx context.Context, low, high uuid.UUID) (ids []uuid.UUID,
 
 func (q *Queue) explain(tx store.Reader, row Row) (e Explanation, err error) {
 	e.Row = row
-	if e.Deliveries, err = DaemonDeliveries(tx, row.No); err != nil {
+	if e.Deliveries, err = SelectDeliveries(tx, row.No); err != nil {
 		return e, err
 	}
-	if e.Daemon, e.Job, err = daemonCommandOwners(tx, row.No); err != nil {
+	if e.Daemon, e.Job, err = commandOwners(tx, row.No); err != nil {
 		return e, err
 	}
 	if row.State.Unanswered() {

@@ -11,7 +11,7 @@ import (
 func TestWaitingCommandsAreFoundByIndex(t *testing.T) {
 	t.Parallel()
 	db := storetest.Open(t)
-	for _, query := range []string{daemonCommandsToSend, daemonCommandsWaiting} {
+	for _, query := range []string{sqlToSend, sqlWaiting} {
 		if plan := strings.Join(storetest.Plan(t, db, query), "; "); !strings.Contains(plan, "daemon_commands_open") || strings.Contains(plan, "SCAN c") {
 			t.Errorf("plan: %s", plan)
 		}

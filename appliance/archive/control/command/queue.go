@@ -125,7 +125,7 @@ func (q *Queue) Enqueue(tx *store.Tx, n New) (Row, error) {
 		Allowance: q.owners.Liveness().CommandAttempts, State: Pending, Lease: pb.LeaseState_LEASE_STATE_NONE, IssuedAt: tx.Now()}
 	row.Payload, row.SHA256 = frame.PayloadIdentity(c)
 	row.Size = len(row.Payload)
-	if err := daemonCommandInsert(tx, &row); err != nil {
+	if err := insertCommand(tx, &row); err != nil {
 		return Row{}, err
 	}
 	q.wakeAfter(tx, row.Daemon.No)
@@ -149,7 +149,7 @@ func (q *Queue) wakeAfter(tx *store.Tx, daemonNo int64) {
 
 // OfJob returns every command of the job, oldest first.
 func (q *Queue) OfJob(tx store.Reader, jobNo int64) ([]Row, error) {
-	return DaemonCommandsOfJob(tx, jobNo)
+	return OfJob(tx, jobNo)
 }
 
 // Withdraw takes an unanswered command back: it is never sent again. One that was answered is left as it is.
@@ -235,18 +235,18 @@ func (q *Queue) MarkAccepted(tx *store.Tx, commandNo int64) error {
 	if err != nil || !found {
 		return err
 	}
-	return daemonDeliveriesAcked(tx, commandNo, tx.Now(), "found in the daemon's cursor")
+	return ackDeliveries(tx, commandNo, tx.Now(), "found in the daemon's cursor")
 }
 
 func (q *Queue) change(tx *store.Tx, commandNo int64, fn func(*Row) bool) error {
-	row, err := DaemonCommand(tx, commandNo)
+	row, err := ByNo(tx, commandNo)
 	if err != nil {
 		return err
 	}
 	if !fn(&row) {
 		return nil
 	}
-	if err := DaemonCommandUpdate(tx, &row); err != nil {
+	if err := UpdateRow(tx, &row); err != nil {
 		return err
 	}
 	q.wakeAfter(tx, row.Daemon.No)
@@ -257,6 +257,6 @@ func (q *Queue) change(tx *store.Tx, commandNo int64, fn func(*Row) bool) error 
 // how many. It takes all of them: what waits for space asks once a minute, and more may come in an hour than one slice has.
 func (q *Queue) Prune(ctx context.Context, before time.Time, slice int) (total int64, err error) {
 	return sliced.Update(ctx, q.store, "archive.prune_commands", int64(slice), func(tx *store.Tx) (int64, error) {
-		return daemonCommandsPrune(tx, before, slice)
+		return pruneCommands(tx, before, slice)
 	})
 }

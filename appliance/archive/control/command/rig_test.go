@@ -170,7 +170,7 @@ func query() *pb.Command {
 func (r *rig) row(no int64) (row command.Row) {
 	r.t.Helper()
 	r.update(func(tx *store.Tx) (err error) {
-		row, err = command.DaemonCommand(tx, no)
+		row, err = command.ByNo(tx, no)
 		return err
 	})
 	return row
@@ -179,7 +179,7 @@ func (r *rig) row(no int64) (row command.Row) {
 func (r *rig) ledger(no int64) (list []command.Delivery) {
 	r.t.Helper()
 	r.update(func(tx *store.Tx) (err error) {
-		list, err = command.DaemonDeliveries(tx, no)
+		list, err = command.SelectDeliveries(tx, no)
 		return err
 	})
 	return list

@@ -67,7 +67,7 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 		if err := stamp(tx, s.out); err != nil {
 			return err
 		}
-		rows, err := selectDaemonCommandsToSend(tx, s.link.Daemon.No)
+		rows, err := commandsToSend(tx, s.link.Daemon.No)
 		if err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func (s *Sending) idle(ctx context.Context) (bool, error) {
 	}
 	waiting := false
 	err := s.q.store.View(ctx, func(tx store.Reader) (err error) {
-		waiting, err = selectDaemonCommandsWaiting(tx, s.link.Daemon.No)
+		waiting, err = commandsWaiting(tx, s.link.Daemon.No)
 		return err
 	})
 	return !waiting, err
@@ -155,7 +155,7 @@ func earlier(a, b time.Time) time.Time {
 // stamp notes that the bytes of deliveries have left.
 func stamp(tx *store.Tx, deliveries []int64) error {
 	for _, no := range deliveries {
-		if err := daemonDeliverySent(tx, no, tx.Now()); err != nil {
+		if err := markDeliverySent(tx, no, tx.Now()); err != nil {
 			return err
 		}
 	}
@@ -164,7 +164,7 @@ func stamp(tx *store.Tx, deliveries []int64) error {
 
 // claim counts the attempt.
 func claim(tx *store.Tx, row *Row, generation int64) (Claimed, error) {
-	full, err := DaemonCommand(tx, row.No)
+	full, err := ByNo(tx, row.No)
 	if err != nil {
 		return Claimed{}, err
 	}
@@ -178,23 +178,23 @@ func claim(tx *store.Tx, row *Row, generation int64) (Claimed, error) {
 		row.FirstSentAt = tx.Now()
 	}
 	c.Attempt = row.Attempts
-	if err := DaemonCommandUpdate(tx, row); err != nil {
+	if err := UpdateRow(tx, row); err != nil {
 		return Claimed{}, err
 	}
 	d := Delivery{CommandNo: row.No, Attempt: row.Attempts, Generation: generation, ClaimedAt: tx.Now(), Outcome: InFlight}
-	if err := daemonDeliveryInsert(tx, &d); err != nil {
+	if err := insertDelivery(tx, &d); err != nil {
 		return Claimed{}, err
 	}
 	return Claimed{CommandNo: row.No, DeliveryNo: d.No, Kind: row.Kind, Command: c}, nil
 }
 
 func (q *Queue) park(tx *store.Tx, commandNo int64) error {
-	row, err := DaemonCommand(tx, commandNo)
+	row, err := ByNo(tx, commandNo)
 	if err != nil {
 		return err
 	}
 	row.State = Parked
-	if err := DaemonCommandUpdate(tx, &row); err != nil {
+	if err := UpdateRow(tx, &row); err != nil {
 		return err
 	}
 	return q.handlers[row.Kind].CommandExhausted(tx, row)
@@ -204,11 +204,11 @@ func (q *Queue) park(tx *store.Tx, commandNo int64) error {
 // operators.
 func (s *Sending) Unsendable(ctx context.Context, c Claimed, reason string) error {
 	return s.q.store.Update(ctx, "archive.command_unsendable", func(tx *store.Tx) error {
-		row, err := DaemonCommand(tx, c.CommandNo)
+		row, err := ByNo(tx, c.CommandNo)
 		if err != nil {
 			return err
 		}
-		if err := daemonDeliveryFailed(tx, c.DeliveryNo, reason); err != nil || row.State != Sent {
+		if err := markDeliveryFailed(tx, c.DeliveryNo, reason); err != nil || row.State != Sent {
 			return err
 		}
 		return s.q.park(tx, row.No)
@@ -226,7 +226,7 @@ func (s *Sending) Close(ctx context.Context, reason string) error {
 	}
 	return s.q.store.Update(ctx, "archive.command_unsent", func(tx *store.Tx) error {
 		for _, no := range s.out {
-			if err := daemonDeliveryFailed(tx, no, reason); err != nil {
+			if err := markDeliveryFailed(tx, no, reason); err != nil {
 				return err
 			}
 		}

@@ -10,10 +10,10 @@ import (
 	"signalbox/store"
 )
 
-const inventoryRequestColumns = `request_no, id, daemon_no, scope, purpose, query, single, state, faults, restarts, first_query,
+const requestColumns = `request_no, id, daemon_no, scope, purpose, query, single, state, faults, restarts, first_query,
 	state_epoch, coalesce(revision, 0), entries, next_page, error, created_at, finished_at`
 
-func scanInventoryRequest(row *store.Row) (r Request, err error) {
+func scanRequest(row *store.Row) (r Request, err error) {
 	var (
 		query, detail []byte
 		epoch         uuid.NullUUID
@@ -36,18 +36,18 @@ func scanInventoryRequest(row *store.Row) (r Request, err error) {
 }
 
 func queryRequests(tx store.Reader, where string, args ...any) ([]Request, error) {
-	return store.All(tx, scanInventoryRequest, `SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE `+where, args...)
+	return store.All(tx, scanRequest, `SELECT `+requestColumns+` FROM inventory_requests WHERE `+where, args...)
 }
 
 func selectRequest(tx store.Reader, no int64) (Request, bool, error) {
-	q, err := scanInventoryRequest(tx.QueryRow(`SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE request_no = ?`,
+	q, err := scanRequest(tx.QueryRow(`SELECT `+requestColumns+` FROM inventory_requests WHERE request_no = ?`,
 		no))
 	ok, err := store.Found(err)
 	return q, ok, err
 }
 
 func requestByID(tx store.Reader, id uuid.UUID) (Request, bool, error) {
-	q, err := scanInventoryRequest(tx.QueryRow(`SELECT `+inventoryRequestColumns+` FROM inventory_requests WHERE id = ?`, id))
+	q, err := scanRequest(tx.QueryRow(`SELECT `+requestColumns+` FROM inventory_requests WHERE id = ?`, id))
 	ok, err := store.Found(err)
 	return q, ok, err
 }
@@ -83,12 +83,12 @@ func updateRequest(tx *store.Tx, r *Request) error {
 }
 
 // The command is joined by its number: a query without its command is not found.
-const inventoryQuerySelect = `SELECT q.query_no, q.id, q.request_no, q.daemon_no, q.command_no, c.id, q.page, q.state,
+const querySelect = `SELECT q.query_no, q.id, q.request_no, q.daemon_no, q.command_no, c.id, q.page, q.state,
 		q.generation, q.snapshot_id, q.revision, q.chunks, q.entries, q.last_index, q.content_revision, q.after_index,
 		q.after_revision, q.created_at
 	FROM inventory_queries q JOIN daemon_commands c ON c.command_no = q.command_no WHERE `
 
-func scanInventoryQuery(row *store.Row) (q Query, err error) {
+func scanQuery(row *store.Row) (q Query, err error) {
 	var (
 		snapshot uuid.NullUUID
 		revision int64
@@ -100,30 +100,30 @@ func scanInventoryQuery(row *store.Row) (q Query, err error) {
 	return q, err
 }
 
-func queryQuery(tx store.Reader, where string, args ...any) (Query, bool, error) {
-	q, err := scanInventoryQuery(tx.QueryRow(inventoryQuerySelect+where, args...))
+func oneQuery(tx store.Reader, where string, args ...any) (Query, bool, error) {
+	q, err := scanQuery(tx.QueryRow(querySelect+where, args...))
 	ok, err := store.Found(err)
 	return q, ok, err
 }
 
 func selectQuery(tx store.Reader, id uuid.UUID) (Query, bool, error) {
-	return queryQuery(tx, `q.id = ?`, id)
+	return oneQuery(tx, `q.id = ?`, id)
 }
 
 func queryByNo(tx store.Reader, no int64) (Query, bool, error) {
-	return queryQuery(tx, `q.query_no = ?`, no)
+	return oneQuery(tx, `q.query_no = ?`, no)
 }
 
 func queryOfCommand(tx store.Reader, commandNo int64) (Query, bool, error) {
-	return queryQuery(tx, `q.command_no = ?`, commandNo)
+	return oneQuery(tx, `q.command_no = ?`, commandNo)
 }
 
 // openQuery returns the open query of the request.
 func openQuery(tx store.Reader, requestNo int64) (Query, bool, error) {
-	return queryQuery(tx, `q.request_no = ? AND q.state = 'open' ORDER BY q.query_no DESC LIMIT 1`, requestNo)
+	return oneQuery(tx, `q.request_no = ? AND q.state = 'open' ORDER BY q.query_no DESC LIMIT 1`, requestNo)
 }
 
-const inventorySent = `SELECT query_no, sent FROM (SELECT q.query_no, (SELECT max(d.generation) FROM daemon_deliveries d
+const sqlSentQueries = `SELECT query_no, sent FROM (SELECT q.query_no, (SELECT max(d.generation) FROM daemon_deliveries d
 		WHERE d.command_no = q.command_no) AS sent
 	FROM inventory_queries q WHERE q.state = 'open' AND q.daemon_no = ?) WHERE sent IS NOT NULL ORDER BY query_no`
 
@@ -138,7 +138,7 @@ func sentQueries(tx store.Reader, daemonNo int64) ([]Sent, error) {
 		}
 		out = append(out, s)
 		return nil
-	}, inventorySent, daemonNo)
+	}, sqlSentQueries, daemonNo)
 	if err != nil {
 		return nil, err
 	}

@@ -62,14 +62,14 @@ func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, 
 	if row.Kind == archive.RequestJobSnapshot && row.State == command.Accepted && jt.row.State == stateWaiting &&
 		jt.row.Wait == waitReconcile {
 		jt.row.RetryAt = tx.Now().Add(e.o.SnapshotWait)
-		if err := jobUpdate(tx, &jt.row); err != nil {
+		if err := updateJob(tx, &jt.row); err != nil {
 			return err
 		}
 	}
 	if p := jt.at(row.Daemon.No); p != nil && row.State == command.Accepted {
 		p.ConfirmedRevision = max(p.ConfirmedRevision, int64(row.ExpectedRevision))
 		p.ConfirmedSequence = max(p.ConfirmedSequence, int64(row.ExpectedSequence))
-		if err := jobUpdateParticipant(tx, p); err != nil {
+		if err := updateParticipant(tx, p); err != nil {
 			return err
 		}
 	}

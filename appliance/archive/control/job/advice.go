@@ -184,7 +184,7 @@ func (jt *jobTx) holder() (uuid.UUID, error) {
 		return uuid.Nil, err
 	}
 	for _, r := range names {
-		no, err := jobHolder(jt.rtx, r)
+		no, err := selectHolder(jt.rtx, r)
 		if err != nil {
 			return uuid.Nil, err
 		}

@@ -250,7 +250,7 @@ func (jt *jobTx) act(a decide.Action, c cause) error {
 		return nil
 	case decide.DropAside:
 		if p := jt.part(a.Role); p != nil {
-			return jobDropAsides(jt.tx, jt.row.No, p.DaemonNo)
+			return dropAsides(jt.tx, jt.row.No, p.DaemonNo)
 		}
 		return nil
 	case decide.MakePlaceholder, decide.StoreDefinition:
@@ -302,7 +302,7 @@ func (jt *jobTx) park(id uuid.UUID) error {
 		return err
 	}
 	row.State = command.Parked
-	return command.DaemonCommandUpdate(jt.tx, &row)
+	return command.UpdateRow(jt.tx, &row)
 }
 
 func (jt *jobTx) assign(role pb.ParticipantRole) error {
@@ -327,7 +327,7 @@ func (jt *jobTx) execute(a decide.Execute) error {
 }
 
 func (jt *jobTx) proofs() (map[pb.JobStep]proof, error) {
-	rows, err := jobProofs(jt.rtx, jt.row.No)
+	rows, err := selectProofs(jt.rtx, jt.row.No)
 	if err != nil {
 		return nil, err
 	}
@@ -426,7 +426,7 @@ func (jt *jobTx) storeEvidence(step pb.JobStep, c cause) error {
 		return err
 	}
 	p := Proof{JobNo: jt.row.No, Step: step, CommandNo: c.from.No, SHA256: archive.EvidenceDigest(e), Evidence: raw, At: jt.tx.Now()}
-	if err := jobPutProof(jt.tx, &p); err != nil {
+	if err := putProof(jt.tx, &p); err != nil {
 		return err
 	}
 	return jt.entry(EntryEvidence, c.from.Daemon.No, c.from.No, map[string]any{"step": stepText(step), "sha256": p.SHA256})

@@ -34,7 +34,7 @@ func (jt *jobTx) runChecks() error {
 	}
 	if words != "" {
 		if holder == 0 {
-			if err := jobRelease(jt.tx, jt.row.No); err != nil {
+			if err := releaseReservations(jt.tx, jt.row.No); err != nil {
 				return err
 			}
 		}
@@ -65,7 +65,7 @@ func (jt *jobTx) full() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		n, err := jobCountAt(jt.tx, no)
+		n, err := countJobsAt(jt.tx, no)
 		if err != nil {
 			return "", err
 		}
@@ -94,7 +94,7 @@ func (jt *jobTx) joinAll() error {
 			return err
 		}
 		p.Decided = jt.peers[p.DaemonNo].Generation
-		if err := jobUpdateParticipant(jt.tx, p); err != nil {
+		if err := updateParticipant(jt.tx, p); err != nil {
 			return err
 		}
 	}
@@ -116,7 +116,7 @@ func (e *Engine) check(ctx context.Context, jobNo int64) error {
 		if err := json.Unmarshal([]byte(row.Request), &c.Request); err != nil {
 			return fault.Wrap(fault.Internal, err, "the request of job %s cannot be read", row.ID)
 		}
-		preview, ok, err := jobPreviewOf(tx, row.No)
+		preview, ok, err := previewOfJob(tx, row.No)
 		if err != nil {
 			return err
 		}
@@ -225,7 +225,7 @@ func (e *Engine) room(ctx context.Context, jobNo int64) error {
 		if row.RouteNo != 0 || r.Step != pb.JobStep_JOB_STEP_TRANSFER {
 			kind := pb.RouteKind_ROUTE_KIND_UNSPECIFIED
 			if row.RouteNo != 0 {
-				if kind, err = jobRouteKind(tx, row.RouteNo); err != nil {
+				if kind, err = selectRouteKind(tx, row.RouteNo); err != nil {
 					return err
 				}
 			}
@@ -233,7 +233,7 @@ func (e *Engine) room(ctx context.Context, jobNo int64) error {
 				no = row.SourceNo
 			}
 		}
-		peer, err := jobPeer(tx, no)
+		peer, err := peerByNo(tx, no)
 		r.Daemon, ready = peer.ID, true
 		return err
 	})

@@ -76,7 +76,7 @@ func (jt *jobTx) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, err
 	}
 	p := jt.at(link.Daemon.No)
 	a := decide.Arrival{Role: p.Role, Message: m, ID: idOf(m.GetEventId()), Command: idOf(m.GetCommandId())}
-	stored, ok, err := jobEventByID(jt.tx, a.ID)
+	stored, ok, err := eventByID(jt.tx, a.ID)
 	if err != nil {
 		return decide.Verdict{}, err
 	}
@@ -86,7 +86,7 @@ func (jt *jobTx) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, err
 		}
 	}
 	if m.GetSequence() <= uint64(jt.row.Sequence) {
-		if stored, ok, err = jobEvent(jt.tx, jt.row.No, int64(m.GetSequence())); err != nil {
+		if stored, ok, err = selectEvent(jt.tx, jt.row.No, int64(m.GetSequence())); err != nil {
 			return decide.Verdict{}, err
 		}
 		switch {
@@ -99,7 +99,7 @@ func (jt *jobTx) arrived(link archive.Link, m *pb.JobEvent) (decide.Verdict, err
 			a.BySeq, a.ByID = m, m
 		}
 	}
-	asides, err := jobAsides(jt.tx, jt.row.No, p.DaemonNo)
+	asides, err := selectAsides(jt.tx, jt.row.No, p.DaemonNo)
 	if err != nil {
 		return decide.Verdict{}, err
 	}
@@ -151,12 +151,12 @@ func (jt *jobTx) happened(p *Participant, m *pb.JobEvent) error {
 	if err != nil {
 		return err
 	}
-	if err := jobInsertEvent(jt.tx, &Stored{JobNo: jt.row.No, Sequence: int64(m.GetSequence()), EventID: idOf(m.GetEventId()),
+	if err := insertEvent(jt.tx, &Stored{JobNo: jt.row.No, Sequence: int64(m.GetSequence()), EventID: idOf(m.GetEventId()),
 		DaemonNo: p.DaemonNo, CommandNo: row.No, Kind: m.GetKind(), Message: raw, At: jt.tx.Now()}); err != nil {
 		return err
 	}
 	if keep := jt.e.o.KeepProgress; m.GetSequence()%uint64(max(keep/8, 1)) == 0 {
-		if err := jobTrimEvents(jt.tx, jt.row.No, p.DaemonNo, keep); err != nil {
+		if err := trimEvents(jt.tx, jt.row.No, p.DaemonNo, keep); err != nil {
 			return err
 		}
 	}
@@ -250,7 +250,7 @@ func (jt *jobTx) setAside(link archive.Link, asides []Aside, m *pb.JobEvent) err
 	if err != nil {
 		return err
 	}
-	return jobInsertAside(jt.tx, &Aside{JobNo: jt.row.No, DaemonNo: link.Daemon.No, Generation: link.Generation,
+	return insertAside(jt.tx, &Aside{JobNo: jt.row.No, DaemonNo: link.Daemon.No, Generation: link.Generation,
 		Sequence: int64(m.GetSequence()), Message: raw})
 }
 
@@ -262,11 +262,11 @@ func (jt *jobTx) takeAside(id [16]byte) error {
 		return err
 	}
 	p := jt.at(row.Daemon.No)
-	asides, err := jobAsides(jt.tx, jt.row.No, p.DaemonNo)
+	asides, err := selectAsides(jt.tx, jt.row.No, p.DaemonNo)
 	if err != nil || len(asides) == 0 {
 		return err
 	}
-	if err := jobDropAsides(jt.tx, jt.row.No, p.DaemonNo); err != nil {
+	if err := dropAsides(jt.tx, jt.row.No, p.DaemonNo); err != nil {
 		return err
 	}
 	stored := false

@@ -26,7 +26,7 @@ func parentOf(tx store.Reader, no int64) (*pb.JobDefinition, *pb.CommitEvidence,
 	if err != nil {
 		return nil, nil, err
 	}
-	p, ok, err := jobProof(tx, no, int32(pb.JobStep_JOB_STEP_COMMIT))
+	p, ok, err := selectProof(tx, no, int32(pb.JobStep_JOB_STEP_COMMIT))
 	if err != nil {
 		return nil, nil, err
 	}

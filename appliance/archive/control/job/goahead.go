@@ -142,7 +142,7 @@ func (e *Engine) Acks(ctx context.Context, link archive.Link) (list []*pb.JobEve
 			if err != nil {
 				return err
 			}
-			parts, err := jobParticipants(tx, no)
+			parts, err := selectParticipants(tx, no)
 			if err != nil {
 				return err
 			}
@@ -172,7 +172,7 @@ func (e *Engine) repeats(tx store.Reader, row Job, p Participant, ahead bool) (b
 	if !ahead || !p.Expecting {
 		return false, nil
 	}
-	cmds, err := command.DaemonCommandsOfJob(tx, row.No)
+	cmds, err := command.OfJob(tx, row.No)
 	if err != nil {
 		return false, err
 	}

@@ -16,7 +16,7 @@ const jobColumns = `job_no, id, operation, coalesce(parent_job_no, 0), coalesce(
 	last_sequence, plan_position, step_attempt, step_failures, step_allowance, committed, undone, progress,
 	overall_permille, moved_at, retain_until, restore, ended_by_person, created_by, created_at, started_at, ended_at`
 
-func jobScan(row *store.Row) (j Job, err error) {
+func scanJob(row *store.Row) (j Job, err error) {
 	err = row.Scan(&j.No, &j.ID, &j.Operation, &j.ParentNo, &j.SourceNo, &j.TargetNo, &j.RouteNo, &j.Title, &j.Request,
 		&j.Placeholder, &j.Definition, &j.Digest, &j.State, &j.Kept, &j.Wait, &j.WaitDetail, &j.RetryAt, &j.Outcome,
 		&j.Error, &j.Revision, &j.Sequence, &j.Position, &j.Attempt, &j.Failures, &j.Allowance, &j.Committed, &j.Undone,
@@ -26,17 +26,17 @@ func jobScan(row *store.Row) (j Job, err error) {
 }
 
 func jobByNo(tx store.Reader, no int64) (Job, error) {
-	return jobScan(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE job_no = ?`, no))
+	return scanJob(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE job_no = ?`, no))
 }
 
 func jobByID(tx store.Reader, id uuid.UUID) (Job, bool, error) {
-	j, err := jobScan(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE id = ?`, id))
+	j, err := scanJob(tx.QueryRow(`SELECT `+jobColumns+` FROM archive_jobs WHERE id = ?`, id))
 	ok, err := store.Found(err)
 	return j, ok, err
 }
 
-// jobList returns up to limit jobs that match, newest first.
-func jobList(tx store.Reader, f Filter, before int64, limit int) ([]Job, error) {
+// listJobs returns up to limit jobs that match, newest first.
+func listJobs(tx store.Reader, f Filter, before int64, limit int) ([]Job, error) {
 	query := `SELECT ` + jobColumns + ` FROM archive_jobs WHERE job_no < ?`
 	args := []any{before}
 	if len(f.States) > 0 {
@@ -53,7 +53,7 @@ func jobList(tx store.Reader, f Filter, before int64, limit int) ([]Job, error) 
 		query += ` AND operation = ?`
 		args = append(args, int32(f.Operation))
 	}
-	return store.All(tx, jobScan, query+` ORDER BY job_no DESC LIMIT ?`, append(args, limit)...)
+	return store.All(tx, scanJob, query+` ORDER BY job_no DESC LIMIT ?`, append(args, limit)...)
 }
 
 // The states stand as numbers so that the partial indexes are used: 40 waiting, 60 manual, 91 failed.
@@ -70,7 +70,7 @@ func jobsStopped(tx store.Reader, since time.Time, limit int) ([]Job, error) {
 	}, sqlJobsStopped, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD), int32(pb.WaitReason_WAIT_REASON_COMMAND_UNACKED), since, limit)
 }
 
-func jobInsert(tx *store.Tx, j *Job) error {
+func insertJob(tx *store.Tx, j *Job) error {
 	res, err := tx.Exec(`INSERT INTO archive_jobs (id, operation, parent_job_no, source_daemon_no, target_daemon_no, route_no,
 			title, request, placeholder, state, created_by, created_at)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, j.ID, int32(j.Operation), store.OrNull(j.ParentNo), store.OrNull(j.SourceNo),
@@ -79,10 +79,10 @@ func jobInsert(tx *store.Tx, j *Job) error {
 		return err
 	}
 	j.No = res.LastInsertID()
-	return jobUpdate(tx, j)
+	return updateJob(tx, j)
 }
 
-func jobUpdate(tx *store.Tx, j *Job) error {
+func updateJob(tx *store.Tx, j *Job) error {
 	_, err := tx.Exec(`UPDATE archive_jobs SET source_daemon_no = ?, target_daemon_no = ?, route_no = ?, title = ?,
 			placeholder = ?, definition = ?, definition_sha256 = ?, state = ?, kept_state = ?, wait_reason = ?, wait_detail = ?,
 			retry_at = ?, outcome = ?, error = ?, revision = ?, last_sequence = ?, plan_position = ?, step_attempt = ?,
@@ -99,7 +99,7 @@ func jobUpdate(tx *store.Tx, j *Job) error {
 const participantColumns = `job_no, daemon_no, role, revision, sequence, confirmed_revision, confirmed_sequence, state,
 	committed, commit_evidence_sha256, assigned, wound_down, closed, absent, expecting, resuming, decided_generation, reported, reported_at, state_epoch`
 
-func jobParticipants(tx store.Reader, jobNo int64) ([]Participant, error) {
+func selectParticipants(tx store.Reader, jobNo int64) ([]Participant, error) {
 	return store.All(tx, func(row *store.Row) (p Participant, err error) {
 		var epoch uuid.NullUUID
 		if err := row.Scan(&p.JobNo, &p.DaemonNo, &p.Role, &p.Revision, &p.Sequence, &p.ConfirmedRevision,
@@ -113,15 +113,15 @@ func jobParticipants(tx store.Reader, jobNo int64) ([]Participant, error) {
 		ORDER BY role, daemon_no`, jobNo)
 }
 
-func jobInsertParticipant(tx *store.Tx, p *Participant) error {
+func insertParticipant(tx *store.Tx, p *Participant) error {
 	if _, err := tx.Exec(`INSERT INTO archive_participants (job_no, daemon_no, role) VALUES (?, ?, ?)`, p.JobNo, p.DaemonNo,
 		int32(p.Role)); err != nil {
 		return err
 	}
-	return jobUpdateParticipant(tx, p)
+	return updateParticipant(tx, p)
 }
 
-func jobUpdateParticipant(tx *store.Tx, p *Participant) error {
+func updateParticipant(tx *store.Tx, p *Participant) error {
 	_, err := tx.Exec(`UPDATE archive_participants SET revision = ?, sequence = ?, confirmed_revision = ?,
 			confirmed_sequence = ?, state = ?, committed = ?, commit_evidence_sha256 = ?, assigned = ?, wound_down = ?, closed = ?, absent = ?, expecting = ?, resuming = ?,
 			decided_generation = ?, reported = ?, reported_at = ?, state_epoch = ?
@@ -141,8 +141,8 @@ func jobsAt(tx store.Reader, daemonNo int64) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT DISTINCT j.job_no FROM `+jobActiveAt+` ORDER BY j.job_no`, daemonNo)
 }
 
-// jobCountAt is how many there are.
-func jobCountAt(tx store.Reader, daemonNo int64) (n int, err error) {
+// countJobsAt is how many there are.
+func countJobsAt(tx store.Reader, daemonNo int64) (n int, err error) {
 	err = tx.QueryRow(`SELECT count(DISTINCT j.job_no) FROM `+jobActiveAt, daemonNo).Scan(&n)
 	return n, err
 }
@@ -177,16 +177,16 @@ func jobsDue(tx store.Reader, at time.Time, limit int) ([]int64, error) {
 		at, limit)
 }
 
-// jobBoundRetries brings retry_at of every job that has not ended, and does not wait for the end of a retention, forward to
+// boundRetries brings retry_at of every job that has not ended, and does not wait for the end of a retention, forward to
 // latest when it lies after it.
-func jobBoundRetries(tx *store.Tx, latest time.Time) error {
+func boundRetries(tx *store.Tx, latest time.Time) error {
 	_, err := tx.Exec(`UPDATE archive_jobs SET retry_at = ? WHERE state < 90 AND retry_at > ? AND NOT (state = 40 AND wait_reason = 90)`,
 		latest, latest)
 	return err
 }
 
-// jobNextDue returns the earliest retry_at; zero when there is none.
-func jobNextDue(tx store.Reader) (at time.Time, err error) {
+// nextRetryAt returns the earliest retry_at; zero when there is none.
+func nextRetryAt(tx store.Reader) (at time.Time, err error) {
 	var t *int64
 	err = tx.QueryRow(`SELECT min(retry_at) FROM archive_jobs WHERE state < 90`).Scan(&t)
 	if err != nil || t == nil {
@@ -195,8 +195,8 @@ func jobNextDue(tx store.Reader) (at time.Time, err error) {
 	return time.UnixMicro(*t).UTC(), nil
 }
 
-// jobCounts returns how many jobs are in each state.
-func jobCounts(tx store.Reader) (map[int32]int64, error) {
+// countJobs returns how many jobs are in each state.
+func countJobs(tx store.Reader) (map[int32]int64, error) {
 	out := map[int32]int64{}
 	err := store.Each(tx, func(row *store.Row) error {
 		var state int32

@@ -49,7 +49,7 @@ func (e *Engine) load(tx *store.Tx, row Job) (*jobTx, error) {
 func (e *Engine) read(tx store.Reader, row Job) (*jobTx, error) {
 	jt := &jobTx{e: e, rtx: tx, row: row, peers: map[int64]Peer{}, wakes: map[int64]bool{}}
 	var err error
-	if jt.parts, err = jobParticipants(tx, row.No); err != nil {
+	if jt.parts, err = selectParticipants(tx, row.No); err != nil {
 		return nil, err
 	}
 	for _, p := range jt.parts {
@@ -64,7 +64,7 @@ func (e *Engine) read(tx store.Reader, row Job) (*jobTx, error) {
 			}
 		}
 	}
-	if jt.hold, err = jobHold(tx); err != nil {
+	if jt.hold, err = selectHold(tx); err != nil {
 		return nil, err
 	}
 	if row.Definition != nil {
@@ -79,7 +79,7 @@ func (jt *jobTx) know(daemonNo int64) error {
 	if _, ok := jt.peers[daemonNo]; ok {
 		return nil
 	}
-	p, err := jobPeer(jt.rtx, daemonNo)
+	p, err := peerByNo(jt.rtx, daemonNo)
 	if err == nil {
 		jt.peers[daemonNo] = p
 	}
@@ -177,7 +177,7 @@ func (jt *jobTx) carrier() (pb.ParticipantRole, error) {
 	if jt.row.RouteNo == 0 {
 		return roleNone, nil
 	}
-	kind, err := jobRouteKind(jt.rtx, jt.row.RouteNo)
+	kind, err := selectRouteKind(jt.rtx, jt.row.RouteNo)
 	return archive.Carrier(kind), err
 }
 
@@ -195,7 +195,7 @@ func (jt *jobTx) lookUp(v *decide.Job) error {
 	}
 	now := jt.rtx.Now()
 	v.RetentionOver = !jt.row.RetainUntil.IsZero() && !now.Before(jt.row.RetainUntil)
-	verified, ok, err := jobProof(jt.rtx, jt.row.No, int32(pb.JobStep_JOB_STEP_VERIFY))
+	verified, ok, err := selectProof(jt.rtx, jt.row.No, int32(pb.JobStep_JOB_STEP_VERIFY))
 	age := now.Sub(verified.At)
 	v.VerifyFresh = ok && age >= 0 && age < verifyAge(jt.def) // of the future: by a clock that was set back since
 	if v.Step() == pb.JobStep_JOB_STEP_PURGE && jt.doubted(verified) {
@@ -281,13 +281,13 @@ func (jt *jobTx) entry(event string, daemonNo, commandNo int64, detail map[strin
 		raw = []byte(`{}`)
 	}
 	jt.touched = true
-	return jobInsertEntry(jt.tx, &Entry{JobNo: jt.row.No, DaemonNo: daemonNo, CommandNo: commandNo, At: jt.tx.Now(), Event: event,
+	return insertEntry(jt.tx, &Entry{JobNo: jt.row.No, DaemonNo: daemonNo, CommandNo: commandNo, At: jt.tx.Now(), Event: event,
 		State: jt.row.State, Detail: raw})
 }
 
 // writeRows stores the job and those participants that differ from before.
 func (jt *jobTx) writeRows(before []Participant) error {
-	if err := jobUpdate(jt.tx, &jt.row); err != nil {
+	if err := updateJob(jt.tx, &jt.row); err != nil {
 		return err
 	}
 	for i := range jt.parts {
@@ -296,7 +296,7 @@ func (jt *jobTx) writeRows(before []Participant) error {
 			reflect.DeepEqual(before[at], *p) {
 			continue
 		}
-		if err := jobUpdateParticipant(jt.tx, p); err != nil {
+		if err := updateParticipant(jt.tx, p); err != nil {
 			return err
 		}
 	}

@@ -14,24 +14,24 @@ import (
 const peerColumns = `daemon_no, id, name, generation, online, paused, limits, negotiated_minor, registered_at, last_seen_at,
 	generation_used`
 
-func peerScan(row *store.Row) (p Peer, err error) {
+func scanPeer(row *store.Row) (p Peer, err error) {
 	err = row.Scan(&p.No, &p.ID, &p.Name, &p.Generation, &p.Online, &p.Paused, &p.Limits, &p.Minor, &p.RegisteredAt,
 		&p.LastSeenAt, &p.GenerationUsed)
 	return p, err
 }
 
-func jobPeer(tx store.Reader, daemonNo int64) (Peer, error) {
-	return peerScan(tx.QueryRow(`SELECT `+peerColumns+` FROM daemons WHERE daemon_no = ?`, daemonNo))
+func peerByNo(tx store.Reader, daemonNo int64) (Peer, error) {
+	return scanPeer(tx.QueryRow(`SELECT `+peerColumns+` FROM daemons WHERE daemon_no = ?`, daemonNo))
 }
 
-func jobPeerByID(tx store.Reader, id uuid.UUID) (Peer, bool, error) {
-	p, err := peerScan(tx.QueryRow(`SELECT `+peerColumns+` FROM daemons WHERE id = ? AND forgotten_at IS NULL`, id))
+func peerByID(tx store.Reader, id uuid.UUID) (Peer, bool, error) {
+	p, err := scanPeer(tx.QueryRow(`SELECT `+peerColumns+` FROM daemons WHERE id = ? AND forgotten_at IS NULL`, id))
 	ok, err := store.Found(err)
 	return p, ok, err
 }
 
-// jobPeerHas reports whether the daemon announced the capability when it registered last.
-func jobPeerHas(tx store.Reader, daemonNo int64, capability string) (has bool, err error) {
+// peerHas reports whether the daemon announced the capability when it registered last.
+func peerHas(tx store.Reader, daemonNo int64, capability string) (has bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, capability).Scan(&has)
 	return has, err
 }
@@ -44,57 +44,57 @@ func jobAlerted(tx store.Reader, kind archive.AlertKind, daemonNo, jobNo int64) 
 	return open, err
 }
 
-func jobRouteNo(tx store.Reader, id uuid.UUID) (no int64, ok bool, err error) {
+func selectRouteNo(tx store.Reader, id uuid.UUID) (no int64, ok bool, err error) {
 	ok, err = store.Found(tx.QueryRow(`SELECT route_no FROM archive_routes WHERE id = ? AND removed_at IS NULL`, id).Scan(&no))
 	return no, ok, err
 }
 
-func jobRouteKind(tx store.Reader, routeNo int64) (kind pb.RouteKind, err error) {
+func selectRouteKind(tx store.Reader, routeNo int64) (kind pb.RouteKind, err error) {
 	err = tx.QueryRow(`SELECT kind FROM archive_routes WHERE route_no = ?`, routeNo).Scan(&kind)
 	return kind, err
 }
 
-const jobEventColumns = `job_no, sequence, event_id, daemon_no, command_no, kind, message, received_at`
+const eventColumns = `job_no, sequence, event_id, daemon_no, command_no, kind, message, received_at`
 
-func jobEventScan(row *store.Row) (e Stored, err error) {
+func scanEvent(row *store.Row) (e Stored, err error) {
 	err = row.Scan(&e.JobNo, &e.Sequence, &e.EventID, &e.DaemonNo, &e.CommandNo, &e.Kind, &e.Message, &e.At)
 	return e, err
 }
 
-func jobEvent(tx store.Reader, jobNo, sequence int64) (Stored, bool, error) {
-	e, err := jobEventScan(tx.QueryRow(`SELECT `+jobEventColumns+` FROM archive_events WHERE job_no = ? AND sequence = ?`,
+func selectEvent(tx store.Reader, jobNo, sequence int64) (Stored, bool, error) {
+	e, err := scanEvent(tx.QueryRow(`SELECT `+eventColumns+` FROM archive_events WHERE job_no = ? AND sequence = ?`,
 		jobNo, sequence))
 	ok, err := store.Found(err)
 	return e, ok, err
 }
 
-func jobEventByID(tx store.Reader, id uuid.UUID) (Stored, bool, error) {
-	e, err := jobEventScan(tx.QueryRow(`SELECT `+jobEventColumns+` FROM archive_events WHERE event_id = ?`, id))
+func eventByID(tx store.Reader, id uuid.UUID) (Stored, bool, error) {
+	e, err := scanEvent(tx.QueryRow(`SELECT `+eventColumns+` FROM archive_events WHERE event_id = ?`, id))
 	ok, err := store.Found(err)
 	return e, ok, err
 }
 
-// jobEvents returns all that are kept, ascending.
-func jobEvents(tx store.Reader, jobNo int64) ([]Stored, error) {
-	return store.All(tx, jobEventScan, `SELECT `+jobEventColumns+` FROM archive_events WHERE job_no = ? ORDER BY sequence`, jobNo)
+// selectEvents returns all that are kept, ascending.
+func selectEvents(tx store.Reader, jobNo int64) ([]Stored, error) {
+	return store.All(tx, scanEvent, `SELECT `+eventColumns+` FROM archive_events WHERE job_no = ? ORDER BY sequence`, jobNo)
 }
 
-func jobInsertEvent(tx *store.Tx, e *Stored) error {
-	_, err := tx.Exec(`INSERT INTO archive_events (`+jobEventColumns+`) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, e.JobNo, e.Sequence,
+func insertEvent(tx *store.Tx, e *Stored) error {
+	_, err := tx.Exec(`INSERT INTO archive_events (`+eventColumns+`) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`, e.JobNo, e.Sequence,
 		e.EventID, e.DaemonNo, e.CommandNo, int32(e.Kind), e.Message, e.At)
 	return err
 }
 
-// jobTrimEvents removes PROGRESS, STALLED and RESUMED rows of the daemon in the job beyond the newest keep of them.
+// trimEvents removes PROGRESS, STALLED and RESUMED rows of the daemon in the job beyond the newest keep of them.
 // The kinds are those of progress: they prove nothing.
-func jobTrimEvents(tx *store.Tx, jobNo, daemonNo int64, keep int) error {
+func trimEvents(tx *store.Tx, jobNo, daemonNo int64, keep int) error {
 	_, err := tx.Exec(`DELETE FROM archive_events WHERE job_no = ?1 AND daemon_no = ?2 AND kind IN (20, 21, 22)
 		AND sequence <= coalesce((SELECT sequence FROM archive_events WHERE job_no = ?1 AND daemon_no = ?2
 			AND kind IN (20, 21, 22) ORDER BY sequence DESC LIMIT 1 OFFSET ?3), 0)`, jobNo, daemonNo, keep)
 	return err
 }
 
-func jobAsides(tx store.Reader, jobNo, daemonNo int64) ([]Aside, error) {
+func selectAsides(tx store.Reader, jobNo, daemonNo int64) ([]Aside, error) {
 	return store.All(tx, func(row *store.Row) (a Aside, err error) {
 		err = row.Scan(&a.No, &a.JobNo, &a.DaemonNo, &a.Generation, &a.Sequence, &a.Message)
 		return a, err
@@ -102,36 +102,36 @@ func jobAsides(tx store.Reader, jobNo, daemonNo int64) ([]Aside, error) {
 		WHERE job_no = ? AND daemon_no = ? ORDER BY sequence`, jobNo, daemonNo)
 }
 
-func jobInsertAside(tx *store.Tx, a *Aside) error {
+func insertAside(tx *store.Tx, a *Aside) error {
 	_, err := tx.Exec(`INSERT INTO archive_events_aside (job_no, daemon_no, generation, sequence, message)
 		VALUES (?, ?, ?, ?, ?)`, a.JobNo, a.DaemonNo, a.Generation, a.Sequence, a.Message)
 	return err
 }
 
-func jobDropAsides(tx *store.Tx, jobNo, daemonNo int64) error {
+func dropAsides(tx *store.Tx, jobNo, daemonNo int64) error {
 	_, err := tx.Exec(`DELETE FROM archive_events_aside WHERE job_no = ? AND daemon_no = ?`, jobNo, daemonNo)
 	return err
 }
 
 const proofColumns = `job_no, step, command_no, sha256, evidence, stored_at`
 
-func proofScan(row *store.Row) (p Proof, err error) {
+func scanProof(row *store.Row) (p Proof, err error) {
 	err = row.Scan(&p.JobNo, &p.Step, &p.CommandNo, &p.SHA256, &p.Evidence, &p.At)
 	return p, err
 }
 
-func jobProof(tx store.Reader, jobNo int64, step int32) (Proof, bool, error) {
-	p, err := proofScan(tx.QueryRow(`SELECT `+proofColumns+` FROM archive_evidence WHERE job_no = ? AND step = ?`, jobNo,
+func selectProof(tx store.Reader, jobNo int64, step int32) (Proof, bool, error) {
+	p, err := scanProof(tx.QueryRow(`SELECT `+proofColumns+` FROM archive_evidence WHERE job_no = ? AND step = ?`, jobNo,
 		step))
 	ok, err := store.Found(err)
 	return p, ok, err
 }
 
-func jobProofs(tx store.Reader, jobNo int64) ([]Proof, error) {
-	return store.All(tx, proofScan, `SELECT `+proofColumns+` FROM archive_evidence WHERE job_no = ? ORDER BY step`, jobNo)
+func selectProofs(tx store.Reader, jobNo int64) ([]Proof, error) {
+	return store.All(tx, scanProof, `SELECT `+proofColumns+` FROM archive_evidence WHERE job_no = ? ORDER BY step`, jobNo)
 }
 
-func jobPutProof(tx *store.Tx, p *Proof) error {
+func putProof(tx *store.Tx, p *Proof) error {
 	_, err := tx.Exec(`INSERT INTO archive_evidence (`+proofColumns+`) VALUES (?, ?, ?, ?, ?, ?)
 		ON CONFLICT (job_no, step) DO UPDATE SET command_no = excluded.command_no, sha256 = excluded.sha256,
 			evidence = excluded.evidence, stored_at = excluded.stored_at`, p.JobNo, int32(p.Step), p.CommandNo, p.SHA256,
@@ -139,35 +139,35 @@ func jobPutProof(tx *store.Tx, p *Proof) error {
 	return err
 }
 
-const jobPreviewColumns = `preview_no, id, request, state, draft, coalesce(job_no, 0), error`
+const previewColumns = `preview_no, id, request, state, draft, coalesce(job_no, 0), error`
 
-func jobPreviewScan(row *store.Row) (p Preview, ok bool, err error) {
+func scanPreview(row *store.Row) (p Preview, ok bool, err error) {
 	ok, err = store.Found(row.Scan(&p.No, &p.ID, &p.Request, &p.State, &p.Draft, &p.JobNo, &p.Error))
 	return p, ok, err
 }
 
-func jobPreview(tx store.Reader, id uuid.UUID) (Preview, bool, error) {
-	return jobPreviewScan(tx.QueryRow(`SELECT `+jobPreviewColumns+` FROM archive_previews WHERE id = ?`, id))
+func previewByID(tx store.Reader, id uuid.UUID) (Preview, bool, error) {
+	return scanPreview(tx.QueryRow(`SELECT `+previewColumns+` FROM archive_previews WHERE id = ?`, id))
 }
 
-func jobPreviewOf(tx store.Reader, jobNo int64) (Preview, bool, error) {
-	return jobPreviewScan(tx.QueryRow(`SELECT `+jobPreviewColumns+` FROM archive_previews WHERE job_no = ?
+func previewOfJob(tx store.Reader, jobNo int64) (Preview, bool, error) {
+	return scanPreview(tx.QueryRow(`SELECT `+previewColumns+` FROM archive_previews WHERE job_no = ?
 		ORDER BY preview_no LIMIT 1`, jobNo))
 }
 
-func jobTakePreview(tx *store.Tx, previewNo, jobNo int64) error {
+func takePreview(tx *store.Tx, previewNo, jobNo int64) error {
 	_, err := tx.Exec(`UPDATE archive_previews SET job_no = ? WHERE preview_no = ?`, jobNo, previewNo)
 	return err
 }
 
-// jobHolder returns the job that holds the name now; 0 when nobody does.
-func jobHolder(tx store.Reader, v Reservation) (no int64, err error) {
+// selectHolder returns the job that holds the name now; 0 when nobody does.
+func selectHolder(tx store.Reader, v Reservation) (no int64, err error) {
 	_, err = store.Found(tx.QueryRow(`SELECT job_no FROM archive_reservations WHERE daemon_no = ? AND kind = ? AND name = ?
 		AND released_at IS NULL`, v.DaemonNo, v.Kind, v.Name).Scan(&no))
 	return no, err
 }
 
-func jobReservations(tx store.Reader, jobNo int64) ([]Reservation, error) {
+func selectReservations(tx store.Reader, jobNo int64) ([]Reservation, error) {
 	return store.All(tx, func(row *store.Row) (v Reservation, err error) {
 		err = row.Scan(&v.JobNo, &v.DaemonNo, &v.Kind, &v.Name)
 		return v, err
@@ -175,27 +175,27 @@ func jobReservations(tx store.Reader, jobNo int64) ([]Reservation, error) {
 		AND released_at IS NULL ORDER BY reservation_no`, jobNo)
 }
 
-// jobReserve takes the name; Conflict when another job holds it.
-func jobReserve(tx *store.Tx, v Reservation) error {
+// insertReservation takes the name; Conflict when another job holds it.
+func insertReservation(tx *store.Tx, v Reservation) error {
 	_, err := tx.Exec(`INSERT INTO archive_reservations (job_no, daemon_no, kind, name) VALUES (?, ?, ?, ?)`, v.JobNo,
 		v.DaemonNo, v.Kind, v.Name)
 	return err
 }
 
-// jobUnreserve gives up one name of the job.
-func jobUnreserve(tx *store.Tx, v Reservation) error {
+// deleteReservation gives up one name of the job.
+func deleteReservation(tx *store.Tx, v Reservation) error {
 	_, err := tx.Exec(`UPDATE archive_reservations SET released_at = ? WHERE job_no = ? AND daemon_no = ? AND kind = ?
 		AND name = ? AND released_at IS NULL`, tx.Now(), v.JobNo, v.DaemonNo, v.Kind, v.Name)
 	return err
 }
 
-func jobRelease(tx *store.Tx, jobNo int64) error {
+func releaseReservations(tx *store.Tx, jobNo int64) error {
 	_, err := tx.Exec(`UPDATE archive_reservations SET released_at = ? WHERE job_no = ? AND released_at IS NULL`, tx.Now(),
 		jobNo)
 	return err
 }
 
-func jobInsertEntry(tx *store.Tx, e *Entry) error {
+func insertEntry(tx *store.Tx, e *Entry) error {
 	res, err := tx.Exec(`INSERT INTO archive_timeline (job_no, daemon_no, command_no, at, event, state, detail)
 		VALUES (?, ?, ?, ?, ?, ?, ?)`, e.JobNo, store.OrNull(e.DaemonNo), store.OrNull(e.CommandNo), e.At, e.Event, int32(e.State),
 		string(e.Detail))
@@ -203,8 +203,8 @@ func jobInsertEntry(tx *store.Tx, e *Entry) error {
 	return err
 }
 
-// jobTimeline returns up to limit entries after the number, oldest first; jobNo 0 means all jobs.
-func jobTimeline(tx store.Reader, jobNo, after int64, limit int) ([]Entry, error) {
+// selectTimeline returns up to limit entries after the number, oldest first; jobNo 0 means all jobs.
+func selectTimeline(tx store.Reader, jobNo, after int64, limit int) ([]Entry, error) {
 	where, args := `t.entry_no > ?`, []any{after}
 	if jobNo != 0 {
 		where, args = `t.job_no = ? AND `+where, []any{jobNo, after}
@@ -225,8 +225,8 @@ func jobTimeline(tx store.Reader, jobNo, after int64, limit int) ([]Entry, error
 		WHERE `+where+` ORDER BY t.entry_no LIMIT ?`, append(args, limit)...)
 }
 
-// jobTimelineHead is the number of the last entry.
-func jobTimelineHead(tx store.Reader) (no int64, err error) {
+// timelineHead is the number of the last entry.
+func timelineHead(tx store.Reader) (no int64, err error) {
 	err = tx.QueryRow(`SELECT coalesce(max(entry_no), 0) FROM archive_timeline`).Scan(&no)
 	return no, err
 }
@@ -234,9 +234,9 @@ func jobTimelineHead(tx store.Reader) (no int64, err error) {
 // metaArchiveHold holds the time, in microseconds, since which every participant must have registered.
 const metaArchiveHold = `archive_hold_since`
 
-// jobHold is the time since which every participant must have registered before commands go out again (4.6); zero
+// selectHold is the time since which every participant must have registered before commands go out again (4.6); zero
 // when there is none.
-func jobHold(tx store.Reader) (time.Time, error) {
+func selectHold(tx store.Reader) (time.Time, error) {
 	n, found, err := store.MetaNumber(tx, metaArchiveHold)
 	if err != nil || !found {
 		return time.Time{}, err
@@ -244,6 +244,6 @@ func jobHold(tx store.Reader) (time.Time, error) {
 	return time.UnixMicro(n).UTC(), nil
 }
 
-func jobSetHold(tx *store.Tx, since time.Time) error {
+func setHold(tx *store.Tx, since time.Time) error {
 	return store.SetMetaNumber(tx, metaArchiveHold, since.UnixMicro())
 }

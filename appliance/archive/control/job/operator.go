@@ -79,7 +79,7 @@ type StartOptions struct {
 // started before. The job reserves its content and destination, or waits for the job that has them.
 func (e *Engine) Start(ctx context.Context, previewID uuid.UUID, o StartOptions, by By) (id uuid.UUID, err error) {
 	err = e.update(ctx, "job_start", func(tx *store.Tx) error {
-		p, ok, err := jobPreview(tx, previewID)
+		p, ok, err := previewByID(tx, previewID)
 		switch {
 		case err != nil:
 			return err
@@ -120,7 +120,7 @@ func (e *Engine) Start(ctx context.Context, previewID uuid.UUID, o StartOptions,
 		if err != nil {
 			return err
 		}
-		if err := jobTakePreview(tx, p.No, jt.row.No); err != nil {
+		if err := takePreview(tx, p.No, jt.row.No); err != nil {
 			return err
 		}
 		id = jt.row.ID
@@ -148,7 +148,7 @@ func (n *newJob) find(tx store.Reader) error {
 		id    uuid.UUID
 		no    *int64
 	}{{"source", n.request.Source, &n.sourceNo}, {"target", n.request.Target, &n.targetNo}} {
-		p, ok, err := jobPeerByID(tx, d.id)
+		p, ok, err := peerByID(tx, d.id)
 		if err != nil {
 			return err
 		}
@@ -158,7 +158,7 @@ func (n *newJob) find(tx store.Reader) error {
 		*d.no = p.No
 	}
 	if n.request.Route != uuid.Nil {
-		no, ok, err := jobRouteNo(tx, n.request.Route)
+		no, ok, err := selectRouteNo(tx, n.request.Route)
 		if err != nil {
 			return err
 		}
@@ -194,7 +194,7 @@ func (e *Engine) create(tx *store.Tx, n newJob) (*jobTx, error) {
 	row := Job{ID: id, Operation: n.request.Operation, ParentNo: n.parentNo, SourceNo: n.sourceNo, TargetNo: n.targetNo,
 		RouteNo: n.routeNo, Title: archive.Clip(n.title, 512), Request: string(raw), State: statePending, Allowance: archive.StepAttempts,
 		CreatedBy: n.by, CreatedAt: tx.Now()}
-	if err := jobInsert(tx, &row); err != nil {
+	if err := insertJob(tx, &row); err != nil {
 		return nil, err
 	}
 	jt, err := e.load(tx, row)
@@ -229,7 +229,7 @@ func (jt *jobTx) mayRestore() error {
 	if err := jt.view.MayRestore(); err != nil {
 		return err
 	}
-	can, err := jobPeerHas(jt.rtx, jt.row.SourceNo, archive.CapRestore)
+	can, err := peerHas(jt.rtx, jt.row.SourceNo, archive.CapRestore)
 	if err != nil || can {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 )
 
 // Preflight finds out whether a job can be done, and how (archive 3.3). It is implemented above this package.
@@ -117,7 +118,7 @@ type requestJSON struct {
 // MarshalJSON makes the stored form: snake case keys, enums by name, messages in the protobuf mapping.
 func (r Request) MarshalJSON() ([]byte, error) {
 	out := requestJSON{Operation: r.Operation.String(), Source: r.Source, Target: r.Target, ResourceID: r.ResourceID,
-		Route: idOrNil(r.Route), Parent: idOrNil(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
+		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh}
 	var err error
 	if r.Requested != nil {
@@ -176,11 +177,4 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 		}
 	}
 	return nil
-}
-
-func idOrNil(id uuid.UUID) *uuid.UUID {
-	if id == uuid.Nil {
-		return nil
-	}
-	return &id
 }

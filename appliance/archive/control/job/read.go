@@ -64,7 +64,7 @@ func (e *Engine) List(ctx context.Context, f Filter, cursor string, limit int) (
 	err = e.st.View(ctx, func(tx store.Reader) error {
 		p = Page{}
 		if f.Daemon != uuid.Nil {
-			peer, ok, err := jobPeerByID(tx, f.Daemon)
+			peer, ok, err := peerByID(tx, f.Daemon)
 			if err != nil {
 				return err
 			}
@@ -73,7 +73,7 @@ func (e *Engine) List(ctx context.Context, f Filter, cursor string, limit int) (
 			}
 			f.DaemonNo = peer.No
 		}
-		jobs, err := jobList(tx, f, before, limit+1)
+		jobs, err := listJobs(tx, f, before, limit+1)
 		if err != nil {
 			return err
 		}
@@ -114,12 +114,12 @@ func parseCursor(s string, none int64) (int64, error) {
 func listed(tx store.Reader, j Job) (l Listed, err error) {
 	l.Job = j
 	if j.SourceNo != 0 {
-		if l.Source, err = jobPeer(tx, j.SourceNo); err != nil {
+		if l.Source, err = peerByNo(tx, j.SourceNo); err != nil {
 			return l, err
 		}
 	}
 	if j.TargetNo != 0 {
-		if l.Target, err = jobPeer(tx, j.TargetNo); err != nil {
+		if l.Target, err = peerByNo(tx, j.TargetNo); err != nil {
 			return l, err
 		}
 	}
@@ -143,7 +143,7 @@ func (e *Engine) Counts(ctx context.Context) (map[pb.JobState]int64, error) {
 	out := map[pb.JobState]int64{}
 	err := e.st.View(ctx, func(tx store.Reader) error {
 		clear(out)
-		counts, err := jobCounts(tx)
+		counts, err := countJobs(tx)
 		for state, n := range counts {
 			out[pb.JobState(state)] = n
 		}
@@ -165,7 +165,7 @@ func (e *Engine) Timeline(ctx context.Context, id uuid.UUID, cursor string, limi
 		if err != nil {
 			return err
 		}
-		entries, err = jobTimeline(tx, j.No, after, pageLimit(limit))
+		entries, err = selectTimeline(tx, j.No, after, pageLimit(limit))
 		return err
 	})
 	if n := len(entries); n > 0 {
@@ -207,7 +207,7 @@ func (e *Engine) Watch(ctx context.Context, id uuid.UUID, cursor string) (*Watch
 	}
 	w := &Watch{e: e, after: after}
 	err = e.st.View(ctx, func(tx store.Reader) error {
-		head, err := jobTimelineHead(tx)
+		head, err := timelineHead(tx)
 		if err != nil {
 			return err
 		}
@@ -245,7 +245,7 @@ func (w *Watch) Stop() { w.hint.Stop() }
 func (w *Watch) Next(ctx context.Context) (c Change, err error) {
 	err = w.e.st.View(ctx, func(tx store.Reader) error {
 		c = Change{}
-		if c.Entries, err = jobTimeline(tx, w.jobNo, w.after, pageOfStory); err != nil || w.jobNo == 0 {
+		if c.Entries, err = selectTimeline(tx, w.jobNo, w.after, pageOfStory); err != nil || w.jobNo == 0 {
 			return err
 		}
 		j, err := jobByNo(tx, w.jobNo)

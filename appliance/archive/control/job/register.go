@@ -20,7 +20,7 @@ func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobC
 	if found.Control {
 		// This database is an old copy: until every participant has registered since this process started, nobody knows
 		// what was already commanded (archive 4.6).
-		if err := jobSetHold(tx, e.started); err != nil {
+		if err := setHold(tx, e.started); err != nil {
 			return nil, err
 		}
 	}
@@ -105,20 +105,20 @@ func appendNew(list []int64, no int64) []int64 {
 // the way for commands of another.
 func (e *Engine) forgetDecisions(tx *store.Tx, jobs []int64, link archive.Link) error {
 	for _, no := range jobs {
-		parts, err := jobParticipants(tx, no)
+		parts, err := selectParticipants(tx, no)
 		if err != nil {
 			return err
 		}
 		for i := range parts {
 			if p := &parts[i]; p.DaemonNo == link.Daemon.No {
 				p.Decided, p.Expecting = 0, false
-				if err := jobUpdateParticipant(tx, p); err != nil {
+				if err := updateParticipant(tx, p); err != nil {
 					return err
 				}
 			}
 		}
 		// What was set aside came on a connection that is gone: the daemon sends it again.
-		if err := jobDropAsides(tx, no, link.Daemon.No); err != nil {
+		if err := dropAsides(tx, no, link.Daemon.No); err != nil {
 			return err
 		}
 	}
@@ -172,7 +172,7 @@ func (e *Engine) foreign(jt *jobTx, link archive.Link) error {
 // the daemon runs again.
 func (e *Engine) registeredEarly(jt *jobTx, p *Participant, link archive.Link) error {
 	p.Decided = link.Generation
-	if err := jobUpdateParticipant(jt.tx, p); err != nil {
+	if err := updateParticipant(jt.tx, p); err != nil {
 		return err
 	}
 	if err := jt.refresh(); err != nil {
@@ -193,7 +193,7 @@ func (jt *jobTx) join(daemonNo int64, role pb.ParticipantRole) (*Participant, er
 		return nil, err
 	}
 	p := Participant{JobNo: jt.row.No, DaemonNo: daemonNo, Role: role}
-	if err := jobInsertParticipant(jt.tx, &p); err != nil {
+	if err := insertParticipant(jt.tx, &p); err != nil {
 		return nil, err
 	}
 	jt.parts = append(jt.parts, p)
@@ -210,7 +210,7 @@ func (jt *jobTx) join(daemonNo int64, role pb.ParticipantRole) (*Participant, er
 func (e *Engine) unknown(tx *store.Tx, link archive.Link, k *decide.Cursor, found registry.Rollback) (*jobTx, error) {
 	jt := &jobTx{e: e, tx: tx, rtx: tx, peers: map[int64]Peer{}, wakes: map[int64]bool{}}
 	var err error
-	if jt.hold, err = jobHold(tx); err != nil {
+	if jt.hold, err = selectHold(tx); err != nil {
 		return nil, err
 	}
 	if err := jt.know(link.Daemon.No); err != nil {
@@ -235,12 +235,12 @@ func (e *Engine) unknown(tx *store.Tx, link archive.Link, k *decide.Cursor, foun
 // makePlaceholder inserts the row and the participant of a job that only a daemon knows.
 func (jt *jobTx) makePlaceholder() error {
 	jt.row.Placeholder = true
-	if err := jobInsert(jt.tx, &jt.row); err != nil {
+	if err := insertJob(jt.tx, &jt.row); err != nil {
 		return err
 	}
 	for i := range jt.parts {
 		jt.parts[i].JobNo = jt.row.No
-		if err := jobInsertParticipant(jt.tx, &jt.parts[i]); err != nil {
+		if err := insertParticipant(jt.tx, &jt.parts[i]); err != nil {
 			return err
 		}
 	}

@@ -58,7 +58,7 @@ func reservations(def *pb.JobDefinition, sourceNo, targetNo int64) []Reservation
 func reserve(tx *store.Tx, jobNo int64, names []Reservation) (holder int64, err error) {
 	var missing []Reservation
 	for _, r := range names {
-		no, err := jobHolder(tx, r)
+		no, err := selectHolder(tx, r)
 		if err != nil {
 			return 0, err
 		}
@@ -72,7 +72,7 @@ func reserve(tx *store.Tx, jobNo int64, names []Reservation) (holder int64, err 
 	}
 	for _, r := range missing {
 		r.JobNo = jobNo
-		if err := jobReserve(tx, r); err != nil {
+		if err := insertReservation(tx, r); err != nil {
 			if fault.Is(err, fault.Conflict) {
 				return 0, fault.Wrap(fault.Internal, err, "a name was reserved twice in one transaction")
 			}
@@ -86,7 +86,7 @@ func reserve(tx *store.Tx, jobNo int64, names []Reservation) (holder int64, err 
 func (jt *jobTx) wanted() ([]Reservation, error) {
 	def := jt.def
 	if def == nil {
-		preview, ok, err := jobPreviewOf(jt.rtx, jt.row.No)
+		preview, ok, err := previewOfJob(jt.rtx, jt.row.No)
 		if err != nil {
 			return nil, err
 		}
@@ -115,7 +115,7 @@ func (jt *jobTx) reserveAgain() error {
 	}
 	displaced := map[int64]bool{}
 	for _, r := range names {
-		holder, err := jobHolder(jt.tx, r)
+		holder, err := selectHolder(jt.tx, r)
 		if err != nil {
 			return err
 		}
@@ -124,13 +124,13 @@ func (jt *jobTx) reserveAgain() error {
 		}
 		if holder != 0 {
 			r.JobNo = holder
-			if err := jobUnreserve(jt.tx, r); err != nil {
+			if err := deleteReservation(jt.tx, r); err != nil {
 				return err
 			}
 			displaced[holder] = true
 		}
 		r.JobNo = jt.row.No
-		if err := jobReserve(jt.tx, r); err != nil {
+		if err := insertReservation(jt.tx, r); err != nil {
 			return err
 		}
 	}
@@ -155,7 +155,7 @@ func (jt *jobTx) reserveAgain() error {
 
 // release gives the reservations up and lets the jobs that wait for some try again.
 func (jt *jobTx) release() error {
-	if err := jobRelease(jt.tx, jt.row.No); err != nil {
+	if err := releaseReservations(jt.tx, jt.row.No); err != nil {
 		return err
 	}
 	after := int64(0)
@@ -174,7 +174,7 @@ func (jt *jobTx) release() error {
 				return err
 			}
 			row.RetryAt = jt.tx.Now()
-			if err := jobUpdate(jt.tx, &row); err != nil {
+			if err := updateJob(jt.tx, &row); err != nil {
 				return err
 			}
 		}

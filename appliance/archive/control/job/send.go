@@ -18,7 +18,7 @@ func (e *Engine) MaySend(tx store.Reader, link archive.Link, row command.Row) (b
 		return false, err
 	}
 	// The row was decided under a generation; the connection must own that one.
-	parts, err := jobParticipants(tx, row.JobNo)
+	parts, err := selectParticipants(tx, row.JobNo)
 	if err != nil {
 		return false, err
 	}

@@ -26,7 +26,7 @@ func (e *Engine) setBack(now time.Time) bool {
 // clock has caught up.
 func (e *Engine) boundWaits(ctx context.Context, longest time.Duration) error {
 	if err := e.update(ctx, "job_waits", func(tx *store.Tx) error {
-		return jobBoundRetries(tx, tx.Now().Add(longest))
+		return boundRetries(tx, tx.Now().Add(longest))
 	}); err != nil {
 		return err
 	}
@@ -64,6 +64,6 @@ func (e *Engine) boundRetention(ctx context.Context, jobNo int64) error {
 			return nil
 		}
 		jt.row.RetainUntil, jt.row.RetryAt = latest, latest
-		return jobUpdate(tx, &jt.row)
+		return updateJob(tx, &jt.row)
 	})
 }

@@ -106,7 +106,7 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 			return d, err
 		}
 	}
-	preview, ok, err := jobPreviewOf(tx, row.No)
+	preview, ok, err := previewOfJob(tx, row.No)
 	if err != nil {
 		return d, err
 	}
@@ -127,7 +127,7 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	}
 	for _, c := range jt.cmds {
 		s := Sent{Row: c}
-		if s.Deliveries, err = command.DaemonDeliveries(tx, c.No); err != nil {
+		if s.Deliveries, err = command.SelectDeliveries(tx, c.No); err != nil {
 			return d, err
 		}
 		if c.State == command.Pending || c.State == command.Sent {
@@ -137,7 +137,7 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 		}
 		d.Commands = append(d.Commands, s)
 	}
-	if d.Reservations, err = jobReservations(tx, row.No); err != nil {
+	if d.Reservations, err = selectReservations(tx, row.No); err != nil {
 		return d, err
 	}
 	d.Explanation, err = jt.explain(d)
@@ -146,7 +146,7 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 
 // steps lists the plan with what has become of it.
 func (jt *jobTx) steps() ([]Step, error) {
-	proofs, err := jobProofs(jt.rtx, jt.row.No)
+	proofs, err := selectProofs(jt.rtx, jt.row.No)
 	if err != nil {
 		return nil, err
 	}

@@ -154,7 +154,7 @@ func (e *Engine) Snapshot(ctx context.Context, link archive.Link, m *pb.JobSnaps
 
 // awaited finds the request that the part answers, if the daemon was asked and the answer is still to come.
 func awaited(tx store.Reader, link archive.Link, m *pb.JobSnapshot) (row command.Row, wanted bool, err error) {
-	row, err = command.DaemonCommandByID(tx, idOf(m.GetCommandId()))
+	row, err = command.ByID(tx, idOf(m.GetCommandId()))
 	if fault.Is(err, fault.NotFound) {
 		return row, false, nil
 	}
@@ -224,7 +224,7 @@ func (jt *jobTx) snapshot(link archive.Link, request command.Row, c *collected) 
 // known is what control holds of the job beside a snapshot.
 func (jt *jobTx) known(link archive.Link) (decide.Known, error) {
 	out := decide.Known{Epoch: link.Epoch, Evidence: map[pb.JobStep]*pb.StepEvidence{}}
-	rows, err := jobEvents(jt.rtx, jt.row.No)
+	rows, err := selectEvents(jt.rtx, jt.row.No)
 	if err != nil {
 		return out, err
 	}

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/optional"
 	"signalbox/store"
 )
 
@@ -143,8 +144,8 @@ func (jt *jobTx) record(action string, c cause) error {
 		return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", action)
 	}
 	target := jt.row.ID.String()
-	entry := audit.Entry{UserID: orNil(c.by.Principal), Action: "archive." + action, TargetType: "archive_job", TargetID: &target,
-		Result: audit.Success, Outcome: audit.Allow, Metadata: raw, SourceIP: orNil(c.by.SourceIP), UserAgent: orNil(c.by.UserAgent)}
+	entry := audit.Entry{UserID: optional.Of(c.by.Principal), Action: "archive." + action, TargetType: "archive_job", TargetID: &target,
+		Result: audit.Success, Outcome: audit.Allow, Metadata: raw, SourceIP: optional.Of(c.by.SourceIP), UserAgent: optional.Of(c.by.UserAgent)}
 	if err := jt.e.audit.Append(jt.tx, entry); err != nil {
 		return err
 	}
@@ -156,13 +157,6 @@ func (jt *jobTx) record(action string, c cause) error {
 		detail["reason"] = c.reason
 	}
 	return jt.entry(EntryDecision, 0, 0, detail)
-}
-
-func orNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }
 
 // update runs a write transaction of the engine.

@@ -247,7 +247,7 @@ func (e *Engine) turn(ctx context.Context) time.Time {
 			if due, err = jobsDue(tx, now, 64); err != nil || len(due) > 0 {
 				return err
 			}
-			next, err = jobNextDue(tx)
+			next, err = nextRetryAt(tx)
 			return err
 		})
 		for _, no := range due {
@@ -292,7 +292,7 @@ func (e *Engine) dueOrLater(ctx context.Context, jobNo int64) error {
 			return err
 		}
 		row.RetryAt = tx.Now().Add(putOff)
-		return jobUpdate(tx, &row)
+		return updateJob(tx, &row)
 	})
 }
 
@@ -308,13 +308,13 @@ func (e *Engine) due(ctx context.Context, jobNo int64) error {
 		}
 		if row.State != stateWaiting {
 			row.RetryAt = time.Time{}
-			return jobUpdate(tx, &row)
+			return updateJob(tx, &row)
 		}
 		// An EVICT has no destination whose room could be asked for: it is just tried again.
 		if row.Wait == waitSpace && row.Kept != statePreflight && row.Operation != pb.JobOperation_JOB_OPERATION_EVICT {
 			row.RetryAt = tx.Now().Add(e.o.SpaceEvery)
 			tx.Hint(func() { e.work.add(task{jobNo: jobNo, kind: taskRoom}) })
-			return jobUpdate(tx, &row)
+			return updateJob(tx, &row)
 		}
 		if row.Wait == waitRoute && row.RouteNo != 0 {
 			ready, _, err := e.routes.Ready(tx, row.RouteNo)
@@ -323,7 +323,7 @@ func (e *Engine) due(ctx context.Context, jobNo int64) error {
 			}
 			if !ready { // OnRoute ends the wait
 				row.RetryAt = time.Time{}
-				return jobUpdate(tx, &row)
+				return updateJob(tx, &row)
 			}
 		}
 		if row.Wait == waitReconcile {
@@ -363,7 +363,7 @@ func (e *Engine) askAgain(tx *store.Tx, row Job) error {
 			return err
 		}
 	}
-	if err := jobUpdate(tx, &jt.row); err != nil {
+	if err := updateJob(tx, &jt.row); err != nil {
 		return err
 	}
 	jt.done()

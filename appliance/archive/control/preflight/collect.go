@@ -112,7 +112,7 @@ func (p *collector) registryFacts(tx store.Reader, f *Facts, o order) error {
 	if f.Operation != transfer {
 		return nil
 	}
-	row, ok, err := route.RouteByID(tx, o.request.Route)
+	row, ok, err := route.ByID(tx, o.request.Route)
 	if err != nil || !ok {
 		return err
 	}

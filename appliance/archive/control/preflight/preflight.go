@@ -98,12 +98,12 @@ func (p *Preflight) Start(ctx context.Context) error {
 			return err
 		}
 		for _, v := range list {
-			if err := previewDropFiles(tx, v.No); err != nil {
+			if err := dropFiles(tx, v.No); err != nil {
 				return err
 			}
 			v.State, v.FinishedAt = Failed, tx.Now()
 			v.Error = failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "make it again", "control was restarted before the preview was finished")
-			if err := previewUpdate(tx, &v); err != nil {
+			if err := updatePreview(tx, &v); err != nil {
 				return err
 			}
 		}
@@ -137,7 +137,7 @@ func (p *Preflight) PreviewFiles(ctx context.Context, req job.Request, patterns 
 		}
 		v := Preview{ID: t.id, Operation: req.Operation, Request: string(text), State: Running, By: by, Warnings: []string{},
 			Summary: Summary{Patterns: patterns}, CreatedAt: tx.Now()}
-		if err := previewInsert(tx, &v); err != nil {
+		if err := insertPreview(tx, &v); err != nil {
 			return err
 		}
 		if err := audit.RecordAct(ctx, tx, t.id.String()); err != nil {
@@ -189,7 +189,7 @@ func (p *Preflight) known(tx *store.Tx, o *order) error {
 	}
 	switch o.request.Operation {
 	case transfer:
-		row, ok, err := route.RouteByID(tx, o.request.Route)
+		row, ok, err := route.ByID(tx, o.request.Route)
 		if err == nil && (!ok || !row.RemovedAt.IsZero()) {
 			err = fault.New(fault.NotFound, "route: there is no route %s", o.request.Route)
 		}
@@ -269,7 +269,7 @@ func hasPlan(d *pb.ErrorDetail) bool { return d == nil || d.GetDetails()[consent
 func (p *Preflight) storeFiles(ctx context.Context, no int64, f *Facts) (err error) {
 	slice := make([]PlannedFile, 0, fileSlice)
 	flush := func() bool {
-		err = p.store.Update(ctx, "preview files", func(tx *store.Tx) error { return previewInsertFiles(tx, no, slice) })
+		err = p.store.Update(ctx, "preview files", func(tx *store.Tx) error { return insertFiles(tx, no, slice) })
 		slice = slice[:0]
 		return err == nil
 	}
@@ -305,7 +305,7 @@ func (p *Preflight) finish(ctx context.Context, t task, stated *Preview, def *pb
 			v.Request = string(text)
 		}
 		tx.Hint(func() { p.o.Hub.Wake(PreviewKey{t.id}) })
-		return previewUpdate(tx, &v)
+		return updatePreview(tx, &v)
 	})
 }
 
@@ -394,7 +394,7 @@ func (p *Preflight) routeOf(ctx context.Context, id string) (*pb.Route, error) {
 	}
 	var m *pb.Route
 	err = p.store.View(ctx, func(tx store.Reader) error {
-		row, ok, err := route.RouteByID(tx, routeID)
+		row, ok, err := route.ByID(tx, routeID)
 		if err == nil && !ok {
 			err = fault.New(fault.NotFound, "there is no route %s", id)
 		}

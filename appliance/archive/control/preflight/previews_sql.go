@@ -164,7 +164,7 @@ func PreviewFiles(tx store.Reader, previewNo, after int64, limit int, changes ..
 		previewNo, after, len(changes), only, limit)
 }
 
-func previewInsert(tx *store.Tx, p *Preview) error {
+func insertPreview(tx *store.Tx, p *Preview) error {
 	summary, err := store.JSONText(p.Summary)
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func previewInsert(tx *store.Tx, p *Preview) error {
 	return err
 }
 
-func previewUpdate(tx *store.Tx, p *Preview) error {
+func updatePreview(tx *store.Tx, p *Preview) error {
 	draft, err := archive.Stored(p.Draft)
 	if err != nil {
 		return err
@@ -209,7 +209,7 @@ func previewRows(n int) string {
 
 var previewInserts = map[int]string{1: previewRows(1), 8: previewRows(8)}
 
-func previewInsertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) error {
+func insertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) error {
 	args := make([]any, 0, 9*8)
 	for len(files) > 0 {
 		n := 8
@@ -229,13 +229,13 @@ func previewInsertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) erro
 	return nil
 }
 
-func previewDropFiles(tx *store.Tx, previewNo int64) error {
+func dropFiles(tx *store.Tx, previewNo int64) error {
 	_, err := tx.Exec(`DELETE FROM archive_preview_files WHERE preview_no = ?`, previewNo)
 	return err
 }
 
-// previewPrune deletes up to limit finished previews that were made before the time and that no job names.
-func previewPrune(tx *store.Tx, before time.Time, limit int) (int64, error) {
+// prunePreviews deletes up to limit finished previews that were made before the time and that no job names.
+func prunePreviews(tx *store.Tx, before time.Time, limit int) (int64, error) {
 	res, err := tx.Exec(`DELETE FROM archive_previews WHERE preview_no IN (SELECT preview_no FROM archive_previews
 		WHERE job_no IS NULL AND state <> 'running' AND created_at < ? ORDER BY preview_no LIMIT ?)`, before, limit)
 	return res.RowsAffected(), err

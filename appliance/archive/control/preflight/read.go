@@ -76,7 +76,7 @@ const keepPreviews = 30 * 24 * time.Hour
 // Prune deletes previews of more than 30 days ago that no job was started from, and returns how many.
 func (p *Preflight) Prune(ctx context.Context) (int, error) {
 	return sliced.Update(ctx, p.o.Upkeep, "prune previews", 1, func(tx *store.Tx) (int, error) {
-		n, err := previewPrune(tx, tx.Now().Add(-keepPreviews), 1)
+		n, err := prunePreviews(tx, tx.Now().Add(-keepPreviews), 1)
 		return int(n), err
 	})
 }

@@ -89,8 +89,8 @@ func SelectOwner(tx store.Reader, daemonNo int64) (o Owner, err error) {
 	return o, err
 }
 
-// registryUse notes that the daemon has used the generation.
-func registryUse(tx *store.Tx, daemonNo, generation int64) error {
+// markGenerationUsed notes that the daemon has used the generation.
+func markGenerationUsed(tx *store.Tx, daemonNo, generation int64) error {
 	_, err := tx.Exec(`UPDATE daemons SET generation_used = ? WHERE daemon_no = ? AND generation_used < ?`, generation, daemonNo,
 		generation)
 	return err
@@ -175,8 +175,8 @@ func setSeen(tx *store.Tx, seen []Seen) error {
 	return nil
 }
 
-// registryResume ends the pause; done is false when there is none or the epoch is another one by now.
-func registryResume(tx *store.Tx, daemonNo int64, epoch uuid.UUID) (bool, error) {
+// endPause ends the pause; done is false when there is none or the epoch is another one by now.
+func endPause(tx *store.Tx, daemonNo int64, epoch uuid.UUID) (bool, error) {
 	res, err := tx.Exec(`UPDATE daemons SET paused = 0 WHERE daemon_no = ? AND state_epoch = ? AND paused = 1`, daemonNo, epoch)
 	return res.RowsAffected() == 1, err
 }
@@ -221,8 +221,8 @@ func InsertAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64, de
 	return err
 }
 
-// registryClear closes the open alert of the kind and subject; cleared is false when there is none.
-func registryClear(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64) (bool, error) {
+// clearAlertOfKind closes the open alert of the kind and subject; cleared is false when there is none.
+func clearAlertOfKind(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64) (bool, error) {
 	res, err := tx.Exec(`UPDATE archive_alerts SET cleared_at = ?
 		WHERE kind = ? AND coalesce(daemon_no, 0) = ? AND coalesce(job_no, 0) = ? AND cleared_at IS NULL`, tx.Now(), string(kind),
 		daemonNo, jobNo)

@@ -183,7 +183,7 @@ func (r *Registry) markOffline(ctx context.Context, m *member, now time.Time) {
 // resume ends a pause once one epoch was stable.
 func (r *Registry) resume(ctx context.Context, no int64, p pause, now time.Time) {
 	err := r.store.Update(ctx, "archive.resume", func(tx *store.Tx) error {
-		done, err := registryResume(tx, no, p.epoch)
+		done, err := endPause(tx, no, p.epoch)
 		if err != nil || !done {
 			return err
 		}

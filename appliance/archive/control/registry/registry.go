@@ -139,7 +139,7 @@ func (r *Registry) Owned(tx *store.Tx, link archive.Link) (Owner, error) {
 		return o, err
 	}
 	o.Used = link.Generation
-	return o, registryUse(tx, link.Daemon.No, link.Generation)
+	return o, markGenerationUsed(tx, link.Daemon.No, link.Generation)
 }
 
 // Owner is the fence of what control does by itself under a link, like sending: it notes no use, which only a message of
@@ -322,7 +322,7 @@ func (r *Registry) RaiseAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jo
 
 // ClearAlert closes the open alert of the kind and subject, if there is one, in the caller's transaction.
 func (r *Registry) ClearAlert(tx *store.Tx, kind archive.AlertKind, daemonNo, jobNo int64) error {
-	cleared, err := registryClear(tx, kind, daemonNo, jobNo)
+	cleared, err := clearAlertOfKind(tx, kind, daemonNo, jobNo)
 	if cleared {
 		tx.Hint(func() { r.opts.Hub.Wake(archive.DaemonsKey{}) })
 	}

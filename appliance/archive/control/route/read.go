@@ -63,7 +63,7 @@ func (r *Routes) Show(ctx context.Context, name string) (View, []Update, error) 
 	err := r.store.View(ctx, func(tx store.Reader) error {
 		row, ok, err := routeByName(tx, name)
 		if id, parseErr := uuid.Parse(name); err == nil && !ok && parseErr == nil {
-			row, ok, err = RouteByID(tx, id)
+			row, ok, err = ByID(tx, id)
 		}
 		if err != nil {
 			return err
@@ -104,7 +104,7 @@ func (r *Routes) Ready(tx store.Reader, routeNo int64) (ready bool, why string, 
 // jobs that use it waits for that (archive 4.5).
 func (r *Routes) Reconciled(tx store.Reader, routeNo int64) (bool, error) {
 	for _, role := range []pb.ParticipantRole{source, target} {
-		s, ok, err := routeSide(tx, routeNo, role)
+		s, ok, err := selectSide(tx, routeNo, role)
 		if err != nil || ok && (s.Quarantined || s.missing()) {
 			return false, err
 		}

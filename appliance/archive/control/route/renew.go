@@ -16,7 +16,7 @@ func (r *Routes) createAgain(tx *store.Tx, row *Route, s *Side) error {
 	}
 	s.Accepted, s.State = false, pb.RouteState_ROUTE_STATE_PROVISIONING
 	s.compared()
-	if err := routePutSide(tx, s); err != nil {
+	if err := putSide(tx, s); err != nil {
 		return err
 	}
 	if s.Role == source {
@@ -37,7 +37,7 @@ func (r *Routes) reset(tx *store.Tx, s *Side) error {
 			return err
 		}
 	}
-	if err := routeDropBuffered(tx, s); err != nil {
+	if err := dropBuffered(tx, s); err != nil {
 		return err
 	}
 	s.Nonce, s.Error, s.Probe, s.UpdatedAt = "", nil, nil, tx.Now()
@@ -75,7 +75,7 @@ func (r *Routes) formerly(tx *store.Tx, row *Route, s *Side, snap *pb.RouteSnaps
 		return false, err
 	}
 	s.Creation, s.Latest, s.Accepted = creation, creation, true
-	first, err := routeFirst(tx, s)
+	first, err := oldestApplied(tx, s)
 	if err != nil {
 		return false, err
 	}

@@ -105,7 +105,7 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 		}
 		row := Route{ID: id, Name: n.Name, Message: m, State: pb.RouteState_ROUTE_STATE_PROVISIONING, CreatedAt: tx.Now(),
 			UpdatedAt: tx.Now(), Source: s, Target: t}
-		if err := routeInsert(tx, &row); err != nil {
+		if err := insertRoute(tx, &row); err != nil {
 			return err
 		}
 		if err := audit.RecordAct(ctx, tx, id.String()); err != nil {
@@ -148,7 +148,7 @@ func validNew(n New) error {
 
 // daemonFor reads a daemon and checks that it can hold the side; wrong is the role that rules it out.
 func daemonFor(tx *store.Tx, field string, id uuid.UUID, wrong pb.ClientRole, k kind) (Daemon, error) {
-	d, ok, err := routeDaemon(tx, id)
+	d, ok, err := selectDaemon(tx, id)
 	switch {
 	case err != nil:
 		return d, err
@@ -176,7 +176,7 @@ func has(list []string, s string) bool {
 
 // rootFor checks a root against the daemon's storage as far as it is known, or finds the only one of the kind.
 func rootFor(tx *store.Tx, field string, d Daemon, root string, want pb.RootKind) (string, error) {
-	entries, err := routeStorage(tx, d.Ref.No)
+	entries, err := selectStorage(tx, d.Ref.No)
 	if err != nil {
 		return "", err
 	}
@@ -221,7 +221,7 @@ func newNonce() (string, error) {
 
 // ask has one side created or probed anew with the nonce.
 func (r *Routes) ask(tx *store.Tx, row *Route, role pb.ParticipantRole, nonce string) error {
-	s, known, err := routeSide(tx, row.No, role)
+	s, known, err := selectSide(tx, row.No, role)
 	if err != nil {
 		return err
 	}
@@ -250,7 +250,7 @@ func (r *Routes) ask(tx *store.Tx, row *Route, role pb.ParticipantRole, nonce st
 		return err
 	}
 	s.LatestNo = queued.No
-	return routePutSide(tx, &s)
+	return putSide(tx, &s)
 }
 
 // Test starts a new probe over both sides. Conflict: the probe before has not been answered yet, or the route cannot be
@@ -271,7 +271,7 @@ func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
 			return err
 		}
 		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := routeSide(tx, row.No, role)
+			s, ok, err := selectSide(tx, row.No, role)
 			if err != nil {
 				return err
 			}
@@ -281,7 +281,7 @@ func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
 				if err := r.o.Commands.Grant(tx, s.LatestNo, grantAttempts); err != nil {
 					return err
 				}
-				if err := routePutSide(tx, &s); err != nil {
+				if err := putSide(tx, &s); err != nil {
 					return err
 				}
 				return r.settle(tx, row.No)
@@ -302,7 +302,7 @@ func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
 }
 
 func find(tx store.Reader, id uuid.UUID) (Route, error) {
-	row, ok, err := RouteByID(tx, id)
+	row, ok, err := ByID(tx, id)
 	if err == nil && !ok {
 		err = fault.New(fault.NotFound, "there is no route %s", id)
 	}
@@ -329,12 +329,12 @@ func (r *Routes) Remove(ctx context.Context, id uuid.UUID, provisioned bool) err
 		}
 		if row.RemovedAt.IsZero() {
 			row.RemovedAt = tx.Now()
-			if err := routeUpdate(tx, &row); err != nil {
+			if err := updateRoute(tx, &row); err != nil {
 				return err
 			}
 		}
 		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := routeSide(tx, row.No, role)
+			s, ok, err := selectSide(tx, row.No, role)
 			if err != nil {
 				return err
 			}
@@ -367,7 +367,7 @@ func (r *Routes) askRemoval(tx *store.Tx, s *Side, routeID uuid.UUID, provisione
 	if _, err := r.o.Commands.Enqueue(tx, command.New{Daemon: s.Daemon, Command: remove}); err != nil {
 		return err
 	}
-	return routePutSide(tx, s)
+	return putSide(tx, s)
 }
 
 func removalAsked(tx store.Reader, daemonNo int64, routeID uuid.UUID) (bool, error) {
@@ -405,7 +405,7 @@ func (r *Routes) clearAlertIfWell(tx *store.Tx, daemonNo int64) error {
 			return nil
 		}
 		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := routeSide(tx, row.No, role)
+			s, ok, err := selectSide(tx, row.No, role)
 			if err != nil || ok && s.Daemon.No == daemonNo && s.Quarantined {
 				return err
 			}
@@ -440,7 +440,7 @@ func (r *Routes) settle(tx *store.Tx, routeNo int64) error {
 	}
 	if row.State != v.State || !proto.Equal(row.Error, detail) {
 		row.State, row.Error, row.UpdatedAt = v.State, detail, tx.Now()
-		if err := routeUpdate(tx, &row); err != nil {
+		if err := updateRoute(tx, &row); err != nil {
 			return err
 		}
 	}
@@ -474,7 +474,7 @@ func facts(tx store.Reader, row *Route) (Facts, error) {
 		f.Error = row.Error
 	}
 	for role, side := range map[pb.ParticipantRole]*SideFacts{source: &f.Source, target: &f.Target} {
-		s, ok, err := routeSide(tx, row.No, role)
+		s, ok, err := selectSide(tx, row.No, role)
 		if err != nil {
 			return f, err
 		}

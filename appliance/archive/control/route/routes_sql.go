@@ -47,8 +47,8 @@ func routeByNo(tx store.Reader, no int64) (Route, bool, error) {
 	return queryRoute(tx, `r.route_no = ?`, no)
 }
 
-// RouteByID finds a route by its ID.
-func RouteByID(tx store.Reader, id uuid.UUID) (Route, bool, error) {
+// ByID finds a route by its ID.
+func ByID(tx store.Reader, id uuid.UUID) (Route, bool, error) {
 	return queryRoute(tx, `r.id = ?`, id)
 }
 
@@ -67,7 +67,7 @@ func routesOf(tx store.Reader, daemonNo int64) ([]Route, error) {
 		int32(pb.RouteState_ROUTE_STATE_REMOVED))
 }
 
-func routeInsert(tx *store.Tx, v *Route) error {
+func insertRoute(tx *store.Tx, v *Route) error {
 	message, err := archive.Stored(v.Message)
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func routeInsert(tx *store.Tx, v *Route) error {
 	return err
 }
 
-func routeUpdate(tx *store.Tx, v *Route) error {
+func updateRoute(tx *store.Tx, v *Route) error {
 	detail, err := archive.Stored(v.Error)
 	if err != nil {
 		return err
@@ -89,20 +89,20 @@ func routeUpdate(tx *store.Tx, v *Route) error {
 	return err
 }
 
-const routeSideSelect = `SELECT s.route_no, s.side, s.daemon_no, d.id, s.creation_command_id, s.latest_command_id,
+const sideSelect = `SELECT s.route_no, s.side, s.daemon_no, d.id, s.creation_command_id, s.latest_command_id,
 		coalesce(c.command_no, 0), s.accepted, s.nonce, s.last_sequence, s.fresh_after, s.state, s.probe, s.error, s.quarantined,
 		s.quarantine, s.asked_no, s.asked_after, s.remove_command_id, s.updated_at
 	FROM archive_route_sides s JOIN daemons d ON d.daemon_no = s.daemon_no
 		LEFT JOIN daemon_commands c ON c.id = s.latest_command_id
 	WHERE `
 
-func queryRouteSide(tx store.Reader, where string, args ...any) (s Side, ok bool, err error) {
+func querySide(tx store.Reader, where string, args ...any) (s Side, ok bool, err error) {
 	var (
 		probe, detail                []byte
 		remove                       uuid.NullUUID
 		last, freshAfter, askedAfter int64
 	)
-	err = tx.QueryRow(routeSideSelect+where, args...).Scan(&s.RouteNo, &s.Role, &s.Daemon.No, &s.Daemon.ID, &s.Creation, &s.Latest,
+	err = tx.QueryRow(sideSelect+where, args...).Scan(&s.RouteNo, &s.Role, &s.Daemon.No, &s.Daemon.ID, &s.Creation, &s.Latest,
 		&s.LatestNo, &s.Accepted, &s.Nonce, &last, &freshAfter, &s.State, &probe, &detail, &s.Quarantined, &s.Quarantine, &s.AskedNo,
 		&askedAfter, &remove, &s.UpdatedAt)
 	if ok, err = store.Found(err); !ok {
@@ -119,16 +119,16 @@ func queryRouteSide(tx store.Reader, where string, args ...any) (s Side, ok bool
 	return s, err == nil, err
 }
 
-func routeSide(tx store.Reader, routeNo int64, role pb.ParticipantRole) (Side, bool, error) {
-	return queryRouteSide(tx, `s.route_no = ? AND s.side = ?`, routeNo, int32(role))
+func selectSide(tx store.Reader, routeNo int64, role pb.ParticipantRole) (Side, bool, error) {
+	return querySide(tx, `s.route_no = ? AND s.side = ?`, routeNo, int32(role))
 }
 
-// routeSideOfCommand finds the side by the ID of its latest or removing command.
-func routeSideOfCommand(tx store.Reader, id uuid.UUID) (Side, bool, error) {
-	return queryRouteSide(tx, `s.latest_command_id = ?1 OR s.remove_command_id = ?1`, id)
+// sideOfCommand finds the side by the ID of its latest or removing command.
+func sideOfCommand(tx store.Reader, id uuid.UUID) (Side, bool, error) {
+	return querySide(tx, `s.latest_command_id = ?1 OR s.remove_command_id = ?1`, id)
 }
 
-func routePutSide(tx *store.Tx, s *Side) error {
+func putSide(tx *store.Tx, s *Side) error {
 	probe, err := archive.Stored(s.Probe)
 	if err != nil {
 		return err
@@ -191,8 +191,8 @@ func firstUpdate(list []Update, err error) (Update, bool, error) {
 	return list[0], true, nil
 }
 
-// routeBuffered counts the buffered updates of the side.
-func routeBuffered(tx store.Reader, s *Side) (n int, err error) {
+// selectBuffered counts the buffered updates of the side.
+func selectBuffered(tx store.Reader, s *Side) (n int, err error) {
 	err = tx.QueryRow(`SELECT count(*) FROM archive_route_updates WHERE route_no = ? AND side = ? AND creation_command_id = ?
 		AND buffered = 1`, s.RouteNo, int32(s.Role), s.Creation).Scan(&n)
 	return n, err
@@ -204,7 +204,7 @@ func routeUpdates(tx store.Reader, routeNo int64, role pb.ParticipantRole, limit
 		int32(role), limit)
 }
 
-func routeInsertUpdate(tx *store.Tx, u *Update) error {
+func insertUpdate(tx *store.Tx, u *Update) error {
 	message, err := archive.Stored(u.Message)
 	if err != nil {
 		return err
@@ -215,34 +215,34 @@ func routeInsertUpdate(tx *store.Tx, u *Update) error {
 	return err
 }
 
-func routeApplyUpdate(tx *store.Tx, u *Update) error {
+func markApplied(tx *store.Tx, u *Update) error {
 	_, err := tx.Exec(`UPDATE archive_route_updates SET buffered = 0 WHERE route_no = ? AND side = ? AND creation_command_id = ?
 		AND sequence = ?`, u.RouteNo, int32(u.Side), u.Creation, int64(u.Sequence))
 	return err
 }
 
-// routeFirst is the sequence of the oldest applied update that is kept of the side's creation; 0 when there is none.
-func routeFirst(tx store.Reader, s *Side) (sequence uint64, err error) {
+// oldestApplied is the sequence of the oldest applied update that is kept of the side's creation; 0 when there is none.
+func oldestApplied(tx store.Reader, s *Side) (sequence uint64, err error) {
 	var n int64
 	err = tx.QueryRow(`SELECT coalesce(min(sequence), 0) FROM archive_route_updates WHERE route_no = ? AND side = ?
 		AND creation_command_id = ? AND buffered = 0`, s.RouteNo, int32(s.Role), s.Creation).Scan(&n)
 	return uint64(n), err
 }
 
-// routeTrimUpdates deletes the updates of the side's creation through the sequence.
-func routeTrimUpdates(tx *store.Tx, s *Side, through uint64) error {
+// trimUpdates deletes the updates of the side's creation through the sequence.
+func trimUpdates(tx *store.Tx, s *Side, through uint64) error {
 	_, err := tx.Exec(`DELETE FROM archive_route_updates WHERE route_no = ? AND side = ? AND creation_command_id = ? AND sequence <= ?`,
 		s.RouteNo, int32(s.Role), s.Creation, int64(through))
 	return err
 }
 
-func routeDropBuffered(tx *store.Tx, s *Side) error {
+func dropBuffered(tx *store.Tx, s *Side) error {
 	_, err := tx.Exec(`DELETE FROM archive_route_updates WHERE route_no = ? AND side = ? AND creation_command_id = ? AND buffered = 1`,
 		s.RouteNo, int32(s.Role), s.Creation)
 	return err
 }
 
-func routeDaemon(tx store.Reader, id uuid.UUID) (d Daemon, ok bool, err error) {
+func selectDaemon(tx store.Reader, id uuid.UUID) (d Daemon, ok bool, err error) {
 	err = tx.QueryRow(`SELECT daemon_no, id, name, role, online FROM daemons WHERE id = ? AND forgotten_at IS NULL`, id).
 		Scan(&d.Ref.No, &d.Ref.ID, &d.Name, &d.Role, &d.Online)
 	if ok, err = store.Found(err); !ok {
@@ -252,7 +252,7 @@ func routeDaemon(tx store.Reader, id uuid.UUID) (d Daemon, ok bool, err error) {
 	return d, err == nil, err
 }
 
-func routeStorage(tx store.Reader, daemonNo int64) ([]*pb.StorageEntry, error) {
+func selectStorage(tx store.Reader, daemonNo int64) ([]*pb.StorageEntry, error) {
 	list, err := inventory.SelectStorage(tx, daemonNo)
 	var out []*pb.StorageEntry
 	for _, s := range list {
@@ -266,14 +266,14 @@ func routeJobs(tx store.Reader, routeNo int64, limit int) ([]uuid.UUID, error) {
 	return store.Column[uuid.UUID](tx, `SELECT id FROM archive_jobs WHERE route_no = ? AND state < 90 ORDER BY job_no LIMIT ?`, routeNo, limit)
 }
 
-// routeAsking reports whether the inventory request is still open.
-func routeAsking(tx store.Reader, requestNo int64) (open bool, err error) {
+// requestOpen reports whether the inventory request is still open.
+func requestOpen(tx store.Reader, requestNo int64) (open bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM inventory_requests WHERE request_no = ? AND state = 'open')`, requestNo).Scan(&open)
 	return open, err
 }
 
-// routeAskingOf reports whether any request for the routes of the daemon is open.
-func routeAskingOf(tx store.Reader, daemonNo int64) (open bool, err error) {
+// anyRequestOpen reports whether any request for the routes of the daemon is open.
+func anyRequestOpen(tx store.Reader, daemonNo int64) (open bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM inventory_requests WHERE daemon_no = ? AND state = 'open' AND scope = ?)`, daemonNo,
 		int32(pb.InventoryScope_INVENTORY_SCOPE_ROUTES)).Scan(&open)
 	return open, err
@@ -307,8 +307,8 @@ func routeRemovals(tx store.Reader, daemonNo int64) ([]*pb.Command, error) {
 	return out, err
 }
 
-// routeForget deletes the removed routes of a daemon. Routes that a job names stay with it.
-func routeForget(tx *store.Tx, daemonNo int64) error {
+// forgetRoutes deletes the removed routes of a daemon. Routes that a job names stay with it.
+func forgetRoutes(tx *store.Tx, daemonNo int64) error {
 	_, err := tx.Exec(`DELETE FROM archive_routes WHERE (source_daemon_no = ?1 OR target_daemon_no = ?1) AND removed_at IS NOT NULL
 		AND NOT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.route_no = archive_routes.route_no)`, daemonNo)
 	return err

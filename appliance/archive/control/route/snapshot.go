@@ -22,7 +22,7 @@ func (r *Routes) OnRoutes(tx *store.Tx, link archive.Link, requestNo int64, list
 		if err != nil {
 			continue
 		}
-		row, ok, err := RouteByID(tx, id)
+		row, ok, err := ByID(tx, id)
 		if err != nil {
 			return err
 		}
@@ -32,7 +32,7 @@ func (r *Routes) OnRoutes(tx *store.Tx, link archive.Link, requestNo int64, list
 			}
 			continue
 		}
-		s, ok, err := routeSide(tx, row.No, snap.GetSide())
+		s, ok, err := selectSide(tx, row.No, snap.GetSide())
 		if err != nil {
 			return err
 		}
@@ -105,7 +105,7 @@ func (r *Routes) compare(tx *store.Tx, row *Route, s *Side, requestNo int64, sna
 	if err := errors.Join(r.drain(tx, s), trim(tx, s)); err != nil {
 		return err
 	}
-	left, err := routeBuffered(tx, s)
+	left, err := selectBuffered(tx, s)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (r *Routes) compare(tx *store.Tx, row *Route, s *Side, requestNo int64, sna
 	if back { // what was probed meanwhile was of another database
 		s.FreshAfter = s.LastSequence
 	}
-	if err := routePutSide(tx, s); err != nil {
+	if err := putSide(tx, s); err != nil {
 		return err
 	}
 	if back && s.Role == source && row.RemovedAt.IsZero() && !row.Broken {
@@ -175,13 +175,13 @@ func (r *Routes) adopt(tx *store.Tx, s *Side, u *pb.RouteUpdate) error {
 	case err != nil:
 		return err
 	case ok:
-		err = routeApplyUpdate(tx, &stored)
+		err = markApplied(tx, &stored)
 	default:
 		id, parseErr := uuid.Parse(u.GetUpdateId())
 		if parseErr != nil {
 			return parseErr
 		}
-		err = routeInsertUpdate(tx, &Update{RouteNo: s.RouteNo, Side: s.Role, Creation: s.Creation, Sequence: u.GetSequence(), ID: id,
+		err = insertUpdate(tx, &Update{RouteNo: s.RouteNo, Side: s.Role, Creation: s.Creation, Sequence: u.GetSequence(), ID: id,
 			Message: u, At: tx.Now()})
 	}
 	s.apply(u)
@@ -200,7 +200,7 @@ func (r *Routes) breakRoute(tx *store.Tx, row *Route, s *Side, why string) error
 	row.Broken = true
 	row.Error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_ROUTE_GAP, Message: fmt.Sprintf("daemon %s: %s", name, why)}
 	row.UpdatedAt = tx.Now()
-	if err := routeUpdate(tx, row); err != nil {
+	if err := updateRoute(tx, row); err != nil {
 		return err
 	}
 	if row.RemovedAt.IsZero() {
@@ -208,7 +208,7 @@ func (r *Routes) breakRoute(tx *store.Tx, row *Route, s *Side, why string) error
 			return err
 		}
 	}
-	if err := routeDropBuffered(tx, s); err != nil {
+	if err := dropBuffered(tx, s); err != nil {
 		return err
 	}
 	if !row.RemovedAt.IsZero() && s.State != pb.RouteState_ROUTE_STATE_REMOVED {
@@ -227,7 +227,7 @@ func (r *Routes) missing(tx *store.Tx, daemon archive.DaemonRef, requestNo int64
 	}
 	for _, row := range rows {
 		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := routeSide(tx, row.No, role)
+			s, ok, err := selectSide(tx, row.No, role)
 			if err != nil {
 				return err
 			}
@@ -238,7 +238,7 @@ func (r *Routes) missing(tx *store.Tx, daemon archive.DaemonRef, requestNo int64
 			switch {
 			case !row.RemovedAt.IsZero() && (s.Accepted || s.LastSequence > 0) && s.State != pb.RouteState_ROUTE_STATE_REMOVED:
 				s.State, s.UpdatedAt = pb.RouteState_ROUTE_STATE_REMOVED, tx.Now()
-				if err = routePutSide(tx, &s); err == nil {
+				if err = putSide(tx, &s); err == nil {
 					err = r.settle(tx, row.No)
 				}
 			case renewed && !row.Broken && (s.Accepted || s.LastSequence > 0):
@@ -248,7 +248,7 @@ func (r *Routes) missing(tx *store.Tx, daemon archive.DaemonRef, requestNo int64
 			case s.Quarantined:
 				s.compared()
 				s.UpdatedAt = tx.Now()
-				if err = routePutSide(tx, &s); err == nil {
+				if err = putSide(tx, &s); err == nil {
 					err = r.clearAlertIfWell(tx, s.Daemon.No)
 				}
 				if err == nil {
@@ -290,7 +290,7 @@ func (r *Routes) OnRegister(tx *store.Tx, link archive.Link, came Came) error {
 	asked := int64(0)
 	for _, row := range rows {
 		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := routeSide(tx, row.No, role)
+			s, ok, err := selectSide(tx, row.No, role)
 			if err != nil {
 				return err
 			}
@@ -310,7 +310,7 @@ func (r *Routes) OnRegister(tx *store.Tx, link archive.Link, came Came) error {
 
 // askAgain makes sure that a side in quarantine is asked for; one request serves all sides of a daemon.
 func (r *Routes) askAgain(tx *store.Tx, s *Side, asked int64, came Came) (int64, error) {
-	asking, err := routeAsking(tx, s.AskedNo)
+	asking, err := requestOpen(tx, s.AskedNo)
 	if err != nil || asking && came == Same {
 		return asked, err
 	}
@@ -326,7 +326,7 @@ func (r *Routes) askAgain(tx *store.Tx, s *Side, asked int64, came Came) (int64,
 		s.Quarantine = "the daemon or control came back with an older copy of its database"
 	}
 	s.Quarantined, s.AskedNo, s.AskedAfter, s.UpdatedAt = true, asked, s.LastSequence, tx.Now()
-	return asked, routePutSide(tx, s)
+	return asked, putSide(tx, s)
 }
 
 // OnOffline is told, in its transaction, that a daemon was marked offline.
@@ -344,4 +344,4 @@ func (r *Routes) OnOffline(tx *store.Tx, daemonNo int64) error {
 }
 
 // OnForget deletes the removed routes of a daemon that is forgotten, as far as no job names them.
-func (r *Routes) OnForget(tx *store.Tx, daemonNo int64) error { return routeForget(tx, daemonNo) }
+func (r *Routes) OnForget(tx *store.Tx, daemonNo int64) error { return forgetRoutes(tx, daemonNo) }

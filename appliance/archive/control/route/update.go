@@ -85,18 +85,18 @@ func (r *Routes) sideOf(tx *store.Tx, link archive.Link, u *pb.RouteUpdate) (Sid
 	if err != nil {
 		return Side{}, false, nil
 	}
-	row, ok, err := RouteByID(tx, id)
+	row, ok, err := ByID(tx, id)
 	if err != nil || !ok {
 		return Side{}, false, err
 	}
-	s, ok, err := routeSide(tx, row.No, u.GetSide())
+	s, ok, err := selectSide(tx, row.No, u.GetSide())
 	ok = ok && s.Daemon.No == link.Daemon.No && s.Creation.String() == u.GetCreationCommandId()
 	return s, ok, err
 }
 
 // askUnknown asks for the routes of a daemon that told of one that control does not know. The answer says what it has.
 func (r *Routes) askUnknown(tx *store.Tx, daemon archive.DaemonRef) error {
-	asking, err := routeAskingOf(tx, daemon.No)
+	asking, err := anyRequestOpen(tx, daemon.No)
 	if err != nil || asking {
 		return err
 	}
@@ -122,7 +122,7 @@ func (r *Routes) arrived(tx *store.Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate)
 		// One that is buffered is not persisted in order: its acknowledgement does not cover it.
 		return true, nil
 	case inOrder:
-		if err := routeInsertUpdate(tx, &row); err != nil {
+		if err := insertUpdate(tx, &row); err != nil {
 			return false, err
 		}
 		s.apply(u)
@@ -130,18 +130,18 @@ func (r *Routes) arrived(tx *store.Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate)
 			return false, err
 		}
 		s.UpdatedAt = tx.Now()
-		if err := errors.Join(routePutSide(tx, s), trim(tx, s)); err != nil {
+		if err := errors.Join(putSide(tx, s), trim(tx, s)); err != nil {
 			return false, err
 		}
 		return true, r.settle(tx, s.RouteNo)
 	case tooHigh:
-		n, err := routeBuffered(tx, s)
+		n, err := selectBuffered(tx, s)
 		if err != nil {
 			return false, err
 		}
 		if n < maxBuffered {
 			row.Buffered = true
-			if err := routeInsertUpdate(tx, &row); err != nil {
+			if err := insertUpdate(tx, &row); err != nil {
 				return false, err
 			}
 		}
@@ -167,7 +167,7 @@ func trim(tx *store.Tx, s *Side) error {
 	if s.LastSequence <= archive.KeptRouteUpdates {
 		return nil
 	}
-	return routeTrimUpdates(tx, s, s.LastSequence-archive.KeptRouteUpdates)
+	return trimUpdates(tx, s, s.LastSequence-archive.KeptRouteUpdates)
 }
 
 // drain applies the buffered updates that a filled gap has joined to the others.
@@ -177,7 +177,7 @@ func (r *Routes) drain(tx *store.Tx, s *Side) error {
 		if err != nil || !ok {
 			return err
 		}
-		if err := routeApplyUpdate(tx, &next); err != nil {
+		if err := markApplied(tx, &next); err != nil {
 			return err
 		}
 		s.apply(next.Message)
@@ -189,7 +189,7 @@ func (r *Routes) quarantine(tx *store.Tx, s *Side, why string) error {
 	asking := false
 	if s.Quarantined && s.AskedNo != 0 {
 		var err error
-		if asking, err = routeAsking(tx, s.AskedNo); err != nil {
+		if asking, err = requestOpen(tx, s.AskedNo); err != nil {
 			return err
 		}
 	} else if !s.renewed() {
@@ -203,7 +203,7 @@ func (r *Routes) quarantine(tx *store.Tx, s *Side, why string) error {
 		}
 		s.AskedNo, s.AskedAfter = no, s.LastSequence
 	}
-	if err := routePutSide(tx, s); err != nil {
+	if err := putSide(tx, s); err != nil {
 		return err
 	}
 	row, _, err := routeByNo(tx, s.RouteNo)
@@ -218,7 +218,7 @@ func (r *Routes) quarantine(tx *store.Tx, s *Side, why string) error {
 
 // commandAccepted is told that a daemon has accepted a route command.
 func (r *Routes) commandAccepted(tx *store.Tx, id uuid.UUID) error {
-	s, ok, err := routeSideOfCommand(tx, id)
+	s, ok, err := sideOfCommand(tx, id)
 	if err != nil || !ok || s.Latest != id || s.unasked() {
 		return err // a removal is answered by an update
 	}
@@ -226,7 +226,7 @@ func (r *Routes) commandAccepted(tx *store.Tx, id uuid.UUID) error {
 	if s.Error != nil && s.LastSequence <= s.FreshAfter {
 		s.Error = nil // it was of the wait for this answer
 	}
-	if err := routePutSide(tx, &s); err != nil {
+	if err := putSide(tx, &s); err != nil {
 		return err
 	}
 	return r.settle(tx, s.RouteNo)
@@ -237,7 +237,7 @@ func (r *Routes) commandRejected(tx *store.Tx, id uuid.UUID, detail *pb.ErrorDet
 	if detail.GetCode() == 0 {
 		detail = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_INTERNAL, Message: "the daemon refused without a reason"}
 	}
-	s, ok, err := routeSideOfCommand(tx, id)
+	s, ok, err := sideOfCommand(tx, id)
 	if err != nil || !ok || s.Latest == id && s.unasked() {
 		return err
 	}
@@ -253,7 +253,7 @@ func (r *Routes) commandRejected(tx *store.Tx, id uuid.UUID, detail *pb.ErrorDet
 	if detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE {
 		return r.quarantine(tx, &s, "the daemon is at another sequence than control")
 	}
-	if err := routePutSide(tx, &s); err != nil {
+	if err := putSide(tx, &s); err != nil {
 		return err
 	}
 	return r.settle(tx, s.RouteNo)
@@ -262,14 +262,14 @@ func (r *Routes) commandRejected(tx *store.Tx, id uuid.UUID, detail *pb.ErrorDet
 // commandExhausted is told that a route command was sent as often as it may be and not answered. A late answer still
 // counts; Test lets the same command go out again.
 func (r *Routes) commandExhausted(tx *store.Tx, id uuid.UUID) error {
-	s, ok, err := routeSideOfCommand(tx, id)
+	s, ok, err := sideOfCommand(tx, id)
 	if err != nil || !ok || s.Latest == id && (s.Accepted || s.unasked()) {
 		return err
 	}
 	s.Error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_TIMEOUT, Retryable: true,
 		Message: "the daemon did not acknowledge the command; test the route to send it again"}
 	s.UpdatedAt = tx.Now()
-	if err := routePutSide(tx, &s); err != nil {
+	if err := putSide(tx, &s); err != nil {
 		return err
 	}
 	return r.settle(tx, s.RouteNo)
