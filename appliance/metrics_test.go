@@ -13,7 +13,7 @@ import (
 	"signalbox/store/storetest"
 )
 
-// TestMetricsAreDocumented holds the table of metrics in docs/operations.md to what is registered, both ways.
+// TestMetricsAreDocumented holds the tables of docs/metrics.md to what is registered, both ways.
 func TestMetricsAreDocumented(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "sb") // short: the path of a socket is limited
@@ -42,14 +42,12 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 	}
 
-	text, err := os.ReadFile("../docs/operations.md")
+	text, err := os.ReadFile("../docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "\n## Metrics\n")
-	section, _, _ = strings.Cut(section, "\n## ")
 	documented := map[string]bool{}
-	for line := range strings.Lines(section) {
+	for line := range strings.Lines(string(text)) {
 		if !strings.HasPrefix(line, "| `") {
 			continue
 		}
@@ -63,12 +61,12 @@ func TestMetricsAreDocumented(t *testing.T) {
 	}
 	for name := range documented {
 		if !registered[name] {
-			t.Errorf("docs/operations.md names %s, which does not exist", name)
+			t.Errorf("docs/metrics.md names %s, which does not exist", name)
 		}
 	}
 	for name := range registered {
 		if !documented[name] {
-			t.Errorf("docs/operations.md does not name %s", name)
+			t.Errorf("docs/metrics.md does not name %s", name)
 		}
 	}
 }

@@ -1,0 +1,33 @@
+package notifysend
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/notify"
+)
+
+func TestServicesAndTriggersAreInTheManual(t *testing.T) {
+	t.Parallel()
+	manual, err := os.ReadFile("../../docs/notifications.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, trigger := range notify.Triggers() {
+		if !strings.Contains(string(manual), "`"+string(trigger)+"`") {
+			t.Errorf("docs/notifications.md does not name the trigger %s", trigger)
+		}
+	}
+	var listed []string
+	for _, scheme := range regexp.MustCompile("`([a-z]+)://").FindAllSubmatch(manual, -1) {
+		listed = append(listed, string(scheme[1]))
+	}
+	slices.Sort(listed)
+	if got, want := slices.Compact(listed), slices.Sorted(maps.Keys(services)); !slices.Equal(got, want) {
+		t.Errorf("docs/notifications.md has URLs for %v, want %v", got, want)
+	}
+}
