@@ -2,11 +2,11 @@ package command
 
 import (
 	"testing"
-	"time"
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
+	"signalbox/store/storetest"
 )
 
 // FuzzIssueBodies reads strangers' bodies: they are refused with a named reason, or give a request whose stored and sent
@@ -18,6 +18,7 @@ func FuzzIssueBodies(f *testing.F) {
 	f.Add("bulk-retry", []byte(`{`+id+`,"filter":{"engine":"celery","task_ids":["a"],"x":1},"max":5}`))
 	f.Add("purge-queue", []byte(`{`+id+`,"queue":"q","observed_depth":3}`))
 	f.Add("", []byte(`{`+id+`,"action":"schedule.fire","target_id":"s","payload":{"schedule_id":"s","a":{"a":1,"a":2}}}`))
+	db := storetest.Open(f) // every task is unknown in it
 	f.Fuzz(func(t *testing.T, route string, body []byte) {
 		parse := func() (IssueRequest, error) { return ParseRoute(route, body) }
 		if route == "" {
@@ -38,7 +39,11 @@ func FuzzIssueBodies(f *testing.F) {
 			return
 		}
 		defer d.doc.Release()
-		payload, err := new(Commands).normalise(noTasks{}, d, &Agent{})
+		var payload []byte
+		err = db.View(t.Context(), func(tx store.Reader) (err error) {
+			payload, err = new(Commands).normalise(tx, d, &Agent{})
+			return err
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,13 +60,4 @@ func FuzzIssueBodies(f *testing.F) {
 			}
 		}
 	})
-}
-
-// noTasks is a snapshot in which every task is unknown.
-type noTasks struct{ store.Reader }
-
-func (noTasks) Now() time.Time { return commandEpoch }
-
-func (noTasks) CommandTask(int64, string, string) (Task, error) {
-	return Task{}, fault.New(fault.NotFound, "no task")
 }
