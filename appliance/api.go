@@ -122,7 +122,7 @@ func fileSize(path string) (int64, error) {
 	return info.Size(), nil
 }
 
-// concerns lists what needs a person now, the gravest first, and tells whether there is more.
+// concerns lists what needs a person now, the gravest first, and reports whether there is more.
 func (s system) concerns(ctx context.Context) (list []notify.Concern, more bool, err error) {
 	for _, p := range s.notifications.troubleProbes() {
 		if text := p.Check(); text != "" {
