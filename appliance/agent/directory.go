@@ -115,11 +115,15 @@ func (d *Directory) record(tx *store.Tx, who Principal, action string, projectNo
 	if metadata == nil {
 		meta = nil
 	}
-	return d.log.Append(tx, audit.Entry{
-		ProjectNo: projectNo, UserID: optional.Of(who.ID), Action: action, TargetType: targetType, TargetID: &targetID,
-		Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
-		SourceIP: optional.Of(who.SourceIP), UserAgent: optional.Of(who.UserAgent),
-	})
+	return d.log.Append(tx, who.Did(audit.Entry{ProjectNo: projectNo, Action: action, TargetType: targetType,
+		TargetID: &targetID, Metadata: meta}))
+}
+
+// Did completes the audit entry of something that the principal was allowed to do, and that succeeded.
+func (p Principal) Did(e audit.Entry) audit.Entry {
+	e.UserID, e.SourceIP, e.UserAgent = optional.Of(p.ID), optional.Of(p.SourceIP), optional.Of(p.UserAgent)
+	e.Result, e.Outcome = audit.Success, audit.Allow
+	return e
 }
 
 // wakeAfter hints the sessions of the agents once the transaction is durable.

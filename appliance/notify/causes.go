@@ -38,7 +38,7 @@ func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string)
 		Detail: f.Exception, At: f.OccurredAt, Links: links})
 }
 
-// CommandEnded implements agent.CommandHook: commands that had no result in time are collected. The commands of a bulk
+// CommandEnded implements command.Hook: commands that had no result in time are collected. The commands of a bulk
 // retry are told together.
 func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	if cmd.Status != command.TimedOut {

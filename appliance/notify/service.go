@@ -11,7 +11,6 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
 	"signalbox/store"
@@ -176,9 +175,8 @@ func (s *Service) record(tx *store.Tx, who agent.Principal, action string, proje
 		return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", action)
 	}
 	id := target.String()
-	return s.log.Append(tx, audit.Entry{ProjectNo: projectNo, UserID: optional.Of(who.ID), Action: action, TargetType: targetType,
-		TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: meta, SourceIP: optional.Of(who.SourceIP),
-		UserAgent: optional.Of(who.UserAgent)})
+	return s.log.Append(tx, who.Did(audit.Entry{ProjectNo: projectNo, Action: action, TargetType: targetType,
+		TargetID: &id, Metadata: meta}))
 }
 
 type noObserver struct{}

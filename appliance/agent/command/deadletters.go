@@ -145,9 +145,8 @@ func (c *Commands) auditDeadLetters(tx *store.Tx, p agent.Principal, r DeadLette
 	meta = append(append(append(meta, `,"command_id":"`...), cmd.ID.String()...), '"')
 	meta = rawjson.AppendString(append(meta, `,"engine":`...), r.Engine)
 	meta = append(appendOptional(append(meta, `,"queue":`...), optional.Of(r.Queue)), '}')
-	return c.log.Append(tx, audit.Entry{ProjectNo: r.ProjectNo, UserID: optional.Of(p.ID), Action: "dead_letters.list", TargetType: "queue",
-		TargetID: optional.Of(r.Queue), Result: audit.Success, Outcome: audit.Allow, Metadata: meta, SourceIP: optional.Of(p.SourceIP),
-		UserAgent: optional.Of(p.UserAgent)})
+	return c.log.Append(tx, p.Did(audit.Entry{ProjectNo: r.ProjectNo, Action: "dead_letters.list", TargetType: "queue",
+		TargetID: optional.Of(r.Queue), Metadata: meta}))
 }
 
 // awaitEnd returns the command once it has ended, or as it stands after 15 s.

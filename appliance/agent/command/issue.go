@@ -220,9 +220,8 @@ func (c *Commands) auditIssue(tx *store.Tx, p agent.Principal, d *draft, cmd Com
 // auditBy records what a principal did to a command.
 func (c *Commands) auditBy(tx *store.Tx, p agent.Principal, cmd Command, action string, meta []byte) error {
 	id := cmd.ID.String()
-	return c.log.Append(tx, audit.Entry{ProjectNo: cmd.ProjectNo, UserID: optional.Of(p.ID), Action: action,
-		TargetType: "command", TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
-		SourceIP: optional.Of(p.SourceIP), UserAgent: optional.Of(p.UserAgent)})
+	return c.log.Append(tx, p.Did(audit.Entry{ProjectNo: cmd.ProjectNo, Action: action, TargetType: "command",
+		TargetID: &id, Metadata: meta}))
 }
 
 // replay answers a repeat of an idempotency key (agents E.8, cases 1 to 6).

@@ -13,7 +13,6 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
 	"signalbox/store"
 )
 
@@ -133,9 +132,8 @@ func (s *Service) record(tx *store.Tx, who agent.Principal, g *Group, from State
 		return fault.Wrap(fault.Internal, err, "encode audit metadata")
 	}
 	target := g.ID.String()
-	return s.log.Append(tx, audit.Entry{ProjectNo: g.ProjectNo, UserID: optional.Of(who.ID), Action: actions[g.State],
-		TargetType: "failure", TargetID: &target, Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
-		SourceIP: optional.Of(who.SourceIP), UserAgent: optional.Of(who.UserAgent)})
+	return s.log.Append(tx, who.Did(audit.Entry{ProjectNo: g.ProjectNo, Action: actions[g.State], TargetType: "failure",
+		TargetID: &target, Metadata: meta}))
 }
 
 // Prune removes one slice of failures that are past the retention of events, and of groups that have none left and were

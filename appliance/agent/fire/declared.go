@@ -12,7 +12,6 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
@@ -110,9 +109,8 @@ func (f *Fires) auditDeclared(tx *store.Tx, who agent.Principal, a agent.Agent, 
 	meta := append([]byte(`{"before":`), list(before)...)
 	meta = append(append(meta, `,"engines":`...), list(after)...)
 	meta = append(rawjson.AppendString(append(meta, `,"name":`...), a.Name), '}')
-	return f.log.Append(tx, audit.Entry{ProjectNo: a.ProjectNo, UserID: optional.Of(who.ID), Action: action, TargetType: "agent",
-		TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
-		SourceIP: optional.Of(who.SourceIP), UserAgent: optional.Of(who.UserAgent)})
+	return f.log.Append(tx, who.Did(audit.Entry{ProjectNo: a.ProjectNo, Action: action, TargetType: "agent",
+		TargetID: &id, Metadata: meta}))
 }
 
 // list is a JSON array of names that match enginePattern.

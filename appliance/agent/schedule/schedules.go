@@ -13,7 +13,6 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )
@@ -141,9 +140,8 @@ func (s *Schedules) record(tx *store.Tx, who agent.Principal, action string, row
 	for k, v := range more {
 		meta[k] = v
 	}
-	return s.log.Append(tx, audit.Entry{ProjectNo: row.ProjectNo, UserID: optional.Of(who.ID), Action: action, TargetType: "schedule",
-		TargetID: &id, Result: audit.Success, Outcome: audit.Allow, Metadata: metadata(meta), SourceIP: optional.Of(who.SourceIP),
-		UserAgent: optional.Of(who.UserAgent)})
+	return s.log.Append(tx, who.Did(audit.Entry{ProjectNo: row.ProjectNo, Action: action, TargetType: "schedule",
+		TargetID: &id, Metadata: metadata(meta)}))
 }
 
 // metadata encodes texts, numbers and lists, which cannot fail.

@@ -212,7 +212,7 @@ func (r *Records) ListTasks(ctx context.Context, projectNo int64, f Filter, page
 	return tasks, err
 }
 
-// GetTask finds a task by any id that ResolveTask takes; NotFound when there is none.
+// GetTask finds a task by any id that Resolve takes; NotFound when there is none.
 func (r *Records) GetTask(ctx context.Context, projectNo int64, engine, taskID string) (t Task, err error) {
 	err = r.st.View(ctx, func(tx store.Reader) (err error) {
 		t, err = storedTask(tx, projectNo, engine, taskID)

@@ -10,7 +10,6 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
 	"signalbox/appliance/sliced"
 	"signalbox/store"
 )
@@ -88,9 +87,8 @@ func (r *Records) recordDeleted(tx *store.Tx, projectNo int64, d BulkDelete, ids
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode the audit row of deleted tasks")
 	}
-	return r.log.Append(tx, audit.Entry{ProjectNo: projectNo, UserID: optional.Of(d.By.ID), Action: "task.bulk_deleted",
-		TargetType: "task", Result: audit.Success, Outcome: audit.Allow, Metadata: meta, SourceIP: optional.Of(d.By.SourceIP),
-		UserAgent: optional.Of(d.By.UserAgent)})
+	return r.log.Append(tx, d.By.Did(audit.Entry{ProjectNo: projectNo, Action: "task.bulk_deleted", TargetType: "task",
+		Metadata: meta}))
 }
 
 func (r *Records) deleteByID(ctx context.Context, projectNo int64, d BulkDelete) (deleted int, err error) {

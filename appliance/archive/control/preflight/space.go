@@ -109,7 +109,7 @@ func copies(m pb.MaterializeMethod) bool {
 	return m == pb.MaterializeMethod_MATERIALIZE_METHOD_COPY || m == pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE
 }
 
-// receiveRoot, outboxRoot and contentRoots name the roots that a transfer uses.
+// receiveRoot, outboxRoot, sourceRoot and contentRoot name the roots that a transfer uses.
 func (f *Facts) receiveRoot() *pb.StorageEntry {
 	return root(f.TargetStorage, f.Route.Message.GetTarget().GetRootId())
 }
