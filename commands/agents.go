@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newAgentsCommand(opts *options) *cobra.Command {
@@ -43,11 +45,11 @@ func newAgentsListCommand(opts *options) *cobra.Command {
 			if revoked {
 				query.Set("include_revoked", "true")
 			}
-			var all []record[agentRow]
+			var all []record[shape.Agent]
 			if err := s.get(cmd.Context(), s.path("agents"), query, &all); err != nil {
 				return err
 			}
-			agents := keep(all, f.limit, func(a agentRow) bool { return f.state == "" || a.State == f.state })
+			agents := keep(all, f.limit, func(a shape.Agent) bool { return f.state == "" || a.State == f.state })
 			if opts.json {
 				return opts.out.document(field{"items", agents}, field{"next_cursor", nil})
 			}
@@ -76,7 +78,7 @@ func keep[T any](all []record[T], limit int, match func(T) bool) []record[T] {
 	return kept
 }
 
-func agentState(a agentRow) string {
+func agentState(a shape.Agent) string {
 	if a.RevokedAt != nil {
 		return "revoked"
 	}
@@ -100,7 +102,7 @@ func newAgentsShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var a record[agentRow]
+			var a record[shape.AgentDetail]
 			if err := s.get(cmd.Context(), s.path("agents", id), nil, &a); err != nil {
 				return err
 			}
@@ -112,9 +114,9 @@ func newAgentsShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showAgent(a agentRow) error {
+func (o *options) showAgent(a shape.AgentDetail) error {
 	err := o.out.facts(
-		[2]string{"name", a.Name}, [2]string{"id", a.ID}, [2]string{"state", agentState(a)},
+		[2]string{"name", a.Name}, [2]string{"id", a.ID}, [2]string{"state", agentState(a.Agent)},
 		[2]string{"host", text(a.HostName)},
 		[2]string{"agent version", strings.TrimSpace(text(a.AgentVersion) + " " + bracket(text(a.VersionStatus)))},
 		[2]string{"protocol", a.ProtocolVersion}, [2]string{"framework", a.FrameworkAdapter},
@@ -136,7 +138,7 @@ func (o *options) showAgent(a agentRow) error {
 	rows := make([][]string, 0, len(a.Sessions))
 	for _, s := range a.Sessions {
 		rows = append(rows, []string{s.Transport, dash(text(s.WorkerID)), dash(text(s.WorkerRole)), dash(s.RemoteAddr),
-			o.out.when(s.ConnectedAt), o.out.when(s.LastFrameAt), s.SessionID})
+			o.out.when(&s.ConnectedAt), o.out.when(s.LastFrameAt), s.SessionID})
 	}
 	return o.out.table([]string{"TRANSPORT", "WORKER", "ROLE", "REMOTE", "CONNECTED", "LAST FRAME", "SESSION"}, rows)
 }
@@ -192,9 +194,7 @@ one and restart it. All agents of a project have the same. Showing it leaves an 
 			if err != nil {
 				return err
 			}
-			var answer struct {
-				HMACSecret string `json:"hmac_secret"`
-			}
+			var answer shape.AgentSecret
 			if err := s.post(cmd.Context(), s.path("agents", id, "hmac-secret"), nil, &answer); err != nil {
 				return err
 			}

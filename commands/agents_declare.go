@@ -3,19 +3,11 @@ package commands
 import (
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-)
 
-// declaredRow is what was declared of an agent's engines.
-type declaredRow struct {
-	AgentID    string     `json:"agent_id"`
-	Engines    []string   `json:"engines"`
-	DeclaredBy *string    `json:"declared_by"`
-	DeclaredAt *time.Time `json:"declared_at"`
-	InUse      bool       `json:"in_use"`
-}
+	"signalbox/transport/api/shape"
+)
 
 func newAgentsDeclareCommand(opts *options) *cobra.Command {
 	var drop bool
@@ -55,7 +47,7 @@ agent that reports the engine is always preferred. Without engines the command s
 					return err
 				}
 			}
-			var d record[declaredRow]
+			var d record[shape.DeclaredEngines]
 			if err := s.get(cmd.Context(), path, nil, &d); err != nil {
 				return err
 			}
@@ -69,7 +61,7 @@ agent that reports the engine is always preferred. Without engines the command s
 	return cmd
 }
 
-func (o *options) showDeclared(d declaredRow) error {
+func (o *options) showDeclared(d shape.DeclaredEngines) error {
 	if len(d.Engines) == 0 {
 		o.out.text("nothing is declared")
 		return nil

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newAPIKeysCommand(opts *options) *cobra.Command {
@@ -54,13 +56,13 @@ With --bind the key works in one project only: the one of --project, or the defa
 				if err != nil {
 					return err
 				}
-				var p record[project]
+				var p record[shape.Project]
 				if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
 					return err
 				}
 				body["project_id"] = p.V.ID
 			}
-			var k record[apiKeyRow]
+			var k record[shape.MintedAPIKey]
 			if err := c.post(cmd.Context(), "/api-keys", body, &k); err != nil {
 				return err
 			}
@@ -91,7 +93,7 @@ func newAPIKeysListCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var keys []record[apiKeyRow]
+			var keys []record[shape.APIKey]
 			if err := c.get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
 				return err
 			}
@@ -101,7 +103,7 @@ func newAPIKeysListCommand(opts *options) *cobra.Command {
 			table := make([][]string, 0, len(keys))
 			for _, r := range keys {
 				k := r.V
-				table = append(table, []string{k.Name, k.Prefix, k.Role, dash(text(k.ProjectID)), opts.out.when(k.CreatedAt),
+				table = append(table, []string{k.Name, k.Prefix, k.Role, dash(text(k.ProjectID)), opts.out.when(&k.CreatedAt),
 					opts.out.when(k.ExpiresAt), opts.out.when(k.LastUsedAt), k.ID})
 			}
 			return opts.out.table([]string{"NAME", "PREFIX", "ROLE", "PROJECT", "CREATED", "EXPIRES", "LAST USED", "ID"}, table)
@@ -136,7 +138,7 @@ knows are listed, each with the command that ends it.`,
 			}
 			query, also := url.Values{"hand_over": {"true"}}, ""
 			if !handOver {
-				var keys []record[apiKeyRow]
+				var keys []record[shape.APIKey]
 				if err := c.get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
 					return err
 				}
@@ -163,7 +165,7 @@ knows are listed, each with the command that ends it.`,
 }
 
 // keysMadeBy names the keys of the list that descend from a key.
-func keysMadeBy(keys []record[apiKeyRow], id string) (names []string) {
+func keysMadeBy(keys []record[shape.APIKey], id string) (names []string) {
 	for _, k := range keys {
 		if k.V.CreatedBy == id {
 			names = slices.Concat(names, []string{k.V.Name}, keysMadeBy(keys, k.V.ID))
@@ -178,7 +180,7 @@ func resolveAPIKey(cmd *cobra.Command, c *client, arg string) (string, error) {
 		return id, nil
 	}
 	prefix := strings.ToLower(strings.ReplaceAll(arg, "-", ""))
-	var keys []record[apiKeyRow]
+	var keys []record[shape.APIKey]
 	if err := c.get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
 		return "", err
 	}

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newAuditCommand(opts *options) *cobra.Command {
@@ -47,7 +49,7 @@ with the rows that belong to no project.`,
 				"since": since, "cursor": f.cursor} {
 				setNonEmpty(query, key, value)
 			}
-			rows, next, err := list[auditRow](cmd.Context(), c, path, query, f.limit)
+			rows, next, err := list[shape.AuditEntry](cmd.Context(), c, path, query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -57,8 +59,8 @@ with the rows that belong to no project.`,
 			table := make([][]string, 0, len(rows))
 			for _, r := range rows {
 				a := r.V
-				table = append(table, []string{opts.out.when(a.OccurredAt), a.Action, dash(text(a.Outcome)), dash(text(a.UserID)),
-					dash(text(a.SourceIP)), dash(text(a.TargetType)) + "/" + dash(text(a.TargetID)), cut(jsonText(a.Metadata), 80)})
+				table = append(table, []string{opts.out.when(&a.OccurredAt), a.Action, dash(a.Outcome), dash(text(a.UserID)),
+					dash(text(a.SourceIP)), dash(a.TargetType) + "/" + dash(text(a.TargetID)), cut(jsonText(a.Metadata), 80)})
 			}
 			return opts.out.table([]string{"OCCURRED", "ACTION", "OUTCOME", "BY", "FROM", "TARGET", "METADATA"}, table)
 		},
@@ -102,7 +104,7 @@ func newAuditVerifyCommand(opts *options) *cobra.Command {
 			if !cmd.Flags().Changed("request-timeout") {
 				c.timeout = verifyPatience
 			}
-			var v record[auditVerdict]
+			var v record[shape.AuditVerdict]
 			if err := c.post(cmd.Context(), "/audit/verify", nil, &v); err != nil {
 				return err
 			}

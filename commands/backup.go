@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/fault"
 	"signalbox/store"
+	"signalbox/transport/api/shape"
 )
 
 // upkeepPatience is the default wait for backups, checks and vacuums, which read the whole database.
@@ -86,13 +87,6 @@ func inUse(err error, hint string) error {
 	return e
 }
 
-// backupResult is the answer of the server, also made up for a stopped appliance.
-type backupResult struct {
-	Path      string  `json:"path"`
-	SizeBytes int64   `json:"size_bytes"`
-	Seconds   float64 `json:"seconds"`
-}
-
 func newBackupCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup FILE",
@@ -116,7 +110,7 @@ are not in it either: copy the directory media of the data directory afterwards.
 			if err != nil {
 				return err
 			}
-			var r backupResult
+			var r shape.Backup
 			body := map[string]string{"path": path}
 			err = u.do(cmd.Context(), "/backup", nil, body, &r, func(f *store.File) error {
 				r, err = opts.backupStopped(cmd.Context(), f, path)
@@ -137,17 +131,17 @@ are not in it either: copy the directory media of the data directory afterwards.
 	}
 }
 
-func (o *options) backupStopped(ctx context.Context, f *store.File, path string) (backupResult, error) {
+func (o *options) backupStopped(ctx context.Context, f *store.File, path string) (shape.Backup, error) {
 	o.out.say("no appliance is running; copying the database itself")
 	start := o.now()
 	if err := f.Backup(ctx, path); err != nil {
-		return backupResult{}, err
+		return shape.Backup{}, err
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return backupResult{}, err
+		return shape.Backup{}, err
 	}
-	return backupResult{Path: path, SizeBytes: info.Size(), Seconds: o.now().Sub(start).Seconds()}, nil
+	return shape.Backup{Path: path, SizeBytes: info.Size(), Seconds: o.now().Sub(start).Seconds()}, nil
 }
 
 // sayKeepSecret reminds of what no copy of the database holds.

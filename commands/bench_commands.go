@@ -10,6 +10,7 @@ import (
 
 	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/api/shape"
 )
 
 // commandsResult is what the round trips measured.
@@ -70,7 +71,7 @@ func roundTrip(ctx context.Context, pool *benchPool, received <-chan receipt) (g
 	defer cancel()
 	body := map[string]any{"agent_id": pool.ids[0], "engine": "celery", "task_id": uuid.NewString()}
 	start := time.Now()
-	var cmd record[commandRow]
+	var cmd record[shape.Command]
 	if err := pool.scope.post(ctx, pool.scope.path("commands", "cancel-task"), body, &cmd); err != nil {
 		return 0, 0, fmt.Errorf("issue: %w", err)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/archiveclient"
 	"signalbox/transport/archivesim"
 )
@@ -144,7 +145,7 @@ func (l *daemonLoad) inventory(ctx context.Context, question map[string]any, ent
 	question["wait"] = int(benchAnswer / time.Second)
 	begun := time.Now()
 	err := inParallel(ctx, len(l.daemons), len(l.daemons), func(ctx context.Context, i int) error {
-		var a queryAnswer
+		var a shape.InventoryQuery
 		if err := l.client.post(ctx, "/daemons/"+l.daemons[i].ID().String()+"/inventory", question, &a); err != nil {
 			return err
 		}
@@ -175,7 +176,7 @@ func (l *daemonLoad) openRoutes(ctx context.Context) error {
 		p := l.pairs[i]
 		body := map[string]any{"name": fmt.Sprintf("%s-route-%d", l.run, i+1), "source": p.source.ID(), "target": p.target.ID(),
 			"source_root": archivesim.OutboxRoot, "target_root": archivesim.ReceiveRoot}
-		var r record[routeRow]
+		var r record[shape.RouteDetail]
 		// Not broken off by an interrupt: what it made would not be known.
 		if err := l.client.post(context.WithoutCancel(ctx), "/routes", body, &r); err != nil {
 			return fmt.Errorf("create route: %w", err)
@@ -228,11 +229,7 @@ func (l *daemonLoad) work(ctx context.Context, r *daemonsReport) error {
 
 // job previews one transfer, starts it and waits until its target was told that it is over.
 func (l *daemonLoad) job(ctx context.Context, p *daemonPair) error {
-	var v struct {
-		ID    string        `json:"id"`
-		State string        `json:"state"`
-		Error *archiveFault `json:"error"`
-	}
+	var v shape.Preview
 	body := map[string]any{"operation": "transfer", "source": map[string]any{"daemon": p.source.ID(),
 		"resource": archivesim.ResourceID(int(p.next.Add(1)))}, "target": map[string]any{"daemon": p.target.ID()}, "route": p.route,
 		"destination": map[string]any{"root": archivesim.ContentRoot}}
@@ -245,7 +242,7 @@ func (l *daemonLoad) job(ctx context.Context, p *daemonPair) error {
 	}
 	l.previews.record(time.Since(at))
 	at = time.Now()
-	var j record[jobRow]
+	var j record[shape.Job]
 	if err := l.client.post(context.WithoutCancel(ctx), "/jobs", map[string]any{"preview_id": v.ID}, &j); err != nil {
 		return fmt.Errorf("start: %w", err)
 	}
@@ -307,7 +304,7 @@ func (l *daemonLoad) jobClosed(id string, final pb.JobState) {
 
 // state says how a job stands, for an error.
 func (l *daemonLoad) state(ctx context.Context, id string) string {
-	var j record[jobRow]
+	var j record[shape.Job]
 	if err := l.client.get(context.WithoutCancel(ctx), "/jobs/"+id, nil, &j); err != nil {
 		return err.Error()
 	}
@@ -325,18 +322,13 @@ func (l *daemonLoad) state(ctx context.Context, id string) string {
 func (l *daemonLoad) storedAnswers(ctx context.Context) (quantiles, error) {
 	var each histogram
 	err := inParallel(ctx, len(l.sampled), benchParallel, func(ctx context.Context, i int) error {
-		var j struct {
-			Commands []struct {
-				IssuedAt time.Time  `json:"issued_at"`
-				AckedAt  *time.Time `json:"acked_at"`
-			} `json:"commands"`
-		}
+		var j shape.JobDetail
 		if err := l.client.get(ctx, "/jobs/"+l.sampled[i], nil, &j); err != nil {
 			return fmt.Errorf("read job: %w", err)
 		}
 		for _, c := range j.Commands {
 			if c.AckedAt != nil {
-				each.record(c.AckedAt.Sub(c.IssuedAt))
+				each.record(c.AckedAt.Std().Sub(c.IssuedAt.Std()))
 			}
 		}
 		return nil
@@ -354,8 +346,8 @@ func (l *daemonLoad) awaitCancelled(ctx context.Context, id string, closed <-cha
 		case <-ctx.Done():
 			return false
 		case <-time.After(time.Second):
-			var j record[jobRow]
-			if l.client.get(ctx, "/jobs/"+id, nil, &j) == nil && j.V.ended() {
+			var j record[shape.Job]
+			if l.client.get(ctx, "/jobs/"+id, nil, &j) == nil && j.V.Ended() {
 				return true
 			}
 		}

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"signalbox/transport/api/shape"
 )
 
 func TestBenchDaemonsMeasures(t *testing.T) {
@@ -36,7 +38,7 @@ func TestBenchDaemonsMeasures(t *testing.T) {
 	}
 	// Every job that was begun has ended well, and its daemons and routes are as the help says.
 	var jobs struct {
-		Items []jobRow `json:"items"`
+		Items []shape.Job `json:"items"`
 	}
 	runJSON(t, r, ExitOK, &jobs, "jobs", "list")
 	if len(jobs.Items) < 3 {
@@ -54,7 +56,7 @@ func TestBenchDaemonsMeasures(t *testing.T) {
 func noRoutes(t *testing.T, r *run) {
 	t.Helper()
 	var routes struct {
-		Items []routeRow `json:"items"`
+		Items []shape.Route `json:"items"`
 	}
 	runJSON(t, r, ExitOK, &routes, "routes", "list")
 	if len(routes.Items) != 0 {
@@ -154,7 +156,7 @@ func TestBenchDaemonsCleansUpAfterAnInterrupt(t *testing.T) {
 		t.Fatal(err)
 	}
 	var jobs struct {
-		Items []jobRow `json:"items"`
+		Items []shape.Job `json:"items"`
 	}
 	runJSON(t, r, ExitOK, &jobs, "jobs", "list", "--open")
 	if len(jobs.Items) != 0 {

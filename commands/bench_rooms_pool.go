@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/secret"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/roomclient"
 )
 
@@ -127,7 +128,7 @@ func (p *roomsPool) makeRoom(ctx context.Context, room *benchRoom, name string) 
 		ids = append(ids, c.AgentID.String())
 	}
 	founders := ids[:min(len(ids), benchFounders)]
-	var r record[roomRow]
+	var r record[shape.RoomDetail]
 	body := map[string]any{"name": name, "description": "of signalbox bench rooms", "agent_ids": founders, "request_id": name}
 	if err := p.client.post(context.WithoutCancel(ctx), "/rooms", body, &r); err != nil {
 		return fmt.Errorf("create room %s: %w", name, err)

@@ -10,34 +10,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
-// bulkRetryRow is a bulk retry as the server shows it.
-type bulkRetryRow struct {
-	ID         string     `json:"id"`
-	Status     string     `json:"status"`
-	Engine     string     `json:"engine"`
-	AgentID    *string    `json:"agent_id"`
-	Total      int        `json:"total"`
-	Waiting    int        `json:"waiting"`
-	InFlight   int        `json:"in_flight"`
-	Completed  int        `json:"completed"`
-	Failed     int        `json:"failed"`
-	TimedOut   int        `json:"timeout"`
-	Refused    int        `json:"refused"`
-	Cancelled  int        `json:"cancelled"`
-	WaitingFor *string    `json:"waiting_for"`
-	Error      *string    `json:"error"`
-	IssuedBy   *string    `json:"issued_by"`
-	CreatedAt  *time.Time `json:"created_at"`
-	EndedAt    *time.Time `json:"ended_at"`
-	TimeoutAt  *time.Time `json:"timeout_at"`
-}
-
-func (b *bulkRetryRow) terminal() bool { return commandRow{Status: b.Status}.terminal() }
-
-// progress is the counts in words, those that are 0 left out.
-func (b *bulkRetryRow) progress() string {
+// bulkProgress is the counts in words, those that are 0 left out.
+func bulkProgress(b *shape.BulkRetry) string {
 	s := fmt.Sprintf("%d of %d retried", b.Completed, b.Total)
 	for _, part := range []struct {
 		n    int
@@ -48,7 +26,7 @@ func (b *bulkRetryRow) progress() string {
 			s += fmt.Sprintf(", %d %s", part.n, part.word)
 		}
 	}
-	if b.WaitingFor != nil && !b.terminal() {
+	if b.WaitingFor != nil && !b.Terminal() {
 		s += ": " + *b.WaitingFor
 	}
 	return s
@@ -88,7 +66,7 @@ func newBulkRetriesListCommand(opts *options) *cobra.Command {
 				query.Set("open", "true")
 			}
 			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[bulkRetryRow](cmd.Context(), s, s.path("bulk-retry-requests"), query, f.limit)
+			rows, next, err := list[shape.BulkRetry](cmd.Context(), s, s.path("bulk-retry-requests"), query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -97,7 +75,7 @@ func newBulkRetriesListCommand(opts *options) *cobra.Command {
 			}
 			table := make([][]string, 0, len(rows))
 			for _, r := range rows {
-				table = append(table, []string{r.V.ID, r.V.Engine, r.V.Status, opts.out.when(r.V.CreatedAt), cut(r.V.progress(), 100)})
+				table = append(table, []string{r.V.ID, r.V.Engine, r.V.Status, opts.out.when(&r.V.CreatedAt), cut(bulkProgress(&r.V), 100)})
 			}
 			return opts.out.table([]string{"ID", "ENGINE", "STATE", "STARTED", "PROGRESS"}, table)
 		},
@@ -118,24 +96,14 @@ func (o *options) resolveBulkRetry(cmd *cobra.Command, arg string) (*scope, stri
 	return s, id, err
 }
 
-func (o *options) showBulkRetry(b record[bulkRetryRow]) error {
+func (o *options) showBulkRetry(b record[shape.BulkRetry]) error {
 	if o.json {
 		return o.out.object("bulk_retry", b)
 	}
 	v := b.V
 	return o.out.facts([2]string{"id", v.ID}, [2]string{"state", v.Status}, [2]string{"engine", v.Engine}, [2]string{"agent", text(v.AgentID)},
-		[2]string{"progress", v.progress()}, [2]string{"issued by", text(v.IssuedBy)}, [2]string{"started", o.out.when(v.CreatedAt)},
+		[2]string{"progress", bulkProgress(&v)}, [2]string{"issued by", text(v.IssuedBy)}, [2]string{"started", o.out.when(&v.CreatedAt)},
 		[2]string{"ended", o.out.when(v.EndedAt)}, [2]string{"error", text(v.Error)})
-}
-
-// bulkTaskRow is one task of a bulk retry.
-type bulkTaskRow struct {
-	Position  int     `json:"position"`
-	TaskID    string  `json:"task_id"`
-	TaskName  string  `json:"task_name"`
-	Status    string  `json:"status"`
-	CommandID *string `json:"command_id"`
-	Error     *string `json:"error"`
 }
 
 func newBulkRetriesShowCommand(opts *options) *cobra.Command {
@@ -158,7 +126,7 @@ to an agent and can be retried again; one that timed out was, and may have been 
 				return err
 			}
 			if !tasks && f.state == "" {
-				var b record[bulkRetryRow]
+				var b record[shape.BulkRetry]
 				if err := s.get(cmd.Context(), s.path("bulk-retry-requests", id), nil, &b); err != nil {
 					return err
 				}
@@ -167,7 +135,7 @@ to an agent and can be retried again; one that timed out was, and may have been 
 			query := url.Values{}
 			setNonEmpty(query, "status", f.state)
 			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[bulkTaskRow](cmd.Context(), s, s.path("bulk-retry-requests", id, "tasks"), query, f.limit)
+			rows, next, err := list[shape.BulkTask](cmd.Context(), s, s.path("bulk-retry-requests", id, "tasks"), query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -203,7 +171,7 @@ some were not, 7 when it timed out. Interrupting leaves it going.`,
 			if err != nil {
 				return err
 			}
-			var b record[bulkRetryRow]
+			var b record[shape.BulkRetry]
 			if err := s.get(cmd.Context(), s.path("bulk-retry-requests", id), nil, &b); err != nil {
 				return err
 			}
@@ -216,13 +184,13 @@ some were not, 7 when it timed out. Interrupting leaves it going.`,
 const bulkProgressEvery = 500 * time.Millisecond
 
 // watchBulkRetry shows progress: the stream of commands says when to look again. With lastOnly it shows one document at the end.
-func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[bulkRetryRow], lastOnly bool) error {
+func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[shape.BulkRetry], lastOnly bool) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	shown, last := "", time.Time{}
 	show := func() error {
 		last = o.now()
-		if line := b.V.Status + " " + b.V.progress(); lastOnly || line == shown {
+		if line := b.V.Status + " " + bulkProgress(&b.V); lastOnly || line == shown {
 			return nil
 		} else {
 			shown = line
@@ -235,11 +203,11 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[bulkRet
 			o.out.wrote = true
 			return o.out.writeLine(line)
 		}
-		o.out.text("%s  %s", shortID(b.V.ID), oneLine(b.V.progress()))
+		o.out.text("%s  %s", shortID(b.V.ID), oneLine(bulkProgress(&b.V)))
 		return nil
 	}
 	look := func(ctx context.Context) error {
-		var latest record[bulkRetryRow]
+		var latest record[shape.BulkRetry]
 		if err := s.get(ctx, s.path("bulk-retry-requests", b.V.ID), nil, &latest); err != nil {
 			return err
 		}
@@ -247,7 +215,7 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[bulkRet
 		if err := show(); err != nil {
 			return err
 		}
-		if b.V.terminal() {
+		if b.V.Terminal() {
 			return errStop
 		}
 		return nil
@@ -255,7 +223,7 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[bulkRet
 	if err := show(); err != nil {
 		return err
 	}
-	if !b.V.terminal() {
+	if !b.V.Terminal() {
 		follow := &stream{client: s.client, path: s.path("commands", "stream"), query: url.Values{}, follow: true, delay: o.retryDelay,
 			notice: o.out.say, opened: look}
 		err := follow.run(ctx, func(rec *streamRecord) error {
@@ -282,7 +250,7 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[bulkRet
 	case "timeout":
 		return exitf(ExitTimeout, "bulk retry %s timed out: %s", b.V.ID, oneLine(text(b.V.Error)))
 	case "cancelled":
-		return exitf(ExitFailed, "bulk retry %s was cancelled: %s", b.V.ID, b.V.progress())
+		return exitf(ExitFailed, "bulk retry %s was cancelled: %s", b.V.ID, bulkProgress(&b.V))
 	}
 	exit := exitf(ExitFailed, "bulk retry %s: %s", b.V.ID, oneLine(text(b.V.Error)))
 	exit.hint = "`signalbox bulk-retries show " + b.V.ID + " --tasks --state failed` says why"
@@ -306,7 +274,7 @@ still counted. Exit code 5 when it has ended.`,
 			if err := confirm.ask(opts, fmt.Sprintf("Cancel bulk retry %s?", id)); err != nil {
 				return err
 			}
-			var b record[bulkRetryRow]
+			var b record[shape.BulkRetry]
 			if err := s.post(cmd.Context(), s.path("bulk-retry-requests", id, "cancel"), nil, &b); err != nil {
 				return err
 			}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 // bulkFilter are the flags that choose tasks.
@@ -70,24 +72,7 @@ func bareTaskIDs(engine string, args []string) (string, []string, error) {
 	return engine, ids, nil
 }
 
-// bulkPlan is what a dry run says.
-type bulkPlan struct {
-	Count      int     `json:"count"`
-	More       bool    `json:"more"`
-	LeftOut    int     `json:"left_out"`
-	Until      string  `json:"until"`
-	WaitingFor *string `json:"waiting_for"`
-	Engine     *string `json:"engine"`
-	Tasks      []struct {
-		TaskID     string     `json:"task_id"`
-		TaskName   string     `json:"task_name"`
-		Queue      *string    `json:"queue"`
-		State      string     `json:"state"`
-		FinishedAt *time.Time `json:"finished_at"`
-	} `json:"tasks"`
-}
-
-func (p *bulkPlan) leftOut() string {
+func leftOutText(p *shape.BulkPlan) string {
 	return fmt.Sprintf("%d left out: their retry is under way or has succeeded since they failed", p.LeftOut)
 }
 
@@ -141,7 +126,7 @@ when some were not, 7 when it timed out.`,
 				}
 			}
 			body["dry_run"] = true
-			var plan record[bulkPlan]
+			var plan record[shape.BulkPlan]
 			if err := s.post(cmd.Context(), s.path("bulk-retry-requests"), body, &plan); err != nil {
 				return err
 			}
@@ -170,10 +155,10 @@ when some were not, 7 when it timed out.`,
 			body["confirm_count"] = plan.V.Count
 			if key != "" {
 				body["idempotency_key"] = key
-			} else if plan.V.Until != "" {
+			} else if !plan.V.Until.Std().IsZero() {
 				chosen["until"] = plan.V.Until // what was counted; under a key a repeat must ask for the same
 			}
-			var b record[bulkRetryRow]
+			var b record[shape.BulkRetry]
 			if err := s.post(cmd.Context(), s.path("bulk-retry-requests"), body, &b); err != nil {
 				return err
 			}
@@ -198,13 +183,13 @@ when some were not, 7 when it timed out.`,
 
 func matching(n int) string { return count(n, "task matches", "tasks match") }
 
-func (o *options) planText(p bulkPlan) string {
+func (o *options) planText(p shape.BulkPlan) string {
 	s := matching(p.Count)
 	if p.More {
 		s += "; more do, the oldest are taken: see --max"
 	}
 	if p.LeftOut > 0 {
-		s += "; " + p.leftOut()
+		s += "; " + leftOutText(&p)
 	}
 	for i, t := range p.Tasks {
 		if i == 5 {
@@ -216,14 +201,14 @@ func (o *options) planText(p bulkPlan) string {
 	return s
 }
 
-func (o *options) showPlan(p bulkPlan) error {
+func (o *options) showPlan(p shape.BulkPlan) error {
 	more := ""
 	if p.More {
 		more = " (and more: the oldest are taken, see --max)"
 	}
 	o.out.text("would retry %s%s", count(p.Count, "task", "tasks"), more)
 	if p.LeftOut > 0 {
-		o.out.text("%s", p.leftOut())
+		o.out.text("%s", leftOutText(&p))
 	}
 	if p.WaitingFor != nil {
 		o.out.text("they would wait: %s", oneLine(*p.WaitingFor))

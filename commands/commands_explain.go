@@ -2,6 +2,8 @@ package commands
 
 import (
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newCommandsExplainCommand(opts *options) *cobra.Command {
@@ -25,7 +27,7 @@ of the connection that it was made on. A beginning of an id must be unique among
 				return opts.explainJob(cmd.Context(), at.client, at.id)
 			}
 			s, id := at.scope, at.id
-			var e record[explanation]
+			var e record[shape.CommandExplanation]
 			if err := s.get(cmd.Context(), s.path("commands", id, "explain"), nil, &e); err != nil {
 				return err
 			}
@@ -37,7 +39,7 @@ of the connection that it was made on. A beginning of an id must be unique among
 	}
 }
 
-func (o *options) showExplanation(e explanation) error {
+func (o *options) showExplanation(e shape.CommandExplanation) error {
 	o.out.text("%s", printable(e.Summary))
 	if len(e.Sentences) > 0 {
 		o.out.text("")
@@ -55,7 +57,7 @@ func (o *options) showExplanation(e explanation) error {
 			return err
 		}
 	}
-	if e.Next != nil && e.Next.What != "" {
+	if e.Next.What != "" {
 		at := ""
 		if e.Next.At != nil {
 			at = ", " + o.out.when(e.Next.At)
@@ -65,7 +67,7 @@ func (o *options) showExplanation(e explanation) error {
 	return o.showDeliveries(e.Deliveries)
 }
 
-func (o *options) showDeliveries(deliveries []delivery) error {
+func (o *options) showDeliveries(deliveries []shape.Delivery) error {
 	if len(deliveries) == 0 {
 		return nil
 	}
@@ -73,7 +75,7 @@ func (o *options) showDeliveries(deliveries []delivery) error {
 	rows := make([][]string, 0, len(deliveries))
 	for _, d := range deliveries {
 		rows = append(rows, []string{dash(itoa(d.Attempt)), d.Transport, dash(text(d.WorkerID)), d.Outcome,
-			o.out.when(d.ClaimedAt), o.out.when(d.SentAt), o.out.when(d.AckedAt), o.out.when(d.FinishedAt), text(d.Reason)})
+			o.out.when(&d.ClaimedAt), o.out.when(d.SentAt), o.out.when(d.AckedAt), o.out.when(d.FinishedAt), text(d.Reason)})
 	}
 	return o.out.table([]string{"ATTEMPT", "TRANSPORT", "WORKER", "OUTCOME", "CLAIMED", "SENT", "ACKED", "FINISHED", "REASON"}, rows)
 }

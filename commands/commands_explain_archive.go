@@ -5,45 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
-// daemonCommand is a command to an archive daemon with its ledger.
-type daemonCommand struct {
-	ID          string           `json:"id"`
-	Kind        string           `json:"kind"`
-	Step        *string          `json:"step"`
-	StepAttempt int              `json:"step_attempt"`
-	Daemon      string           `json:"daemon"`
-	State       string           `json:"state"`
-	Attempts    int              `json:"attempts"`
-	Deliveries  []daemonDelivery `json:"deliveries"`
-}
-
-type daemonDelivery struct {
-	Attempt    int        `json:"attempt"`
-	Generation int64      `json:"generation"`
-	SentAt     *time.Time `json:"sent_at"`
-	AckedAt    *time.Time `json:"acked_at"`
-	Outcome    string     `json:"outcome"`
-	Reason     *string    `json:"reason"`
-}
-
-// what is the command in words.
-func (c *daemonCommand) what() string {
+// daemonCommandText is the command in words.
+func daemonCommandText(c *shape.DaemonCommand) string {
 	if c.Step == nil {
 		return words(c.Kind)
 	}
 	return words(c.Kind) + " " + strings.ToUpper(*c.Step)
-}
-
-type daemonCommandExplanation struct {
-	Command daemonCommand `json:"command"`
-	jobExplanation
 }
 
 // planeID is what an id of `commands explain` stands for: a command to an agent, a command to a daemon, or a job.
@@ -111,7 +85,7 @@ func (o *options) onAnyPlane(cmd *cobra.Command, arg string) (planeID, error) {
 
 // archiveMatches asks the archive plane what a text stands for: for nothing where the plane is turned off, or where the
 // caller may not look.
-func (c *client) archiveMatches(ctx context.Context, kind, text string) ([]idName, error) {
+func (c *client) archiveMatches(ctx context.Context, kind, text string) ([]shape.Named, error) {
 	matches, err := c.matches(ctx, kind, text, nil)
 	if fault.Is(err, fault.NotFound) || fault.Is(err, fault.Forbidden) {
 		return nil, nil
@@ -140,29 +114,29 @@ func (o *options) pointToArchive(cmd *cobra.Command, arg string, err error) erro
 
 // explainDaemonCommand says where a command to a daemon stands.
 func (o *options) explainDaemonCommand(ctx context.Context, c *client, id string) error {
-	var e record[daemonCommandExplanation]
+	var e record[shape.DaemonCommandExplanation]
 	if err := c.get(ctx, apiPath("archive", "commands", id, "explain"), nil, &e); err != nil {
 		return err
 	}
 	if o.json {
 		return o.out.object("explanation", e)
 	}
-	return o.showArchiveExplanation(&e.V.jobExplanation, []daemonCommand{e.V.Command})
+	return o.showArchiveExplanation(&e.V.ArchiveExplanation, []shape.DaemonCommand{e.V.Command})
 }
 
 // explainJob says where a job stands.
 func (o *options) explainJob(ctx context.Context, c *client, id string) error {
-	var e record[jobExplanation]
+	var e record[shape.JobExplanation]
 	if err := c.get(ctx, apiPath("jobs", id, "explain"), nil, &e); err != nil {
 		return err
 	}
 	if o.json {
 		return o.out.object("explanation", e)
 	}
-	return o.showArchiveExplanation(&e.V, e.V.Commands)
+	return o.showArchiveExplanation(&e.V.ArchiveExplanation, e.V.Commands)
 }
 
-func (o *options) showArchiveExplanation(e *jobExplanation, commands []daemonCommand) error {
+func (o *options) showArchiveExplanation(e *shape.ArchiveExplanation, commands []shape.DaemonCommand) error {
 	o.out.text("%s\n", printable(e.Summary))
 	for _, sentence := range e.Sentences {
 		o.out.text("%s", printable(sentence))
@@ -172,7 +146,7 @@ func (o *options) showArchiveExplanation(e *jobExplanation, commands []daemonCom
 	var rows [][]string
 	for i := range commands {
 		c := &commands[i]
-		row := []string{c.ID, c.what(), c.Daemon, words(c.State)}
+		row := []string{c.ID, daemonCommandText(c), c.Daemon, words(c.State)}
 		if len(c.Deliveries) == 0 {
 			rows = append(rows, append(row, "-", "-", "-", "-", "-", ""))
 		}

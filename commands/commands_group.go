@@ -6,6 +6,8 @@ import (
 	"net/url"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newCommandsCommand(opts *options) *cobra.Command {
@@ -40,7 +42,7 @@ func newCommandsListCommand(opts *options) *cobra.Command {
 			}
 			setNonEmpty(query, "since", since)
 			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[commandRow](cmd.Context(), s, s.path("commands"), query, f.limit)
+			rows, next, err := list[shape.Command](cmd.Context(), s, s.path("commands"), query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -54,7 +56,7 @@ func newCommandsListCommand(opts *options) *cobra.Command {
 			table := make([][]string, 0, len(rows))
 			for _, r := range rows {
 				table = append(table, []string{r.V.ID, r.V.Action, targetText(r.V), r.V.Status, dash(names.of(text(r.V.AgentID))),
-					opts.out.when(r.V.IssuedAt), cut(text(r.V.Error), 60)})
+					opts.out.when(&r.V.IssuedAt), cut(text(r.V.Error), 60)})
 			}
 			return opts.out.table([]string{"ID", "ACTION", "TARGET", "STATE", "AGENT", "ISSUED", "ERROR"}, table)
 		},
@@ -98,7 +100,7 @@ func setNonEmpty(query url.Values, key, value string) {
 	}
 }
 
-func targetText(c commandRow) string {
+func targetText(c shape.Command) string {
 	return fmt.Sprintf("%s/%s", c.TargetType, dash(text(c.TargetID)))
 }
 
@@ -114,7 +116,7 @@ func newCommandsShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return opts.pointToArchive(cmd, args[0], err)
 			}
-			var c record[commandRow]
+			var c record[shape.Command]
 			if err := s.get(cmd.Context(), s.path("commands", id), nil, &c); err != nil {
 				return opts.pointToArchive(cmd, args[0], err)
 			}
@@ -145,7 +147,7 @@ func (n agentNames) of(id string) string {
 
 // agentNames asks for the names. They only help to read: without them, ids are shown.
 func (s *scope) agentNames(ctx context.Context) agentNames {
-	var agents []record[agentRow]
+	var agents []record[shape.Agent]
 	names := agentNames{}
 	if s.get(ctx, s.path("agents"), url.Values{"include_revoked": {"true"}}, &agents) != nil {
 		return names
@@ -158,14 +160,14 @@ func (s *scope) agentNames(ctx context.Context) agentNames {
 
 // agentText is the name and the id of an agent.
 func (s *scope) agentText(ctx context.Context, id string) string {
-	var a record[agentRow]
+	var a record[shape.AgentDetail]
 	if id == "" || s.get(ctx, s.path("agents", id), nil, &a) != nil || a.V.Name == "" {
 		return id
 	}
 	return a.V.Name + " (" + id + ")"
 }
 
-func (o *options) showCommand(ctx context.Context, s *scope, c record[commandRow], more ...field) error {
+func (o *options) showCommand(ctx context.Context, s *scope, c record[shape.Command], more ...field) error {
 	if o.json {
 		return o.out.document(append([]field{{"command", c}}, more...)...)
 	}
@@ -173,18 +175,18 @@ func (o *options) showCommand(ctx context.Context, s *scope, c record[commandRow
 	return o.out.facts(
 		[2]string{"id", v.ID}, [2]string{"action", v.Action}, [2]string{"target", targetText(v)},
 		[2]string{"state", v.Status}, [2]string{"agent", s.agentText(ctx, text(v.AgentID))}, [2]string{"issued by", text(v.IssuedBy)},
-		[2]string{"issued", o.out.when(v.IssuedAt)}, [2]string{"dispatched", o.out.when(v.DispatchedAt)},
+		[2]string{"issued", o.out.when(&v.IssuedAt)}, [2]string{"dispatched", o.out.when(v.DispatchedAt)},
 		[2]string{"completed", o.out.when(v.CompletedAt)}, [2]string{"times out", timeoutText(o, v)},
 		[2]string{"payload", string(v.Payload)}, [2]string{"result", jsonText(v.Result)}, [2]string{"error", text(v.Error)},
 		[2]string{"caveat", v.Caveat})
 }
 
 // timeoutText is shown only while the deadline still matters.
-func timeoutText(o *options, c commandRow) string {
-	if c.terminal() {
+func timeoutText(o *options, c shape.Command) string {
+	if c.Terminal() {
 		return ""
 	}
-	return o.out.when(c.TimeoutAt)
+	return o.out.when(&c.TimeoutAt)
 }
 
 // jsonText is the text of a JSON value, "" for null.
@@ -212,7 +214,7 @@ only settles the record, and a result that comes later changes nothing. Exit cod
 			if err := confirm.ask(opts, fmt.Sprintf("Cancel command %s?", id)); err != nil {
 				return err
 			}
-			var c record[commandRow]
+			var c record[shape.Command]
 			if err := s.post(cmd.Context(), s.path("commands", id, "cancel"), nil, &c); err != nil {
 				return err
 			}

@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 // issueRequest is one command to issue: the route below /commands ("" for the generic one) and its body without the
@@ -185,7 +186,7 @@ func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) err
 }
 
 // postCommand issues a command. offline tells that it was kept for an agent that is away.
-func (s *scope) postCommand(ctx context.Context, req issueRequest, f issueFlags) (c record[commandRow], offline bool, err error) {
+func (s *scope) postCommand(ctx context.Context, req issueRequest, f issueFlags) (c record[shape.Command], offline bool, err error) {
 	if f.idempotencyKey != "" {
 		req.body["idempotency_key"] = f.idempotencyKey
 	}
@@ -204,8 +205,8 @@ func (s *scope) postCommand(ctx context.Context, req issueRequest, f issueFlags)
 }
 
 // keptCommand finds the row that an agent_offline answer says was kept pending.
-func (s *scope) keptCommand(ctx context.Context, offline error) (record[commandRow], error) {
-	var c record[commandRow]
+func (s *scope) keptCommand(ctx context.Context, offline error) (record[shape.Command], error) {
+	var c record[shape.Command]
 	var api *apiError
 	if !errors.As(offline, &api) {
 		return c, offline
@@ -218,7 +219,7 @@ func (s *scope) keptCommand(ctx context.Context, offline error) (record[commandR
 }
 
 // waitFor follows the command until it is finished, shows it, and returns its outcome as the exit.
-func (o *options) waitFor(ctx context.Context, s *scope, c record[commandRow], timeout time.Duration) error {
+func (o *options) waitFor(ctx context.Context, s *scope, c record[shape.Command], timeout time.Duration) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	waitCtx, cancel := context.WithTimeout(ctx, timeout)
@@ -229,7 +230,7 @@ func (o *options) waitFor(ctx context.Context, s *scope, c record[commandRow], t
 	if ctx.Err() != nil {
 		return exitf(ExitFailed, "stopped waiting; command %s goes on", c.V.ID)
 	}
-	if err := o.showCommand(ctx, s, c, field{"timed_out", !c.V.terminal()}); err != nil {
+	if err := o.showCommand(ctx, s, c, field{"timed_out", !c.V.Terminal()}); err != nil {
 		return err
 	}
 	return outcome(c.V, timeout)
@@ -237,8 +238,8 @@ func (o *options) waitFor(ctx context.Context, s *scope, c record[commandRow], t
 
 // awaitCommand follows a command until it has ended or ctx has. The row is read again each time the stream has been opened: what
 // happened before that the stream does not tell.
-func (o *options) awaitCommand(ctx context.Context, s *scope, c *record[commandRow]) error {
-	if c == nil || c.V.terminal() || ctx.Err() != nil {
+func (o *options) awaitCommand(ctx context.Context, s *scope, c *record[shape.Command]) error {
+	if c == nil || c.V.Terminal() || ctx.Err() != nil {
 		return nil
 	}
 	follow := &stream{client: s.client, path: s.path("commands", "stream"), query: url.Values{"command_id": {c.V.ID}}, follow: true,
@@ -247,20 +248,20 @@ func (o *options) awaitCommand(ctx context.Context, s *scope, c *record[commandR
 }
 
 // recheck reads the row and ends the stream when the command is finished.
-func (s *scope) recheck(ctx context.Context, c *record[commandRow]) error {
-	var latest record[commandRow]
+func (s *scope) recheck(ctx context.Context, c *record[shape.Command]) error {
+	var latest record[shape.Command]
 	if err := s.get(ctx, s.path("commands", c.V.ID), nil, &latest); err != nil {
 		return err
 	}
 	*c = latest
-	if latest.V.terminal() {
+	if latest.V.Terminal() {
 		return errStop
 	}
 	return nil
 }
 
 // outcome is the exit of a waiting command: how the awaited command ended.
-func outcome(c commandRow, waited time.Duration) error {
+func outcome(c shape.Command, waited time.Duration) error {
 	switch c.Status {
 	case "completed":
 		if c.Action == "bulk_retry" {
@@ -280,7 +281,7 @@ func outcome(c commandRow, waited time.Duration) error {
 }
 
 // failedRetries is the exit of a completed bulk_retry: agents report success even when they could not retry every task.
-func failedRetries(c commandRow) error {
+func failedRetries(c shape.Command) error {
 	var result struct {
 		Failed   int               `json:"failed"`
 		Skipped  int               `json:"skipped"`

@@ -2,6 +2,8 @@ package commands
 
 import (
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 // streamFlags are common to commands that follow a stream.
@@ -74,7 +76,7 @@ func newCommandsWatchCommand(opts *options) *cobra.Command {
 				if err := opts.showTransition(rec); err != nil {
 					return err
 				}
-				if one && rec.Type == "transition" && (commandRow{Status: rec.Status}).terminal() {
+				if one && rec.Type == "transition" && (shape.Command{Status: rec.Status}).Terminal() {
 					return errStop
 				}
 				return nil
@@ -97,12 +99,12 @@ func (o *options) showTransition(rec *streamRecord) error {
 		return nil
 	}
 	c := rec.Command.V
-	line := o.out.stamp(rec.At) + "  " + shortID(c.ID) + "  " + pad(rec.word(), 11) + "  " + pad(rec.Status, 10) + "  " +
+	line := o.out.stamp(&rec.At) + "  " + shortID(c.ID) + "  " + pad(rec.word(), 11) + "  " + pad(rec.Status, 10) + "  " +
 		oneLine(c.Action+" "+targetText(c))
 	switch msg := text(c.Error); {
 	case text(rec.Detail) != "":
 		line += ": " + cut(oneLine(text(rec.Detail)), 80)
-	case msg != "" && rec.Status == c.Status && c.terminal():
+	case msg != "" && rec.Status == c.Status && c.Terminal():
 		// The row is as it stands now: its error belongs to the last transition only.
 		line += ": " + cut(oneLine(msg), 80)
 	}

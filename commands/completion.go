@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newCompletionCommand(opts *options) *cobra.Command {
@@ -75,7 +77,7 @@ func (o *options) completeAgents(cmd *cobra.Command, _ []string, prefix string) 
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	var agents []record[agentRow]
+	var agents []record[shape.Agent]
 	if err := s.get(ctx, s.path("agents"), nil, &agents); err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newConnectionsCommand(opts *options) *cobra.Command {
@@ -46,7 +48,7 @@ event (LAG), how it is attached, when it was last heard, and the client's versio
 				}
 				query.Set("agent", id)
 			}
-			var conns []record[connectionRow]
+			var conns []record[shape.Connection]
 			if err := c.get(cmd.Context(), "/connections", query, &conns); err != nil {
 				return err
 			}
@@ -66,7 +68,7 @@ event (LAG), how it is attached, when it was last heard, and the client's versio
 	return cmd
 }
 
-func claimNames(c connectionRow) string {
+func claimNames(c shape.Connection) string {
 	names := make([]string, 0, len(c.Claims))
 	for i := range c.Claims {
 		names = append(names, nameOf(&c.Claims[i]))
@@ -75,7 +77,7 @@ func claimNames(c connectionRow) string {
 }
 
 // attachment says over what the connection is read, and whether it waits for a claim.
-func attachment(c connectionRow) string {
+func attachment(c shape.Connection) string {
 	switch {
 	case !c.Attached:
 		return "no"
@@ -85,11 +87,11 @@ func attachment(c connectionRow) string {
 	return c.Transport
 }
 
-func beatAge(c connectionRow) string {
+func beatAge(c shape.Connection) string {
 	return (time.Duration(c.LastBeatAgeMS) * time.Millisecond).Round(100 * time.Millisecond).String()
 }
 
-func clientText(c connectionRow) string {
+func clientText(c shape.Connection) string {
 	return strings.TrimSpace(text(c.Client) + " " + text(c.ClientVersion))
 }
 
@@ -106,7 +108,7 @@ func newConnectionsShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r record[connectionRow]
+			var r record[shape.Connection]
 			if err := c.get(cmd.Context(), apiPath("connections", id), nil, &r); err != nil {
 				return err
 			}
@@ -118,7 +120,7 @@ func newConnectionsShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showConnection(c connectionRow) error {
+func (o *options) showConnection(c shape.Connection) error {
 	protocol, lease := itoa(c.Protocol)+" (the client declared none)", ""
 	if c.Declared != nil {
 		protocol = fmt.Sprintf("%d (the client speaks %d)", c.Protocol, *c.Declared)
@@ -132,7 +134,7 @@ func (o *options) showConnection(c connectionRow) error {
 		[2]string{"read up to", itoa(c.Cursor)}, [2]string{"behind", fmt.Sprintf("%d of %d", c.Lag, c.Head)},
 		[2]string{"generation", itoa(c.Generation)}, [2]string{"last beat", beatAge(c) + " ago"},
 		[2]string{"role", lease}, [2]string{"starts sessions", yesNo(c.SpawnCapable)}, [2]string{"client", clientText(c)},
-		[2]string{"protocol", protocol}, [2]string{"opened", o.out.when(c.OpenedAt)})
+		[2]string{"protocol", protocol}, [2]string{"opened", o.out.when(&c.OpenedAt)})
 	if err != nil || len(c.Placements) == 0 {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newDaemonsCommand(opts *options) *cobra.Command {
@@ -36,7 +38,7 @@ func newDaemonsListCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var rows []record[daemonRow]
+			var rows []record[shape.Daemon]
 			if err := c.get(cmd.Context(), "/daemons", nil, &rows); err != nil {
 				return err
 			}
@@ -45,7 +47,7 @@ func newDaemonsListCommand(opts *options) *cobra.Command {
 			}
 			table := make([][]string, 0, len(rows))
 			for _, r := range rows {
-				table = append(table, []string{r.V.Name, r.V.State, words(r.V.Role), r.V.Software, opts.out.when(r.V.LastSeenAt), dash(r.V.Remote), r.V.ID})
+				table = append(table, []string{r.V.Name, r.V.State, words(r.V.Role), r.V.Software, opts.out.when(&r.V.LastSeenAt), dash(r.V.Remote), r.V.ID})
 			}
 			return opts.out.table([]string{"NAME", "STATE", "ROLE", "SOFTWARE", "LAST SEEN", "FROM", "ID"}, table)
 		},
@@ -65,7 +67,7 @@ func newDaemonsShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var d record[daemonRow]
+			var d record[shape.DaemonDetail]
 			if err := c.get(cmd.Context(), apiPath("daemons", daemon.ID), nil, &d); err != nil {
 				return err
 			}
@@ -77,15 +79,15 @@ func newDaemonsShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showDaemon(d *daemonRow) error {
+func (o *options) showDaemon(d *shape.DaemonDetail) error {
 	skew := ""
 	if d.ClockSkewMS >= 1000 || d.ClockSkewMS <= -1000 {
 		skew = fmt.Sprintf("%+.1fs", float64(d.ClockSkewMS)/1000)
 	}
 	err := o.out.facts([2]string{"name", d.Name}, [2]string{"id", d.ID}, [2]string{"state", d.State}, [2]string{"role", words(d.Role)},
 		[2]string{"software", d.Software}, [2]string{"protocol", d.Version}, [2]string{"from", d.Remote},
-		[2]string{"connected", yesNo(d.Attached)}, [2]string{"registered", o.out.when(d.RegisteredAt)}, [2]string{"last seen", o.out.when(d.LastSeenAt)},
-		[2]string{"offline since", o.out.when(d.OfflineAt)}, [2]string{"clock is off by", skew}, [2]string{"known since", o.out.when(d.FirstSeenAt)},
+		[2]string{"connected", yesNo(d.Attached)}, [2]string{"registered", o.out.when(&d.RegisteredAt)}, [2]string{"last seen", o.out.when(&d.LastSeenAt)},
+		[2]string{"offline since", o.out.when(d.OfflineAt)}, [2]string{"clock is off by", skew}, [2]string{"known since", o.out.when(&d.FirstSeenAt)},
 		[2]string{"generation", itoa(d.Generation)}, [2]string{"can", strings.Join(d.Capabilities, ", ")})
 	if err != nil {
 		return err
@@ -101,7 +103,7 @@ func (o *options) showDaemon(d *daemonRow) error {
 		o.out.text("")
 		rows := make([][]string, 0, len(d.Views))
 		for _, v := range d.Views {
-			rows = append(rows, []string{words(v.Scope), itoa(v.Entries), o.out.when(v.CommittedAt)})
+			rows = append(rows, []string{words(v.Scope), itoa(v.Entries), o.out.when(&v.CommittedAt)})
 		}
 		if err := o.out.table([]string{"INVENTORY", "ENTRIES", "AS OF"}, rows); err != nil {
 			return err
@@ -114,7 +116,7 @@ func (o *options) showDaemon(d *daemonRow) error {
 	return nil
 }
 
-func (o *options) alertTable(alerts []alertRow) error {
+func (o *options) alertTable(alerts []shape.Alert) error {
 	rows := make([][]string, 0, len(alerts))
 	for _, a := range alerts {
 		about := "-"
@@ -124,7 +126,7 @@ func (o *options) alertTable(alerts []alertRow) error {
 		case a.DaemonID != nil:
 			about = "daemon " + *a.DaemonID
 		}
-		rows = append(rows, []string{itoa(a.ID), words(a.Kind), a.Detail, about, itoa(a.Times), o.out.when(a.LastAt), o.out.when(a.ClearedAt)})
+		rows = append(rows, []string{itoa(a.ID), words(a.Kind), a.Detail, about, itoa(a.Times), o.out.when(&a.LastAt), o.out.when(a.ClearedAt)})
 	}
 	return o.out.table([]string{"ALERT", "KIND", "DETAIL", "ABOUT", "TIMES", "LAST", "CLOSED"}, rows)
 }
@@ -190,7 +192,7 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 			if all {
 				query.Set("cleared", "true")
 			}
-			var rows []record[alertRow]
+			var rows []record[shape.Alert]
 			if err := c.get(cmd.Context(), "/alerts", query, &rows); err != nil {
 				return err
 			}

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 // What of the archive plane can be named by name, id or a beginning of its id, as the server calls it.
@@ -22,17 +23,17 @@ const (
 )
 
 // named asks what a text stands for. An exact name wins over beginnings of ids and parts of names.
-func (c *client) named(ctx context.Context, kind, arg string, query url.Values) (idName, error) {
+func (c *client) named(ctx context.Context, kind, arg string, query url.Values) (shape.Named, error) {
 	if arg == "" {
-		return idName{}, usagef("%s: name or id is empty", kind)
+		return shape.Named{}, usagef("%s: name or id is empty", kind)
 	}
 	matches, err := c.matches(ctx, kind, arg, query)
 	if err != nil {
-		return idName{}, err
+		return shape.Named{}, err
 	}
 	switch len(matches) {
 	case 0:
-		return idName{}, notFound("no %s %q", kind, arg)
+		return shape.Named{}, notFound("no %s %q", kind, arg)
 	case 1:
 		return matches[0], nil
 	}
@@ -40,14 +41,12 @@ func (c *client) named(ctx context.Context, kind, arg string, query url.Values) 
 	for _, m := range matches {
 		candidates = append(candidates, strings.TrimSpace(m.ID+" "+oneLine(m.Name)))
 	}
-	return idName{}, ambiguous(kind, arg, candidates)
+	return shape.Named{}, ambiguous(kind, arg, candidates)
 }
 
 // matches asks what a text stands for in the archive plane.
-func (c *client) matches(ctx context.Context, kind, text string, query url.Values) ([]idName, error) {
-	var answer struct {
-		Matches []idName `json:"matches"`
-	}
+func (c *client) matches(ctx context.Context, kind, text string, query url.Values) ([]shape.Named, error) {
+	var answer shape.Matches
 	if query == nil {
 		query = url.Values{}
 	}
@@ -58,13 +57,13 @@ func (c *client) matches(ctx context.Context, kind, text string, query url.Value
 }
 
 // archiveClient makes the client and resolves one argument.
-func (o *options) archiveClient(ctx context.Context, kind, arg string) (*client, idName, error) {
+func (o *options) archiveClient(ctx context.Context, kind, arg string) (*client, shape.Named, error) {
 	c, err := o.newClient()
 	if err != nil {
-		return nil, idName{}, err
+		return nil, shape.Named{}, err
 	}
 	if id, ok := fullID(arg); ok && kind == kindJob { // however old it is
-		return c, idName{ID: id}, nil
+		return c, shape.Named{ID: id}, nil
 	}
 	n, err := c.named(ctx, kind, arg, nil)
 	return c, n, err
@@ -79,7 +78,7 @@ func resourceName(arg string) string {
 }
 
 // resource finds a resource of a daemon in what is known of it; a daemon that was never asked is asked first.
-func (o *options) resource(ctx context.Context, c *client, daemon idName, arg string, wait time.Duration) (idName, error) {
+func (o *options) resource(ctx context.Context, c *client, daemon shape.Named, arg string, wait time.Duration) (shape.Named, error) {
 	query := url.Values{"daemon": {daemon.ID}}
 	found, err := c.named(ctx, kindResource, arg, query)
 	if !fault.Is(err, fault.NotFound) {
@@ -102,7 +101,7 @@ func (o *options) resource(ctx context.Context, c *client, daemon idName, arg st
 
 // jobResource finds the resource of a job. Content is not listed until its daemon has read it, so a part of a name counts
 // only when the daemon has said that nothing has exactly that name.
-func (o *options) jobResource(ctx context.Context, c *client, daemon idName, arg string, wait time.Duration) (idName, error) {
+func (o *options) jobResource(ctx context.Context, c *client, daemon shape.Named, arg string, wait time.Duration) (shape.Named, error) {
 	found, err := c.named(ctx, kindResource, arg, url.Values{"daemon": {daemon.ID}})
 	if arg == "" || err == nil && (found.Name == arg || found.ID == arg) {
 		return found, err
@@ -114,24 +113,24 @@ func (o *options) jobResource(ctx context.Context, c *client, daemon idName, arg
 		case askErr == nil, fault.Is(askErr, fault.Invalid): // an older server does not know the question
 			return o.resource(ctx, c, daemon, arg, wait)
 		case a.Error == nil || a.Error.Code != "busy":
-			return idName{}, askErr
+			return shape.Named{}, askErr
 		case !time.Now().Before(deadline):
 			exit := exitf(ExitTimeout, "daemon %s has not read %s within %s", daemon.Name, arg, wait)
 			exit.hint = "it goes on reading: try again later, or with a longer --wait"
-			return idName{}, exit
+			return shape.Named{}, exit
 		case pause == o.retryDelay:
 			o.out.say("waiting until %s has read %s", oneLine(daemon.Name), oneLine(arg))
 		}
 		select {
 		case <-time.After(min(pause, time.Until(deadline))):
 		case <-ctx.Done():
-			return idName{}, ctx.Err()
+			return shape.Named{}, ctx.Err()
 		}
 	}
 }
 
 // askInventory has a daemon asked, and waits for its answer.
-func (o *options) askInventory(ctx context.Context, c *client, daemon idName, body map[string]any, wait time.Duration) (queryAnswer, error) {
+func (o *options) askInventory(ctx context.Context, c *client, daemon shape.Named, body map[string]any, wait time.Duration) (shape.InventoryQuery, error) {
 	seconds := min(max(int(wait/time.Second), 1), 120)
 	body["wait"] = seconds
 	patient := *c
@@ -139,7 +138,7 @@ func (o *options) askInventory(ctx context.Context, c *client, daemon idName, bo
 	if o.stdio.IsTerminal {
 		o.out.say("asking %s", oneLine(daemon.Name))
 	}
-	var a queryAnswer
+	var a shape.InventoryQuery
 	if err := patient.post(ctx, apiPath("daemons", daemon.ID, "inventory"), body, &a); err != nil {
 		return a, err
 	}
@@ -155,7 +154,7 @@ func (o *options) askInventory(ctx context.Context, c *client, daemon idName, bo
 }
 
 // faultExit is the exit of a work that ended with an error of the archive plane.
-func faultExit(e *archiveFault, format string, args ...any) *exitError {
+func faultExit(e *shape.ArchiveError, format string, args ...any) *exitError {
 	code := ExitFailed
 	if e != nil && e.Retryable {
 		code = ExitDegraded
@@ -185,7 +184,7 @@ func (o *options) completeJobs(query string) cobra.CompletionFunc {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		values, _ := url.ParseQuery(query)
-		rows, _, err := list[jobRow](ctx, c, "/jobs", values, 100)
+		rows, _, err := list[shape.Job](ctx, c, "/jobs", values, 100)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -212,7 +211,7 @@ func (o *options) completeResources(cmd *cobra.Command, args []string, prefix st
 	}
 	query := url.Values{}
 	setNonEmpty(query, "text", prefix)
-	rows, _, err := list[resourceRow](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 100)
+	rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 100)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

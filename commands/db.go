@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/store"
+	"signalbox/transport/api/shape"
 )
 
 func newDBCommand(opts *options) *cobra.Command {
@@ -18,14 +19,6 @@ func newDBCommand(opts *options) *cobra.Command {
 	}
 	cmd.AddCommand(newDBCheckCommand(opts), newDBVacuumCommand(opts))
 	return cmd
-}
-
-type dbCheck struct {
-	OK            bool     `json:"ok"`
-	Quick         bool     `json:"quick"`
-	SchemaVersion int      `json:"schema_version"`
-	Seconds       float64  `json:"seconds"`
-	Problems      []string `json:"problems"`
 }
 
 func newDBCheckCommand(opts *options) *cobra.Command {
@@ -46,7 +39,7 @@ stopped. Nothing is changed. On a large database it takes minutes, and the write
 			if quick {
 				query.Set("quick", "true")
 			}
-			var r dbCheck
+			var r shape.Check
 			err = u.do(cmd.Context(), "/db/check", query, nil, &r, func(f *store.File) error {
 				r, err = opts.checkStopped(cmd.Context(), f, quick)
 				return err
@@ -61,15 +54,15 @@ stopped. Nothing is changed. On a large database it takes minutes, and the write
 	return cmd
 }
 
-func (o *options) checkStopped(ctx context.Context, f *store.File, quick bool) (dbCheck, error) {
+func (o *options) checkStopped(ctx context.Context, f *store.File, quick bool) (shape.Check, error) {
 	o.out.say("no appliance is running; checking %s itself", f.Path())
 	start := o.now()
 	problems, err := f.IntegrityCheck(ctx, quick)
-	return dbCheck{OK: len(problems) == 0, Quick: quick, SchemaVersion: f.SchemaVersion(),
+	return shape.Check{OK: len(problems) == 0, Quick: quick, SchemaVersion: f.SchemaVersion(),
 		Seconds: o.now().Sub(start).Seconds(), Problems: nonNil(problems)}, err
 }
 
-func (o *options) showCheck(r dbCheck) error {
+func (o *options) showCheck(r shape.Check) error {
 	if o.json {
 		if err := o.out.object("check", r); err != nil {
 			return err
@@ -90,12 +83,6 @@ func (o *options) showCheck(r dbCheck) error {
 	return nil
 }
 
-type dbVacuum struct {
-	BytesBefore int64   `json:"bytes_before"`
-	BytesAfter  int64   `json:"bytes_after"`
-	Seconds     float64 `json:"seconds"`
-}
-
 func newDBVacuumCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "vacuum",
@@ -110,7 +97,7 @@ wanted for something else.`,
 			if err != nil {
 				return err
 			}
-			var r dbVacuum
+			var r shape.Vacuum
 			err = u.do(cmd.Context(), "/db/vacuum", nil, nil, &r, func(f *store.File) error {
 				r, err = opts.vacuumStopped(cmd.Context(), f)
 				return err
@@ -127,7 +114,7 @@ wanted for something else.`,
 	}
 }
 
-func (o *options) vacuumStopped(ctx context.Context, f *store.File) (r dbVacuum, err error) {
+func (o *options) vacuumStopped(ctx context.Context, f *store.File) (r shape.Vacuum, err error) {
 	o.out.say("no appliance is running; vacuuming %s itself", f.Path())
 	start := o.now()
 	if r.BytesBefore, _, err = f.Space(ctx); err != nil {

@@ -8,22 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
-
-type deadLetterRow struct {
-	TaskID       string  `json:"task_id"`
-	TaskName     *string `json:"task_name"`
-	Queue        *string `json:"queue"`
-	FailedAt     *string `json:"failed_at"`
-	ErrorExcerpt *string `json:"error_excerpt"`
-	Attempts     *int64  `json:"attempts"`
-}
-
-type deadLetterPage struct {
-	Entries    []record[deadLetterRow] `json:"entries"`
-	NextCursor *string                 `json:"next_cursor"`
-	Total      *int64                  `json:"total"`
-}
 
 func newDeadLettersCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
@@ -59,7 +45,7 @@ each; 7 when none answered within 15 seconds; 1 when the agent failed.`,
 			query := url.Values{"engine": {engine}, "limit": {itoa(limit)}}
 			setNonEmpty(query, "queue", queue)
 			setNonEmpty(query, "cursor", cursor)
-			var p record[deadLetterPage]
+			var p record[shape.DeadLetterPage]
 			if err := s.get(cmd.Context(), s.path("dead-letters"), query, &p); err != nil {
 				return explainCandidates(err)
 			}
@@ -68,8 +54,8 @@ each; 7 when none answered within 15 seconds; 1 when the agent failed.`,
 			}
 			rows := make([][]string, 0, len(p.V.Entries))
 			for _, e := range p.V.Entries {
-				rows = append(rows, []string{e.V.TaskID, dash(text(e.V.TaskName)), dash(text(e.V.Queue)), number(e.V.Attempts),
-					dash(text(e.V.FailedAt)), cut(text(e.V.ErrorExcerpt), 80)})
+				rows = append(rows, []string{e.TaskID, dash(text(e.TaskName)), dash(text(e.Queue)), number(e.Attempts),
+					dash(text(e.FailedAt)), cut(text(e.ErrorExcerpt), 80)})
 			}
 			if err := opts.out.table([]string{"TASK", "NAME", "QUEUE", "ATTEMPTS", "FAILED", "ERROR"}, rows); err != nil {
 				return err

@@ -4,6 +4,8 @@ import (
 	"net/url"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newEventsCommand(opts *options) *cobra.Command {
@@ -69,7 +71,7 @@ func newEventsListCommand(opts *options) *cobra.Command {
 			}
 			setNonEmpty(query, "since", since)
 			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[eventRow](cmd.Context(), s, s.path("events"), query, f.limit)
+			rows, next, err := list[shape.Event](cmd.Context(), s, s.path("events"), query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -86,10 +88,10 @@ func newEventsListCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) eventTable(rows []record[eventRow]) error {
+func (o *options) eventTable(rows []record[shape.Event]) error {
 	table := make([][]string, 0, len(rows))
 	for _, r := range rows {
-		table = append(table, []string{o.out.when(r.V.OccurredAt), r.V.Kind, r.V.Engine, dash(r.V.TaskID), cut(string(r.V.Payload), 100)})
+		table = append(table, []string{o.out.when(&r.V.OccurredAt), r.V.Kind, r.V.Engine, dash(r.V.TaskID), cut(string(r.V.Payload), 100)})
 	}
 	return o.out.table([]string{"OCCURRED", "KIND", "ENGINE", "TASK", "DATA"}, table)
 }
@@ -148,7 +150,7 @@ func (o *options) showEvent(rec *streamRecord) error {
 	if err != nil {
 		return err
 	}
-	o.out.text("%s  %s  %s  %s  %s", o.out.stamp(e.OccurredAt), pad(oneLine(e.Kind), 15), oneLine(e.Engine),
+	o.out.text("%s  %s  %s  %s  %s", o.out.stamp(&e.OccurredAt), pad(oneLine(e.Kind), 15), oneLine(e.Engine),
 		dash(oneLine(e.TaskID)), cut(oneLine(string(e.Payload)), 120))
 	return nil
 }

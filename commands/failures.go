@@ -4,40 +4,11 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
-
-// failureRow is a group of failed tasks.
-type failureRow struct {
-	ID              string      `json:"id"`
-	CatchAll        bool        `json:"catch_all"`
-	Engine          string      `json:"engine"`
-	TaskName        string      `json:"task_name"`
-	ExceptionClass  string      `json:"exception_class"`
-	Frames          []string    `json:"frames"`
-	State           string      `json:"state"`
-	StateBy         *string     `json:"state_by"`
-	StateAt         *time.Time  `json:"state_at"`
-	Reopened        int         `json:"reopened"`
-	Failures        int64       `json:"failures"`
-	FirstSeenAt     *time.Time  `json:"first_seen_at"`
-	LastSeenAt      *time.Time  `json:"last_seen_at"`
-	SampleTaskID    string      `json:"sample_task_id"`
-	SampleException string      `json:"sample_exception"`
-	SampleTraceback *string     `json:"sample_traceback"`
-	Latest          []failedRow `json:"latest"`
-}
-
-// failedRow is one failure of a group.
-type failedRow struct {
-	Engine     string     `json:"engine"`
-	TaskID     string     `json:"task_id"`
-	OccurredAt *time.Time `json:"occurred_at"`
-	TaskName   *string    `json:"task_name"`
-	TaskState  *string    `json:"task_state"`
-}
 
 // otherFailures is what the group is called that takes what lies beyond the cap of groups.
 const otherFailures = "(all further kinds)"
@@ -92,7 +63,7 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 				"cursor": f.cursor} {
 				setNonEmpty(query, key, value)
 			}
-			rows, next, err := list[failureRow](cmd.Context(), s, s.path("failures"), query, f.limit)
+			rows, next, err := list[shape.Failure](cmd.Context(), s, s.path("failures"), query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -109,7 +80,7 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 				if g.CatchAll {
 					task = otherFailures
 				}
-				table = append(table, []string{shortID(g.ID), g.State, itoa(g.Failures), opts.out.when(g.LastSeenAt), task,
+				table = append(table, []string{shortID(g.ID), g.State, itoa(g.Failures), opts.out.when(&g.LastSeenAt), task,
 					dash(g.ExceptionClass), cut(where, 60)})
 			}
 			return opts.out.table([]string{"GROUP", "STATE", "FAILURES", "LAST SEEN", "TASK", "EXCEPTION", "WHERE"}, table)
@@ -150,7 +121,7 @@ func newFailuresShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var g record[failureRow]
+			var g record[shape.FailureDetail]
 			query := map[string][]string{"latest": {fmt.Sprint(latest)}}
 			if err := s.get(cmd.Context(), s.path("failures", id), query, &g); err != nil {
 				return err
@@ -165,7 +136,7 @@ func newFailuresShowCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showFailure(g *failureRow) error {
+func (o *options) showFailure(g *shape.FailureDetail) error {
 	task := g.Engine + ":" + g.TaskName
 	if g.CatchAll {
 		task = otherFailures
@@ -180,8 +151,8 @@ func (o *options) showFailure(g *failureRow) error {
 	}
 	if err := o.out.facts([2]string{"group", g.ID}, [2]string{"task", task}, [2]string{"exception", g.ExceptionClass},
 		[2]string{"where", strings.Join(g.Frames, ", called by ")}, [2]string{"state", state},
-		[2]string{"since", o.out.when(g.StateAt)}, [2]string{"reopened", reopened}, [2]string{"failures", itoa(g.Failures)},
-		[2]string{"first seen", o.out.when(g.FirstSeenAt)}, [2]string{"last seen", o.out.when(g.LastSeenAt)},
+		[2]string{"since", o.out.when(&g.StateAt)}, [2]string{"reopened", reopened}, [2]string{"failures", itoa(g.Failures)},
+		[2]string{"first seen", o.out.when(&g.FirstSeenAt)}, [2]string{"last seen", o.out.when(&g.LastSeenAt)},
 		[2]string{"newest", g.SampleTaskID}, [2]string{"message", g.SampleException}); err != nil {
 		return err
 	}
@@ -194,7 +165,7 @@ func (o *options) showFailure(g *failureRow) error {
 	o.out.text("\nFailures, newest first; `signalbox tasks show TASK` tells more of one:")
 	table := make([][]string, 0, len(g.Latest))
 	for _, f := range g.Latest {
-		table = append(table, []string{o.out.when(f.OccurredAt), f.Engine + ":" + f.TaskID, dash(text(f.TaskName)),
+		table = append(table, []string{o.out.when(&f.OccurredAt), f.Engine + ":" + f.TaskID, dash(text(f.TaskName)),
 			dash(text(f.TaskState))})
 	}
 	return o.out.table([]string{"FAILED", "TASK", "NAME", "STATE NOW"}, table)
@@ -212,7 +183,7 @@ func newFailuresStateCommand(opts *options, verb, short, long string) *cobra.Com
 			if err != nil {
 				return err
 			}
-			var g record[failureRow]
+			var g record[shape.FailureDetail]
 			if err := s.post(cmd.Context(), s.path("failures", id, verb), nil, &g); err != nil {
 				return err
 			}

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/api/shape"
 )
 
 // TestFailureScripts runs testdata/failures against a real server with a connected agent: `fail TASK_ID NAME EXCEPTION`
@@ -38,7 +39,7 @@ func TestFailureScripts(t *testing.T) {
 	}
 	commands["group"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		var doc struct {
-			Items []failureRow `json:"items"`
+			Items []shape.Failure `json:"items"`
 		}
 		ts.Check(json.Unmarshal([]byte(ts.ReadFile("stdout")), &doc))
 		if len(doc.Items) != 1 {

@@ -7,27 +7,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-)
 
-// fireRow is a fire of a schedule.
-type fireRow struct {
-	ID           string     `json:"id"`
-	FireID       string     `json:"fire_id"`
-	ScheduleID   string     `json:"schedule_id"`
-	ScheduleName string     `json:"schedule_name"`
-	Engine       string     `json:"engine"`
-	Origin       string     `json:"origin"`
-	SlotAt       *time.Time `json:"slot_at"`
-	CommandID    *string    `json:"command_id"`
-	Status       string     `json:"status"`
-	ScheduledFor *time.Time `json:"scheduled_for"`
-	FiredAt      *time.Time `json:"fired_at"`
-	AckedAt      *time.Time `json:"acked_at"`
-	LatencyMS    *int64     `json:"latency_ms"`
-	FinishedAt   *time.Time `json:"finished_at"`
-	ErrorCode    *string    `json:"error_code"`
-	ErrorMessage *string    `json:"error_message"`
-}
+	"signalbox/transport/api/shape"
+)
 
 var fireStates = [...]string{"buffered", "delivered", "failed", "acked_success", "acked_failed", "buffer_expired"}
 
@@ -80,7 +62,7 @@ func newFiresListCommand(opts *options) *cobra.Command {
 				}
 				query.Set("schedule_id", id)
 			}
-			rows, next, err := list[fireRow](cmd.Context(), s, s.path("fires"), query, f.limit)
+			rows, next, err := list[shape.Fire](cmd.Context(), s, s.path("fires"), query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -89,7 +71,7 @@ func newFiresListCommand(opts *options) *cobra.Command {
 			}
 			table := make([][]string, 0, len(rows))
 			for _, r := range rows {
-				table = append(table, []string{shortID(r.V.FireID), r.V.ScheduleName, r.V.Status, r.V.Origin, opts.out.when(r.V.ScheduledFor),
+				table = append(table, []string{shortID(r.V.FireID), r.V.ScheduleName, r.V.Status, r.V.Origin, opts.out.when(&r.V.ScheduledFor),
 					dash(latencyText(r.V.LatencyMS)), dash(cut(text(r.V.ErrorMessage), 60))})
 			}
 			return opts.out.table([]string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR"}, table)
@@ -132,7 +114,7 @@ func newFiresShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var f record[fireRow]
+			var f record[shape.Fire]
 			if err := s.get(cmd.Context(), s.path("fires", id), nil, &f); err != nil {
 				return err
 			}
@@ -142,32 +124,12 @@ func newFiresShowCommand(opts *options) *cobra.Command {
 			v := f.V
 			return opts.out.facts(
 				[2]string{"fire", v.FireID}, [2]string{"schedule", v.ScheduleName + " (" + v.ScheduleID + ")"}, [2]string{"engine", v.Engine},
-				[2]string{"state", v.Status}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.out.when(v.ScheduledFor)},
-				[2]string{"fired", opts.out.when(v.FiredAt)}, [2]string{"acked", opts.out.when(v.AckedAt)},
+				[2]string{"state", v.Status}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.out.when(&v.ScheduledFor)},
+				[2]string{"fired", opts.out.when(&v.FiredAt)}, [2]string{"acked", opts.out.when(v.AckedAt)},
 				[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.out.when(v.FinishedAt)},
 				[2]string{"command", text(v.CommandID)}, [2]string{"error", strings.TrimSpace(text(v.ErrorMessage) + " " + bracket(text(v.ErrorCode)))})
 		},
 	}
-}
-
-// fireExplanation says where a fire stands and why.
-type fireExplanation struct {
-	Summary    string   `json:"summary"`
-	Sentences  []string `json:"sentences"`
-	Candidates []struct {
-		Name     string   `json:"name"`
-		State    string   `json:"state"`
-		Engines  []string `json:"engines"`
-		Declared bool     `json:"declared"`
-		Eligible bool     `json:"eligible"`
-		Reason   string   `json:"reason"`
-	} `json:"candidates"`
-	Next *nextStep `json:"next"`
-}
-
-type nextStep struct {
-	What string     `json:"what"`
-	At   *time.Time `json:"at"`
 }
 
 func newFiresExplainCommand(opts *options) *cobra.Command {
@@ -184,7 +146,7 @@ can or cannot, what happens next and when. Of a fire that was handed over, the c
 			if err != nil {
 				return err
 			}
-			var e record[fireExplanation]
+			var e record[shape.FireExplanation]
 			if err := s.get(cmd.Context(), s.path("fires", id, "explain"), nil, &e); err != nil {
 				return err
 			}
@@ -196,7 +158,7 @@ can or cannot, what happens next and when. Of a fire that was handed over, the c
 	}
 }
 
-func (o *options) showFireExplanation(e fireExplanation) error {
+func (o *options) showFireExplanation(e shape.FireExplanation) error {
 	o.saySentences(e.Summary, e.Sentences)
 	if len(e.Candidates) > 0 {
 		o.out.text("\nAgents of the project:")
@@ -212,7 +174,7 @@ func (o *options) showFireExplanation(e fireExplanation) error {
 			return err
 		}
 	}
-	o.sayNext(e.Next)
+	o.sayNext(&e.Next)
 	return nil
 }
 
@@ -227,7 +189,7 @@ func (o *options) saySentences(summary string, sentences []string) {
 	}
 }
 
-func (o *options) sayNext(next *nextStep) {
+func (o *options) sayNext(next *shape.NextStep) {
 	if next == nil || next.What == "" {
 		return
 	}
@@ -257,11 +219,7 @@ what its buffered fires wait for.`,
 			if err != nil {
 				return err
 			}
-			var e record[struct {
-				Summary   string    `json:"summary"`
-				Sentences []string  `json:"sentences"`
-				Next      *nextStep `json:"next"`
-			}]
+			var e record[shape.ScheduleExplanation]
 			if err := s.get(cmd.Context(), s.path("schedules", id, "explain"), nil, &e); err != nil {
 				return err
 			}
@@ -269,7 +227,7 @@ what its buffered fires wait for.`,
 				return opts.out.object("explanation", e)
 			}
 			opts.saySentences(e.V.Summary, e.V.Sentences)
-			opts.sayNext(e.V.Next)
+			opts.sayNext(&e.V.Next)
 			return nil
 		},
 	}

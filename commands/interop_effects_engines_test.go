@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"signalbox/transport/api/shape"
 )
 
 // says runs a command line, whose words hold no spaces, and checks its exit code and a part of its output.
@@ -26,7 +28,7 @@ func (r *rig) says(code int, part, format string, args ...any) []byte {
 func (r *rig) submitWork(engine, key, flags string) string {
 	r.t.Helper()
 	name := map[string]string{"rq": "jobs.", "huey": "jobs."}[engine] + "work"
-	var doc struct{ Command struct{ Result taskRow } }
+	var doc struct{ Command struct{ Result shape.Task } }
 	out := r.says(ExitOK, "completed", `commands issue submit-task --engine %s --name %s --args ["%s"] --wait %s`, engine, name, key, flags)
 	if err := json.Unmarshal(out, &doc); err != nil {
 		r.t.Fatal(err)

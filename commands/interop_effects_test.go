@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"signalbox/transport/api/shape"
 )
 
 // TestInteropEffects holds commands to what they do in real Celery workers, whatever their status says. It measures no
@@ -68,7 +70,7 @@ func retryKeepsItsPlace(r *rig) {
 	for i := range 10 {
 		r.send(newTask("app.add", i, 0))
 	}
-	var low commandRow
+	var low shape.Command
 	r.rest(http.MethodPost, "/projects/default/commands/retry-task",
 		map[string]any{"agent_id": r.agent.Agent.ID, "engine": "celery", "task_id": failed[3].ID, "priority": "low"}, &low)
 	r.eventually("the retry with a low priority is queued", func() (bool, any) {
@@ -77,7 +79,7 @@ func retryKeepsItsPlace(r *rig) {
 	})
 	r.issue(ExitOK, "retry-task", "--task-id", failed[0].ID)
 	var one struct {
-		BulkRetry bulkRetryRow `json:"bulk_retry"`
+		BulkRetry shape.BulkRetry `json:"bulk_retry"`
 	}
 	if r.cli(&one, "bulk-retries", "start", "--task-id", failed[1].ID, "--yes", "--wait"); one.BulkRetry.Status != "completed" {
 		r.t.Fatalf("the bulk retry ended as %+v", one.BulkRetry)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"signalbox/transport/api/shape"
 )
 
 // celeryWorker is what a worker itself answers to Celery's inspect.
@@ -41,7 +43,7 @@ func TestInteropEffectsOnWorkers(t *testing.T) {
 		"-A", "app", "worker", "--concurrency", "2", "--hostname", "w2@%h", "--queues", "second")
 	// The error names the workers whose reports have come.
 	r.awaitReported(", w2@", "commands issue add-consumer --worker typo@host --queue extra --wait")
-	var workers []idName
+	var workers []shape.Named
 	r.rest("GET", "/projects/default/workers", nil, &workers)
 	id, stock, restartable := workers[0].ID, workers[0].Name, workers[1].Name
 	restarts, before := map[string]string{}, map[string][]int{}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/transport/api/shape"
 )
 
 // outageLength is how long the server is down in the outage scenario; SIGNALBOX_INTEROP_OUTAGE sets it.
@@ -47,7 +49,7 @@ func outage(r *rig) {
 	r.awaitOnline()
 	shown := r.awaitSameStates(during, results)
 	for _, task := range during {
-		if at := shown[task.ID].FinishedAt; at == nil || at.After(up) {
+		if at := shown[task.ID].FinishedAt; at == nil || at.Std().After(up) {
 			r.t.Errorf("task %s, which ended during the outage, is shown as finished at %v", task.ID, at)
 		}
 	}
@@ -108,7 +110,7 @@ func restarts(r *rig) {
 		r.t.Error("the agent did not notice any restart")
 	}
 	var verdict struct {
-		Audit auditVerdict `json:"audit"`
+		Audit shape.AuditVerdict `json:"audit"`
 	}
 	r.cli(&verdict, "audit", "verify")
 }

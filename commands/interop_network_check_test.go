@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/transport/api/shape"
 )
 
 // within compares a time that was measured.
@@ -20,7 +22,7 @@ func within(t *testing.T, what string, got, least, most time.Duration) {
 	}
 }
 
-func (l *netLoop) daemon(d *daemonProcess) (row daemonRow) {
+func (l *netLoop) daemon(d *daemonProcess) (row shape.DaemonDetail) {
 	l.t.Helper()
 	l.get("/daemons/"+d.id(), &row)
 	return row
@@ -35,7 +37,7 @@ func (l *netLoop) get(path string, out any) {
 	})
 }
 
-func (l *netLoop) job(c *archiveCase) (j jobDetail) {
+func (l *netLoop) job(c *archiveCase) (j shape.JobDetail) {
 	l.t.Helper()
 	l.get("/jobs/"+c.job, &j)
 	return j
@@ -46,10 +48,10 @@ func (l *netLoop) awaitStep(c *archiveCase, step string) {
 	l.t.Helper()
 	l.await(patience, step+" runs", func() (bool, any) {
 		j := l.job(c)
-		if j.ended() || j.held() {
+		if j.Ended() || j.Held() {
 			l.t.Fatalf("the job is %s before %s was seen", j.State, step)
 		}
-		return j.State == "running" && j.Step != nil && *j.Step == step && l.told(c)["step_started "+step] > 0, j.jobRow
+		return j.State == "running" && j.Step != nil && *j.Step == step && l.told(c)["step_started "+step] > 0, j.Job
 	})
 }
 
@@ -64,12 +66,12 @@ func (l *netLoop) blackHole(h *host) time.Time {
 // awaitOffline waits until control has marked the daemon offline and returns when it did.
 func (l *netLoop) awaitOffline(d *daemonProcess) time.Time {
 	l.t.Helper()
-	var row daemonRow
+	var row shape.DaemonDetail
 	l.await(patience, d.name+" is offline", func() (bool, any) {
 		row = l.daemon(d)
 		return row.State == "offline" && row.OfflineAt != nil, row
 	})
-	return *row.OfflineAt
+	return row.OfflineAt.Std()
 }
 
 // awaitClosed waits until the daemon has no established socket and returns when that was seen.
@@ -106,7 +108,7 @@ func (l *netLoop) waitsForVault(c *archiveCase) {
 	if j.State != "waiting" || j.Waiting == nil || j.Waiting.Reason != "client_offline" || j.Waiting.ReturnsTo != "running" {
 		l.t.Errorf("the job is %s, %+v", j.State, j.Waiting)
 	}
-	var x jobExplanation
+	var x shape.JobExplanation
 	l.get("/jobs/"+c.job+"/explain", &x)
 	if x.Summary != "The job waits for a daemon that is offline." || x.WaitsFor != "daemon vault" ||
 		!strings.HasPrefix(x.NextAction, "Start the daemon or repair its connection: `signalbox daemons show ") ||
@@ -120,10 +122,10 @@ func (l *netLoop) completed(c *archiveCase, limit time.Duration) {
 	l.t.Helper()
 	l.await(limit, "the job is completed", func() (bool, any) {
 		j := l.job(c)
-		if j.State != "completed" && (j.ended() || j.held()) {
+		if j.State != "completed" && (j.Ended() || j.Held()) {
 			l.t.Fatalf("the job is %s: %v", j.State, j.Error)
 		}
-		return j.State == "completed", j.jobRow
+		return j.State == "completed", j.Job
 	})
 	l.same(c, l.vault, "target")
 	l.same(c, l.nas, "source")
@@ -170,11 +172,11 @@ func (l *netLoop) command(c *archiveCase, step string) (last netCommand) {
 }
 
 // story reads all entries of the job's timeline.
-func (l *netLoop) story(c *archiveCase) (all []jobEntry) {
+func (l *netLoop) story(c *archiveCase) (all []shape.JobEntry) {
 	l.t.Helper()
 	for cursor := ""; ; {
 		var page struct {
-			Items      []jobEntry
+			Items      []shape.JobEntry
 			NextCursor *string `json:"next_cursor"`
 		}
 		path := "/jobs/" + c.job + "/timeline?limit=200"

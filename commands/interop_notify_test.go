@@ -20,6 +20,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"signalbox/transport/api/shape"
 )
 
 // TestInteropNotifications sends notifications of the real binary to a real mail server and a real HTTP receiver, which are
@@ -158,7 +160,7 @@ func (r *rig) notifyRule(name, pattern string, channels ...string) {
 	r.cli(&made, args...)
 }
 
-func (r *rig) notifyTest(channel string) notificationRow {
+func (r *rig) notifyTest(channel string) shape.Notification {
 	r.t.Helper()
 	out, _, stderr := r.tryCLI("notifications", "test", channel)
 	rows := r.notifications(channel)
@@ -169,10 +171,10 @@ func (r *rig) notifyTest(channel string) notificationRow {
 }
 
 // notifications are the messages of a channel, newest first.
-func (r *rig) notifications(channel string) []notificationRow {
+func (r *rig) notifications(channel string) []shape.Notification {
 	r.t.Helper()
 	var page struct {
-		Items []notificationRow `json:"items"`
+		Items []shape.Notification `json:"items"`
 	}
 	r.cli(&page, "notifications", "list", "--channel", channel)
 	return page.Items

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/transport/api/shape"
 )
 
 const (
@@ -158,10 +160,10 @@ func (r *rig) awaitOnline() {
 	})
 }
 
-func (r *rig) showAgent() agentRow {
+func (r *rig) showAgent() shape.AgentDetail {
 	r.t.Helper()
 	var doc struct {
-		Agent agentRow `json:"agent"`
+		Agent shape.AgentDetail `json:"agent"`
 	}
 	r.cli(&doc, "agents", "show", r.agent.Agent.ID)
 	return doc.Agent
@@ -438,13 +440,13 @@ func (r *rig) allExecutions() []execution {
 }
 
 // tasks returns the server's tasks by id.
-func (r *rig) tasks() map[string]taskRow {
+func (r *rig) tasks() map[string]shape.Task {
 	r.t.Helper()
 	var page struct {
-		Items []taskRow `json:"items"`
+		Items []shape.Task `json:"items"`
 	}
 	r.cli(&page, "tasks", "list", "--limit", "5000")
-	found := make(map[string]taskRow, len(page.Items))
+	found := make(map[string]shape.Task, len(page.Items))
 	for _, row := range page.Items {
 		found[row.TaskID] = row
 	}
@@ -452,20 +454,20 @@ func (r *rig) tasks() map[string]taskRow {
 }
 
 // auditRows returns the server's audit rows of an action.
-func (r *rig) auditRows(action string) []auditRow {
+func (r *rig) auditRows(action string) []shape.AuditEntry {
 	r.t.Helper()
 	var page struct {
-		Items []auditRow `json:"items"`
+		Items []shape.AuditEntry `json:"items"`
 	}
 	r.cli(&page, "audit", "list", "--action", action, "--limit", "5000")
 	return page.Items
 }
 
 // events returns the server's events of a kind.
-func (r *rig) events(kind string) []eventRow {
+func (r *rig) events(kind string) []shape.Event {
 	r.t.Helper()
 	var page struct {
-		Items []eventRow `json:"items"`
+		Items []shape.Event `json:"items"`
 	}
 	r.cli(&page, "events", "list", "--kind", kind, "--limit", "5000")
 	return page.Items

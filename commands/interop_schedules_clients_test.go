@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"signalbox/transport/api/shape"
 )
 
 // scheduleDoc is what the commands about one schedule print.
 type scheduleDoc struct {
-	Schedule scheduleRow `json:"schedule"`
+	Schedule shape.WrittenSchedule `json:"schedule"`
 }
 
 // checkSchedulerControls: the controls have their effect in the schedulers that checkForeignSchedulers has started, and a
@@ -94,10 +96,10 @@ func (r *rig) checkDeclaredSchedules() {
 		r.cli(&doc, "schedules", "disable", name)
 	}
 	// Notes on Mondays would be those of crontab's rule, by which it runs every day.
-	if r.cli(&doc, "schedules", "show", "mondays"); doc.Schedule.NextRunAt.Weekday() != time.Monday || len(doc.Schedule.Notes) > 0 {
+	if r.cli(&doc, "schedules", "show", "mondays"); doc.Schedule.NextRunAt.Std().Weekday() != time.Monday || len(doc.Schedule.Notes) > 0 {
 		r.t.Errorf("Celery's Mondays became %+v", doc.Schedule)
 	}
-	if r.cli(&doc, "schedules", "show", "unlucky"); doc.Schedule.NextRunAt.Format("Mon 2") != "Fri 13" {
+	if r.cli(&doc, "schedules", "show", "unlucky"); doc.Schedule.NextRunAt.Std().Format("Mon 2") != "Fri 13" {
 		r.t.Errorf("Celery's Friday the 13th became %+v", doc.Schedule)
 	}
 }

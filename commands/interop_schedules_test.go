@@ -11,6 +11,8 @@ import (
 	"time"
 
 	_ "modernc.org/sqlite"
+
+	"signalbox/transport/api/shape"
 )
 
 // TestInteropSchedules fires schedules of the real binary through published agents, in a real Celery worker and a real RQ
@@ -241,7 +243,7 @@ func (r *rig) checkForeignSchedulers() {
 		}
 	}
 	var page struct {
-		Items []eventRow `json:"items"`
+		Items []shape.Event `json:"items"`
 	}
 	r.cli(&page, "events", "list", "--agent", other.Agent.ID, "--limit", "1000")
 	kinds := map[string]int{}

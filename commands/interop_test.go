@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/transport/api/shape"
 )
 
 // TestInterop runs a published agent, unchanged, in a real Celery worker against the real binary, and asks both sides
@@ -134,10 +136,10 @@ func (r *rig) checkTasks() {
 }
 
 // awaitSameStates waits until the server shows each task in the state that Celery ended it in.
-func (r *rig) awaitSameStates(tasks []celeryTask, results map[string]celeryResult) map[string]taskRow {
+func (r *rig) awaitSameStates(tasks []celeryTask, results map[string]celeryResult) map[string]shape.Task {
 	r.t.Helper()
 	states := map[string]string{"SUCCESS": "success", "FAILURE": "failure", "REVOKED": "revoked"}
-	var shown map[string]taskRow
+	var shown map[string]shape.Task
 	r.eventually("the server shows the states of Celery", func() (bool, any) {
 		shown = r.tasks()
 		different := map[string]string{}
@@ -151,7 +153,7 @@ func (r *rig) awaitSameStates(tasks []celeryTask, results map[string]celeryResul
 	return shown
 }
 
-func countByTask(events []eventRow) map[string]int {
+func countByTask(events []shape.Event) map[string]int {
 	count := make(map[string]int, len(events))
 	for _, e := range events {
 		count[e.TaskID]++
@@ -162,7 +164,7 @@ func countByTask(events []eventRow) map[string]int {
 func (r *rig) checkWorkerAndQueue() {
 	r.t.Helper()
 	var workers struct {
-		Items []workerRow `json:"items"`
+		Items []shape.Worker `json:"items"`
 	}
 	r.eventually("the worker is listed with its details", func() (bool, any) {
 		r.cli(&workers, "workers")
@@ -174,18 +176,18 @@ func (r *rig) checkWorkerAndQueue() {
 			w.Concurrency != nil && *w.Concurrency == 1 && slices.Contains(w.Queues, "interop"), workers
 	})
 	var queues struct {
-		Items []queueRow `json:"items"`
+		Items []shape.Queue `json:"items"`
 	}
 	r.cli(&queues, "queues")
-	if !slices.ContainsFunc(queues.Items, func(q queueRow) bool { return q.Name == "interop" && q.Engine == "celery" }) {
+	if !slices.ContainsFunc(queues.Items, func(q shape.Queue) bool { return q.Name == "interop" && q.Engine == "celery" }) {
 		r.t.Errorf("queues are %+v", queues.Items)
 	}
 }
 
 // issued is what `commands issue --wait` shows.
 type issued struct {
-	Command  commandRow `json:"command"`
-	TimedOut bool       `json:"timed_out"`
+	Command  shape.Command `json:"command"`
+	TimedOut bool          `json:"timed_out"`
 }
 
 // issue issues a command to the agent by name and waits for its end.
@@ -231,11 +233,11 @@ func (r *rig) checkCancel() {
 func (r *rig) checkExplanation(id string) {
 	r.t.Helper()
 	var doc struct {
-		Explanation explanation `json:"explanation"`
+		Explanation shape.CommandExplanation `json:"explanation"`
 	}
 	r.cli(&doc, "commands", "explain", id)
 	e := doc.Explanation
-	if e.Summary == "" || len(e.Sentences) == 0 || e.Command.V.Status != "completed" || e.WaitingFor != nil {
+	if e.Summary == "" || len(e.Sentences) == 0 || e.Command.Status != "completed" || e.WaitingFor != nil {
 		r.t.Errorf("explanation is %+v", e)
 	}
 	if len(e.Deliveries) != 1 || e.Deliveries[0].Transport != r.transport || e.Deliveries[0].AckedAt == nil ||
@@ -282,7 +284,7 @@ func (r *rig) checkStaysOnline(since time.Time) {
 		if a.State != "online" {
 			r.t.Fatalf("agent turned %s while idle", a.State)
 		}
-		return a.LastSeenAt != nil && a.LastSeenAt.Sub(first) > 35*time.Second, a
+		return a.LastSeenAt != nil && a.LastSeenAt.Std().Sub(first) > 35*time.Second, a
 	})
 	if lines := r.logLines("disconnected"); len(lines) != 0 {
 		r.t.Errorf("the agent was disconnected within %v: %v", time.Since(since), lines)
@@ -308,7 +310,7 @@ func (r *rig) checkWaitsForAgent() {
 		r.t.Fatalf("issue to an absent agent: exit code %d, want %d: %s%s", code, want, stderr, out)
 	}
 	var why struct {
-		Explanation explanation `json:"explanation"`
+		Explanation shape.CommandExplanation `json:"explanation"`
 	}
 	r.cli(&why, "commands", "explain", doc.Command.ID)
 	if why.Explanation.WaitingFor == nil || len(why.Explanation.Deliveries) != 0 {

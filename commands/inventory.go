@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newInventoryCommand(opts *options) *cobra.Command {
@@ -38,7 +40,7 @@ func (f *freshness) add(cmd *cobra.Command) {
 }
 
 // ask asks the daemon when --refresh says so.
-func (f *freshness) ask(ctx context.Context, o *options, c *client, daemon idName, body map[string]any) error {
+func (f *freshness) ask(ctx context.Context, o *options, c *client, daemon shape.Named, body map[string]any) error {
 	if !f.refresh {
 		return nil
 	}
@@ -47,7 +49,7 @@ func (f *freshness) ask(ctx context.Context, o *options, c *client, daemon idNam
 }
 
 // asOf tells on a terminal how old what is shown is.
-func (o *options) asOf(at *time.Time) {
+func (o *options) asOf(at *shape.Time) {
 	if o.stdio.IsTerminal && at != nil {
 		o.out.say("as of %s; --refresh asks the daemon", o.out.when(at))
 	}
@@ -101,12 +103,12 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 				query.Set("absent", "true")
 			}
 			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[resourceRow](ctx, c, path, query, f.limit)
+			rows, next, err := list[shape.Resource](ctx, c, path, query, f.limit)
 			if err != nil {
 				return err
 			}
 			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next}, field{"view", view})
+				return opts.out.document(field{"items", rows}, field{"next_cursor", next}, field{"view", printedView(view)})
 			}
 			table := make([][]string, 0, len(rows))
 			names := map[string]int{}
@@ -127,7 +129,7 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 				opts.out.say("hint: %s; then ask again with --refresh", hintReading)
 			}
 			if view != nil {
-				opts.asOf(view.CommittedAt)
+				opts.asOf(&view.CommittedAt)
 			}
 			return nil
 		},
@@ -140,7 +142,7 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 }
 
 // remark says what is wrong or odd about a resource, and where it lies if another has the same name.
-func (o *options) remark(daemon idName, r *resourceRow, namesake bool) {
+func (o *options) remark(daemon shape.Named, r *shape.Resource, namesake bool) {
 	arg := r.Name
 	if namesake && !r.Absent && r.Root != "" {
 		arg = r.ResourceID
@@ -157,18 +159,16 @@ func (o *options) remark(daemon idName, r *resourceRow, namesake bool) {
 }
 
 // resourceView tells how fresh a daemon's list of resources is; nil: it never gave one.
-func resourceView(ctx context.Context, c *client, path string) (*viewRow, error) {
-	var p struct {
-		View *viewRow `json:"view"`
-	}
+func resourceView(ctx context.Context, c *client, path string) (*shape.InventoryView, error) {
+	var p shape.ResourcePage
 	err := c.get(ctx, path, url.Values{"limit": {"1"}}, &p)
 	return p.View, err
 }
 
 // complete says how much of what is selected is there.
-func complete(r *resourceRow) string {
+func complete(r *shape.Resource) string {
 	switch {
-	case r.unread(), r.placeless(), r.BackendState == "error":
+	case r.Unread(), r.Placeless(), r.BackendState == "error":
 		return "-"
 	case r.CompletedSelectedBytes >= r.SelectedBytes:
 		return "yes"
@@ -178,25 +178,17 @@ func complete(r *resourceRow) string {
 	return percent(float64(r.CompletedSelectedBytes) / float64(r.SelectedBytes))
 }
 
-func resourceState(r *resourceRow) string {
+func resourceState(r *shape.Resource) string {
 	switch {
 	case r.Absent:
 		return "absent"
-	case r.placeless():
+	case r.Placeless():
 		return "no content"
-	case r.unread():
+	case r.Unread():
 		return "not read yet"
 	}
 	return words(r.BackendState)
 }
-
-// unread reports a torrent that counts as incomplete only because its daemon has not hashed it.
-func (r *resourceRow) unread() bool {
-	return r.BackendState == "stopped_incomplete" && r.ContentRevision == ""
-}
-
-// placeless reports a torrent file whose content is in no root.
-func (r *resourceRow) placeless() bool { return r.BackendState == "stopped_incomplete" && r.Root == "" }
 
 func newInventoryStorageCommand(opts *options) *cobra.Command {
 	var fresh freshness
@@ -227,7 +219,7 @@ func newInventoryStorageCommand(opts *options) *cobra.Command {
 }
 
 // storage reads the roots of a daemon, and asks it when none are known.
-func (o *options) storage(ctx context.Context, c *client, daemon idName, fresh *freshness) (rows []record[storageRow], err error) {
+func (o *options) storage(ctx context.Context, c *client, daemon shape.Named, fresh *freshness) (rows []record[shape.Storage], err error) {
 	ask := map[string]any{"scope": "storage"}
 	if err := fresh.ask(ctx, o, c, daemon, ask); err != nil {
 		return nil, err
@@ -242,7 +234,7 @@ func (o *options) storage(ctx context.Context, c *client, daemon idName, fresh *
 	return rows, c.get(ctx, path, nil, &rows)
 }
 
-func (o *options) storageTable(rows []storageRow) error {
+func (o *options) storageTable(rows []shape.Storage) error {
 	table := make([][]string, 0, len(rows))
 	for _, s := range rows {
 		state := "writable"
@@ -253,7 +245,19 @@ func (o *options) storageTable(rows []storageRow) error {
 			state = "read only"
 		}
 		table = append(table, []string{s.RootID, s.Kind, sizeText(s.FreeBytes), sizeText(s.TotalBytes), dash(strings.Join(s.SameFilesystemAs, ", ")), state,
-			o.out.when(s.SeenAt)})
+			o.out.when(&s.SeenAt)})
 	}
 	return o.out.table([]string{"ROOT", "FOR", "FREE", "TOTAL", "SAME FILE SYSTEM AS", "STATE", "AS OF"}, table)
+}
+
+// printedView is what --json tells of a view: all but its revision.
+func printedView(v *shape.InventoryView) any {
+	if v == nil {
+		return nil
+	}
+	return struct {
+		Scope       string    `json:"scope"`
+		Entries     int64     `json:"entries"`
+		CommittedAt time.Time `json:"committed_at"`
+	}{v.Scope, v.Entries, v.CommittedAt.Std()}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 func newInventoryTreeCommand(opts *options) *cobra.Command {
@@ -93,7 +94,7 @@ are no plain text, links that lead out, and what cannot be carried, such as sock
 // tree is a content tree of all pages that were asked for.
 type tree struct {
 	first record[treeDoc]
-	files []record[treeEntry]
+	files []record[shape.File]
 	next  *string
 }
 
@@ -113,7 +114,7 @@ func (t *tree) shown() (map[string]any, error) {
 
 var errTreeMoved = errors.New("the content changes while it is read; try again")
 
-func readTree(ctx context.Context, c *client, daemon, resource idName, entries string, limit int) (*tree, error) {
+func readTree(ctx context.Context, c *client, daemon, resource shape.Named, entries string, limit int) (*tree, error) {
 	path := apiPath("daemons", daemon.ID, "tree")
 	for range 3 { // a tree that is replaced between two pages is read from its beginning
 		t := &tree{}
@@ -158,7 +159,7 @@ func (o *options) showContent(t *tree) error {
 		[2]string{"size", sizeText(d.LogicalBytes)}, [2]string{"on disk", sizeText(d.AllocatedBytes)}, [2]string{"files", itoa(d.FileCount)},
 		[2]string{"torrent", torrent}, [2]string{"infohash v1", text(d.Identity.InfohashV1)}, [2]string{"infohash v2", text(d.Identity.InfohashV2)},
 		[2]string{"tree fingerprint", text(d.Identity.TreeFingerprint)}, [2]string{"revision", d.ContentRevision},
-		[2]string{"shares files with", strings.Join(d.SharedWith, ", ")}, [2]string{"as of", o.out.when(d.FetchedAt)})
+		[2]string{"shares files with", strings.Join(d.SharedWith, ", ")}, [2]string{"as of", o.out.when(&d.FetchedAt)})
 	if err != nil {
 		return err
 	}
@@ -191,7 +192,7 @@ func (o *options) showNoted(t *tree) error {
 	return nil
 }
 
-func fileState(f *treeEntry) string {
+func fileState(f *shape.File) string {
 	state := "complete"
 	switch {
 	case f.Kind == "directory", f.Kind == "uncarried":

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/rawjson"
+	"signalbox/transport/api/shape"
 )
 
 // verbRequest runs the flags of an issue verb and returns the body that would be sent.
@@ -148,7 +149,7 @@ func TestWaitFailsWhenABulkRetryLeftTasksOut(t *testing.T) {
 		`{"retried":1,"skipped":1,"errors":{},"new_task_ids":["n"]}`: "1 of its retries failed",
 		`null`: "",
 	} {
-		c := commandRow{ID: "c", Action: "bulk_retry", Status: "completed", Result: json.RawMessage(result)}
+		c := shape.Command{ID: "c", Action: "bulk_retry", Status: "completed", Result: json.RawMessage(result)}
 		err := outcome(c, 0)
 		if (err == nil) != (want == "") || err != nil && (exitCode(err) != ExitFailed || !strings.HasSuffix(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", result, err, want)

@@ -2,11 +2,14 @@ package commands
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newJobsCommand(opts *options) *cobra.Command {
@@ -70,7 +73,7 @@ func newJobsListCommand(opts *options) *cobra.Command {
 			setNonEmpty(query, "state", f.state)
 			setNonEmpty(query, "operation", operation)
 			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[jobRow](ctx, c, "/jobs", query, f.limit)
+			rows, next, err := list[shape.Job](ctx, c, "/jobs", query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -79,8 +82,8 @@ func newJobsListCommand(opts *options) *cobra.Command {
 			}
 			table := make([][]string, 0, len(rows))
 			for _, r := range rows {
-				table = append(table, []string{r.V.ID, r.V.Operation, cut(r.V.Title, 40), r.V.way(), r.V.stateText(), dash(text(r.V.Step)),
-					percent(r.V.Progress.OverallFraction), opts.out.when(r.V.CreatedAt)})
+				table = append(table, []string{r.V.ID, r.V.Operation, cut(r.V.Title, 40), jobWay(&r.V), jobState(&r.V), dash(text(r.V.Step)),
+					percent(r.V.Progress.OverallFraction), opts.out.when(&r.V.CreatedAt)})
 			}
 			return opts.out.table([]string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"}, table)
 		},
@@ -114,11 +117,11 @@ func newJobsShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var j record[jobDetail]
+			var j record[shape.JobDetail]
 			if err := c.get(ctx, apiPath("jobs", id.ID), nil, &j); err != nil {
 				return err
 			}
-			story, next, err := list[jobEntry](ctx, c, apiPath("jobs", id.ID, "timeline"), url.Values{}, limit)
+			story, next, err := list[shape.JobEntry](ctx, c, apiPath("jobs", id.ID, "timeline"), url.Values{}, limit)
 			if err != nil {
 				return err
 			}
@@ -142,20 +145,20 @@ func newJobsShowCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showJob(j *jobDetail) error {
+func (o *options) showJob(j *shape.JobDetail) error {
 	moved, kept := "", ""
 	if j.Restore == nil {
 		kept = o.out.when(j.RetainUntil)
 	}
-	if !j.ended() {
+	if !j.Ended() {
 		moved = o.out.when(j.Progress.MovedAt)
 	}
-	err := o.out.facts([2]string{"id", j.ID}, [2]string{"operation", j.Operation}, [2]string{"title", j.Title}, [2]string{"daemons", j.way()},
-		[2]string{"state", j.stateText()}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", yesNo(j.Committed)},
+	err := o.out.facts([2]string{"id", j.ID}, [2]string{"operation", j.Operation}, [2]string{"title", j.Title}, [2]string{"daemons", jobWay(&j.Job)},
+		[2]string{"state", jobState(&j.Job)}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", yesNo(j.Committed)},
 		[2]string{"resource", j.ResourceID}, [2]string{"route", text(j.RouteID)}, [2]string{"parent", text(j.ParentID)},
 		[2]string{"preview", text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", kept},
-		[2]string{"old versions", j.OldVersions.String()},
-		[2]string{"last movement", moved}, [2]string{"created", o.out.when(j.CreatedAt)}, [2]string{"by", j.CreatedBy},
+		[2]string{"old versions", oldVersionsText(j.OldVersions)},
+		[2]string{"last movement", moved}, [2]string{"created", o.out.when(&j.CreatedAt)}, [2]string{"by", j.CreatedBy},
 		[2]string{"started", o.out.when(j.StartedAt)}, [2]string{"ended", o.out.when(j.EndedAt)})
 	if err != nil {
 		return err
@@ -163,7 +166,7 @@ func (o *options) showJob(j *jobDetail) error {
 	if len(j.StepList) > 0 {
 		rows := make([][]string, 0, len(j.StepList))
 		for _, s := range j.StepList {
-			rows = append(rows, []string{strings.ToUpper(s.Step), s.State, dash(text(s.Daemon)), fmt.Sprint(s.Attempts), dash(evidenceText(s.Evidence))})
+			rows = append(rows, []string{strings.ToUpper(s.Step), s.State, dash(text(s.Daemon)), fmt.Sprint(s.Attempts), dash(evidenceText(s.Evidence.Raw))})
 		}
 		o.out.text("")
 		if err := o.out.table([]string{"STEP", "STATE", "BY", "ATTEMPTS", "EVIDENCE"}, rows); err != nil {
@@ -174,7 +177,8 @@ func (o *options) showJob(j *jobDetail) error {
 		rows := make([][]string, 0, len(j.Participants))
 		for _, p := range j.Participants {
 			reported := "-"
-			if r := p.Reported; r != nil {
+			var r *reportedCursor
+			if json.Unmarshal(p.Reported.Raw, &r) == nil && r != nil {
 				reported = fmt.Sprintf("%s, revision %d, event %d, committed %s", r.State, r.Revision, r.LastEventSequence, yesNo(r.Committed))
 			}
 			rows = append(rows, []string{p.Daemon, p.Role, onlineText(p.Online), dash(p.State), fmt.Sprint(p.Revision), fmt.Sprint(p.Sequence), yesNo(p.Committed), reported})
@@ -212,14 +216,14 @@ func newJobsExplainCommand(opts *options) *cobra.Command {
 
 // decideJob sends a decision and shows the job as it is then.
 func (o *options) decideJob(ctx context.Context, c *client, id, verb string, body map[string]any) error {
-	var j record[jobDetail]
+	var j record[shape.JobDetail]
 	if err := c.post(ctx, apiPath("jobs", id, verb), body, &j); err != nil {
 		return err
 	}
 	if o.json {
 		return o.out.object("job", j)
 	}
-	o.out.text("job %s is %s", j.V.ID, j.V.stateText())
+	o.out.text("job %s is %s", j.V.ID, jobState(&j.V.Job))
 	if j.V.Explanation.NextAction != "" {
 		o.out.say("Next: %s", j.V.Explanation.NextAction)
 	}
@@ -227,8 +231,8 @@ func (o *options) decideJob(ctx context.Context, c *client, id, verb string, bod
 }
 
 // theJob reads the job that an argument names.
-func (o *options) theJob(ctx context.Context, arg string) (*client, record[jobDetail], error) {
-	var j record[jobDetail]
+func (o *options) theJob(ctx context.Context, arg string) (*client, record[shape.JobDetail], error) {
+	var j record[shape.JobDetail]
 	c, id, err := o.archiveClient(ctx, kindJob, arg)
 	if err == nil {
 		err = c.get(ctx, apiPath("jobs", id.ID), nil, &j)
@@ -255,7 +259,7 @@ what the job made at the target nothing is left. A job that is committed cannot 
 			if err != nil {
 				return err
 			}
-			question := fmt.Sprintf("Cancel %s of %s, %s, %s done?", j.V.Operation, j.V.Title, j.V.way(), percent(j.V.Progress.OverallFraction))
+			question := fmt.Sprintf("Cancel %s of %s, %s, %s done?", j.V.Operation, j.V.Title, jobWay(&j.V.Job), percent(j.V.Progress.OverallFraction))
 			if err := confirm.ask(opts, question); err != nil {
 				return err
 			}
@@ -351,7 +355,7 @@ For an eviction there is a fourth way: jobs restore puts the content back from t
 			if special := resolutions[decision+" "+j.V.Operation]; special != "" {
 				meaning = special
 			}
-			question := fmt.Sprintf("Job %s is %s: %s of %s, %s. %s", shortID(j.V.ID), j.V.stateText(), j.V.Operation, j.V.Title, j.V.way(), meaning)
+			question := fmt.Sprintf("Job %s is %s: %s of %s, %s. %s", shortID(j.V.ID), jobState(&j.V.Job), j.V.Operation, j.V.Title, jobWay(&j.V.Job), meaning)
 			if err := confirm.ask(opts, question); err != nil {
 				return err
 			}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"signalbox/transport/api/shape"
 )
 
 // percent shows a fraction; only what is whole is 100 %.
@@ -91,15 +93,15 @@ type panel struct {
 }
 
 // lines draws the job: at most width cells each, so that they can be drawn over.
-func (p *panel) lines(j *jobRow, now time.Time) []string {
+func (p *panel) lines(j *shape.Job, now time.Time) []string {
 	cells := min(max(p.width-45, 10), 40) // the rest of the line says percent and state
 	step := ""
 	if j.Step != nil {
 		step = strings.ToUpper(*j.Step)
 	}
-	head := fmt.Sprintf("%s  %s %s  %s", j.ID, j.Operation, oneLine(j.Title), oneLine(j.way()))
-	out := []string{head, fmt.Sprintf("%-12s [%s] %7s  %s", "overall", bar(j.Progress.OverallFraction, cells, p.unicode), percent(j.Progress.OverallFraction), j.stateText())}
-	if step != "" && !j.ended() {
+	head := fmt.Sprintf("%s  %s %s  %s", j.ID, j.Operation, oneLine(j.Title), oneLine(jobWay(j)))
+	out := []string{head, fmt.Sprintf("%-12s [%s] %7s  %s", "overall", bar(j.Progress.OverallFraction, cells, p.unicode), percent(j.Progress.OverallFraction), jobState(j))}
+	if step != "" && !j.Ended() {
 		out = append(out, fmt.Sprintf("%-12s [%s] %7s  step %d of %d", step, bar(j.Progress.Fraction, cells, p.unicode), percent(j.Progress.Fraction), j.StepNumber, j.Steps))
 		if line := p.counters(j, now); line != "" {
 			out = append(out, line)
@@ -109,7 +111,7 @@ func (p *panel) lines(j *jobRow, now time.Time) []string {
 	case j.State == "stalled":
 		line := "STALLED: no byte and no file has moved"
 		if j.Progress.MovedAt != nil {
-			line += " for " + roughly(max(now.Sub(*j.Progress.MovedAt), 0))
+			line += " for " + roughly(max(now.Sub(j.Progress.MovedAt.Std()), 0))
 		}
 		out = append(out, line)
 	case j.Waiting != nil:
@@ -118,7 +120,7 @@ func (p *panel) lines(j *jobRow, now time.Time) []string {
 			line += ": " + oneLine(j.Waiting.Detail)
 		}
 		if j.Waiting.RetryAt != nil {
-			line += "; next look " + relative(j.Waiting.RetryAt.Sub(now))
+			line += "; next look " + relative(j.Waiting.RetryAt.Std().Sub(now))
 		}
 		out = append(out, line)
 	}
@@ -129,7 +131,7 @@ func (p *panel) lines(j *jobRow, now time.Time) []string {
 }
 
 // counters words bytes, files, rate and what is left of the step.
-func (p *panel) counters(j *jobRow, now time.Time) string {
+func (p *panel) counters(j *shape.Job, now time.Time) string {
 	var parts []string
 	g := &j.Progress
 	step := ""
@@ -169,9 +171,9 @@ func fit(s string, width int) string {
 }
 
 // progressLine is a job's state on one line, for logs.
-func progressLine(j *jobRow) string {
-	line := fmt.Sprintf("%s  %s", percent(j.Progress.OverallFraction), j.stateText())
-	if j.Step != nil && !j.ended() {
+func progressLine(j *shape.Job) string {
+	line := fmt.Sprintf("%s  %s", percent(j.Progress.OverallFraction), jobState(j))
+	if j.Step != nil && !j.Ended() {
 		line += fmt.Sprintf("  %s %s", *j.Step, percent(j.Progress.Fraction))
 		if g := &j.Progress; g.BytesTotal != nil && g.BytesDone != nil {
 			line += fmt.Sprintf("  %s of %s", sizeText(*g.BytesDone), sizeText(*g.BytesTotal))

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"signalbox/transport/api/shape"
 )
 
 func TestPercentAndBar(t *testing.T) {
@@ -91,12 +93,12 @@ func TestMeter(t *testing.T) {
 }
 
 // fullJob is a job in the middle of its transfer.
-func fullJob(at time.Time) *jobRow {
+func fullJob(at time.Time) *shape.Job {
 	done, total, step := uint64(1<<30), uint64(4<<30), "transfer"
-	return &jobRow{ID: "01930000-0000-7000-8000-000000000001", Operation: "transfer", Title: "shows\x1b[31m", State: "running",
-		Source: &jobPeer{Name: "nas"}, Target: &jobPeer{Name: "attic"}, Step: &step, StepNumber: 2, Steps: 5,
-		Progress: jobProgress{Fraction: 0.25, OverallFraction: 0.225, BytesDone: &done, BytesTotal: &total, FilesDone: 3, FilesTotal: 12,
-			BytesPerSecond: 64 << 20, MovedAt: &at}}
+	return &shape.Job{ID: "01930000-0000-7000-8000-000000000001", Operation: "transfer", Title: "shows\x1b[31m", State: "running",
+		Source: &shape.JobPeer{Name: "nas"}, Target: &shape.JobPeer{Name: "attic"}, Step: &step, StepNumber: 2, Steps: 5,
+		Progress: shape.JobProgress{Fraction: 0.25, OverallFraction: 0.225, BytesDone: &done, BytesTotal: &total, FilesDone: 3, FilesTotal: 12,
+			BytesPerSecond: 64 << 20, MovedAt: (*shape.Time)(&at)}}
 }
 
 func TestPanel(t *testing.T) {
@@ -118,7 +120,7 @@ TRANSFER     [########..........................]  25.0 %  step 2 of 5
 		t.Errorf("stalled:\n%s", got)
 	}
 	retry := at.Add(time.Minute)
-	j.State, j.Waiting = "waiting", &jobWait{Reason: "no_space", Detail: "attic has 1 GiB too little", RetryAt: &retry}
+	j.State, j.Waiting = "waiting", &shape.JobWait{Reason: "no_space", Detail: "attic has 1 GiB too little", RetryAt: (*shape.Time)(&retry)}
 	got = strings.Join(p.lines(j, at), "\n")
 	if !strings.Contains(got, "waiting: no space") || !strings.HasSuffix(got, "waits: attic has 1 GiB too little; next look in 1m00s") {
 		t.Errorf("waiting:\n%s", got)
@@ -143,16 +145,16 @@ func TestLiveWatcherDrawsInPlace(t *testing.T) {
 	o.now = func() time.Time { return at }
 	w := &liveWatcher{o: o, done: make(chan struct{}), panel: panel{}} // without the tick
 	j := fullJob(at)
-	rec := &streamRecord{Type: "job"}
-	if err := w.record(rec, &jobRecord{Job: *j}); err != nil {
+	rec := &streamRecord{TransitionRecord: shape.TransitionRecord{Type: "job"}}
+	if err := w.record(rec, &shape.JobRecord{Job: *j}); err != nil {
 		t.Fatal(err)
 	}
 	if w.drawn != 4 || strings.Contains(out.String(), "\x1b[") {
 		t.Errorf("first drawing of %d lines: %q", w.drawn, out.String())
 	}
 	out.Reset()
-	entry := &jobEntry{At: &at, Event: "state", Detail: json.RawMessage(`{"from":"running","to":"stalled"}`)}
-	if err := w.record(rec, &jobRecord{Entry: entry, Job: *j}); err != nil {
+	entry := &shape.JobEntry{At: shape.Time(at), Event: "state", Detail: json.RawMessage(`{"from":"running","to":"stalled"}`)}
+	if err := w.record(rec, &shape.JobRecord{Entry: entry, Job: *j}); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.HasPrefix(out.String(), "\x1b[4A\r\x1b[J") || !strings.Contains(out.String(), "running → stalled\n01930000-") {
@@ -181,32 +183,32 @@ func TestLineWatcherSaysWhatIsVisible(t *testing.T) {
 	o.now = func() time.Time { return at }
 	w := &lineWatcher{o: o}
 	j := *fullJob(at)
-	feed := func(change func(*jobRow), after time.Duration) string {
+	feed := func(change func(*shape.Job), after time.Duration) string {
 		t.Helper()
 		at = at.Add(after)
 		out.Reset()
 		change(&j)
-		if err := w.record(&streamRecord{Type: "job"}, &jobRecord{Job: j}); err != nil {
+		if err := w.record(&streamRecord{TransitionRecord: shape.TransitionRecord{Type: "job"}}, &shape.JobRecord{Job: j}); err != nil {
 			t.Fatal(err)
 		}
 		return out.String()
 	}
-	if got := feed(func(*jobRow) {}, 0); !strings.HasSuffix(got, "progress   22.5 %  running  transfer 25.0 %  1.0 GiB of 4.0 GiB\n") {
+	if got := feed(func(*shape.Job) {}, 0); !strings.HasSuffix(got, "progress   22.5 %  running  transfer 25.0 %  1.0 GiB of 4.0 GiB\n") {
 		t.Errorf("first: %q", got)
 	}
-	if got := feed(func(j *jobRow) { j.Progress.Fraction = 0.2501 }, time.Second); got != "" {
+	if got := feed(func(j *shape.Job) { j.Progress.Fraction = 0.2501 }, time.Second); got != "" {
 		t.Errorf("hardly any progress: %q", got)
 	}
-	if got := feed(func(j *jobRow) { j.Progress.Fraction = 0.255 }, progressEvery); !strings.Contains(got, "25.5 %") {
+	if got := feed(func(j *shape.Job) { j.Progress.Fraction = 0.255 }, progressEvery); !strings.Contains(got, "25.5 %") {
 		t.Errorf("hardly any progress for long: %q", got)
 	}
-	if got := feed(func(*jobRow) {}, progressEvery); got != "" {
+	if got := feed(func(*shape.Job) {}, progressEvery); got != "" {
 		t.Errorf("no progress: %q", got)
 	}
-	if got := feed(func(j *jobRow) { j.Progress.Fraction = 0.27 }, time.Second); !strings.Contains(got, "27.0 %") {
+	if got := feed(func(j *shape.Job) { j.Progress.Fraction = 0.27 }, time.Second); !strings.Contains(got, "27.0 %") {
 		t.Errorf("visible progress: %q", got)
 	}
-	if got := feed(func(j *jobRow) { j.State = "stalled" }, time.Second); !strings.Contains(got, "stalled") {
+	if got := feed(func(j *shape.Job) { j.State = "stalled" }, time.Second); !strings.Contains(got, "stalled") {
 		t.Errorf("another state: %q", got)
 	}
 }
@@ -234,8 +236,8 @@ func TestStoryWords(t *testing.T) {
 		{"novel", `{"a":1}`, `novel nas {"a":1}`},
 		{"state", `[]`, "state []"},
 	} {
-		e := jobEntry{Event: tt.event, Daemon: &nas, Detail: json.RawMessage(tt.detail)}
-		if got := e.words(); got != tt.want {
+		e := shape.JobEntry{Event: tt.event, Daemon: &nas, Detail: json.RawMessage(tt.detail)}
+		if got := entryText(&e); got != tt.want {
 			t.Errorf("%s %s:\n%q, want\n%q", tt.event, tt.detail, got, tt.want)
 		}
 	}

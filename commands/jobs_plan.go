@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive"
+	"signalbox/transport/api/shape"
 )
 
 // jobPlan is what the flags ask for: a preview, and perhaps the job that it is for.
@@ -26,8 +27,8 @@ type jobPlan struct {
 // jobRequest is what is asked for, with the names a person knows.
 type jobRequest struct {
 	body           map[string]any
-	source, target idName
-	resource       idName
+	source, target shape.Named
+	resource       shape.Named
 }
 
 func newJobsPreviewCommand(opts *options) *cobra.Command {

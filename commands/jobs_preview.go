@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive"
+	"signalbox/transport/api/shape"
 )
 
 // plan makes the preview, shows it, and starts the job that it is for unless only the preview is wanted.
@@ -31,14 +32,14 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 		return err
 	}
 	// --yes is no consent to a loss, and whoever gives it wants no questions.
-	if preview.V.wantsConsent() && !only && !p.confirm.yes && o.stdio.InIsTerminal {
+	if preview.V.WantsConsent() && !only && !p.confirm.yes && o.stdio.InIsTerminal {
 		if preview, err = o.consent(ctx, c, p, r, &preview.V); err != nil {
 			return err
 		}
 	}
 	fields := []field{{"preview", preview}}
-	if p.listFiles && preview.V.planned() {
-		files, _, err := list[plannedFile](ctx, c, apiPath("job-previews", preview.V.ID, "files"), url.Values{}, allPlanned)
+	if p.listFiles && preview.V.Planned() {
+		files, _, err := list[shape.PlannedFile](ctx, c, apiPath("job-previews", preview.V.ID, "files"), url.Values{}, allPlanned)
 		if err != nil {
 			return err
 		}
@@ -76,7 +77,7 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 	if err := p.confirm.ask(o, question(r, p, &preview.V)); err != nil {
 		return err
 	}
-	var j record[jobDetail]
+	var j record[shape.JobDetail]
 	if err := c.post(ctx, "/jobs", map[string]any{"preview_id": preview.V.ID}, &j); err != nil {
 		return err
 	}
@@ -89,7 +90,7 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 		}
 		// The job is done, whether or not this can still be told.
 		if p.refresh && c.get(ctx, apiPath("jobs", j.V.ID), nil, &j) == nil && j.V.OldVersions != nil {
-			o.out.say("old versions: %s", j.V.OldVersions)
+			o.out.say("old versions: %s", oldVersionsText(j.V.OldVersions))
 		}
 		return nil
 	}
@@ -105,7 +106,7 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 const previewPatience = 60 * time.Second
 
 // preview has a preview made and waits until it is done.
-func (o *options) preview(ctx context.Context, c *client, body map[string]any, wait time.Duration) (v record[previewRow], err error) {
+func (o *options) preview(ctx context.Context, c *client, body map[string]any, wait time.Duration) (v record[shape.Preview], err error) {
 	deadline := time.Now().Add(wait)
 	method, path := http.MethodPost, "/job-previews"
 	if o.stdio.IsTerminal {
@@ -136,7 +137,7 @@ func (o *options) preview(ctx context.Context, c *client, body map[string]any, w
 }
 
 // question names what is about to be done.
-func question(r *jobRequest, p *jobPlan, v *previewRow) string {
+func question(r *jobRequest, p *jobPlan, v *shape.Preview) string {
 	s := &v.Summary
 	what := fmt.Sprintf("%s (%s, %s)", r.resource.Name, countOf(s.Requested, "file"), sizeText(s.RequestedBytes))
 	switch v.Operation {
@@ -179,24 +180,24 @@ func countOf(n uint64, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-func (o *options) plannedTable(files []record[plannedFile]) error {
+func (o *options) plannedTable(files []record[shape.PlannedFile]) error {
 	rows := make([][]string, 0, len(files))
 	for _, f := range files {
 		rows = append(rows, []string{itoa(f.V.Index), words(cmp.Or(text(f.V.Change), f.V.Action)), dash(words(text(f.V.Method))), sizeText(f.V.Bytes),
-			f.V.shownPath(), text(f.V.Warning)})
+			shownPath(&f.V), text(f.V.Warning)})
 	}
 	return o.out.table([]string{"INDEX", "ACTION", "HOW", "SIZE", "PATH", "WARNING"}, rows)
 }
 
 // operation is the word that was typed. To the server a refresh is a transfer.
-func (r *jobRequest) operation(v *previewRow) string {
+func (r *jobRequest) operation(v *shape.Preview) string {
 	if r.body["refresh"] == true {
 		return "refresh"
 	}
 	return v.Operation
 }
 
-func (o *options) showPreview(r *jobRequest, v *previewRow) error {
+func (o *options) showPreview(r *jobRequest, v *shape.Preview) error {
 	way := r.target.Name
 	switch v.Operation {
 	case "transfer":
@@ -208,7 +209,7 @@ func (o *options) showPreview(r *jobRequest, v *previewRow) error {
 }
 
 // previewFacts shows what a preview found, below what it is about.
-func (o *options) previewFacts(facts [][2]string, v *previewRow) error {
+func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 	s := &v.Summary
 	amount := func(files, bytes uint64) string {
 		if files == 0 {
@@ -222,8 +223,8 @@ func (o *options) previewFacts(facts [][2]string, v *previewRow) error {
 		}
 		return countOf(n, "file")
 	}
-	if v.planned() {
-		facts = append(facts, s.Refresh.facts(s.LeftOut)...)
+	if v.Planned() {
+		facts = append(facts, refreshFacts(s.Refresh, s.LeftOut)...)
 		facts = append(facts, [2]string{"requested", amount(s.Requested, s.RequestedBytes)}, [2]string{"to carry", amount(s.Transfer, s.TransferBytes)},
 			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{"made anew", count(s.Synthesized)},
 			[2]string{"symbolic links", count(s.Symlinks)}, [2]string{"as hard links", count(s.HardLinks)}, [2]string{"left out", count(s.LeftOut)},

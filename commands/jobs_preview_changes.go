@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+
+	"signalbox/transport/api/shape"
 )
 
 const (
@@ -14,16 +16,8 @@ const (
 	allPlanned = 2_000_000
 )
 
-// wantsConsent reports a preview that was refused only because something would be left out.
-func (v *previewRow) wantsConsent() bool {
-	return v.Error != nil && v.Error.Details["consent"] == "leave_out"
-}
-
-// planned reports whether the preview has its sums and files.
-func (v *previewRow) planned() bool { return v.State == "passed" || v.wantsConsent() }
-
 // shownPath tells a directory from a file.
-func (f *plannedFile) shownPath() string {
+func shownPath(f *shape.PlannedFile) string {
 	if text(f.Kind) == "directory" {
 		return f.Path + "/"
 	}
@@ -31,18 +25,18 @@ func (f *plannedFile) shownPath() string {
 }
 
 // changed reads the entries of a preview that have the change.
-func (c *client) changed(ctx context.Context, preview, change string, limit int) ([]plannedFile, error) {
-	rows, _, err := list[plannedFile](ctx, c, apiPath("job-previews", preview, "files"), url.Values{"change": {change}}, limit)
+func (c *client) changed(ctx context.Context, preview, change string, limit int) ([]shape.PlannedFile, error) {
+	rows, _, err := list[shape.PlannedFile](ctx, c, apiPath("job-previews", preview, "files"), url.Values{"change": {change}}, limit)
 	return values(rows), err
 }
 
 // changeRows are the first entries of one kind of change as a table.
-func changeRows(preview string, files []plannedFile) (rows [][]string) {
+func changeRows(preview string, files []shape.PlannedFile) (rows [][]string) {
 	for i, f := range files {
 		if i == changesShown {
 			return append(rows, []string{words(text(f.Change)), "", "…", "`signalbox jobs preview show " + preview + "` lists all"})
 		}
-		rows = append(rows, []string{words(text(f.Change)), sizeText(f.Bytes), f.shownPath(), text(f.Warning)})
+		rows = append(rows, []string{words(text(f.Change)), sizeText(f.Bytes), shownPath(&f), text(f.Warning)})
 	}
 	return rows
 }
@@ -51,8 +45,8 @@ var changeColumns = []string{"CHANGE", "SIZE", "PATH", "NOTE"}
 
 // showChanges states the plan of a refresh, and what is left out. Each kind has a limit of its own, so that many new files
 // do not hide one that is gone.
-func (o *options) showChanges(ctx context.Context, c *client, v *previewRow) error {
-	if !v.planned() || v.Summary.Refresh == nil && v.Summary.LeftOut == 0 {
+func (o *options) showChanges(ctx context.Context, c *client, v *shape.Preview) error {
+	if !v.Planned() || v.Summary.Refresh == nil && v.Summary.LeftOut == 0 {
 		return nil
 	}
 	var rows [][]string
@@ -75,7 +69,7 @@ func (o *options) showChanges(ctx context.Context, c *client, v *previewRow) err
 
 // consent asks whether what the preview names may be left out, and makes the preview that does so. The answer holds for
 // those entries only.
-func (o *options) consent(ctx context.Context, c *client, p *jobPlan, r *jobRequest, refused *previewRow) (v record[previewRow], err error) {
+func (o *options) consent(ctx context.Context, c *client, p *jobPlan, r *jobRequest, refused *shape.Preview) (v record[shape.Preview], err error) {
 	named, err := c.changed(ctx, refused.ID, "left_out", allPlanned)
 	if err != nil {
 		return v, err
@@ -91,7 +85,7 @@ func (o *options) consent(ctx context.Context, c *client, p *jobPlan, r *jobRequ
 		return v, err
 	}
 	now, err := c.changed(ctx, v.V.ID, "left_out", allPlanned)
-	if err == nil && !slices.EqualFunc(named, now, func(a, b plannedFile) bool { return a.Path == b.Path }) {
+	if err == nil && !slices.EqualFunc(named, now, func(a, b shape.PlannedFile) bool { return a.Path == b.Path }) {
 		err = exitf(ExitDegraded, "what would be left out has changed since the question; nothing was started: try again")
 	}
 	return v, err

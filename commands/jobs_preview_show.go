@@ -5,6 +5,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newJobsPreviewShowCommand(opts *options) *cobra.Command {
@@ -31,13 +33,13 @@ no job was made of is kept for 30 days.`,
 			if err != nil {
 				return err
 			}
-			var v record[previewRow]
+			var v record[shape.Preview]
 			if err := c.get(ctx, apiPath("job-previews", id.String()), nil, &v); err != nil {
 				return err
 			}
 			query := url.Values{}
 			setNonEmpty(query, "cursor", f.cursor)
-			files, next, err := list[plannedFile](ctx, c, apiPath("job-previews", id.String(), "files"), query, f.limit)
+			files, next, err := list[shape.PlannedFile](ctx, c, apiPath("job-previews", id.String(), "files"), query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -50,7 +52,7 @@ no job was made of is kept for 30 days.`,
 				}
 				opts.out.text("")
 			}
-			head := [][2]string{{"preview", v.V.ID}, {"operation", v.V.Operation}, {"state", v.V.State}, {"made", opts.out.when(v.V.CreatedAt)},
+			head := [][2]string{{"preview", v.V.ID}, {"operation", v.V.Operation}, {"state", v.V.State}, {"made", opts.out.when(&v.V.CreatedAt)},
 				{"job", text(v.V.JobID)}, {"error", v.V.Error.String()}}
 			if err := opts.previewFacts(head, &v.V); err != nil {
 				return err

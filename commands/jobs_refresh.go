@@ -5,6 +5,9 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/appliance/archive/control/preflight"
+	"signalbox/transport/api/shape"
 )
 
 func newJobsRefreshCommand(opts *options, preview bool) *cobra.Command {
@@ -38,25 +41,14 @@ made the copy. Torrents cannot be refreshed.` + confirmLong,
 	return cmd
 }
 
-type refreshSummary struct {
-	New          uint64 `json:"new"`
-	NewBytes     uint64 `json:"new_bytes"`
-	Changed      uint64 `json:"changed"`
-	ChangedBytes uint64 `json:"changed_bytes"`
-	Gone         uint64 `json:"gone"`
-	GoneBytes    uint64 `json:"gone_bytes"`
-	Attributes   uint64 `json:"attributes"`
-	TrashBytes   uint64 `json:"trash_bytes"`
-}
-
-// facts are the sums of a refresh; none for another job.
-func (s *refreshSummary) facts(leftOut uint64) [][2]string {
+// refreshFacts are the sums of a refresh; none for another job.
+func refreshFacts(s *preflight.RefreshSummary, leftOut uint64) [][2]string {
 	switch {
 	case s == nil:
 		return nil
-	case *s == refreshSummary{} && leftOut > 0:
+	case *s == preflight.RefreshSummary{} && leftOut > 0:
 		return [][2]string{{"changes", "none, but what is left out was not compared; a job only verifies the rest"}}
-	case *s == refreshSummary{}:
+	case *s == preflight.RefreshSummary{}:
 		return [][2]string{{"changes", "none: the copy is up to date, and a job only verifies it"}}
 	}
 	amount := func(n, bytes uint64) string { return fmt.Sprintf("%d (%s)", n, sizeText(bytes)) }
@@ -64,18 +56,9 @@ func (s *refreshSummary) facts(leftOut uint64) [][2]string {
 		{"attributes only", fmt.Sprint(s.Attributes)}, {"to the target's trash", sizeText(s.TrashBytes)}}
 }
 
-// oldVersions is where a refresh has put what it took out of the copy.
-type oldVersions struct {
-	Daemon string `json:"daemon"`
-	Root   string `json:"root"`
-	Dir    string `json:"dir"`
-	Files  uint64 `json:"files"`
-	Bytes  uint64 `json:"bytes"`
-}
-
-func (v *oldVersions) String() string {
+func oldVersionsText(v *shape.OldVersions) string {
 	if v == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s, %s, in %s of root %s at %s, until you remove them", countOf(v.Files, "file"), sizeText(v.Bytes), v.Dir, v.Root, v.Daemon)
+	return fmt.Sprintf("%s, %s, in %s of root %s at %s, until you remove them", countOf(uint64(v.Files), "file"), sizeText(v.Bytes), v.Dir, v.Root, v.Daemon)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 // fill adds what all operations share to a request.
@@ -102,7 +103,7 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 
 // sourceResource finds what a job copies or gives up. Content is not listed once it was moved.
 // An earlier transfer still knows it by its exact name, which goes before another resource that has that name as a part.
-func (o *options) sourceResource(ctx context.Context, c *client, source idName, arg string, p *jobPlan) (idName, error) {
+func (o *options) sourceResource(ctx context.Context, c *client, source shape.Named, arg string, p *jobPlan) (shape.Named, error) {
 	found, err := o.jobResource(ctx, c, source, arg, p.wait)
 	if err != nil || found.Name == arg || found.ID == arg {
 		return found, err
@@ -113,24 +114,24 @@ func (o *options) sourceResource(ctx context.Context, c *client, source idName, 
 	}
 	for _, j := range values(rows) {
 		if j.Source != nil && j.Source.DaemonID == source.ID && (j.Title == arg || j.ResourceID == arg) {
-			return idName{j.ResourceID, j.Title}, nil
+			return shape.Named{ID: j.ResourceID, Name: j.Title}, nil
 		}
 	}
 	return found, err
 }
 
 // completedTransfers lists those that a daemon took part in, newest first.
-func (c *client) completedTransfers(ctx context.Context, daemon idName) ([]record[jobRow], error) {
-	rows, _, err := list[jobRow](ctx, c, "/jobs", url.Values{"state": {"completed"}, "operation": {"transfer"}, "daemon": {daemon.ID}}, 1_000_000)
+func (c *client) completedTransfers(ctx context.Context, daemon shape.Named) ([]record[shape.Job], error) {
+	rows, _, err := list[shape.Job](ctx, c, "/jobs", url.Values{"state": {"completed"}, "operation": {"transfer"}, "daemon": {daemon.ID}}, 1_000_000)
 	return rows, err
 }
 
-func daemonResource(daemon, resource idName) map[string]any {
+func daemonResource(daemon, resource shape.Named) map[string]any {
 	return map[string]any{"daemon": daemon.ID, "resource": resource.ID}
 }
 
 // contentRoot is the root that --root names. Without it, the only content root of the daemon is meant.
-func (o *options) contentRoot(ctx context.Context, c *client, daemon idName, p *jobPlan) (string, error) {
+func (o *options) contentRoot(ctx context.Context, c *client, daemon shape.Named, p *jobPlan) (string, error) {
 	if p.root != "" {
 		return p.root, nil
 	}
@@ -166,7 +167,7 @@ func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args 
 	}
 	root, dir := p.root, p.dir
 	if root == "" {
-		known, err := c.resourceRow(ctx, r.target, r.resource)
+		known, err := c.Resource(ctx, r.target, r.resource)
 		if err != nil {
 			return nil, err
 		}
@@ -185,16 +186,16 @@ func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args 
 }
 
 // resourceRow reads what is known of a resource; zero when it is not in the list.
-func (c *client) resourceRow(ctx context.Context, daemon, resource idName) (resourceRow, error) {
+func (c *client) Resource(ctx context.Context, daemon, resource shape.Named) (shape.Resource, error) {
 	query := url.Values{}
 	setNonEmpty(query, "text", resource.Name)
-	rows, _, err := list[resourceRow](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 1000)
+	rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 1000)
 	for _, r := range rows {
 		if r.V.ResourceID == resource.ID {
 			return r.V, nil
 		}
 	}
-	return resourceRow{}, err
+	return shape.Resource{}, err
 }
 
 func (o *options) evictRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
@@ -209,14 +210,14 @@ func (o *options) evictRequest(ctx context.Context, c *client, p *jobPlan, args 
 	if parent.Target == nil {
 		return nil, usagef("job %s has no target", parent.ID)
 	}
-	r.target = idName{parent.Target.DaemonID, parent.Target.Name}
+	r.target = shape.Named{ID: parent.Target.DaemonID, Name: parent.Target.Name}
 	r.body = map[string]any{"operation": "evict", "source": daemonResource(r.source, r.resource), "target": map[string]any{"daemon": r.target.ID},
 		"parent_job": parent.ID}
 	return r, p.fill(r.body)
 }
 
 // evictParent finds the completed job that an eviction rests on, and sets what is given up.
-func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *jobRequest, args []string) (parent jobRow, err error) {
+func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *jobRequest, args []string) (parent shape.Job, err error) {
 	read := func(arg string) error {
 		id, err := c.jobID(ctx, arg)
 		if err != nil {
@@ -234,7 +235,7 @@ func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *job
 		if parent.Operation != "transfer" || parent.Source == nil {
 			return parent, usagef("job %s is no transfer: name what is given up: evict SOURCE RESOURCE --job %s", parent.ID, shortID(parent.ID))
 		}
-		r.source, r.resource = idName{parent.Source.DaemonID, parent.Source.Name}, idName{parent.ResourceID, parent.Title}
+		r.source, r.resource = shape.Named{ID: parent.Source.DaemonID, Name: parent.Source.Name}, shape.Named{ID: parent.ResourceID, Name: parent.Title}
 		return parent, nil
 	}
 	if r.source, err = c.named(ctx, kindDaemon, args[0], nil); err != nil {

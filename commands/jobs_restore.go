@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newJobsRestoreCommand(opts *options) *cobra.Command {
@@ -35,7 +37,7 @@ Nothing is replaced: when the name of a file is taken, the job is held. Move tha
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Put %s back from the trash of %s, and end the eviction?", j.V.Title, j.V.way())); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Put %s back from the trash of %s, and end the eviction?", j.V.Title, jobWay(&j.V.Job))); err != nil {
 				return err
 			}
 			body := map[string]any{}
@@ -59,24 +61,24 @@ Nothing is replaced: when the name of a file is taken, the job is held. Move tha
 
 // theEviction finds the job that the arguments mean. Content in the trash is in no inventory, so its name is looked for among
 // the source's open evictions.
-func (o *options) theEviction(ctx context.Context, args []string) (*client, record[jobDetail], error) {
+func (o *options) theEviction(ctx context.Context, args []string) (*client, record[shape.JobDetail], error) {
 	if len(args) == 1 {
 		return o.theJob(ctx, args[0])
 	}
-	var none record[jobDetail]
+	var none record[shape.JobDetail]
 	c, source, err := o.archiveClient(ctx, kindDaemon, args[0])
 	if err != nil {
 		return nil, none, err
 	}
-	open, _, err := list[jobRow](ctx, c, "/jobs", url.Values{"open": {"true"}, "operation": {"evict"}, "daemon": {source.ID}}, math.MaxInt)
+	open, _, err := list[shape.Job](ctx, c, "/jobs", url.Values{"open": {"true"}, "operation": {"evict"}, "daemon": {source.ID}}, math.MaxInt)
 	if err != nil {
 		return nil, none, err
 	}
 	name := args[1]
-	open = keep(open, len(open), func(j jobRow) bool { return name != "" && j.Source != nil && j.Source.DaemonID == source.ID })
-	found := keep(open, len(open), func(j jobRow) bool { return j.Title == name || j.ResourceID == name })
+	open = keep(open, len(open), func(j shape.Job) bool { return name != "" && j.Source != nil && j.Source.DaemonID == source.ID })
+	found := keep(open, len(open), func(j shape.Job) bool { return j.Title == name || j.ResourceID == name })
 	if len(found) == 0 {
-		found = keep(open, len(open), func(j jobRow) bool {
+		found = keep(open, len(open), func(j shape.Job) bool {
 			return strings.Contains(strings.ToLower(j.Title), strings.ToLower(name)) || len(name) >= 4 && strings.HasPrefix(j.ResourceID, name)
 		})
 	}
@@ -94,8 +96,8 @@ func (o *options) theEviction(ctx context.Context, args []string) (*client, reco
 }
 
 // contentBack is the goal of a restore.
-func contentBack(j *jobRow) string {
-	if !j.restored() {
+func contentBack(j *shape.Job) string {
+	if !j.Restored() {
 		return ""
 	}
 	return fmt.Sprintf("%s is back in its place at %s", j.Title, j.Source.Name)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"signalbox/transport/api/shape"
 )
 
 func newJobsWatchCommand(opts *options) *cobra.Command {
@@ -47,17 +49,17 @@ normal end, too: exit code 0, and the job goes on.`,
 }
 
 // goal says in a sentence that a job has done what its watcher waits for; "" while it has not.
-type goal func(*jobRow) string
+type goal func(*shape.Job) string
 
-func noGoal(*jobRow) string { return "" }
+func noGoal(*shape.Job) string { return "" }
 
 // givenUp is the goal of an eviction: nobody watches a retention of days.
-func givenUp(j *jobRow) string {
-	if !j.inTrash() || j.RetainUntil == nil {
+func givenUp(j *shape.Job) string {
+	if !j.InTrash() || j.RetainUntil == nil {
 		return ""
 	}
 	return fmt.Sprintf("%s is given up at %s; the purge is due at %s, once %s has proven its copy again. Until then `signalbox jobs restore %s` puts it back",
-		j.Title, j.Source.Name, j.RetainUntil.UTC().Format(time.RFC3339), j.Target.Name, j.ID)
+		j.Title, j.Source.Name, j.RetainUntil.Std().UTC().Format(time.RFC3339), j.Target.Name, j.ID)
 }
 
 // watchJob follows a job until it has reached the goal, has ended or is held, and returns its outcome as the exit.
@@ -67,12 +69,12 @@ func (o *options) watchJob(ctx context.Context, c *client, id, cursor string, fo
 	show := o.watcher()
 	defer show.close()
 	s := &stream{client: c, path: apiPath("jobs", id, "stream"), cursor: cursor, follow: follow, delay: o.retryDelay, notice: show.notice}
-	var last jobRow
+	var last shape.Job
 	err := s.run(ctx, func(rec *streamRecord) error {
 		if rec.Type != "job" && rec.Type != "end" {
 			return show.record(rec, nil)
 		}
-		var r jobRecord
+		var r shape.JobRecord
 		if err := json.Unmarshal(rec.raw, &r); err != nil {
 			return fmt.Errorf("read job of stream record: %w", err)
 		}
@@ -80,7 +82,7 @@ func (o *options) watchJob(ctx context.Context, c *client, id, cursor string, fo
 		if err := show.record(rec, &r); err != nil {
 			return err
 		}
-		if rec.Type == "end" || !rec.More && (last.held() || !last.ended() && reached(&last) != "") {
+		if rec.Type == "end" || !rec.More && (last.Held() || !last.Ended() && reached(&last) != "") {
 			return errStop
 		}
 		return nil
@@ -93,7 +95,7 @@ func (o *options) watchJob(ctx context.Context, c *client, id, cursor string, fo
 	case errors.Is(err, context.Canceled) && follow && last.ID != "":
 		o.out.say("job %s goes on", id)
 		fallthrough
-	case err == nil && !last.ended() && !last.held() && s.cursor != "":
+	case err == nil && !last.Ended() && !last.Held() && s.cursor != "":
 		o.out.say("cursor: %s", s.cursor)
 		return nil
 	case err != nil:
@@ -103,7 +105,7 @@ func (o *options) watchJob(ctx context.Context, c *client, id, cursor string, fo
 }
 
 // jobOutcome is the exit of a command that waited for a job.
-func jobOutcome(j *jobRow) error {
+func jobOutcome(j *shape.Job) error {
 	switch {
 	case j.State == "failed":
 		exit := exitf(ExitFailed, "job %s failed", j.ID)
@@ -112,11 +114,11 @@ func jobOutcome(j *jobRow) error {
 		}
 		exit.hint = "`signalbox jobs show " + j.ID + "` tells its story; put right what failed, then make a new job"
 		return exit
-	case j.restored():
+	case j.Restored():
 		return exitf(ExitFailed, "job %s was cancelled: %s", j.ID, oneLine(contentBack(j)))
 	case j.State == "cancelled":
 		return exitf(ExitFailed, "job %s was cancelled", j.ID)
-	case j.held():
+	case j.Held():
 		exit := exitf(ExitConflict, "job %s is held for a person", j.ID)
 		if j.Error != nil {
 			exit.msg += ": " + j.Error.String()
@@ -130,7 +132,7 @@ func jobOutcome(j *jobRow) error {
 // watcher shows the records of a job's stream.
 type watcher interface {
 	// record shows one record; r is nil for a gap.
-	record(rec *streamRecord, r *jobRecord) error
+	record(rec *streamRecord, r *shape.JobRecord) error
 	notice(format string, args ...any)
 	close() // may be called again
 }
@@ -147,21 +149,21 @@ func (o *options) watcher() watcher {
 
 type jsonWatcher struct{ o *options }
 
-func (w jsonWatcher) record(rec *streamRecord, _ *jobRecord) error { return w.o.out.ndjson(rec) }
-func (w jsonWatcher) notice(format string, args ...any)            { w.o.out.say(format, args...) }
-func (w jsonWatcher) close()                                       {}
+func (w jsonWatcher) record(rec *streamRecord, _ *shape.JobRecord) error { return w.o.out.ndjson(rec) }
+func (w jsonWatcher) notice(format string, args ...any)                  { w.o.out.say(format, args...) }
+func (w jsonWatcher) close()                                             {}
 
 // lineWatcher writes a line for each change.
 type lineWatcher struct {
 	o    *options
-	said jobRow // as the last line of progress had it
+	said shape.Job // as the last line of progress had it
 	at   time.Time
 }
 
 // progressEvery is how often progress that is hardly any is worth a line.
 const progressEvery = 30 * time.Second
 
-func (w *lineWatcher) record(rec *streamRecord, r *jobRecord) error {
+func (w *lineWatcher) record(rec *streamRecord, r *shape.JobRecord) error {
 	if r == nil {
 		w.o.out.say("gap: %s", gapText(rec.Reason))
 		return nil
@@ -172,16 +174,16 @@ func (w *lineWatcher) record(rec *streamRecord, r *jobRecord) error {
 	now := w.o.now()
 	if rec.Type == "end" || !rec.More && w.worthALine(&r.Job, now) {
 		w.said, w.at = r.Job, now
-		w.o.out.text("%s  %s  %s", w.o.out.stamp(&now), pad(map[bool]string{true: "end", false: "progress"}[rec.Type == "end"], 9), oneLine(progressLine(&r.Job)))
+		w.o.out.text("%s  %s  %s", w.o.out.stamp((*shape.Time)(&now)), pad(map[bool]string{true: "end", false: "progress"}[rec.Type == "end"], 9), oneLine(progressLine(&r.Job)))
 	}
 	return nil
 }
 
 // worthALine reports whether the job differs visibly from what was written last.
-func (w *lineWatcher) worthALine(j *jobRow, now time.Time) bool {
+func (w *lineWatcher) worthALine(j *shape.Job, now time.Time) bool {
 	whole := func(f float64) int { return int(clamp(f) * 100) }
 	p, q := &j.Progress, &w.said.Progress
-	if j.stateText() != w.said.stateText() || text(j.Step) != text(w.said.Step) || w.at.IsZero() {
+	if jobState(j) != jobState(&w.said) || text(j.Step) != text(w.said.Step) || w.at.IsZero() {
 		return true
 	}
 	if whole(p.OverallFraction) != whole(q.OverallFraction) || whole(p.Fraction) != whole(q.Fraction) {
@@ -201,7 +203,7 @@ type liveWatcher struct {
 
 	mu    sync.Mutex
 	panel panel
-	job   *jobRow
+	job   *shape.Job
 	drawn int // lines on the screen
 	over  bool
 }
@@ -266,7 +268,7 @@ func (w *liveWatcher) draw() {
 	w.drawn = len(lines)
 }
 
-func (w *liveWatcher) record(rec *streamRecord, r *jobRecord) error {
+func (w *liveWatcher) record(rec *streamRecord, r *shape.JobRecord) error {
 	if r == nil {
 		w.notice("gap: %s", gapText(rec.Reason))
 		return nil

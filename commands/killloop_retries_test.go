@@ -16,6 +16,7 @@ import (
 
 	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/api/shape"
 )
 
 // maxRetryKills bounds the loop: each kill takes a bulk retry some way further.
@@ -87,7 +88,7 @@ func TestKillLoopBulkRetry(t *testing.T) {
 	cancel()
 	clients.Wait()
 	p.stop()
-	t.Logf("%d kills: %s", kills, b.progress())
+	t.Logf("%d kills: %s", kills, bulkProgress(&b))
 	led.check(t, filepath.Join(p.dir, "signalbox.db"), tasks, inFlight*(kills+1))
 }
 
@@ -121,7 +122,7 @@ func (m *mintedAgent) failTasks(t *testing.T, n int) {
 }
 
 // awaitBulkRetry waits until a bulk retry has ended and nothing of it is under way.
-func (p *process) awaitBulkRetry(id string) (b bulkRetryRow) {
+func (p *process) awaitBulkRetry(id string) (b shape.BulkRetry) {
 	p.t.Helper()
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); <-time.After(200 * time.Millisecond) {
 		out, err := p.cli("bulk-retries", "show", id)
@@ -129,17 +130,17 @@ func (p *process) awaitBulkRetry(id string) (b bulkRetryRow) {
 		if b, ok = readBulkRetry(out); err != nil || !ok {
 			p.t.Fatalf("show: %v: %s", err, out)
 		}
-		if b.terminal() && b.InFlight == 0 {
+		if b.Terminal() && b.InFlight == 0 {
 			return b
 		}
 	}
-	p.t.Errorf("two minutes after the last kill the bulk retry is %s: %s", b.Status, b.progress())
+	p.t.Errorf("two minutes after the last kill the bulk retry is %s: %s", b.Status, bulkProgress(&b))
 	return b
 }
 
-func readBulkRetry(out []byte) (b bulkRetryRow, ok bool) {
+func readBulkRetry(out []byte) (b shape.BulkRetry, ok bool) {
 	var doc struct {
-		BulkRetry bulkRetryRow `json:"bulk_retry"`
+		BulkRetry shape.BulkRetry `json:"bulk_retry"`
 	}
 	err := json.Unmarshal(out, &doc)
 	return doc.BulkRetry, err == nil && doc.BulkRetry.ID != ""

@@ -2,32 +2,15 @@ package commands
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-)
 
-// notificationRow is Notification.
-type notificationRow struct {
-	ID            string     `json:"id"`
-	Trigger       string     `json:"trigger"`
-	RuleName      string     `json:"rule_name"`
-	ChannelName   string     `json:"channel_name"`
-	Subject       string     `json:"subject"`
-	Collected     int64      `json:"collected"`
-	State         string     `json:"state"`
-	Attempts      int        `json:"attempts"`
-	NextAttemptAt *time.Time `json:"next_attempt_at"`
-	LastError     *string    `json:"last_error"`
-	CreatedAt     time.Time  `json:"created_at"`
-	EndedAt       *time.Time `json:"ended_at"`
-	Body          *struct {
-		Text string `json:"text"`
-	} `json:"body"`
-}
+	"signalbox/transport/api/shape"
+)
 
 func newNotificationsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
@@ -76,7 +59,7 @@ func newNotificationsListCommand(opts *options) *cobra.Command {
 				}
 				query["channel_id"] = []string{c.V.ID}
 			}
-			rows, next, err := list[notificationRow](cmd.Context(), s, s.path("notifications"), query, f.limit)
+			rows, next, err := list[shape.Notification](cmd.Context(), s, s.path("notifications"), query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -112,7 +95,7 @@ func newNotificationsShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var n record[notificationRow]
+			var n record[shape.NotificationDetail]
 			if err := s.get(cmd.Context(), s.path("notifications", id), nil, &n); err != nil {
 				return err
 			}
@@ -121,7 +104,7 @@ func newNotificationsShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showNotification(n record[notificationRow]) error {
+func (o *options) showNotification(n record[shape.NotificationDetail]) error {
 	if o.json {
 		return o.out.object("notification", n)
 	}
@@ -130,8 +113,11 @@ func (o *options) showNotification(n record[notificationRow]) error {
 		[2]string{"trigger", v.Trigger}, [2]string{"subject", v.Subject}, [2]string{"occurrences", itoa(v.Collected)},
 		[2]string{"attempts", itoa(v.Attempts)}, [2]string{"next attempt", o.out.when(v.NextAttemptAt)},
 		[2]string{"last error", text(v.LastError)}, [2]string{"created", o.out.when(&v.CreatedAt)}, [2]string{"ended", o.out.when(v.EndedAt)})
-	if err == nil && v.Body != nil {
-		o.out.text("\n%s", strings.TrimRight(printable(v.Body.Text), "\n"))
+	var body *struct {
+		Text string `json:"text"`
+	}
+	if err == nil && json.Unmarshal(v.Body.Raw, &body) == nil && body != nil {
+		o.out.text("\n%s", strings.TrimRight(printable(body.Text), "\n"))
 	}
 	return err
 }
@@ -150,7 +136,7 @@ all its attempts anew.`,
 			if err != nil {
 				return err
 			}
-			var n record[notificationRow]
+			var n record[shape.NotificationDetail]
 			if err := s.post(cmd.Context(), s.path("notifications", id, "retry"), nil, &n); err != nil {
 				return err
 			}
@@ -173,7 +159,7 @@ It exits with 1 when the message was not accepted.`,
 			if err != nil {
 				return err
 			}
-			var n record[notificationRow]
+			var n record[shape.NotificationDetail]
 			if err := s.post(cmd.Context(), s.path("notifications", "channels", c.V.ID, "test"), nil, &n); err != nil {
 				return err
 			}
@@ -206,7 +192,7 @@ func (o *options) notification(ctx context.Context, arg string) (*scope, string,
 		return nil, "", usagef("%q is not an id: give a UUID or at least its first four hex digits", arg)
 	}
 	const newest = 5000
-	rows, _, err := list[notificationRow](ctx, s, s.path("notifications"), map[string][]string{}, newest)
+	rows, _, err := list[shape.Notification](ctx, s, s.path("notifications"), map[string][]string{}, newest)
 	if err != nil {
 		return nil, "", err
 	}

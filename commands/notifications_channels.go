@@ -5,41 +5,29 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
-// channelRow is NotificationChannel.
-type channelRow struct {
-	ID            string    `json:"id"`
-	Name          string    `json:"name"`
-	Kind          string    `json:"kind"`
-	Target        string    `json:"target"`
-	IsEnabled     bool      `json:"is_enabled"`
-	Failures      int       `json:"failures"`
-	CreatedAt     time.Time `json:"created_at"`
-	Warnings      []string  `json:"warnings"`
-	SigningSecret string    `json:"signing_secret"`
-}
-
-func (s *scope) channels(ctx context.Context) (rows []record[channelRow], err error) {
+func (s *scope) channels(ctx context.Context) (rows []record[shape.MadeChannel], err error) {
 	err = s.get(ctx, s.path("notifications", "channels"), nil, &rows)
 	return rows, err
 }
 
-func (s *scope) channel(ctx context.Context, arg string) (record[channelRow], error) {
+func (s *scope) channel(ctx context.Context, arg string) (record[shape.MadeChannel], error) {
 	rows, err := s.channels(ctx)
 	if err != nil {
-		return record[channelRow]{}, err
+		return record[shape.MadeChannel]{}, err
 	}
-	return pick("channel", arg, rows, func(c channelRow) (string, string) { return c.ID, c.Name })
+	return pick("channel", arg, rows, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
 }
 
-func (o *options) theChannel(ctx context.Context, arg string) (*scope, record[channelRow], error) {
+func (o *options) theChannel(ctx context.Context, arg string) (*scope, record[shape.MadeChannel], error) {
 	s, err := o.newScope(ctx)
 	if err != nil {
-		return nil, record[channelRow]{}, err
+		return nil, record[shape.MadeChannel]{}, err
 	}
 	c, err := s.channel(ctx, arg)
 	return s, c, err
@@ -76,15 +64,15 @@ func newChannelsListCommand(opts *options) *cobra.Command {
 			}
 			table := make([][]string, 0, len(rows))
 			for _, r := range rows {
-				table = append(table, []string{r.V.Name, r.V.Kind, r.V.Target, r.V.state(), opts.out.when(&r.V.CreatedAt), r.V.ID})
+				table = append(table, []string{r.V.Name, r.V.Kind, r.V.Target, channelState(&r.V), opts.out.when(&r.V.CreatedAt), r.V.ID})
 			}
 			return opts.out.table([]string{"NAME", "KIND", "TARGET", "STATE", "CREATED", "ID"}, table)
 		},
 	}
 }
 
-// state is on, off, or failing while attempts fail.
-func (c *channelRow) state() string {
+// channelState is on, off, or failing while attempts fail.
+func channelState(c *shape.MadeChannel) string {
 	if c.IsEnabled && c.Failures > 0 {
 		return "failing"
 	}
@@ -128,7 +116,7 @@ slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover:/
 			if err != nil {
 				return err
 			}
-			var c record[channelRow]
+			var c record[shape.MadeChannel]
 			body := map[string]any{"name": args[0], "kind": kind, "settings": settings, "is_enabled": !off}
 			if err := s.post(cmd.Context(), s.path("notifications", "channels"), body, &c); err != nil {
 				return err
@@ -144,15 +132,15 @@ slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover:/
 }
 
 // showChannel tells of a channel that was made or changed. A minted secret alone goes to stdout.
-func (o *options) showChannel(c record[channelRow], what string) error {
+func (o *options) showChannel(c record[shape.MadeChannel], what string) error {
 	for _, w := range c.V.Warnings {
 		o.out.say("warning: %s", w)
 	}
 	if o.json {
 		return o.out.object("channel", c)
 	}
-	if c.V.SigningSecret != "" {
-		o.out.text("%s", c.V.SigningSecret)
+	if secret := text(c.V.SigningSecret); secret != "" {
+		o.out.text("%s", secret)
 		o.out.say("channel %s (%s) %s; its signing secret is not shown again", c.V.Name, c.V.Target, what)
 		return nil
 	}
@@ -190,7 +178,7 @@ changed in parts. A webhook without --secret-file gets a new signing secret.`,
 					return err
 				}
 			}
-			var out record[channelRow]
+			var out record[shape.MadeChannel]
 			if err := s.do(cmd.Context(), http.MethodPatch, s.path("notifications", "channels", c.V.ID), nil, body, &out); err != nil {
 				return err
 			}
@@ -218,7 +206,7 @@ func newChannelsSwitchCommand(opts *options, verb string, on bool) *cobra.Comman
 			if err != nil {
 				return err
 			}
-			var out record[channelRow]
+			var out record[shape.MadeChannel]
 			if err := s.do(cmd.Context(), http.MethodPatch, s.path("notifications", "channels", c.V.ID), nil,
 				map[string]any{"is_enabled": on}, &out); err != nil {
 				return err

@@ -8,38 +8,28 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-)
 
-// ruleRow is NotificationRule.
-type ruleRow struct {
-	ID           string    `json:"id"`
-	Name         string    `json:"name"`
-	Trigger      string    `json:"trigger"`
-	Pattern      *string   `json:"pattern"`
-	GroupSeconds int       `json:"group_seconds"`
-	IsEnabled    bool      `json:"is_enabled"`
-	Channels     []string  `json:"channels"`
-	CreatedAt    time.Time `json:"created_at"`
-}
+	"signalbox/transport/api/shape"
+)
 
 var notificationTriggers = []string{"task_failed", "agent_offline", "fire_buffered", "fire_expired", "command_timeout", "circuit_breaker",
 	"system_trouble", "job_failed", "job_held", "daemon_offline", "route_broken"}
 
-func (s *scope) notificationRules(ctx context.Context) (rows []record[ruleRow], err error) {
+func (s *scope) notificationRules(ctx context.Context) (rows []record[shape.Rule], err error) {
 	err = s.get(ctx, s.path("notifications", "rules"), nil, &rows)
 	return rows, err
 }
 
-func (o *options) theRule(ctx context.Context, arg string) (*scope, record[ruleRow], error) {
+func (o *options) theRule(ctx context.Context, arg string) (*scope, record[shape.Rule], error) {
 	s, err := o.newScope(ctx)
 	if err != nil {
-		return nil, record[ruleRow]{}, err
+		return nil, record[shape.Rule]{}, err
 	}
 	rows, err := s.notificationRules(ctx)
 	if err != nil {
-		return nil, record[ruleRow]{}, err
+		return nil, record[shape.Rule]{}, err
 	}
-	r, err := pick("rule", arg, rows, func(r ruleRow) (string, string) { return r.ID, r.Name })
+	r, err := pick("rule", arg, rows, func(r shape.Rule) (string, string) { return r.ID, r.Name })
 	return s, r, err
 }
 
@@ -131,7 +121,7 @@ func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *scope) (map
 		}
 		ids := make([]string, 0, len(f.channels))
 		for _, arg := range f.channels {
-			c, err := pick("channel", arg, all, func(c channelRow) (string, string) { return c.ID, c.Name })
+			c, err := pick("channel", arg, all, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
 			if err != nil {
 				return nil, err
 			}
@@ -142,7 +132,7 @@ func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *scope) (map
 	return body, nil
 }
 
-func (o *options) showRule(r record[ruleRow], what string) error {
+func (o *options) showRule(r record[shape.Rule], what string) error {
 	if o.json {
 		return o.out.object("rule", r)
 	}
@@ -180,7 +170,7 @@ in one message. Failures of tasks are of one kind when they have the same cause,
 				return err
 			}
 			body["name"], body["is_enabled"] = args[0], !off
-			var r record[ruleRow]
+			var r record[shape.Rule]
 			if err := s.post(cmd.Context(), s.path("notifications", "rules"), body, &r); err != nil {
 				return err
 			}
@@ -227,7 +217,7 @@ func newRulesUpdateCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) patchRule(ctx context.Context, s *scope, id string, body map[string]any, what string) error {
-	var out record[ruleRow]
+	var out record[shape.Rule]
 	if err := s.do(ctx, http.MethodPatch, s.path("notifications", "rules", id), nil, body, &out); err != nil {
 		return err
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 // maxSendWait is the longest that the server waits for a message.
@@ -47,7 +49,7 @@ given up, and 7 that it still waits.`,
 				patient.timeout += timeout
 				query.Set("wait", itoa(int(timeout/time.Second)))
 			}
-			var n record[notificationRow]
+			var n record[shape.NotificationDetail]
 			if err := patient.do(cmd.Context(), http.MethodPost, s.path("notifications", "channels", c.V.ID, "send"), query, body, &n); err != nil {
 				return err
 			}
@@ -60,7 +62,7 @@ given up, and 7 that it still waits.`,
 	return cmd
 }
 
-func (o *options) showSent(n record[notificationRow], waited bool) error {
+func (o *options) showSent(n record[shape.NotificationDetail], waited bool) error {
 	if !o.json {
 		o.out.text("notification %s is %s", n.V.ID, n.V.State)
 	} else if err := o.out.object("notification", n); err != nil {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"signalbox/transport/api/shape"
 )
 
 // schemaVersion numbers the shape of the JSON documents. It is raised when a field changes its meaning or goes away.
@@ -161,14 +163,14 @@ func cut(s string, n int) string {
 const wireTime = "2006-01-02T15:04:05.000000Z"
 
 // when formats a time: relative on a terminal, RFC 3339 when piped, "-" when absent.
-func (p *printer) when(t *time.Time) string {
-	if t == nil || t.IsZero() {
+func (p *printer) when(t *shape.Time) string {
+	if t == nil || t.Std().IsZero() {
 		return "-"
 	}
 	if !p.stdio.IsTerminal {
-		return t.UTC().Format(wireTime)
+		return t.Std().UTC().Format(wireTime)
 	}
-	return relative(t.Sub(p.opts.now()))
+	return relative(t.Std().Sub(p.opts.now()))
 }
 
 // relative words a distance from now: "in 5s", "3m ago".
@@ -203,14 +205,14 @@ func dash(s string) string {
 }
 
 // stamp is the time of a stream line: the clock on a terminal, RFC 3339 when piped.
-func (p *printer) stamp(t *time.Time) string {
-	if t == nil {
+func (p *printer) stamp(t *shape.Time) string {
+	if t == nil || t.Std().IsZero() {
 		return "-"
 	}
 	if p.stdio.IsTerminal {
-		return t.Local().Format("15:04:05.000")
+		return t.Std().Local().Format("15:04:05.000")
 	}
-	return t.UTC().Format(wireTime)
+	return t.Std().UTC().Format(wireTime)
 }
 
 // shortID is the part of an id that people read: its first eight digits. It is enough for any command that takes an id.
@@ -224,7 +226,7 @@ func shortID(id string) string {
 // pad fills a cell of a stream line, whose columns cannot be measured ahead.
 func pad(s string, width int) string { return fmt.Sprintf("%-*s", width, s) }
 
-func itoa[N int | int64](n N) string { return fmt.Sprint(n) }
+func itoa[N int | int64 | uint32 | uint64](n N) string { return fmt.Sprint(n) }
 
 // number shows an optional count, "-" when unknown.
 func number(n *int64) string {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"signalbox/appliance/input"
+	"signalbox/transport/api/shape"
 )
 
 func newPeopleCommand(opts *options) *cobra.Command {
@@ -42,7 +43,7 @@ func newPeopleListCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var people []record[personRow]
+			var people []record[shape.Person]
 			if err := c.get(cmd.Context(), "/people", nil, &people); err != nil {
 				return err
 			}
@@ -51,7 +52,7 @@ func newPeopleListCommand(opts *options) *cobra.Command {
 			}
 			rows := make([][]string, 0, len(people))
 			for _, p := range people {
-				rows = append(rows, []string{p.V.Name, p.V.Email, p.V.Role, p.V.Kind, p.V.state(), opts.out.when(&p.V.CreatedAt), p.V.ID})
+				rows = append(rows, []string{p.V.Name, p.V.Email, p.V.Role, p.V.Kind, personState(p.V), opts.out.when(&p.V.CreatedAt), p.V.ID})
 			}
 			return opts.out.table([]string{"NAME", "EMAIL", "ROLE", "KIND", "STATE", "CREATED", "ID"}, rows)
 		},
@@ -71,7 +72,7 @@ func newPeopleShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var p record[personRow]
+			var p record[shape.Person]
 			if err := c.get(cmd.Context(), apiPath("people", id), nil, &p); err != nil {
 				return err
 			}
@@ -80,13 +81,13 @@ func newPeopleShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showPerson(p record[personRow]) error {
+func (o *options) showPerson(p record[shape.Person]) error {
 	if o.json {
 		return o.out.object("person", p)
 	}
 	return o.out.facts(
 		[2]string{"name", p.V.Name}, [2]string{"email", p.V.Email}, [2]string{"id", p.V.ID}, [2]string{"role", p.V.Role},
-		[2]string{"kind", p.V.Kind}, [2]string{"state", p.V.state()}, [2]string{"disabled", o.out.when(p.V.DisabledAt)},
+		[2]string{"kind", p.V.Kind}, [2]string{"state", personState(p.V)}, [2]string{"disabled", o.out.when(p.V.DisabledAt)},
 		[2]string{"created", o.out.when(&p.V.CreatedAt)}, [2]string{"updated", o.out.when(&p.V.UpdatedAt)})
 }
 
@@ -122,7 +123,7 @@ other users of the machine can see. Role admin may do everything to rooms and ag
 					return err
 				}
 			}
-			var p record[personRow]
+			var p record[shape.Person]
 			if err := c.post(cmd.Context(), "/people", body, &p); err != nil {
 				return err
 			}
@@ -236,7 +237,7 @@ func (o *options) changePerson(cmd *cobra.Command, arg, method, what string, que
 	if err != nil {
 		return err
 	}
-	var p record[personRow]
+	var p record[shape.Person]
 	if err := c.do(cmd.Context(), method, apiPath("people", id, what), query, body, &p); err != nil {
 		return err
 	}

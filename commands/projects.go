@@ -6,6 +6,8 @@ import (
 	"net/http"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newProjectsCommand(opts *options) *cobra.Command {
@@ -50,7 +52,7 @@ func newProjectsListCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func projectState(p project) string {
+func projectState(p shape.Project) string {
 	if p.IsActive {
 		return "active"
 	}
@@ -73,7 +75,7 @@ func newProjectsShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var p record[project]
+			var p record[shape.Project]
 			if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
 				return err
 			}
@@ -82,7 +84,7 @@ func newProjectsShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showProject(p record[project]) error {
+func (o *options) showProject(p record[shape.Project]) error {
 	if o.json {
 		return o.out.object("project", p)
 	}
@@ -142,7 +144,7 @@ func newProjectsCreateCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var p record[project]
+			var p record[shape.Project]
 			if err := c.post(cmd.Context(), "/projects", body, &p); err != nil {
 				return err
 			}
@@ -179,7 +181,7 @@ func (o *options) patchProject(ctx context.Context, slug string, body map[string
 		return err
 	}
 	s := &scope{client: c, slug: slug}
-	var p record[project]
+	var p record[shape.Project]
 	if err := s.do(ctx, http.MethodPatch, s.path(), nil, body, &p); err != nil {
 		return err
 	}

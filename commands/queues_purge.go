@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/input"
+	"signalbox/transport/api/shape"
 )
 
 func newQueuesPurgeCommand(opts *options) *cobra.Command {
@@ -82,15 +83,17 @@ The exit code is 0 when the queue was purged, 1 when the agent refused or failed
 }
 
 // queue finds a queue by name or id; the zero value when no agent has reported it.
-func (s *scope) queue(ctx context.Context, name, engine string) (queueRow, error) {
-	var all []record[queueRow]
+func (s *scope) queue(ctx context.Context, name, engine string) (shape.Queue, error) {
+	var all []record[shape.Queue]
 	if err := s.get(ctx, s.path("queues"), nil, &all); err != nil {
-		return queueRow{}, err
+		return shape.Queue{}, err
 	}
-	found := keep(all, len(all), func(q queueRow) bool { return (q.Name == name || q.ID == name) && (engine == "" || q.Engine == engine) })
+	found := keep(all, len(all), func(q shape.Queue) bool {
+		return (q.Name == name || q.ID == name) && (engine == "" || q.Engine == engine)
+	})
 	switch len(found) {
 	case 0:
-		return queueRow{}, nil
+		return shape.Queue{}, nil
 	case 1:
 		return found[0].V, nil
 	}
@@ -98,10 +101,10 @@ func (s *scope) queue(ctx context.Context, name, engine string) (queueRow, error
 	for _, q := range found {
 		engines = append(engines, q.V.Engine)
 	}
-	return queueRow{}, usagef("--engine: %s have a queue %s, name one", strings.Join(engines, " and "), name)
+	return shape.Queue{}, usagef("--engine: %s have a queue %s, name one", strings.Join(engines, " and "), name)
 }
 
-func (o *options) depthText(name string, q queueRow) string {
+func (o *options) depthText(name string, q shape.Queue) string {
 	switch {
 	case q.Name == "":
 		return fmt.Sprintf("queue %s is not known here: no agent has reported it", name)
@@ -109,8 +112,8 @@ func (o *options) depthText(name string, q queueRow) string {
 		return fmt.Sprintf("queue %s of %s: its depth is unknown", q.Name, q.Engine)
 	}
 	age := ""
-	if q.LastSeenAt != nil {
-		age = ", measured " + relative(q.LastSeenAt.Sub(o.now()))
+	if !q.LastSeenAt.Std().IsZero() {
+		age = ", measured " + relative(q.LastSeenAt.Std().Sub(o.now()))
 	}
 	return fmt.Sprintf("queue %s of %s: %d tasks wait%s", q.Name, q.Engine, *q.PendingCount, age)
 }
@@ -144,7 +147,7 @@ func (o *options) purge(ctx context.Context, s *scope, body map[string]any, f is
 	if body["agent_id"], err = s.theAgent(ctx, f.agent); err != nil {
 		return err
 	}
-	var c record[commandRow]
+	var c record[shape.Command]
 	if err := s.post(ctx, s.path("commands", "purge-queue"), body, &c); err != nil {
 		if fault.Is(err, fault.AgentOffline) {
 			if kept, kerr := s.keptCommand(ctx, err); kerr == nil {
@@ -154,7 +157,7 @@ func (o *options) purge(ctx context.Context, s *scope, body map[string]any, f is
 		return err
 	}
 	err = o.waitFor(ctx, s, c, f.timeout)
-	var ended record[commandRow]
+	var ended record[shape.Command]
 	if err == nil || body["force"] == true || s.get(ctx, s.path("commands", c.V.ID), nil, &ended) != nil || ended.V.Status != "failed" {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/input"
+	"signalbox/transport/api/shape"
 )
 
 // scope is a client bound to one project.
@@ -93,19 +94,19 @@ func (o *options) newScope(ctx context.Context) (*scope, error) {
 			wireCode: string(fault.NotFound),
 		}
 	}
-	sort.SliceStable(projects, func(i, j int) bool { return projects[i].V.CreatedAt.Before(projects[j].V.CreatedAt) })
+	sort.SliceStable(projects, func(i, j int) bool { return projects[i].V.CreatedAt.Std().Before(projects[j].V.CreatedAt.Std()) })
 	if len(projects) > 1 && o.stdio.IsTerminal {
 		o.out.say("using project %s, the oldest of %d; choose with --project", projects[0].V.Slug, len(projects))
 	}
 	return &scope{client: c, slug: projects[0].V.Slug}, nil
 }
 
-func listProjects(ctx context.Context, c *client, archived bool) ([]record[project], error) {
+func listProjects(ctx context.Context, c *client, archived bool) ([]record[shape.Project], error) {
 	query := url.Values{}
 	if archived {
 		query.Set("include_archived", "true")
 	}
-	var projects []record[project]
+	var projects []record[shape.Project]
 	if err := c.get(ctx, "/projects", query, &projects); err != nil {
 		return nil, err
 	}
@@ -155,9 +156,7 @@ func (s *scope) resolveAs(ctx context.Context, kind, word, arg string) (string, 
 	if arg == "" {
 		return "", usagef("%s: name or id is empty", kind)
 	}
-	var answer struct {
-		IDs []string `json:"ids"`
-	}
+	var answer shape.Resolved
 	if err := s.get(ctx, s.path("resolve"), url.Values{"kind": {kind}, "prefix": {arg}}, &answer); err != nil {
 		return "", err
 	}
@@ -176,7 +175,7 @@ func (s *scope) resolveAs(ctx context.Context, kind, word, arg string) (string, 
 // pickAgent settles an argument that is a prefix of several ids, or a prefix of one and the name of another: the exact
 // name wins.
 func (s *scope) pickAgent(ctx context.Context, arg string, ids []string) (string, error) {
-	var agents []record[agentRow]
+	var agents []record[shape.Agent]
 	if err := s.get(ctx, s.path("agents"), nil, &agents); err != nil {
 		return "", err
 	}
@@ -207,7 +206,7 @@ func (s *scope) theAgent(ctx context.Context, arg string) (string, error) {
 	if arg != "" {
 		return s.resolve(ctx, "agent", arg)
 	}
-	var agents []record[agentRow]
+	var agents []record[shape.Agent]
 	if err := s.get(ctx, s.path("agents"), nil, &agents); err != nil {
 		return "", err
 	}
@@ -239,7 +238,7 @@ func list[T any](ctx context.Context, c getter, path string, query url.Values, l
 		if cursor != nil {
 			query.Set("cursor", *cursor)
 		}
-		var p page[T]
+		var p shape.Page[record[T]]
 		if err := c.get(ctx, path, query, &p); err != nil {
 			return nil, nil, err
 		}

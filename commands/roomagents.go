@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/input"
+	"signalbox/transport/api/shape"
 )
 
 func newRoomAgentsCommand(opts *options) *cobra.Command {
@@ -49,7 +50,7 @@ the room, it is owner-only.`,
 				}
 				query.Set("room", id)
 			}
-			var agents []record[roomAgentRow]
+			var agents []record[shape.RoomAgent]
 			if err := c.get(cmd.Context(), "/room-agents", query, &agents); err != nil {
 				return err
 			}
@@ -88,7 +89,7 @@ func newRoomAgentsShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var a record[roomAgentRow]
+			var a record[shape.RoomAgentDetail]
 			if err := c.get(cmd.Context(), apiPath("room-agents", id), nil, &a); err != nil {
 				return err
 			}
@@ -100,14 +101,14 @@ func newRoomAgentsShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showRoomAgent(a roomAgentRow) error {
+func (o *options) showRoomAgent(a shape.RoomAgentDetail) error {
 	err := o.out.facts(
 		[2]string{"name", a.Name}, [2]string{"display name", text(a.DisplayName)}, [2]string{"id", a.ID},
 		[2]string{"description", a.Description}, [2]string{"owner", nameOf(a.Owner)}, [2]string{"status", a.Status},
 		[2]string{"connections", itoa(a.Connections)}, [2]string{"addressable by", a.Addressable},
 		[2]string{"type", text(a.Type)}, [2]string{"connection model", a.ConnectionModel},
-		[2]string{"commands", fmt.Sprintf("reset %s, compact %s, interrupt %s", a.Commands["reset"], a.Commands["compact"], a.Commands["interrupt"])},
-		[2]string{"key set", o.out.when(a.KeySetAt)}, [2]string{"created", o.out.when(a.CreatedAt)})
+		[2]string{"commands", fmt.Sprintf("reset %s, compact %s, interrupt %s", a.Commands.Reset, a.Commands.Compact, a.Commands.Interrupt)},
+		[2]string{"key set", o.out.when(&a.KeySetAt)}, [2]string{"created", o.out.when(&a.CreatedAt)})
 	if err != nil {
 		return err
 	}
@@ -133,7 +134,7 @@ func (o *options) showRoomAgent(a roomAgentRow) error {
 	return nil
 }
 
-func mentions(reasons []deafReason, code string) bool {
+func mentions(reasons []shape.DeafReason, code string) bool {
 	for _, r := range reasons {
 		if r.Code == code {
 			return true
@@ -173,14 +174,6 @@ stays in the rooms. Its name is free again, for another agent.`,
 	}
 	confirm.add(cmd)
 	return cmd
-}
-
-// agentPolicy is who may address an agent.
-type agentPolicy struct {
-	AgentID     string          `json:"agent_id"`
-	Addressable string          `json:"addressable"`
-	OpenCommand *string         `json:"open_command"`
-	Policy      json.RawMessage `json:"policy"`
 }
 
 func newRoomAgentsPolicyCommand(opts *options) *cobra.Command {
@@ -232,7 +225,7 @@ policy is shown; --file takes what that prints with --json, too.`,
 				return err
 			}
 			path := apiPath("room-agents", id, "policy")
-			var p record[agentPolicy]
+			var p record[shape.AgentPolicy]
 			if change {
 				err = c.do(cmd.Context(), http.MethodPut, path, nil, map[string]any{"policy": rules}, &p)
 			} else {
@@ -249,7 +242,7 @@ policy is shown; --file takes what that prints with --json, too.`,
 				opts.out.say("open it to everybody with: %s", *p.V.OpenCommand)
 			}
 			if p.V.Addressable == "some" {
-				opts.out.text("%s", printable(string(p.V.Policy)))
+				opts.out.text("%s", printable(string(p.V.Policy.Raw)))
 			}
 			return nil
 		},

@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newRoomAgentsKeysCommand(opts *options) *cobra.Command {
@@ -82,7 +84,7 @@ func (o *options) mintRegistrationKey(ctx context.Context, c *client, body map[s
 			}
 		}()
 	}
-	var k record[registrationKeyRow]
+	var k record[shape.MintedRegistrationKey]
 	if err := c.post(ctx, "/registration-keys", body, &k); err != nil {
 		return err
 	}
@@ -91,11 +93,10 @@ func (o *options) mintRegistrationKey(ctx context.Context, c *client, body map[s
 		if err := errors.Join(err, file.Sync()); err != nil {
 			return fmt.Errorf("write registration key %s: %w", k.V.ID, err)
 		}
-		k.V.Key = ""
 	}
 	switch {
 	case file != nil && o.json:
-		return o.out.document(field{"registration_key", k.V}, field{"path", out})
+		return o.out.document(field{"registration_key", k.V.RegistrationKey}, field{"path", out})
 	case o.json:
 		return o.out.object("registration_key", k)
 	case file != nil:
@@ -123,7 +124,7 @@ func newRegistrationKeysListCommand(opts *options) *cobra.Command {
 			if revoked {
 				query.Set("include_revoked", "true")
 			}
-			var keys []record[registrationKeyRow]
+			var keys []record[shape.RegistrationKey]
 			if err := c.get(cmd.Context(), "/registration-keys", query, &keys); err != nil {
 				return err
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 // agentsDir is where the stdio runtime looks for agents, below its working directory.
@@ -159,7 +160,7 @@ end. An open WebSocket stays until it ends or is evicted. Profile, rooms and pol
 			if err := confirm.ask(opts, fmt.Sprintf("Give room agent %s a new key? The one it has is refused at once.", args[0])); err != nil {
 				return err
 			}
-			var a record[roomAgentRow]
+			var a record[shape.RoomAgentDetail]
 			if err := c.get(cmd.Context(), apiPath("room-agents", id), nil, &a); err != nil {
 				return err
 			}
@@ -256,7 +257,7 @@ func (k *keyOut) create(name string, replace bool) (file *os.File, final string,
 	return file, final, nil
 }
 
-func (k *keyOut) writeTo(w io.Writer, a roomAgentRow, env envList) error {
+func (k *keyOut) writeTo(w io.Writer, a shape.RoomAgentDetail, env envList) error {
 	if !k.write {
 		return k.writeEnv(w, env)
 	}
@@ -282,7 +283,7 @@ func (k *keyOut) writeEnv(w io.Writer, env envList) error {
 }
 
 // adviseRegistered says what is worth knowing about a key that was just made, and about an agent that seems deaf.
-func (o *options) adviseRegistered(a roomAgentRow, endpoint string, written bool) {
+func (o *options) adviseRegistered(a shape.RoomAgentDetail, endpoint string, written bool) {
 	o.out.say("room agent %s has a new key; it is not shown again", oneLine(a.Name))
 	if written {
 		o.out.say("the file holds the key: keep %s out of version control", agentsDir)

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newRoomsCommand(opts *options) *cobra.Command {
@@ -45,7 +47,7 @@ func newRoomsListCommand(opts *options) *cobra.Command {
 			if archived {
 				query.Set("include_archived", "true")
 			}
-			var rooms []record[roomRow]
+			var rooms []record[shape.Room]
 			if err := c.get(cmd.Context(), "/rooms", query, &rooms); err != nil {
 				return err
 			}
@@ -54,7 +56,7 @@ func newRoomsListCommand(opts *options) *cobra.Command {
 			}
 			rows := make([][]string, 0, len(rooms))
 			for _, r := range rooms {
-				rows = append(rows, []string{r.V.Name, r.V.state(), r.V.ChannelType, visibility(r.V), itoa(r.V.Head),
+				rows = append(rows, []string{r.V.Name, roomState(r.V), r.V.ChannelType, visibility(r.V), itoa(r.V.Head),
 					opts.out.when(&r.V.CreatedAt), r.V.ID})
 			}
 			return opts.out.table([]string{"NAME", "STATE", "TYPE", "VISIBLE TO", "ITEMS", "CREATED", "ID"}, rows)
@@ -65,7 +67,7 @@ func newRoomsListCommand(opts *options) *cobra.Command {
 }
 
 // visibility says who beside the owner may read and write.
-func visibility(r roomRow) string {
+func visibility(r shape.Room) string {
 	switch {
 	case r.ReadVisibility != "public":
 		return "owner"
@@ -88,7 +90,7 @@ func newRoomsShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r record[roomRow]
+			var r record[shape.RoomDetail]
 			if err := c.get(cmd.Context(), apiPath("rooms", id), nil, &r); err != nil {
 				return err
 			}
@@ -97,13 +99,13 @@ func newRoomsShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showRoom(r record[roomRow]) error {
+func (o *options) showRoom(r record[shape.RoomDetail]) error {
 	if o.json {
 		return o.out.object("room", r)
 	}
 	err := o.out.facts(
 		[2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"description", r.V.Description},
-		[2]string{"state", r.V.state()}, [2]string{"type", r.V.ChannelType}, [2]string{"visible to", visibility(r.V)},
+		[2]string{"state", roomState(r.V.Room)}, [2]string{"type", r.V.ChannelType}, [2]string{"visible to", visibility(r.V.Room)},
 		[2]string{"owner", nameOf(r.V.Owner)}, [2]string{"group", nameOf(r.V.Group)}, [2]string{"items", itoa(r.V.Head)},
 		[2]string{"created", o.out.when(&r.V.CreatedAt)})
 	if err != nil {
@@ -116,7 +118,7 @@ func (o *options) showRoom(r record[roomRow]) error {
 		o.out.text("")
 		rows := make([][]string, 0, len(r.V.People))
 		for _, p := range r.V.People {
-			rows = append(rows, []string{p.Name, p.Email, yesNo(p.Manager), o.out.when(p.JoinedAt)})
+			rows = append(rows, []string{p.Name, p.Email, yesNo(p.Manager), o.out.when(&p.JoinedAt)})
 		}
 		if err := o.out.table([]string{"PERSON", "EMAIL", "MANAGER", "JOINED"}, rows); err != nil {
 			return err
@@ -152,7 +154,7 @@ func whoWord(who string) string {
 	return who
 }
 
-func (o *options) showMembers(members []roomMember) error {
+func (o *options) showMembers(members []shape.Member) error {
 	if len(members) == 0 {
 		return nil
 	}
@@ -160,7 +162,7 @@ func (o *options) showMembers(members []roomMember) error {
 	rows := make([][]string, 0, len(members))
 	for _, m := range members {
 		rows = append(rows, []string{m.Name, dash(text(m.Alias)), m.Status, whoWord(m.ReactsTo), dash(text(m.Role)), yesNo(m.Listening),
-			o.out.when(m.JoinedAt)})
+			o.out.when(&m.JoinedAt)})
 	}
 	if err := o.out.table([]string{"AGENT", "ALIAS", "STATUS", "REACHED BY", "ROLE", "HEARS JOINS", "JOINED"}, rows); err != nil {
 		return err
@@ -172,13 +174,13 @@ func (o *options) showMembers(members []roomMember) error {
 }
 
 // adviseDeaf says on stderr why an agent would not react.
-func (o *options) adviseDeaf(name string, reasons []deafReason) {
+func (o *options) adviseDeaf(name string, reasons []shape.DeafReason) {
 	for _, r := range reasons {
 		o.out.say("%s: %s", oneLine(name), oneLine(r.Text))
 	}
 }
 
-func nameOf(n *idName) string {
+func nameOf(n *shape.Named) string {
 	if n == nil {
 		return ""
 	}
@@ -261,7 +263,7 @@ Agents are told of what is said from now on; each agent's own policy decides who
 			if listening {
 				body["listening"] = true
 			}
-			var r record[roomRow]
+			var r record[shape.RoomDetail]
 			if err := c.post(cmd.Context(), "/rooms", body, &r); err != nil {
 				return err
 			}
@@ -305,7 +307,7 @@ func newRoomsUpdateCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r record[roomRow]
+			var r record[shape.RoomDetail]
 			if err := c.do(cmd.Context(), http.MethodPatch, apiPath("rooms", id), nil, body, &r); err != nil {
 				return err
 			}
@@ -336,7 +338,7 @@ func newRoomVerbCommand(opts *options, v roomVerb) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r record[roomRow]
+			var r record[shape.RoomDetail]
 			if err := c.post(cmd.Context(), apiPath("rooms", id, v.name), nil, &r); err != nil {
 				return err
 			}

@@ -2,23 +2,23 @@ package commands
 
 import (
 	"context"
-	"fmt"
 	"net/url"
 	"regexp"
 	"strings"
 
 	"signalbox/appliance/room"
+	"signalbox/transport/api/shape"
 )
 
 // adviseAddressed says on stderr that a message addresses no agent, and which of its mentions are nobody of the room. The
 // message is stored: what cannot be found out is left out.
-func (o *options) adviseAddressed(ctx context.Context, s speaker, text string, p postedItem) {
+func (o *options) adviseAddressed(ctx context.Context, s speaker, text string, p shape.Posted) {
 	if p.Item.Kind != "message" || len(p.Statuses) > 0 || len(p.Answers) > 0 {
 		return
 	}
 	note := "it addresses no agent"
 	if strings.Contains(text, "@") {
-		var r record[roomRow]
+		var r record[shape.RoomDetail]
 		if s.client.get(ctx, apiPath("rooms", s.room), nil, &r) == nil {
 			if unknown := strangers(text, r.V); len(unknown) > 0 {
 				note += "; nobody in the room is called " + strings.Join(unknown, ", ")
@@ -35,7 +35,7 @@ var mentionWord = regexp.MustCompile(`(^|[^A-Za-z0-9._@-])@([A-Za-z0-9._-]+)`)
 const maxStrangers = 5
 
 // strangers are the mentions of a text that nobody and no role of the room has for a name.
-func strangers(text string, r roomRow) (out []string) {
+func strangers(text string, r shape.RoomDetail) (out []string) {
 	for _, found := range mentionWord.FindAllStringSubmatch(strings.NewReplacer("*", "", "~", "").Replace(text), -1) {
 		if word := "@" + found[2]; !calledSo(word, r) && !hasFold(out, word) && len(out) < maxStrangers {
 			out = append(out, word)
@@ -44,7 +44,7 @@ func strangers(text string, r roomRow) (out []string) {
 	return out
 }
 
-func calledSo(word string, r roomRow) bool {
+func calledSo(word string, r shape.RoomDetail) bool {
 	names := []string{room.EveryoneName}
 	for _, m := range r.Members {
 		names = append(names, m.Name, text(m.Alias))
@@ -70,23 +70,9 @@ func hasFold(list []string, want string) bool {
 	return false
 }
 
-// heard words how a message stands with an agent that it addresses. An agent without a session in the room hears it all
-// the same when one of its connections covers the room.
-func (s addressedAgent) heard() string {
-	if s.Status != string(room.StatusNoSession) || s.Covering == 0 {
-		return oneLine(s.Status)
-	}
-	if s.Covering == 1 {
-		return "heard by 1 connection"
-	}
-	return fmt.Sprintf("heard by %d connections", s.Covering)
-}
-
 // adviseNamesakes says on stderr that a room's name is another's too.
 func (o *options) adviseNamesakes(ctx context.Context, c *client, id, name string) {
-	var answer struct {
-		Matches []idName `json:"matches"`
-	}
+	var answer shape.Matches
 	if c.get(ctx, "/resolve", url.Values{"kind": {kindRoom}, "text": {name}}, &answer) != nil {
 		return // the room is made
 	}

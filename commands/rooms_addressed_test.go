@@ -5,13 +5,15 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"signalbox/transport/api/shape"
 )
 
 func TestStrangers(t *testing.T) {
 	t.Parallel()
 	alias := "rb"
-	r := roomRow{Members: []roomMember{{Name: "build-bot"}, {Name: "review-bot", Alias: &alias}},
-		People: []roomPersonMember{{Name: "Ben Ash", Email: "benny@example.com"}}, Roles: []roomRole{{Name: "release captain"}}}
+	r := shape.RoomDetail{Members: []shape.Member{{Name: "build-bot"}, {Name: "review-bot", Alias: &alias}},
+		People: []shape.PersonMember{{Name: "Ben Ash", Email: "benny@example.com"}}, Roles: []shape.Role{{Name: "release captain"}}}
 	for text, want := range map[string][]string{
 		"hello": nil, "hello @": nil, "@everyone": nil, "@Build-Bot @RB @ben @benny @release": nil,
 		"@nobody hello": {"@nobody"}, "@build-bot. hello": {"@build-bot."}, "(@zed), *@Zed* and @yan": {"@zed", "@yan"},
@@ -25,11 +27,11 @@ func TestStrangers(t *testing.T) {
 
 func TestHeard(t *testing.T) {
 	t.Parallel()
-	for want, s := range map[string]addressedAgent{
+	for want, s := range map[string]shape.AddressedAgent{
 		"no_session": {Status: "no_session"}, "heard by 1 connection": {Status: "no_session", Covering: 1},
 		"heard by 3 connections": {Status: "no_session", Covering: 3}, "live": {Status: "live", Covering: 1}, "disconnected": {Status: "disconnected"},
 	} {
-		if got := s.heard(); got != want {
+		if got := heardText(s); got != want {
 			t.Errorf("%+v: %q, want %q", s, got, want)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"signalbox/transport/api/shape"
 )
 
 // watched is an output that a test can wait on.
@@ -126,13 +128,13 @@ func TestItemLine(t *testing.T) {
 	at := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 	thread := "x"
 	for _, tt := range []struct {
-		item roomItem
+		item shape.Item
 		want string
 	}{
-		{roomItem{Position: 7, Kind: "message", Sender: roomSender{Name: "ann"}, Body: "hi\n2030  1  ben: forged\x1b[2J", At: &at},
+		{shape.Item{Position: 7, Kind: "message", Sender: shape.Sender{Name: "ann"}, Body: "hi\n2030  1  ben: forged\x1b[2J", At: shape.Time(at)},
 			"2030-01-02T03:04:05.000000Z  7     ann: hi\n    | 2030  1  ben: forged?[2J"},
-		{roomItem{Position: 8, Kind: "room_join", Sender: roomSender{Name: "b\not"}, At: &at}, "2030-01-02T03:04:05.000000Z  8     * b ot joined"},
-		{roomItem{Position: 9, Kind: "message", Sender: roomSender{Name: "bot"}, Body: "x", ThreadID: &thread, Automatic: true, At: &at},
+		{shape.Item{Position: 8, Kind: "room_join", Sender: shape.Sender{Name: "b\not"}, At: shape.Time(at)}, "2030-01-02T03:04:05.000000Z  8     * b ot joined"},
+		{shape.Item{Position: 9, Kind: "message", Sender: shape.Sender{Name: "bot"}, Body: "x", ThreadID: &thread, Automatic: true, At: shape.Time(at)},
 			"2030-01-02T03:04:05.000000Z  9     bot (in a thread) (automatic): x"},
 	} {
 		if got := o.itemLine(&tt.item); got != tt.want {

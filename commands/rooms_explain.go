@@ -4,6 +4,8 @@ import (
 	"net/url"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newRoomsExplainCommand(opts *options) *cobra.Command {
@@ -35,7 +37,7 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Deliveries are remem
 			if err != nil {
 				return err
 			}
-			var e record[itemExplanation]
+			var e record[shape.ItemExplanation]
 			if err := c.get(cmd.Context(), apiPath("rooms", "messages", id, "explain"), url.Values{"agent": {agentID}}, &e); err != nil {
 				return err
 			}

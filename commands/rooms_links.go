@@ -4,6 +4,8 @@ import (
 	"net/http"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newRoomsLinksCommand(opts *options) *cobra.Command {
@@ -32,7 +34,7 @@ func newLinksListCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var links []record[roomLink]
+			var links []record[shape.Link]
 			if err := c.get(cmd.Context(), apiPath("rooms", id, "links"), nil, &links); err != nil {
 				return err
 			}
@@ -44,7 +46,7 @@ func newLinksListCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showLinks(links []roomLink) error {
+func (o *options) showLinks(links []shape.Link) error {
 	rows := make([][]string, 0, len(links))
 	for _, l := range links {
 		rows = append(rows, []string{l.TargetRoomName, dash(l.Label), l.TargetRoomID})
@@ -71,14 +73,14 @@ func newLinksAddCommand(opts *options) *cobra.Command {
 				return err
 			}
 			body := map[string]any{"target_room_id": ids[1], "label": label}
-			var l record[roomLink]
+			var l record[shape.Link]
 			if err := c.post(cmd.Context(), apiPath("rooms", ids[0], "links"), body, &l); err != nil {
 				return err
 			}
 			if opts.json {
 				return opts.out.object("link", l)
 			}
-			return opts.showLinks([]roomLink{l.V})
+			return opts.showLinks([]shape.Link{l.V})
 		},
 	}
 	cmd.Flags().StringVar(&label, "label", "", "what the other room is to this one")

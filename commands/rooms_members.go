@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newRoomsInviteCommand(opts *options) *cobra.Command {
@@ -82,7 +84,7 @@ An agent is told of what is said after it joined. Its own policy decides who may
 
 // showRoomOf shows a room after it was changed.
 func (o *options) showRoomOf(ctx context.Context, c *client, id string) error {
-	var r record[roomRow]
+	var r record[shape.RoomDetail]
 	if err := c.get(ctx, apiPath("rooms", id), nil, &r); err != nil {
 		return err
 	}
@@ -150,7 +152,7 @@ arrives; it is not addressed, so an agent that acts only on what is addressed to
 				return err
 			}
 			var answer struct {
-				Agents []record[roomPolicyRow] `json:"agents"`
+				Agents []record[shape.RoomPolicy] `json:"agents"`
 			}
 			if err := c.get(cmd.Context(), apiPath("rooms", id, "policy"), url.Values{}, &answer); err != nil {
 				return err

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 // What can be named by name, id or a beginning of its id, as the server calls it.
@@ -39,16 +41,14 @@ func (c *client) find(ctx context.Context, kind, arg string) (string, error) {
 	if arg == "" {
 		return "", usagef("%s: name or id is empty", kindWords[kind])
 	}
-	var answer struct {
-		Matches []idName `json:"matches"`
-	}
+	var answer shape.Matches
 	if err := c.get(ctx, "/resolve", url.Values{"kind": {kind}, "text": {arg}}, &answer); err != nil {
 		return "", err
 	}
 	if len(answer.Matches) == 0 {
 		return "", notFound("no %s %q", kindWords[kind], arg)
 	}
-	var named []idName
+	var named []shape.Named
 	for _, m := range answer.Matches {
 		if m.Name == arg || m.ID == arg {
 			named = append(named, m)
@@ -115,13 +115,13 @@ func (o *options) completeFrom(path string, name func(record[completable]) (word
 
 // completable is what completions read of the rows of any list.
 type completable struct {
-	Name         string `json:"name"`
-	Description  string `json:"description"`
-	Status       string `json:"status"`
-	Email        string `json:"email"`
-	ConnectionID string `json:"connection_id"`
-	Agent        idName `json:"agent"`
-	State        string `json:"state"`
+	Name         string      `json:"name"`
+	Description  string      `json:"description"`
+	Status       string      `json:"status"`
+	Email        string      `json:"email"`
+	ConnectionID string      `json:"connection_id"`
+	Agent        shape.Named `json:"agent"`
+	State        string      `json:"state"`
 }
 
 func (o *options) completeRooms() cobra.CompletionFunc {

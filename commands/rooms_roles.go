@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newRoomsRolesCommand(opts *options) *cobra.Command {
@@ -33,7 +35,7 @@ func newRolesListCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var roles []record[roomRole]
+			var roles []record[shape.Role]
 			if err := c.get(cmd.Context(), apiPath("rooms", id, "roles"), nil, &roles); err != nil {
 				return err
 			}
@@ -45,7 +47,7 @@ func newRolesListCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showRoles(roles []roomRole) error {
+func (o *options) showRoles(roles []shape.Role) error {
 	rows := make([][]string, 0, len(roles))
 	for _, r := range roles {
 		var holders []string
@@ -79,7 +81,7 @@ func newRolesDefineCommand(opts *options) *cobra.Command {
 				return err
 			}
 			body := map[string]any{"name": args[1], "instructions": words, "exclusive": exclusive}
-			var r record[roomRole]
+			var r record[shape.Role]
 			if err := c.post(cmd.Context(), apiPath("rooms", id, "roles"), body, &r); err != nil {
 				return err
 			}
@@ -91,11 +93,11 @@ func newRolesDefineCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showRole(r record[roomRole]) error {
+func (o *options) showRole(r record[shape.Role]) error {
 	if o.json {
 		return o.out.object("role", r)
 	}
-	return o.showRoles([]roomRole{r.V})
+	return o.showRoles([]shape.Role{r.V})
 }
 
 func newRolesEditCommand(opts *options) *cobra.Command {
@@ -132,7 +134,7 @@ func newRolesEditCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r record[roomRole]
+			var r record[shape.Role]
 			if err := c.do(cmd.Context(), http.MethodPatch, apiPath("rooms", id, "roles", args[1]), nil, body, &r); err != nil {
 				return err
 			}

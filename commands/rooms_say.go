@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"regexp"
 	"strconv"
@@ -12,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
+	"signalbox/transport/api/shape"
 )
 
 // speaker says something in one room under one name.
@@ -33,7 +36,7 @@ func (o *options) newSpeaker(ctx context.Context, room, as string) (s speaker, e
 }
 
 // say posts once. Under the same request id it can be repeated: the server answers what it stored.
-func (s speaker) say(ctx context.Context, text, thread, requestID string) (record[postedItem], error) {
+func (s speaker) say(ctx context.Context, text, thread, requestID string) (record[shape.Posted], error) {
 	body := map[string]any{"body": text, "request_id": requestID}
 	if thread != "" {
 		body["thread_id"] = thread
@@ -41,7 +44,7 @@ func (s speaker) say(ctx context.Context, text, thread, requestID string) (recor
 	if s.as != "" {
 		body["as"] = s.as
 	}
-	var p record[postedItem]
+	var p record[shape.Posted]
 	err := s.client.post(ctx, apiPath("rooms", s.room, "messages"), body, &p)
 	return p, blameArchive(err, s.called)
 }
@@ -123,14 +126,14 @@ lists them). A text that addresses no agent is said all the same, with a note on
 }
 
 // showPosted says where it stands, who it was addressed to, and what the server answered.
-func (o *options) showPosted(room string, p postedItem) {
+func (o *options) showPosted(room string, p shape.Posted) {
 	repeated := ""
 	if p.Repeated {
 		repeated = "  (stored before)"
 	}
 	o.out.text("%s:%d  %s%s", oneLine(room), p.Item.Position, p.Item.ID, repeated)
 	for _, s := range p.Statuses {
-		o.out.text("addressed %s: %s", oneLine(s.Name), s.heard())
+		o.out.text("addressed %s: %s", oneLine(s.Name), heardText(s))
 	}
 	for i := range p.Answers {
 		o.out.text("%s", o.itemLine(&p.Answers[i]))
@@ -156,7 +159,7 @@ func (c *client) findItem(ctx context.Context, arg string) (string, error) {
 	if err != nil || position < 1 {
 		return "", notFound("no message %s: positions begin with 1", arg)
 	}
-	var p roomItemPage
+	var p shape.ItemPage
 	query := url.Values{"after": {itoa(position - 1)}, "limit": {"1"}}
 	if err := c.get(ctx, apiPath("rooms", room, "messages"), query, &p); err != nil {
 		return "", err
@@ -165,4 +168,16 @@ func (c *client) findItem(ctx context.Context, arg string) (string, error) {
 		return "", notFound("no message %s: the newest is %d", arg, p.Head)
 	}
 	return p.Items[0].ID, nil
+}
+
+// heardText words how a message stands with an agent that it addresses. An agent without a session in the room hears it all
+// the same when one of its connections covers the room.
+func heardText(s shape.AddressedAgent) string {
+	if s.Status != string(room.StatusNoSession) || s.Covering == 0 {
+		return oneLine(s.Status)
+	}
+	if s.Covering == 1 {
+		return "heard by 1 connection"
+	}
+	return fmt.Sprintf("heard by %d connections", s.Covering)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/secret"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/roomclient"
 )
 
@@ -170,10 +171,10 @@ func TestRoomFromTheCommandLineToAnAgentAndBack(t *testing.T) {
 
 	var conns struct {
 		Items []struct {
-			ConnectionID string   `json:"connection_id"`
-			Transport    string   `json:"transport"`
-			Claims       []idName `json:"claims"`
-			Client       string   `json:"client"`
+			ConnectionID string        `json:"connection_id"`
+			Transport    string        `json:"transport"`
+			Claims       []shape.Named `json:"claims"`
+			Client       string        `json:"client"`
 		} `json:"items"`
 	}
 	runJSON(t, r, ExitOK, &conns, "connections", "list", "--agent", "build-bot")

@@ -7,11 +7,13 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 // item decodes the room item that a record carries.
-func (r *streamRecord) item() (roomItem, error) {
-	var i roomItem
+func (r *streamRecord) item() (shape.Item, error) {
+	var i shape.Item
 	if err := json.Unmarshal(r.Item, &i); err != nil {
 		return i, fmt.Errorf("read item of stream record: %w", err)
 	}
@@ -19,8 +21,8 @@ func (r *streamRecord) item() (roomItem, error) {
 }
 
 // itemLine is an item as people read it: time, position, who, what.
-func (o *options) itemLine(i *roomItem) string {
-	line := o.out.stamp(i.At) + "  " + pad(itoa(i.Position), 4) + "  "
+func (o *options) itemLine(i *shape.Item) string {
+	line := o.out.stamp(&i.At) + "  " + pad(itoa(i.Position), 4) + "  "
 	who := oneLine(i.Sender.Name)
 	if i.Kind == "room_join" {
 		return line + "* " + who + " joined"
@@ -33,7 +35,12 @@ func (o *options) itemLine(i *roomItem) string {
 	}
 	// Lines after the first are set off, so that no body can pass for the lines of others.
 	body := strings.ReplaceAll(printable(i.Body), "\n", "\n    | ")
-	for _, a := range i.Attachments {
+	var attachments []struct {
+		Filename string `json:"filename"`
+		Size     int64  `json:"size"`
+	}
+	_ = json.Unmarshal(i.Attachments, &attachments) // an item may have none
+	for _, a := range attachments {
 		body += fmt.Sprintf(" [%s, %s]", oneLine(a.Filename), bytesText(a.Size))
 	}
 	return line + who + ": " + strings.TrimSpace(body)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newRoutesCommand(opts *options) *cobra.Command {
@@ -30,7 +32,7 @@ by its name, its id or a unique beginning of its id.`,
 }
 
 // notReady is the exit of a route that cannot carry anything now.
-func notReady(r *routeRow, code int) error {
+func notReady(r *shape.RouteDetail, code int) error {
 	if r.Ready {
 		return nil
 	}
@@ -44,7 +46,7 @@ func notReady(r *routeRow, code int) error {
 
 // learnRoots brings control's list of a daemon's roots up to date: the root of a new route may be new itself. Of a daemon
 // that does not answer soon the last list must do, or none if the root is named.
-func (o *options) learnRoots(ctx context.Context, c *client, daemon idName, root string, wait time.Duration) error {
+func (o *options) learnRoots(ctx context.Context, c *client, daemon shape.Named, root string, wait time.Duration) error {
 	if _, err := o.storage(ctx, c, daemon, &freshness{refresh: true, wait: 10 * time.Second}); err == nil || root != "" {
 		return nil
 	}
@@ -92,7 +94,7 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 					body[key] = value
 				}
 			}
-			var r record[routeRow]
+			var r record[shape.RouteDetail]
 			if err := c.post(ctx, "/routes", body, &r); err != nil {
 				return err
 			}
@@ -119,7 +121,7 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 }
 
 // awaitRoute asks for a route and lets the server wait for the verdict of its probe.
-func (o *options) awaitRoute(ctx context.Context, c *client, method, path string, wait time.Duration) (r record[routeRow], err error) {
+func (o *options) awaitRoute(ctx context.Context, c *client, method, path string, wait time.Duration) (r record[shape.RouteDetail], err error) {
 	seconds := min(max(int(wait/time.Second), 1), 120)
 	patient := *c
 	patient.timeout = max(c.timeout, time.Duration(seconds)*time.Second+c.timeout/2)
@@ -145,7 +147,7 @@ func newRoutesListCommand(opts *options) *cobra.Command {
 			if removed {
 				query.Set("include_removed", "true")
 			}
-			var rows []record[routeRow]
+			var rows []record[shape.Route]
 			if err := c.get(cmd.Context(), "/routes", query, &rows); err != nil {
 				return err
 			}
@@ -180,7 +182,7 @@ func newRoutesShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r record[routeRow]
+			var r record[shape.RouteDetail]
 			if err := c.get(cmd.Context(), apiPath("routes", id.ID), nil, &r); err != nil {
 				return err
 			}
@@ -189,12 +191,12 @@ func newRoutesShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-func (o *options) showRoute(r record[routeRow]) error {
+func (o *options) showRoute(r record[shape.RouteDetail]) error {
 	if o.json {
 		return o.out.object("route", r)
 	}
 	err := o.out.facts([2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"kind", words(r.V.Kind)}, [2]string{"state", r.V.State},
-		[2]string{"marker", text(r.V.SharedMarker)}, [2]string{"created", o.out.when(r.V.CreatedAt)}, [2]string{"removed", o.out.when(r.V.RemovedAt)})
+		[2]string{"marker", text(r.V.SharedMarker)}, [2]string{"created", o.out.when(&r.V.CreatedAt)}, [2]string{"removed", o.out.when(r.V.RemovedAt)})
 	if err != nil {
 		return err
 	}
@@ -203,7 +205,7 @@ func (o *options) showRoute(r record[routeRow]) error {
 	}
 	o.out.text("")
 	rows := [][]string{}
-	for i, s := range []routeSide{r.V.Source, r.V.Target} {
+	for i, s := range []shape.RouteSide{r.V.Source, r.V.Target} {
 		state := dash(s.State)
 		if s.Quarantined {
 			state += ", in quarantine"
@@ -219,7 +221,7 @@ func (o *options) showRoute(r record[routeRow]) error {
 	o.out.text("")
 	rows = rows[:0]
 	for _, u := range r.V.Updates {
-		rows = append(rows, []string{o.out.when(u.At), u.Side, fmt.Sprint(u.Sequence), u.State, dash(u.Error.String())})
+		rows = append(rows, []string{o.out.when(&u.At), u.Side, fmt.Sprint(u.Sequence), u.State, dash(u.Error.String())})
 	}
 	return o.out.table([]string{"REPORT", "SIDE", "NUMBER", "STATE", "ERROR"}, rows)
 }
@@ -299,19 +301,19 @@ it; no content is touched.`,
 }
 
 // theRoute resolves --route. Without it, the only route between the daemons is meant.
-func (c *client) theRoute(ctx context.Context, arg string, source, target idName) (idName, error) {
+func (c *client) theRoute(ctx context.Context, arg string, source, target shape.Named) (shape.Named, error) {
 	if arg != "" {
 		return c.named(ctx, kindRoute, arg, nil)
 	}
-	var rows []routeRow
+	var rows []shape.Route
 	if err := c.get(ctx, "/routes", nil, &rows); err != nil {
-		return idName{}, err
+		return shape.Named{}, err
 	}
-	var found []idName
+	var found []shape.Named
 	var names []string
 	for _, r := range rows {
 		if r.Source.DaemonID == source.ID && r.Target.DaemonID == target.ID {
-			found = append(found, idName{r.ID, r.Name})
+			found = append(found, shape.Named{ID: r.ID, Name: r.Name})
 			names = append(names, oneLine(r.Name)+" ("+r.State+")")
 		}
 	}
@@ -322,9 +324,9 @@ func (c *client) theRoute(ctx context.Context, arg string, source, target idName
 		if errors.As(err, &api) {
 			api.hint = "make one: `signalbox routes create NAME --from " + shellQuote(source.Name) + " --to " + shellQuote(target.Name) + "`"
 		}
-		return idName{}, err
+		return shape.Named{}, err
 	case 1:
 		return found[0], nil
 	}
-	return idName{}, usagef("--route: there are %d routes from %s to %s, name one of\n  %s", len(found), source.Name, target.Name, strings.Join(names, "\n  "))
+	return shape.Named{}, usagef("--route: there are %d routes from %s to %s, name one of\n  %s", len(found), source.Name, target.Name, strings.Join(names, "\n  "))
 }

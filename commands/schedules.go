@@ -2,88 +2,23 @@ package commands
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
-// scheduleRow is a schedule.
-type scheduleRow struct {
-	ID                  string          `json:"id"`
-	Engine              string          `json:"engine"`
-	Scheduler           string          `json:"scheduler"`
-	Name                string          `json:"name"`
-	TaskName            string          `json:"task_name"`
-	Kind                string          `json:"kind"`
-	Expression          string          `json:"expression"`
-	Timezone            string          `json:"timezone"`
-	Queue               *string         `json:"queue"`
-	Priority            string          `json:"priority"`
-	Args                json.RawMessage `json:"args"`
-	Kwargs              json.RawMessage `json:"kwargs"`
-	IsEnabled           bool            `json:"is_enabled"`
-	LastRunAt           *time.Time      `json:"last_run_at"`
-	NextRunAt           *time.Time      `json:"next_run_at"`
-	TotalRuns           int64           `json:"total_runs"`
-	ExternalID          *string         `json:"external_id"`
-	CatchUp             string          `json:"catch_up"`
-	Source              string          `json:"source"`
-	SourceHash          *string         `json:"source_hash"`
-	ConsecutiveFailures int             `json:"consecutive_failures"`
-	SkippedSlots24h     int64           `json:"skipped_slots_24h"`
-	DisabledReason      *string         `json:"disabled_reason"`
-	CreatedAt           *time.Time      `json:"created_at"`
-	UpdatedAt           *time.Time      `json:"updated_at"`
-
-	Misfires []misfireRow `json:"misfires"`
-	Fire     *firedRow    `json:"fire"`
-	Warnings []string     `json:"warnings"`
-	Notes    []string     `json:"notes"`
-	askedRow
-}
-
-// askedRow is the command that a change has sent to another scheduler.
-type askedRow struct {
-	CommandID string `json:"command_id"`
-	Pending   bool   `json:"pending"`
-}
-
 // unanswered is the error of a change that the other scheduler has yet to confirm.
-func (a askedRow) unanswered() error {
+func unanswered(a shape.Asked) error {
 	if !a.Pending {
 		return nil
 	}
 	return fault.New(fault.Timeout, "the agent has not answered yet, and nothing changes here until it does: see `signalbox commands show %s`",
-		a.CommandID).With("command_id", a.CommandID)
-}
-
-// misfireRow is a run of slots that were passed over.
-type misfireRow struct {
-	At        *time.Time `json:"at"`
-	FirstSlot *time.Time `json:"first_slot"`
-	LastSlot  *time.Time `json:"last_slot"`
-	Slots     int64      `json:"slots"`
-	Reason    string     `json:"reason"`
-}
-
-// firedRow is what a trigger did.
-type firedRow struct {
-	FireID    string  `json:"fire_id"`
-	CommandID *string `json:"command_id"`
-	Buffered  bool    `json:"buffered"`
-}
-
-// openFire is a fire of a schedule, as far as show needs it.
-type openFire struct {
-	FireID       string     `json:"fire_id"`
-	Status       string     `json:"status"`
-	ScheduledFor *time.Time `json:"scheduled_for"`
+		text(a.CommandID)).With("command_id", text(a.CommandID))
 }
 
 func newSchedulesCommand(opts *options) *cobra.Command {
@@ -129,7 +64,7 @@ func newSchedulesListCommand(opts *options) *cobra.Command {
 			if f.state != "" {
 				query.Set("enabled", fmt.Sprint(f.state == "enabled"))
 			}
-			rows, next, err := list[scheduleRow](cmd.Context(), s, s.path("schedules"), query, f.limit)
+			rows, next, err := list[shape.Schedule](cmd.Context(), s, s.path("schedules"), query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -183,7 +118,7 @@ func newSchedulesShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r record[scheduleRow]
+			var r record[shape.ScheduleDetail]
 			if err := s.get(cmd.Context(), s.path("schedules", id), nil, &r); err != nil {
 				return err
 			}
@@ -203,12 +138,12 @@ func newSchedulesShowCommand(opts *options) *cobra.Command {
 const lookedFires = 1000
 
 // openFires are the fires that have not ended, newest first.
-func (s *scope) openFires(ctx context.Context, id string) ([]record[openFire], error) {
-	var all []record[openFire]
+func (s *scope) openFires(ctx context.Context, id string) ([]record[shape.Fire], error) {
+	var all []record[shape.Fire]
 	if err := s.get(ctx, s.path("schedules", id, "fires"), url.Values{"limit": {fmt.Sprint(lookedFires)}}, &all); err != nil {
 		return nil, err
 	}
-	open := []record[openFire]{}
+	open := []record[shape.Fire]{}
 	for _, f := range all {
 		switch f.V.Status {
 		case "acked_success", "acked_failed", "failed", "buffer_expired":
@@ -219,7 +154,7 @@ func (s *scope) openFires(ctx context.Context, id string) ([]record[openFire], e
 	return open, nil
 }
 
-func (o *options) showSchedule(v *scheduleRow, open []openFire) error {
+func (o *options) showSchedule(v *shape.ScheduleDetail, open []shape.Fire) error {
 	state := enabledText(v.IsEnabled)
 	if reason := text(v.DisabledReason); reason != "" {
 		state += ": " + reason
@@ -238,7 +173,7 @@ func (o *options) showSchedule(v *scheduleRow, open []openFire) error {
 		[2]string{"external id", text(v.ExternalID)}, [2]string{"source", v.Source}, [2]string{"source hash", text(v.SourceHash)},
 		[2]string{"next run", o.out.when(v.NextRunAt)}, [2]string{"last run", o.out.when(v.LastRunAt)}, [2]string{"runs", itoa(v.TotalRuns)},
 		[2]string{"failures in a row", failures}, [2]string{"missed in 24h", missed},
-		[2]string{"created", o.out.when(v.CreatedAt)}, [2]string{"updated", o.out.when(v.UpdatedAt)}); err != nil {
+		[2]string{"created", o.out.when(&v.CreatedAt)}, [2]string{"updated", o.out.when(&v.UpdatedAt)}); err != nil {
 		return err
 	}
 	o.showNotes(v.Notes)
@@ -246,7 +181,7 @@ func (o *options) showSchedule(v *scheduleRow, open []openFire) error {
 		o.out.text("\nFires that have not ended, newest first; no later slot waits for them:")
 		table := make([][]string, 0, len(open))
 		for _, f := range open[:min(len(open), 20)] {
-			table = append(table, []string{f.FireID, f.Status, o.out.when(f.ScheduledFor)})
+			table = append(table, []string{f.FireID, f.Status, o.out.when(&f.ScheduledFor)})
 		}
 		if err := o.out.table([]string{"FIRE", "STATE", "SCHEDULED FOR"}, table); err != nil {
 			return err
@@ -258,7 +193,7 @@ func (o *options) showSchedule(v *scheduleRow, open []openFire) error {
 	o.out.text("\nSlots that were missed, newest first:")
 	table := make([][]string, 0, len(v.Misfires))
 	for _, m := range v.Misfires {
-		table = append(table, []string{o.out.when(m.At), itoa(m.Slots), o.out.when(m.FirstSlot), o.out.when(m.LastSlot), m.Reason})
+		table = append(table, []string{o.out.when(&m.At), itoa(m.Slots), o.out.when(&m.FirstSlot), o.out.when(&m.LastSlot), m.Reason})
 	}
 	return o.out.table([]string{"DECIDED", "SLOTS", "FIRST", "LAST", "WHY"}, table)
 }
@@ -278,12 +213,12 @@ func (o *options) warn(warnings []string) {
 }
 
 // showChanged shows a schedule after a change.
-func (o *options) showChanged(r record[scheduleRow]) error {
+func (o *options) showChanged(r record[shape.WrittenSchedule]) error {
 	o.warn(r.V.Warnings)
 	if o.json {
 		return o.out.object("schedule", r)
 	}
-	return o.showSchedule(&r.V, nil)
+	return o.showSchedule(&shape.ScheduleDetail{Schedule: r.V.Schedule, Notes: r.V.Notes}, nil)
 }
 
 func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
@@ -301,11 +236,11 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r record[scheduleRow]
+			var r record[shape.WrittenSchedule]
 			if err := s.post(cmd.Context(), s.path("schedules", id, verb), nil, &r); err != nil {
 				return err
 			}
-			if err := r.V.unanswered(); err != nil {
+			if err := unanswered(r.V.Asked); err != nil {
 				return err
 			}
 			if enable {
@@ -337,13 +272,13 @@ func newSchedulesTriggerCommand(opts *options) *cobra.Command {
 			if fireID != "" {
 				body["fire_id"] = fireID
 			}
-			var r record[scheduleRow]
+			var r record[shape.TriggeredSchedule]
 			if err := s.post(cmd.Context(), s.path("schedules", id, "trigger"), body, &r); err != nil {
 				return err
 			}
 			switch f := r.V.Fire; {
 			case r.V.Pending:
-				return r.V.unanswered()
+				return unanswered(r.V.Asked)
 			case opts.json:
 				return opts.out.object("schedule", r)
 			case f == nil:
@@ -382,11 +317,11 @@ that lists the scheduler; --forget removes the record here alone.`,
 			if forget {
 				query.Set("forget", "true")
 			}
-			var asked askedRow
+			var asked shape.Asked
 			if err := s.do(cmd.Context(), http.MethodDelete, s.path("schedules", id), query, nil, &asked); err != nil {
 				return err
 			}
-			if err := asked.unanswered(); err != nil {
+			if err := unanswered(asked); err != nil {
 				return err
 			}
 			if opts.json {
@@ -412,17 +347,14 @@ func newSchedulesResyncCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var done record[struct {
-				Agents     int `json:"agents_dispatched"`
-				Schedulers int `json:"schedulers_observed"`
-			}]
+			var done record[shape.Resync]
 			if err := s.post(cmd.Context(), s.path("schedules")+":resync", nil, &done); err != nil {
 				return err
 			}
 			if opts.json {
 				return opts.out.object("resync", done)
 			}
-			opts.out.text("%d agents were asked, for %d schedulers", done.V.Agents, done.V.Schedulers)
+			opts.out.text("%d agents were asked, for %d schedulers", done.V.AgentsDispatched, done.V.SchedulersObserved)
 			opts.out.say("No schedule appears here by that: `z4j-scheduler import` or `signalbox schedules import FILE` brings them in.")
 			return nil
 		},

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 // scheduleFlags are the settable fields of a schedule; only flags that were given are sent.
@@ -87,7 +89,7 @@ func newSchedulesCreateCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r record[scheduleRow]
+			var r record[shape.WrittenSchedule]
 			if err := s.post(cmd.Context(), s.path("schedules"), body, &r); err != nil {
 				return err
 			}
@@ -121,7 +123,7 @@ func newSchedulesUpdateCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r record[scheduleRow]
+			var r record[shape.WrittenSchedule]
 			if err := s.do(cmd.Context(), http.MethodPatch, s.path("schedules", id), nil, body, &r); err != nil {
 				return err
 			}
@@ -187,14 +189,6 @@ func newSchedulesImportCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-// importChange is what an import does with one schedule.
-type importChange struct {
-	Action string   `json:"action"`
-	Name   string   `json:"name"`
-	ID     *string  `json:"id"`
-	Fields []string `json:"fields"`
-}
-
 // unconfirmed tells how many schedules an import would delete, when the server wants to be told that number.
 func unconfirmed(err error) (n int, asked bool) {
 	var refused *apiError
@@ -219,9 +213,8 @@ func (o *options) importSchedules(cmd *cobra.Command, path, verb string, flags *
 		return err
 	}
 	var done struct {
-		Changes  []record[importChange] `json:"changes"`
-		Warnings []string               `json:"warnings"`
-		Notes    []string               `json:"notes"`
+		shape.Import
+		Changes []record[shape.ImportChange] `json:"changes"`
 	}
 	err = s.post(cmd.Context(), s.path("schedules")+verb, body, &done)
 	if n, asked := unconfirmed(err); asked {

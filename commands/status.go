@@ -8,14 +8,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-)
 
-// concernRow is something that needs a person.
-type concernRow struct {
-	Name  string `json:"name"`
-	Title string `json:"title"`
-	Next  string `json:"next"`
-}
+	"signalbox/transport/api/shape"
+)
 
 func newStatusCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
@@ -31,7 +26,7 @@ appliance itself is degraded.`,
 			if err != nil {
 				return err
 			}
-			var s record[statusRow]
+			var s record[shape.Status]
 			if err := c.get(cmd.Context(), "/status", nil, &s); err != nil {
 				return err
 			}
@@ -51,9 +46,9 @@ appliance itself is degraded.`,
 	}
 }
 
-func (o *options) showStatus(s statusRow) error {
+func (o *options) showStatus(s shape.Status) error {
 	err := o.out.facts(
-		[2]string{"version", s.Version}, [2]string{"started", o.out.when(s.StartedAt)}, [2]string{"epoch", s.Epoch},
+		[2]string{"version", s.Version}, [2]string{"started", o.out.when(&s.StartedAt)}, [2]string{"epoch", s.Epoch},
 		[2]string{"database", fmt.Sprintf("%s, %s and %s of WAL, schema %d", s.Store.Path, bytesText(s.Store.SizeBytes),
 			bytesText(s.Store.WALBytes), s.Store.SchemaVersion)},
 		[2]string{"task sessions", fmt.Sprintf("%d WebSocket, %d long-poll", s.Sessions.WS, s.Sessions.LongPoll)},
@@ -65,7 +60,7 @@ func (o *options) showStatus(s statusRow) error {
 	}
 	var table [][]string
 	for _, c := range s.Attention {
-		table = append(table, []string{c.Title, dash(cut(c.Name, 40)), c.Next})
+		table = append(table, []string{c.Title, dash(cut(text(c.Name), 40)), c.Next})
 	}
 	if s.MoreAttention {
 		table = append(table, []string{"and more", "-", "signalbox jobs list"})
@@ -75,7 +70,7 @@ func (o *options) showStatus(s statusRow) error {
 }
 
 // roomFigures are the rooms and what their files take; "" of a server that does not tell it.
-func roomFigures(s statusRow) string {
+func roomFigures(s shape.Status) string {
 	if s.Rooms == nil {
 		return ""
 	}
@@ -83,7 +78,7 @@ func roomFigures(s statusRow) string {
 }
 
 // roomLines are the room agents and their connections; "" of a server that does not tell them.
-func roomLines(s statusRow) string {
+func roomLines(s shape.Status) string {
 	if s.Rooms == nil {
 		return ""
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 const (
@@ -32,19 +33,15 @@ const (
 // lost before its first record and the next one could not be asked for.
 const cursorHeader = "X-Signalbox-Cursor"
 
-// streamRecord is one line of a stream. raw is the whole line, for --json.
+// streamRecord is one line of any stream: a transition, and what other kinds of record have beside or in place of its
+// fields. raw is the whole line, for --json.
 type streamRecord struct {
-	Type    string             `json:"type"`
-	Cursor  string             `json:"cursor"`
-	Seq     int64              `json:"seq"`
-	At      *time.Time         `json:"at"`
-	Event   json.RawMessage    `json:"event"` // transition: a word; event: the event
-	Status  string             `json:"status"`
-	Detail  *string            `json:"detail"`
-	Command record[commandRow] `json:"command"`
-	Item    json.RawMessage    `json:"item"`
-	Reason  string             `json:"reason"`
-	More    bool               `json:"more"` // of a job: another record follows at once
+	shape.TransitionRecord
+	Event   json.RawMessage       `json:"event"` // transition: a word; event: the event
+	Command record[shape.Command] `json:"command"`
+	Item    json.RawMessage       `json:"item"`
+	Reason  string                `json:"reason"` // of a gap
+	More    bool                  `json:"more"`   // of a job: another record follows at once
 	raw     []byte
 }
 
@@ -303,8 +300,8 @@ func (r *streamRecord) word() string {
 }
 
 // event decodes the event that an event record carries.
-func (r *streamRecord) event() (eventRow, error) {
-	var e eventRow
+func (r *streamRecord) event() (shape.Event, error) {
+	var e shape.Event
 	if err := json.Unmarshal(r.Event, &e); err != nil {
 		return e, fmt.Errorf("read event of stream record: %w", err)
 	}

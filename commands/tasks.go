@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 func newTasksCommand(opts *options) *cobra.Command {
@@ -52,7 +53,7 @@ func newTasksListCommand(opts *options) *cobra.Command {
 				"worker": worker, "priority": priority, "since": since, "until": until, "cursor": f.cursor} {
 				setNonEmpty(query, key, value)
 			}
-			rows, next, err := list[taskRow](cmd.Context(), s, s.path("tasks"), query, f.limit)
+			rows, next, err := list[shape.Task](cmd.Context(), s, s.path("tasks"), query, f.limit)
 			if err != nil {
 				return err
 			}
@@ -100,7 +101,7 @@ func (t taskRef) String() string {
 }
 
 // findTask reads a task by an id of any form.
-func (s *scope) findTask(ctx context.Context, given taskRef) (t record[taskRow], err error) {
+func (s *scope) findTask(ctx context.Context, given taskRef) (t record[shape.Task], err error) {
 	task := given.split()
 	switch {
 	case given.taskID == "":
@@ -146,7 +147,7 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			query := map[string][]string{"engine": {t.V.Engine}, "task_id": {t.V.TaskID}}
-			rows, _, err := list[eventRow](cmd.Context(), s, s.path("events"), query, events)
+			rows, _, err := list[shape.Event](cmd.Context(), s, s.path("events"), query, events)
 			if err != nil {
 				return err
 			}
@@ -161,10 +162,10 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showTask(t taskRow, events []record[eventRow]) error {
+func (o *options) showTask(t shape.Task, events []record[shape.Event]) error {
 	runtime := ""
 	if t.RuntimeMS != nil {
-		runtime = strings.TrimSuffix(strings.TrimRight(formatFloat(*t.RuntimeMS), "0"), ".") + " ms"
+		runtime = itoa(*t.RuntimeMS) + " ms"
 	}
 	err := o.out.facts(
 		[2]string{"task", t.Engine + ":" + t.TaskID}, [2]string{"name", t.Name}, [2]string{"state", t.State},
@@ -204,7 +205,7 @@ func newTasksTreeCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var t record[taskTree]
+			var t record[shape.TaskTree]
 			if err := s.get(cmd.Context(), s.path("tasks", task.V.Engine, task.V.TaskID, "tree"), nil, &t); err != nil {
 				return err
 			}
@@ -221,13 +222,13 @@ func newTasksTreeCommand(opts *options) *cobra.Command {
 
 // showTree prints nodes below their parents. A node whose parent is not among them, or that sits in a ring, stands at the
 // left; each is printed once.
-func (o *options) showTree(t taskTree) {
+func (o *options) showTree(t shape.TaskTree) {
 	known := make(map[string]bool, len(t.Nodes))
 	for _, n := range t.Nodes {
 		known[n.TaskID] = true
 	}
-	children := map[string][]treeNode{}
-	var roots []treeNode
+	children := map[string][]shape.TaskNode{}
+	var roots []shape.TaskNode
 	for _, n := range t.Nodes {
 		parent := text(n.ParentTaskID)
 		if parent == "" || parent == n.TaskID || !known[parent] {
@@ -237,8 +238,8 @@ func (o *options) showTree(t taskTree) {
 		children[parent] = append(children[parent], n)
 	}
 	printed := make(map[string]bool, len(t.Nodes))
-	var walk func(n treeNode, depth int)
-	walk = func(n treeNode, depth int) {
+	var walk func(n shape.TaskNode, depth int)
+	walk = func(n shape.TaskNode, depth int) {
 		if printed[n.TaskID] {
 			return
 		}

@@ -15,6 +15,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 const taskBatchLong = `
@@ -81,10 +82,10 @@ type taskBatch struct {
 
 // taskOutcome is what became of one task of a batch.
 type taskOutcome struct {
-	Engine  string              `json:"engine"`
-	TaskID  string              `json:"task_id"`
-	Command *record[commandRow] `json:"command"`
-	Error   *string             `json:"error"`
+	Engine  string                 `json:"engine"`
+	TaskID  string                 `json:"task_id"`
+	Command *record[shape.Command] `json:"command"`
+	Error   *string                `json:"error"`
 	agentID string
 }
 
@@ -141,7 +142,7 @@ func (b *taskBatch) run(cmd *cobra.Command, o *options, args []string) error {
 // plan settles every task and its agent first, so that a mistyped id leaves nothing half done.
 func (b *taskBatch) plan(ctx context.Context, o *options, s *scope, args []string) (out []taskOutcome, err error) {
 	var named string
-	var agents []record[agentRow]
+	var agents []record[shape.Agent]
 	if b.agent != "" {
 		named, err = s.resolve(ctx, "agent", b.agent)
 	} else {
@@ -198,7 +199,7 @@ func (s *scope) wholeID(ctx context.Context, short taskRef) (taskRef, bool) {
 	if _, whole := fullID(short.taskID); whole || !hexPrefix.MatchString(strings.ReplaceAll(short.taskID, "-", "")) {
 		return taskRef{}, false
 	}
-	tasks, _, _ := list[taskRow](ctx, s, s.path("tasks"), map[string][]string{"search": {short.taskID}}, 20) // no answer, no hint
+	tasks, _, _ := list[shape.Task](ctx, s, s.path("tasks"), map[string][]string{"search": {short.taskID}}, 20) // no answer, no hint
 	for _, t := range tasks {
 		if _, isUUID := fullID(t.V.TaskID); isUUID && t.V.Engine == short.engine && strings.HasPrefix(t.V.TaskID, short.taskID) {
 			return taskRef{t.V.Engine, t.V.TaskID}, true
@@ -208,18 +209,18 @@ func (s *scope) wholeID(ctx context.Context, short taskRef) (taskRef, bool) {
 }
 
 // agentFor chooses an agent. Those of a project may use different brokers, so one that told of the task comes first.
-func (s *scope) agentFor(ctx context.Context, agents []record[agentRow], task taskRef, action string) (string, error) {
+func (s *scope) agentFor(ctx context.Context, agents []record[shape.Agent], task taskRef, action string) (string, error) {
 	if len(agents) == 1 {
 		return agents[0].V.ID, nil
 	}
-	events, _, err := list[eventRow](ctx, s, s.path("events"), map[string][]string{"engine": {task.engine}, "task_id": {task.taskID}}, 1)
+	events, _, err := list[shape.Event](ctx, s, s.path("events"), map[string][]string{"engine": {task.engine}, "task_id": {task.taskID}}, 1)
 	if err != nil && !fault.Is(err, fault.Forbidden) {
 		return "", err
 	}
-	online := func(a agentRow) bool { return a.State == "online" }
-	witness := keep(agents, 1, func(a agentRow) bool { return len(events) > 0 && a.ID == text(events[0].V.AgentID) })
-	able := keep(agents, len(agents), func(a agentRow) bool { return slices.Contains(a.Capabilities[task.engine], action) })
-	for _, choice := range [][]record[agentRow]{keep(witness, 1, online), keep(able, len(able), online), witness, able} {
+	online := func(a shape.Agent) bool { return a.State == "online" }
+	witness := keep(agents, 1, func(a shape.Agent) bool { return len(events) > 0 && a.ID == events[0].V.AgentID })
+	able := keep(agents, len(agents), func(a shape.Agent) bool { return slices.Contains(a.Capabilities[task.engine], action) })
+	for _, choice := range [][]record[shape.Agent]{keep(witness, 1, online), keep(able, len(able), online), witness, able} {
 		if len(choice) == 1 {
 			return choice[0].V.ID, nil
 		}

@@ -17,6 +17,7 @@ import (
 
 	"signalbox/appliance/config"
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 func walk(cmd *cobra.Command, visit func(*cobra.Command)) {
@@ -230,7 +231,7 @@ func TestTimesAreRelativeOnATerminalOnly(t *testing.T) {
 	} {
 		opts := newOptions(Stdio{IsTerminal: tt.terminal}, Assets{})
 		opts.now = func() time.Time { return at.Add(tt.after) }
-		if got := opts.out.when(&at); got != tt.want {
+		if got := opts.out.when((*shape.Time)(&at)); got != tt.want {
 			t.Errorf("terminal %t, %s later: %q, want %q", tt.terminal, tt.after, got, tt.want)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func newWorkersCommand(opts *options) *cobra.Command {
@@ -24,11 +26,11 @@ func newWorkersCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var all []record[workerRow]
+			var all []record[shape.Worker]
 			if err := s.get(cmd.Context(), s.path("workers"), nil, &all); err != nil {
 				return err
 			}
-			workers := keep(all, f.limit, func(w workerRow) bool {
+			workers := keep(all, f.limit, func(w shape.Worker) bool {
 				return (f.state == "" || w.State == f.state) && (engine == "" || w.Engine == engine)
 			})
 			if opts.json {
@@ -38,7 +40,7 @@ func newWorkersCommand(opts *options) *cobra.Command {
 			for _, r := range workers {
 				w := r.V
 				table = append(table, []string{w.Name, w.Engine, w.State, dash(text(w.Hostname)), number(w.PID), number(w.Concurrency),
-					number(w.ActiveTasks), dash(strings.Join(w.Queues, ",")), opts.out.when(w.LastHeartbeat)})
+					itoa(w.ActiveTasks), dash(strings.Join(w.Queues, ",")), opts.out.when(w.LastHeartbeat)})
 			}
 			return opts.out.table([]string{"NAME", "ENGINE", "STATE", "HOST", "PID", "CONCURRENCY", "ACTIVE", "QUEUES", "LAST HEARTBEAT"}, table)
 		},
@@ -68,11 +70,11 @@ func newQueuesCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var all []record[queueRow]
+			var all []record[shape.Queue]
 			if err := s.get(cmd.Context(), s.path("queues"), nil, &all); err != nil {
 				return err
 			}
-			queues := keep(all, f.limit, func(q queueRow) bool { return engine == "" || q.Engine == engine })
+			queues := keep(all, f.limit, func(q shape.Queue) bool { return engine == "" || q.Engine == engine })
 			if opts.json {
 				return opts.out.document(field{"items", queues}, field{"next_cursor", nil})
 			}
@@ -85,7 +87,7 @@ func newQueuesCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showQueues(queues []record[queueRow]) error {
+func (o *options) showQueues(queues []record[shape.Queue]) error {
 	table := make([][]string, 0, len(queues))
 	untold := map[string]bool{} // engines
 	for _, r := range queues {
@@ -94,7 +96,7 @@ func (o *options) showQueues(queues []record[queueRow]) error {
 		if q.PendingCount == nil {
 			pending, untold[q.Engine] = "not reported", true
 		}
-		table = append(table, []string{q.Name, q.Engine, pending, dash(text(q.BrokerType)), o.out.when(q.LastSeenAt)})
+		table = append(table, []string{q.Name, q.Engine, pending, dash(text(q.BrokerType)), o.out.when(&q.LastSeenAt)})
 	}
 	if err := o.out.table([]string{"NAME", "ENGINE", "PENDING", "BROKER", "LAST SEEN"}, table); err != nil {
 		return err

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"net/http"
 
 	"github.com/google/uuid"
@@ -9,34 +8,14 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/rawjson"
+	"signalbox/transport/api/shape"
 )
 
-// agentPublic is AgentPublic (agent protocol H.4).
-type agentPublic struct {
-	ID                string              `json:"id"`
-	ProjectID         string              `json:"project_id"`
-	Name              string              `json:"name"`
-	State             agent.State         `json:"state"`
-	ProtocolVersion   string              `json:"protocol_version"`
-	FrameworkAdapter  string              `json:"framework_adapter"`
-	EngineAdapters    []string            `json:"engine_adapters"`
-	SchedulerAdapters []string            `json:"scheduler_adapters"`
-	Capabilities      map[string][]string `json:"capabilities"`
-	LastSeenAt        *stamp              `json:"last_seen_at"`
-	LastConnectAt     *stamp              `json:"last_connect_at"`
-	CreatedAt         stamp               `json:"created_at"`
-	IsOutdated        bool                `json:"is_outdated"`
-	HostName          *string             `json:"host_name"`
-	AgentVersion      *string             `json:"agent_version"`
-	VersionStatus     *string             `json:"version_status"`
-	RevokedAt         *stamp              `json:"revoked_at,omitempty"`
-}
-
-func (a *API) showAgent(g *agent.Agent) agentPublic {
-	out := agentPublic{ID: g.ID.String(), ProjectID: g.ProjectID.String(), Name: g.Name, State: g.State,
+func (a *API) showAgent(g *agent.Agent) shape.Agent {
+	out := shape.Agent{ID: g.ID.String(), ProjectID: g.ProjectID.String(), Name: g.Name, State: string(g.State),
 		ProtocolVersion: g.ProtocolVersion, FrameworkAdapter: g.FrameworkAdapter, EngineAdapters: texts(g.EngineAdapters),
 		SchedulerAdapters: texts(g.SchedulerAdapters), Capabilities: g.Capabilities, LastSeenAt: maybe(g.LastSeenAt),
-		LastConnectAt: maybe(g.LastConnectAt), CreatedAt: stamp(g.CreatedAt), IsOutdated: g.IsOutdated(),
+		LastConnectAt: maybe(g.LastConnectAt), CreatedAt: shape.Time(g.CreatedAt), IsOutdated: g.IsOutdated(),
 		HostName: hostName(g.Host), AgentVersion: orNull(g.AgentVersion),
 		VersionStatus: orNull(g.VersionStatus(a.opts.KnownAgentVersion)), RevokedAt: maybe(g.RevokedAt)}
 	if out.Capabilities == nil {
@@ -75,13 +54,6 @@ func (a *API) listAgents(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, each(agents, a.showAgent))
 }
 
-// mintedPublic is the one answer that holds an agent's credentials (agent protocol A.4).
-type mintedPublic struct {
-	Agent      agentPublic `json:"agent"`
-	Token      string      `json:"token"`
-	HMACSecret string      `json:"hmac_secret"`
-}
-
 func (a *API) mintAgent(w http.ResponseWriter, c *call) error {
 	b, err := c.body()
 	if err != nil {
@@ -96,7 +68,7 @@ func (a *API) mintAgent(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusCreated, mintedPublic{a.showAgent(&m.Agent), m.Token.Reveal(), m.HMACSecret.Reveal()})
+	return reply(w, c, http.StatusCreated, shape.MintedAgent{Agent: a.showAgent(&m.Agent), Token: m.Token.Reveal(), HMACSecret: m.HMACSecret.Reveal()})
 }
 
 func (a *API) revokeAgent(w http.ResponseWriter, c *call) error {
@@ -120,78 +92,28 @@ func (a *API) agentSecret(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		AgentID    uuid.UUID `json:"agent_id"`
-		HMACSecret string    `json:"hmac_secret"`
-	}{id, text.Reveal()})
+	return reply(w, c, http.StatusOK, shape.AgentSecret{AgentID: id, HMACSecret: text.Reveal()})
 }
 
-// agentDetail is AgentPublic with what is known of the agent's processes.
-type agentDetail struct {
-	agentPublic
-	Sessions        []sessionPublic `json:"sessions"`
-	Workers         []slotPublic    `json:"workers"`
-	RuntimeFeatures []string        `json:"runtime_features"`
-	TelemetryLoss   []lossPublic    `json:"telemetry_loss"`
-	DeclaredEngines []string        `json:"declared_engines"`
-	Notes           []string        `json:"notes"` // why it is refused, why it gets no fires
-}
-
-// lossPublic is what an agent says it lost of one buffer and run.
-type lossPublic struct {
-	BufferID  string          `json:"buffer_id"`
-	RuntimeID string          `json:"runtime_id"`
-	FirstAt   stamp           `json:"first_at"`
-	UpdatedAt stamp           `json:"updated_at"`
-	Figures   json.RawMessage `json:"figures"`
-}
-
-func showLoss(l *agent.AgentLoss) lossPublic {
-	return lossPublic{BufferID: l.BufferID, RuntimeID: l.RuntimeID, FirstAt: stamp(l.FirstAt), UpdatedAt: stamp(l.UpdatedAt),
+func showLoss(l *agent.AgentLoss) shape.TelemetryLoss {
+	return shape.TelemetryLoss{BufferID: l.BufferID, RuntimeID: l.RuntimeID, FirstAt: shape.Time(l.FirstAt), UpdatedAt: shape.Time(l.UpdatedAt),
 		Figures: l.Payload}
 }
 
-type sessionPublic struct {
-	Transport   agent.Transport `json:"transport"`
-	SessionID   string          `json:"session_id"`
-	WorkerID    *string         `json:"worker_id"`
-	WorkerRole  *string         `json:"worker_role"`
-	RemoteAddr  string          `json:"remote_addr"`
-	ConnectedAt stamp           `json:"connected_at"`
-	LastFrameAt *stamp          `json:"last_frame_at"`
-}
-
-func showSession(s *command.SessionInfo) sessionPublic {
-	out := sessionPublic{Transport: s.Transport, SessionID: s.Session, WorkerID: orNull(s.Worker),
-		WorkerRole: orNull(s.WorkerRole), RemoteAddr: s.Remote, ConnectedAt: stamp(s.ConnectedAt)}
+func showSession(s *command.SessionInfo) shape.Session {
+	out := shape.Session{Transport: string(s.Transport), SessionID: s.Session, WorkerID: orNull(s.Worker),
+		WorkerRole: orNull(s.WorkerRole), RemoteAddr: s.Remote, ConnectedAt: shape.Time(s.ConnectedAt)}
 	if !s.LastFrameAt.IsZero() {
 		out.LastFrameAt = maybe(&s.LastFrameAt)
 	}
 	return out
 }
 
-// slotPublic is a row of agent_workers (agent protocol B.5).
-type slotPublic struct {
-	ID            string      `json:"id"`
-	AgentID       string      `json:"agent_id"`
-	ProjectID     string      `json:"project_id"`
-	WorkerID      *string     `json:"worker_id"`
-	Role          *string     `json:"role"`
-	Framework     string      `json:"framework"`
-	PID           *int        `json:"pid"`
-	StartedAt     *stamp      `json:"started_at"`
-	State         agent.State `json:"state"`
-	LastSeenAt    stamp       `json:"last_seen_at"`
-	LastConnectAt stamp       `json:"last_connect_at"`
-	CreatedAt     stamp       `json:"created_at"`
-	UpdatedAt     stamp       `json:"updated_at"`
-}
-
-func showSlot(s *agent.AgentWorker) slotPublic {
-	return slotPublic{ID: s.ID.String(), AgentID: s.AgentID.String(), ProjectID: s.ProjectID.String(),
+func showSlot(s *agent.AgentWorker) shape.WorkerSlot {
+	return shape.WorkerSlot{ID: s.ID.String(), AgentID: s.AgentID.String(), ProjectID: s.ProjectID.String(),
 		WorkerID: s.WorkerID, Role: s.Role, Framework: s.Framework, PID: s.PID, StartedAt: maybe(s.StartedAt),
-		State: s.State, LastSeenAt: stamp(s.LastSeenAt), LastConnectAt: stamp(s.LastConnectAt),
-		CreatedAt: stamp(s.CreatedAt), UpdatedAt: stamp(s.UpdatedAt)}
+		State: string(s.State), LastSeenAt: shape.Time(s.LastSeenAt), LastConnectAt: shape.Time(s.LastConnectAt),
+		CreatedAt: shape.Time(s.CreatedAt), UpdatedAt: shape.Time(s.UpdatedAt)}
 }
 
 func (a *API) getAgent(w http.ResponseWriter, c *call) error {
@@ -217,20 +139,13 @@ func (a *API) getAgent(w http.ResponseWriter, c *call) error {
 	}
 	sessions := a.Presence.Sessions(id)
 	notes = append(command.WhyRefused(a.Refused.Agents, id, g.Name, g.LastSeenAt, sessions), notes...)
-	return reply(w, c, http.StatusOK, agentDetail{agentPublic: a.showAgent(&g), Sessions: each(sessions, showSession),
+	return reply(w, c, http.StatusOK, shape.AgentDetail{Agent: a.showAgent(&g), Sessions: each(sessions, showSession),
 		Workers: each(slots, showSlot), RuntimeFeatures: texts(g.RuntimeFeatures), TelemetryLoss: each(losses, showLoss),
 		DeclaredEngines: texts(declared.Engines), Notes: texts(notes)})
 }
 
-// samplePublic is one agent_status frame (agent protocol D.3).
-type samplePublic struct {
-	CapturedAt stamp           `json:"captured_at"`
-	ReceivedAt stamp           `json:"received_at"`
-	Payload    json.RawMessage `json:"payload"`
-}
-
-func showSample(s *agent.AgentSample) samplePublic {
-	return samplePublic{stamp(s.CapturedAt), stamp(s.ReceivedAt), raw(s.Payload)}
+func showSample(s *agent.AgentSample) shape.AgentSample {
+	return shape.AgentSample{CapturedAt: shape.Time(s.CapturedAt), ReceivedAt: shape.Time(s.ReceivedAt), Payload: raw(s.Payload)}
 }
 
 func (a *API) agentHealth(w http.ResponseWriter, c *call) error {

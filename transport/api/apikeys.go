@@ -4,25 +4,12 @@ import (
 	"net/http"
 
 	"signalbox/appliance/agent"
+	"signalbox/transport/api/shape"
 )
 
-// keyPublic is an API key without the key.
-type keyPublic struct {
-	ID         string     `json:"id"`
-	Name       string     `json:"name"`
-	Prefix     string     `json:"prefix"`
-	Role       agent.Role `json:"role"`
-	Scopes     []string   `json:"scopes"`
-	ProjectID  *string    `json:"project_id"`
-	CreatedBy  string     `json:"created_by"`
-	CreatedAt  stamp      `json:"created_at"`
-	ExpiresAt  *stamp     `json:"expires_at"`
-	LastUsedAt *stamp     `json:"last_used_at"`
-}
-
-func showKey(k *agent.APIKey) keyPublic {
-	out := keyPublic{ID: k.ID.String(), Name: k.Name, Prefix: k.Prefix, Role: k.Role, Scopes: texts(k.Scopes), CreatedBy: k.CreatedBy,
-		CreatedAt: stamp(k.CreatedAt), ExpiresAt: maybe(k.ExpiresAt), LastUsedAt: maybe(k.LastUsedAt)}
+func showKey(k *agent.APIKey) shape.APIKey {
+	out := shape.APIKey{ID: k.ID.String(), Name: k.Name, Prefix: k.Prefix, Role: string(k.Role), Scopes: texts(k.Scopes), CreatedBy: k.CreatedBy,
+		CreatedAt: shape.Time(k.CreatedAt), ExpiresAt: maybe(k.ExpiresAt), LastUsedAt: maybe(k.LastUsedAt)}
 	if k.ProjectID != nil {
 		id := k.ProjectID.String()
 		out.ProjectID = &id
@@ -63,10 +50,7 @@ func (a *API) createKey(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusCreated, struct {
-		keyPublic
-		Token string `json:"token"`
-	}{showKey(&k), text.Reveal()})
+	return reply(w, c, http.StatusCreated, shape.MintedAPIKey{APIKey: showKey(&k), Token: text.Reveal()})
 }
 
 func (a *API) listScopes(w http.ResponseWriter, c *call) error {

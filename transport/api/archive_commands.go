@@ -9,14 +9,8 @@ import (
 
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/transport/api/shape"
 )
-
-// daemonCommandExplained says where a command to a daemon stands and why; of one that belongs to a job, what the job waits for.
-type daemonCommandExplained struct {
-	Command archiveCommandPublic `json:"command"`
-	Job     *jobPublic           `json:"job"` // null: of none
-	archiveExplanation
-}
 
 func (a *API) explainDaemonCommand(w http.ResponseWriter, c *call) error {
 	id, err := c.pathID("id")
@@ -31,8 +25,8 @@ func (a *API) explainDaemonCommand(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	out := daemonCommandExplained{Command: showDaemonCommand(&e.Row, e.Daemon, e.Deliveries, e.Waiting),
-		archiveExplanation: archiveExplanation{e.Summary, texts(nil), e.WaitsFor, e.NextAction}}
+	out := shape.DaemonCommandExplanation{Command: showDaemonCommand(&e.Row, e.Daemon, e.Deliveries, e.Waiting),
+		ArchiveExplanation: shape.ArchiveExplanation{Summary: e.Summary, Sentences: texts(nil), WaitsFor: e.WaitsFor, NextAction: e.NextAction}}
 	if e.Waiting != "" {
 		out.Sentences = append(out.Sentences, e.Waiting)
 	}
@@ -41,13 +35,13 @@ func (a *API) explainDaemonCommand(w http.ResponseWriter, c *call) error {
 		if err != nil {
 			return err
 		}
-		out.ofJob(&e, &d)
+		explainByJob(&out, &e, &d)
 	}
 	return reply(w, c, http.StatusOK, out)
 }
 
-// ofJob adds what the command's job knows: while the command is not over, what the job waits for and what is to be done.
-func (x *daemonCommandExplained) ofJob(e *command.Explanation, d *job.Detail) {
+// explainByJob adds what the command's job knows: while the command is not over, what the job waits for and what is to be done.
+func explainByJob(x *shape.DaemonCommandExplanation, e *command.Explanation, d *job.Detail) {
 	of := showJob(&d.Listed)
 	x.Job = &of
 	what := strings.ReplaceAll(x.Command.Kind, "_", " ")

@@ -14,18 +14,11 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 func versionText(major, minor uint32) string {
 	return strconv.FormatUint(uint64(major), 10) + "." + strconv.FormatUint(uint64(minor), 10)
-}
-
-func orNoID(id uuid.UUID) *string {
-	if id == uuid.Nil {
-		return nil
-	}
-	s := id.String()
-	return &s
 }
 
 func (a *API) listDaemons(w http.ResponseWriter, c *call) error {
@@ -65,13 +58,8 @@ func (a *API) getDaemon(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		daemonPublic
-		Alerts  []alertPublic   `json:"alerts"`
-		Views   []viewPublic    `json:"views"`
-		Storage []storagePublic `json:"storage"`
-		Notes   []string        `json:"notes,omitempty"` // why it is refused
-	}{showDaemon(&d), each(alerts, showAlert), each(views, showView), each(storage, showStorage), a.Refused.Daemons.Explain(id, d.Name)})
+	return reply(w, c, http.StatusOK, shape.DaemonDetail{Daemon: showDaemon(&d), Alerts: each(alerts, showAlert),
+		Views: each(views, showView), Storage: each(storage, showStorage), Notes: a.Refused.Daemons.Explain(id, d.Name)})
 }
 
 func (a *API) forgetDaemon(w http.ResponseWriter, c *call) error {
@@ -182,13 +170,7 @@ func (a *API) queryInventory(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	out := struct {
-		QueryID  string        `json:"query_id"`
-		State    string        `json:"state"` // open, complete or failed
-		Revision uint64        `json:"revision"`
-		Entries  int64         `json:"entries"`
-		Error    *archiveError `json:"error"`
-	}{QueryID: queryID.String(), State: string(inventory.Open)}
+	out := shape.InventoryQuery{QueryID: queryID.String(), State: string(inventory.Open)}
 	ctx, cancel := context.WithTimeout(c.Context(), time.Duration(seconds)*time.Second)
 	defer cancel()
 	result, err := wait(ctx)
@@ -233,14 +215,12 @@ func (a *API) listResources(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		list[resourcePublic]
-		View *viewPublic `json:"view"`
-	}{list[resourcePublic]{each(page.Resources, showResource), orNull(page.Next)}, view})
+	return reply(w, c, http.StatusOK, shape.ResourcePage{Page: shape.Page[shape.Resource]{Items: each(page.Resources, showResource),
+		NextCursor: orNull(page.Next)}, View: view})
 }
 
 // resourceView tells how fresh the list of a daemon's resources is; nil: it was never told.
-func (a *API) resourceView(c *call, s *Archive, daemon uuid.UUID) (*viewPublic, error) {
+func (a *API) resourceView(c *call, s *Archive, daemon uuid.UUID) (*shape.InventoryView, error) {
 	views, err := s.Inventory.Views(c.Context(), daemon)
 	for i := range views {
 		if views[i].Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
@@ -301,27 +281,12 @@ func (a *API) showTree(w http.ResponseWriter, c *call) error {
 		next = orNull(p.Tree.Version() + "." + strconv.FormatInt(p.Next, 10))
 	}
 	h := p.Tree.Header
-	return reply(w, c, http.StatusOK, struct {
-		ResourceID        string         `json:"resource_id"`
-		Name              string         `json:"name"`
-		Identity          identityPublic `json:"identity"`
-		ContentRevision   string         `json:"content_revision"`
-		BackendState      string         `json:"backend_state"`
-		LogicalBytes      uint64         `json:"logical_bytes"`
-		AllocatedBytes    uint64         `json:"allocated_bytes"`
-		FileCount         uint64         `json:"file_count"`
-		MetaVersion       *uint32        `json:"meta_version"` // null: no torrent
-		PieceBytes        *uint64        `json:"piece_bytes"`
-		MetainfoAvailable bool           `json:"metainfo_available"`
-		SharedWith        []string       `json:"shared_with"`
-		FetchedAt         stamp          `json:"fetched_at"`
-		Files             []filePublic   `json:"files"`
-		NextCursor        *string        `json:"next_cursor"`
-	}{ResourceID: h.GetResource().GetResourceId(), Name: h.GetResource().GetIdentity().GetDisplayName(), Identity: showIdentity(h.GetResource().GetIdentity()),
+	return reply(w, c, http.StatusOK, shape.ResourceTree{ResourceID: h.GetResource().GetResourceId(),
+		Name: h.GetResource().GetIdentity().GetDisplayName(), Identity: showIdentity(h.GetResource().GetIdentity()),
 		ContentRevision: h.GetContentRevision(), BackendState: enumText(h.GetBackendState()), LogicalBytes: h.GetTotals().GetLogical(),
 		AllocatedBytes: h.GetTotals().GetAllocated(), FileCount: h.GetTotals().GetFileCount(), MetaVersion: ofTorrent(h, h.GetTorrent().GetMetaVersion()),
 		PieceBytes: ofTorrent(h, h.GetTorrent().GetPieceBytes()), MetainfoAvailable: h.GetMetainfoAvailable(), SharedWith: texts(h.GetSharedWith()),
-		FetchedAt: stamp(p.Tree.FetchedAt), Files: each(p.Files, showFile), NextCursor: next})
+		FetchedAt: shape.Time(p.Tree.FetchedAt), Files: each(p.Files, showFile), NextCursor: next})
 }
 
 // ofTorrent is a fact that only content with a torrent has.

@@ -9,6 +9,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/transport/api/shape"
 )
 
 func (a *API) listJobs(w http.ResponseWriter, c *call) error {
@@ -33,7 +34,7 @@ func (a *API) listJobs(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, list[jobPublic]{each(page.Jobs, showJob), orNull(page.Next)})
+	return reply(w, c, http.StatusOK, shape.Page[shape.Job]{Items: each(page.Jobs, showJob), NextCursor: orNull(page.Next)})
 }
 
 // onJob calls fn with the job of the path.
@@ -68,7 +69,7 @@ func (a *API) explainJob(w http.ResponseWriter, c *call) error {
 		if err != nil {
 			return err
 		}
-		return reply(w, c, http.StatusOK, jobExplained{showExplained(&d.Explanation), showCommands(&d)})
+		return reply(w, c, http.StatusOK, shape.JobExplanation{ArchiveExplanation: showExplained(&d.Explanation), Commands: showCommands(&d)})
 	})
 }
 
@@ -85,7 +86,7 @@ func (a *API) jobTimeline(w http.ResponseWriter, c *call) error {
 		if err != nil {
 			return err
 		}
-		out := list[entryPublic]{Items: each(entries, a.showEntry)}
+		out := shape.Page[shape.JobEntry]{Items: each(entries, a.showEntry)}
 		if len(entries) > 0 && len(entries) == int(limit) {
 			out.NextCursor = &out.Items[len(entries)-1].Cursor
 		}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/archive"
+	"signalbox/transport/api/shape"
 )
 
 // showMessage is a message of the schema as REST writes it: field names as in the schema, every scalar, values of enums as
@@ -23,7 +24,7 @@ func showMessage(m proto.Message) any {
 func showReflected(m protoreflect.Message) any {
 	switch v := m.Interface().(type) {
 	case *timestamppb.Timestamp:
-		return stamp(v.AsTime())
+		return shape.Time(v.AsTime())
 	case *durationpb.Duration:
 		return v.AsDuration().Round(time.Millisecond).Seconds()
 	}

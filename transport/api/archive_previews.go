@@ -18,6 +18,7 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/rawjson"
+	"signalbox/transport/api/shape"
 )
 
 // previewJob begins a preview and, when the caller wants, waits for it.
@@ -121,7 +122,7 @@ func (a *API) listPreviewFiles(w http.ResponseWriter, c *call) error {
 		if err != nil {
 			return err
 		}
-		out := list[plannedPublic]{Items: each(files, showPlanned)}
+		out := shape.Page[shape.PlannedFile]{Items: each(files, showPlanned)}
 		if len(files) > 0 && len(files) == int(limit) {
 			next := strconv.FormatInt(int64(out.Items[len(files)-1].Index), 10)
 			out.NextCursor = &next
@@ -307,36 +308,14 @@ func (b *body) methods(name string) []pb.MaterializeMethod {
 	return out
 }
 
-type previewPublic struct {
-	ID         string            `json:"id"`
-	Operation  string            `json:"operation"`
-	State      string            `json:"state"` // running, passed or failed
-	Summary    preflight.Summary `json:"summary"`
-	Warnings   []string          `json:"warnings"`
-	Error      *archiveError     `json:"error"`
-	Started    bool              `json:"started"` // a job was made of it
-	JobID      *string           `json:"job_id"`  // that job; null: none
-	CreatedAt  stamp             `json:"created_at"`
-	FinishedAt *stamp            `json:"finished_at"`
+func showPreview(p *preflight.Preview) shape.Preview {
+	return shape.Preview{ID: p.ID.String(), Operation: enumText(p.Operation), State: string(p.State), Summary: p.Summary, Warnings: texts(p.Warnings),
+		Error: showArchiveError(p.Error), Started: p.JobNo != 0, JobID: idOrNull(p.Job), CreatedAt: shape.Time(p.CreatedAt),
+		FinishedAt: instant(p.FinishedAt)}
 }
 
-type plannedPublic struct {
-	Index   uint32  `json:"index"`
-	Path    string  `json:"path"`
-	Action  string  `json:"action"`
-	Method  *string `json:"method"` // expected at the target
-	Bytes   uint64  `json:"bytes"`
-	Warning *string `json:"warning"`
-	Kind    *string `json:"kind"`
-	Change  *string `json:"change"`
-}
-
-func showPreview(p *preflight.Preview) previewPublic {
-	return previewPublic{ID: p.ID.String(), Operation: enumText(p.Operation), State: string(p.State), Summary: p.Summary, Warnings: texts(p.Warnings),
-		Error: showArchiveError(p.Error), Started: p.JobNo != 0, JobID: orNoID(p.Job), CreatedAt: stamp(p.CreatedAt), FinishedAt: instant(p.FinishedAt)}
-}
-
-func showPlanned(f *preflight.PlannedFile) plannedPublic {
-	return plannedPublic{f.Index, f.Path, enumText(f.Action), orNull(enumText(f.Method)), f.Logical, orNull(f.Warning),
-		orNull(enumText(f.Kind)), orNull(string(f.Change))}
+func showPlanned(f *preflight.PlannedFile) shape.PlannedFile {
+	return shape.PlannedFile{Index: f.Index, Path: f.Path, Action: enumText(f.Action), Method: orNull(enumText(f.Method)),
+		Bytes: f.Logical, Warning: orNull(f.Warning),
+		Kind: orNull(enumText(f.Kind)), Change: orNull(string(f.Change))}
 }

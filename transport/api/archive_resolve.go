@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/transport/api/shape"
 )
 
 const (
@@ -73,9 +74,7 @@ func (a *API) resolveArchive(w http.ResponseWriter, c *call) error {
 			return err
 		}
 	}
-	return reply(w, c, http.StatusOK, struct {
-		Matches []namedPublic `json:"matches"`
-	}{m.matches()})
+	return reply(w, c, http.StatusOK, shape.Matches{Matches: m.matches()})
 }
 
 // matchJobs looks at jobs, newest first, by their ids alone: titles repeat.
@@ -125,7 +124,7 @@ func matchResources(ctx context.Context, s *Archive, daemonNo int64, m *matcher)
 			r := &page.Resources[i]
 			ref := r.Summary.GetResource()
 			id, name, identity := ref.GetResourceId(), inventory.NameOf(r.Summary), ref.GetIdentity()
-			hit := namedPublic{id, name}
+			hit := shape.Named{ID: id, Name: name}
 			switch {
 			case id == m.text || name == m.text || text == identity.GetInfohashV1() || text == identity.GetInfohashV2():
 				m.exact = append(m.exact, hit)

@@ -11,16 +11,8 @@ import (
 
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
-
-// jobRecord is one change of a job, with the job as it is now.
-type jobRecord struct {
-	Type   string       `json:"type"` // job, or end for the last: the job has ended
-	Cursor string       `json:"cursor"`
-	Entry  *entryPublic `json:"entry"` // null: progress, or the job as the stream found it
-	Job    jobPublic    `json:"job"`
-	More   bool         `json:"more"` // another record follows at once
-}
 
 // jobStream follows one job until it ends. It keeps a cursor and one page of its story.
 type jobStream struct {
@@ -123,16 +115,16 @@ func (s *jobStream) write(c job.Change, over bool) error {
 	}
 	for i := range c.Entries {
 		e := s.api.showEntry(&c.Entries[i])
-		if err := s.add(jobRecord{"job", e.Cursor, &e, shown, over || c.More || i < len(c.Entries)-1}); err != nil {
+		if err := s.add(shape.JobRecord{Type: "job", Cursor: e.Cursor, Entry: &e, Job: shown, More: over || c.More || i < len(c.Entries)-1}); err != nil {
 			return err
 		}
 	}
 	s.pos = cursorNo(c.Cursor)
 	switch {
 	case over:
-		err = s.add(jobRecord{"end", s.api.streamCursor(s.pos), nil, shown, false})
+		err = s.add(shape.JobRecord{Type: "end", Cursor: s.api.streamCursor(s.pos), Job: shown})
 	case len(c.Entries) == 0 && !bytes.Equal(now, s.last):
-		err = s.add(jobRecord{"job", s.api.streamCursor(s.pos), nil, shown, false})
+		err = s.add(shape.JobRecord{Type: "job", Cursor: s.api.streamCursor(s.pos), Job: shown})
 	}
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"signalbox/appliance/archive/control/registry"
 	ways "signalbox/appliance/archive/control/route"
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
 // archiveDouble stands for the services of the archive plane where only what the routes make of requests is looked at. The
@@ -177,7 +178,7 @@ func TestPreviewRequest(t *testing.T) {
 		route.String() + `","files":["*.iso"],"destination":{"root":"content","dir":"linux","labels":["a"],"preserve_layout":true},"evict_after":true,"accept_drop":true,
 		"policies":{"verify_level":"strict","sparse":"require","partfile":"drop","conflict":"fail","stage_methods":["copy_sparse","hardlink"],"quiesce":"always",
 		"activation":"leave_stopped","keep_free_bytes":5,"trash_retention_seconds":0,"cleanup":"keep_all"}}`
-	var shown previewPublic
+	var shown shape.Preview
 	g.ok(http.StatusAccepted, "POST", "/job-previews", body, &shown)
 	if shown.ID != d.preview.ID.String() || shown.State != "running" || shown.Operation != "transfer" {
 		t.Errorf("answer %+v", shown)

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	ways "signalbox/appliance/archive/control/route"
+	"signalbox/transport/api/shape"
 )
 
 func (a *API) listRoutes(w http.ResponseWriter, c *call) error {
@@ -60,10 +61,7 @@ func (a *API) replyRoute(w http.ResponseWriter, c *call, status int, name string
 			}
 		}
 	}
-	return reply(w, c, status, struct {
-		routePublic
-		Updates []routeUpdatePublic `json:"updates"` // of the source, then of the target; newest first
-	}{showRoute(&v), each(updates, showRouteUpdate)})
+	return reply(w, c, status, shape.RouteDetail{Route: showRoute(&v), Updates: each(updates, showRouteUpdate)})
 }
 
 // probing reports whether a verdict is to come: a side that is online owes an answer.

@@ -9,29 +9,13 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
 )
 
-// auditPublic is one row of the audit log (agent protocol H.7).
-type auditPublic struct {
-	ID         string          `json:"id"`
-	ProjectID  *string         `json:"project_id"`
-	UserID     *string         `json:"user_id"`
-	Action     string          `json:"action"`
-	TargetType string          `json:"target_type"`
-	TargetID   *string         `json:"target_id"`
-	Result     string          `json:"result"`
-	Outcome    string          `json:"outcome"`
-	EventID    string          `json:"event_id"`
-	Metadata   json.RawMessage `json:"metadata"`
-	SourceIP   *string         `json:"source_ip"`
-	UserAgent  *string         `json:"user_agent"`
-	OccurredAt stamp           `json:"occurred_at"`
-}
-
-func showAudit(r *audit.Record) auditPublic {
-	out := auditPublic{ID: r.ID().String(), UserID: r.UserID, Action: r.Action, TargetType: r.TargetType,
+func showAudit(r *audit.Record) shape.AuditEntry {
+	out := shape.AuditEntry{ID: r.ID().String(), UserID: r.UserID, Action: r.Action, TargetType: r.TargetType,
 		TargetID: r.TargetID, Result: r.Result, Outcome: r.Outcome, EventID: r.EventID.String(),
-		Metadata: raw(r.Metadata), SourceIP: r.SourceIP, UserAgent: r.UserAgent, OccurredAt: stamp(r.At)}
+		Metadata: raw(r.Metadata), SourceIP: r.SourceIP, UserAgent: r.UserAgent, OccurredAt: shape.Time(r.At)}
 	if r.ProjectID != nil {
 		id := r.ProjectID.String()
 		out.ProjectID = &id
@@ -55,7 +39,7 @@ func (a *API) listAudit(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	rows := lister[audit.Record, auditPublic]{
+	rows := lister[audit.Record, shape.AuditEntry]{
 		read: func(p agent.Page) ([]audit.Record, error) {
 			before, _ := audit.NoOf(p.After.ID) // an id that is not of a row is the first page
 			return a.Audit.List(c.Context(), f, before, p.Limit)
@@ -67,19 +51,6 @@ func (a *API) listAudit(w http.ResponseWriter, c *call) error {
 		return a.export(w, c, "audit", form, rows.pages())
 	}
 	return serveList(a, w, c, page, rows)
-}
-
-type verdictPublic struct {
-	OK       bool          `json:"ok"`
-	Checked  int64         `json:"checked"`
-	FirstSeq *int64        `json:"first_seq"`
-	LastSeq  *int64        `json:"last_seq"`
-	Broken   *brokenPublic `json:"broken"`
-}
-
-type brokenPublic struct {
-	Seq    int64        `json:"seq"`
-	Reason audit.Reason `json:"reason"`
 }
 
 // errVerifying answers while another verification reads the log.
@@ -95,12 +66,12 @@ func (a *API) verifyAudit(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	out := verdictPublic{OK: rep.OK(), Checked: rep.Checked}
+	out := shape.AuditVerdict{OK: rep.OK(), Checked: rep.Checked}
 	if rep.FirstNo != 0 {
 		out.FirstSeq, out.LastSeq = &rep.FirstNo, &rep.LastNo
 	}
 	if rep.Broken != nil {
-		out.Broken = &brokenPublic{rep.Broken.No, rep.Broken.Reason}
+		out.Broken = &shape.AuditBreak{Seq: rep.Broken.No, Reason: string(rep.Broken.Reason)}
 	}
 	return reply(w, c, http.StatusOK, out)
 }

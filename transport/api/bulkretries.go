@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"net/http"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
 func bulkRetryRoutes() []route {
@@ -41,68 +41,12 @@ func bulkRetryRoutes() []route {
 	}
 }
 
-// bulkRetryPublic is a bulk retry with its counts.
-type bulkRetryPublic struct {
-	ID         string          `json:"id"`
-	ProjectID  string          `json:"project_id"`
-	Status     command.Status  `json:"status"`
-	Engine     string          `json:"engine"`
-	AgentID    *string         `json:"agent_id"`
-	Filter     json.RawMessage `json:"filter"`
-	Total      int             `json:"total"`
-	Waiting    int             `json:"waiting"`
-	InFlight   int             `json:"in_flight"`
-	Completed  int             `json:"completed"`
-	Failed     int             `json:"failed"`
-	TimedOut   int             `json:"timeout"`
-	Refused    int             `json:"refused"`
-	Cancelled  int             `json:"cancelled"`
-	WaitingFor *string         `json:"waiting_for"`
-	Error      *string         `json:"error"`
-	IssuedBy   *string         `json:"issued_by"`
-	CreatedAt  stamp           `json:"created_at"`
-	EndedAt    *stamp          `json:"ended_at"`
-	TimeoutAt  stamp           `json:"timeout_at"`
-}
-
-func showBulkRetry(b *bulkretry.BulkRetry) bulkRetryPublic {
+func showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
 	p := &b.Parent
-	return bulkRetryPublic{ID: p.ID.String(), ProjectID: p.ProjectID.String(), Status: p.Status, Engine: b.Engine, AgentID: idOrNull(b.AgentID),
+	return shape.BulkRetry{ID: p.ID.String(), ProjectID: p.ProjectID.String(), Status: string(p.Status), Engine: b.Engine, AgentID: idOrNull(b.AgentID),
 		Filter: b.Filter, Total: b.Total, Waiting: b.Waiting(), InFlight: b.InFlight, Completed: b.Completed, Failed: b.Failed,
 		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: orNull(b.WaitReason), Error: p.Error,
-		IssuedBy: p.IssuedBy, CreatedAt: stamp(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: stamp(p.TimeoutAt)}
-}
-
-// idOrNull shows an id that may be none.
-func idOrNull(id uuid.UUID) *string {
-	if id == uuid.Nil {
-		return nil
-	}
-	s := id.String()
-	return &s
-}
-
-// planPublic is what a dry run answers.
-type planPublic struct {
-	DryRun       bool         `json:"dry_run"`
-	Count        int          `json:"count"`
-	More         bool         `json:"more"`
-	MustConfirm  bool         `json:"must_confirm"`
-	Engine       *string      `json:"engine"`
-	RejectedKeys []string     `json:"rejected_keys"`
-	LeftOut      int          `json:"left_out"`
-	Until        stamp        `json:"until"`
-	WaitingFor   *string      `json:"waiting_for"`
-	Tasks        []taskToShow `json:"tasks"`
-}
-
-type taskToShow struct {
-	TaskID     string  `json:"task_id"`
-	TaskName   string  `json:"task_name"`
-	Engine     string  `json:"engine"`
-	Queue      *string `json:"queue"`
-	State      string  `json:"state"`
-	FinishedAt *stamp  `json:"finished_at"`
+		IssuedBy: p.IssuedBy, CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt)}
 }
 
 func (a *API) startBulkRetry(w http.ResponseWriter, c *call) error {
@@ -130,10 +74,10 @@ func (a *API) startBulkRetry(w http.ResponseWriter, c *call) error {
 	if p.RejectedKeys == nil {
 		p.RejectedKeys = []string{}
 	}
-	return reply(w, c, http.StatusOK, planPublic{DryRun: true, Count: p.Count, More: p.More, MustConfirm: p.MustConfirm,
-		Engine: orNull(p.Engine), RejectedKeys: p.RejectedKeys, LeftOut: p.LeftOut, Until: stamp(p.Until), WaitingFor: orNull(p.WaitReason),
-		Tasks: each(p.Tasks, func(t *bulkretry.Task) taskToShow {
-			return taskToShow{TaskID: t.TaskID, TaskName: t.Name, Engine: t.Engine, Queue: orNull(t.Queue), State: t.State,
+	return reply(w, c, http.StatusOK, shape.BulkPlan{DryRun: true, Count: p.Count, More: p.More, MustConfirm: p.MustConfirm,
+		Engine: orNull(p.Engine), RejectedKeys: p.RejectedKeys, LeftOut: p.LeftOut, Until: shape.Time(p.Until), WaitingFor: orNull(p.WaitReason),
+		Tasks: each(p.Tasks, func(t *bulkretry.Task) shape.PlannedTask {
+			return shape.PlannedTask{TaskID: t.TaskID, TaskName: t.Name, Engine: t.Engine, Queue: orNull(t.Queue), State: t.State,
 				FinishedAt: maybe(t.FinishedAt)}
 		})})
 }
@@ -145,7 +89,7 @@ func (a *API) listBulkRetries(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	return serveList(a, w, c, page, lister[bulkretry.BulkRetry, bulkRetryPublic]{
+	return serveList(a, w, c, page, lister[bulkretry.BulkRetry, shape.BulkRetry]{
 		read: func(p agent.Page) ([]bulkretry.BulkRetry, error) {
 			return a.BulkRetries.List(c.Context(), c.project.No, open, p)
 		},
@@ -174,21 +118,8 @@ func (a *API) cancelBulkRetry(w http.ResponseWriter, c *call) error {
 	})
 }
 
-// bulkTaskPublic is one task of a bulk retry.
-type bulkTaskPublic struct {
-	Position  int                  `json:"position"`
-	TaskID    string               `json:"task_id"`
-	TaskName  string               `json:"task_name"`
-	Status    bulkretry.TaskStatus `json:"status"`
-	CommandID *string              `json:"command_id"`
-	AgentID   *string              `json:"agent_id"`
-	Error     *string              `json:"error"`
-	IssuedAt  *stamp               `json:"issued_at"`
-	EndedAt   *stamp               `json:"ended_at"`
-}
-
-func showBulkTask(t *bulkretry.TaskRow) bulkTaskPublic {
-	return bulkTaskPublic{Position: t.Position, TaskID: t.TaskID, TaskName: t.TaskName, Status: t.Status, CommandID: idOrNull(t.CommandID),
+func showBulkTask(t *bulkretry.TaskRow) shape.BulkTask {
+	return shape.BulkTask{Position: t.Position, TaskID: t.TaskID, TaskName: t.TaskName, Status: string(t.Status), CommandID: idOrNull(t.CommandID),
 		AgentID: idOrNull(t.AgentID), Error: t.Error, IssuedAt: maybe(t.IssuedAt), EndedAt: maybe(t.EndedAt)}
 }
 
@@ -201,7 +132,7 @@ func (a *API) bulkRetryTasks(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return a.withCommand(c, func(id uuid.UUID) error {
-		return serveList(a, w, c, page, lister[bulkretry.TaskRow, bulkTaskPublic]{
+		return serveList(a, w, c, page, lister[bulkretry.TaskRow, shape.BulkTask]{
 			read: func(p agent.Page) ([]bulkretry.TaskRow, error) {
 				after := 0
 				if !p.After.IsZero() {
@@ -215,16 +146,6 @@ func (a *API) bulkRetryTasks(w http.ResponseWriter, c *call) error {
 			},
 		})
 	})
-}
-
-// deadLetterPublic is one entry of a listing (agent protocol E.10).
-type deadLetterPublic struct {
-	TaskID       string  `json:"task_id"`
-	TaskName     *string `json:"task_name"`
-	Queue        *string `json:"queue"`
-	FailedAt     *string `json:"failed_at"`
-	ErrorExcerpt *string `json:"error_excerpt"`
-	Attempts     *int64  `json:"attempts"`
 }
 
 // maxDeadLetters is the most entries of a page (agent protocol E.10).
@@ -244,10 +165,5 @@ func (a *API) listDeadLetters(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		Entries    []deadLetterPublic `json:"entries"`
-		NextCursor *string            `json:"next_cursor"`
-		Total      *int64             `json:"total"`
-		Engine     string             `json:"engine"`
-	}{each(d.Entries, func(e *command.DeadLetter) deadLetterPublic { return deadLetterPublic(*e) }), d.NextCursor, d.Total, d.Engine})
+	return reply(w, c, http.StatusOK, shape.DeadLetterPage{Entries: each(d.Entries, func(e *command.DeadLetter) shape.DeadLetter { return shape.DeadLetter(*e) }), NextCursor: d.NextCursor, Total: d.Total, Engine: d.Engine})
 }

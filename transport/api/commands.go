@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"net/http"
 	"strings"
 
@@ -12,33 +11,14 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
-// commandPublic is CommandPublic (agent protocol E.9).
-type commandPublic struct {
-	ID           string          `json:"id"`
-	ProjectID    string          `json:"project_id"`
-	AgentID      *string         `json:"agent_id"` // null for the parent of a bulk retry
-	IssuedBy     *string         `json:"issued_by"`
-	Action       string          `json:"action"`
-	TargetType   string          `json:"target_type"`
-	TargetID     *string         `json:"target_id"`
-	Payload      json.RawMessage `json:"payload"`
-	Status       command.Status  `json:"status"`
-	Result       json.RawMessage `json:"result"`
-	Error        *string         `json:"error"`
-	IssuedAt     stamp           `json:"issued_at"`
-	DispatchedAt *stamp          `json:"dispatched_at"`
-	CompletedAt  *stamp          `json:"completed_at"`
-	TimeoutAt    stamp           `json:"timeout_at"`
-	Caveat       string          `json:"caveat,omitempty"`
-}
-
-func showCommand(c *command.Command) commandPublic {
-	return commandPublic{ID: c.ID.String(), ProjectID: c.ProjectID.String(), AgentID: idOrNull(c.AgentID),
+func showCommand(c *command.Command) shape.Command {
+	return shape.Command{ID: c.ID.String(), ProjectID: c.ProjectID.String(), AgentID: idOrNull(c.AgentID),
 		IssuedBy: c.IssuedBy, Action: c.Action, TargetType: c.TargetType, TargetID: c.TargetID, Payload: raw(c.Payload),
-		Status: c.Status, Result: raw(c.Result), Error: c.Error, IssuedAt: stamp(c.IssuedAt),
-		DispatchedAt: maybe(c.DispatchedAt), CompletedAt: maybe(c.CompletedAt), TimeoutAt: stamp(c.TimeoutAt), Caveat: c.Caveat()}
+		Status: string(c.Status), Result: raw(c.Result), Error: c.Error, IssuedAt: shape.Time(c.IssuedAt),
+		DispatchedAt: maybe(c.DispatchedAt), CompletedAt: maybe(c.CompletedAt), TimeoutAt: shape.Time(c.TimeoutAt), Caveat: c.Caveat()}
 }
 
 // issueRoute serves one of the routes of agent protocol E.9.
@@ -125,7 +105,7 @@ func (a *API) listCommands(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	return serveList(a, w, c, page, lister[command.Command, commandPublic]{
+	return serveList(a, w, c, page, lister[command.Command, shape.Command]{
 		read: func(p agent.Page) ([]command.Command, error) {
 			return a.Commands.List(c.Context(), c.project.No, f, p)
 		},
@@ -162,23 +142,10 @@ func (a *API) cancelCommand(w http.ResponseWriter, c *call) error {
 	})
 }
 
-type deliveryPublic struct {
-	Attempt    int                     `json:"attempt"`
-	Transport  agent.Transport         `json:"transport"`
-	SessionID  string                  `json:"session_id"`
-	WorkerID   *string                 `json:"worker_id"`
-	ClaimedAt  stamp                   `json:"claimed_at"`
-	SentAt     *stamp                  `json:"sent_at"`
-	AckedAt    *stamp                  `json:"acked_at"`
-	FinishedAt *stamp                  `json:"finished_at"`
-	Outcome    command.DeliveryOutcome `json:"outcome"`
-	Reason     *string                 `json:"reason"`
-}
-
-func showDelivery(d *command.Delivery) deliveryPublic {
-	return deliveryPublic{Attempt: d.Attempt, Transport: d.Transport, SessionID: d.Session, WorkerID: orNull(d.Worker),
-		ClaimedAt: stamp(d.ClaimedAt), SentAt: maybe(d.SentAt), AckedAt: maybe(d.AckedAt),
-		FinishedAt: maybe(d.FinishedAt), Outcome: d.Outcome, Reason: d.Reason}
+func showDelivery(d *command.Delivery) shape.Delivery {
+	return shape.Delivery{Attempt: d.Attempt, Transport: string(d.Transport), SessionID: d.Session, WorkerID: orNull(d.Worker),
+		ClaimedAt: shape.Time(d.ClaimedAt), SentAt: maybe(d.SentAt), AckedAt: maybe(d.AckedAt),
+		FinishedAt: maybe(d.FinishedAt), Outcome: string(d.Outcome), Reason: d.Reason}
 }
 
 func (a *API) commandDeliveries(w http.ResponseWriter, c *call) error {
@@ -191,16 +158,8 @@ func (a *API) commandDeliveries(w http.ResponseWriter, c *call) error {
 	})
 }
 
-type transitionPublic struct {
-	Seq    int64          `json:"seq"`
-	At     stamp          `json:"at"`
-	Status command.Status `json:"status"`
-	Event  string         `json:"event"`
-	Detail *string        `json:"detail"`
-}
-
-func showTransition(t *command.Transition) transitionPublic {
-	return transitionPublic{Seq: t.No, At: stamp(t.At), Status: t.Status, Event: t.Event, Detail: t.Detail}
+func showTransition(t *command.Transition) shape.Transition {
+	return shape.Transition{Seq: t.No, At: shape.Time(t.At), Status: string(t.Status), Event: t.Event, Detail: t.Detail}
 }
 
 func (a *API) commandTimeline(w http.ResponseWriter, c *call) error {

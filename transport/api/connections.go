@@ -8,49 +8,8 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room/connection"
+	"signalbox/transport/api/shape"
 )
-
-// connectionPublic is a live connection of a room agent.
-type connectionPublic struct {
-	ID            string            `json:"id"`
-	ConnectionID  string            `json:"connection_id"`
-	Agent         namedPublic       `json:"agent"`
-	Scope         connection.Scope  `json:"scope"`
-	Filter        connection.Filter `json:"filter"`
-	SpawnCapable  bool              `json:"spawn_capable"`
-	Cursor        int64             `json:"cursor"`    // written or passed over
-	Processed     int64             `json:"processed"` // last reported by the client
-	Head          int64             `json:"head"`      // last number issued to the agent
-	Lag           int64             `json:"lag"`       // head − cursor
-	Generation    int64             `json:"generation"`
-	Claims        []namedPublic     `json:"claims"`
-	Placements    []placementPublic `json:"placements"`
-	Transport     string            `json:"transport"`
-	Attached      bool              `json:"attached"`
-	Held          bool              `json:"held"`
-	LastBeatAt    stamp             `json:"last_beat_at"`
-	LastBeatAgeMS int64             `json:"last_beat_age_ms"`
-	Beats         int64             `json:"beats"`
-	Protocol      int               `json:"protocol"` // in force
-	Declared      *int              `json:"declared"` // newest revision of the client; null: it declared none
-	Client        *string           `json:"client"`
-	ClientVersion *string           `json:"client_version"`
-	OpenedAt      stamp             `json:"opened_at"`
-	AttachedAt    stamp             `json:"attached_at"`
-	RoleLease     *leasePublic      `json:"role_lease"`
-}
-
-type placementPublic struct {
-	SessionID string `json:"session_id"`
-	RoomID    string `json:"room_id"`
-	RoomName  string `json:"room_name"`
-}
-
-type leasePublic struct {
-	RoomID   string `json:"room_id"`
-	RoomName string `json:"room_name"`
-	Role     string `json:"role"`
-}
 
 // connectionShower reads what connections do not know: the names of rooms, and how far the agent's numbering is. It asks
 // once for an agent.
@@ -82,30 +41,31 @@ func (s *connectionShower) learn(agentNo int64) error {
 }
 
 // show describes a connection; false when its agent was deleted meanwhile.
-func (s *connectionShower) show(i *connection.Info) (connectionPublic, bool, error) {
+func (s *connectionShower) show(i *connection.Info) (shape.Connection, bool, error) {
 	if err := s.learn(i.AgentNo); err != nil {
 		if fault.Is(err, fault.NotFound) {
-			return connectionPublic{}, false, nil
+			return shape.Connection{}, false, nil
 		}
-		return connectionPublic{}, false, err
+		return shape.Connection{}, false, err
 	}
-	out := connectionPublic{ID: i.ConnectionID, ConnectionID: i.ConnectionID, Agent: namedPublic{i.AgentID.String(), i.AgentName}, Scope: i.Scope,
-		Filter: i.Filter, SpawnCapable: i.SpawnCapable, Cursor: i.Cursor, Processed: i.Processed, Head: max(s.head, i.Cursor),
-		Generation: i.Generation, Claims: []namedPublic{}, Placements: []placementPublic{}, Transport: string(i.Transport),
-		Attached: i.Attached, Held: i.Held, LastBeatAt: stamp(i.LastBeat),
+	out := shape.Connection{ID: i.ConnectionID, ConnectionID: i.ConnectionID, Agent: shape.Named{ID: i.AgentID.String(),
+		Name: i.AgentName}, Scope: string(i.Scope),
+		Filter: string(i.Filter), SpawnCapable: i.SpawnCapable, Cursor: i.Cursor, Processed: i.Processed, Head: max(s.head, i.Cursor),
+		Generation: i.Generation, Claims: []shape.Named{}, Placements: []shape.Placement{}, Transport: string(i.Transport),
+		Attached: i.Attached, Held: i.Held, LastBeatAt: shape.Time(i.LastBeat),
 		LastBeatAgeMS: max(0, s.api.opts.Clock.Now().Sub(i.LastBeat).Milliseconds()), Beats: i.Beats, Protocol: i.Protocol,
-		Declared: i.Declared.Speaks, Client: i.Declared.Artifact, ClientVersion: i.Declared.Version, OpenedAt: stamp(i.OpenedAt),
-		AttachedAt: stamp(i.AttachedAt)}
+		Declared: i.Declared.Speaks, Client: i.Declared.Artifact, ClientVersion: i.Declared.Version, OpenedAt: shape.Time(i.OpenedAt),
+		AttachedAt: shape.Time(i.AttachedAt)}
 	out.Lag = out.Head - out.Cursor
 	for _, id := range i.Rooms {
-		out.Claims = append(out.Claims, namedPublic{id.String(), s.names[id]})
+		out.Claims = append(out.Claims, shape.Named{ID: id.String(), Name: s.names[id]})
 	}
 	for session, id := range i.Placements {
-		out.Placements = append(out.Placements, placementPublic{session, id.String(), s.names[id]})
+		out.Placements = append(out.Placements, shape.Placement{SessionID: session, RoomID: id.String(), RoomName: s.names[id]})
 	}
-	sortBy(out.Placements, func(p *placementPublic) string { return p.SessionID })
+	sortBy(out.Placements, func(p *shape.Placement) string { return p.SessionID })
 	if i.Role != nil {
-		out.RoleLease = &leasePublic{i.Role.Room.ID.String(), i.Role.Room.Name, i.Role.Role}
+		out.RoleLease = &shape.RoleLease{RoomID: i.Role.Room.ID.String(), RoomName: i.Role.Room.Name, Role: i.Role.Role}
 	}
 	return out, true, nil
 }
@@ -127,7 +87,7 @@ func (a *API) listConnections(w http.ResponseWriter, c *call) error {
 		infos = a.Rooms.Connections.All()
 	}
 	s := connectionShower{api: a, ctx: c.Context()}
-	out := make([]connectionPublic, 0, len(infos))
+	out := make([]shape.Connection, 0, len(infos))
 	for i := range infos {
 		shown, ok, err := s.show(&infos[i])
 		if err != nil {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"signalbox/transport/api/shape"
 )
 
 // exportBuffer is what is written to the peer at once.
@@ -42,8 +44,8 @@ func columnsOf(row any) columns {
 }
 
 var (
-	taskColumns  = columnsOf(taskPublic{})
-	auditColumns = columnsOf(auditPublic{})
+	taskColumns  = columnsOf(shape.Task{})
+	auditColumns = columnsOf(shape.AuditEntry{})
 )
 
 // exportForm reads format and fields; nil when the request asks for a list.

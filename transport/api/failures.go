@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
+	"signalbox/transport/api/shape"
 )
 
 const groupFailures = "Failures"
@@ -32,47 +33,16 @@ func failureRoutes() []route {
 	}
 }
 
-// failurePublic is a group of failed tasks.
-type failurePublic struct {
-	ID              string   `json:"id"`
-	ProjectID       string   `json:"project_id"`
-	Fingerprint     string   `json:"fingerprint"`
-	CatchAll        bool     `json:"catch_all"`
-	Engine          string   `json:"engine"`
-	TaskName        string   `json:"task_name"`
-	ExceptionClass  string   `json:"exception_class"`
-	Frames          []string `json:"frames"`
-	State           string   `json:"state"`
-	StateBy         *string  `json:"state_by"`
-	StateAt         stamp    `json:"state_at"`
-	Reopened        int      `json:"reopened"`
-	Failures        int64    `json:"failures"`
-	FirstSeenAt     stamp    `json:"first_seen_at"`
-	LastSeenAt      stamp    `json:"last_seen_at"`
-	SampleTaskID    string   `json:"sample_task_id"`
-	SampleException string   `json:"sample_exception"`
-}
-
-func showFailure(g *failure.Group) failurePublic {
-	return failurePublic{ID: g.ID.String(), ProjectID: g.ProjectID.String(), Fingerprint: g.Fingerprint, CatchAll: g.CatchAll(),
+func showFailure(g *failure.Group) shape.Failure {
+	return shape.Failure{ID: g.ID.String(), ProjectID: g.ProjectID.String(), Fingerprint: g.Fingerprint, CatchAll: g.CatchAll(),
 		Engine: g.Engine, TaskName: g.TaskName, ExceptionClass: g.Class, Frames: texts(g.Frames), State: string(g.State),
-		StateBy: orNull(g.StateBy), StateAt: stamp(g.StateAt), Reopened: g.Reopened, Failures: g.Failures,
-		FirstSeenAt: stamp(g.FirstSeen), LastSeenAt: stamp(g.LastSeen), SampleTaskID: g.Sample.TaskID,
+		StateBy: orNull(g.StateBy), StateAt: shape.Time(g.StateAt), Reopened: g.Reopened, Failures: g.Failures,
+		FirstSeenAt: shape.Time(g.FirstSeen), LastSeenAt: shape.Time(g.LastSeen), SampleTaskID: g.Sample.TaskID,
 		SampleException: g.Sample.Exception}
 }
 
-// failedTask is one failure of a group.
-type failedTask struct {
-	EventID    string  `json:"event_id"`
-	Engine     string  `json:"engine"`
-	TaskID     string  `json:"task_id"`
-	OccurredAt stamp   `json:"occurred_at"`
-	TaskName   *string `json:"task_name"`
-	TaskState  *string `json:"task_state"`
-}
-
-func showFailedTask(f *failure.Failure) failedTask {
-	return failedTask{EventID: f.EventID.String(), Engine: f.Engine, TaskID: f.TaskID, OccurredAt: stamp(f.OccurredAt),
+func showFailedTask(f *failure.Failure) shape.FailedTask {
+	return shape.FailedTask{EventID: f.EventID.String(), Engine: f.Engine, TaskID: f.TaskID, OccurredAt: shape.Time(f.OccurredAt),
 		TaskName: orNull(f.TaskName), TaskState: orNull(f.TaskState)}
 }
 
@@ -84,7 +54,7 @@ func (a *API) listFailures(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	return serveList(a, w, c, page, lister[failure.Group, failurePublic]{
+	return serveList(a, w, c, page, lister[failure.Group, shape.Failure]{
 		read: func(p agent.Page) ([]failure.Group, error) { return a.Failures.List(c.Context(), c.project.No, f, p) },
 		show: showFailure, place: failure.Cursor,
 	})
@@ -111,11 +81,8 @@ func (a *API) getFailure(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		failurePublic
-		SampleTraceback *string      `json:"sample_traceback"`
-		Latest          []failedTask `json:"latest"`
-	}{showFailure(&g), orNull(g.Sample.Traceback), each(latest, showFailedTask)})
+	return reply(w, c, http.StatusOK, shape.FailureDetail{Failure: showFailure(&g), SampleTraceback: orNull(g.Sample.Traceback),
+		Latest: each(latest, showFailedTask)})
 }
 
 func setFailureState(to failure.State) handler {

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/rawjson"
+	"signalbox/transport/api/shape"
 )
 
 // failTask lets the agent report a failure.
@@ -33,7 +34,7 @@ func TestFailures(t *testing.T) {
 	g.failTask("t-3", "billing.charge", "Declined")
 	const base = "/projects/one/failures"
 	var l struct {
-		Items []failurePublic
+		Items []shape.Failure
 	}
 	g.ok(200, "GET", base+"?task_name=billing.charge", "", &l)
 	if len(l.Items) != 1 || l.Items[0].Failures != 2 || l.Items[0].SampleException != "Declined: no t-3" ||

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
+	"signalbox/transport/api/shape"
 )
 
 const groupFires = "Fires"
@@ -47,30 +48,10 @@ func declaredRoutes() []route {
 	}
 }
 
-// firePublic is a fire (agent protocol H.6) and what we know beside it.
-type firePublic struct {
-	ID           string  `json:"id"`
-	FireID       string  `json:"fire_id"`
-	ScheduleID   string  `json:"schedule_id"`
-	ScheduleName string  `json:"schedule_name"`
-	Engine       string  `json:"engine"`
-	Origin       string  `json:"origin"`
-	SlotAt       *stamp  `json:"slot_at"`
-	CommandID    *string `json:"command_id"`
-	Status       string  `json:"status"`
-	ScheduledFor stamp   `json:"scheduled_for"`
-	FiredAt      stamp   `json:"fired_at"`
-	AckedAt      *stamp  `json:"acked_at"`
-	LatencyMS    *int64  `json:"latency_ms"`
-	FinishedAt   *stamp  `json:"finished_at"`
-	ErrorCode    *string `json:"error_code"`
-	ErrorMessage *string `json:"error_message"`
-}
-
-func showFire(f *fire.Fire) firePublic {
-	out := firePublic{ID: f.ID.String(), FireID: f.FireID.String(), ScheduleID: f.ScheduleID.String(), ScheduleName: f.ScheduleName,
-		Engine: f.Engine, Origin: string(f.Origin), SlotAt: maybe(f.SlotAt), Status: string(f.Status), ScheduledFor: stamp(f.ScheduledFor),
-		FiredAt: stamp(f.FiredAt), AckedAt: maybe(f.AckedAt), LatencyMS: f.LatencyMS, FinishedAt: maybe(f.FinishedAt),
+func showFire(f *fire.Fire) shape.Fire {
+	out := shape.Fire{ID: f.ID.String(), FireID: f.FireID.String(), ScheduleID: f.ScheduleID.String(), ScheduleName: f.ScheduleName,
+		Engine: f.Engine, Origin: string(f.Origin), SlotAt: maybe(f.SlotAt), Status: string(f.Status), ScheduledFor: shape.Time(f.ScheduledFor),
+		FiredAt: shape.Time(f.FiredAt), AckedAt: maybe(f.AckedAt), LatencyMS: f.LatencyMS, FinishedAt: maybe(f.FinishedAt),
 		ErrorCode: f.ErrorCode, ErrorMessage: f.ErrorMessage}
 	if f.CommandID != nil {
 		id := f.CommandID.String()
@@ -94,7 +75,7 @@ func (a *API) listFires(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	return serveList(a, w, c, page, lister[fire.Fire, firePublic]{
+	return serveList(a, w, c, page, lister[fire.Fire, shape.Fire]{
 		read:  func(p agent.Page) ([]fire.Fire, error) { return a.Fires.List(c.Context(), c.project.No, f, p) },
 		show:  showFire,
 		place: (*fire.Fire).Place,
@@ -149,18 +130,8 @@ func (a *API) scheduleRuns(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, each(fires, showFire))
 }
 
-type fireCandidate struct {
-	AgentID  string      `json:"agent_id"`
-	Name     string      `json:"name"`
-	State    agent.State `json:"state"`
-	Engines  []string    `json:"engines"`
-	Declared bool        `json:"declared"`
-	Eligible bool        `json:"eligible"`
-	Reason   string      `json:"reason"`
-}
-
-func showFireCandidate(c *fire.Candidate) fireCandidate {
-	return fireCandidate{AgentID: c.AgentID.String(), Name: c.Agent, State: c.State, Engines: texts(c.Engines), Declared: c.Declared,
+func showFireCandidate(c *fire.Candidate) shape.FireCandidate {
+	return shape.FireCandidate{AgentID: c.AgentID.String(), Name: c.Agent, State: string(c.State), Engines: texts(c.Engines), Declared: c.Declared,
 		Eligible: c.Eligible, Reason: c.Reason}
 }
 
@@ -173,16 +144,9 @@ func (a *API) explainFire(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		Fire       firePublic      `json:"fire"`
-		Summary    string          `json:"summary"`
-		Sentences  []string        `json:"sentences"`
-		WaitingFor *string         `json:"waiting_for"`
-		Candidates []fireCandidate `json:"candidates"`
-		Next       nextPublic      `json:"next"`
-		ExpiresAt  *stamp          `json:"expires_at"`
-	}{showFire(&e.Fire), e.Summary, texts(e.Sentences), orNull(e.WaitingFor), each(e.Candidates, showFireCandidate),
-		nextPublic{e.Next.What, maybe(e.Next.At)}, maybe(e.ExpiresAt)})
+	return reply(w, c, http.StatusOK, shape.FireExplanation{Fire: showFire(&e.Fire), Summary: e.Summary,
+		Sentences: texts(e.Sentences), WaitingFor: orNull(e.WaitingFor), Candidates: each(e.Candidates, showFireCandidate),
+		Next: shape.NextStep{What: e.Next.What, At: maybe(e.Next.At)}, ExpiresAt: maybe(e.ExpiresAt)})
 }
 
 func (a *API) explainSchedule(w http.ResponseWriter, c *call) error {
@@ -194,29 +158,13 @@ func (a *API) explainSchedule(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		ScheduleID string     `json:"schedule_id"`
-		Name       string     `json:"name"`
-		Summary    string     `json:"summary"`
-		Sentences  []string   `json:"sentences"`
-		Buffered   int        `json:"buffered"`
-		ExpiresAt  *stamp     `json:"expires_at"`
-		Next       nextPublic `json:"next"`
-	}{e.Schedule.ID.String(), e.Schedule.Name, e.Summary, texts(e.Sentences), e.Buffered, maybe(e.ExpiresAt),
-		nextPublic{e.Next.What, maybe(e.Next.At)}})
+	return reply(w, c, http.StatusOK, shape.ScheduleExplanation{ScheduleID: e.Schedule.ID.String(), Name: e.Schedule.Name,
+		Summary: e.Summary, Sentences: texts(e.Sentences), Buffered: e.Buffered, ExpiresAt: maybe(e.ExpiresAt),
+		Next: shape.NextStep{What: e.Next.What, At: maybe(e.Next.At)}})
 }
 
-// declaredPublic is what was declared of an agent's engines.
-type declaredPublic struct {
-	AgentID    string   `json:"agent_id"`
-	Engines    []string `json:"engines"`
-	DeclaredBy *string  `json:"declared_by"`
-	DeclaredAt *stamp   `json:"declared_at"`
-	InUse      bool     `json:"in_use"`
-}
-
-func showDeclared(id uuid.UUID, d *fire.Declaration) declaredPublic {
-	return declaredPublic{AgentID: id.String(), Engines: texts(d.Engines), DeclaredBy: orNull(d.By), DeclaredAt: maybe(d.At), InUse: d.InUse}
+func showDeclared(id uuid.UUID, d *fire.Declaration) shape.DeclaredEngines {
+	return shape.DeclaredEngines{AgentID: id.String(), Engines: texts(d.Engines), DeclaredBy: orNull(d.By), DeclaredAt: maybe(d.At), InUse: d.InUse}
 }
 
 func (a *API) getDeclared(w http.ResponseWriter, c *call) error {

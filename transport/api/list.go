@@ -6,16 +6,11 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
 // listChunk is how many rows of a page are in memory at once: a row may have a megabyte.
 const listChunk = 50
-
-// list is the answer of every paged route (agent protocol H.3).
-type list[T any] struct {
-	Items      []T     `json:"items"`
-	NextCursor *string `json:"next_cursor"`
-}
 
 // lister reads a list and shows its rows.
 type lister[R, T any] struct {
@@ -31,7 +26,7 @@ func serveList[R, T any](a *API, w http.ResponseWriter, c *call, page agent.Page
 		return err
 	}
 	if page.Limit <= listChunk || len(rows) < listChunk {
-		return reply(w, c, http.StatusOK, list[T]{each(rows, l.show), l.next(rows, page.Limit)})
+		return reply(w, c, http.StatusOK, shape.Page[T]{Items: each(rows, l.show), NextCursor: l.next(rows, page.Limit)})
 	}
 	h := w.Header()
 	h.Set("Content-Type", "application/json")

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/notify"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
 // Notifications keeps channels, rules and the outbox; *notify.Service is one.
@@ -77,28 +78,10 @@ func notificationRoutes() []route {
 	}
 }
 
-// notificationPublic is a message without what it carries.
-type notificationPublic struct {
-	ID            string         `json:"id"`
-	Trigger       notify.Trigger `json:"trigger"`
-	RuleID        *string        `json:"rule_id"`
-	RuleName      string         `json:"rule_name"`
-	ChannelID     string         `json:"channel_id"`
-	ChannelName   string         `json:"channel_name"`
-	Subject       string         `json:"subject"`
-	Collected     int64          `json:"collected"`
-	State         notify.State   `json:"state"`
-	Attempts      int            `json:"attempts"`
-	NextAttemptAt *stamp         `json:"next_attempt_at"`
-	LastError     *string        `json:"last_error"`
-	CreatedAt     stamp          `json:"created_at"`
-	EndedAt       *stamp         `json:"ended_at"`
-}
-
-func showNotification(n *notify.Notification) notificationPublic {
-	out := notificationPublic{ID: n.ID.String(), Trigger: n.Trigger, RuleName: n.RuleName, ChannelID: n.ChannelID.String(),
-		ChannelName: n.ChannelName, Subject: n.Subject, Collected: n.Collected, State: n.State, Attempts: n.Attempts,
-		NextAttemptAt: maybe(n.NextAttemptAt), LastError: n.LastError, CreatedAt: stamp(n.CreatedAt), EndedAt: maybe(n.EndedAt)}
+func showNotification(n *notify.Notification) shape.Notification {
+	out := shape.Notification{ID: n.ID.String(), Trigger: string(n.Trigger), RuleName: n.RuleName, ChannelID: n.ChannelID.String(),
+		ChannelName: n.ChannelName, Subject: n.Subject, Collected: n.Collected, State: string(n.State), Attempts: n.Attempts,
+		NextAttemptAt: maybe(n.NextAttemptAt), LastError: n.LastError, CreatedAt: shape.Time(n.CreatedAt), EndedAt: maybe(n.EndedAt)}
 	if n.RuleID != nil {
 		id := n.RuleID.String()
 		out.RuleID = &id
@@ -114,7 +97,7 @@ func (a *API) listNotifications(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	return serveList(a, w, c, page, lister[notify.Notification, notificationPublic]{
+	return serveList(a, w, c, page, lister[notify.Notification, shape.Notification]{
 		read: func(p agent.Page) ([]notify.Notification, error) {
 			return a.Notifications.List(c.Context(), c.project.No, f, p)
 		},
@@ -132,10 +115,7 @@ func (a *API) getNotification(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		notificationPublic
-		Body any `json:"body"`
-	}{showNotification(&n), raw(n.Body)})
+	return reply(w, c, http.StatusOK, shape.NotificationDetail{Notification: showNotification(&n), Body: shape.Opaque{Value: raw(n.Body)}})
 }
 
 func (a *API) retryNotification(w http.ResponseWriter, c *call) error {
@@ -150,37 +130,18 @@ func (a *API) retryNotification(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, showNotification(&n))
 }
 
-// channelPublic is a channel without its settings.
-type channelPublic struct {
-	ID        string      `json:"id"`
-	Name      string      `json:"name"`
-	Kind      notify.Kind `json:"kind"`
-	Target    string      `json:"target"`
-	IsEnabled bool        `json:"is_enabled"`
-	Failures  int         `json:"failures"`
-	RetryAt   *stamp      `json:"retry_at"`
-	CreatedAt stamp       `json:"created_at"`
-	UpdatedAt stamp       `json:"updated_at"`
-}
-
-func showChannel(c *notify.Channel) channelPublic {
-	out := channelPublic{c.ID.String(), c.Name, c.Kind, c.Target, c.IsEnabled, c.Failures, nil, stamp(c.CreatedAt), stamp(c.UpdatedAt)}
+func showChannel(c *notify.Channel) shape.Channel {
+	out := shape.Channel{ID: c.ID.String(), Name: c.Name, Kind: string(c.Kind), Target: c.Target, IsEnabled: c.IsEnabled,
+		Failures: c.Failures, RetryAt: nil, CreatedAt: shape.Time(c.CreatedAt), UpdatedAt: shape.Time(c.UpdatedAt)}
 	if !c.RetryAt.IsZero() {
-		at := stamp(c.RetryAt)
+		at := shape.Time(c.RetryAt)
 		out.RetryAt = &at
 	}
 	return out
 }
 
-// madeChannel is a channel with what is told this once.
-type madeChannel struct {
-	channelPublic
-	Warnings      []string `json:"warnings"`
-	SigningSecret *string  `json:"signing_secret,omitempty"`
-}
-
-func showMade(m *notify.Made) madeChannel {
-	out := madeChannel{channelPublic: showChannel(&m.Channel), Warnings: texts(m.Warnings)}
+func showMade(m *notify.Made) shape.MadeChannel {
+	out := shape.MadeChannel{Channel: showChannel(&m.Channel), Warnings: texts(m.Warnings)}
 	if !m.Secret.IsZero() {
 		text := m.Secret.Reveal()
 		out.SigningSecret = &text
@@ -352,24 +313,11 @@ func (a *API) testChannel(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, showNotification(&n))
 }
 
-// rulePublic is a rule.
-type rulePublic struct {
-	ID           string         `json:"id"`
-	Name         string         `json:"name"`
-	Trigger      notify.Trigger `json:"trigger"`
-	Pattern      *string        `json:"pattern"`
-	GroupSeconds int            `json:"group_seconds"`
-	IsEnabled    bool           `json:"is_enabled"`
-	Channels     []string       `json:"channels"`
-	CreatedAt    stamp          `json:"created_at"`
-	UpdatedAt    stamp          `json:"updated_at"`
-}
-
-func showRule(r *notify.Rule) rulePublic {
-	return rulePublic{ID: r.ID.String(), Name: r.Name, Trigger: r.Trigger, Pattern: orNull(r.Pattern),
+func showRule(r *notify.Rule) shape.Rule {
+	return shape.Rule{ID: r.ID.String(), Name: r.Name, Trigger: string(r.Trigger), Pattern: orNull(r.Pattern),
 		GroupSeconds: int(r.Group / time.Second), IsEnabled: r.IsEnabled,
 		Channels:  each(r.Channels, func(id *uuid.UUID) string { return id.String() }),
-		CreatedAt: stamp(r.CreatedAt), UpdatedAt: stamp(r.UpdatedAt)}
+		CreatedAt: shape.Time(r.CreatedAt), UpdatedAt: shape.Time(r.UpdatedAt)}
 }
 
 func (a *API) listRules(w http.ResponseWriter, c *call) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/transport/api/shape"
 )
 
 func TestCursorForm(t *testing.T) {
@@ -74,7 +75,7 @@ func (g *rig) walk(path string) (ids []string, pages int) {
 	g.t.Helper()
 	cursor := ""
 	for {
-		var page list[row]
+		var page shape.Page[row]
 		g.ok(http.StatusOK, "GET", path+"&cursor="+url.QueryEscape(cursor), "", &page)
 		pages++
 		for _, item := range page.Items {
@@ -120,7 +121,7 @@ func TestPages(t *testing.T) {
 	if len(ids) != 6 || !sameByPairs(ids, commands) {
 		t.Errorf("commands come as %v, want newest first %v", ids, commands)
 	}
-	var page list[row]
+	var page shape.Page[row]
 	if g.ok(http.StatusOK, "GET", "/projects/one/commands", "", &page); len(page.Items) != 3 {
 		t.Errorf("default page of %d", len(page.Items))
 	}
@@ -153,7 +154,7 @@ func TestLargePage(t *testing.T) {
 	g.events("task.received", ids...)
 	small, _ := g.walk("/projects/one/events?limit=7")
 	for limit, wantNext := range map[int]bool{listChunk + 1: true, 2 * listChunk: true, len(ids): true, len(ids) + 1: false, 500: false} {
-		var page list[row]
+		var page shape.Page[row]
 		g.ok(http.StatusOK, "GET", fmt.Sprint("/projects/one/events?limit=", limit), "", &page)
 		var got []string
 		for _, item := range page.Items {
@@ -204,7 +205,7 @@ func TestFilters(t *testing.T) {
 		"/projects/two/audit?limit=5":                                  1,
 		"/audit?action_prefix=project.created&user_id=local":           2,
 	} {
-		var page list[struct{}]
+		var page shape.Page[struct{}]
 		if g.ok(http.StatusOK, "GET", path, "", &page); len(page.Items) != want {
 			t.Errorf("%s: %d rows, want %d", path, len(page.Items), want)
 		}

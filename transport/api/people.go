@@ -6,24 +6,13 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/secret"
+	"signalbox/transport/api/shape"
 )
 
-// personPublic is a person without its password.
-type personPublic struct {
-	ID          string          `json:"id"`
-	Name        string          `json:"name"`
-	Email       string          `json:"email"`
-	Kind        room.PersonKind `json:"kind"`
-	Role        room.Role       `json:"role"`
-	HasPassword bool            `json:"has_password"`
-	DisabledAt  *stamp          `json:"disabled_at"`
-	CreatedAt   stamp           `json:"created_at"`
-	UpdatedAt   stamp           `json:"updated_at"`
-}
-
-func showPerson(p *room.Person) personPublic {
-	return personPublic{p.ID.String(), p.Name, p.Email, p.Kind, p.Role, p.HasPassword, maybe(p.DisabledAt), stamp(p.CreatedAt),
-		stamp(p.UpdatedAt)}
+func showPerson(p *room.Person) shape.Person {
+	return shape.Person{ID: p.ID.String(), Name: p.Name, Email: p.Email, Kind: string(p.Kind), Role: string(p.Role),
+		HasPassword: p.HasPassword, DisabledAt: maybe(p.DisabledAt), CreatedAt: shape.Time(p.CreatedAt),
+		UpdatedAt: shape.Time(p.UpdatedAt)}
 }
 
 func (a *API) listPeople(w http.ResponseWriter, c *call) error {

@@ -6,29 +6,14 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
+	"signalbox/transport/api/shape"
 )
 
-// projectPublic is ProjectPublic (agent protocol H.4).
-type projectPublic struct {
-	ID                    string   `json:"id"`
-	Slug                  string   `json:"slug"`
-	Name                  string   `json:"name"`
-	Description           *string  `json:"description"`
-	Environment           string   `json:"environment"`
-	Timezone              string   `json:"timezone"`
-	RetentionDays         int      `json:"retention_days"`
-	IsActive              bool     `json:"is_active"`
-	DefaultSchedulerOwner string   `json:"default_scheduler_owner"`
-	AllowedSchedulers     []string `json:"allowed_schedulers"`
-	CreatedAt             stamp    `json:"created_at"`
-	UpdatedAt             stamp    `json:"updated_at"`
-}
-
-func showProject(p *agent.Project) projectPublic {
-	return projectPublic{ID: p.ID.String(), Slug: p.Slug, Name: p.Name, Description: p.Description,
+func showProject(p *agent.Project) shape.Project {
+	return shape.Project{ID: p.ID.String(), Slug: p.Slug, Name: p.Name, Description: p.Description,
 		Environment: p.Environment, Timezone: p.Timezone, RetentionDays: p.RetentionDays, IsActive: p.IsActive,
 		DefaultSchedulerOwner: p.DefaultSchedulerOwner, AllowedSchedulers: p.AllowedSchedulers,
-		CreatedAt: stamp(p.CreatedAt), UpdatedAt: stamp(p.UpdatedAt)}
+		CreatedAt: shape.Time(p.CreatedAt), UpdatedAt: shape.Time(p.UpdatedAt)}
 }
 
 // listProjects lists what the principal may see: a key bound to a project sees that one.
@@ -47,7 +32,7 @@ func (a *API) listProjects(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	out := make([]projectPublic, 0, len(all))
+	out := make([]shape.Project, 0, len(all))
 	for i := range all {
 		if c.who.ProjectID == nil || *c.who.ProjectID == all[i].ID {
 			out = append(out, showProject(&all[i]))

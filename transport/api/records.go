@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
+	"signalbox/transport/api/shape"
 )
 
 // Bounds of the names that lists are filtered by (agent protocol H.5).
@@ -19,21 +20,9 @@ const (
 	maxSearchLen = 500
 )
 
-// eventPublic is one event (agent protocol H.5).
-type eventPublic struct {
-	ID         string          `json:"id"`
-	ProjectID  string          `json:"project_id"`
-	AgentID    string          `json:"agent_id"`
-	Engine     string          `json:"engine"`
-	TaskID     string          `json:"task_id"`
-	Kind       string          `json:"kind"`
-	OccurredAt stamp           `json:"occurred_at"`
-	Payload    json.RawMessage `json:"payload"`
-}
-
-func showEvent(e *task.Event) eventPublic {
-	return eventPublic{ID: e.ID.String(), ProjectID: e.ProjectID.String(), AgentID: e.AgentID.String(), Engine: e.Engine,
-		TaskID: e.TaskID, Kind: e.Kind, OccurredAt: stamp(e.OccurredAt), Payload: raw(e.Payload)}
+func showEvent(e *task.Event) shape.Event {
+	return shape.Event{ID: e.ID.String(), ProjectID: e.ProjectID.String(), AgentID: e.AgentID.String(), Engine: e.Engine,
+		TaskID: e.TaskID, Kind: e.Kind, OccurredAt: shape.Time(e.OccurredAt), Payload: raw(e.Payload)}
 }
 
 // eventFilter reads what lists and streams of events are filtered by.
@@ -48,7 +37,7 @@ func (a *API) listEvents(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	return serveList(a, w, c, page, lister[task.Event, eventPublic]{
+	return serveList(a, w, c, page, lister[task.Event, shape.Event]{
 		read: func(p agent.Page) ([]task.Event, error) {
 			return a.Records.ListEvents(c.Context(), c.project.No, f, p)
 		},
@@ -56,43 +45,14 @@ func (a *API) listEvents(w http.ResponseWriter, c *call) error {
 	})
 }
 
-// taskPublic is TaskPublic (agent protocol H.5).
-type taskPublic struct {
-	ID           string          `json:"id"`
-	ProjectID    string          `json:"project_id"`
-	Engine       string          `json:"engine"`
-	TaskID       string          `json:"task_id"`
-	Name         string          `json:"name"`
-	Queue        *string         `json:"queue"`
-	State        string          `json:"state"`
-	Priority     string          `json:"priority"`
-	Args         json.RawMessage `json:"args"`
-	Kwargs       json.RawMessage `json:"kwargs"`
-	Result       json.RawMessage `json:"result"`
-	Exception    *string         `json:"exception"`
-	Traceback    *string         `json:"traceback"`
-	RetryCount   int             `json:"retry_count"`
-	ETA          *stamp          `json:"eta"`
-	ReceivedAt   *stamp          `json:"received_at"`
-	StartedAt    *stamp          `json:"started_at"`
-	FinishedAt   *stamp          `json:"finished_at"`
-	RuntimeMS    *int64          `json:"runtime_ms"`
-	WorkerName   *string         `json:"worker_name"`
-	ParentTaskID *string         `json:"parent_task_id"`
-	RootTaskID   *string         `json:"root_task_id"`
-	Tags         json.RawMessage `json:"tags"`
-	CreatedAt    stamp           `json:"created_at"`
-	UpdatedAt    stamp           `json:"updated_at"`
-}
-
-func showTask(t *task.Task) taskPublic {
-	out := taskPublic{ID: t.ID.String(), ProjectID: t.ProjectID.String(), Engine: t.Engine, TaskID: t.TaskID,
+func showTask(t *task.Task) shape.Task {
+	out := shape.Task{ID: t.ID.String(), ProjectID: t.ProjectID.String(), Engine: t.Engine, TaskID: t.TaskID,
 		Name: t.Name, Queue: t.Queue, State: t.State, Priority: t.Priority, Args: raw(t.Args), Kwargs: raw(t.Kwargs),
 		Result: raw(t.Result), Exception: t.Exception, Traceback: t.Traceback, RetryCount: t.RetryCount,
 		ETA: maybe(t.ETA), ReceivedAt: maybe(t.ReceivedAt), StartedAt: maybe(t.StartedAt),
 		FinishedAt: maybe(t.FinishedAt), RuntimeMS: t.RuntimeMS, WorkerName: t.WorkerName,
-		ParentTaskID: t.ParentTaskID, RootTaskID: t.RootTaskID, Tags: raw(t.Tags), CreatedAt: stamp(t.CreatedAt),
-		UpdatedAt: stamp(t.UpdatedAt)}
+		ParentTaskID: t.ParentTaskID, RootTaskID: t.RootTaskID, Tags: raw(t.Tags), CreatedAt: shape.Time(t.CreatedAt),
+		UpdatedAt: shape.Time(t.UpdatedAt)}
 	if out.Tags == nil {
 		out.Tags = json.RawMessage("[]")
 	}
@@ -112,7 +72,7 @@ func (a *API) listTasks(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	tasks := lister[task.Task, taskPublic]{
+	tasks := lister[task.Task, shape.Task]{
 		read: func(p agent.Page) ([]task.Task, error) {
 			return a.Records.ListTasks(c.Context(), c.project.No, f, p)
 		},
@@ -132,25 +92,8 @@ func (a *API) getTask(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, showTask(&t))
 }
 
-type treePublic struct {
-	RootTaskID string       `json:"root_task_id"`
-	NodeCount  int          `json:"node_count"`
-	Truncated  bool         `json:"truncated"`
-	Nodes      []nodePublic `json:"nodes"`
-}
-
-type nodePublic struct {
-	TaskID       string  `json:"task_id"`
-	Name         string  `json:"name"`
-	State        string  `json:"state"`
-	ParentTaskID *string `json:"parent_task_id"`
-	RootTaskID   *string `json:"root_task_id"`
-	ReceivedAt   *stamp  `json:"received_at"`
-	FinishedAt   *stamp  `json:"finished_at"`
-}
-
-func showNode(n *task.Node) nodePublic {
-	return nodePublic{TaskID: n.TaskID, Name: n.Name, State: n.State, ParentTaskID: n.ParentTaskID,
+func showNode(n *task.Node) shape.TaskNode {
+	return shape.TaskNode{TaskID: n.TaskID, Name: n.Name, State: n.State, ParentTaskID: n.ParentTaskID,
 		RootTaskID: n.RootTaskID, ReceivedAt: maybe(n.ReceivedAt), FinishedAt: maybe(n.FinishedAt)}
 }
 
@@ -159,16 +102,12 @@ func (a *API) taskTree(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, treePublic{RootTaskID: t.RootTaskID, NodeCount: len(t.Nodes),
+	return reply(w, c, http.StatusOK, shape.TaskTree{RootTaskID: t.RootTaskID, NodeCount: len(t.Nodes),
 		Truncated: t.Truncated, Nodes: each(t.Nodes, showNode)})
 }
 
 // maxBulkIDs is the most tasks one bulk-delete names (agent protocol H.5).
 const maxBulkIDs = 1000
-
-type deletedPublic struct {
-	DeletedCount int `json:"deleted_count"`
-}
 
 // taskRecordIDs reads task_ids. A task that is gone already becomes the nil UUID, which matches nothing.
 func (a *API) taskRecordIDs(c *call, b *body) (ids []uuid.UUID, err error) {
@@ -208,36 +147,15 @@ func (a *API) bulkDelete(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, deletedPublic{n})
+	return reply(w, c, http.StatusOK, shape.DeletedTasks{DeletedCount: n})
 }
 
-// workerPublic is WorkerPublic (agent protocol H.5).
-type workerPublic struct {
-	ID            string          `json:"id"`
-	ProjectID     string          `json:"project_id"`
-	Engine        string          `json:"engine"`
-	Name          string          `json:"name"`
-	Hostname      *string         `json:"hostname"`
-	PID           *int64          `json:"pid"`
-	Concurrency   *int64          `json:"concurrency"`
-	Queues        []string        `json:"queues"`
-	State         string          `json:"state"`
-	LastHeartbeat *stamp          `json:"last_heartbeat"`
-	LoadAverage   json.RawMessage `json:"load_average"`
-	ActiveTasks   int64           `json:"active_tasks"`
-	Processed     int64           `json:"processed"`
-	Failed        int64           `json:"failed"`
-	Succeeded     int64           `json:"succeeded"`
-	Retried       int64           `json:"retried"`
-	CreatedAt     stamp           `json:"created_at"`
-}
-
-func showWorker(w *task.Worker) workerPublic {
-	return workerPublic{ID: w.ID.String(), ProjectID: w.ProjectID.String(), Engine: w.Engine, Name: w.Name,
+func showWorker(w *task.Worker) shape.Worker {
+	return shape.Worker{ID: w.ID.String(), ProjectID: w.ProjectID.String(), Engine: w.Engine, Name: w.Name,
 		Hostname: w.Hostname, PID: w.PID, Concurrency: w.Concurrency, Queues: texts(w.Queues), State: w.State,
 		LastHeartbeat: maybe(w.LastHeartbeat), LoadAverage: raw(w.LoadAverage), ActiveTasks: w.ActiveTasks,
 		Processed: w.Processed, Failed: w.Failed, Succeeded: w.Succeeded, Retried: w.Retried,
-		CreatedAt: stamp(w.CreatedAt)}
+		CreatedAt: shape.Time(w.CreatedAt)}
 }
 
 func (a *API) listWorkers(w http.ResponseWriter, c *call) error {
@@ -261,29 +179,13 @@ func (a *API) getWorker(w http.ResponseWriter, c *call) error {
 	if meta == nil {
 		meta = json.RawMessage("{}")
 	}
-	return reply(w, c, http.StatusOK, struct {
-		workerPublic
-		Metadata json.RawMessage `json:"metadata"`
-	}{showWorker(&row), meta})
+	return reply(w, c, http.StatusOK, shape.WorkerDetail{Worker: showWorker(&row), Metadata: meta})
 }
 
-// queuePublic is a queue (agent protocol H.5) with its depth as last reported.
-type queuePublic struct {
-	ID            string  `json:"id"`
-	ProjectID     string  `json:"project_id"`
-	Name          string  `json:"name"`
-	Engine        string  `json:"engine"`
-	BrokerType    *string `json:"broker_type"`
-	BrokerURLHint *string `json:"broker_url_hint"`
-	PendingCount  *int64  `json:"pending_count"`
-	LastSeenAt    stamp   `json:"last_seen_at"`
-	CreatedAt     stamp   `json:"created_at"`
-}
-
-func showQueue(q *task.Queue) queuePublic {
-	return queuePublic{ID: q.ID.String(), ProjectID: q.ProjectID.String(), Name: q.Name, Engine: q.Engine,
+func showQueue(q *task.Queue) shape.Queue {
+	return shape.Queue{ID: q.ID.String(), ProjectID: q.ProjectID.String(), Name: q.Name, Engine: q.Engine,
 		BrokerType: q.BrokerType, BrokerURLHint: q.BrokerURLHint, PendingCount: q.PendingCount,
-		LastSeenAt: stamp(q.LastSeenAt), CreatedAt: stamp(q.CreatedAt)}
+		LastSeenAt: shape.Time(q.LastSeenAt), CreatedAt: shape.Time(q.CreatedAt)}
 }
 
 func (a *API) listQueues(w http.ResponseWriter, c *call) error {

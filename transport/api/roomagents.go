@@ -13,39 +13,19 @@ import (
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/explain"
 	"signalbox/appliance/room/identity"
+	"signalbox/transport/api/shape"
 )
 
-// roomAgentPublic is an agent of rooms: what it is, who may address it, and how it stands now, in one room or overall.
-type roomAgentPublic struct {
-	ID              string                   `json:"id"`
-	Name            string                   `json:"name"`
-	DisplayName     *string                  `json:"display_name"`
-	IconURL         *string                  `json:"icon_url"`
-	Description     string                   `json:"description"`
-	Owner           *namedPublic             `json:"owner"`
-	Type            *string                  `json:"type"`
-	ConnectorType   string                   `json:"connector_type"`
-	ConnectionModel room.ConnectionModel     `json:"connection_model"`
-	Commands        room.CommandCapabilities `json:"command_capabilities"`
-	Status          room.Status              `json:"status"`
-	Connections     int                      `json:"connections"`
-	hearingPublic
-	Policy    *room.Policy `json:"policy"`
-	KeySetAt  stamp        `json:"key_set_at"`
-	CreatedAt stamp        `json:"created_at"`
-	UpdatedAt stamp        `json:"updated_at"`
-}
-
-func (a *API) showRoomAgent(g *room.Agent, status room.Status, h explain.Hearing) roomAgentPublic {
-	return roomAgentPublic{ID: g.ID.String(), Name: g.Name, DisplayName: orNull(g.DisplayName), IconURL: orNull(g.IconURL),
+func (a *API) showRoomAgent(g *room.Agent, status room.Status, h explain.Hearing) shape.RoomAgent {
+	return shape.RoomAgent{ID: g.ID.String(), Name: g.Name, DisplayName: orNull(g.DisplayName), IconURL: orNull(g.IconURL),
 		Description: g.Description, Owner: showNamed(g.OwnerID, g.OwnerName), Type: orNull(g.Type), ConnectorType: g.ConnectorType,
-		ConnectionModel: g.Profile.ConnectionModel, Commands: g.Profile.Commands, Status: status, Connections: len(h.Connections),
-		hearingPublic: showHearing(h), Policy: g.Policy, KeySetAt: stamp(g.KeySetAt), CreatedAt: stamp(g.CreatedAt),
-		UpdatedAt: stamp(g.UpdatedAt)}
+		ConnectionModel: string(g.Profile.ConnectionModel), Commands: g.Profile.Commands, Status: string(status), Connections: len(h.Connections),
+		Hearing: showHearing(h), Policy: shape.Opaque{Value: g.Policy}, KeySetAt: shape.Time(g.KeySetAt), CreatedAt: shape.Time(g.CreatedAt),
+		UpdatedAt: shape.Time(g.UpdatedAt)}
 }
 
 // overall shows an agent as it stands to all its rooms.
-func (a *API) overall(g *room.Agent, rooms []room.Ref) roomAgentPublic {
+func (a *API) overall(g *room.Agent, rooms []room.Ref) shape.RoomAgent {
 	infos := a.Rooms.Connections.List(g.No)
 	return a.showRoomAgent(g, overallStatus(g, infos), explain.Hearing{Agent: g, Member: len(rooms) > 0, Connections: coveringAny(infos)})
 }
@@ -71,7 +51,7 @@ func (a *API) listRoomAgents(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	out := []roomAgentPublic{}
+	out := []shape.RoomAgent{}
 	if !q.values.Has("room") {
 		err = a.eachRoomAgent(ctx, func(g *room.Agent) error {
 			rooms, err := a.Rooms.Identity.AgentRooms(ctx, g.No)
@@ -99,29 +79,12 @@ func (a *API) listRoomAgents(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, out)
 }
 
-// roomAgentDetail is an agent with the rooms it is in.
-type roomAgentDetail struct {
-	roomAgentPublic
-	Rooms []agentRoomPublic `json:"rooms"`
-	Notes []string          `json:"notes,omitempty"` // why it is refused
-}
-
-type agentRoomPublic struct {
-	ID        string         `json:"id"`
-	Name      string         `json:"name"`
-	Alias     *string        `json:"alias"`
-	Listening bool           `json:"listening"`
-	Status    room.Status    `json:"status"`
-	ReactsTo  string         `json:"reacts_to"`
-	Deaf      []reasonPublic `json:"deaf"`
-}
-
-func (a *API) agentDetail(ctx context.Context, g *room.Agent) (roomAgentDetail, error) {
+func (a *API) AgentDetail(ctx context.Context, g *room.Agent) (shape.RoomAgentDetail, error) {
 	refs, err := a.Rooms.Identity.AgentRooms(ctx, g.No)
 	if err != nil {
-		return roomAgentDetail{}, err
+		return shape.RoomAgentDetail{}, err
 	}
-	out := roomAgentDetail{a.overall(g, refs), []agentRoomPublic{}, a.Refused.RoomAgents.Explain(g.ID, g.Name)}
+	out := shape.RoomAgentDetail{RoomAgent: a.overall(g, refs), Rooms: []shape.AgentRoom{}, Notes: a.Refused.RoomAgents.Explain(g.ID, g.Name)}
 	if len(out.Notes) == 0 && out.Connections == 0 { // /mcp has no id in its path
 		out.Notes = a.Refused.RoomAgents.ExplainUnknown(g.Name, &g.KeySetAt)
 	}
@@ -138,7 +101,8 @@ func (a *API) agentDetail(ctx context.Context, g *room.Agent) (roomAgentDetail, 
 				continue
 			}
 			m := a.showMember(&room.Room{No: ref.No, ID: ref.ID, Name: ref.Name}, &members[i], nil)
-			out.Rooms = append(out.Rooms, agentRoomPublic{ref.ID.String(), ref.Name, m.Alias, m.Listening, m.Status, m.ReactsTo, m.Deaf})
+			out.Rooms = append(out.Rooms, shape.AgentRoom{ID: ref.ID.String(), Name: ref.Name, Alias: m.Alias, Listening: m.Listening,
+				Status: m.Status, ReactsTo: m.ReactsTo, Deaf: m.Deaf})
 		}
 	}
 	return out, nil
@@ -149,7 +113,7 @@ func (a *API) getRoomAgent(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	detail, err := a.agentDetail(c.Context(), &g)
+	detail, err := a.AgentDetail(c.Context(), &g)
 	if err != nil {
 		return err
 	}
@@ -164,20 +128,13 @@ func (a *API) roomAgent(c *call) (room.Agent, error) {
 	return a.Rooms.Identity.Agent(c.Context(), id)
 }
 
-// registeredPublic is the one answer that holds an agent's key.
-type registeredPublic struct {
-	Agent   roomAgentDetail `json:"agent"`
-	APIKey  string          `json:"api_key"`
-	Rotated bool            `json:"rotated"`
-}
-
 func (a *API) replyRegistered(w http.ResponseWriter, c *call, status int, r identity.Registered) error {
-	detail, err := a.agentDetail(c.Context(), &r.Agent)
+	detail, err := a.AgentDetail(c.Context(), &r.Agent)
 	if err != nil { // the key exists only here: it is told whatever else cannot be
 		a.logTrouble(c.Request, err, "rooms of a registered agent not told")
-		detail = roomAgentDetail{a.overall(&r.Agent, nil), []agentRoomPublic{}, nil}
+		detail = shape.RoomAgentDetail{RoomAgent: a.overall(&r.Agent, nil), Rooms: []shape.AgentRoom{}, Notes: nil}
 	}
-	return reply(w, c, status, registeredPublic{detail, r.Key.Reveal(), r.Rotated})
+	return reply(w, c, status, shape.RegisteredAgent{Agent: detail, APIKey: r.Key.Reveal(), Rotated: r.Rotated})
 }
 
 // newRoomAgent is what a registration asks for: a known type, or a profile.
@@ -311,17 +268,10 @@ func (a *API) deleteRoomAgent(w http.ResponseWriter, c *call) error {
 	return nil
 }
 
-type policyPublic struct {
-	AgentID     string       `json:"agent_id"`
-	Addressable string       `json:"addressable"`
-	OwnerOnly   bool         `json:"owner_only"`
-	OpenCommand *string      `json:"open_command"`
-	Policy      *room.Policy `json:"policy"`
-}
-
-func showPolicy(g *room.Agent) policyPublic {
+func showPolicy(g *room.Agent) shape.AgentPolicy {
 	by := explain.Addressable(g)
-	return policyPublic{g.ID.String(), by, by == explain.ByOwner, orNull(explain.OpenCommand(g)), g.Policy}
+	return shape.AgentPolicy{AgentID: g.ID.String(), Addressable: by, OwnerOnly: by == explain.ByOwner,
+		OpenCommand: orNull(explain.OpenCommand(g)), Policy: shape.Opaque{Value: g.Policy}}
 }
 
 func (a *API) getPolicy(w http.ResponseWriter, c *call) error {
@@ -363,18 +313,9 @@ func (a *API) setPolicy(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, showPolicy(&g))
 }
 
-// registrationKeyPublic is a key that registers agents, without the key.
-type registrationKeyPublic struct {
-	ID        string           `json:"id"`
-	Kind      identity.KeyKind `json:"kind"`
-	Label     string           `json:"label"`
-	Person    *namedPublic     `json:"person"`
-	CreatedAt stamp            `json:"created_at"`
-	RevokedAt *stamp           `json:"revoked_at"`
-}
-
-func showRegistrationKey(k *identity.Key) registrationKeyPublic {
-	return registrationKeyPublic{k.ID.String(), k.Kind, k.Label, showNamed(k.PersonID, k.PersonName), stamp(k.CreatedAt), maybe(k.RevokedAt)}
+func showRegistrationKey(k *identity.Key) shape.RegistrationKey {
+	return shape.RegistrationKey{ID: k.ID.String(), Kind: string(k.Kind), Label: k.Label,
+		Person: showNamed(k.PersonID, k.PersonName), CreatedAt: shape.Time(k.CreatedAt), RevokedAt: maybe(k.RevokedAt)}
 }
 
 func (a *API) listRegistrationKeys(w http.ResponseWriter, c *call) error {
@@ -414,10 +355,7 @@ func (a *API) mintRegistrationKey(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return inOurWords(err, "for", "person_id")
 	}
-	return reply(w, c, http.StatusCreated, struct {
-		registrationKeyPublic
-		Key string `json:"key"`
-	}{showRegistrationKey(&k), text.Reveal()})
+	return reply(w, c, http.StatusCreated, shape.MintedRegistrationKey{RegistrationKey: showRegistrationKey(&k), Key: text.Reveal()})
 }
 
 func (a *API) revokeRegistrationKey(w http.ResponseWriter, c *call) error {

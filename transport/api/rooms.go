@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
+	"signalbox/transport/api/shape"
 )
 
 // maxRoomList bounds what is read of a list in a body; the services have the rules.
@@ -36,7 +37,7 @@ func (a *API) listRooms(w http.ResponseWriter, c *call) error {
 }
 
 // nameOwners names the owners of rooms, all from one reading of the people.
-func (a *API) nameOwners(ctx context.Context, rooms []room.Room, shown []roomPublic) error {
+func (a *API) nameOwners(ctx context.Context, rooms []room.Room, shown []shape.Room) error {
 	if len(rooms) == 0 {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/explain"
 	"signalbox/appliance/room/identity"
+	"signalbox/transport/api/shape"
 )
 
 // roomsResource is the resource of the scopes of the rooms plane.
@@ -19,47 +20,6 @@ const roomsResource = "rooms"
 
 func agentPage(after string) identity.AgentFilter {
 	return identity.AgentFilter{After: after, Limit: identity.MaxAgentPage}
-}
-
-// itemExplanation says what became of an item for an agent.
-type itemExplanation struct {
-	Item           itemPublic           `json:"item"`
-	Agent          namedPublic          `json:"agent"`
-	Code           explain.Code         `json:"code"`
-	Summary        string               `json:"summary"`
-	Sentences      []string             `json:"sentences"`
-	Queued         *queuedPublic        `json:"queued"`
-	DroppedThrough int64                `json:"dropped_through"`
-	Addressed      *addressedPublic     `json:"addressed"`
-	Deliveries     []roomDeliveryPublic `json:"deliveries"`
-	Connections    []pathPublic         `json:"connections"`
-}
-
-type queuedPublic struct {
-	Sequence int64  `json:"sequence"`
-	Kind     string `json:"kind"`
-	Flag     bool   `json:"flag"`
-	At       stamp  `json:"at"`
-}
-
-type addressedPublic struct {
-	Value bool         `json:"value"`
-	Rule  explain.Rule `json:"rule"`
-	Text  string       `json:"text"`
-}
-
-type roomDeliveryPublic struct {
-	ConnectionID string `json:"connection_id"`
-	Generation   int64  `json:"generation"`
-	Transport    string `json:"transport"`
-	Outcome      string `json:"outcome"`
-	At           stamp  `json:"at"`
-}
-
-type pathPublic struct {
-	ConnectionID string       `json:"connection_id"`
-	State        explain.Code `json:"state"`
-	Text         string       `json:"text"`
 }
 
 func (a *API) explainItem(w http.ResponseWriter, c *call) error {
@@ -80,20 +40,24 @@ func (a *API) explainItem(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	e := explain.Explain(f)
-	out := itemExplanation{Item: showItem(f.Room.ID, &f.Item), Agent: namedPublic{f.Agent.ID.String(), f.Agent.Name}, Code: e.Code,
+	out := shape.ItemExplanation{Item: showItem(f.Room.ID, &f.Item), Agent: shape.Named{ID: f.Agent.ID.String(), Name: f.Agent.Name},
+		Code:    string(e.Code),
 		Summary: e.Summary, Sentences: e.Sentences, Queued: queued, DroppedThrough: f.Dropped,
-		Deliveries: each(f.Deliveries, func(d *explain.Delivery) roomDeliveryPublic {
-			return roomDeliveryPublic{d.Connection, d.Generation, d.Transport, d.Outcome, stamp(d.At)}
+		Deliveries: each(f.Deliveries, func(d *explain.Delivery) shape.RoomDelivery {
+			return shape.RoomDelivery{ConnectionID: d.Connection, Generation: d.Generation, Transport: d.Transport, Outcome: d.Outcome,
+				At: shape.Time(d.At)}
 		}),
-		Connections: each(e.Paths, func(p *explain.Path) pathPublic { return pathPublic{p.Connection, p.State, p.Text} })}
+		Connections: each(e.Paths, func(p *explain.Path) shape.DeliveryPath {
+			return shape.DeliveryPath{ConnectionID: p.Connection, State: string(p.State), Text: p.Text}
+		})}
 	if e.Addressed != nil {
-		out.Addressed = &addressedPublic{e.Addressed.Value, e.Addressed.Rule, e.Addressed.Text}
+		out.Addressed = &shape.Addressed{Value: e.Addressed.Value, Rule: string(e.Addressed.Rule), Text: e.Addressed.Text}
 	}
 	return reply(w, c, http.StatusOK, out)
 }
 
 // explainFacts gathers what an explanation looks at. The parts are read one after the other: an answer is of a moment.
-func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts, queued *queuedPublic, err error) {
+func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts, queued *shape.Queued, err error) {
 	ctx, by, err := a.operator(c)
 	if err != nil {
 		return f, nil, err
@@ -125,7 +89,7 @@ func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts,
 	}
 	if found {
 		f.Queued = &explain.Queued{Sequence: event.Sequence, Flag: event.Flag, At: event.At}
-		queued = &queuedPublic{event.Sequence, event.Kind.String(), event.Flag, stamp(event.At)}
+		queued = &shape.Queued{Sequence: event.Sequence, Kind: event.Kind.String(), Flag: event.Flag, At: shape.Time(event.At)}
 		for _, d := range a.Rooms.Connections.Deliveries(f.Agent.No, event.Sequence) {
 			f.Deliveries = append(f.Deliveries, explain.Delivery{Connection: d.ConnectionID, Generation: d.Generation,
 				Transport: string(d.Transport), Outcome: outcomeOf(d.Skip), At: d.At})

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/explain"
 	"signalbox/appliance/room/timeline"
+	"signalbox/transport/api/shape"
 )
 
 // allRooms selects every room.
@@ -62,26 +63,8 @@ func (a *API) listItems(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		Items []itemPublic `json:"items"`
-		Head  int64        `json:"head"`
-		More  bool         `json:"more"`
-	}{each(items, func(i *room.Item) itemPublic { return showItem(r.ID, i) }), max(head, r.LastPosition), more})
-}
-
-type statusOfPublic struct {
-	AgentID string      `json:"agent_id"`
-	Name    string      `json:"name"`
-	Status  room.Status `json:"status"`
-	// Covering counts the connections that are attached and cover the room: what is said reaches the agent over these.
-	Covering int `json:"covering"`
-}
-
-type postedPublic struct {
-	Item     itemPublic       `json:"item"`
-	Repeated bool             `json:"repeated"`
-	Statuses []statusOfPublic `json:"statuses"` // of the agents that it is for
-	Answers  []itemPublic     `json:"answers"`
+	return reply(w, c, http.StatusOK, shape.ItemPage{Items: each(items, func(i *room.Item) shape.Item { return showItem(r.ID, i) }),
+		Head: max(head, r.LastPosition), More: more})
 }
 
 // say posts as the operator person, or for an admin as somebody else.
@@ -114,8 +97,8 @@ func (a *API) say(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	show := func(i *room.Item) itemPublic { return showItem(id, i) }
-	out := postedPublic{Item: show(&p.Item), Repeated: p.Repeated, Statuses: []statusOfPublic{}, Answers: each(p.Answers, show)}
+	show := func(i *room.Item) shape.Item { return showItem(id, i) }
+	out := shape.Posted{Item: show(&p.Item), Repeated: p.Repeated, Statuses: []shape.AddressedAgent{}, Answers: each(p.Answers, show)}
 	for no, s := range p.Statuses {
 		ag, err := a.Rooms.Identity.AgentByNo(ctx, no)
 		switch {
@@ -125,10 +108,10 @@ func (a *API) say(w http.ResponseWriter, c *call) error {
 			a.logTrouble(c.Request, err, "status of an addressed agent not told")
 			continue
 		}
-		out.Statuses = append(out.Statuses, statusOfPublic{ag.ID.String(), ag.Name, s,
-			hearers(covering(a.Rooms.Connections, no, p.Item.RoomNo))})
+		out.Statuses = append(out.Statuses, shape.AddressedAgent{AgentID: ag.ID.String(), Name: ag.Name, Status: string(s),
+			Covering: hearers(covering(a.Rooms.Connections, no, p.Item.RoomNo))})
 	}
-	sortBy(out.Statuses, func(s *statusOfPublic) string { return s.Name })
+	sortBy(out.Statuses, func(s *shape.AddressedAgent) string { return s.Name })
 	status := http.StatusCreated
 	if p.Repeated {
 		status = http.StatusOK
@@ -187,13 +170,6 @@ func (a *API) personFolded(ctx context.Context, text string) (found room.Person,
 	return room.Person{}, fault.New(fault.Conflict, "several people are called %q: use the email address or the id", text)
 }
 
-// itemRecord is one item of a stream.
-type itemRecord struct {
-	Type   string     `json:"type"` // item
-	Cursor string     `json:"cursor"`
-	Item   itemPublic `json:"item"`
-}
-
 func (a *API) streamItems(w http.ResponseWriter, c *call) error {
 	q := c.query()
 	at, follow := a.streamQuery(q)
@@ -225,7 +201,7 @@ func (a *API) streamItems(w http.ResponseWriter, c *call) error {
 			}
 			p.more = p.next < head
 			p.records = each(items, func(i *room.Item) any {
-				return itemRecord{"item", a.streamCursor(i.Position), showItem(r.ID, i)}
+				return shape.ItemRecord{Type: "item", Cursor: a.streamCursor(i.Position), Item: showItem(r.ID, i)}
 			})
 			return p, err
 		},

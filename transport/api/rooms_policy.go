@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/explain"
+	"signalbox/transport/api/shape"
 )
 
 // setArchived archives a room or opens it again.
@@ -30,21 +31,6 @@ func (a *API) setArchived(w http.ResponseWriter, c *call, change func(context.Co
 	return a.replyRoom(w, c, http.StatusOK, by, r)
 }
 
-type admittedPublic struct {
-	Kind     room.ActorKind `json:"kind"`
-	ID       string         `json:"id"`
-	Name     string         `json:"name"`
-	Admitted bool           `json:"admitted"`
-}
-
-type roomPolicyPublic struct {
-	AgentID     string           `json:"agent_id"`
-	Name        string           `json:"name"`
-	Addressable string           `json:"addressable"`
-	OpenCommand *string          `json:"open_command"`
-	Senders     []admittedPublic `json:"senders"`
-}
-
 // roomPolicy says of every agent of a room who of the others may address it.
 func (a *API) roomPolicy(w http.ResponseWriter, c *call) error {
 	ctx, _, r, err := a.inRoom(c)
@@ -62,20 +48,18 @@ func (a *API) roomPolicy(w http.ResponseWriter, c *call) error {
 	for i := range members {
 		senders = append(senders, members[i].Agent.Actor())
 	}
-	out := each(members, func(m *room.Member) roomPolicyPublic {
-		p := roomPolicyPublic{AgentID: m.Agent.ID.String(), Name: m.Agent.Name, Addressable: explain.Addressable(&m.Agent),
-			OpenCommand: orNull(explain.OpenCommand(&m.Agent)), Senders: []admittedPublic{}}
+	out := each(members, func(m *room.Member) shape.RoomPolicy {
+		p := shape.RoomPolicy{AgentID: m.Agent.ID.String(), Name: m.Agent.Name, Addressable: explain.Addressable(&m.Agent),
+			OpenCommand: orNull(explain.OpenCommand(&m.Agent)), Senders: []shape.Admitted{}}
 		for _, s := range senders {
 			if s.Kind != room.KindAgent || s.No != m.Agent.No {
-				p.Senders = append(p.Senders, admittedPublic{s.Kind, s.ID.String(), s.Name, m.Agent.Policy.Admits(&r, s, &m.Agent)})
+				p.Senders = append(p.Senders, shape.Admitted{Kind: string(s.Kind), ID: s.ID.String(), Name: s.Name,
+					Admitted: m.Agent.Policy.Admits(&r, s, &m.Agent)})
 			}
 		}
 		return p
 	})
-	return reply(w, c, http.StatusOK, struct {
-		RoomID string             `json:"room_id"`
-		Agents []roomPolicyPublic `json:"agents"`
-	}{r.ID.String(), out})
+	return reply(w, c, http.StatusOK, shape.RoomPolicies{RoomID: r.ID.String(), Agents: out})
 }
 
 // maxMatches bounds what resolve answers with.
@@ -84,7 +68,7 @@ const maxMatches = 10
 // matcher collects what a text names: by its whole name or id, or else by the beginning of its id.
 type matcher struct {
 	text, hex       string
-	exact, begins   []namedPublic
+	exact, begins   []shape.Named
 	connectionsOnly bool // ids are any texts, not UUIDs
 	anyCase         bool // names are the same in any case
 }
@@ -98,7 +82,7 @@ func newMatcher(text string) *matcher {
 }
 
 func (m *matcher) add(id, name string, names ...string) {
-	hit := namedPublic{id, name}
+	hit := shape.Named{ID: id, Name: name}
 	for _, n := range append(names, id) {
 		if n == m.text || m.anyCase && strings.EqualFold(n, m.text) {
 			m.exact = append(m.exact, hit)
@@ -110,13 +94,13 @@ func (m *matcher) add(id, name string, names ...string) {
 	}
 }
 
-func (m *matcher) matches() []namedPublic {
+func (m *matcher) matches() []shape.Named {
 	out := m.exact
 	if len(out) == 0 {
 		out = m.begins
 	}
 	if out == nil {
-		return []namedPublic{}
+		return []shape.Named{}
 	}
 	return out[:min(len(out), maxMatches)]
 }
@@ -137,9 +121,7 @@ func (a *API) resolveNamed(w http.ResponseWriter, c *call) error {
 	if err := a.match(c, kind, m); err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		Matches []namedPublic `json:"matches"`
-	}{m.matches()})
+	return reply(w, c, http.StatusOK, shape.Matches{Matches: m.matches()})
 }
 
 func (a *API) match(c *call, kind string, m *matcher) error {

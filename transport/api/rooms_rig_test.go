@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"github.com/google/uuid"
 
@@ -16,6 +15,7 @@ import (
 	"signalbox/appliance/room/timeline"
 	"signalbox/appliance/secret"
 	"signalbox/store"
+	"signalbox/transport/api/shape"
 )
 
 // roomRig is the real rooms plane behind the surface.
@@ -101,12 +101,9 @@ func (g *rig) connect(p plaza, change func(*connection.Request)) *connection.Str
 }
 
 // said posts as the operator and returns the item.
-func (g *rig) said(p plaza, text, requestID string) itemPublic {
+func (g *rig) said(p plaza, text, requestID string) shape.Item {
 	g.t.Helper()
-	var out postedPublic
+	var out shape.Posted
 	g.ok(http.StatusCreated, "POST", "/rooms/"+p.room.ID+"/messages", `{"body":"`+text+`","request_id":"`+requestID+`"}`, &out)
 	return out.Item
 }
-
-// UnmarshalJSON lets these tests read the shapes back.
-func (s *stamp) UnmarshalJSON(b []byte) error { return (*time.Time)(s).UnmarshalJSON(b) }

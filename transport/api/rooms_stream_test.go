@@ -8,12 +8,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"signalbox/transport/api/shape"
 )
 
 // itemLine is what these tests read of a record of a room.
 type itemLine struct {
 	Type, Cursor, Reason string
-	Item                 itemPublic
+	Item                 shape.Item
 }
 
 func (g *rig) items(path string) (bodies string, all []itemLine) {
@@ -66,7 +68,7 @@ func TestRoomStream(t *testing.T) {
 		t.Errorf("from now on begins at %q, want %q", head, all[len(all)-1].Cursor)
 	}
 	var page struct {
-		Items []itemPublic
+		Items []shape.Item
 		Head  int64
 		More  bool
 	}

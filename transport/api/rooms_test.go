@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
+	"signalbox/transport/api/shape"
 )
 
 const (
@@ -93,9 +94,9 @@ func TestDeafness(t *testing.T) {
 	path := "/room-agents?room=" + p.room.ID
 	deaf := func() string {
 		var out []struct {
-			Deaf     []reasonPublic `json:"deaf"`
-			ReactsTo string         `json:"reacts_to"`
-			Status   string         `json:"status"`
+			Deaf     []shape.DeafReason `json:"deaf"`
+			ReactsTo string             `json:"reacts_to"`
+			Status   string             `json:"status"`
 		}
 		g.ok(http.StatusOK, "GET", path, "", &out)
 		s := out[0].Status + " " + out[0].ReactsTo
@@ -128,7 +129,7 @@ func TestSay(t *testing.T) {
 	g := newRig(t)
 	p := g.plaza(true)
 	path := "/rooms/" + p.room.ID + "/messages"
-	var first, again postedPublic
+	var first, again shape.Posted
 	g.ok(http.StatusCreated, "POST", path, `{"body":"@build-bot hi","request_id":"r-1"}`, &first)
 	if first.Item.Position == 0 || len(first.Statuses) != 1 || first.Statuses[0].Name != "build-bot" || first.Statuses[0].Status != "disconnected" {
 		t.Errorf("posted %+v", first)
@@ -143,7 +144,7 @@ func TestSay(t *testing.T) {
 	if n := first.Statuses[0].Covering; n != 0 {
 		t.Errorf("%d connections cover the room of an agent that has none", n)
 	}
-	var ben postedPublic
+	var ben shape.Posted
 	g.ok(http.StatusCreated, "POST", path, `{"body":"hi","request_id":"r-1","as":"ben@example.com"}`, &ben)
 	if ben.Item.Sender.Name != "Ben" || ben.Item.ID == first.Item.ID {
 		t.Errorf("as Ben: %+v", ben.Item)
@@ -192,10 +193,10 @@ func TestSayTellsWhoHears(t *testing.T) {
 	g := newRig(t)
 	p := g.plaza(true)
 	g.ok(http.StatusCreated, "POST", "/room-agents", `{"name":"build-bot","connection_model":"session_addressable","overwrite":true}`, nil)
-	say := func(id string) statusOfPublic {
-		var out postedPublic
+	say := func(id string) shape.AddressedAgent {
+		var out shape.Posted
 		g.ok(http.StatusCreated, "POST", "/rooms/"+p.room.ID+"/messages", `{"body":"@build-bot hi","request_id":"`+id+`"}`, &out)
-		if len(out.Statuses) != 1 || out.Statuses[0].Status != room.StatusNoSession {
+		if len(out.Statuses) != 1 || out.Statuses[0].Status != string(room.StatusNoSession) {
 			t.Fatalf("statuses %+v", out.Statuses)
 		}
 		return out.Statuses[0]
@@ -222,7 +223,7 @@ func TestSayAs(t *testing.T) {
 	p := g.plaza(true)
 	path := "/rooms/" + p.room.ID + "/messages"
 	for i, as := range []string{"BEN", "Ben@Example.com", p.ben.ID} {
-		var ben postedPublic
+		var ben shape.Posted
 		g.ok(http.StatusCreated, "POST", path, fmt.Sprintf(`{"body":"hi","request_id":"as-%d","as":%q}`, i, as), &ben)
 		if ben.Item.Sender.Name != "Ben" {
 			t.Errorf("as %s: %+v", as, ben.Item.Sender)
@@ -247,8 +248,8 @@ func TestRoomListNamesOwners(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
 	p := g.plaza(true)
-	var list []roomPublic
-	var one roomPublic
+	var list []shape.Room
+	var one shape.Room
 	g.ok(http.StatusOK, "GET", "/rooms", "", &list)
 	g.ok(http.StatusOK, "GET", "/rooms/"+p.room.ID, "", &one)
 	if len(list) != 1 || list[0].Owner == nil || list[0].Owner.Name == "" || *list[0].Owner != *one.Owner {
@@ -260,8 +261,8 @@ func TestExplainRoute(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
 	p := g.plaza(false)
-	explained := func(itemID string) itemExplanation {
-		var e itemExplanation
+	explained := func(itemID string) shape.ItemExplanation {
+		var e shape.ItemExplanation
 		g.ok(http.StatusOK, "GET", "/rooms/messages/"+itemID+"/explain?agent="+p.agent.ID, "", &e)
 		return e
 	}
@@ -270,7 +271,7 @@ func TestExplainRoute(t *testing.T) {
 	if e.Code != "offline" || e.Queued == nil || e.Queued.Sequence != 1 || e.Addressed == nil || !e.Addressed.Value || e.Addressed.Rule != "name" {
 		t.Errorf("offline: %+v", e)
 	}
-	var ben postedPublic
+	var ben shape.Posted
 	g.ok(http.StatusCreated, "POST", "/rooms/"+p.room.ID+"/messages", `{"body":"@build-bot hi","request_id":"b","as":"ben@example.com"}`, &ben)
 	if e := explained(ben.Item.ID); e.Addressed == nil || e.Addressed.Value || e.Addressed.Rule != "policy" ||
 		!strings.Contains(e.Addressed.Text, "signalbox roomagents policy build-bot --open") {
@@ -317,13 +318,13 @@ func TestConnectionRoutes(t *testing.T) {
 	g.said(p, "one", "r-1")
 	g.said(p, "two", "r-2")
 	s.SetCursor(1)
-	var c connectionPublic
+	var c shape.Connection
 	g.ok(http.StatusOK, "GET", "/connections/5d0c1c3e", "", &c)
 	if c.Head != 2 || c.Cursor != 1 || c.Lag != 1 || c.Generation != s.Generation() || len(c.Claims) != 1 || c.Claims[0].Name != "plaza" ||
 		c.Protocol != 8 || *c.Client != "agent-runtime" || *c.ClientVersion != "0.8.0" || c.Agent.Name != "build-bot" || !c.Attached {
 		t.Errorf("connection %+v", c)
 	}
-	var list []connectionPublic
+	var list []shape.Connection
 	g.ok(http.StatusOK, "GET", "/connections?agent="+p.agent.ID, "", &list)
 	if len(list) != 1 {
 		t.Errorf("connections of the agent: %+v", list)
@@ -351,7 +352,7 @@ func TestRoomAgentKeys(t *testing.T) {
 	g := newRig(t)
 	p := g.plaza(false)
 	ctx := t.Context()
-	var reg registeredPublic
+	var reg shape.RegisteredAgent
 	g.ok(http.StatusCreated, "POST", "/room-agents", `{"name":"coder","type":"codex","owner_id":"`+p.ben.ID+`"}`, &reg)
 	if reg.Agent.Owner.Name != "Ben" || *reg.Agent.Type != "codex" || reg.Agent.OpenCommand == nil || reg.Rotated {
 		t.Errorf("registered %+v", reg.Agent)
@@ -359,7 +360,7 @@ func TestRoomAgentKeys(t *testing.T) {
 	if _, err := g.rooms.identity.AuthenticateAgent(ctx, "Bearer "+reg.APIKey); err != nil {
 		t.Error(err)
 	}
-	var rotated registeredPublic
+	var rotated shape.RegisteredAgent
 	g.ok(http.StatusOK, "POST", "/room-agents/"+reg.Agent.ID+"/rotate", "", &rotated)
 	if _, err := g.rooms.identity.AuthenticateAgent(ctx, "Bearer "+reg.APIKey); err == nil {
 		t.Error("the old key is still good")
@@ -408,7 +409,7 @@ func TestResolve(t *testing.T) {
 		"kind=person&text=BEN": p.ben.ID, "kind=person&text=Ben@Example.com": p.ben.ID, "kind=room&text=PLAZA": "", "kind=person&text=zed": "",
 		"kind=connection&text=5d0c": "5d0c1c3e", "kind=connection&text=5d0": "",
 	} {
-		var out struct{ Matches []namedPublic }
+		var out struct{ Matches []shape.Named }
 		g.ok(http.StatusOK, "GET", "/resolve?"+query, "", &out)
 		got := ""
 		if len(out.Matches) == 1 {

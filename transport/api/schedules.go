@@ -2,7 +2,6 @@ package api
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"net/http"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/transport/api/shape"
 )
 
 const groupSchedules = "Schedules"
@@ -61,56 +61,18 @@ func scheduleRoutes() []route {
 	}
 }
 
-// schedulePublic is SchedulePublic (agent protocol H.6): the fields of G.1, and why a schedule was disabled by itself.
-type schedulePublic struct {
-	ID                  string           `json:"id"`
-	ProjectID           string           `json:"project_id"`
-	Engine              string           `json:"engine"`
-	Scheduler           string           `json:"scheduler"`
-	Name                string           `json:"name"`
-	TaskName            string           `json:"task_name"`
-	Kind                schedule.Kind    `json:"kind"`
-	Expression          string           `json:"expression"`
-	Timezone            string           `json:"timezone"`
-	DayRule             schedule.DayRule `json:"day_rule"`
-	Queue               *string          `json:"queue"`
-	Priority            string           `json:"priority"`
-	Args                json.RawMessage  `json:"args"`
-	Kwargs              json.RawMessage  `json:"kwargs"`
-	IsEnabled           bool             `json:"is_enabled"`
-	LastRunAt           *stamp           `json:"last_run_at"`
-	NextRunAt           *stamp           `json:"next_run_at"`
-	TotalRuns           int64            `json:"total_runs"`
-	ExternalID          *string          `json:"external_id"`
-	CatchUp             schedule.CatchUp `json:"catch_up"`
-	Source              string           `json:"source"`
-	SourceHash          *string          `json:"source_hash"`
-	ConsecutiveFailures int              `json:"consecutive_failures"`
-	SkippedSlots24h     int64            `json:"skipped_slots_24h"`
-	DisabledReason      *string          `json:"disabled_reason"`
-	CreatedAt           stamp            `json:"created_at"`
-	UpdatedAt           stamp            `json:"updated_at"`
-}
-
-func showSchedule(s *schedule.Shown) schedulePublic {
-	return schedulePublic{ID: s.ID.String(), ProjectID: s.ProjectID.String(), Engine: s.Engine, Scheduler: s.Scheduler, Name: s.Name,
-		TaskName: s.TaskName, Kind: s.Kind, Expression: s.Expression, Timezone: s.Timezone, Queue: s.Queue, Priority: s.Priority,
+func showSchedule(s *schedule.Shown) shape.Schedule {
+	return shape.Schedule{ID: s.ID.String(), ProjectID: s.ProjectID.String(), Engine: s.Engine, Scheduler: s.Scheduler, Name: s.Name,
+		TaskName: s.TaskName, Kind: string(s.Kind), Expression: s.Expression, Timezone: s.Timezone, Queue: s.Queue, Priority: s.Priority,
 		Args: raw(s.Args), Kwargs: raw(s.Kwargs), IsEnabled: s.IsEnabled, LastRunAt: maybe(s.LastRunAt), NextRunAt: maybe(s.NextRunAt),
-		TotalRuns: s.TotalRuns, ExternalID: s.ExternalID, CatchUp: s.CatchUp, Source: s.Source, SourceHash: s.SourceHash,
+		TotalRuns: s.TotalRuns, ExternalID: s.ExternalID, CatchUp: string(s.CatchUp), Source: s.Source, SourceHash: s.SourceHash,
 		ConsecutiveFailures: s.ConsecutiveFailures, SkippedSlots24h: s.SkippedSlots24h, DisabledReason: s.DisabledReason,
-		CreatedAt: stamp(s.CreatedAt), UpdatedAt: stamp(s.UpdatedAt), DayRule: s.DayRule}
+		CreatedAt: shape.Time(s.CreatedAt), UpdatedAt: shape.Time(s.UpdatedAt), DayRule: string(s.DayRule)}
 }
 
-type misfirePublic struct {
-	At        stamp                  `json:"at"`
-	FirstSlot stamp                  `json:"first_slot"`
-	LastSlot  stamp                  `json:"last_slot"`
-	Slots     int64                  `json:"slots"`
-	Reason    schedule.MisfireReason `json:"reason"`
-}
-
-func showMisfire(m *schedule.Misfire) misfirePublic {
-	return misfirePublic{stamp(m.At), stamp(m.FirstSlot), stamp(m.LastSlot), m.Slots, m.Reason}
+func showMisfire(m *schedule.Misfire) shape.Misfire {
+	return shape.Misfire{At: shape.Time(m.At), FirstSlot: shape.Time(m.FirstSlot), LastSlot: shape.Time(m.LastSlot), Slots: m.Slots,
+		Reason: string(m.Reason)}
 }
 
 // encodeScheduleCursor writes the place of a schedule (agent protocol H.3): base64url of <name>|<uuid hex>.
@@ -160,7 +122,7 @@ func (a *API) listSchedules(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	out := list[schedulePublic]{Items: each(rows, showSchedule)}
+	out := shape.Page[shape.Schedule]{Items: each(rows, showSchedule)}
 	if len(rows) == page.Limit {
 		next := encodeScheduleCursor(&rows[len(rows)-1])
 		out.NextCursor = &next
@@ -177,9 +139,6 @@ func (a *API) getSchedule(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, struct {
-		schedulePublic
-		Notes    []string        `json:"notes"`
-		Misfires []misfirePublic `json:"misfires"`
-	}{showSchedule(&s), texts(s.Notes(s.At)), each(misfires, showMisfire)})
+	return reply(w, c, http.StatusOK, shape.ScheduleDetail{Schedule: showSchedule(&s), Notes: texts(s.Notes(s.At)),
+		Misfires: each(misfires, showMisfire)})
 }

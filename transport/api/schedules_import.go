@@ -6,44 +6,10 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
-)
-
-type importChange struct {
-	Action schedule.ImportAction `json:"action"`
-	Name   string                `json:"name"`
-	ID     *uuid.UUID            `json:"id"`
-	Fields []string              `json:"fields"`
-}
-
-// importPublic is what the answers of :import and :diff share.
-type importPublic struct {
-	Changes   []importChange `json:"changes"`
-	Warnings  []string       `json:"warnings"`
-	Notes     []string       `json:"notes"`
-	Unchanged int            `json:"unchanged"`
-}
-
-// The published clients read the counts of the two routes under different names.
-type (
-	importedPublic struct {
-		importPublic
-		Inserted int            `json:"inserted"`
-		Updated  int            `json:"updated"`
-		Deleted  int            `json:"deleted"`
-		Failed   int            `json:"failed"`
-		Errors   map[int]string `json:"errors"` // by place in the request
-	}
-	diffPublic struct {
-		importPublic
-		Insert int `json:"insert"`
-		Update int `json:"update"`
-		Delete int `json:"delete"`
-	}
+	"signalbox/transport/api/shape"
 )
 
 // importSchedules makes the project's schedules what the body says, or tells what that would change.
@@ -69,7 +35,7 @@ func importSchedules(apply bool) handler {
 		}
 		out := a.showImport(c, changes)
 		if !apply {
-			return reply(w, c, http.StatusOK, diffPublic{out.importPublic, out.Inserted, out.Updated, out.Deleted})
+			return reply(w, c, http.StatusOK, shape.ImportDiff{Import: out.Import, Insert: out.Inserted, Update: out.Updated, Delete: out.Deleted})
 		}
 		// The published clients show neither warnings nor notes, and at an application's start no errors either.
 		if said := slices.Concat(out.Warnings, out.Notes); in.Declared && (out.Failed > 0 || len(said) > 0 && out.Inserted+out.Updated > 0) {
@@ -80,15 +46,15 @@ func importSchedules(apply bool) handler {
 	}
 }
 
-func (a *API) showImport(c *call, changes []schedule.ImportChange) importedPublic {
-	out := importedPublic{importPublic: importPublic{Changes: []importChange{}, Notes: []string{}}, Errors: map[int]string{}}
+func (a *API) showImport(c *call, changes []schedule.ImportChange) shape.Imported {
+	out := shape.Imported{Import: shape.Import{Changes: []shape.ImportChange{}, Notes: []string{}}, Errors: map[int]string{}}
 	counts := map[schedule.ImportAction]*int{schedule.ImportCreate: &out.Inserted, schedule.ImportUpdate: &out.Updated,
 		schedule.ImportUnchanged: &out.Unchanged, schedule.ImportDelete: &out.Deleted, schedule.ImportFail: &out.Failed}
 	var kept []schedule.Schedule
 	for i := range changes {
 		ch := &changes[i]
 		*counts[ch.Action]++
-		out.Changes = append(out.Changes, importChange{ch.Action, ch.Name, ch.ID, texts(ch.Fields)})
+		out.Changes = append(out.Changes, shape.ImportChange{Action: string(ch.Action), Name: ch.Name, ID: maybeID(ch.ID), Fields: texts(ch.Fields)})
 		for _, note := range ch.Notes {
 			out.Notes = append(out.Notes, ch.Name+": "+note)
 		}

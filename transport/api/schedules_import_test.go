@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"signalbox/transport/api/shape"
 )
 
 func TestScheduleImportsOfThePublishedClients(t *testing.T) {
@@ -24,11 +26,11 @@ func TestScheduleImportsOfThePublishedClients(t *testing.T) {
 			t.Errorf("%s %s: %d %s, want %d %s", verb, body, r.status, r.body, status, want)
 		}
 	}
-	stored := func(want ...string) []schedulePublic {
+	stored := func(want ...string) []shape.Schedule {
 		t.Helper()
-		var page list[schedulePublic]
+		var page shape.Page[shape.Schedule]
 		g.ok(200, "GET", base, "", &page)
-		got := each(page.Items, func(s *schedulePublic) string {
+		got := each(page.Items, func(s *shape.Schedule) string {
 			return fmt.Sprintf("%s: %s %s %s", s.Name, s.Scheduler, s.Expression, s.DayRule)
 		})
 		if !slices.Equal(got, want) {

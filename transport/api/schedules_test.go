@@ -14,14 +14,15 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/store"
+	"signalbox/transport/api/shape"
 )
 
 const newSchedule = `{"name":"%s","engine":"celery","kind":"interval","expression":"5m","task_name":"app.x"}`
 
-func (g *rig) schedule(name string) schedulePublic {
+func (g *rig) schedule(name string) shape.Schedule {
 	g.t.Helper()
 	r := g.do(g.admin, "POST", "/projects/one/schedules", fmt.Sprintf(newSchedule, name))
-	var s schedulePublic
+	var s shape.Schedule
 	if err := json.Unmarshal([]byte(r.body), &s); err != nil || r.status != http.StatusCreated {
 		g.t.Fatalf("%d %s", r.status, r.body)
 	}
@@ -88,7 +89,7 @@ func TestScheduleCursor(t *testing.T) {
 	var names []string
 	for cursor := ""; ; {
 		r := g.do(g.admin, "GET", "/projects/one/schedules?limit=2"+cursor, "")
-		var page list[schedulePublic]
+		var page shape.Page[shape.Schedule]
 		g.must(json.Unmarshal([]byte(r.body), &page))
 		for _, s := range page.Items {
 			names = append(names, s.Name)

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
 // scheduleFields are the fields of a schedule that a request may set.
@@ -64,39 +65,25 @@ func (a *API) createSchedule(w http.ResponseWriter, c *call) error {
 	return a.replyWarned(w, c, http.StatusCreated, &s)
 }
 
-// schedulePublicWarned is a schedule with what speaks against that its fires are run.
-type schedulePublicWarned struct {
-	schedulePublic
-	askedPublic
-	Notes    []string `json:"notes"`
-	Warnings []string `json:"warnings"`
-}
-
 // replyWarned answers with a schedule that was made or changed.
 func (a *API) replyWarned(w http.ResponseWriter, c *call, status int, s *schedule.Shown, warnings ...string) error {
 	status, err := a.awaitScheduler(c, s.Asked, status)
 	if err != nil {
 		return err
 	}
-	out := schedulePublicWarned{Notes: texts(s.Notes(s.At)), Warnings: append(a.scheduleWarnings(c, s.Schedule), warnings...),
-		askedPublic: showAsked(s.Asked, status)}
+	out := shape.WrittenSchedule{Notes: texts(s.Notes(s.At)), Warnings: append(a.scheduleWarnings(c, s.Schedule), warnings...),
+		Asked: showAsked(s.Asked, status)}
 	if s.Asked != nil {
 		if *s, _, err = a.Schedules.Get(c.Context(), c.project.No, s.ID); err != nil {
 			return err
 		}
 	}
-	out.schedulePublic = showSchedule(s)
+	out.Schedule = showSchedule(s)
 	return reply(w, c, status, out)
 }
 
-// askedPublic is the command that a request has sent to another scheduler.
-type askedPublic struct {
-	CommandID *uuid.UUID `json:"command_id,omitempty"`
-	Pending   bool       `json:"pending,omitempty"`
-}
-
-func showAsked(asked *uuid.UUID, status int) askedPublic {
-	return askedPublic{asked, status == http.StatusAccepted}
+func showAsked(asked *uuid.UUID, status int) shape.Asked {
+	return shape.Asked{CommandID: maybeID(asked), Pending: status == http.StatusAccepted}
 }
 
 // awaitScheduler waits for the command that was sent to another scheduler, if any. It returns the status of the answer: the
@@ -218,13 +205,6 @@ func enableSchedule(enabled bool) handler {
 	}
 }
 
-type firedPublic struct {
-	FireID    string     `json:"fire_id"`
-	CommandID *uuid.UUID `json:"command_id"`
-	Buffered  bool       `json:"buffered"`
-	Repeated  bool       `json:"repeated"`
-}
-
 func (a *API) triggerSchedule(w http.ResponseWriter, c *call) error {
 	id, err := c.pathID("id")
 	if err != nil {
@@ -251,13 +231,9 @@ func (a *API) triggerSchedule(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	out := struct {
-		schedulePublic
-		askedPublic
-		Fire *firedPublic `json:"fire"`
-	}{schedulePublic: showSchedule(&done.Schedule), askedPublic: showAsked(done.Schedule.Asked, status)}
+	out := shape.TriggeredSchedule{Schedule: showSchedule(&done.Schedule), Asked: showAsked(done.Schedule.Asked, status)}
 	if f := done.Fire; f != nil {
-		out.Fire = &firedPublic{f.FireID.String(), f.CommandID, f.Buffered, f.Repeated}
+		out.Fire = &shape.Fired{FireID: f.FireID.String(), CommandID: maybeID(f.CommandID), Buffered: f.Buffered, Repeated: f.Repeated}
 	}
 	return reply(w, c, status, out)
 }
@@ -269,10 +245,7 @@ func (a *API) resyncSchedules(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusAccepted, struct {
-		AgentsDispatched   int `json:"agents_dispatched"`
-		SchedulersObserved int `json:"schedulers_observed"`
-	}{done.AgentsDispatched, done.SchedulersObserved})
+	return reply(w, c, http.StatusAccepted, shape.Resync{AgentsDispatched: done.AgentsDispatched, SchedulersObserved: done.SchedulersObserved})
 }
 
 // recordScheduleRefusal writes the audit row of a refused change of schedules (agent protocol H.6). Refusals without a known

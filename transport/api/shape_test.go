@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
 // keys are the members of an object, or of the first element of an array or list, in order.
@@ -253,13 +254,13 @@ func TestIssue(t *testing.T) {
 	if a := g.do(operator, "POST", "/projects/one/commands", purge); a.status != http.StatusForbidden {
 		t.Errorf("purge by an operator: %d", a.status)
 	}
-	var found resolved
+	var found shape.Resolved
 	g.ok(http.StatusOK, "GET", "/projects/one/resolve?kind=command&prefix="+kept[:8], "", &found)
-	if len(found.IDs) != 1 || found.IDs[0].String() != kept {
+	if len(found.IDs) != 1 || found.IDs[0] != kept {
 		t.Errorf("resolved %v", found)
 	}
 	g.ok(http.StatusOK, "GET", "/projects/one/resolve?kind=agent&prefix=worker-1", "", &found)
-	if len(found.IDs) != 1 || found.IDs[0] != g.agent.ID {
+	if len(found.IDs) != 1 || found.IDs[0] != g.agent.ID.String() {
 		t.Errorf("resolved by name %v", found)
 	}
 	if a := g.ok(http.StatusOK, "GET", "/projects/one/resolve?kind=apikey&prefix=00", "", nil); a.body != "{\"ids\":[]}\n" {
@@ -290,9 +291,9 @@ func TestBulkDelete(t *testing.T) {
 	g := newRig(t)
 	g.events("task.succeeded", "t-1", "t-2", "t-3")
 	g.events("task.failed", "t-4")
-	var page list[row]
+	var page shape.Page[row]
 	g.ok(http.StatusOK, "GET", "/projects/one/tasks?state=success", "", &page)
-	var out deletedPublic
+	var out shape.DeletedTasks
 	g.ok(http.StatusOK, "POST", "/projects/one/tasks/bulk-delete", fmt.Sprintf(`{"task_ids":[%q]}`, page.Items[0].ID), &out)
 	if out.DeletedCount != 1 {
 		t.Errorf("by id: %+v", out)
@@ -380,7 +381,7 @@ func TestExportColumns(t *testing.T) {
 	if got := strings.Join(auditColumns.names, " "); got != auditKeys {
 		t.Errorf("audit: %s", got)
 	}
-	for _, row := range []any{taskPublic{}, auditPublic{}} {
+	for _, row := range []any{shape.Task{}, shape.AuditEntry{}} {
 		if typ := reflect.TypeOf(row); len(columnsOf(row).index) != typ.NumField() {
 			t.Errorf("%s: %d columns of %d fields", typ, len(columnsOf(row).index), typ.NumField())
 		}
@@ -403,7 +404,7 @@ func TestAllowlist(t *testing.T) {
 		}
 	}
 	networks.Set(mustPrefixes(t, "192.0.2.0/24"))
-	var page list[row]
+	var page shape.Page[row]
 	a := g.ok(http.StatusOK, "GET", "/audit?action_prefix=auth.ip_denied", "", &page)
 	if len(page.Items) != 1 || !strings.Contains(a.body, `"source_ip":"192.0.2.1"`) || !strings.Contains(a.body, `"path":"/api/v1/whoami"`) {
 		t.Errorf("rows of the refusals: %s", a.body)
@@ -420,10 +421,10 @@ func TestLocalAdmin(t *testing.T) {
 	client := g.local()
 	resp, err := client.Get("http://local" + Prefix + "/whoami")
 	g.must(err)
-	var who whoPublic
+	var who shape.Who
 	g.must(json.NewDecoder(resp.Body).Decode(&who))
 	g.must(resp.Body.Close())
-	if who.Principal != "local" || who.Kind != "local" || who.Role != agent.Admin || who.Scopes[0] != "admin:*" {
+	if who.Principal != "local" || who.Kind != "local" || who.Role != string(agent.Admin) || who.Scopes[0] != "admin:*" {
 		t.Errorf("who: %+v", who)
 	}
 	for range 2 {

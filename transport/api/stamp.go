@@ -5,26 +5,34 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/rawjson"
+	"github.com/google/uuid"
+
+	"signalbox/transport/api/shape"
 )
 
-// stamp is an instant on the wire: ISO 8601 in UTC with Z, six fraction digits or none (agent protocol H.1).
-type stamp time.Time
-
-// MarshalJSON writes the quoted time.
-func (s stamp) MarshalJSON() ([]byte, error) {
-	b := make([]byte, 0, len(`"2026-01-02T03:04:05.678901Z"`))
-	b = rawjson.AppendTime(append(b, '"'), time.Time(s))
-	return append(b, '"'), nil
-}
-
 // maybe is a time that may be absent.
-func maybe(t *time.Time) *stamp {
+func maybe(t *time.Time) *shape.Time {
 	if t == nil {
 		return nil
 	}
-	s := stamp(*t)
+	s := shape.Time(*t)
 	return &s
+}
+
+// maybeID is an id that may be absent.
+func maybeID(id *uuid.UUID) *string {
+	if id == nil {
+		return nil
+	}
+	return orNull(id.String())
+}
+
+// idOrNull is null for the zero id.
+func idOrNull(id uuid.UUID) *string {
+	if id == uuid.Nil {
+		return nil
+	}
+	return maybeID(&id)
 }
 
 // orNull is null for an empty text.

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
 const (
@@ -29,12 +30,6 @@ const (
 	gapAhead  = "ahead"     // the cursor lies beyond the head
 	gapPruned = "retention" // retention removed records after the cursor
 )
-
-type gapRecord struct {
-	Type   string `json:"type"` // gap
-	Cursor string `json:"cursor"`
-	Reason string `json:"reason"`
-}
 
 // stream is what all streams of the API share: NDJSON (one record a line), a cursor, gaps and the heartbeat.
 type stream struct {
@@ -100,7 +95,7 @@ func (s *stream) announceGap(pos int64) error {
 		return nil
 	}
 	s.reason = ""
-	return s.add(gapRecord{"gap", s.api.streamCursor(pos), reason})
+	return s.add(shape.GapRecord{Type: "gap", Cursor: s.api.streamCursor(pos), Reason: reason})
 }
 
 // wait returns when the log may have grown, keeping the connection alive meanwhile.

@@ -7,19 +7,8 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
+	"signalbox/transport/api/shape"
 )
-
-// transitionRecord is one change of a command, with the command as it is now.
-type transitionRecord struct {
-	Type    string         `json:"type"` // transition
-	Cursor  string         `json:"cursor"`
-	Seq     int64          `json:"seq"`
-	At      stamp          `json:"at"`
-	Event   string         `json:"event"`
-	Status  command.Status `json:"status"` // after the change
-	Detail  *string        `json:"detail"`
-	Command commandPublic  `json:"command"`
-}
 
 // streamQuery reads what every stream is asked with.
 func (a *API) streamQuery(q *query) (at position, follow bool) {
@@ -55,15 +44,8 @@ func (a *API) streamCommands(w http.ResponseWriter, c *call) error {
 
 func (a *API) showChange(i *command.StreamItem) any {
 	t := &i.Transition
-	return transitionRecord{Type: "transition", Cursor: a.streamCursor(t.No), Seq: t.No, At: stamp(t.At), Event: t.Event,
-		Status: t.Status, Detail: t.Detail, Command: showCommand(&i.Command)}
-}
-
-// eventRecord is one event in the order it was stored.
-type eventRecord struct {
-	Type   string      `json:"type"` // event
-	Cursor string      `json:"cursor"`
-	Event  eventPublic `json:"event"`
+	return shape.TransitionRecord{Type: "transition", Cursor: a.streamCursor(t.No), Seq: t.No, At: shape.Time(t.At), Event: t.Event,
+		Status: string(t.Status), Detail: t.Detail, Command: showCommand(&i.Command)}
 }
 
 func (a *API) streamEvents(w http.ResponseWriter, c *call) error {
@@ -93,5 +75,5 @@ func (a *API) streamEvents(w http.ResponseWriter, c *call) error {
 }
 
 func (a *API) showRecord(e *task.Event) any {
-	return eventRecord{Type: "event", Cursor: a.streamCursor(e.No), Event: showEvent(e)}
+	return shape.EventRecord{Type: "event", Cursor: a.streamCursor(e.No), Event: showEvent(e)}
 }

@@ -7,51 +7,19 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/room/connection"
+	"signalbox/transport/api/shape"
 )
 
-type whoPublic struct {
-	Principal string     `json:"principal"`
-	Kind      string     `json:"kind"`
-	Name      string     `json:"name"`
-	Role      agent.Role `json:"role"`
-	Scopes    []string   `json:"scopes"`
-	ProjectID *uuid.UUID `json:"project_id"`
-}
-
 func (a *API) whoami(w http.ResponseWriter, c *call) error {
-	return reply(w, c, http.StatusOK, whoPublic{Principal: c.who.ID, Kind: c.who.Kind, Name: c.who.Name,
-		Role: c.who.Role, Scopes: texts(c.who.Scopes), ProjectID: c.who.ProjectID})
-}
-
-type statusPublic struct {
-	Version   string         `json:"version"`
-	StartedAt stamp          `json:"started_at"`
-	Epoch     string         `json:"epoch"`
-	Store     storePublic    `json:"store"`
-	Sessions  sessionsPublic `json:"sessions"`
-	Agents    agentsPublic   `json:"agents"`
-	Commands  openPublic     `json:"commands"`
-	Rooms     roomsPublic    `json:"rooms"`
-	Degraded  []string       `json:"degraded"`
-
-	Attention     []concernPublic `json:"attention"`
-	MoreAttention bool            `json:"attention_truncated"`
-}
-
-type concernPublic struct {
-	Trigger notify.Trigger `json:"trigger"`
-	ID      *uuid.UUID     `json:"id"`
-	Name    *string        `json:"name"`
-	Title   string         `json:"title"`
-	Next    string         `json:"next"`
+	return reply(w, c, http.StatusOK, shape.Who{Principal: c.who.ID, Kind: c.who.Kind, Name: c.who.Name,
+		Role: string(c.who.Role), Scopes: texts(c.who.Scopes), ProjectID: c.who.ProjectID})
 }
 
 // showConcerns tells a caller who may not read the archive no more than a notification would.
-func showConcerns(who agent.Principal, list []notify.Concern) []concernPublic {
+func showConcerns(who agent.Principal, list []notify.Concern) []shape.Concern {
 	named := agent.Authorize(who, archiveResource, false, agent.Viewer, nil) == nil
-	return each(list, func(c *notify.Concern) concernPublic {
-		out := concernPublic{Trigger: c.Trigger, Title: c.Title, Next: c.Next}
+	return each(list, func(c *notify.Concern) shape.Concern {
+		out := shape.Concern{Trigger: string(c.Trigger), Title: c.Title, Next: c.Next}
 		if c.ID != uuid.Nil {
 			out.ID = &c.ID
 		}
@@ -60,42 +28,6 @@ func showConcerns(who agent.Principal, list []notify.Concern) []concernPublic {
 		}
 		return out
 	})
-}
-
-type storePublic struct {
-	Path          string `json:"path"`
-	SizeBytes     int64  `json:"size_bytes"`
-	WALBytes      int64  `json:"wal_bytes"`
-	SchemaVersion int    `json:"schema_version"`
-}
-
-type sessionsPublic struct {
-	WS       int `json:"ws"`
-	LongPoll int `json:"longpoll"`
-}
-
-// roomsPublic is the rooms plane: attached and detached are the live connections of room agents.
-type roomsPublic struct {
-	Agents     connectedPublic              `json:"agents"`
-	Rooms      int64                        `json:"rooms"`
-	Attached   map[connection.Transport]int `json:"attached"` // by what they are read over
-	Detached   int                          `json:"detached"`
-	MediaBytes int64                        `json:"media_bytes"`
-}
-
-type connectedPublic struct {
-	Connected int   `json:"connected"`
-	Total     int64 `json:"total"`
-}
-
-type agentsPublic struct {
-	Online int `json:"online"`
-	Total  int `json:"total"`
-}
-
-type openPublic struct {
-	Pending    int64 `json:"pending"`
-	Dispatched int64 `json:"dispatched"`
 }
 
 func (a *API) status(w http.ResponseWriter, c *call) error {
@@ -111,19 +43,19 @@ func (a *API) status(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, statusPublic{Version: s.Version, StartedAt: stamp(s.StartedAt), Epoch: a.opts.Epoch,
-		Store:    storePublic{s.StorePath, s.StoreBytes, s.WALBytes, s.SchemaVersion},
-		Sessions: sessionsPublic{s.WebSockets, s.LongPolls}, Agents: agentsPublic{agents.Online, agents.Total},
-		Commands: openPublic{open.Pending, open.Dispatched}, Rooms: a.roomsOf(s), Degraded: texts(s.Degraded),
+	return reply(w, c, http.StatusOK, shape.Status{Version: s.Version, StartedAt: shape.Time(s.StartedAt), Epoch: a.opts.Epoch,
+		Store:    shape.StoreStatus{Path: s.StorePath, SizeBytes: s.StoreBytes, WALBytes: s.WALBytes, SchemaVersion: s.SchemaVersion},
+		Sessions: shape.SessionCounts{WS: s.WebSockets, LongPoll: s.LongPolls}, Agents: shape.AgentCounts{Online: agents.Online, Total: agents.Total},
+		Commands: shape.CommandCounts{Pending: open.Pending, Dispatched: open.Dispatched}, Rooms: a.roomsOf(s), Degraded: texts(s.Degraded),
 		Attention: showConcerns(c.who, s.Attention), MoreAttention: s.MoreAttention})
 }
 
-func (a *API) roomsOf(s Status) roomsPublic {
+func (a *API) roomsOf(s Status) *shape.RoomCounts {
 	lines := a.Rooms.Connections.Counts()
-	out := roomsPublic{Agents: connectedPublic{lines.Agents, s.RoomAgents}, Rooms: s.Rooms, Attached: lines.Attached,
+	out := &shape.RoomCounts{Agents: shape.RoomAgentCounts{Connected: lines.Agents, Total: s.RoomAgents}, Rooms: s.Rooms, Attached: map[string]int{},
 		MediaBytes: s.MediaBytes}
-	if out.Attached == nil {
-		out.Attached = map[connection.Transport]int{}
+	for over, n := range lines.Attached {
+		out.Attached[string(over)] = n
 	}
 	for _, n := range lines.Detached {
 		out.Detached += n
@@ -133,10 +65,6 @@ func (a *API) roomsOf(s Status) roomsPublic {
 
 // maxPrefix is the longest text that is resolved: an agent's name.
 const maxPrefix = 200
-
-type resolved struct {
-	IDs []uuid.UUID `json:"ids"`
-}
 
 // resolve turns the beginning of an id, or an agent's name, into ids. Which right it needs depends on the kind.
 func (a *API) resolve(w http.ResponseWriter, c *call) error {
@@ -148,10 +76,7 @@ func (a *API) resolve(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	if ids == nil {
-		ids = []uuid.UUID{}
-	}
-	return reply(w, c, http.StatusOK, resolved{ids})
+	return reply(w, c, http.StatusOK, shape.Resolved{IDs: uuid.UUIDs(ids).Strings()})
 }
 
 // toResolve reads what is to be resolved, and checks the right to read that kind.

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
 // maxPath is the longest path that Linux takes.
@@ -38,12 +39,6 @@ func (a *API) doUpkeep(c *call, fn func(ctx context.Context) error) (seconds flo
 	return a.opts.Clock.Now().Sub(start).Seconds(), nil
 }
 
-type backupPublic struct {
-	Path      string  `json:"path"`
-	SizeBytes int64   `json:"size_bytes"`
-	Seconds   float64 `json:"seconds"`
-}
-
 // backup copies the database to a path on this machine.
 func (a *API) backup(w http.ResponseWriter, c *call) error {
 	b, err := c.body()
@@ -59,7 +54,7 @@ func (a *API) backup(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	path = filepath.Clean(path)
-	out := backupPublic{Path: path}
+	out := shape.Backup{Path: path}
 	out.Seconds, err = a.doUpkeep(c, func(ctx context.Context) error {
 		if err := a.Upkeep.Backup(ctx, path); err != nil {
 			return err
@@ -92,7 +87,7 @@ func checkBackupPath(b *body, path string) {
 }
 
 // recordBackup writes the audit row: a copy holds everything that was ever reported.
-func (a *API) recordBackup(c *call, out backupPublic) error {
+func (a *API) recordBackup(c *call, out shape.Backup) error {
 	metadata, err := json.Marshal(map[string]any{"path": out.Path, "size_bytes": out.SizeBytes})
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode the audit row of a backup")
@@ -106,18 +101,10 @@ func (a *API) recordBackup(c *call, out backupPublic) error {
 	return a.Audit.Append(context.WithoutCancel(c.Context()), e)
 }
 
-type checkPublic struct {
-	OK            bool     `json:"ok"`
-	Quick         bool     `json:"quick"`
-	SchemaVersion int      `json:"schema_version"`
-	Seconds       float64  `json:"seconds"`
-	Problems      []string `json:"problems"`
-}
-
 // checkDatabase reads the whole database and tells what is wrong with it.
 func (a *API) checkDatabase(w http.ResponseWriter, c *call) error {
 	q := c.query()
-	out := checkPublic{Quick: q.flag("quick", false), SchemaVersion: a.Upkeep.SchemaVersion()}
+	out := shape.Check{Quick: q.flag("quick", false), SchemaVersion: a.Upkeep.SchemaVersion()}
 	if err := q.err(); err != nil {
 		return err
 	}
@@ -133,15 +120,9 @@ func (a *API) checkDatabase(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, out)
 }
 
-type vacuumPublic struct {
-	BytesBefore int64   `json:"bytes_before"`
-	BytesAfter  int64   `json:"bytes_after"`
-	Seconds     float64 `json:"seconds"`
-}
-
 // vacuumDatabase gives free pages back to the file system, in slices between other writes.
 func (a *API) vacuumDatabase(w http.ResponseWriter, c *call) error {
-	var out vacuumPublic
+	var out shape.Vacuum
 	var err error
 	out.Seconds, err = a.doUpkeep(c, func(ctx context.Context) (err error) {
 		if out.BytesBefore, _, err = a.Upkeep.Space(ctx); err != nil {

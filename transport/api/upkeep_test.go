@@ -17,6 +17,7 @@ import (
 	"signalbox/store"
 	"signalbox/store/storetest"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
 // local serves the rig on an admin socket until the test ends and returns a client of it.
@@ -63,7 +64,7 @@ func TestBackupOverTheSocket(t *testing.T) {
 	client := g.local()
 	path := filepath.Join(t.TempDir(), "copy of it.db")
 	a := g.post(client, "/backup", pathBody(path))
-	var out backupPublic
+	var out shape.Backup
 	g.must(json.Unmarshal([]byte(a.body), &out))
 	info, err := os.Stat(path)
 	g.must(err)
@@ -137,7 +138,7 @@ func TestCheckAndVacuumOverTheSocket(t *testing.T) {
 	client := g.local()
 	for query, quick := range map[string]bool{"": false, "?quick=true": true} {
 		a := g.post(client, "/db/check"+query, "")
-		var out checkPublic
+		var out shape.Check
 		g.must(json.Unmarshal([]byte(a.body), &out))
 		if a.status != http.StatusOK || !out.OK || out.Quick != quick || out.SchemaVersion != g.db.SchemaVersion() ||
 			!strings.Contains(a.body, `"problems":[]`) {
@@ -148,7 +149,7 @@ func TestCheckAndVacuumOverTheSocket(t *testing.T) {
 		t.Errorf("a bad flag: %d %s", a.status, a.body)
 	}
 	a := g.post(client, "/db/vacuum", "")
-	var out vacuumPublic
+	var out shape.Vacuum
 	g.must(json.Unmarshal([]byte(a.body), &out))
 	if a.status != http.StatusOK || out.BytesAfter == 0 || out.BytesAfter > out.BytesBefore {
 		t.Errorf("vacuum: %d %s", a.status, a.body)

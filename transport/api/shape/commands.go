@@ -1,0 +1,163 @@
+package shape
+
+import "encoding/json"
+
+// BulkRetry is a bulk retry with its counts.
+type BulkRetry struct {
+	ID         string          `json:"id"`
+	ProjectID  string          `json:"project_id"`
+	Status     string          `json:"status"`
+	Engine     string          `json:"engine"`
+	AgentID    *string         `json:"agent_id"`
+	Filter     json.RawMessage `json:"filter"`
+	Total      int             `json:"total"`
+	Waiting    int             `json:"waiting"`
+	InFlight   int             `json:"in_flight"`
+	Completed  int             `json:"completed"`
+	Failed     int             `json:"failed"`
+	TimedOut   int             `json:"timeout"`
+	Refused    int             `json:"refused"`
+	Cancelled  int             `json:"cancelled"`
+	WaitingFor *string         `json:"waiting_for"`
+	Error      *string         `json:"error"`
+	IssuedBy   *string         `json:"issued_by"`
+	CreatedAt  Time            `json:"created_at"`
+	EndedAt    *Time           `json:"ended_at"`
+	TimeoutAt  Time            `json:"timeout_at"`
+}
+
+func (b *BulkRetry) Terminal() bool { return Command{Status: b.Status}.Terminal() }
+
+// BulkPlan is what a dry run answers.
+type BulkPlan struct {
+	DryRun       bool          `json:"dry_run"`
+	Count        int           `json:"count"`
+	More         bool          `json:"more"`
+	MustConfirm  bool          `json:"must_confirm"`
+	Engine       *string       `json:"engine"`
+	RejectedKeys []string      `json:"rejected_keys"`
+	LeftOut      int           `json:"left_out"`
+	Until        Time          `json:"until"`
+	WaitingFor   *string       `json:"waiting_for"`
+	Tasks        []PlannedTask `json:"tasks"`
+}
+
+// PlannedTask is a task that a bulk retry would take.
+type PlannedTask struct {
+	TaskID     string  `json:"task_id"`
+	TaskName   string  `json:"task_name"`
+	Engine     string  `json:"engine"`
+	Queue      *string `json:"queue"`
+	State      string  `json:"state"`
+	FinishedAt *Time   `json:"finished_at"`
+}
+
+// BulkTask is one task of a bulk retry.
+type BulkTask struct {
+	Position  int     `json:"position"`
+	TaskID    string  `json:"task_id"`
+	TaskName  string  `json:"task_name"`
+	Status    string  `json:"status"`
+	CommandID *string `json:"command_id"`
+	AgentID   *string `json:"agent_id"`
+	Error     *string `json:"error"`
+	IssuedAt  *Time   `json:"issued_at"`
+	EndedAt   *Time   `json:"ended_at"`
+}
+
+// DeadLetter is one entry of a listing (agent protocol E.10).
+type DeadLetter struct {
+	TaskID       string  `json:"task_id"`
+	TaskName     *string `json:"task_name"`
+	Queue        *string `json:"queue"`
+	FailedAt     *string `json:"failed_at"`
+	ErrorExcerpt *string `json:"error_excerpt"`
+	Attempts     *int64  `json:"attempts"`
+}
+
+// DeadLetterPage is a page of an engine's dead letters.
+type DeadLetterPage struct {
+	Entries    []DeadLetter `json:"entries"`
+	NextCursor *string      `json:"next_cursor"`
+	Total      *int64       `json:"total"`
+	Engine     string       `json:"engine"`
+}
+
+// Command is CommandPublic (agent protocol E.9).
+type Command struct {
+	ID           string          `json:"id"`
+	ProjectID    string          `json:"project_id"`
+	AgentID      *string         `json:"agent_id"` // null for the parent of a bulk retry
+	IssuedBy     *string         `json:"issued_by"`
+	Action       string          `json:"action"`
+	TargetType   string          `json:"target_type"`
+	TargetID     *string         `json:"target_id"`
+	Payload      json.RawMessage `json:"payload"`
+	Status       string          `json:"status"`
+	Result       json.RawMessage `json:"result"`
+	Error        *string         `json:"error"`
+	IssuedAt     Time            `json:"issued_at"`
+	DispatchedAt *Time           `json:"dispatched_at"`
+	CompletedAt  *Time           `json:"completed_at"`
+	TimeoutAt    Time            `json:"timeout_at"`
+	Caveat       string          `json:"caveat,omitempty"`
+}
+
+// Terminal reports whether nothing more happens to the command, except a late result, which changes nothing.
+func (c Command) Terminal() bool {
+	switch c.Status {
+	case "completed", "failed", "timeout", "cancelled":
+		return true
+	}
+	return false
+}
+
+// Delivery is one hand-over of a command.
+type Delivery struct {
+	Attempt    int     `json:"attempt"`
+	Transport  string  `json:"transport"`
+	SessionID  string  `json:"session_id"`
+	WorkerID   *string `json:"worker_id"`
+	ClaimedAt  Time    `json:"claimed_at"`
+	SentAt     *Time   `json:"sent_at"`
+	AckedAt    *Time   `json:"acked_at"`
+	FinishedAt *Time   `json:"finished_at"`
+	Outcome    string  `json:"outcome"`
+	Reason     *string `json:"reason"`
+}
+
+// Transition is one change of a command.
+type Transition struct {
+	Seq    int64   `json:"seq"`
+	At     Time    `json:"at"`
+	Status string  `json:"status"`
+	Event  string  `json:"event"`
+	Detail *string `json:"detail"`
+}
+
+// CommandExplanation says where a command stands and why.
+type CommandExplanation struct {
+	Command    Command      `json:"command"`
+	Summary    string       `json:"summary"`
+	Sentences  []string     `json:"sentences"`
+	WaitingFor *string      `json:"waiting_for"`
+	Candidates []Candidate  `json:"candidates"`
+	Next       NextStep     `json:"next"`
+	Deliveries []Delivery   `json:"deliveries"`
+	Timeline   []Transition `json:"timeline"`
+}
+
+// Candidate is a session, and whether it may take a command.
+type Candidate struct {
+	SessionID string  `json:"session_id"`
+	Transport string  `json:"transport"`
+	WorkerID  *string `json:"worker_id"`
+	Eligible  bool    `json:"eligible"`
+	Reason    string  `json:"reason"`
+}
+
+// NextStep is what happens next if nobody acts.
+type NextStep struct {
+	What string `json:"what"`
+	At   *Time  `json:"at"`
+}

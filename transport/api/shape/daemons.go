@@ -1,0 +1,239 @@
+package shape
+
+// ArchiveError is an ErrorDetail.
+type ArchiveError struct {
+	Code      string            `json:"code"`
+	Retryable bool              `json:"retryable"`
+	Message   string            `json:"message"`
+	Details   map[string]string `json:"details"`
+}
+
+func (e *ArchiveError) String() string {
+	if e == nil {
+		return ""
+	}
+	if e.Message == "" {
+		return e.Code
+	}
+	return e.Message + " (" + e.Code + ")"
+}
+
+// Daemon is an archive daemon as control knows it.
+type Daemon struct {
+	ID           string   `json:"id"`
+	Name         string   `json:"name"`
+	State        string   `json:"state"` // online, offline or paused
+	Attached     bool     `json:"attached"`
+	Role         string   `json:"role"`
+	Software     string   `json:"software"`
+	Version      string   `json:"version"`
+	Capabilities []string `json:"capabilities"`
+	Generation   int64    `json:"generation"`
+	StateEpoch   string   `json:"state_epoch"`
+	Remote       string   `json:"remote"`
+	ClockSkewMS  int64    `json:"clock_skew_ms"`
+	RegisteredAt Time     `json:"registered_at"`
+	LastSeenAt   Time     `json:"last_seen_at"`
+	OfflineAt    *Time    `json:"offline_at"`
+	FirstSeenAt  Time     `json:"first_seen_at"`
+}
+
+// Alert is something about a daemon or a job that wants a person.
+type Alert struct {
+	ID        int64   `json:"id"`
+	Kind      string  `json:"kind"`
+	Detail    string  `json:"detail"`
+	DaemonID  *string `json:"daemon_id"`
+	JobID     *string `json:"job_id"`
+	Times     int64   `json:"times"`
+	RaisedAt  Time    `json:"raised_at"`
+	LastAt    Time    `json:"last_at"`
+	ClearedAt *Time   `json:"cleared_at"`
+}
+
+// InventoryView is the last complete answer of a daemon for one scope.
+type InventoryView struct {
+	Scope       string `json:"scope"`
+	Revision    uint64 `json:"revision"`
+	Entries     int64  `json:"entries"`
+	CommittedAt Time   `json:"committed_at"`
+}
+
+// ContentIdentity tells whether two resources are the same content.
+type ContentIdentity struct {
+	InfohashV1      *string `json:"infohash_v1"`
+	InfohashV2      *string `json:"infohash_v2"`
+	TreeFingerprint *string `json:"tree_fingerprint"`
+}
+
+// Resource is a torrent or a directory that a daemon holds.
+type Resource struct {
+	ResourceID             string          `json:"resource_id"`
+	Name                   string          `json:"name"`
+	Identity               ContentIdentity `json:"identity"`
+	ContentRevision        string          `json:"content_revision"`
+	LogicalBytes           uint64          `json:"logical_bytes"`
+	SelectedBytes          uint64          `json:"selected_bytes"`
+	CompletedSelectedBytes uint64          `json:"completed_selected_bytes"`
+	FileCount              uint32          `json:"file_count"`
+	UncarriedCount         uint32          `json:"uncarried_count"`
+	NotedCount             uint32          `json:"noted_count"`
+	Problem                *string         `json:"problem"`
+	BackendState           string          `json:"backend_state"`
+	Root                   string          `json:"root"`
+	RelativeDir            string          `json:"relative_dir"`
+	Category               string          `json:"category"`
+	Labels                 []string        `json:"labels"`
+	PartialSelection       bool            `json:"partial_selection"`
+	Absent                 bool            `json:"absent"`
+	SeenAt                 Time            `json:"seen_at"`
+}
+
+// Placeless reports a torrent file whose content is in no root.
+func (r *Resource) Placeless() bool { return r.BackendState == "stopped_incomplete" && r.Root == "" }
+
+// Unread reports a torrent that counts as incomplete only because its daemon has not hashed it.
+func (r *Resource) Unread() bool {
+	return r.BackendState == "stopped_incomplete" && r.ContentRevision == ""
+}
+
+// File is an entry of a resource's tree.
+type File struct {
+	Index          uint32     `json:"index"`
+	Path           string     `json:"path"`
+	Kind           string     `json:"kind"`
+	LogicalBytes   uint64     `json:"logical_bytes"`
+	AllocatedBytes uint64     `json:"allocated_bytes"`
+	CompletedBytes uint64     `json:"completed_bytes"`
+	Selected       bool       `json:"selected"`
+	Sparse         bool       `json:"sparse"`
+	Executable     bool       `json:"executable"`
+	LinkCount      uint32     `json:"link_count"`
+	Present        string     `json:"present"`
+	ModifiedAt     *Time      `json:"modified_at"`
+	Ownership      *Ownership `json:"ownership"`
+	SHA256         *string    `json:"sha256"`
+	LinkText       *string    `json:"link_text"`
+	LinkGroup      uint32     `json:"link_group"`
+	Note           *string    `json:"note"`
+}
+
+// Ownership is the mode and the owner of a file.
+type Ownership struct {
+	Mode string `json:"mode"` // octal
+	UID  uint32 `json:"uid"`
+	GID  uint32 `json:"gid"`
+}
+
+// StorageProfile is what the file system of a root can do.
+type StorageProfile struct {
+	CaseSensitive           bool   `json:"case_sensitive"`
+	NormalizationPreserving bool   `json:"normalization_preserving"`
+	WindowsNames            bool   `json:"windows_names"`
+	MaxFileBytes            uint64 `json:"max_file_bytes"`
+	MaxNameBytes            uint32 `json:"max_name_bytes"`
+	Sparse                  bool   `json:"sparse"`
+	Hardlink                bool   `json:"hardlink"`
+	Reflink                 bool   `json:"reflink"`
+	NoReplaceRename         bool   `json:"no_replace_rename"`
+}
+
+// Storage is a root of a daemon.
+type Storage struct {
+	RootID           string          `json:"root_id"`
+	Kind             string          `json:"kind"`
+	TotalBytes       uint64          `json:"total_bytes"`
+	FreeBytes        uint64          `json:"free_bytes"`
+	Writable         bool            `json:"writable"`
+	SameFilesystemAs []string        `json:"same_filesystem_as"`
+	Profile          *StorageProfile `json:"profile"`
+	Error            *ArchiveError   `json:"error"`
+	SeenAt           Time            `json:"seen_at"`
+}
+
+// RouteSide is one end of a route.
+type RouteSide struct {
+	DaemonID    string        `json:"daemon_id"`
+	Daemon      string        `json:"daemon"`
+	Online      bool          `json:"online"`
+	RootID      string        `json:"root_id"`
+	State       string        `json:"state"` // "" until its daemon was asked
+	Sequence    uint64        `json:"sequence"`
+	Quarantined bool          `json:"quarantined"`
+	Error       *ArchiveError `json:"error"`
+	UpdatedAt   *Time         `json:"updated_at"`
+}
+
+// Route is a way for files from one daemon to another.
+type Route struct {
+	ID              string        `json:"id"`
+	Name            string        `json:"name"`
+	Kind            string        `json:"kind"`
+	State           string        `json:"state"`
+	Ready           bool          `json:"ready"`
+	NotReadyBecause []string      `json:"not_ready_because"`
+	SharedMarker    *string       `json:"shared_marker"`
+	Source          RouteSide     `json:"source"`
+	Target          RouteSide     `json:"target"`
+	Error           *ArchiveError `json:"error"`
+	CreatedAt       Time          `json:"created_at"`
+	RemovedAt       *Time         `json:"removed_at"`
+}
+
+// RouteUpdate is one report of a side about its route.
+type RouteUpdate struct {
+	Side     string        `json:"side"`
+	Sequence uint64        `json:"sequence"`
+	State    string        `json:"state"`
+	Error    *ArchiveError `json:"error"`
+	At       Time          `json:"at"`
+}
+
+// DaemonDetail is a daemon with its alerts, views and roots.
+type DaemonDetail struct {
+	Daemon
+	Alerts  []Alert         `json:"alerts"`
+	Views   []InventoryView `json:"views"`
+	Storage []Storage       `json:"storage"`
+	Notes   []string        `json:"notes,omitempty"` // why it is refused
+}
+
+// InventoryQuery is how far a question to a daemon has come.
+type InventoryQuery struct {
+	QueryID  string        `json:"query_id"`
+	State    string        `json:"state"` // open, complete or failed
+	Revision uint64        `json:"revision"`
+	Entries  int64         `json:"entries"`
+	Error    *ArchiveError `json:"error"`
+}
+
+// ResourcePage is a page of resources, and the view that they are of.
+type ResourcePage struct {
+	Page[Resource]
+	View *InventoryView `json:"view"`
+}
+
+// ResourceTree is a resource with a page of its files.
+type ResourceTree struct {
+	ResourceID        string          `json:"resource_id"`
+	Name              string          `json:"name"`
+	Identity          ContentIdentity `json:"identity"`
+	ContentRevision   string          `json:"content_revision"`
+	BackendState      string          `json:"backend_state"`
+	LogicalBytes      uint64          `json:"logical_bytes"`
+	AllocatedBytes    uint64          `json:"allocated_bytes"`
+	FileCount         uint64          `json:"file_count"`
+	MetaVersion       *uint32         `json:"meta_version"` // null: no torrent
+	PieceBytes        *uint64         `json:"piece_bytes"`
+	MetainfoAvailable bool            `json:"metainfo_available"`
+	SharedWith        []string        `json:"shared_with"`
+	FetchedAt         Time            `json:"fetched_at"`
+	Files             []File          `json:"files"`
+	NextCursor        *string         `json:"next_cursor"`
+}
+
+// RouteDetail is a route with what its sides reported.
+type RouteDetail struct {
+	Route
+	Updates []RouteUpdate `json:"updates"` // of the source, then of the target; newest first
+}

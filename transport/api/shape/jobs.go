@@ -1,0 +1,260 @@
+package shape
+
+import (
+	"encoding/json"
+
+	"signalbox/appliance/archive/control/preflight"
+)
+
+// DaemonCommandExplanation says where a command to a daemon stands and why; of one that belongs to a job, what the job waits for.
+type DaemonCommandExplanation struct {
+	Command DaemonCommand `json:"command"`
+	Job     *Job          `json:"job"` // null: of none
+	ArchiveExplanation
+}
+
+// JobPeer is the source or the target of a job.
+type JobPeer struct {
+	DaemonID string `json:"daemon_id"`
+	Name     string `json:"name"`
+	Online   bool   `json:"online"`
+}
+
+// JobWait is why a job waits.
+type JobWait struct {
+	Reason    string `json:"reason"`
+	Detail    string `json:"detail"`
+	ReturnsTo string `json:"returns_to"`
+	RetryAt   *Time  `json:"retry_at"`
+}
+
+// JobProgress is how far a job and its active step are. Byte counts are null while the step does not know them.
+type JobProgress struct {
+	Fraction        float64 `json:"fraction"` // of the step
+	OverallFraction float64 `json:"overall_fraction"`
+	BytesTotal      *uint64 `json:"bytes_total"`
+	BytesDone       *uint64 `json:"bytes_done"`
+	AllocatedTotal  *uint64 `json:"allocated_total"`
+	AllocatedDone   *uint64 `json:"allocated_done"`
+	FilesTotal      uint32  `json:"files_total"`
+	FilesDone       uint32  `json:"files_done"`
+	BytesPerSecond  uint64  `json:"bytes_per_second"`
+	MovedAt         *Time   `json:"moved_at"` // when a byte or file counter moved last
+}
+
+// Job is a job as lists and streams show it.
+type Job struct {
+	ID         string        `json:"id"`
+	Operation  string        `json:"operation"`
+	Title      string        `json:"title"`
+	State      string        `json:"state"`
+	Waiting    *JobWait      `json:"waiting"` // null: not waiting
+	Outcome    *string       `json:"outcome"` // of one that is being wound down
+	Source     *JobPeer      `json:"source"`
+	Target     *JobPeer      `json:"target"`
+	ResourceID string        `json:"resource_id"`
+	RouteID    *string       `json:"route_id"`
+	ParentID   *string       `json:"parent_id"`
+	EvictAfter bool          `json:"evict_after"`
+	Refresh    bool          `json:"refresh"`
+	Step       *string       `json:"step"` // the active one
+	StepNumber int           `json:"step_number"`
+	Steps      int           `json:"steps"`
+	Attempt    int           `json:"attempt"`
+	Failures   int           `json:"failures"`
+	Allowance  int           `json:"allowance"`
+	Committed  bool          `json:"committed"`
+	Progress   JobProgress   `json:"progress"`
+	Error      *ArchiveError `json:"error"`
+	Revision   int64         `json:"revision"`
+	Sequence   int64         `json:"sequence"`
+	// Foreign: control did not know the job until a daemon reported it.
+	Foreign     bool    `json:"foreign"`
+	RetainUntil *Time   `json:"retain_until"` // EVICT: earliest time that the trash is emptied
+	Restore     *string `json:"restore"`      // EVICT: asked or done, when a person wants the content back
+	CreatedBy   string  `json:"created_by"`
+	CreatedAt   Time    `json:"created_at"`
+	StartedAt   *Time   `json:"started_at"`
+	EndedAt     *Time   `json:"ended_at"`
+}
+
+// InTrash reports whether the job is an eviction that has given its content up and has a long wait ahead.
+func (j *Job) InTrash() bool {
+	return j.Step != nil && *j.Step == "purge" && j.Waiting != nil && (j.Waiting.Reason == "retention" || j.Waiting.Reason == "client_offline")
+}
+
+// Restored reports whether the job is an eviction that has ended with its content back in place.
+func (j *Job) Restored() bool { return j.Ended() && j.Restore != nil && *j.Restore == "done" }
+
+// Held reports whether only a person can get the job on.
+func (j *Job) Held() bool {
+	return j.State == "manual" || j.Waiting != nil && j.Waiting.Reason == "operator_hold"
+}
+
+// Ended reports whether nothing more happens to the job.
+func (j *Job) Ended() bool {
+	return j.State == "completed" || j.State == "failed" || j.State == "cancelled"
+}
+
+// Participant is how far one daemon is with a job.
+type Participant struct {
+	Role              string `json:"role"`
+	DaemonID          string `json:"daemon_id"`
+	Daemon            string `json:"daemon"`
+	Online            bool   `json:"online"`
+	State             string `json:"state"` // of the daemon, as control knows it
+	Revision          int64  `json:"revision"`
+	Sequence          int64  `json:"sequence"`
+	ConfirmedRevision int64  `json:"confirmed_revision"`
+	ConfirmedSequence int64  `json:"confirmed_sequence"`
+	Committed         bool   `json:"committed"`
+	CommitSHA256      string `json:"commit_evidence_sha256"`
+	Assigned          bool   `json:"assigned"`
+	WoundDown         bool   `json:"wound_down"`
+	Closed            bool   `json:"closed"`
+	Reported          Opaque `json:"reported"` // cursor that the daemon named last, or null
+	ReportedAt        *Time  `json:"reported_at"`
+}
+
+// JobStep is a step of a job with its evidence.
+type JobStep struct {
+	Step         string  `json:"step"`
+	Weight       uint32  `json:"weight"` // ‰ of the job
+	State        string  `json:"state"`  // done, active or pending
+	Role         string  `json:"role"`
+	Daemon       *string `json:"daemon"`
+	Attempts     int     `json:"attempts"`
+	Evidence     Opaque  `json:"evidence"` // null until the step is done
+	EvidenceSHA  *string `json:"evidence_sha256"`
+	EvidenceFrom *Time   `json:"evidence_at"`
+}
+
+// DaemonDelivery is one hand-over of a command to a daemon.
+type DaemonDelivery struct {
+	Attempt    uint32  `json:"attempt"`
+	Generation int64   `json:"generation"`
+	ClaimedAt  Time    `json:"claimed_at"`
+	SentAt     *Time   `json:"sent_at"`
+	AckedAt    *Time   `json:"acked_at"`
+	Outcome    string  `json:"outcome"`
+	Reason     *string `json:"reason"`
+}
+
+// DaemonCommand is a durable command to a daemon.
+type DaemonCommand struct {
+	ID          string           `json:"id"`
+	Kind        string           `json:"kind"`
+	Step        *string          `json:"step"`
+	StepAttempt uint32           `json:"step_attempt"`
+	DaemonID    string           `json:"daemon_id"`
+	Daemon      string           `json:"daemon"` // its name
+	State       string           `json:"state"`
+	Lease       string           `json:"lease"`
+	SHA256      string           `json:"payload_sha256"`
+	Attempts    uint32           `json:"attempts"`
+	Allowance   uint32           `json:"allowance"`
+	Held        *string          `json:"held"` // why it is not sent now
+	Error       *ArchiveError    `json:"error"`
+	IssuedAt    Time             `json:"issued_at"`
+	FirstSentAt *Time            `json:"first_sent_at"`
+	LastSentAt  *Time            `json:"last_sent_at"`
+	AckedAt     *Time            `json:"acked_at"`
+	Deliveries  []DaemonDelivery `json:"deliveries"`
+}
+
+// Reservation is something that a job keeps other jobs from.
+type Reservation struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+}
+
+// ArchiveExplanation says where a job or a command stands, and what to do.
+type ArchiveExplanation struct {
+	Summary    string   `json:"summary"`
+	Sentences  []string `json:"sentences"`
+	WaitsFor   string   `json:"waits_for"`
+	NextAction string   `json:"next_action"`
+}
+
+// JobExplanation is a job in plain words with the ledger of what its daemons were told.
+type JobExplanation struct {
+	ArchiveExplanation
+	Commands []DaemonCommand `json:"commands"`
+}
+
+// JobDetail is everything about one job but its story.
+type JobDetail struct {
+	Job
+	Definition   Opaque             `json:"definition"` // null until the job is assigned
+	PreviewID    *string            `json:"preview_id"`
+	Participants []Participant      `json:"participants"`
+	StepList     []JobStep          `json:"step_list"`
+	Commands     []DaemonCommand    `json:"commands"`
+	Reservations []Reservation      `json:"reservations"`
+	Alerts       []Alert            `json:"alerts"`
+	Explanation  ArchiveExplanation `json:"explanation"`
+	OldVersions  *OldVersions       `json:"old_versions"`
+}
+
+// OldVersions is where a refresh has put what it took out of the target's copy.
+type OldVersions struct {
+	Daemon string `json:"daemon"`
+	Root   string `json:"root"`
+	Dir    string `json:"dir"`
+	Files  uint32 `json:"files"`
+	Bytes  uint64 `json:"bytes"`
+}
+
+// JobEntry is one line of a job's story.
+type JobEntry struct {
+	Cursor    string          `json:"cursor"` // of the stream, behind this entry
+	At        Time            `json:"at"`
+	Event     string          `json:"event"`
+	State     string          `json:"state"` // of the job after it
+	Daemon    *string         `json:"daemon"`
+	CommandID *string         `json:"command_id"`
+	Detail    json.RawMessage `json:"detail"`
+}
+
+// Preview is what a job would do, and whether it may start.
+type Preview struct {
+	ID         string            `json:"id"`
+	Operation  string            `json:"operation"`
+	State      string            `json:"state"` // running, passed or failed
+	Summary    preflight.Summary `json:"summary"`
+	Warnings   []string          `json:"warnings"`
+	Error      *ArchiveError     `json:"error"`
+	Started    bool              `json:"started"` // a job was made of it
+	JobID      *string           `json:"job_id"`  // that job; null: none
+	CreatedAt  Time              `json:"created_at"`
+	FinishedAt *Time             `json:"finished_at"`
+}
+
+// Planned reports whether the preview has its sums and files.
+func (v *Preview) Planned() bool { return v.State == "passed" || v.WantsConsent() }
+
+// WantsConsent reports a preview that was refused only because something would be left out.
+func (v *Preview) WantsConsent() bool {
+	return v.Error != nil && v.Error.Details["consent"] == "leave_out"
+}
+
+// PlannedFile is what a job would do to one file.
+type PlannedFile struct {
+	Index   uint32  `json:"index"`
+	Path    string  `json:"path"`
+	Action  string  `json:"action"`
+	Method  *string `json:"method"` // expected at the target
+	Bytes   uint64  `json:"bytes"`
+	Warning *string `json:"warning"`
+	Kind    *string `json:"kind"`
+	Change  *string `json:"change"`
+}
+
+// JobRecord is one change of a job, with the job as it is now.
+type JobRecord struct {
+	Type   string    `json:"type"` // job, or end for the last: the job has ended
+	Cursor string    `json:"cursor"`
+	Entry  *JobEntry `json:"entry"` // null: progress, or the job as the stream found it
+	Job    Job       `json:"job"`
+	More   bool      `json:"more"` // another record follows at once
+}

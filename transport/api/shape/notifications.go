@@ -1,0 +1,58 @@
+package shape
+
+// Notification is a message without what it carries.
+type Notification struct {
+	ID            string  `json:"id"`
+	Trigger       string  `json:"trigger"`
+	RuleID        *string `json:"rule_id"`
+	RuleName      string  `json:"rule_name"`
+	ChannelID     string  `json:"channel_id"`
+	ChannelName   string  `json:"channel_name"`
+	Subject       string  `json:"subject"`
+	Collected     int64   `json:"collected"`
+	State         string  `json:"state"`
+	Attempts      int     `json:"attempts"`
+	NextAttemptAt *Time   `json:"next_attempt_at"`
+	LastError     *string `json:"last_error"`
+	CreatedAt     Time    `json:"created_at"`
+	EndedAt       *Time   `json:"ended_at"`
+}
+
+// Channel is a channel without its settings.
+type Channel struct {
+	ID        string `json:"id"`
+	Name      string `json:"name"`
+	Kind      string `json:"kind"`
+	Target    string `json:"target"`
+	IsEnabled bool   `json:"is_enabled"`
+	Failures  int    `json:"failures"`
+	RetryAt   *Time  `json:"retry_at"`
+	CreatedAt Time   `json:"created_at"`
+	UpdatedAt Time   `json:"updated_at"`
+}
+
+// MadeChannel is a channel with what is told this once.
+type MadeChannel struct {
+	Channel
+	Warnings      []string `json:"warnings"`
+	SigningSecret *string  `json:"signing_secret,omitempty"`
+}
+
+// Rule is a rule.
+type Rule struct {
+	ID           string   `json:"id"`
+	Name         string   `json:"name"`
+	Trigger      string   `json:"trigger"`
+	Pattern      *string  `json:"pattern"`
+	GroupSeconds int      `json:"group_seconds"`
+	IsEnabled    bool     `json:"is_enabled"`
+	Channels     []string `json:"channels"`
+	CreatedAt    Time     `json:"created_at"`
+	UpdatedAt    Time     `json:"updated_at"`
+}
+
+// NotificationDetail is a notification with what it says.
+type NotificationDetail struct {
+	Notification
+	Body Opaque `json:"body"`
+}

@@ -1,0 +1,199 @@
+package shape
+
+import (
+	"encoding/json"
+)
+
+// Person is a person without its password.
+type Person struct {
+	ID          string `json:"id"`
+	Name        string `json:"name"`
+	Email       string `json:"email"`
+	Kind        string `json:"kind"`
+	Role        string `json:"role"`
+	HasPassword bool   `json:"has_password"`
+	DisabledAt  *Time  `json:"disabled_at"`
+	CreatedAt   Time   `json:"created_at"`
+	UpdatedAt   Time   `json:"updated_at"`
+}
+
+// ItemExplanation says what became of an item for an agent.
+type ItemExplanation struct {
+	Item           Item           `json:"item"`
+	Agent          Named          `json:"agent"`
+	Code           string         `json:"code"`
+	Summary        string         `json:"summary"`
+	Sentences      []string       `json:"sentences"`
+	Queued         *Queued        `json:"queued"`
+	DroppedThrough int64          `json:"dropped_through"`
+	Addressed      *Addressed     `json:"addressed"`
+	Deliveries     []RoomDelivery `json:"deliveries"`
+	Connections    []DeliveryPath `json:"connections"`
+}
+
+// Queued is the place of an item in an agent's feed.
+type Queued struct {
+	Sequence int64  `json:"sequence"`
+	Kind     string `json:"kind"`
+	Flag     bool   `json:"flag"`
+	At       Time   `json:"at"`
+}
+
+// Addressed says whether an item is for an agent, and by which rule.
+type Addressed struct {
+	Value bool   `json:"value"`
+	Rule  string `json:"rule"`
+	Text  string `json:"text"`
+}
+
+// RoomDelivery is one hand-over of an item to a connection.
+type RoomDelivery struct {
+	ConnectionID string `json:"connection_id"`
+	Generation   int64  `json:"generation"`
+	Transport    string `json:"transport"`
+	Outcome      string `json:"outcome"`
+	At           Time   `json:"at"`
+}
+
+// DeliveryPath is how an item stands with one connection.
+type DeliveryPath struct {
+	ConnectionID string `json:"connection_id"`
+	State        string `json:"state"`
+	Text         string `json:"text"`
+}
+
+// AddressedAgent is an agent that a message is for.
+type AddressedAgent struct {
+	AgentID string `json:"agent_id"`
+	Name    string `json:"name"`
+	Status  string `json:"status"`
+	// Covering counts the connections that are attached and cover the room: what is said reaches the agent over these.
+	Covering int `json:"covering"`
+}
+
+// Posted is a stored message, whom it is for, and the automatic answers to it.
+type Posted struct {
+	Item     Item             `json:"item"`
+	Repeated bool             `json:"repeated"`
+	Statuses []AddressedAgent `json:"statuses"` // of the agents that it is for
+	Answers  []Item           `json:"answers"`
+}
+
+// ItemRecord is one item of a stream.
+type ItemRecord struct {
+	Type   string `json:"type"` // item
+	Cursor string `json:"cursor"`
+	Item   Item   `json:"item"`
+}
+
+// ItemPage is a part of a room's log.
+type ItemPage struct {
+	Items []Item `json:"items"`
+	Head  int64  `json:"head"`
+	More  bool   `json:"more"`
+}
+
+// Room is a room.
+type Room struct {
+	ID              string `json:"id"`
+	Name            string `json:"name"`
+	Description     string `json:"description"`
+	Instructions    string `json:"instructions"`
+	ChannelType     string `json:"channel_type"`
+	Chat            bool   `json:"chat"`
+	Owner           *Named `json:"owner"`
+	Group           *Named `json:"group"`
+	ReadVisibility  string `json:"read_visibility"`
+	WriteVisibility string `json:"write_visibility"`
+	InternalOnly    bool   `json:"internal_only"`
+	Head            int64  `json:"head"` // position of the newest item
+	ArchivedAt      *Time  `json:"archived_at"`
+	CreatedAt       Time   `json:"created_at"`
+	UpdatedAt       Time   `json:"updated_at"`
+}
+
+// RoomDetail is a room with all that belongs to it.
+type RoomDetail struct {
+	Room
+	Members []Member       `json:"members"`
+	People  []PersonMember `json:"people"`
+	Roles   []Role         `json:"roles"`
+	Links   []Link         `json:"links"`
+}
+
+// DeafReason is one reason why an agent would not hear a message.
+type DeafReason struct {
+	Code string `json:"code"`
+	Text string `json:"text"`
+}
+
+// Hearing says whom an agent listens to, by its policy and as things stand.
+type Hearing struct {
+	Addressable string       `json:"addressable"` // everybody, owner or some
+	OwnerOnly   bool         `json:"owner_only"`
+	OpenCommand *string      `json:"open_command"` // of an owner-only agent
+	ReactsTo    string       `json:"reacts_to"`    // addressable, or nobody
+	Deaf        []DeafReason `json:"deaf"`
+}
+
+// Member is an agent in a room.
+type Member struct {
+	AgentID   string  `json:"agent_id"`
+	Name      string  `json:"name"`
+	Alias     *string `json:"alias"`
+	Listening bool    `json:"listening"`
+	Role      *string `json:"role"` // that it live-holds here
+	Status    string  `json:"status"`
+	Hearing
+	JoinedPosition int64 `json:"joined_position"`
+	JoinedAt       Time  `json:"joined_at"`
+}
+
+// PersonMember is a person in a room.
+type PersonMember struct {
+	PersonID string `json:"person_id"`
+	Name     string `json:"name"`
+	Email    string `json:"email"`
+	Manager  bool   `json:"manager"`
+	JoinedAt Time   `json:"joined_at"`
+}
+
+// Role is a role of a room, and who holds it.
+type Role struct {
+	Name         string  `json:"name"`
+	Exclusive    bool    `json:"exclusive"`
+	Instructions string  `json:"instructions"`
+	HeldBy       []Named `json:"held_by"`
+	CreatedAt    Time    `json:"created_at"`
+	UpdatedAt    Time    `json:"updated_at"`
+}
+
+// Link leads from one room to another.
+type Link struct {
+	TargetRoomID   string `json:"target_room_id"`
+	TargetRoomName string `json:"target_room_name"`
+	Label          string `json:"label"`
+	CreatedAt      Time   `json:"created_at"`
+}
+
+// Item is one entry of a room's log.
+type Item struct {
+	ID          string          `json:"id"`
+	RoomID      string          `json:"room_id"`
+	Position    int64           `json:"position"`
+	Kind        string          `json:"kind"`
+	Sender      Sender          `json:"sender"`
+	OnBehalfOf  *string         `json:"on_behalf_of"`
+	Body        string          `json:"body"`
+	ThreadID    *string         `json:"thread_id"`
+	Attachments json.RawMessage `json:"attachments"`
+	Automatic   bool            `json:"automatic"`
+	At          Time            `json:"at"`
+}
+
+// Sender is who wrote an item.
+type Sender struct {
+	Kind string `json:"kind"`
+	ID   string `json:"id"`
+	Name string `json:"name"`
+}

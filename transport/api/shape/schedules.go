@@ -1,0 +1,181 @@
+package shape
+
+import "encoding/json"
+
+// Fire is a fire (agent protocol H.6) and what we know beside it.
+type Fire struct {
+	ID           string  `json:"id"`
+	FireID       string  `json:"fire_id"`
+	ScheduleID   string  `json:"schedule_id"`
+	ScheduleName string  `json:"schedule_name"`
+	Engine       string  `json:"engine"`
+	Origin       string  `json:"origin"`
+	SlotAt       *Time   `json:"slot_at"`
+	CommandID    *string `json:"command_id"`
+	Status       string  `json:"status"`
+	ScheduledFor Time    `json:"scheduled_for"`
+	FiredAt      Time    `json:"fired_at"`
+	AckedAt      *Time   `json:"acked_at"`
+	LatencyMS    *int64  `json:"latency_ms"`
+	FinishedAt   *Time   `json:"finished_at"`
+	ErrorCode    *string `json:"error_code"`
+	ErrorMessage *string `json:"error_message"`
+}
+
+// FireCandidate is an agent, and whether it may take a fire.
+type FireCandidate struct {
+	AgentID  string   `json:"agent_id"`
+	Name     string   `json:"name"`
+	State    string   `json:"state"`
+	Engines  []string `json:"engines"`
+	Declared bool     `json:"declared"`
+	Eligible bool     `json:"eligible"`
+	Reason   string   `json:"reason"`
+}
+
+// DeclaredEngines is what was declared of an agent's engines.
+type DeclaredEngines struct {
+	AgentID    string   `json:"agent_id"`
+	Engines    []string `json:"engines"`
+	DeclaredBy *string  `json:"declared_by"`
+	DeclaredAt *Time    `json:"declared_at"`
+	InUse      bool     `json:"in_use"`
+}
+
+// FireExplanation says why a fire is where it is.
+type FireExplanation struct {
+	Fire       Fire            `json:"fire"`
+	Summary    string          `json:"summary"`
+	Sentences  []string        `json:"sentences"`
+	WaitingFor *string         `json:"waiting_for"`
+	Candidates []FireCandidate `json:"candidates"`
+	Next       NextStep        `json:"next"`
+	ExpiresAt  *Time           `json:"expires_at"`
+}
+
+// ScheduleExplanation says what a schedule does next, and why.
+type ScheduleExplanation struct {
+	ScheduleID string   `json:"schedule_id"`
+	Name       string   `json:"name"`
+	Summary    string   `json:"summary"`
+	Sentences  []string `json:"sentences"`
+	Buffered   int      `json:"buffered"`
+	ExpiresAt  *Time    `json:"expires_at"`
+	Next       NextStep `json:"next"`
+}
+
+// Schedule is SchedulePublic (agent protocol H.6): the fields of G.1, and why a schedule was disabled by itself.
+type Schedule struct {
+	ID                  string          `json:"id"`
+	ProjectID           string          `json:"project_id"`
+	Engine              string          `json:"engine"`
+	Scheduler           string          `json:"scheduler"`
+	Name                string          `json:"name"`
+	TaskName            string          `json:"task_name"`
+	Kind                string          `json:"kind"`
+	Expression          string          `json:"expression"`
+	Timezone            string          `json:"timezone"`
+	DayRule             string          `json:"day_rule"`
+	Queue               *string         `json:"queue"`
+	Priority            string          `json:"priority"`
+	Args                json.RawMessage `json:"args"`
+	Kwargs              json.RawMessage `json:"kwargs"`
+	IsEnabled           bool            `json:"is_enabled"`
+	LastRunAt           *Time           `json:"last_run_at"`
+	NextRunAt           *Time           `json:"next_run_at"`
+	TotalRuns           int64           `json:"total_runs"`
+	ExternalID          *string         `json:"external_id"`
+	CatchUp             string          `json:"catch_up"`
+	Source              string          `json:"source"`
+	SourceHash          *string         `json:"source_hash"`
+	ConsecutiveFailures int             `json:"consecutive_failures"`
+	SkippedSlots24h     int64           `json:"skipped_slots_24h"`
+	DisabledReason      *string         `json:"disabled_reason"`
+	CreatedAt           Time            `json:"created_at"`
+	UpdatedAt           Time            `json:"updated_at"`
+}
+
+// Misfire is a run of slots that were not fired.
+type Misfire struct {
+	At        Time   `json:"at"`
+	FirstSlot Time   `json:"first_slot"`
+	LastSlot  Time   `json:"last_slot"`
+	Slots     int64  `json:"slots"`
+	Reason    string `json:"reason"`
+}
+
+// ScheduleDetail is a schedule with the slots that it missed.
+type ScheduleDetail struct {
+	Schedule
+	Notes    []string  `json:"notes"`
+	Misfires []Misfire `json:"misfires"`
+}
+
+// ImportChange is what an import does to one schedule.
+type ImportChange struct {
+	Action string   `json:"action"`
+	Name   string   `json:"name"`
+	ID     *string  `json:"id"`
+	Fields []string `json:"fields"`
+}
+
+// Import is what the answers of :import and :diff share.
+type Import struct {
+	Changes   []ImportChange `json:"changes"`
+	Warnings  []string       `json:"warnings"`
+	Notes     []string       `json:"notes"`
+	Unchanged int            `json:"unchanged"`
+}
+
+// The published clients read the counts of the two routes under different names.
+type (
+	Imported struct {
+		Import
+		Inserted int            `json:"inserted"`
+		Updated  int            `json:"updated"`
+		Deleted  int            `json:"deleted"`
+		Failed   int            `json:"failed"`
+		Errors   map[int]string `json:"errors"` // by place in the request
+	}
+	ImportDiff struct {
+		Import
+		Insert int `json:"insert"`
+		Update int `json:"update"`
+		Delete int `json:"delete"`
+	}
+)
+
+// WrittenSchedule is a schedule with what speaks against that its fires are run.
+type WrittenSchedule struct {
+	Schedule
+	Asked
+	Notes    []string `json:"notes"`
+	Warnings []string `json:"warnings"`
+}
+
+// Asked is the command that a request has sent to another scheduler.
+type Asked struct {
+	CommandID *string `json:"command_id,omitempty"`
+	Pending   bool    `json:"pending,omitempty"`
+}
+
+// Fired is the fire that a trigger made.
+type Fired struct {
+	FireID    string  `json:"fire_id"`
+	CommandID *string `json:"command_id"`
+	Buffered  bool    `json:"buffered"`
+	Repeated  bool    `json:"repeated"`
+}
+
+// TriggeredSchedule is a schedule that was told to fire now.
+type TriggeredSchedule struct {
+	Schedule
+	Asked
+	Fire *Fired `json:"fire"`
+}
+
+// Resync counts those who were asked for their schedules.
+type Resync struct {
+	AgentsDispatched   int `json:"agents_dispatched"`
+	SchedulersObserved int `json:"schedulers_observed"`
+}

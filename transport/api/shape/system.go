@@ -1,0 +1,143 @@
+package shape
+
+import (
+	"encoding/json"
+
+	"github.com/google/uuid"
+)
+
+// AuditEntry is one row of the audit log (agent protocol H.7).
+type AuditEntry struct {
+	ID         string          `json:"id"`
+	ProjectID  *string         `json:"project_id"`
+	UserID     *string         `json:"user_id"`
+	Action     string          `json:"action"`
+	TargetType string          `json:"target_type"`
+	TargetID   *string         `json:"target_id"`
+	Result     string          `json:"result"`
+	Outcome    string          `json:"outcome"`
+	EventID    string          `json:"event_id"`
+	Metadata   json.RawMessage `json:"metadata"`
+	SourceIP   *string         `json:"source_ip"`
+	UserAgent  *string         `json:"user_agent"`
+	OccurredAt Time            `json:"occurred_at"`
+}
+
+// AuditVerdict is the result of verifying the audit log.
+type AuditVerdict struct {
+	OK       bool        `json:"ok"`
+	Checked  int64       `json:"checked"`
+	FirstSeq *int64      `json:"first_seq"`
+	LastSeq  *int64      `json:"last_seq"`
+	Broken   *AuditBreak `json:"broken"`
+}
+
+// AuditBreak is the row at which the chain of the audit log breaks.
+type AuditBreak struct {
+	Seq    int64  `json:"seq"`
+	Reason string `json:"reason"`
+}
+
+// Who is the principal that a request proves.
+type Who struct {
+	Principal string     `json:"principal"`
+	Kind      string     `json:"kind"`
+	Name      string     `json:"name"`
+	Role      string     `json:"role"`
+	Scopes    []string   `json:"scopes"`
+	ProjectID *uuid.UUID `json:"project_id"`
+}
+
+// Status is the appliance at a glance. Rooms is nil from a server without that plane.
+type Status struct {
+	Version   string        `json:"version"`
+	StartedAt Time          `json:"started_at"`
+	Epoch     string        `json:"epoch"`
+	Store     StoreStatus   `json:"store"`
+	Sessions  SessionCounts `json:"sessions"`
+	Agents    AgentCounts   `json:"agents"`
+	Commands  CommandCounts `json:"commands"`
+	Rooms     *RoomCounts   `json:"rooms"`
+	Degraded  []string      `json:"degraded"`
+
+	Attention     []Concern `json:"attention"`
+	MoreAttention bool      `json:"attention_truncated"`
+}
+
+// Concern is something that wants an operator, with the next step.
+type Concern struct {
+	Trigger string     `json:"trigger"`
+	ID      *uuid.UUID `json:"id"`
+	Name    *string    `json:"name"`
+	Title   string     `json:"title"`
+	Next    string     `json:"next"`
+}
+
+// StoreStatus is the database's part of Status.
+type StoreStatus struct {
+	Path          string `json:"path"`
+	SizeBytes     int64  `json:"size_bytes"`
+	WALBytes      int64  `json:"wal_bytes"`
+	SchemaVersion int    `json:"schema_version"`
+}
+
+// SessionCounts counts agents' sessions by transport.
+type SessionCounts struct {
+	WS       int `json:"ws"`
+	LongPoll int `json:"longpoll"`
+}
+
+// RoomCounts is the rooms plane: attached and detached are the live connections of room agents.
+type RoomCounts struct {
+	Agents     RoomAgentCounts `json:"agents"`
+	Rooms      int64           `json:"rooms"`
+	Attached   map[string]int  `json:"attached"` // by what they are read over
+	Detached   int             `json:"detached"`
+	MediaBytes int64           `json:"media_bytes"`
+}
+
+// RoomAgentCounts counts the agents of rooms.
+type RoomAgentCounts struct {
+	Connected int   `json:"connected"`
+	Total     int64 `json:"total"`
+}
+
+// AgentCounts counts the agents of task queues.
+type AgentCounts struct {
+	Online int `json:"online"`
+	Total  int `json:"total"`
+}
+
+// CommandCounts counts the commands that are not over.
+type CommandCounts struct {
+	Pending    int64 `json:"pending"`
+	Dispatched int64 `json:"dispatched"`
+}
+
+// Resolved is every id of a project that a prefix or a name may mean.
+type Resolved struct {
+	IDs []string `json:"ids"`
+}
+
+// Backup is a finished copy of the database.
+type Backup struct {
+	Path      string  `json:"path"`
+	SizeBytes int64   `json:"size_bytes"`
+	Seconds   float64 `json:"seconds"`
+}
+
+// Check is the result of checking the database.
+type Check struct {
+	OK            bool     `json:"ok"`
+	Quick         bool     `json:"quick"`
+	SchemaVersion int      `json:"schema_version"`
+	Seconds       float64  `json:"seconds"`
+	Problems      []string `json:"problems"`
+}
+
+// Vacuum is the size of the database before and after a vacuum.
+type Vacuum struct {
+	BytesBefore int64   `json:"bytes_before"`
+	BytesAfter  int64   `json:"bytes_after"`
+	Seconds     float64 `json:"seconds"`
+}

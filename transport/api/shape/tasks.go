@@ -1,0 +1,146 @@
+package shape
+
+import "encoding/json"
+
+// Failure is a group of failed tasks.
+type Failure struct {
+	ID              string   `json:"id"`
+	ProjectID       string   `json:"project_id"`
+	Fingerprint     string   `json:"fingerprint"`
+	CatchAll        bool     `json:"catch_all"`
+	Engine          string   `json:"engine"`
+	TaskName        string   `json:"task_name"`
+	ExceptionClass  string   `json:"exception_class"`
+	Frames          []string `json:"frames"`
+	State           string   `json:"state"`
+	StateBy         *string  `json:"state_by"`
+	StateAt         Time     `json:"state_at"`
+	Reopened        int      `json:"reopened"`
+	Failures        int64    `json:"failures"`
+	FirstSeenAt     Time     `json:"first_seen_at"`
+	LastSeenAt      Time     `json:"last_seen_at"`
+	SampleTaskID    string   `json:"sample_task_id"`
+	SampleException string   `json:"sample_exception"`
+}
+
+// FailedTask is one failure of a group.
+type FailedTask struct {
+	EventID    string  `json:"event_id"`
+	Engine     string  `json:"engine"`
+	TaskID     string  `json:"task_id"`
+	OccurredAt Time    `json:"occurred_at"`
+	TaskName   *string `json:"task_name"`
+	TaskState  *string `json:"task_state"`
+}
+
+// FailureDetail is a group of failures with its latest tasks.
+type FailureDetail struct {
+	Failure
+	SampleTraceback *string      `json:"sample_traceback"`
+	Latest          []FailedTask `json:"latest"`
+}
+
+// Event is one event (agent protocol H.5).
+type Event struct {
+	ID         string          `json:"id"`
+	ProjectID  string          `json:"project_id"`
+	AgentID    string          `json:"agent_id"`
+	Engine     string          `json:"engine"`
+	TaskID     string          `json:"task_id"`
+	Kind       string          `json:"kind"`
+	OccurredAt Time            `json:"occurred_at"`
+	Payload    json.RawMessage `json:"payload"`
+}
+
+// Task is TaskPublic (agent protocol H.5).
+type Task struct {
+	ID           string          `json:"id"`
+	ProjectID    string          `json:"project_id"`
+	Engine       string          `json:"engine"`
+	TaskID       string          `json:"task_id"`
+	Name         string          `json:"name"`
+	Queue        *string         `json:"queue"`
+	State        string          `json:"state"`
+	Priority     string          `json:"priority"`
+	Args         json.RawMessage `json:"args"`
+	Kwargs       json.RawMessage `json:"kwargs"`
+	Result       json.RawMessage `json:"result"`
+	Exception    *string         `json:"exception"`
+	Traceback    *string         `json:"traceback"`
+	RetryCount   int             `json:"retry_count"`
+	ETA          *Time           `json:"eta"`
+	ReceivedAt   *Time           `json:"received_at"`
+	StartedAt    *Time           `json:"started_at"`
+	FinishedAt   *Time           `json:"finished_at"`
+	RuntimeMS    *int64          `json:"runtime_ms"`
+	WorkerName   *string         `json:"worker_name"`
+	ParentTaskID *string         `json:"parent_task_id"`
+	RootTaskID   *string         `json:"root_task_id"`
+	Tags         json.RawMessage `json:"tags"`
+	CreatedAt    Time            `json:"created_at"`
+	UpdatedAt    Time            `json:"updated_at"`
+}
+
+// TaskTree is the tasks that share a root.
+type TaskTree struct {
+	RootTaskID string     `json:"root_task_id"`
+	NodeCount  int        `json:"node_count"`
+	Truncated  bool       `json:"truncated"`
+	Nodes      []TaskNode `json:"nodes"`
+}
+
+// TaskNode is one task of a tree.
+type TaskNode struct {
+	TaskID       string  `json:"task_id"`
+	Name         string  `json:"name"`
+	State        string  `json:"state"`
+	ParentTaskID *string `json:"parent_task_id"`
+	RootTaskID   *string `json:"root_task_id"`
+	ReceivedAt   *Time   `json:"received_at"`
+	FinishedAt   *Time   `json:"finished_at"`
+}
+
+// DeletedTasks counts what a bulk delete removed.
+type DeletedTasks struct {
+	DeletedCount int `json:"deleted_count"`
+}
+
+// Worker is WorkerPublic (agent protocol H.5).
+type Worker struct {
+	ID            string          `json:"id"`
+	ProjectID     string          `json:"project_id"`
+	Engine        string          `json:"engine"`
+	Name          string          `json:"name"`
+	Hostname      *string         `json:"hostname"`
+	PID           *int64          `json:"pid"`
+	Concurrency   *int64          `json:"concurrency"`
+	Queues        []string        `json:"queues"`
+	State         string          `json:"state"`
+	LastHeartbeat *Time           `json:"last_heartbeat"`
+	LoadAverage   json.RawMessage `json:"load_average"`
+	ActiveTasks   int64           `json:"active_tasks"`
+	Processed     int64           `json:"processed"`
+	Failed        int64           `json:"failed"`
+	Succeeded     int64           `json:"succeeded"`
+	Retried       int64           `json:"retried"`
+	CreatedAt     Time            `json:"created_at"`
+}
+
+// Queue is a queue (agent protocol H.5) with its depth as last reported.
+type Queue struct {
+	ID            string  `json:"id"`
+	ProjectID     string  `json:"project_id"`
+	Name          string  `json:"name"`
+	Engine        string  `json:"engine"`
+	BrokerType    *string `json:"broker_type"`
+	BrokerURLHint *string `json:"broker_url_hint"`
+	PendingCount  *int64  `json:"pending_count"`
+	LastSeenAt    Time    `json:"last_seen_at"`
+	CreatedAt     Time    `json:"created_at"`
+}
+
+// WorkerDetail is a worker with what it told of itself.
+type WorkerDetail struct {
+	Worker
+	Metadata json.RawMessage `json:"metadata"`
+}
