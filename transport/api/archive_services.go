@@ -24,12 +24,6 @@ type ArchiveDaemons interface {
 	Dismiss(ctx context.Context, alertNo int64) error
 }
 
-// ArchiveCommands knows what daemons were and are to be told; *command.Queue is one.
-type ArchiveCommands interface {
-	Find(ctx context.Context, low, high uuid.UUID) ([]uuid.UUID, error)
-	Explain(ctx context.Context, id uuid.UUID) (command.Explanation, error)
-}
-
 // ArchiveInventory asks daemons and keeps their answers; *inventory.Inventory is one.
 type ArchiveInventory interface {
 	Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
@@ -73,7 +67,6 @@ type ArchivePreviews interface {
 
 var (
 	_ ArchiveDaemons   = (*registry.Registry)(nil)
-	_ ArchiveCommands  = (*command.Queue)(nil)
 	_ ArchiveInventory = (*inventory.Inventory)(nil)
 	_ ArchiveRoutes    = (*ways.Routes)(nil)
 	_ ArchiveJobs      = (*job.Engine)(nil)
@@ -83,7 +76,7 @@ var (
 // Archive are the services of the archive plane; all nil where the plane is turned off.
 type Archive struct {
 	Daemons   ArchiveDaemons
-	Commands  ArchiveCommands
+	Commands  *command.Queue
 	Inventory ArchiveInventory
 	Routes    ArchiveRoutes
 	Jobs      ArchiveJobs

@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"time"
 
@@ -13,27 +12,6 @@ import (
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
-
-// Notifications keeps channels, rules and the outbox; *notify.Service is one.
-type Notifications interface {
-	Kind(name notify.Kind) (*notify.ChannelKind, error)
-	Channels(ctx context.Context, projectNo int64) ([]notify.Channel, error)
-	CreateChannel(ctx context.Context, who agent.Principal, projectNo int64, n notify.NewChannel) (notify.Made, error)
-	UpdateChannel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, p notify.ChannelPatch) (notify.Made, error)
-	DeleteChannel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) error
-	SendTest(ctx context.Context, who agent.Principal, p agent.Project, channel uuid.UUID) (notify.Notification, error)
-	Send(ctx context.Context, who agent.Principal, p agent.Project, channel uuid.UUID, subject, text string) (notify.Notification, error)
-	Await(ctx context.Context, n notify.Notification, most time.Duration) (notify.Notification, error)
-	Rules(ctx context.Context, projectNo int64) ([]notify.Rule, error)
-	CreateRule(ctx context.Context, who agent.Principal, projectNo int64, r notify.Rule) (notify.Rule, error)
-	UpdateRule(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, p notify.RulePatch) (notify.Rule, error)
-	DeleteRule(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) error
-	List(ctx context.Context, projectNo int64, f notify.Filter, page agent.Page) ([]notify.Notification, error)
-	Get(ctx context.Context, projectNo int64, id uuid.UUID) (notify.Notification, error)
-	Retry(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (notify.Notification, error)
-}
-
-var _ Notifications = (*notify.Service)(nil)
 
 const groupNotifications = "Notifications"
 

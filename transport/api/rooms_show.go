@@ -44,7 +44,7 @@ func showLink(l *directory.LinkView) shape.Link {
 }
 
 // covering describes the live connections of an agent for one room.
-func covering(conns RoomConnections, agentNo, roomNo int64) []explain.Connection {
+func covering(conns *connection.Registry, agentNo, roomNo int64) []explain.Connection {
 	infos := conns.List(agentNo)
 	if len(infos) == 0 {
 		return nil

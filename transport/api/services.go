@@ -16,42 +16,11 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
-	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )
 
-// Directory keeps projects, agents and API keys; *agent.Directory is one.
-type Directory interface {
-	AuthenticateAPIKey(ctx context.Context, authorizationHeader string) (agent.Principal, error)
-	RecordRefusal(ctx context.Context, e audit.Entry) error
-
-	GetProject(ctx context.Context, slug string, includeArchived bool) (agent.Project, error)
-	ListProjects(ctx context.Context, includeArchived bool) ([]agent.Project, error)
-	CreateProject(ctx context.Context, who agent.Principal, n agent.NewProject) (agent.Project, error)
-	UpdateProject(ctx context.Context, who agent.Principal, slug string, p agent.ProjectPatch) (agent.Project, error)
-	ActivateProject(ctx context.Context, who agent.Principal, slug string) (agent.Project, error)
-	ArchiveProject(ctx context.Context, who agent.Principal, slug string) error
-
-	ListAgents(ctx context.Context, projectNo int64, includeRevoked bool) ([]agent.Agent, error)
-	GetAgent(ctx context.Context, projectNo int64, id uuid.UUID) (agent.Agent, error)
-	MintAgent(ctx context.Context, who agent.Principal, slug, name string) (agent.Minted, error)
-	RevokeAgent(ctx context.Context, who agent.Principal, slug string, id uuid.UUID) error
-	AgentSecret(ctx context.Context, who agent.Principal, slug string, id uuid.UUID) (secret.Text, error)
-	AgentHealth(ctx context.Context, projectNo int64, id uuid.UUID) ([]agent.AgentSample, error)
-	AgentLosses(ctx context.Context, projectNo int64, id uuid.UUID) ([]agent.AgentLoss, error)
-	AgentWorkers(ctx context.Context, projectNo int64, id uuid.UUID) ([]agent.AgentWorker, error)
-	CountAgents(ctx context.Context) (agent.AgentCounts, error)
-	ResolveAgents(ctx context.Context, projectNo int64, text string) ([]uuid.UUID, error)
-
-	CreateAPIKey(ctx context.Context, who agent.Principal, n agent.NewAPIKey) (agent.APIKey, secret.Text, error)
-	ListAPIKeys(ctx context.Context, who agent.Principal) ([]agent.APIKey, error)
-	RevokeAPIKey(ctx context.Context, who agent.Principal, id uuid.UUID) error
-	RevokeAPIKeyAndHandOver(ctx context.Context, who agent.Principal, id uuid.UUID) error
-	ResolveAPIKeys(ctx context.Context, who agent.Principal, prefix string) ([]uuid.UUID, error)
-}
-
-// Commands issues, ends and explains commands; *agent.Commands is one.
+// Commands issues, ends and explains commands; *command.Commands is one.
 type Commands interface {
 	Issue(ctx context.Context, who agent.Principal, r command.IssueRequest) (command.Issued, error)
 	Cancel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (command.Command, error)
@@ -76,7 +45,7 @@ type BulkRetries interface {
 	Cancel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (bulkretry.BulkRetry, error)
 }
 
-// Records reads and deletes what agents reported; *agent.Records is one.
+// Records reads and deletes what agents reported; *task.Records is one.
 type Records interface {
 	ListEvents(ctx context.Context, projectNo int64, f task.EventFilter, page agent.Page) ([]task.Event, error)
 	StreamEvents(ctx context.Context, projectNo, after int64, f task.EventFilter, limit int) (task.EventStream, error)
@@ -107,14 +76,6 @@ type Schedules interface {
 	Resync(ctx context.Context, who agent.Principal, projectNo int64) (schedule.Resynced, error)
 }
 
-// Failures groups failed tasks; *failure.Service does.
-type Failures interface {
-	List(ctx context.Context, projectNo int64, f failure.Filter, page agent.Page) ([]failure.Group, error)
-	Show(ctx context.Context, projectNo int64, id uuid.UUID, limit int) (failure.Group, []failure.Failure, error)
-	Resolve(ctx context.Context, projectNo int64, prefix string) ([]uuid.UUID, error)
-	SetState(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, to failure.State) (failure.Group, error)
-}
-
 // Fires shows and explains fires of schedules, and keeps what is declared of agents' engines; *fire.Fires does.
 type Fires interface {
 	List(ctx context.Context, projectNo int64, f fire.Filter, page agent.Page) ([]fire.Fire, error)
@@ -131,10 +92,8 @@ type Fires interface {
 }
 
 var (
-	_ Directory = (*agent.Directory)(nil)
 	_ Commands  = (*command.Commands)(nil)
 	_ Records   = (*task.Records)(nil)
-	_ Failures  = (*failure.Service)(nil)
 	_ Schedules = (*schedule.Schedules)(nil)
 	_ Fires     = (*fire.Fires)(nil)
 )
@@ -202,12 +161,13 @@ type Status struct {
 }
 
 // Services are what the surface speaks to. All but Archive are needed.
+// A service is an interface only where something stands in for it: the lane of searches, or a test.
 type Services struct {
 	BulkRetries   BulkRetries
-	Directory     Directory
+	Directory     *agent.Directory
 	Commands      Commands
 	Records       Records
-	Failures      Failures
+	Failures      *failure.Service
 	Schedules     Schedules
 	Fires         Fires
 	Audit         AuditLog
@@ -217,7 +177,7 @@ type Services struct {
 	Upkeep        Upkeep
 	Hub           *wake.Hub
 	Rooms         RoomServices
-	Notifications Notifications
+	Notifications *notify.Service
 	Archive       Archive // may be empty: then the routes of the archive plane answer that it is turned off
 }
 
