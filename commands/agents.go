@@ -33,49 +33,32 @@ func newAgentsListCommand(opts *options) *cobra.Command {
 		Short: "List agents",
 		Example: `  signalbox agents list
   signalbox agents list --state online --project payments --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			if revoked {
-				query.Set("include_revoked", "true")
-			}
-			var all []record[shape.Agent]
-			if err := s.get(cmd.Context(), s.path("agents"), query, &all); err != nil {
-				return err
-			}
-			agents := keep(all, f.limit, func(a shape.Agent) bool { return f.state == "" || a.State == f.state })
-			if opts.json {
-				return opts.out.document(field{"items", agents}, field{"next_cursor", nil})
-			}
-			rows := make([][]string, 0, len(agents))
-			for _, a := range agents {
-				rows = append(rows, []string{a.V.Name, agentState(a.V), dash(strings.Join(a.V.EngineAdapters, ",")),
-					dash(text(a.V.HostName)), dash(text(a.V.AgentVersion)), opts.out.when(a.V.LastSeenAt), a.V.ID})
-			}
-			return opts.out.table([]string{"NAME", "STATE", "ENGINES", "HOST", "VERSION", "LAST SEEN", "ID"}, rows)
-		},
+		RunE: runList(opts, listing[shape.Agent]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Agent], error) {
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				query := url.Values{}
+				if revoked {
+					query.Set("include_revoked", "true")
+				}
+				var all []record[shape.Agent]
+				err = s.get(cmd.Context(), s.path("agents"), query, &all)
+				return onePage(keep(all, f.limit, func(a shape.Agent) bool { return f.state == "" || a.State == f.state }), err)
+			},
+			header: []string{"NAME", "STATE", "ENGINES", "HOST", "VERSION", "LAST SEEN", "ID"},
+			row: func(a shape.Agent) []string {
+				return []string{a.Name, agentState(a), dash(strings.Join(a.EngineAdapters, ",")),
+					dash(text(a.HostName)), dash(text(a.AgentVersion)), opts.out.when(a.LastSeenAt), a.ID}
+			},
+		}),
 	}
 	f.addState(cmd, "online", "offline", "unknown")
 	f.addLimit(cmd)
 	cmd.Flags().BoolVar(&revoked, "revoked", false, "include revoked agents")
 	return cmd
-}
-
-// keep filters a list the server sends whole, up to limit rows.
-func keep[T any](all []record[T], limit int, match func(T) bool) []record[T] {
-	kept := []record[T]{}
-	for _, r := range all {
-		if len(kept) < limit && match(r.V) {
-			kept = append(kept, r)
-		}
-	}
-	return kept
 }
 
 func agentState(a shape.Agent) string {

@@ -88,26 +88,20 @@ func newAPIKeysListCommand(opts *options) *cobra.Command {
 		Short: "List API keys",
 		Example: `  signalbox apikeys list
   signalbox apikeys list --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			var keys []record[shape.APIKey]
-			if err := c.get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(keys)}, field{"next_cursor", nil})
-			}
-			table := make([][]string, 0, len(keys))
-			for _, r := range keys {
-				k := r.V
-				table = append(table, []string{k.Name, k.Prefix, k.Role, dash(text(k.ProjectID)), opts.out.when(&k.CreatedAt),
-					opts.out.when(k.ExpiresAt), opts.out.when(k.LastUsedAt), k.ID})
-			}
-			return opts.out.table([]string{"NAME", "PREFIX", "ROLE", "PROJECT", "CREATED", "EXPIRES", "LAST USED", "ID"}, table)
-		},
+		RunE: runList(opts, listing[shape.APIKey]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.APIKey], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				return fetchAll[shape.APIKey](cmd.Context(), c, "/api-keys", nil)
+			},
+			header: []string{"NAME", "PREFIX", "ROLE", "PROJECT", "CREATED", "EXPIRES", "LAST USED", "ID"},
+			row: func(k shape.APIKey) []string {
+				return []string{k.Name, k.Prefix, k.Role, dash(text(k.ProjectID)), opts.out.when(&k.CreatedAt),
+					opts.out.when(k.ExpiresAt), opts.out.when(k.LastUsedAt), k.ID}
+			},
+		}),
 	}
 }
 

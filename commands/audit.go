@@ -32,38 +32,30 @@ func newAuditListCommand(opts *options) *cobra.Command {
 with the rows that belong to no project.`,
 		Example: `  signalbox audit list --since 1d
   signalbox audit list --project payments --action command.issue --outcome deny --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			since, err := f.sinceTime(opts.now())
-			if err != nil {
-				return err
-			}
-			c, path, err := opts.auditRoute(cmd)
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			for key, value := range map[string]string{"action_prefix": f.action, "outcome": outcome, "user_id": user,
-				"since": since, "cursor": f.cursor} {
-				setNonEmpty(query, key, value)
-			}
-			rows, next, err := list[shape.AuditEntry](cmd.Context(), c, path, query, f.limit)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				a := r.V
-				table = append(table, []string{opts.out.when(&a.OccurredAt), a.Action, dash(a.Outcome), dash(text(a.UserID)),
-					dash(text(a.SourceIP)), dash(a.TargetType) + "/" + dash(text(a.TargetID)), cut(jsonText(a.Metadata), 80)})
-			}
-			return opts.out.table([]string{"OCCURRED", "ACTION", "OUTCOME", "BY", "FROM", "TARGET", "METADATA"}, table)
-		},
+		RunE: runList(opts, listing[shape.AuditEntry]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.AuditEntry], error) {
+				since, err := f.sinceTime(opts.now())
+				if err != nil {
+					return nil, err
+				}
+				c, path, err := opts.auditRoute(cmd)
+				if err != nil {
+					return nil, err
+				}
+				query := url.Values{}
+				for key, value := range map[string]string{"action_prefix": f.action, "outcome": outcome, "user_id": user,
+					"since": since} {
+					setNonEmpty(query, key, value)
+				}
+				return fetchPages[shape.AuditEntry](cmd.Context(), c, path, query, &f)
+			},
+			header: []string{"OCCURRED", "ACTION", "OUTCOME", "BY", "FROM", "TARGET", "METADATA"},
+			row: func(a shape.AuditEntry) []string {
+				return []string{opts.out.when(&a.OccurredAt), a.Action, dash(a.Outcome), dash(text(a.UserID)),
+					dash(text(a.SourceIP)), dash(a.TargetType) + "/" + dash(text(a.TargetID)), cut(jsonText(a.Metadata), 80)}
+			},
+		}),
 	}
 	cmd.Flags().StringVar(&f.action, "action", "", "only actions that start with this, such as command.issue")
 	f.addSince(cmd)

@@ -53,32 +53,24 @@ func newBulkRetriesListCommand(opts *options) *cobra.Command {
 		Example: `  signalbox bulk-retries list --open
   signalbox bulk-retries list --limit 10 --json`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			if open {
-				query.Set("open", "true")
-			}
-			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[shape.BulkRetry](cmd.Context(), s, s.path("bulk-retry-requests"), query, f.limit)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				table = append(table, []string{r.V.ID, r.V.Engine, r.V.Status, opts.out.when(&r.V.CreatedAt), cut(bulkProgress(&r.V), 100)})
-			}
-			return opts.out.table([]string{"ID", "ENGINE", "STATE", "STARTED", "PROGRESS"}, table)
-		},
+		RunE: runList(opts, listing[shape.BulkRetry]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.BulkRetry], error) {
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				query := url.Values{}
+				if open {
+					query.Set("open", "true")
+				}
+				return fetchPages[shape.BulkRetry](cmd.Context(), s, s.path("bulk-retry-requests"), query, &f)
+			},
+			header: []string{"ID", "ENGINE", "STATE", "STARTED", "PROGRESS"},
+			row: func(r shape.BulkRetry) []string {
+				return []string{r.ID, r.Engine, r.Status, opts.out.when(&r.CreatedAt), cut(bulkProgress(&r), 100)}
+			},
+		}),
 	}
 	cmd.Flags().BoolVar(&open, "open", false, "only those that have not ended")
 	f.addLimit(cmd)
@@ -134,16 +126,15 @@ to an agent and can be retried again; one that timed out was, and may have been 
 			}
 			query := url.Values{}
 			setNonEmpty(query, "status", f.state)
-			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[shape.BulkTask](cmd.Context(), s, s.path("bulk-retry-requests", id, "tasks"), query, f.limit)
+			p, err := fetchPages[shape.BulkTask](cmd.Context(), s, s.path("bulk-retry-requests", id, "tasks"), query, &f)
 			if err != nil {
 				return err
 			}
 			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
+				return printPage(opts, p)
 			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
+			table := make([][]string, 0, len(p.Items))
+			for _, r := range p.Items {
 				table = append(table, []string{itoa(r.V.Position), r.V.TaskID, r.V.TaskName, r.V.Status, dash(text(r.V.CommandID)),
 					cut(text(r.V.Error), 80)})
 			}

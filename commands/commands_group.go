@@ -26,40 +26,35 @@ var commandStates = [...]string{"pending", "dispatched", "completed", "failed", 
 
 func newCommandsListCommand(opts *options) *cobra.Command {
 	var f filters
+	var names agentNames
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List commands, newest first",
 		Example: `  signalbox commands list --state pending
   signalbox commands list --agent web-1 --action retry_task --since 2h --limit 200 --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, query, err := opts.commandQuery(cmd, &f)
-			if err != nil {
-				return err
-			}
-			since, err := f.sinceTime(opts.now())
-			if err != nil {
-				return err
-			}
-			setNonEmpty(query, "since", since)
-			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[shape.Command](cmd.Context(), s, s.path("commands"), query, f.limit)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
-			}
-			names := agentNames{}
-			if len(rows) > 0 {
-				names = s.agentNames(cmd.Context())
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				table = append(table, []string{r.V.ID, r.V.Action, targetText(r.V), r.V.Status, dash(names.of(text(r.V.AgentID))),
-					opts.out.when(&r.V.IssuedAt), cut(text(r.V.Error), 60)})
-			}
-			return opts.out.table([]string{"ID", "ACTION", "TARGET", "STATE", "AGENT", "ISSUED", "ERROR"}, table)
-		},
+		RunE: runList(opts, listing[shape.Command]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Command], error) {
+				s, query, err := opts.commandQuery(cmd, &f)
+				if err != nil {
+					return nil, err
+				}
+				since, err := f.sinceTime(opts.now())
+				if err != nil {
+					return nil, err
+				}
+				setNonEmpty(query, "since", since)
+				p, err := fetchPages[shape.Command](cmd.Context(), s, s.path("commands"), query, &f)
+				if !opts.json && len(p.Items) > 0 {
+					names = s.agentNames(cmd.Context())
+				}
+				return p, err
+			},
+			header: []string{"ID", "ACTION", "TARGET", "STATE", "AGENT", "ISSUED", "ERROR"},
+			row: func(r shape.Command) []string {
+				return []string{r.ID, r.Action, targetText(r), r.Status, dash(names.of(text(r.AgentID))),
+					opts.out.when(&r.IssuedAt), cut(text(r.Error), 60)}
+			},
+		}),
 	}
 	f.addState(cmd, commandStates[:]...)
 	f.addAgent(cmd, opts)

@@ -35,33 +35,28 @@ func newConnectionsListCommand(opts *options) *cobra.Command {
 event (LAG), how it is attached, when it was last heard, and the client's version.`,
 		Example: `  signalbox connections list
   signalbox connections list --agent build-bot --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			if agent != "" {
-				id, err := c.find(cmd.Context(), kindRoomAgent, agent)
+		RunE: runList(opts, listing[shape.Connection]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Connection], error) {
+				c, err := opts.newClient()
 				if err != nil {
-					return err
+					return nil, err
 				}
-				query.Set("agent", id)
-			}
-			var conns []record[shape.Connection]
-			if err := c.get(cmd.Context(), "/connections", query, &conns); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(conns)}, field{"next_cursor", nil})
-			}
-			rows := make([][]string, 0, len(conns))
-			for _, r := range conns {
-				rows = append(rows, []string{r.V.Agent.Name, r.V.Scope + "/" + r.V.Filter, dash(claimNames(r.V)), attachment(r.V),
-					itoa(r.V.Cursor), itoa(r.V.Lag), beatAge(r.V), dash(clientText(r.V)), r.V.ConnectionID})
-			}
-			return opts.out.table([]string{"AGENT", "SCOPE/FILTER", "CLAIMS", "ATTACHED", "CURSOR", "LAG", "LAST BEAT", "CLIENT", "CONNECTION"}, rows)
-		},
+				query := url.Values{}
+				if agent != "" {
+					id, err := c.find(cmd.Context(), kindRoomAgent, agent)
+					if err != nil {
+						return nil, err
+					}
+					query.Set("agent", id)
+				}
+				return fetchAll[shape.Connection](cmd.Context(), c, "/connections", query)
+			},
+			header: []string{"AGENT", "SCOPE/FILTER", "CLAIMS", "ATTACHED", "CURSOR", "LAG", "LAST BEAT", "CLIENT", "CONNECTION"},
+			row: func(r shape.Connection) []string {
+				return []string{r.Agent.Name, r.Scope + "/" + r.Filter, dash(claimNames(r)), attachment(r),
+					itoa(r.Cursor), itoa(r.Lag), beatAge(r), dash(clientText(r)), r.ConnectionID}
+			},
+		}),
 	}
 	cmd.Flags().StringVar(&agent, "agent", "", "only of this agent: name, id or unique id prefix")
 	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeRoomAgents())

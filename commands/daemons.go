@@ -33,24 +33,19 @@ func newDaemonsListCommand(opts *options) *cobra.Command {
 		Short: "List archive daemons",
 		Example: `  signalbox daemons list
   signalbox daemons list --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			var rows []record[shape.Daemon]
-			if err := c.get(cmd.Context(), "/daemons", nil, &rows); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(rows)}, field{"next_cursor", nil})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				table = append(table, []string{r.V.Name, r.V.State, words(r.V.Role), r.V.Software, opts.out.when(&r.V.LastSeenAt), dash(r.V.Remote), r.V.ID})
-			}
-			return opts.out.table([]string{"NAME", "STATE", "ROLE", "SOFTWARE", "LAST SEEN", "FROM", "ID"}, table)
-		},
+		RunE: runList(opts, listing[shape.Daemon]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Daemon], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				return fetchAll[shape.Daemon](cmd.Context(), c, "/daemons", nil)
+			},
+			header: []string{"NAME", "STATE", "ROLE", "SOFTWARE", "LAST SEEN", "FROM", "ID"},
+			row: func(r shape.Daemon) []string {
+				return []string{r.Name, r.State, words(r.Role), r.Software, opts.out.when(&r.LastSeenAt), dash(r.Remote), r.ID}
+			},
+		}),
 	}
 }
 
@@ -180,27 +175,23 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 		Short: "List open alerts, newest first",
 		Example: `  signalbox daemons alerts list
   signalbox daemons alerts list --all --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if limit < 1 {
-				return usagef("--limit: must be at least 1, got %d", limit)
-			}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			query := url.Values{"limit": {strconv.Itoa(limit)}}
-			if all {
-				query.Set("cleared", "true")
-			}
-			var rows []record[shape.Alert]
-			if err := c.get(cmd.Context(), "/alerts", query, &rows); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(rows)}, field{"next_cursor", nil})
-			}
-			return opts.alertTable(values(rows))
-		},
+		RunE: runList(opts, listing[shape.Alert]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Alert], error) {
+				if limit < 1 {
+					return nil, usagef("--limit: must be at least 1, got %d", limit)
+				}
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				query := url.Values{"limit": {strconv.Itoa(limit)}}
+				if all {
+					query.Set("cleared", "true")
+				}
+				return fetchAll[shape.Alert](cmd.Context(), c, "/alerts", query)
+			},
+			show: opts.alertTable,
+		}),
 	}
 	show.Flags().BoolVar(&all, "all", false, "include closed ones")
 	show.Flags().IntVar(&limit, "limit", 50, "most rows to show")

@@ -53,33 +53,26 @@ func newEventsListCommand(opts *options) *cobra.Command {
 		Short: "List events, newest first",
 		Example: `  signalbox events list --kind task.failed --since 1h
   signalbox events list --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			since, err := f.sinceTime(opts.now())
-			if err != nil {
-				return err
-			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			query, err := f.query(cmd, s)
-			if err != nil {
-				return err
-			}
-			setNonEmpty(query, "since", since)
-			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[shape.Event](cmd.Context(), s, s.path("events"), query, f.limit)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
-			}
-			return opts.eventTable(rows)
-		},
+		RunE: runList(opts, listing[shape.Event]{
+			filters: &f.filters,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Event], error) {
+				since, err := f.sinceTime(opts.now())
+				if err != nil {
+					return nil, err
+				}
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				query, err := f.query(cmd, s)
+				if err != nil {
+					return nil, err
+				}
+				setNonEmpty(query, "since", since)
+				return fetchPages[shape.Event](cmd.Context(), s, s.path("events"), query, &f.filters)
+			},
+			show: opts.eventTable,
+		}),
 	}
 	f.add(cmd, opts)
 	f.addSince(cmd)
@@ -88,10 +81,10 @@ func newEventsListCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) eventTable(rows []record[shape.Event]) error {
+func (o *options) eventTable(rows []shape.Event) error {
 	table := make([][]string, 0, len(rows))
 	for _, r := range rows {
-		table = append(table, []string{o.out.when(&r.V.OccurredAt), r.V.Kind, r.V.Engine, dash(r.V.TaskID), cut(string(r.V.Payload), 100)})
+		table = append(table, []string{o.out.when(&r.OccurredAt), r.Kind, r.Engine, dash(r.TaskID), cut(string(r.Payload), 100)})
 	}
 	return o.out.table([]string{"OCCURRED", "KIND", "ENGINE", "TASK", "DATA"}, table)
 }

@@ -46,33 +46,25 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 		Short: "List groups of failed tasks, the last seen first",
 		Example: `  signalbox failures list --state open
   signalbox failures list --name billing.charge --since 1d --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			since, err := f.sinceTime(opts.now())
-			if err != nil {
-				return err
-			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			query := map[string][]string{}
-			for key, value := range map[string]string{"state": f.state, "engine": engine, "task_name": name, "since": since,
-				"cursor": f.cursor} {
-				setNonEmpty(query, key, value)
-			}
-			rows, next, err := list[shape.Failure](cmd.Context(), s, s.path("failures"), query, f.limit)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				g := r.V
+		RunE: runList(opts, listing[shape.Failure]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Failure], error) {
+				since, err := f.sinceTime(opts.now())
+				if err != nil {
+					return nil, err
+				}
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				query := map[string][]string{}
+				for key, value := range map[string]string{"state": f.state, "engine": engine, "task_name": name, "since": since} {
+					setNonEmpty(query, key, value)
+				}
+				return fetchPages[shape.Failure](cmd.Context(), s, s.path("failures"), query, &f)
+			},
+			header: []string{"GROUP", "STATE", "FAILURES", "LAST SEEN", "TASK", "EXCEPTION", "WHERE"},
+			row: func(g shape.Failure) []string {
 				task, where := g.Engine+":"+g.TaskName, "-"
 				if len(g.Frames) > 0 {
 					where = g.Frames[0]
@@ -80,11 +72,10 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 				if g.CatchAll {
 					task = otherFailures
 				}
-				table = append(table, []string{shortID(g.ID), g.State, itoa(g.Failures), opts.out.when(&g.LastSeenAt), task,
-					dash(g.ExceptionClass), cut(where, 60)})
-			}
-			return opts.out.table([]string{"GROUP", "STATE", "FAILURES", "LAST SEEN", "TASK", "EXCEPTION", "WHERE"}, table)
-		},
+				return []string{shortID(g.ID), g.State, itoa(g.Failures), opts.out.when(&g.LastSeenAt), task,
+					dash(g.ExceptionClass), cut(where, 60)}
+			},
+		}),
 	}
 	f.addState(cmd, "open", "resolved", "ignored")
 	f.addSince(cmd)

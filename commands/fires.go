@@ -39,43 +39,35 @@ func newFiresListCommand(opts *options) *cobra.Command {
 		Short: "List fires, newest first",
 		Example: `  signalbox fires list --state buffered
   signalbox fires list --schedule nightly-report --since 7d --limit 200 --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			since, err := f.sinceTime(opts.now())
-			if err != nil {
-				return err
-			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			setNonEmpty(query, "status", f.state)
-			setNonEmpty(query, "since", since)
-			setNonEmpty(query, "cursor", f.cursor)
-			if schedule != "" {
-				id, err := s.resolve(cmd.Context(), "schedule", schedule)
+		RunE: runList(opts, listing[shape.Fire]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Fire], error) {
+				since, err := f.sinceTime(opts.now())
 				if err != nil {
-					return err
+					return nil, err
 				}
-				query.Set("schedule_id", id)
-			}
-			rows, next, err := list[shape.Fire](cmd.Context(), s, s.path("fires"), query, f.limit)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				table = append(table, []string{shortID(r.V.FireID), r.V.ScheduleName, r.V.Status, r.V.Origin, opts.out.when(&r.V.ScheduledFor),
-					dash(latencyText(r.V.LatencyMS)), dash(cut(text(r.V.ErrorMessage), 60))})
-			}
-			return opts.out.table([]string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR"}, table)
-		},
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				query := url.Values{}
+				setNonEmpty(query, "status", f.state)
+				setNonEmpty(query, "since", since)
+				if schedule != "" {
+					id, err := s.resolve(cmd.Context(), "schedule", schedule)
+					if err != nil {
+						return nil, err
+					}
+					query.Set("schedule_id", id)
+				}
+				return fetchPages[shape.Fire](cmd.Context(), s, s.path("fires"), query, &f)
+			},
+			header: []string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR"},
+			row: func(r shape.Fire) []string {
+				return []string{shortID(r.FireID), r.ScheduleName, r.Status, r.Origin, opts.out.when(&r.ScheduledFor),
+					dash(latencyText(r.LatencyMS)), dash(cut(text(r.ErrorMessage), 60))}
+			},
+		}),
 	}
 	f.addState(cmd, fireStates[:]...)
 	cmd.Flags().StringVar(&schedule, "schedule", "", "only this schedule: name, id or unique id prefix")

@@ -102,30 +102,29 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 			if absent {
 				query.Set("absent", "true")
 			}
-			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[shape.Resource](ctx, c, path, query, f.limit)
+			p, err := fetchPages[shape.Resource](ctx, c, path, query, &f)
 			if err != nil {
 				return err
 			}
 			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next}, field{"view", printedView(view)})
+				return printPage(opts, p, field{"view", printedView(view)})
 			}
-			table := make([][]string, 0, len(rows))
+			table := make([][]string, 0, len(p.Items))
 			names := map[string]int{}
-			for _, r := range rows {
+			for _, r := range p.Items {
 				names[r.V.Name]++
 				table = append(table, []string{r.V.Name, sizeText(r.V.LogicalBytes), complete(&r.V), itoa(r.V.FileCount), resourceState(&r.V), r.V.Root, r.V.ResourceID})
 			}
 			if err := opts.out.table([]string{"NAME", "SIZE", "COMPLETE", "FILES", "STATE", "ROOT", "ID"}, table); err != nil {
 				return err
 			}
-			for _, r := range rows {
+			for _, r := range p.Items {
 				opts.remark(daemon, &r.V, names[r.V.Name] > 1)
 			}
-			if next != nil {
+			if p.NextCursor != nil {
 				opts.out.say("there are more; --limit shows more at once")
 			}
-			if len(rows) == 0 && f.cursor == "" {
+			if len(p.Items) == 0 && f.cursor == "" {
 				opts.out.say("hint: %s; then ask again with --refresh", hintReading)
 			}
 			if view != nil {
@@ -199,20 +198,16 @@ func newInventoryStorageCommand(opts *options) *cobra.Command {
   signalbox inventory storage nas --refresh --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: opts.then(opts.completeDaemons()),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, daemon, err := opts.archiveClient(cmd.Context(), kindDaemon, args[0])
-			if err != nil {
-				return err
-			}
-			rows, err := opts.storage(cmd.Context(), c, daemon, &fresh)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(rows)}, field{"next_cursor", nil})
-			}
-			return opts.storageTable(values(rows))
-		},
+		RunE: runList(opts, listing[shape.Storage]{
+			fetch: func(cmd *cobra.Command, args []string) (*page[shape.Storage], error) {
+				c, daemon, err := opts.archiveClient(cmd.Context(), kindDaemon, args[0])
+				if err != nil {
+					return nil, err
+				}
+				return onePage(opts.storage(cmd.Context(), c, daemon, &fresh))
+			},
+			show: opts.storageTable,
+		}),
 	}
 	fresh.add(cmd)
 	return cmd

@@ -47,46 +47,38 @@ func newJobsListCommand(opts *options) *cobra.Command {
 		Short: "List jobs, newest first",
 		Example: `  signalbox jobs list --open
   signalbox jobs list --state manual --daemon nas --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			if open && f.state != "" {
-				return usagef("--open and --state exclude each other")
-			}
-			ctx := cmd.Context()
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			if daemon != "" {
-				d, err := c.named(ctx, kindDaemon, daemon, nil)
-				if err != nil {
-					return err
+		RunE: runList(opts, listing[shape.Job]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Job], error) {
+				if open && f.state != "" {
+					return nil, usagef("--open and --state exclude each other")
 				}
-				query.Set("daemon", d.ID)
-			}
-			if open {
-				query.Set("open", "true")
-			}
-			setNonEmpty(query, "state", f.state)
-			setNonEmpty(query, "operation", operation)
-			setNonEmpty(query, "cursor", f.cursor)
-			rows, next, err := list[shape.Job](ctx, c, "/jobs", query, f.limit)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				table = append(table, []string{r.V.ID, r.V.Operation, cut(r.V.Title, 40), jobWay(&r.V), jobState(&r.V), dash(text(r.V.Step)),
-					percent(r.V.Progress.OverallFraction), opts.out.when(&r.V.CreatedAt)})
-			}
-			return opts.out.table([]string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"}, table)
-		},
+				ctx := cmd.Context()
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				query := url.Values{}
+				if daemon != "" {
+					d, err := c.named(ctx, kindDaemon, daemon, nil)
+					if err != nil {
+						return nil, err
+					}
+					query.Set("daemon", d.ID)
+				}
+				if open {
+					query.Set("open", "true")
+				}
+				setNonEmpty(query, "state", f.state)
+				setNonEmpty(query, "operation", operation)
+				return fetchPages[shape.Job](ctx, c, "/jobs", query, &f)
+			},
+			header: []string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"},
+			row: func(r shape.Job) []string {
+				return []string{r.ID, r.Operation, cut(r.Title, 40), jobWay(&r), jobState(&r), dash(text(r.Step)),
+					percent(r.Progress.OverallFraction), opts.out.when(&r.CreatedAt)}
+			},
+		}),
 	}
 	f.addState(cmd, jobStates...)
 	f.addLimit(cmd)

@@ -41,39 +41,30 @@ func newNotificationsListCommand(opts *options) *cobra.Command {
 		Short: "List notifications, newest first",
 		Example: `  signalbox notifications list
   signalbox notifications list --state dead --channel ops --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			query := map[string][]string{}
-			setNonEmpty(query, "state", f.state)
-			setNonEmpty(query, "cursor", f.cursor)
-			if channel != "" {
-				c, err := s.channel(cmd.Context(), channel)
+		RunE: runList(opts, listing[shape.Notification]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Notification], error) {
+				s, err := opts.newScope(cmd.Context())
 				if err != nil {
-					return err
+					return nil, err
 				}
-				query["channel_id"] = []string{c.V.ID}
-			}
-			rows, next, err := list[shape.Notification](cmd.Context(), s, s.path("notifications"), query, f.limit)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				n := r.V
-				table = append(table, []string{shortID(n.ID), n.State, n.ChannelName, n.Trigger, cut(n.Subject, 70), itoa(n.Attempts),
-					opts.out.when(&n.CreatedAt), dash(cut(text(n.LastError), 60))})
-			}
-			return opts.out.table([]string{"ID", "STATE", "CHANNEL", "TRIGGER", "SUBJECT", "ATTEMPTS", "CREATED", "LAST ERROR"}, table)
-		},
+				query := map[string][]string{}
+				setNonEmpty(query, "state", f.state)
+				if channel != "" {
+					c, err := s.channel(cmd.Context(), channel)
+					if err != nil {
+						return nil, err
+					}
+					query["channel_id"] = []string{c.V.ID}
+				}
+				return fetchPages[shape.Notification](cmd.Context(), s, s.path("notifications"), query, &f)
+			},
+			header: []string{"ID", "STATE", "CHANNEL", "TRIGGER", "SUBJECT", "ATTEMPTS", "CREATED", "LAST ERROR"},
+			row: func(n shape.Notification) []string {
+				return []string{shortID(n.ID), n.State, n.ChannelName, n.Trigger, cut(n.Subject, 70), itoa(n.Attempts),
+					opts.out.when(&n.CreatedAt), dash(cut(text(n.LastError), 60))}
+			},
+		}),
 	}
 	f.addState(cmd, "pending", "delivered", "dead")
 	cmd.Flags().StringVar(&channel, "channel", "", "only this channel: name, id or unique id prefix")

@@ -50,24 +50,19 @@ func newChannelsListCommand(opts *options) *cobra.Command {
 		Short: "List channels; their settings are never shown",
 		Example: `  signalbox notifications channels list
   signalbox notifications channels list --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			rows, err := s.channels(cmd.Context())
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(rows)}, field{"next_cursor", nil})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				table = append(table, []string{r.V.Name, r.V.Kind, r.V.Target, channelState(&r.V), opts.out.when(&r.V.CreatedAt), r.V.ID})
-			}
-			return opts.out.table([]string{"NAME", "KIND", "TARGET", "STATE", "CREATED", "ID"}, table)
-		},
+		RunE: runList(opts, listing[shape.MadeChannel]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.MadeChannel], error) {
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				return onePage(s.channels(cmd.Context()))
+			},
+			header: []string{"NAME", "KIND", "TARGET", "STATE", "CREATED", "ID"},
+			row: func(r shape.MadeChannel) []string {
+				return []string{r.Name, r.Kind, r.Target, channelState(&r), opts.out.when(&r.CreatedAt), r.ID}
+			},
+		}),
 	}
 }
 

@@ -45,42 +45,38 @@ func newRulesCommand(opts *options) *cobra.Command {
 }
 
 func newRulesListCommand(opts *options) *cobra.Command {
+	names := map[string]string{} // of channels
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List rules",
 		Example: `  signalbox notifications rules list
   signalbox notifications rules list --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			rows, err := s.notificationRules(cmd.Context())
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(rows)}, field{"next_cursor", nil})
-			}
-			channels, err := s.channels(cmd.Context())
-			if err != nil {
-				return err
-			}
-			names := map[string]string{}
-			for _, c := range channels {
-				names[c.V.ID] = c.V.Name
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				to := make([]string, 0, len(r.V.Channels))
-				for _, id := range r.V.Channels {
+		RunE: runList(opts, listing[shape.Rule]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Rule], error) {
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				rows, err := s.notificationRules(cmd.Context())
+				if err != nil || opts.json {
+					return onePage(rows, err)
+				}
+				channels, err := s.channels(cmd.Context())
+				for _, c := range channels {
+					names[c.V.ID] = c.V.Name
+				}
+				return onePage(rows, err)
+			},
+			header: []string{"NAME", "TRIGGER", "PATTERN", "GROUP", "CHANNELS", "STATE", "ID"},
+			row: func(r shape.Rule) []string {
+				to := make([]string, 0, len(r.Channels))
+				for _, id := range r.Channels {
 					to = append(to, names[id])
 				}
-				table = append(table, []string{r.V.Name, r.V.Trigger, dash(text(r.V.Pattern)), roughly(time.Duration(r.V.GroupSeconds) * time.Second),
-					dash(strings.Join(to, ", ")), onOff(r.V.IsEnabled), r.V.ID})
-			}
-			return opts.out.table([]string{"NAME", "TRIGGER", "PATTERN", "GROUP", "CHANNELS", "STATE", "ID"}, table)
-		},
+				return []string{r.Name, r.Trigger, dash(text(r.Pattern)), roughly(time.Duration(r.GroupSeconds) * time.Second),
+					dash(strings.Join(to, ", ")), onOff(r.IsEnabled), r.ID}
+			},
+		}),
 	}
 }
 

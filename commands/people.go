@@ -38,24 +38,19 @@ func newPeopleListCommand(opts *options) *cobra.Command {
 		Short: "List people",
 		Example: `  signalbox people list
   signalbox people list --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			var people []record[shape.Person]
-			if err := c.get(cmd.Context(), "/people", nil, &people); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(people)}, field{"next_cursor", nil})
-			}
-			rows := make([][]string, 0, len(people))
-			for _, p := range people {
-				rows = append(rows, []string{p.V.Name, p.V.Email, p.V.Role, p.V.Kind, personState(p.V), opts.out.when(&p.V.CreatedAt), p.V.ID})
-			}
-			return opts.out.table([]string{"NAME", "EMAIL", "ROLE", "KIND", "STATE", "CREATED", "ID"}, rows)
-		},
+		RunE: runList(opts, listing[shape.Person]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Person], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				return fetchAll[shape.Person](cmd.Context(), c, "/people", nil)
+			},
+			header: []string{"NAME", "EMAIL", "ROLE", "KIND", "STATE", "CREATED", "ID"},
+			row: func(p shape.Person) []string {
+				return []string{p.Name, p.Email, p.Role, p.Kind, personState(p), opts.out.when(&p.CreatedAt), p.ID}
+			},
+		}),
 	}
 }
 

@@ -28,25 +28,20 @@ func newProjectsListCommand(opts *options) *cobra.Command {
 		Short: "List projects",
 		Example: `  signalbox projects list
   signalbox projects list --archived --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			projects, err := listProjects(cmd.Context(), c, archived)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(projects)}, field{"next_cursor", nil})
-			}
-			rows := make([][]string, 0, len(projects))
-			for _, p := range projects {
-				rows = append(rows, []string{p.V.Slug, p.V.Name, p.V.Environment, projectState(p.V),
-					fmt.Sprintf("%dd", p.V.RetentionDays), opts.out.when(&p.V.CreatedAt), p.V.ID})
-			}
-			return opts.out.table([]string{"SLUG", "NAME", "ENVIRONMENT", "STATE", "RETENTION", "CREATED", "ID"}, rows)
-		},
+		RunE: runList(opts, listing[shape.Project]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Project], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				return onePage(listProjects(cmd.Context(), c, archived))
+			},
+			header: []string{"SLUG", "NAME", "ENVIRONMENT", "STATE", "RETENTION", "CREATED", "ID"},
+			row: func(p shape.Project) []string {
+				return []string{p.Slug, p.Name, p.Environment, projectState(p),
+					fmt.Sprintf("%dd", p.RetentionDays), opts.out.when(&p.CreatedAt), p.ID}
+			},
+		}),
 	}
 	cmd.Flags().BoolVar(&archived, "archived", false, "include archived projects")
 	return cmd
@@ -230,12 +225,4 @@ func newProjectsActivateCommand(opts *options) *cobra.Command {
 			return opts.patchProject(cmd.Context(), args[0], map[string]any{"is_active": true})
 		},
 	}
-}
-
-// nonNil makes an empty list marshal as [] and not as null.
-func nonNil[T any](items []T) []T {
-	if items == nil {
-		return []T{}
-	}
-	return items
 }

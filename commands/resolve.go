@@ -222,36 +222,3 @@ func (s *scope) theAgent(ctx context.Context, arg string) (string, error) {
 	}
 	return "", usagef("--agent: the project has %d agents, name one of\n  %s", len(agents), strings.Join(names, "\n  "))
 }
-
-// getter is a client, or one bound to a project.
-type getter interface {
-	get(ctx context.Context, path string, query url.Values, out any) error
-}
-
-// list pages through a route until limit rows are there or no more exist. It returns the cursor after the last page.
-func list[T any](ctx context.Context, c getter, path string, query url.Values, limit int) ([]record[T], *string, error) {
-	const largestPage = 500
-	rows := []record[T]{}
-	var cursor *string
-	for len(rows) < limit {
-		query.Set("limit", fmt.Sprint(min(limit-len(rows), largestPage)))
-		if cursor != nil {
-			query.Set("cursor", *cursor)
-		}
-		var p shape.Page[record[T]]
-		if err := c.get(ctx, path, query, &p); err != nil {
-			return nil, nil, err
-		}
-		rows = append(rows, p.Items...)
-		// A server that repeats its cursor, or sends one with an empty page, would keep us here for ever.
-		repeated := cursor != nil && p.NextCursor != nil && *cursor == *p.NextCursor
-		cursor = p.NextCursor
-		if cursor == nil || repeated || len(p.Items) == 0 {
-			break
-		}
-	}
-	if len(rows) > limit {
-		rows = rows[:limit]
-	}
-	return rows, cursor, nil
-}

@@ -37,39 +37,37 @@ as things stand. Why that is not everybody goes to stderr: it is not connected, 
 the room, it is owner-only.`,
 		Example: `  signalbox roomagents list
   signalbox roomagents list --room plaza --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			if room != "" {
-				id, err := c.find(cmd.Context(), kindRoom, room)
+		RunE: runList(opts, listing[shape.RoomAgent]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.RoomAgent], error) {
+				c, err := opts.newClient()
 				if err != nil {
+					return nil, err
+				}
+				query := url.Values{}
+				if room != "" {
+					id, err := c.find(cmd.Context(), kindRoom, room)
+					if err != nil {
+						return nil, err
+					}
+					query.Set("room", id)
+				}
+				return fetchAll[shape.RoomAgent](cmd.Context(), c, "/room-agents", query)
+			},
+			show: func(agents []shape.RoomAgent) error {
+				rows := make([][]string, 0, len(agents))
+				for _, a := range agents {
+					rows = append(rows, []string{a.Name, a.Status, dash(nameOf(a.Owner)), whoWord(a.Addressable), whoWord(a.ReactsTo),
+						itoa(a.Connections), a.ID})
+				}
+				if err := opts.out.table([]string{"NAME", "STATUS", "OWNER", "ADDRESSABLE BY", "REACHED BY", "CONNECTIONS", "ID"}, rows); err != nil {
 					return err
 				}
-				query.Set("room", id)
-			}
-			var agents []record[shape.RoomAgent]
-			if err := c.get(cmd.Context(), "/room-agents", query, &agents); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(agents)}, field{"next_cursor", nil})
-			}
-			rows := make([][]string, 0, len(agents))
-			for _, a := range agents {
-				rows = append(rows, []string{a.V.Name, a.V.Status, dash(nameOf(a.V.Owner)), whoWord(a.V.Addressable), whoWord(a.V.ReactsTo),
-					itoa(a.V.Connections), a.V.ID})
-			}
-			if err := opts.out.table([]string{"NAME", "STATUS", "OWNER", "ADDRESSABLE BY", "REACHED BY", "CONNECTIONS", "ID"}, rows); err != nil {
-				return err
-			}
-			for _, a := range agents {
-				opts.adviseDeaf(a.V.Name, a.V.Deaf)
-			}
-			return nil
-		},
+				for _, a := range agents {
+					opts.adviseDeaf(a.Name, a.Deaf)
+				}
+				return nil
+			},
+		}),
 	}
 	cmd.Flags().StringVar(&room, "room", "", "the agents of this room, and their status in it")
 	_ = cmd.RegisterFlagCompletionFunc("room", opts.completeRooms())

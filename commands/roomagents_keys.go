@@ -115,29 +115,24 @@ func newRegistrationKeysListCommand(opts *options) *cobra.Command {
 		Short: "List registration keys",
 		Example: `  signalbox roomagents keys list
   signalbox roomagents keys list --revoked --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			if revoked {
-				query.Set("include_revoked", "true")
-			}
-			var keys []record[shape.RegistrationKey]
-			if err := c.get(cmd.Context(), "/registration-keys", query, &keys); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(keys)}, field{"next_cursor", nil})
-			}
-			rows := make([][]string, 0, len(keys))
-			for _, k := range keys {
-				rows = append(rows, []string{dash(k.V.Label), k.V.Kind, dash(nameOf(k.V.Person)), opts.out.when(&k.V.CreatedAt),
-					opts.out.when(k.V.RevokedAt), k.V.ID})
-			}
-			return opts.out.table([]string{"LABEL", "KIND", "FOR", "CREATED", "REVOKED", "ID"}, rows)
-		},
+		RunE: runList(opts, listing[shape.RegistrationKey]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.RegistrationKey], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				query := url.Values{}
+				if revoked {
+					query.Set("include_revoked", "true")
+				}
+				return fetchAll[shape.RegistrationKey](cmd.Context(), c, "/registration-keys", query)
+			},
+			header: []string{"LABEL", "KIND", "FOR", "CREATED", "REVOKED", "ID"},
+			row: func(k shape.RegistrationKey) []string {
+				return []string{dash(k.Label), k.Kind, dash(nameOf(k.Person)), opts.out.when(&k.CreatedAt),
+					opts.out.when(k.RevokedAt), k.ID}
+			},
+		}),
 	}
 	cmd.Flags().BoolVar(&revoked, "revoked", false, "include revoked keys")
 	return cmd

@@ -38,29 +38,24 @@ func newRoomsListCommand(opts *options) *cobra.Command {
 		Short: "List rooms",
 		Example: `  signalbox rooms list
   signalbox rooms list --archived --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			if archived {
-				query.Set("include_archived", "true")
-			}
-			var rooms []record[shape.Room]
-			if err := c.get(cmd.Context(), "/rooms", query, &rooms); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(rooms)}, field{"next_cursor", nil})
-			}
-			rows := make([][]string, 0, len(rooms))
-			for _, r := range rooms {
-				rows = append(rows, []string{r.V.Name, roomState(r.V), r.V.ChannelType, visibility(r.V), itoa(r.V.Head),
-					opts.out.when(&r.V.CreatedAt), r.V.ID})
-			}
-			return opts.out.table([]string{"NAME", "STATE", "TYPE", "VISIBLE TO", "ITEMS", "CREATED", "ID"}, rows)
-		},
+		RunE: runList(opts, listing[shape.Room]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Room], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				query := url.Values{}
+				if archived {
+					query.Set("include_archived", "true")
+				}
+				return fetchAll[shape.Room](cmd.Context(), c, "/rooms", query)
+			},
+			header: []string{"NAME", "STATE", "TYPE", "VISIBLE TO", "ITEMS", "CREATED", "ID"},
+			row: func(r shape.Room) []string {
+				return []string{r.Name, roomState(r), r.ChannelType, visibility(r), itoa(r.Head),
+					opts.out.when(&r.CreatedAt), r.ID}
+			},
+		}),
 	}
 	cmd.Flags().BoolVar(&archived, "archived", false, "include archived rooms")
 	return cmd

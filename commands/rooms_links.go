@@ -29,20 +29,16 @@ func newLinksListCommand(opts *options) *cobra.Command {
   signalbox rooms links list plaza --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: opts.roomThen(nil),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
-			if err != nil {
-				return err
-			}
-			var links []record[shape.Link]
-			if err := c.get(cmd.Context(), apiPath("rooms", id, "links"), nil, &links); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(links)}, field{"next_cursor", nil})
-			}
-			return opts.showLinks(values(links))
-		},
+		RunE: runList(opts, listing[shape.Link]{
+			fetch: func(cmd *cobra.Command, args []string) (*page[shape.Link], error) {
+				c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+				if err != nil {
+					return nil, err
+				}
+				return fetchAll[shape.Link](cmd.Context(), c, apiPath("rooms", id, "links"), nil)
+			},
+			show: opts.showLinks,
+		}),
 	}
 }
 

@@ -30,20 +30,16 @@ func newRolesListCommand(opts *options) *cobra.Command {
   signalbox rooms roles list plaza --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: opts.roomThen(nil),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
-			if err != nil {
-				return err
-			}
-			var roles []record[shape.Role]
-			if err := c.get(cmd.Context(), apiPath("rooms", id, "roles"), nil, &roles); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(roles)}, field{"next_cursor", nil})
-			}
-			return opts.showRoles(values(roles))
-		},
+		RunE: runList(opts, listing[shape.Role]{
+			fetch: func(cmd *cobra.Command, args []string) (*page[shape.Role], error) {
+				c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+				if err != nil {
+					return nil, err
+				}
+				return fetchAll[shape.Role](cmd.Context(), c, apiPath("rooms", id, "roles"), nil)
+			},
+			show: opts.showRoles,
+		}),
 	}
 }
 

@@ -138,32 +138,27 @@ func newRoutesListCommand(opts *options) *cobra.Command {
 		Short: "List routes",
 		Example: `  signalbox routes list
   signalbox routes list --removed --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			if removed {
-				query.Set("include_removed", "true")
-			}
-			var rows []record[shape.Route]
-			if err := c.get(cmd.Context(), "/routes", query, &rows); err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(rows)}, field{"next_cursor", nil})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				why := ""
-				if len(r.V.NotReadyBecause) > 0 {
-					why = r.V.NotReadyBecause[0]
+		RunE: runList(opts, listing[shape.Route]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Route], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
 				}
-				table = append(table, []string{r.V.Name, r.V.State, r.V.Source.Daemon + " → " + r.V.Target.Daemon, words(r.V.Kind), r.V.ID, cut(why, 80)})
-			}
-			return opts.out.table([]string{"NAME", "STATE", "WAY", "KIND", "ID", "NOT READY BECAUSE"}, table)
-		},
+				query := url.Values{}
+				if removed {
+					query.Set("include_removed", "true")
+				}
+				return fetchAll[shape.Route](cmd.Context(), c, "/routes", query)
+			},
+			header: []string{"NAME", "STATE", "WAY", "KIND", "ID", "NOT READY BECAUSE"},
+			row: func(r shape.Route) []string {
+				why := ""
+				if len(r.NotReadyBecause) > 0 {
+					why = r.NotReadyBecause[0]
+				}
+				return []string{r.Name, r.State, r.Source.Daemon + " → " + r.Target.Daemon, words(r.Kind), r.ID, cut(why, 80)}
+			},
+		}),
 	}
 	cmd.Flags().BoolVar(&removed, "removed", false, "include removed ones")
 	return cmd

@@ -49,36 +49,28 @@ func newSchedulesListCommand(opts *options) *cobra.Command {
 		Short: "List schedules by name",
 		Example: `  signalbox schedules list
   signalbox schedules list --state disabled --engine celery --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			for key, value := range map[string]string{"engine": engine, "scheduler": scheduler, "source": source, "cursor": f.cursor} {
-				setNonEmpty(query, key, value)
-			}
-			if f.state != "" {
-				query.Set("enabled", fmt.Sprint(f.state == "enabled"))
-			}
-			rows, next, err := list[shape.Schedule](cmd.Context(), s, s.path("schedules"), query, f.limit)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				v := r.V
-				table = append(table, []string{v.Name, enabledText(v.IsEnabled), v.Engine, v.TaskName, v.Kind + " " + v.Expression,
-					opts.out.when(v.NextRunAt), opts.out.when(v.LastRunAt), itoa(v.SkippedSlots24h), shortID(v.ID)})
-			}
-			return opts.out.table([]string{"NAME", "STATE", "ENGINE", "TASK", "TIMING", "NEXT", "LAST", "MISSED 24H", "ID"}, table)
-		},
+		RunE: runList(opts, listing[shape.Schedule]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Schedule], error) {
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				query := url.Values{}
+				for key, value := range map[string]string{"engine": engine, "scheduler": scheduler, "source": source} {
+					setNonEmpty(query, key, value)
+				}
+				if f.state != "" {
+					query.Set("enabled", fmt.Sprint(f.state == "enabled"))
+				}
+				return fetchPages[shape.Schedule](cmd.Context(), s, s.path("schedules"), query, &f)
+			},
+			header: []string{"NAME", "STATE", "ENGINE", "TASK", "TIMING", "NEXT", "LAST", "MISSED 24H", "ID"},
+			row: func(v shape.Schedule) []string {
+				return []string{v.Name, enabledText(v.IsEnabled), v.Engine, v.TaskName, v.Kind + " " + v.Expression,
+					opts.out.when(v.NextRunAt), opts.out.when(v.LastRunAt), itoa(v.SkippedSlots24h), shortID(v.ID)}
+			},
+		}),
 	}
 	f.addState(cmd, "enabled", "disabled")
 	cmd.Flags().StringVar(&engine, "engine", "", "only this engine, such as celery")

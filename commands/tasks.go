@@ -32,42 +32,34 @@ func newTasksListCommand(opts *options) *cobra.Command {
 		Short: "List tasks, newest first",
 		Example: `  signalbox tasks list --state failure --since 1h
   signalbox tasks list --queue mail --limit 500 --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			since, err := f.sinceTime(opts.now())
-			if err != nil {
-				return err
-			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			until, err := timeBound("--until", until, opts.now())
-			if err != nil {
-				return err
-			}
-			query := map[string][]string{}
-			for key, value := range map[string]string{"state": f.state, "name": name, "search": search, "queue": queue,
-				"worker": worker, "priority": priority, "since": since, "until": until, "cursor": f.cursor} {
-				setNonEmpty(query, key, value)
-			}
-			rows, next, err := list[shape.Task](cmd.Context(), s, s.path("tasks"), query, f.limit)
-			if err != nil {
-				return err
-			}
-			if opts.json {
-				return opts.out.document(field{"items", rows}, field{"next_cursor", next})
-			}
-			table := make([][]string, 0, len(rows))
-			for _, r := range rows {
-				t := r.V
-				table = append(table, []string{t.Engine + ":" + t.TaskID, t.Name, t.State, dash(text(t.Queue)),
-					dash(text(t.WorkerName)), opts.out.when(t.ReceivedAt), opts.out.when(t.FinishedAt)})
-			}
-			return opts.out.table([]string{"TASK", "NAME", "STATE", "QUEUE", "WORKER", "RECEIVED", "FINISHED"}, table)
-		},
+		RunE: runList(opts, listing[shape.Task]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Task], error) {
+				since, err := f.sinceTime(opts.now())
+				if err != nil {
+					return nil, err
+				}
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				until, err := timeBound("--until", until, opts.now())
+				if err != nil {
+					return nil, err
+				}
+				query := map[string][]string{}
+				for key, value := range map[string]string{"state": f.state, "name": name, "search": search, "queue": queue,
+					"worker": worker, "priority": priority, "since": since, "until": until} {
+					setNonEmpty(query, key, value)
+				}
+				return fetchPages[shape.Task](cmd.Context(), s, s.path("tasks"), query, &f)
+			},
+			header: []string{"TASK", "NAME", "STATE", "QUEUE", "WORKER", "RECEIVED", "FINISHED"},
+			row: func(t shape.Task) []string {
+				return []string{t.Engine + ":" + t.TaskID, t.Name, t.State, dash(text(t.Queue)),
+					dash(text(t.WorkerName)), opts.out.when(t.ReceivedAt), opts.out.when(t.FinishedAt)}
+			},
+		}),
 	}
 	f.addState(cmd, "pending", "received", "started", "success", "failure", "retry", "revoked", "rejected", "unknown")
 	f.addSince(cmd)
@@ -185,7 +177,7 @@ func (o *options) showTask(t shape.Task, events []record[shape.Event]) error {
 		return nil
 	}
 	o.out.text("\nEvents:")
-	return o.eventTable(events)
+	return o.eventTable(values(events))
 }
 
 func newTasksTreeCommand(opts *options) *cobra.Command {

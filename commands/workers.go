@@ -18,32 +18,25 @@ func newWorkersCommand(opts *options) *cobra.Command {
 		Short: "List workers",
 		Example: `  signalbox workers
   signalbox workers --state online --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			var all []record[shape.Worker]
-			if err := s.get(cmd.Context(), s.path("workers"), nil, &all); err != nil {
-				return err
-			}
-			workers := keep(all, f.limit, func(w shape.Worker) bool {
-				return (f.state == "" || w.State == f.state) && (engine == "" || w.Engine == engine)
-			})
-			if opts.json {
-				return opts.out.document(field{"items", workers}, field{"next_cursor", nil})
-			}
-			table := make([][]string, 0, len(workers))
-			for _, r := range workers {
-				w := r.V
-				table = append(table, []string{w.Name, w.Engine, w.State, dash(text(w.Hostname)), number(w.PID), number(w.Concurrency),
-					itoa(w.ActiveTasks), dash(strings.Join(w.Queues, ",")), opts.out.when(w.LastHeartbeat)})
-			}
-			return opts.out.table([]string{"NAME", "ENGINE", "STATE", "HOST", "PID", "CONCURRENCY", "ACTIVE", "QUEUES", "LAST HEARTBEAT"}, table)
-		},
+		RunE: runList(opts, listing[shape.Worker]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Worker], error) {
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				var all []record[shape.Worker]
+				err = s.get(cmd.Context(), s.path("workers"), nil, &all)
+				return onePage(keep(all, f.limit, func(w shape.Worker) bool {
+					return (f.state == "" || w.State == f.state) && (engine == "" || w.Engine == engine)
+				}), err)
+			},
+			header: []string{"NAME", "ENGINE", "STATE", "HOST", "PID", "CONCURRENCY", "ACTIVE", "QUEUES", "LAST HEARTBEAT"},
+			row: func(w shape.Worker) []string {
+				return []string{w.Name, w.Engine, w.State, dash(text(w.Hostname)), number(w.PID), number(w.Concurrency),
+					itoa(w.ActiveTasks), dash(strings.Join(w.Queues, ",")), opts.out.when(w.LastHeartbeat)}
+			},
+		}),
 	}
 	f.addState(cmd, "online", "offline", "draining", "unknown")
 	f.addLimit(cmd)
@@ -62,24 +55,19 @@ func newQueuesCommand(opts *options) *cobra.Command {
 		Example: `  signalbox queues
   signalbox queues purge mail --agent web-1
   signalbox queues --engine celery --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.checkLimit(); err != nil {
-				return err
-			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
-			var all []record[shape.Queue]
-			if err := s.get(cmd.Context(), s.path("queues"), nil, &all); err != nil {
-				return err
-			}
-			queues := keep(all, f.limit, func(q shape.Queue) bool { return engine == "" || q.Engine == engine })
-			if opts.json {
-				return opts.out.document(field{"items", queues}, field{"next_cursor", nil})
-			}
-			return opts.showQueues(queues)
-		},
+		RunE: runList(opts, listing[shape.Queue]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Queue], error) {
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				var all []record[shape.Queue]
+				err = s.get(cmd.Context(), s.path("queues"), nil, &all)
+				return onePage(keep(all, f.limit, func(q shape.Queue) bool { return engine == "" || q.Engine == engine }), err)
+			},
+			show: opts.showQueues,
+		}),
 	}
 	f.addLimit(cmd)
 	cmd.Flags().StringVar(&engine, "engine", "", "only this engine")
@@ -87,11 +75,10 @@ func newQueuesCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showQueues(queues []record[shape.Queue]) error {
+func (o *options) showQueues(queues []shape.Queue) error {
 	table := make([][]string, 0, len(queues))
 	untold := map[string]bool{} // engines
-	for _, r := range queues {
-		q := r.V
+	for _, q := range queues {
 		pending := number(q.PendingCount)
 		if q.PendingCount == nil {
 			pending, untold[q.Engine] = "not reported", true

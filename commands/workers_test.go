@@ -12,8 +12,8 @@ func TestQueuesTellAnUnreportedDepthFromNone(t *testing.T) {
 	var out, talk strings.Builder
 	o := &options{}
 	o.out = &printer{stdio: Stdio{Out: &out, Err: &talk}, opts: o}
-	err := o.showQueues([]record[shape.Queue]{{V: shape.Queue{Name: "mail", Engine: "celery"}},
-		{V: shape.Queue{Name: "jobs", Engine: "rq", PendingCount: new(int64)}}})
+	err := o.showQueues([]shape.Queue{{Name: "mail", Engine: "celery"},
+		{Name: "jobs", Engine: "rq", PendingCount: new(int64)}})
 	if err != nil || !regexp.MustCompile(`mail +celery +not reported .*\njobs +rq +0 `).MatchString(out.String()) ||
 		!strings.Contains(talk.String(), "LLEN") {
 		t.Errorf("%v\n%s%s", err, &out, &talk)
