@@ -14,6 +14,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"signalbox/transport/api/shape"
+
 	"github.com/spf13/cobra"
 )
 
@@ -265,4 +267,10 @@ func addressURL(name, value string) string {
 		scheme = "https"
 	}
 	return scheme + "://" + net.JoinHostPort(host, port)
+}
+
+// minted keeps the bytes of its agent for --json.
+type minted struct {
+	shape.MintedAgent
+	Agent record[shape.Agent] `json:"agent"`
 }

@@ -210,3 +210,9 @@ func fileState(f *shape.File) string {
 	}
 	return state
 }
+
+// treeDoc keeps the bytes of its files for --json.
+type treeDoc struct {
+	shape.ResourceTree
+	Files []record[shape.File] `json:"files"`
+}

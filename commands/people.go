@@ -283,3 +283,13 @@ func newPeopleEnableCommand(opts *options) *cobra.Command {
 		},
 	}
 }
+
+func personState(p shape.Person) string {
+	switch {
+	case p.DisabledAt != nil:
+		return "disabled"
+	case !p.HasPassword:
+		return "no password"
+	}
+	return "active"
+}

@@ -295,3 +295,9 @@ func (o *options) adviseRegistered(a shape.RoomAgentDetail, endpoint string, wri
 		o.out.say("it is owner-only: only %s can address it; open it to everybody with: %s", oneLine(nameOf(a.Owner)), *a.OpenCommand)
 	}
 }
+
+// registeredAgent keeps the bytes of its agent for --json.
+type registeredAgent struct {
+	shape.RegisteredAgent
+	Agent record[shape.RoomAgentDetail] `json:"agent"`
+}

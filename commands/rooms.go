@@ -388,3 +388,10 @@ history, archive it instead.`,
 	confirm.add(cmd)
 	return cmd
 }
+
+func roomState(r shape.Room) string {
+	if r.ArchivedAt != nil {
+		return "archived"
+	}
+	return "active"
+}

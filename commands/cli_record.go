@@ -2,11 +2,9 @@ package commands
 
 import (
 	"encoding/json"
-
-	"signalbox/transport/api/shape"
 )
 
-// record is a row of the server: the fields this client shows, and the bytes it came in. --json passes the bytes on, so a
+// record is a row of the server: the fields this client knows, and the bytes it came in. --json passes the bytes on, so a
 // field that a newer server adds reaches scripts through an older client.
 type record[T any] struct {
 	V   T
@@ -32,18 +30,4 @@ func (r record[T]) MarshalJSON() ([]byte, error) {
 		return []byte("null"), nil
 	}
 	return r.raw, nil
-}
-
-// minted keeps the bytes of its agent for --json.
-type minted struct {
-	shape.MintedAgent
-	Agent record[shape.Agent] `json:"agent"`
-}
-
-// text is the string behind an optional field, "" when absent.
-func text(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }

@@ -5,14 +5,7 @@ import (
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/transport/api/shape"
 )
-
-// treeDoc keeps the bytes of its files for --json.
-type treeDoc struct {
-	shape.ResourceTree
-	Files []record[shape.File] `json:"files"`
-}
 
 // sizeText shows bytes as people read them.
 func sizeText(n uint64) string {

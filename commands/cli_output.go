@@ -237,3 +237,11 @@ func number(n *int64) string {
 }
 
 func formatFloat(f float64) string { return fmt.Sprintf("%.3f", f) }
+
+// text is the string behind an optional field, "" when absent.
+func text(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
