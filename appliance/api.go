@@ -44,7 +44,7 @@ func apiServices(b *base, s *services) api.Services {
 		Schedules:     s.agents.schedules,
 		Presence:      s.agents,
 		Notifications: s.notifications.service,
-		Audit:         api.BindAudit(b.auditLog, b.db),
+		Audit:         b.auditLog.Bind(b.db),
 		System:        system{b, s},
 		Upkeep:        b.db,
 		Hub:           b.hub,

@@ -113,7 +113,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	g.schedules = schedule.NewSchedules(g.db, fires, g.commands, log, g.hub,
 		schedule.Options{Clock: g.clock, TriggerEvery: 5 * time.Second})
 	g.api = New(Services{Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
-		Audit:    BindAudit(log, g.db),
+		Audit:    log.Bind(g.db),
 		Presence: &g.sessions, System: fixedStatus{}, Upkeep: g.db, Hub: g.hub, Rooms: g.buildRooms(log),
 		Notifications: g.buildNotify(log)}, o)
 	mux := http.NewServeMux()

@@ -17,7 +17,6 @@ import (
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
 	"signalbox/appliance/wake"
-	"signalbox/store"
 )
 
 // Commands issues, ends and explains commands; *command.Commands is one.
@@ -98,31 +97,13 @@ var (
 	_ Fires     = (*fire.Fires)(nil)
 )
 
-// AuditLog reads the audit log; BindAudit makes one.
+// AuditLog reads the audit log; audit.Bound is one.
 type AuditLog interface {
 	// List returns up to limit rows that match, newest first, below row number before; 0 starts at the newest.
 	List(ctx context.Context, f audit.Filter, before int64, limit int) ([]audit.Record, error)
 	Append(ctx context.Context, e audit.Entry) error
 	Verify(ctx context.Context) (audit.Report, error)
 }
-
-type boundAudit struct {
-	log *audit.Log
-	st  store.Lane
-}
-
-// BindAudit joins the log to the store that it reads.
-func BindAudit(log *audit.Log, st store.Lane) AuditLog { return boundAudit{log, st} }
-
-func (b boundAudit) List(ctx context.Context, f audit.Filter, before int64, limit int) ([]audit.Record, error) {
-	return b.log.List(ctx, b.st, f, before, limit)
-}
-
-func (b boundAudit) Append(ctx context.Context, e audit.Entry) error {
-	return b.st.Update(ctx, "audit", func(tx *store.Tx) error { return b.log.Append(tx, e) })
-}
-
-func (b boundAudit) Verify(ctx context.Context) (audit.Report, error) { return b.log.Verify(ctx, b.st) }
 
 // System tells how the process and its store are.
 type System interface {
