@@ -64,8 +64,8 @@ func insertAudit(tx *store.Tx, r *Row) error {
 	return err
 }
 
-// AuditRows returns up to limit rows above number after, oldest first.
-func AuditRows(tx store.Reader, after int64, limit int) ([]Row, error) {
+// SelectRows returns up to limit rows above number after, oldest first.
+func SelectRows(tx store.Reader, after int64, limit int) ([]Row, error) {
 	return store.All(tx, func(row *store.Row) (r Row, err error) {
 		err = row.Scan(auditDest(&r)...)
 		return r, err

@@ -135,7 +135,7 @@ func (l *Log) checkPage(tx store.Reader, w *walk, end int64) (more bool, err err
 	if anchor.no > w.last { // the beginning, or retention went past us
 		w.last, w.mac, w.at = anchor.no, append([]byte(nil), anchor.mac...), time.Time{}
 	}
-	rows, err := AuditRows(tx, w.last, verifyPage)
+	rows, err := SelectRows(tx, w.last, verifyPage)
 	if err != nil {
 		return false, err
 	}

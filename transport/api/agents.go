@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport/api/shape"
 )
@@ -16,8 +17,8 @@ func (a *API) showAgent(g *agent.Agent) shape.Agent {
 		ProtocolVersion: g.ProtocolVersion, FrameworkAdapter: g.FrameworkAdapter, EngineAdapters: texts(g.EngineAdapters),
 		SchedulerAdapters: texts(g.SchedulerAdapters), Capabilities: g.Capabilities, LastSeenAt: maybe(g.LastSeenAt),
 		LastConnectAt: maybe(g.LastConnectAt), CreatedAt: shape.Time(g.CreatedAt), IsOutdated: g.IsOutdated(),
-		HostName: hostName(g.Host), AgentVersion: orNull(g.AgentVersion),
-		VersionStatus: orNull(g.VersionStatus(a.opts.KnownAgentVersion)), RevokedAt: maybe(g.RevokedAt)}
+		HostName: hostName(g.Host), AgentVersion: optional.Of(g.AgentVersion),
+		VersionStatus: optional.Of(g.VersionStatus(a.opts.KnownAgentVersion)), RevokedAt: maybe(g.RevokedAt)}
 	if out.Capabilities == nil {
 		out.Capabilities = map[string][]string{}
 	}
@@ -101,8 +102,8 @@ func showLoss(l *agent.AgentLoss) shape.TelemetryLoss {
 }
 
 func showSession(s *command.SessionInfo) shape.Session {
-	out := shape.Session{Transport: string(s.Transport), SessionID: s.Session, WorkerID: orNull(s.Worker),
-		WorkerRole: orNull(s.WorkerRole), RemoteAddr: s.Remote, ConnectedAt: shape.Time(s.ConnectedAt)}
+	out := shape.Session{Transport: string(s.Transport), SessionID: s.Session, WorkerID: optional.Of(s.Worker),
+		WorkerRole: optional.Of(s.WorkerRole), RemoteAddr: s.Remote, ConnectedAt: shape.Time(s.ConnectedAt)}
 	if !s.LastFrameAt.IsZero() {
 		out.LastFrameAt = maybe(&s.LastFrameAt)
 	}

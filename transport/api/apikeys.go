@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -35,7 +36,7 @@ func (a *API) createKey(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	n := agent.NewAPIKey{Name: b.required("name"), Role: agent.Role(orEmpty(b.text("role"))),
+	n := agent.NewAPIKey{Name: b.required("name"), Role: agent.Role(optional.Value(b.text("role"))),
 		Scopes: b.texts("scopes", maxScopes), ProjectID: b.id("project_id"), ExpiresInDays: b.int("expires_in_days")}
 	if !b.has("role") { // as agent protocol H.7 has it: the key acts as its maker, held to its scopes
 		n.Role = c.who.Role

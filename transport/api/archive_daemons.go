@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -132,21 +133,21 @@ func (a *API) queryInventory(w http.ResponseWriter, c *call) error {
 		b.bad("scope", "must be one of %s", strings.Join(enumWords(pb.InventoryScope(0).Descriptor()), ", "))
 	}
 	query := &pb.InventoryQuery{Scope: pb.InventoryScope(scope)}
-	resource := orEmpty(b.text("resource"))
+	resource := optional.Value(b.text("resource"))
 	if (resource != "") != (query.Scope == pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE) {
 		b.bad("resource", "is required for content_tree, and only there")
 	}
 	if resource != "" {
 		query.ResourceIds = []string{resource}
 	}
-	if text := orEmpty(b.text("text")); text != "" {
+	if text := optional.Value(b.text("text")); text != "" {
 		if query.Scope != pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
 			b.bad("text", "is for resources only")
 		}
 		query.Filter = &pb.ResourceFilter{Text: text}
 	}
 	purpose := pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW
-	if name := orEmpty(b.text("name")); name != "" {
+	if name := optional.Value(b.text("name")); name != "" {
 		if query.Scope != pb.InventoryScope_INVENTORY_SCOPE_RESOURCES || query.Filter != nil {
 			b.bad("name", "is for resources only, in place of text")
 		}
@@ -216,7 +217,7 @@ func (a *API) listResources(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return reply(w, c, http.StatusOK, shape.ResourcePage{Page: shape.Page[shape.Resource]{Items: each(page.Resources, showResource),
-		NextCursor: orNull(page.Next)}, View: view})
+		NextCursor: optional.Of(page.Next)}, View: view})
 }
 
 // resourceView tells how fresh the list of a daemon's resources is; nil: it was never told.
@@ -278,7 +279,7 @@ func (a *API) showTree(w http.ResponseWriter, c *call) error {
 	}
 	var next *string
 	if p.Next >= 0 {
-		next = orNull(p.Tree.Version() + "." + strconv.FormatInt(p.Next, 10))
+		next = optional.Of(p.Tree.Version() + "." + strconv.FormatInt(p.Next, 10))
 	}
 	h := p.Tree.Header
 	return reply(w, c, http.StatusOK, shape.ResourceTree{ResourceID: h.GetResource().GetResourceId(),

@@ -9,6 +9,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -34,7 +35,7 @@ func (a *API) listJobs(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, shape.Page[shape.Job]{Items: each(page.Jobs, showJob), NextCursor: orNull(page.Next)})
+	return reply(w, c, http.StatusOK, shape.Page[shape.Job]{Items: each(page.Jobs, showJob), NextCursor: optional.Of(page.Next)})
 }
 
 // onJob calls fn with the job of the path.
@@ -128,14 +129,14 @@ func (a *API) startJob(w http.ResponseWriter, c *call) error {
 
 func (a *API) cancelJob(w http.ResponseWriter, c *call) error {
 	return a.decide(w, c, []string{"reason"}, func(b *body) decision {
-		reason := orEmpty(b.text("reason"))
+		reason := optional.Value(b.text("reason"))
 		return func(s *Archive, id uuid.UUID) error { return s.Jobs.Cancel(c.Context(), id, reason, by(c)) }
 	})
 }
 
 func (a *API) restoreJob(w http.ResponseWriter, c *call) error {
 	return a.decide(w, c, []string{"reason"}, func(b *body) decision {
-		reason := orEmpty(b.text("reason"))
+		reason := optional.Value(b.text("reason"))
 		return func(s *Archive, id uuid.UUID) error { return s.Jobs.Restore(c.Context(), id, reason, by(c)) }
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -40,16 +41,16 @@ func showProgress(j *job.Job) shape.JobProgress {
 func showJob(l *job.Listed) shape.Job {
 	j := &l.Job
 	out := shape.Job{ID: j.ID.String(), Operation: enumText(j.Operation), Title: j.Title, State: enumText(j.State), Source: showPeer(&l.Source),
-		Target: showPeer(&l.Target), ParentID: idOrNull(l.Parent), Step: orNull(enumText(l.Step)), StepNumber: min(j.Position+1, l.Steps),
+		Target: showPeer(&l.Target), ParentID: idOrNull(l.Parent), Step: optional.Of(enumText(l.Step)), StepNumber: min(j.Position+1, l.Steps),
 		Steps: l.Steps, Attempt: j.Attempt, Failures: j.Failures, Allowance: j.Allowance, Committed: j.Committed, Progress: showProgress(j),
 		Error: showStoredError(j.Error), Revision: j.Revision, Sequence: j.Sequence, Foreign: j.Placeholder,
 		RetainUntil: instant(j.RetainUntil), CreatedBy: j.CreatedBy, CreatedAt: shape.Time(j.CreatedAt), StartedAt: instant(j.StartedAt),
-		EndedAt: instant(j.EndedAt), Restore: orNull(j.Restore.String())}
+		EndedAt: instant(j.EndedAt), Restore: optional.Of(j.Restore.String())}
 	switch j.State {
 	case pb.JobState_JOB_STATE_WAITING:
 		out.Waiting = &shape.JobWait{Reason: enumText(j.Wait), Detail: j.WaitDetail, ReturnsTo: enumText(j.Kept), RetryAt: instant(j.RetryAt)}
 	case pb.JobState_JOB_STATE_CANCELLING:
-		out.Outcome = orNull(enumText(j.Outcome))
+		out.Outcome = optional.Of(enumText(j.Outcome))
 	}
 	req := j.Asked()
 	out.ResourceID, out.RouteID, out.EvictAfter, out.Refresh = req.ResourceID, idOrNull(req.Route), req.EvictAfter, req.Refresh
@@ -68,11 +69,11 @@ func showParticipant(s *job.Side) shape.Participant {
 }
 
 func showStep(s *job.Step) shape.JobStep {
-	out := shape.JobStep{Step: enumText(s.Step), Weight: s.Weight, State: string(s.State), Role: enumText(s.Role), Daemon: orNull(s.Daemon),
+	out := shape.JobStep{Step: enumText(s.Step), Weight: s.Weight, State: string(s.State), Role: enumText(s.Role), Daemon: optional.Of(s.Daemon),
 		Attempts: s.Attempts}
 	if s.Evidence != nil {
 		out.Evidence = shape.Opaque{Value: showMessage(s.Evidence.Message)}
-		out.EvidenceSHA, out.EvidenceFrom = orNull(s.Evidence.SHA256), instant(s.Evidence.At)
+		out.EvidenceSHA, out.EvidenceFrom = optional.Of(s.Evidence.SHA256), instant(s.Evidence.At)
 	}
 	return out
 }
@@ -80,7 +81,7 @@ func showStep(s *job.Step) shape.JobStep {
 func showArchiveDelivery(d *command.Delivery) shape.DaemonDelivery {
 	return shape.DaemonDelivery{Attempt: d.Attempt, Generation: d.Generation, ClaimedAt: shape.Time(d.ClaimedAt),
 		SentAt: instant(d.SentAt), AckedAt: instant(d.AckedAt), Outcome: string(d.Outcome),
-		Reason: orNull(d.Reason)}
+		Reason: optional.Of(d.Reason)}
 }
 
 // showCommands shows every command of a job with its attempts, oldest first.
@@ -97,9 +98,9 @@ func showCommands(d *job.Detail) []shape.DaemonCommand {
 }
 
 func showDaemonCommand(r *command.Row, daemon string, deliveries []command.Delivery, held string) shape.DaemonCommand {
-	return shape.DaemonCommand{ID: r.ID.String(), Kind: r.Kind.String(), Step: orNull(enumText(r.Step)), StepAttempt: r.StepAttempt,
+	return shape.DaemonCommand{ID: r.ID.String(), Kind: r.Kind.String(), Step: optional.Of(enumText(r.Step)), StepAttempt: r.StepAttempt,
 		DaemonID: r.Daemon.ID.String(), Daemon: daemon, State: string(r.State), Lease: enumText(r.Lease), SHA256: r.SHA256, Attempts: r.Attempts,
-		Allowance: r.Allowance, Held: orNull(held), Error: showArchiveError(r.Ack.GetError()), IssuedAt: shape.Time(r.IssuedAt),
+		Allowance: r.Allowance, Held: optional.Of(held), Error: showArchiveError(r.Ack.GetError()), IssuedAt: shape.Time(r.IssuedAt),
 		FirstSentAt: instant(r.FirstSentAt), LastSentAt: instant(r.LastSentAt), AckedAt: instant(r.AckedAt),
 		Deliveries: each(deliveries, showArchiveDelivery)}
 }
@@ -139,7 +140,7 @@ func showDetail(d *job.Detail) shape.JobDetail {
 
 func (a *API) showEntry(e *job.Entry) shape.JobEntry {
 	return shape.JobEntry{Cursor: a.streamCursor(e.No), At: shape.Time(e.At), Event: e.Event, State: enumText(e.State),
-		Daemon: orNull(e.Daemon), CommandID: idOrNull(e.CommandID), Detail: raw(e.Detail)}
+		Daemon: optional.Of(e.Daemon), CommandID: idOrNull(e.CommandID), Detail: raw(e.Detail)}
 }
 
 // ended reports whether nothing more happens to a job by itself or by a person.

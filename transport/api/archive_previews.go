@@ -17,6 +17,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport/api/shape"
 )
@@ -162,7 +163,7 @@ func jobRequest(b *body) (req job.Request, patterns []string) {
 		r.Requested = set
 	}
 	if d := b.within("destination", "root", "dir", "category", "labels", "preserve_layout"); d != nil {
-		r.Destination = &pb.Destination{ContentRootId: d.required("root"), RelativeDir: orEmpty(d.text("dir")), Category: orEmpty(d.text("category")),
+		r.Destination = &pb.Destination{ContentRootId: d.required("root"), RelativeDir: optional.Value(d.text("dir")), Category: optional.Value(d.text("category")),
 			Labels: d.texts("labels", 64), PreserveLayout: d.is("preserve_layout")}
 		b.take(d)
 	}
@@ -315,7 +316,7 @@ func showPreview(p *preflight.Preview) shape.Preview {
 }
 
 func showPlanned(f *preflight.PlannedFile) shape.PlannedFile {
-	return shape.PlannedFile{Index: f.Index, Path: f.Path, Action: enumText(f.Action), Method: orNull(enumText(f.Method)),
-		Bytes: f.Logical, Warning: orNull(f.Warning),
-		Kind: orNull(enumText(f.Kind)), Change: orNull(string(f.Change))}
+	return shape.PlannedFile{Index: f.Index, Path: f.Path, Action: enumText(f.Action), Method: optional.Of(enumText(f.Method)),
+		Bytes: f.Logical, Warning: optional.Of(f.Warning),
+		Kind: optional.Of(enumText(f.Kind)), Change: optional.Of(string(f.Change))}
 }

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
 	ways "signalbox/appliance/archive/control/route"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -94,8 +95,8 @@ func showView(v *inventory.View) shape.InventoryView {
 }
 
 func showIdentity(r *pb.ResourceIdentity) shape.ContentIdentity {
-	return shape.ContentIdentity{InfohashV1: orNull(r.GetInfohashV1()), InfohashV2: orNull(r.GetInfohashV2()),
-		TreeFingerprint: orNull(r.GetTreeFingerprint())}
+	return shape.ContentIdentity{InfohashV1: optional.Of(r.GetInfohashV1()), InfohashV2: optional.Of(r.GetInfohashV2()),
+		TreeFingerprint: optional.Of(r.GetTreeFingerprint())}
 }
 
 func showResource(r *inventory.Resource) shape.Resource {
@@ -104,7 +105,7 @@ func showResource(r *inventory.Resource) shape.Resource {
 		ContentRevision: s.GetContentRevision(), LogicalBytes: s.GetLogicalBytes(), SelectedBytes: s.GetSelectedBytes(),
 		CompletedSelectedBytes: s.GetCompletedSelectedBytes(), FileCount: s.GetFileCount(), BackendState: enumText(s.GetBackendState()),
 		Root: s.GetContentRootId(), RelativeDir: s.GetRelativeDir(), Category: s.GetCategory(), Labels: texts(s.GetLabels()),
-		UncarriedCount: s.GetUncarriedCount(), NotedCount: s.GetNotedCount(), Problem: orNull(s.GetProblem()),
+		UncarriedCount: s.GetUncarriedCount(), NotedCount: s.GetNotedCount(), Problem: optional.Of(s.GetProblem()),
 		PartialSelection: s.GetPartialSelection(), Absent: r.Absent, SeenAt: shape.Time(r.SeenAt)}
 }
 
@@ -112,8 +113,8 @@ func showFile(f **pb.FileEntry) shape.File {
 	e := *f
 	out := shape.File{Index: e.GetIndex(), Path: e.GetPath(), Kind: enumText(e.GetKind()), LogicalBytes: e.GetLogicalBytes(),
 		AllocatedBytes: e.GetAllocatedBytes(), CompletedBytes: e.GetCompletedBytes(), Selected: e.GetSelected(), Sparse: e.GetSparse(),
-		Executable: e.GetExecutable(), LinkCount: e.GetLinkCount(), Present: enumText(e.GetPresent()), SHA256: orNull(e.GetSha256()),
-		LinkText: orNull(e.GetLinkText()), LinkGroup: e.GetLinkGroup(), Note: orNull(e.GetNote())}
+		Executable: e.GetExecutable(), LinkCount: e.GetLinkCount(), Present: enumText(e.GetPresent()), SHA256: optional.Of(e.GetSha256()),
+		LinkText: optional.Of(e.GetLinkText()), LinkGroup: e.GetLinkGroup(), Note: optional.Of(e.GetNote())}
 	if o := e.GetOwnership(); o != nil {
 		out.Ownership = &shape.Ownership{Mode: fmt.Sprintf("%04o", o.GetMode()), UID: o.GetUid(), GID: o.GetGid()}
 	}
@@ -152,7 +153,7 @@ func showRouteSide(d *ways.Daemon, e *pb.RouteEndpoint, s *ways.Side) shape.Rout
 
 func showRoute(v *ways.View) shape.Route {
 	return shape.Route{ID: v.ID.String(), Name: v.Name, Kind: enumText(v.Message.GetKind()), State: enumText(v.Verdict.State), Ready: v.Verdict.Ready,
-		NotReadyBecause: texts(v.Verdict.Why), SharedMarker: orNull(v.Message.GetSource().GetShared().GetSharedMarker()),
+		NotReadyBecause: texts(v.Verdict.Why), SharedMarker: optional.Of(v.Message.GetSource().GetShared().GetSharedMarker()),
 		Source: showRouteSide(&v.Source, v.Message.GetSource(), v.SourceSide),
 		Target: showRouteSide(&v.Target, v.Message.GetTarget(), v.TargetSide), Error: showArchiveError(v.Verdict.Error),
 		CreatedAt: shape.Time(v.CreatedAt), RemovedAt: instant(v.RemovedAt)}

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	ways "signalbox/appliance/archive/control/route"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -94,8 +95,8 @@ func (a *API) createRoute(w http.ResponseWriter, c *call) error {
 	}
 	defer b.release()
 	b.only("name", "kind", "source", "target", "source_root", "target_root", "shared_marker")
-	n := ways.New{Name: b.required("name"), Kind: pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY, SourceRoot: orEmpty(b.text("source_root")),
-		TargetRoot: orEmpty(b.text("target_root")), SharedMarker: orEmpty(b.text("shared_marker"))}
+	n := ways.New{Name: b.required("name"), Kind: pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY, SourceRoot: optional.Value(b.text("source_root")),
+		TargetRoot: optional.Value(b.text("target_root")), SharedMarker: optional.Value(b.text("shared_marker"))}
 	if word := b.text("kind"); word != nil {
 		if n.Kind = pb.RouteKind(enumValue(n.Kind.Descriptor(), *word)); n.Kind == 0 {
 			b.bad("kind", "must be shared_directory")

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -79,7 +80,7 @@ func (a *API) verifyAudit(w http.ResponseWriter, c *call) error {
 // auditEntry is the row of something that the caller did.
 func (c *call) auditEntry(action, targetType, target string, metadata map[string]any) (e audit.Entry, err error) {
 	e = audit.Entry{UserID: &c.who.ID, Action: action, TargetType: targetType, TargetID: &target, Result: audit.Success,
-		Outcome: audit.Allow, SourceIP: orNull(c.who.SourceIP), UserAgent: orNull(c.who.UserAgent)}
+		Outcome: audit.Allow, SourceIP: optional.Of(c.who.SourceIP), UserAgent: optional.Of(c.who.UserAgent)}
 	if metadata != nil {
 		e.Metadata, err = json.Marshal(metadata)
 	}

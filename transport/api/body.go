@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/appliance/input"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport"
 )
@@ -100,7 +101,7 @@ func (b *body) required(name string) string {
 		b.bad(name, "is required")
 		return ""
 	}
-	return orEmpty(b.text(name))
+	return optional.Value(b.text(name))
 }
 
 // text is an optional text.
@@ -193,11 +194,4 @@ func (b *body) time(name string) time.Time {
 		b.bad(name, "must be an ISO 8601 time such as 2026-01-02T03:04:05Z")
 	}
 	return t
-}
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/optional"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
@@ -45,7 +46,7 @@ func showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
 	p := &b.Parent
 	return shape.BulkRetry{ID: p.ID.String(), ProjectID: p.ProjectID.String(), Status: string(p.Status), Engine: b.Engine, AgentID: idOrNull(b.AgentID),
 		Filter: b.Filter, Total: b.Total, Waiting: b.Waiting(), InFlight: b.InFlight, Completed: b.Completed, Failed: b.Failed,
-		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: orNull(b.WaitReason), Error: p.Error,
+		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: optional.Of(b.WaitReason), Error: p.Error,
 		IssuedBy: p.IssuedBy, CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt)}
 }
 
@@ -75,9 +76,9 @@ func (a *API) startBulkRetry(w http.ResponseWriter, c *call) error {
 		p.RejectedKeys = []string{}
 	}
 	return reply(w, c, http.StatusOK, shape.BulkPlan{DryRun: true, Count: p.Count, More: p.More, MustConfirm: p.MustConfirm,
-		Engine: orNull(p.Engine), RejectedKeys: p.RejectedKeys, LeftOut: p.LeftOut, Until: shape.Time(p.Until), WaitingFor: orNull(p.WaitReason),
+		Engine: optional.Of(p.Engine), RejectedKeys: p.RejectedKeys, LeftOut: p.LeftOut, Until: shape.Time(p.Until), WaitingFor: optional.Of(p.WaitReason),
 		Tasks: each(p.Tasks, func(t *bulkretry.Task) shape.PlannedTask {
-			return shape.PlannedTask{TaskID: t.TaskID, TaskName: t.Name, Engine: t.Engine, Queue: orNull(t.Queue), State: t.State,
+			return shape.PlannedTask{TaskID: t.TaskID, TaskName: t.Name, Engine: t.Engine, Queue: optional.Of(t.Queue), State: t.State,
 				FinishedAt: maybe(t.FinishedAt)}
 		})})
 }

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
@@ -143,7 +144,7 @@ func (a *API) cancelCommand(w http.ResponseWriter, c *call) error {
 }
 
 func showDelivery(d *command.Delivery) shape.Delivery {
-	return shape.Delivery{Attempt: d.Attempt, Transport: string(d.Transport), SessionID: d.Session, WorkerID: orNull(d.Worker),
+	return shape.Delivery{Attempt: d.Attempt, Transport: string(d.Transport), SessionID: d.Session, WorkerID: optional.Of(d.Worker),
 		ClaimedAt: shape.Time(d.ClaimedAt), SentAt: maybe(d.SentAt), AckedAt: maybe(d.AckedAt),
 		FinishedAt: maybe(d.FinishedAt), Outcome: string(d.Outcome), Reason: d.Reason}
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
 func showCandidate(c *command.Candidate) shape.Candidate {
-	return shape.Candidate{SessionID: c.Session, Transport: string(c.Transport), WorkerID: orNull(c.Worker), Eligible: c.Eligible,
+	return shape.Candidate{SessionID: c.Session, Transport: string(c.Transport), WorkerID: optional.Of(c.Worker), Eligible: c.Eligible,
 		Reason: c.Reason}
 }
 
@@ -21,7 +22,7 @@ func (a *API) explainCommand(w http.ResponseWriter, c *call) error {
 			return err
 		}
 		return reply(w, c, http.StatusOK, shape.CommandExplanation{Command: showCommand(&e.Command), Summary: e.Summary,
-			Sentences: texts(e.Sentences), WaitingFor: orNull(e.WaitingFor), Candidates: each(e.Candidates, showCandidate),
+			Sentences: texts(e.Sentences), WaitingFor: optional.Of(e.WaitingFor), Candidates: each(e.Candidates, showCandidate),
 			Next: shape.NextStep{What: e.Next.What, At: maybe(e.Next.At)}, Deliveries: each(e.Deliveries, showDelivery),
 			Timeline: each(e.Timeline, showTransition)})
 	})

@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -36,14 +37,14 @@ func failureRoutes() []route {
 func showFailure(g *failure.Group) shape.Failure {
 	return shape.Failure{ID: g.ID.String(), ProjectID: g.ProjectID.String(), Fingerprint: g.Fingerprint, CatchAll: g.CatchAll(),
 		Engine: g.Engine, TaskName: g.TaskName, ExceptionClass: g.Class, Frames: texts(g.Frames), State: string(g.State),
-		StateBy: orNull(g.StateBy), StateAt: shape.Time(g.StateAt), Reopened: g.Reopened, Failures: g.Failures,
+		StateBy: optional.Of(g.StateBy), StateAt: shape.Time(g.StateAt), Reopened: g.Reopened, Failures: g.Failures,
 		FirstSeenAt: shape.Time(g.FirstSeen), LastSeenAt: shape.Time(g.LastSeen), SampleTaskID: g.Sample.TaskID,
 		SampleException: g.Sample.Exception}
 }
 
 func showFailedTask(f *failure.Failure) shape.FailedTask {
 	return shape.FailedTask{EventID: f.EventID.String(), Engine: f.Engine, TaskID: f.TaskID, OccurredAt: shape.Time(f.OccurredAt),
-		TaskName: orNull(f.TaskName), TaskState: orNull(f.TaskState)}
+		TaskName: optional.Of(f.TaskName), TaskState: optional.Of(f.TaskState)}
 }
 
 func (a *API) listFailures(w http.ResponseWriter, c *call) error {
@@ -81,7 +82,7 @@ func (a *API) getFailure(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, shape.FailureDetail{Failure: showFailure(&g), SampleTraceback: orNull(g.Sample.Traceback),
+	return reply(w, c, http.StatusOK, shape.FailureDetail{Failure: showFailure(&g), SampleTraceback: optional.Of(g.Sample.Traceback),
 		Latest: each(latest, showFailedTask)})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -145,7 +146,7 @@ func (a *API) explainFire(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return reply(w, c, http.StatusOK, shape.FireExplanation{Fire: showFire(&e.Fire), Summary: e.Summary,
-		Sentences: texts(e.Sentences), WaitingFor: orNull(e.WaitingFor), Candidates: each(e.Candidates, showFireCandidate),
+		Sentences: texts(e.Sentences), WaitingFor: optional.Of(e.WaitingFor), Candidates: each(e.Candidates, showFireCandidate),
 		Next: shape.NextStep{What: e.Next.What, At: maybe(e.Next.At)}, ExpiresAt: maybe(e.ExpiresAt)})
 }
 
@@ -164,7 +165,7 @@ func (a *API) explainSchedule(w http.ResponseWriter, c *call) error {
 }
 
 func showDeclared(id uuid.UUID, d *fire.Declaration) shape.DeclaredEngines {
-	return shape.DeclaredEngines{AgentID: id.String(), Engines: texts(d.Engines), DeclaredBy: orNull(d.By), DeclaredAt: maybe(d.At), InUse: d.InUse}
+	return shape.DeclaredEngines{AgentID: id.String(), Engines: texts(d.Engines), DeclaredBy: optional.Of(d.By), DeclaredAt: maybe(d.At), InUse: d.InUse}
 }
 
 func (a *API) getDeclared(w http.ResponseWriter, c *call) error {

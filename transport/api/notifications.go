@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/notify"
+	"signalbox/appliance/optional"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
@@ -160,7 +161,7 @@ func (a *API) channelSettings(b *body, name notify.Kind) notify.Settings {
 		case f.Required:
 			s[f.Name] = in.required(f.Name)
 		default:
-			s[f.Name] = orEmpty(in.text(f.Name))
+			s[f.Name] = optional.Value(in.text(f.Name))
 		}
 	}
 	b.take(in)
@@ -256,7 +257,7 @@ func (a *API) sendThroughChannel(w http.ResponseWriter, c *call) error {
 	defer b.release()
 	b.only("subject", "text")
 	q := c.query()
-	subject, text, wait := orEmpty(b.text("subject")), b.required("text"), q.wait()
+	subject, text, wait := optional.Value(b.text("subject")), b.required("text"), q.wait()
 	if err := cmp.Or(q.err(), b.err()); err != nil {
 		return err
 	}
@@ -292,7 +293,7 @@ func (a *API) testChannel(w http.ResponseWriter, c *call) error {
 }
 
 func showRule(r *notify.Rule) shape.Rule {
-	return shape.Rule{ID: r.ID.String(), Name: r.Name, Trigger: string(r.Trigger), Pattern: orNull(r.Pattern),
+	return shape.Rule{ID: r.ID.String(), Name: r.Name, Trigger: string(r.Trigger), Pattern: optional.Of(r.Pattern),
 		GroupSeconds: int(r.Group / time.Second), IsEnabled: r.IsEnabled,
 		Channels:  each(r.Channels, func(id *uuid.UUID) string { return id.String() }),
 		CreatedAt: shape.Time(r.CreatedAt), UpdatedAt: shape.Time(r.UpdatedAt)}
@@ -329,7 +330,7 @@ func (a *API) createRule(w http.ResponseWriter, c *call) error {
 	}
 	defer b.release()
 	b.only(ruleFields...)
-	r := notify.Rule{Name: b.required("name"), Trigger: notify.Trigger(b.required("trigger")), Pattern: orEmpty(b.text("pattern")),
+	r := notify.Rule{Name: b.required("name"), Trigger: notify.Trigger(b.required("trigger")), Pattern: optional.Value(b.text("pattern")),
 		IsEnabled: true, Channels: b.ids("channels", maxListed)}
 	if d := b.seconds("group_seconds"); d != nil {
 		r.Group = *d
@@ -366,7 +367,7 @@ func (a *API) patchRule(w http.ResponseWriter, c *call) error {
 		p.Trigger = agent.SetTo(notify.Trigger(*t))
 	}
 	if b.has("pattern") { // null takes it away
-		p.Pattern = agent.SetTo(orEmpty(b.text("pattern")))
+		p.Pattern = agent.SetTo(optional.Value(b.text("pattern")))
 	}
 	if b.has("channels") {
 		p.Channels = agent.SetTo(b.ids("channels", maxListed))

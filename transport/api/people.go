@@ -3,6 +3,7 @@ package api
 import (
 	"net/http"
 
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/secret"
@@ -33,8 +34,8 @@ func (a *API) createPerson(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	n := identity.NewPerson{Name: b.required("name"), Email: b.required("email"), Role: room.Role(orEmpty(b.text("role"))),
-		Password: secret.NewText(orEmpty(b.text("password")))}
+	n := identity.NewPerson{Name: b.required("name"), Email: b.required("email"), Role: room.Role(optional.Value(b.text("role"))),
+		Password: secret.NewText(optional.Value(b.text("password")))}
 	if err := b.err(); err != nil {
 		return err
 	}

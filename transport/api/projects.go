@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport/api/shape"
 )
@@ -48,8 +49,8 @@ func (a *API) createProject(w http.ResponseWriter, c *call) error {
 	}
 	defer b.release()
 	n := agent.NewProject{Slug: b.required("slug"), Name: b.required("name"), Description: b.text("description"),
-		Environment: orEmpty(b.text("environment")), Timezone: orEmpty(b.text("timezone")),
-		RetentionDays: b.int("retention_days"), DefaultSchedulerOwner: orEmpty(b.text("default_scheduler_owner")),
+		Environment: optional.Value(b.text("environment")), Timezone: optional.Value(b.text("timezone")),
+		RetentionDays: b.int("retention_days"), DefaultSchedulerOwner: optional.Value(b.text("default_scheduler_owner")),
 		AllowedSchedulers: b.texts("allowed_schedulers", maxSchedulers)}
 	if err := b.err(); err != nil {
 		return err

@@ -25,6 +25,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
@@ -252,7 +253,7 @@ func (g *rig) state() string {
 			if err := tx.QueryRow(q).Scan(&s); err != nil {
 				return err
 			}
-			fmt.Fprintln(&b, orEmpty(s))
+			fmt.Fprintln(&b, optional.Value(s))
 		}
 		return nil
 	}))

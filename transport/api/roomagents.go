@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
@@ -17,8 +18,8 @@ import (
 )
 
 func (a *API) showRoomAgent(g *room.Agent, status room.Status, h explain.Hearing) shape.RoomAgent {
-	return shape.RoomAgent{ID: g.ID.String(), Name: g.Name, DisplayName: orNull(g.DisplayName), IconURL: orNull(g.IconURL),
-		Description: g.Description, Owner: showNamed(g.OwnerID, g.OwnerName), Type: orNull(g.Type), ConnectorType: g.ConnectorType,
+	return shape.RoomAgent{ID: g.ID.String(), Name: g.Name, DisplayName: optional.Of(g.DisplayName), IconURL: optional.Of(g.IconURL),
+		Description: g.Description, Owner: showNamed(g.OwnerID, g.OwnerName), Type: optional.Of(g.Type), ConnectorType: g.ConnectorType,
 		ConnectionModel: string(g.Profile.ConnectionModel), Commands: g.Profile.Commands, Status: string(status), Connections: len(h.Connections),
 		Hearing: showHearing(h), Policy: shape.Opaque{Value: g.Policy}, KeySetAt: shape.Time(g.KeySetAt), CreatedAt: shape.Time(g.CreatedAt),
 		UpdatedAt: shape.Time(g.UpdatedAt)}
@@ -147,8 +148,8 @@ type newRoomAgent struct {
 }
 
 func (b *body) newRoomAgent() newRoomAgent {
-	n := newRoomAgent{name: b.required("name"), description: orEmpty(b.text("description")), kind: orEmpty(b.text("type")),
-		model: orEmpty(b.text("connection_model")), displayName: b.text("display_name"), iconURL: b.text("icon_url"), owner: b.id("owner_id")}
+	n := newRoomAgent{name: b.required("name"), description: optional.Value(b.text("description")), kind: optional.Value(b.text("type")),
+		model: optional.Value(b.text("connection_model")), displayName: b.text("display_name"), iconURL: b.text("icon_url"), owner: b.id("owner_id")}
 	if v := b.root.Get("integration_profile"); !v.IsAbsent() {
 		n.profile = append(n.profile, v.Raw()...)
 	}
@@ -271,7 +272,7 @@ func (a *API) deleteRoomAgent(w http.ResponseWriter, c *call) error {
 func showPolicy(g *room.Agent) shape.AgentPolicy {
 	by := explain.Addressable(g)
 	return shape.AgentPolicy{AgentID: g.ID.String(), Addressable: by, OwnerOnly: by == explain.ByOwner,
-		OpenCommand: orNull(explain.OpenCommand(g)), Policy: shape.Opaque{Value: g.Policy}}
+		OpenCommand: optional.Of(explain.OpenCommand(g)), Policy: shape.Opaque{Value: g.Policy}}
 }
 
 func (a *API) getPolicy(w http.ResponseWriter, c *call) error {
@@ -337,7 +338,7 @@ func (a *API) mintRegistrationKey(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	n := identity.NewKey{Kind: identity.KeyKind(orEmpty(b.text("kind"))), Label: orEmpty(b.text("label"))}
+	n := identity.NewKey{Kind: identity.KeyKind(optional.Value(b.text("kind"))), Label: optional.Value(b.text("label"))}
 	if n.Kind == "" {
 		n.Kind = identity.KeyRegistration
 	}

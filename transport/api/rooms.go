@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/transport/api/shape"
@@ -80,11 +81,11 @@ func (a *API) createRoom(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	n := directory.NewRoom{Name: b.required("name"), Description: orEmpty(b.text("description")),
-		Instructions: orEmpty(b.text("instructions")), Channel: room.ChannelType(orEmpty(b.text("channel_type"))),
-		ReadVisibility:  room.Visibility(orEmpty(b.text("read_visibility"))),
-		WriteVisibility: room.Visibility(orEmpty(b.text("write_visibility"))), Group: orEmpty(b.text("group")),
-		RequestID: orEmpty(b.text("request_id")), NoAgents: true}
+	n := directory.NewRoom{Name: b.required("name"), Description: optional.Value(b.text("description")),
+		Instructions: optional.Value(b.text("instructions")), Channel: room.ChannelType(optional.Value(b.text("channel_type"))),
+		ReadVisibility:  room.Visibility(optional.Value(b.text("read_visibility"))),
+		WriteVisibility: room.Visibility(optional.Value(b.text("write_visibility"))), Group: optional.Value(b.text("group")),
+		RequestID: optional.Value(b.text("request_id")), NoAgents: true}
 	listening := b.flag("listening")
 	for _, id := range b.ids("agent_ids", maxRoomList) {
 		n.Agents = append(n.Agents, directory.Invitation{AgentID: id, Listening: listening != nil && *listening})
@@ -184,7 +185,7 @@ func (a *API) inviteAgents(w http.ResponseWriter, c *call) error {
 	}
 	list := make([]directory.Invitation, 0, len(ids))
 	for _, id := range ids {
-		list = append(list, directory.Invitation{AgentID: id, Alias: orEmpty(alias), Listening: listening != nil && *listening})
+		list = append(list, directory.Invitation{AgentID: id, Alias: optional.Value(alias), Listening: listening != nil && *listening})
 	}
 	joined, err := a.Rooms.Directory.Invite(ctx, by, r.ID, list)
 	if err != nil {
@@ -327,7 +328,7 @@ func (a *API) defineRole(w http.ResponseWriter, c *call) error {
 	}
 	defer b.release()
 	exclusive := b.flag("exclusive")
-	n := directory.NewRole{Name: b.required("name"), Instructions: orEmpty(b.text("instructions")),
+	n := directory.NewRole{Name: b.required("name"), Instructions: optional.Value(b.text("instructions")),
 		Exclusive: exclusive != nil && *exclusive}
 	if err := b.err(); err != nil {
 		return err
@@ -394,7 +395,7 @@ func (a *API) addLink(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	target, label := b.id("target_room_id"), orEmpty(b.text("label"))
+	target, label := b.id("target_room_id"), optional.Value(b.text("label"))
 	if target == nil && len(b.items) == 0 {
 		b.bad("target_room_id", "is required")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/explain"
@@ -78,8 +79,8 @@ func (a *API) say(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	d := timeline.Draft{RoomID: id, Body: b.required("body"), ThreadID: orEmpty(b.text("thread_id")), RequestID: b.required("request_id")}
-	as := orEmpty(b.text("as"))
+	d := timeline.Draft{RoomID: id, Body: b.required("body"), ThreadID: optional.Value(b.text("thread_id")), RequestID: b.required("request_id")}
+	as := optional.Value(b.text("as"))
 	if err := b.err(); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/explain"
 	"signalbox/transport/api/shape"
@@ -50,7 +51,7 @@ func (a *API) roomPolicy(w http.ResponseWriter, c *call) error {
 	}
 	out := each(members, func(m *room.Member) shape.RoomPolicy {
 		p := shape.RoomPolicy{AgentID: m.Agent.ID.String(), Name: m.Agent.Name, Addressable: explain.Addressable(&m.Agent),
-			OpenCommand: orNull(explain.OpenCommand(&m.Agent)), Senders: []shape.Admitted{}}
+			OpenCommand: optional.Of(explain.OpenCommand(&m.Agent)), Senders: []shape.Admitted{}}
 		for _, s := range senders {
 			if s.Kind != room.KindAgent || s.No != m.Agent.No {
 				p.Senders = append(p.Senders, shape.Admitted{Kind: string(s.Kind), ID: s.ID.String(), Name: s.Name,

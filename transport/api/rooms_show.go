@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
@@ -79,15 +80,15 @@ func coveringAny(infos []connection.Info) []explain.Connection {
 func showHearing(h explain.Hearing) shape.Hearing {
 	reasons, reactsTo := explain.Deaf(h)
 	by := explain.Addressable(h.Agent)
-	return shape.Hearing{Addressable: by, OwnerOnly: by == explain.ByOwner, OpenCommand: orNull(explain.OpenCommand(h.Agent)),
+	return shape.Hearing{Addressable: by, OwnerOnly: by == explain.ByOwner, OpenCommand: optional.Of(explain.OpenCommand(h.Agent)),
 		ReactsTo: reactsTo, Deaf: each(reasons, showReason)}
 }
 
 // showMember shows an agent in a room. holders are the roles that are held there, by agent.
 func (a *API) showMember(r *room.Room, m *room.Member, holders map[int64]string) shape.Member {
 	conns := a.Rooms.Connections
-	return shape.Member{AgentID: m.Agent.ID.String(), Name: m.Agent.Name, Alias: orNull(m.Alias), Listening: m.Listening,
-		Role: orNull(holders[m.Agent.No]), Status: string(conns.Status(m.Agent.No, m.Agent.Profile.ConnectionModel, r.No)),
+	return shape.Member{AgentID: m.Agent.ID.String(), Name: m.Agent.Name, Alias: optional.Of(m.Alias), Listening: m.Listening,
+		Role: optional.Of(holders[m.Agent.No]), Status: string(conns.Status(m.Agent.No, m.Agent.Profile.ConnectionModel, r.No)),
 		Hearing: showHearing(explain.Hearing{Agent: &m.Agent, Room: r, Member: true,
 			Connections: covering(conns, m.Agent.No, r.No)}),
 		JoinedPosition: m.JoinedPosition, JoinedAt: shape.Time(m.JoinedAt)}
@@ -148,7 +149,7 @@ func (a *API) detail(ctx context.Context, by room.Actor, r *room.Room) (shape.Ro
 
 func showItem(roomID uuid.UUID, i *room.Item) shape.Item {
 	out := shape.Item{ID: i.ID.String(), RoomID: roomID.String(), Position: i.Position, Kind: string(i.Kind),
-		Sender: shape.Sender{Kind: string(i.SenderKind), ID: i.SenderID, Name: i.SenderName}, OnBehalfOf: orNull(i.OnBehalfOf), Body: i.Body,
+		Sender: shape.Sender{Kind: string(i.SenderKind), ID: i.SenderID, Name: i.SenderName}, OnBehalfOf: optional.Of(i.OnBehalfOf), Body: i.Body,
 		Attachments: raw(i.Attachments), Automatic: i.Automatic, At: shape.Time(i.At)}
 	if i.ThreadID != uuid.Nil {
 		id := i.ThreadID.String()

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport/api/shape"
 )
@@ -71,7 +72,7 @@ func (a *API) showImport(c *call, changes []schedule.ImportChange) shape.Importe
 // importSet reads a set of schedules, in our form or in that of the published z4j clients.
 func (b *body) importSet(slug string) schedule.Import {
 	b.only("source", "schedules", "prune", "adopt", "confirm_count", "mode", "source_filter", "project_slug")
-	in := schedule.Import{Source: orEmpty(b.text("source")), Prune: isTrue(b.flag("prune")), Adopt: isTrue(b.flag("adopt")),
+	in := schedule.Import{Source: optional.Value(b.text("source")), Prune: isTrue(b.flag("prune")), Adopt: isTrue(b.flag("adopt")),
 		ConfirmCount: b.int("confirm_count"), Declared: b.declared()}
 	fields := append([]string{"scheduler"}, scheduleFields...)
 	if in.Declared {
@@ -115,12 +116,12 @@ func (b *body) declared() bool {
 }
 
 func (b *body) declaredMode(in *schedule.Import) {
-	filter := orEmpty(b.text("source_filter"))
+	filter := optional.Value(b.text("source_filter"))
 	if filter != "" && in.Source != "" && filter != in.Source {
 		b.bad("source_filter", "must be the same as source")
 	}
 	in.Source = cmp.Or(filter, in.Source)
-	switch orEmpty(b.text("mode")) {
+	switch optional.Value(b.text("mode")) {
 	case "", "upsert":
 		if in.Prune {
 			b.bad("prune", "needs the mode replace_for_source")

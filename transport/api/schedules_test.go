@@ -69,7 +69,7 @@ func TestScheduleRefusalsAreAudited(t *testing.T) {
 func (g *rig) refusedSchedules() (out []string) {
 	g.t.Helper()
 	g.must(g.db.View(context.Background(), func(tx store.Reader) error {
-		rows, err := audit.AuditRows(tx, 0, 1000)
+		rows, err := audit.SelectRows(tx, 0, 1000)
 		for _, row := range rows {
 			if strings.HasPrefix(row.Action, "schedules.access.") {
 				out = append(out, row.Action)

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
@@ -34,10 +35,10 @@ func (b *body) json(name string) *[]byte {
 // definition reads a schedule from an object.
 func (b *body) definition() schedule.Definition {
 	d := schedule.Definition{Name: b.required("name"), Engine: b.required("engine"), Kind: schedule.Kind(b.required("kind")),
-		Expression: b.required("expression"), TaskName: b.required("task_name"), Scheduler: orEmpty(b.text("scheduler")),
-		Timezone: orEmpty(b.text("timezone")), Queue: b.text("queue"), Priority: orEmpty(b.text("priority")),
-		CatchUp: schedule.CatchUp(orEmpty(b.text("catch_up"))), IsEnabled: b.flag("is_enabled"), ExternalID: b.text("external_id"),
-		Source: orEmpty(b.text("source")), SourceHash: b.text("source_hash"), DayRule: schedule.DayRule(orEmpty(b.text("day_rule")))}
+		Expression: b.required("expression"), TaskName: b.required("task_name"), Scheduler: optional.Value(b.text("scheduler")),
+		Timezone: optional.Value(b.text("timezone")), Queue: b.text("queue"), Priority: optional.Value(b.text("priority")),
+		CatchUp: schedule.CatchUp(optional.Value(b.text("catch_up"))), IsEnabled: b.flag("is_enabled"), ExternalID: b.text("external_id"),
+		Source: optional.Value(b.text("source")), SourceHash: b.text("source_hash"), DayRule: schedule.DayRule(optional.Value(b.text("day_rule")))}
 	if args := b.json("args"); args != nil {
 		d.Args = *args
 	}
@@ -290,9 +291,9 @@ func (a *API) recordScheduleRefusal(r *http.Request, c *call, refused error) {
 	metadata, err := json.Marshal(meta)
 	if err == nil {
 		e := audit.Entry{ProjectNo: projectNo, Action: action, TargetType: "schedule", Result: audit.Failed, Outcome: audit.Deny, Metadata: metadata}
-		e.UserID, e.SourceIP, e.UserAgent = orNull(who.ID), orNull(ip), orNull(r.UserAgent())
+		e.UserID, e.SourceIP, e.UserAgent = optional.Of(who.ID), optional.Of(ip), optional.Of(r.UserAgent())
 		if id := r.PathValue("id"); len(id) <= 64 {
-			e.TargetID = orNull(id)
+			e.TargetID = optional.Of(id)
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), refusalTimeout)
 		defer cancel()

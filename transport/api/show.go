@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -24,7 +25,7 @@ func maybeID(id *uuid.UUID) *string {
 	if id == nil {
 		return nil
 	}
-	return orNull(id.String())
+	return optional.Of(id.String())
 }
 
 // idOrNull is null for the zero id.
@@ -33,14 +34,6 @@ func idOrNull(id uuid.UUID) *string {
 		return nil
 	}
 	return maybeID(&id)
-}
-
-// orNull is null for an empty text.
-func orNull(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }
 
 // texts is a list that is never null.

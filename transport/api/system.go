@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/notify"
+	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -24,7 +25,7 @@ func showConcerns(who agent.Principal, list []notify.Concern) []shape.Concern {
 			out.ID = &c.ID
 		}
 		if named {
-			out.Name = orNull(c.Label)
+			out.Name = optional.Of(c.Label)
 		}
 		return out
 	})

@@ -327,7 +327,7 @@ func (r *commandRig) events(c command.Command) (out []string) {
 func (r *commandRig) audits() (out []string) {
 	r.t.Helper()
 	err := r.db.View(context.Background(), func(tx store.Reader) error {
-		rows, err := audit.AuditRows(tx, 0, 1000)
+		rows, err := audit.SelectRows(tx, 0, 1000)
 		for _, row := range rows {
 			out = append(out, row.Action)
 		}
