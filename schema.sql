@@ -351,7 +351,7 @@ CREATE TABLE people (
 
 CREATE UNIQUE INDEX people_operator ON people (kind) WHERE kind <> 'person';
 
--- Keys that register agents (rooms protocol A.1); what they register belongs to person_no.
+-- Keys that register agents (rooms A.1); what they register belongs to person_no.
 CREATE TABLE registration_keys (
   registration_key_no INTEGER PRIMARY KEY AUTOINCREMENT,
   id                  BLOB    NOT NULL UNIQUE CHECK (length(id) = 16),
@@ -383,7 +383,7 @@ CREATE TABLE room_agents (
   metadata         TEXT    NOT NULL,
   key_hash         TEXT    NOT NULL UNIQUE CHECK (length(key_hash) = 64),
   policy           TEXT,                    -- JSON {"rules":[...]}; NULL: anybody may address it
-  -- The numbering of its events (rooms protocol E.1, N). The last number issued is the newest retained event, or head
+  -- The numbering of its events (rooms E.1, N). The last number issued is the newest retained event, or head
   -- when that is higher: whatever removes the newest event raises head first. So an event costs no write here.
   head             INTEGER NOT NULL DEFAULT 0 CHECK (head >= 0),
   floor            INTEGER NOT NULL DEFAULT 0, -- first number issued since the database was restored; 0: never was
@@ -419,7 +419,7 @@ CREATE TABLE rooms (
   description      TEXT    NOT NULL,
   instructions     TEXT    NOT NULL,
   channel_type     TEXT    NOT NULL CHECK (channel_type IN ('channel_public', 'channel_private', 'direct', 'group', 'lobby')),
-  chat             INTEGER NOT NULL CHECK (chat IN (0, 1)),    -- opened as a chat by a person (rooms protocol I)
+  chat             INTEGER NOT NULL CHECK (chat IN (0, 1)),    -- opened as a chat by a person (rooms I)
   owner_no         INTEGER REFERENCES people (person_no),
   room_group_no    INTEGER REFERENCES room_groups (room_group_no),
   read_visibility  TEXT    NOT NULL CHECK (read_visibility IN ('public', 'private')),
@@ -514,7 +514,7 @@ CREATE TABLE room_events (
   CHECK ((kind = 2) = (command IS NOT NULL))
 ) STRICT, WITHOUT ROWID;
 
--- What an agent's connections hold, for the clients that come back after a restart (rooms protocol N.3). Read at a start alone.
+-- What an agent's connections hold, for the clients that come back after a restart (rooms N.3). Read at a start alone.
 CREATE TABLE room_connections (
   room_agent_no INTEGER PRIMARY KEY REFERENCES room_agents (room_agent_no) ON DELETE CASCADE,
   state         TEXT    NOT NULL            -- JSON object: connections with their claims and placements, the role lease
@@ -527,7 +527,7 @@ CREATE TABLE room_retired_numbers (
   head INTEGER NOT NULL CHECK (head > 0)
 ) STRICT, WITHOUT ROWID;
 
--- The highest number per agent and room that retention dropped (rooms protocol E.3).
+-- The highest number per agent and room that retention dropped (rooms E.3).
 CREATE TABLE room_dropped (
   room_agent_no   INTEGER NOT NULL,
   room_no         INTEGER NOT NULL,
@@ -842,7 +842,7 @@ CREATE TABLE archive_participants (
   absent                 INTEGER NOT NULL DEFAULT 0 CHECK (absent IN (0, 1)),   -- it last said that it does not have the job
   expecting              INTEGER NOT NULL DEFAULT 0 CHECK (expecting IN (0, 1)), -- after a go-ahead, until the next event has come
   resuming               INTEGER NOT NULL DEFAULT 0 CHECK (resuming IN (0, 1)), -- a person resumed the job, and this one has not followed
-  decided_generation     INTEGER NOT NULL DEFAULT 0, -- generation under which the job was decided (4.1); 0: not decided
+  decided_generation     INTEGER NOT NULL DEFAULT 0, -- generation under which the job was decided (archive 4.1); 0: not decided
   reported               BLOB,               -- JobCursor: K
   reported_at            INTEGER,
   state_epoch            BLOB,

@@ -62,7 +62,7 @@ func payload(m *machine, root, job string, attempt, index int) string {
 	return m.Path(root, fmt.Sprintf("jobs/%s-%d/payload/%08d", job, attempt, index))
 }
 
-// sceneTargetDiskFull: row 1. What has been copied stays, and is not copied again once there is room.
+// sceneTargetDiskFull: archive 9 row 1. What has been copied stays, and is not copied again once there is room.
 func sceneTargetDiskFull(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1<<20))
@@ -92,7 +92,7 @@ func sceneTargetDiskFull(r *archiveRig) {
 	kept()
 }
 
-// sceneOutboxDiskFull: row 2. The attempt's directory goes, the source stays.
+// sceneOutboxDiskFull: archive 9 row 2. The attempt's directory goes, the source stays.
 func sceneOutboxDiskFull(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1<<20))
@@ -113,7 +113,7 @@ func sceneOutboxDiskFull(r *archiveRig) {
 	kept()
 }
 
-// scenePermissionDenied: row 23. One of many names cannot be given: the others are taken back.
+// scenePermissionDenied: archive 9 row 23. One of many names cannot be given: the others are taken back.
 func scenePermissionDenied(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -133,7 +133,7 @@ func scenePermissionDenied(r *archiveRig) {
 	kept()
 }
 
-// sceneUnreadableSource: rows 23 and 42. A file that cannot be read is named, and nothing is tried again.
+// sceneUnreadableSource: archive 9 rows 23 and 42. A file that cannot be read is named, and nothing is tried again.
 func sceneUnreadableSource(r *archiveRig) {
 	r.nas.Put("content", "films/a", noise(1, 1000))
 	r.nas.Put("content", "films/bad", noise(2, 1000))
@@ -157,7 +157,7 @@ func sceneUnreadableSource(r *archiveRig) {
 	}
 }
 
-// sceneFlushFails: row 43. The attempt is given up, and the next job uses new files.
+// sceneFlushFails: archive 9 row 43. The attempt is given up, and the next job uses new files.
 func sceneFlushFails(r *archiveRig) {
 	t := r.t
 	r.nas.Put("content", "films/a", noise(1, 1000))
@@ -177,7 +177,7 @@ func sceneFlushFails(r *archiveRig) {
 	kept()
 }
 
-// TestArchiveReceiveRootUnmounted: row 24. Nothing is written into the directory below the mount, and the job goes on
+// TestArchiveReceiveRootUnmounted: archive 9 row 24. Nothing is written into the directory below the mount, and the job goes on
 // when the file system is back.
 func TestArchiveReceiveRootUnmounted(t *testing.T) {
 	t.Parallel()
@@ -222,7 +222,7 @@ func (m *machine) storage(change func(*pb.FilesystemProfile)) {
 	})
 }
 
-// sceneFileTooLarge: row 26.
+// sceneFileTooLarge: archive 9 row 26.
 func sceneFileTooLarge(r *archiveRig) {
 	r.nas.Put("content", "films/large", noise(1, 5000))
 	r.nas.Put("content", "films/small", noise(2, 10))
@@ -230,7 +230,7 @@ func sceneFileTooLarge(r *archiveRig) {
 	r.refused(r.preview(r.transfer("films", nil)), "filesystem_limit", "films/large")
 }
 
-// sceneNamesThatFold: row 27.
+// sceneNamesThatFold: archive 9 row 27.
 func sceneNamesThatFold(r *archiveRig) {
 	r.nas.Put("content", "films/One", noise(1, 10))
 	r.nas.Put("content", "films/one", noise(2, 10))
@@ -238,7 +238,7 @@ func sceneNamesThatFold(r *archiveRig) {
 	r.refused(r.preview(r.transfer("films", nil)), "path_conflict", "films/One", "films/one")
 }
 
-// TestArchiveTargetFileLimit: row 26, with a file of one block that is longer than files of the target's file system get.
+// TestArchiveTargetFileLimit: archive 9 row 26, with a file of one block that is longer than files of the target's file system get.
 func TestArchiveTargetFileLimit(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t)
@@ -274,7 +274,7 @@ func hashed(t *testing.T, m *machine, name string) {
 	}
 }
 
-// TestArchiveTargetFoldsCase: row 27, with a target that takes both names for the same.
+// TestArchiveTargetFoldsCase: archive 9 row 27, with a target that takes both names for the same.
 func TestArchiveTargetFoldsCase(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t)

@@ -44,7 +44,7 @@ func conform(t *testing.T, s *appliancetest.Server, o conformance.Options, skipp
 	}
 }
 
-// Section M, over real sockets and real HTTP: the vectors that a client can bring about with a registration key.
+// Rooms M, over real sockets and real HTTP: the vectors that a client can bring about with a registration key.
 func TestRoomVectors(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	before := s.Count("SELECT count(*) FROM room_agents")

@@ -222,8 +222,7 @@ func groupID(group string) (int, error) {
 	return strconv.Atoi(g.Gid)
 }
 
-// capabilities adds what the roots can do, as measured, to what the backend brings. Nothing is announced that is not there
-// (product rule P7).
+// capabilities adds what the roots can do, as measured, to what the backend brings. Nothing is announced that is not there.
 func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error) {
 	sparse := true
 	var hard, clone bool

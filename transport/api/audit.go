@@ -24,7 +24,7 @@ func showAudit(r *audit.Record) shape.AuditEntry {
 	return out
 }
 
-// Bounds of the audit filter (agent protocol H.7).
+// Bounds of the audit filter (agents H.7).
 const (
 	maxActionPrefix = 80
 	maxOutcomeLen   = 20

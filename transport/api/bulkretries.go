@@ -149,7 +149,7 @@ func (a *API) bulkRetryTasks(w http.ResponseWriter, c *call) error {
 	})
 }
 
-// maxDeadLetters is the most entries of a page (agent protocol E.10).
+// maxDeadLetters is the most entries of a page (agents E.10).
 const maxDeadLetters = 200
 
 func (a *API) listDeadLetters(w http.ResponseWriter, c *call) error {

@@ -22,7 +22,7 @@ func showCommand(c *command.Command) shape.Command {
 		DispatchedAt: maybe(c.DispatchedAt), CompletedAt: maybe(c.CompletedAt), TimeoutAt: shape.Time(c.TimeoutAt), Caveat: c.Caveat()}
 }
 
-// issueRoute serves one of the routes of agent protocol E.9.
+// issueRoute serves one of the routes of agents E.9.
 func issueRoute(name string) func(*API, http.ResponseWriter, *call) error {
 	return func(a *API, w http.ResponseWriter, c *call) error {
 		text, err := readBody(c.Request)
@@ -30,14 +30,14 @@ func issueRoute(name string) func(*API, http.ResponseWriter, *call) error {
 			return err
 		}
 		req, err := command.ParseRoute(name, text)
-		if err == nil && namesTasks(req) { // agent protocol E.9
+		if err == nil && namesTasks(req) { // agents E.9
 			return fault.New(fault.Gone, "tasks are no longer named here: POST %s/projects/%s/bulk-retry-requests retries each with a "+
 				"command of its own", Prefix, c.project.Slug).With("route", "bulk-retry-requests")
 		}
 		if err == nil {
 			err = a.issue(w, c, req)
 		}
-		if badFilter(err) { // a bulk retry: agent protocol E.9
+		if badFilter(err) { // a bulk retry: agents E.9
 			transport.WriteErrorAs(w, c.Request, http.StatusBadRequest, err)
 			return nil
 		}
@@ -95,7 +95,7 @@ func (a *API) issue(w http.ResponseWriter, c *call, req command.IssueRequest) er
 var statuses = []string{string(command.Pending), string(command.Dispatched), string(command.Completed), string(command.Failed),
 	string(command.TimedOut), string(command.Cancelled)}
 
-// maxActionLen is the longest action (agent protocol E.1).
+// maxActionLen is the longest action (agents E.1).
 const maxActionLen = 80
 
 func (a *API) listCommands(w http.ResponseWriter, c *call) error {

@@ -95,7 +95,7 @@ func (a *API) getFire(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, showFire(&f))
 }
 
-// Defaults of lists of fires (agent protocol H.6).
+// Defaults of lists of fires (agents H.6).
 const (
 	firesShown = 100
 	runsShown  = 10

@@ -11,7 +11,7 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// Bounds of the names that lists are filtered by (agent protocol H.5).
+// Bounds of the names that lists are filtered by (agents H.5).
 const (
 	maxEngineLen = 40
 	maxTaskIDLen = 200
@@ -106,7 +106,7 @@ func (a *API) taskTree(w http.ResponseWriter, c *call) error {
 		Truncated: t.Truncated, Nodes: each(t.Nodes, showNode)})
 }
 
-// maxBulkIDs is the most tasks one bulk-delete names (agent protocol H.5).
+// maxBulkIDs is the most tasks one bulk-delete names (agents H.5).
 const maxBulkIDs = 1000
 
 // taskRecordIDs reads task_ids. A task that is gone already becomes the nil UUID, which matches nothing.

@@ -31,7 +31,7 @@ func (a *API) overall(g *room.Agent, rooms []room.Ref) shape.RoomAgent {
 	return a.showRoomAgent(g, overallStatus(g, infos), explain.Hearing{Agent: g, Member: len(rooms) > 0, Connections: coveringAny(infos)})
 }
 
-// overallStatus is the best status that the agent has in any room (H.7).
+// overallStatus is the best status that the agent has in any room (rooms H.7).
 func overallStatus(g *room.Agent, infos []connection.Info) room.Status {
 	p := room.Presence{AnyLive: len(infos) > 0}
 	for i := range infos {

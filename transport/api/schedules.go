@@ -75,7 +75,7 @@ func showMisfire(m *schedule.Misfire) shape.Misfire {
 		Reason: string(m.Reason)}
 }
 
-// encodeScheduleCursor writes the place of a schedule (agent protocol H.3): base64url of <name>|<uuid hex>.
+// encodeScheduleCursor writes the place of a schedule (agents H.3): base64url of <name>|<uuid hex>.
 func encodeScheduleCursor(s *schedule.Shown) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(s.Name + "|" + strings.ReplaceAll(s.ID.String(), "-", "")))
 }
@@ -103,7 +103,7 @@ func decodeScheduleCursor(s string) (name string, id uuid.UUID) {
 	return text[:at], id
 }
 
-// maxSourceLen is the longest source (agent protocol G.1).
+// maxSourceLen is the longest source (agents G.1).
 const maxSourceLen = 64
 
 func (a *API) listSchedules(w http.ResponseWriter, c *call) error {

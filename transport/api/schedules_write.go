@@ -249,7 +249,7 @@ func (a *API) resyncSchedules(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusAccepted, shape.Resync{AgentsDispatched: done.AgentsDispatched, SchedulersObserved: done.SchedulersObserved})
 }
 
-// recordScheduleRefusal writes the audit row of a refused change of schedules (agent protocol H.6). Refusals without a known
+// recordScheduleRefusal writes the audit row of a refused change of schedules (agents H.6). Refusals without a known
 // credential leave one row for an address and window, so that strangers do not fill the log.
 func (a *API) recordScheduleRefusal(r *http.Request, c *call, refused error) {
 	var who agent.Principal

@@ -12,7 +12,7 @@ import (
 	"signalbox/store"
 )
 
-// command decides about one command in one transaction and answers after its COMMIT (2.6).
+// command decides about one command in one transaction and answers after its COMMIT (archive 2.6).
 func (d *Daemon) command(ctx context.Context, s *session, f *frame.Frame) error {
 	c := f.Envelope.GetCommand()
 	job, _ := uuid.Parse(c.GetJobId()) // uuid.Nil for commands without a job, and for those the checks refused
@@ -190,7 +190,7 @@ func apply(tx *store.Tx, o Outcome) error {
 }
 
 // dropEvents removes what a ReconcileJob gives up. Control may hold an event through its cursor whose confirmation was lost:
-// none of the job may be missing in a later snapshot (2.9), which begins above the highest one removed.
+// none of the job may be missing in a later snapshot (archive 2.9), which begins above the highest one removed.
 func dropEvents(tx *store.Tx, o Outcome) error {
 	if o.DropAbove != nil {
 		if err := dropEventsAbove(tx, o.Job.ID, *o.DropAbove); err != nil {
@@ -266,7 +266,7 @@ func (d *Daemon) effects(s *session, c *pb.Command, job uuid.UUID, o Outcome) {
 	}
 }
 
-// watchQuiet keeps a job quiet for a while after a stale refusal, so that control's next precondition can match (2.6).
+// watchQuiet keeps a job quiet for a while after a stale refusal, so that control's next precondition can match (archive 2.6).
 func (d *Daemon) watchQuiet(job uuid.UUID, o Outcome) {
 	if job == uuid.Nil {
 		return
@@ -281,7 +281,7 @@ func (d *Daemon) watchQuiet(job uuid.UUID, o Outcome) {
 	}
 }
 
-// confirm notes that control has confirmed the lease over the connection (3.5).
+// confirm notes that control has confirmed the lease over the connection (archive 3.5).
 func (d *Daemon) confirm(lease uuid.UUID, s *session) {
 	d.mu.Lock()
 	d.confirmed[lease] = s

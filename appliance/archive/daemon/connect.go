@@ -27,7 +27,7 @@ type ended struct {
 	err        error
 }
 
-// connections keeps a connection until the run ends: it retries for ever, whatever the reason (2.5).
+// connections keeps a connection until the run ends: it retries for ever, whatever the reason (archive 2.5).
 func (d *Daemon) connections() {
 	for n := 0; d.ctx.Err() == nil; n++ {
 		d.setState(Dialing)
@@ -132,7 +132,7 @@ func (d *Daemon) register(ctx context.Context, conn Conn) (*pb.Envelope, error) 
 		return nil, err
 	}
 	for _, c := range q.ActiveJobs {
-		if c.ActiveStep == pb.JobStep_JOB_STEP_RESTORE { // every control must be able to read the first message (2.1)
+		if c.ActiveStep == pb.JobStep_JOB_STEP_RESTORE { // every control must be able to read the first message (archive 2.1)
 			c.ActiveStep = pb.JobStep_JOB_STEP_UNSPECIFIED
 		}
 	}
@@ -143,7 +143,7 @@ func (d *Daemon) register(ctx context.Context, conn Conn) (*pb.Envelope, error) 
 func ownVersion() *pb.ProtocolVersion { return &pb.ProtocolVersion{Major: 2, Minor: OwnMinor} }
 
 // registered takes in the answer of a successful registration. The generation is durable before the first envelope of the
-// connection is sent (2.5).
+// connection is sent (archive 2.5).
 func (d *Daemon) registered(ctx context.Context, conn Conn, e *pb.Envelope) (*session, error) {
 	a := e.GetRegisterResponse()
 	generation := a.GetConnectionGeneration()

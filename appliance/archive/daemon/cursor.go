@@ -7,7 +7,7 @@ import (
 	"signalbox/store"
 )
 
-// cursorOf builds the cursor of a job (2.4).
+// cursorOf builds the cursor of a job (archive 2.4).
 func cursorOf(tx store.Reader, row JobRow) (*pb.JobCursor, error) {
 	leases, err := jobLeases(tx, row.ID)
 	if err != nil {

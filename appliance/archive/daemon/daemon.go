@@ -44,7 +44,7 @@ type Options struct {
 	Roots []Root
 	// Routes are the kinds of routes that this daemon has.
 	Routes map[pb.RouteKind]RouteKind
-	// Offer is what the daemon can take; nil means the defaults of 5.2.
+	// Offer is what the daemon can take; nil means the defaults of archive 5.2.
 	Offer *pb.Limits
 	// Workers bounds the steps at work.
 	Workers Workers
@@ -180,7 +180,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	return nil
 }
 
-// keepEnded is how long an ended job and its commands are kept, so that repetitions are recognised (3.5: at least 30
+// keepEnded is how long an ended job and its commands are kept, so that repetitions are recognised (archive 3.5: at least 30
 // days).
 const (
 	keepEnded   = 31 * 24 * time.Hour

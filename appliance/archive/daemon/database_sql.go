@@ -20,7 +20,7 @@ var schema string
 // applicationID marks a daemon's database file: "SgBd". The appliance refuses it, and the daemon the appliance's.
 const applicationID = 0x53674264
 
-// OpenDatabase opens or creates a daemon's database (archive 11) and checks its integrity; it sets the schema, migrations and
+// OpenDatabase opens or creates a daemon's database and checks its integrity; it sets the schema, migrations and
 // application ID of o. A new database gets a new state epoch and stores client, or an ID of its own for uuid.Nil. Conflict when
 // the file is no daemon database or belongs to another client. The caller must Close it.
 func OpenDatabase(ctx context.Context, client uuid.UUID, o store.Options) (*store.DB, error) {

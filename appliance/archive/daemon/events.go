@@ -11,7 +11,7 @@ import (
 	"signalbox/store"
 )
 
-// eventState is the client's state after an event of the kind (2.8).
+// eventState is the client's state after an event of the kind (archive 2.8).
 var eventState = map[pb.JobEventKind]pb.JobState{
 	pb.JobEventKind_JOB_EVENT_KIND_STEP_STARTED:   pb.JobState_JOB_STATE_RUNNING,
 	pb.JobEventKind_JOB_EVENT_KIND_PROGRESS:       pb.JobState_JOB_STATE_RUNNING,

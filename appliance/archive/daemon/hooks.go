@@ -12,7 +12,7 @@ import (
 	"signalbox/store"
 )
 
-// Point names a moment between two durable writes: the letters of daemon protocol 3.7, client side.
+// Point names a moment between two durable writes: the letters of archive 3.7, client side.
 type Point byte
 
 // The moments at which a test can end the daemon as kill -9 would.

@@ -160,7 +160,7 @@ func (t *stream) view(ctx context.Context, at place) (*backend.Listing, error) {
 	return list, err
 }
 
-// Rescan lists the backend's resources and raises the inventory revision when they differ from the last list (5.4).
+// Rescan lists the backend's resources and raises the inventory revision when they differ from the last list (archive 5.4).
 func (d *Daemon) Rescan(ctx context.Context) (*backend.Listing, uint64, error) {
 	list, err := d.o.Inventory.ListResources(ctx)
 	if err != nil {

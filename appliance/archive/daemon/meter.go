@@ -13,7 +13,7 @@ import (
 	"signalbox/store"
 )
 
-// meter turns what a worker reports into PROGRESS, STALLED and RESUMED events (2.8).
+// meter turns what a worker reports into PROGRESS, STALLED and RESUMED events (archive 2.8).
 type meter struct {
 	d    *Daemon
 	w    *work
@@ -195,7 +195,7 @@ func (d *Daemon) progress(tx *store.Tx, w *work, kind pb.JobEventKind, p *pb.Pro
 	return true, d.emit(tx, &row, &l, kind, func(e *pb.JobEvent) { e.Progress = p })
 }
 
-// quietFor is how long the job must add no PROGRESS, STALLED or RESUMED after a stale refusal (2.6).
+// quietFor is how long the job must add no PROGRESS, STALLED or RESUMED after a stale refusal (archive 2.6).
 func (d *Daemon) quietFor(w *work, now time.Time) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()

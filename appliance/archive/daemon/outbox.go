@@ -12,7 +12,7 @@ import (
 
 // flow is the delivery of one job's outbox over one connection.
 type flow struct {
-	allowed  bool      // control has given the go-ahead on this connection (4.5)
+	allowed  bool      // control has given the go-ahead on this connection (archive 4.5)
 	dirty    bool      // there may be something to send
 	next     uint64    // sequence to send from
 	starts   int       // how often delivery has started over
@@ -134,7 +134,7 @@ func (s *session) eventAck(a *pb.JobEventAck) error {
 	return nil
 }
 
-// pump delivers the outboxes of allowed jobs, and delivers them again when control does not confirm them in time (2.8).
+// pump delivers the outboxes of allowed jobs, and delivers them again when control does not confirm them in time (archive 2.8).
 func (s *session) pump() error {
 	timer := s.d.o.Clock.NewTimer(time.Hour)
 	defer timer.Stop()

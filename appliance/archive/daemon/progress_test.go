@@ -199,7 +199,7 @@ func TestConfirmedProgressIsTrimmed(t *testing.T) {
 }
 
 // TestSnapshotAfterARetirementHasNoGap: control has stored an event whose confirmation was lost, and has the lease retired
-// for another reason. The daemon gives the event up (3.5), and no later snapshot may look as if it had never been (2.9).
+// for another reason. The daemon gives the event up (archive 3.5), and no later snapshot may look as if it had never been (archive 2.9).
 func TestSnapshotAfterARetirementHasNoGap(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)

@@ -17,7 +17,7 @@ import (
 	"signalbox/store"
 )
 
-// RouteKind is what the daemon does for its side of the routes of one kind (6.1). Implementations are safe for concurrent
+// RouteKind is what the daemon does for its side of the routes of one kind (archive 6.1). Implementations are safe for concurrent
 // use.
 type RouteKind interface {
 	// Check says what this daemon has against its side of the route: an unknown root, an end that is not configured. nil
@@ -290,7 +290,7 @@ func newest(list []*pb.RouteUpdate, acked uint64, most int) ([]*pb.RouteUpdate, 
 func (s *session) pokeRoutes() { poke(s.routesDirty) }
 
 // pumpRoutes sends the updates that control has not acknowledged: at once after the registration, when there are new ones,
-// and again every command_retry, unchanged (6.2).
+// and again every command_retry, unchanged (archive 6.2).
 func (s *session) pumpRoutes() error {
 	sent := map[routeKey]uint64{}
 	timer := s.d.o.Clock.NewTimer(s.retry)

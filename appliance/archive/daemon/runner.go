@@ -18,7 +18,7 @@ import (
 	"signalbox/store"
 )
 
-// runner is the one goroutine that works for a job: whatever it does next starts only after the last has stopped (3.5).
+// runner is the one goroutine that works for a job: whatever it does next starts only after the last has stopped (archive 3.5).
 type runner struct {
 	again  bool                    // look at the job once more before ending
 	cancel context.CancelCauseFunc // of what it does now

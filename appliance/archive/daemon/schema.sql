@@ -1,4 +1,4 @@
--- The whole current schema of an archive daemon's database (daemon protocol 11).
+-- The whole current schema of an archive daemon's database.
 --
 -- Conventions: UUIDs are BLOB(16); times are INTEGER microseconds since 1970 UTC; enums are the numbers of the protocol;
 -- messages are kept in deterministic protobuf binary form.
@@ -97,7 +97,7 @@ CREATE TABLE outbox (
 CREATE INDEX outbox_unacked ON outbox (job_id, sequence) WHERE acked = 0;
 CREATE INDEX outbox_lease ON outbox (command_id, sequence);
 
--- What jobs made, moved or are about to (7.6).
+-- What jobs made, moved or are about to (archive 7.6).
 CREATE TABLE journal (
   job_id       BLOB    NOT NULL REFERENCES jobs (job_id),
   step         INTEGER NOT NULL,
@@ -117,7 +117,7 @@ CREATE TABLE journal (
   PRIMARY KEY (job_id, step, idx, name)
 ) STRICT;
 
--- The durable decision to make a job's result effective (3.7).
+-- The durable decision to make a job's result effective (archive 3.7).
 CREATE TABLE commit_records (
   job_id        BLOB    PRIMARY KEY NOT NULL REFERENCES jobs (job_id),
   commit_id     BLOB    NOT NULL CHECK (length(commit_id) = 16),

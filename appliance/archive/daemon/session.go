@@ -115,7 +115,7 @@ func (s *session) handle(f *frame.Frame) error {
 	return nil
 }
 
-// missedBeats is how many unanswered heartbeats end the connection (2.5).
+// missedBeats is how many unanswered heartbeats end the connection (archive 2.5).
 const missedBeats = 2
 
 // beat sends heartbeats and ends the connection when two were not acknowledged.

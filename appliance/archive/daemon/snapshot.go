@@ -121,7 +121,7 @@ func (v *jobView) record(c StoredCommand) *pb.CommandRecord {
 	return r
 }
 
-// parts splits the view so that every part stays within the limits (2.9, 5.2).
+// parts splits the view so that every part stays within the limits (archive 2.9, 5.2).
 func (v *jobView) parts(command, snapshot string, limits *pb.Limits) ([]*pb.JobSnapshot, error) {
 	var parts []*pb.JobSnapshot
 	var p *pb.JobSnapshot

@@ -172,7 +172,7 @@ func (d *Daemon) confirmation(w *work) func(context.Context) error {
 }
 
 // awaitConfirmed blocks until control has confirmed the lease: to this process for COMMIT, over the present connection for
-// RELEASE and PURGE (3.5, 3.6). Other steps do nothing irreversible and need no confirmation.
+// RELEASE and PURGE (archive 3.5, 3.6). Other steps do nothing irreversible and need no confirmation.
 func (d *Daemon) awaitConfirmed(ctx context.Context, l Lease) error {
 	if !archive.Irreversible(l.Step) {
 		return ctx.Err()
@@ -207,7 +207,7 @@ func (d *Daemon) forget(lease uuid.UUID) {
 // maxAction bounds the worker's own part of a commit record.
 const maxAction = 64 << 10
 
-// commit writes the commit record and the commit flag, only while the lease is open (3.5, 3.7).
+// commit writes the commit record and the commit flag, only while the lease is open (archive 3.5, 3.7).
 func (d *Daemon) commit(ctx context.Context, w *work, r CommitRecord) error {
 	if !archive.Commits(w.lease.Step) || r.Step != w.lease.Step || len(r.Action) > maxAction || r.CommitID == uuid.Nil {
 		return fmt.Errorf("commit record of %s under a lease of %s, action of %d bytes", r.Step, w.lease.Step, len(r.Action))

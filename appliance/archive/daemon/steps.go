@@ -17,19 +17,19 @@ import (
 // of the process) and must find its place again when it is called anew: the journal tells what was done.
 //
 // A method that finds an effect of its step (content at work in the backend, a trash directory of the job) without a
-// journal row or commit record of its own returns *Held with STATE_LOST (daemon protocol 3.7).
+// journal row or commit record of its own returns *Held with STATE_LOST (archive 3.7).
 type Steps interface {
 	// Run does the step of t and returns its evidence. Other results: *StepError becomes STEP_FAILED, *Held becomes
 	// HELD, any other error STEP_FAILED with INTERNAL. What it returns after ctx was cancelled is dropped: the lease
 	// is not open any more, or the step is run again by the next process.
 	Run(ctx context.Context, t *Task) (*pb.StepEvidence, error)
 	// Undo rolls back what the journal of the job lists and still matches, for a CancelJob of an uncommitted job
-	// (3.5, 7.6). KEEP_ALL keeps the job's own directories; published names are rolled back under both policies.
+	// (archive 3.5, 7.6). KEEP_ALL keeps the job's own directories; published names are rolled back under both policies.
 	// nil becomes STEP_CANCELLED and *Held becomes HELD. A retryable *StepError is tried again later; every other
 	// error holds the job for a person.
 	Undo(ctx context.Context, job *Job, cleanup pb.CleanupPolicy) error
 	// Close removes the job's own directories and work areas by journal after CloseJob, never content and never trash
-	// (2.6). It is not called when the files are to be kept. An error is tried again later, also by the next process.
+	// (archive 2.6). It is not called when the files are to be kept. An error is tried again later, also by the next process.
 	Close(ctx context.Context, job *Job) error
 }
 
@@ -67,17 +67,17 @@ type Task struct {
 	Resumed bool
 
 	// Confirmed blocks until control has confirmed the lease: for COMMIT to this process, for RELEASE and PURGE over
-	// the present connection, so that a source gives up nothing while control is out of reach (3.5, 3.6). It is
+	// the present connection, so that a source gives up nothing while control is out of reach (archive 3.5, 3.6). It is
 	// called before the step's irreversible point, by PURGE before every entry. It costs nothing once confirmed. The
 	// error is that of ctx, or of a PURGE that has waited too long; it is returned from Run as it is.
 	Confirmed func(ctx context.Context) error
 	// Commit writes the commit record and sets the commit flag in one fully synchronous transaction, only while the
-	// lease is open and confirmed; COMMIT and RELEASE call it before their first irreversible effect (3.7). It calls
+	// lease is open and confirmed; COMMIT and RELEASE call it before their first irreversible effect (archive 3.7). It calls
 	// Confirmed by itself. A repetition with an equal record succeeds without effect. After an error nothing
 	// irreversible may be done; it is returned from Run as it is.
 	Commit func(ctx context.Context, r CommitRecord) error
 	// Progress reports fractions and counters of the step: fraction_complete, bytes, files and rate. The engine fills
-	// in the rest, keeps to the progress economy (2.8) and finds stalls. It takes p over and does not block.
+	// in the rest, keeps to the progress economy (archive 2.8) and finds stalls. It takes p over and does not block.
 	Progress func(p *pb.Progress)
 }
 
@@ -110,7 +110,7 @@ const (
 	Removed JournalState = "removed"
 )
 
-// JournalEntry is one name that a job made, moved or is about to (7.6). Step, Index and Name are its key within the
+// JournalEntry is one name that a job made, moved or is about to (archive 7.6). Step, Index and Name are its key within the
 // job.
 type JournalEntry struct {
 	// Step is the step that works on the entry.

@@ -148,7 +148,7 @@ func TestUndoThatOnlyAPersonCanJudge(t *testing.T) {
 		if a := w.accepted(p.reconcile(abandon)); a.GetCursor().GetState() != pb.JobState_JOB_STATE_FAILED {
 			t.Errorf("abandon: %v", a)
 		}
-		// Control may have stored what is dropped without a confirmation: the row says that it is missing (2.9).
+		// Control may have stored what is dropped without a confirmation: the row says that it is missing (archive 2.9).
 		var row daemon.JobRow
 		if err := r.db.View(context.Background(), func(tx store.Reader) (err error) { row, _, err = daemon.SelectJob(tx, p.id); return err }); err != nil {
 			t.Fatal(err)

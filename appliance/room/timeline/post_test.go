@@ -18,7 +18,7 @@ import (
 	"signalbox/store/storetest"
 )
 
-// M 5, M 28, N.2: one item, one event for every other member agent, decided for each.
+// Vectors 5 and 28 (rooms N.2): one item, one event for every other member agent, decided for each.
 func TestAPostReachesEveryOtherMember(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, timeline.Options{})
@@ -220,7 +220,7 @@ func TestRequestsAreRepeated(t *testing.T) {
 	}
 }
 
-// D.8: delivered unaddressed, with one automatic reply as the agent that brings about nothing more.
+// rooms D.8: delivered unaddressed, with one automatic reply as the agent that brings about nothing more.
 func TestARefusedSenderIsAnswered(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, timeline.Options{})
@@ -285,7 +285,7 @@ func TestManyRefusalsAreToldTogether(t *testing.T) {
 	}
 }
 
-// N.2: a failed commit leaves nothing of a post, also not in memory.
+// rooms N.2: a failed commit leaves nothing of a post, also not in memory.
 func TestAFailedCommitAppliesNothing(t *testing.T) {
 	t.Parallel()
 	var point storetest.Failpoint
@@ -320,7 +320,7 @@ func TestAFailedCommitAppliesNothing(t *testing.T) {
 	}
 }
 
-// E.2: whatever is said at once, each agent gets every item of others once, and each room in its order.
+// rooms E.2: whatever is said at once, each agent gets every item of others once, and each room in its order.
 func TestConcurrentPostsKeepTheOrderOfTheRoom(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, timeline.Options{})

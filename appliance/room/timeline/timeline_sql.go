@@ -229,7 +229,7 @@ func selectBackward(tx store.Reader, roomNo, from, downTo int64, limit int) (ite
 		roomNo, downTo, from)
 }
 
-// selectEntries is selectBackward without commands, which are no part of the history (rooms protocol H.5).
+// selectEntries is selectBackward without commands, which are no part of the history (rooms H.5).
 func selectEntries(tx store.Reader, roomNo, from, downTo int64, limit int) (items []room.Item, more bool, err error) {
 	return queryPage(tx, limit, `WHERE i.room_no = ? AND i.position BETWEEN ? AND ? AND i.kind <> 'command'
 		ORDER BY i.position DESC`, roomNo, downTo, from)

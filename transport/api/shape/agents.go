@@ -6,7 +6,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// Agent is AgentPublic (agent protocol H.4).
+// Agent is an agent (agents H.4).
 type Agent struct {
 	ID                string              `json:"id"`
 	ProjectID         string              `json:"project_id"`
@@ -27,7 +27,7 @@ type Agent struct {
 	RevokedAt         *Time               `json:"revoked_at,omitempty"`
 }
 
-// MintedAgent is the one answer that holds an agent's credentials (agent protocol A.4).
+// MintedAgent is the one answer that holds an agent's credentials (agents A.4).
 type MintedAgent struct {
 	Agent      Agent  `json:"agent"`
 	Token      string `json:"token"`
@@ -65,7 +65,7 @@ type Session struct {
 	LastFrameAt *Time   `json:"last_frame_at"`
 }
 
-// WorkerSlot is a row of agent_workers (agent protocol B.5).
+// WorkerSlot is a row of agent_workers (agents B.5).
 type WorkerSlot struct {
 	ID            string  `json:"id"`
 	AgentID       string  `json:"agent_id"`
@@ -82,7 +82,7 @@ type WorkerSlot struct {
 	UpdatedAt     Time    `json:"updated_at"`
 }
 
-// AgentSample is one agent_status frame (agent protocol D.3).
+// AgentSample is one agent_status frame (agents D.3).
 type AgentSample struct {
 	CapturedAt Time            `json:"captured_at"`
 	ReceivedAt Time            `json:"received_at"`
@@ -95,7 +95,7 @@ type AgentSecret struct {
 	HMACSecret string    `json:"hmac_secret"`
 }
 
-// Project is ProjectPublic (agent protocol H.4).
+// Project is a project (agents H.4).
 type Project struct {
 	ID                    string   `json:"id"`
 	Slug                  string   `json:"slug"`

@@ -65,7 +65,7 @@ type BulkTask struct {
 	EndedAt   *Time   `json:"ended_at"`
 }
 
-// DeadLetter is one entry of a listing (agent protocol E.10).
+// DeadLetter is one entry of a listing (agents E.10).
 type DeadLetter struct {
 	TaskID       string  `json:"task_id"`
 	TaskName     *string `json:"task_name"`
@@ -83,7 +83,7 @@ type DeadLetterPage struct {
 	Engine     string       `json:"engine"`
 }
 
-// Command is CommandPublic (agent protocol E.9).
+// Command is a command (agents E.9).
 type Command struct {
 	ID           string          `json:"id"`
 	ProjectID    string          `json:"project_id"`

@@ -2,7 +2,7 @@ package shape
 
 import "encoding/json"
 
-// Fire is a fire (agent protocol H.6) and what we know beside it.
+// Fire is a fire (agents H.6) and what we know beside it.
 type Fire struct {
 	ID           string  `json:"id"`
 	FireID       string  `json:"fire_id"`
@@ -64,7 +64,7 @@ type ScheduleExplanation struct {
 	Next       NextStep `json:"next"`
 }
 
-// Schedule is SchedulePublic (agent protocol H.6): the fields of G.1, and why a schedule was disabled by itself.
+// Schedule is a schedule (agents H.6): the fields of agents G.1, and why a schedule was disabled by itself.
 type Schedule struct {
 	ID                  string          `json:"id"`
 	ProjectID           string          `json:"project_id"`

@@ -50,7 +50,7 @@ func (o Opaque) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON keeps a copy of b in Raw.
 func (o *Opaque) UnmarshalJSON(b []byte) error { return o.Raw.UnmarshalJSON(b) }
 
-// Page is the answer of every paged route (agent protocol H.3).
+// Page is the answer of every paged route (agents H.3).
 type Page[T any] struct {
 	Items      []T     `json:"items"`
 	NextCursor *string `json:"next_cursor"`

@@ -6,7 +6,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// AuditEntry is one row of the audit log (agent protocol H.7).
+// AuditEntry is one row of the audit log (agents H.7).
 type AuditEntry struct {
 	ID         string          `json:"id"`
 	ProjectID  *string         `json:"project_id"`

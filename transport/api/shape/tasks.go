@@ -40,7 +40,7 @@ type FailureDetail struct {
 	Latest          []FailedTask `json:"latest"`
 }
 
-// Event is one event (agent protocol H.5).
+// Event is one event (agents H.5).
 type Event struct {
 	ID         string          `json:"id"`
 	ProjectID  string          `json:"project_id"`
@@ -52,7 +52,7 @@ type Event struct {
 	Payload    json.RawMessage `json:"payload"`
 }
 
-// Task is TaskPublic (agent protocol H.5).
+// Task is a task (agents H.5).
 type Task struct {
 	ID           string          `json:"id"`
 	ProjectID    string          `json:"project_id"`
@@ -105,7 +105,7 @@ type DeletedTasks struct {
 	DeletedCount int `json:"deleted_count"`
 }
 
-// Worker is WorkerPublic (agent protocol H.5).
+// Worker is a worker (agents H.5).
 type Worker struct {
 	ID            string          `json:"id"`
 	ProjectID     string          `json:"project_id"`
@@ -126,7 +126,7 @@ type Worker struct {
 	CreatedAt     Time            `json:"created_at"`
 }
 
-// Queue is a queue (agent protocol H.5) with its depth as last reported.
+// Queue is a queue (agents H.5) with its depth as last reported.
 type Queue struct {
 	ID            string  `json:"id"`
 	ProjectID     string  `json:"project_id"`

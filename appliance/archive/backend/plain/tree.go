@@ -136,7 +136,7 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 		Others: &fileList{s: s, list: s.others, first: len(s.files), revision: h.ContentRevision}}, nil
 }
 
-// findHoles looks at the hole maps of files that use less than their size (daemon protocol 7.5: the block count alone
+// findHoles looks at the hole maps of files that use less than their size (archive 7.5: the block count alone
 // proves nothing).
 func (s *snapshot) findHoles(ctx context.Context) error {
 	for i := range s.files {

@@ -74,7 +74,7 @@ func OfJob(tx store.Reader, jobNo int64) ([]Row, error) {
 
 // commandsToSend returns the commands of the daemon in state pending or sent, in the order of sends, without their
 // payloads: many may wait for something else, and each may be large.
-// The order is that of daemon protocol 4.5: ReconcileJob (19), CancelJob
+// The order is that of archive 4.5: ReconcileJob (19), CancelJob
 // (18), CloseJob (25), what was sent before, what is new.
 func commandsToSend(tx store.Reader, daemonNo int64) ([]Row, error) {
 	return queryCommands(tx, sqlToSend, daemonNo)

@@ -234,7 +234,7 @@ func timelineHead(tx store.Reader) (no int64, err error) {
 // metaArchiveHold holds the time, in microseconds, since which every participant must have registered.
 const metaArchiveHold = `archive_hold_since`
 
-// selectHold is the time since which every participant must have registered before commands go out again (4.6); zero
+// selectHold is the time since which every participant must have registered before commands go out again (archive 4.6); zero
 // when there is none.
 func selectHold(tx store.Reader) (time.Time, error) {
 	n, found, err := store.MetaNumber(tx, metaArchiveHold)
