@@ -1,4 +1,4 @@
-package main
+package commands_test
 
 import (
 	"fmt"
@@ -48,7 +48,7 @@ func TestCitationsNameHeadings(t *testing.T) {
 	t.Parallel()
 	headings := map[string]bool{}
 	for _, plane := range []string{"agents", "rooms", "archive"} {
-		page, err := os.ReadFile("docs/protocol/" + plane + ".md")
+		page, err := os.ReadFile("../docs/protocol/" + plane + ".md")
 		if err != nil {
 			t.Error(err)
 		}
@@ -57,7 +57,7 @@ func TestCitationsNameHeadings(t *testing.T) {
 		}
 	}
 	for _, top := range []string{"main.go", "schema.sql", "appliance", "commands", "store", "transport"} {
-		err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
+		err := filepath.WalkDir("../"+top, func(path string, d fs.DirEntry, err error) error {
 			switch {
 			case err != nil:
 				return err

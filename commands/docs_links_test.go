@@ -1,4 +1,4 @@
-package main
+package commands_test
 
 import (
 	"fmt"
@@ -83,7 +83,7 @@ func brokenLinks(t *testing.T, tree fs.FS) []string {
 }
 
 func TestManualLinksResolve(t *testing.T) {
-	for _, link := range brokenLinks(t, os.DirFS(".")) {
+	for _, link := range brokenLinks(t, os.DirFS("..")) {
 		t.Errorf("%s leads nowhere", link)
 	}
 }
@@ -101,7 +101,7 @@ func TestBrokenLinksAreFound(t *testing.T) {
 }
 
 func TestReadmeListsEveryPage(t *testing.T) {
-	pages := manualPages(t, os.DirFS("."))
+	pages := manualPages(t, os.DirFS(".."))
 	for name := range pages {
 		if name != "README.md" && !strings.Contains(pages["README.md"], "]("+name+") |") {
 			t.Errorf("no table of README.md has a row for %s", name)
