@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -36,8 +37,10 @@ func scanCommand(row *store.Row) (r Row, err error) {
 		return r, err
 	}
 	r.Ack = &pb.CommandAck{}
-	_, err = archive.ReadStored(ack, r.Ack)
-	return r, err
+	if err := proto.Unmarshal(ack, r.Ack); err != nil { // not archive.ReadStored, whose Corrupt stops the appliance
+		return r, fault.Wrap(fault.Internal, err, "the database holds a message that cannot be read")
+	}
+	return r, nil
 }
 
 func queryCommands(tx store.Reader, query string, args ...any) ([]Row, error) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -29,8 +30,10 @@ func scanDaemon(row *store.Row) (d Daemon, err error) {
 	}
 	d.PreviousEpoch, d.ClockSkew = previous.UUID, time.Duration(skew)*time.Millisecond
 	d.Limits = &pb.Limits{}
-	_, err = archive.ReadStored(limits, d.Limits)
-	return d, err
+	if err := proto.Unmarshal(limits, d.Limits); err != nil { // not archive.ReadStored, whose Corrupt stops the appliance
+		return d, fault.Wrap(fault.Internal, err, "the database holds a message that cannot be read")
+	}
+	return d, nil
 }
 
 // SelectDaemon finds a daemon by its number, even a forgotten one; NotFound when there is none.
