@@ -167,7 +167,7 @@ func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args 
 	}
 	root, dir := p.root, p.dir
 	if root == "" {
-		known, err := c.Resource(ctx, r.target, r.resource)
+		known, err := c.resourceRow(ctx, r.target, r.resource)
 		if err != nil {
 			return nil, err
 		}
@@ -186,7 +186,7 @@ func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args 
 }
 
 // resourceRow reads what is known of a resource; zero when it is not in the list.
-func (c *client) Resource(ctx context.Context, daemon, resource shape.Named) (shape.Resource, error) {
+func (c *client) resourceRow(ctx context.Context, daemon, resource shape.Named) (shape.Resource, error) {
 	query := url.Values{}
 	setNonEmpty(query, "text", resource.Name)
 	rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 1000)

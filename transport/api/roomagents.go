@@ -80,7 +80,7 @@ func (a *API) listRoomAgents(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, out)
 }
 
-func (a *API) AgentDetail(ctx context.Context, g *room.Agent) (shape.RoomAgentDetail, error) {
+func (a *API) agentDetail(ctx context.Context, g *room.Agent) (shape.RoomAgentDetail, error) {
 	refs, err := a.Rooms.Identity.AgentRooms(ctx, g.No)
 	if err != nil {
 		return shape.RoomAgentDetail{}, err
@@ -114,7 +114,7 @@ func (a *API) getRoomAgent(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	detail, err := a.AgentDetail(c.Context(), &g)
+	detail, err := a.agentDetail(c.Context(), &g)
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (a *API) roomAgent(c *call) (room.Agent, error) {
 }
 
 func (a *API) replyRegistered(w http.ResponseWriter, c *call, status int, r identity.Registered) error {
-	detail, err := a.AgentDetail(c.Context(), &r.Agent)
+	detail, err := a.agentDetail(c.Context(), &r.Agent)
 	if err != nil { // the key exists only here: it is told whatever else cannot be
 		a.logTrouble(c.Request, err, "rooms of a registered agent not told")
 		detail = shape.RoomAgentDetail{RoomAgent: a.overall(&r.Agent, nil), Rooms: []shape.AgentRoom{}, Notes: nil}
