@@ -165,14 +165,13 @@ func sceneEvilTorrents(r *archiveRig) {
 	}
 	r.Do("GET", "/daemons/"+r.nas.ID.String()+"/resources", nil, 200, &page)
 	for _, i := range page.Items {
-		switch {
-		case strings.HasPrefix(i.Name, "evil"):
+		if strings.HasPrefix(i.Name, "evil") {
 			r.t.Errorf("%s is listed", i.Name)
-		case i.Name == "links":
-			if p := r.preview(r.transfer("links", nil)); p.State == "passed" {
-				r.t.Error("a link out of the tree would be copied")
-			}
 		}
+	}
+	r.await(r.run("links", nil).ID, "completed")
+	if to, err := os.Readlink(r.vault.Path("content", "links/out")); err != nil || to != outside {
+		r.t.Errorf("a link out of the tree was not copied as a link: %q, %v", to, err)
 	}
 	refused := strings.Join(r.nas.status().Refused, "\n")
 	for i := range 3 {
