@@ -301,12 +301,10 @@ func (r *archiveRig) job(id string) archiveJob {
 // lookEvery is the pause between two looks at something that must come.
 const lookEvery = 25 * time.Millisecond
 
-// Eventually is that of the server with fewer looks.
+// Eventually is that of the server with more patience, and the story of a failure.
 func (r *archiveRig) Eventually(what string, condition func() bool) {
 	r.t.Helper()
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
-	for deadline := time.Now().Add(2 * appliancetest.Wait); !condition(); <-tick.C {
+	for deadline := time.Now().Add(2 * appliancetest.Wait); !appliancetest.Poll(condition); {
 		if time.Now().After(deadline) {
 			_, jobs := r.Admin("GET", "/jobs", nil)
 			r.t.Fatalf("%s: did not come within %v: %s\n%+v %+v\n%s", what, 2*appliancetest.Wait, jobs, r.nas.lastStatus(), r.vault.lastStatus(), r.logs)
@@ -329,11 +327,9 @@ func (r *archiveRig) awaitWait(id, reason string) archiveJob {
 // awaitJob waits until a job is as it should be. A job that goes no further by itself fails the test at once.
 func (r *archiveRig) awaitJob(id, what string, as func(archiveJob) bool) archiveJob {
 	r.t.Helper()
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
-	for deadline := time.Now().Add(2 * appliancetest.Wait); ; <-tick.C {
-		j := r.job(id)
-		if as(j) {
+	for deadline := time.Now().Add(2 * appliancetest.Wait); ; {
+		var j archiveJob
+		if appliancetest.Poll(func() bool { j = r.job(id); return as(j) }) {
 			return j
 		}
 		if time.Now().After(deadline) || slices.Contains([]string{"completed", "failed", "cancelled", "manual"}, j.State) {

@@ -120,19 +120,16 @@ func (f *follower) RoundTrip(r *http.Request) (*http.Response, error) {
 // settled waits until no room agent has a stream.
 func settled(t *testing.T, s *appliancetest.Server) func() {
 	return func() {
-		tick := time.NewTicker(4 * time.Millisecond)
-		defer tick.Stop()
-		for end := time.Now().Add(appliancetest.Wait); ; <-tick.C {
-			if time.Now().After(end) {
-				t.Error("the server has not seen the end of a stream")
-				return
-			}
+		gone := func() bool {
 			n, err := s.Scrape(`signalbox_sessions{kind="room"}`, `signalbox_room_streams{transport="sse"}`)
 			if err != nil {
 				t.Errorf("scrape: %v", err)
-				return
 			}
-			if n[0]+n[1] == 0 {
+			return err != nil || n[0]+n[1] == 0
+		}
+		for end := time.Now().Add(appliancetest.Wait); !appliancetest.Poll(gone); {
+			if time.Now().After(end) {
+				t.Error("the server has not seen the end of a stream")
 				return
 			}
 		}

@@ -4,11 +4,13 @@ package appliancetest
 
 import (
 	"context"
+	"database/sql"
 	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -62,6 +64,7 @@ type Server struct {
 	ended   chan error
 	running bool
 	base    string
+	reader  atomic.Pointer[sql.DB] // nil unless the appliance runs
 }
 
 // Start starts an appliance and stops it with the test.
@@ -117,24 +120,28 @@ func (s *Server) start() {
 	ready, ended := make(chan struct{}), make(chan error, 1)
 	go func() { ended <- app.Run(ctx, func() { close(ready) }) }()
 	s.app, s.cancel, s.ended, s.running = app, cancel, ended, true
+	s.reader.Store(s.openReader())
 	s.base = "http://" + app.Addresses()[transport.ListenerMain]
 	select {
 	case <-ready:
 	case err := <-ended:
 		s.running = false
-		cancel()
+		s.Signal()
 		s.t.Fatalf("start: %v", err)
 	}
 }
 
 // Signal asks the appliance to go down, as SIGTERM does, and returns at once. With a fake clock the sessions are drained
 // only as the clock moves: see Pump.
-func (s *Server) Signal() { s.cancel() }
+func (s *Server) Signal() {
+	s.closeReader()
+	s.cancel()
+}
 
 // Stop takes the appliance down in good order and waits for the end. The files stay until the test is over.
 func (s *Server) Stop() {
 	s.t.Helper()
-	s.cancel()
+	s.Signal()
 	s.running = false
 	err := s.Ended()
 	s.admin.CloseIdleConnections()
@@ -147,6 +154,7 @@ func (s *Server) Stop() {
 func (s *Server) Ended() error {
 	s.t.Helper()
 	s.running = false
+	s.closeReader()
 	var err error
 	s.Pump(100*time.Millisecond, "the end of the appliance", func(wait <-chan time.Time) bool {
 		select {

@@ -34,15 +34,32 @@ func (s *Server) Text(query string, args ...any) string {
 	return text.String
 }
 
+// read keeps its connection while the appliance runs: a new one parses the whole schema, which costs far more than a query.
 func (s *Server) read(fn func(*sql.DB) error) {
+	s.t.Helper()
+	db := s.reader.Load()
+	if db == nil {
+		db = s.openReader()
+		defer db.Close()
+	}
+	if err := fn(db); err != nil {
+		s.t.Fatalf("read database: %v", err)
+	}
+}
+
+func (s *Server) openReader() *sql.DB {
 	s.t.Helper()
 	db, err := sql.Open("sqlite", "file:"+s.DatabasePath()+"?mode=ro&_pragma=busy_timeout(5000)")
 	if err != nil {
 		s.t.Fatalf("open database: %v", err)
 	}
-	defer db.Close()
-	if err := fn(db); err != nil {
-		s.t.Fatalf("read database: %v", err)
+	return db
+}
+
+// closeReader leaves the appliance the last to have the file open, so that its end empties the log.
+func (s *Server) closeReader() {
+	if db := s.reader.Swap(nil); db != nil {
+		_ = db.Close()
 	}
 }
 
@@ -112,28 +129,35 @@ func column(db *sql.DB, query string, args ...any) (values []string, err error) 
 }
 
 func digest(db *sql.DB, table string) (string, error) {
-	columns, err := column(db, "SELECT name FROM pragma_table_info(?)", table)
+	query := "SELECT * FROM " + table
+	if table == "meta" { // the stamp counts earlier changes by its own timer
+		query += " WHERE key != 'rooms_starts'"
+	}
+	rows, err := db.Query(query)
 	if err != nil {
 		return "", err
 	}
-	quoted := make([]string, 0, len(columns))
-	for _, c := range columns {
-		if !slices.Contains(liveness[table], c) {
-			quoted = append(quoted, "quote("+c+")")
+	defer rows.Close()
+	columns, err := rows.Columns()
+	if err != nil {
+		return "", err
+	}
+	values, into := make([]any, len(columns)), make([]any, len(columns))
+	for i, c := range columns {
+		if into[i] = &values[i]; slices.Contains(liveness[table], c) {
+			into[i] = new(any)
 		}
 	}
-	if table == "meta" { // the stamp counts earlier changes by its own timer
-		table += " WHERE key != 'rooms_starts'"
+	var lines []string
+	for rows.Next() {
+		if err := rows.Scan(into...); err != nil {
+			return "", err
+		}
+		lines = append(lines, fmt.Sprintf("%#v", values))
 	}
-	rows, err := column(db, "SELECT "+strings.Join(quoted, " || ',' || ")+" FROM "+table+" ORDER BY 1")
-	if err != nil {
-		return "", err
-	}
-	sum := sha256.New()
-	for _, row := range rows {
-		fmt.Fprintln(sum, row)
-	}
-	return strconv.Itoa(len(rows)) + " rows " + hex.EncodeToString(sum.Sum(nil)[:8]), nil
+	slices.Sort(lines)
+	sum := sha256.Sum256([]byte(strings.Join(lines, "\n")))
+	return strconv.Itoa(len(lines)) + " rows " + hex.EncodeToString(sum[:8]), rows.Err()
 }
 
 // Unchanged fails the test when the database's content is not what it was. without names the tables that State left out.
@@ -153,13 +177,18 @@ func (s *Server) Unchanged(before State, without ...string) {
 // Eventually fails the test unless the condition comes true. It is for what follows an answer without being part of it.
 func (s *Server) Eventually(what string, condition func() bool) {
 	s.t.Helper()
-	s.Pump(0, what, func(wait <-chan time.Time) bool {
-		if condition() {
-			return true
-		}
-		<-wait
-		return false
-	})
+	s.Pump(0, what, func(<-chan time.Time) bool { return Poll(condition) })
+}
+
+// Poll asks the condition once, and pauses when it does not hold: the longer, the more the asking took, so that a test that
+// waits leaves the processors to what it waits for.
+func Poll(condition func() bool) bool {
+	begun := time.Now()
+	if condition() {
+		return true
+	}
+	time.Sleep(min(pumpEvery+8*time.Since(begun), 100*time.Millisecond))
+	return false
 }
 
 // Metric scrapes the appliance and returns the value of the sample written exactly so, such as
