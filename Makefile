@@ -1,22 +1,23 @@
-# Targets for people (see README.md): run, test. For engineers: build, check, bench, interop, kill, fuzz, vuln.
+# Targets for people (see README.md): run, test. docs/contributing.md explains the others.
 
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS     := -s -w -X main.version=$(VERSION)
 GO          ?= go
-GOBUILD     := $(GO) build -trimpath -ldflags '$(LDFLAGS)'
+GOBUILD     := $(GO) build -ldflags '$(LDFLAGS)'
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@latest
-BENCHSTAT   := golang.org/x/perf/cmd/benchstat@latest
 BUF         := github.com/bufbuild/buf/cmd/buf@v1.75.0
 
 # The race detector needs a C compiler; without one the tests still run. SQLite itself is left out of it: it is translated C
 # whose memory is none of Go's, so the detector would look at each of its accesses and pass over it, which makes the tests
 # three to five times slower. (The driver, modernc.org/sqlite, stays in: its sync.Map is the one that the whole program uses.)
-UNWATCHED := modernc.org/sqlite/lib modernc.org/libc modernc.org/memory
+UNWATCHED := modernc.org/sqlite/lib modernc.org/libc modernc.org/memory signalbox/store/storetest/unwatched
 RACE := $(if $(shell command -v $${CC:-cc} 2>/dev/null),-race $(UNWATCHED:%=-gcflags=%=-race=false),)
 
 # All else is without cgo, as the program is shipped, and with the same flags, so that each dependency is compiled once for all.
+# -trimpath lets all checkouts share what is compiled.
 export CGO_ENABLED := 0
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 
 # Tests that prove nothing about disks keep their files in memory, where a commit takes a tenth of the time. That needs
 # 4 GiB free in /dev/shm and the right to run programs from it; `make test RAMDISK=` does without.
@@ -26,14 +27,33 @@ ON_DISK := ./store ./appliance/archive/files/beneath ./appliance/archive/files/c
 IN_MEMORY := $(if $(RAMDISK),TMPDIR=$(RAMDISK) GOGC=300)
 
 # Tests also wait, so one package more than there are processors keeps those busy.
-PACKAGES := $(shell expr $$(nproc) + 1)
+CORES    := $(shell nproc 2>/dev/null || echo 2)
+PACKAGES := $(shell expr $(CORES) + 1)
 
 # vet has a target of its own; `go test` would run it over all dependencies again for each set of flags.
 GOTEST := $(GO) test -vet=off
+REPORT := $(GO) run ./appliance/appliancetest/report
 
-# Lengths of the long loops; docs/operations.md gives the long forms. Fuzzing counts inputs by
+# The tests that take a sample of their cases in `make test` and all of them in `make sweep`: see appliancetest/sweep.
+SWEEPS := AtEvery|KilledWhileCancelling|ReleaseThatWasCutShort|ArchivePlaneProperties|AnyInterleaving|ManySmallFiles
+SWEEPS := $(SWEEPS)|KillWithARealDatabase|KilledWhileWindingDown
+SAMPLE ?= $(SWEEPS)
+
+# The tests that `make test` runs without the detector: long work of one goroutine, or bulk over paths that others take under it.
+PLAIN := ExamplesParse|.*CommandsExist|EveryFieldIsTyped|CitationsName|SQLStandsIn|ImportsPoint|NothingReadsInput
+PLAIN := $(PLAIN)|DecideEveryClass|Simulation|EveryHourAndEveryDay|HostileObject|MemoryOfDecoding|ManyFiles|Sparse\b
+PLAIN := $(PLAIN)|.*Of200000Files|ScatteredChanges|HistoriesAreBounded|UploadInParts|RandomTrees|DeathAroundEveryWrite
+PLAIN := $(PLAIN)|ConformanceFindsViolations|RoomVectorsWith|VectorsFailWhenChanged
+
+# $(call having,PATTERN) is the packages with a test whose name matches; no other has to be linked.
+having = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^func Test$(1)' .)))
+
+# What `make test` runs. The slowest packages come first, so that none of them is left to run alone at the end.
+PKG ?= ./appliance ./commands ./...
+
+# Lengths of the long loops; release-check has the long forms. Fuzzing counts inputs by
 # default: a run that is ended by time now and then fails for its own deadline, and for no input.
-KILLS      ?= 200
+KILLS      ?= 32
 SOAK       ?= 1h
 CLIENTS    ?= 1000
 FUZZTIME   ?= 10000x
@@ -44,7 +64,7 @@ BENCHTIME  ?= 1s
 
 SOURCES := $(shell find . -name '*.go' -not -path './bin/*') go.mod go.sum schema.sql config.example.toml
 
-.PHONY: all build cross run test check fmt vet lint proto proto-lint proto-release tidy imports fuzz kill soak bench interop vuln clean
+.PHONY: all build cross run test sweep check release-check static fmt vet lint proto proto-lint proto-release tidy fuzz kill soak bench interop vuln clean
 all: build
 
 ## build: the binary for this machine in bin/, and static ones for linux/amd64, arm64 and armv7 in dist/
@@ -66,21 +86,39 @@ dist/signalbox-linux-armv7: $(SOURCES)
 run: bin/signalbox
 	./bin/signalbox serve
 
-## test: every test, with the race detector where a C compiler is found
-test:
-	$(IN_MEMORY) CGO_ENABLED=$(if $(RACE),1,0) $(GOTEST) -p $(PACKAGES) -timeout 30m $(RACE) \
-	  $$($(GO) list ./... | grep -vxF "$$($(GO) list $(ON_DISK))")
-	CGO_ENABLED=$(if $(RACE),1,0) $(GOTEST) -timeout 30m $(RACE) $(ON_DISK)
+# The detector would wait a second at the end of each process.
+WATCHED = SIGNALBOX_SAMPLE="$(SAMPLE)" GORACE=atexit_sleep_ms=0 CGO_ENABLED=$(if $(RACE),1,0) \
+  $(GOTEST) -json -p $(PACKAGES) -timeout 60m $(RACE) -skip "^Test(KillLoop|$(PLAIN))"
 
-## check: what a change must pass; its kills fall at other instants each time, so a third of them will do
-check: KILLS = 64
-check: fmt vet lint proto-lint test kill fuzz tidy
+## test: every test but the kill loops, with the race detector where a C compiler is found
+test:
+	@all=$$($(GO) list $(PKG)) && disk=$$($(GO) list $(ON_DISK)) && plain=$$($(GO) list $(call having,($(PLAIN)))) && \
+	$(REPORT) sh -c 'status=0; \
+	  [ -z "$$1" ] || $(IN_MEMORY) $(WATCHED) $$1 || status=1; \
+	  [ -z "$$2" ] || $(WATCHED) $$2 || status=1; \
+	  [ -z "$$3" ] || $(IN_MEMORY) $(GOTEST) -json -p $(PACKAGES) -run "^Test($(PLAIN))" $$3 || status=1; \
+	  exit $$status' sh "$$(echo "$$all" | grep -vxF "$$disk")" "$$(echo "$$all" | grep -xF "$$disk")" "$$(echo "$$all" | grep -xF "$$plain")"
+
+## sweep: all cases of the tests that `test` takes a sample of, without the race detector
+sweep:
+	$(IN_MEMORY) $(REPORT) $(GOTEST) -json -timeout 60m -run '$(SWEEPS)' $(call having,.*($(SWEEPS)))
+
+## check: what a change must pass
+check: static test sweep kill fuzz
+
+## release-check: the same and more, with every loop long
+release-check:
+	ARCHIVE_SEEDS=10000 SIGNALBOX_TEST_TREES=20 $(MAKE) static test cross SAMPLE= PLAIN=None
+	ARCHIVE_PROPERTY_RUNS=40 SIGNALBOX_CRASH=all SIGNALBOX_FAULTS=all $(MAKE) sweep
+	$(MAKE) kill fuzz interop soak KILLS=1000 FUZZTIME=500000x FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m
+
+## static: all that is found without running the program
+static: fmt vet lint proto-lint tidy
 
 fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
 
 vet:
-	$(GO) vet ./...
 	$(GO) vet -tags interop ./...
 	GOOS=linux GOARCH=arm GOARM=7 $(GO) vet ./...
 
@@ -112,23 +150,24 @@ tidy:
 
 ## kill: kill -9 the real binary KILLS times under load and compare it with the clients' ledgers
 kill:
-	SIGNALBOX_KILLS=$(KILLS) $(GOTEST) -count=1 -timeout 60m -run '^TestKillLoop' ./commands/
+	SIGNALBOX_KILLS=$(KILLS) $(REPORT) $(GOTEST) -json -count=1 -timeout 3h -run '^TestKillLoop' ./commands/
 
 ## soak: the real binary under steady load for SOAK, and restarted under CLIENTS connected clients
 soak:
 	SIGNALBOX_SOAK=$(SOAK) SIGNALBOX_CLIENTS=$(CLIENTS) $(GO) test -count=1 -timeout 0 \
 	  -run '^(TestSoak|TestRestartUnderManyClients)$$' -v ./commands/
 
-# The targets are found in the source: to be asked for its own, each package's tests would have to be compiled and linked.
-TEST_FILES := {{range .TestGoFiles}}{{$$.ImportPath}} {{$$.Dir}}/{{.}}{{"\n"}}{{end}}{{range .XTestGoFiles}}{{$$.ImportPath}} {{$$.Dir}}/{{.}}{{"\n"}}{{end}}
+# The targets are found in the source, as fuzz/DIRECTORY/NAME: to be asked for its own, each package's tests would have to be linked.
+FUZZ_TARGETS = $(shell grep -ro --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' . | sed 's|^\.|fuzz|; s|[^/]*:func ||' | sort)
 
-## fuzz: every fuzz target for FUZZTIME
+## fuzz: every fuzz target for FUZZTIME; one on each processor, since a short run is mostly linking and starting
 fuzz:
-	@set -e; files=$$($(GO) list -f '$(TEST_FILES)' ./...); \
-	targets=$$(echo "$$files" | while read -r pkg file; do sed -n "s|^func \(Fuzz[A-Za-z0-9_]*\)(.*|$$pkg \1|p" $$file </dev/null; done); \
-	echo "$$targets" | while read -r pkg target; do \
-	  echo "fuzz $$pkg $$target"; $(IN_MEMORY) $(GOTEST) -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$pkg </dev/null; \
-	done
+	@$(MAKE) --no-print-directory -j $(CORES) $(FUZZ_TARGETS)
+
+# SQLite gets no coverage counters: the fuzzer would clear and compare them all for each input.
+fuzz/%:
+	@out=$$($(IN_MEMORY) $(GOTEST) -gcflags=modernc.org/...=-d=libfuzzer=0 -parallel 1 -run '^$$' -fuzz '^$(*F)$$' -fuzztime $(FUZZTIME) \
+	  ./$(*D) 2>&1) || { echo "$$out"; exit 1; }; echo "$$(echo "$$out" | tail -n 1) $(*F)"
 
 ## bench: the figures of docs/performance.md
 bench:
@@ -140,7 +179,7 @@ bench:
 ## iproute2, strace, systemd-analyze and, for namespaces, root
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) $(GOTEST) -tags interop -count=1 -parallel 8 \
-	  -timeout 20m -run '^TestInterop' -v ./commands/ ./transport/agentwire/
+	  -timeout 40m -run '^TestInterop' -v ./commands/ ./transport/agentwire/
 
 ## vuln: known vulnerabilities in what the binary links (needs the vulnerability database)
 vuln:

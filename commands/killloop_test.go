@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// defaultKills keeps the loop short in `go test`; `make kill` and CI set SIGNALBOX_KILLS to 200 and more.
+// defaultKills keeps the loop short in `go test`; `make kill` sets SIGNALBOX_KILLS.
 const defaultKills = 8
 
 // TestKillLoop kills the real binary with SIGKILL at random instants, under load from WebSocket and long-poll agents

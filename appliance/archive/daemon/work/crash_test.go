@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/sweep"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
@@ -122,13 +123,8 @@ func (r *rig) registered() (names []string) {
 	return names
 }
 
-// stride is 1: every point. Short runs take every seventh.
-func stride() int {
-	if testing.Short() {
-		return 7
-	}
-	return 1
-}
+// stride is 1: every point. A sample takes every seventeenth.
+func stride(t *testing.T) int { return sweep.Size(t, 17, 1) }
 
 // TestKillAtEveryPoint kills the machine at every change of a file system and every write of the journal of every step, and
 // starts it again: the copy is equal, the source and what others have is untouched, and nothing is left.
@@ -136,7 +132,7 @@ func TestKillAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride() {
+			for n := 1; ; n += stride(t) {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n}
 				killed := stop
@@ -181,7 +177,7 @@ func TestFailAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride() {
+			for n := 1; ; n += stride(t) {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n, once: true}
 				r.restart(stop)
@@ -229,7 +225,7 @@ func TestCancelAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride() {
+			for n := 1; ; n += stride(t) {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n}
 				list := plan(r.def)
@@ -264,7 +260,7 @@ func TestKilledWhileCancelling(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride() {
+			for n := 1; ; n += stride(t) {
 				r, source, target := c.prepare(t)
 				list := plan(r.def)
 				r.steps(list[:len(list)-1]...)

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -462,11 +463,8 @@ func TestRateLimit(t *testing.T) {
 }
 
 func TestManySmallFiles(t *testing.T) {
-	if testing.Short() {
-		t.Skip("reads 200,000 files")
-	}
 	t.Parallel()
-	files := make([]verify.Entry, torrent.MaxFiles)
+	files := make([]verify.Entry, sweep.Size(t, 5000, torrent.MaxFiles))
 	mem := &memory{data: make(map[int][]byte, len(files))}
 	for i := range files {
 		files[i] = verify.Entry{Path: fmt.Sprint("d/", i), Bytes: 1}

@@ -1,0 +1,131 @@
+// Command report runs `go test -json`, given as its arguments, and prints what a person needs of it: a line for each package,
+// the output of what failed, the slowest tests and the totals. It fails when the command does.
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+// slowest is how many tests are listed with their times.
+const slowest = 10
+
+func main() {
+	if err := run(os.Args[1:], os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "report:", err)
+		os.Exit(1)
+	}
+}
+
+func run(args []string, out io.Writer) error {
+	if len(args) == 0 {
+		return errors.New("usage: report go test -json ARGUMENTS")
+	}
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Stderr = os.Stderr
+	events, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	r := report{out: out, held: map[string][]event{}, seconds: map[string]float64{}, ends: map[string]int{}}
+	for lines := bufio.NewReader(events); err == nil; {
+		var line []byte
+		line, err = lines.ReadBytes('\n')
+		var e event
+		if json.Unmarshal(line, &e) != nil {
+			e = event{Output: string(line)}
+		}
+		r.take(e)
+	}
+	r.sum()
+	return cmd.Wait()
+}
+
+// event is a line of `go test -json`.
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64
+}
+
+type report struct {
+	out     io.Writer
+	held    map[string][]event // by package: the output of what has not passed
+	seconds map[string]float64 // by package and test
+	ends    map[string]int     // tests by their last action
+	failed  []string
+}
+
+func (r *report) take(e event) {
+	switch ended := e.Action == "pass" || e.Action == "fail" || e.Action == "skip"; {
+	case e.Package == "": // the compiler's
+		fmt.Fprint(r.out, e.Output)
+	case ended && e.Test == "":
+		r.endPackage(e)
+	case ended:
+		r.endTest(e)
+	case e.Output != "" && !strings.HasPrefix(e.Output, "=== "):
+		r.held[e.Package] = append(r.held[e.Package], e)
+	}
+}
+
+func (r *report) endTest(e event) {
+	top, _, sub := strings.Cut(e.Test, "/")
+	name := e.Package + " " + top
+	// The time of a test leaves out its parallel subtests, so the longest of them stands in.
+	r.seconds[name] = max(r.seconds[name], e.Elapsed)
+	if !sub {
+		r.ends[e.Action]++
+	}
+	if e.Action == "fail" {
+		if !sub {
+			r.failed = append(r.failed, name)
+		}
+		return
+	}
+	// The race detector's report goes to the test that spoke last, which may be one that passes.
+	own := func(h event) bool { return h.Test == e.Test }
+	if !slices.ContainsFunc(r.held[e.Package], func(h event) bool { return own(h) && strings.Contains(h.Output, "DATA RACE") }) {
+		r.held[e.Package] = slices.DeleteFunc(r.held[e.Package], own)
+	}
+}
+
+// endPackage also prints the output of tests that never ended: there is the panic or the timeout.
+func (r *report) endPackage(e event) {
+	for _, h := range r.held[e.Package] {
+		if e.Action == "fail" || strings.HasPrefix(h.Output, "ok  \t") {
+			fmt.Fprint(r.out, h.Output)
+		}
+	}
+	delete(r.held, e.Package)
+	if e.Action == "fail" && !slices.ContainsFunc(r.failed, func(name string) bool { return strings.HasPrefix(name, e.Package+" ") }) {
+		r.failed = append(r.failed, e.Package)
+	}
+}
+
+func (r *report) sum() {
+	var names []string
+	for name := range r.seconds {
+		names = append(names, name)
+	}
+	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(r.seconds[b], r.seconds[a]), cmp.Compare(a, b)) })
+	fmt.Fprintln(r.out, "\nSlowest tests:")
+	for _, name := range names[:min(slowest, len(names))] {
+		fmt.Fprintf(r.out, "%6.1fs  %s\n", r.seconds[name], name)
+	}
+	fmt.Fprintln(r.out)
+	for _, name := range r.failed {
+		fmt.Fprintln(r.out, "FAILED", name)
+	}
+	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.ends["pass"], len(r.failed), r.ends["skip"])
+}
