@@ -196,13 +196,13 @@ func (b *Backend) walkRoots(ctx context.Context, f *found) (places map[string][]
 
 // stray has another ID than a tree of its name: a copy that was replaced by a link is gone.
 func (b *Backend) stray(root int, e beneath.Entry) *resource {
-	what := "a socket, fifo or device, which cannot be carried"
+	code, what := "UNSUPPORTED_FORMAT", "a socket, fifo or device, which cannot be carried"
 	if e.Type&fs.ModeSymlink != 0 {
-		what = "a symbolic link, which is not followed; to copy what it leads to, have that in a content root"
+		code, what = "PATH_UNSAFE", "a symbolic link, which is not followed; to copy what it leads to, have that in a content root"
 	}
 	rootID, name := b.o.Roots[root].ID, shown(e.Name)
 	return &resource{id: treeID(rootID, e.Name+"/"), root: root, name: e.Name, stray: true,
-		problem: backend.Fail("UNSUPPORTED_FORMAT", "%s at the top of root %s is %s", name, rootID, what).With("path", name)}
+		problem: backend.Fail(code, "%s at the top of root %s is %s", name, rootID, what).With("path", name)}
 }
 
 // fit tells how well a place holds a torrent's content.
