@@ -42,7 +42,7 @@ SAMPLE ?= $(SWEEPS)
 # The tests that `make test` runs without the detector: long work of one goroutine, or bulk over paths that others take under it.
 PLAIN := ExamplesParse|.*CommandsExist|EveryFieldIsTyped|CitationsName|SQLStandsIn|ImportsPoint|NothingReadsInput
 PLAIN := $(PLAIN)|DecideEveryClass|Simulation|EveryHourAndEveryDay|HostileObject|MemoryOfDecoding|ManyFiles|Sparse\b
-PLAIN := $(PLAIN)|.*Of200000Files|ScatteredChanges|HistoriesAreBounded|UploadInParts|RandomTrees|DeathAroundEveryWrite
+PLAIN := $(PLAIN)|.*Of200000Files|ScatteredChanges|HistoriesAreBounded|CacheIsBounded|UploadInParts|RandomTrees|DeathAroundEveryWrite
 PLAIN := $(PLAIN)|ConformanceFindsViolations|RoomVectorsWith|VectorsFailWhenChanged
 
 # $(call having,PATTERN) is the packages with a test whose name matches; no other has to be linked.

@@ -3,6 +3,7 @@ package appliance_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -115,7 +116,7 @@ func sceneStaleVerification(r *archiveRig) {
 	g.await()
 	r.nas.Stop()
 	r.clock.By(61 * time.Minute) // both are offline now, and one comes back
-	r.awaitWait(j.ID, "client_offline")
+	r.Eventually("the wait for vault, which may be over already", func() bool { return strings.Contains(r.story(j.ID), "daemon vault is offline") })
 	r.online(r.vault)
 	g.release()
 	j = r.awaitJob(j.ID, "waiting to release", func(j archiveJob) bool {
