@@ -43,7 +43,7 @@ SAMPLE ?= $(SWEEPS)
 PLAIN := ExamplesParse|.*CommandsExist|EveryFieldIsTyped|CitationsName|SQLStandsIn|ImportsPoint|NothingReadsInput
 PLAIN := $(PLAIN)|DecideEveryClass|Simulation|EveryHourAndEveryDay|HostileObject|MemoryOfDecoding|ManyFiles|Sparse\b
 PLAIN := $(PLAIN)|.*Of200000Files|ScatteredChanges|HistoriesAreBounded|CacheIsBounded|UploadInParts|RandomTrees|DeathAroundEveryWrite
-PLAIN := $(PLAIN)|ConformanceFindsViolations|RoomVectorsWith|VectorsFailWhenChanged
+PLAIN := $(PLAIN)|ConformanceFindsViolations|RoomVectorsWith|VectorsFailWhenChanged|TwoHundredThousandFiles
 
 # $(call having,PATTERN) is the packages with a test whose name matches; no other has to be linked.
 having = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^func Test$(1)' .)))
