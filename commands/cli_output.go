@@ -236,8 +236,6 @@ func number(n *int64) string {
 	return itoa(*n)
 }
 
-func formatFloat(f float64) string { return fmt.Sprintf("%.3f", f) }
-
 // text is the string behind an optional field, "" when absent.
 func text(s *string) string {
 	if s == nil {

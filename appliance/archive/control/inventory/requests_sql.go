@@ -46,12 +46,6 @@ func selectRequest(tx store.Reader, no int64) (Request, bool, error) {
 	return q, ok, err
 }
 
-func requestByID(tx store.Reader, id uuid.UUID) (Request, bool, error) {
-	q, err := scanRequest(tx.QueryRow(`SELECT `+requestColumns+` FROM inventory_requests WHERE id = ?`, id))
-	ok, err := store.Found(err)
-	return q, ok, err
-}
-
 // openRequests returns the open requests of the daemon, oldest first; daemonNo 0 means all daemons.
 func openRequests(tx store.Reader, daemonNo int64) ([]Request, error) {
 	if daemonNo == 0 {

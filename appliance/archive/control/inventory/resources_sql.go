@@ -8,14 +8,6 @@ import (
 	"signalbox/store"
 )
 
-func selectView(tx store.Reader, daemonNo int64, scope pb.InventoryScope) (View, bool, error) {
-	list, err := queryViews(tx, `daemon_no = ? AND scope = ?`, daemonNo, int32(scope))
-	if err != nil || len(list) == 0 {
-		return View{}, false, err
-	}
-	return list[0], true, nil
-}
-
 func selectViews(tx store.Reader, daemonNo int64) ([]View, error) {
 	return queryViews(tx, `daemon_no = ?`, daemonNo)
 }
