@@ -8,11 +8,12 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@latest
 BUF         := github.com/bufbuild/buf/cmd/buf@v1.75.0
 
-# The race detector needs a C compiler; without one the tests still run. SQLite itself is left out of it: it is translated C
+# SQLite itself is left out of the race detector: it is translated C
 # whose memory is none of Go's, so the detector would look at each of its accesses and pass over it, which makes the tests
 # three to five times slower. (The driver, modernc.org/sqlite, stays in: its sync.Map is the one that the whole program uses.)
 UNWATCHED := modernc.org/sqlite/lib modernc.org/libc modernc.org/memory signalbox/store/storetest/unwatched
-RACE := $(if $(shell command -v $${CC:-cc} 2>/dev/null),-race $(UNWATCHED:%=-gcflags=%=-race=false),)
+# Without atexit_sleep_ms the detector waits a second at the end of each process.
+RACETEST = SIGNALBOX_SAMPLE=$(SAMPLE) GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GOTEST) -race $(UNWATCHED:%=-gcflags=%=-race=false)
 
 # All else is without cgo, as the program is shipped, and with the same flags, so that each dependency is compiled once for all.
 # -trimpath lets all checkouts share what is compiled.
@@ -34,25 +35,21 @@ PACKAGES := $(shell expr $(CORES) + 1)
 GOTEST := $(GO) test -vet=off
 REPORT := $(GO) run ./appliance/appliancetest/report
 
-# The tests that take a sample of their cases in `make test` and all of them in `make sweep`: see appliancetest/sweep.
-SWEEPS := AtEvery|KilledWhileCancelling|ReleaseThatWasCutShort|ArchivePlaneProperties|AnyInterleaving|ManySmallFiles
-SWEEPS := $(SWEEPS)|KillWithARealDatabase|KilledWhileWindingDown
-SAMPLE ?= $(SWEEPS)
-
-# The tests that `make test` runs without the detector: long work of one goroutine, or bulk over paths that others take under it.
+# The tests that `make race` leaves out: long work of one goroutine, or bulk over paths that others take there.
 PLAIN := ExamplesParse|.*CommandsExist|EveryFieldIsTyped|CitationsName|SQLStandsIn|ImportsPoint|NothingReadsInput
 PLAIN := $(PLAIN)|DecideEveryClass|Simulation|EveryHourAndEveryDay|HostileObject|MemoryOfDecoding|ManyFiles|Sparse\b
 PLAIN := $(PLAIN)|.*Of200000Files|ScatteredChanges|HistoriesAreBounded|CacheIsBounded|UploadInParts|RandomTrees|DeathAroundEveryWrite
 PLAIN := $(PLAIN)|ConformanceFindsViolations|RoomVectorsWith|VectorsFailWhenChanged|TwoHundredThousandFiles
 
-# $(call having,PATTERN) is the packages with a test whose name matches; no other has to be linked.
-having = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^func Test$(1)' .)))
+# The detector has nothing to find in a package that neither starts a goroutine, nor locks, nor uses the store.
+CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |"sync|"signalbox/store' .)))
 
-# What `make test` runs. The slowest packages come first, so that none of them is left to run alone at the end.
+# What `test` and `race` run. The slowest packages come first, so that none of them is left to run alone at the end.
 PKG ?= ./appliance ./commands ./...
 
 # Lengths of the long loops; release-check has the long forms. Fuzzing counts inputs by
 # default: a run that is ended by time now and then fails for its own deadline, and for no input.
+SAMPLE     ?= 1
 KILLS      ?= 32
 SOAK       ?= 1h
 CLIENTS    ?= 1000
@@ -64,7 +61,7 @@ BENCHTIME  ?= 1s
 
 SOURCES := $(shell find . -name '*.go' -not -path './bin/*') go.mod go.sum schema.sql config.example.toml
 
-.PHONY: all build cross run test sweep check release-check static fmt vet lint proto proto-lint proto-release tidy fuzz kill soak bench interop vuln clean
+.PHONY: all build cross run test race check release-check static fmt vet lint proto proto-lint proto-release tidy fuzz kill soak bench interop vuln clean
 all: build
 
 ## build: the binary for this machine in bin/, and static ones for linux/amd64, arm64 and armv7 in dist/
@@ -86,30 +83,27 @@ dist/signalbox-linux-armv7: $(SOURCES)
 run: bin/signalbox
 	./bin/signalbox serve
 
-# The detector would wait a second at the end of each process.
-WATCHED = SIGNALBOX_SAMPLE="$(SAMPLE)" GORACE=atexit_sleep_ms=0 CGO_ENABLED=$(if $(RACE),1,0) \
-  $(GOTEST) -json -p $(PACKAGES) -timeout 60m $(RACE) -skip "^Test(KillLoop|$(PLAIN))"
+# $(call suite,PACKAGES,COMMAND) runs the tests of the packages, those of ON_DISK on the disk, and sums them up in one report.
+suite = all=$(1) && disk=$$($(GO) list $(ON_DISK)) && $(REPORT) sh -c 'status=0; \
+  [ -z "$$1" ] || $(IN_MEMORY) $(2) -json -p $(PACKAGES) -timeout 60m $$1 || status=1; \
+  [ -z "$$2" ] || $(2) -json -p $(PACKAGES) -timeout 60m $$2 || status=1; \
+  exit $$status' sh "$$(echo "$$all" | grep -vxF "$$disk")" "$$(echo "$$all" | grep -xF "$$disk")"
 
-## test: every test but the kill loops, with the race detector where a C compiler is found
+## test: every test but the kill loops, whole, and built as the program is shipped
 test:
-	@all=$$($(GO) list $(PKG)) && disk=$$($(GO) list $(ON_DISK)) && plain=$$($(GO) list $(call having,($(PLAIN)))) && \
-	$(REPORT) sh -c 'status=0; \
-	  [ -z "$$1" ] || $(IN_MEMORY) $(WATCHED) $$1 || status=1; \
-	  [ -z "$$2" ] || $(WATCHED) $$2 || status=1; \
-	  [ -z "$$3" ] || $(IN_MEMORY) $(GOTEST) -json -p $(PACKAGES) -run "^Test($(PLAIN))" $$3 || status=1; \
-	  exit $$status' sh "$$(echo "$$all" | grep -vxF "$$disk")" "$$(echo "$$all" | grep -xF "$$disk")" "$$(echo "$$all" | grep -xF "$$plain")"
+	@$(call suite,$$($(GO) list $(PKG)),$(GOTEST) -skip ^TestKillLoop)
 
-## sweep: all cases of the tests that `test` takes a sample of, without the race detector
-sweep:
-	$(IN_MEMORY) $(REPORT) $(GOTEST) -json -timeout 60m -run '$(SWEEPS)' $(call having,.*($(SWEEPS)))
+## race: the tests under the race detector, sweeps as samples; needs a C compiler
+race:
+	@$(call suite,$$($(GO) list $(PKG) | grep -xF "$$($(GO) list $(CONCURRENT))"),$(RACETEST) -skip "^Test(KillLoop|$(PLAIN))")
 
 ## check: what a change must pass
-check: static test sweep kill fuzz
+check: static test race kill fuzz
 
 ## release-check: the same and more, with every loop long
 release-check:
-	ARCHIVE_SEEDS=10000 SIGNALBOX_TEST_TREES=20 $(MAKE) static test cross SAMPLE= PLAIN=None
-	ARCHIVE_PROPERTY_RUNS=40 SIGNALBOX_CRASH=all SIGNALBOX_FAULTS=all $(MAKE) sweep
+	ARCHIVE_SEEDS=10000 ARCHIVE_PROPERTY_RUNS=40 SIGNALBOX_TEST_TREES=20 SIGNALBOX_CRASH=all SIGNALBOX_FAULTS=all $(MAKE) static test cross
+	$(MAKE) race SAMPLE= PLAIN=None CONCURRENT=./...
 	$(MAKE) kill fuzz interop soak KILLS=1000 FUZZTIME=500000x FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m
 
 ## static: all that is found without running the program

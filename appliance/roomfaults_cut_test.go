@@ -64,14 +64,14 @@ func TestCutAtEveryByte(t *testing.T) {
 		if up < 200 || down < 500 {
 			t.Fatalf("%d bytes to the server and %d to the client are too few to be the exchange", up, down)
 		}
-		ups, downs := offsets(up, 0), offsets(down, sweep.Size[int64](t, 0, everyByte))
+		ups, downs := offsets(up, 0), offsets(down, sweep.Size[int64](0, everyByte))
 		for _, at := range ups {
 			attempt(appliancetest.Plan{ToServer: appliancetest.Fault{At: at, Do: appliancetest.Cut}})
 		}
 		for _, at := range downs {
 			attempt(appliancetest.Plan{ToClient: appliancetest.Fault{At: at, Do: appliancetest.Cut}})
 		}
-		for range sweep.Size(t, 4, 20) {
+		for range sweep.Size(4, 20) {
 			attempt(appliancetest.Plan{ToClient: appliancetest.Fault{At: rand.Int64N(down), Do: appliancetest.Reset}})
 		}
 		attempt(appliancetest.Plan{Chunk: 1})

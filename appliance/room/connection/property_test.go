@@ -321,7 +321,7 @@ func (w *walk) rare() {
 // memberships and restarts.
 func TestAnyInterleaving(t *testing.T) {
 	t.Parallel()
-	steps, walks := 1000, sweep.Size(t, 3, 20)
+	steps, walks := 1000, sweep.Size(3, 20)
 	for seed := range walks {
 		g := newRig(t)
 		w := &walk{rig: g, m: newModel(g.generation.Load()), rnd: rand.New(rand.NewPCG(uint64(seed), 7)), streams: map[int64]*Stream{}}

@@ -225,7 +225,7 @@ func (d *driver) check(id uuid.UUID) {
 func TestKilledAtEveryCommit(t *testing.T) {
 	t.Parallel()
 	for _, after := range []bool{false, true} {
-		for at := 1; at <= every; at += sweep.Size(t, 5, 1) {
+		for at := 1; at <= every; at += sweep.Size(5, 1) {
 			if (at%2 == 0) != after && os.Getenv("SIGNALBOX_CRASH") != "all" {
 				continue
 			}
@@ -254,7 +254,7 @@ func TestKilledAtEveryCommit(t *testing.T) {
 func TestKilledWhileWindingDown(t *testing.T) {
 	t.Parallel()
 	for _, after := range []bool{false, true} {
-		for at := 1; at <= every; at += sweep.Size(t, 5, 1) {
+		for at := 1; at <= every; at += sweep.Size(5, 1) {
 			t.Run(fmt.Sprintf("commit %d after=%v", at, after), func(t *testing.T) {
 				d, id := newDriver(t, 0, after)
 				r := d.r

@@ -124,7 +124,7 @@ func (r *rig) registered() (names []string) {
 }
 
 // stride is 1: every point. A sample takes every seventeenth.
-func stride(t *testing.T) int { return sweep.Size(t, 17, 1) }
+func stride() int { return sweep.Size(17, 1) }
 
 // TestKillAtEveryPoint kills the machine at every change of a file system and every write of the journal of every step, and
 // starts it again: the copy is equal, the source and what others have is untouched, and nothing is left.
@@ -132,7 +132,7 @@ func TestKillAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride(t) {
+			for n := 1; ; n += stride() {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n}
 				killed := stop
@@ -177,7 +177,7 @@ func TestFailAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride(t) {
+			for n := 1; ; n += stride() {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n, once: true}
 				r.restart(stop)
@@ -225,7 +225,7 @@ func TestCancelAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride(t) {
+			for n := 1; ; n += stride() {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n}
 				list := plan(r.def)
@@ -260,7 +260,7 @@ func TestKilledWhileCancelling(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride(t) {
+			for n := 1; ; n += stride() {
 				r, source, target := c.prepare(t)
 				list := plan(r.def)
 				r.steps(list[:len(list)-1]...)

@@ -85,7 +85,7 @@ func (r *rig) openDatabases(first bool) (closeAll func()) {
 func TestKillWithARealDatabase(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
-			for n := 3; ; n += sweep.Size(t, 171, 71) {
+			for n := 3; ; n += sweep.Size(171, 71) {
 				r, source, target := c.prepare(t)
 				done := r.openDatabases(true)
 				stop := &stopper{n: n}

@@ -160,7 +160,7 @@ func TestEvict(t *testing.T) {
 // TestEvictKilledAtEveryPoint kills the source and the target of an EVICT at every point.
 func TestEvictKilledAtEveryPoint(t *testing.T) {
 	for _, version := range []torrenttest.Version{0, torrenttest.V2} {
-		for n := 1; ; n += stride(t) {
+		for n := 1; ; n += stride() {
 			r := evicting(t, version)
 			copy := listing(t, r.dst.paths["content"])
 			stop := &stopper{n: n}

@@ -36,7 +36,7 @@ func TestDatabaseLostAtEveryPoint(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			moved := 0
-			for n := 1; ; n += max(5, stride(t)) {
+			for n := 1; ; n += max(5, stride()) {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n}
 				list := plan(r.def)

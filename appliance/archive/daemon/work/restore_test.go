@@ -33,7 +33,7 @@ func (r *rig) inTrash(name string) string {
 
 func TestRestoreKilledAtEveryPoint(t *testing.T) {
 	for _, version := range []torrenttest.Version{0, torrenttest.V2} {
-		for n, stopped := 1, true; stopped; n += stride(t) {
+		for n, stopped := 1, true; stopped; n += stride() {
 			r := evicting(t, version)
 			must(t, os.Chmod(r.src.at("content", "shows"), 0o700))
 			had := r.holdings()

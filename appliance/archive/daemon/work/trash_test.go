@@ -119,7 +119,7 @@ func evictingTree(t *testing.T, date time.Time, fifo bool) *rig {
 func atEveryPoint(t *testing.T, try func(stop *stopper) *rig) {
 	t.Parallel()
 	heedModes(t)
-	for n := 1; ; n += stride(t) {
+	for n := 1; ; n += stride() {
 		stop := &stopper{n: n}
 		try(stop).discard()
 		if t.Failed() {

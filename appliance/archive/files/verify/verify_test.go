@@ -464,7 +464,7 @@ func TestRateLimit(t *testing.T) {
 
 func TestManySmallFiles(t *testing.T) {
 	t.Parallel()
-	files := make([]verify.Entry, sweep.Size(t, 5000, torrent.MaxFiles))
+	files := make([]verify.Entry, sweep.Size(5000, torrent.MaxFiles))
 	mem := &memory{data: make(map[int][]byte, len(files))}
 	for i := range files {
 		files[i] = verify.Entry{Path: fmt.Sprint("d/", i), Bytes: 1}
