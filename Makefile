@@ -39,7 +39,7 @@ REPORT := $(GO) run ./appliance/appliancetest/report
 PLAIN := ExamplesParse|.*CommandsExist|EveryFieldIsTyped|CitationsName|SQLStandsIn|ImportsPoint|NothingReadsInput
 PLAIN := $(PLAIN)|DecideEveryClass|Simulation|EveryHourAndEveryDay|HostileObject|MemoryOfDecoding|ManyFiles|Sparse\b
 PLAIN := $(PLAIN)|.*Of200000Files|ScatteredChanges|HistoriesAreBounded|CacheIsBounded|UploadInParts|RandomTrees|DeathAroundEveryWrite
-PLAIN := $(PLAIN)|ConformanceFindsViolations|RoomVectorsWith|VectorsFailWhenChanged|TwoHundredThousandFiles
+PLAIN := $(PLAIN)|ConformanceFindsViolations|RoomVectorsWith|VectorsFailWhenChanged|TwoHundredThousandFiles|TenThousandResources
 
 # The detector has nothing to find in a package that neither starts a goroutine, nor locks, nor uses the store.
 CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |"sync|"signalbox/store' .)))
