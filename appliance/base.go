@@ -40,6 +40,8 @@ type base struct {
 	doors     *doors
 	readiness *transport.Readiness
 	swallowed *prometheus.CounterVec
+
+	listenerURL string // set by bind; see URL
 }
 
 // newBase makes the part of a base that needs no closing; open makes the rest.

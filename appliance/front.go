@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cmp"
 	"net"
 	"net/http"
 	"net/http/pprof"
@@ -22,7 +23,7 @@ func (a *Appliance) bind() error {
 	cfg := transport.ServerConfig{
 		Listen:        c.Server.Listen,
 		TLS:           a.certificates,
-		Handler:       transport.Routed(a.routes(), a.front().Wrap),
+		Handler:       transport.Below(c.Server.PathPrefix(), transport.Routed(a.routes(), a.front().Wrap)),
 		AdminSocket:   c.AdminSocketPath(),
 		AdminHandler:  transport.Routed(a.adminRoutes(), a.adminFront().Wrap),
 		Readiness:     a.readiness,
@@ -32,9 +33,16 @@ func (a *Appliance) bind() error {
 	if c.Metrics.Enabled && c.Metrics.Listen != "" {
 		cfg.MetricsListen, cfg.Metrics = c.Metrics.Listen, transport.Routed(a.metricsRoutes())
 	}
-	a.server, err = transport.NewServer(cfg)
-	return err
+	if a.server, err = transport.NewServer(cfg); err != nil {
+		return err
+	}
+	a.listenerURL = a.Addresses()[AddressURL]
+	return nil
 }
+
+// URL is the address to show to people: server.public_url, or else the main listener's. Builders pass the method on and do not
+// call it, because the listener is bound after them.
+func (b *base) URL() string { return cmp.Or(b.cfg.Server.PublicURL, b.listenerURL) }
 
 // AddressURL is the name, among the addresses, of the main listener's base URL.
 const AddressURL = "url"
@@ -68,7 +76,7 @@ func (a *Appliance) front() transport.Front {
 			}
 		}
 	}
-	f.Hosts, f.Trusted = a.cfg.Server.AllowedHosts, transport.NewNetworks(a.cfg.Server.TrustedProxies)
+	f.Hosts, f.Trusted = a.cfg.Server.ServedHosts(), transport.NewNetworks(a.cfg.Server.TrustedProxies)
 	return f
 }
 

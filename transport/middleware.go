@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"runtime/debug"
@@ -127,6 +128,9 @@ func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 func (w *response) WriteHeader(status int) {
 	if w.status == 0 && status >= 200 {
 		w.status = status
+	}
+	if w.info.prefix != "" {
+		keepBelow(w.info.prefix, w.Header())
 	}
 	w.renew()
 	w.ResponseWriter.WriteHeader(status)
@@ -262,7 +266,8 @@ func Hosts(allowed []string) Middleware {
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if !ok(hostName(strings.ToLower(r.Host))) {
-				writeStatus(w, r, http.StatusBadRequest, "invalid_host", "this host name is not served here")
+				writeStatus(w, r, http.StatusBadRequest, "invalid_host",
+					fmt.Sprintf("this host name is not served here: the Host header %.255q is not in server.allowed_hosts", r.Host))
 				return
 			}
 			next.ServeHTTP(w, r)

@@ -14,10 +14,11 @@ import (
 // requestInfo is what middleware learns of a request: one value in the context, filled on the way in by one goroutine
 // and only read afterwards.
 type requestInfo struct {
-	id    string
-	addr  netip.Addr
-	local bool
-	drain context.Context
+	prefix string // see Below
+	id     string
+	addr   netip.Addr
+	local  bool
+	drain  context.Context
 
 	hurried atomic.Bool // set later, by a drain that finds the request parked
 }

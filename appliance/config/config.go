@@ -62,6 +62,8 @@ type Server struct {
 	TLSKeyFile  string `toml:"tls_key_file"`
 	// BehindProxy states that TLS ends at a proxy in front, which permits a plain listener off loopback.
 	BehindProxy bool `toml:"behind_proxy"`
+	// PublicURL is the address that people open, with any path prefix and without a trailing slash; it may be empty.
+	PublicURL string `toml:"public_url"`
 	// AllowedHosts is the Host header allowlist; empty allows every host.
 	AllowedHosts Hosts `toml:"allowed_hosts"`
 	// TrustedProxies are the peers whose X-Forwarded-For is believed (agents I.3).

@@ -163,6 +163,9 @@ func changeAll(t *testing.T, c *Config) {
 }
 
 func otherValue(b binding) string {
+	if b.Path == "server.public_url" {
+		return "https://example.com/signalbox"
+	}
 	switch b.Kind {
 	case "integer":
 		n := b.value.(intValue).min + 1

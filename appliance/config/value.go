@@ -200,6 +200,8 @@ type textValue struct {
 	p    *string
 	text string
 	ok   func(string) error
+	// normal, when set, turns what was typed into the one spelling that is kept.
+	normal func(string) (string, error)
 }
 
 func (v textValue) kind() string                { return "string" }
@@ -209,7 +211,12 @@ func (v textValue) check() error                { return v.ok(*v.p) }
 func (v textValue) plain() string               { return *v.p }
 func (v textValue) literal() string             { return quoteTOML(*v.p) }
 
-func (v textValue) set(text string) error {
+func (v textValue) set(text string) (err error) {
+	if v.normal != nil {
+		if text, err = v.normal(text); err != nil {
+			return err
+		}
+	}
 	*v.p = text
 	return nil
 }
