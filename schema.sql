@@ -1347,3 +1347,11 @@ CREATE TABLE notifications (
 CREATE INDEX notifications_due ON notifications (channel_no, next_attempt_at) WHERE state = 'pending';
 CREATE INDEX notifications_by_project ON notifications (project_no, created_at, id);
 CREATE INDEX notifications_ended ON notifications (ended_at) WHERE ended_at IS NOT NULL;
+
+-- Pages of the console that somebody has given a name.
+CREATE TABLE saved_views (
+  principal TEXT NOT NULL,                  -- "local", or the UUID of a person or an API key
+  name      TEXT NOT NULL CHECK (length(name) BETWEEN 1 AND 60),
+  address   TEXT NOT NULL,                  -- path and query below the console's base
+  PRIMARY KEY (principal, name)
+) STRICT;
