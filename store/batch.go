@@ -219,6 +219,9 @@ func (w *writer) finish(start time.Time) {
 		}
 		w.metrics.commit(time.Since(start), n)
 		w.onCommit()
+		if fn := w.observer.Load(); fn != nil {
+			w.runAfter(*fn)
+		}
 	}
 	for _, r := range b.applied {
 		w.reply(r, nil, "ok")
@@ -228,6 +231,10 @@ func (w *writer) finish(start time.Time) {
 	}
 	w.resetBatch()
 }
+
+// OnCommit has fn called after every COMMIT, in place of the function given before. It runs on the writer's goroutine and must
+// not block.
+func (db *DB) OnCommit(fn func()) { db.writer.observer.Store(&fn) }
 
 // ops are the operations applied, for the hooks.
 func (b *batch) ops() []string {

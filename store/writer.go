@@ -71,6 +71,7 @@ type writer struct {
 	lastNow  atomic.Int64                  // any goroutine; microseconds of the latest transaction
 	commits  atomic.Int64                  // any goroutine
 	trouble  atomic.Pointer[error]         // any goroutine; why the latest batch failed, nil after a good one
+	observer atomic.Pointer[func()]        // any goroutine; see DB.OnCommit
 	onCommit func()
 
 	lost     bool // SQLite rolled the open transaction back by itself; set by the rollback hook
