@@ -233,7 +233,7 @@ func queryNotifications(tx store.Reader, where string, args ...any) ([]Notificat
 func listNotifications(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Notification, error) {
 	where, args := `WHERE n.project_no = ?`, []any{projectNo}
 	if !page.After.IsZero() {
-		where, args = where+` AND (n.created_at, n.id) < (?, ?)`, append(args, page.After.At, page.After.ID)
+		where, args = where+` AND (n.created_at, n.id) `+page.Below()+` (?, ?)`, append(args, page.After.At, page.After.ID)
 	}
 	if f.State != "" {
 		where, args = where+` AND n.state = ?`, append(args, string(f.State))

@@ -43,9 +43,13 @@ func (a *API) listAudit(w http.ResponseWriter, c *call) error {
 	rows := lister[audit.Record, shape.AuditEntry]{
 		read: func(p agent.Page) ([]audit.Record, error) {
 			before, _ := audit.NoOf(p.After.ID) // an id that is not of a row is the first page
+			if p.Inclusive && before > 0 {
+				before++
+			}
 			return a.Audit.List(c.Context(), f, before, p.Limit)
 		},
 		show:  showAudit,
+		fixed: true,
 		place: func(r *audit.Record) agent.Cursor { return agent.Cursor{At: r.At, ID: r.ID()} },
 	}
 	if form != nil {

@@ -112,6 +112,7 @@ func (a *API) listCommands(w http.ResponseWriter, c *call) error {
 		},
 		show:  showCommand,
 		place: func(c *command.Command) agent.Cursor { return agent.Cursor{At: c.IssuedAt, ID: c.ID} },
+		fixed: true,
 	})
 }
 

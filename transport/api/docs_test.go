@@ -119,6 +119,10 @@ refused.
 CSV a text that a spreadsheet would run as a formula has an apostrophe in front. In xlsx a full sheet (1,048,576 rows) goes on in the
 next; a text beyond the 32,767 characters of a cell (header X-Signalbox-Cell-Limit) ends with "[cut: CSV and JSON have all of it]".
 
+**Pinned lists.** The lists of tasks, events, commands, fires, notifications and audit rows take ` + "`pin=now`" + ` in place of a cursor. A page
+with rows then also has ` + "`pin`" + ` and ` + "`newer`" + `. Pass that ` + "`pin`" + ` to read the page again from the same first row; ` + "`newer`" + ` counts the rows that
+have come above it, up to 100.
+
 **Streams** are ` + "`application/x-ndjson`" + `: one record a line. ` + "`cursor`" + ` absent starts at the head, ` + "`0`" + ` at the oldest record kept, and the
 ` + "`cursor`" + ` of any record goes on after it. ` + "`follow=false`" + ` ends at the head; otherwise the stream goes on as records come, with an
 empty line after 15 s of silence. The header ` + "`X-Signalbox-Cursor`" + ` of the answer tells where it begins. Where records may be missing comes first

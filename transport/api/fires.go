@@ -80,6 +80,7 @@ func (a *API) listFires(w http.ResponseWriter, c *call) error {
 		read:  func(p agent.Page) ([]fire.Fire, error) { return a.Fires.List(c.Context(), c.project.No, f, p) },
 		show:  showFire,
 		place: (*fire.Fire).Place,
+		fixed: true,
 	})
 }
 

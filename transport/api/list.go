@@ -2,6 +2,7 @@ package api
 
 import (
 	"bufio"
+	"fmt"
 	"net/http"
 
 	"signalbox/appliance/agent"
@@ -17,25 +18,67 @@ type lister[R, T any] struct {
 	read  func(agent.Page) ([]R, error)
 	show  func(*R) T
 	place func(*R) agent.Cursor
+	fixed bool // rows never change places, and read honours Page.Inclusive: the list can be pinned
 }
 
 // serveList answers with a page. A large one is read and written in chunks.
 func serveList[R, T any](a *API, w http.ResponseWriter, c *call, page agent.Page, l lister[R, T]) error {
-	rows, err := l.read(agent.Page{Limit: min(page.Limit, listChunk), After: page.After})
+	first := agent.Page{Limit: min(page.Limit, listChunk), After: page.After}
+	pin := c.URL.Query().Get("pin")
+	pinned := pin != "" && l.fixed && page.After.IsZero()
+	if pinned {
+		first.After, first.Inclusive = decodeCursor(pin), true
+	}
+	rows, err := l.read(first)
 	if err != nil {
 		return err
 	}
-	if page.Limit <= listChunk || len(rows) < listChunk {
+	var fields string
+	if pinned && len(rows) > 0 {
+		if fields, err = l.pinFields(first.After, l.place(&rows[0])); err != nil {
+			return err
+		}
+	} else if page.Limit <= listChunk || len(rows) < listChunk {
 		return reply(w, c, http.StatusOK, shape.Page[T]{Items: each(rows, l.show), NextCursor: l.next(rows, page.Limit)})
 	}
 	h := w.Header()
 	h.Set("Content-Type", "application/json")
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
-	if err := l.writeChunks(bufio.NewWriterSize(w, streamBuffer), rows, page.Limit); err != nil {
+	if err := l.writeChunks(bufio.NewWriterSize(w, streamBuffer), fields, rows, page.Limit); err != nil {
 		a.cutOff(c, err)
 	}
 	return nil
+}
+
+// pinFields are the fields that a pinned page has more than others, as JSON. A zero pin is put at the page's first row.
+func (l lister[R, T]) pinFields(pin, first agent.Cursor) (fields string, err error) {
+	newer := 0
+	if pin.IsZero() {
+		pin = first
+	} else {
+		newer, err = l.countAbove(first)
+	}
+	return fmt.Sprintf(`"pin":%q,"newer":%d,`, encodeCursor(pin), newer), err
+}
+
+// countAbove counts the rows that come before one, up to shape.MaxNewer. Its reads begin small: mostly there are none, and to
+// ask a rare filter for more rows than it has reads the whole history.
+func (l lister[R, T]) countAbove(first agent.Cursor) (n int, err error) {
+	for page := (agent.Page{Limit: 1}); n < shape.MaxNewer; page.Limit = min(2*n, listChunk, shape.MaxNewer-n) {
+		rows, err := l.read(page)
+		if err != nil || len(rows) == 0 {
+			return n, err
+		}
+		for i := range rows {
+			// By its time too, for the row may have left the list since it was read.
+			if page.After = l.place(&rows[i]); page.After.ID == first.ID || page.After.At.Before(first.At) {
+				return n, nil
+			}
+			n++
+		}
+	}
+	return n, nil
 }
 
 // next is the cursor after the rows: a full page has one, even when no row follows.
@@ -47,9 +90,9 @@ func (l lister[R, T]) next(rows []R, limit int) *string {
 	return &next
 }
 
-// writeChunks writes the page that begins with these rows.
-func (l lister[R, T]) writeChunks(out *bufio.Writer, rows []R, limit int) error {
-	_, _ = out.WriteString(`{"items":`) // errors of a bufio.Writer stay until Flush
+// writeChunks writes the page that begins with these fields and rows.
+func (l lister[R, T]) writeChunks(out *bufio.Writer, fields string, rows []R, limit int) error {
+	_, _ = out.WriteString(`{` + fields + `"items":`) // errors of a bufio.Writer stay until Flush
 	sep := byte('[')
 	for left := limit; len(rows) > 0; {
 		for i := range rows {

@@ -82,6 +82,7 @@ func (a *API) listNotifications(w http.ResponseWriter, c *call) error {
 		},
 		show:  showNotification,
 		place: func(n *notify.Notification) agent.Cursor { return agent.Cursor{At: n.CreatedAt, ID: n.ID} },
+		fixed: true,
 	})
 }
 

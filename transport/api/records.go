@@ -41,7 +41,7 @@ func (a *API) listEvents(w http.ResponseWriter, c *call) error {
 		read: func(p agent.Page) ([]task.Event, error) {
 			return a.Records.ListEvents(c.Context(), c.project.No, f, p)
 		},
-		show: showEvent, place: task.EventCursor,
+		show: showEvent, place: task.EventCursor, fixed: true,
 	})
 }
 
@@ -76,7 +76,7 @@ func (a *API) listTasks(w http.ResponseWriter, c *call) error {
 		read: func(p agent.Page) ([]task.Task, error) {
 			return a.Records.ListTasks(c.Context(), c.project.No, f, p)
 		},
-		show: showTask, place: task.Cursor,
+		show: showTask, place: task.Cursor, fixed: true,
 	}
 	if form != nil {
 		return a.export(w, c, "tasks", form, tasks.pages())

@@ -126,7 +126,7 @@ func listCommands(tx store.Reader, projectNo int64, f Filter, page agent.Page) (
 		case err != nil:
 			return nil, err
 		case no > 0:
-			add(`c.command_no < ?`, no)
+			add(`c.command_no `+page.Below()+` ?`, no)
 		default: // retention has removed it: its time still tells the place
 			add(`c.issued_at < ?`, page.After.At)
 		}

@@ -124,7 +124,7 @@ func firesQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
 		q.And("f.fired_at >= ?", f.Since)
 	}
 	if !page.After.IsZero() {
-		q.And("(f.fired_at, f.fire_no) < (?, ?)", page.After.At.UnixMicro(), PlaceNo(page.After))
+		q.And("(f.fired_at, f.fire_no) "+page.Below()+" (?, ?)", page.After.At.UnixMicro(), PlaceNo(page.After))
 	}
 	// Without statistics the planner takes the first index that gives the order, and reads what the other filters throw away.
 	return q.Text(`SELECT `+fireColumns+` FROM fires f INDEXED BY `+index+` JOIN schedules s ON s.schedule_no = f.schedule_no

@@ -62,7 +62,7 @@ func eventsQuery(projectNo, taskNo int64, f EventFilter, page agent.Page) (strin
 	}
 	matchEvents(&q, f)
 	if !page.After.IsZero() {
-		q.And("(e.occurred_at, e.id) < (?, ?)", page.After.At.UnixMicro(), page.After.ID)
+		q.And("(e.occurred_at, e.id) "+page.Below()+" (?, ?)", page.After.At.UnixMicro(), page.After.ID)
 	}
 	if !f.Since.IsZero() {
 		q.And("e.occurred_at >= ?", f.Since.UnixMicro())

@@ -139,7 +139,7 @@ func tasksQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
 	q := store.Where{}
 	MatchTasks(&q, projectNo, f)
 	if !page.After.IsZero() {
-		q.And("t.id < ?", page.After.ID)
+		q.And("t.id "+page.Below()+" ?", page.After.ID)
 	}
 	return q.Text(sqlTaskSelect) + ` ORDER BY t.id DESC LIMIT ?`, append(q.Args, page.Limit)
 }
