@@ -1,6 +1,8 @@
 package appliance
 
 import (
+	"github.com/google/uuid"
+
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/fire"
@@ -20,11 +22,11 @@ func (p *agents) onFailure(tx *store.Tx, failed []task.FailedTask) error {
 		if g.State == failure.Ignored { // nobody is told of what people chose to ignore
 			continue
 		}
-		key := g.Fingerprint
+		key, id := g.Fingerprint, g.ID
 		if g.CatchAll() {
-			key = "" // by task then: what has no group of its own is not one kind
+			key, id = "", uuid.Nil // by task then: what has no group of its own is not one kind
 		}
-		if err := p.notify.OnTaskFailed(tx, failed[i], key); err != nil {
+		if err := p.notify.OnTaskFailed(tx, failed[i], key, id); err != nil {
 			return err
 		}
 	}

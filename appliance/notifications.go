@@ -29,10 +29,16 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 	m := newNotifyMetrics(b.logOf("notify"))
 	p := &notifications{base: b}
 	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock})
+	// The listener's address would be a dead link on the phone that gets the message.
+	consoleURL := ""
+	if public := b.cfg.Server.PublicURL; public != "" {
+		consoleURL = public + "/console"
+	}
 	p.service = notify.New(b.db, b.db.Upkeep(), p.sender.Kinds(), box, b.auditLog, b.hub, notify.Options{
-		Grace:    b.cfg.Agent.OfflineAlertGrace.Std(),
-		Clock:    b.clock,
-		Observer: m,
+		ConsoleURL: consoleURL,
+		Grace:      b.cfg.Agent.OfflineAlertGrace.Std(),
+		Clock:      b.clock,
+		Observer:   m,
 	})
 	waiting := scraped("signalbox_notifications_pending", "Notifications that wait to be sent.", func(ctx context.Context) (float64, error) {
 		n, err := p.service.Waiting(ctx)

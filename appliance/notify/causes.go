@@ -13,8 +13,8 @@ import (
 )
 
 // OnTaskFailed collects a new failure of a task. groupKey is the fingerprint of the failure; "" groups by engine and task
-// name.
-func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string) error {
+// name. group is the id of its failure group, or uuid.Nil when it has none of its own.
+func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string, group uuid.UUID) error {
 	if ok, err := s.hasRules(tx, f.ProjectNo, TaskFailed); err != nil || !ok {
 		return err
 	}
@@ -31,6 +31,9 @@ func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string)
 		title += ": " + exception
 	}
 	links := map[string]string{"engine": f.Engine, "task_id": f.TaskID, "task_name": name, "event_id": f.EventID.String()}
+	if group != uuid.Nil {
+		links["failure_id"] = group.String()
+	}
 	if f.Queue != "" {
 		links["queue"] = f.Queue
 	}

@@ -33,6 +33,7 @@ type body struct {
 	Name          string            `json:"name"`
 	Detail        string            `json:"detail"`
 	Data          map[string]string `json:"data"`
+	URL           *string           `json:"url"` // of its page; null without server.public_url
 }
 
 type bodyRef struct {
@@ -41,7 +42,7 @@ type bodyRef struct {
 }
 
 // compose words what a group has collected.
-func compose(g *Group, id uuid.UUID, now time.Time) (subject string, text []byte, err error) {
+func (s *Service) compose(g *Group, id uuid.UUID, now time.Time) (subject string, text []byte, err error) {
 	var newest sample
 	if err := json.Unmarshal(g.Sample, &newest); err != nil {
 		return "", nil, fault.Wrap(fault.Internal, err, "sample of a notification group")
@@ -63,7 +64,7 @@ func compose(g *Group, id uuid.UUID, now time.Time) (subject string, text []byte
 	b := body{SchemaVersion: 1, ID: id.String(), Type: string(g.Trigger), Timestamp: now.UTC(),
 		Project: bodyRef{g.ProjectID.String(), g.ProjectSlug}, Rule: &bodyRef{g.RuleID.String(), g.RuleName}, Subject: subject,
 		Collected: g.Collected, IsFollowUp: g.IsTold, FirstAt: g.FirstAt.UTC(), LastAt: g.LastAt.UTC(), Name: newest.Name,
-		Detail: newest.Detail, Data: newest.Links}
+		Detail: newest.Detail, Data: newest.Links, URL: s.link(Page(g.Trigger, g.ProjectSlug, newest.Links))}
 	b.Text = words(intro, &b)
 	return encodeBody(subject, &b)
 }
@@ -110,6 +111,9 @@ func words(intro string, b *body) string {
 	} else {
 		out.WriteString("at: " + b.LastAt.Format(time.RFC3339) + "\n")
 	}
+	if b.URL != nil { // alone on the last line, where channels that cut a long text keep it
+		out.WriteString(*b.URL + "\n")
+	}
 	return out.String()
 }
 
@@ -117,7 +121,8 @@ func words(intro string, b *body) string {
 func message(id uuid.UUID, at time.Time, subject string, text []byte) Message {
 	var b struct {
 		Text string `json:"text"`
+		URL  string `json:"url"`
 	}
 	_ = json.Unmarshal(text, &b) // we wrote it; without it the subject says enough
-	return Message{ID: id, CreatedAt: at, Subject: subject, Text: b.Text, Body: text}
+	return Message{ID: id, CreatedAt: at, Subject: subject, Text: b.Text, URL: b.URL, Body: text}
 }

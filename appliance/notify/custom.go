@@ -46,7 +46,7 @@ func (s *Service) Send(ctx context.Context, who agent.Principal, p agent.Project
 		return n, err
 	}
 	b := body{SchemaVersion: 1, ID: id.String(), Type: string(Custom), Project: bodyRef{p.ID.String(), p.Slug}, Collected: 1,
-		Subject: cut("["+p.Slug+"] "+title, maxSubject), Text: text, Detail: text}
+		Subject: cut("["+p.Slug+"] "+title, maxSubject), Text: text, Detail: text, URL: s.linkToItself(p.Slug, id)}
 	if oneLine(subject) != "" { // chats show the text alone
 		b.Text = title + "\n\n" + text
 	}

@@ -167,7 +167,7 @@ func (s *Service) enqueue(tx *store.Tx, g *Group) error {
 		}
 		n := Notification{ID: id, ProjectNo: g.ProjectNo, Trigger: g.Trigger, Collected: g.Collected, State: Pending, CreatedAt: tx.Now(),
 			ExpiresAt: tx.Now().Add(maxWait)}
-		if n.Subject, n.Body, err = compose(g, id, tx.Now()); err != nil {
+		if n.Subject, n.Body, err = s.compose(g, id, tx.Now()); err != nil {
 			return err
 		}
 		waiting, err := pendingOf(tx, no)

@@ -86,7 +86,7 @@ func (s *Service) SendTest(ctx context.Context, who agent.Principal, p agent.Pro
 	now := s.opts.Clock.Now()
 	n := Notification{ID: id, ProjectNo: p.No, ChannelID: c.ID, ChannelName: c.Name, Trigger: Test, Collected: 1, Attempts: 1}
 	b := body{SchemaVersion: 1, ID: id.String(), Type: string(Test), Timestamp: now.UTC(), Collected: 1, FirstAt: now.UTC(),
-		Project: bodyRef{p.ID.String(), p.Slug}, LastAt: now.UTC(), Name: c.Name}
+		Project: bodyRef{p.ID.String(), p.Slug}, LastAt: now.UTC(), Name: c.Name, URL: s.linkToItself(p.Slug, id)}
 	intro := "This is a test of the notification channel " + c.Name + "."
 	b.Subject = "[" + p.Slug + "] test of channel " + c.Name
 	b.Text = words(intro, &b)

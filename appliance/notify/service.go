@@ -45,6 +45,7 @@ const (
 
 // Options are the settings of a Service.
 type Options struct {
+	ConsoleURL  string         // what links begin with; "": messages have none
 	Grace       time.Duration  // how long an agent must be offline before it is told; 0 tells at once
 	SendTimeout time.Duration  // of one attempt; 0 is 10 s
 	Parallel    int            // most attempts at once, one for each channel; 0 is 64

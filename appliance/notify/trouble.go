@@ -128,7 +128,7 @@ func (s *Service) sendDirect(r *IndexRow, c *Channel, o *Occurrence) {
 	}
 	g := Group{RuleName: r.RuleName, RuleID: r.RuleID, ProjectID: r.ProjectID, ProjectSlug: r.ProjectSlug, Trigger: o.Trigger,
 		Key: o.key(), Collected: 1, FirstAt: o.At, LastAt: o.At, Sample: text}
-	subject, content, err := compose(&g, id, o.At)
+	subject, content, err := s.compose(&g, id, o.At)
 	if err != nil {
 		return
 	}

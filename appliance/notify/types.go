@@ -123,6 +123,7 @@ type Message struct {
 	CreatedAt time.Time
 	Subject   string   // one line
 	Text      string   // plain text of several lines
+	URL       string   // of its page in the console; may be empty
 	Body      []byte   // JSON object
 	Reached   []string // from the SendError of the attempt before: these recipients are left out
 }

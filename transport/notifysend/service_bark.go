@@ -14,7 +14,10 @@ func openBark(a *address) sendFunc {
 	body := a.members("title", "sound", "icon", "group", "url", "category", "copy")
 	body["device_key"], body["badge"] = a.password, a.number("badge", 0)
 	return func(ctx context.Context, d *delivery) error {
-		body["body"] = cutJSON(d.text, 3500-len(a.RawQuery)) // Apple pushes 4096 bytes, options and all
+		if body["url"] == "" {
+			body["url"] = d.message.URL
+		}
+		body["body"] = cutJSON(d.text, 3500-len(a.RawQuery)-len(d.message.URL)) // Apple pushes 4096 bytes, options and all
 		got := d.do(ctx, request{url: to, body: body})
 		return got.confirmed(got.number("code") == http.StatusOK)
 	}

@@ -40,6 +40,9 @@ func openDiscord(a *address) sendFunc {
 				embeds = append(embeds, object{"description": part, "color": color})
 			}
 			embeds[0]["title"] = title
+			if title != "" {
+				embeds[0]["url"] = d.message.URL
+			}
 			body["embeds"] = embeds
 		}
 		got := d.do(ctx, request{url: to, body: body})

@@ -27,6 +27,9 @@ func openGotify(a *address) sendFunc {
 	a.skipVerify("insecureskipverify")
 	title := a.text("title")
 	return func(ctx context.Context, d *delivery) error {
+		if d.message.URL != "" {
+			body["extras"] = withDefault(body["extras"], d.message.URL, "client::notification", "click", "url")
+		}
 		body["title"], body["message"] = cmp.Or(title, d.message.Subject), d.text
 		if strings.Contains(a.options["extras"], "markdown") {
 			body["message"] = tame(d.text)
@@ -45,4 +48,18 @@ func gotifyDate(text string) string {
 		return t.UTC().Format(time.RFC3339)
 	}
 	return ""
+}
+
+// withDefault puts a value at a path of a JSON document, unless something is there.
+func withDefault(doc, value any, keys ...string) any {
+	if doc == nil {
+		if len(keys) == 0 {
+			return value
+		}
+		doc = map[string]any{}
+	}
+	if members, ok := doc.(map[string]any); ok && len(keys) > 0 {
+		members[keys[0]] = withDefault(members[keys[0]], value, keys[1:]...)
+	}
+	return doc
 }

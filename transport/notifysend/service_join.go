@@ -16,6 +16,7 @@ func openJoin(a *address) sendFunc {
 		}
 	}
 	return func(ctx context.Context, d *delivery) error {
+		// The link stays in the text: a device opens the url of a push without a title unasked.
 		query.Set("text", cutBytes(d.text, 2000)) // it travels in the URL, at up to three times its size
 		got := d.do(ctx, request{url: "https://joinjoaomgcd.appspot.com/_ah/api/messaging/v1/sendPush?" + query.Encode(), body: ""})
 		return got.confirmed(got.get("success") == true)

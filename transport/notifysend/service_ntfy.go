@@ -1,6 +1,7 @@
 package notifysend
 
 import (
+	"cmp"
 	"context"
 	"strings"
 )
@@ -24,6 +25,7 @@ func openNtfy(a *address) sendFunc {
 		}
 	}
 	return func(ctx context.Context, d *delivery) error {
+		header["click"] = cmp.Or(header["click"], d.message.URL)
 		got := d.do(ctx, request{url: to, header: header, body: cutBytes(d.text, 4095)}) // from 4096 on it is an attachment
 		return got.confirmed(got.text("id") != "")
 	}

@@ -26,6 +26,9 @@ func openOpsgenie(a *address) sendFunc {
 	}
 	body["details"] = details
 	return func(ctx context.Context, d *delivery) error {
+		if d.message.URL != "" {
+			details["url"] = cmp.Or(details["url"], d.message.URL)
+		}
 		body["alias"] = cmp.Or(alias, d.message.ID.String()) // a second attempt pages nobody twice
 		body["message"] = cutChars(cmp.Or(title, d.text), 130)
 		body["description"] = cutChars(strings.TrimSpace(d.text+"\n"+description), 15000)

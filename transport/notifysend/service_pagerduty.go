@@ -20,6 +20,9 @@ func openPagerDuty(a *address) sendFunc {
 	links, images := pagerDutyContexts(a)
 	body["links"], body["images"] = some(links), some(images)
 	return func(ctx context.Context, d *delivery) error {
+		if d.message.URL != "" {
+			body["links"] = append(links, object{"href": d.message.URL, "text": linkTitle})
+		}
 		body["dedup_key"] = cmp.Or(key, d.message.ID.String()) // a second attempt pages nobody twice
 		payload["summary"], payload["custom_details"] = cutChars(d.text, 1024), details
 		if details == nil {

@@ -19,6 +19,9 @@ func openPushbullet(a *address) sendFunc {
 		return d.each(targets, func(to string) error {
 			body := object{"type": "note", "title": cmp.Or(title, d.message.Subject), "body": d.text,
 				"guid": digest(d.message.ID.String(), to)} // the same guid makes no second push
+			if d.message.URL != "" {
+				body["type"], body["url"] = "link", d.message.URL
+			}
 			switch {
 			case strings.Contains(to, "@"):
 				body["email"] = to

@@ -20,6 +20,10 @@ func openPushover(a *address) sendFunc {
 		a.warnings = append(a.warnings, "the option priority is ignored unless it is -2 to 1")
 	}
 	return func(ctx context.Context, d *delivery) error {
+		if link := d.message.URL; link != "" && len(link) <= 512 {
+			form.Set("url", link)
+			form.Set("url_title", linkTitle)
+		}
 		form.Set("message", cutChars(d.text, 1024))
 		got := d.do(ctx, request{url: "https://api.pushover.net/1/messages.json", body: form})
 		return got.confirmed(got.number("status") == 1)

@@ -36,8 +36,13 @@ func openTeams(a *address) sendFunc {
 		for _, line := range lines(cutJSON(d.text, teamsText), teamsLines) {
 			sections = append(sections, object{"text": line})
 		}
+		var actions []object
+		if d.message.URL != "" {
+			actions = []object{{"@type": "OpenUri", "name": linkTitle, "targets": []object{{"os": "default", "uri": d.message.URL}}}}
+		}
 		got := d.do(ctx, request{url: to, body: object{"@type": "MessageCard", "@context": "http://schema.org/extensions", "markdown": true,
-			"title": title, "themeColor": color, "summary": cmp.Or(title, tame(d.message.Subject)), "sections": sections}})
+			"title": title, "themeColor": color, "summary": cmp.Or(title, tame(d.message.Subject)), "sections": sections,
+			"potentialAction": some(actions)}})
 		return got.confirmed(got.body == "1" || got.body == "") // a connector tells of failures in words, under 200
 	}
 }
@@ -59,6 +64,9 @@ func openTeamsWorkflow(a *address, title string) sendFunc {
 			blocks = append(blocks, object{"type": "TextBlock", "text": line, "wrap": true, "spacing": "None"})
 		}
 		card := object{"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.2", "body": blocks}
+		if d.message.URL != "" {
+			card["actions"] = []object{{"type": "Action.OpenUrl", "title": linkTitle, "url": d.message.URL}}
+		}
 		got := d.do(ctx, request{url: to, body: object{"type": "message",
 			"attachments": []object{{"contentType": "application/vnd.microsoft.card.adaptive", "content": card}}}})
 		// A workflow with a Response action chooses its own status, and still names its run.

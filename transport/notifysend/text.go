@@ -33,8 +33,19 @@ func cutJSON(text string, n int) string {
 }
 
 // cut ends a text that is longer than n with an ellipsis. One message stays one request, so that it arrives whole or not
-// at all.
+// at all. A link on the last line stays, unless it would take more than half of the room.
 func cut(text string, n int, size func(rune) int) string {
+	last := text[max(strings.LastIndexByte(text, '\n'), 0):]
+	if !strings.HasPrefix(last, "\nhttps://") && !strings.HasPrefix(last, "\nhttp://") || cutEnd(last, n/2, size) != last {
+		return cutEnd(text, n, size)
+	}
+	for _, r := range last {
+		n -= size(r)
+	}
+	return cutEnd(strings.TrimSuffix(text, last), n, size) + last
+}
+
+func cutEnd(text string, n int, size func(rune) int) string {
 	used, end := 0, 0
 	for i, r := range text {
 		if used+size('…') <= n {
@@ -58,3 +69,6 @@ func lines(text string, n int) []string {
 
 // titled is for services that have no place of their own for a title.
 func titled(title, text string) string { return strings.TrimPrefix(title+"\n"+text, "\n") }
+
+// linkTitle labels the link to a message's page.
+const linkTitle = "Open in Signalbox"
