@@ -17,6 +17,8 @@ func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
 	s.api = api.New(apiServices(b, s), api.Options{
 		Allow:             b.doors.api.list,
 		Refusals:          b.doors.refusals,
+		URL:               b.URL,
+		URLIsPublic:       b.cfg.Server.PublicURL != "",
 		Acts:              b.auditLog,
 		Bulk:              b.rateBucket("bulk", g.BulkRateLimit),
 		ChannelTests:      b.rateBucket("channel-tests", g.ChannelTestRateLimit),

@@ -22,6 +22,10 @@ const Prefix = "/api/v1"
 
 // Options are the settings of the surface.
 type Options struct {
+	// URL is the address to show to people; URLIsPublic says that it is server.public_url.
+	URL         func() string
+	URLIsPublic bool
+
 	// Acts writes audit rows inside the transactions of services that do not know who asks. Required.
 	Acts *audit.Log
 

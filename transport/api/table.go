@@ -75,6 +75,8 @@ func systemRoutes() []route {
 	return []route{
 		{method: "GET", path: "/whoami", where: anywhere, role: agent.Viewer, handle: (*API).whoami,
 			doc: doc{group: groupSystem, answer: "200 `{principal, kind: local|api_key, name, role, scopes, project_id}`"}},
+		{method: "GET", path: "/address", where: anywhere, role: agent.Viewer, handle: (*API).address,
+			doc: doc{group: groupSystem, answer: "200 `{url, is_public}`: `server.public_url`, or else the address of the main listener"}},
 		{method: "GET", path: "/status", where: everywhere, resource: "home", role: agent.Viewer, handle: (*API).status,
 			doc: doc{group: groupSystem, answer: "200 `{version, started_at, epoch, store: {path, size_bytes, wal_bytes, " +
 				"schema_version}, sessions: {ws, longpoll}, agents: {online, total}, commands: {pending, dispatched}, rooms: " +

@@ -179,3 +179,10 @@ type Resync struct {
 	AgentsDispatched   int `json:"agents_dispatched"`
 	SchedulersObserved int `json:"schedulers_observed"`
 }
+
+// SchedulePreview is when a timing comes due next.
+type SchedulePreview struct {
+	Timezone string   `json:"timezone"`
+	Runs     []Time   `json:"runs"`
+	Notes    []string `json:"notes"`
+}

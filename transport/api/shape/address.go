@@ -1,0 +1,7 @@
+package shape
+
+// Address is where people reach the server: server.public_url if IsPublic, or else the main listener as its own machine sees it.
+type Address struct {
+	URL      string `json:"url"`
+	IsPublic bool   `json:"is_public"`
+}
