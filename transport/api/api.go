@@ -92,13 +92,19 @@ type call struct {
 // handler serves one route.
 func (a *API) handler(rt route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c, err := a.serve(rt, w, r); err != nil {
-			if rt.changesSchedules() {
-				a.recordScheduleRefusal(r, c, err)
-			}
+		if err := a.answer(rt, w, r); err != nil {
 			a.fail(w, r, err)
 		}
 	})
+}
+
+// answer is serve, and audits the refusals that the protocol wants audited.
+func (a *API) answer(rt route, w http.ResponseWriter, r *http.Request) error {
+	c, err := a.serve(rt, w, r)
+	if err != nil && rt.changesSchedules() {
+		a.recordScheduleRefusal(r, c, err)
+	}
+	return err
 }
 
 // serve admits a request and answers it. The call is nil when it is not known who asks.

@@ -32,9 +32,12 @@ func (a *API) admit(rt route, r *http.Request) (*call, error) {
 	return c, a.place(rt, c)
 }
 
-// principal finds who asks: the machine's own administrator on the local socket, else whose API key it is.
+// principal finds who asks: a Client's caller, the machine's administrator on the local socket, or else an API key.
 func (a *API) principal(r *http.Request) (agent.Principal, error) {
 	ctx := r.Context()
+	if prove, ok := ctx.Value(proofKey{}).(Proof); ok {
+		return prove(ctx)
+	}
 	if transport.IsLocalAdmin(ctx) {
 		who := agent.LocalPrincipal()
 		who.UserAgent = r.UserAgent()
@@ -67,13 +70,7 @@ func (a *API) recordDenied(r *http.Request) {
 
 // place finds the project a route acts in, and checks the right to act there.
 func (a *API) place(rt route, c *call) error {
-	var at *uuid.UUID
-	switch rt.where {
-	case anywhere:
-		return nil
-	case own:
-		at = c.who.ProjectID
-	case inProject:
+	if rt.where == inProject {
 		p, err := a.Directory.GetProject(c.Context(), c.PathValue("slug"), rt.archived)
 		if fault.Is(err, fault.NotFound) {
 			return a.noProject(rt, c, err)
@@ -81,12 +78,26 @@ func (a *API) place(rt route, c *call) error {
 		if err != nil {
 			return err
 		}
-		c.project, at = p, &p.ID
+		c.project = p
+	}
+	return rt.authorize(c.who, c.project.ID)
+}
+
+// authorize checks what the table asks of a caller. project counts only for a route inside one.
+func (rt route) authorize(who agent.Principal, project uuid.UUID) error {
+	var at *uuid.UUID
+	switch rt.where {
+	case anywhere:
+		return nil
+	case own:
+		at = who.ProjectID
+	case inProject:
+		at = &project
 		if rt.resource == "" { // the handler knows the rest
-			return agent.Reaches(c.who, at)
+			return agent.Reaches(who, at)
 		}
 	}
-	return agent.Authorize(c.who, rt.resource, rt.write, rt.role, at)
+	return agent.Authorize(who, rt.resource, rt.write, rt.role, at)
 }
 
 // noProject answers for a project that is archived or not there. Whoever would be refused if it were there gets that same
