@@ -18,6 +18,7 @@ func planes() []builder {
 		buildRooms, // gives a restored database its new epoch, so whoever reads the epoch comes later
 		buildArchive,
 		buildAPI,
+		buildConsole,
 	}
 }
 

@@ -1,0 +1,32 @@
+package appliance
+
+import (
+	"context"
+
+	"signalbox/transport"
+	"signalbox/transport/console"
+)
+
+// buildConsole makes the web console, a client of the REST API.
+func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
+	c, err := console.New(console.Options{
+		API:        s.api,
+		Directory:  s.agents.directory,
+		Hub:        b.hub,
+		Origin:     b.cfg.Server.PublicOrigin(),
+		PathPrefix: b.cfg.Server.PathPrefix(),
+		Version:    b.version,
+		Archive:    b.cfg.Archive.Enabled,
+		Clock:      b.clock,
+		Log:        b.logOf("console"),
+	})
+	if err != nil {
+		return plane{}, err
+	}
+	return plane{
+		routes: func(r router) {
+			r.unguarded.HandleFunc("/{$}", c.Root)
+			c.Routes(r.behind(b.doors.people, transport.WriteError))
+		},
+	}, nil
+}

@@ -1,0 +1,105 @@
+package console
+
+import (
+	"html/template"
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/rs/zerolog"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/clock"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/wake"
+	"signalbox/transport"
+	"signalbox/transport/api"
+)
+
+// Prefix is where the console begins on the listener.
+const Prefix = "/console"
+
+// Options are the console's services and settings.
+type Options struct {
+	API       *api.API
+	Directory *agent.Directory
+	Hub       *wake.Hub
+
+	Origin     string // of server.public_url; may be empty
+	PathPrefix string // its path
+	Version    string
+	Archive    bool // the archive plane is on
+
+	Clock clock.Clock
+	Log   zerolog.Logger
+}
+
+// Console serves the pages. Safe for concurrent use.
+type Console struct {
+	Options
+	base    string // Prefix as browsers see it
+	origins *http.CrossOriginProtection
+	recent  *recent
+
+	// These are made at the first visit, so that a server that nobody looks at pays nothing for them.
+	client func() *api.Client
+	views  func() *template.Template
+	assets func() assets
+}
+
+// New returns the console. It starts nothing.
+func New(o Options) (*Console, error) {
+	c := &Console{Options: o, base: o.PathPrefix + Prefix, origins: http.NewCrossOriginProtection(), recent: newRecent(o.Clock)}
+	c.client, c.views, c.assets = sync.OnceValue(o.API.Client), sync.OnceValue(c.parseViews), loadAssets
+	if o.Origin == "" {
+		return c, nil
+	}
+	return c, c.origins.AddTrustedOrigin(o.Origin)
+}
+
+// Routes adds every route to the mux.
+func (c *Console) Routes(mux transport.Router) {
+	mux.HandleFunc("GET "+Prefix+"/asset/{name}", c.serveAsset)
+	for _, rt := range routes() {
+		if rt.get != nil {
+			mux.Handle("GET "+Prefix+rt.path, c.handler(rt, rt.get))
+		}
+		if rt.post != nil {
+			mux.Handle("POST "+Prefix+rt.path, c.handler(rt, rt.post))
+		}
+	}
+}
+
+// Root leads a browser from / to the console. Programs get the 404 of any unknown path.
+func (c *Console) Root(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Vary", "Accept")
+	if r.Method != http.MethodGet || !strings.Contains(r.Header.Get("Accept"), "text/html") {
+		transport.WriteError(w, r, fault.New(fault.NotFound, "no such path"))
+		return
+	}
+	http.Redirect(w, r, c.url(), http.StatusSeeOther)
+}
+
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+func (c *Console) handler(rt route, serve handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", contentSecurityPolicy)
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "same-origin")
+		h.Set("Cache-Control", "no-store")
+		v := &visit{Request: r, c: c, w: w}
+		v.answer(v.run(rt, serve))
+	})
+}
+
+// checkOrigin refuses a form that another site has sent.
+func (c *Console) checkOrigin(r *http.Request) error {
+	if c.origins.Check(r) == nil {
+		return nil
+	}
+	return fault.New(fault.Forbidden, "this form was sent from another site: Origin is %q and Host is %q. If Signalbox is behind "+
+		"a proxy, set server.public_url to the address in your browser", r.Header.Get("Origin"), r.Host)
+}

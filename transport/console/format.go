@@ -1,0 +1,167 @@
+package console
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/dustin/go-humanize"
+
+	"signalbox/appliance/archive"
+	"signalbox/transport"
+	"signalbox/transport/api/shape"
+)
+
+// The API's fields are often pointers and of many types, so these functions take any value, and nil is an absent one.
+
+const absent = "–"
+
+func indirect(x any) reflect.Value { return reflect.Indirect(reflect.ValueOf(x)) }
+
+// plain is a value as text.
+func plain(x any) string {
+	if s, ok := x.(string); ok {
+		return s
+	}
+	if v := indirect(x); v.IsValid() {
+		return fmt.Sprint(v.Interface())
+	}
+	return ""
+}
+
+// formatNumber formats a number of any type.
+func formatNumber(x any, format func(float64) string) string {
+	if v := indirect(x); v.IsValid() {
+		return format(v.Convert(reflect.TypeFor[float64]()).Float())
+	}
+	return absent
+}
+
+// number is 1,204.
+func number(x any) string {
+	return formatNumber(x, func(n float64) string { return humanize.Comma(int64(n)) })
+}
+
+// count is "1 task" or "2 tasks". An irregular plural is given after the noun.
+func count(n any, noun string, plural ...string) string {
+	switch text := number(n); {
+	case text == "1":
+		return "1 " + noun
+	case len(plural) > 0:
+		return text + " " + plural[0]
+	default:
+		return text + " " + noun + "s"
+	}
+}
+
+func size(x any) string {
+	return formatNumber(x, func(n float64) string { return archive.SizeText(uint64(n)) })
+}
+
+func millis(x any) string {
+	return formatNumber(x, func(n float64) string { return spanText(n / 1000) })
+}
+
+func seconds(x any) string { return formatNumber(x, spanText) }
+
+func spanText(seconds float64) string {
+	in := func(n float64, unit string) string {
+		return strings.TrimSuffix(fmt.Sprintf("%.1f", n), ".0") + " " + unit
+	}
+	switch {
+	case seconds < 1:
+		return fmt.Sprintf("%.0f ms", seconds*1000)
+	case seconds < 60:
+		return in(seconds, "s")
+	case seconds < 3600:
+		return in(seconds/60, "min")
+	case seconds < 2*86400:
+		return in(seconds/3600, "h")
+	}
+	return in(seconds/86400, "days")
+}
+
+// moment is a time for a <time> element. Scripts replace Text by the age, or by the time in the visitor's zone.
+type moment struct{ ISO, Text string }
+
+func instant(x any) *moment {
+	var t time.Time
+	if v := indirect(x); v.IsValid() {
+		t = v.Convert(reflect.TypeFor[shape.Time]()).Interface().(shape.Time).Std().UTC()
+	}
+	if t.IsZero() {
+		return nil
+	}
+	return &moment{t.Format(time.RFC3339), t.Format("2 Jan 15:04:05 UTC")}
+}
+
+// clip keeps at most n characters, and marks the cut.
+func clip(n int, x any) string {
+	s := plain(x)
+	for i := range s {
+		if n--; n < 0 {
+			return s[:i] + "…"
+		}
+	}
+	return s
+}
+
+// firstLine is as much of a text as a row can show.
+func firstLine(x any) string {
+	line, _, _ := strings.Cut(strings.TrimSpace(plain(x)), "\n")
+	return clip(160, line)
+}
+
+// short is the beginning of an id.
+func short(id any) string { return strings.TrimSuffix(clip(8, id), "…") }
+
+// words turns a name such as retry_task into words.
+func words(x any) string { return strings.ReplaceAll(plain(x), "_", " ") }
+
+// sentence gives a message of the server a capital and a full stop. A first word that looks like a name keeps its spelling.
+func sentence(x any) string {
+	s := plain(x)
+	if s == "" {
+		return ""
+	}
+	if first, _, _ := strings.Cut(s, " "); strings.Trim(first, "abcdefghijklmnopqrstuvwxyz") == "" {
+		s = strings.ToUpper(s[:1]) + s[1:]
+	}
+	if last, _ := utf8.DecodeLastRuneInString(s); !strings.ContainsRune(".?!…", last) {
+		s += "."
+	}
+	return s
+}
+
+// indentJSON lays a value out for reading. Raw JSON keeps its order and its numbers.
+func indentJSON(x any) (string, error) {
+	text, err := transport.EncodeJSON(x)
+	if err != nil {
+		return "", err
+	}
+	const most = 64 << 10 // indenting deeply nested JSON multiplies its size
+	var buf bytes.Buffer
+	if len(text) > most || json.Indent(&buf, text, "", "  ") != nil || buf.Len() > 4*most {
+		return string(text), nil
+	}
+	return buf.String(), nil
+}
+
+// visible replaces the characters with which one text could hide or reorder the text around it.
+func visible(r rune) rune {
+	overrides := r >= '\u202a' && r <= '\u202e' || r >= '\u2066' && r <= '\u2069'
+	if overrides || unicode.IsControl(r) && r != '\n' && r != '\t' && r != '\r' {
+		return unicode.ReplacementChar
+	}
+	return r
+}
+
+func withoutControls(html []byte) []byte { return bytes.Map(visible, html) }
+
+// readable is a value as a page shows it.
+func readable(x any) string { return strings.Map(visible, plain(x)) }

@@ -1,0 +1,89 @@
+package console
+
+import (
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"signalbox/appliance/input"
+	"signalbox/transport/api/shape"
+)
+
+const pageRows = 100
+
+// list is one page of rows. Views put "newer" above its table and "pager" below.
+type list[T any] struct {
+	Items       []T
+	First, Next string // URLs; empty on the first and on the last page
+	Newer       int    // rows that came since the page was loaded
+}
+
+// listOf reads the page of a paged route that the visit's cursor names. A page has at most one such list.
+func listOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
+	q := url.Values{"limit": {strconv.Itoa(pageRows)}}
+	maps.Copy(q, filters)
+	var l list[T]
+	links := v.URL.Query()
+	if cursor := v.value("cursor"); cursor != "" {
+		q.Set("cursor", cursor)
+		links.Del("cursor")
+		l.First = withQuery(v.here(), links)
+	}
+	var p shape.Page[T]
+	if err := v.get(withQuery(path, q), &p); err != nil {
+		return l, err
+	}
+	if l.Items = p.Items; p.NextCursor != nil {
+		links.Set("cursor", *p.NextCursor)
+		l.Next = withQuery(v.here(), links)
+	}
+	return l, nil
+}
+
+// filters are the inputs above a list. Their values are the page's query.
+type filters struct {
+	Action string
+	Fields []field
+	Query  url.Values // for the API: only those that are set, with since=2h as a time
+}
+
+// filters fills the fields in from the query. A field's Value is its default.
+func (v *visit) filters(fields ...field) filters {
+	f := filters{Action: v.here(), Fields: fields, Query: url.Values{}}
+	for i := range fields {
+		field := &fields[i]
+		if v.Form.Has(field.Name) {
+			field.Value = v.value(field.Name)
+		}
+		value := field.Value
+		if value == "" {
+			continue
+		}
+		field.offer(value)
+		if ago, err := input.Duration(value); err == nil && (field.Name == "since" || field.Name == "until") {
+			value = v.c.Clock.Now().Add(-ago).UTC().Format(time.RFC3339)
+		}
+		f.Query.Set(field.Name, value)
+	}
+	return f
+}
+
+// offer adds a value that was typed into the URL to the choices, so that the page shows the filter that it applies.
+func (f *field) offer(value string) {
+	if f.Kind == "select" && !slices.ContainsFunc(f.Options, func(o option) bool { return o.Value == value }) {
+		f.Options = append(slices.Clone(f.Options), option{Value: value, Label: value})
+	}
+}
+
+// oneOf is a filter with these choices and "Any".
+func oneOf(name, label string, values ...string) field {
+	return field{Name: name, Label: label, Kind: "select", Options: append([]option{{Label: "Any"}}, options(values...)...)}
+}
+
+func sinceFilter() field {
+	return field{Name: "since", Label: "Time", Kind: "select", Options: []option{{Label: "Any time"},
+		{Value: "10m", Label: "Last 10 minutes"}, {Value: "1h", Label: "Last hour"}, {Value: "24h", Label: "Last 24 hours"},
+		{Value: "7d", Label: "Last 7 days"}, {Value: "30d", Label: "Last 30 days"}}}
+}

@@ -1,0 +1,99 @@
+package console
+
+import (
+	"net/http"
+	"strings"
+)
+
+// navigation is the side bar. It has only what the visitor may open, and is zero for a stranger.
+type navigation struct {
+	Name     string // of the visitor
+	Project  string
+	Projects []link
+	Sections []section
+}
+
+type section struct {
+	Title string
+	Links []link
+}
+
+// place is an entry of the side bar.
+type place struct {
+	label, icon string
+	page        string // its last segment
+	reads       string // the route of the API that decides who sees it
+}
+
+var (
+	queuePlaces = []place{
+		{"Failures", "triangle-alert", "failures", "failures"},
+		{"Tasks", "list-checks", "tasks", "tasks"},
+		{"Waiting", "hourglass", "waiting", "commands"},
+		{"Schedules", "calendar-clock", "schedules", "schedules"},
+		{"Trends", "chart-line", "trends", "tasks"},
+		{"Workers", "cpu", "workers", "workers"},
+		{"Queues", "layers", "queues", "queues"},
+		{"Agents", "plug", "agents", "agents"},
+		{"Commands", "terminal", "commands", "commands"},
+		{"Bulk retries", "rotate-cw", "bulk-retries", "bulk-retry-requests"},
+		{"Notifications", "bell", "notifications", "notifications"},
+	}
+	roomPlaces = []place{
+		{"Rooms", "messages-square", "rooms", "rooms"},
+		{"Room agents", "bot", "room-agents", "room-agents"},
+	}
+	archivePlaces = []place{
+		{"Jobs", "arrow-left-right", "jobs", "jobs"},
+		{"Daemons", "hard-drive", "daemons", "daemons"},
+		{"Routes", "route", "routes", "routes"},
+	}
+	adminPlaces = []place{
+		{"People", "users", "people", "people"},
+		{"API keys", "key-round", "keys", "api-keys"},
+		{"Audit log", "scroll-text", "audit", "audit"},
+		{"System", "server", "system", "status"},
+	}
+)
+
+func (v *visit) navigation() navigation {
+	if v.session == "" {
+		return navigation{}
+	}
+	n := navigation{Name: v.who.Name, Project: v.project.Name}
+	add := func(title string, links []link) {
+		if len(links) > 0 {
+			n.Sections = append(n.Sections, section{title, links})
+		}
+	}
+	add("", []link{{Label: "Now", URL: v.url(), Icon: "activity", Current: v.here() == v.url()}})
+	add("Task queues", v.links(queuePlaces, v.projectURL, v.api))
+	add("Rooms", v.links(roomPlaces, v.url, path))
+	if v.c.Archive {
+		add("Archive", v.links(archivePlaces, v.url, path))
+	}
+	add("Administration", v.links(adminPlaces, v.url, path))
+
+	samePage := "tasks"
+	for _, p := range queuePlaces {
+		if v.within(v.projectURL(p.page)) {
+			samePage = p.page
+		}
+	}
+	for _, p := range v.projects {
+		n.Projects = append(n.Projects, link{Label: p.Name, URL: v.url("p", p.Slug, samePage), Current: p.ID == v.project.ID})
+	}
+	return n
+}
+
+func (v *visit) links(places []place, url, api func(...any) string) (links []link) {
+	for _, p := range places {
+		if v.may(http.MethodGet, api(p.reads)) {
+			links = append(links, link{Label: p.label, URL: url(p.page), Icon: p.icon, Current: v.within(url(p.page))})
+		}
+	}
+	return links
+}
+
+// within reports whether this page is the one at url, or below it.
+func (v *visit) within(url string) bool { return strings.HasPrefix(v.here()+"/", url+"/") }

@@ -1,0 +1,19 @@
+package console
+
+import (
+	"errors"
+	"html/template"
+	"io"
+	"testing"
+)
+
+// html/template finds a missing partial or an unclosed attribute only when a view is first used.
+func TestEveryViewCompiles(t *testing.T) {
+	c := &Console{assets: loadAssets}
+	for _, view := range c.parseViews().Templates() {
+		var broken *template.Error
+		if errors.As(view.Execute(io.Discard, nil), &broken) {
+			t.Error(broken)
+		}
+	}
+}
