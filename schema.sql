@@ -117,7 +117,8 @@ CREATE TABLE api_keys (
   created_at   INTEGER NOT NULL,
   expires_at   INTEGER,
   last_used_at INTEGER,
-  revoked_at   INTEGER
+  revoked_at   INTEGER,
+  person_no    INTEGER REFERENCES people (person_no) -- whose rights bound the key; NULL: nobody's
 ) STRICT;
 
 -- ---------------------------------------------------------------------------------------------------------------------
@@ -350,6 +351,19 @@ CREATE TABLE people (
 ) STRICT;
 
 CREATE UNIQUE INDEX people_operator ON people (kind) WHERE kind <> 'person';
+
+-- What people may do in projects. Nothing else gives a person a right there.
+CREATE TABLE memberships (
+  membership_no INTEGER PRIMARY KEY AUTOINCREMENT,
+  person_no     INTEGER NOT NULL REFERENCES people (person_no),
+  project_no    INTEGER REFERENCES projects (project_no), -- NULL: every project
+  role          TEXT    NOT NULL CHECK (role IN ('viewer', 'operator', 'admin', 'auditor')),
+  created_at    INTEGER NOT NULL,
+  updated_at    INTEGER NOT NULL
+) STRICT;
+
+CREATE UNIQUE INDEX memberships_person ON memberships (person_no, project_no);
+CREATE UNIQUE INDEX memberships_everywhere ON memberships (person_no) WHERE project_no IS NULL;
 
 -- Keys that register agents (rooms A.1); what they register belongs to person_no.
 CREATE TABLE registration_keys (

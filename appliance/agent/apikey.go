@@ -36,8 +36,8 @@ func (n *NewAPIKey) validate() error {
 	if err := checkLabel("name", n.Name); err != nil {
 		return err
 	}
-	if n.Role.Rank() == 0 {
-		return fault.Field("role", "must be viewer, operator, admin or auditor")
+	if err := checkRole(n.Role); err != nil {
+		return err
 	}
 	if n.ExpiresInDays != nil && (*n.ExpiresInDays < 1 || *n.ExpiresInDays > maxKeyDays) {
 		return fault.Field("expires_in_days", "must be 1..%d", maxKeyDays)
@@ -88,7 +88,7 @@ func (d *Directory) storeKey(tx *store.Tx, who Principal, k *APIKey, n NewAPIKey
 	if revoked, err := right.MakerRevoked(tx, who.ID); err != nil || revoked {
 		return cmp.Or(err, invalidKey())
 	}
-	k.CreatedAt, k.ExpiresAt = tx.Now(), nil
+	k.PersonID, k.CreatedAt, k.ExpiresAt = who.PersonID, tx.Now(), nil
 	if n.ExpiresInDays != nil {
 		at := k.CreatedAt.Add(time.Duration(*n.ExpiresInDays) * 24 * time.Hour)
 		k.ExpiresAt = &at
@@ -112,15 +112,23 @@ func (d *Directory) storeKey(tx *store.Tx, who Principal, k *APIKey, n NewAPIKey
 	return d.record(tx, who, "api_key.created", project, "api_key", k.ID.String(), meta)
 }
 
-// ListAPIKeys returns the keys that are not revoked, by name: all of them, or those of the project that the principal is
-// bound to.
+// ListAPIKeys returns the keys that are not revoked and that the principal may see, by name.
 func (d *Directory) ListAPIKeys(ctx context.Context, who Principal) ([]APIKey, error) {
 	var out []APIKey
 	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		out, err = listAPIKeys(tx, who.ProjectID)
+		out, err = listAPIKeys(tx)
 		return err
 	})
-	return out, err
+	return slices.DeleteFunc(out, func(k APIKey) bool { return !who.manages(k, false) }), err
+}
+
+// manages reports whether a principal that was admitted to keys may see, or revoke, this one. People have their own keys, and
+// those of the projects where they are admins.
+func (p Principal) manages(k APIKey, write bool) bool {
+	if !p.Personal() {
+		return Reaches(p, k.ProjectID) == nil
+	}
+	return p.Kind == KindPerson && k.PersonID == p.PersonID || Authorize(p, "auth", write, Admin, k.ProjectID) == nil
 }
 
 // HasNoAPIKey reports whether the database never had a key: then the appliance starts for the first time.

@@ -12,7 +12,7 @@ import (
 
 // RevokeAPIKey ends a key for good, with the API keys and registration keys that it made, and theirs. If the caller's own key
 // is among those, it takes the place of the revoked one instead: that is how a key is replaced. NotFound for a key that does
-// not exist or, to a principal bound to a project, belongs elsewhere.
+// not exist or that the principal may not see.
 func (d *Directory) RevokeAPIKey(ctx context.Context, who Principal, id uuid.UUID) error {
 	return d.revokeKey(ctx, who, id, false)
 }
@@ -29,7 +29,7 @@ func (d *Directory) revokeKey(ctx context.Context, who Principal, id uuid.UUID, 
 		if err != nil {
 			return named(err, "API key")
 		}
-		if Reaches(who, k.ProjectID) != nil {
+		if !who.manages(k, true) {
 			return fault.New(fault.NotFound, "API key not found")
 		}
 		right.Changing(tx, d.hub, AccessKey{})

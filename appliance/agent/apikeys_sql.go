@@ -9,24 +9,26 @@ import (
 )
 
 const selectAPIKeys = `SELECT k.id, k.name, k.prefix, k.role, k.scopes, p.id, k.created_by, k.created_at, k.expires_at,
-	k.last_used_at, k.revoked_at, k.key_hash FROM api_keys k LEFT JOIN projects p ON p.project_no = k.project_no`
+	k.last_used_at, k.revoked_at, k.key_hash, u.id
+	FROM api_keys k LEFT JOIN projects p ON p.project_no = k.project_no LEFT JOIN people u ON u.person_no = k.person_no`
 
 // apiKeyRow is where a key's columns are scanned to.
 type apiKeyRow struct {
 	k                      APIKey
 	scopes, hash           string
-	project                uuid.NullUUID
+	project, person        uuid.NullUUID
 	expires, used, revoked time.Time
 }
 
 func (r *apiKeyRow) dest() []any {
 	k := &r.k
 	return []any{&k.ID, &k.Name, &k.Prefix, &k.Role, &r.scopes, &r.project, &k.CreatedBy, &k.CreatedAt, &r.expires,
-		&r.used, &r.revoked, &r.hash}
+		&r.used, &r.revoked, &r.hash, &r.person}
 }
 
 func (r *apiKeyRow) key() (APIKey, error) {
 	r.k.ExpiresAt, r.k.LastUsedAt, r.k.RevokedAt = store.TimeOrNil(r.expires), store.TimeOrNil(r.used), store.TimeOrNil(r.revoked)
+	r.k.PersonID = r.person.UUID
 	if r.project.Valid {
 		r.k.ProjectID = &r.project.UUID
 	}
@@ -52,31 +54,15 @@ func apiKeyByID(tx store.Reader, id uuid.UUID) (APIKey, error) {
 	return row.key()
 }
 
-// listAPIKeys returns the keys that are not revoked, by name; all of them, or those bound to the project.
-func listAPIKeys(tx store.Reader, project *uuid.UUID) ([]APIKey, error) {
-	only := uuid.NullUUID{}
-	if project != nil {
-		only = uuid.NullUUID{UUID: *project, Valid: true}
-	}
+// listAPIKeys returns the keys that are not revoked, by name.
+func listAPIKeys(tx store.Reader) ([]APIKey, error) {
 	return store.List(tx, func(row *store.Row) (APIKey, error) {
 		var r apiKeyRow
 		if err := row.Scan(r.dest()...); err != nil {
 			return APIKey{}, err
 		}
 		return r.key()
-	}, selectAPIKeys+` WHERE k.revoked_at IS NULL AND (?1 IS NULL OR p.id = ?1)
-		ORDER BY k.name, k.api_key_no`, only)
-}
-
-// apiKeyIDsBetween returns ids of live keys in [from, to], at most limit; of all keys, or those bound to the project.
-func apiKeyIDsBetween(tx store.Reader, from, to uuid.UUID, project *uuid.UUID, limit int) ([]uuid.UUID, error) {
-	only := uuid.NullUUID{}
-	if project != nil {
-		only = uuid.NullUUID{UUID: *project, Valid: true}
-	}
-	return store.Column[uuid.UUID](tx, `SELECT k.id FROM api_keys k LEFT JOIN projects p ON p.project_no = k.project_no
-		WHERE k.id BETWEEN ?2 AND ?3 AND k.revoked_at IS NULL AND (?1 IS NULL OR p.id = ?1) ORDER BY k.id LIMIT ?4`,
-		only, from, to, limit)
+	}, selectAPIKeys+` WHERE k.revoked_at IS NULL ORDER BY k.name, k.api_key_no`)
 }
 
 // anyAPIKey reports whether a key was ever made.
@@ -91,13 +77,11 @@ func insertAPIKey(tx *store.Tx, k APIKey, hash string) error {
 	if err != nil {
 		return err
 	}
-	var project uuid.NullUUID
-	if k.ProjectID != nil {
-		project = uuid.NullUUID{UUID: *k.ProjectID, Valid: true}
-	}
 	_, err = tx.Exec(`INSERT INTO api_keys (id, name, prefix, key_hash, role, scopes, project_no, created_by, created_at,
-		expires_at) VALUES (?,?,?,?,?,?,(SELECT project_no FROM projects WHERE id = ?),?,?,?)`,
-		k.ID, k.Name, k.Prefix, hash, string(k.Role), scopes, project, k.CreatedBy, k.CreatedAt, store.TimeOrNull(k.ExpiresAt))
+		expires_at, person_no)
+		VALUES (?,?,?,?,?,?,(SELECT project_no FROM projects WHERE id = ?),?,?,?,(SELECT person_no FROM people WHERE id = ?))`,
+		k.ID, k.Name, k.Prefix, hash, string(k.Role), scopes, nullID(k.ProjectID), k.CreatedBy, k.CreatedAt,
+		store.TimeOrNull(k.ExpiresAt), k.PersonID)
 	return err
 }
 

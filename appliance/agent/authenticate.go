@@ -96,7 +96,7 @@ func projectInactive(a AgentAccess) error {
 }
 
 // AuthenticateAPIKey finds the principal that an Authorization header proves, under the current secret and then the
-// previous ones. Unauthenticated when the key is unknown, expired or revoked. The last use is written down at most once
+// previous ones. Unauthenticated in the cases of KeyPrincipal. The last use is written down at most once
 // a minute; failing to write it does not refuse the caller.
 func (d *Directory) AuthenticateAPIKey(ctx context.Context, authorizationHeader string) (Principal, error) {
 	text, ok := ParseBearer(authorizationHeader)
@@ -104,6 +104,7 @@ func (d *Directory) AuthenticateAPIKey(ctx context.Context, authorizationHeader 
 		return Principal{}, invalidKey()
 	}
 	var k APIKey
+	var who Principal
 	var now time.Time
 	found := false
 	err := d.st.View(ctx, func(tx store.Reader) error {
@@ -115,13 +116,16 @@ func (d *Directory) AuthenticateAPIKey(ctx context.Context, authorizationHeader 
 				return false, nil
 			}
 			k, found = got, err == nil && secret.Equal(stored, hash)
+			if found {
+				who, err = k.principal(tx)
+			}
 			return found, err
 		})
 	})
 	if err != nil {
 		return Principal{}, err
 	}
-	if !found || k.RevokedAt != nil || k.ExpiresAt != nil && !now.Before(*k.ExpiresAt) {
+	if !found {
 		return Principal{}, invalidKey()
 	}
 	if stale := now.Add(-lastUsedEvery); k.LastUsedAt == nil || !k.LastUsedAt.After(stale) {
@@ -129,10 +133,6 @@ func (d *Directory) AuthenticateAPIKey(ctx context.Context, authorizationHeader 
 		if err != nil {
 			d.opts.Trouble("touch api key", err)
 		}
-	}
-	who := Principal{Kind: "api_key", ID: k.ID.String(), Name: k.Name, Role: k.Role, Scopes: k.Scopes, ProjectID: k.ProjectID}
-	if k.ExpiresAt != nil {
-		who.ExpiresAt = *k.ExpiresAt
 	}
 	return who, nil
 }

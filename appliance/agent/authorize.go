@@ -86,33 +86,73 @@ func hasScope(scopes []string, resource string, write bool) bool {
 // in; nil is an act on all of them, which a principal bound to a project may not do. A write needs an operator even
 // where minRole says less: viewers and auditors only read. The error is Forbidden and says what is missing.
 func Authorize(who Principal, resource string, write bool, minRole Role, project *uuid.UUID) error {
-	if err := Reaches(who, project); err != nil {
-		return err
+	refusal := Reaches(who, project)
+	for _, g := range who.grants() {
+		if !g.reaches(project) {
+			continue
+		}
+		if refusal = g.allows(resource, write, minRole); refusal == nil {
+			return nil
+		}
+		if who.Kind == KindPerson { // people are given roles, not scopes
+			refusal = needsRole(leastRole(resource, write, minRole))
+		}
 	}
+	return refusal
+}
+
+// AuthorizeSomewhere is Authorize for an act that needs the right in at least one project.
+func AuthorizeSomewhere(who Principal, resource string, write bool, minRole Role) error {
+	var refusal error = fault.New(fault.Forbidden, "you are not a member of any project")
+	for _, g := range who.grants() {
+		if refusal = Authorize(who, resource, write, minRole, g.ProjectID); refusal == nil {
+			break
+		}
+	}
+	return refusal
+}
+
+func (g Grant) allows(resource string, write bool, minRole Role) error {
 	switch {
-	case !hasScope(who.Scopes, resource, write):
+	case !hasScope(g.Scopes, resource, write):
 		verb := "read"
 		if write {
 			verb = "write"
 		}
 		return fault.New(fault.Forbidden, "this needs the scope %s:%s", ScopeResource(resource), verb)
-	case !who.Role.atLeast(minRole):
-		return fault.New(fault.Forbidden, "this needs the role %s", minRole)
-	case write && !who.Role.atLeast(Operator):
-		return fault.New(fault.Forbidden, "this needs the role %s", Operator)
+	case !g.Role.atLeast(minRole):
+		return needsRole(minRole)
+	case write && !g.Role.atLeast(Operator):
+		return needsRole(Operator)
 	}
 	return nil
 }
 
-// Reaches is the part of Authorize that holds a principal to the project it is bound to.
+func needsRole(r Role) error { return fault.New(fault.Forbidden, "this needs the role %s", r) }
+
+// leastRole is the weakest role whose members may do the act.
+func leastRole(resource string, write bool, minRole Role) Role {
+	for _, r := range []Role{Viewer, Auditor, Operator} {
+		if (Membership{Role: r}).grant().allows(resource, write, minRole) == nil {
+			return r
+		}
+	}
+	return Admin
+}
+
+// Reaches is the part of Authorize that holds a principal to its projects.
 func Reaches(who Principal, project *uuid.UUID) error {
 	switch {
+	case slices.ContainsFunc(who.grants(), func(g Grant) bool { return g.reaches(project) }):
+		return nil
 	case who.ProjectID != nil && project == nil:
 		return fault.New(fault.Forbidden, "this credential is bound to one project")
 	case who.ProjectID != nil && *who.ProjectID != *project:
 		return fault.New(fault.Forbidden, "this credential is bound to another project")
+	case project == nil:
+		return fault.New(fault.Forbidden, "this needs a role in all projects")
 	}
-	return nil
+	return fault.New(fault.Forbidden, "you are not a member of this project")
 }
 
 // ScopeResource is the resource whose scope gives access to the one named.
@@ -123,9 +163,11 @@ func ScopeResource(resource string) string {
 	return resource
 }
 
-// LocalPrincipal is who speaks on the unix socket: the machine's own administrator.
-func LocalPrincipal() Principal {
-	return Principal{Kind: "local", ID: "local", Name: "local", Role: Admin, Scopes: []string{scopeAll}}
+func checkRole(r Role) error {
+	if r.Rank() == 0 {
+		return fault.Field("role", "must be viewer, operator, admin or auditor")
+	}
+	return nil
 }
 
 // checkScopes checks the scopes of a new key.
@@ -143,19 +185,40 @@ func checkScopes(scopes []string) error {
 	return nil
 }
 
-// mayGrant reports whether a principal may give a key what it asks for: nobody gives more than they have.
+// mayGrant decides whether a principal may give a role with these scopes: nobody gives more than they have.
 func mayGrant(who Principal, role Role, scopes []string, project *uuid.UUID) error {
-	switch {
-	case who.ProjectID != nil && (project == nil || *project != *who.ProjectID):
-		return fault.New(fault.Forbidden, "project_id: a key bound to one project makes keys for that project only")
-	case !who.Role.atLeast(role):
-		return fault.New(fault.Forbidden, "role: you cannot give more than your own role %s", who.Role)
+	var refusal error = fault.New(fault.Forbidden, "project_id: must be a project that you are a member of")
+	if who.ProjectID != nil {
+		refusal = fault.New(fault.Forbidden, "project_id: a key bound to one project makes keys for that project only")
+	}
+	for _, g := range who.grants() {
+		if !g.reaches(project) {
+			continue
+		}
+		if refusal = g.covers(role, scopes); refusal == nil {
+			break
+		}
+	}
+	return refusal
+}
+
+func (g Grant) covers(role Role, scopes []string) error {
+	if !g.Role.atLeast(role) {
+		return fault.New(fault.Forbidden, "role: you cannot give more than your own role %s", g.Role)
 	}
 	for _, s := range scopes {
-		resource, verb, _ := strings.Cut(s, ":")
-		if s == scopeAll && !slices.Contains(who.Scopes, scopeAll) || !hasScope(who.Scopes, resource, verb == "write") {
+		if !implies(g.Scopes, s) {
 			return fault.New(fault.Forbidden, "scopes: you cannot give %s, which you do not have", s)
 		}
 	}
 	return nil
+}
+
+// implies reports whether whoever has the scopes has this one.
+func implies(scopes []string, scope string) bool {
+	if scope == scopeAll {
+		return slices.Contains(scopes, scopeAll)
+	}
+	resource, verb, _ := strings.Cut(scope, ":")
+	return hasScope(scopes, resource, verb == "write")
 }

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -69,10 +70,14 @@ func (d *Directory) ResolveAPIKeys(ctx context.Context, who Principal, prefix st
 	if !ok {
 		return nil, nil
 	}
+	keys, err := d.ListAPIKeys(ctx, who)
+	compare := func(a, b uuid.UUID) int { return slices.Compare(a[:], b[:]) }
 	var out []uuid.UUID
-	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		out, err = apiKeyIDsBetween(tx, low, high, who.ProjectID, MaxResolved)
-		return err
-	})
-	return out, err
+	for _, k := range keys {
+		if compare(low, k.ID) <= 0 && compare(k.ID, high) <= 0 {
+			out = append(out, k.ID)
+		}
+	}
+	slices.SortFunc(out, compare)
+	return out[:min(len(out), MaxResolved)], err
 }

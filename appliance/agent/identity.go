@@ -123,19 +123,6 @@ const (
 	Auditor  Role = "auditor"
 )
 
-// Principal is who a request's credential proved.
-type Principal struct {
-	Kind      string     // "local" (unix socket) or "api_key"
-	ID        string     // "local", or the API key's UUID
-	Name      string     // for people
-	Role      Role       // within ProjectID, or everywhere
-	Scopes    []string   // e.g. "agents:write"; "admin:*" implies all
-	ProjectID *uuid.UUID // nil: every project
-	ExpiresAt time.Time  // of the API key; zero: never
-	SourceIP  string     // resolved client address; "" on the unix socket
-	UserAgent string
-}
-
 // APIKey is a credential for REST and CLI. The key itself exists only as a hash.
 type APIKey struct {
 	ID         uuid.UUID
@@ -144,6 +131,7 @@ type APIKey struct {
 	Role       Role
 	Scopes     []string
 	ProjectID  *uuid.UUID
+	PersonID   uuid.UUID // whose rights bound it: who made it, or the key that made it; uuid.Nil: nobody's
 	CreatedBy  string
 	CreatedAt  time.Time
 	ExpiresAt  *time.Time

@@ -1,0 +1,82 @@
+package agent
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/appliance/optional"
+	"signalbox/store"
+)
+
+// personRow is what rights need to know of a person. The rooms plane keeps people.
+type personRow struct {
+	no                           int64
+	name                         string
+	builtIn, roomAdmin, disabled bool
+}
+
+func personByID(tx store.Reader, id uuid.UUID) (p personRow, err error) {
+	err = tx.QueryRow(`SELECT person_no, name, kind <> 'person', role = 'admin', disabled_at IS NOT NULL FROM people WHERE id = ?`, id).
+		Scan(&p.no, &p.name, &p.builtIn, &p.roomAdmin, &p.disabled)
+	return p, err
+}
+
+// principalName is nil unless the id is that of a person or an API key.
+func principalName(tx store.Reader, id string) (name *string, err error) {
+	err = tx.QueryRow(`SELECT coalesce((SELECT name FROM people WHERE id = unhex(?1, '-')),
+		(SELECT name FROM api_keys WHERE id = unhex(?1, '-')))`, id).Scan(&name)
+	return name, err
+}
+
+const selectMemberships = `SELECT m.membership_no, coalesce(m.project_no, 0), u.id, u.name, u.email, u.disabled_at IS NOT NULL,
+	p.id, p.slug, m.role, m.created_at, m.updated_at
+	FROM memberships m JOIN people u ON u.person_no = m.person_no LEFT JOIN projects p ON p.project_no = m.project_no`
+
+func scanMembership(row *store.Row) (m Membership, err error) {
+	var project uuid.NullUUID
+	err = row.Scan(&m.no, &m.projectNo, &m.PersonID, &m.Name, &m.Email, &m.Disabled, &project, &m.ProjectSlug, &m.Role,
+		&m.CreatedAt, &m.UpdatedAt)
+	if project.Valid {
+		m.ProjectID = &project.UUID
+	}
+	return m, err
+}
+
+func nullID(id *uuid.UUID) uuid.NullUUID {
+	return uuid.NullUUID{UUID: optional.Value(id), Valid: id != nil}
+}
+
+func membershipsOf(tx store.Reader, person uuid.UUID) ([]Membership, error) {
+	return store.List(tx, scanMembership, selectMemberships+` WHERE u.id = ?`, person)
+}
+
+func membershipIn(tx store.Reader, person uuid.UUID, project *uuid.UUID) (Membership, error) {
+	return scanMembership(tx.QueryRow(selectMemberships+` WHERE u.id = ? AND p.id IS ?`, person, nullID(project)))
+}
+
+func listMemberships(tx store.Reader, project *uuid.UUID) ([]Membership, error) {
+	return store.List(tx, scanMembership, selectMemberships+` WHERE ?1 IS NULL OR p.id IS NULL OR p.id = ?1
+		ORDER BY u.name COLLATE NOCASE, u.person_no, p.slug`, nullID(project))
+}
+
+// anotherAdmin reports whether another membership makes a person who is not disabled an admin of all projects.
+func anotherAdmin(tx store.Reader, except int64) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM memberships m JOIN people u ON u.person_no = m.person_no
+		WHERE m.project_no IS NULL AND m.role = 'admin' AND u.disabled_at IS NULL AND m.membership_no <> ?)`, except).Scan(&found)
+	return found, err
+}
+
+func insertMembership(tx *store.Tx, personNo, projectNo int64, role Role) error {
+	_, err := tx.Exec(`INSERT INTO memberships (person_no, project_no, role, created_at, updated_at) VALUES (?,?,?,?,?)`,
+		personNo, store.OrNull(projectNo), string(role), tx.Now(), tx.Now())
+	return err
+}
+
+func setMembershipRole(tx *store.Tx, no int64, role Role) error {
+	_, err := tx.Exec(`UPDATE memberships SET role = ?, updated_at = ? WHERE membership_no = ?`, string(role), tx.Now(), no)
+	return err
+}
+
+func deleteMembership(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`DELETE FROM memberships WHERE membership_no = ?`, no)
+	return err
+}
