@@ -38,6 +38,7 @@ type Command struct {
 	AgentNo        int64
 	AgentID        uuid.UUID
 	IssuedBy       *string
+	IssuedByName   *string // of that person or API key
 	Action         string
 	TargetType     string
 	TargetID       *string

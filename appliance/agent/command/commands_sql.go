@@ -9,7 +9,9 @@ import (
 	"signalbox/store"
 )
 
-const commandColumns = `c.command_no, c.id, c.project_no, p.id, coalesce(c.agent_no, 0), a.id, c.issued_by, c.action,
+const commandColumns = `c.command_no, c.id, c.project_no, p.id, coalesce(c.agent_no, 0), a.id, c.issued_by,
+	coalesce((SELECT name FROM people WHERE id = unhex(c.issued_by, '-')),
+		(SELECT name FROM api_keys WHERE id = unhex(c.issued_by, '-'))), c.action,
 	c.target_type, c.target_id, c.payload, coalesce(c.retry_engine, ''), c.idempotency_key, c.status, c.result, c.error,
 	c.issued_at, c.dispatched_at, c.acked_at, c.completed_at, c.timeout_at, c.source_ip, coalesce(c.parent_no, 0),
 	coalesce(c.timeout_seconds, 0)`
@@ -55,7 +57,7 @@ type commandRow struct {
 
 func (r *commandRow) dest() []any {
 	c := &r.c
-	return []any{&c.No, &c.ID, &c.ProjectNo, &c.ProjectID, &c.AgentNo, &r.agentID, &c.IssuedBy, &c.Action,
+	return []any{&c.No, &c.ID, &c.ProjectNo, &c.ProjectID, &c.AgentNo, &r.agentID, &c.IssuedBy, &c.IssuedByName, &c.Action,
 		&c.TargetType, &c.TargetID, &c.Payload, &c.RetryEngine, &c.IdempotencyKey, &c.Status, &c.Result, &c.Error,
 		&c.IssuedAt, &r.dispatched, &r.acked, &r.completed, &c.TimeoutAt, &c.SourceIP, &c.ParentNo, &r.timeoutSeconds}
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -136,8 +137,8 @@ func (e *explanation) say(format string, args ...any) {
 // issued says what was asked for, and what happened before the newest attempt.
 func (e *explanation) issued() {
 	by := "the appliance"
-	if e.cmd.IssuedBy != nil {
-		by = *e.cmd.IssuedBy
+	if issuer := cmp.Or(e.cmd.IssuedByName, e.cmd.IssuedBy); issuer != nil {
+		by = *issuer
 	}
 	if e.bulk.ParentNo == e.cmd.No && e.cmd.No != 0 {
 		e.say("Bulk retry of %s was started by %s at %s.", countOf(e.bulk.Total, "task"), by, e.when(e.cmd.IssuedAt))

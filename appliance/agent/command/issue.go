@@ -177,7 +177,8 @@ func (c *Commands) issue(tx *store.Tx, p agent.Principal, d *draft, target Agent
 	}
 	now := tx.Now()
 	cmd := Command{ID: uuid.New(), ProjectNo: target.ProjectNo, ProjectID: target.ProjectID, AgentNo: target.No,
-		AgentID: target.ID, IssuedBy: optional.Of(agent.CutRunes(p.ID, 64)), Action: d.spec.Name, TargetType: d.targetType,
+		AgentID: target.ID, IssuedBy: optional.Of(agent.CutRunes(p.ID, 64)), IssuedByName: issuerName(p),
+		Action: d.spec.Name, TargetType: d.targetType,
 		TargetID: d.targetID, Payload: payload, RetryEngine: d.retryEngine(), IdempotencyKey: d.req.IdempotencyKey,
 		ParentNo: d.req.ParentNo, Status: Pending, IssuedAt: now, Timeout: d.req.Timeout,
 		TimeoutAt: now.Add(cmp.Or(d.req.Timeout, c.opts.Timeout)), SourceIP: optional.Of(p.SourceIP)}
@@ -281,4 +282,12 @@ func replayOf(stored Command, now time.Time, window time.Duration) replayAction 
 		return replayRevert
 	}
 	return replayReturn
+}
+
+// issuerName is the IssuedByName that reading the command back would give.
+func issuerName(p agent.Principal) *string {
+	if p.Kind != agent.KindPerson && p.Kind != agent.KindAPIKey {
+		return nil
+	}
+	return &p.Name
 }

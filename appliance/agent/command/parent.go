@@ -16,6 +16,7 @@ func (c *Commands) InsertParent(tx *store.Tx, p agent.Principal, cmd Command, re
 	spec, _ := LookupAction("bulk_retry")
 	cmd.Action, cmd.TargetType, cmd.Status, cmd.AgentNo = spec.Name, spec.TargetType, Pending, 0
 	cmd.IssuedBy, cmd.SourceIP, cmd.IssuedAt = optional.Of(agent.CutRunes(p.ID, 64)), optional.Of(p.SourceIP), tx.Now()
+	cmd.IssuedByName = issuerName(p)
 	var err error
 	if cmd.No, err = insertCommand(tx, cmd); err != nil {
 		return cmd, err

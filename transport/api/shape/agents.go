@@ -113,20 +113,35 @@ type Project struct {
 
 // APIKey is an API key without the key.
 type APIKey struct {
-	ID         string   `json:"id"`
-	Name       string   `json:"name"`
-	Prefix     string   `json:"prefix"`
-	Role       string   `json:"role"`
-	Scopes     []string `json:"scopes"`
-	ProjectID  *string  `json:"project_id"`
-	CreatedBy  string   `json:"created_by"`
-	CreatedAt  Time     `json:"created_at"`
-	ExpiresAt  *Time    `json:"expires_at"`
-	LastUsedAt *Time    `json:"last_used_at"`
+	ID            string   `json:"id"`
+	Name          string   `json:"name"`
+	Prefix        string   `json:"prefix"`
+	Role          string   `json:"role"`
+	Scopes        []string `json:"scopes"`
+	ProjectID     *string  `json:"project_id"`
+	CreatedBy     string   `json:"created_by"`
+	CreatedByName *string  `json:"created_by_name,omitempty"`
+	Person        *Named   `json:"person,omitempty"` // whose rights bound the key
+	CreatedAt     Time     `json:"created_at"`
+	ExpiresAt     *Time    `json:"expires_at"`
+	LastUsedAt    *Time    `json:"last_used_at"`
 }
 
 // MintedAPIKey is a new key with its token, which is shown once.
 type MintedAPIKey struct {
 	APIKey
 	Token string `json:"token"`
+}
+
+// Membership is a person's role in a project, or with a null project in all.
+type Membership struct {
+	PersonID    string  `json:"person_id"`
+	Name        string  `json:"name"`
+	Email       string  `json:"email"`
+	Disabled    bool    `json:"disabled"`
+	ProjectID   *string `json:"project_id"`
+	ProjectSlug *string `json:"project_slug"`
+	Role        string  `json:"role"`
+	CreatedAt   Time    `json:"created_at"`
+	UpdatedAt   Time    `json:"updated_at"`
 }

@@ -4,26 +4,27 @@ import "encoding/json"
 
 // BulkRetry is a bulk retry with its counts.
 type BulkRetry struct {
-	ID         string          `json:"id"`
-	ProjectID  string          `json:"project_id"`
-	Status     string          `json:"status"`
-	Engine     string          `json:"engine"`
-	AgentID    *string         `json:"agent_id"`
-	Filter     json.RawMessage `json:"filter"`
-	Total      int             `json:"total"`
-	Waiting    int             `json:"waiting"`
-	InFlight   int             `json:"in_flight"`
-	Completed  int             `json:"completed"`
-	Failed     int             `json:"failed"`
-	TimedOut   int             `json:"timeout"`
-	Refused    int             `json:"refused"`
-	Cancelled  int             `json:"cancelled"`
-	WaitingFor *string         `json:"waiting_for"`
-	Error      *string         `json:"error"`
-	IssuedBy   *string         `json:"issued_by"`
-	CreatedAt  Time            `json:"created_at"`
-	EndedAt    *Time           `json:"ended_at"`
-	TimeoutAt  Time            `json:"timeout_at"`
+	ID           string          `json:"id"`
+	ProjectID    string          `json:"project_id"`
+	Status       string          `json:"status"`
+	Engine       string          `json:"engine"`
+	AgentID      *string         `json:"agent_id"`
+	Filter       json.RawMessage `json:"filter"`
+	Total        int             `json:"total"`
+	Waiting      int             `json:"waiting"`
+	InFlight     int             `json:"in_flight"`
+	Completed    int             `json:"completed"`
+	Failed       int             `json:"failed"`
+	TimedOut     int             `json:"timeout"`
+	Refused      int             `json:"refused"`
+	Cancelled    int             `json:"cancelled"`
+	WaitingFor   *string         `json:"waiting_for"`
+	Error        *string         `json:"error"`
+	IssuedBy     *string         `json:"issued_by"`
+	IssuedByName *string         `json:"issued_by_name,omitempty"`
+	CreatedAt    Time            `json:"created_at"`
+	EndedAt      *Time           `json:"ended_at"`
+	TimeoutAt    Time            `json:"timeout_at"`
 }
 
 func (b *BulkRetry) Terminal() bool { return Command{Status: b.Status}.Terminal() }
@@ -89,6 +90,7 @@ type Command struct {
 	ProjectID    string          `json:"project_id"`
 	AgentID      *string         `json:"agent_id"` // null for the parent of a bulk retry
 	IssuedBy     *string         `json:"issued_by"`
+	IssuedByName *string         `json:"issued_by_name,omitempty"`
 	Action       string          `json:"action"`
 	TargetType   string          `json:"target_type"`
 	TargetID     *string         `json:"target_id"`

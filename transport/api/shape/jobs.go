@@ -69,13 +69,14 @@ type Job struct {
 	Revision   int64         `json:"revision"`
 	Sequence   int64         `json:"sequence"`
 	// Foreign: control did not know the job until a daemon reported it.
-	Foreign     bool    `json:"foreign"`
-	RetainUntil *Time   `json:"retain_until"` // EVICT: earliest time that the trash is emptied
-	Restore     *string `json:"restore"`      // EVICT: asked or done, when a person wants the content back
-	CreatedBy   string  `json:"created_by"`
-	CreatedAt   Time    `json:"created_at"`
-	StartedAt   *Time   `json:"started_at"`
-	EndedAt     *Time   `json:"ended_at"`
+	Foreign       bool    `json:"foreign"`
+	RetainUntil   *Time   `json:"retain_until"` // EVICT: earliest time that the trash is emptied
+	Restore       *string `json:"restore"`      // EVICT: asked or done, when a person wants the content back
+	CreatedBy     string  `json:"created_by"`
+	CreatedByName *string `json:"created_by_name,omitempty"` // when one job is read
+	CreatedAt     Time    `json:"created_at"`
+	StartedAt     *Time   `json:"started_at"`
+	EndedAt       *Time   `json:"ended_at"`
 }
 
 // InTrash reports whether the job is an eviction that has given its content up and has a long wait ahead.

@@ -11,6 +11,7 @@ type AuditEntry struct {
 	ID         string          `json:"id"`
 	ProjectID  *string         `json:"project_id"`
 	UserID     *string         `json:"user_id"`
+	UserName   *string         `json:"user_name,omitempty"`
 	Action     string          `json:"action"`
 	TargetType string          `json:"target_type"`
 	TargetID   *string         `json:"target_id"`
@@ -78,6 +79,8 @@ type StoreStatus struct {
 	Path          string `json:"path"`
 	SizeBytes     int64  `json:"size_bytes"`
 	WALBytes      int64  `json:"wal_bytes"`
+	DiskBytes     int64  `json:"disk_bytes,omitempty"` // of its file system; 0: unknown
+	DiskFreeBytes int64  `json:"disk_free_bytes,omitempty"`
 	SchemaVersion int    `json:"schema_version"`
 }
 
@@ -124,6 +127,20 @@ type Backup struct {
 	Path      string  `json:"path"`
 	SizeBytes int64   `json:"size_bytes"`
 	Seconds   float64 `json:"seconds"`
+}
+
+// Backups are the copies in the server's own backup directory, newest first.
+type Backups struct {
+	Directory string         `json:"directory"`
+	Items     []StoredBackup `json:"items"`
+}
+
+// StoredBackup is a copy in that directory.
+type StoredBackup struct {
+	Name      string `json:"name"`
+	Path      string `json:"path"`
+	SizeBytes int64  `json:"size_bytes"`
+	CreatedAt Time   `json:"created_at"`
 }
 
 // Check is the result of checking the database.
