@@ -212,6 +212,8 @@ CREATE TABLE workers (
   created_at     INTEGER NOT NULL,
   updated_at     INTEGER NOT NULL,
   report         TEXT,                      -- JSON: what the worker last told of its pool and its tasks
+  last_finished_at      INTEGER,            -- of the latest task that succeeded or failed here
+  last_finished_task_id TEXT,
   UNIQUE (project_no, engine, name)
 ) STRICT;
 
@@ -1280,6 +1282,35 @@ CREATE TABLE failures (
   event_no         INTEGER NOT NULL,        -- the event that told it. Not a foreign key: retention removes both, each for itself
   PRIMARY KEY (failure_group_no, occurred_at, event_no)
 ) STRICT, WITHOUT ROWID;
+
+-- ---------------------------------------------------------------------------------------------------------------------
+-- Trends
+-- ---------------------------------------------------------------------------------------------------------------------
+
+-- What ingest has counted in the last seconds, one row for each transaction, until it is folded into the buckets. No index and
+-- no foreign key: every transaction would pay for them.
+CREATE TABLE trend_journal (
+  row_no     INTEGER PRIMARY KEY,
+  project_no INTEGER NOT NULL,
+  entries    BLOB    NOT NULL               -- see appliance/agent/trend/journal.go
+) STRICT;
+
+CREATE TABLE trend_buckets (
+  bucket_no  INTEGER PRIMARY KEY,
+  project_no INTEGER NOT NULL REFERENCES projects (project_no),
+  dimension  TEXT    NOT NULL CHECK (dimension IN ('task', 'queue', 'worker', 'failure')),
+  seconds    INTEGER NOT NULL,              -- the width
+  starts_at  INTEGER NOT NULL,
+  cells      BLOB    NOT NULL,              -- counts and run times by name: see appliance/agent/trend/bucket.go
+  UNIQUE (project_no, dimension, seconds, starts_at)
+) STRICT;
+CREATE INDEX trend_buckets_age ON trend_buckets (seconds, starts_at);
+
+-- Projects with events from before there were trends, and the time of the last such event.
+CREATE TABLE trend_starts (
+  project_no    INTEGER PRIMARY KEY REFERENCES projects (project_no),
+  counted_since INTEGER NOT NULL
+) STRICT;
 
 -- ---------------------------------------------------------------------------------------------------------------------
 -- Notifications

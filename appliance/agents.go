@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
 	"signalbox/appliance/secret"
@@ -36,6 +37,7 @@ type agents struct {
 	bulkRetries *bulkretry.Service
 	recorder    *failure.Recorder
 	failures    *failure.Service
+	trends      *trend.Service
 	fires       *fire.Fires
 	schedules   *schedule.Schedules
 	scheduler   *schedule.Scheduler
@@ -45,6 +47,7 @@ type agents struct {
 		records   *task.Records
 		commands  *command.Commands
 		failures  *failure.Service
+		trends    *trend.Service
 		fires     *fire.Fires
 		schedules *schedule.Schedules
 	}
@@ -110,10 +113,12 @@ func (p *agents) buildServices() (err error) {
 		Clock:         p.clock,
 		Observer:      p.metrics,
 		OnFailure:     p.onFailure,
+		Trends:        true,
 	})
 	if err != nil {
 		return err
 	}
+	p.trends, p.upkeep.trends = trend.New(p.db), trend.New(p.db.Upkeep())
 	records := task.RecordsOptions{RetentionDays: g.EventRetentionDays, Clock: p.clock, Audit: p.auditLog}
 	if p.records, err = task.NewRecords(p.db, records); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -19,6 +20,7 @@ func (p *agents) onFailure(tx *store.Tx, failed []task.FailedTask) error {
 		return err
 	}
 	for i, g := range groups {
+		trend.JournalOf(tx, g.ProjectNo).Failure(failed[i].OccurredAt, g.ID)
 		if g.State == failure.Ignored { // nobody is told of what people chose to ignore
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/loop"
 	"signalbox/appliance/sliced"
@@ -27,6 +28,7 @@ func (p *agents) workers() []worker {
 		{"worker liveness", time.Minute, p.records.SweepWorkers},
 		{"pending commands", g.RegistryReconcileInterval.Std(), p.commands.WakePending},
 		{"agent hygiene", g.HygieneSweep.Std(), p.hygiene},
+		{"trends", trend.FoldEvery, p.trends.Fold},
 		{"event retention", retentionEvery, p.pruneRecords},
 		{"command retention", retentionEvery, func(ctx context.Context) (int, error) {
 			return p.upkeep.commands.PruneCommands(ctx, p.daysAgo(g.EventRetentionDays))
@@ -88,7 +90,8 @@ func (p *agents) sweepStarted(ctx context.Context) (int, error) {
 // pruneRecords applies retention in slices, giving way to other writes between them.
 func (p *agents) pruneRecords(ctx context.Context) (total int, err error) {
 	u := &p.upkeep
-	for _, prune := range []sliced.Slice[int]{u.records.PruneEvents, u.records.PruneTasks, u.records.PruneAgentStatus, u.failures.Prune} {
+	for _, prune := range []sliced.Slice[int]{u.records.PruneEvents, u.records.PruneTasks, u.records.PruneAgentStatus, u.failures.Prune,
+		u.trends.Prune} {
 		n, err := sliced.Paced(ctx, p.clock, prune)
 		total += n
 		if err != nil {

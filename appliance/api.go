@@ -42,6 +42,7 @@ func apiServices(b *base, s *services) api.Services {
 		BulkRetries:   s.agents.bulkRetries,
 		Records:       s.agents.records,
 		Failures:      s.agents.failures,
+		Trends:        s.agents.trends,
 		Fires:         s.agents.fires,
 		Schedules:     s.agents.schedules,
 		Presence:      s.agents,

@@ -115,6 +115,7 @@ or to a remote one with --server and an API key.
 		newEventsCommand(opts),
 		newTasksCommand(opts),
 		newFailuresCommand(opts),
+		newTrendsCommand(opts),
 		newFiresCommand(opts),
 		newWorkersCommand(opts),
 		newQueuesCommand(opts),

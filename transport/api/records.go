@@ -155,7 +155,7 @@ func showWorker(w *task.Worker) shape.Worker {
 		Hostname: w.Hostname, PID: w.PID, Concurrency: w.Concurrency, Queues: texts(w.Queues), State: w.State,
 		LastHeartbeat: maybe(w.LastHeartbeat), LoadAverage: raw(w.LoadAverage), ActiveTasks: w.ActiveTasks,
 		Processed: w.Processed, Failed: w.Failed, Succeeded: w.Succeeded, Retried: w.Retried,
-		CreatedAt: shape.Time(w.CreatedAt)}
+		CreatedAt: shape.Time(w.CreatedAt), LastFinishedAt: maybe(w.LastFinishedAt), LastFinishedTaskID: w.LastFinishedTaskID}
 }
 
 func (a *API) listWorkers(w http.ResponseWriter, c *call) error {

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
@@ -149,6 +150,7 @@ type Services struct {
 	Commands      Commands
 	Records       Records
 	Failures      *failure.Service
+	Trends        *trend.Service
 	Schedules     Schedules
 	Fires         Fires
 	Audit         AuditLog

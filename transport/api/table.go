@@ -59,7 +59,7 @@ const pageQuery = "`cursor`, `limit` 1..5000"
 // routes returns the table.
 func routes() []route {
 	return slices.Concat(systemRoutes(), keyRoutes(), projectRoutes(), agentRoutes(), commandRoutes(), issueRoutes(),
-		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), notificationRoutes(),
+		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(), notificationRoutes(),
 		auditRoutes(), roomsRoutes(), saidRoutes(), roomAgentRoutes(), connectionRoutes(), peopleRoutes(), daemonRoutes(),
 		archiveRouteRoutes(), jobRoutes())
 }
@@ -67,7 +67,7 @@ func routes() []route {
 // docGroups are the groups of docs/api.md, in its order.
 func docGroups() []string {
 	return []string{groupSystem, groupKeys, groupProjects, groupAgents, groupCommands, groupSchedules, groupFires,
-		groupRecords, groupFailures, groupNotifications, groupAudit, groupRooms, groupSaid,
+		groupRecords, groupFailures, groupTrends, groupNotifications, groupAudit, groupRooms, groupSaid,
 		groupRoomAgents, groupConnections, groupPeople, groupDaemons, groupRoutes, groupJobs}
 }
 

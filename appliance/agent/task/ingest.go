@@ -30,6 +30,8 @@ type ingest struct {
 	counts  map[countKey]int
 	ended   []endedTask
 	failed  []FailedTask
+
+	attempts []endedAttempt
 }
 
 type taskKey struct{ engine, id string }
@@ -137,6 +139,7 @@ func (w *ingest) event(ev *ingestEvent) (added bool, err error) {
 	if row != nil && ev.known {
 		w.project(row, &ev.task)
 		w.noteEnd(row, ev)
+		w.noteAttempt(row, ev)
 		if ev.Kind == kindFailed && !ev.task.Echo && w.r.failed != nil {
 			w.noteFailure(row, ev)
 		}
@@ -210,7 +213,7 @@ func (w *ingest) touch(ev *ingestEvent) {
 	}
 	key := rowKey{ev.Engine, ev.wrk}
 	if !ev.task.Echo {
-		w.tally(key, ev.Kind)
+		w.tally(key, ev)
 	}
 	t, ok := w.workers[key]
 	if ok && ev.at.Before(t.At) {
@@ -224,9 +227,9 @@ func (w *ingest) touch(ev *ingestEvent) {
 }
 
 // tally counts the end of an attempt for its worker.
-func (w *ingest) tally(worker rowKey, kind string) {
+func (w *ingest) tally(worker rowKey, ev *ingestEvent) {
 	n := w.tallies[worker]
-	switch kind {
+	switch ev.Kind {
 	case kindSucceeded:
 		n.Succeeded++
 	case kindFailed:
@@ -236,6 +239,9 @@ func (w *ingest) tally(worker rowKey, kind string) {
 	default:
 		return
 	}
+	if ev.Kind != kindRetried && ev.TaskID != "" && !ev.at.Before(n.LastAt) {
+		n.LastAt, n.LastTaskID = ev.at, ev.TaskID
+	}
 	w.tallies[worker] = n
 }
 
@@ -244,6 +250,7 @@ func (w *ingest) flush() error {
 	if err := w.flushTasks(); err != nil {
 		return err
 	}
+	w.countAttempts()
 	project := w.g.peer.ProjectNo
 	for key, t := range w.workers {
 		n := noted{touchKey{project, true, key.engine, key.name}, touchNote{at: t.At, state: t.State}}
@@ -281,6 +288,7 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 	project := w.g.peer.ProjectNo
 	for i := range h.Depths {
 		d := &h.Depths[i]
+		w.countDepth(d.Queue, d.Depth)
 		if err := touchQueue(w.tx, project, uuid.New(), d.Engine, d.Queue, h.Brokers[d.Engine], &d.Depth); err != nil {
 			return err
 		}

@@ -1,6 +1,11 @@
 package task
 
-import "sync"
+import (
+	"cmp"
+	"sync"
+
+	"signalbox/appliance/optional"
+)
 
 // maxTaskHints bounds the tasks remembered between transactions; with their names they take a few megabytes.
 const maxTaskHints = 1 << 14
@@ -33,7 +38,7 @@ func (h *taskHints) put(projectNo int64, rows []*taskRow) {
 		if len(h.m) >= maxTaskHints {
 			h.shrink()
 		}
-		h.m[taskHintKey{projectNo, taskKey{row.task.Engine, row.task.TaskID}}] = headOf(&row.task)
+		h.m[taskHintKey{projectNo, taskKey{row.task.Engine, row.task.TaskID}}] = row.head()
 	}
 }
 
@@ -48,9 +53,11 @@ func (h *taskHints) shrink() {
 	}
 }
 
-func headOf(t *Task) Head {
+func (row *taskRow) head() Head {
+	t := &row.task
 	return Head{No: t.No, Name: t.Name, State: t.State, Priority: t.Priority, PriorityReported: t.PriorityReported,
-		ReceivedAt: t.ReceivedAt, StartedAt: t.StartedAt, FinishedAt: t.FinishedAt, RetryCount: t.RetryCount}
+		ReceivedAt: t.ReceivedAt, StartedAt: t.StartedAt, FinishedAt: t.FinishedAt, RetryCount: t.RetryCount,
+		Queue: cmp.Or(optional.Value(t.Queue), row.queue), Worker: cmp.Or(optional.Value(t.WorkerName), row.worker)}
 }
 
 // taskRow is a task in a transaction: read at most once, written at most once at its end.
@@ -61,12 +68,16 @@ type taskRow struct {
 	set    Fields
 	hint   *Head        // the row is believed to be like this; nil: it was read, or is new
 	events []*TaskEvent // applied to a believed row, to be applied again to the stored one if need be
+
+	// As stored before this transaction. They are not in task, where they would be written again.
+	queue, worker string
 }
 
 func (row *taskRow) load(h Head) {
 	t := &row.task
 	t.No, t.Name, t.State, t.Priority, t.PriorityReported = h.No, h.Name, h.State, h.Priority, h.PriorityReported
 	t.ReceivedAt, t.StartedAt, t.FinishedAt, t.RetryCount = h.ReceivedAt, h.StartedAt, h.FinishedAt, h.RetryCount
+	row.queue, row.worker = h.Queue, h.Worker
 }
 
 // eventOfTask stores an event that names a task, and returns the task's row: nil for an unknown kind without one.

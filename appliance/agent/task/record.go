@@ -73,6 +73,10 @@ type Worker struct {
 	Retried       int64
 	Metadata      []byte
 	CreatedAt     time.Time
+
+	// The latest task that succeeded or failed here: a heartbeat alone does not show that a worker works.
+	LastFinishedAt     *time.Time
+	LastFinishedTaskID *string
 }
 
 // Queue is a task queue, as events and heartbeats describe it (agents D.7).

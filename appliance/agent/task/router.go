@@ -71,10 +71,16 @@ type Head struct {
 	ReceivedAt       *time.Time
 	StartedAt        *time.Time
 	FinishedAt       *time.Time
+	Queue, Worker    string
 }
 
 // WorkerTally is how the attempts of a worker ended.
-type WorkerTally struct{ Succeeded, Failed, Retried int }
+type WorkerTally struct {
+	Succeeded, Failed, Retried int
+	// The latest that succeeded or failed; zero when none did.
+	LastAt     time.Time
+	LastTaskID string
+}
 
 // ResultApplier applies acks and results of commands inside the Router's transaction. A frame that names no command of
 // this agent is no error and changes nothing (agents D.3).
@@ -109,6 +115,7 @@ type RouterOptions struct {
 	Clock         clock.Clock // nil: the system's
 	Observer      Observer    // nil: none
 	OnFailure     FailureHook // nil: none
+	Trends        bool        // writes the journal of package trend, which somebody must fold
 }
 
 // Router stores what verified frames say and answers one outcome each. Safe for concurrent use; the frames of one peer
@@ -120,6 +127,7 @@ type Router struct {
 	clock  clock.Clock
 	obs    Observer
 	failed FailureHook
+	trends bool
 	redact *Redactor
 	status statusLimiter
 	notes  touchNotes
@@ -135,6 +143,7 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 		return nil, err
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redact,
+		trends: opts.Trends,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
 		notes:  touchNotes{at: map[touchKey]touchNote{}}, hints: taskHints{m: map[taskHintKey]Head{}}}
 	if r.clock == nil {

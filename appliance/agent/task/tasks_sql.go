@@ -12,15 +12,16 @@ import (
 	"signalbox/store"
 )
 
-const sqlFindTask = `SELECT task_no, name, state, priority, priority_reported, received_at, started_at, finished_at, retry_count
-FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`
+const sqlFindTask = `SELECT task_no, name, state, priority, priority_reported, received_at, started_at, finished_at, retry_count,
+coalesce(queue, ''), coalesce(worker_name, '') FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`
 
 // findTask reads what the projection needs; the zero Head when there is no such task.
 func findTask(tx store.Reader, projectNo int64, engine, taskID string) (h Head, err error) {
 	// Not QueryRow: a new task is the usual case of ingest, and should not cost an error.
 	err = store.Each(tx, func(row *store.Row) error {
 		var received, started, finished sql.NullInt64
-		if err := row.Scan(&h.No, &h.Name, &h.State, &h.Priority, &h.PriorityReported, &received, &started, &finished, &h.RetryCount); err != nil {
+		if err := row.Scan(&h.No, &h.Name, &h.State, &h.Priority, &h.PriorityReported, &received, &started, &finished, &h.RetryCount,
+			&h.Queue, &h.Worker); err != nil {
 			return err
 		}
 		h.ReceivedAt, h.StartedAt, h.FinishedAt = optionalTime(received), optionalTime(started), optionalTime(finished)

@@ -25,11 +25,14 @@ func touchWorker(tx *store.Tx, projectNo int64, id uuid.UUID, w WorkerTouch) err
 }
 
 const sqlCountWorkerTasks = `UPDATE workers SET processed = processed + ?4 + ?5, succeeded = succeeded + ?4, failed = failed + ?5,
-retried = retried + ?6 WHERE project_no = ?1 AND engine = ?2 AND name = ?3`
+retried = retried + ?6,
+last_finished_task_id = iif(?7 >= coalesce(last_finished_at, 0), ?8, last_finished_task_id),
+last_finished_at = iif(?7 >= coalesce(last_finished_at, 0), ?7, last_finished_at)
+WHERE project_no = ?1 AND engine = ?2 AND name = ?3`
 
 // countWorkerTasks adds to the counters of a worker. Processed are the tasks that succeeded or failed.
 func countWorkerTasks(tx *store.Tx, projectNo int64, engine, name string, n WorkerTally) error {
-	_, err := tx.Exec(sqlCountWorkerTasks, projectNo, engine, name, n.Succeeded, n.Failed, n.Retried)
+	_, err := tx.Exec(sqlCountWorkerTasks, projectNo, engine, name, n.Succeeded, n.Failed, n.Retried, n.LastAt, n.LastTaskID)
 	return err
 }
 
@@ -72,7 +75,8 @@ func touchQueue(tx *store.Tx, projectNo int64, id uuid.UUID, engine, name, broke
 }
 
 const sqlWorkerSelect = `SELECT w.id, p.id, w.engine, w.name, w.hostname, w.pid, w.concurrency, w.queues, w.state,
-w.last_heartbeat, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, w.metadata, w.created_at
+w.last_heartbeat, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, w.metadata, w.created_at,
+w.last_finished_at, w.last_finished_task_id
 FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no = ?`
 
 // listWorkers returns the project's workers by engine and name, at most limit.
@@ -111,16 +115,15 @@ func SelectWorker(tx store.Reader, projectNo int64, id uuid.UUID) (Worker, error
 }
 
 func scanWorker(row *store.Row) (w Worker, err error) {
-	var heartbeat time.Time
+	var heartbeat, finished time.Time
 	var queues []byte
 	err = row.Scan(&w.ID, &w.ProjectID, &w.Engine, &w.Name, &w.Hostname, &w.PID, &w.Concurrency, &queues, &w.State, &heartbeat,
-		&w.LoadAverage, &w.ActiveTasks, &w.Processed, &w.Failed, &w.Succeeded, &w.Retried, &w.Metadata, &w.CreatedAt)
+		&w.LoadAverage, &w.ActiveTasks, &w.Processed, &w.Failed, &w.Succeeded, &w.Retried, &w.Metadata, &w.CreatedAt,
+		&finished, &w.LastFinishedTaskID)
 	if err != nil {
 		return w, err
 	}
-	if !heartbeat.IsZero() {
-		w.LastHeartbeat = &heartbeat
-	}
+	w.LastHeartbeat, w.LastFinishedAt = store.TimeOrNil(heartbeat), store.TimeOrNil(finished)
 	if err := json.Unmarshal(queues, &w.Queues); err != nil {
 		return w, fault.Wrap(fault.Internal, err, "read the queues of a worker")
 	}

@@ -124,6 +124,9 @@ type Worker struct {
 	Succeeded     int64           `json:"succeeded"`
 	Retried       int64           `json:"retried"`
 	CreatedAt     Time            `json:"created_at"`
+
+	LastFinishedAt     *Time   `json:"last_finished_at"`
+	LastFinishedTaskID *string `json:"last_finished_task_id"`
 }
 
 // Queue is a queue (agents H.5) with its depth as last reported.

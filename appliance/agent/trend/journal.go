@@ -1,0 +1,153 @@
+package trend
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+// Outcome is how an attempt ended.
+type Outcome int64
+
+// The outcomes, and the other kinds of entries in the journal. The numbers are stored.
+const (
+	Succeeded Outcome = 1
+	Failed    Outcome = 2
+	Retried   Outcome = 3
+
+	entryDepth   = 4
+	entryFailure = 5
+)
+
+// maxDepth keeps sums of depths from overflowing.
+const maxDepth = 1 << 40
+
+// Attempt is one run of a task that has ended. Unknown names are empty.
+type Attempt struct {
+	At                  time.Time
+	Outcome             Outcome
+	Task, Queue, Worker string
+	RuntimeMS           int64 // below zero: unknown
+}
+
+// Journal gathers what one transaction counts.
+type Journal struct{ entries []byte }
+
+// JournalOf returns the journal of the transaction, which is written as one row at its end. The caller adds at least one
+// entry. A transaction counts for one project.
+func JournalOf(tx *store.Tx, projectNo int64) *Journal {
+	j, fresh := store.Local[Journal](tx)
+	if fresh {
+		j.entries = make([]byte, 0, 128)
+		tx.AtEnd(func() error { return appendJournal(tx, projectNo, j.entries) })
+	}
+	return j
+}
+
+func (j *Journal) begin(kind Outcome, at time.Time, value int64) []byte {
+	return appendNumber(appendNumber(appendNumber(j.entries, int64(kind)), max(at.Unix()/60, 0)), value)
+}
+
+// Ended counts an attempt.
+func (j *Journal) Ended(a Attempt) {
+	b := j.begin(a.Outcome, a.At, min(max(a.RuntimeMS, -1), maxRuntimeMS)+1)
+	j.entries = appendBytes(appendBytes(appendBytes(b, a.Task), a.Queue), a.Worker)
+}
+
+// Depth notes how many tasks waited in a queue.
+func (j *Journal) Depth(at time.Time, queue string, depth int64) {
+	j.entries = appendBytes(j.begin(entryDepth, at, min(max(depth, 0), maxDepth)+1), queue)
+}
+
+// Failure counts a failure for its group.
+func (j *Journal) Failure(at time.Time, group uuid.UUID) {
+	j.entries = appendBytes(j.begin(entryFailure, at, 0), group[:])
+}
+
+// place says which bucket.
+type place struct {
+	projectNo int64
+	by        Dimension
+	width     time.Duration
+	start     time.Time // in UTC, so that places compare
+}
+
+// tally is rows of the journal, summed up in buckets of a minute.
+type tally struct {
+	only    Dimension // "": all
+	minutes map[minute]bucket
+}
+
+type minute struct {
+	projectNo, since1970 int64
+	by                   Dimension
+}
+
+func newTally(only Dimension) *tally { return &tally{only: only, minutes: map[minute]bucket{}} }
+
+func (t *tally) read(projectNo int64, entries []byte) error {
+	d := decoder{rest: entries}
+	for d.more() {
+		kind, at, value := Outcome(d.number()), d.number(), d.number()
+		var n counts
+		dimensions := []Dimension{ByTask, ByQueue, ByWorker}
+		switch kind {
+		case Succeeded:
+			n.succeeded = 1
+		case Failed:
+			n.failed = 1
+		case Retried:
+			n.retried = 1
+		case entryDepth:
+			n.depth, dimensions = value, []Dimension{ByQueue}
+		case entryFailure:
+			n.failed, dimensions = 1, []Dimension{byFailure}
+		default:
+			d.fail()
+		}
+		if ms := min(value-1, maxRuntimeMS); ms >= 0 && kind != entryDepth {
+			n.timed, n.sumMS, n.minMS, n.maxMS = 1, ms, ms, ms
+		}
+		for _, by := range dimensions {
+			if name := d.bytes(); !d.bad && (t.only == "" || t.only == by) {
+				t.count(minute{projectNo, at, by}, name, &n)
+			}
+		}
+	}
+	return d.err()
+}
+
+func (t *tally) count(m minute, name []byte, n *counts) {
+	b := t.minutes[m]
+	if b == nil {
+		b = bucket{}
+		t.minutes[m] = b
+	}
+	c := cellOf(b, name)
+	c.add(n)
+	if n.timed > 0 {
+		c.runtimes.observe(n.sumMS)
+	}
+}
+
+// buckets returns the tally in new buckets of a width, those that start at oldest or later.
+func (t *tally) buckets(width time.Duration, oldest time.Time) map[place]bucket {
+	out := map[place]bucket{}
+	for m, b := range t.minutes {
+		p := place{m.projectNo, m.by, width, time.Unix(m.since1970*60, 0).UTC().Truncate(width)}
+		if p.start.Before(oldest) {
+			continue
+		}
+		wide := out[p]
+		if wide == nil {
+			wide = make(bucket, len(b))
+			out[p] = wide
+		}
+		for name, c := range b {
+			cellOf(wide, name).merge(c)
+		}
+	}
+	return out
+}

@@ -1,0 +1,224 @@
+package trend
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+// Order says which names come first.
+type Order string
+
+// The orders.
+const (
+	MostFinished Order = "finished"
+	MostFailed   Order = "failed"
+	Slowest      Order = "runtime" // by the mean
+	Deepest      Order = "depth"
+)
+
+func (o Order) weight(c *counts) int64 {
+	switch o {
+	case MostFailed:
+		return c.failed
+	case Slowest:
+		return c.sumMS / max(c.timed, 1)
+	case Deepest:
+		return c.depth
+	}
+	return c.succeeded + c.failed
+}
+
+// Query asks for the numbers of a project.
+type Query struct {
+	Range
+	By    Dimension // "": the total alone
+	Name  string    // makes the total that of one name of By, with no series beside it
+	Order Order
+	Limit int // of named series
+}
+
+// Unknown stands for a run time or depth that nobody reported.
+const Unknown = -1
+
+// Numbers describe one step or a whole window.
+type Numbers struct {
+	Succeeded, Failed, Retried int64
+	P50MS, P95MS               int64
+	Depth                      int64 // the greatest; of several queues, the sum of their greatest within one step
+}
+
+func (c *cell) numbers() Numbers {
+	return Numbers{c.succeeded, c.failed, c.retried, c.percentile(50), c.percentile(95), c.depth - 1}
+}
+
+func (c *cell) percentile(p int64) int64 {
+	rank := (c.timed*p + 99) / 100
+	switch rank {
+	case 0:
+		return Unknown
+	case 1:
+		return c.minMS
+	case c.timed:
+		return c.maxMS
+	}
+	return min(max(c.runtimes.at(rank), c.minMS), c.maxMS)
+}
+
+// Series is the numbers of a window, and of each of its steps.
+type Series struct {
+	Name string
+	Numbers
+	Points []Numbers
+}
+
+// Trend is the answer to a Query.
+type Trend struct {
+	Window
+	Total Series
+	// Series add up to Total: what the named ones leave is in a last one without a name.
+	Series []Series
+	Names  int // how many names the window has
+}
+
+// Read answers a query.
+func (s *Service) Read(ctx context.Context, projectNo int64, q Query) (t Trend, err error) {
+	if q.Name != "" && q.By == "" {
+		return t, fault.Field("name", "needs by: task, queue or worker")
+	}
+	var buckets [][]byte
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		// Queues give the same total as the other dimensions, have the depths too, and are few.
+		t.Window, buckets, err = load(tx, projectNo, cmp.Or(q.By, ByQueue), q.Range)
+		return err
+	})
+	if err != nil {
+		return t, err
+	}
+	if q.By == "" || q.Name != "" {
+		t.Total, _, err = sum(buckets, nil, q.Name)
+		return t, err
+	}
+	names, err := rank(buckets, q.Order)
+	if err != nil {
+		return t, err
+	}
+	t.Names = len(names)
+	t.Total, t.Series, err = sum(buckets, names[:min(len(names), q.Limit)], "")
+	return t, err
+}
+
+// rank returns all names of the buckets in order.
+func rank(buckets [][]byte, o Order) ([]string, error) {
+	type ranked struct {
+		name   string
+		weight int64
+		counts
+	}
+	var all []*ranked
+	byName := map[string]*ranked{otherName: {}}
+	for _, b := range buckets {
+		err := eachCell(b, func(name []byte, n *counts, _ []byte) error {
+			r := byName[string(name)]
+			if r == nil {
+				r = &ranked{name: string(name)}
+				byName[r.name], all = r, append(all, r)
+			}
+			r.add(n)
+			r.weight = o.weight(&r.counts)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(all, func(a, b *ranked) int {
+		if a.weight != b.weight {
+			return cmp.Compare(b.weight, a.weight)
+		}
+		return cmp.Compare(a.name, b.name)
+	})
+	names := make([]string, len(all))
+	for i, r := range all {
+		names[i] = r.name
+	}
+	return names, nil
+}
+
+// seriesBuilder makes a Series step by step.
+type seriesBuilder struct {
+	step, whole cell
+	points      []Numbers
+}
+
+func (b *seriesBuilder) endStep() {
+	b.points = append(b.points, b.step.numbers())
+	b.whole.merge(&b.step)
+	b.step = cell{runtimes: b.step.runtimes[:0]}
+}
+
+func (b *seriesBuilder) series(name string) Series { return Series{name, b.whole.numbers(), b.points} }
+
+// sum makes a series for each of the names, one for the rest if there is any, and their total. With only, it passes over
+// every other name.
+func sum(buckets [][]byte, names []string, only string) (Series, []Series, error) {
+	var total, rest seriesBuilder
+	builders := map[string]*seriesBuilder{otherName: &rest}
+	for _, name := range names {
+		builders[name] = &seriesBuilder{points: make([]Numbers, 0, len(buckets))}
+	}
+	for _, encoded := range buckets {
+		err := eachCell(encoded, func(name []byte, n *counts, runtimes []byte) error {
+			if only != "" && string(name) != only {
+				return nil
+			}
+			b := cmp.Or(builders[string(name)], &rest)
+			b.step.addBeside(n)
+			return b.step.runtimes.addEncoded(runtimes)
+		})
+		if err != nil {
+			return Series{}, nil, err
+		}
+		for _, b := range builders {
+			total.step.addBeside(&b.step.counts)
+			total.step.runtimes.add(b.step.runtimes)
+			b.endStep()
+		}
+		total.endStep()
+	}
+	var series []Series
+	for _, name := range names {
+		series = append(series, builders[name].series(name))
+	}
+	if rest.whole.counts != (counts{}) {
+		series = append(series, rest.series(otherName))
+	}
+	return total.series(only), series, nil
+}
+
+// Failures counts the failures of each of the groups, step by step. A group that the project does not have gets zeros.
+func (s *Service) Failures(ctx context.Context, projectNo int64, r Range, groups []uuid.UUID) (w Window, of map[uuid.UUID][]int64, err error) {
+	var buckets [][]byte
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		w, buckets, err = load(tx, projectNo, byFailure, r)
+		return err
+	})
+	of = make(map[uuid.UUID][]int64, len(groups))
+	for _, id := range groups {
+		of[id] = make([]int64, w.Steps)
+	}
+	for i := 0; i < len(buckets) && err == nil; i++ {
+		err = eachCell(buckets[i], func(name []byte, n *counts, _ []byte) error {
+			if len(name) == len(uuid.Nil) && of[uuid.UUID(name)] != nil {
+				of[uuid.UUID(name)][i] = n.failed
+			}
+			return nil
+		})
+	}
+	return w, of, err
+}

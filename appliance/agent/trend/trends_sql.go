@@ -1,0 +1,88 @@
+package trend
+
+import (
+	"time"
+
+	"signalbox/store"
+)
+
+func appendJournal(tx *store.Tx, projectNo int64, entries []byte) error {
+	_, err := tx.Exec(`INSERT INTO trend_journal (project_no, entries) VALUES (?, ?)`, projectNo, entries)
+	return err
+}
+
+func anyJournal(tx store.Reader) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM trend_journal)`).Scan(&found)
+	return found, err
+}
+
+func eachJournalRow(tx store.Reader, fn func(no, projectNo int64, entries []byte) error) error {
+	var no, projectNo int64
+	var entries []byte
+	return store.Each(tx, func(row *store.Row) error {
+		if err := row.Scan(&no, &projectNo, &entries); err != nil {
+			return err
+		}
+		return fn(no, projectNo, entries)
+	}, `SELECT row_no, project_no, entries FROM trend_journal ORDER BY row_no`)
+}
+
+// journalOfProject returns the project's entries in one piece: small batches leave thousands of rows, and a row costs more
+// than its entries.
+func journalOfProject(tx store.Reader, projectNo int64) (entries []byte, err error) {
+	err = tx.QueryRow(`SELECT CAST(group_concat(entries, '') AS BLOB) FROM trend_journal WHERE project_no = ?`, projectNo).Scan(&entries)
+	return entries, err
+}
+
+func deleteJournal(tx *store.Tx, through int64) error {
+	_, err := tx.Exec(`DELETE FROM trend_journal WHERE row_no <= ?`, through)
+	return err
+}
+
+func seconds(d time.Duration) int64 { return int64(d / time.Second) }
+
+// selectBucket returns nil for a bucket that is not there.
+func selectBucket(tx store.Reader, p place) (cells []byte, err error) {
+	err = tx.QueryRow(`SELECT cells FROM trend_buckets WHERE project_no = ? AND dimension = ? AND seconds = ? AND starts_at = ?`,
+		p.projectNo, string(p.by), seconds(p.width), p.start).Scan(&cells)
+	return cells, store.NoRowIsZero(err)
+}
+
+func putBucket(tx *store.Tx, p place, cells []byte) error {
+	_, err := tx.Exec(`INSERT INTO trend_buckets (project_no, dimension, seconds, starts_at, cells) VALUES (?, ?, ?, ?, ?)
+		ON CONFLICT DO UPDATE SET cells = excluded.cells`, p.projectNo, string(p.by), seconds(p.width), p.start, cells)
+	return err
+}
+
+// selectBuckets returns one bucket for each step, nil where there is none.
+func selectBuckets(tx store.Reader, projectNo int64, by Dimension, w Window) ([][]byte, error) {
+	buckets := make([][]byte, w.Steps)
+	return buckets, store.Each(tx, func(row *store.Row) error {
+		var start time.Time
+		var cells []byte
+		if err := row.Scan(&start, &cells); err != nil {
+			return err
+		}
+		buckets[w.index(start)] = cells
+		return nil
+	}, `SELECT starts_at, cells FROM trend_buckets WHERE project_no = ? AND dimension = ? AND seconds = ?
+		AND starts_at >= ? AND starts_at < ?`, projectNo, string(by), seconds(w.Step), w.From, w.Until())
+}
+
+// countedSince returns the zero time when everything since from is counted.
+func countedSince(tx store.Reader, projectNo int64, from time.Time) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT max(counted_since) FROM trend_starts WHERE project_no = ? AND counted_since >= ?`, projectNo, from).Scan(&at)
+	return at, err
+}
+
+const sqlExpired = `SELECT bucket_no FROM trend_buckets WHERE seconds = ? AND starts_at < ?`
+
+func anyExpired(tx store.Reader, t tier) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (`+sqlExpired+`)`, seconds(t.width), t.oldest(tx.Now())).Scan(&found)
+	return found, err
+}
+
+func deleteExpired(tx *store.Tx, t tier, limit int) (int, error) {
+	res, err := tx.Exec(`DELETE FROM trend_buckets WHERE bucket_no IN (`+sqlExpired+` LIMIT ?)`, seconds(t.width), t.oldest(tx.Now()), limit)
+	return int(res.RowsAffected()), err
+}

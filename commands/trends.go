@@ -1,0 +1,148 @@
+package commands
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
+)
+
+type trendFlags struct {
+	since, until, by, name, sort string
+	step                         time.Duration
+	limit                        int
+	points                       bool
+}
+
+func newTrendsCommand(opts *options) *cobra.Command {
+	var f trendFlags
+	cmd := &cobra.Command{
+		Use:   "trends",
+		Short: "Show throughput, failure rate, run times and queue depth over time",
+		Example: `  signalbox trends
+  signalbox trends --since 7d --by task --sort failed
+  signalbox trends --by queue --name mail --step 1h --points`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			query, err := f.query(opts.now())
+			if err != nil {
+				return err
+			}
+			s, err := opts.newScope(cmd.Context())
+			if err != nil {
+				return err
+			}
+			var t record[shape.Trend]
+			if err := s.get(cmd.Context(), s.path("trends"), query, &t); err != nil {
+				return err
+			}
+			if opts.json {
+				return opts.out.object("trend", t)
+			}
+			if t.V.CountedSince != nil {
+				opts.out.say("counted since %s: earlier tasks were stored by a version without trends", opts.out.stamp(t.V.CountedSince))
+			}
+			if f.points {
+				return opts.showTrendPoints(&t.V)
+			}
+			return opts.showTrend(&t.V)
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&f.since, "since", "", "start: a duration back from now such as 7d, or a time (default: 24h before the end)")
+	fs.StringVar(&f.until, "until", "", "end: a duration back from now, or a time (default: now)")
+	durationVar(fs, &f.step, "step", 0, "1m, 10m, 1h or 6h (default: the finest that fits)")
+	fs.StringVar(&f.by, "by", "", "one row for each task, queue or worker")
+	fs.StringVar(&f.name, "name", "", "only this task, queue or worker; needs --by")
+	fs.StringVar(&f.sort, "sort", "", "order of the rows: finished (default), failed, runtime or depth")
+	fs.IntVar(&f.limit, "limit", 10, "most named rows, 1 to 250")
+	fs.BoolVar(&f.points, "points", false, "one row for each step of the total")
+	for flag, words := range map[string][]string{"by": {"task", "queue", "worker"}, "sort": {"finished", "failed", "runtime", "depth"}} {
+		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+	}
+	return cmd
+}
+
+func (f *trendFlags) query(now time.Time) (url.Values, error) {
+	since, err := timeBound("--since", f.since, now)
+	if err != nil {
+		return nil, err
+	}
+	until, err := timeBound("--until", f.until, now)
+	if err != nil {
+		return nil, err
+	}
+	query := url.Values{"limit": {itoa(f.limit)}}
+	if d, err := parseDuration(f.since); err == nil && d > 0 && until == "" {
+		// The same steps as the console shows, by the server's clock.
+		query.Set("last", f.since)
+		since = ""
+	}
+	if f.step != 0 {
+		query.Set("step", shortDuration(f.step))
+	}
+	for name, value := range map[string]string{"since": since, "until": until, "by": f.by, "name": f.name, "sort": f.sort} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	return query, nil
+}
+
+func (o *options) showTrend(t *shape.Trend) error {
+	row := func(name string, s *shape.TrendSeries) []string {
+		rate := "-"
+		if s.FailureRate != nil {
+			rate = fmt.Sprintf("%.3g%%", 100**s.FailureRate)
+		}
+		return []string{cmp.Or(s.Name, name), itoa(s.Finished), itoa(s.Failed), rate, itoa(s.Retried), runtimeText(s.P50MS),
+			runtimeText(s.P95MS), number(s.MaxDepth), textSparkline(s.Points.Finished)}
+	}
+	var rows [][]string
+	for i := range t.Series {
+		rows = append(rows, row("(other)", &t.Series[i]))
+	}
+	return o.out.table([]string{"NAME", "FINISHED", "FAILED", "FAILURE RATE", "RETRIED", "P50", "P95", "MAX DEPTH", "OVER TIME"},
+		append(rows, row("(all)", &t.Total)))
+}
+
+func (o *options) showTrendPoints(t *shape.Trend) error {
+	p := &t.Total.Points
+	rows := make([][]string, min(len(p.Finished), len(p.Failed), len(p.Retried), len(p.P50MS), len(p.P95MS), len(p.Depth)))
+	for i := range rows {
+		from := t.From.Std().Add(time.Duration(int64(i)*t.StepSeconds) * time.Second)
+		rows[i] = []string{from.Format(time.RFC3339), itoa(p.Finished[i]), itoa(p.Failed[i]), itoa(p.Retried[i]),
+			runtimeText(p.P50MS[i]), runtimeText(p.P95MS[i]), number(p.Depth[i])}
+	}
+	return o.out.table([]string{"FROM", "FINISHED", "FAILED", "RETRIED", "P50", "P95", "MAX DEPTH"}, rows)
+}
+
+func runtimeText(ms *int64) string {
+	if ms == nil {
+		return "-"
+	}
+	return shortDuration(time.Duration(*ms) * time.Millisecond)
+}
+
+// textSparkline draws counts as at most 24 bars. The lowest bar is for zero alone.
+func textSparkline(counts []int64) string {
+	const most = 24
+	var sums []int64
+	for part := range slices.Chunk(counts, max(1, (len(counts)+most-1)/most)) {
+		var sum int64
+		for _, n := range part {
+			sum += max(n, 0)
+		}
+		sums = append(sums, sum)
+	}
+	bars, line := []rune("▁▂▃▄▅▆▇█"), ""
+	for _, sum := range sums {
+		top := max(1, slices.Max(sums))
+		line += string(bars[(sum*int64(len(bars)-1)+top-1)/top])
+	}
+	return line
+}

@@ -1,0 +1,48 @@
+package shape
+
+// TrendWindow is the time that a trend covers. Point i begins at From plus i steps; the last may still be filling.
+type TrendWindow struct {
+	From        Time  `json:"from"`
+	Until       Time  `json:"until"`
+	StepSeconds int64 `json:"step_seconds"`
+	// CountedSince is set when earlier events of the window were stored by a version without trends.
+	CountedSince *Time `json:"counted_since"`
+}
+
+// Trend is the numbers of a project over time.
+type Trend struct {
+	TrendWindow
+	Total  TrendSeries   `json:"total"`
+	Series []TrendSeries `json:"series"` // a last one without a name holds what the others leave
+	Names  int           `json:"names"`
+}
+
+// TrendSeries is the numbers of a whole window, and of each step. Finished is succeeded plus failed.
+type TrendSeries struct {
+	Name        string      `json:"name"`
+	Finished    int64       `json:"finished"`
+	Succeeded   int64       `json:"succeeded"`
+	Failed      int64       `json:"failed"`
+	Retried     int64       `json:"retried"`
+	FailureRate *float64    `json:"failure_rate"` // 0 to 1
+	P50MS       *int64      `json:"p50_ms"`
+	P95MS       *int64      `json:"p95_ms"`
+	MaxDepth    *int64      `json:"max_depth"`
+	Points      TrendPoints `json:"points"`
+}
+
+// TrendPoints has one value for each step; null where nothing was reported.
+type TrendPoints struct {
+	Finished []int64  `json:"finished"`
+	Failed   []int64  `json:"failed"`
+	Retried  []int64  `json:"retried"`
+	P50MS    []*int64 `json:"p50_ms"`
+	P95MS    []*int64 `json:"p95_ms"`
+	Depth    []*int64 `json:"depth"`
+}
+
+// FailureTrends counts failures step by step, by the id of their group.
+type FailureTrends struct {
+	TrendWindow
+	Groups map[string][]int64 `json:"groups"`
+}
