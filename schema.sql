@@ -268,6 +268,10 @@ CREATE UNIQUE INDEX commands_idempotency ON commands (project_no, idempotency_ke
 CREATE INDEX commands_open ON commands (agent_no, issued_at, command_no) WHERE status IN ('pending', 'dispatched');
 CREATE INDEX commands_deadline ON commands (timeout_at) WHERE status IN ('pending', 'dispatched');
 CREATE INDEX commands_by_project ON commands (project_no, command_no);
+-- From a task to its retries, and from the task that a retry made back to the original.
+CREATE INDEX commands_retries ON commands (project_no, target_id) WHERE action = 'retry_task';
+CREATE INDEX commands_new_task ON commands (project_no, iif(json_valid(result), result ->> 'new_task_id', NULL))
+  WHERE action = 'retry_task' AND status = 'completed';
 -- Children of a bulk retry are claimed before anything else.
 CREATE INDEX commands_children ON commands (agent_no, issued_at, command_no) WHERE parent_no IS NOT NULL AND status = 'pending';
 
@@ -1227,6 +1231,8 @@ CREATE TABLE bulk_retries (
   wait_reason   TEXT,                       -- why nothing is issued at present
   created_at    INTEGER NOT NULL,
   ended_at      INTEGER,
+  paused_at     INTEGER,                    -- NULL: not paused
+  recorded_arguments INTEGER NOT NULL DEFAULT 0 CHECK (recorded_arguments IN (0, 1)), -- they may stand in for the original ones
   CHECK (CASE WHEN command_no IS NULL THEN is_open = 0 AND ended_at IS NULL ELSE is_open = (ended_at IS NULL) END)
 ) STRICT;
 CREATE INDEX bulk_retries_open ON bulk_retries (bulk_retry_no) WHERE is_open = 1;
@@ -1243,6 +1249,7 @@ CREATE TABLE bulk_retry_tasks (
   status        TEXT    NOT NULL CHECK (status IN ('waiting', 'issued', 'completed', 'failed', 'timeout', 'refused', 'cancelled')),
   is_late       INTEGER NOT NULL DEFAULT 0 CHECK (is_late IN (0, 1)), -- timeout, and later its agent said that it had retried it
   error         TEXT    CHECK (length(error) <= 1024),
+  lacks_arguments INTEGER NOT NULL DEFAULT 0 CHECK (lacks_arguments IN (0, 1)), -- its agent said so: the next child has the recorded ones
   PRIMARY KEY (bulk_retry_no, position)
 ) STRICT;
 CREATE INDEX bulk_retry_tasks_open ON bulk_retry_tasks (bulk_retry_no, status, position) WHERE status IN ('waiting', 'issued');

@@ -26,6 +26,9 @@ func bulkProgress(b *shape.BulkRetry) string {
 			s += fmt.Sprintf(", %d %s", part.n, part.word)
 		}
 	}
+	if b.PausedAt != nil {
+		s += ": paused"
+	}
 	if b.WaitingFor != nil && !b.Terminal() {
 		s += ": " + *b.WaitingFor
 	}
@@ -40,7 +43,8 @@ func newBulkRetriesCommand(opts *options) *cobra.Command {
   signalbox bulk-retries watch 7d2a`,
 	}
 	cmd.AddCommand(newBulkRetriesStartCommand(opts), newBulkRetriesListCommand(opts), newBulkRetriesShowCommand(opts),
-		newBulkRetriesWatchCommand(opts), newBulkRetriesCancelCommand(opts))
+		newBulkRetriesWatchCommand(opts), newBulkRetriesPauseCommand(opts), newBulkRetriesResumeCommand(opts),
+		newBulkRetriesCancelCommand(opts))
 	return cmd
 }
 
@@ -246,6 +250,41 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[shape.B
 	exit := exitf(ExitFailed, "bulk retry %s: %s", b.V.ID, oneLine(text(b.V.Error)))
 	exit.hint = "`signalbox bulk-retries show " + b.V.ID + " --tasks --state failed` says why"
 	return exit
+}
+
+func newBulkRetriesPauseCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "pause BULK_RETRY",
+		Short: "Stop handing over tasks until it is resumed",
+		Long: `Pause a bulk retry: no further task is handed to an agent, and it does not time out. What an agent has goes on, and is still
+counted. Exit code 5 when it has ended.`,
+		Example: `  signalbox bulk-retries pause 7d2a`,
+		Args:    cobra.ExactArgs(1),
+		RunE:    opts.steerBulkRetry,
+	}
+}
+
+func newBulkRetriesResumeCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "resume BULK_RETRY",
+		Short:   "Go on with a paused bulk retry",
+		Example: `  signalbox bulk-retries resume 7d2a`,
+		Args:    cobra.ExactArgs(1),
+		RunE:    opts.steerBulkRetry,
+	}
+}
+
+// steerBulkRetry posts to the route that has the command's name.
+func (o *options) steerBulkRetry(cmd *cobra.Command, args []string) error {
+	s, id, err := o.resolveBulkRetry(cmd, args[0])
+	if err != nil {
+		return err
+	}
+	var b record[shape.BulkRetry]
+	if err := s.post(cmd.Context(), s.path("bulk-retry-requests", id, cmd.Name()), nil, &b); err != nil {
+		return err
+	}
+	return o.showBulkRetry(b)
 }
 
 func newBulkRetriesCancelCommand(opts *options) *cobra.Command {

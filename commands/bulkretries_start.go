@@ -14,6 +14,7 @@ import (
 // bulkFilter are the flags that choose tasks.
 type bulkFilter struct {
 	engine, state, queue, name, since, until string
+	worker, search, priority, failure        string
 	taskIDs                                  []string
 }
 
@@ -23,14 +24,19 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs.StringVar(&f.state, "state", "", "tasks in this state (default: failure)")
 	fs.StringVar(&f.queue, "queue", "", "only tasks of this queue")
 	fs.StringVar(&f.name, "name", "", "only tasks of this name")
+	fs.StringVar(&f.worker, "worker", "", "only tasks that ran on this worker")
+	fs.StringVar(&f.search, "search", "", "only tasks whose id or name contains this")
+	fs.StringVar(&f.priority, "priority", "", "only tasks of this priority: critical, high, normal, low")
+	fs.StringVar(&f.failure, "failure", "", "only the failed tasks of this group of failures: id or unique id prefix")
 	fs.StringVar(&f.since, "since", "", "only tasks first heard of since then: a duration back from now (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
 	fs.StringVar(&f.until, "until", "", "only tasks first heard of before then: as --since (default: now)")
 	fs.StringArrayVar(&f.taskIDs, "task-id", nil, "only the task with this whole id, or ENGINE:TASK_ID; repeat for more")
-	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id")
+	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "priority", "failure")
 }
 
 func (f *bulkFilter) body(now time.Time) (map[string]any, error) {
-	body := withoutEmpty(map[string]any{"engine": f.engine, "state": f.state, "queue": f.queue, "name": f.name})
+	body := withoutEmpty(map[string]any{"engine": f.engine, "state": f.state, "queue": f.queue, "name": f.name, "worker": f.worker,
+		"search": f.search, "priority": f.priority})
 	for name, text := range map[string]string{"since": f.since, "until": f.until} {
 		if text == "" {
 			continue
@@ -86,6 +92,8 @@ func newBulkRetriesStartCommand(opts *options) *cobra.Command {
 		exactly   int
 		dryRun    bool
 		wait      bool
+		skip      bool
+		recorded  bool
 	)
 	cmd := &cobra.Command{
 		Use:   "start",
@@ -120,6 +128,16 @@ when some were not, 7 when it timed out.`,
 				return err
 			}
 			body := map[string]any{"filter": chosen, "max": most}
+			for name, on := range map[string]bool{"skip_retried": skip, "recorded_arguments": recorded} {
+				if on { // an older server knows neither
+					body[name] = true
+				}
+			}
+			if filter.failure != "" {
+				if chosen["failure"], err = s.resolve(cmd.Context(), "failure", filter.failure); err != nil {
+					return err
+				}
+			}
 			if agentName != "" {
 				if body["agent_id"], err = s.resolve(cmd.Context(), "agent", agentName); err != nil {
 					return err
@@ -129,6 +147,9 @@ when some were not, 7 when it timed out.`,
 			var plan record[shape.BulkPlan]
 			if err := s.post(cmd.Context(), s.path("bulk-retry-requests"), body, &plan); err != nil {
 				return err
+			}
+			if keys := plan.V.RejectedKeys; len(keys) > 0 {
+				return usagef("--%s: this server cannot choose tasks by it; nothing is retried", oneLine(keys[0]))
 			}
 			if dryRun {
 				if opts.json {
@@ -175,6 +196,8 @@ when some were not, 7 when it timed out.`,
 	fs.StringVar(&key, "idempotency-key", "", "repeat-safe key, 1 to 200 characters, unique in the project")
 	fs.IntVar(&most, "max", 1000, "most tasks to retry, 1 to 10000; the oldest are taken")
 	fs.IntVar(&exactly, "count", 0, "start only when exactly this many tasks match")
+	fs.BoolVar(&skip, "skip-retried", false, "also leave out tasks that were retried one by one")
+	fs.BoolVar(&recorded, "recorded-arguments", false, "where Celery has not kept a task's arguments, use the recorded ones unless they are masked or cut")
 	fs.BoolVar(&dryRun, "dry-run", false, "count and show the tasks, and retry none")
 	fs.BoolVar(&wait, "wait", false, "show the progress and wait for the end")
 	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents)

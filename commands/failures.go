@@ -127,6 +127,15 @@ func newFailuresShowCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
+// sharesText names the workers or queues with the most failures.
+func sharesText(shares []shape.TaskShare) string {
+	var parts []string
+	for _, s := range shares {
+		parts = append(parts, fmt.Sprintf("%s (%d)", s.Name, s.Tasks))
+	}
+	return cut(strings.Join(parts, ", "), 120)
+}
+
 func (o *options) showFailure(g *shape.FailureDetail) error {
 	task := g.Engine + ":" + g.TaskName
 	if g.CatchAll {
@@ -144,6 +153,7 @@ func (o *options) showFailure(g *shape.FailureDetail) error {
 		[2]string{"where", strings.Join(g.Frames, ", called by ")}, [2]string{"state", state},
 		[2]string{"since", o.out.when(&g.StateAt)}, [2]string{"reopened", reopened}, [2]string{"failures", itoa(g.Failures)},
 		[2]string{"first seen", o.out.when(&g.FirstSeenAt)}, [2]string{"last seen", o.out.when(&g.LastSeenAt)},
+		[2]string{"workers", sharesText(g.InCommon.Workers)}, [2]string{"queues", sharesText(g.InCommon.Queues)},
 		[2]string{"newest", g.SampleTaskID}, [2]string{"message", g.SampleException}); err != nil {
 		return err
 	}

@@ -24,8 +24,8 @@ func newTasksCommand(opts *options) *cobra.Command {
 
 func newTasksListCommand(opts *options) *cobra.Command {
 	var (
-		f                                            filters
-		name, search, queue, worker, priority, until string
+		f                                                   filters
+		name, search, queue, worker, priority, until, group string
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -52,6 +52,13 @@ func newTasksListCommand(opts *options) *cobra.Command {
 					"worker": worker, "priority": priority, "since": since, "until": until} {
 					setNonEmpty(query, key, value)
 				}
+				if group != "" {
+					id, err := s.resolve(cmd.Context(), "failure", group)
+					if err != nil {
+						return nil, err
+					}
+					query["failure"] = []string{id}
+				}
 				return fetchPages[shape.Task](cmd.Context(), s, s.path("tasks"), query, &f)
 			},
 			header: []string{"TASK", "NAME", "STATE", "QUEUE", "WORKER", "RECEIVED", "FINISHED"},
@@ -70,6 +77,7 @@ func newTasksListCommand(opts *options) *cobra.Command {
 	cmd.Flags().StringVar(&queue, "queue", "", "only this queue")
 	cmd.Flags().StringVar(&worker, "worker", "", "only this worker")
 	cmd.Flags().StringVar(&priority, "priority", "", "only this priority: critical, high, normal, low")
+	cmd.Flags().StringVar(&group, "failure", "", "only the failed tasks of this group of failures: id or unique id prefix")
 	cmd.Flags().StringVar(&until, "until", "", "only older than this: as --since")
 	return cmd
 }

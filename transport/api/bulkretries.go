@@ -17,11 +17,13 @@ import (
 func bulkRetryRoutes() []route {
 	const base = "/projects/{slug}/bulk-retry-requests"
 	return []route{
-		{method: "POST", path: base, resource: "commands", write: true, role: agent.Operator, bulk: true, handle: (*API).startBulkRetry,
-			doc: doc{group: groupCommands, body: "`filter` of `task_ids`, `engine`, `state` or `status` (default failure), `queue`, `name`, `since`, " +
+		{method: "POST", path: base, resource: "commands", write: true, role: agent.Operator, handle: (*API).startBulkRetry,
+			doc: doc{group: groupCommands, body: "`filter` of `task_ids`, `engine`, `state` or `status` (default failure), `queue`, `name`, `worker`, " +
+				"`priority`, `search`, `failure` (id of a group), `updated_before`, `since`, " +
 				"`until` (default: the moment of the request); other keys are dropped and audited. Tasks whose retry by another bulk retry is under " +
 				"way or has succeeded since they failed are left out. Optional `max` 1..10000 (1000), `agent_id`, `idempotency_key` 1..200, `dry_run`, " +
-				"`confirm_count`, which must be the number of tasks when that is above `agent.bulk_retry_confirm_above`",
+				"`skip_retried`, `recorded_arguments`, `confirm_count`, which must be the number of tasks when that is above `agent.bulk_retry_confirm_above`. " +
+				"Counts in the bulk bucket, unless it is a dry run",
 				answer: "202 BulkRetry; for a dry run 200 `{dry_run, count, more, must_confirm, engine, rejected_keys, left_out, until, waiting_for, " +
 					"tasks}`, with the first 20 tasks, and nothing is written; 400 for a filter that matches nothing or names tasks that cannot be retried; 409 with " +
 					"`count` when it must be confirmed, or when another request took tasks meanwhile"}},
@@ -29,12 +31,17 @@ func bulkRetryRoutes() []route {
 			doc: doc{group: groupCommands, query: "`open=true`, " + pageQuery, answer: "200 list of BulkRetry, newest first"}},
 		{method: "GET", path: base + "/{id}", resource: "commands", role: agent.Viewer, handle: (*API).getBulkRetry,
 			doc: doc{group: groupCommands, answer: "200 BulkRetry: `{id, project_id, status, engine, agent_id, filter, total, waiting, in_flight, " +
-				"completed, failed, timeout, refused, cancelled, waiting_for, error, issued_by, created_at, ended_at, timeout_at}`; `id` is that of its command"}},
+				"completed, failed, timeout, refused, cancelled, waiting_for, error, issued_by, created_at, ended_at, timeout_at, paused_at}`; " +
+				"`id` is that of its command"}},
 		{method: "GET", path: base + "/{id}/tasks", resource: "commands", role: agent.Viewer, handle: (*API).bulkRetryTasks,
 			doc: doc{group: groupCommands, query: "`status`, " + pageQuery, answer: "200 list of `{position, task_id, task_name, status, " +
 				"command_id, agent_id, error, issued_at, ended_at}`, by position"}},
 		{method: "POST", path: base + "/{id}/cancel", resource: "commands", write: true, role: agent.Operator, handle: (*API).cancelBulkRetry,
 			doc: doc{group: groupCommands, answer: "200 BulkRetry: what no agent has taken is cancelled; 409 when it has ended"}},
+		{method: "POST", path: base + "/{id}/pause", resource: "commands", write: true, role: agent.Operator, handle: pauseBulkRetry(true),
+			doc: doc{group: groupCommands, answer: "200 BulkRetry: no further task is handed over, and `timeout_at` does not count; 409 when it has ended"}},
+		{method: "POST", path: base + "/{id}/resume", resource: "commands", write: true, role: agent.Operator, handle: pauseBulkRetry(false),
+			doc: doc{group: groupCommands, answer: "200 BulkRetry; 409 when it has ended"}},
 		{method: "GET", path: "/projects/{slug}/dead-letters", resource: "tasks", role: agent.Viewer, handle: (*API).listDeadLetters,
 			doc: doc{group: groupRecords, query: "`engine` (required), `queue`, `limit` 1..200 (100), `cursor`",
 				answer: "200 `{entries: [{task_id, task_name, queue, failed_at, error_excerpt, attempts}], next_cursor, total, engine}`, as an " +
@@ -47,7 +54,7 @@ func showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
 	return shape.BulkRetry{ID: p.ID.String(), ProjectID: p.ProjectID.String(), Status: string(p.Status), Engine: b.Engine, AgentID: idOrNull(b.AgentID),
 		Filter: b.Filter, Total: b.Total, Waiting: b.Waiting(), InFlight: b.InFlight, Completed: b.Completed, Failed: b.Failed,
 		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: optional.Of(b.WaitReason), Error: p.Error,
-		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName,
+		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt),
 		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt)}
 }
 
@@ -57,6 +64,11 @@ func (a *API) startBulkRetry(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	req, err := bulkretry.ParseRequest(text)
+	if err != nil || !req.DryRun { // a count is a search like any list
+		if err := a.countBulk(c); err != nil {
+			return err
+		}
+	}
 	var started bulkretry.Started
 	if err == nil {
 		req.ProjectNo, req.ProjectID = c.project.No, c.project.ID
@@ -118,6 +130,18 @@ func (a *API) cancelBulkRetry(w http.ResponseWriter, c *call) error {
 		}
 		return reply(w, c, http.StatusOK, showBulkRetry(&b))
 	})
+}
+
+func pauseBulkRetry(paused bool) handler {
+	return func(a *API, w http.ResponseWriter, c *call) error {
+		return a.withCommand(c, func(id uuid.UUID) error {
+			b, err := a.BulkRetries.SetPaused(c.Context(), c.who, c.project.No, id, paused)
+			if err != nil {
+				return err
+			}
+			return reply(w, c, http.StatusOK, showBulkRetry(&b))
+		})
+	}
 }
 
 func showBulkTask(t *bulkretry.TaskRow) shape.BulkTask {

@@ -27,7 +27,8 @@ func failureRoutes() []route {
 		{method: "GET", path: base + "/{id}", resource: "failures", role: agent.Viewer, handle: (*API).getFailure,
 			doc: doc{group: groupFailures, query: "`latest` 0..500, default 20",
 				answer: "200 FailureGroup, `sample_traceback` and `latest`, newest first: `{event_id, engine, task_id, occurred_at, " +
-					"task_name, task_state}`, the last two of the task as it is now, null when it is gone"}},
+					"task_name, task_state, retry}`, the last three of the task as it is now, or null; `in_common`, of the latest 500 failures: " +
+					"`{tasks, more, retryable, workers, queues, agents}`, the last three lists of `{name, tasks}`"}},
 		change("resolve", failure.Resolved, "200 FailureGroup; a failure that happens later opens it again"),
 		change("ignore", failure.Ignored, "200 FailureGroup; failures are counted, and it stays ignored"),
 		change("reopen", failure.Open, "200 FailureGroup"),
@@ -42,9 +43,9 @@ func showFailure(g *failure.Group) shape.Failure {
 		SampleException: g.Sample.Exception}
 }
 
-func showFailedTask(f *failure.Failure) shape.FailedTask {
+func (c *call) showFailedTask(f *failure.Failure) shape.FailedTask {
 	return shape.FailedTask{EventID: f.EventID.String(), Engine: f.Engine, TaskID: f.TaskID, OccurredAt: shape.Time(f.OccurredAt),
-		TaskName: optional.Of(f.TaskName), TaskState: optional.Of(f.TaskState)}
+		TaskName: optional.Of(f.TaskName), TaskState: optional.Of(f.TaskState), Retry: c.showRetry(f.Retry)}
 }
 
 func (a *API) listFailures(w http.ResponseWriter, c *call) error {
@@ -82,8 +83,18 @@ func (a *API) getFailure(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
+	common, err := a.Failures.InCommon(c.Context(), &g)
+	if err != nil {
+		return err
+	}
 	return reply(w, c, http.StatusOK, shape.FailureDetail{Failure: showFailure(&g), SampleTraceback: optional.Of(g.Sample.Traceback),
-		Latest: each(latest, showFailedTask)})
+		Latest: each(latest, c.showFailedTask), InCommon: showInCommon(&common)})
+}
+
+func showInCommon(c *failure.Common) shape.InCommon {
+	share := func(s *failure.Share) shape.TaskShare { return shape.TaskShare(*s) }
+	return shape.InCommon{Tasks: c.Tasks, More: c.More, Retryable: c.Retryable, Workers: each(c.Workers, share),
+		Queues: each(c.Queues, share), Agents: each(c.Agents, share)}
 }
 
 func setFailureState(to failure.State) handler {

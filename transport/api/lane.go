@@ -77,6 +77,10 @@ func (r recordsInLane) ListTasks(ctx context.Context, projectNo int64, f task.Fi
 	return search(ctx, r.lane, func() ([]task.Task, error) { return r.Records.ListTasks(ctx, projectNo, f, page) })
 }
 
+func (r recordsInLane) ListBriefs(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) ([]task.Brief, error) {
+	return search(ctx, r.lane, func() ([]task.Brief, error) { return r.Records.ListBriefs(ctx, projectNo, f, page) })
+}
+
 func (r recordsInLane) TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (task.Tree, error) {
 	return search(ctx, r.lane, func() (task.Tree, error) { return r.Records.TaskTree(ctx, projectNo, engine, taskID) })
 }

@@ -64,13 +64,20 @@ func (a *API) listTasks(w http.ResponseWriter, c *call) error {
 	f := task.Filter{State: q.oneOf("state", task.States()...),
 		Priority: q.oneOf("priority", task.Priorities()...), Name: q.text("name", maxNameLen),
 		Search: q.text("search", maxSearchLen), Queue: q.text("queue", maxTaskIDLen),
-		Worker: q.text("worker", maxTaskIDLen), Since: q.time("since"), Until: q.time("until")}
+		Worker: q.text("worker", maxTaskIDLen), Since: q.time("since"), Until: q.time("until"), Failure: q.id("failure")}
 	if q.values.Has("engine") { // ignoring a filter would answer with rows that were not asked for
 		q.bad("engine", "tasks cannot be listed by engine")
 	}
 	page, form := a.page(q), exportForm(q, taskColumns)
+	brief := q.flag("brief", false)
+	if brief && form != nil {
+		q.bad("brief", "cannot be combined with an export")
+	}
 	if err := q.err(); err != nil {
 		return err
+	}
+	if brief {
+		return a.listBriefs(w, c, f, page)
 	}
 	tasks := lister[task.Task, shape.Task]{
 		read: func(p agent.Page) ([]task.Task, error) {

@@ -42,6 +42,7 @@ type BulkRetries interface {
 	Get(ctx context.Context, projectNo int64, id uuid.UUID) (bulkretry.BulkRetry, error)
 	List(ctx context.Context, projectNo int64, open bool, page agent.Page) ([]bulkretry.BulkRetry, error)
 	Tasks(ctx context.Context, projectNo int64, id uuid.UUID, status bulkretry.TaskStatus, after, limit int) ([]bulkretry.TaskRow, error)
+	SetPaused(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, paused bool) (bulkretry.BulkRetry, error)
 	Cancel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (bulkretry.BulkRetry, error)
 }
 
@@ -51,6 +52,9 @@ type Records interface {
 	StreamEvents(ctx context.Context, projectNo, after int64, f task.EventFilter, limit int) (task.EventStream, error)
 	EventBounds(ctx context.Context, projectNo int64) (task.EventBounds, error)
 	ListTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) ([]task.Task, error)
+	ListBriefs(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) ([]task.Brief, error)
+	RelatedTo(ctx context.Context, projectNo int64, engine, taskID string) (task.Related, error)
+	TaskNames(ctx context.Context, projectNo int64) ([]string, error)
 	ResolveTasks(ctx context.Context, projectNo int64, texts []string) ([]task.Ref, error)
 	GetTask(ctx context.Context, projectNo int64, engine, taskID string) (task.Task, error)
 	TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (task.Tree, error)

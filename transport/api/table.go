@@ -230,8 +230,15 @@ func recordRoutes() []route {
 			doc: doc{group: groupRecords, query: "`cursor`, `follow` (true), `engine`, `task_id`, `kind`, `agent_id`, `since`",
 				answer: "200 NDJSON, see Streams"}},
 		{method: "GET", path: "/projects/{slug}/tasks", resource: "tasks", role: agent.Viewer, handle: (*API).listTasks,
-			doc: doc{group: groupRecords, query: "`state`, `priority`, `name`, `search`, `queue`, `worker`, `since`, `until`, " +
-				pageQuery + exports, answer: "200 list of Task, or all rows without pages"}},
+			doc: doc{group: groupRecords, query: "`state`, `priority`, `name`, `search`, `queue`, `worker`, `failure` (id of a group), `since`, `until`, " +
+				"`brief=true`, " + pageQuery + exports, answer: "200 list of Task, or all rows without pages. Brief: `{id, engine, task_id, name, " +
+				"queue, state, worker_name, exception, runtime_ms, received_at, created_at, retry}`, with one line of the exception and the " +
+				"newest Retry of a failed task"}},
+		{method: "GET", path: "/projects/{slug}/task-names", resource: "tasks", role: agent.Viewer, handle: (*API).taskNames,
+			doc: doc{group: groupRecords, answer: "200 array of at most 200 names: of the newest 1,000 tasks and of failure groups"}},
+		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}/related", resource: "tasks", role: agent.Viewer, handle: (*API).taskRelated,
+			doc: doc{group: groupRecords, answer: "200 `{exception, failure_id, retry_of, retries}`. A Retry is `{command_id, task_id, status, error, " +
+				"issued_by_name, issued_at, new_task_id, new_task_state}`, and is shown only to callers who may read commands"}},
 		{method: "GET", path: "/projects/{slug}/tasks/{task_id}", resource: "tasks", role: agent.Viewer, handle: (*API).getTask,
 			doc: doc{group: groupRecords, answer: "200 Task; `{task_id}` is `ENGINE:TASK_ID`, a bare `task_id` that only one engine has, or the " +
 				"task's `id`. Every route that takes a task takes these three, and then needs no `engine`"}},

@@ -12,22 +12,20 @@ import (
 	"signalbox/store"
 )
 
-// retriedTasks is the condition, on r, of the partial index over the tasks whose retry is open or has succeeded.
-const retriedTasks = `(r.status IN ('waiting', 'issued', 'completed') OR r.is_late = 1)`
-
 // bulkTasksQuery adds the conditions of a bulk retry's filter, apart from the ids of tasks.
 func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 	q := store.Where{}
-	task.MatchTasks(&q, projectNo, task.Filter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until})
+	task.MatchTasks(&q, projectNo, task.Filter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until,
+		Worker: f.Worker, Search: f.Search, Priority: f.Priority, Failure: f.Failure})
+	if !f.UpdatedBefore.IsZero() {
+		q.And("t.updated_at < ?", f.UpdatedBefore)
+	}
 	q.Equal("t.engine", f.Engine)
 	return q
 }
 
-// sqlBulkTask tells with each task whether a bulk retry has taken it since it ended last.
-const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, t.finished_at, EXISTS (
-	SELECT 1 FROM bulk_retry_tasks r JOIN bulk_retries b ON b.bulk_retry_no = r.bulk_retry_no WHERE r.task_id = t.task_id
-	AND r.finished_at IS t.finished_at AND ` + retriedTasks + ` AND b.project_no = t.project_no AND b.engine = t.engine
-	AND b.command_no IS NOT NULL) FROM tasks t`
+const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, t.finished_at, ` +
+	task.SQLRetriedInBulk + `, ` + task.SQLRetriedSingly + ` FROM tasks t`
 
 func bulkCandidatesQuery(projectNo int64, f Filter, after uuid.UUID) (string, []any) {
 	q := bulkTasksQuery(projectNo, f)
@@ -52,10 +50,27 @@ func bulkRetryNamed(tx store.Reader, projectNo int64, engine, taskID string) (t 
 	return list[0], true, nil
 }
 
+// bulkRetryMatches reports whether a task passes the filter.
+func bulkRetryMatches(tx store.Reader, projectNo int64, f Filter, id uuid.UUID) (matches bool, err error) {
+	q := bulkTasksQuery(projectNo, f)
+	q.And("t.id = ?", id)
+	err = tx.QueryRow(q.Text(`SELECT count(*) FROM tasks t`), q.Args...).Scan(&matches)
+	return matches, err
+}
+
+// witnessOf finds the agent that last told of a task; the nil UUID when all that did are revoked.
+func witnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid.UUID, err error) {
+	err = tx.QueryRow(`SELECT a.id FROM tasks t CROSS JOIN events e ON e.task_no = t.task_no CROSS JOIN agents a ON a.agent_no = e.agent_no
+		WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ? AND a.revoked_at IS NULL ORDER BY e.event_no DESC LIMIT 1`,
+		projectNo, engine, taskID).Scan(&id)
+	return id, store.NoRowIsZero(err)
+}
+
 func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 	return store.All(tx, func(row *store.Row) (t Task, err error) {
 		var finished time.Time
-		if err := row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &finished, &t.Retried); err != nil {
+		if err := row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &finished, &t.Retried,
+			&t.RetriedSingly); err != nil {
 			return t, err
 		}
 		t.FinishedAt = store.TimeOrNil(finished)
@@ -66,14 +81,15 @@ func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 const sqlBulkRetry = `SELECT b.bulk_retry_no, coalesce(b.command_no, 0), b.project_no, coalesce(b.agent_no, 0), a.id, b.engine, b.filter,
 	b.request, b.total, b.completed, b.failed, b.timed_out, b.refused, b.cancelled, b.is_open, coalesce(b.wait_reason, ''), b.created_at,
 	b.ended_at, (SELECT count(*) FROM bulk_retry_tasks t WHERE t.bulk_retry_no = b.bulk_retry_no AND ` + command.OpenBulkTasks + `
-	AND t.status = 'issued') FROM bulk_retries b LEFT JOIN agents a ON a.agent_no = b.agent_no`
+	AND t.status = 'issued'), b.paused_at, b.recorded_arguments FROM bulk_retries b LEFT JOIN agents a ON a.agent_no = b.agent_no`
 
 func scanBulkRetry(row *store.Row) (b BulkRetry, err error) {
 	var id uuid.NullUUID
-	var ended time.Time
+	var ended, paused time.Time
 	var filter string
 	err = row.Scan(&b.No, &b.CommandNo, &b.ProjectNo, &b.AgentNo, &id, &b.Engine, &filter, &b.Request, &b.Total, &b.Completed, &b.Failed,
-		&b.TimedOut, &b.Refused, &b.Cancelled, &b.IsOpen, &b.WaitReason, &b.CreatedAt, &ended, &b.InFlight)
+		&b.TimedOut, &b.Refused, &b.Cancelled, &b.IsOpen, &b.WaitReason, &b.CreatedAt, &ended, &b.InFlight, &paused, &b.RecordedArguments)
+	b.PausedAt = store.TimeOrNil(paused)
 	b.Filter, b.EndedAt, b.AgentID = json.RawMessage(filter), store.TimeOrNil(ended), id.UUID
 	return b, err
 }
@@ -132,14 +148,14 @@ func listBulkRetries(tx store.Reader, projectNo int64, open bool, page agent.Pag
 }
 
 const sqlBulkRow = `SELECT t.bulk_retry_no, t.position, t.task_id, t.task_name, coalesce(t.command_no, 0), c.id, a.id, t.status,
-	t.is_late, t.error, c.issued_at, c.completed_at FROM bulk_retry_tasks t LEFT JOIN commands c ON c.command_no = t.command_no
+	t.is_late, t.error, c.issued_at, c.completed_at, t.lacks_arguments FROM bulk_retry_tasks t LEFT JOIN commands c ON c.command_no = t.command_no
 	LEFT JOIN agents a ON a.agent_no = c.agent_no`
 
 func scanBulkRow(row *store.Row) (t TaskRow, err error) {
 	var command, agentID uuid.NullUUID
 	var issued, ended time.Time
 	err = row.Scan(&t.BulkRetryNo, &t.Position, &t.TaskID, &t.TaskName, &t.CommandNo, &command, &agentID, &t.Status, &t.Late, &t.Error, &issued,
-		&ended)
+		&ended, &t.LacksArguments)
 	t.CommandID, t.AgentID, t.IssuedAt, t.EndedAt = command.UUID, agentID.UUID, store.TimeOrNil(issued), store.TimeOrNil(ended)
 	return t, err
 }
@@ -181,8 +197,9 @@ func bulkRetryCounts(tx store.Reader) (n OpenCounts, err error) {
 
 // insertBulkRetry stores a bulk retry and returns its number. Nobody sees it before openBulkRetry gives it its parent.
 func insertBulkRetry(tx *store.Tx, b BulkRetry) (int64, error) {
-	res, err := tx.Exec(`INSERT INTO bulk_retries (project_no, agent_no, engine, filter, request, total, is_open, created_at)
-		VALUES (?, ?, ?, ?, ?, ?, 0, ?)`, b.ProjectNo, store.OrNull(b.AgentNo), b.Engine, string(b.Filter), b.Request, b.Total, tx.Now())
+	res, err := tx.Exec(`INSERT INTO bulk_retries (project_no, agent_no, engine, filter, request, total, is_open, created_at, recorded_arguments)
+		VALUES (?, ?, ?, ?, ?, ?, 0, ?, ?)`, b.ProjectNo, store.OrNull(b.AgentNo), b.Engine, string(b.Filter), b.Request, b.Total, tx.Now(),
+		b.RecordedArguments)
 	return res.LastInsertID(), err
 }
 
@@ -198,7 +215,7 @@ func insertBulkRetryTasks(tx *store.Tx, no int64, position int, tasks []Task) er
 }
 
 const sqlBulkTaken = `SELECT count(*) FROM bulk_retry_tasks m JOIN bulk_retries o ON o.bulk_retry_no = m.bulk_retry_no
-	JOIN bulk_retry_tasks r ON r.task_id = m.task_id AND r.finished_at IS m.finished_at AND ` + retriedTasks + `
+	JOIN bulk_retry_tasks r ON r.task_id = m.task_id AND r.finished_at IS m.finished_at AND ` + task.SQLTakenTasks + `
 	JOIN bulk_retries b ON b.bulk_retry_no = r.bulk_retry_no WHERE m.bulk_retry_no = ? AND r.bulk_retry_no <> m.bulk_retry_no
 	AND b.project_no = o.project_no AND b.engine = o.engine AND b.command_no IS NOT NULL`
 
@@ -232,10 +249,11 @@ func removeBulkRetry(tx *store.Tx, no int64, limit int) (done bool, err error) {
 	return true, err
 }
 
-// updateBulkRetryTask stores status, child, lateness and error of a task.
+// updateBulkRetryTask stores what may change of a task.
 func updateBulkRetryTask(tx *store.Tx, t TaskRow) error {
-	_, err := tx.Exec(`UPDATE bulk_retry_tasks SET status = ?, command_no = ?, is_late = ?, error = ? WHERE bulk_retry_no = ? AND position = ?`,
-		string(t.Status), store.OrNull(t.CommandNo), t.Late, t.Error, t.BulkRetryNo, t.Position)
+	_, err := tx.Exec(`UPDATE bulk_retry_tasks SET status = ?, command_no = ?, is_late = ?, error = ?, lacks_arguments = ?
+		WHERE bulk_retry_no = ? AND position = ?`,
+		string(t.Status), store.OrNull(t.CommandNo), t.Late, t.Error, t.LacksArguments, t.BulkRetryNo, t.Position)
 	return err
 }
 
@@ -260,6 +278,12 @@ func setBulkRetryWait(tx *store.Tx, no int64, reason string) error {
 	return err
 }
 
+// setBulkRetryPaused pauses a bulk retry as of a time; nil resumes it.
+func setBulkRetryPaused(tx *store.Tx, no int64, at *time.Time) error {
+	_, err := tx.Exec(`UPDATE bulk_retries SET paused_at = ?, wait_reason = NULL WHERE bulk_retry_no = ?`, store.TimeOrNull(at), no)
+	return err
+}
+
 // touchBulkRetry moves the deadline of an open parent.
 func touchBulkRetry(tx *store.Tx, commandNo int64, deadline time.Time) error {
 	_, err := tx.Exec(`UPDATE commands SET timeout_at = ? WHERE command_no = ? AND `+command.OpenCommands, deadline, commandNo)
@@ -272,7 +296,7 @@ func closeBulkRetry(tx *store.Tx, no int64, reason string) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE bulk_retries SET cancelled = cancelled + ?, is_open = 0, ended_at = ?, wait_reason = NULL
+	_, err = tx.Exec(`UPDATE bulk_retries SET cancelled = cancelled + ?, is_open = 0, ended_at = ?, wait_reason = NULL, paused_at = NULL
 		WHERE bulk_retry_no = ? AND is_open = 1`, res.RowsAffected(), tx.Now(), no)
 	return err
 }

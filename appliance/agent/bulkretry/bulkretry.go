@@ -47,12 +47,15 @@ type BulkRetry struct {
 	Request   []byte          // SHA-256 of what was asked for
 	Total     int
 
+	RecordedArguments bool // see Request
+
 	InFlight, Completed, Failed, TimedOut, Refused, Cancelled int
 
 	IsOpen     bool
 	WaitReason string // why nothing is issued at present; "": nothing keeps it
 	CreatedAt  time.Time
 	EndedAt    *time.Time
+	PausedAt   *time.Time // while it is set nothing is issued, and the parent's deadline does not count
 
 	Parent command.Command
 }
@@ -64,31 +67,33 @@ func (b *BulkRetry) Waiting() int {
 
 // Task is a task that a filter chose.
 type Task struct {
-	ID         uuid.UUID // of the row: in the order of arrival
-	Engine     string
-	TaskID     string
-	Name       string
-	Queue      string // "" when it is not known
-	State      string
-	CreatedAt  time.Time
-	FinishedAt *time.Time
-	Retried    bool // a bulk retry has taken it since it finished last, and is at it or has succeeded
+	ID            uuid.UUID // of the row: in the order of arrival
+	Engine        string
+	TaskID        string
+	Name          string
+	Queue         string // "" when it is not known
+	State         string
+	CreatedAt     time.Time
+	FinishedAt    *time.Time
+	Retried       bool // a bulk retry has taken it since it finished last, and is at it or has succeeded
+	RetriedSingly bool // the same for a command of its own
 }
 
 // TaskRow is one task of a bulk retry.
 type TaskRow struct {
-	BulkRetryNo int64
-	Position    int // from 1
-	TaskID      string
-	TaskName    string
-	CommandNo   int64     // of the newest child; 0: none yet
-	CommandID   uuid.UUID // the nil UUID when there is none, or retention removed it
-	AgentID     uuid.UUID
-	Status      TaskStatus
-	Late        bool // timeout, and later its agent said that it had retried the task
-	Error       *string
-	IssuedAt    *time.Time
-	EndedAt     *time.Time
+	BulkRetryNo    int64
+	Position       int // from 1
+	TaskID         string
+	TaskName       string
+	CommandNo      int64     // of the newest child; 0: none yet
+	CommandID      uuid.UUID // the nil UUID when there is none, or retention removed it
+	AgentID        uuid.UUID
+	Status         TaskStatus
+	Late           bool // timeout, and later its agent said that it had retried the task
+	Error          *string
+	LacksArguments bool // its agent said so: the next child has the recorded ones
+	IssuedAt       *time.Time
+	EndedAt        *time.Time
 }
 
 // Open is an open bulk retry.

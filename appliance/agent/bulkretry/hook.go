@@ -3,6 +3,7 @@ package bulkretry
 import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/store"
 )
 
@@ -67,6 +68,15 @@ func (s *Service) childEnded(tx *store.Tx, cmd command.Command) error {
 	b, err := bulkRetryByNo(tx, row.BulkRetryNo)
 	if err != nil {
 		return err
+	}
+	if row.Status == Failed && b.IsOpen && b.RecordedArguments && !row.LacksArguments && command.LacksArguments(optional.Value(cmd.Error)) {
+		payload, err := command.WithRecordedArguments(tx, b.ProjectNo, cmd.Payload)
+		if err != nil {
+			return err
+		}
+		if payload != nil {
+			row.Status, row.LacksArguments, row.Error = Waiting, true, nil
+		}
 	}
 	if row.Status == TimedOut && cmd.DispatchedAt == nil {
 		if row.Status = Cancelled; b.IsOpen {

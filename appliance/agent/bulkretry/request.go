@@ -23,13 +23,19 @@ const (
 
 // Filter chooses tasks. Zero fields do not filter.
 type Filter struct {
-	TaskIDs []string // whole ids inside their engines
-	Engine  string
-	State   string
-	Queue   string
-	Name    string
-	Since   time.Time // first heard of at or after
-	Until   time.Time // first heard of before; in a request the zero time is the moment of the start
+	TaskIDs  []string // whole ids inside their engines
+	Engine   string
+	State    string
+	Queue    string
+	Name     string
+	Worker   string
+	Priority string
+	Search   string    // part of the name or of the task id
+	Failure  uuid.UUID // a group of failures
+	Since    time.Time // first heard of at or after
+	Until    time.Time // first heard of before; in a request the zero time is the moment of the start
+	// UpdatedBefore set to the moment of a count keeps out the tasks that were known then and have failed since.
+	UpdatedBefore time.Time
 }
 
 // Request asks for a bulk retry.
@@ -44,12 +50,17 @@ type Request struct {
 	// ConfirmCount is the number of tasks that the caller means to retry; nil says nothing.
 	ConfirmCount *int
 	DryRun       bool
+	// SkipRetried also leaves out the tasks that were retried by a command of their own.
+	SkipRetried bool
+	// RecordedArguments gives a task a second child with its recorded arguments when its agent lacks the original ones.
+	RecordedArguments bool
 
 	until time.Time // Filter.Until, or the moment that stands for it
 }
 
 // ParseRequest reads the body of POST /bulk-retry-requests: {filter, max?, agent_id?, idempotency_key?, dry_run?,
-// confirm_count?}. Keys of the filter that are not accepted are dropped and noted. Invalid names the field and the rule.
+// confirm_count?, skip_retried?, recorded_arguments?}. Keys of the filter that are not accepted are dropped and noted.
+// Invalid names the field and the rule.
 func ParseRequest(body []byte) (r Request, err error) {
 	doc, err := rawjson.Parse(body)
 	if err != nil {
@@ -100,17 +111,23 @@ func (r *Request) member(name string, v rawjson.Value) error {
 		}
 		r.IdempotencyKey = &key
 	case "dry_run":
-		if v.IsNull() {
-			return nil
-		}
-		dry, ok := v.Bool()
-		if !ok {
-			return fault.Field(name, "must be true or false")
-		}
-		r.DryRun = dry
+		return boolMember(name, v, &r.DryRun)
+	case "skip_retried":
+		return boolMember(name, v, &r.SkipRetried)
+	case "recorded_arguments":
+		return boolMember(name, v, &r.RecordedArguments)
 	default:
 		return fault.Field(cut(name, 64), "is not a field of this request")
 	}
+	return nil
+}
+
+func boolMember(name string, v rawjson.Value, into *bool) error {
+	b, ok := v.Bool()
+	if !ok && !v.IsNull() {
+		return fault.Field(name, "must be true or false")
+	}
+	*into = b
 	return nil
 }
 
@@ -131,11 +148,12 @@ func (r *Request) filter(v rawjson.Value) error {
 	if v.Kind() != rawjson.Object {
 		return fault.Field("filter", "must be an object")
 	}
-	f, some, state, status := &r.Filter, false, "", ""
+	f, some, state, status, failure := &r.Filter, false, "", "", ""
 	for key, m := range v.EachMember() {
 		name := string(key)
-		into, known := map[string]*string{"engine": &f.Engine, "state": &state, "status": &status, "queue": &f.Queue, "name": &f.Name}[name]
-		times, isTime := map[string]*time.Time{"since": &f.Since, "until": &f.Until}[name]
+		into, known := map[string]*string{"engine": &f.Engine, "state": &state, "status": &status, "queue": &f.Queue, "name": &f.Name,
+			"worker": &f.Worker, "priority": &f.Priority, "search": &f.Search, "failure": &failure}[name]
+		times, isTime := map[string]*time.Time{"since": &f.Since, "until": &f.Until, "updated_before": &f.UpdatedBefore}[name]
 		switch {
 		case name != "task_ids" && !known && !isTime:
 			if len(r.RejectedKeys) < 50 {
@@ -168,7 +186,21 @@ func (r *Request) filter(v rawjson.Value) error {
 	}
 	slices.Sort(r.RejectedKeys)
 	if !some {
-		return fault.Field("filter", "must hold at least one of task_ids, engine, state, status, queue, name, since, until")
+		return fault.Field("filter", "must hold at least one of task_ids, engine, state, status, queue, name, since, until, "+
+			"worker, priority, search, failure")
+	}
+	return f.settle(state, status, failure)
+}
+
+// settle checks the keys that are more than a text.
+func (f *Filter) settle(state, status, failure string) (err error) {
+	if failure != "" {
+		if f.Failure, err = uuid.Parse(failure); err != nil || f.Failure == uuid.Nil {
+			return fault.Field("filter.failure", "must be the id of a group of failures")
+		}
+	}
+	if f.Priority != "" && !slices.Contains(task.Priorities(), f.Priority) {
+		return fault.Field("filter.priority", "must be one of %v", task.Priorities())
 	}
 	if state != "" && status != "" && state != status {
 		return fault.Field("filter.status", "is another word for state and must agree with it")
@@ -219,8 +251,13 @@ func (f *Filter) appendFilter(dst []byte, ids bool) []byte {
 		}
 	}
 	text(`"engine":`, f.Engine)
+	if f.Failure != uuid.Nil {
+		text(`"failure":`, f.Failure.String())
+	}
 	text(`"name":`, f.Name)
+	text(`"priority":`, f.Priority)
 	text(`"queue":`, f.Queue)
+	text(`"search":`, f.Search)
 	instant(`"since":`, f.Since)
 	text(`"state":`, f.State)
 	if n := len(f.TaskIDs); n > 0 && !ids {
@@ -233,6 +270,8 @@ func (f *Filter) appendFilter(dst []byte, ids bool) []byte {
 		dst = append(dst, `],`...)
 	}
 	instant(`"until":`, f.Until)
+	instant(`"updated_before":`, f.UpdatedBefore)
+	text(`"worker":`, f.Worker)
 	if dst[len(dst)-1] == ',' {
 		dst = dst[:len(dst)-1]
 	}
@@ -244,6 +283,12 @@ func (r *Request) digest() []byte {
 	text := r.Filter.appendFilter(nil, true)
 	text = strconv.AppendInt(append(text, " max "...), int64(r.Max), 10)
 	text = append(append(text, " agent "...), r.AgentID.String()...)
+	if r.SkipRetried {
+		text = append(text, " skip_retried"...)
+	}
+	if r.RecordedArguments {
+		text = append(text, " recorded_arguments"...)
+	}
 	sum := sha256.Sum256(text)
 	return sum[:]
 }

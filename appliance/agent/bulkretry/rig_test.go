@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,6 +46,9 @@ type rig struct {
 	retried map[string]int // by task: how often the agent was told to retry it
 	owed    []answer       // results that the server has not taken yet, oldest first
 	refuse  map[string]bool
+	// forgetful is Celery without result_extended; given has the payloads of the retries that brought their arguments.
+	forgetful bool
+	given     []string
 }
 
 type answer struct {
@@ -231,6 +235,13 @@ func (r *rig) claim() (n int, err error) {
 			r.t.Errorf("the agent was given %s", c.Command.Action)
 		}
 		task := (*c.Command.TargetID)[len("celery:"):]
+		if r.forgetful {
+			if strings.Contains(string(c.Command.Payload), `"override_args":null`) {
+				r.owed = append(r.owed, answer{c.Command.ID.String(), task, false})
+				continue
+			}
+			r.given = append(r.given, string(c.Command.Payload))
+		}
 		r.retried[task]++
 		r.owed = append(r.owed, answer{c.Command.ID.String(), task, !r.refuse[task]})
 	}
@@ -243,6 +254,9 @@ func (r *rig) pay() error {
 	payload := `{"status":"success","result":{"new_task_id":"n"}}`
 	if !a.ok {
 		payload = `{"status":"failed","error":"no such task"}`
+		if r.forgetful {
+			payload = `{"status":"failed","error":"the Celery result backend did not store the original arguments"}`
+		}
 	}
 	doc, err := rawjson.Parse([]byte(payload))
 	if err != nil {

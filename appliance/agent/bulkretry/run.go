@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
@@ -104,7 +106,7 @@ func (r *runner) turn(ctx context.Context) error {
 				return fmt.Errorf("bulk retry %d: %w", no, err)
 			}
 			delete(r.open, no)
-			if b.IsOpen {
+			if b.IsOpen && b.PausedAt == nil { // a resume marks it again
 				r.open[no] = Open{No: no, ProjectNo: b.ProjectNo, Deadline: b.Parent.TimeoutAt}
 				r.watchProject(b.ProjectNo)
 			}
@@ -187,6 +189,8 @@ func (s *Service) advance(ctx context.Context, no int64) (b BulkRetry, err error
 	switch {
 	case b.Waiting() == 0 && b.InFlight == 0:
 		return s.settle(ctx, no, s.finish)
+	case b.PausedAt != nil:
+		return b, nil
 	case b.Parent.TimeoutAt.Before(now):
 		return s.settle(ctx, no, s.expire)
 	case b.Parent.TimeoutAt.After(now.Add(s.opts.ParentTimeout)): // a clock that was set back since
@@ -299,6 +303,11 @@ func (s *Service) issue(tx *store.Tx, b BulkRetry, targets []command.Standing) e
 	for _, row := range rows {
 		target := targets[row.Position%len(targets)]
 		req := childRequest(&b, &row, target)
+		if row.LacksArguments {
+			if err := asRecorded(tx, &b, row.TaskID, &req); err != nil {
+				return err
+			}
+		}
 		if taken, err := keyTaken(tx, &b, *req.IdempotencyKey); err != nil {
 			return err
 		} else if taken {
@@ -347,6 +356,23 @@ func childRequest(b *BulkRetry, row *TaskRow, target command.Standing) command.I
 	}
 	return command.IssueRequest{ProjectNo: b.ProjectNo, AgentID: target.ID, Action: "retry_task", IdempotencyKey: &key,
 		Payload: retryPayload(b.Engine, row.TaskID), ParentNo: b.CommandNo}
+}
+
+// asRecorded gives a child the recorded arguments of its task. With these any agent would queue it, also one on the broker of
+// another application, so unless an agent was named it goes to the one that reported the task.
+func asRecorded(tx store.Reader, b *BulkRetry, taskID string, req *command.IssueRequest) error {
+	payload, err := command.WithRecordedArguments(tx, b.ProjectNo, req.Payload)
+	if payload == nil {
+		return err // the task was deleted meanwhile: the agent refuses once more, and that is final
+	}
+	if req.Payload = payload; b.AgentNo != 0 {
+		return nil
+	}
+	witness, err := witnessOf(tx, b.ProjectNo, b.Engine, taskID)
+	if witness != uuid.Nil {
+		req.AgentID = witness
+	}
+	return err
 }
 
 // keyTaken reports whether a command that is no child of the bulk retry has the key: one from before these keys were kept for

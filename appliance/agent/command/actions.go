@@ -85,6 +85,7 @@ var actionTable = []ActionSpec{
 			{Name: "kwargs", Kind: KindNull, Default: "null", Doc: "always null: the agent finds the original arguments"},
 			{Name: "override_args", Kind: KindList, Default: "null", Doc: "positional arguments instead of the original ones, at most 64 KiB; needs override_kwargs"},
 			{Name: "override_kwargs", Kind: KindObject, Default: "null", Doc: "keyword arguments instead of the original ones, at most 64 KiB; needs override_args"},
+			{Name: fieldRecorded, Kind: KindBool, Doc: "if Celery has not kept the original arguments, issue a second command with the recorded ones"},
 			{Name: "original_had_args", Kind: KindBool, Default: "null", Doc: "whether the original had arguments; taken from the stored task when absent"},
 			{Name: "eta", Kind: KindNumber, Default: "null", Doc: "POSIX seconds at which to run it; computed from eta_seconds when that is given"},
 			{Name: "eta_seconds", Kind: KindInt, Default: "null", Max: 86400, Doc: "delay in seconds"},

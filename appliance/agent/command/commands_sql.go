@@ -6,12 +6,12 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
 const commandColumns = `c.command_no, c.id, c.project_no, p.id, coalesce(c.agent_no, 0), a.id, c.issued_by,
-	coalesce((SELECT name FROM people WHERE id = unhex(c.issued_by, '-')),
-		(SELECT name FROM api_keys WHERE id = unhex(c.issued_by, '-'))), c.action,
+	` + task.SQLIssuerName + `, c.action,
 	c.target_type, c.target_id, c.payload, coalesce(c.retry_engine, ''), c.idempotency_key, c.status, c.result, c.error,
 	c.issued_at, c.dispatched_at, c.acked_at, c.completed_at, c.timeout_at, c.source_ip, coalesce(c.parent_no, 0),
 	coalesce(c.timeout_seconds, 0)`

@@ -23,6 +23,7 @@ const (
 	WaitsForResult        = "result"         // acked, no result
 	WaitsForRetryContract = "retry_contract" // sessions are there; none states the retry contract of the engine
 	WaitsForEngine        = "engine"         // the agent does not run the engine
+	WaitsForResume        = "resume"         // a bulk retry that is paused
 	WaitsForChildren      = "children"       // a bulk retry: its children
 )
 

@@ -13,6 +13,13 @@ func (e *explanation) parent() {
 		}
 		return
 	}
+	if b.Paused {
+		e.out.WaitingFor, e.out.Summary = WaitsForResume, "It is paused until somebody resumes or cancels it."
+		e.out.Next = NextStep{What: "nothing, while it is paused"}
+		e.say("%s", e.out.Summary)
+		e.counts()
+		return
+	}
 	e.out.WaitingFor = WaitsForChildren
 	switch {
 	case b.WaitReason != "" && b.InFlight == 0:

@@ -66,6 +66,11 @@ func (c *Commands) CancelIn(tx *store.Tx, no int64, detail string) error {
 	return c.put(tx, before, next, EventCancelled, &detail)
 }
 
+// AuditParent records what somebody did to a bulk retry.
+func (c *Commands) AuditParent(tx *store.Tx, p agent.Principal, parent Command, action string) error {
+	return c.auditBy(tx, p, parent, action, []byte("{}"))
+}
+
 // AuditRefusal records that a request for commands was refused, with what the entry tells beside.
 func (c *Commands) AuditRefusal(tx *store.Tx, p agent.Principal, projectNo int64, action, targetType string, metadata []byte) error {
 	if metadata == nil {

@@ -134,7 +134,10 @@ func (c *Commands) end(tx *store.Tx, cmd Command, success bool, result []byte, e
 		if err != nil {
 			return err
 		}
-		return c.finish(tx, cmd, next, DeliveryFailed, next.Error)
+		if err := c.finish(tx, cmd, next, DeliveryFailed, next.Error); err != nil {
+			return err
+		}
+		return c.retryAsRecorded(tx, next)
 	}
 	next, err := cmd.Complete(result, tx.Now())
 	if err != nil {

@@ -56,6 +56,7 @@ type BulkStanding struct {
 	TimedOut     int
 	Refused      int
 	Cancelled    int
+	Paused       bool
 	WaitReason   string // why nothing is issued at present
 }
 

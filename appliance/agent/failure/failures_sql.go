@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
@@ -181,6 +182,19 @@ func failuresOf(tx store.Reader, groupNo int64, limit int) ([]Failure, error) {
 		err = row.Scan(&f.EventID, &f.Engine, &f.TaskID, &f.OccurredAt, &f.TaskName, &f.TaskState)
 		return f, err
 	}, sqlFailuresOf, groupNo, limit)
+}
+
+const sqlTraitsOf = `SELECT coalesce(t.task_no, 0), coalesce(t.worker_name, ''), coalesce(t.queue, ''), a.name,
+t.state IS 'failure' AND NOT ` + task.SQLRetriedInBulk + ` AND NOT ` + task.SQLRetriedSingly + `
+FROM failures f CROSS JOIN events e ON e.event_no = f.event_no CROSS JOIN agents a ON a.agent_no = e.agent_no
+LEFT JOIN tasks t ON t.task_no = e.task_no WHERE f.failure_group_no = ? ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT ?`
+
+// traitsOf returns where the latest failures of a group happened.
+func traitsOf(tx store.Reader, groupNo int64, limit int) ([]trait, error) {
+	return store.All(tx, func(row *store.Row) (t trait, err error) {
+		err = row.Scan(&t.taskNo, &t.worker, &t.queue, &t.agent, &t.retryable)
+		return t, err
+	}, sqlTraitsOf, groupNo, limit)
 }
 
 // setFailureState sets the state of a group as of the transaction's time.

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/task"
 )
 
 // State is what people think of a group.
@@ -61,6 +63,7 @@ type Failure struct {
 	// TaskName and TaskState are those of the task's row now; "" when it is gone.
 	TaskName  string
 	TaskState string
+	Retry     *task.RetryCommand // the task's newest; nil: none
 }
 
 // NewFailure is a failure that is ready to be stored.

@@ -81,6 +81,9 @@ func (s *Service) Show(ctx context.Context, projectNo int64, id uuid.UUID, limit
 			return err
 		}
 		latest, err = failuresOf(tx, g.No, min(limit, MaxShown))
+		for i := 0; i < len(latest) && err == nil; i++ {
+			latest[i].Retry, err = task.LatestRetry(tx, projectNo, latest[i].Engine, latest[i].TaskID)
+		}
 		return err
 	})
 	return g, latest, err

@@ -47,6 +47,7 @@ type Filter struct {
 	Search   string // part of the name or of the task id, ASCII letters without regard to case
 	Queue    string
 	Worker   string
+	Failure  uuid.UUID // it failed in this group of failures, and is failed still
 	Since    time.Time // row created at or after
 	Until    time.Time // row created before
 }

@@ -153,6 +153,10 @@ func MatchTasks(q *store.Where, projectNo int64, f Filter) {
 	} else {
 		q.Equal("t.state", f.State)
 	}
+	if f.Failure != uuid.Nil {
+		q.And(`t.state = 'failure' AND EXISTS (SELECT 1 FROM events e CROSS JOIN failures f ON f.occurred_at = e.occurred_at
+AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task_no = t.task_no)`, f.Failure)
+	}
 	q.Equal("t.priority", f.Priority)
 	q.Equal("t.name", f.Name)
 	q.Equal("t.queue", f.Queue)

@@ -25,6 +25,7 @@ type BulkRetry struct {
 	CreatedAt    Time            `json:"created_at"`
 	EndedAt      *Time           `json:"ended_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
+	PausedAt     *Time           `json:"paused_at"`
 }
 
 func (b *BulkRetry) Terminal() bool { return Command{Status: b.Status}.Terminal() }

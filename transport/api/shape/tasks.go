@@ -25,12 +25,13 @@ type Failure struct {
 
 // FailedTask is one failure of a group.
 type FailedTask struct {
-	EventID    string  `json:"event_id"`
-	Engine     string  `json:"engine"`
-	TaskID     string  `json:"task_id"`
-	OccurredAt Time    `json:"occurred_at"`
-	TaskName   *string `json:"task_name"`
-	TaskState  *string `json:"task_state"`
+	EventID    string     `json:"event_id"`
+	Engine     string     `json:"engine"`
+	TaskID     string     `json:"task_id"`
+	OccurredAt Time       `json:"occurred_at"`
+	TaskName   *string    `json:"task_name"`
+	TaskState  *string    `json:"task_state"`
+	Retry      *TaskRetry `json:"retry"`
 }
 
 // FailureDetail is a group of failures with its latest tasks.
@@ -38,6 +39,23 @@ type FailureDetail struct {
 	Failure
 	SampleTraceback *string      `json:"sample_traceback"`
 	Latest          []FailedTask `json:"latest"`
+	InCommon        InCommon     `json:"in_common"`
+}
+
+// InCommon is what the tasks of a group's latest failures have in common.
+type InCommon struct {
+	Tasks     int         `json:"tasks"`
+	More      bool        `json:"more"`
+	Retryable int         `json:"retryable"`
+	Workers   []TaskShare `json:"workers"`
+	Queues    []TaskShare `json:"queues"`
+	Agents    []TaskShare `json:"agents"`
+}
+
+// TaskShare is how many tasks belong to a worker, queue or agent.
+type TaskShare struct {
+	Name  string `json:"name"`
+	Tasks int    `json:"tasks"`
 }
 
 // Event is one event (agents H.5).
@@ -79,6 +97,42 @@ type Task struct {
 	Tags         json.RawMessage `json:"tags"`
 	CreatedAt    Time            `json:"created_at"`
 	UpdatedAt    Time            `json:"updated_at"`
+}
+
+// TaskBrief is a task without its large fields.
+type TaskBrief struct {
+	ID         string     `json:"id"`
+	Engine     string     `json:"engine"`
+	TaskID     string     `json:"task_id"`
+	Name       string     `json:"name"`
+	Queue      *string    `json:"queue"`
+	State      string     `json:"state"`
+	WorkerName *string    `json:"worker_name"`
+	Exception  *string    `json:"exception"`
+	RuntimeMS  *int64     `json:"runtime_ms"`
+	ReceivedAt *Time      `json:"received_at"`
+	CreatedAt  Time       `json:"created_at"`
+	Retry      *TaskRetry `json:"retry"`
+}
+
+// TaskRetry is a command to run a task again, with the task that it made.
+type TaskRetry struct {
+	CommandID    string  `json:"command_id"`
+	TaskID       string  `json:"task_id"`
+	Status       string  `json:"status"`
+	Error        *string `json:"error"`
+	IssuedByName string  `json:"issued_by_name"`
+	IssuedAt     Time    `json:"issued_at"`
+	NewTaskID    *string `json:"new_task_id"`
+	NewTaskState *string `json:"new_task_state"`
+}
+
+// TaskRelated is what other records say about a task.
+type TaskRelated struct {
+	Exception *string      `json:"exception"`
+	FailureID *string      `json:"failure_id"`
+	RetryOf   *TaskRetry   `json:"retry_of"`
+	Retries   []*TaskRetry `json:"retries"`
 }
 
 // TaskTree is the tasks that share a root.

@@ -1,0 +1,145 @@
+package bulkretry
+
+import (
+	"context"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+// resolved are the tasks of a request, oldest first.
+type resolved struct {
+	tasks   []Task
+	more    bool // further ones match
+	leftOut int  // others match and are retried already
+}
+
+// add takes a task unless it is retried already; it is false when there is no room for it.
+func (f *resolved) add(t Task, r *Request) bool {
+	switch {
+	case t.Retried, t.RetriedSingly && r.SkipRetried:
+		f.leftOut++
+	case len(f.tasks) == r.Max:
+		f.more = true
+		return false
+	default:
+		f.tasks = append(f.tasks, t)
+	}
+	return true
+}
+
+// resolve finds the tasks of a request.
+func (s *Service) resolve(ctx context.Context, r Request) (found resolved, err error) {
+	r.Filter.Until = r.until
+	if len(r.Filter.TaskIDs) > 0 {
+		tasks, err := s.resolveIDs(ctx, r)
+		for _, t := range tasks {
+			found.add(t, &r)
+		}
+		return found, err
+	}
+	for after := uuid.Nil; ; {
+		var page []Task
+		err := s.st.View(ctx, func(tx store.Reader) (err error) {
+			page, err = bulkRetryCandidates(tx, r.ProjectNo, r.Filter, after, readSlice)
+			return err
+		})
+		if err != nil {
+			return resolved{}, err
+		}
+		for _, t := range page {
+			if !found.add(t, &r) {
+				return found, nil
+			}
+		}
+		if len(page) < readSlice {
+			return found, nil
+		}
+		after = page[len(page)-1].ID
+	}
+}
+
+// unresolved collects task ids that name no task to retry, with the reason of the first.
+type unresolved struct {
+	ids    []string
+	reason string
+}
+
+func (u *unresolved) add(id, reason string) {
+	if len(u.ids) == 0 {
+		u.reason = reason
+	}
+	u.ids = append(u.ids, id)
+}
+
+// resolveIDs finds the tasks with the ids of the filter. Every one must be there and pass the rest of the filter.
+func (s *Service) resolveIDs(ctx context.Context, r Request) (tasks []Task, err error) {
+	var bad unresolved
+	seen := map[uuid.UUID]bool{} // two forms of one id are one task
+	for ids := r.Filter.TaskIDs; len(ids) > 0; {
+		page := ids[:min(len(ids), readSlice)]
+		ids = ids[len(page):]
+		err := s.st.View(ctx, func(tx store.Reader) error {
+			for _, id := range page {
+				t, reason, err := resolveID(tx, r, id)
+				if err != nil {
+					return err
+				}
+				if reason != "" {
+					bad.add(id, reason)
+					continue
+				}
+				if !seen[t.ID] {
+					seen[t.ID] = true
+					tasks = append(tasks, t)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if n := len(bad.ids); n > 0 {
+		return nil, fault.Field("filter.task_ids", "%s cannot be retried; the first, %q, %s", countOf(n, "task"), cut(bad.ids[0], 64), bad.reason).
+			With("error", "unresolved_task_ids").With("count", n).With("task_ids", bad.ids[:min(n, planShown)])
+	}
+	return tasks, nil
+}
+
+// resolveID finds one task; reason says why it is none of the request's.
+func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, err error) {
+	ref, err := task.Resolve(tx, r.ProjectNo, r.Filter.Engine, id)
+	if fault.Is(err, fault.Invalid) {
+		return t, strings.TrimPrefix(fault.Message(err), "task_id: "), nil
+	}
+	if err != nil {
+		return t, "", err
+	}
+	t, found, err := bulkRetryNamed(tx, r.ProjectNo, ref.Engine, ref.TaskID)
+	if err != nil {
+		return t, "", err
+	}
+	f := &r.Filter
+	switch {
+	case !found:
+		return t, "is unknown", nil
+	case t.State != f.State:
+		return t, "is in the state " + t.State + ", not " + f.State, nil
+	case f.Queue != "" && t.Queue != f.Queue:
+		return t, "is not of the queue " + f.Queue, nil
+	case f.Name != "" && t.Name != f.Name:
+		return t, "is not of the name " + f.Name, nil
+	}
+	if at := t.CreatedAt; !f.Since.IsZero() && at.Before(f.Since) || !f.Until.IsZero() && !at.Before(f.Until) {
+		return t, "does not lie between since and until", nil
+	}
+	if matches, err := bulkRetryMatches(tx, r.ProjectNo, *f, t.ID); !matches {
+		return t, "does not match the rest of the filter", err
+	}
+	return t, "", nil
+}

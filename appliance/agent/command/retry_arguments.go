@@ -1,0 +1,80 @@
+package command
+
+import (
+	"bytes"
+	"strings"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
+	"signalbox/appliance/rawjson"
+	"signalbox/store"
+)
+
+// Celery keeps the arguments of a task only with result_extended, which is off by default, and no agent reports the setting.
+// Events carry arguments too, but as JSON and redacted. So a retry asks for the original ones first, and uses the recorded ones
+// only when the agent has refused, they look whole, and the request allows it.
+
+// fieldRecorded is the field of a retry that allows it.
+const fieldRecorded = "recorded_arguments"
+
+// LacksArguments reports whether an agent's error says that it queued nothing because the original arguments are gone.
+func LacksArguments(errText string) bool {
+	return strings.Contains(errText, "did not store the original arguments")
+}
+
+// lossMarks are left by redaction, by the agent's limit on strings, and by Celery's limits on the length and depth of a repr.
+var lossMarks = [...]string{"[REDACTED", " more bytes truncated]", `..."`, `"Ellipsis"`}
+
+// WholeArguments reports whether both parts were recorded and show no sign of having been masked or cut.
+func WholeArguments(args, kwargs []byte) bool {
+	for _, mark := range lossMarks {
+		if bytes.Contains(args, []byte(mark)) || bytes.Contains(kwargs, []byte(mark)) {
+			return false
+		}
+	}
+	return bytes.HasPrefix(args, []byte("[")) && bytes.HasPrefix(kwargs, []byte("{"))
+}
+
+// WithRecordedArguments adds the task's recorded arguments to the payload of a retry; nil when they are not whole.
+func WithRecordedArguments(tx store.Reader, projectNo int64, payload []byte) ([]byte, error) {
+	doc, err := rawjson.Parse(payload)
+	if err != nil {
+		return nil, fault.Wrap(fault.Internal, err, "payload of a retry is not JSON")
+	}
+	defer doc.Release()
+	taskID, _ := doc.Root().Get("task_id").Str()
+	t, err := task.Select(tx, projectNo, payloadEngine(doc.Root()), taskID)
+	if err != nil || !WholeArguments(t.Args, t.Kwargs) {
+		return nil, store.NoRowIsZero(err)
+	}
+	set := map[string][]byte{"override_args": t.Args, "override_kwargs": t.Kwargs}
+	return rawjson.AppendCanonicalObject(nil, doc.Root(), fieldRecorded, members(set)), nil
+}
+
+// retryAsRecorded follows a retry that has just failed for want of arguments with one that has the recorded ones.
+func (c *Commands) retryAsRecorded(tx *store.Tx, cmd Command) error {
+	if cmd.Action != "retry_task" || !LacksArguments(optional.Value(cmd.Error)) {
+		return nil
+	}
+	doc, err := rawjson.Parse(cmd.Payload)
+	if err != nil {
+		return fault.Wrap(fault.Internal, err, "stored payload of command %s is not JSON", cmd.ID)
+	}
+	defer doc.Release()
+	if root := doc.Root(); !isTrue(root.Get(fieldRecorded)) || !root.Get("override_args").IsAbsent() {
+		return nil
+	}
+	payload, err := WithRecordedArguments(tx, cmd.ProjectNo, cmd.Payload)
+	if payload == nil {
+		return err
+	}
+	by := agent.Principal{ID: optional.Value(cmd.IssuedBy), SourceIP: optional.Value(cmd.SourceIP)}
+	_, err = c.IssueIn(tx, by, IssueRequest{ProjectNo: cmd.ProjectNo, AgentID: cmd.AgentID, Action: cmd.Action, Payload: payload,
+		Timeout: cmd.Timeout})
+	if fault.Is(err, fault.Invalid) || fault.Is(err, fault.Conflict) || fault.Is(err, fault.NotFound) {
+		return nil // too large, say: the agent's error stands, and tells what is needed
+	}
+	return err
+}

@@ -1,0 +1,71 @@
+package failure
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"signalbox/store"
+)
+
+// commonAmong is how many of a group's latest failures InCommon looks at.
+const commonAmong = 500
+
+// Common is what the tasks of a group's latest failures have in common.
+type Common struct {
+	Tasks     int  // how many were looked at
+	More      bool // the group has older failures too
+	Retryable int  // those that are failed still, and whose retry is neither under way nor has succeeded
+
+	Workers, Queues, Agents []Share // the most frequent first
+}
+
+// Share is how many of the tasks have a name.
+type Share struct {
+	Name  string
+	Tasks int
+}
+
+// trait is where one task failed.
+type trait struct {
+	taskNo               int64 // 0: the task is gone
+	worker, queue, agent string
+	retryable            bool
+}
+
+// InCommon sums up the latest failures of a group.
+func (s *Service) InCommon(ctx context.Context, g *Group) (c Common, err error) {
+	var traits []trait
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		traits, err = traitsOf(tx, g.No, commonAmong+1)
+		return err
+	})
+	c.More = len(traits) > commonAmong
+	seen := map[int64]bool{0: true}
+	workers, queues, agents := map[string]int{}, map[string]int{}, map[string]int{}
+	for _, t := range traits[:min(len(traits), commonAmong)] {
+		if seen[t.taskNo] {
+			continue
+		}
+		seen[t.taskNo] = true
+		c.Tasks++
+		workers[t.worker]++
+		queues[t.queue]++
+		agents[t.agent]++
+		if t.retryable {
+			c.Retryable++
+		}
+	}
+	c.Workers, c.Queues, c.Agents = shares(workers), shares(queues), shares(agents)
+	return c, err
+}
+
+func shares(counts map[string]int) (list []Share) {
+	for name, n := range counts {
+		if name != "" {
+			list = append(list, Share{name, n})
+		}
+	}
+	slices.SortFunc(list, func(a, b Share) int { return cmp.Or(b.Tasks-a.Tasks, cmp.Compare(a.Name, b.Name)) })
+	return list
+}

@@ -1,0 +1,110 @@
+package task
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+const (
+	// briefChars is how much of an exception a Brief has.
+	briefChars = 200
+	// maxRetries is how many retries of one task are listed.
+	maxRetries = 20
+	// namesAmong is how many of the newest tasks TaskNames looks at, and maxNames how many names it returns.
+	namesAmong, maxNames = 1000, 200
+)
+
+// Brief is a task as a row of a list: without arguments, result and traceback, which may be large.
+type Brief struct {
+	ID         uuid.UUID
+	Engine     string
+	TaskID     string
+	Name       string
+	Queue      string
+	State      string
+	Worker     string
+	Exception  string // first line of class and message
+	RuntimeMS  *int64
+	ReceivedAt *time.Time
+	CreatedAt  time.Time
+	Retry      *RetryCommand // of a failed task: see LatestRetry
+}
+
+// BriefCursor is the place of a task in ListBriefs, the same as in ListTasks.
+func BriefCursor(b *Brief) agent.Cursor { return agent.Cursor{At: b.CreatedAt, ID: b.ID} }
+
+// RetryCommand is a command to run a task again, with the task that it made.
+type RetryCommand struct {
+	ID           uuid.UUID
+	TaskID       string // of the original
+	Status       string
+	Error        string
+	By           string // name of the person or key
+	IssuedAt     time.Time
+	NewTaskID    string // "" until the agent names it
+	NewTaskState string // "" until an event tells of it
+}
+
+// Related is what other records say about a task.
+type Related struct {
+	Exception string         // class and message
+	Failure   uuid.UUID      // group of its last failure; the nil UUID: none
+	RetryOf   *RetryCommand  // the retry that made it
+	Retries   []RetryCommand // newest first
+}
+
+// ListBriefs is ListTasks without the large columns.
+func (r *Records) ListBriefs(ctx context.Context, projectNo int64, f Filter, page agent.Page) (list []Brief, err error) {
+	if err := f.check(); err != nil {
+		return nil, err
+	}
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		if list, err = listBriefs(tx, projectNo, f, page); err != nil {
+			return err
+		}
+		for i := range list {
+			if b := &list[i]; b.State == Failure {
+				if b.Retry, err = LatestRetry(tx, projectNo, b.Engine, b.TaskID); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	return list, err
+}
+
+// RelatedTo finds the failure group and the retries of a task; NotFound when there is no such task.
+func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID string) (rel Related, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) error {
+		t, err := storedTask(tx, projectNo, engine, taskID)
+		if err != nil {
+			return err
+		}
+		if t.State == Failure {
+			if rel.Exception, rel.Failure, err = lastFailure(tx, t.No); err != nil {
+				return err
+			}
+		}
+		if rel.RetryOf, err = retryThatMade(tx, projectNo, t.Engine, t.TaskID); err != nil {
+			return err
+		}
+		rel.Retries, err = retriesOf(tx, projectNo, t.Engine, t.TaskID, maxRetries)
+		return err
+	})
+	return rel, err
+}
+
+// TaskNames returns names to suggest, sorted: those of the newest tasks and of all that have failed.
+func (r *Records) TaskNames(ctx context.Context, projectNo int64) (names []string, err error) {
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		names, err = taskNames(tx, projectNo)
+		return err
+	})
+	return names, err
+}

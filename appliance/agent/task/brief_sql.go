@@ -1,0 +1,99 @@
+package task
+
+import (
+	"database/sql"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+const (
+	sqlGroupNo = `(SELECT failure_group_no FROM failure_groups WHERE id = ?)`
+
+	sqlLastFailed = ` FROM events e WHERE e.task_no = t.task_no AND e.kind = 'task.failed' ORDER BY e.event_no DESC LIMIT 1`
+	// The message of an exception is only in its event. octet_length reads no content, so a huge event costs nothing.
+	sqlException = `coalesce(t.exception, ''), CASE WHEN t.exception IS NULL THEN '' ELSE coalesce((SELECT CASE
+WHEN octet_length(e.payload) <= 32768 AND json_valid(e.payload) THEN CAST(e.payload ->> 'exception_message' AS TEXT) END` +
+		sqlLastFailed + `), '') END`
+
+	// Agents report a run time only with a success.
+	sqlBrief = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, coalesce(t.worker_name, ''), ` + sqlException + `,
+coalesce(t.runtime_ms, CASE WHEN t.finished_at >= t.started_at THEN (t.finished_at - t.started_at) / 1000 END), t.received_at,
+t.created_at FROM tasks t`
+)
+
+// smallGroup is the number of failures up to which a list starts from the group rather than from all failed tasks.
+const smallGroup = 2000
+
+// listBriefs returns a page, newest first by id.
+func listBriefs(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Brief, error) {
+	small := false
+	if f.Failure != uuid.Nil {
+		if err := tx.QueryRow(`SELECT NOT EXISTS (SELECT 1 FROM failures WHERE failure_group_no = `+sqlGroupNo+` LIMIT 1 OFFSET ?)`,
+			f.Failure, smallGroup).Scan(&small); err != nil {
+			return nil, err
+		}
+	}
+	text, args := briefsQuery(projectNo, f, small, page)
+	return store.All(tx, scanBrief, text, args...)
+}
+
+// briefsQuery adds conditions that change no answer, but keep a filter with few hits from reading the whole history.
+func briefsQuery(projectNo int64, f Filter, small bool, page agent.Page) (string, []any) {
+	q := store.Where{}
+	MatchTasks(&q, projectNo, f)
+	switch {
+	case small:
+		q.And(`t.id IN (SELECT x.id FROM failures f CROSS JOIN events e ON e.event_no = f.event_no
+CROSS JOIN tasks x ON x.task_no = e.task_no WHERE f.failure_group_no = `+sqlGroupNo+`)`, f.Failure)
+	case f.State == Started:
+		q.And(`t.id IN (SELECT id FROM tasks INDEXED BY tasks_started WHERE state = 'started')`)
+	case !f.Since.IsZero():
+		q.And("t.id >= ?", firstTaskID(f.Since))
+	}
+	if !page.After.IsZero() {
+		q.And("t.id < ?", page.After.ID)
+	}
+	return q.Text(sqlBrief) + ` ORDER BY t.id DESC LIMIT ?`, append(q.Args, page.Limit)
+}
+
+func scanBrief(row *store.Row) (b Brief, err error) {
+	var class, message string
+	var received sql.NullInt64
+	err = row.Scan(&b.ID, &b.Engine, &b.TaskID, &b.Name, &b.Queue, &b.State, &b.Worker, &class, &message, &b.RuntimeMS, &received, &b.CreatedAt)
+	b.Exception, b.ReceivedAt = cutChars(Headline(withMessage(class, message)), briefChars), optionalTime(received)
+	return b, err
+}
+
+// Headline is the line of an exception that says what went wrong: the first, or the last of a traceback, which is all that
+// RQ's agent sends.
+func Headline(exception string) string {
+	exception = strings.TrimSpace(exception)
+	if strings.HasPrefix(exception, "Traceback (") {
+		return exception[strings.LastIndexByte(exception, '\n')+1:]
+	}
+	line, _, _ := strings.Cut(exception, "\n")
+	return line
+}
+
+// A project has a bounded number of groups, and each is asked for the event.
+const sqlLastFailure = `SELECT ` + sqlException + `, (SELECT (SELECT g.id FROM failure_groups g CROSS JOIN failures f
+ON f.failure_group_no = g.failure_group_no AND f.occurred_at = e.occurred_at AND f.event_no = e.event_no
+WHERE g.project_no = t.project_no)` + sqlLastFailed + `) FROM tasks t WHERE t.task_no = ?`
+
+// lastFailure returns exception and group of a task's last failure.
+func lastFailure(tx store.Reader, taskNo int64) (string, uuid.UUID, error) {
+	var class, message string
+	var group uuid.NullUUID
+	err := tx.QueryRow(sqlLastFailure, taskNo).Scan(&class, &message, &group)
+	return withMessage(class, message), group.UUID, err
+}
+
+func taskNames(tx store.Reader, projectNo int64) ([]string, error) {
+	return store.Column[string](tx, `SELECT name FROM (SELECT name FROM tasks WHERE project_no = ?1 ORDER BY id DESC LIMIT ?2)
+UNION SELECT task_name FROM failure_groups WHERE project_no = ?1 AND task_name NOT IN ('', '*') ORDER BY 1 LIMIT ?3`,
+		projectNo, namesAmong, maxNames)
+}

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"net/http"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/optional"
+	"signalbox/transport/api/shape"
+)
+
+// showRetry is nil for a caller who may read tasks but not commands.
+func (c *call) showRetry(r *task.RetryCommand) *shape.TaskRetry {
+	if r == nil || c.mayHere("commands", false, agent.Viewer) != nil {
+		return nil
+	}
+	return &shape.TaskRetry{CommandID: r.ID.String(), TaskID: r.TaskID, Status: r.Status, Error: optional.Of(r.Error), IssuedByName: r.By,
+		IssuedAt: shape.Time(r.IssuedAt), NewTaskID: optional.Of(r.NewTaskID), NewTaskState: optional.Of(r.NewTaskState)}
+}
+
+func (a *API) listBriefs(w http.ResponseWriter, c *call, f task.Filter, page agent.Page) error {
+	return serveList(a, w, c, page, lister[task.Brief, shape.TaskBrief]{
+		read: func(p agent.Page) ([]task.Brief, error) { return a.Records.ListBriefs(c.Context(), c.project.No, f, p) },
+		show: func(b *task.Brief) shape.TaskBrief {
+			return shape.TaskBrief{ID: b.ID.String(), Engine: b.Engine, TaskID: b.TaskID, Name: b.Name, Queue: optional.Of(b.Queue),
+				State: b.State, WorkerName: optional.Of(b.Worker), Exception: optional.Of(b.Exception), RuntimeMS: b.RuntimeMS,
+				ReceivedAt: maybe(b.ReceivedAt), CreatedAt: shape.Time(b.CreatedAt), Retry: c.showRetry(b.Retry)}
+		},
+		place: task.BriefCursor,
+	})
+}
+
+func (a *API) taskRelated(w http.ResponseWriter, c *call) error {
+	rel, err := a.Records.RelatedTo(c.Context(), c.project.No, c.PathValue("engine"), c.PathValue("task_id"))
+	if err != nil {
+		return err
+	}
+	out := shape.TaskRelated{Exception: optional.Of(rel.Exception), FailureID: idOrNull(rel.Failure), RetryOf: c.showRetry(rel.RetryOf),
+		Retries: []*shape.TaskRetry{}}
+	for i := range rel.Retries {
+		if r := c.showRetry(&rel.Retries[i]); r != nil {
+			out.Retries = append(out.Retries, r)
+		}
+	}
+	return reply(w, c, http.StatusOK, out)
+}
+
+func (a *API) taskNames(w http.ResponseWriter, c *call) error {
+	names, err := a.Records.TaskNames(c.Context(), c.project.No)
+	if err != nil {
+		return err
+	}
+	return reply(w, c, http.StatusOK, texts(names))
+}
