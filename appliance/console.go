@@ -3,6 +3,7 @@ package appliance
 import (
 	"context"
 
+	"signalbox/appliance/savedview"
 	"signalbox/transport"
 	"signalbox/transport/console"
 )
@@ -13,6 +14,7 @@ func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
 		API:        s.api,
 		Directory:  s.agents.directory,
 		Hub:        b.hub,
+		SavedViews: savedview.New(b.db),
 		Origin:     b.cfg.Server.PublicOrigin(),
 		PathPrefix: b.cfg.Server.PathPrefix(),
 		Version:    b.version,
@@ -23,6 +25,7 @@ func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
 	if err != nil {
 		return plane{}, err
 	}
+	b.db.OnCommit(c.Changed)
 	return plane{
 		routes: func(r router) {
 			r.unguarded.HandleFunc("/{$}", c.Root)

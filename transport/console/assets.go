@@ -19,7 +19,7 @@ var files embed.FS
 // bundles are served as one file each, to save requests. Every other file of asset/ is served by itself.
 var bundles = map[string][]string{
 	"console.css": {"asset/style/*.css"},
-	"console.js":  {"asset/shell/*.js"},
+	"console.js":  {"asset/vendor/htmx.min.js", "asset/vendor/hx-sse.min.js", "asset/shell/*.js"},
 }
 
 var assetTypes = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}

@@ -11,9 +11,11 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/savedview"
 	"signalbox/appliance/wake"
 	"signalbox/transport"
 	"signalbox/transport/api"
+	"signalbox/transport/console/live"
 )
 
 // Prefix is where the console begins on the listener.
@@ -24,6 +26,8 @@ type Options struct {
 	API       *api.API
 	Directory *agent.Directory
 	Hub       *wake.Hub
+
+	SavedViews *savedview.Service
 
 	Origin     string // of server.public_url; may be empty
 	PathPrefix string // its path
@@ -40,17 +44,21 @@ type Console struct {
 	base    string // Prefix as browsers see it
 	origins *http.CrossOriginProtection
 	recent  *recent
+	streams *live.Hub
 
 	// These are made at the first visit, so that a server that nobody looks at pays nothing for them.
 	client func() *api.Client
 	views  func() *template.Template
 	assets func() assets
+
+	followable func() *http.ServeMux
 }
 
 // New returns the console. It starts nothing.
 func New(o Options) (*Console, error) {
 	c := &Console{Options: o, base: o.PathPrefix + Prefix, origins: http.NewCrossOriginProtection(), recent: newRecent(o.Clock)}
 	c.client, c.views, c.assets = sync.OnceValue(o.API.Client), sync.OnceValue(c.parseViews), loadAssets
+	c.streams, c.followable = live.NewHub(), sync.OnceValue(followable)
 	if o.Origin == "" {
 		return c, nil
 	}
@@ -81,7 +89,7 @@ func (c *Console) Root(w http.ResponseWriter, r *http.Request) {
 }
 
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types console"
 
 func (c *Console) handler(rt route, serve handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -90,7 +98,8 @@ func (c *Console) handler(rt route, serve handler) http.Handler {
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
-		v := &visit{Request: r, c: c, w: w}
+		r, pin := takePin(r)
+		v := &visit{Request: r, c: c, w: w, pin: pin, scripted: r.Header.Get("HX-Request") != ""}
 		v.answer(v.run(rt, serve))
 	})
 }

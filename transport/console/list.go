@@ -1,10 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"maps"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"signalbox/appliance/input"
@@ -18,6 +20,9 @@ type list[T any] struct {
 	Items       []T
 	First, Next string // URLs; empty on the first and on the last page
 	Newer       int    // rows that came since the page was loaded
+	MoreNewer   bool   // than were counted
+	Pin         string // see pin.go
+	Fresh       string // URL of this page with the newer rows
 }
 
 // listOf reads the page of a paged route that the visit's cursor names. A page has at most one such list.
@@ -26,25 +31,39 @@ func listOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
 	maps.Copy(q, filters)
 	var l list[T]
 	links := v.URL.Query()
+	l.Fresh = withQuery(v.here(), links)
 	if cursor := v.value("cursor"); cursor != "" {
 		q.Set("cursor", cursor)
 		links.Del("cursor")
 		l.First = withQuery(v.here(), links)
 	}
-	var p shape.Page[T]
-	if err := v.get(withQuery(path, q), &p); err != nil {
+	place, marks, _ := strings.Cut(v.pin, ".")
+	p, err := readPinned[T](v, path, q, place)
+	if err != nil {
 		return l, err
 	}
-	if l.Items = p.Items; p.NextCursor != nil {
+	l.Items, marks = arrange(p.Items, marks)
+	l.Pin, l.Newer, l.MoreNewer = p.Pin+"."+marks, p.Newer+len(p.Items)-len(l.Items), p.Newer >= shape.MaxNewer
+	if p.NextCursor != nil {
 		links.Set("cursor", *p.NextCursor)
 		l.Next = withQuery(v.here(), links)
 	}
 	return l, nil
 }
 
+// readPinned reads from a place on. When nothing is left there it reads from the top, so an empty list fills by itself.
+func readPinned[T any](v *visit, path string, q url.Values, place string) (p shape.PinnedPage[T], err error) {
+	q.Set("pin", cmp.Or(place, "now"))
+	if err = v.get(withQuery(path, q), &p); err == nil && len(p.Items) == 0 && place != "" {
+		return readPinned[T](v, path, q, "")
+	}
+	return p, err
+}
+
 // filters are the inputs above a list. Their values are the page's query.
 type filters struct {
 	Action string
+	Save   string // URL of the dialog that saves this view
 	Fields []field
 	Query  url.Values // for the API: only those that are set, with since=2h as a time
 }
@@ -52,6 +71,7 @@ type filters struct {
 // filters fills the fields in from the query. A field's Value is its default.
 func (v *visit) filters(fields ...field) filters {
 	f := filters{Action: v.here(), Fields: fields, Query: url.Values{}}
+	f.Save = query(v.url("views", "new"), "view", withQuery(v.here(), v.URL.Query()))
 	for i := range fields {
 		field := &fields[i]
 		if v.Form.Has(field.Name) {

@@ -11,6 +11,7 @@ type navigation struct {
 	Project  string
 	Projects []link
 	Sections []section
+	Views    []savedView
 }
 
 type section struct {
@@ -60,7 +61,7 @@ func (v *visit) navigation() navigation {
 	if v.session == "" {
 		return navigation{}
 	}
-	n := navigation{Name: v.who.Name, Project: v.project.Name}
+	n := navigation{Name: v.who.Name, Project: v.project.Name, Views: v.savedViews()}
 	add := func(title string, links []link) {
 		if len(links) > 0 {
 			n.Sections = append(n.Sections, section{title, links})

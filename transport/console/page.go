@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/fault"
 	"signalbox/transport"
+	"signalbox/transport/console/live"
 )
 
 // page is an answer: a view with its data, or a redirect.
@@ -90,7 +91,14 @@ type frame struct {
 	Notice    *notice
 	Here      string // with its query
 	RequestID string // of the page's buttons
+
+	Project       string // its slug
+	Now           int64  // milliseconds
+	Digest, Build string // of a live page, for its stream
 }
+
+// dialogHeader names the <dialog> that an answer is for. The answer has it too, unlike the error page of a proxy.
+const dialogHeader = "Console-Dialog"
 
 // answer sends what a handler returned.
 func (v *visit) answer(p *page, err error) {
@@ -100,16 +108,26 @@ func (v *visit) answer(p *page, err error) {
 	if p == nil {
 		return
 	}
+	inDialog := v.Header.Get(dialogHeader)
+	if inDialog != "" {
+		v.w.Header().Set(dialogHeader, inDialog)
+	}
+	if inDialog == "dialog" && v.Method == http.MethodGet && len(p.Assets) > 0 { // only a page of its own loads them
+		p = goTo(withQuery(v.here(), v.URL.Query()))
+	}
 	if p.redirect != "" {
 		if p.notice != nil {
 			v.c.recent.tell(v.session, p.notice)
 		}
 		v.w.Header().Set("Location", p.redirect)
-		v.w.WriteHeader(http.StatusSeeOther)
+		if inDialog != "" { // the script follows it; fetch would do so unseen
+			v.w.WriteHeader(http.StatusNoContent)
+		} else {
+			v.w.WriteHeader(http.StatusSeeOther)
+		}
 		return
 	}
-	text, renderErr := v.render("layout.html", frame{page: p, Nav: v.navigation(), Notice: v.c.recent.visit(v.session, v.project.Slug),
-		Here: withQuery(v.here(), v.URL.Query()), RequestID: uuid.NewString()})
+	text, renderErr := v.renderAnswer(p)
 	switch {
 	case renderErr == nil:
 		v.send(cmp.Or(p.Status, http.StatusOK), text)
@@ -120,7 +138,26 @@ func (v *visit) answer(p *page, err error) {
 	}
 }
 
-// render puts the page's view into a template around it: "layout.html", or "content" for the main part alone.
+// renderAnswer makes a whole page, or as much of it as a script has asked for.
+func (v *visit) renderAnswer(p *page) ([]byte, error) {
+	if v.Header.Get(dialogHeader) != "" {
+		return v.render("dialog", frame{page: p})
+	}
+	content, err := v.render("content", frame{page: p})
+	if err != nil || v.scripted {
+		return content, err
+	}
+	f := frame{page: p, Body: template.HTML(content), Nav: v.navigation(), Notice: v.c.recent.visit(v.session, v.project.Slug),
+		Here: withQuery(v.here(), v.URL.Query()), RequestID: uuid.NewString(), Project: v.project.Slug, Now: v.c.Clock.Now().UnixMilli()}
+	if p.Live && v.Method == http.MethodGet {
+		f.Digest, f.Build = live.Digest(content), v.c.build()
+	}
+	var buf bytes.Buffer
+	err = v.c.views().ExecuteTemplate(&buf, "layout.html", f)
+	return withoutControls(buf.Bytes()), err
+}
+
+// render puts the page's view into a template around it: "content" or "dialog".
 func (v *visit) render(around string, f frame) ([]byte, error) {
 	var buf bytes.Buffer
 	if err := v.c.views().ExecuteTemplate(&buf, f.View+".html", f.Data); err != nil {

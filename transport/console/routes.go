@@ -9,6 +9,8 @@ import (
 // routes returns the table.
 func routes() []route {
 	return slices.Concat(
+		shellRoutes(),
+		savedViewRoutes(),
 		nowRoutes(),
 		[]route{
 			show("", func(v *visit) (*page, error) { return goTo(v.url()), nil }).forAnybody(),

@@ -21,6 +21,9 @@ type visit struct {
 	c *Console
 	w http.ResponseWriter
 
+	pin      string // of the list that the browser shows: see pin.go
+	scripted bool   // asked by an open page, which stays
+
 	who      agent.Principal
 	session  string          // its id, no secret; "" for a stranger
 	projects []shape.Project // that the visitor can see
@@ -39,6 +42,9 @@ func (v *visit) run(rt route, serve handler) (*page, error) {
 	switch stranger := fault.Is(err, fault.Unauthenticated); {
 	case stranger && rt.open:
 		return serve(v)
+	case stranger && v.scripted:
+		v.w.Header().Set("Console-Signed-Out", "true")
+		return nil, err
 	case stranger:
 		return v.signInFirst(err), nil
 	case err != nil:

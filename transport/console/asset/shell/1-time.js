@@ -1,0 +1,52 @@
+// Ages and clock times are made here from <time datetime>, so that they go on while nothing arrives.
+
+// Ages count by the server's clock, which made the times.
+const skew = document.documentElement.dataset.now - performance.timeOrigin - (performance.getEntriesByType('navigation')[0]?.responseStart ?? 0);
+const serverNow = () => Date.now() + skew;
+let stoppedAt = null; // ages stand still while the page is stale
+let formats;
+
+function useZone(timeZone) {
+  const format = options => new Intl.DateTimeFormat('en-GB', {timeZone, ...options});
+  const clock = {hour: '2-digit', minute: '2-digit', second: '2-digit'};
+  const day = {day: 'numeric', month: 'short', ...clock};
+  formats = {clock: format(clock), day: format(day), full: format({...day, year: 'numeric', timeZoneName: 'short'})};
+  const zone = document.documentElement.dataset.zone = formats.clock.resolvedOptions().timeZone;
+  $('#zone')?.replaceChildren(zone.replaceAll('_', ' '));
+  $$('time[title]').forEach(time => time.removeAttribute('title'));
+  showTimes();
+}
+
+function age(ms) {
+  const seconds = Math.abs(ms) / 1000;
+  if (ms > -1000 && ms < 5000) return 'just now';
+  const [size, unit] = seconds < 60 ? [1, 's'] : seconds < 3600 ? [60, 'min'] : seconds < 172800 ? [3600, 'h'] : [86400, 'days'];
+  const span = `${Math.floor(seconds / size)} ${unit}`;
+  return ms < 0 ? `in ${span}` : `${span} ago`;
+}
+
+function showTimes(root = document) {
+  const now = stoppedAt ?? serverNow();
+  for (const time of $$('time[data-ago], time[datetime]:not([title])', root)) {
+    const at = Date.parse(time.dateTime);
+    if (isNaN(at)) continue;
+    time.title ||= formats.full.format(at);
+    const text = 'ago' in time.dataset ? age(now - at) : Math.abs(now - at) > 180 * 86400e3 ? time.title : formats.day.format(at);
+    if (time.textContent !== text) time.textContent = text;
+  }
+}
+
+try { useZone(preferences.signalboxZone || undefined); } catch { useZone(); } // a zone that this browser no longer knows
+setInterval(() => document.hidden || showTimes(), 1000);
+
+on('change', '#use-zone', select => {
+  preferences.signalboxZone = select.value;
+  useZone(select.value || undefined);
+  document.dispatchEvent(new Event('console:updated'));
+});
+
+function offerZones(select) {
+  if (select.length > 1) return;
+  for (const zone of new Set(['UTC', ...Intl.supportedValuesOf('timeZone')])) select.add(new Option(zone.replaceAll('_', ' '), zone));
+  select.value = preferences.signalboxZone ?? '';
+}
