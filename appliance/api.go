@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 
+	"signalbox/appliance/backup"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/notify"
 	"signalbox/transport/api"
@@ -13,6 +14,9 @@ import (
 
 // buildAPI makes the operators' REST API over the services of all planes.
 func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
+	if err := b.backups().Sweep(); err != nil {
+		b.trouble("remove an unfinished backup", err)
+	}
 	g := b.cfg.Agent
 	s.api = api.New(apiServices(b, s), api.Options{
 		Allow:             b.doors.api.list,
@@ -35,6 +39,10 @@ func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
 	}, nil
 }
 
+func (b *base) backups() backup.Directory {
+	return backup.Directory{DB: b.db, Reserve: b.cfg.Agent.DiskFreeWarning.Bytes()}
+}
+
 func apiServices(b *base, s *services) api.Services {
 	all := api.Services{
 		Directory:     s.agents.directory,
@@ -50,6 +58,7 @@ func apiServices(b *base, s *services) api.Services {
 		Audit:         b.auditLog.Bind(b.db),
 		System:        system{b, s},
 		Upkeep:        b.db,
+		Backups:       b.backups(),
 		Hub:           b.hub,
 		Refused: api.Refused{
 			Agents:     s.agents.refused,
@@ -106,6 +115,7 @@ func (s system) Status(ctx context.Context) (api.Status, error) {
 	if st.Attention, st.MoreAttention, err = s.concerns(ctx); err != nil {
 		return api.Status{}, err
 	}
+	st.DiskFreeBytes, st.DiskBytes, _ = backup.DiskSpace(s.db.Path()) // some file systems do not tell
 	st.MediaBytes = s.rooms.media.Used()
 	st.SchemaVersion = s.db.SchemaVersion()
 	if reason := s.readiness.Reason(ctx); reason != "" {

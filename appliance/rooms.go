@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/loop"
 	"signalbox/appliance/refusal"
@@ -100,6 +101,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 	p.identity = identity.New(p.db, p.auditLog, keys, identity.Options{
 		Clock:    p.clock,
 		OnDelete: p.forgetRoomAgent,
+		MayActAs: mayActAs,
 		Trouble:  p.trouble,
 		// Closures, because the connections are made next, from the identities.
 		Suspended: func(agentNo int64, why string) { p.connections.Suspended(agentNo, why) },
@@ -215,3 +217,12 @@ func (p *rooms) close(ctx context.Context) {
 
 // eventSweepEvery is how often aged events are removed. Readers do not wait for it: they pass over them already.
 const eventSweepEvery = 30 * time.Second
+
+// mayActAs lets the rooms plane, which keeps passwords, respect the memberships of the task-queue plane.
+func mayActAs(tx store.Reader, principal string, person uuid.UUID) error {
+	who, err := agent.PrincipalByID(tx, principal)
+	if err != nil {
+		return err
+	}
+	return agent.MayActAs(tx, who, person)
+}

@@ -118,7 +118,7 @@ func (a *API) serve(rt route, w http.ResponseWriter, r *http.Request) (*call, er
 	}
 	var lost error
 	transport.ProveAfterBody(r, func() error {
-		_, lost = a.principal(r)
+		lost = a.readmit(c)
 		return lost
 	})
 	err = a.handle(w, c)

@@ -23,7 +23,19 @@ func (a *API) listKeys(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, each(keys, showKey))
+	var ids []string
+	for i := range keys {
+		ids = append(ids, keys[i].CreatedBy, keys[i].PersonID.String())
+	}
+	names, err := a.Directory.Names(c.Context(), ids...)
+	if err != nil {
+		return err
+	}
+	return reply(w, c, http.StatusOK, each(keys, func(k *agent.APIKey) shape.APIKey {
+		out := showKey(k)
+		out.CreatedByName, out.Person = names[k.CreatedBy], showNamed(k.PersonID, optional.Value(names[k.PersonID.String()]))
+		return out
+	}))
 }
 
 // maxScopes bounds what is read of scopes; the Directory has the rule.
@@ -39,7 +51,7 @@ func (a *API) createKey(w http.ResponseWriter, c *call) error {
 	n := agent.NewAPIKey{Name: b.required("name"), Role: agent.Role(optional.Value(b.text("role"))),
 		Scopes: b.texts("scopes", maxScopes), ProjectID: b.id("project_id"), ExpiresInDays: b.int("expires_in_days")}
 	if !b.has("role") { // as agents H.7 has it: the key acts as its maker, held to its scopes
-		n.Role = c.who.Role
+		n.Role = c.who.In(n.ProjectID).Role
 		if len(n.Scopes) == 0 {
 			b.bad("role", "is required without scopes")
 		}

@@ -52,16 +52,22 @@ func (a *API) onJob(c *call, fn func(s *Archive, id uuid.UUID) error) error {
 }
 
 // replyJob answers with the job as it is now.
-func replyJob(w http.ResponseWriter, c *call, status int, s *Archive, id uuid.UUID) error {
+func (a *API) replyJob(w http.ResponseWriter, c *call, status int, s *Archive, id uuid.UUID) error {
 	d, err := s.Jobs.Show(c.Context(), id)
 	if err != nil {
 		return err
 	}
-	return reply(w, c, status, showDetail(&d))
+	out := showDetail(&d)
+	names, err := a.Directory.Names(c.Context(), out.CreatedBy)
+	if err != nil {
+		return err
+	}
+	out.CreatedByName = names[out.CreatedBy]
+	return reply(w, c, status, out)
 }
 
 func (a *API) getJob(w http.ResponseWriter, c *call) error {
-	return a.onJob(c, func(s *Archive, id uuid.UUID) error { return replyJob(w, c, http.StatusOK, s, id) })
+	return a.onJob(c, func(s *Archive, id uuid.UUID) error { return a.replyJob(w, c, http.StatusOK, s, id) })
 }
 
 func (a *API) explainJob(w http.ResponseWriter, c *call) error {
@@ -124,7 +130,7 @@ func (a *API) startJob(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return replyJob(w, c, http.StatusCreated, s, id)
+	return a.replyJob(w, c, http.StatusCreated, s, id)
 }
 
 func (a *API) cancelJob(w http.ResponseWriter, c *call) error {
@@ -197,6 +203,6 @@ func (a *API) decide(w http.ResponseWriter, c *call, fields []string, read func(
 		if err := act(s, id); err != nil {
 			return err
 		}
-		return replyJob(w, c, http.StatusOK, s, id)
+		return a.replyJob(w, c, http.StatusOK, s, id)
 	})
 }

@@ -40,15 +40,24 @@ func (a *API) listAudit(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
+	var names map[string]*string // of the rows read last
 	rows := lister[audit.Record, shape.AuditEntry]{
 		read: func(p agent.Page) ([]audit.Record, error) {
 			before, _ := audit.NoOf(p.After.ID) // an id that is not of a row is the first page
 			if p.Inclusive && before > 0 {
 				before++
 			}
-			return a.Audit.List(c.Context(), f, before, p.Limit)
+			records, err := a.Audit.List(c.Context(), f, before, p.Limit)
+			if err == nil {
+				names, err = a.Directory.Names(c.Context(), each(records, func(r *audit.Record) string { return optional.Value(r.UserID) })...)
+			}
+			return records, err
 		},
-		show:  showAudit,
+		show: func(r *audit.Record) shape.AuditEntry {
+			out := showAudit(r)
+			out.UserName = names[optional.Value(r.UserID)]
+			return out
+		},
 		fixed: true,
 		place: func(r *audit.Record) agent.Cursor { return agent.Cursor{At: r.At, ID: r.ID()} },
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/transport/api/shape"
 )
@@ -16,6 +17,7 @@ import (
 type connectionShower struct {
 	api   *API
 	ctx   context.Context
+	seen  sight
 	agent int64
 	head  int64
 	names map[uuid.UUID]string
@@ -58,16 +60,56 @@ func (s *connectionShower) show(i *connection.Info) (shape.Connection, bool, err
 		AttachedAt: shape.Time(i.AttachedAt)}
 	out.Lag = out.Head - out.Cursor
 	for _, id := range i.Rooms {
+		if !s.seen.sees(id) {
+			continue
+		}
 		out.Claims = append(out.Claims, shape.Named{ID: id.String(), Name: s.names[id]})
 	}
 	for session, id := range i.Placements {
+		if !s.seen.sees(id) {
+			continue
+		}
 		out.Placements = append(out.Placements, shape.Placement{SessionID: session, RoomID: id.String(), RoomName: s.names[id]})
 	}
 	sortBy(out.Placements, func(p *shape.Placement) string { return p.SessionID })
-	if i.Role != nil {
+	if i.Role != nil && s.seen.sees(i.Role.Room.ID) {
 		out.RoleLease = &shape.RoleLease{RoomID: i.Role.Room.ID.String(), RoomName: i.Role.Room.Name, Role: i.Role.Role}
 	}
 	return out, true, nil
+}
+
+// ownConnections keeps those of the actor's agents; for an admin, all.
+func (a *API) ownConnections(ctx context.Context, by room.Actor, infos []connection.Info) (own []connection.Info, err error) {
+	if by.Admin {
+		return infos, nil
+	}
+	for _, i := range infos {
+		switch g, err := a.Rooms.Identity.AgentByNo(ctx, i.AgentNo); {
+		case fault.Is(err, fault.NotFound): // deleted meanwhile
+		case err != nil:
+			return nil, err
+		case g.OwnerNo == by.OwnerNo:
+			own = append(own, i)
+		}
+	}
+	return own, nil
+}
+
+// connectionOfPath finds a connection. Somebody else's is not there.
+func (a *API) connectionOfPath(c *call) (connection.Info, sight, error) {
+	info, ok := a.Rooms.Connections.Get(c.PathValue("id"))
+	if !ok {
+		return info, sight{}, errNoConnection
+	}
+	seen, err := a.sightOf(c)
+	if err != nil {
+		return info, seen, err
+	}
+	own, err := a.ownConnections(c.Context(), seen.by, []connection.Info{info})
+	if err == nil && len(own) == 0 {
+		err = errNoConnection
+	}
+	return info, seen, err
 }
 
 func (a *API) listConnections(w http.ResponseWriter, c *call) error {
@@ -86,7 +128,14 @@ func (a *API) listConnections(w http.ResponseWriter, c *call) error {
 	} else {
 		infos = a.Rooms.Connections.All()
 	}
-	s := connectionShower{api: a, ctx: c.Context()}
+	seen, err := a.sightOf(c)
+	if err != nil {
+		return err
+	}
+	if infos, err = a.ownConnections(c.Context(), seen.by, infos); err != nil {
+		return err
+	}
+	s := connectionShower{api: a, ctx: c.Context(), seen: seen}
 	out := make([]shape.Connection, 0, len(infos))
 	for i := range infos {
 		shown, ok, err := s.show(&infos[i])
@@ -101,11 +150,11 @@ func (a *API) listConnections(w http.ResponseWriter, c *call) error {
 }
 
 func (a *API) getConnection(w http.ResponseWriter, c *call) error {
-	info, ok := a.Rooms.Connections.Get(c.PathValue("id"))
-	if !ok {
-		return errNoConnection
+	info, seen, err := a.connectionOfPath(c)
+	if err != nil {
+		return err
 	}
-	s := connectionShower{api: a, ctx: c.Context()}
+	s := connectionShower{api: a, ctx: c.Context(), seen: seen}
 	shown, ok, err := s.show(&info)
 	if err != nil {
 		return err
@@ -118,8 +167,11 @@ func (a *API) getConnection(w http.ResponseWriter, c *call) error {
 
 func (a *API) evictConnection(w http.ResponseWriter, c *call) error {
 	id := c.PathValue("id")
-	info, ok := a.Rooms.Connections.Get(id)
-	if !ok || !a.Rooms.Connections.Evict(id, "evicted by an operator") {
+	info, _, err := a.connectionOfPath(c)
+	if err != nil {
+		return err
+	}
+	if !a.Rooms.Connections.Evict(id, "evicted by an operator") {
 		return errNoConnection
 	}
 	a.recordAct(c, "room_connection.evicted", "room_agent", info.AgentID.String(), map[string]any{"connection_id": id, "name": info.AgentName})

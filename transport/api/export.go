@@ -43,9 +43,15 @@ func columnsOf(row any) columns {
 	return c
 }
 
+// onRequest leaves a column out unless fields names it, so that the others keep their places.
+func (c columns) onRequest(name string) columns {
+	c.names = slices.DeleteFunc(c.names, func(n string) bool { return n == name })
+	return c
+}
+
 var (
 	taskColumns  = columnsOf(shape.Task{})
-	auditColumns = columnsOf(shape.AuditEntry{})
+	auditColumns = columnsOf(shape.AuditEntry{}).onRequest("user_name")
 )
 
 // exportForm reads format and fields; nil when the request asks for a list.

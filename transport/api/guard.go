@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"net/http"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -78,19 +79,22 @@ func (a *API) place(rt route, c *call) error {
 		if err != nil {
 			return err
 		}
-		c.project = p
+		c.project, c.who = p, c.who.In(&p.ID)
 	}
 	return rt.authorize(c.who, c.project.ID)
 }
 
 // authorize checks what the table asks of a caller. project counts only for a route inside one.
 func (rt route) authorize(who agent.Principal, project uuid.UUID) error {
+	if who.Kind == agent.KindPerson && rt.personal() {
+		return nil
+	}
 	var at *uuid.UUID
 	switch rt.where {
 	case anywhere:
 		return nil
 	case own:
-		at = who.ProjectID
+		return agent.AuthorizeSomewhere(who, rt.resource, rt.write, rt.role)
 	case inProject:
 		at = &project
 		if rt.resource == "" { // the handler knows the rest
@@ -98,6 +102,22 @@ func (rt route) authorize(who agent.Principal, project uuid.UUID) error {
 		}
 	}
 	return agent.Authorize(who, rt.resource, rt.write, rt.role, at)
+}
+
+// personal reports whether every person may use the route, whatever their memberships. Its handler holds them to what is theirs:
+// their rooms, their API keys, the list of their projects.
+func (rt route) personal() bool {
+	return rt.resource == roomsResource || strings.HasPrefix(rt.path, "/api-keys") || rt.method == http.MethodGet && rt.path == "/projects"
+}
+
+// readmit proves the caller of a write again. A person's rights may have shrunk while the body arrived.
+func (a *API) readmit(c *call) error {
+	who, err := a.principal(c.Request)
+	if err != nil || !who.Personal() {
+		return err
+	}
+	c.who = who.In(c.projectID())
+	return c.route.authorize(who, c.project.ID)
 }
 
 // noProject answers for a project that is archived or not there. Whoever would be refused if it were there gets that same

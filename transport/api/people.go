@@ -1,8 +1,11 @@
 package api
 
 import (
+	"context"
 	"net/http"
 
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
 	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
@@ -14,6 +17,22 @@ func showPerson(p *room.Person) shape.Person {
 	return shape.Person{ID: p.ID.String(), Name: p.Name, Email: p.Email, Kind: string(p.Kind), Role: string(p.Role),
 		HasPassword: p.HasPassword, DisabledAt: maybe(p.DisabledAt), CreatedAt: shape.Time(p.CreatedAt),
 		UpdatedAt: shape.Time(p.UpdatedAt)}
+}
+
+// peopleAdmin is the caller as an admin: who manages people is decided by grants, never by a role in rooms.
+func (a *API) peopleAdmin(c *call) (context.Context, room.Actor, error) {
+	ctx, by, err := a.operator(c)
+	by.Admin = true
+	return ctx, by, err
+}
+
+// personNamed finds a person by id, email or name. An exact name wins over one that differs in case.
+func (a *API) personNamed(ctx context.Context, text string) (room.Person, error) {
+	p, err := a.Rooms.Identity.PersonNamed(ctx, text)
+	if fault.Is(err, fault.NotFound) {
+		return a.personFolded(ctx, text)
+	}
+	return p, err
 }
 
 func (a *API) listPeople(w http.ResponseWriter, c *call) error {
@@ -39,9 +58,14 @@ func (a *API) createPerson(w http.ResponseWriter, c *call) error {
 	if err := b.err(); err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.peopleAdmin(c)
 	if err != nil {
 		return err
+	}
+	if n.Role == room.RoleAdmin {
+		if err := agent.MayMakeRoomAdmin(c.who); err != nil {
+			return err
+		}
 	}
 	p, err := a.Rooms.Identity.CreatePerson(ctx, by, n)
 	if err != nil {
@@ -76,7 +100,7 @@ func (a *API) setPassword(w http.ResponseWriter, c *call) error {
 	if err := b.err(); err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.peopleAdmin(c)
 	if err != nil {
 		return err
 	}
@@ -101,8 +125,11 @@ func (a *API) setPersonRole(w http.ResponseWriter, c *call) error {
 	if err := b.err(); err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.peopleAdmin(c)
 	if err != nil {
+		return err
+	}
+	if err := agent.MayMakeRoomAdmin(c.who); err != nil {
 		return err
 	}
 	p, err := a.Rooms.Identity.SetRole(ctx, by, id, role)
@@ -121,7 +148,7 @@ func (a *API) setDisabled(w http.ResponseWriter, c *call, disabled bool) error {
 	if err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.peopleAdmin(c)
 	if err != nil {
 		return err
 	}
@@ -130,8 +157,14 @@ func (a *API) setDisabled(w http.ResponseWriter, c *call, disabled bool) error {
 	if err := q.err(); err != nil {
 		return err
 	}
+	if disabled && id == c.who.PersonID {
+		return fault.New(fault.Conflict, "you cannot disable your own account")
+	}
 	var p room.Person
 	if disabled && q.values.Has("hand_over_to") {
+		if agent.MayMakeRoomAdmin(c.who) != nil { // the agents keep their rooms, and get the rights of the heir
+			return fault.New(fault.Forbidden, "hand_over_to: only an admin of rooms may give somebody's agents away")
+		}
 		p, err = a.Rooms.Identity.DisableAndHandOver(ctx, by, id, heir)
 	} else {
 		p, err = a.Rooms.Identity.SetDisabled(ctx, by, id, disabled)

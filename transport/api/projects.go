@@ -17,7 +17,7 @@ func showProject(p *agent.Project) shape.Project {
 		CreatedAt: shape.Time(p.CreatedAt), UpdatedAt: shape.Time(p.UpdatedAt)}
 }
 
-// listProjects lists what the principal may see: a key bound to a project sees that one.
+// listProjects lists the projects that the principal has a role in.
 func (a *API) listProjects(w http.ResponseWriter, c *call) error {
 	q := c.query()
 	archived := q.flag("include_archived", false)
@@ -35,7 +35,7 @@ func (a *API) listProjects(w http.ResponseWriter, c *call) error {
 	}
 	out := make([]shape.Project, 0, len(all))
 	for i := range all {
-		if c.who.ProjectID == nil || *c.who.ProjectID == all[i].ID {
+		if agent.Authorize(c.who, "projects", false, agent.Viewer, &all[i].ID) == nil {
 			out = append(out, showProject(&all[i]))
 		}
 	}

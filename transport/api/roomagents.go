@@ -17,18 +17,18 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func (a *API) showRoomAgent(g *room.Agent, status room.Status, h explain.Hearing) shape.RoomAgent {
+func (a *API) showRoomAgent(seen sight, g *room.Agent, status room.Status, h explain.Hearing) shape.RoomAgent {
 	return shape.RoomAgent{ID: g.ID.String(), Name: g.Name, DisplayName: optional.Of(g.DisplayName), IconURL: optional.Of(g.IconURL),
 		Description: g.Description, Owner: showNamed(g.OwnerID, g.OwnerName), Type: optional.Of(g.Type), ConnectorType: g.ConnectorType,
 		ConnectionModel: string(g.Profile.ConnectionModel), Commands: g.Profile.Commands, Status: string(status), Connections: len(h.Connections),
-		Hearing: showHearing(h), Policy: shape.Opaque{Value: g.Policy}, KeySetAt: shape.Time(g.KeySetAt), CreatedAt: shape.Time(g.CreatedAt),
+		Hearing: showHearing(h), Policy: shape.Opaque{Value: seen.policy(g)}, KeySetAt: shape.Time(g.KeySetAt), CreatedAt: shape.Time(g.CreatedAt),
 		UpdatedAt: shape.Time(g.UpdatedAt)}
 }
 
 // overall shows an agent as it stands to all its rooms.
-func (a *API) overall(g *room.Agent, rooms []room.Ref) shape.RoomAgent {
+func (a *API) overall(seen sight, g *room.Agent, rooms []room.Ref) shape.RoomAgent {
 	infos := a.Rooms.Connections.List(g.No)
-	return a.showRoomAgent(g, overallStatus(g, infos), explain.Hearing{Agent: g, Member: len(rooms) > 0, Connections: coveringAny(infos)})
+	return a.showRoomAgent(seen, g, overallStatus(g, infos), explain.Hearing{Agent: g, Member: len(rooms) > 0, Connections: coveringAny(infos)})
 }
 
 // overallStatus is the best status that the agent has in any room (rooms H.7).
@@ -48,15 +48,15 @@ func (a *API) listRoomAgents(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	seen, err := a.sightOf(c)
 	if err != nil {
 		return err
 	}
-	out := []shape.RoomAgent{}
+	ctx, out := c.Context(), []shape.RoomAgent{}
 	if !q.values.Has("room") {
 		err = a.eachRoomAgent(ctx, func(g *room.Agent) error {
 			rooms, err := a.Rooms.Identity.AgentRooms(ctx, g.No)
-			out = append(out, a.overall(g, rooms))
+			out = append(out, a.overall(seen, g, rooms))
 			return err
 		})
 		if err != nil {
@@ -64,7 +64,7 @@ func (a *API) listRoomAgents(w http.ResponseWriter, c *call) error {
 		}
 		return reply(w, c, http.StatusOK, out)
 	}
-	r, err := a.Rooms.Directory.Room(ctx, by, roomID)
+	r, err := a.Rooms.Directory.Room(ctx, seen.by, roomID)
 	if err != nil {
 		return err
 	}
@@ -74,22 +74,33 @@ func (a *API) listRoomAgents(w http.ResponseWriter, c *call) error {
 	}
 	for i := range members {
 		g := &members[i].Agent
-		out = append(out, a.showRoomAgent(g, a.Rooms.Connections.Status(g.No, g.Profile.ConnectionModel, r.No),
+		out = append(out, a.showRoomAgent(seen, g, a.Rooms.Connections.Status(g.No, g.Profile.ConnectionModel, r.No),
 			explain.Hearing{Agent: g, Room: &r, Member: true, Connections: covering(a.Rooms.Connections, g.No, r.No)}))
 	}
 	return reply(w, c, http.StatusOK, out)
 }
 
-func (a *API) agentDetail(ctx context.Context, g *room.Agent) (shape.RoomAgentDetail, error) {
+func (a *API) agentDetail(c *call, g *room.Agent) (shape.RoomAgentDetail, error) {
+	seen, err := a.sightOf(c)
+	if err != nil {
+		return shape.RoomAgentDetail{}, err
+	}
+	ctx := c.Context()
 	refs, err := a.Rooms.Identity.AgentRooms(ctx, g.No)
 	if err != nil {
 		return shape.RoomAgentDetail{}, err
 	}
-	out := shape.RoomAgentDetail{RoomAgent: a.overall(g, refs), Rooms: []shape.AgentRoom{}, Notes: a.Refused.RoomAgents.Explain(g.ID, g.Name)}
+	out := shape.RoomAgentDetail{RoomAgent: a.overall(seen, g, refs), Rooms: []shape.AgentRoom{}, Notes: a.Refused.RoomAgents.Explain(g.ID, g.Name)}
 	if len(out.Notes) == 0 && out.Connections == 0 { // /mcp has no id in its path
 		out.Notes = a.Refused.RoomAgents.ExplainUnknown(g.Name, &g.KeySetAt)
 	}
+	if !seen.manages(g) { // they name addresses
+		out.Notes = nil
+	}
 	for _, ref := range refs {
+		if !seen.sees(ref.ID) {
+			continue
+		}
 		members, _, err := a.Rooms.Directory.Members(ctx, ref.ID)
 		if fault.Is(err, fault.NotFound) {
 			continue
@@ -114,7 +125,7 @@ func (a *API) getRoomAgent(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	detail, err := a.agentDetail(c.Context(), &g)
+	detail, err := a.agentDetail(c, &g)
 	if err != nil {
 		return err
 	}
@@ -130,10 +141,10 @@ func (a *API) roomAgent(c *call) (room.Agent, error) {
 }
 
 func (a *API) replyRegistered(w http.ResponseWriter, c *call, status int, r identity.Registered) error {
-	detail, err := a.agentDetail(c.Context(), &r.Agent)
+	detail, err := a.agentDetail(c, &r.Agent)
 	if err != nil { // the key exists only here: it is told whatever else cannot be
 		a.logTrouble(c.Request, err, "rooms of a registered agent not told")
-		detail = shape.RoomAgentDetail{RoomAgent: a.overall(&r.Agent, nil), Rooms: []shape.AgentRoom{}, Notes: nil}
+		detail = shape.RoomAgentDetail{RoomAgent: a.overall(sight{by: r.Agent.Actor()}, &r.Agent, nil), Rooms: []shape.AgentRoom{}, Notes: nil}
 	}
 	return reply(w, c, status, shape.RegisteredAgent{Agent: detail, APIKey: r.Key.Reveal(), Rotated: r.Rotated})
 }
@@ -211,6 +222,9 @@ func (a *API) registerRoomAgent(w http.ResponseWriter, c *call) error {
 	if n.owner != nil {
 		ownerID = *n.owner
 	}
+	if ownerID != by.ID && !by.Admin {
+		return fault.New(fault.Forbidden, "owner_id: only an admin of rooms registers an agent for somebody else")
+	}
 	owner, err := a.Rooms.Identity.Person(ctx, ownerID)
 	if fault.Is(err, fault.NotFound) {
 		return fault.Field("owner_id", "must be the id of a person")
@@ -269,10 +283,10 @@ func (a *API) deleteRoomAgent(w http.ResponseWriter, c *call) error {
 	return nil
 }
 
-func showPolicy(g *room.Agent) shape.AgentPolicy {
+func showPolicy(seen sight, g *room.Agent) shape.AgentPolicy {
 	by := explain.Addressable(g)
 	return shape.AgentPolicy{AgentID: g.ID.String(), Addressable: by, OwnerOnly: by == explain.ByOwner,
-		OpenCommand: optional.Of(explain.OpenCommand(g)), Policy: shape.Opaque{Value: g.Policy}}
+		OpenCommand: optional.Of(explain.OpenCommand(g)), Policy: shape.Opaque{Value: seen.policy(g)}}
 }
 
 func (a *API) getPolicy(w http.ResponseWriter, c *call) error {
@@ -280,7 +294,11 @@ func (a *API) getPolicy(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, showPolicy(&g))
+	seen, err := a.sightOf(c)
+	if err != nil {
+		return err
+	}
+	return reply(w, c, http.StatusOK, showPolicy(seen, &g))
 }
 
 func (a *API) setPolicy(w http.ResponseWriter, c *call) error {
@@ -311,7 +329,7 @@ func (a *API) setPolicy(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, showPolicy(&g))
+	return reply(w, c, http.StatusOK, showPolicy(sight{by: by}, &g))
 }
 
 func showRegistrationKey(k *identity.Key) shape.RegistrationKey {
@@ -325,7 +343,11 @@ func (a *API) listRegistrationKeys(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	keys, err := a.Rooms.Identity.Keys(c.Context(), 0, revoked)
+	ctx, by, err := a.operator(c)
+	if err != nil {
+		return err
+	}
+	keys, err := a.Rooms.Identity.Keys(ctx, ownedBy(by), revoked)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/optional"
@@ -64,11 +65,14 @@ func (a *API) listItems(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
+	if _, err := a.hearing(c); err != nil {
+		return err
+	}
 	return reply(w, c, http.StatusOK, shape.ItemPage{Items: each(items, func(i *room.Item) shape.Item { return showItem(r.ID, i) }),
 		Head: max(head, r.LastPosition), More: more})
 }
 
-// say posts as the operator person, or for an admin as somebody else.
+// say posts as the caller, or for an admin key as somebody else.
 func (a *API) say(w http.ResponseWriter, c *call) error {
 	id, err := c.pathID("id")
 	if err != nil {
@@ -130,19 +134,19 @@ func hearers(conns []explain.Connection) (n int) {
 	return n
 }
 
-// speaker is who posts. An exact name wins over one that differs in case.
+// speaker is who posts.
 func (a *API) speaker(c *call, as string) (context.Context, room.Actor, error) {
 	ctx, by, err := a.operator(c)
 	if err != nil || as == "" {
 		return ctx, by, err
 	}
-	if err := mustAdmin(c); err != nil {
+	if c.who.Personal() {
+		return ctx, by, fault.New(fault.Forbidden, "as: people and their keys speak only for themselves")
+	}
+	if err := mayInRooms(c.who, true, agent.Admin); err != nil {
 		return ctx, by, fault.Wrap(fault.Forbidden, err, "as: only an admin speaks for others")
 	}
-	p, err := a.Rooms.Identity.PersonNamed(ctx, as)
-	if fault.Is(err, fault.NotFound) {
-		p, err = a.personFolded(ctx, as)
-	}
+	p, err := a.personNamed(ctx, as)
 	if err == nil && p.DisabledAt != nil {
 		err = fault.New(fault.Conflict, "as: %s is disabled", p.Email)
 	}
@@ -178,7 +182,7 @@ func (a *API) streamItems(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	_, by, r, err := a.inRoom(c)
+	r, err := a.hearing(c)
 	if err != nil {
 		return err
 	}
@@ -192,10 +196,10 @@ func (a *API) streamItems(w http.ResponseWriter, c *call) error {
 			return head, err
 		},
 		read: func(ctx context.Context, after int64) (logPage, error) {
-			if _, err := a.Rooms.Directory.Room(ctx, by, r.ID); err != nil { // deleted meanwhile
+			items, head, err := a.Rooms.Timeline.Since(ctx, r.No, after, streamPage)
+			if _, err := a.hearing(c); err != nil {
 				return logPage{}, err
 			}
-			items, head, err := a.Rooms.Timeline.Since(ctx, r.No, after, streamPage)
 			p := logPage{next: after, resumed: min(after, head), head: head}
 			if len(items) > 0 {
 				p.next = items[len(items)-1].Position
@@ -241,8 +245,11 @@ func (a *API) roomOfItem(ctx context.Context, by room.Actor, itemID uuid.UUID) (
 	}
 	for i := range rooms {
 		if rooms[i].No == item.RoomNo {
-			return item, rooms[i], nil
+			return item, rooms[i], a.mayHear(ctx, by, rooms[i])
 		}
+	}
+	if !by.Admin { // word for word as for an id that names nothing
+		return item, room.Room{}, fault.New(fault.NotFound, "message %s does not exist", itemID)
 	}
 	return item, room.Room{}, fault.New(fault.NotFound, "message not found: its room was deleted")
 }

@@ -144,26 +144,30 @@ func (a *API) match(c *call, kind string, m *matcher) error {
 		})
 	case "person":
 		m.anyCase = true
+		if !by.Admin && agent.Authorize(c.who, "users", false, agent.Viewer, nil) != nil {
+			m.hex = "" // ids begin with the time, so their beginnings would list everybody
+		}
 		people, err := a.Rooms.Identity.People(ctx)
 		for i := range people {
 			m.add(people[i].ID.String(), people[i].Name, people[i].Name, people[i].Email)
 		}
 		return err
 	case "registration_key":
-		if err := agent.Authorize(c.who, roomsResource, false, agent.Admin, nil); err != nil {
+		if err := mayInRooms(c.who, false, agent.Admin); err != nil {
 			return err
 		}
-		keys, err := a.Rooms.Identity.Keys(ctx, 0, false)
+		keys, err := a.Rooms.Identity.Keys(ctx, ownedBy(by), false)
 		for i := range keys {
 			m.add(keys[i].ID.String(), keys[i].Label, keys[i].Label)
 		}
 		return err
 	default:
 		m.connectionsOnly = true
-		for _, i := range a.Rooms.Connections.All() {
+		infos, err := a.ownConnections(ctx, by, a.Rooms.Connections.All())
+		for _, i := range infos {
 			m.add(i.ConnectionID, i.AgentName)
 		}
-		return nil
+		return err
 	}
 }
 

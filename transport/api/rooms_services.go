@@ -23,17 +23,6 @@ type RoomServices struct {
 	Connections *connection.Registry
 }
 
-// operator is the person that whoever calls acts as in rooms, with an admin's rights that the person alone does not have:
-// what an API key or the admin socket may do was decided by scope and role. The context carries the caller to the audit
-// rows.
-func (a *API) operator(c *call) (context.Context, room.Actor, error) {
-	ctx := room.WithOrigin(c.Context(), room.Origin{Principal: c.who.ID, SourceIP: c.who.SourceIP, UserAgent: c.who.UserAgent})
-	p, err := a.Rooms.Identity.Operator(ctx)
-	by := p.Actor()
-	by.Admin = true
-	return ctx, by, err
-}
-
 // inRoom finds the room of the path.
 func (a *API) inRoom(c *call) (ctx context.Context, by room.Actor, r room.Room, err error) {
 	id, err := c.pathID("id")

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/audit"
+	"signalbox/appliance/backup"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
 	"signalbox/appliance/wake"
@@ -135,6 +136,8 @@ type Status struct {
 	StorePath     string
 	StoreBytes    int64
 	WALBytes      int64
+	DiskBytes     int64 // 0: unknown
+	DiskFreeBytes int64
 	SchemaVersion int
 	WebSockets    int      // live sessions
 	LongPolls     int      // live sessions
@@ -162,6 +165,7 @@ type Services struct {
 	Refused       Refused
 	System        System
 	Upkeep        Upkeep
+	Backups       backup.Directory
 	Hub           *wake.Hub
 	Rooms         RoomServices
 	Notifications *notify.Service

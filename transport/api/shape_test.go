@@ -64,11 +64,11 @@ const (
 		"allowed_schedulers created_at updated_at"
 	agentKeys = "id project_id name state protocol_version framework_adapter engine_adapters scheduler_adapters capabilities " +
 		"last_seen_at last_connect_at created_at is_outdated host_name agent_version version_status"
-	commandKeys = "id project_id agent_id issued_by action target_type target_id payload status result error issued_at " +
+	commandKeys = "id project_id agent_id issued_by issued_by_name action target_type target_id payload status result error issued_at " +
 		"dispatched_at completed_at timeout_at"
 	taskKeys = "id project_id engine task_id name queue state priority args kwargs result exception traceback retry_count eta " +
 		"received_at started_at finished_at runtime_ms worker_name parent_task_id root_task_id tags created_at updated_at"
-	auditKeys = "id project_id user_id action target_type target_id result outcome event_id metadata source_ip user_agent occurred_at"
+	auditKeys = "id project_id user_id user_name action target_type target_id result outcome event_id metadata source_ip user_agent occurred_at"
 	slotKeys  = "id agent_id project_id worker_id role framework pid started_at state last_seen_at last_connect_at created_at updated_at"
 )
 
@@ -106,14 +106,14 @@ func TestShapes(t *testing.T) {
 		"/projects/one/queues":                                  "id project_id name engine broker_type broker_url_hint pending_count last_seen_at created_at",
 		"/projects/one/audit":                                   auditKeys,
 		"/audit":                                                auditKeys,
-		"/api-keys":                                             "id name prefix role scopes project_id created_by created_at expires_at last_used_at",
+		"/api-keys":                                             "id name prefix role scopes project_id created_by created_by_name created_at expires_at last_used_at",
 	} {
 		a := g.ok(http.StatusOK, "GET", path, "", nil)
 		if got := keys(t, a.body); got != want {
 			t.Errorf("GET %s:\n got %s\nwant %s", path, got, want)
 		}
 	}
-	if got := keys(t, key.body); got != "id name prefix role scopes project_id created_by created_at expires_at last_used_at token" {
+	if got := keys(t, key.body); got != "id name prefix role scopes project_id created_by created_by_name created_at expires_at last_used_at token" {
 		t.Errorf("new API key: %s", got)
 	}
 	if got := keys(t, minted.body); got != "agent token hmac_secret" {

@@ -14,7 +14,7 @@ type where int
 const (
 	inProject  where = iota // in the project of the path
 	everywhere              // in all projects
-	own                     // in what the credential is bound to: one project or all
+	own                     // in at least one project; the handler keeps to those
 	anywhere                // none: any credential will do
 )
 
@@ -58,7 +58,8 @@ const pageQuery = "`cursor`, `limit` 1..5000"
 
 // routes returns the table.
 func routes() []route {
-	return slices.Concat(systemRoutes(), keyRoutes(), projectRoutes(), agentRoutes(), commandRoutes(), issueRoutes(),
+	return slices.Concat(systemRoutes(), backupRoutes(), keyRoutes(), projectRoutes(), membershipRoutes(),
+		agentRoutes(), commandRoutes(), issueRoutes(),
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(), notificationRoutes(),
 		auditRoutes(), roomsRoutes(), saidRoutes(), roomAgentRoutes(), connectionRoutes(), peopleRoutes(), daemonRoutes(),
 		archiveRouteRoutes(), jobRoutes())
@@ -66,7 +67,7 @@ func routes() []route {
 
 // docGroups are the groups of docs/api.md, in its order.
 func docGroups() []string {
-	return []string{groupSystem, groupKeys, groupProjects, groupAgents, groupCommands, groupSchedules, groupFires,
+	return []string{groupSystem, groupKeys, groupProjects, groupMemberships, groupAgents, groupCommands, groupSchedules, groupFires,
 		groupRecords, groupFailures, groupTrends, groupNotifications, groupAudit, groupRooms, groupSaid,
 		groupRoomAgents, groupConnections, groupPeople, groupDaemons, groupRoutes, groupJobs}
 }
@@ -79,7 +80,7 @@ func systemRoutes() []route {
 			doc: doc{group: groupSystem, answer: "200 `{url, is_public}`: `server.public_url`, or else the address of the main listener"}},
 		{method: "GET", path: "/status", where: everywhere, resource: "home", role: agent.Viewer, handle: (*API).status,
 			doc: doc{group: groupSystem, answer: "200 `{version, started_at, epoch, store: {path, size_bytes, wal_bytes, " +
-				"schema_version}, sessions: {ws, longpoll}, agents: {online, total}, commands: {pending, dispatched}, rooms: " +
+				"disk_bytes, disk_free_bytes, schema_version}, sessions: {ws, longpoll}, agents: {online, total}, commands: {pending, dispatched}, rooms: " +
 				"{agents: {connected, total}, rooms, attached: {transport: number}, detached, media_bytes}, degraded: [reasons], " +
 				"attention: [{trigger, id, name, title, next}], attention_truncated}`; `name` is null without `archive:read`"}},
 		{method: "GET", path: "/projects/{slug}/resolve", where: inProject, role: agent.Viewer, handle: (*API).resolve,
@@ -127,7 +128,7 @@ func projectRoutes() []route {
 	return []route{
 		{method: "GET", path: "/projects", where: own, resource: "projects", role: agent.Viewer, handle: (*API).listProjects,
 			doc: doc{group: groupProjects, query: "`include_archived=true` (admin of all projects)",
-				answer: "200 array of Project: all, or the one that the key is bound to"}},
+				answer: "200 array of Project: those that the caller has a role in"}},
 		{method: "POST", path: "/projects", where: everywhere, resource: "projects", write: true, role: agent.Admin,
 			handle: (*API).createProject,
 			doc: doc{group: groupProjects, body: "`slug`, `name`; optional `description`, `environment`, `timezone`, " +

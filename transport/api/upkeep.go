@@ -2,14 +2,12 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
 	"time"
 
-	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
@@ -88,15 +86,9 @@ func checkBackupPath(b *body, path string) {
 
 // recordBackup writes the audit row: a copy holds everything that was ever reported.
 func (a *API) recordBackup(c *call, out shape.Backup) error {
-	metadata, err := json.Marshal(map[string]any{"path": out.Path, "size_bytes": out.SizeBytes})
+	e, err := c.auditEntry("backup.created", "database", "signalbox", map[string]any{"path": out.Path, "size_bytes": out.SizeBytes})
 	if err != nil {
-		return fault.Wrap(fault.Internal, err, "encode the audit row of a backup")
-	}
-	target := "signalbox"
-	e := audit.Entry{UserID: &c.who.ID, Action: "backup.created", TargetType: "database", TargetID: &target,
-		Result: audit.Success, Outcome: audit.Allow, Metadata: metadata}
-	if c.who.UserAgent != "" {
-		e.UserAgent = &c.who.UserAgent
+		return err
 	}
 	return a.Audit.Append(context.WithoutCancel(c.Context()), e)
 }

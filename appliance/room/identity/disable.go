@@ -19,6 +19,11 @@ func (d *Identity) SetDisabled(ctx context.Context, by room.Actor, id uuid.UUID,
 	}
 	err = d.changePerson(ctx, "disable person", id, func(tx *store.Tx, found *room.Person) error {
 		p = *found
+		if !disabled {
+			if err := d.mayActAs(ctx, tx, by, id); err != nil {
+				return err
+			}
+		}
 		return d.setDisabled(ctx, tx, by, &p, disabled)
 	})
 	return p, err

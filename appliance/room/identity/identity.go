@@ -43,6 +43,9 @@ type Options struct {
 	Closed func(agentNo int64, why string)
 	// Suspended is Closed for an agent that may come back: its owner was disabled.
 	Suspended func(agentNo int64, why string)
+	// MayActAs refuses a principal that lacks rights which the person has outside rooms. It is asked inside the transaction that
+	// sets the person's password or enables them. nil refuses nobody.
+	MayActAs func(tx store.Reader, principal string, person uuid.UUID) error
 	// Trouble is told of a failure that its caller is not. nil tells nobody. It must not block.
 	Trouble func(op string, err error)
 	// Hashers is how many passwords are hashed at once; each takes about 19 MiB. 0 is 2.

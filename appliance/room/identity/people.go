@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -183,6 +184,9 @@ func (d *Identity) SetPassword(ctx context.Context, by room.Actor, id uuid.UUID,
 		return err
 	}
 	return d.changePerson(ctx, "set password", id, func(tx *store.Tx, p *room.Person) error {
+		if err := d.mayActAs(ctx, tx, by, id); err != nil {
+			return err
+		}
 		if err := setPersonPassword(tx, p.No, hash); err != nil {
 			return err
 		}
@@ -238,6 +242,14 @@ func (d *Identity) updatePerson(tx *store.Tx, p *room.Person) error {
 	p.UpdatedAt = tx.Now()
 	tx.Hint(d.cache.clear)
 	return updatePerson(tx, *p)
+}
+
+// mayActAs keeps whoever opens a way into an account from gaining rights by it.
+func (d *Identity) mayActAs(ctx context.Context, tx store.Reader, by room.Actor, person uuid.UUID) error {
+	if d.opts.MayActAs == nil || by.Kind == room.KindPlatform {
+		return nil
+	}
+	return d.opts.MayActAs(tx, cmp.Or(room.OriginOf(ctx).Principal, by.ParticipantID()), person)
 }
 
 func adminOnly(by room.Actor) error {

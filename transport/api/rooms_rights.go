@@ -1,0 +1,98 @@
+package api
+
+import (
+	"context"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
+)
+
+// operator returns who the caller is in rooms. People and their keys act as that person, and ownership decides. Other keys and
+// the admin socket act as the operator person, with an admin's rights that this person alone does not have: scope and role have
+// decided for them. The context carries the caller to the audit rows.
+func (a *API) operator(c *call) (context.Context, room.Actor, error) {
+	ctx := room.WithOrigin(c.Context(), room.Origin{Principal: c.who.ID, SourceIP: c.who.SourceIP, UserAgent: c.who.UserAgent})
+	if c.who.Personal() {
+		p, err := a.Rooms.Identity.Person(ctx, c.who.PersonID)
+		return ctx, p.Actor(), err
+	}
+	p, err := a.Rooms.Identity.Operator(ctx)
+	by := p.Actor()
+	by.Admin = true
+	return ctx, by, err
+}
+
+// mayInRooms checks a right in rooms. Only keys need one.
+func mayInRooms(who agent.Principal, write bool, role agent.Role) error {
+	if who.Kind == agent.KindPerson {
+		return nil
+	}
+	return agent.Authorize(who, roomsResource, write, role, nil)
+}
+
+// ownedBy is the person to whose things the actor is held; 0 for an admin.
+func ownedBy(by room.Actor) int64 {
+	if by.Admin {
+		return 0
+	}
+	return by.OwnerNo
+}
+
+// mayHear refuses the messages of a room to those who only know of it, as the gateway does.
+func (a *API) mayHear(ctx context.Context, by room.Actor, r room.Room) error {
+	if by.Admin {
+		return nil
+	}
+	in, err := a.Rooms.Directory.PersonIn(ctx, r.No, by.No)
+	if err == nil && !in {
+		return fault.New(fault.Forbidden, "only people in room %q can read its messages", r.Name)
+	}
+	return err
+}
+
+// hearing finds the room of the path for a caller who may read its messages. Ask again between reading and sending them: the
+// read may be ahead of the caller's removal.
+func (a *API) hearing(c *call) (room.Room, error) {
+	ctx, by, r, err := a.inRoom(c)
+	if err != nil {
+		return r, err
+	}
+	return r, a.mayHear(ctx, by, r)
+}
+
+// sight is which rooms a caller may know of. Answers about agents and connections leave the others out.
+type sight struct {
+	by    room.Actor
+	rooms map[string]bool // by id; not read for an admin
+}
+
+func (a *API) sightOf(c *call) (sight, error) {
+	ctx, by, err := a.operator(c)
+	s := sight{by: by, rooms: map[string]bool{}}
+	if err != nil || by.Admin {
+		return s, err
+	}
+	rooms, err := a.Rooms.Directory.Rooms(ctx, by, allRooms)
+	for i := range rooms {
+		s.rooms[rooms[i].ID.String()] = true
+	}
+	return s, err
+}
+
+func (s sight) sees(id uuid.UUID) bool { return s.by.Admin || s.rooms[id.String()] }
+
+func (s sight) manages(g *room.Agent) bool {
+	return s.by.Admin || g.OwnerNo != 0 && g.OwnerNo == s.by.OwnerNo
+}
+
+// policy is whole for whoever may change it.
+func (s sight) policy(g *room.Agent) *room.Policy {
+	if s.manages(g) {
+		return g.Policy
+	}
+	return g.Policy.WithoutRooms(func(id string) bool { return !s.rooms[strings.ToLower(id)] })
+}
