@@ -70,23 +70,29 @@ func LogTo(w io.Writer) MachineOption { return func(m *Machine) { m.log = w } }
 // NewMachine makes the directories of a machine; Start starts its daemon.
 func (s *Server) NewMachine(name string, opts ...MachineOption) *Machine {
 	s.t.Helper()
+	return NewMachine(s.t, s.URL(), s.Config.DataDir, name, opts...)
+}
+
+// NewMachine is Server.NewMachine for any server on this computer, such as the real binary.
+func NewMachine(t testing.TB, url, dataDir, name string, opts ...MachineOption) *Machine {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "sbd") // short: a socket lies in it
 	if err != nil {
-		s.t.Fatal(err)
+		t.Fatal(err)
 	}
-	s.t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	m := &Machine{Name: name, ID: uuid.New(), Dir: dir, t: s.t, log: DebugLog}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	m := &Machine{Name: name, ID: uuid.New(), Dir: dir, t: t, log: DebugLog}
 	c := daemonconfig.Default()
-	c.Control = "ws" + strings.TrimPrefix(s.URL(), "http") + "/daemon/v2"
+	c.Control = "ws" + strings.TrimPrefix(url, "http") + "/daemon/v2"
 	c.ClientID, c.Name, c.DataDir = m.ID.String(), name, filepath.Join(dir, "state")
-	c.TokenFile = filepath.Join(s.Config.DataDir, appliance.DaemonTokenFile)
+	c.TokenFile = filepath.Join(dataDir, appliance.DaemonTokenFile)
 	c.Backend.QuietTime = config.Duration(time.Millisecond)
 	c.Roots = []daemonconfig.Root{{ID: name + "-content", Kind: daemonconfig.Content, Path: m.Path(ContentRoot, "")},
 		{ID: name + "-receive", Kind: daemonconfig.Receive, Path: m.Path(ReceiveRoot, "")},
 		{ID: name + "-outbox", Kind: daemonconfig.Outbox, Path: m.Path(OutboxRoot, "")}}
 	for _, r := range c.Roots {
 		if err := os.MkdirAll(r.Path, 0o755); err != nil {
-			s.t.Fatal(err)
+			t.Fatal(err)
 		}
 	}
 	m.Config = c

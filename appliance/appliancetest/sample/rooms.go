@@ -1,0 +1,58 @@
+package sample
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/secret"
+	"signalbox/transport/api/shape"
+	"signalbox/transport/roomclient"
+)
+
+// FillRooms puts in two people and three rooms. In "releases", build-bot is connected and answers; review-bot is not.
+func (s *Shop) FillRooms() {
+	s.t.Helper()
+	ben := s.create("/people", object{"name": s.name("Ben Okafor"), "email": BenEmail, "password": BenPassword})
+	mia := s.create("/people", object{"name": s.name("Mia Lindqvist"), "email": "mia@shop.example"})
+	build, review := s.roomAgent("build-bot", "Runs builds and deploys"), s.roomAgent("review-bot", "Reviews pull requests")
+	room := func(name, description string, agents ...uuid.UUID) string {
+		return s.create("/rooms", object{"name": s.name(name), "description": s.name(description),
+			"agent_ids": append([]uuid.UUID{}, agents...), "person_ids": []string{ben, mia}})
+	}
+	releases := room("releases", "What ships today, and what holds it up", build.AgentID, review.AgentID)
+	support := room("support", "Questions from customers")
+	s.Call("POST", "/rooms/"+room("summer-sale", "Planning for July")+"/archive", nil, nil)
+	s.Call("POST", "/rooms/"+releases+"/links", object{"target_room_id": support, "label": s.name("Known issues")}, nil)
+
+	client := &roomclient.Client{Config: build, Open: roomclient.Current(uuid.NewString())}
+	client.Open.Rooms = []string{releases}
+	s.background(func(ctx context.Context) { client.Run(ctx) })
+	s.await("/connections", releases)
+
+	say := func(room, who, body string) string {
+		var posted shape.Posted
+		s.Call("POST", "/rooms/"+room+"/messages", object{"as": who, "body": s.text(body), "request_id": uuid.NewString()}, &posted)
+		return posted.Item.ID
+	}
+	answer := func(body string, thread any) {
+		caller := roomclient.Caller{ConnectionID: client.Open.ConnectionID}
+		if err := build.Op(s.t.Context(), caller, "post_message", object{"body": s.text(body), "thread_id": thread}, nil); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	say(support, mia, "Two customers say their card was not charged. Is billing down?")
+	say(releases, ben, "@build-bot how does main look?")
+	answer("3 builds since this morning, 1 red:\napi-tests failed in test_capture_retries after 4 min", nil)
+	answer("Started build 1842 on fix/gateway-timeout.", say(releases, mia, "That's the payment timeout. I pushed a fix, @build-bot run it again"))
+	say(releases, ben, "@review-bot can you look at Mia's change before we ship?")
+}
+
+func (s *Shop) roomAgent(name, description string) roomclient.Config {
+	s.t.Helper()
+	var made shape.RegisteredAgent
+	s.Call("POST", "/room-agents", object{"name": name, "description": s.name(description), "open": true}, &made)
+	return roomclient.Config{Endpoint: s.URL, Token: secret.NewText(made.APIKey), AgentID: uuid.MustParse(made.Agent.ID),
+		HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+}

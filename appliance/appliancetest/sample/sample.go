@@ -1,0 +1,204 @@
+// Package sample fills a running server with a day in the life of a small shop, for tests and pictures of the console.
+// Everything goes in through the real protocols and the REST API, so the server may be the real binary.
+package sample
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/config"
+)
+
+// day is how far the shop's history goes back.
+const day = 24 * time.Hour
+
+// Ben is a person of the shop who has a password.
+const (
+	BenEmail    = "ben@shop.example"
+	BenPassword = "seven green lanterns"
+)
+
+// Markup is in every text of a hostile shop. A page that holds an element or an attribute named "hostile" let it through.
+const Markup = `"' hostile=1><hostile><script>alert(1)</script>`
+
+const project = "/projects/" + appliancetest.Project
+
+// Shop is a filled server. Its agent web-1 stays connected until the test ends, also across restarts of the server, and
+// carries out retries and fires. Methods must be called from the test's goroutine.
+type Shop struct {
+	URL, DataDir string
+	// Hostile, set before filling, adds markup, right-to-left text, control characters and great length wherever the server
+	// takes them.
+	Hostile bool
+
+	clock  *appliancetest.Jump // the server's; nil: the system's
+	t      testing.TB
+	admin  *http.Client
+	random *rand.Rand
+	web    *agent
+}
+
+// Open returns a shop on a running server, with nothing in it yet.
+func Open(t testing.TB, url, dataDir string) *Shop {
+	c := config.Default()
+	c.DataDir = dataDir
+	admin := &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", c.AdminSocketPath())
+		}}}
+	return &Shop{URL: url, DataDir: dataDir, t: t, admin: admin, random: rand.New(rand.NewPCG(1, 2))}
+}
+
+// StartWithHistory starts an appliance whose clock is a day behind, and opens a shop on it. FillTasks moves the clock to the
+// present as it goes, which gives a history also to what the server dates itself: fires, queue depths, notifications.
+func StartWithHistory(t testing.TB) *Shop {
+	clock := appliancetest.NewJump(-day)
+	server := appliancetest.Start(t, appliancetest.WithClock(clock), appliancetest.WithConfig(func(c *config.Config) {
+		// A jump must not count as silence.
+		c.Agent.OfflineTimeout, c.Agent.WSIdleTimeout = config.Duration(time.Hour), config.Duration(time.Hour)
+	}))
+	s := Open(t, server.URL(), server.Config.DataDir)
+	s.clock = clock
+	return s
+}
+
+// SkipHistory brings the clock of StartWithHistory to the present with nothing put in.
+func (s *Shop) SkipHistory() { s.jumpTo(time.Now()) }
+
+// Fill puts in everything.
+func (s *Shop) Fill() {
+	s.t.Helper()
+	s.FillTasks()
+	s.FillRooms()
+	s.FillArchive()
+}
+
+// object is a JSON object.
+type object = map[string]any
+
+func encode(v any) string {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return string(text)
+}
+
+// Call sends a request below /api/v1 over the admin socket. It must succeed; the answer is decoded into out unless that is nil.
+func (s *Shop) Call(method, path string, body, out any) {
+	s.t.Helper()
+	status, answer := s.request(method, path, body)
+	if status/100 != 2 {
+		s.t.Fatalf("%s %s: answered %d: %s", method, path, status, answer)
+	}
+	if out != nil && len(answer) > 0 {
+		if err := json.Unmarshal(answer, out); err != nil {
+			s.t.Fatalf("%s %s: %v in %s", method, path, err, answer)
+		}
+	}
+}
+
+func (s *Shop) request(method, path string, body any) (int, []byte) {
+	s.t.Helper()
+	var content bytes.Buffer
+	if body != nil {
+		content.WriteString(encode(body))
+	}
+	req, err := http.NewRequest(method, "http://localhost/api/v1"+path, &content)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := s.admin.Do(req)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	answer, err := io.ReadAll(resp.Body)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return resp.StatusCode, answer
+}
+
+// Key makes an API key of the role for all projects.
+func (s *Shop) Key(role string) string {
+	s.t.Helper()
+	var key struct{ Token string }
+	s.Call("POST", "/api-keys", object{"name": s.name(role), "role": role}, &key)
+	return key.Token
+}
+
+// create posts the body and returns the id of what was made.
+func (s *Shop) create(path string, body object) string {
+	s.t.Helper()
+	var made struct{ ID string }
+	s.Call("POST", path, body, &made)
+	return made.ID
+}
+
+// await reads the path until its answer holds the text.
+func (s *Shop) await(path, text string) {
+	s.t.Helper()
+	s.until(path+" holds "+text, func() bool {
+		_, answer := s.request("GET", path, nil)
+		return bytes.Contains(answer, []byte(text))
+	})
+}
+
+func (s *Shop) until(what string, condition func() bool) {
+	s.t.Helper()
+	for end := time.Now().Add(appliancetest.Wait); !appliancetest.Poll(condition); {
+		if time.Now().After(end) {
+			s.t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}
+
+// background runs the work until the test ends.
+func (s *Shop) background(work func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		work(ctx)
+	}()
+	stop = func() {
+		cancel()
+		<-done
+	}
+	s.t.Cleanup(stop)
+	return stop
+}
+
+func (s *Shop) now() time.Time {
+	if s.clock != nil {
+		return s.clock.Now()
+	}
+	return time.Now().UTC()
+}
+
+// name is a name that an operator gives: the server refuses control characters in those.
+func (s *Shop) name(plain string) string {
+	if !s.Hostile {
+		return plain
+	}
+	return plain + Markup + " חנות"
+}
+
+// text is what a program reports or a person writes.
+func (s *Shop) text(plain string) string {
+	if !s.Hostile {
+		return plain
+	}
+	return s.name(plain) + "\u202e\x1b[31m\a{{.}}%s/../?#&" + strings.Repeat("W", 70)
+}

@@ -1,0 +1,225 @@
+package sample
+
+import (
+	"fmt"
+	"math"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/transport/api/shape"
+)
+
+// FailedCharges is how often billing.charge has failed in a filled shop.
+const FailedCharges = 37
+
+// FillTasks puts in the agents with their workers and tasks, failures, schedules, commands and notifications.
+func (s *Shop) FillTasks() {
+	s.t.Helper()
+	s.Call("PATCH", project, object{"name": s.name("Shop"), "description": s.name("Orders, billing and mail")}, nil)
+	s.create("/projects", object{"slug": "staging", "name": s.name("Staging"), "environment": "staging"})
+	s.create("/api-keys", object{"name": s.name("Wall display"), "role": "viewer"})
+	s.notifications()
+
+	end := time.Now().UTC()
+	s.web = s.connect("web-1", "celery", s.health)
+	away := s.connect("reports-1", "rq", func() object { return object{"rq.broker_type": "redis"} })
+	exported := s.run(export, end.Add(-day-time.Minute))
+	exported.engine = "rq"
+	away.report(exported.events())
+	away.leave()
+	s.await(project+"/agents/"+away.id, `"state":"offline"`)
+
+	hourly := s.schedule("sync-stock", "celery", "stock.sync", "0 * * * *")
+	nightly := s.schedule("nightly-report", "rq", export.name, "30 1 * * *")
+	s.Call("POST", s.schedule("newsletter", "celery", "mail.send_newsletter", "0 9 * * 1")+"/disable", nil, nil)
+	s.playDay(end, hourly)
+	s.Call("POST", hourly+"/trigger", object{}, nil)
+	s.Call("POST", nightly+"/trigger", object{}, nil)
+	s.lastMinutes()
+	s.triage()
+
+	// The server keeps a command for an agent that is away, and says so with 503.
+	status, answer := s.request("POST", project+"/commands/retry-task",
+		object{"agent_id": away.id, "engine": "rq", "task_id": exported.id, "timeout_seconds": 6 * 3600})
+	if status != http.StatusServiceUnavailable && status != http.StatusAccepted {
+		s.t.Fatalf("the command that is to wait: answered %d: %s", status, answer)
+	}
+}
+
+// Report has the agent tell of tasks of the name that have just got as far as the state: started, success or failure.
+func (s *Shop) Report(name, state string, ids ...string) {
+	s.t.Helper()
+	var events []object
+	for _, id := range ids {
+		r := s.failing(task{name, "default", workers[:1], time.Millisecond}, refused, s.now())
+		r.id = id
+		if state != "failure" {
+			r.raised = nil
+		}
+		events = append(events, r.events()...)
+		if state == "started" {
+			events = events[:len(events)-1]
+		}
+	}
+	s.web.report(events)
+}
+
+// bustle is how busy the shop is, from 0 at night to 1 in the afternoon.
+func bustle(at time.Time) float64 {
+	hour := float64(at.Hour()) + float64(at.Minute())/60
+	return (1 - math.Cos((hour-3)/24*2*math.Pi)) / 2
+}
+
+// health is what a heartbeat tells of queues and workers.
+func (s *Shop) health() object {
+	now := s.now()
+	depths, details := object{s.text(reindex.queue): 1}, object{}
+	for i, t := range []task{checkout, sendReceipt, thumbnail, charge} {
+		depths[s.text(t.queue)] = int(bustle(now) * float64(i*i*3+now.Minute()%7))
+	}
+	for i, worker := range workers {
+		var queues []object
+		for _, t := range []task{checkout, sendReceipt, thumbnail, charge} {
+			if slices.Contains(t.workers, worker) {
+				queues = append(queues, object{"name": s.text(t.queue)})
+			}
+		}
+		details[s.text(worker)] = object{"active_queues": queues, "active": make([]object, i/2),
+			"stats": object{"pid": 2140 + 17*i, "pool": object{"max-concurrency": 8 - 2*i}}}
+	}
+	return object{"celery.broker_type": "redis", "celery.queue_depths": encode(depths), "celery.worker_details": encode(details)}
+}
+
+// schedule returns the path of a new schedule.
+func (s *Shop) schedule(name, engine, task, cron string) string {
+	s.t.Helper()
+	return project + "/schedules/" + s.create(project+"/schedules", object{"name": s.name(name), "engine": engine, "kind": "cron",
+		"expression": cron, "timezone": "Europe/Berlin", "task_name": s.name(task), "kwargs": object{"warehouse": s.text("north")}})
+}
+
+// mishaps are the day's failures, oldest first.
+func (s *Shop) mishaps(end time.Time) (runs []run) {
+	for _, m := range []struct {
+		task        task
+		raised      exception
+		times       int
+		last, apart time.Duration
+	}{
+		{charge, refused, FailedCharges, 2 * time.Minute, 220 * time.Second},
+		{sendReceipt, noAddress, 6, 48 * time.Minute, 190 * time.Minute},
+		{thumbnail, badImage, 4, 3 * time.Hour, 5 * time.Hour},
+		{reserve, deadlock, 3, 17 * time.Hour, time.Minute},
+	} {
+		for i := range m.times {
+			runs = append(runs, s.failing(m.task, m.raised, end.Add(-m.last-time.Duration(i)*m.apart)))
+		}
+	}
+	slices.SortFunc(runs, func(a, b run) int { return a.at.Compare(b.at) })
+	return runs
+}
+
+// playDay reports the day's tasks step by step. With a clock, which is for pictures, the shop is busier and the steps are shorter.
+func (s *Shop) playDay(end time.Time, hourly string) {
+	s.t.Helper()
+	step, most := time.Hour, 8.0
+	if s.clock != nil {
+		step = 5 * time.Minute
+	}
+	mishaps := s.mishaps(end)
+	for from := end.Add(-day); from.Before(end); {
+		to := from.Truncate(step).Add(step)
+		if to.After(end) {
+			to = end
+		}
+		var events []object
+		for range 1 + int(most*bustle(to)*(0.5+s.random.Float64())) {
+			at := from.Add(time.Duration(s.random.Int64N(int64(to.Sub(from)))) - 30*time.Second)
+			events = append(events, s.run(everyday[s.random.IntN(len(everyday))], at).events()...)
+		}
+		for ; len(mishaps) > 0 && mishaps[0].at.Before(to); mishaps = mishaps[1:] {
+			events = append(events, mishaps[0].events()...)
+		}
+		s.jumpTo(to)
+		s.web.report(events)
+		if s.clock != nil && to.Equal(to.Truncate(time.Hour)) {
+			s.await(hourly+"/fires?limit=1", `"finished_at":"`+to.Format("2006-01-02T15"))
+		}
+		from = to
+	}
+	s.jumpTo(time.Now())
+}
+
+func (s *Shop) jumpTo(at time.Time) {
+	if s.clock != nil {
+		s.clock.By(max(at.Sub(s.clock.Now()), 0))
+	}
+}
+
+// lastMinutes reports a tree of tasks, one that runs and one that no worker takes.
+func (s *Shop) lastMinutes() {
+	s.t.Helper()
+	now := s.now()
+	tree := []run{s.run(checkout, now.Add(-20*time.Second))}
+	for i, t := range []task{reserve, charge, sendReceipt} {
+		r := s.run(t, now.Add(time.Duration(4*i-18)*time.Second))
+		r.parent, r.root = tree[i/2*2].id, tree[0].id
+		tree = append(tree, r)
+	}
+	events := slices.Concat(s.run(reindex, now.Add(-9*time.Minute)).events()[:1], s.run(thumbnail, now.Add(-2*time.Second)).events()[:2])
+	for _, r := range tree {
+		events = append(events, r.events()...)
+	}
+	s.web.report(events)
+	if !s.Hostile {
+		return
+	}
+	huge := s.failing(checkout, exception{"RecursionError", "maximum recursion depth exceeded", ""}, now)
+	huge.id = s.text("id")
+	huge.raised.frames = strings.Repeat("\n  File shop.py, line 1, in "+strings.Repeat("again", 194), 990) // a frame holds 1 MiB
+	for i := range 50 {
+		huge.kwargs[s.name(fmt.Sprint(i))] = s.text("")
+	}
+	for _, event := range huge.events() {
+		s.web.report([]object{event})
+	}
+}
+
+// triage does what an operator would have done by now: one failure is retried and resolved, one is ignored.
+func (s *Shop) triage() {
+	s.t.Helper()
+	retry := s.create(project+"/bulk-retry-requests", object{"filter": object{"engine": "celery", "name": s.text(reserve.name)}})
+	s.await(project+"/bulk-retry-requests/"+retry, `"status":"completed"`)
+	var groups shape.Page[shape.Failure]
+	s.Call("GET", project+"/failures", nil, &groups)
+	for _, g := range groups.Items {
+		switch {
+		case strings.HasPrefix(g.TaskName, reserve.name):
+			s.Call("POST", project+"/failures/"+g.ID+"/resolve", nil, nil)
+		case strings.HasPrefix(g.TaskName, thumbnail.name):
+			s.Call("POST", project+"/failures/"+g.ID+"/ignore", nil, nil)
+		}
+	}
+}
+
+// notifications sets up two webhooks at a receiver in this process. One of them refuses what it gets.
+func (s *Shop) notifications() {
+	s.t.Helper()
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/pager" {
+			http.Error(w, s.text("unknown routing key"), http.StatusBadRequest)
+		}
+	}))
+	s.t.Cleanup(receiver.Close)
+	const channels = project + "/notifications/channels"
+	for _, c := range []struct{ channel, rule, trigger string }{
+		{"team-chat", "Failed tasks", "task_failed"},
+		{"pager", "Schedules that cannot run", "fire_buffered"},
+	} {
+		id := s.create(channels, object{"name": s.name(c.channel), "kind": "webhook", "settings": object{"url": receiver.URL + "/" + c.channel}})
+		s.create(project+"/notifications/rules", object{"name": s.name(c.rule), "trigger": c.trigger, "channels": []string{id}, "group_seconds": 3600})
+		s.Call("POST", channels+"/"+id+"/test", nil, nil)
+	}
+}
