@@ -61,7 +61,7 @@ BENCHTIME  ?= 1s
 
 SOURCES := $(shell find . -name '*.go' -not -path './bin/*') go.mod go.sum schema.sql config.example.toml
 
-.PHONY: all build cross run test race check release-check static fmt vet lint proto proto-lint proto-release tidy fuzz kill soak bench interop vuln clean
+.PHONY: all build cross run test race check release-check static fmt vet lint proto proto-lint proto-release tidy fuzz kill soak bench interop screenshots vuln clean
 all: build
 
 ## build: the binary for this machine in bin/, and static ones for linux/amd64, arm64 and armv7 in dist/
@@ -174,6 +174,12 @@ bench:
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) $(GOTEST) -tags interop -count=1 -parallel 8 \
 	  -timeout 40m -run '^TestInterop' -v ./commands/ ./transport/agentwire/
+
+## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 20 and npm.
+## Fewer: PAGES='^tasks|now' (names of pictures) or PAGES='/rooms /search?q=mail' (paths), WIDTHS='390 1280', SCHEMES=dark.
+## Others: DATA=empty or hostile, ROLE=viewer. SERVE=1 takes none and keeps the sample server running.
+screenshots:
+	@SIGNALBOX_SCREENSHOTS=$(CURDIR)/dist/screenshots $(IN_MEMORY) $(GOTEST) -count=1 -timeout 0 -v -run '^TestScreenshots$$' ./transport/console
 
 ## vuln: known vulnerabilities in what the binary links (needs the vulnerability database)
 vuln:

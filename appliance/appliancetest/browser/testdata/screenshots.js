@@ -1,0 +1,32 @@
+// Takes a picture of each page at each width in each colour scheme.
+const { main } = require('./harness');
+
+const heights = { 390: 844, 1920: 1080 };
+const tallest = 2400; // a hundred rows look like thirty
+
+main(async (browser, { base, visits, widths, schemes, directory, key }) => {
+  for (const { cookies, pages } of visits) {
+    const context = await browser.newContext({ timezoneId: 'Europe/Berlin', locale: 'en-GB', reducedMotion: 'reduce' });
+    await context.addCookies(cookies ?? []);
+    await context.setExtraHTTPHeaders({ Authorization: `Bearer ${key}` });
+    const page = await context.newPage();
+    page.on('console', (message) => console.log(`${page.url()}: ${message.text()}`));
+    page.on('pageerror', (error) => console.log(`${page.url()}: ${error}`));
+    for (const [name, path] of Object.entries(pages)) {
+      await page.goto(base + path);
+      for (const width of widths.map(Number)) {
+        await page.setViewportSize({ width, height: heights[width] ?? 800 });
+        // A window as tall as the page keeps the side bar whole.
+        const height = await page.evaluate(() => document.documentElement.scrollHeight);
+        await page.setViewportSize({ width, height: Math.min(height, tallest) });
+        for (const colorScheme of schemes) {
+          await page.emulateMedia({ colorScheme });
+          await page.evaluate(() => new Promise(requestAnimationFrame));
+          await page.screenshot({ path: `${directory}/${name}.${width}.${colorScheme}.png`, caret: 'initial' });
+        }
+      }
+      console.log(name);
+    }
+    await context.close();
+  }
+});
