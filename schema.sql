@@ -1134,6 +1134,7 @@ CREATE UNIQUE INDEX schedules_name ON schedules (project_no, scheduler, name) WH
 CREATE INDEX schedules_deleted ON schedules (deleted_at) WHERE deleted_at IS NOT NULL;
 -- What is due, and when the next one will be.
 CREATE INDEX schedules_due ON schedules (next_run_at) WHERE next_run_at IS NOT NULL;
+CREATE INDEX schedules_broken ON schedules (project_no) WHERE disabled_reason IS NOT NULL;
 CREATE INDEX schedules_by_name ON schedules (project_no, name, id) WHERE deleted_at IS NULL;
 
 -- Slots that were not fired, and why: a misfire is never silent.
@@ -1281,6 +1282,7 @@ CREATE TABLE failure_groups (
   UNIQUE (project_no, fingerprint)
 ) STRICT;
 CREATE INDEX failure_groups_recent ON failure_groups (project_no, last_seen_at, id);
+CREATE INDEX failure_groups_open ON failure_groups (project_no, state_at) WHERE state = 'open';
 
 -- The failures of a group; as old as events are kept. Rows of one group lie together, in order of time.
 CREATE TABLE failures (
@@ -1399,6 +1401,7 @@ CREATE TABLE notifications (
 CREATE INDEX notifications_due ON notifications (channel_no, next_attempt_at) WHERE state = 'pending';
 CREATE INDEX notifications_by_project ON notifications (project_no, created_at, id);
 CREATE INDEX notifications_ended ON notifications (ended_at) WHERE ended_at IS NOT NULL;
+CREATE INDEX notifications_dead ON notifications (channel_no, ended_at) WHERE state = 'dead';
 
 -- Pages of the console that somebody has given a name.
 CREATE TABLE saved_views (

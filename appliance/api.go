@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"os"
 
+	"signalbox/appliance/attention"
 	"signalbox/appliance/backup"
 	"signalbox/appliance/fault"
-	"signalbox/appliance/notify"
 	"signalbox/transport/api"
 )
 
@@ -57,6 +57,7 @@ func apiServices(b *base, s *services) api.Services {
 		Notifications: s.notifications.service,
 		Audit:         b.auditLog.Bind(b.db),
 		System:        system{b, s},
+		Attention:     newAttention(b, s),
 		Upkeep:        b.db,
 		Backups:       b.backups(),
 		Hub:           b.hub,
@@ -86,6 +87,22 @@ func apiServices(b *base, s *services) api.Services {
 	return all
 }
 
+func newAttention(b *base, s *services) *attention.Service {
+	src := attention.Sources{
+		Store:         b.db,
+		Clock:         b.clock,
+		Directory:     s.agents.directory,
+		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
+		Notifications: s.notifications.service,
+		Probes:        s.notifications.troubleProbes(),
+		Connections:   s.rooms.connections,
+	}
+	if b.cfg.Archive.Enabled {
+		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs}
+	}
+	return attention.New(src)
+}
+
 // system tells how the process is.
 type system struct {
 	*base
@@ -112,9 +129,6 @@ func (s system) Status(ctx context.Context) (api.Status, error) {
 	if st.RoomAgents, st.Rooms, err = s.rooms.roomCounts(ctx); err != nil {
 		return api.Status{}, err
 	}
-	if st.Attention, st.MoreAttention, err = s.concerns(ctx); err != nil {
-		return api.Status{}, err
-	}
 	st.DiskFreeBytes, st.DiskBytes, _ = backup.DiskSpace(s.db.Path()) // some file systems do not tell
 	st.MediaBytes = s.rooms.media.Used()
 	st.SchemaVersion = s.db.SchemaVersion()
@@ -133,19 +147,4 @@ func fileSize(path string) (int64, error) {
 		return 0, err
 	}
 	return info.Size(), nil
-}
-
-// concerns lists what needs a person now, the gravest first, and reports whether there is more.
-func (s system) concerns(ctx context.Context) (list []notify.Concern, more bool, err error) {
-	for _, p := range s.notifications.troubleProbes() {
-		if text := p.Check(); text != "" {
-			list = append(list, notify.TroubleConcern(p.Name, text))
-		}
-	}
-	if !s.cfg.Archive.Enabled {
-		return list, false, nil
-	}
-	found, err := s.archive.concerns(ctx, s.clock.Now())
-	list = append(list, found...)
-	return list[:min(len(list), maxConcerns)], len(list) > maxConcerns, err
 }

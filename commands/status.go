@@ -16,9 +16,8 @@ func newStatusCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show how the appliance is doing; exit code 8 when it is degraded",
-		Long: `Show how the appliance is doing, and what needs a person: a disk that runs full, a last copy in danger, offline daemons,
-broken routes, and archive jobs that are held or have failed within a day. These leave the exit code at 0; it is 8 when the
-appliance itself is degraded.`,
+		Long: `Show how the appliance is doing, and what needs a person: data at risk, held jobs, failing tasks, waiting fires and
+commands, and whatever is offline. These leave the exit code at 0; it is 8 when the appliance itself is degraded.`,
 		Example: `  signalbox status
   signalbox status --server https://signalbox.example.com --api-key-file admin.key --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -60,13 +59,13 @@ func (o *options) showStatus(s shape.Status) error {
 	}
 	var table [][]string
 	for _, c := range s.Attention {
-		table = append(table, []string{c.Title, dash(cut(text(c.Name), 40)), c.Next})
+		table = append(table, []string{c.Title, dash(cut(text(c.Name), 40)), dash(o.out.when(c.Since)), c.Next})
 	}
 	if s.MoreAttention {
-		table = append(table, []string{"and more", "-", "signalbox jobs list"})
+		table = append(table, []string{"and more", "-", "-", "signalbox failures list; signalbox jobs list"})
 	}
 	o.out.text("")
-	return o.out.table([]string{"NEEDS ATTENTION", "NAME", "NEXT"}, table)
+	return o.out.table([]string{"NEEDS ATTENTION", "NAME", "SINCE", "NEXT"}, table)
 }
 
 // roomFigures are the rooms and what their files take; "" of a server that does not tell it.

@@ -18,7 +18,7 @@ func TestStatusListsWhatNeedsAttention(t *testing.T) {
 	defer server.Close()
 	var out strings.Builder
 	code := Execute(t.Context(), []string{"status", "--server", server.URL}, Stdio{Out: &out, Err: &out}, Assets{})
-	want := regexp.MustCompile(`NEEDS ATTENTION.*\narchive daemon 3f2b is offline +nas +signalbox daemons show 3f2b\nand more`)
+	want := regexp.MustCompile(`NEEDS ATTENTION.*\narchive daemon 3f2b is offline +nas +- +signalbox daemons show 3f2b\nand more`)
 	if code != ExitOK || !want.MatchString(out.String()) {
 		t.Errorf("exit code %d:\n%s", code, &out)
 	}

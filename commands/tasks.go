@@ -18,7 +18,7 @@ func newTasksCommand(opts *options) *cobra.Command {
 		Example: "  signalbox tasks list --state failure",
 	}
 	cmd.AddCommand(newTasksListCommand(opts), newTasksShowCommand(opts), newTasksTreeCommand(opts),
-		newTasksRetryCommand(opts), newTasksCancelCommand(opts))
+		newTasksExplainCommand(opts), newTasksRetryCommand(opts), newTasksCancelCommand(opts))
 	return cmd
 }
 

@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"encoding/json"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -66,6 +67,7 @@ type Service struct {
 	index  index
 	start  time.Time
 	direct directSends
+	began  sync.Map // the time.Time of each trouble that lasts, by its name
 }
 
 // New makes a Service. Start must be called before the first Collect. upkeep runs retention.

@@ -42,7 +42,7 @@ func (s *Service) WatchTrouble(ctx context.Context, probes []Probe) error {
 	seen := make([]int, len(probes))
 	loop.Every(ctx, s.opts.Clock, probeEvery, probeEvery, func() {
 		for i, p := range probes {
-			text := p.Check()
+			text, _ := s.Look(p)
 			if text == "" {
 				seen[i] = 0
 				continue
@@ -53,6 +53,16 @@ func (s *Service) WatchTrouble(ctx context.Context, probes []Probe) error {
 		}
 	})
 	return nil
+}
+
+// Look runs a probe, and also returns when the trouble that it finds was first seen.
+func (s *Service) Look(p Probe) (trouble string, since time.Time) {
+	if trouble = p.Check(); trouble == "" {
+		s.began.Delete(p.Name)
+		return "", since
+	}
+	first, _ := s.began.LoadOrStore(p.Name, s.opts.Clock.Now())
+	return trouble, first.(time.Time)
 }
 
 // Trouble tells of a trouble of the appliance: through the outbox, or directly when the database takes no write.

@@ -5,7 +5,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
@@ -26,4 +28,19 @@ func (a *API) explainCommand(w http.ResponseWriter, c *call) error {
 			Next: shape.NextStep{What: e.Next.What, At: maybe(e.Next.At)}, Deliveries: each(e.Deliveries, showDelivery),
 			Timeline: each(e.Timeline, showTransition)})
 	})
+}
+
+func (a *API) explainTask(w http.ResponseWriter, c *call) error {
+	e, err := a.Records.ExplainTask(c.Context(), c.project.No, c.PathValue("engine"), c.PathValue("task_id"))
+	if err != nil {
+		return err
+	}
+	if c.mayHere("workers", false, agent.Viewer) != nil {
+		e.Candidates = nil
+	}
+	return reply(w, c, http.StatusOK, shape.TaskExplanation{Task: showTask(&e.Task), Summary: e.Summary, Sentences: texts(e.Sentences),
+		WaitingFor: optional.Of(e.WaitingFor), Advice: optional.Of(e.Advice), DueAt: maybe(e.DueAt),
+		Candidates: each(e.Candidates, func(c *task.Candidate) shape.TaskCandidate {
+			return shape.TaskCandidate{WorkerID: c.Worker.ID.String(), Worker: c.Worker.Name, Eligible: c.Eligible, Reason: c.Reason}
+		})})
 }

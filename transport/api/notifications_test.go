@@ -3,13 +3,10 @@ package api
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
@@ -185,16 +182,5 @@ func TestNotificationRoutes(t *testing.T) {
 	g.ok(http.StatusOK, "GET", "/projects/one/audit?action_prefix=notification.&limit=5", "", &rows)
 	if len(rows.Items) < 5 || rows.Items[0].Action != "notification.rule.deleted" {
 		t.Errorf("audit rows %+v", rows)
-	}
-}
-
-func TestConcernsAreNamedOnlyToReadersOfTheArchive(t *testing.T) {
-	t.Parallel()
-	list := []notify.Concern{notify.DaemonConcern(uuid.New(), "vault")}
-	for scope, named := range map[string]bool{"home:read": false, "archive:read": true} {
-		shown, err := json.Marshal(showConcerns(agent.Principal{Role: agent.Viewer, Scopes: []string{scope}}, list))
-		if err != nil || strings.Contains(string(shown), "vault") != named {
-			t.Errorf("%s: %s, %v", scope, shown, err)
-		}
 	}
 }

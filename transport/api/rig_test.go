@@ -23,6 +23,7 @@ import (
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/attention"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/optional"
@@ -115,7 +116,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 		schedule.Options{Clock: g.clock, TriggerEvery: 5 * time.Second})
 	g.api = New(Services{Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
 		Audit:    log.Bind(g.db),
-		Presence: &g.sessions, System: fixedStatus{}, Upkeep: g.db, Hub: g.hub, Rooms: g.buildRooms(log),
+		Presence: &g.sessions, System: fixedStatus{}, Attention: allIsWell{}, Upkeep: g.db, Hub: g.hub, Rooms: g.buildRooms(log),
 		Notifications: g.buildNotify(log)}, o)
 	mux := http.NewServeMux()
 	g.api.Routes(mux)
@@ -274,4 +275,10 @@ func mustPrefixes(t testing.TB, texts ...string) []netip.Prefix {
 		out = append(out, netip.MustParsePrefix(s))
 	}
 	return out
+}
+
+type allIsWell struct{}
+
+func (allIsWell) List(context.Context, attention.Query) (attention.List, error) {
+	return attention.List{}, nil
 }

@@ -22,6 +22,22 @@ func agentPage(after string) identity.AgentFilter {
 	return identity.AgentFilter{After: after, Limit: identity.MaxAgentPage}
 }
 
+func (a *API) getItem(w http.ResponseWriter, c *call) error {
+	id, err := c.pathID("id")
+	if err != nil {
+		return err
+	}
+	ctx, by, err := a.operator(c)
+	if err != nil {
+		return err
+	}
+	item, r, err := a.roomOfItem(ctx, by, id)
+	if err != nil {
+		return err
+	}
+	return reply(w, c, http.StatusOK, showItem(r.ID, &item))
+}
+
 func (a *API) explainItem(w http.ResponseWriter, c *call) error {
 	itemID, err := c.pathID("id")
 	if err != nil {

@@ -64,6 +64,8 @@ func saidRoutes() []route {
 					"the room; 409 in an archived room, and for another body under the request id"}},
 		{method: "GET", path: "/rooms/{id}/messages/stream", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).streamItems,
 			doc: doc{group: groupSaid, query: "`cursor`, `follow` (true); without `cursor`, `last`: begin with that many of the newest", answer: "200 NDJSON, see Streams"}},
+		{method: "GET", path: "/room-messages/{id}", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).getItem,
+			doc: doc{group: groupSaid, answer: "200 RoomItem"}},
 		{method: "GET", path: "/rooms/messages/{id}/explain", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).explainItem,
 			doc: doc{group: groupSaid, query: "`agent`: its id", answer: "200 `{item, agent, code, summary, sentences, queued: null | {sequence, kind, flag, at}, dropped_through, " +
 				"addressed: null | {value, rule, text}, deliveries: [{connection_id, generation, transport, outcome, at}], connections: [{connection_id, state, text}]}`. " +

@@ -58,6 +58,7 @@ type Records interface {
 	TaskNames(ctx context.Context, projectNo int64) ([]string, error)
 	ResolveTasks(ctx context.Context, projectNo int64, texts []string) ([]task.Ref, error)
 	GetTask(ctx context.Context, projectNo int64, engine, taskID string) (task.Task, error)
+	ExplainTask(ctx context.Context, projectNo int64, engine, taskID string) (task.Explanation, error)
 	TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (task.Tree, error)
 	BulkDeleteTasks(ctx context.Context, projectNo int64, d task.BulkDelete) (int, error)
 	ListWorkers(ctx context.Context, projectNo int64) ([]task.Worker, error)
@@ -145,8 +146,6 @@ type Status struct {
 	Rooms         int64    // archived ones too
 	MediaBytes    int64    // files of messages
 	Degraded      []string // reasons; empty is healthy
-	Attention     []notify.Concern
-	MoreAttention bool // than is listed
 }
 
 // Services are what the surface speaks to. All but Archive are needed.
@@ -164,6 +163,7 @@ type Services struct {
 	Presence      command.Presence
 	Refused       Refused
 	System        System
+	Attention     Attention
 	Upkeep        Upkeep
 	Backups       backup.Directory
 	Hub           *wake.Hub

@@ -6,29 +6,12 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/notify"
-	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
 
 func (a *API) whoami(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, shape.Who{Principal: c.who.ID, Kind: c.who.Kind, Name: c.who.Name,
 		Role: string(c.who.Role), Scopes: texts(c.who.Scopes), ProjectID: c.who.ProjectID})
-}
-
-// showConcerns tells a caller who may not read the archive no more than a notification would.
-func showConcerns(who agent.Principal, list []notify.Concern) []shape.Concern {
-	named := agent.Authorize(who, archiveResource, false, agent.Viewer, nil) == nil
-	return each(list, func(c *notify.Concern) shape.Concern {
-		out := shape.Concern{Trigger: string(c.Trigger), Title: c.Title, Next: c.Next}
-		if c.ID != uuid.Nil {
-			out.ID = &c.ID
-		}
-		if named {
-			out.Name = optional.Of(c.Label)
-		}
-		return out
-	})
 }
 
 func (a *API) status(w http.ResponseWriter, c *call) error {
@@ -44,11 +27,15 @@ func (a *API) status(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
+	concerns, err := a.concerns(c, "")
+	if err != nil {
+		return err
+	}
 	return reply(w, c, http.StatusOK, shape.Status{Version: s.Version, StartedAt: shape.Time(s.StartedAt), Epoch: a.opts.Epoch,
 		Store:    shape.StoreStatus{Path: s.StorePath, SizeBytes: s.StoreBytes, WALBytes: s.WALBytes, SchemaVersion: s.SchemaVersion},
 		Sessions: shape.SessionCounts{WS: s.WebSockets, LongPoll: s.LongPolls}, Agents: shape.AgentCounts{Online: agents.Online, Total: agents.Total},
 		Commands: shape.CommandCounts{Pending: open.Pending, Dispatched: open.Dispatched}, Rooms: a.roomsOf(s), Degraded: texts(s.Degraded),
-		Attention: showConcerns(c.who, s.Attention), MoreAttention: s.MoreAttention})
+		Attention: concerns.Items, MoreAttention: concerns.Truncated})
 }
 
 func (a *API) roomsOf(s Status) *shape.RoomCounts {

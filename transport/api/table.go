@@ -82,7 +82,11 @@ func systemRoutes() []route {
 			doc: doc{group: groupSystem, answer: "200 `{version, started_at, epoch, store: {path, size_bytes, wal_bytes, " +
 				"disk_bytes, disk_free_bytes, schema_version}, sessions: {ws, longpoll}, agents: {online, total}, commands: {pending, dispatched}, rooms: " +
 				"{agents: {connected, total}, rooms, attached: {transport: number}, detached, media_bytes}, degraded: [reasons], " +
-				"attention: [{trigger, id, name, title, next}], attention_truncated}`; `name` is null without `archive:read`"}},
+				"attention, attention_truncated}`; the last two are the answer of `GET /attention`"}},
+		{method: "GET", path: "/attention", where: anywhere, role: agent.Viewer, handle: (*API).listAttention,
+			doc: doc{group: groupSystem, query: "`project`: a slug, for only what concerns that project",
+				answer: "200 `{items: [{trigger, id, name, title, next, key, level, project, of, room_id, detail, count, since, last_at, " +
+					"until}], truncated}`: [what needs a person](attention.md), as far as the caller may read it"}},
 		{method: "GET", path: "/projects/{slug}/resolve", where: inProject, role: agent.Viewer, handle: (*API).resolve,
 			doc: doc{group: groupSystem, query: "`kind` agent, command, failure, schedule, fire or apikey; `prefix`: at least " +
 				"4 hex digits of the id, " +
@@ -251,6 +255,10 @@ func recordRoutes() []route {
 		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}/tree", resource: "tasks", role: agent.Viewer,
 			handle: (*API).taskTree,
 			doc:    doc{group: groupRecords, answer: "200 `{root_task_id, node_count, truncated, nodes}`, at most 500 nodes"}},
+		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}/explain", resource: "tasks", role: agent.Viewer,
+			handle: (*API).explainTask,
+			doc: doc{group: groupRecords, answer: "200 `{task, summary, sentences, waiting_for, advice, due_at, candidates: [{worker_id, " +
+				"worker, eligible, reason}]}`; no candidates without `workers:read`"}},
 		{method: "POST", path: "/projects/{slug}/tasks/bulk-delete", resource: "tasks", write: true, role: agent.Operator,
 			bulk:   true,
 			handle: (*API).bulkDelete,

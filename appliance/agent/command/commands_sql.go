@@ -111,6 +111,9 @@ func listCommands(tx store.Reader, projectNo int64, f Filter, page agent.Page) (
 	if f.Status != "" {
 		add(`c.status = ?`, string(f.Status))
 	}
+	if f.Status != "" && !f.Status.Terminal() { // open commands are few, and found without reading the history
+		add(`c.command_no IN (SELECT command_no FROM commands INDEXED BY commands_deadline WHERE status IN ('pending', 'dispatched'))`)
+	}
 	if f.AgentID != uuid.Nil {
 		add(`a.id = ?`, f.AgentID)
 	}

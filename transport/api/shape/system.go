@@ -72,6 +72,23 @@ type Concern struct {
 	Name    *string    `json:"name"`
 	Title   string     `json:"title"`
 	Next    string     `json:"next"`
+
+	Key     string     `json:"key"` // the same for as long as the cause lasts
+	Level   string     `json:"level"`
+	Project *string    `json:"project"` // slug
+	Of      *string    `json:"of"`      // what ID names
+	RoomID  *uuid.UUID `json:"room_id"`
+	Detail  *string    `json:"detail"`
+	Count   int64      `json:"count"`
+	Since   *Time      `json:"since"`
+	LastAt  *Time      `json:"last_at"`
+	Until   *Time      `json:"until"`
+}
+
+// Attention is what needs a person, the gravest first.
+type Attention struct {
+	Items     []Concern `json:"items"`
+	Truncated bool      `json:"truncated"`
 }
 
 // StoreStatus is the database's part of Status.

@@ -135,6 +135,25 @@ type TaskRelated struct {
 	Retries   []*TaskRetry `json:"retries"`
 }
 
+// TaskExplanation says where a task stands and why.
+type TaskExplanation struct {
+	Task       Task            `json:"task"`
+	Summary    string          `json:"summary"`
+	Sentences  []string        `json:"sentences"`
+	WaitingFor *string         `json:"waiting_for"`
+	Advice     *string         `json:"advice"`
+	DueAt      *Time           `json:"due_at"`
+	Candidates []TaskCandidate `json:"candidates"`
+}
+
+// TaskCandidate is a worker, and whether it may take a task.
+type TaskCandidate struct {
+	WorkerID string `json:"worker_id"`
+	Worker   string `json:"worker"`
+	Eligible bool   `json:"eligible"`
+	Reason   string `json:"reason"`
+}
+
 // TaskTree is the tasks that share a root.
 type TaskTree struct {
 	RootTaskID string     `json:"root_task_id"`

@@ -1,10 +1,12 @@
 package job
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/store"
@@ -57,16 +59,28 @@ func listJobs(tx store.Reader, f Filter, before int64, limit int) ([]Job, error)
 }
 
 // The states stand as numbers so that the partial indexes are used: 40 waiting, 60 manual, 91 failed.
-const sqlJobsStopped = `SELECT id, title, operation, state, wait_reason FROM archive_jobs WHERE job_no IN (
+const sqlJobsStopped = `SELECT id, title, operation, state, wait_reason, wait_detail, error, coalesce(ended_at,
+		(SELECT at FROM archive_timeline t WHERE t.job_no = j.job_no AND event = 'state' ORDER BY entry_no DESC LIMIT 1), created_at)
+	FROM archive_jobs j WHERE job_no IN (
 		SELECT job_no FROM archive_jobs WHERE state < 90 AND state IN (40, 60) AND (state = 60 OR wait_reason IN (?, ?))
 		UNION ALL SELECT job_no FROM archive_jobs WHERE state = 91 AND ended_by_person = 0 AND ended_at >= ?)
 	ORDER BY state = 91, job_no DESC LIMIT ?`
 
-// jobsStopped returns id, title, operation, state and wait of the jobs that Engine.Stops lists.
-func jobsStopped(tx store.Reader, since time.Time, limit int) ([]Job, error) {
-	return store.All(tx, func(row *store.Row) (j Job, err error) {
-		err = row.Scan(&j.ID, &j.Title, &j.Operation, &j.State, &j.Wait)
-		return j, err
+// selectStops returns what Engine.Stops lists.
+func selectStops(tx store.Reader, since time.Time, limit int) ([]Stop, error) {
+	return store.All(tx, func(row *store.Row) (Stop, error) {
+		var (
+			j       Job
+			at      time.Time
+			failure pb.ErrorDetail
+		)
+		if err := row.Scan(&j.ID, &j.Title, &j.Operation, &j.State, &j.Wait, &j.WaitDetail, &j.Error, &at); err != nil {
+			return Stop{}, err
+		}
+		_ = proto.Unmarshal(j.Error, &failure) // a job whose error cannot be read is listed all the same
+		s := j.stop()
+		s.Since, s.Why = at, cmp.Or(j.WaitDetail, failure.GetMessage())
+		return s, nil
 	}, sqlJobsStopped, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD), int32(pb.WaitReason_WAIT_REASON_COMMAND_UNACKED), since, limit)
 }
 

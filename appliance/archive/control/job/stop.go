@@ -14,7 +14,9 @@ type Stop struct {
 	ID        uuid.UUID
 	Title     string
 	Operation string
-	Held      bool // false: failed
+	Held      bool      // false: failed
+	Since     time.Time // only Stops sets this and Why
+	Why       string    // may be empty
 }
 
 func (j *Job) held() bool {
@@ -39,10 +41,7 @@ func (jt *jobTx) tellStop(was *Job) error {
 // Stops lists up to limit jobs: those that are held, then those that have failed since the time; newest first.
 func (e *Engine) Stops(ctx context.Context, since time.Time, limit int) (list []Stop, err error) {
 	err = e.st.View(ctx, func(tx store.Reader) error {
-		jobs, err := jobsStopped(tx, since, limit)
-		for i := range jobs {
-			list = append(list, jobs[i].stop())
-		}
+		list, err = selectStops(tx, since, limit)
 		return err
 	})
 	return list, err

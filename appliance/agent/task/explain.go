@@ -1,0 +1,233 @@
+package task
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"signalbox/appliance/optional"
+	"signalbox/appliance/rawjson"
+	"signalbox/store"
+)
+
+// What a task can wait for.
+const (
+	WaitsForNothing  = ""         // it has ended
+	WaitsForResult   = "result"   // it has started
+	WaitsForAgent    = "agent"    // the agent that told of it is gone, so no news can come
+	WaitsForWorker   = "worker"   // the worker that started it is gone
+	WaitsForETA      = "eta"      // it is not due yet
+	WaitsForConsumer = "consumer" // no worker is known to take from its queue
+	WaitsForRetry    = "retry"    // its engine will run it again
+	WaitsForBacklog  = "backlog"  // its workers are busy, or its queue holds other tasks
+	WaitsForUnknown  = "unknown"  // nothing that was reported says why
+)
+
+// maxCandidates bounds the workers of an explanation.
+const maxCandidates = 50
+
+// Candidate is a worker of the task's engine, and whether it may take the task.
+type Candidate struct {
+	Worker   Worker
+	Eligible bool
+	Reason   string
+}
+
+// Explanation says where a task stands. Signalbox does not see the broker, so it says no more than agents have reported.
+type Explanation struct {
+	Task       Task
+	Summary    string
+	Sentences  []string
+	WaitingFor string
+	Advice     string     // what a person can do; "" is nothing
+	DueAt      *time.Time // of WaitsForETA
+	Candidates []Candidate
+}
+
+// explanation has what is known of a task, and collects the sentences.
+type explanation struct {
+	Explanation
+	now     time.Time
+	queue   string // "" is not known
+	news    news
+	workers []Worker
+	depth   int64
+	moving  queueSet
+}
+
+// ExplainTask tells why a task has not ended, or how it did; NotFound when there is none.
+func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, taskID string) (Explanation, error) {
+	var e explanation
+	err := r.st.View(ctx, func(tx store.Reader) (err error) {
+		if e.Task, err = storedTask(tx, projectNo, engine, taskID); err != nil || Terminal(e.Task.State) {
+			return err
+		}
+		e.now, e.queue = tx.Now(), optional.Value(e.Task.Queue)
+		if e.news, err = selectNews(tx, e.Task.No); err != nil {
+			return err
+		}
+		if e.workers, err = listWorkers(tx, projectNo, maxListed); err != nil {
+			return err
+		}
+		if e.depth, err = selectDepth(tx, projectNo, e.Task.Engine, e.queue); err != nil {
+			return err
+		}
+		e.moving, err = queuesWithNamelessWorkers(tx, projectNo)
+		return err
+	})
+	if err != nil {
+		return Explanation{}, err
+	}
+	e.history()
+	switch e.Task.State {
+	case Success:
+		e.conclude(WaitsForNothing, "It succeeded%s.", atTime(e.Task.FinishedAt))
+	case Failure:
+		e.conclude(WaitsForNothing, "It failed%s.", atTime(e.Task.FinishedAt))
+	case Revoked:
+		e.conclude(WaitsForNothing, "It was cancelled or expired%s.", atTime(e.Task.FinishedAt))
+	case Started:
+		e.started()
+	default:
+		e.unstarted()
+	}
+	return e.Explanation, nil
+}
+
+func (e *explanation) say(format string, args ...any) {
+	e.Sentences = append(e.Sentences, fmt.Sprintf(format, args...))
+}
+
+func (e *explanation) conclude(waits, format string, args ...any) {
+	e.WaitingFor, e.Summary = waits, fmt.Sprintf(format, args...)
+	e.say("%s", e.Summary)
+}
+
+func (e *explanation) history() {
+	t := &e.Task
+	if t.ReceivedAt != nil {
+		e.say("It was received%s.", atTime(t.ReceivedAt))
+	}
+	switch {
+	case t.StartedAt != nil && t.WorkerName != nil:
+		e.say("Worker %s started it%s.", *t.WorkerName, atTime(t.StartedAt))
+	case t.StartedAt != nil:
+		e.say("It started%s.", atTime(t.StartedAt))
+	}
+	if t.RetryCount > 0 {
+		e.say("Retries by its engine so far: %d.", t.RetryCount)
+	}
+}
+
+func (e *explanation) started() {
+	var w Worker
+	if i := slices.IndexFunc(e.workers, func(w Worker) bool {
+		return w.Engine == e.Task.Engine && w.Name == optional.Value(e.Task.WorkerName)
+	}); i >= 0 {
+		w = e.workers[i]
+	}
+	const lookFirst = "Check the worker. Before you retry the task, make sure that it is not running and did not finish."
+	switch {
+	case w.State == "offline":
+		e.conclude(WaitsForWorker, "Its worker %s went offline%s without reporting an end.", w.Name, atTime(w.LastHeartbeat))
+		e.Advice = lookFirst
+	case !e.news.goneAt.IsZero():
+		e.agentGone()
+	case w.State == "unknown":
+		e.conclude(WaitsForWorker, "Its worker %s was last heard%s. The task may still run, or be lost.", w.Name, atTime(w.LastHeartbeat))
+		e.Advice = lookFirst
+	default:
+		e.conclude(WaitsForResult, "It has started, and no end has been reported yet.")
+	}
+}
+
+func (e *explanation) agentGone() {
+	e.conclude(WaitsForAgent, "Agent %s, which reported it, went away%s. What became of the task is not known.", e.news.agent, atTime(&e.news.goneAt))
+	e.Advice = "Start the worker or application that runs agent " + e.news.agent + ". It then sends the events that it has kept."
+}
+
+func (e *explanation) unstarted() {
+	c := consumersOf(e.workers, e.Task.Engine, e.queue)
+	e.candidates(c)
+	queue := "its queue"
+	if e.queue != "" {
+		queue = "queue " + e.queue
+	}
+	unserved := c.none() && !e.moving.has(e.Task.Engine, e.queue)
+	switch due := parseETA(e.news.eta); {
+	case due.After(e.now):
+		e.DueAt = &due
+		e.conclude(WaitsForETA, "It is not due yet: it is set to run%s.", atTime(&due))
+		if unserved {
+			e.say("So far no worker is known to take from %s.", queue)
+		}
+	case !e.news.goneAt.IsZero():
+		e.agentGone()
+	case unserved:
+		e.conclude(WaitsForConsumer, "No worker is known to take from %s.", queue)
+		e.say("Only workers that an agent reports are known.")
+		e.Advice = "Start a " + e.Task.Engine + " worker for " + queue + "."
+	case e.Task.State == Retry:
+		e.conclude(WaitsForRetry, "An attempt failed, and %s has scheduled another. The agent did not say for when.", e.Task.Engine)
+	case len(c.taking) > 0 && len(c.maybe) == 0 && !slices.ContainsFunc(c.taking, func(w Worker) bool { return !w.full() }):
+		e.conclude(WaitsForBacklog, "Every worker of %s was busy when it last reported.", queue)
+		e.Advice = "Wait, or add a worker for " + queue + "."
+	case e.depth > 1:
+		e.conclude(WaitsForBacklog, "It may be behind others: %s held %d tasks when it was last counted.", queue, e.depth)
+		e.Advice = "Wait, or add a worker for " + queue + "."
+	default:
+		e.conclude(WaitsForUnknown, "No start has been reported, and nothing that is known says why.")
+		e.say("A countdown or a rate limit may hold it back: most agents report neither.")
+		if e.Task.Engine == "celery" {
+			e.Advice = "If no task ever shows as started, set `worker_send_task_events = True` in the Celery app."
+		}
+	}
+}
+
+func (e *explanation) candidates(c consumers) {
+	add := func(w Worker, eligible bool, reason string) {
+		if len(e.Candidates) < maxCandidates {
+			e.Candidates = append(e.Candidates, Candidate{w, eligible, reason})
+		}
+	}
+	for _, w := range c.taking {
+		reason := "it takes from the queue"
+		if w.Concurrency != nil {
+			reason += fmt.Sprintf(", with %d of %d slots in use", w.ActiveTasks, *w.Concurrency)
+		}
+		add(w, true, reason)
+	}
+	for _, w := range c.maybe {
+		add(w, true, "it is online; whether it takes from the queue is not reported")
+	}
+	for _, w := range c.others {
+		add(w, false, "it takes only from "+cutChars(strings.Join(w.Queues, ", "), 200))
+	}
+	for _, w := range c.gone {
+		add(w, false, "it was last heard"+atTime(w.LastHeartbeat))
+	}
+}
+
+func (w *Worker) full() bool { return w.Concurrency != nil && w.ActiveTasks >= *w.Concurrency }
+
+// parseETA reads a time or POSIX seconds; anything else is the zero time.
+func parseETA(text string) time.Time {
+	const year9999 = 253402300799
+	if seconds, err := strconv.ParseFloat(text, 64); err == nil && seconds > 0 && seconds <= year9999 {
+		return time.Unix(int64(seconds), 0).UTC()
+	}
+	if t, err := rawjson.ParseTimeOrUTC(text); err == nil {
+		return t
+	}
+	return time.Time{}
+}
+
+func atTime(t *time.Time) string {
+	if t == nil {
+		return ""
+	}
+	return " at " + rawjson.FormatTime(*t)
+}

@@ -1,0 +1,49 @@
+package task
+
+import (
+	"time"
+
+	"signalbox/store"
+)
+
+func anyAgentOnline(tx store.Reader, projectNo int64) (online bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents WHERE project_no = ? AND revoked_at IS NULL AND state = 'online')`, projectNo).
+		Scan(&online)
+	return online, err
+}
+
+// queuesWithNamelessWorkers finds, in the newest events, the queues whose tasks run although no worker is named: some engines
+// never name one.
+func queuesWithNamelessWorkers(tx store.Reader, projectNo int64) (queueSet, error) {
+	return store.All(tx, func(row *store.Row) (rowKey, error) {
+		var engine, queue string
+		err := row.Scan(&engine, &queue)
+		return rowKey{engine, queue}, err
+	}, `SELECT DISTINCT t.engine, coalesce(t.queue, '') FROM
+		(SELECT task_no, kind FROM events WHERE project_no = ? AND occurred_at > ? ORDER BY occurred_at DESC LIMIT 500) e
+		CROSS JOIN tasks t ON t.task_no = e.task_no
+		WHERE e.kind IN ('task.started', 'task.succeeded', 'task.failed') AND t.worker_name IS NULL`, projectNo, tx.Now().Add(-workerSilence))
+}
+
+// news is the newest event of a task, and the agent that sent it.
+type news struct {
+	eta    string // as the event has it
+	agent  string
+	goneAt time.Time // when the agent went offline or was revoked; zero while it is there
+}
+
+// selectNews returns the zero value when retention has removed the task's events.
+func selectNews(tx store.Reader, taskNo int64) (n news, err error) {
+	err = tx.QueryRow(`SELECT CASE WHEN json_valid(e.payload) THEN CAST(coalesce(e.payload ->> 'eta', '') AS TEXT) ELSE '' END,
+		a.name, coalesce(a.offline_since, a.revoked_at)
+		FROM events e JOIN agents a ON a.agent_no = e.agent_no WHERE e.task_no = ? ORDER BY e.event_no DESC LIMIT 1`, taskNo).
+		Scan(&n.eta, &n.agent, &n.goneAt)
+	return n, store.NoRowIsZero(err)
+}
+
+// selectDepth is how many tasks the queue was last said to hold; 0 when nobody said.
+func selectDepth(tx store.Reader, projectNo int64, engine, queue string) (depth int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(pending_count, 0) FROM queues WHERE project_no = ? AND engine = ? AND name = ?`, projectNo, engine, queue).
+		Scan(&depth)
+	return depth, store.NoRowIsZero(err)
+}

@@ -1,0 +1,67 @@
+package task_test
+
+import (
+	"strings"
+	"testing"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/store"
+)
+
+func TestExplainTaskAndUnservedQueues(t *testing.T) {
+	t.Parallel()
+	var (
+		received = event("task.received", "t", 0, `{"queue":"mail"}`)
+		started  = event("task.started", "t", 0, `{"worker":"w"}`)
+		worker   = event("task.started", "other", 0, `{"worker":"w"}`)
+		due      = func(eta string) string { return event("task.received", "t", 0, `{"queue":"mail","eta":`+eta+`}`) }
+	)
+	const (
+		deep      = `UPDATE queues SET pending_count = 7`
+		agentGone = `UPDATE agents SET state = 'offline', offline_since = 1`
+	)
+	for name, c := range map[string]struct {
+		events, sql []string
+		waits, says string
+		unserved    bool
+	}{
+		"ended":         {[]string{event("task.failed", "t", 0, `{}`)}, nil, "", "It failed at", false},
+		"running":       {[]string{received, started}, nil, "result", "no end", false},
+		"worker left":   {[]string{started}, []string{`UPDATE workers SET state = 'offline'`}, "worker", "w went offline", false},
+		"worker silent": {[]string{started}, []string{`UPDATE workers SET state = 'unknown'`}, "worker", "may still run", false},
+		"agent gone":    {[]string{received}, []string{deep, agentGone}, "agent", "not known", false},
+		"eta":           {[]string{due(`"2999-01-01T00:00:00+00:00"`)}, nil, "eta", "2999-01-01", false},
+		"eta as number": {[]string{due(`32472144000.5`)}, nil, "eta", "2999-01-01", false},
+		"eta unusable":  {[]string{due(`1e300`), worker}, nil, "unknown", "nothing that is known", false},
+		"no worker":     {[]string{received}, []string{deep}, "consumer", "queue mail", true},
+		"other queues":  {[]string{received, worker}, []string{deep, `UPDATE workers SET queues = '["pdf"]'`}, "consumer", "queue mail", true},
+		"last worker gone": {[]string{received, worker}, []string{`UPDATE workers SET queues = '["mail"]', state = 'offline'`},
+			"consumer", "queue mail", true},
+		"nameless workers": {[]string{received, event("task.started", "other", 0, `{"queue":"mail"}`)}, []string{deep}, "backlog", "7 tasks", false},
+		"queues untold":    {[]string{received, worker}, []string{deep}, "backlog", "7 tasks", false},
+		"busy": {[]string{received, worker}, []string{`UPDATE workers SET queues = '["mail"]', concurrency = 2, active_tasks = 2`},
+			"backlog", "was busy", false},
+		"retry": {[]string{received, started, event("task.retried", "t", 0, `{}`)}, nil, "retry", "scheduled another", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := newIngestRig(t)
+			g.one(batch(t, c.events...))
+			for _, statement := range c.sql {
+				g.exec(statement)
+			}
+			e := must[task.Explanation](t)(g.records.ExplainTask(t.Context(), g.peer.ProjectNo, "celery", "t"))
+			if e.WaitingFor != c.waits || !strings.Contains(e.Summary, c.says) {
+				t.Errorf("waits for %q: %s", e.WaitingFor, e.Summary)
+			}
+			var queues []task.UnservedQueue
+			err := g.db.View(t.Context(), func(tx store.Reader) (err error) {
+				queues, err = task.UnservedQueues(tx, g.peer.ProjectNo)
+				return err
+			})
+			if err != nil || (len(queues) > 0) != c.unserved {
+				t.Errorf("unserved: %+v, %v", queues, err)
+			}
+		})
+	}
+}

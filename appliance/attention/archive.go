@@ -1,0 +1,84 @@
+package attention
+
+import (
+	"context"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/notify"
+)
+
+// Archive are the services of the archive plane.
+type Archive struct {
+	Daemons *registry.Registry
+	Routes  *route.Routes
+	Jobs    *job.Engine
+}
+
+// ofArchive tells a caller who may read the status but not the archive no more than a notification would.
+func (s *Service) ofArchive(ctx context.Context, q Query, l *List) error {
+	a, named := s.src.Archive, q.reads("archive", nil)
+	if a == nil || !named && !q.reads("home", nil) {
+		return nil
+	}
+	add := func(c Concern) {
+		if !named {
+			c.Name, c.Detail = "", ""
+		}
+		l.add(c)
+	}
+	for _, kind := range []archive.AlertKind{archive.AlertLastCopy, archive.AlertPurgeWaits} {
+		alerts, err := a.Daemons.Alerts(ctx, registry.AlertFilter{Kind: kind, Limit: maxConcerns + 1})
+		if err != nil {
+			return err
+		}
+		for _, alert := range alerts {
+			c := told(notify.AlertConcern(alert.JobID, string(kind), kind.Alarm()), AtRisk, alert.RaisedAt, alert.Detail)
+			c.Key = string(kind) + "-" + alert.JobID.String()
+			if kind == archive.AlertPurgeWaits {
+				c.Level = Held
+			}
+			add(c)
+		}
+	}
+	if err := a.machines(ctx, add); err != nil {
+		return err
+	}
+	stops, err := a.Jobs.Stops(ctx, s.src.Clock.Now().Add(-overFor), maxConcerns+1)
+	for _, stop := range stops {
+		c := told(notify.JobConcern(stop.ID, stop.Title, stop.Operation, stop.Held), Failing, stop.Since, stop.Why)
+		if stop.Held {
+			c.Level = Held
+		}
+		add(c)
+	}
+	return err
+}
+
+// machines finds the daemons and routes that do not work.
+func (a *Archive) machines(ctx context.Context, add func(Concern)) error {
+	daemons, err := a.Daemons.Daemons(ctx)
+	if err != nil {
+		return err
+	}
+	for _, d := range daemons {
+		c := told(notify.DaemonConcern(d.ID, d.Name), Waiting, d.OfflineAt, "")
+		switch {
+		case !d.Online:
+			add(c)
+		case d.Paused:
+			c.Kind, c.Level, c.Since = DaemonPaused, Held, d.EpochSince
+			c.Title, c.Detail = "archive daemon "+d.ID.String()[:8]+" gets no new jobs", "two databases answer to its id"
+			add(c)
+		}
+	}
+	routes, err := a.Routes.List(ctx, false)
+	for _, r := range routes {
+		if r.OutOfOrder() {
+			add(told(notify.RouteConcern(r.ID, r.Name), Failing, r.UpdatedAt, r.Error.GetMessage()))
+		}
+	}
+	return err
+}

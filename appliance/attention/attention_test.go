@@ -1,0 +1,149 @@
+package attention_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/config"
+	"signalbox/transport/agentclient"
+	"signalbox/transport/agentwire"
+	"signalbox/transport/api/shape"
+)
+
+const project = "/projects/default"
+
+// awaitTitles waits until these are the concerns, in this order.
+func awaitTitles(t *testing.T, s *appliancetest.Server, want ...string) (list shape.Attention) {
+	t.Helper()
+	var got []string
+	defer func() { t.Logf("listed: %q", got) }()
+	s.Eventually(strings.Join(want, "; "), func() bool {
+		list, got = shape.Attention{}, nil
+		s.Do("GET", "/attention", nil, 200, &list)
+		for _, c := range list.Items {
+			got = append(got, c.Title)
+		}
+		return slices.Equal(got, want)
+	})
+	return list
+}
+
+// fail connects the agent and reports a failure of each task.
+func fail(t *testing.T, s *appliancetest.Server, m *appliancetest.Minted, names ...string) *agentclient.WS {
+	t.Helper()
+	ws, err := agentclient.DialWS(t.Context(), m.Config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ws.Abort() })
+	var events []agentclient.Event
+	for _, name := range names {
+		events = append(events, agentclient.Event{ID: uuid.New(), Kind: "task.failed", Engine: "celery", TaskID: uuid.NewString(),
+			OccurredAt: s.Now(), Data: `{"exception":"KeyError","task_name":"` + name + `"}`})
+	}
+	if err := ws.Send(agentwire.TypeEventBatch, "ev_1", agentclient.AppendEventBatch(nil, events)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ws.Receive(); err != nil {
+		t.Fatal(err)
+	}
+	return ws
+}
+
+// triggersFor lists the triggers that a new key gets to see.
+func triggersFor(t *testing.T, s *appliancetest.Server, key map[string]any) (triggers []string) {
+	t.Helper()
+	var made struct{ Token string }
+	key["name"], key["role"] = uuid.NewString(), "viewer"
+	s.Do("POST", "/api-keys", key, 201, &made)
+	r, _ := http.NewRequestWithContext(t.Context(), "GET", s.URL()+"/api/v1/attention", nil)
+	r.Header.Set("Authorization", "Bearer "+made.Token)
+	answer, err := s.Client().Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	var list shape.Attention
+	if err := json.NewDecoder(answer.Body).Decode(&list); err != nil || list.Items == nil {
+		t.Fatal(answer.Status, err)
+	}
+	for _, c := range list.Items {
+		triggers = append(triggers, c.Trigger)
+	}
+	return triggers
+}
+
+func TestOneLineForEachCauseGravestFirst(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) {
+		c.Agent.OfflineAlertGrace, c.Agent.DiskFreeWarning = 0, 1<<40
+	}))
+	hook := httptest.NewServer(http.NotFoundHandler())
+	defer hook.Close()
+	var made struct{ ID string }
+	s.Do("POST", project+"/notifications/channels", map[string]any{"name": "ops", "kind": "webhook", "settings": map[string]any{"url": hook.URL}}, 201, &made)
+	s.Do("POST", project+"/notifications/rules", map[string]any{"name": "all", "trigger": "task_failed", "channels": []string{made.ID}}, 201, nil)
+	web, idle := s.Mint("web"), s.Mint("idle")
+	fail(t, s, web, "mail.send", "mail.send").Close()
+	for _, name := range []string{"nightly", "weekly"} {
+		s.Issue(idle, "cancel-task", map[string]any{"engine": "celery", "task_id": name})
+		s.Do("POST", project+"/schedules", map[string]any{"name": name, "engine": "rq", "kind": "cron", "expression": "0 0 29 2 *", "task_name": "t"}, 201, &made)
+		s.Do("POST", project+"/schedules/"+made.ID+"/trigger", "{}", 200, nil)
+	}
+	plaza := s.Room("plaza", s.RoomAgent("bot"), s.RoomAgent("bystander"))
+	if _, err := s.Say(plaza, "@bot status?"); err != nil {
+		t.Fatal(err)
+	}
+
+	titles := []string{"disk space runs out", "1 notification has not reached ops", "mail.send fails with KeyError", "bot is not listening in plaza",
+		"2 fires wait for an agent that runs rq", "2 commands wait for agent idle", "agent web is offline"}
+	list := awaitTitles(t, s, titles...)
+	var status shape.Status
+	s.Do("GET", "/status", nil, 200, &status)
+	for i, c := range list.Items {
+		if c.Since == nil || c.Key != status.Attention[i].Key || !reflect.DeepEqual(c.Since, status.Attention[i].Since) {
+			t.Errorf("%+v, and in the status %+v", c, status.Attention[i])
+		}
+	}
+
+	for scope, want := range map[string]string{"home": "system_trouble", "tasks": "task_failed", "agents": "agent_offline",
+		"schedules": "fire_buffered", "rooms": "room_agent_deaf", "notifications": "channel_failing"} {
+		if got := triggersFor(t, s, map[string]any{"scopes": []string{scope + ":read"}}); !slices.Equal(got, []string{want}) {
+			t.Errorf("%s:read sees %v", scope, got)
+		}
+	}
+	s.Do("POST", "/projects", map[string]any{"slug": "other", "name": "Other"}, 201, &made)
+	if got := triggersFor(t, s, map[string]any{"project_id": made.ID}); got != nil {
+		t.Errorf("a key of another project sees %v", got)
+	}
+
+	s.Do("POST", project+"/failures/"+list.Items[2].ID.String()+"/resolve", nil, 200, nil)
+	s.Revoke(idle)
+	s.Issue(web, "cancel-task", map[string]any{"engine": "celery", "task_id": "t"})
+	if c := awaitTitles(t, s, titles[0], titles[1], titles[3], titles[4], titles[6]).Items[4]; c.Level != "expiring" || c.Until == nil {
+		t.Errorf("an offline agent with a command: %+v", c)
+	}
+}
+
+func TestManyFailuresAreCutAndSaidToBe(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	var names []string
+	for i := range 25 {
+		names = append(names, fmt.Sprint("task", i))
+	}
+	fail(t, s, s.Mint("web"), names...)
+	var list shape.Attention
+	if s.Do("GET", "/attention?project=default", nil, 200, &list); len(list.Items) != 20 || !list.Truncated {
+		t.Errorf("%d concerns, truncated %t", len(list.Items), list.Truncated)
+	}
+}

@@ -1,0 +1,180 @@
+package attention
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+const (
+	// maxFailures is how many failure groups of one project get a line each.
+	maxFailures = 20
+	// maxFires is where the count of waiting fires stops.
+	maxFires = 1000
+)
+
+// survey is one look at one project.
+type survey struct {
+	*Service
+	tx      store.Reader
+	project agent.Project
+	query   Query
+	list    *List
+}
+
+func (s *Service) ofProjects(ctx context.Context, q Query, l *List) error {
+	projects, err := s.src.Directory.ListProjects(ctx, false)
+	if err != nil {
+		return err
+	}
+	return s.src.Store.View(ctx, func(tx store.Reader) error {
+		for _, p := range projects {
+			if q.Project != "" && q.Project != p.Slug {
+				continue
+			}
+			v := survey{s, tx, p, q, l}
+			for _, part := range []struct {
+				resource string
+				find     func() error
+			}{{"failures", v.failures}, {"agents", v.agents}, {"schedules", v.fires}, {"schedules", v.schedules},
+				{"queues", v.queues}, {"notifications", v.channels}} {
+				if !q.reads(part.resource, &p.ID) {
+					continue
+				}
+				if err := part.find(); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+}
+
+func (v survey) add(c Concern) {
+	c.Project = v.project.Slug
+	c.Next += " --project " + v.project.Slug
+	v.list.add(c)
+}
+
+func (v survey) failures() error {
+	groups, err := selectOpenFailures(v.tx, v.project.No, maxFailures+1)
+	if len(groups) > maxFailures {
+		groups, v.list.More = groups[:maxFailures], true
+	}
+	for _, g := range groups {
+		c := Concern{Kind: notify.TaskFailed, Level: Failing, Of: "failure", ID: g.id, Name: g.task, Title: g.task + " fails",
+			Detail: counted(g.failures, "failure", "failures"), Next: "signalbox failures show " + g.id.String(), Count: g.failures,
+			Since: g.firstAt, LastAt: g.lastAt}
+		if g.class != "" {
+			c.Title += " with " + g.class
+		}
+		if g.frame != "" {
+			c.Detail += " at " + g.frame
+		}
+		if g.reopened > 0 {
+			c.Since = g.stateAt
+			c.Detail += ", came back " + counted(g.reopened, "time", "times")
+		}
+		v.add(c)
+	}
+	return err
+}
+
+// agents makes one line of an agent and the commands that wait for it: they have one cause.
+func (v survey) agents() error {
+	agents, err := selectAwaitedAgents(v.tx, v.project.No)
+	now := v.tx.Now()
+	for _, a := range agents {
+		// After a start, agents get the whole grace to come back.
+		offline := a.state == agent.Offline && min(now.Sub(a.offlineAt), now.Sub(v.start)) >= v.src.OfflineGrace
+		awaited := a.commands > 0 && (a.state != agent.Online || now.Sub(a.issuedAt) >= patience) && v.query.reads("commands", &v.project.ID)
+		c := Concern{Key: "agent-" + a.id.String(), Name: a.name, Level: Waiting, Count: 1}
+		waiting := counted(a.commands, "command waits", "commands wait")
+		if awaited {
+			c.Level, c.Count, c.Until, c.Detail = Expiring, a.commands, a.timeoutAt, waiting+" for it"
+		}
+		switch {
+		case offline:
+			c.Kind, c.Of, c.ID, c.Since = notify.AgentOffline, "agent", a.id, a.offlineAt
+			c.Title, c.Next = "agent "+a.name+" is offline", "signalbox agents show "+a.id.String()
+		case awaited:
+			c.Kind, c.Of, c.ID, c.Since = CommandWaiting, "command", a.oldest, a.issuedAt
+			c.Title, c.Next = waiting+" for agent "+a.name, "signalbox commands explain "+a.oldest.String()
+			c.Detail = "the agent is " + string(a.state)
+			if a.state == agent.Unknown {
+				c.Detail = "the agent has never connected"
+			}
+		default:
+			continue
+		}
+		v.add(c)
+	}
+	return err
+}
+
+// fires makes one line for each engine, since any agent of that engine ends the wait.
+func (v survey) fires() error {
+	for engine := ""; ; {
+		f, found, err := selectWaitingFires(v.tx, v.project.No, engine, maxFires+1)
+		if err != nil || !found {
+			return err
+		}
+		engine = f.engine
+		if f.held { // the server has just started, and agents are on their way back
+			continue
+		}
+		waiting := counted(f.fires, "fire waits", "fires wait")
+		if f.fires > maxFires {
+			waiting = fmt.Sprintf("more than %d fires wait", maxFires)
+		}
+		detail := "schedule " + f.schedule
+		if f.schedules > 1 {
+			detail += " and " + counted(f.schedules-1, "other", "others")
+		}
+		v.add(Concern{Key: "fires-" + uuid.NewSHA1(v.project.ID, []byte(engine)).String(), Kind: notify.FireBuffered, Level: Expiring,
+			Of: "fire", ID: f.oldest, Name: f.schedule, Title: waiting + " for an agent that runs " + engine, Detail: detail,
+			Next: "signalbox fires explain " + f.oldest.String(), Count: f.fires, Since: f.since, Until: f.until})
+	}
+}
+
+func (v survey) schedules() error {
+	broken, err := selectBrokenSchedules(v.tx, v.project.No, maxConcerns+1)
+	for _, s := range broken {
+		v.add(Concern{Kind: notify.CircuitBreaker, Level: Held, Of: "schedule", ID: s.id, Name: s.name,
+			Title: "schedule " + s.name + " was turned off", Detail: s.reason,
+			Next: "signalbox schedules explain " + s.id.String(), Count: 1, Since: s.since})
+	}
+	return err
+}
+
+func (v survey) queues() error {
+	queues, err := task.UnservedQueues(v.tx, v.project.No)
+	queues = slices.DeleteFunc(queues, func(q task.UnservedQueue) bool { return v.tx.Now().Sub(q.LastSeenAt) > overFor })
+	for _, q := range queues {
+		c := Concern{Kind: QueueUnserved, Level: Waiting, Of: "queue", ID: q.ID, Name: q.Name,
+			Title: "no worker is known to take from queue " + q.Name, Detail: "its last worker is gone", Next: "signalbox workers",
+			Count: 1, Since: q.Since}
+		if q.PendingCount != nil {
+			c.Count, c.Detail = *q.PendingCount, counted(*q.PendingCount, "task waits", "tasks wait")+" in it"
+		}
+		v.add(c)
+	}
+	return err
+}
+
+func (v survey) channels() error {
+	channels, err := selectUndelivered(v.tx, v.project.No, v.tx.Now().Add(-overFor))
+	for _, c := range channels {
+		v.add(Concern{Key: "channel-" + c.id.String(), Kind: ChannelFailing, Level: Failing, Of: "notification", ID: c.oldest, Name: c.name,
+			Title: counted(c.notifications, "notification has", "notifications have") + " not reached " + c.name, Detail: c.lastError,
+			Next: "signalbox notifications show " + c.oldest.String(), Count: c.notifications, Since: c.since})
+	}
+	return err
+}

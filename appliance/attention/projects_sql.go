@@ -1,0 +1,117 @@
+package attention
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+type openFailure struct {
+	id                       uuid.UUID
+	task, class, frame       string
+	failures, reopened       int64
+	firstAt, lastAt, stateAt time.Time
+}
+
+const sqlOpenFailures = `SELECT id, task_name, exception_class, coalesce(frames ->> 0, ''), failures, reopened, first_seen_at, last_seen_at,
+state_at FROM failure_groups WHERE project_no = ? AND state = 'open' ORDER BY state_at DESC LIMIT ?`
+
+// selectOpenFailures returns the groups that were opened last.
+func selectOpenFailures(tx store.Reader, projectNo int64, limit int) ([]openFailure, error) {
+	return store.All(tx, func(row *store.Row) (g openFailure, err error) {
+		err = row.Scan(&g.id, &g.task, &g.class, &g.frame, &g.failures, &g.reopened, &g.firstAt, &g.lastAt, &g.stateAt)
+		return g, err
+	}, sqlOpenFailures, projectNo, limit)
+}
+
+// awaitedAgent is an agent with its pending commands, and the oldest of them.
+type awaitedAgent struct {
+	id, oldest                     uuid.UUID
+	name                           string
+	state                          agent.State
+	commands                       int64
+	offlineAt, issuedAt, timeoutAt time.Time
+}
+
+// Beside a single min(), SQLite takes bare columns from the row that has the minimum.
+const sqlAwaitedAgents = `SELECT a.id, a.name, a.state, a.offline_since, count(c.command_no), min(c.issued_at), c.id, c.timeout_at
+FROM agents a LEFT JOIN commands c INDEXED BY commands_open
+ON c.agent_no = a.agent_no AND c.status IN ('pending', 'dispatched') AND c.status <> 'dispatched'
+WHERE a.project_no = ? AND a.revoked_at IS NULL GROUP BY a.name HAVING a.state = 'offline' OR count(c.command_no) > 0`
+
+// selectAwaitedAgents returns the agents that are offline or have pending commands.
+func selectAwaitedAgents(tx store.Reader, projectNo int64) ([]awaitedAgent, error) {
+	return store.All(tx, func(row *store.Row) (a awaitedAgent, err error) {
+		err = row.Scan(&a.id, &a.name, &a.state, &a.offlineAt, &a.commands, &a.issuedAt, &a.oldest, &a.timeoutAt)
+		return a, err
+	}, sqlAwaitedAgents, projectNo)
+}
+
+// waitingFires are the buffered fires of one engine, and the oldest of them.
+type waitingFires struct {
+	engine, schedule string
+	oldest           uuid.UUID
+	held             bool
+	fires, schedules int64
+	since, until     time.Time
+}
+
+const (
+	sqlOldestFire = `SELECT p.engine, s.name, f.fire_id, p.held, p.enqueued_at, p.expires_at FROM pending_fires p
+CROSS JOIN fires f ON f.fire_no = p.fire_no CROSS JOIN schedules s ON s.schedule_no = p.schedule_no
+WHERE p.project_no = ? AND p.engine > ? AND s.deleted_at IS NULL ORDER BY p.engine, p.scheduled_for LIMIT 1`
+	sqlCountFires = `SELECT count(*), count(DISTINCT schedule_no) FROM
+(SELECT schedule_no FROM pending_fires WHERE project_no = ? AND engine = ? LIMIT ?)`
+)
+
+// selectWaitingFires counts up to limit fires of the first engine after the one named.
+func selectWaitingFires(tx store.Reader, projectNo int64, after string, limit int) (f waitingFires, found bool, err error) {
+	found, err = store.Found(tx.QueryRow(sqlOldestFire, projectNo, after).Scan(&f.engine, &f.schedule, &f.oldest, &f.held, &f.since, &f.until))
+	if found {
+		err = tx.QueryRow(sqlCountFires, projectNo, f.engine, limit).Scan(&f.fires, &f.schedules)
+	}
+	return f, found, err
+}
+
+type brokenSchedule struct {
+	id           uuid.UUID
+	name, reason string
+	since        time.Time
+}
+
+const sqlBrokenSchedules = `SELECT id, name, disabled_reason, updated_at FROM schedules INDEXED BY schedules_broken
+WHERE project_no = ? AND disabled_reason IS NOT NULL AND deleted_at IS NULL AND is_enabled = 0 LIMIT ?`
+
+// selectBrokenSchedules returns schedules that the server has turned off.
+func selectBrokenSchedules(tx store.Reader, projectNo int64, limit int) ([]brokenSchedule, error) {
+	return store.All(tx, func(row *store.Row) (s brokenSchedule, err error) {
+		err = row.Scan(&s.id, &s.name, &s.reason, &s.since)
+		return s, err
+	}, sqlBrokenSchedules, projectNo, limit)
+}
+
+// undelivered are the notifications that a channel has not taken, and the oldest of them.
+type undelivered struct {
+	id, oldest      uuid.UUID
+	name, lastError string
+	notifications   int64
+	since           time.Time
+}
+
+// A test is left out: whoever sent it has seen how it went.
+const sqlUndelivered = `SELECT c.id, c.name, count(*), min(n.created_at), n.id, coalesce(n.last_error, '')
+FROM notification_channels c CROSS JOIN notifications n ON n.notification_no IN (
+	SELECT notification_no FROM notifications WHERE channel_no = c.channel_no AND state = 'pending' AND (attempts > 0 OR c.failures > 0)
+	UNION ALL SELECT notification_no FROM notifications WHERE channel_no = c.channel_no AND state = 'dead' AND ended_at >= ?)
+WHERE c.project_no = ? AND c.is_enabled AND n.trigger <> 'test' GROUP BY c.name`
+
+// selectUndelivered finds, by channel, notifications that wait after a failure or were given up since the time.
+func selectUndelivered(tx store.Reader, projectNo int64, since time.Time) ([]undelivered, error) {
+	return store.All(tx, func(row *store.Row) (c undelivered, err error) {
+		err = row.Scan(&c.id, &c.name, &c.notifications, &c.since, &c.oldest, &c.lastError)
+		return c, err
+	}, sqlUndelivered, since, projectNo)
+}

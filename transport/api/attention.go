@@ -1,0 +1,56 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/attention"
+	"signalbox/appliance/optional"
+	"signalbox/appliance/room"
+	"signalbox/transport/api/shape"
+)
+
+// Attention lists what needs a person; *attention.Service does.
+type Attention interface {
+	List(ctx context.Context, q attention.Query) (attention.List, error)
+}
+
+func (a *API) listAttention(w http.ResponseWriter, c *call) error {
+	q := c.query()
+	project := q.text("project", maxPrefix)
+	if err := q.err(); err != nil {
+		return err
+	}
+	out, err := a.concerns(c, project)
+	if err != nil {
+		return err
+	}
+	return reply(w, c, http.StatusOK, out)
+}
+
+// concerns are those that the caller may know of: of one project, or with "" all.
+func (a *API) concerns(c *call, project string) (shape.Attention, error) {
+	q := attention.Query{Who: c.who, Project: project}
+	switch reads := agent.Authorize(c.who, roomsResource, false, agent.Viewer, nil) == nil; {
+	case c.who.Kind == agent.KindPerson, reads && c.who.PersonID != uuid.Nil:
+		p, err := a.Rooms.Identity.Person(c.Context(), c.who.PersonID)
+		if err != nil {
+			return shape.Attention{}, err
+		}
+		q.InRooms = new(p.Actor())
+	case reads: // not the operator person, whose first use is a write: the status must answer while writes fail
+		q.InRooms = &room.Actor{Admin: true}
+	}
+	list, err := a.Attention.List(c.Context(), q)
+	return shape.Attention{Items: each(list.Concerns, showConcern), Truncated: list.More}, err
+}
+
+func showConcern(c *attention.Concern) shape.Concern {
+	return shape.Concern{Trigger: string(c.Kind), ID: optional.Of(c.ID), Name: optional.Of(c.Name), Title: c.Title, Next: c.Next,
+		Key: c.Key, Level: c.Level.String(), Project: optional.Of(c.Project), Of: optional.Of(c.Of), RoomID: optional.Of(c.RoomID),
+		Detail: optional.Of(c.Detail), Count: c.Count, Since: maybe(optional.Of(c.Since)), LastAt: maybe(optional.Of(c.LastAt)),
+		Until: maybe(optional.Of(c.Until))}
+}
