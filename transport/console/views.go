@@ -22,6 +22,7 @@ func (c *Console) parseViews() *template.Template {
 		"millis":    millis,
 		"number":    number,
 		"plain":     plain,
+		"prose":     prose,
 		"query":     query,
 		"seconds":   seconds,
 		"sentence":  sentence,

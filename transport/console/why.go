@@ -1,0 +1,191 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"signalbox/transport/api/shape"
+)
+
+// why is what the partial "why" shows: the server's explanation of a command, fire, schedule, task, job or message.
+type why struct {
+	Summary    string
+	Tone       string
+	Next       shape.NextStep // if nobody acts
+	Advice     string         // what would end the wait
+	Command    string         // to copy, for the advice
+	Actions    []action
+	Candidates []whyCandidate
+	Story      []string
+	Attempts   []whyAttempt
+}
+
+// whyCandidate is somebody who might take the thing.
+type whyCandidate struct {
+	Name, URL, Reason string
+	Eligible          bool
+}
+
+// whyAttempt is one hand-over.
+type whyAttempt struct {
+	To, Outcome, Reason string
+	At                  shape.Time
+}
+
+func newWhy(tone, summary string, sentences []string, next shape.NextStep) *why {
+	if strings.HasPrefix(next.What, "nothing") {
+		next = shape.NextStep{}
+	}
+	return &why{Tone: tone, Summary: summary, Next: next,
+		Story: slices.DeleteFunc(slices.Clone(sentences), func(s string) bool { return s == summary })}
+}
+
+// Icon goes with the tone.
+func (w *why) Icon() string {
+	return cmp.Or(map[string]string{"good": "circle-check", "bad": "triangle-alert", "waits": "hourglass"}[w.Tone], "info")
+}
+
+func (w *why) offer(label, url string) {
+	w.Actions = append(w.Actions, action{Label: label, URL: url, Link: true})
+}
+
+// whyCommand takes the name of the command's agent, or "".
+func (v *visit) whyCommand(e shape.CommandExplanation, agentName string) *why {
+	c := e.Command
+	w := newWhy(tone(c.Status), e.Summary, e.Sentences, e.Next)
+	if c.IssuedBy != nil && c.IssuedByName != nil && len(w.Story) > 0 {
+		w.Story[0] = strings.Replace(w.Story[0], "by "+*c.IssuedBy, "by "+*c.IssuedByName, 1)
+	}
+	switch waits := plain(e.WaitingFor); {
+	case waits == "agent" && len(e.Candidates) == 0 && agentName != "":
+		w.Advice = "Start the worker with the environment file of agent " + agentName + ". With Celery, for example:"
+		w.Command = "source" + strings.TrimPrefix(cli("./"+agentName+".env"), "signalbox") + " && celery -A tasks worker"
+	case waits == "engine", waits == "retry_contract":
+		w.Advice = "Connect a worker of this engine with a current agent package, or cancel the command and send it to another agent."
+	}
+	if w.Advice != "" {
+		w.offer("View agent", v.projectURL("agents", c.AgentID))
+	}
+	for _, s := range e.Candidates {
+		w.Candidates = append(w.Candidates, whyCandidate{Name: sessionLabel(s.WorkerID, s.SessionID), Reason: s.Reason, Eligible: s.Eligible})
+	}
+	for _, d := range e.Deliveries {
+		w.Attempts = append(w.Attempts, whyAttempt{sessionLabel(d.WorkerID, d.SessionID), d.Outcome, plain(d.Reason), d.ClaimedAt})
+	}
+	return w
+}
+
+func sessionLabel(worker *string, session string) string {
+	return cmp.Or(plain(worker), "Session "+short(session))
+}
+
+// whyFire takes the fire's state as the page words it.
+func (v *visit) whyFire(e shape.FireExplanation, state string) *why {
+	w := newWhy(tone(state), e.Summary, e.Sentences, e.Next)
+	for _, c := range e.Candidates {
+		w.Candidates = append(w.Candidates, whyCandidate{c.Name, v.projectURL("agents", c.AgentID), c.Reason, c.Eligible})
+	}
+	if plain(e.WaitingFor) == "agent" && !slices.ContainsFunc(e.Candidates, func(c shape.FireCandidate) bool { return c.Eligible }) {
+		w.Advice = "Start a " + e.Fire.Engine + " worker that is connected to this project."
+		w.offer("View agents", v.projectURL("agents"))
+		if v.may(http.MethodPost, v.api("agents")) {
+			w.Actions = append(w.Actions, action{Label: "Connect a worker…", URL: v.projectURL("agents", "new")})
+		}
+	}
+	return w
+}
+
+func (v *visit) whySchedule(slug, id string) (*why, error) {
+	var e shape.ScheduleExplanation
+	if err := v.get(path("projects", slug, "schedules", id, "explain"), &e); err != nil {
+		return nil, err
+	}
+	w := newWhy("", e.Summary, e.Sentences, e.Next)
+	if e.Buffered > 0 {
+		w.Tone, w.Advice = "waits", "Start a worker for the schedule's engine."
+		w.offer("View "+count(e.Buffered, "waiting run"), query(v.url("p", slug, "fires"), "status", "buffered", "schedule_id", id))
+		w.offer("View agents", v.url("p", slug, "agents"))
+	}
+	return w, nil
+}
+
+func (v *visit) whyTask(slug, engine, taskID string) (*why, error) {
+	var e shape.TaskExplanation
+	if err := v.get(path("projects", slug, "tasks", engine, taskID, "explain"), &e); err != nil {
+		return nil, err
+	}
+	w := newWhy(tone(e.Task.State), e.Summary, e.Sentences, shape.NextStep{})
+	w.Advice = plain(e.Advice)
+	switch plain(e.WaitingFor) {
+	case "eta":
+		w.Next = shape.NextStep{What: "it is due", At: e.DueAt}
+	case "agent":
+		w.Tone = "waits"
+		w.offer("View agents", v.url("p", slug, "agents"))
+	case "worker", "consumer", "backlog":
+		w.Tone = "waits"
+		w.offer("View workers", v.url("p", slug, "workers"))
+	}
+	for _, c := range e.Candidates {
+		w.Candidates = append(w.Candidates, whyCandidate{c.Worker, v.url("p", slug, "workers", c.WorkerID), c.Reason, c.Eligible})
+	}
+	return w, nil
+}
+
+func (v *visit) whyJob(id string) (*why, error) {
+	var e shape.JobExplanation
+	if err := v.get(path("jobs", id, "explain"), &e); err != nil {
+		return nil, err
+	}
+	w := newWhy("", e.Summary, e.Sentences, shape.NextStep{})
+	if !strings.HasPrefix(e.NextAction, "Nothing") {
+		w.Advice = e.NextAction
+	}
+	for _, c := range e.Commands {
+		for _, d := range c.Deliveries {
+			to := c.Daemon + ": " + strings.ToLower(words(cmp.Or(plain(c.Step), c.Kind)))
+			w.Attempts = append(w.Attempts, whyAttempt{to, d.Outcome, plain(d.Reason), d.ClaimedAt})
+		}
+	}
+	const newest = 20
+	w.Attempts = w.Attempts[max(0, len(w.Attempts)-newest):]
+	return w, nil
+}
+
+func (v *visit) whyMessage(e shape.ItemExplanation) *why {
+	w := newWhy(tone(messageFate(e.Code)), e.Summary, e.Sentences, shape.NextStep{})
+	switch e.Code {
+	case "offline":
+		w.Advice = "Start " + e.Agent.Name + ". If it does not pick the message up, send it again."
+	case "not_covered":
+		w.Advice = "Have " + e.Agent.Name + " connect to this room, then send the message again."
+	case "dropped", "not_kept", "gap", "joined_late":
+		w.Advice = "If " + e.Agent.Name + " has not answered, send the message again."
+	}
+	if w.Advice != "" {
+		w.offer("View agent", v.url("room-agents", e.Agent.ID))
+	}
+	for _, d := range e.Deliveries {
+		w.Attempts = append(w.Attempts, whyAttempt{To: "Connection " + short(d.ConnectionID), Outcome: d.Outcome, At: d.At})
+	}
+	return w
+}
+
+// messageFate is the state for a code of an explanation.
+func messageFate(code string) string {
+	switch code {
+	case "delivered":
+		return "heard"
+	case "waiting", "offline":
+		return "waiting"
+	case "not_covered", "gap":
+		return "missed"
+	case "own_post":
+		return "sender"
+	case "dropped", "not_kept", "passed":
+		return "unknown"
+	}
+	return "not sent"
+}
