@@ -10,6 +10,7 @@ import (
 func routes() []route {
 	return slices.Concat(
 		shellRoutes(),
+		searchRoutes(),
 		savedViewRoutes(),
 		nowRoutes(),
 		[]route{

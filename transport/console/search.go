@@ -1,0 +1,255 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+const (
+	maxSearch        = 200 // characters
+	hitsOfKind       = 6
+	searchedProjects = 20 // for an id; names are looked for in the present project alone
+)
+
+var (
+	idStart        = regexp.MustCompile(`^[[:xdigit:]]{4}[[:xdigit:]-]{0,32}$`)
+	messageInRoom  = regexp.MustCompile(`^(.+)[:#](\d+)$`)
+	taskWithEngine = regexp.MustCompile(`^([\w.-]+):(\S+)$`)
+)
+
+func searchRoutes() []route { return []route{show("/search", searchPage)} }
+
+type searchHit struct {
+	link
+	Kind string
+	rank int // see search.rank
+}
+
+// search collects what a text may mean, among the things that the visitor may see.
+type search struct {
+	v   *visit
+	err error
+
+	Text, Action string
+	Hits         []searchHit
+	InTasks      string // URL of the tasks that match
+}
+
+func searchPage(v *visit) (*page, error) {
+	if p, ok := v.projectNamed(v.value("project")); ok {
+		v.project = p
+	}
+	// Terminals and tables cut ids short, and people paste them as they are.
+	s := &search{v: v, Action: v.here(), Text: strings.TrimRight(clip(maxSearch, v.value("q")), "….")}
+	p := &page{View: "search", Data: s, Title: "Search", Lead: "Find anything by its name or id."}
+	s.pages()
+	if s.Text == "" {
+		return p, nil
+	}
+	s.names()
+	s.message()
+	s.ids()
+	slices.SortStableFunc(s.Hits, func(a, b searchHit) int { return b.rank - a.rank })
+	if v.may(http.MethodGet, v.api("tasks")) {
+		s.InTasks = query(v.projectURL("tasks"), "search", s.Text)
+	}
+	p.Lead = count(len(s.Hits), "result") + " for “" + s.Text + "”."
+	return p, s.err
+}
+
+const (
+	matchInside = iota + 1
+	matchStart
+	matchWhole
+)
+
+// rank says how well the best of the names matches; 0 is not at all.
+func (s *search) rank(names ...string) (rank int) {
+	text := strings.ToLower(s.Text)
+	for _, name := range names {
+		switch name = strings.ToLower(name); {
+		case name == text:
+			return matchWhole
+		case strings.HasPrefix(name, text):
+			rank = matchStart
+		case strings.Contains(name, text):
+			rank = max(rank, matchInside)
+		}
+	}
+	return rank
+}
+
+func (s *search) add(rank int, kind, icon, label, url string) {
+	if rank > 0 && !slices.ContainsFunc(s.Hits, func(h searchHit) bool { return h.URL == url }) {
+		s.Hits = append(s.Hits, searchHit{link{Label: label, URL: url, Icon: icon}, kind, rank})
+	}
+}
+
+// get leaves out as it is when the visitor may not ask, or the text can be nothing of that kind.
+func (s *search) get(path string, out any) {
+	if s.err != nil || !s.v.may(http.MethodGet, path) {
+		return
+	}
+	if err := s.v.getIfAllowed(path, out); !fault.Is(err, fault.Invalid) {
+		s.err = err
+	}
+}
+
+func (s *search) pages() {
+	nav := s.v.navigation()
+	for _, view := range nav.Views {
+		s.add(s.rank(view.Label), "Saved view", view.Icon, view.Label, view.URL)
+	}
+	links := []link{}
+	for _, section := range nav.Sections {
+		links = append(links, section.Links...)
+	}
+	for _, l := range append(links, link{Label: "Projects", URL: s.v.url("projects"), Icon: "folder"},
+		link{Label: "Account", URL: s.v.url("account"), Icon: "shield-check"},
+		link{Label: "Sessions", URL: s.v.url("sessions"), Icon: "monitor-smartphone"}) {
+		s.add(s.rank(l.Label), "Page", l.Icon, l.Label, l.URL)
+	}
+	for _, p := range s.v.projects {
+		s.add(s.rank(p.Name, p.Slug), "Project", "folder", p.Name, s.v.url("p", p.Slug, "tasks"))
+	}
+}
+
+// searchRow has the fields by which the rows of the API's lists are known.
+type searchRow struct {
+	ID, Name, Title, Email string
+	TaskName               string `json:"task_name"`
+	ExceptionClass         string `json:"exception_class"`
+}
+
+// searchRows reads an array, a page or the series of a trend.
+type searchRows []searchRow
+
+func (rows *searchRows) UnmarshalJSON(text []byte) error {
+	if text[0] == '[' {
+		return json.Unmarshal(text, (*[]searchRow)(rows))
+	}
+	var p struct{ Items, Series []searchRow }
+	err := json.Unmarshal(text, &p)
+	*rows = append(p.Items, p.Series...)
+	return err
+}
+
+// names looks through the lists that are short, and the first page of the others.
+func (s *search) names() {
+	v := s.v
+	below := func(url string) func(searchRow) string { return func(r searchRow) string { return url + path(r.ID) } }
+	tasksBy := func(filter string) func(searchRow) string {
+		return func(r searchRow) string { return query(v.projectURL("tasks"), filter, r.Name) }
+	}
+	s.list("Failure", "triangle-alert", query(v.api("failures"), "limit", 200), below(v.projectURL("failures")))
+	s.list("Tasks", "list-checks", query(v.api("trends"), "by", "task", "last", "24h", "step", "6h", "limit", 100), tasksBy("name"))
+	s.list("Schedule", "calendar-clock", query(v.api("schedules"), "limit", 500), below(v.projectURL("schedules")))
+	s.list("Worker", "cpu", v.api("workers"), below(v.projectURL("workers")))
+	s.list("Queue", "layers", v.api("queues"), tasksBy("queue"))
+	s.list("Agent", "plug", v.api("agents"), below(v.projectURL("agents")))
+	s.list("Room", "messages-square", "/rooms", below(v.url("rooms")))
+	s.list("Room agent", "bot", "/room-agents", below(v.url("room-agents")))
+	s.list("Person", "user", "/people", below(v.url("people")))
+	if v.c.Archive {
+		s.list("Daemon", "hard-drive", "/daemons", below(v.url("daemons")))
+		s.list("Route", "route", "/routes", below(v.url("routes")))
+		s.list("Job", "arrow-left-right", query("/jobs", "limit", 100), below(v.url("jobs")))
+	}
+}
+
+func (s *search) list(kind, icon, route string, url func(searchRow) string) {
+	var rows searchRows
+	s.get(route, &rows)
+	rank := func(r searchRow) int {
+		if strings.HasPrefix(r.ID, strings.ToLower(s.Text)) && idStart.MatchString(s.Text) {
+			return matchWhole
+		}
+		return s.rank(r.Name, r.Title, r.Email, r.TaskName, r.ExceptionClass)
+	}
+	rows = slices.DeleteFunc(rows, func(r searchRow) bool { return rank(r) == 0 })
+	slices.SortStableFunc(rows, func(a, b searchRow) int { return rank(b) - rank(a) })
+	for _, r := range rows[:min(len(rows), hitsOfKind)] {
+		s.add(rank(r), kind, icon, cmp.Or(r.Name, r.Title, r.TaskName+" · "+r.ExceptionClass), url(r))
+	}
+}
+
+// message understands plaza:12.
+func (s *search) message() {
+	m := messageInRoom.FindStringSubmatch(s.Text)
+	if m == nil {
+		return
+	}
+	var rooms shape.Matches
+	s.get(query("/resolve", "kind", "room", "text", m[1]), &rooms)
+	for _, room := range rooms.Matches {
+		s.add(matchWhole, "Message", "messages-square", room.Name+":"+m[2], s.v.url("rooms", room.ID)+"#"+m[2])
+	}
+}
+
+// ids finds what a pasted id stands for, in the present project first.
+func (s *search) ids() {
+	v, isID := s.v, idStart.MatchString(s.Text)
+	if isID && v.c.Archive {
+		var jobs shape.Matches
+		s.get(query("/archive/resolve", "kind", "job", "text", s.Text), &jobs)
+		for _, job := range jobs.Matches {
+			s.add(matchWhole, "Job", "arrow-left-right", job.Name, v.url("jobs", job.ID))
+		}
+	}
+	engine, taskID := "", s.Text
+	if m := taskWithEngine.FindStringSubmatch(s.Text); m != nil {
+		engine, taskID = m[1], m[2]
+	}
+	others := slices.DeleteFunc(slices.Clone(v.projects), func(p shape.Project) bool { return p.ID == v.project.ID })
+	for _, p := range slices.Insert(others[:min(len(others), searchedProjects)], 0, v.project) {
+		if isID {
+			s.resolve(p)
+		} else if engine != "" {
+			var t shape.TaskBrief
+			if s.get(path("projects", p.Slug, "tasks", engine, taskID), &t); t.ID != "" {
+				s.addTask(p, t)
+			}
+		}
+	}
+	// This may read all tasks of the project, so it comes last, and not for every letter that is typed.
+	if len(s.Hits) == 0 && (engine != "" && len(taskID) >= 4 || isID && len(taskID) >= 8) {
+		var tasks shape.Page[shape.TaskBrief]
+		s.get(query(v.api("tasks"), "search", taskID, "brief", true, "limit", hitsOfKind), &tasks)
+		for _, t := range tasks.Items {
+			if engine == "" || t.Engine == engine {
+				s.addTask(v.project, t)
+			}
+		}
+	}
+}
+
+func (s *search) resolve(p shape.Project) {
+	for _, k := range []struct{ kind, label, icon string }{
+		{"command", "Command", "terminal"}, {"fire", "Scheduled run", "clock"}, {"failure", "Failure", "triangle-alert"},
+		{"schedule", "Schedule", "calendar-clock"}, {"agent", "Agent", "plug"},
+	} {
+		var found shape.Resolved
+		s.get(query(path("projects", p.Slug, "resolve"), "kind", k.kind, "prefix", s.Text), &found)
+		for _, id := range found.IDs {
+			s.add(matchWhole, s.kindIn(p, k.label), k.icon, id, s.v.url("p", p.Slug, k.kind+"s", id))
+		}
+	}
+}
+
+func (s *search) addTask(p shape.Project, t shape.TaskBrief) {
+	s.add(matchWhole, s.kindIn(p, "Task"), "list-checks", t.Name+" · "+t.TaskID, s.v.url("p", p.Slug, "tasks", t.Engine, t.TaskID))
+}
+
+func (s *search) kindIn(p shape.Project, kind string) string {
+	if p.ID == s.v.project.ID {
+		return kind
+	}
+	return kind + " in " + p.Name
+}
