@@ -13,6 +13,8 @@ func routes() []route {
 		searchRoutes(),
 		savedViewRoutes(),
 		nowRoutes(),
+		scheduleRoutes(),
+		notificationRoutes(),
 		[]route{
 			show("", func(v *visit) (*page, error) { return goTo(v.url()), nil }).forAnybody(),
 			show("/", func(*visit) (*page, error) { return nil, fault.New(fault.NotFound, "there is no such page") }),

@@ -40,6 +40,15 @@ var services = map[string]service{"bark": bark, "discord": discord, "googlechat"
 	"opsgenie": opsgenie, "pagerduty": pagerDuty, "pushbullet": pushbullet, "pushover": pushover, "rocketchat": rocketChat,
 	"signal": signal, "slack": slack, "teams": teams, "telegram": telegram, "wecom": weCom, "zulip": zulip}
 
+// ServiceForms are the forms of all services' URLs, sorted.
+func ServiceForms() (forms []string) {
+	for _, s := range services {
+		forms = append(forms, s.form)
+	}
+	slices.Sort(forms)
+	return slices.Compact(forms)
+}
+
 func (s *Sender) serviceKind() notify.ChannelKind {
 	return notify.ChannelKind{Name: "service", Fields: []notify.Field{urlField, caField}, Check: checkService, Target: serviceName,
 		Send: s.sendService}

@@ -1,0 +1,234 @@
+package console
+
+import (
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+	"signalbox/transport/notifysend"
+)
+
+var channelKinds = []option{
+	{Value: "service", Label: "Chat or push", Help: "Slack, Discord, Teams, Telegram, Matrix, ntfy, Gotify, PagerDuty and more"},
+	{Value: "email", Label: "E-mail", Help: "Through your mail server"},
+	{Value: "webhook", Label: "Webhook", Help: "Signed JSON, posted to your own endpoint"},
+}
+
+// channelSettings are the inputs for a kind's settings, named as the API names them in errors.
+func channelSettings(kind string) []field {
+	ca := field{Name: "settings.ca", Label: "Trusted certificates", Kind: "textarea", Advanced: true,
+		Help: "In PEM, for a receiver without a public certificate."}
+	switch kind {
+	case "service":
+		return []field{{Name: "settings.url", Label: "Service URL", Required: true, Placeholder: "ntfy://ntfy.sh/TOPIC",
+			Help:    "In Shoutrrr’s format. Start typing a service’s name to see its form.",
+			Options: options(notifysend.ServiceForms()...)}, ca}
+	case "webhook":
+		return []field{{Name: "settings.url", Label: "URL", Kind: "url", Required: true, Placeholder: "https://hooks.example.com/signalbox"},
+			{Name: "settings.secret", Label: "Signing secret", Kind: "password", Autocomplete: "new-password",
+				Help: "Leave empty to generate a new one."}, ca}
+	case "email":
+		return []field{
+			{Name: "settings.to", Label: "To", Required: true, Help: "Separate addresses with commas."},
+			{Name: "settings.from", Label: "From", Required: true, Placeholder: "signalbox@example.com"},
+			{Name: "settings.host", Label: "Mail server", Required: true, Placeholder: "mail.example.com"},
+			{Name: "settings.security", Label: "Encryption", Kind: "select", Options: []option{{Label: "STARTTLS (port 587)"},
+				{Value: "tls", Label: "TLS (port 465)"}, {Value: "none", Label: "None (port 25)"}}},
+			{Name: "settings.username", Label: "User name"},
+			{Name: "settings.password", Label: "Password", Kind: "password", Autocomplete: "new-password"},
+			{Name: "settings.port", Label: "Port", Kind: "number", Advanced: true},
+			{Name: "settings.ehlo", Label: "EHLO name", Advanced: true, Help: "The host name to greet the server with."}, ca}
+	}
+	return nil
+}
+
+// typedSettings reads the settings that were filled in.
+func (v *visit) typedSettings(f *form) (settings map[string]any, err error) {
+	settings = map[string]any{}
+	for i, field := range f.Fields {
+		name, isSetting := strings.CutPrefix(field.Name, "settings.")
+		switch value := v.value(field.Name); {
+		case !isSetting || value == "":
+		case field.Kind == "password": // its spaces count, and a form that is refused comes back without it
+			settings[name], f.Fields[i].Help = v.PostForm.Get(field.Name), "Enter it again."
+		case field.Kind == "number":
+			if settings[name], err = strconv.Atoi(value); err != nil {
+				return nil, fault.Field(field.Name, "must be a whole number")
+			}
+		case name == "to":
+			settings[name] = mailRecipient.FindAllString(value, -1)
+		default:
+			settings[name] = value
+		}
+	}
+	return settings, nil
+}
+
+// mailRecipient is one entry of a list; a quoted name may hold a comma.
+var mailRecipient = regexp.MustCompile(`(?:"[^"]*"|[^,;\s])(?:\s*(?:"[^"]*"|[^,;\s]))*`)
+
+type channelRow struct {
+	shape.Channel
+	Rules int // that send to it
+}
+
+func (c channelRow) State() string {
+	switch {
+	case !c.IsEnabled:
+		return "disabled"
+	case c.Failures > 0:
+		return "failing"
+	}
+	return "enabled"
+}
+
+func (c channelRow) Destination() string { return labelOf(channelKinds, c.Kind) + " · " + c.Target }
+
+func (s *notifySetup) channelOptions() (out []option) {
+	for _, c := range s.Channels {
+		o := option{Value: c.ID, Label: c.Name, Help: c.Destination()}
+		if !c.IsEnabled {
+			o.Label += " (disabled)"
+		}
+		out = append(out, o)
+	}
+	return out
+}
+
+func channelsPage(v *visit) (*page, error) {
+	s, err := v.notifySetup()
+	if err != nil {
+		return nil, err
+	}
+	data := struct {
+		*notifySetup
+		Address shape.Address
+	}{notifySetup: s}
+	if err := v.get("/address", &data.Address); err != nil {
+		return nil, err
+	}
+	return v.notificationsTab(s, "channels", data, v.cli("notifications", "channels", "list"), s.AddChannel), nil
+}
+
+// chooseChannelKind is the first step of adding a channel. next is the page to go on to afterwards, if any.
+func (v *visit) chooseChannelKind(text, next string) *form {
+	kinds := slices.Clone(channelKinds)
+	for i, k := range kinds {
+		kinds[i].Value = query(v.projectURL("notifications", "channels", "new"), "kind", k.Value, "next", next)
+	}
+	return &form{Title: "Add a channel", Text: []string{text}, View: "channel-kinds", Data: kinds, Cancel: v.projectURL("notifications", "channels")}
+}
+
+func newChannelForm(v *visit) (*form, error) {
+	s, err := v.notifySetupToChange()
+	if err != nil {
+		return nil, err
+	}
+	kind := v.value("kind")
+	settings := channelSettings(kind)
+	if settings == nil {
+		return v.chooseChannelKind("Where should notifications go?", ""), nil
+	}
+	f := &form{Title: "Add a channel: " + labelOf(channelKinds, kind), Text: []string{"Settings are stored encrypted and are not shown again."},
+		Fields: append([]field{{Name: "name", Label: "Name", Placeholder: "ops", Required: true}}, settings...),
+		Verb:   "Add channel", Cancel: v.projectURL("notifications", "channels"), CLI: s.ChannelExample}
+	f.Do = func() (*page, error) {
+		return v.saveChannel(http.MethodPost, v.api("notifications", "channels"), f, map[string]any{"name": v.value("name"), "kind": kind})
+	}
+	return f, nil
+}
+
+// saveChannel sends body with the settings, if any were typed.
+func (v *visit) saveChannel(method, at string, f *form, body map[string]any) (*page, error) {
+	settings, err := v.typedSettings(f)
+	if err != nil {
+		return nil, err
+	}
+	if len(settings) > 0 {
+		body["settings"] = settings
+	}
+	var c shape.MadeChannel
+	if err := v.call(method, at, body, &c); err != nil {
+		return nil, err
+	}
+	next, text := f.Cancel, withWarnings("Saved "+c.Name+".", c.Warnings)
+	if v.c.local(v.value("next")) {
+		next = v.value("next")
+	}
+	if c.SigningSecret == nil {
+		return done(next, text), nil
+	}
+	return &page{View: "channel-secret", Title: "Copy the signing secret", Lead: text, Data: struct{ Secret, Next string }{*c.SigningSecret, next}}, nil
+}
+
+func (v *visit) channelToChange() (channelRow, error) {
+	s, err := v.notifySetupToChange()
+	if err != nil {
+		return channelRow{}, err
+	}
+	for _, c := range s.Channels {
+		if c.ID == v.PathValue("id") {
+			return c, nil
+		}
+	}
+	return channelRow{}, fault.New(fault.NotFound, "there is no such channel")
+}
+
+func editChannelForm(v *visit) (*form, error) {
+	c, err := v.channelToChange()
+	if err != nil {
+		return nil, err
+	}
+	enabled := field{Name: "is_enabled", Label: "Enabled", Kind: "checkbox", Help: "Disabling it marks its waiting messages as failed."}
+	if c.IsEnabled {
+		enabled.Value = "true"
+	}
+	f := &form{Title: "Edit " + c.Name, View: "channel-editor", Data: c.Destination(), Verb: "Save channel",
+		Fields: []field{{Name: "name", Label: "Name", Value: c.Name, Required: true}, enabled},
+		Cancel: v.projectURL("notifications", "channels"), CLI: v.cli("notifications", "channels", "update", short(c.ID), "--name", c.Name)}
+	edited := f.trackEdits(v)
+	for _, setting := range channelSettings(c.Kind) {
+		setting.Required, setting.Advanced = false, true
+		f.Fields = append(f.Fields, setting)
+	}
+	f.Do = func() (*page, error) {
+		body := map[string]any{"name": v.value("name"), "is_enabled": v.value("is_enabled") != ""}
+		maps.DeleteFunc(body, func(name string, _ any) bool { return !edited(name) })
+		return v.saveChannel(http.MethodPatch, v.api("notifications", "channels", c.ID), f, body)
+	}
+	return f, nil
+}
+
+func deleteChannelForm(v *visit) (*form, error) {
+	c, err := v.channelToChange()
+	if err != nil {
+		return nil, err
+	}
+	f := &form{Title: "Delete " + c.Name + "?", Text: []string{"This deletes the channel, its settings and all its messages, sent or waiting."},
+		Confirm: c.Name, Verb: "Delete channel", Danger: true, Cancel: v.projectURL("notifications", "channels"),
+		CLI: v.cli("notifications", "channels", "delete", c.Name)}
+	if c.Rules > 0 {
+		f.Text = append(f.Text, count(c.Rules, "rule uses", "rules use")+" it. A rule with no other channel will notify nobody.")
+	}
+	f.Do = func() (*page, error) {
+		return done(f.Cancel, "Deleted "+c.Name+"."), v.call(http.MethodDelete, v.api("notifications", "channels", c.ID), nil, nil)
+	}
+	return f, nil
+}
+
+// testChannel sends a real message. If that fails, its page says why.
+func testChannel(v *visit) (*page, error) {
+	var n shape.Notification
+	if err := v.call(http.MethodPost, v.api("notifications", "channels", v.PathValue("id"), "test"), nil, &n); err != nil {
+		return nil, err
+	}
+	if n.State != "delivered" {
+		return goTo(v.projectURL("notifications", n.ID)), nil
+	}
+	return done(v.projectURL("notifications", "channels"), "The test message was delivered to "+n.ChannelName+"."), nil
+}

@@ -1,0 +1,160 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
+	"signalbox/transport/api/shape"
+)
+
+var ruleTriggers = []option{
+	{Value: "task_failed", Label: "A task fails"},
+	{Value: "agent_offline", Label: "An agent goes offline"},
+	{Value: "fire_buffered", Label: "A scheduled run waits for an agent"},
+	{Value: "fire_expired", Label: "A scheduled run expires"},
+	{Value: "circuit_breaker", Label: "A schedule is disabled after repeated failures"},
+	{Value: "command_timeout", Label: "A command times out"},
+	{Value: "system_trouble", Label: "The disk, database or archive is in trouble"},
+	{Value: "job_failed", Label: "An archive job fails"},
+	{Value: "job_held", Label: "An archive job needs a decision"},
+	{Value: "daemon_offline", Label: "An archive daemon goes offline"},
+	{Value: "route_broken", Label: "An archive route breaks"},
+}
+
+type ruleRow struct {
+	shape.Rule
+	To []shape.Channel
+}
+
+func (r ruleRow) Event() string { return labelOf(ruleTriggers, r.Trigger) }
+
+// Silent reports whether the rule has no channel to send to.
+func (r ruleRow) Silent() bool {
+	return !slices.ContainsFunc(r.To, func(c shape.Channel) bool { return c.IsEnabled })
+}
+
+func rulesPage(v *visit) (*page, error) {
+	s, err := v.notifySetup()
+	if err != nil {
+		return nil, err
+	}
+	return v.notificationsTab(s, "rules", s, v.cli("notifications", "rules", "list"), s.AddRule), nil
+}
+
+func (v *visit) ruleForm(s *notifySetup, r *shape.Rule) *form {
+	spans := []int{10, 60, 300, 900, 3600, 6 * 3600, 24 * 3600, r.GroupSeconds}
+	slices.Sort(spans)
+	var every []option
+	for _, n := range slices.Compact(spans) {
+		every = append(every, option{Value: strconv.Itoa(n), Label: seconds(n)})
+	}
+	return &form{Cancel: v.projectURL("notifications", "rules"), Fields: []field{
+		{Name: "name", Label: "Name", Value: r.Name, Placeholder: "failures", Required: true},
+		{Name: "trigger", Label: "Notify when", Kind: "select", Value: r.Trigger, Options: ruleTriggers},
+		{Name: "pattern", Label: "Only for names matching", Value: plain(r.Pattern),
+			Help: "The name of the task, agent or schedule, such as mail.*. Leave empty for all."},
+		{Name: "channels", Label: "Send to", Kind: "checkboxes", Values: r.Channels, Options: s.channelOptions()},
+		{Name: "group_seconds", Label: "Sum up repeats every", Kind: "select", Value: strconv.Itoa(r.GroupSeconds), Options: every,
+			Help: "The first message goes out at once."},
+	}}
+}
+
+// saveRule sends the chosen fields of the form.
+func (v *visit) saveRule(method, at string, chosen func(name string) bool) (*page, error) {
+	group, err := strconv.Atoi(v.value("group_seconds"))
+	if err != nil {
+		return nil, fault.Field("group_seconds", "must be a whole number")
+	}
+	if !v.PostForm.Has("channels") {
+		return nil, fault.Field("channels", "choose at least one channel")
+	}
+	body := map[string]any{"name": v.value("name"), "trigger": v.value("trigger"), "pattern": optional.Of(v.value("pattern")),
+		"channels": v.PostForm["channels"], "group_seconds": group}
+	maps.DeleteFunc(body, func(name string, _ any) bool { return !chosen(name) })
+	return done(v.projectURL("notifications", "rules"), "Saved "+v.value("name")+"."), v.call(method, at, body, nil)
+}
+
+// newRuleForm is filled in from the query: trigger, and task or pattern.
+func newRuleForm(v *visit) (*form, error) {
+	s, err := v.notifySetupToChange()
+	if err != nil {
+		return nil, err
+	}
+	if len(s.Channels) == 0 {
+		return v.chooseChannelKind("First, where should notifications go? The rule comes next.", withQuery(v.here(), v.URL.Query())), nil
+	}
+	pattern := cmp.Or(v.value("pattern"), v.value("task"))
+	r := shape.Rule{Trigger: cmp.Or(v.value("trigger"), "task_failed"), Pattern: &pattern, GroupSeconds: 300}
+	if pattern != "" {
+		r.Name = clip(40, pattern) + ": " + words(r.Trigger)
+	}
+	if len(s.Channels) == 1 {
+		r.Channels = []string{s.Channels[0].ID}
+	}
+	f := v.ruleForm(s, &r)
+	f.Title, f.Verb, f.CLI = "Add a rule", "Add rule", s.RuleExample
+	f.Do = func() (*page, error) {
+		return v.saveRule(http.MethodPost, v.api("notifications", "rules"), func(string) bool { return true })
+	}
+	return f, nil
+}
+
+func (v *visit) ruleToChange() (*notifySetup, *shape.Rule, error) {
+	s, err := v.notifySetupToChange()
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, r := range s.Rules {
+		if r.ID == v.PathValue("id") {
+			return s, &r.Rule, nil
+		}
+	}
+	return nil, nil, fault.New(fault.NotFound, "there is no such rule")
+}
+
+func editRuleForm(v *visit) (*form, error) {
+	s, r, err := v.ruleToChange()
+	if err != nil {
+		return nil, err
+	}
+	if len(s.Channels) == 0 {
+		return v.chooseChannelKind("This rule needs a channel first. Where should notifications go?", v.here()), nil
+	}
+	f := v.ruleForm(s, r)
+	f.Title, f.Verb, f.CLI = "Edit "+r.Name, "Save rule", v.cli("notifications", "rules", "update", r.Name, "--trigger", r.Trigger)
+	edited := f.trackEdits(v)
+	f.Do = func() (*page, error) {
+		return v.saveRule(http.MethodPatch, v.api("notifications", "rules", r.ID), edited)
+	}
+	return f, nil
+}
+
+func deleteRuleForm(v *visit) (*form, error) {
+	_, r, err := v.ruleToChange()
+	if err != nil {
+		return nil, err
+	}
+	back := v.projectURL("notifications", "rules")
+	return &form{Title: "Delete " + r.Name + "?", Text: []string{"It will send no more notifications. Its past deliveries are kept."},
+		Verb: "Delete rule", Danger: true, Cancel: back, CLI: v.cli("notifications", "rules", "delete", r.Name),
+		Do: func() (*page, error) {
+			return done(back, "Deleted "+r.Name+"."), v.call(http.MethodDelete, v.api("notifications", "rules", r.ID), nil, nil)
+		}}, nil
+}
+
+func switchRule(verb, undo string) handler {
+	return func(v *visit) (*page, error) {
+		var r shape.Rule
+		body := map[string]any{"is_enabled": verb == "enable"}
+		if err := v.call(http.MethodPatch, v.api("notifications", "rules", v.PathValue("id")), body, &r); err != nil {
+			return nil, err
+		}
+		rules := v.projectURL("notifications", "rules")
+		return done(rules, r.Name+" is "+verb+"d.").withUndo(rules + path(r.ID, undo)), nil
+	}
+}

@@ -1,0 +1,84 @@
+package console_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/notify"
+	"signalbox/transport/notifysend"
+)
+
+func TestNotificationsFromFirstRuleToDeletion(t *testing.T) {
+	t.Parallel()
+	var accepts atomic.Bool
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !accepts.Load() {
+			w.WriteHeader(http.StatusGone)
+		}
+	}))
+	t.Cleanup(receiver.Close)
+	s := appliancetest.Start(t)
+	v, operator, viewer := signedIn(t, s, "admin"), signedIn(t, s, "operator"), signedIn(t, s, "viewer")
+	const all, channels, rules = "/p/default/notifications", "/p/default/notifications/channels", "/p/default/notifications/rules"
+	for _, tab := range []string{all, channels, rules} {
+		viewer.get(tab).shows("No channels yet", "nobody is notified").lacks("Add channel")
+	}
+
+	// Without a channel, the way to a rule leads through making one.
+	p := v.choose(v.get(rules+"/new?trigger=task_failed&task=mail.send"), "Webhook")
+	p = v.fillIn(p, "name", hostile, "settings.url", "ftp://x").is(http.StatusUnprocessableEntity, "Must begin with https://")
+	p = v.fillIn(p, "settings.url", receiver.URL+"/hidden-token").shows("whsec_")
+	p = v.fillIn(v.choose(p, "Continue")).shows("1 rule is active", "A task fails: mail.send · to "+hostile)
+	p = v.choose(v.choose(p, "Disable").shows("nobody is notified"), "Undo").shows("1 rule is active")
+	for _, trigger := range notify.Triggers() {
+		p = v.fillIn(v.choose(p, "Edit"), "name", hostile, "trigger", string(trigger), "pattern", "").shows().lacks("mail.send")
+		if !strings.Contains(v.choose(p, "Edit").html, `value="`+string(trigger)+`" selected`) {
+			t.Errorf("the form lacks %s", trigger)
+		}
+	}
+
+	viewer.get(channels).shows(hostile).lacks("Send test")
+	operator.get(rules).shows(hostile).lacks("Disable", "Edit", "Delete")
+	operator.get(channels + "/new").is(http.StatusForbidden)
+	failed := operator.choose(operator.get(channels).lacks("Edit"), "Send test").shows("Not delivered", "410 Gone")
+	viewer.get(failed.path[:len(all)+9]).shows("410 Gone").lacks("Retry")
+	viewer.get(all + "?state=dead").shows("test of channel " + hostile)
+	accepts.Store(true)
+	operator.choose(failed, "Retry").shows("Queued")
+	s.Eventually("the delivery", func() bool { return strings.Contains(v.get(failed.path).text(), "Delivered to") })
+
+	editor := v.choose(v.get(channels), "Edit")
+	if both := editor.html + v.get(channels).html; strings.Contains(both, "hidden-token") || strings.Contains(both, "whsec_") {
+		t.Error("a secret is shown again")
+	}
+	p = v.fillIn(editor, "name", "ops", "is_enabled", "").shows("ops disabled")
+	v.choose(p, "Send test").shows("was delivered to ops")
+	v.get(rules).shows("no enabled channel")
+	v.fillIn(v.choose(p, "Delete").shows("1 rule uses it"), "confirm", "ops").shows("No channels yet")
+	v.fillIn(v.choose(v.get(rules), "Delete")).shows("Deleted", "No channels yet")
+}
+
+func TestChannelFormsHaveEverySetting(t *testing.T) {
+	t.Parallel()
+	v := signedIn(t, appliancetest.Start(t), "admin")
+	const add = "/p/default/notifications/channels/new?kind="
+	sender := notifysend.New(notifysend.Options{})
+	defer sender.Close()
+	for _, kind := range sender.Kinds() {
+		form := v.get(add + string(kind.Name))
+		for _, f := range kind.Fields {
+			if !strings.Contains(form.html, `name="settings.`+f.Name+`"`) {
+				t.Errorf("the form of %s lacks %s", kind.Name, f.Name)
+			}
+		}
+	}
+	p := v.fillIn(v.get(add+"service"), "name", "push", "settings.url", "ntfy://push.test/topic").shows("Chat or push · ntfy")
+	v.fillIn(v.choose(p, "Edit"), "settings.url", "gotify://push.test/token").shows("Chat or push · gotify")
+	p = v.fillIn(v.get(add+"email"), "name", "mail", "settings.host", "mail.test", "settings.from", "nobody", "settings.port", "2525",
+		"settings.to", "a@x.test , b@x.test,", "settings.username", "u", "settings.password", "pw").is(http.StatusUnprocessableEntity, "Enter it again")
+	v.fillIn(p, "settings.from", "box@x.test", "settings.password", "pw").shows("a@x.test, b@x.test through mail.test:2525")
+}

@@ -1,0 +1,153 @@
+package console
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+
+	"signalbox/appliance/agent/schedule"
+	"signalbox/transport/api/shape"
+)
+
+const pastRunsShown = 10
+
+type scheduleView struct {
+	scheduleRow
+	Slug     string
+	Why      *why
+	Next     nextRuns
+	Misfires []shape.Misfire
+}
+
+func (s scheduleView) CatchUpText() string { return labelOf(catchUpOptions, s.CatchUp) }
+
+func labelOf(choices []option, value string) string {
+	if i := slices.IndexFunc(choices, func(o option) bool { return o.Value == value }); i >= 0 {
+		return choices[i].Label
+	}
+	return words(value)
+}
+
+func schedulePage(v *visit) (*page, error) {
+	id, redirect, err := v.wholeIDInProject("schedule")
+	if redirect != nil || err != nil {
+		return redirect, err
+	}
+	var s shape.ScheduleDetail
+	if err := v.get(v.api("schedules", id), &s); err != nil {
+		return nil, err
+	}
+	d := &scheduleView{scheduleRow: scheduleRow{Schedule: s.Schedule, zone: v.scheduleZone(s.Timezone)}, Slug: v.project.Slug, Misfires: s.Misfires}
+	if err := v.get(query(v.api("schedules", id, "fires"), "limit", pastRunsShown), &d.Runs); err != nil {
+		return nil, err
+	}
+	if d.Why, err = v.whySchedule(d.Slug, id); err != nil {
+		return nil, err
+	}
+	if !s.IsEnabled {
+		d.Next.Instead = "None while the schedule is disabled."
+	} else if d.Next, err = v.nextRuns(url.Values{"schedule_id": {id}}); err != nil {
+		return nil, err
+	}
+	return &page{View: "schedule", Data: d, Title: s.Name, State: d.State(), Lead: d.lead(), Actions: v.scheduleActions(&s.Schedule),
+		Crumbs: []link{{Label: "Schedules", URL: v.projectURL("schedules")}}, CLI: v.cli("schedules", "show", short(id)), Live: true}, nil
+}
+
+func (s *scheduleView) lead() string {
+	lead := "It has not run yet."
+	if s.LastRunAt != nil {
+		lead = "Last run: " + s.Local(s.LastRunAt) + "."
+	}
+	if len(s.Runs) > 0 {
+		lead = "Last run: " + s.Local(&s.Runs[0].ScheduledFor) + " (" + s.Runs[0].State().Word + ")."
+	}
+	if s.IsEnabled && s.NextRunAt != nil {
+		lead += " Next run: " + s.Local(s.NextRunAt) + "."
+	}
+	return lead
+}
+
+func (v *visit) scheduleActions(s *shape.Schedule) []action {
+	if !v.may(http.MethodPatch, v.api("schedules", s.ID)) {
+		return nil
+	}
+	to := func(verb string) string { return v.projectURL("schedules", s.ID, verb) }
+	first := []action{{Label: "Enable", URL: to("enable"), Icon: "play", Post: true, Tone: "primary"}}
+	if s.IsEnabled {
+		first = []action{{Label: "Run now…", URL: to("run"), Icon: "play", Tone: "primary"},
+			{Label: "Disable", URL: to("disable"), Icon: "pause", Post: true}}
+	}
+	return append(first, action{Label: "Edit", URL: to("edit"), Icon: "pencil", Link: true},
+		action{Label: "Delete…", URL: to("delete"), Tone: "danger"})
+}
+
+// scheduleToChange reads the path's schedule for a visitor who may change it.
+func (v *visit) scheduleToChange() (s shape.Schedule, err error) {
+	at := v.api("schedules", v.PathValue("id"))
+	if err = v.need(http.MethodPatch, at); err == nil {
+		err = v.get(at, &s)
+	}
+	return s, err
+}
+
+// askedScheduler leads to the command that another scheduler has not answered yet.
+func (v *visit) askedScheduler(asked shape.Asked, scheduler string) *page {
+	return done(v.projectURL("commands", asked.CommandID), "Sent to "+scheduler+", which has not answered yet.")
+}
+
+func switchSchedule(verb, undo string) handler {
+	return func(v *visit) (*page, error) {
+		var s shape.WrittenSchedule
+		if err := v.call(http.MethodPost, v.api("schedules", v.PathValue("id"), verb), nil, &s); err != nil {
+			return nil, err
+		}
+		if s.Pending {
+			return v.askedScheduler(s.Asked, s.Scheduler), nil
+		}
+		return done(v.back(v.projectURL("schedules", s.ID)), s.Name+" is "+verb+"d.").withUndo(v.projectURL("schedules", s.ID, undo)), nil
+	}
+}
+
+func runScheduleForm(v *visit) (*form, error) {
+	s, err := v.scheduleToChange()
+	if err != nil {
+		return nil, err
+	}
+	return &form{Title: "Run " + s.Name + " now?", Text: []string{"This submits " + s.TaskName + " once, in addition to its scheduled runs."},
+		Verb: "Run now", Cancel: v.projectURL("schedules", s.ID), CLI: v.cli("schedules", "trigger", short(s.ID)),
+		Do: func() (*page, error) {
+			var made shape.TriggeredSchedule
+			if err := v.call(http.MethodPost, v.api("schedules", s.ID, "trigger"), map[string]any{"fire_id": v.requestID()}, &made); err != nil {
+				return nil, err
+			}
+			if made.Fire == nil {
+				return goTo(v.projectURL("commands", made.CommandID)), nil
+			}
+			return goTo(v.projectURL("fires", made.Fire.FireID)), nil
+		}}, nil
+}
+
+func deleteScheduleForm(v *visit) (*form, error) {
+	s, err := v.scheduleToChange()
+	if err != nil {
+		return nil, err
+	}
+	f := &form{Title: "Delete " + s.Name + "?", Confirm: s.Name, Verb: "Delete schedule", Danger: true,
+		Text:   []string{"This deletes the schedule, its run history and any runs that are waiting. To keep them, disable it instead."},
+		Cancel: v.projectURL("schedules", s.ID), CLI: v.cli("schedules", "delete", short(s.ID))}
+	if s.Scheduler != schedule.Own {
+		f.Fields = []field{{Name: "forget", Kind: "checkbox", Label: "Only remove it from Signalbox",
+			Help: "Otherwise " + s.Scheduler + " is asked to delete it too."}}
+	}
+	f.Do = func() (*page, error) {
+		var asked shape.Asked
+		if err := v.call(http.MethodDelete, query(v.api("schedules", s.ID), "forget", v.value("forget")), nil, &asked); err != nil {
+			return nil, err
+		}
+		if asked.Pending {
+			return v.askedScheduler(asked, s.Scheduler), nil
+		}
+		return done(v.projectURL("schedules"), "Deleted "+s.Name+"."), nil
+	}
+	return f, nil
+}

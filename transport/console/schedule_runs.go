@@ -1,0 +1,52 @@
+package console
+
+import "signalbox/transport/api/shape"
+
+// runState is what pages call the status of a fire. A fire ends when its task is submitted, so none is called a success.
+type runState struct{ status, Word, Tone string }
+
+var runStates = []runState{{"acked_success", "submitted", "good"}, {"buffered", "waiting", "waits"}, {"delivered", "sent to agent", "runs"},
+	{"acked_failed", "failed", "bad"}, {"failed", "not sent", "bad"}, {"buffer_expired", "expired", "bad"}}
+
+// scheduleRun is a fire in a list.
+type scheduleRun struct{ shape.Fire }
+
+func (r scheduleRun) State() runState {
+	for _, state := range runStates {
+		if state.status == r.Status {
+			return state
+		}
+	}
+	return runState{Word: words(r.Status)}
+}
+
+func (r scheduleRun) Cause() string {
+	return map[string]string{"slot": "On schedule", "catch_up": "Catching up", "trigger": "Run by hand"}[r.Origin]
+}
+
+func runsPage(v *visit) (*page, error) {
+	var schedules shape.Page[shape.Named]
+	if err := v.get(query(v.api("schedules"), "limit", pageRows), &schedules); err != nil {
+		return nil, err
+	}
+	status, of := oneOf("status", "State"), oneOf("schedule_id", "Schedule")
+	for _, state := range runStates {
+		status.Options = append(status.Options, option{Value: state.status, Label: state.Word})
+	}
+	for _, s := range schedules.Items {
+		of.Options = append(of.Options, option{Value: s.ID, Label: s.Name})
+	}
+	f := v.filters(of, status, sinceFilter())
+	l, err := listOf[scheduleRun](v, v.api("fires"), f.Query)
+	if err != nil {
+		return nil, err
+	}
+	data := struct {
+		Slug    string
+		Filters filters
+		List    list[scheduleRun]
+	}{v.project.Slug, f, l}
+	return &page{View: "schedule-runs", Data: data, Title: "Schedules", Lead: "Every run, and whether its task reached the queue.",
+		Tabs: v.scheduleTabs(), Live: true,
+		CLI: v.listCommand("fires", "schedule", v.value("schedule_id"), "state", v.value("status"), "since", v.value("since"))}, nil
+}

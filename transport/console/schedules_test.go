@@ -1,0 +1,82 @@
+package console_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/transport/api/shape"
+)
+
+func TestScheduleFromCreationToDeletion(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Date(2027, 3, 26, 12, 0, 0, 0, time.UTC)))
+	v, viewer := signedIn(t, s, "operator"), signedIn(t, s, "viewer")
+	const all = "/p/default/schedules"
+	viewer.get(all).shows("No schedules yet", "signalbox schedules create").lacks("New schedule")
+	viewer.get("/p/default/fires").shows("No runs yet")
+
+	v.get(all + "/preview?kind=interval&expression=90m").shows("Fri 26 Mar, 13:30 UTC", "Fri 26 Mar, 19:30 UTC")
+	v.get(all + "/preview?kind=clocked&expression=2030-06-01+08:00").shows("Sat 1 Jun 2030, 08:00 UTC")
+	v.get(all + "/preview?kind=cron&expression=0+0+30+2+*").shows("never comes due")
+	editor := v.choose(v.get(all), "New schedule").shows("Enter a timing")
+	editor = v.fillIn(editor, "name", hostile, "task_name", hostile, "engine", "celery", "expression", "30 2 * * *",
+		"timezone", "europe/berlin", "preview", "true").shows("Sat 27 Mar, 02:30 CET", "Sun 28 Mar, 03:00 CEST")
+	v.get(all).shows("No schedules yet")
+	editor = v.fillIn(editor, "args", "[1,").is(http.StatusUnprocessableEntity, "Must be JSON")
+	p := v.fillIn(editor, "args", "[1]").shows("Saved "+hostile, "It has not run yet", "Wed 31 Mar, 02:30 CEST")
+	if at := v.get(p.path[:len(all)+9]).path; at != p.path {
+		t.Errorf("a prefix leads to %s", at)
+	}
+
+	viewer.get(p.path).shows(hostile).lacks("Run now", "Disable", "Edit", "Delete")
+	for _, verb := range []string{"/edit", "/run", "/delete", "/disable"} {
+		viewer.post(p.path + verb).is(http.StatusForbidden)
+	}
+	off := v.choose(p, "Disable").shows("None while the schedule is disabled")
+	v.get(all + "?enabled=true").shows("No schedules match")
+	v.choose(off, "Undo").shows("Next run: Sat 27 Mar")
+
+	if at := v.fillIn(v.choose(p, "Run now")).path; !strings.HasPrefix(at, "/p/default/fires/") {
+		t.Errorf("running it leads to %s", at)
+	}
+	v.get(all).shows("1 schedule is waiting for an agent")
+	v.choose(v.get(p.path), "All runs").shows("waiting Run by hand")
+
+	s.Stop()
+	s.Clock.Advance(72 * time.Hour)
+	s.Restart()
+	s.Eventually("the missed slots", func() bool { return s.Count(`SELECT count(*) FROM fires`) == 2 })
+	v.get(p.path).shows("2 missed Sat 27 Mar, 02:30 CET to Sun 28 Mar, 03:00 CEST", "Catching up")
+
+	confirm := v.fillIn(v.choose(p, "Delete"), "confirm", "other").is(http.StatusUnprocessableEntity)
+	v.fillIn(confirm, "confirm", hostile).shows("No schedules yet")
+}
+
+func TestEditingAScheduleChangesOnlyWhatWasEdited(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	v := signedIn(t, s, "operator")
+	for _, scheduler := range []string{"signalbox", "celery-beat"} {
+		var want, got shape.Schedule
+		s.Do("POST", "/projects/default/schedules", map[string]any{"name": " a\u202eb", "engine": "celery", "task_name": "t", "kind": "interval",
+			"expression": "3600", "queue": "q", "priority": "low", "source": "git", "source_hash": "h", "external_id": "x", "scheduler": scheduler,
+			"args": []int{1}, "kwargs": json.RawMessage("{\"z\":2.0,\"a\":[12345678901234567890,\"<\u202e\"]}")}, http.StatusCreated, &want)
+		record, page := "/projects/default/schedules/"+want.ID, "/p/default/schedules/"+want.ID
+		editor := v.get(page + "/edit").shows(`\u202e`)
+		s.Do("PATCH", record, map[string]any{"task_name": "meanwhile"}, http.StatusOK, &want)
+		v.fillIn(editor, "queue", "", "args", "").shows("every 3600s")
+		s.Do("GET", record, nil, http.StatusOK, &got)
+		if want.Queue, want.Args, want.UpdatedAt = nil, []byte("[]"), got.UpdatedAt; !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v\nwant %+v", got, want)
+		}
+		if scheduler == "celery-beat" {
+			refused := v.fillIn(v.get(page+"/delete"), "confirm", "a\ufffdb").is(http.StatusConflict, scheduler)
+			v.fillIn(refused, "forget", "true").shows("Deleted").lacks(scheduler)
+		}
+	}
+}
