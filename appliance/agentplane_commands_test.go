@@ -184,8 +184,15 @@ func TestSocketDiesBeforeTheAck(t *testing.T) {
 		t.Errorf("got %s", got.ID)
 	}
 	settle(t, ws)
-	if d := s.Deliveries(m, safe.ID); len(d) != 2 || d[0].Outcome != "send_failed" || d[0].Reason == nil || d[1].Attempt != 2 {
-		t.Errorf("ledger %+v", d)
+	// A claim that was under way when the socket died may take the command once more, and gives it back.
+	ledger := s.Deliveries(m, safe.ID)
+	if len(ledger) < 2 || len(ledger) > 3 || ledger[len(ledger)-1].Attempt != len(ledger) {
+		t.Fatalf("ledger %+v", ledger)
+	}
+	for _, d := range ledger[:len(ledger)-1] {
+		if d.Outcome != "send_failed" || d.Reason == nil || d.SessionID != ledger[0].SessionID {
+			t.Errorf("ledger %+v", ledger)
+		}
 	}
 	answer(t, ws, agentwire.TypeCommandResult, safe.ID, agentclient.ResultPayload(true, "", ""))
 	must(t, ws.Close())
