@@ -59,7 +59,7 @@ OUTAGE     ?= 60s
 PROXY_IDLE ?= 75s
 BENCHTIME  ?= 1s
 
-SOURCES := $(shell find . -name '*.go' -not -path './bin/*') go.mod go.sum schema.sql config.example.toml
+SOURCES := $(shell find . -name '*.go' -not -path './bin/*'; find $(addprefix transport/console/,asset icon view) store/migrations) go.mod go.sum schema.sql config.example.toml
 
 .PHONY: all build cross run test race check release-check static fmt vet lint proto proto-lint proto-release tidy fuzz kill soak bench interop screenshots vuln clean
 all: build
@@ -151,17 +151,22 @@ soak:
 	SIGNALBOX_SOAK=$(SOAK) SIGNALBOX_CLIENTS=$(CLIENTS) $(GO) test -count=1 -timeout 0 \
 	  -run '^(TestSoak|TestRestartUnderManyClients)$$' -v ./commands/
 
-# The targets are found in the source, as fuzz/DIRECTORY/NAME: to be asked for its own, each package's tests would have to be linked.
-FUZZ_TARGETS = $(shell grep -ro --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' . | sed 's|^\.|fuzz|; s|[^/]*:func ||' | sort)
+# The targets are found in the source: to be asked for its own, each package's tests would have to be linked.
+FUZZED = $(sort $(patsubst ./%/,fuzz/%,$(dir $(shell grep -rl --include='*_test.go' '^func Fuzz' .))))
 
-## fuzz: every fuzz target for FUZZTIME; one on each processor, since a short run is mostly linking and starting
+## fuzz: every fuzz target for FUZZTIME, one package on each processor
 fuzz:
-	@$(MAKE) --no-print-directory -j $(CORES) $(FUZZ_TARGETS)
+	@$(MAKE) --no-print-directory -j $(CORES) $(FUZZED)
 
-# SQLite gets no coverage counters: the fuzzer would clear and compare them all for each input.
+# A package is linked once for all its targets. SQLite gets no coverage counters: the fuzzer would compare them all for each input.
 fuzz/%:
-	@out=$$($(IN_MEMORY) $(GOTEST) -gcflags=modernc.org/...=-d=libfuzzer=0 -parallel 1 -run '^$$' -fuzz '^$(*F)$$' -fuzztime $(FUZZTIME) \
-	  ./$(*D) 2>&1) || { echo "$$out"; exit 1; }; echo "$$(echo "$$out" | tail -n 1) $(*F)"
+	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cd $* && \
+	$(GOTEST) -c -o $$dir/test -ldflags '-s -w' -gcflags=modernc.org/...=-d=libfuzzer=0 -fuzz . && \
+	for name in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\).*/\1/p' *_test.go); do \
+	  out=$$($(IN_MEMORY) $$dir/test -test.run '^$$' -test.fuzz "^$$name\$$" -test.fuzztime $(FUZZTIME) -test.parallel 1 \
+	    -test.fuzzcachedir "$$($(GO) env GOCACHE)/fuzz/signalbox/$*" 2>&1) || { echo "$$out"; exit 1; }; \
+	  echo "ok  $* $$name $$(echo "$$out" | grep -o 'elapsed: [^(]*' | tail -n 1)"; \
+	done
 
 ## bench: the figures of docs/performance.md
 bench:

@@ -15,6 +15,7 @@ import (
 // TestInteropEffects holds commands to what they do in real Celery workers, whatever their status says. It measures no
 // times: a worker of one process runs its queue in order, so what ran before a later task tells all.
 func TestInteropEffects(t *testing.T) {
+	t.Parallel()
 	tools := findTools(t)
 	for name, run := range map[string]func(*rig){
 		"a rate limit holds in every worker": rateLimitsEveryWorker,

@@ -204,9 +204,8 @@ func (r *rig) eventually(what string, condition func() (bool, any)) {
 func (r *rig) within(limit time.Duration, what string, condition func() (bool, any)) {
 	r.t.Helper()
 	deadline := time.After(limit)
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	// Each look starts a process, so a long wait looks less often.
+	for pause := 200 * time.Millisecond; ; pause = min(pause+50*time.Millisecond, time.Second) {
 		ok, last := condition()
 		if ok {
 			return
@@ -215,7 +214,7 @@ func (r *rig) within(limit time.Duration, what string, condition func() (bool, a
 		case <-deadline:
 			shown, _ := json.Marshal(last)
 			r.t.Fatalf("not within %v: %s; last: %.3000s", limit, what, shown)
-		case <-tick.C:
+		case <-time.After(pause):
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 // TestInteropSchedules fires schedules of the real binary through published agents, in a real Celery worker and a real RQ
 // worker. Executions are counted in Redis.
 func TestInteropSchedules(t *testing.T) {
+	t.Parallel()
 	tools := findTools(t)
 	for _, engine := range []string{"celery", "rq"} {
 		t.Run(engine, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 // what happened. Each scenario runs over both transports, each time with a server, a Redis, a worker and an agent of
 // its own. `make interop` runs it.
 func TestInterop(t *testing.T) {
+	t.Parallel()
 	tools := findTools(t)
 	scenarios := []struct {
 		name  string

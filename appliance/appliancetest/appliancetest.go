@@ -4,6 +4,7 @@ package appliancetest
 
 import (
 	"context"
+	"crypto/rand"
 	"database/sql"
 	"io"
 	"net"
@@ -102,8 +103,22 @@ func Start(t testing.TB, opts ...Option) *Server {
 			t.Errorf("remove data directory: %v", err)
 		}
 	})
+	s.furnish(dir)
 	s.start()
 	return s
+}
+
+// furnish gives an empty data directory its database, to spare the time of running the schema. Tests of the real binary start
+// from nothing.
+func (s *Server) furnish(dir string) {
+	s.t.Helper()
+	if entries, _ := os.ReadDir(dir); len(entries) > 0 || s.Config.DataDir != dir || !s.Config.Secret.Secret.IsZero() {
+		return
+	}
+	storetest.WriteEmpty(s.t, filepath.Join(dir, appliance.DatabaseFile))
+	if err := os.WriteFile(filepath.Join(dir, appliance.SecretFile), []byte(rand.Text()+rand.Text()+"\n"), 0o600); err != nil {
+		s.t.Fatalf("master secret: %v", err)
+	}
 }
 
 func (s *Server) start() {

@@ -53,16 +53,22 @@ func Open(t testing.TB, opts ...Option) *store.DB {
 	if o.Schema == "" {
 		o.Schema = Schema(t)
 		if _, err := os.Stat(o.Path); errors.Is(err, os.ErrNotExist) && o.Migrations == nil && o.ApplicationID == 0 {
-			blank, err := template()
-			if err == nil {
-				err = os.WriteFile(o.Path, blank, 0o600)
-			}
-			if err != nil {
-				t.Fatalf("empty database: %v", err)
-			}
+			WriteEmpty(t, o.Path)
 		}
 	}
 	return open(t, o)
+}
+
+// WriteEmpty writes a database with the real schema and no rows, much faster than the schema can be run.
+func WriteEmpty(t testing.TB, path string) {
+	t.Helper()
+	blank, err := template()
+	if err == nil {
+		err = os.WriteFile(path, blank, 0o600)
+	}
+	if err != nil {
+		t.Fatalf("empty database: %v", err)
+	}
 }
 
 // template is the file of an empty database with the real schema, without an epoch: each copy makes its own.
