@@ -12,8 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"unicode/utf8"
 
+	"signalbox/transport/api/agentenv"
 	"signalbox/transport/api/shape"
 
 	"github.com/spf13/cobra"
@@ -86,7 +86,8 @@ func (o *options) mint(ctx context.Context, name string, to mintTo) (err error) 
 	if to.brainURL == "" {
 		to.brainURL = o.findBrainURL(s.client)
 	}
-	env := mintedEnvironment(to.brainURL, s.slug, m)
+	m.MintedAgent.Agent = m.Agent.V
+	env := envList(agentenv.Of(to.brainURL, s.slug, m.MintedAgent))
 	if file != nil {
 		if err := errors.Join(writeEnvironment(file, to.format, env), file.Sync()); err != nil {
 			return fmt.Errorf("write the environment of agent %s: %w", m.Agent.V.ID, err)
@@ -140,43 +141,12 @@ func (e envList) MarshalJSON() ([]byte, error) {
 	return []byte(b.String()), nil
 }
 
-func mintedEnvironment(brainURL, slug string, m minted) envList {
-	if brainURL == "" {
-		brainURL = "https://REPLACE-WITH-THIS-SERVER"
-	}
-	env := envList{
-		{"Z4J_BRAIN_URL", brainURL},
-		{"Z4J_PROJECT_ID", slug},
-		{"Z4J_AGENT_ID", m.Agent.V.ID},
-		{"Z4J_TOKEN", m.Token},
-		{"Z4J_HMAC_SECRET", m.HMACSecret},
-	}
-	const longestAgentName = 64 // what the agent software takes; the name here may be longer
-	if name := m.Agent.V.Name; utf8.RuneCountInString(name) <= longestAgentName {
-		env = append(env, [2]string{"Z4J_AGENT_NAME", name})
-	}
-	return env
-}
-
-// writeEnvironment writes the variables in a form. In an env file a value stands as it is: what reads such files differs
-// on quotes, so a name that would need them is left out; the agent then goes without one.
 func writeEnvironment(w io.Writer, format string, env envList) error {
-	prefix := ""
-	if format == formatShell {
-		prefix = "export "
+	text := agentenv.Environment(env).Shell
+	if format == formatEnv {
+		text = agentenv.Environment(env).File
 	}
-	var b strings.Builder
-	for _, pair := range env {
-		value := shellQuote(pair[1])
-		if format == formatEnv && value != pair[1] {
-			fmt.Fprintf(&b, "# %s is left out: its value holds characters that readers of env files take differently\n", pair[0])
-			continue
-		}
-		fmt.Fprintf(&b, "%s%s=%s\n", prefix, pair[0], value)
-	}
-	b.WriteString("# WebSocket is the default. Behind a proxy that strips Upgrade headers, use long-poll (over https only):\n")
-	b.WriteString("# " + prefix + "Z4J_TRANSPORT=longpoll\n")
-	_, err := io.WriteString(w, b.String())
+	_, err := io.WriteString(w, text())
 	return err
 }
 
@@ -189,19 +159,7 @@ func (o *options) adviseMinted(name, brainURL string) {
 	}
 }
 
-// shellQuote leaves plain words as they are and puts anything else in single quotes.
-func shellQuote(s string) string {
-	plain := s != ""
-	for _, r := range s {
-		if !strings.ContainsRune("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-./:=@+,", r) {
-			plain = false
-		}
-	}
-	if plain {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
+func shellQuote(s string) string { return agentenv.Quote(s) }
 
 // findBrainURL is the address agents may use: of the remote server as given, of a local one as it told in addresses.json.
 func (o *options) findBrainURL(c *client) string {
