@@ -13,6 +13,7 @@ func routes() []route {
 		searchRoutes(),
 		savedViewRoutes(),
 		nowRoutes(),
+		trendRoutes(), workerRoutes(), queueRoutes(), agentRoutes(),
 		scheduleRoutes(),
 		notificationRoutes(),
 		[]route{

@@ -1,0 +1,128 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+func queueRoutes() []route {
+	return []route{show("/p/{slug}/queues", queuesPage), dialog("/p/{slug}/queues/{id}/purge", purgeQueueForm)}
+}
+
+type queueRow struct {
+	shape.Queue
+	Consumers int
+	Unserved  bool // it is known that no online worker takes from it
+	Day       *trendRow
+}
+
+type queuesData struct {
+	fleet[queueRow]
+	MayPurge, Unmeasured bool
+}
+
+func queuesPage(v *visit) (*page, error) {
+	var queues []shape.Queue
+	if err := v.get(v.api("queues"), &queues); err != nil {
+		return nil, err
+	}
+	var workers []shape.Worker
+	if err := v.getIfAllowed(v.api("workers"), &workers); err != nil {
+		return nil, err
+	}
+	days, err := v.lastDayBy("queue")
+	if err != nil {
+		return nil, err
+	}
+	consumers, complete := queueConsumers(workers)
+	var rows []queueRow
+	var waiting, measured, unserved int64
+	for _, q := range queues {
+		row := queueRow{Queue: q, Consumers: consumers[queueKey{q.Engine, q.Name}], Day: days[q.Name]}
+		if row.Unserved = row.Consumers == 0 && complete[q.Engine]; row.Unserved {
+			unserved++
+		}
+		if q.PendingCount != nil {
+			waiting, measured = waiting+*q.PendingCount, measured+1
+		}
+		if v.nameMatches(q.Name) && v.passes("engine", q.Engine) {
+			rows = append(rows, row)
+		}
+	}
+	lead := fmt.Sprintf("%s waiting in %s.", count(waiting, "task"), count(measured, "queue"))
+	switch {
+	case len(queues) == 0:
+		lead = "No queue has been reported yet."
+	case measured == 0:
+		lead = count(len(queues), "queue") + " in use. No agent reports how many tasks wait."
+	}
+	if unserved > 0 {
+		lead += " " + count(unserved, "queue has", "queues have") + " no worker."
+	}
+	return &page{View: "queues", Title: "Queues", Lead: lead, Live: true, CLI: v.cli("queues"),
+		Data: queuesData{fleetOf(v, len(queues), rows), v.may(http.MethodPost, v.api("commands", "purge-queue")), int(measured) < len(queues)}}, nil
+}
+
+// queueConsumers counts the online workers of each queue. The counts are complete for an engine that has workers, if all the
+// online ones report their queues.
+func queueConsumers(workers []shape.Worker) (consumers map[queueKey]int, complete map[string]bool) {
+	consumers, complete = map[queueKey]int{}, map[string]bool{}
+	for _, w := range workers {
+		if _, seen := complete[w.Engine]; !seen {
+			complete[w.Engine] = true
+		}
+		// A worker that sends nothing but the events of its tasks falls silent whenever it is idle.
+		if w.State != "offline" && len(w.Queues) == 0 {
+			complete[w.Engine] = false
+		}
+		for _, name := range w.Queues {
+			if w.State == "online" {
+				consumers[queueKey{w.Engine, name}]++
+			}
+		}
+	}
+	return consumers, complete
+}
+
+// purgeQueueForm sends the depth that the visitor saw, not the latest: the agent then refuses to delete more than was confirmed.
+func purgeQueueForm(v *visit) (*form, error) {
+	var queues []shape.Queue
+	if err := v.get(v.api("queues"), &queues); err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(queues, func(q shape.Queue) bool { return q.ID == v.PathValue("id") })
+	if i < 0 {
+		return nil, fault.New(fault.NotFound, "there is no such queue")
+	}
+	q, measured := queues[i], "Nobody has reported how many there are."
+	if q.PendingCount != nil {
+		measured = "It held " + count(q.PendingCount, "task") + " at the last report."
+	}
+	return control{route: "purge-queue", capability: "purge_queue",
+		flags: []any{"--queue", q.Name, "--observed-depth", cmp.Or(plain(q.PendingCount), "COUNT")},
+		form: form{Title: "Purge " + q.Name + "?", Verb: "Purge queue", Danger: true, Confirm: q.Name, Cancel: v.projectURL("queues"),
+			Text: []string{"This deletes all tasks that wait in the queue, and cannot be undone. " + measured},
+			Fields: []field{
+				{Name: "observed_depth", Label: "Tasks you expect to delete", Kind: "number", Value: plain(q.PendingCount),
+					Help: "The agent counts again, and deletes nothing if the number differs."},
+				{Name: "force", Label: "Purge however many there are", Kind: "checkbox"}}},
+		fill: func(body map[string]any) error {
+			if v.value("force") != "" {
+				body["force"] = true
+				return nil
+			}
+			n, err := strconv.ParseUint(v.value("observed_depth"), 10, 53)
+			if err != nil {
+				return fault.Field("observed_depth", "enter a whole number, or choose to purge however many there are")
+			}
+			body["observed_depth"] = n
+			return nil
+		},
+	}.build(v, q.Engine, map[string]any{"queue": q.Name})
+}
