@@ -35,7 +35,7 @@ func bulkRetryRoutes() []route {
 				"`id` is that of its command"}},
 		{method: "GET", path: base + "/{id}/tasks", resource: "commands", role: agent.Viewer, handle: (*API).bulkRetryTasks,
 			doc: doc{group: groupCommands, query: "`status`, " + pageQuery, answer: "200 list of `{position, task_id, task_name, status, " +
-				"command_id, agent_id, error, issued_at, ended_at}`, by position"}},
+				"command_id, agent_id, error, issued_at, ended_at, new_task_id, new_task_state}`, by position"}},
 		{method: "POST", path: base + "/{id}/cancel", resource: "commands", write: true, role: agent.Operator, handle: (*API).cancelBulkRetry,
 			doc: doc{group: groupCommands, answer: "200 BulkRetry: what no agent has taken is cancelled; 409 when it has ended"}},
 		{method: "POST", path: base + "/{id}/pause", resource: "commands", write: true, role: agent.Operator, handle: pauseBulkRetry(true),
@@ -74,7 +74,7 @@ func (a *API) startBulkRetry(w http.ResponseWriter, c *call) error {
 		req.ProjectNo, req.ProjectID = c.project.No, c.project.ID
 		started, err = a.BulkRetries.Start(c.Context(), c.who, req)
 	}
-	if badFilter(err) {
+	if _, inProcess := w.(*kept); badFilter(err) && !inProcess { // a Client takes the error itself
 		transport.WriteErrorAs(w, c.Request, http.StatusBadRequest, err)
 		return nil
 	}
@@ -146,7 +146,8 @@ func pauseBulkRetry(paused bool) handler {
 
 func showBulkTask(t *bulkretry.TaskRow) shape.BulkTask {
 	return shape.BulkTask{Position: t.Position, TaskID: t.TaskID, TaskName: t.TaskName, Status: string(t.Status), CommandID: idOrNull(t.CommandID),
-		AgentID: idOrNull(t.AgentID), Error: t.Error, IssuedAt: maybe(t.IssuedAt), EndedAt: maybe(t.EndedAt)}
+		AgentID: idOrNull(t.AgentID), Error: t.Error, IssuedAt: maybe(t.IssuedAt), EndedAt: maybe(t.EndedAt),
+		NewTaskID: optional.Of(t.NewTaskID), NewTaskState: optional.Of(t.NewTaskState)}
 }
 
 // bulkRetryTasks pages by position, which the cursor carries as a time of so many microseconds.

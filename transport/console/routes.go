@@ -14,6 +14,9 @@ func routes() []route {
 		savedViewRoutes(),
 		nowRoutes(),
 		trendRoutes(), workerRoutes(), queueRoutes(), agentRoutes(),
+		failureRoutes(),
+		taskRoutes(),
+		bulkRetryRoutes(),
 		scheduleRoutes(),
 		notificationRoutes(),
 		[]route{

@@ -148,14 +148,15 @@ func listBulkRetries(tx store.Reader, projectNo int64, open bool, page agent.Pag
 }
 
 const sqlBulkRow = `SELECT t.bulk_retry_no, t.position, t.task_id, t.task_name, coalesce(t.command_no, 0), c.id, a.id, t.status,
-	t.is_late, t.error, c.issued_at, c.completed_at, t.lacks_arguments FROM bulk_retry_tasks t LEFT JOIN commands c ON c.command_no = t.command_no
+	t.is_late, t.error, c.issued_at, c.completed_at, t.lacks_arguments, ` + task.SQLNewTask + `
+	FROM bulk_retry_tasks t LEFT JOIN commands c ON c.command_no = t.command_no
 	LEFT JOIN agents a ON a.agent_no = c.agent_no`
 
 func scanBulkRow(row *store.Row) (t TaskRow, err error) {
 	var command, agentID uuid.NullUUID
 	var issued, ended time.Time
 	err = row.Scan(&t.BulkRetryNo, &t.Position, &t.TaskID, &t.TaskName, &t.CommandNo, &command, &agentID, &t.Status, &t.Late, &t.Error, &issued,
-		&ended, &t.LacksArguments)
+		&ended, &t.LacksArguments, &t.NewTaskID, &t.NewTaskState)
 	t.CommandID, t.AgentID, t.IssuedAt, t.EndedAt = command.UUID, agentID.UUID, store.TimeOrNil(issued), store.TimeOrNil(ended)
 	return t, err
 }

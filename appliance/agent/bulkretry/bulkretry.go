@@ -94,6 +94,8 @@ type TaskRow struct {
 	LacksArguments bool // its agent said so: the next child has the recorded ones
 	IssuedAt       *time.Time
 	EndedAt        *time.Time
+	NewTaskID      string // of the task that its retry made; "": none yet
+	NewTaskState   string
 }
 
 // Open is an open bulk retry.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -169,10 +170,14 @@ func (s *Service) admit(found resolved, target *command.Agent, r Request) error 
 		}
 		return fault.Field("filter", "matches no task")
 	}
+	var engines []string
 	for _, t := range tasks {
-		if t.Engine != tasks[0].Engine {
-			return fault.Field("filter.engine", "is required: tasks of %s and of %s match", tasks[0].Engine, t.Engine)
+		if !slices.Contains(engines, t.Engine) {
+			engines = append(engines, t.Engine)
 		}
+	}
+	if len(engines) > 1 {
+		return fault.Field("filter.engine", "is required: tasks of %s and of %s match", engines[0], engines[1]).With("engines", engines)
 	}
 	return command.AdmitRetry(target, tasks[0].Engine)
 }

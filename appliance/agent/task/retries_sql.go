@@ -24,13 +24,16 @@ const SQLRetriedSingly = `EXISTS (SELECT 1 FROM commands c WHERE c.project_no = 
 AND c.target_id = t.engine || ':' || t.task_id AND c.parent_no IS NULL AND c.status IN ('pending', 'dispatched', 'completed')
 AND (c.status <> 'completed' OR ` + sqlNewTaskID + ` <> t.task_id OR c.issued_at >= t.updated_at))`
 
+// SQLNewTask is id and state of the task that the retry c made, each empty while it is not known.
+const SQLNewTask = `coalesce(CAST(` + sqlNewTaskID + ` AS TEXT), ''), coalesce((SELECT n.state FROM tasks n
+WHERE n.project_no = c.project_no AND n.engine = c.retry_engine AND n.task_id = ` + sqlNewTaskID + `), '')`
+
 const (
 	// sqlNewTaskID is spelled as in the index commands_new_task.
 	sqlNewTaskID = `iif(json_valid(c.result), c.result ->> 'new_task_id', NULL)`
 
 	sqlRetry = `SELECT c.id, c.target_id, c.status, coalesce(c.error, ''), coalesce(` + SQLIssuerName + `, c.issued_by, ''), c.issued_at,
-coalesce(CAST(` + sqlNewTaskID + ` AS TEXT), ''), coalesce((SELECT n.state FROM tasks n WHERE n.project_no = c.project_no
-AND n.engine = c.retry_engine AND n.task_id = ` + sqlNewTaskID + `), '') FROM commands c WHERE c.project_no = ?1 AND c.action = 'retry_task'`
+` + SQLNewTask + ` FROM commands c WHERE c.project_no = ?1 AND c.action = 'retry_task'`
 	sqlRetriesOf     = sqlRetry + ` AND c.target_id = ?2 ORDER BY c.command_no DESC LIMIT ?3`
 	sqlRetryThatMade = sqlRetry + ` AND c.status = 'completed' AND ` + sqlNewTaskID + ` = ?3 AND c.retry_engine = ?2
 AND c.target_id <> ?2 || ':' || ?3 LIMIT 1`

@@ -65,6 +65,9 @@ type BulkTask struct {
 	Error     *string `json:"error"`
 	IssuedAt  *Time   `json:"issued_at"`
 	EndedAt   *Time   `json:"ended_at"`
+
+	NewTaskID    *string `json:"new_task_id"`
+	NewTaskState *string `json:"new_task_state"`
 }
 
 // DeadLetter is one entry of a listing (agents E.10).

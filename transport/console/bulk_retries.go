@@ -1,0 +1,170 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+
+	"signalbox/transport/api/shape"
+)
+
+func bulkRetryRoutes() []route {
+	const one = "/p/{slug}/bulk-retries/{id}"
+	return []route{
+		show("/p/{slug}/bulk-retries", bulkRetriesPage),
+		dialog("/p/{slug}/bulk-retries/new", retryMatchingForm),
+		show(one, bulkRetryPage),
+		act(one+"/pause", steerBulkRetry("pause", "Paused. Tasks that are already on their way are still retried.")),
+		act(one+"/resume", steerBulkRetry("resume", "Resumed.")),
+		dialog(one+"/cancel", cancelBulkRetryForm),
+	}
+}
+
+// bulkRetryRow is a bulk retry in the words of a page.
+type bulkRetryRow struct {
+	shape.BulkRetry
+	URL, State, About, Failure string
+}
+
+func (v *visit) bulkRetryRow(b shape.BulkRetry) bulkRetryRow {
+	var filter map[string]any
+	_ = json.Unmarshal(b.Filter, &filter) // the server's own object
+	delete(filter, "since")               // too long for a title
+	delete(filter, "until")
+	row := bulkRetryRow{b, v.projectURL("bulk-retries", b.ID), "running",
+		describeTaskFilter(func(name string) string { return plain(filter[name]) }), plain(filter["failure"])}
+	if filter["task_ids_count"] != nil {
+		row.About = "Selected tasks"
+	}
+	switch {
+	case b.Terminal():
+		row.State = b.Status
+	case b.PausedAt != nil:
+		row.State = "paused"
+	case b.WaitingFor != nil:
+		row.State = "waiting"
+	}
+	return row
+}
+
+func bulkRetriesPage(v *visit) (*page, error) {
+	f := v.filters(field{Name: "open", Label: "Show", Kind: "select", Options: []option{{Label: "All"}, {Value: "true", Label: "Unfinished"}}})
+	l, err := listOf[shape.BulkRetry](v, v.api("bulk-retry-requests"), f.Query)
+	if err != nil {
+		return nil, err
+	}
+	var rows []bulkRetryRow
+	open := 0
+	for _, b := range l.Items {
+		if rows = append(rows, v.bulkRetryRow(b)); !b.Terminal() {
+			open++
+		}
+	}
+	p := &page{View: "bulk_retries", Title: "Bulk retries", Live: true, CLI: v.cli("bulk-retries", "list"), Data: struct {
+		Filters       filters
+		List          list[shape.BulkRetry]
+		Rows          []bulkRetryRow
+		Failures, Try string
+	}{f, l, rows, v.projectURL("failures"), v.cli("bulk-retries", "start", "--state", "failure", "--since", "2h", "--dry-run")}}
+	if open > 0 {
+		p.Lead = count(open, "bulk retry has", "bulk retries have") + " not finished."
+	} else if len(rows) > 0 {
+		p.Lead = "All of these have ended."
+	}
+	return p, nil
+}
+
+type bulkRetryView struct {
+	bulkRetryRow
+	Slug     string
+	List     list[shape.BulkTask]
+	Rows     []bulkTaskRow
+	Counts   []link
+	MayRetry bool
+}
+
+type bulkTaskRow struct {
+	shape.BulkTask
+	Label, Reason string
+}
+
+// bulkTaskLabels replace the words that would read as states of the task itself.
+var bulkTaskLabels = map[string]string{"completed": "retried", "failed": "not retried", "issued": "on its way", "timeout": "no answer"}
+
+func bulkRetryPage(v *visit) (*page, error) {
+	id, redirect, err := v.wholeIDInProject("command")
+	if redirect != nil || err != nil {
+		return redirect, err
+	}
+	var b shape.BulkRetry
+	at := v.api("bulk-retry-requests", id)
+	if err := v.get(at, &b); err != nil {
+		return nil, err
+	}
+	view := &bulkRetryView{bulkRetryRow: v.bulkRetryRow(b), Slug: v.project.Slug, MayRetry: v.may(http.MethodPost, at+"/cancel")}
+	if view.List, err = listOf[shape.BulkTask](v, at+"/tasks", v.filters(field{Name: "status"}).Query); err != nil {
+		return nil, err
+	}
+	for _, t := range view.List.Items {
+		view.Rows = append(view.Rows, bulkTaskRow{t, cmp.Or(bulkTaskLabels[t.Status], t.Status), clip(400, retryError(t.Error))})
+	}
+	for _, c := range []struct {
+		status, label string
+		n             int
+	}{{"", "All", b.Total}, {"completed", "Retried", b.Completed}, {"issued", "On their way", b.InFlight}, {"waiting", "Waiting", b.Waiting},
+		{"failed", "Not retried", b.Failed}, {"timeout", "No answer", b.TimedOut}, {"refused", "Refused", b.Refused}, {"cancelled", "Cancelled", b.Cancelled}} {
+		if current := c.status == v.value("status"); c.n > 0 || current {
+			view.Counts = append(view.Counts, link{Label: c.label + " " + number(c.n), URL: query(view.URL, "status", c.status), Current: current})
+		}
+	}
+	p := &page{View: "bulk_retry", Data: view, Title: "Retry of " + count(b.Total, "task"), State: view.State, Lead: view.lead(), Live: true,
+		Crumbs: []link{{Label: "Bulk retries", URL: v.projectURL("bulk-retries")}}, CLI: v.cli("bulk-retries", "show", short(id))}
+	if view.MayRetry && !b.Terminal() {
+		steer := action{Label: "Pause", Icon: "pause", URL: view.URL + "/pause", Post: true}
+		if b.PausedAt != nil {
+			steer = action{Label: "Resume", Icon: "play", URL: view.URL + "/resume", Post: true, Tone: "primary"}
+		}
+		p.Actions = []action{steer, {Label: "Cancel…", Tone: "danger", URL: view.URL + "/cancel"}}
+	}
+	return p, nil
+}
+
+func (b bulkRetryRow) lead() string {
+	text := number(b.Completed) + " of " + count(b.Total, "task") + " queued again."
+	if n := b.Failed + b.Refused; n > 0 {
+		text += " " + number(n) + " could not be retried."
+	}
+	switch b.State {
+	case "paused":
+		text += " The rest wait until you resume."
+	case "timeout":
+		text += " " + sentence(b.Error)
+	}
+	return text
+}
+
+func steerBulkRetry(verb, notice string) handler {
+	return func(v *visit) (*page, error) {
+		id := v.PathValue("id")
+		return done(v.back(v.projectURL("bulk-retries", id)), notice), v.call(http.MethodPost, v.api("bulk-retry-requests", id, verb), nil, nil)
+	}
+}
+
+func cancelBulkRetryForm(v *visit) (*form, error) {
+	var b shape.BulkRetry
+	at := v.api("bulk-retry-requests", v.PathValue("id"))
+	if err := cmp.Or(v.need(http.MethodPost, at+"/cancel"), v.get(at, &b)); err != nil {
+		return nil, err
+	}
+	back := v.projectURL("bulk-retries", b.ID)
+	if b.Terminal() {
+		return &form{Title: "This bulk retry has already ended", Cancel: back}, nil
+	}
+	return &form{Title: "Cancel this bulk retry?", Verb: "Cancel the bulk retry", Danger: true, Cancel: back,
+		Text: []string{count(b.Waiting, "waiting task") + " will not be retried. Tasks that an agent has already taken still run."},
+		CLI:  v.cli("bulk-retries", "cancel", short(b.ID)),
+		Do: func() (*page, error) {
+			return done(back, "Cancelled the bulk retry."), v.call(http.MethodPost, at+"/cancel", nil, nil)
+		},
+	}, nil
+}

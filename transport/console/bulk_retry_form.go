@@ -1,0 +1,193 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/input"
+	"signalbox/appliance/optional"
+	"signalbox/transport/api/shape"
+)
+
+// retryMatchingForm retries the tasks that the URL's filters match, or those that were ticked.
+func retryMatchingForm(v *visit) (*form, error) {
+	chosen := v.chosenTaskFilters()
+	back := withQuery(v.projectURL("tasks"), chosen)
+	if v.Form.Has("selected") && !v.Form.Has("task") {
+		return &form{Title: "No tasks selected", Text: []string{"Tick the tasks that you want to retry."}, Cancel: back}, nil
+	}
+	about := describeTaskFilter(chosen.Get)
+	if v.Form.Has("task") {
+		about = "Selected tasks"
+	}
+	return v.bulkRetryForm(chosen, about, back)
+}
+
+func retryFailureForm(v *visit) (*form, error) {
+	var g shape.Failure
+	if err := v.get(query(v.api("failures", v.PathValue("id")), "latest", 0), &g); err != nil {
+		return nil, err
+	}
+	return v.bulkRetryForm(url.Values{"failure": {g.ID}}, failureTitle(g), v.projectURL("failures", g.ID))
+}
+
+// bulkRetryForm counts first. The form carries the count and its moment, so what fails while it is open is not retried, and the API
+// refuses any other number than the one on the button.
+func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, error) {
+	route := v.api("bulk-retry-requests")
+	if err := v.need(http.MethodPost, route); err != nil {
+		return nil, err
+	}
+	counted, err := time.Parse(time.RFC3339Nano, v.PostForm.Get("counted_at"))
+	if err != nil {
+		counted = v.c.Clock.Now().UTC().Truncate(time.Microsecond).Add(time.Microsecond)
+	}
+	chosen.Set("state", cmp.Or(chosen.Get("state"), task.Failure))
+	if engine := v.URL.Query().Get("engine"); engine != "" {
+		chosen.Set("engine", engine)
+	}
+	body := map[string]any{"filter": v.bulkRetryFilter(chosen, counted), "max": bulkretry.MaxTasks, "skip_retried": true, "dry_run": true}
+	var plan shape.BulkPlan
+	if err := v.call(http.MethodPost, route, body, &plan); err != nil {
+		return v.cannotRetryInBulk(err, back)
+	}
+	f := &form{Title: "Nothing to retry", Text: bulkPlanText(plan, about), Cancel: back}
+	if plan.Count == 0 {
+		return f, nil
+	}
+	f.Verb = "Retry " + count(plan.Count, "task")
+	f.Title, f.CLI = f.Verb+"?", v.bulkRetryCLI(chosen, plan)
+	if f.Fields, err = v.bulkRetryFields(plan, counted); err != nil {
+		return nil, err
+	}
+	f.Do = func() (*page, error) {
+		if now := strconv.Itoa(plan.Count); v.PostForm.Get("count") != now {
+			v.PostForm.Set("count", now) // the form comes back as it was sent
+			return nil, fault.New(fault.Conflict, "the number of tasks has changed, so nothing was retried. Please confirm again")
+		}
+		maps.Copy(body, map[string]any{"dry_run": false, "confirm_count": plan.Count, "idempotency_key": v.requestID(),
+			"recorded_arguments": v.value("recorded_arguments") != "", "agent_id": optional.Of(v.value("agent_id"))})
+		var b shape.BulkRetry
+		err := v.call(http.MethodPost, route, body, &b)
+		return goTo(v.projectURL("bulk-retries", b.ID)), err
+	}
+	return f, nil
+}
+
+func (v *visit) bulkRetryFilter(chosen url.Values, counted time.Time) map[string]any {
+	filter := map[string]any{"updated_before": counted, "task_ids": v.Form["task"]}
+	for name := range chosen {
+		filter[name] = chosen.Get(name)
+		if ago, err := input.Duration(chosen.Get(name)); err == nil && (name == "since" || name == "until") {
+			filter[name] = counted.Add(-ago)
+		}
+	}
+	return filter
+}
+
+func (v *visit) bulkRetryFields(plan shape.BulkPlan, counted time.Time) ([]field, error) {
+	fields := []field{{Name: "count", Kind: "hidden", Value: strconv.Itoa(plan.Count)},
+		{Name: "counted_at", Kind: "hidden", Value: counted.Format(time.RFC3339Nano)}}
+	first := plan.Tasks[0]
+	if first.Engine == "celery" {
+		fields = append(fields, recordedArgumentsField())
+	}
+	agents, err := v.agentsFor(first.Engine, first.TaskID, "retry_task")
+	if err != nil && !fault.Is(err, fault.Forbidden) {
+		return nil, err
+	}
+	if len(agents) > 1 {
+		choice := agentChoice(agents)
+		choice.Options = slices.Insert(choice.Options, 0, option{Label: "Any that is online"})
+		fields = append(fields, choice)
+	}
+	return fields, nil
+}
+
+func (v *visit) bulkRetryCLI(chosen url.Values, plan shape.BulkPlan) string {
+	const fewIDs = 5 // more would bury the dialog
+	if len(v.Form["task"]) > fewIDs {
+		return ""
+	}
+	line := append([]any{"bulk-retries", "start", "--skip-retried"}, taskFilterFlags(chosen)...)
+	for _, id := range v.Form["task"] {
+		line = append(line, "--task-id", id)
+	}
+	if plain(plan.Engine) == "celery" {
+		line = append(line, "--recorded-arguments")
+	}
+	if plan.Count > bulkretry.DefaultMax {
+		line = append(line, "--max", plan.Count)
+	}
+	return v.cli(line...)
+}
+
+func bulkPlanText(plan shape.BulkPlan, about string) []string {
+	text := []string{about + ": each task is queued again and runs from the start. You can pause or cancel on the next page."}
+	switch plan.Count {
+	case 0:
+		text[0] = about + ": no task is left to retry."
+	case 1:
+		text[0] = about + ": the task is queued again and runs from the start."
+	}
+	if plan.More {
+		text = append(text, "More tasks match. These are the oldest; retry again for the rest.")
+	}
+	if plan.LeftOut > 0 {
+		text = append(text, "Skipping "+count(plan.LeftOut, "task")+" already retried or about to be.")
+	}
+	if plan.WaitingFor != nil {
+		text = append(text, sentence(plan.WaitingFor)+" The retry waits for a worker to connect.")
+	}
+	return text
+}
+
+// cannotRetryInBulk turns a refused count into the next step.
+func (v *visit) cannotRetryInBulk(err error, back string) (*form, error) {
+	details := fault.Details(err)
+	engines, mixed := details["engines"].([]string)
+	switch {
+	case details["error"] == "override_arguments_required":
+		return &form{Title: "Retry these tasks one by one", Cancel: back, Text: []string{"The agent of " + plain(details["engine"]) +
+			" cannot look up a task’s arguments. Open a task and choose Retry to enter them."}}, nil
+	case mixed && v.Form.Has("task"):
+		return &form{Title: "Select tasks of one engine", Cancel: back,
+			Text: []string{"You selected tasks of " + strings.Join(engines, " and ") + ", which have to be retried separately."}}, nil
+	case mixed:
+		return &form{Title: "Retry the tasks of which engine?", Cancel: back, Verb: "Continue",
+			Fields: []field{{Name: "engine", Label: "Engine", Kind: "radio", Value: engines[0], Options: options(engines...)}},
+			Do: func() (*page, error) {
+				q := v.URL.Query()
+				q.Set("engine", v.value("engine"))
+				return goTo(withQuery(v.here(), q)), nil
+			}}, nil
+	}
+	return nil, err
+}
+
+// describeTaskFilter is "Failed tasks named mail.send in queue mail".
+func describeTaskFilter(value func(name string) string) string {
+	text := "Failed tasks"
+	if state := value("state"); state != "" && state != task.Failure {
+		text = "Tasks in state " + state
+	}
+	if group := value("failure"); group != "" {
+		text = "Tasks of failure " + short(group)
+	}
+	for _, part := range [][2]string{{"name", "named"}, {"search", "matching"}, {"queue", "in queue"}, {"worker", "on"},
+		{"priority", "with priority"}, {"since", "since"}, {"until", "before"}} {
+		if s := value(part[0]); s != "" {
+			text += " " + part[1] + " " + clip(80, s)
+		}
+	}
+	return text
+}

@@ -1,0 +1,139 @@
+package console
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"signalbox/appliance/agent/failure"
+	"signalbox/transport/api/shape"
+)
+
+// failureLatestStep is how many tasks a failure's page shows at first, and how many more at each request.
+const failureLatestStep = 20
+
+type failureView struct {
+	shape.FailureDetail
+	Slug      string
+	Problem   *exceptionView
+	CameBack  bool
+	Since     shape.Time
+	LastDay   int64
+	Spark     spark
+	Common    []failureTrait
+	Connected string // how the beginning relates to the agent's last start
+	Rows      []failureTaskRow
+	More      string
+}
+
+// failureTrait is how the tasks are spread over workers or queues.
+type failureTrait struct {
+	Label, Filter string
+	Shares        []shape.TaskShare
+}
+
+type failureTaskRow struct {
+	shape.FailedTask
+	RetryLabel string
+}
+
+func failurePage(v *visit) (*page, error) {
+	id, redirect, err := v.wholeIDInProject("failure")
+	if redirect != nil || err != nil {
+		return redirect, err
+	}
+	latest, _ := strconv.Atoi(v.value("latest"))
+	latest = min(max(latest, failureLatestStep), pageRows)
+	view := &failureView{Slug: v.project.Slug}
+	if err := v.get(query(v.api("failures", id), "latest", latest+1), &view.FailureDetail); err != nil {
+		return nil, err
+	}
+	if len(view.Latest) > latest && latest < pageRows {
+		view.More = query(v.here(), "latest", latest+failureLatestStep) + "#event-" + view.Latest[latest].EventID
+	}
+	for _, t := range view.Latest[:min(len(view.Latest), latest)] {
+		view.Rows = append(view.Rows, failureTaskRow{t, retryLabel(t.Retry)})
+	}
+	if err := view.describe(v); err != nil {
+		return nil, err
+	}
+	return &page{View: "failure", Data: view, Title: failureTitle(view.Failure), State: view.State, Lead: view.lead(), Live: true,
+		Crumbs: []link{{Label: "Failures", URL: v.projectURL("failures")}}, Actions: view.actions(v), CLI: v.cli("failures", "show", short(id))}, nil
+}
+
+func (view *failureView) describe(v *visit) error {
+	view.Problem = exceptionOf(view.SampleException, plain(view.SampleTraceback))
+	view.Problem.Frames, view.Problem.Folded = view.Frames, len(view.Frames) > 0
+	view.Since = view.FirstSeenAt
+	if view.CameBack = view.Reopened > 0 && view.State == string(failure.Open); view.CameBack {
+		view.Since = view.StateAt
+	}
+	view.Common = []failureTrait{{"Worker", "worker", view.InCommon.Workers}, {"Queue", "queue", view.InCommon.Queues}}
+	hours, err := v.failuresByHour(view.Failure)
+	if err != nil {
+		return err
+	}
+	view.Spark = failureSpark(hours[view.ID])
+	for _, n := range hours[view.ID] {
+		view.LastDay += n
+	}
+	return view.noteDeployment(v)
+}
+
+// noteDeployment points out that the failures began soon after their only agent connected.
+func (view *failureView) noteDeployment(v *visit) error {
+	const soon = 30 * time.Minute
+	if len(view.InCommon.Agents) != 1 {
+		return nil
+	}
+	var agents []shape.Agent
+	err := v.getIfAllowed(v.api("agents"), &agents)
+	for _, a := range agents {
+		if a.Name != view.InCommon.Agents[0].Name || a.LastConnectAt == nil {
+			continue
+		}
+		if after := view.Since.Std().Sub(a.LastConnectAt.Std()); after >= 0 && after <= soon {
+			view.Connected = spanText(after.Seconds()) + " after " + a.Name + " connected"
+			if a.AgentVersion != nil {
+				view.Connected += " as version " + *a.AgentVersion
+			}
+		}
+	}
+	return err
+}
+
+func (view *failureView) lead() string {
+	text := "Failed " + count(view.Failures, "time")
+	if view.Failures == 1 {
+		text = "Failed once"
+	}
+	if len(view.Frames) > 0 {
+		if file, function, ok := strings.Cut(view.Frames[0], " in "); ok {
+			text += ", in " + function + "() of " + file
+		}
+	}
+	switch {
+	case view.State != string(failure.Open) && view.StateBy != nil:
+		return text + ". " + sentence(view.State+" by "+*view.StateBy)
+	case view.CameBack:
+		return text + ". It came back after being resolved."
+	}
+	return text + "."
+}
+
+func (view *failureView) actions(v *visit) (actions []action) {
+	if c := view.InCommon; (c.Retryable > 0 || c.More) && v.may(http.MethodPost, v.api("bulk-retry-requests")) {
+		label := "Retry " + count(c.Retryable, "failed task") + "…"
+		if c.More { // only the dialog counts them all
+			label = "Retry failed tasks…"
+		}
+		actions = append(actions, action{Label: label, Icon: "rotate-cw", Tone: "primary", URL: v.here() + "/retry"})
+	}
+	actions = append(actions, v.failureStateActions(view.Failure)...)
+	if view.State != string(failure.Ignored) && v.may(http.MethodPost, v.api("notifications", "rules")) {
+		actions = append(actions, action{Label: "Tell me when it happens again…", Icon: "bell",
+			URL: query(v.projectURL("notifications", "rules", "new"), "trigger", "task_failed", "task", view.TaskName)})
+	}
+	return actions
+}

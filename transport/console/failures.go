@@ -1,0 +1,133 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/task"
+	"signalbox/transport/api/shape"
+)
+
+func failureRoutes() []route {
+	const one = "/p/{slug}/failures/{id}"
+	return []route{
+		show("/p/{slug}/failures", failuresPage),
+		show(one, failurePage),
+		dialog(one+"/retry", retryFailureForm),
+		act(one+"/resolve", changeFailure("resolve", "Resolved %s. It reopens if it happens again.")),
+		act(one+"/ignore", changeFailure("ignore", "Ignored %s. It is still counted, but nobody is notified.")),
+		act(one+"/reopen", changeFailure("reopen", "Reopened %s.")),
+	}
+}
+
+type failuresView struct {
+	Filters    filters
+	List       list[shape.Failure]
+	Rows       []failureRow
+	State      string
+	Tasks, Try string
+}
+
+type failureRow struct {
+	shape.Failure
+	URL, Title, Message string
+	Spark               spark
+	Actions             []action
+}
+
+func failuresPage(v *visit) (*page, error) {
+	var names []string
+	if err := v.get(v.api("task-names"), &names); err != nil {
+		return nil, err
+	}
+	state := oneOf("state", "State", failure.States()...)
+	state.Value = string(failure.Open)
+	fields := []field{state, {Name: "task_name", Label: "Task", Placeholder: "Any", Options: options(names...)}, sinceFilter()}
+	if v.value("engine") != "" {
+		fields = append(fields, oneOf("engine", "Engine"))
+	}
+	view := &failuresView{Filters: v.filters(fields...), Tasks: v.projectURL("tasks"), Try: v.cli("tasks", "list", "--state", "failure")}
+	view.State = view.Filters.Query.Get("state")
+	var err error
+	if view.List, err = listOf[shape.Failure](v, v.api("failures"), view.Filters.Query); err != nil {
+		return nil, err
+	}
+	hours, err := v.failuresByHour(view.List.Items...)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range view.List.Items {
+		view.Rows = append(view.Rows, failureRow{g, v.projectURL("failures", g.ID), failureTitle(g), firstLine(task.Headline(g.SampleException)),
+			failureSpark(hours[g.ID]), v.failureStateActions(g)})
+	}
+	line := []any{"failures", "list"}
+	for _, f := range view.Filters.Fields {
+		if f.Value != "" {
+			line = append(line, "--"+strings.TrimPrefix(f.Name, "task_"), f.Value)
+		}
+	}
+	p := &page{View: "failures", Data: view, Title: "Failures", Live: true, CLI: v.cli(line...), Lead: "Failed tasks, grouped by cause."}
+	if n := len(view.Rows); n > 0 && view.List.Next == "" && view.List.First == "" {
+		p.Lead = count(n, strings.TrimSpace(view.State+" failure")) + ". Tasks that fail for the same reason are grouped."
+	}
+	return p, nil
+}
+
+// failuresByHour counts the last day's failures of each group.
+func (v *visit) failuresByHour(groups ...shape.Failure) (map[string][]int64, error) {
+	if len(groups) == 0 {
+		return nil, nil
+	}
+	q := url.Values{"last": {"24h"}, "step": {"1h"}}
+	for _, g := range groups {
+		q.Add("id", g.ID)
+	}
+	var trends shape.FailureTrends
+	err := v.get(withQuery(v.api("trends", "failures"), q), &trends)
+	return trends.Groups, err
+}
+
+func failureSpark(hours []int64) spark { return sparkOf("Failures in the last 24 hours", hours, hours) }
+
+func failureTitle(g shape.Failure) string {
+	if g.CatchAll {
+		return "All other failures"
+	}
+	return strings.TrimSuffix(clip(80, cmp.Or(g.TaskName, "unknown"))+" · "+clip(60, g.ExceptionClass), " · ")
+}
+
+func (v *visit) failureStateActions(g shape.Failure) []action {
+	at := v.projectURL("failures", g.ID)
+	switch {
+	case !v.may(http.MethodPost, v.api("failures", g.ID, "resolve")):
+		return nil
+	case g.State != string(failure.Open):
+		return []action{{Label: "Reopen", URL: at + "/reopen", Post: true}}
+	}
+	return []action{{Label: "Resolve", URL: at + "/resolve", Post: true}, {Label: "Ignore", URL: at + "/ignore", Post: true}}
+}
+
+// failureVerbs lead to each state.
+var failureVerbs = map[failure.State]string{failure.Open: "reopen", failure.Resolved: "resolve", failure.Ignored: "ignore"}
+
+func changeFailure(verb, notice string) handler {
+	return func(v *visit) (*page, error) {
+		var before shape.Failure
+		if err := v.get(query(v.api("failures", v.PathValue("id")), "latest", 0), &before); err != nil {
+			return nil, err
+		}
+		if err := v.call(http.MethodPost, v.api("failures", before.ID, verb), nil, nil); err != nil {
+			return nil, err
+		}
+		at := v.projectURL("failures", before.ID)
+		p := done(v.back(at), fmt.Sprintf(notice, failureTitle(before)))
+		if undo := failureVerbs[failure.State(before.State)]; undo != verb {
+			p.withUndo(at + "/" + undo)
+		}
+		return p, nil
+	}
+}

@@ -1,0 +1,220 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+// taskEventsShown is how many of a task's newest events its page has.
+const taskEventsShown = 50
+
+type taskView struct {
+	shape.Task
+	Slug      string
+	Related   shape.TaskRelated
+	Problem   *exceptionView
+	Why       *why
+	Retries   []taskRetryView // newest first
+	Values    []taskValue
+	Events    []shape.Event // oldest first
+	OlderCLI  string        // shows the events that the page leaves out
+	Tree      []taskBranch
+	Truncated bool
+}
+
+type taskRetryView struct {
+	*shape.TaskRetry
+	Label, Tone, Reason string
+}
+
+// taskValue is arguments or a result.
+type taskValue struct {
+	Label, Text string
+	Folded      bool
+}
+
+type taskBranch struct {
+	shape.TaskNode
+	Depth int
+}
+
+func taskPage(v *visit) (*page, error) {
+	t, redirect, err := v.findTask()
+	if redirect != nil || err != nil {
+		return redirect, err
+	}
+	view := &taskView{Task: t, Slug: v.project.Slug}
+	if err := view.read(v); err != nil {
+		return nil, err
+	}
+	p := &page{View: "task", Data: view, Title: t.Name, State: t.State, Lead: view.lead(), Live: true,
+		Crumbs: []link{{Label: "Tasks", URL: v.projectURL("tasks")}}, CLI: v.cli("tasks", "show", t.Engine+":"+t.TaskID)}
+	if v.may(http.MethodPost, v.api("commands", "retry-task")) {
+		retry := action{Label: "Retry…", Icon: "rotate-cw", URL: v.here() + "/retry"}
+		if t.State == task.Failure && (len(view.Retries) == 0 || view.Retries[0].Tone == "bad") {
+			retry.Tone = "primary"
+		}
+		p.Actions = append(p.Actions, retry)
+	}
+	if !task.Terminal(t.State) && v.may(http.MethodPost, v.api("commands", "cancel-task")) {
+		p.Actions = append(p.Actions, action{Label: "Cancel task…", Icon: "x", Tone: "danger", URL: v.here() + "/cancel"})
+	}
+	return p, nil
+}
+
+// findTask reads the task of the path. Another form of its id, or a unique beginning, redirects to its one URL.
+func (v *visit) findTask() (t shape.Task, redirect *page, err error) {
+	engine, id := v.PathValue("engine"), v.PathValue("task_id")
+	at := v.api("tasks", engine, id)
+	if engine == "" {
+		at = v.api("tasks", id)
+	}
+	switch err = v.get(at, &t); {
+	case err == nil && (t.Engine != engine || t.TaskID != id):
+		return t, goTo(v.projectURL("tasks", t.Engine, t.TaskID)), nil
+	case !fault.Is(err, fault.NotFound):
+		return t, nil, err
+	}
+	if uuid.Validate(id) != nil {
+		var found shape.Page[shape.TaskBrief]
+		if err := v.get(query(v.api("tasks"), "brief", true, "search", id, "limit", pageRows), &found); err != nil {
+			return t, nil, err
+		}
+		hits := slices.DeleteFunc(found.Items, func(t shape.TaskBrief) bool {
+			return !strings.HasPrefix(t.TaskID, id) || engine != "" && t.Engine != engine
+		})
+		if len(hits) > 1 || found.NextCursor != nil {
+			return t, goTo(query(v.projectURL("tasks"), "search", id)), nil
+		} else if len(hits) == 1 {
+			return t, goTo(v.projectURL("tasks", hits[0].Engine, hits[0].TaskID)), nil
+		}
+	}
+	return t, nil, fault.New(fault.NotFound, "no worker has reported this task yet, or its record has been removed")
+}
+
+func (view *taskView) read(v *visit) (err error) {
+	var events shape.Page[shape.Event]
+	var tree shape.TaskTree
+	at := v.api("tasks", view.Engine, view.TaskID)
+	if err := cmp.Or(v.get(at+"/related", &view.Related), v.get(at+"/tree", &tree),
+		v.get(query(v.api("events"), "engine", view.Engine, "task_id", view.TaskID, "limit", taskEventsShown), &events)); err != nil {
+		return err
+	}
+	if view.Events = events.Items; events.NextCursor != nil {
+		view.OlderCLI = v.cli("tasks", "show", view.Engine+":"+view.TaskID, "--events", 5000)
+	}
+	slices.Reverse(view.Events)
+	if len(tree.Nodes) > 1 {
+		view.Tree, view.Truncated = taskBranches(tree.Nodes), tree.Truncated
+	}
+	view.Retries = taskRetries(view.Related.Retries)
+	if view.State == task.Failure {
+		view.Problem = exceptionOf(plain(view.Related.Exception), plain(view.Traceback))
+	}
+	if view.RuntimeMS == nil && view.StartedAt != nil && view.FinishedAt != nil { // agents report it only with a success
+		view.RuntimeMS = new(max(0, view.FinishedAt.Std().Sub(view.StartedAt.Std()).Milliseconds()))
+	}
+	if err := cmp.Or(view.addValue("Arguments", view.Args), view.addValue("Keyword arguments", view.Kwargs),
+		view.addValue("Result", view.Result)); err != nil {
+		return err
+	}
+	if !task.Terminal(view.State) {
+		view.Why, err = v.whyTask(view.Slug, view.Engine, view.TaskID)
+	}
+	return err
+}
+
+func (view *taskView) addValue(label string, raw json.RawMessage) (err error) {
+	const oneLine, unfoldedLines, unfoldedBytes, most = 60, 20, 2000, 50000
+	text := string(raw)
+	if text == "" || text == "null" {
+		return nil
+	}
+	if len(text) > oneLine {
+		text, err = indentJSON(raw)
+	}
+	folded := strings.Count(text, "\n") >= unfoldedLines || len(text) > unfoldedBytes
+	if folded {
+		label += " (" + size(len(raw)) + ")"
+	}
+	view.Values = append(view.Values, taskValue{label, clip(most, text), folded})
+	return err
+}
+
+func (view *taskView) lead() string {
+	where := ""
+	if view.RuntimeMS != nil {
+		where = " after " + millis(view.RuntimeMS)
+	}
+	if view.WorkerName != nil {
+		where += " on " + *view.WorkerName
+	}
+	switch view.State {
+	case task.Success:
+		return "Succeeded" + where + "."
+	case task.Failure:
+		return "Failed" + where + "."
+	case task.Revoked:
+		return "Cancelled or expired" + where + "."
+	}
+	return "" // the explanation comes first on the page
+}
+
+// argumentsGone stands in for the agent's error, which speaks of fields of the protocol.
+const argumentsGone = "Celery did not keep this task’s arguments, so they have to be entered to retry it. " +
+	"Set result_extended = True in your Celery app to keep them from now on."
+
+func retryError(text *string) string {
+	if command.LacksArguments(plain(text)) {
+		return argumentsGone
+	}
+	return sentence(text)
+}
+
+// taskRetries leaves out a refusal for want of arguments once another retry has followed it.
+func taskRetries(retries []*shape.TaskRetry) (out []taskRetryView) {
+	for i, r := range retries {
+		if i > 0 && command.LacksArguments(plain(r.Error)) {
+			continue
+		}
+		shown := taskRetryView{r, retryLabel(r), tone(r.Status), retryError(r.Error)}
+		if r.NewTaskState != nil {
+			shown.Tone = tone(r.NewTaskState)
+		}
+		out = append(out, shown)
+	}
+	return out
+}
+
+// taskBranches puts each task below its parent. Agents may name parents that are unknown, or that form a circle.
+func taskBranches(nodes []shape.TaskNode) (out []taskBranch) {
+	const deepest = 5 // a long chain would run off the page
+	children, left := map[string][]shape.TaskNode{}, map[string]bool{}
+	for _, n := range nodes {
+		parent := plain(n.ParentTaskID)
+		children[parent], left[n.TaskID] = append(children[parent], n), true
+	}
+	var walk func([]shape.TaskNode, int)
+	walk = func(nodes []shape.TaskNode, depth int) {
+		for _, n := range nodes {
+			if left[n.TaskID] {
+				left[n.TaskID] = false
+				out = append(out, taskBranch{n, min(depth, deepest)})
+				walk(children[n.TaskID], depth+1)
+			}
+		}
+	}
+	walk(slices.DeleteFunc(slices.Clone(nodes), func(n shape.TaskNode) bool { return left[plain(n.ParentTaskID)] }), 0)
+	walk(nodes, 0)
+	return out
+}

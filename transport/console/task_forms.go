@@ -1,0 +1,242 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+// taskOrder is a command for one task while its dialog is open.
+type taskOrder struct {
+	v      *visit
+	route  string
+	task   shape.Task
+	agents []shape.Agent // that could take it, the best first
+	form   *form
+}
+
+// newTaskOrder begins a dialog. When no agent could take the command, the form says so and is complete.
+func (v *visit) newTaskOrder(verb, action string) (*taskOrder, error) {
+	o := &taskOrder{v: v, route: v.api("commands", strings.ReplaceAll(action, "_", "-"))}
+	if err := cmp.Or(v.need(http.MethodPost, o.route), v.get(v.api("tasks", v.PathValue("engine"), v.PathValue("task_id")), &o.task)); err != nil {
+		return nil, err
+	}
+	t := o.task
+	o.form = &form{Title: verb + " " + clip(80, t.Name), Cancel: v.projectURL("tasks", t.Engine, t.TaskID),
+		CLI: v.cli("tasks", strings.ToLower(verb), t.Engine+":"+t.TaskID)}
+	var err error
+	if o.agents, err = v.agentsFor(t.Engine, t.TaskID, action); len(o.agents) == 0 {
+		o.form.Text = []string{"No agent of this project can " + strings.ToLower(verb) + " " + t.Engine + " tasks. The Agents page shows what each one offers."}
+	}
+	return o, err
+}
+
+// agentsFor lists the agents that offer an action, or have not said what they offer. Agents may use different brokers, so the one
+// that reported the task comes first even while it is offline.
+func (v *visit) agentsFor(engine, taskID, action string) (agents []shape.Agent, err error) {
+	var events shape.Page[shape.Event]
+	if err := cmp.Or(v.get(v.api("agents"), &agents),
+		v.get(query(v.api("events"), "engine", engine, "task_id", taskID, "limit", 1), &events)); err != nil {
+		return nil, err
+	}
+	agents = slices.DeleteFunc(agents, func(a shape.Agent) bool {
+		return a.RevokedAt != nil || len(a.EngineAdapters)+len(a.SchedulerAdapters) > 0 && !slices.Contains(a.Capabilities[engine], action)
+	})
+	rank := func(a shape.Agent) int {
+		switch {
+		case len(events.Items) > 0 && events.Items[0].AgentID == a.ID:
+			return 0
+		case a.State == string(agent.Online):
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(agents, func(a, b shape.Agent) int { return rank(a) - rank(b) })
+	return agents, nil
+}
+
+func agentChoice(agents []shape.Agent) field {
+	f := field{Name: "agent_id", Label: "Send through agent", Kind: "select", Advanced: true, Help: "It must use the same broker as the task."}
+	for _, a := range agents {
+		f.Options = append(f.Options, option{Value: a.ID, Label: a.Name + " (" + a.State + ")"})
+	}
+	return f
+}
+
+// offerAgents adds the choice of an agent where there is one, and says what happens if the first is away.
+func (o *taskOrder) offerAgents() {
+	choice := agentChoice(o.agents)
+	if first := o.agents[0]; first.State != string(agent.Online) {
+		o.form.Text = append(o.form.Text, "Agent "+first.Name+" is offline. Start its worker within an hour and this will go through.")
+		choice.Advanced = false
+	}
+	if len(o.agents) > 1 {
+		o.form.Fields = append(o.form.Fields, choice)
+	}
+}
+
+// issue stores the command and returns its id. It gives an offline agent an hour to come back.
+func (o *taskOrder) issue(body map[string]any) (string, error) {
+	id := cmp.Or(o.v.value("agent_id"), o.agents[0].ID)
+	maps.Copy(body, map[string]any{"agent_id": id, "engine": o.task.Engine, "task_id": o.task.TaskID, "idempotency_key": o.v.requestID()})
+	if slices.ContainsFunc(o.agents, func(a shape.Agent) bool { return a.ID == id && a.State != string(agent.Online) }) {
+		body["timeout_seconds"] = int(time.Hour.Seconds())
+	}
+	var c shape.Command
+	err := o.v.call(http.MethodPost, o.route, body, &c)
+	if fault.Is(err, fault.AgentOffline) {
+		return plain(fault.Details(err)["command_id"]), nil
+	}
+	return c.ID, err
+}
+
+func cancelTaskForm(v *visit) (*form, error) {
+	o, err := v.newTaskOrder("Cancel", "cancel_task")
+	if err != nil {
+		return nil, err
+	}
+	f := o.form
+	if task.Terminal(o.task.State) {
+		f.Text = []string{"This task has already ended."}
+	}
+	if f.Text != nil {
+		return f, nil
+	}
+	f.Verb, f.Danger = "Cancel this task", true
+	f.Text = []string{"If the task is waiting, it will not run. If it is running, it is stopped where the worker supports that. " +
+		"Work it has already done is not undone."}
+	o.offerAgents()
+	f.Do = func() (*page, error) {
+		id, err := o.issue(map[string]any{})
+		return goTo(v.projectURL("commands", id)), err
+	}
+	return f, nil
+}
+
+func retryTaskForm(v *visit) (*form, error) {
+	o, err := v.newTaskOrder("Retry", "retry_task")
+	if err != nil {
+		return nil, err
+	}
+	f, t := o.form, o.task
+	if len(o.agents) == 0 {
+		return f, nil
+	}
+	var related shape.TaskRelated
+	if err := v.get(v.api("tasks", t.Engine, t.TaskID, "related"), &related); err != nil {
+		return nil, err
+	}
+	last := &shape.TaskRetry{}
+	if len(related.Retries) > 0 {
+		last = related.Retries[0]
+	}
+	arguments := retryArgumentsOf(t, command.LacksArguments(plain(last.Error)))
+	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last), arguments.advice}, arguments.fields()
+	o.offerAgents()
+	f.Do = func() (*page, error) {
+		body, err := arguments.body(v)
+		if err == nil {
+			_, err = o.issue(body)
+		}
+		return goTo(f.Cancel), err // the task's page follows the retry, also into a second command
+	}
+	return f, nil
+}
+
+func retryEffect(t shape.Task, last *shape.TaskRetry) string {
+	switch status := command.Status(last.Status); {
+	case status == command.Completed:
+		return "This task was already retried by " + last.IssuedByName + ". Retrying runs it once more."
+	case status == command.Pending || status == command.Dispatched:
+		return "A retry by " + last.IssuedByName + " is already on its way. With another one the task runs twice."
+	case status == command.TimedOut:
+		return "The last retry got no answer. If it did go through, the task runs twice."
+	case !task.Terminal(t.State):
+		return "This task has not ended. Retry it only if it is lost, or it runs twice."
+	case t.State == task.Success:
+		return "This task succeeded. Retrying does its work a second time."
+	}
+	return "The task is queued again and runs from the start."
+}
+
+// retryArguments is the part of the dialog about arguments. Left as they are, the agent looks up the original ones.
+type retryArguments struct {
+	args, kwargs string // as the form shows them
+	needed       bool   // the agent cannot look them up
+	fallback     bool   // the recorded ones may stand in
+	advice       string
+}
+
+func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
+	editable := func(raw json.RawMessage) string {
+		const most = 1000 // both must fit into the form's body, escaped
+		if text := string(raw); text != "null" && len(text) <= most && readable(text) == text {
+			return text
+		}
+		return ""
+	}
+	a := retryArguments{args: editable(t.Args), kwargs: editable(t.Kwargs), advice: "It keeps its arguments unless you change them here."}
+	switch {
+	case t.Engine == "rq":
+	case t.Engine != "celery":
+		a.needed, a.advice = true, "The agent of "+t.Engine+" cannot look up the original arguments. Check or enter them here."
+	case command.WholeArguments(t.Args, t.Kwargs):
+		a.fallback = true
+	case refused:
+		a.needed, a.advice = true, argumentsGone
+	default:
+		a.advice = "Some of its arguments are masked or missing here. If your Celery app sets result_extended = True, leave them as they " +
+			"are and the real ones are used. Otherwise, fill them in."
+	}
+	return a
+}
+
+// recordedArgumentsField asks for consent, because a record may differ from the original without showing it.
+func recordedArgumentsField() field {
+	return field{Name: "recorded_arguments", Kind: "checkbox", Value: "true", Label: "Use the recorded arguments if Celery no longer has the originals",
+		Help: "Celery keeps them only with result_extended = True. In the record, dates and decimals are text, and arguments that your app " +
+			"hides are missing. Masked values are never sent."}
+}
+
+func (a retryArguments) fields() []field {
+	fields := []field{
+		{Name: "override_args", Label: "Arguments", Kind: "textarea", Value: a.args, Placeholder: "A JSON list, such as [42] or []", Required: a.needed},
+		{Name: "override_kwargs", Label: "Keyword arguments", Kind: "textarea", Value: a.kwargs,
+			Placeholder: `A JSON object, such as {"user": 7} or {}`, Required: a.needed},
+	}
+	if a.fallback {
+		fields = append(fields, recordedArgumentsField())
+	}
+	return fields
+}
+
+func (a retryArguments) body(v *visit) (map[string]any, error) {
+	body := map[string]any{}
+	if !a.needed && v.value("override_args") == a.args && v.value("override_kwargs") == a.kwargs {
+		if v.value("recorded_arguments") != "" {
+			body["recorded_arguments"] = true
+		}
+		return body, nil
+	}
+	for _, part := range []struct{ name, kind, empty string }{{"override_args", "list", "[]"}, {"override_kwargs", "object", "{}"}} {
+		switch text := v.value(part.name); {
+		case !json.Valid([]byte(text)) || text[0] != part.empty[0]:
+			return nil, fault.Field(part.name, "enter a JSON %s, or %s for none", part.kind, part.empty)
+		case strings.Contains(text, "[REDACTED"):
+			return nil, fault.Field(part.name, "replace [REDACTED] with the real value")
+		default:
+			body[part.name] = json.RawMessage(text)
+		}
+	}
+	return body, nil
+}
