@@ -1400,6 +1400,7 @@ CREATE TABLE notifications (
 ) STRICT;
 CREATE INDEX notifications_due ON notifications (channel_no, next_attempt_at) WHERE state = 'pending';
 CREATE INDEX notifications_by_project ON notifications (project_no, created_at, id);
+CREATE INDEX notifications_by_channel ON notifications (channel_no, created_at, id);
 CREATE INDEX notifications_ended ON notifications (ended_at) WHERE ended_at IS NOT NULL;
 CREATE INDEX notifications_dead ON notifications (channel_no, ended_at) WHERE state = 'dead';
 

@@ -75,13 +75,16 @@ var mailRecipient = regexp.MustCompile(`(?:"[^"]*"|[^,;\s])(?:\s*(?:"[^"]*"|[^,;
 type channelRow struct {
 	shape.Channel
 	Rules int // that send to it
+	Last  *deliveryRow
 }
 
 func (c channelRow) State() string {
 	switch {
 	case !c.IsEnabled:
 		return "disabled"
-	case c.Failures > 0:
+	case c.Failures > 0,
+		// A refusal for good is not counted among the failures, because nothing is tried again.
+		c.Last != nil && c.Last.State == "dead" && c.Last.EndedAt.Std().After(c.UpdatedAt.Std()):
 		return "failing"
 	}
 	return "enabled"

@@ -55,6 +55,13 @@ func (v *visit) notifySetup() (*notifySetup, error) {
 		return nil, err
 	}
 	for i, c := range s.Channels {
+		var newest shape.Page[*deliveryRow]
+		if err := v.get(query(v.api("notifications"), "channel_id", c.ID, "limit", 1), &newest); err != nil {
+			return nil, err
+		}
+		if len(newest.Items) > 0 {
+			s.Channels[i].Last = newest.Items[0]
+		}
 		for j, r := range s.Rules {
 			if slices.Contains(r.Channels, c.ID) {
 				s.Channels[i].Rules++
@@ -160,7 +167,7 @@ func deliveryPage(v *visit) (*page, error) {
 	if err := v.get(v.api("notifications", id), &d); err != nil {
 		return nil, err
 	}
-	p := &page{View: "delivery", Data: d, Title: d.Title(), State: d.Outcome(), Lead: d.lead(), Live: true,
+	p := &page{View: "delivery", Data: d, Title: "Message to " + d.ChannelName, State: d.Outcome(), Lead: d.lead(), Live: true,
 		Crumbs: []link{{Label: "Notifications", URL: v.projectURL("notifications")}}, CLI: v.cli("notifications", "show", id)}
 	if d.State == "dead" && v.may(http.MethodPost, v.api("notifications", id, "retry")) {
 		p.Actions = append(p.Actions, action{Label: "Retry", URL: v.here() + "/retry", Icon: "rotate-cw", Post: true, Tone: "primary"})

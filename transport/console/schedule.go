@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"signalbox/appliance/agent/schedule"
 	"signalbox/transport/api/shape"
@@ -44,6 +45,7 @@ func schedulePage(v *visit) (*page, error) {
 	if d.Why, err = v.whySchedule(d.Slug, id); err != nil {
 		return nil, err
 	}
+	d.trimWhy()
 	if !s.IsEnabled {
 		d.Next.Instead = "None while the schedule is disabled."
 	} else if d.Next, err = v.nextRuns(url.Values{"schedule_id": {id}}); err != nil {
@@ -51,6 +53,21 @@ func schedulePage(v *visit) (*page, error) {
 	}
 	return &page{View: "schedule", Data: d, Title: s.Name, State: d.State(), Lead: d.lead(), Actions: v.scheduleActions(&s.Schedule),
 		Crumbs: []link{{Label: "Schedules", URL: v.projectURL("schedules")}}, CLI: v.cli("schedules", "show", short(id)), Live: true}, nil
+}
+
+// trimWhy leaves out of the explanation what the lists of runs show better. A schedule that simply works needs none.
+func (s *scheduleView) trimWhy() {
+	s.Why.Story = slices.DeleteFunc(s.Why.Story, func(line string) bool {
+		return line == "It has not fired yet." || strings.HasPrefix(line, "Of its last ") || strings.Contains(line, " Next runs: ")
+	})
+	switch state := s.State(); {
+	case state == "waiting":
+		s.Why.Summary, s.Why.Next = "Its runs are waiting for an agent.", shape.NextStep{}
+	case state == "failing":
+		s.Why.Summary, s.Why.Tone = "It has failed "+count(s.ConsecutiveFailures, "time", "times in a row")+".", "bad"
+	case state == "enabled" && s.Ours() && len(s.Why.Story) == 0:
+		s.Why = nil
+	}
 }
 
 func (s *scheduleView) lead() string {
@@ -75,9 +92,9 @@ func (v *visit) scheduleActions(s *shape.Schedule) []action {
 	first := []action{{Label: "Enable", URL: to("enable"), Icon: "play", Post: true, Tone: "primary"}}
 	if s.IsEnabled {
 		first = []action{{Label: "Run now…", URL: to("run"), Icon: "play", Tone: "primary"},
-			{Label: "Disable", URL: to("disable"), Icon: "pause", Post: true}}
+			{Label: "Disable", URL: to("disable"), Post: true}}
 	}
-	return append(first, action{Label: "Edit", URL: to("edit"), Icon: "pencil", Link: true},
+	return append(first, action{Label: "Edit", URL: to("edit"), Link: true},
 		action{Label: "Delete…", URL: to("delete"), Tone: "danger"})
 }
 

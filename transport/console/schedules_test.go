@@ -20,7 +20,7 @@ func TestScheduleFromCreationToDeletion(t *testing.T) {
 	viewer.get(all).shows("No schedules yet", "signalbox schedules create").lacks("New schedule")
 	viewer.get("/p/default/fires").shows("No runs yet")
 
-	v.get(all + "/preview?kind=interval&expression=90m").shows("Fri 26 Mar, 13:30 UTC", "Fri 26 Mar, 19:30 UTC")
+	v.get(all+"/preview?kind=interval&expression=90m").shows("Fri 26 Mar, 13:30 UTC", "Fri 26 Mar, 19:30 UTC")
 	v.get(all + "/preview?kind=clocked&expression=2030-06-01+08:00").shows("Sat 1 Jun 2030, 08:00 UTC")
 	v.get(all + "/preview?kind=cron&expression=0+0+30+2+*").shows("never comes due")
 	editor := v.choose(v.get(all), "New schedule").shows("Enter a timing")
