@@ -116,7 +116,8 @@ func grantsOf(ctx context.Context, c *client, key string) (grants []credentialRo
 		}
 	}
 	const registeredOrRotated = "room_agent.r"
-	rows, err := credentialRows(ctx, c, "agent.token.minted", registeredOrRotated, "person.created", "person.password.set")
+	rows, err := credentialRows(ctx, c, "agent.token.minted", registeredOrRotated, "person.created", "person.password.set",
+		"membership.granted", "membership.updated")
 	decided := map[string]bool{}
 	for _, r := range rows {
 		if decided[r.TargetID] {

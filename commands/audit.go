@@ -52,7 +52,7 @@ with the rows that belong to no project.`,
 			},
 			header: []string{"OCCURRED", "ACTION", "OUTCOME", "BY", "FROM", "TARGET", "METADATA"},
 			row: func(a shape.AuditEntry) []string {
-				return []string{opts.out.when(&a.OccurredAt), a.Action, dash(a.Outcome), dash(text(a.UserID)),
+				return []string{opts.out.when(&a.OccurredAt), a.Action, dash(a.Outcome), dash(principalText(text(a.UserID), a.UserName)),
 					dash(text(a.SourceIP)), dash(a.TargetType) + "/" + dash(text(a.TargetID)), cut(jsonText(a.Metadata), 80)}
 			},
 		}),
@@ -119,4 +119,12 @@ func newAuditVerifyCommand(opts *options) *cobra.Command {
 			return nil
 		},
 	}
+}
+
+// principalText says who did something. The id stays, since names are not unique.
+func principalText(id string, name *string) string {
+	if name == nil {
+		return id
+	}
+	return oneLine(*name) + " (" + id + ")"
 }

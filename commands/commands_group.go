@@ -169,7 +169,7 @@ func (o *options) showCommand(ctx context.Context, s *scope, c record[shape.Comm
 	v := c.V
 	return o.out.facts(
 		[2]string{"id", v.ID}, [2]string{"action", v.Action}, [2]string{"target", targetText(v)},
-		[2]string{"state", v.Status}, [2]string{"agent", s.agentText(ctx, text(v.AgentID))}, [2]string{"issued by", text(v.IssuedBy)},
+		[2]string{"state", v.Status}, [2]string{"agent", s.agentText(ctx, text(v.AgentID))}, [2]string{"issued by", principalText(text(v.IssuedBy), v.IssuedByName)},
 		[2]string{"issued", o.out.when(&v.IssuedAt)}, [2]string{"dispatched", o.out.when(v.DispatchedAt)},
 		[2]string{"completed", o.out.when(v.CompletedAt)}, [2]string{"times out", timeoutText(o, v)},
 		[2]string{"payload", string(v.Payload)}, [2]string{"result", jsonText(v.Result)}, [2]string{"error", text(v.Error)},

@@ -124,6 +124,7 @@ or to a remote one with --server and an API key.
 		newNotificationsCommand(opts),
 		newRoomsCommand(opts),
 		newPeopleCommand(opts),
+		newMembersCommand(opts),
 		newRoomAgentsCommand(opts),
 		newConnectionsCommand(opts),
 		newDaemonCommand(opts),

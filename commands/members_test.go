@@ -1,0 +1,35 @@
+package commands
+
+import (
+	"testing"
+
+	"signalbox/transport/api/shape"
+)
+
+func TestMembers(t *testing.T) {
+	r := newRun(t)
+	serveForTest(t, r.dir)
+	var done struct{}
+	runJSON(t, r, ExitOK, &done, "people", "create", "ben@example.com")
+	for _, step := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"set", "ben", "viewer"}, "viewer in default;"},
+		{[]string{"set", "ben@example.com", "operator", "--project", "default"}, "operator in default;"},
+		{[]string{"set", "ben", "auditor", "--all-projects"}, "auditor in all projects;operator in default;"},
+		{[]string{"remove", "ben", "--all-projects"}, "operator in default;"},
+		{[]string{"remove", "ben@example.com"}, ""},
+	} {
+		runJSON(t, r, ExitOK, &done, append([]string{"members"}, step.args...)...)
+		var listed struct{ Items []shape.Membership }
+		runJSON(t, r, ExitOK, &listed, "members", "list")
+		got := ""
+		for _, m := range listed.Items {
+			got += m.Role + " in " + memberOf(m) + ";"
+		}
+		if got != step.want {
+			t.Errorf("after %v: %q, want %q", step.args, got, step.want)
+		}
+	}
+}
