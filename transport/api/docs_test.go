@@ -139,8 +139,8 @@ const docsShapes = `
 | Project | id, slug, name, description, environment, timezone, retention_days, is_active, default_scheduler_owner, allowed_schedulers, created_at, updated_at |
 | Agent | id, project_id, name, state, protocol_version, framework_adapter, engine_adapters, scheduler_adapters, capabilities, last_seen_at, last_connect_at, created_at, is_outdated, host_name, agent_version, version_status; revoked_at when revoked |
 | AgentWorker | id, agent_id, project_id, worker_id, role, framework, pid, started_at, state, last_seen_at, last_connect_at, created_at, updated_at |
-| ApiKey | id, name, prefix, role, scopes, project_id, created_by (id of the key that it ends with, or local), created_at, expires_at, last_used_at |
-| Command | id, project_id, agent_id, issued_by, action, target_type, target_id, payload, status, result, error, issued_at, dispatched_at, completed_at, timeout_at, caveat (only when the effect of a completed command depends on something that no agent tells) |
+| ApiKey | id, name, prefix, role, scopes, project_id, created_by (id of the key or person that it ends with, or local), created_by_name and person (whose rights bound it; both in lists, where there is one), created_at, expires_at, last_used_at |
+| Command | id, project_id, agent_id, issued_by, issued_by_name (of a person or key, else absent), action, target_type, target_id, payload, status, result, error, issued_at, dispatched_at, completed_at, timeout_at, caveat (only when the effect of a completed command depends on something that no agent tells) |
 | Event | id, project_id, agent_id, engine, task_id, kind, occurred_at, payload |
 | Task | id, project_id, engine, task_id, name, queue, state, priority, args, kwargs, result, exception, traceback, retry_count, eta, received_at, started_at, finished_at, runtime_ms, worker_name, parent_task_id, root_task_id, tags, created_at, updated_at |
 | Worker | id, project_id, engine, name, hostname, pid, concurrency, queues, state, last_heartbeat, load_average, active_tasks, processed, failed, succeeded, retried, created_at |
@@ -148,7 +148,7 @@ const docsShapes = `
 | Notification | id, trigger, rule_id (null: a test, a custom message, or the rule is gone), rule_name, channel_id, channel_name, subject, collected, state (pending, delivered, dead), attempts, next_attempt_at, last_error, created_at, ended_at |
 | NotificationChannel | id, name, kind, target (what may be shown of the settings), is_enabled, failures (attempts that failed since one succeeded), retry_at (nothing is sent before it; null without failures), created_at, updated_at |
 | NotificationRule | id, name, trigger, pattern, group_seconds, is_enabled, channels (ids), created_at, updated_at |
-| AuditRow | id, project_id, user_id, action, target_type, target_id, result, outcome, event_id, metadata, source_ip, user_agent, occurred_at |
+| AuditRow | id, project_id, user_id, user_name (of a person or key, else absent; exported only when fields names it), action, target_type, target_id, result, outcome, event_id, metadata, source_ip, user_agent, occurred_at |
 | transition record | type, cursor, seq, at, event, status, detail, command |
 | event record | type, cursor, event |
 | Room | id, name, description, instructions, channel_type, chat, owner, group, read_visibility, write_visibility, internal_only, head, archived_at, created_at, updated_at |

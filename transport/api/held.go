@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
 	"signalbox/appliance/right"
 	"signalbox/transport"
 )
@@ -32,6 +33,9 @@ func (a *API) serveHeld(rt route, w http.ResponseWriter, r *http.Request) (*call
 		}
 		if err != nil {
 			return time.Time{}, err
+		}
+		if rt.resource == roomsResource && c.who.RoomAdmin && !admitted.who.RoomAdmin {
+			return time.Time{}, fault.New(fault.Forbidden, "you are no longer an admin of rooms")
 		}
 		return admitted.who.ExpiresAt, nil
 	})

@@ -25,6 +25,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/attention"
 	"signalbox/appliance/audit"
+	"signalbox/appliance/backup"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
@@ -116,7 +117,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 		schedule.Options{Clock: g.clock, TriggerEvery: 5 * time.Second})
 	g.api = New(Services{Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
 		Audit:    log.Bind(g.db),
-		Presence: &g.sessions, System: fixedStatus{}, Attention: allIsWell{}, Upkeep: g.db, Hub: g.hub, Rooms: g.buildRooms(log),
+		Presence: &g.sessions, System: fixedStatus{}, Attention: allIsWell{}, Upkeep: g.db, Backups: backup.Directory{DB: g.db}, Hub: g.hub, Rooms: g.buildRooms(log),
 		Notifications: g.buildNotify(log)}, o)
 	mux := http.NewServeMux()
 	g.api.Routes(mux)

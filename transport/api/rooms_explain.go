@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
@@ -156,6 +155,3 @@ func (a *API) senderOf(ctx context.Context, i *room.Item, members []room.Member)
 	}
 	return gone, nil
 }
-
-// mustAdmin is the right to what only an admin may do on a route that others use too.
-func mustAdmin(c *call) error { return agent.Authorize(c.who, roomsResource, true, agent.Admin, nil) }

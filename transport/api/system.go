@@ -32,7 +32,8 @@ func (a *API) status(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return reply(w, c, http.StatusOK, shape.Status{Version: s.Version, StartedAt: shape.Time(s.StartedAt), Epoch: a.opts.Epoch,
-		Store:    shape.StoreStatus{Path: s.StorePath, SizeBytes: s.StoreBytes, WALBytes: s.WALBytes, SchemaVersion: s.SchemaVersion},
+		Store: shape.StoreStatus{Path: s.StorePath, SizeBytes: s.StoreBytes, WALBytes: s.WALBytes, SchemaVersion: s.SchemaVersion,
+			DiskBytes: s.DiskBytes, DiskFreeBytes: s.DiskFreeBytes},
 		Sessions: shape.SessionCounts{WS: s.WebSockets, LongPoll: s.LongPolls}, Agents: shape.AgentCounts{Online: agents.Online, Total: agents.Total},
 		Commands: shape.CommandCounts{Pending: open.Pending, Dispatched: open.Dispatched}, Rooms: a.roomsOf(s), Degraded: texts(s.Degraded),
 		Attention: concerns.Items, MoreAttention: concerns.Truncated})
