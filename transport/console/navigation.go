@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -52,9 +53,10 @@ var (
 	adminPlaces = []place{
 		{"People", "users", "people", "people"},
 		{"API keys", "key-round", "keys", "api-keys"},
-		{"Audit log", "scroll-text", "audit", "audit"},
-		{"System", "server", "system", "status"},
 	}
+	memberPlaces = []place{{"Members", "user", "members", "memberships"}}
+	auditPlaces  = []place{{"Audit log", "scroll-text", "audit", "audit"}}
+	systemPlaces = []place{{"System", "server", "system", "status"}}
 )
 
 func (v *visit) navigation() navigation {
@@ -73,7 +75,7 @@ func (v *visit) navigation() navigation {
 	if v.c.Archive {
 		add("Archive", v.links(archivePlaces, v.url, path))
 	}
-	add("Administration", v.links(adminPlaces, v.url, path))
+	add("Administration", v.adminLinks())
 
 	samePage := "tasks"
 	for _, p := range queuePlaces {
@@ -85,6 +87,15 @@ func (v *visit) navigation() navigation {
 		n.Projects = append(n.Projects, link{Label: p.Name, URL: v.url("p", p.Slug, samePage), Current: p.ID == v.project.ID})
 	}
 	return n
+}
+
+// adminLinks lead to the audit log of the whole server, or else to the project's.
+func (v *visit) adminLinks() []link {
+	audit := v.links(auditPlaces, v.url, path)
+	if len(audit) == 0 || v.within(v.projectURL("audit")) {
+		audit = v.links(auditPlaces, v.projectURL, v.api)
+	}
+	return slices.Concat(v.links(memberPlaces, v.projectURL, v.api), v.links(adminPlaces, v.url, path), audit, v.links(systemPlaces, v.url, path))
 }
 
 func (v *visit) links(places []place, url, api func(...any) string) (links []link) {

@@ -19,6 +19,12 @@ func routes() []route {
 		bulkRetryRoutes(),
 		scheduleRoutes(),
 		notificationRoutes(),
+		projectRoutes(),
+		memberRoutes(),
+		peopleRoutes(),
+		keyRoutes(),
+		auditRoutes(),
+		systemRoutes(),
 		[]route{
 			show("", func(v *visit) (*page, error) { return goTo(v.url()), nil }).forAnybody(),
 			show("/", func(*visit) (*page, error) { return nil, fault.New(fault.NotFound, "there is no such page") }),

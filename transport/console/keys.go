@@ -1,0 +1,177 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
+	"signalbox/transport/api/shape"
+)
+
+func keyRoutes() []route {
+	return []route{
+		show("/keys", keysPage),
+		dialog("/keys/new", newKeyForm),
+		dialog("/keys/{id}/revoke", revokeKeyForm),
+	}
+}
+
+type keyRow struct {
+	shape.APIKey
+	Project  string
+	Limits   string // its scopes, unless they are the role's
+	Expired  bool
+	Activity string // URL
+	Actions  []action
+}
+
+func (v *visit) keyRow(k shape.APIKey) keyRow {
+	row := keyRow{APIKey: k, Project: "all projects", Expired: k.ExpiresAt != nil && !v.c.Clock.Now().Before(k.ExpiresAt.Std())}
+	if k.ProjectID != nil {
+		row.Project = cmp.Or(v.slugOfProject(k.ProjectID), "an unavailable project")
+	}
+	if !slices.Equal(k.Scopes, slices.Sorted(slices.Values(agent.DefaultScopes(agent.Role(k.Role))))) {
+		row.Limits = strings.Join(k.Scopes, ", ")
+	}
+	if v.may(http.MethodGet, "/audit") {
+		row.Activity = query(v.url("audit"), "user_id", k.ID)
+	}
+	if v.may(http.MethodDelete, path("api-keys", k.ID)) {
+		row.Actions = []action{{Label: "Revoke…", URL: v.url("keys", k.ID, "revoke")}}
+	}
+	return row
+}
+
+// slugOfProject is empty for a project that the visitor cannot open.
+func (v *visit) slugOfProject(id *string) string {
+	for _, p := range v.projects {
+		if p.ID == plain(id) {
+			return p.Slug
+		}
+	}
+	return ""
+}
+
+func keysPage(v *visit) (*page, error) {
+	var keys []shape.APIKey
+	if err := v.get("/api-keys", &keys); err != nil {
+		return nil, err
+	}
+	var rows []keyRow
+	person := v.value("person_id")
+	for _, k := range keys {
+		if person == "" || k.Person != nil && k.Person.ID == person {
+			rows = append(rows, v.keyRow(k))
+		}
+	}
+	p := &page{View: "keys", Data: pageOfAll(v, rows), Title: "API keys", Live: true,
+		CLI: cli("apikeys", "list"), Lead: count(len(rows), "key") + " for scripts and the command line."}
+	if person != "" {
+		p.Lead, p.Crumbs = "This person has "+count(len(rows), "key")+".", []link{{Label: "All keys", URL: v.url("keys")}}
+	}
+	if v.may(http.MethodPost, "/api-keys") && len(v.keyProjects()) > 0 {
+		p.Actions = []action{{Label: "New key…", URL: v.url("keys", "new"), Icon: "plus", Tone: "primary"}}
+	}
+	return p, nil
+}
+
+// keyProjects are the projects that the visitor can make a key for.
+func (v *visit) keyProjects() (choices []option) {
+	if agent.Reaches(v.who, nil) == nil {
+		choices = []option{{Label: "All projects"}}
+	}
+	for _, p := range v.projects {
+		choices = append(choices, option{Value: p.ID, Label: p.Name})
+	}
+	return choices
+}
+
+// keyRoleField offers only the roles that the visitor has somewhere.
+func (v *visit) keyRoleField() field {
+	f := memberRoleField("viewer")
+	f.Options = slices.DeleteFunc(f.Options, func(o option) bool {
+		return v.who.Kind == agent.KindPerson && agent.AuthorizeSomewhere(v.who, "projects", false, agent.Role(o.Value)) != nil
+	})
+	return f
+}
+
+func newKeyForm(v *visit) (*form, error) {
+	f := &form{Title: "New API key", Verb: "Create key", Cancel: v.url("keys"), Do: v.createKey,
+		CLI: cli("apikeys", "create", "deploy", "--role", "viewer", "--expires-in-days", 90),
+		Fields: []field{
+			{Name: "name", Label: "Name", Required: true, Placeholder: "deploy", Help: "What will use it. The audit log shows this name."},
+			v.keyRoleField(),
+			{Name: "project_id", Label: "Project", Kind: "select", Options: v.keyProjects()},
+			{Name: "expires_in_days", Label: "Expires", Kind: "select", Value: "90", Options: []option{{Value: "7", Label: "In 7 days"},
+				{Value: "30", Label: "In 30 days"}, {Value: "90", Label: "In 90 days"}, {Value: "365", Label: "In a year"}, {Label: "Never"}}},
+			{Name: "scopes", Label: "Scopes", Advanced: true, Placeholder: "projects:read tasks:read",
+				Help: "Limits the key to these. Leave empty for all that the role allows."},
+		}}
+	if v.who.Personal() {
+		f.Text = []string{"The key can never do more than you can, and stops working if your account is disabled."}
+	}
+	if len(v.keyProjects()) == 0 {
+		return nil, fault.New(fault.Forbidden, "you need access to a project before you can make a key")
+	}
+	return f, v.need(http.MethodPost, "/api-keys")
+}
+
+func (v *visit) createKey() (*page, error) {
+	body := map[string]any{"name": v.value("name"), "role": v.value("role"), "project_id": optional.Of(v.value("project_id")),
+		"scopes": strings.Fields(strings.ReplaceAll(v.value("scopes"), ",", " "))}
+	var address shape.Address
+	if err := cmp.Or(v.putDays(body, "expires_in_days"), v.get("/address", &address)); err != nil {
+		return nil, err
+	}
+	var key shape.MintedAPIKey
+	if err := v.call(http.MethodPost, "/api-keys", body, &key); err != nil {
+		return nil, err
+	}
+	return &page{View: "key-made", Title: "Key " + key.Name + " is ready", Crumbs: []link{{Label: "API keys", URL: v.url("keys")}},
+		Data: struct{ Token, Use string }{key.Token, "SIGNALBOX_API_KEY_FILE=signalbox.key " + cli("projects", "list", "--server", address.URL)}}, nil
+}
+
+func revokeKeyForm(v *visit) (*form, error) {
+	var keys []shape.APIKey
+	id := v.PathValue("id")
+	if err := cmp.Or(v.need(http.MethodDelete, path("api-keys", id)), v.get("/api-keys", &keys)); err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(keys, func(k shape.APIKey) bool { return k.ID == id })
+	if i < 0 {
+		return nil, fault.New(fault.NotFound, "there is no such key, or it is already revoked")
+	}
+	name := keys[i].Name
+	f := &form{Title: "Revoke " + name + "?", Verb: "Revoke key", Danger: true, Confirm: name, Cancel: v.url("keys"),
+		CLI:  cli("apikeys", "revoke", id),
+		Text: []string{"Whatever uses this key stops working at once. This cannot be undone."},
+		Do: func() (*page, error) {
+			return done(v.url("keys"), "Revoked "+name+"."),
+				v.call(http.MethodDelete, query(path("api-keys", id), "hand_over", v.value("hand_over")), nil, nil)
+		}}
+	if made := v.keysMadeBy(keys, id); len(made) > 0 {
+		f.Text = append(f.Text, "This also revokes "+count(len(made), "key")+" made with it: "+clip(300, strings.Join(made, ", "))+".")
+	}
+	if keys[i].Role == string(agent.Admin) { // no other makes keys
+		f.Fields = []field{{Name: "hand_over", Kind: "checkbox", Label: "Keep the API keys and registration keys made with it",
+			Help: "Leave this off if the key has leaked. Agents and accounts made with it stay either way."}}
+	}
+	if id == v.who.ID {
+		f.Text = append(f.Text, "You signed in with this key, so you will be signed out.")
+	}
+	return f, nil
+}
+
+// keysMadeBy names the keys that end with a key. The visitor's own is spared.
+func (v *visit) keysMadeBy(keys []shape.APIKey, id string) (names []string) {
+	for _, k := range keys {
+		if k.CreatedBy == id && k.ID != v.who.ID {
+			names = append(append(names, k.Name), v.keysMadeBy(keys, k.ID)...)
+		}
+	}
+	return names
+}

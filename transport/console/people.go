@@ -1,0 +1,228 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+func peopleRoutes() []route {
+	return []route{
+		show("/people", peoplePage),
+		show("/people/{id}", personPage),
+		dialog("/people/{id}/access", personAccessForm),
+		dialog("/people/{id}/rooms", personRoomsForm),
+		dialog("/people/{id}/hand-over", handOverForm),
+		act("/people/{id}/disable", switchPerson("disable", "enable", " is disabled and signed out.")),
+		act("/people/{id}/enable", switchPerson("enable", "disable", " is enabled again.")),
+	}
+}
+
+// isBuiltIn reports whether the server made the person itself.
+func isBuiltIn(p shape.Person) bool { return p.Kind != "person" }
+
+func personState(p shape.Person) string {
+	switch {
+	case p.DisabledAt != nil:
+		return "disabled"
+	case isBuiltIn(p):
+		return "built in"
+	case !p.HasPassword:
+		return "no password"
+	}
+	return "active"
+}
+
+func (v *visit) membershipsByPerson() (map[string][]shape.Membership, error) {
+	var all []shape.Membership
+	err := v.getIfAllowed("/memberships", &all)
+	by := map[string][]shape.Membership{}
+	for _, m := range all {
+		by[m.PersonID] = append(by[m.PersonID], m)
+	}
+	return by, err
+}
+
+// accessText is "admin in shop, viewer in all projects"; empty for a visitor who may not know.
+func (v *visit) accessText(memberships []shape.Membership) string {
+	if !v.may(http.MethodGet, "/memberships") {
+		return ""
+	}
+	var roles []string
+	for _, m := range memberships {
+		roles = append(roles, m.Role+" in "+membershipPlace(m))
+	}
+	return cmp.Or(strings.Join(roles, ", "), "rooms only")
+}
+
+type personRow struct {
+	shape.Person
+	State, Access string
+}
+
+func peoplePage(v *visit) (*page, error) {
+	var people []shape.Person
+	memberships, err := v.membershipsByPerson()
+	if err := cmp.Or(err, v.get("/people", &people)); err != nil {
+		return nil, err
+	}
+	var rows []personRow
+	active := 0
+	for _, p := range people {
+		if p.HasPassword && p.DisabledAt == nil {
+			active++
+		}
+		if (!isBuiltIn(p) || p.HasPassword) && strings.Contains(strings.ToLower(p.Name+" "+p.Email), strings.ToLower(v.value("search"))) {
+			rows = append(rows, personRow{p, personState(p), v.accessText(memberships[p.ID])})
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b personRow) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
+	p := &page{View: "people", Title: "People", Live: true, CLI: cli("people", "list"), Lead: count(active, "person", "people") + " can sign in.",
+		Data: struct {
+			Filters filters
+			List    list[personRow]
+		}{v.filters(field{Name: "search", Label: "Name or email", Kind: "search"}), pageOfAll(v, rows)}}
+	if v.may(http.MethodPost, "/invitations") {
+		p.Actions = []action{{Label: "Invitations", URL: v.url("invitations"), Link: true},
+			{Label: "Invite…", URL: v.url("invitations", "new"), Icon: "plus", Tone: "primary"}}
+	}
+	return p, nil
+}
+
+type personView struct {
+	shape.Person
+	ShowProjects   bool
+	Memberships    []membershipRow
+	Give, RoomRole []action
+	Links          []link
+}
+
+func personPage(v *visit) (*page, error) {
+	id, redirect, err := v.wholeID(query("/resolve", "kind", "person", "text", v.PathValue("id")))
+	if id == "" {
+		return redirect, err
+	}
+	var data personView
+	memberships, err := v.membershipsByPerson()
+	if err := cmp.Or(err, v.get(path("people", id), &data.Person)); err != nil {
+		return nil, err
+	}
+	for _, m := range memberships[id] {
+		data.Memberships = append(data.Memberships, v.membershipRow(m))
+	}
+	data.ShowProjects = !isBuiltIn(data.Person) && v.may(http.MethodGet, "/memberships")
+	if v.may(http.MethodPost, "/memberships") {
+		data.Give = []action{{Label: "Give access…", URL: v.url("people", id, "access"), Icon: "plus"}}
+	}
+	if !isBuiltIn(data.Person) && v.managesRoomAdmins(id) == nil {
+		data.RoomRole = []action{{Label: "Change role…", URL: v.url("people", id, "rooms")}}
+	}
+	for _, l := range []struct{ label, api, page, by string }{{"Sessions", "/sessions", "sessions", "person_id"},
+		{"API keys", "/api-keys", "keys", "person_id"}, {"Activity", "/audit", "audit", "user_id"}} {
+		if v.may(http.MethodGet, l.api) {
+			data.Links = append(data.Links, link{Label: l.label, URL: query(v.url(l.page), l.by, id)})
+		}
+	}
+	lead := sentence(v.accessText(memberships[id]))
+	if data.DisabledAt != nil {
+		lead = "Cannot sign in. Their API keys and room agents are refused."
+	}
+	return &page{View: "person", Data: data, Title: data.Name, State: personState(data.Person), Lead: lead, Live: true,
+		Crumbs: []link{{Label: "People", URL: v.url("people")}}, Actions: v.personActions(data.Person), CLI: cli("people", "show", data.Email)}, nil
+}
+
+func (v *visit) managesRoomAdmins(id string) error {
+	return cmp.Or(v.need(http.MethodPut, path("people", id, "role")), agent.MayMakeRoomAdmin(v.who))
+}
+
+func (v *visit) personActions(p shape.Person) (actions []action) {
+	if v.isPerson(p.ID) {
+		return []action{{Label: "Your account", URL: v.url("account"), Link: true}}
+	}
+	offer := func(when bool, label, verb string, post bool) {
+		if when {
+			actions = append(actions, action{Label: label, URL: v.url("people", p.ID, verb), Post: post})
+		}
+	}
+	disabled, roomAdmin := p.DisabledAt != nil, v.managesRoomAdmins(p.ID) == nil
+	manages := v.may(http.MethodPost, path("people", p.ID, "disable")) && (p.Role != "admin" || roomAdmin)
+	offer(manages && !disabled && v.may(http.MethodPost, path("people", p.ID, "password-link")), "Reset password…", "reset", false)
+	offer(manages && !disabled && p.Kind != "operator", "Disable", "disable", true)
+	offer(roomAdmin && disabled, "Hand over agents…", "hand-over", false)
+	offer(manages && disabled, "Enable", "enable", true)
+	return actions
+}
+
+func switchPerson(verb, undo, result string) handler {
+	return func(v *visit) (*page, error) {
+		var p shape.Person
+		if err := v.call(http.MethodPost, path("people", v.PathValue("id"), verb), nil, &p); err != nil {
+			return nil, err
+		}
+		return done(v.url("people", p.ID), p.Name+result).withUndo(v.url("people", p.ID, undo)), nil
+	}
+}
+
+func (v *visit) personOfPath() (p shape.Person, back string, err error) {
+	err = v.get(path("people", v.PathValue("id")), &p)
+	return p, v.url("people", p.ID), err
+}
+
+func personAccessForm(v *visit) (*form, error) {
+	p, back, err := v.personOfPath()
+	project := field{Name: "project", Label: "Project", Kind: "select", Value: v.project.Slug,
+		Help: "“All projects” includes future ones, the archive and the server itself."}
+	for _, p := range v.projects {
+		project.Options = append(project.Options, option{Value: p.Slug, Label: p.Name})
+	}
+	project.Options = append(project.Options, option{Label: "All projects"})
+	return &form{Title: "Give " + p.Name + " access", Fields: []field{project, memberRoleField("viewer")}, Verb: "Give access", Cancel: back,
+		CLI: v.cli("members", "set", p.Email, "viewer"),
+		Do: func() (*page, error) {
+			if !v.PostForm.Has("project") { // "all" must be chosen, not fallen into
+				return nil, fault.Field("project", "must be chosen")
+			}
+			return v.setMembership(v.value("project"), p.ID, back)
+		},
+	}, cmp.Or(err, v.need(http.MethodPost, "/memberships"))
+}
+
+func personRoomsForm(v *visit) (*form, error) {
+	p, back, err := v.personOfPath()
+	return &form{Title: "Role of " + p.Name + " in rooms", Verb: "Change role", Cancel: back, CLI: cli("people", "role", p.Email, p.Role),
+		Fields: []field{{Name: "role", Label: "Role", Kind: "radio", Value: p.Role, Required: true, Options: []option{
+			{"user", "User", "Sees public rooms and their own."},
+			{"admin", "Admin", "Reads and manages every room, private chats included. Gives no access to projects."}}}},
+		Do: func() (*page, error) {
+			return done(back, p.Name+" now has the "+v.value("role")+" role in rooms."),
+				v.call(http.MethodPut, path("people", p.ID, "role"), map[string]any{"role": v.value("role")}, nil)
+		},
+	}, cmp.Or(err, v.managesRoomAdmins(p.ID))
+}
+
+func handOverForm(v *visit) (*form, error) {
+	p, back, err := v.personOfPath()
+	var people []shape.Person
+	if err := cmp.Or(err, v.managesRoomAdmins(p.ID), v.get("/people", &people)); err != nil {
+		return nil, err
+	}
+	heir := field{Name: "hand_over_to", Label: "New owner", Kind: "select", Required: true}
+	for _, other := range people {
+		if other.ID != p.ID && other.DisabledAt == nil {
+			heir.Options = append(heir.Options, option{Value: other.ID, Label: other.Name + " (" + other.Email + ")"})
+		}
+	}
+	return &form{Title: "Hand over the room agents of " + p.Name, Fields: []field{heir}, Verb: "Hand over", Cancel: back,
+		Text: []string{"Their agents and registration keys go on with the new owner’s rights, while " + p.Name + " is disabled.",
+			"The keys do not change. Rotate any that " + p.Name + " still has."},
+		Do: func() (*page, error) {
+			return done(back, "Handed over the agents of "+p.Name+"."),
+				v.call(http.MethodPost, query(path("people", p.ID, "disable"), "hand_over_to", v.value("hand_over_to")), nil, nil)
+		},
+	}, nil
+}

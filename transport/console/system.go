@@ -1,0 +1,73 @@
+package console
+
+import (
+	"net/http"
+	"strings"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+func systemRoutes() []route {
+	return []route{
+		show("/system", systemPage),
+		dialog("/system/backup", backupForm),
+	}
+}
+
+// shownBackups is how many of the newest the page lists.
+const shownBackups = 20
+
+type systemView struct {
+	shape.Status
+	Problems     []string
+	Backups      *shape.Backups // nil for a visitor who may not see them
+	BackupError  string
+	OlderBackups int
+}
+
+func systemPage(v *visit) (*page, error) {
+	var data systemView
+	if err := v.get("/status", &data.Status); err != nil {
+		return nil, err
+	}
+	if err := v.getIfAllowed("/backups", &data.Backups); err != nil { // the rest matters most when the disk fails
+		data.BackupError = fault.Message(err)
+	}
+	if b := data.Backups; b != nil && len(b.Items) > shownBackups {
+		data.OlderBackups, b.Items = len(b.Items)-shownBackups, b.Items[:shownBackups]
+	}
+	data.Problems = data.Degraded
+	for _, c := range data.Attention {
+		if strings.HasPrefix(c.Key, "trouble-") {
+			data.Problems = append(data.Problems, sentence(c.Title)+" "+plain(c.Detail))
+		}
+	}
+	p := &page{View: "system", Data: data, Title: "System", State: "healthy", Lead: "Signalbox is running normally.", Live: true, CLI: cli("status")}
+	if n := len(data.Problems); n > 0 {
+		p.State, p.Lead = "degraded", "Signalbox itself has "+count(n, "problem")+"."
+	}
+	p.Actions = []action{{Label: "Sessions", URL: v.url("sessions"), Link: true}}
+	if v.may(http.MethodPost, "/backups") {
+		p.Actions = append(p.Actions, action{Label: "Back up now…", URL: v.url("system", "backup"), Icon: "database", Tone: "primary"})
+	}
+	return p, nil
+}
+
+func backupForm(v *visit) (*form, error) {
+	var backups shape.Backups
+	if err := v.get("/backups", &backups); err != nil {
+		return nil, err
+	}
+	return &form{Title: "Back up the database", Verb: "Back up now", Cancel: v.url("system"), CLI: cli("backup", "/backup/signalbox.db"),
+		Text: []string{"Signalbox copies its database to " + backups.Directory + " and checks the copy, while it keeps running.",
+			"A large database takes minutes. Keep this page open until it is done."},
+		Do: func() (*page, error) {
+			var b shape.Backup
+			if err := v.call(http.MethodPost, "/backups", nil, &b); err != nil {
+				return nil, err
+			}
+			return done(v.url("system"), "Backed up and checked "+size(b.SizeBytes)+" in "+seconds(b.Seconds)+"."), nil
+		},
+	}, v.need(http.MethodPost, "/backups")
+}
