@@ -116,6 +116,8 @@ func auditedAgents(t *testing.T) *accessRig {
 	r.Restart()
 	r.ids["p"], r.ids["receiver"], r.ids["dir"], r.ids["local"] = "/api/v1/projects/default", receiver.URL, t.TempDir(), "local"
 	r.apiKey("key", "local", `"role":"admin"`)
+	r.person("cy", "user")
+	r.ids["session"] = uuid.MustParse(r.Text("SELECT hex(id) FROM sign_in_sessions")).String()
 	r.person("ann", "admin")
 	r.create("plaza", "ann", `POST /gateway/rooms {"name":"plaza","agent_names":["ann_bot"]}`)
 	r.connect("ann_bot", "plaza")

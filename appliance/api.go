@@ -45,6 +45,7 @@ func (b *base) backups() backup.Directory {
 
 func apiServices(b *base, s *services) api.Services {
 	all := api.Services{
+		Accounts:      s.accounts,
 		Directory:     s.agents.directory,
 		Commands:      s.agents.commands,
 		BulkRetries:   s.agents.bulkRetries,

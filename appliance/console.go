@@ -12,7 +12,9 @@ import (
 func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
 	c, err := console.New(console.Options{
 		API:        s.api,
-		Directory:  s.agents.directory,
+		Accounts:   s.accounts,
+		KeysFrom:   b.doors.api.list,
+		Proxied:    b.cfg.Server.BehindProxy,
 		Hub:        b.hub,
 		SavedViews: savedview.New(b.db),
 		Origin:     b.cfg.Server.PublicOrigin(),

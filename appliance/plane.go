@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"signalbox/appliance/account"
 	"signalbox/transport"
 	"signalbox/transport/api"
 )
@@ -16,6 +17,7 @@ func planes() []builder {
 		buildNotifications,
 		buildAgents,
 		buildRooms, // gives a restored database its new epoch, so whoever reads the epoch comes later
+		buildAccounts,
 		buildArchive,
 		buildAPI,
 		buildConsole,
@@ -30,6 +32,7 @@ type services struct {
 	notifications *notifications
 	agents        *agents
 	rooms         *rooms
+	accounts      *account.Service
 	archive       *archiveControl
 	api           *api.API
 }

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/loop"
 	"signalbox/appliance/refusal"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
@@ -21,7 +22,6 @@ import (
 	"signalbox/appliance/room/timeline"
 	"signalbox/appliance/sliced"
 	"signalbox/store"
-	"signalbox/transport/gateway"
 	"signalbox/transport/roomapi"
 	"signalbox/transport/roomconn"
 	"signalbox/transport/roomhttp"
@@ -48,7 +48,6 @@ type rooms struct {
 	streams *roomconn.Server
 	agents  *roomapi.Server
 	mcp     *roommcp.Server // nil: turned off
-	people  *gateway.Server
 }
 
 func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
@@ -99,10 +98,11 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 	}
 	keys := identity.Keys{Current: p.master.Current, Previous: p.master.Previous}
 	p.identity = identity.New(p.db, p.auditLog, keys, identity.Options{
-		Clock:    p.clock,
-		OnDelete: p.forgetRoomAgent,
-		MayActAs: mayActAs,
-		Trouble:  p.trouble,
+		Clock:          p.clock,
+		OnDelete:       p.forgetRoomAgent,
+		MayActAs:       mayActAs,
+		Trouble:        p.trouble,
+		RightsChanging: func(tx *store.Tx) { right.Changing(tx, p.hub, agent.AccessKey{}) },
 		// Closures, because the connections are made next, from the identities.
 		Suspended: func(agentNo int64, why string) { p.connections.Suspended(agentNo, why) },
 		Closed:    func(agentNo int64, why string) { p.connections.AgentClosed(agentNo, why) },

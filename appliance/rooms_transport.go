@@ -16,7 +16,7 @@ import (
 	"signalbox/transport/roommcp"
 )
 
-// buildTransports makes what room agents and people connect to.
+// buildTransports makes what room agents connect to.
 func (p *rooms) buildTransports() {
 	log := p.logOf("rooms")
 	delivered := roomconn.NewMetrics(p.registry)
@@ -58,20 +58,6 @@ func (p *rooms) buildTransports() {
 			MaxBody: max(p.roomBodyLimit(), p.cfg.Server.MaxPayloadSize.Bytes()),
 		})
 	}
-	p.people = gateway.New(gateway.Services{
-		Identity:    p.identity,
-		Directory:   p.directory,
-		Timeline:    p.timeline,
-		Media:       p.media,
-		Connections: p.connections,
-		Hub:         p.hub,
-	}, gateway.Options{
-		Version:     p.version,
-		BehindProxy: p.cfg.Server.BehindProxy,
-		Epoch:       p.db.Epoch(),
-		Clock:       p.clock,
-		Log:         log,
-	})
 }
 
 func (p *rooms) routes(r router) {
@@ -80,7 +66,6 @@ func (p *rooms) routes(r router) {
 	if p.mcp != nil {
 		p.mcp.Routes(r.behind(p.doors.agents, roomhttp.WriteError))
 	}
-	p.people.Routes(r.behind(p.doors.people, roomhttp.WriteErrorJSON))
 }
 
 // bodyLimits returns what finds the cap of uploads and of texts.

@@ -28,7 +28,7 @@ email and password. A person is named by email, name, id or a unique beginning o
   signalbox people list`,
 	}
 	cmd.AddCommand(newPeopleCreateCommand(opts), newPeopleListCommand(opts), newPeopleShowCommand(opts), newPeoplePasswordCommand(opts),
-		newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts))
+		newPeopleResetCommand(opts), newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts))
 	return cmd
 }
 

@@ -61,7 +61,7 @@ func runServe(ctx context.Context, opts *options, settings *settingFlags) error 
 	defer stop()
 	err = a.Run(ctx, func() {
 		log.Info().Str("version", version).Str("data_dir", cfg.DataDir).Interface("addresses", a.Addresses()).Msg("ready")
-		opts.welcome(cfg, a, greeting)
+		opts.welcome(ctx, cfg, a, greeting)
 	})
 	return errors.Join(err, greeting.keepForLater())
 }
@@ -128,14 +128,20 @@ func reload(opts *options, settings *settingFlags, a *appliance.Appliance, log z
 
 // welcome tells, at a first start, what was made and what to do next. The admin key is shown this once, to a terminal
 // only; it stays in its file. Later starts tell a terminal the address.
-func (o *options) welcome(cfg *config.Config, a *appliance.Appliance, g *greeting) {
+func (o *options) welcome(ctx context.Context, cfg *config.Config, a *appliance.Appliance, g *greeting) {
 	first := a.FirstRun()
 	url := a.Addresses()[appliance.AddressURL]
 	say := func(format string, args ...any) { fmt.Fprintf(o.stdio.Out, format+"\n", args...) }
+	program, dir := programName(), ""
+	abs, err := filepath.Abs(cfg.DataDir)
+	if err == nil && cfg.DataDir != config.Default().DataDir {
+		dir = " --data-dir " + shellQuote(abs)
+	}
 	key, due := g.take(first.AdminKey)
 	if first.Project == "" && !due {
 		if o.stdio.IsTerminal {
 			say("Signalbox is ready at %s", url)
+			o.offerConsole(ctx, a, program+" console link"+dir)
 		}
 		return
 	}
@@ -153,12 +159,11 @@ func (o *options) welcome(cfg *config.Config, a *appliance.Appliance, g *greetin
 	default: // what is not a terminal is a log, and a log keeps no secrets
 		say("First admin API key: in %s", keyFile)
 	}
-	program := programName()
-	dir := ""
-	if abs, err := filepath.Abs(cfg.DataDir); err == nil && cfg.DataDir != config.Default().DataDir {
-		dir = " --data-dir " + shellQuote(abs)
+	if dir != "" {
 		keyFile = filepath.Join(abs, appliance.AdminKeyFile) // the other terminal may stand elsewhere
 	}
+	say("")
+	o.offerConsole(ctx, a, program+" console link"+dir)
 	say("")
 	say("Next, in another terminal:")
 	say("  %s agents mint my-agent%s        # prints the environment for a z4j-bare agent", program, dir)

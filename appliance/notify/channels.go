@@ -80,7 +80,7 @@ func (s *Service) CreateChannel(ctx context.Context, who agent.Principal, projec
 	if err != nil {
 		return Made{}, err
 	}
-	m := Made{Channel: Channel{ID: id, ProjectNo: projectNo, Name: n.Name, Kind: n.Kind, IsEnabled: n.IsEnabled}}
+	m := Made{Channel: Channel{ID: id, ProjectNo: projectNo, Name: n.Name, Kind: n.Kind, IsEnabled: n.IsEnabled, SettingsBy: who.ID}}
 	if err := s.settle(&m, n.Settings); err != nil {
 		return Made{}, err
 	}
@@ -134,6 +134,7 @@ func (s *Service) UpdateChannel(ctx context.Context, who agent.Principal, projec
 		}
 		if p.Settings.Set {
 			c.Sealed, c.Target, fields = m.Channel.Sealed, m.Channel.Target, append(fields, "settings")
+			c.SettingsBy = who.ID
 		}
 		c.UpdatedAt = tx.Now()
 		m.Channel = c

@@ -9,14 +9,14 @@ import (
 )
 
 const channelColumns = `c.channel_no, c.id, c.project_no, c.name, c.kind, c.target, c.sealed, c.is_enabled, c.failures, c.retry_at,
-	c.created_at, c.updated_at`
+	c.created_at, c.updated_at, c.settings_by`
 
 const selectChannels = `SELECT ` + channelColumns + ` FROM notification_channels c `
 
 // channelFields are where a row of channelColumns goes.
 func channelFields(c *Channel) []any {
 	return []any{&c.No, &c.ID, &c.ProjectNo, &c.Name, &c.Kind, &c.Target, &c.Sealed, &c.IsEnabled, &c.Failures, &c.RetryAt, &c.CreatedAt,
-		&c.UpdatedAt}
+		&c.UpdatedAt, &c.SettingsBy}
 }
 
 func queryChannels(tx store.Reader, where string, args ...any) ([]Channel, error) {
@@ -45,15 +45,15 @@ func selectChannel(tx store.Reader, projectNo int64, id uuid.UUID) (c Channel, e
 // insertChannel stores a new channel.
 func insertChannel(tx *store.Tx, c Channel) error {
 	_, err := tx.Exec(`INSERT INTO notification_channels (id, project_no, name, kind, target, sealed, is_enabled, created_at,
-		updated_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, c.ID, c.ProjectNo, c.Name, string(c.Kind), c.Target, c.Sealed, c.IsEnabled,
-		c.CreatedAt, c.UpdatedAt)
+		updated_at, settings_by) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, c.ID, c.ProjectNo, c.Name, string(c.Kind), c.Target, c.Sealed, c.IsEnabled,
+		c.CreatedAt, c.UpdatedAt, c.SettingsBy)
 	return err
 }
 
 // updateChannel stores what of a channel can change.
 func updateChannel(tx *store.Tx, c Channel) error {
-	_, err := tx.Exec(`UPDATE notification_channels SET name = ?, target = ?, sealed = ?, is_enabled = ?, updated_at = ?
-		WHERE channel_no = ?`, c.Name, c.Target, c.Sealed, c.IsEnabled, c.UpdatedAt, c.No)
+	_, err := tx.Exec(`UPDATE notification_channels SET name = ?, target = ?, sealed = ?, is_enabled = ?, updated_at = ?, settings_by = ?
+		WHERE channel_no = ?`, c.Name, c.Target, c.Sealed, c.IsEnabled, c.UpdatedAt, c.SettingsBy, c.No)
 	return err
 }
 

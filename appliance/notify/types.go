@@ -59,6 +59,8 @@ type Channel struct {
 	RetryAt   time.Time // nothing is sent before it; zero: without failures
 	CreatedAt time.Time
 	UpdatedAt time.Time
+
+	SettingsBy string // id of the principal that gave the settings
 }
 
 // Rule says what is told to which channels.

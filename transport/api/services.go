@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/account"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
@@ -151,6 +152,7 @@ type Status struct {
 // Services are what the surface speaks to. All but Archive are needed.
 // A service is an interface only where something stands in for it: the lane of searches, or a test.
 type Services struct {
+	Accounts      *account.Service
 	BulkRetries   BulkRetries
 	Directory     *agent.Directory
 	Commands      Commands

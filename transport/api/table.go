@@ -58,7 +58,7 @@ const pageQuery = "`cursor`, `limit` 1..5000"
 
 // routes returns the table.
 func routes() []route {
-	return slices.Concat(systemRoutes(), backupRoutes(), keyRoutes(), projectRoutes(), membershipRoutes(),
+	return slices.Concat(systemRoutes(), backupRoutes(), keyRoutes(), signInRoutes(), projectRoutes(), membershipRoutes(),
 		agentRoutes(), commandRoutes(), issueRoutes(),
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(), notificationRoutes(),
 		auditRoutes(), roomsRoutes(), saidRoutes(), roomAgentRoutes(), connectionRoutes(), peopleRoutes(), daemonRoutes(),
@@ -67,7 +67,7 @@ func routes() []route {
 
 // docGroups are the groups of docs/api.md, in its order.
 func docGroups() []string {
-	return []string{groupSystem, groupKeys, groupProjects, groupMemberships, groupAgents, groupCommands, groupSchedules, groupFires,
+	return []string{groupSystem, groupKeys, groupSignIn, groupProjects, groupMemberships, groupAgents, groupCommands, groupSchedules, groupFires,
 		groupRecords, groupFailures, groupTrends, groupNotifications, groupAudit, groupRooms, groupSaid,
 		groupRoomAgents, groupConnections, groupPeople, groupDaemons, groupRoutes, groupJobs}
 }

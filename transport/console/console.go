@@ -5,10 +5,11 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/account"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/savedview"
@@ -23,14 +24,16 @@ const Prefix = "/console"
 
 // Options are the console's services and settings.
 type Options struct {
-	API       *api.API
-	Directory *agent.Directory
-	Hub       *wake.Hub
+	API      *api.API
+	Accounts *account.Service
+	KeysFrom *transport.Allowlist // of the REST API: a key works nowhere else in the console either
+	Hub      *wake.Hub
 
 	SavedViews *savedview.Service
 
 	Origin     string // of server.public_url; may be empty
 	PathPrefix string // its path
+	Proxied    bool   // server.behind_proxy
 	Version    string
 	Archive    bool // the archive plane is on
 
@@ -44,6 +47,7 @@ type Console struct {
 	base    string // Prefix as browsers see it
 	origins *http.CrossOriginProtection
 	recent  *recent
+	resets  *transport.RateBucket // of requests for reset mails
 	streams *live.Hub
 
 	// These are made at the first visit, so that a server that nobody looks at pays nothing for them.
@@ -59,6 +63,7 @@ func New(o Options) (*Console, error) {
 	c := &Console{Options: o, base: o.PathPrefix + Prefix, origins: http.NewCrossOriginProtection(), recent: newRecent(o.Clock)}
 	c.client, c.views, c.assets = sync.OnceValue(o.API.Client), sync.OnceValue(c.parseViews), loadAssets
 	c.streams, c.followable = live.NewHub(), sync.OnceValue(followable)
+	c.resets = transport.NewRateBucket("reset-mails", 10, 15*time.Minute, o.Clock)
 	if o.Origin == "" {
 		return c, nil
 	}

@@ -31,6 +31,7 @@ type page struct {
 	Assets []string // scripts and style sheets of this page alone, by their path in asset/
 	Status int      // 0 is 200
 
+	cookie   *http.Cookie // of a new session; a form that is sent twice gets it both times
 	redirect string
 	notice   *notice // shown once, after the redirect
 }
@@ -114,6 +115,9 @@ func (v *visit) answer(p *page, err error) {
 	}
 	if inDialog == "dialog" && v.Method == http.MethodGet && len(p.Assets) > 0 { // only a page of its own loads them
 		p = goTo(withQuery(v.here(), v.URL.Query()))
+	}
+	if p.cookie != nil {
+		http.SetCookie(v.w, p.cookie)
 	}
 	if p.redirect != "" {
 		if p.notice != nil {

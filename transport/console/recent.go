@@ -106,7 +106,7 @@ func (r *recent) end(key [sha256.Size]byte, s *sent) {
 // once makes a double click act once: the same form with the same request id gets the first one's answer.
 func once(post handler) handler {
 	return func(v *visit) (*page, error) {
-		if v.session == "" || !v.PostForm.Has("request_id") {
+		if !v.PostForm.Has("request_id") {
 			return post(v)
 		}
 		key := sha256.Sum256([]byte(v.session + " " + v.URL.RequestURI() + " " + v.PostForm.Encode()))

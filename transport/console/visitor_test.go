@@ -35,8 +35,21 @@ func stranger(t testing.TB, s *appliancetest.Server) *visitor {
 func signedIn(t testing.TB, s *appliancetest.Server, role string) *visitor {
 	var key struct{ Token string }
 	s.Do("POST", "/api-keys", map[string]any{"name": role, "role": role}, http.StatusCreated, &key)
+	return signedInWithKey(t, s, key.Token)
+}
+
+func signedInWithKey(t testing.TB, s *appliancetest.Server, key string) *visitor {
+	t.Helper()
 	v := stranger(t, s)
-	v.header.Set("Authorization", "Bearer "+key.Token)
+	v.post("/in/key", "key", key, "next", s.Config.Server.PathPrefix()+"/console/account").shows("Account")
+	return v
+}
+
+// signedInAs is a person who has given their password.
+func signedInAs(t testing.TB, s *appliancetest.Server, email, password string) *visitor {
+	t.Helper()
+	v := stranger(t, s)
+	v.post("/in", "email", email, "password", password, "next", s.Config.Server.PathPrefix()+"/console/account").shows("Account")
 	return v
 }
 

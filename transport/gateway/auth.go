@@ -8,15 +8,17 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/account"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/secret"
+	"signalbox/transport"
 	"signalbox/transport/roomhttp"
 )
 
 // Cookie is the name of the cookie that proves a person (rooms A.6).
-const Cookie = "switch_auth"
+const Cookie = account.GatewayCookie
 
 // The revisions of these routes that the server speaks, and the oldest it still serves.
 const (
@@ -69,6 +71,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	var in struct {
 		Email    *string `json:"email"`
 		Password *string `json:"password"`
+		Code     string  `json:"code"`
 	}
 	if err := roomhttp.Decode(r, &in); err != nil {
 		return hidePassword(err)
@@ -81,7 +84,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	session, err := s.svc.Identity.Login(r.Context(), email, secret.NewText(password), clientAddr(r))
+	session, err := s.svc.Accounts.Login(r.Context(), email, secret.NewText(password), secret.NewText(in.Code))
 	if err != nil {
 		return err
 	}
@@ -110,35 +113,24 @@ func (s *Server) show(w http.ResponseWriter, r *http.Request, p room.Person) err
 // setCookie gives the cookie its flags (rooms A.6); maxAge below zero removes it.
 func (s *Server) setCookie(w http.ResponseWriter, r *http.Request, value string, maxAge int) {
 	http.SetCookie(w, &http.Cookie{Name: Cookie, Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true,
-		SameSite: http.SameSiteLaxMode, Secure: s.secure(r)})
+		SameSite: http.SameSiteLaxMode, Secure: transport.OverTLS(r, s.opts.BehindProxy)})
 }
 
-// secure reports whether the browser asked over TLS.
-func (s *Server) secure(r *http.Request) bool {
-	if r.TLS != nil {
-		return true
-	}
-	return s.opts.BehindProxy && !strings.EqualFold(r.Header.Get("X-Forwarded-Proto"), "http")
-}
-
-func cookieOf(r *http.Request) string {
-	c, err := r.Cookie(Cookie)
-	if err != nil {
-		return ""
-	}
-	return c.Value
+// cookies are the gateway's own and then the console's: either proves a person.
+func (s *Server) cookies(r *http.Request) []string {
+	return transport.Cookies(r, Cookie, s.svc.Accounts.CookieName())
 }
 
 // refresh gives a signed-in person a cookie that lasts as long as a new one.
 func (s *Server) refresh(w http.ResponseWriter, r *http.Request, _ room.Person) error {
-	session, err := s.svc.Identity.Refresh(r.Context(), cookieOf(r))
+	session, err := s.svc.Accounts.Refresh(r.Context(), s.cookies(r)...)
 	if err != nil {
 		return err
 	}
 	return s.admit(w, r, session)
 }
 
-// logout ends every session of the person: a cookie alone has no record that could end.
+// logout ends every session of the person, the console's too.
 func (s *Server) logout(w http.ResponseWriter, r *http.Request, p room.Person) error {
 	if err := s.svc.Identity.Logout(r.Context(), p); err != nil {
 		return err

@@ -315,3 +315,23 @@ func TestAgents(t *testing.T) {
 	r.as(r.ann, "DELETE", path, nil).wants(200)
 	r.as(r.ann, "GET", path, nil).wants(404, "agent not found")
 }
+
+func TestCookieOfAReleaseWithoutStoredSessions(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.password(r.ann)
+	proof, err := r.people.CheckPassword(t.Context(), r.ann.Email, secret.NewText("ann-password"), "192.0.2.1")
+	r.ok("password", err)
+	old, err := r.people.IssueToken(proof, uuid.Nil)
+	r.ok("token", err)
+	cookie := old.Token.Reveal()
+	for range 40 { // clients that refresh have never had to sign in again
+		r.clk.Advance(23 * time.Hour)
+		r.request("GET", "/auth/me", nil, with(cookie)).wants(200)
+		cookie = cookieIn(t, r.request("POST", "/auth/refresh", nil, with(cookie)).wants(200)).Value
+	}
+	r.request("POST", "/auth/refresh", nil, with(old.Token.Reveal())).wants(401)
+	if listed, err := r.accounts.Sessions(t.Context(), r.ann.ID); err != nil || len(listed) != 1 {
+		t.Errorf("sessions %+v, %v", listed, err)
+	}
+}

@@ -11,9 +11,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
+	"signalbox/appliance/account"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
@@ -28,10 +28,6 @@ import (
 
 // Identity knows people, keys and agents; *identity.Identity is one.
 type Identity interface {
-	Login(ctx context.Context, email string, password secret.Text, addr string) (identity.Session, error)
-	AuthenticatePerson(ctx context.Context, cookie string) (room.Person, error)
-	HoldSession(ctx context.Context, cookie string) (*right.Right, error)
-	Refresh(ctx context.Context, cookie string) (identity.Session, error)
 	Logout(ctx context.Context, by room.Person) error
 	People(ctx context.Context) ([]room.Person, error)
 	CreatePerson(ctx context.Context, by room.Actor, n identity.NewPerson) (room.Person, error)
@@ -91,6 +87,7 @@ type Connections interface {
 
 // Services are what the routes are a face of.
 type Services struct {
+	Accounts    *account.Service
 	Identity    Identity
 	Directory   Directory
 	Timeline    Timeline
@@ -203,25 +200,28 @@ func (s *Server) public(h func(w http.ResponseWriter, r *http.Request) error) ht
 // person lets whoever the cookie proves pass (rooms A.6).
 func (s *Server) person(h handler) http.HandlerFunc {
 	return s.public(func(w http.ResponseWriter, r *http.Request) error {
-		p, err := s.svc.Identity.AuthenticatePerson(r.Context(), cookieOf(r))
+		v, err := s.svc.Accounts.AuthenticatePerson(r.Context(), s.cookies(r)...)
 		if err != nil {
 			return err
 		}
 		transport.ProveAfterBody(r, func() error {
-			now, err := s.svc.Identity.AuthenticatePerson(r.Context(), cookieOf(r))
-			if err == nil && p.Role == room.RoleAdmin {
-				err = adminOnly(now)
+			now, err := s.svc.Accounts.AuthenticatePerson(r.Context(), s.cookies(r)...)
+			if err == nil && now.Session.ID != v.Session.ID {
+				err = fault.New(fault.Unauthenticated, "not signed in")
+			}
+			if err == nil && v.Person.Role == room.RoleAdmin {
+				err = adminOnly(now.Person)
 			}
 			return err
 		})
-		return h(w, r, p)
+		return h(w, r, v.Person)
 	})
 }
 
 // whileSignedIn ends a handler that lasts when the session does.
 func (s *Server) whileSignedIn(h handler) handler {
 	return func(w http.ResponseWriter, r *http.Request, p room.Person) error {
-		held, err := s.svc.Identity.HoldSession(r.Context(), cookieOf(r))
+		held, err := s.svc.Accounts.HoldPerson(r.Context(), s.cookies(r)...)
 		if err != nil {
 			return err
 		}

@@ -14,8 +14,11 @@ import (
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
+	"signalbox/appliance/account"
+	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
+	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
@@ -35,16 +38,17 @@ var start = time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC)
 
 // rig is a server with the real parts behind it, on a database of its own.
 type rig struct {
-	t      *testing.T
-	db     *store.DB
-	clk    *clock.Fake
-	people *identity.Identity
-	dir    *directory.Directory
-	silent *directory.Directory // dir, but nobody is woken
-	log    *timeline.Timeline
-	hub    *wake.Hub
-	logged *bytes.Buffer
-	url    string
+	t        *testing.T
+	db       *store.DB
+	clk      *clock.Fake
+	people   *identity.Identity
+	accounts *account.Service
+	dir      *directory.Directory
+	silent   *directory.Directory // dir, but nobody is woken
+	log      *timeline.Timeline
+	hub      *wake.Hub
+	logged   *bytes.Buffer
+	url      string
 
 	admin    room.Person // the operator
 	ann, bob room.Person
@@ -59,8 +63,9 @@ func newRig(t *testing.T, change ...func(*gateway.Options)) *rig {
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log := audit.New(audit.NewKeys(master))
 	f := feed.New(r.db, feed.Options{Clock: r.clk})
+	changing := func(tx *store.Tx) { right.Changing(tx, r.hub, agent.AccessKey{}) }
 	r.people = identity.New(r.db, log, identity.Keys{Current: master},
-		identity.Options{Clock: r.clk, OnDelete: func(tx *store.Tx, a room.Agent) error {
+		identity.Options{Clock: r.clk, RightsChanging: changing, OnDelete: func(tx *store.Tx, a room.Agent) error {
 			if err := r.dir.AgentDeleted(tx, a.No); err != nil {
 				return err
 			}
@@ -77,6 +82,9 @@ func newRig(t *testing.T, change ...func(*gateway.Options)) *rig {
 	files, err := media.New(t.Context(), r.db,
 		media.Options{Dir: filepath.Join(t.TempDir(), "media"), MaxFile: 1000, Clock: r.clk, Reserve: -1})
 	r.ok("media", err)
+	r.accounts, err = account.New(t.Context(), account.Parts{Store: r.db, People: r.people, Audit: log, Hub: r.hub, Clock: r.clk,
+		Trouble: func(op string, err error) { t.Errorf("%s: %v", op, err) }})
+	r.ok("accounts", err)
 
 	o := gateway.Options{Epoch: "present", Version: "9.9", Clock: r.clk, Log: zerolog.New(r.logged), StreamsEach: 2}
 	for _, fn := range change {
@@ -84,7 +92,7 @@ func newRig(t *testing.T, change ...func(*gateway.Options)) *rig {
 	}
 	mux := http.NewServeMux()
 	gateway.New(gateway.Services{Identity: r.people, Directory: r.dir, Timeline: r.log, Media: files, Connections: conns,
-		Hub: r.hub}, o).Routes(mux)
+		Hub: r.hub, Accounts: r.accounts}, o).Routes(mux)
 	srv := httptest.NewServer(transport.Chain(transport.Mux(mux), transport.ClientAddresses(&transport.Networks{})))
 	t.Cleanup(srv.Close)
 	r.url = srv.URL
@@ -138,7 +146,7 @@ func (r *rig) cookie(p room.Person) string {
 		return c
 	}
 	r.password(p)
-	s, err := r.people.Login(r.t.Context(), p.Email, secret.NewText(p.Name+"-password"), "192.0.2.1")
+	s, err := r.accounts.Login(r.t.Context(), p.Email, secret.NewText(p.Name+"-password"), secret.Text{})
 	r.ok("login", err)
 	r.cookies[p.Name] = s.Token.Reveal()
 	return r.cookies[p.Name]

@@ -45,8 +45,8 @@ func checkText(field, s string, most int) error {
 	return nil
 }
 
-// cleanEmail checks an e-mail address and returns it as it is stored and looked up: trimmed, in lower case.
-func cleanEmail(email string) (string, error) {
+// CleanEmail checks an e-mail address and returns it as it is stored and looked up: trimmed, in lower case.
+func CleanEmail(email string) (string, error) {
 	email = strings.ToLower(strings.TrimSpace(email))
 	local, host, ok := strings.Cut(email, "@")
 	bad := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) || r == '@' }

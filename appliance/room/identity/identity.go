@@ -46,6 +46,8 @@ type Options struct {
 	// MayActAs refuses a principal that lacks rights which the person has outside rooms. It is asked inside the transaction that
 	// sets the person's password or enables them. nil refuses nobody.
 	MayActAs func(tx store.Reader, principal string, person uuid.UUID) error
+	// RightsChanging is told, inside the transaction, that a person's sessions or role may end with it. nil tells nobody.
+	RightsChanging func(tx *store.Tx)
 	// Trouble is told of a failure that its caller is not. nil tells nobody. It must not block.
 	Trouble func(op string, err error)
 	// Hashers is how many passwords are hashed at once; each takes about 19 MiB. 0 is 2.
@@ -80,6 +82,9 @@ func New(st store.Lane, log *audit.Log, keys Keys, o Options) *Identity {
 	}
 	if o.Suspended == nil {
 		o.Suspended = func(int64, string) {}
+	}
+	if o.RightsChanging == nil {
+		o.RightsChanging = func(*store.Tx) {}
 	}
 	if o.Trouble == nil {
 		o.Trouble = func(string, error) {}

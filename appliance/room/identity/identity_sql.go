@@ -59,6 +59,11 @@ func PersonByID(tx store.Reader, id uuid.UUID) (room.Person, error) {
 	return queryPerson(tx, `p.id = ?`, id)
 }
 
+// PersonByEmail finds a person by an address from CleanEmail.
+func PersonByEmail(tx store.Reader, email string) (room.Person, error) {
+	return queryPerson(tx, `p.email = ?`, email)
+}
+
 // personByNo finds a person.
 func personByNo(tx store.Reader, no int64) (room.Person, error) {
 	return queryPerson(tx, `p.person_no = ?`, no)

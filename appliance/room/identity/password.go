@@ -138,8 +138,8 @@ func parse(stored string) (p params, salt, key []byte, err error) {
 	return p, salt, key, nil
 }
 
-// hashNew checks a new password and returns its stored form.
-func (d *Identity) hashNew(ctx context.Context, password secret.Text) (string, error) {
+// HashPassword checks a new password and returns its stored form.
+func (d *Identity) HashPassword(ctx context.Context, password secret.Text) (string, error) {
 	text := password.Reveal()
 	if utf8.RuneCountInString(text) < minPassword || len(text) > maxPassword {
 		return "", fault.Field("password", "must have at least %d characters and at most %d bytes", minPassword, maxPassword)

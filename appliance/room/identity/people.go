@@ -8,7 +8,6 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
 	"signalbox/store"
@@ -35,34 +34,52 @@ func (d *Identity) CreatePerson(ctx context.Context, by room.Actor, n NewPerson)
 	if err := adminOnly(by); err != nil {
 		return room.Person{}, err
 	}
-	p := room.Person{Kind: room.PersonOrdinary, Name: strings.TrimSpace(n.Name), Role: n.Role}
-	if p.Role == "" {
-		p.Role = room.RoleUser
-	}
-	err := checkLine("name", p.Name, 1, maxName)
-	if err == nil {
-		p.Email, err = cleanEmail(n.Email)
-	}
-	if err == nil {
-		err = checkRole(p.Role)
-	}
+	p, err := n.person()
 	if err != nil {
 		return room.Person{}, err
 	}
 	var s Secrets
 	if !n.Password.IsZero() {
-		if s.PasswordHash, err = d.hashNew(ctx, n.Password); err != nil {
+		if s.PasswordHash, err = d.HashPassword(ctx, n.Password); err != nil {
 			return room.Person{}, err
 		}
-	}
-	if p.ID, err = newID(); err != nil {
-		return room.Person{}, err
 	}
 	err = d.st.Update(ctx, "create person", func(tx *store.Tx) error { return d.insertPerson(ctx, tx, by, &p, s) })
 	if err != nil {
 		return room.Person{}, err
 	}
 	return p, nil
+}
+
+// person checks the fields and gives the person an id.
+func (n NewPerson) person() (room.Person, error) {
+	p := room.Person{Kind: room.PersonOrdinary, Name: strings.TrimSpace(n.Name), Role: n.Role}
+	if p.Role == "" {
+		p.Role = room.RoleUser
+	}
+	err := checkLine("name", p.Name, 1, maxName)
+	if err == nil {
+		p.Email, err = CleanEmail(n.Email)
+	}
+	if err == nil {
+		err = checkRole(p.Role)
+	}
+	if err == nil {
+		p.ID, err = newID()
+	}
+	return p, err
+}
+
+// StorePerson is CreatePerson in the transaction of a caller who has checked the right to it, with a hash from HashPassword.
+func (d *Identity) StorePerson(ctx context.Context, tx *store.Tx, n NewPerson, hash string) (room.Person, error) {
+	p, err := n.person()
+	if err == nil && (p.Email == OperatorEmail || p.Email == BootstrapEmail) {
+		err = fault.Field("email", "is one that Signalbox keeps for itself")
+	}
+	if err == nil {
+		err = d.insertPerson(ctx, tx, p.Actor(), &p, Secrets{PasswordHash: hash})
+	}
+	return p, err
 }
 
 // insertPerson stores a person and its audit row.
@@ -155,7 +172,7 @@ func (d *Identity) PersonNamed(ctx context.Context, text string) (p room.Person,
 			p, err = PersonByID(tx, id)
 			return err
 		}
-		if email, bad := cleanEmail(text); bad == nil {
+		if email, bad := CleanEmail(text); bad == nil {
 			p, _, err = personSecrets(tx, email)
 			return err
 		}
@@ -179,7 +196,7 @@ func (d *Identity) SetPassword(ctx context.Context, by room.Actor, id uuid.UUID,
 	if !by.Admin && (by.Kind != room.KindPerson || by.ID != id) {
 		return fault.New(fault.Forbidden, "only an admin sets somebody else's password")
 	}
-	hash, err := d.hashNew(ctx, password)
+	hash, err := d.HashPassword(ctx, password)
 	if err != nil {
 		return err
 	}
@@ -187,14 +204,19 @@ func (d *Identity) SetPassword(ctx context.Context, by room.Actor, id uuid.UUID,
 		if err := d.mayActAs(ctx, tx, by, id); err != nil {
 			return err
 		}
-		if err := setPersonPassword(tx, p.No, hash); err != nil {
-			return err
-		}
-		if err := d.endSessions(tx, p); err != nil {
-			return err
-		}
-		return d.record(ctx, tx, by, "person.password.set", "person", id, map[string]any{"name": p.Name})
+		return d.StorePassword(ctx, tx, by, *p, hash)
 	})
+}
+
+// StorePassword is SetPassword in the transaction of a caller who has checked the right to it, with a hash from HashPassword.
+func (d *Identity) StorePassword(ctx context.Context, tx *store.Tx, by room.Actor, p room.Person, hash string) error {
+	if err := setPersonPassword(tx, p.No, hash); err != nil {
+		return err
+	}
+	if err := d.endSessions(tx, &p); err != nil {
+		return err
+	}
+	return d.record(ctx, tx, by, "person.password.set", "person", p.ID, map[string]any{"name": p.Name})
 }
 
 // SetRole makes a person an admin or an ordinary user. What it opened as an admin ends. Only an admin may;
@@ -216,7 +238,7 @@ func (d *Identity) SetRole(ctx context.Context, by room.Actor, id uuid.UUID, rol
 		}
 		was := p.Role
 		p.Role = role
-		right.Changing(tx, d.rights, sessionsOf(id))
+		d.opts.RightsChanging(tx)
 		if err := d.updatePerson(tx, &p); err != nil {
 			return err
 		}

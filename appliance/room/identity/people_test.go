@@ -138,7 +138,7 @@ func TestRolesAndDisabling(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	who := func() (room.Person, error) { return r.AuthenticatePerson(ctx, s.Token.Reveal()) }
+	who := func() (room.Person, error) { return r.whose(ctx, s.Token.Reveal()) }
 	if _, err := r.SetRole(ctx, admin, ada.ID, room.RoleAdmin); err != nil {
 		t.Fatal(err)
 	}

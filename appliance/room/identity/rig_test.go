@@ -1,10 +1,13 @@
 package identity_test
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
@@ -78,7 +81,24 @@ func (r *rig) person(name string) room.Person {
 }
 
 func (r *rig) login(email, password string) (identity.Session, error) {
-	return r.Login(r.t.Context(), email, secret.NewText(password), "192.0.2.7")
+	proof, err := r.CheckPassword(r.t.Context(), email, secret.NewText(password), "192.0.2.7")
+	if err != nil {
+		return identity.Session{}, err
+	}
+	return r.IssueToken(proof, uuid.New())
+}
+
+// whose finds the person that a cookie proves.
+func (r *rig) whose(ctx context.Context, cookie string) (p room.Person, err error) {
+	token, err := r.ReadToken(cookie)
+	if err != nil {
+		return p, err
+	}
+	err = r.db.View(ctx, func(tx store.Reader) error {
+		p, err = identity.StillProved(tx, token.PersonID, token.Since)
+		return err
+	})
+	return p, err
 }
 
 // agent registers an agent of the person.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/fault"
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
@@ -13,31 +11,8 @@ import (
 	"signalbox/store"
 )
 
-// What rights are held under.
-type (
-	sessionsOf uuid.UUID // the cookies of a person
-	keyOf      int64     // the key of an agent, and the agent itself
-)
-
-// HoldSession holds the right that a cookie gives. It ends when the cookie expires, and when its person signs out, gets a
-// new password, is disabled or ceases to be an admin. Errors as of AuthenticatePerson.
-func (d *Identity) HoldSession(ctx context.Context, cookie string) (*right.Right, error) {
-	id, stated := d.sessions.check(cookie, d.clock.Now())
-	if stated == nil {
-		return nil, noSession()
-	}
-	var began room.Role // set by the first proof, which runs alone
-	return right.Hold(ctx, d.rights, d.clock, sessionsOf(id), func(ctx context.Context) (time.Time, error) {
-		p, err := d.AuthenticatePerson(ctx, cookie)
-		if began == "" {
-			began = p.Role
-		}
-		if err == nil && began == room.RoleAdmin {
-			err = adminOnly(p.Actor())
-		}
-		return stated.ExpiresAt.Time, err
-	})
-}
+// keyOf is what the rights of an agent and of its key are held under.
+type keyOf int64
 
 // HoldAgent holds a right that ends with room.ErrAgentDeleted or room.ErrAgentSuspended.
 func (d *Identity) HoldAgent(ctx context.Context, agentNo int64) (*right.Right, error) {

@@ -10,7 +10,6 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/optional"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/secret"
 	"signalbox/store"
@@ -29,14 +28,15 @@ type Session struct {
 	ExpiresAt time.Time
 }
 
-// claims are what a token states (rooms A.6). Only Subject and Since decide anything; the rest is read from the database at
-// each request.
+// claims are what a token states (rooms A.6). Email and Role decide nothing: they are read from the database at each request.
 type claims struct {
 	Email string `json:"email"`
 	Role  string `json:"role"`
 	// Since is the time in microseconds that voided the person's cookies before this one. A token whose Since is not the
 	// stored one is void: iat counts whole seconds, which cannot order what happens within one.
 	Since int64 `json:"since"`
+	// Session names the stored session. Tokens of releases that stored none lack it.
+	Session uuid.UUID `json:"sid,omitzero"`
 	jwt.RegisteredClaims
 }
 
@@ -55,10 +55,10 @@ func newSessions(k Keys) sessions {
 }
 
 // issue signs a token for the person.
-func (s sessions) issue(p room.Person, since, now time.Time) (Session, error) {
+func (s sessions) issue(p room.Person, session uuid.UUID, since, now time.Time) (Session, error) {
 	now = now.Truncate(time.Second)
 	out := Session{Person: p, ExpiresAt: now.Add(SessionAge)}
-	t := jwt.NewWithClaims(jwt.SigningMethodHS256, &claims{Email: p.Email, Role: string(p.Role), Since: since.UnixMicro(),
+	t := jwt.NewWithClaims(jwt.SigningMethodHS256, &claims{Email: p.Email, Role: string(p.Role), Since: since.UnixMicro(), Session: session,
 		RegisteredClaims: jwt.RegisteredClaims{Subject: p.ID.String(), IssuedAt: jwt.NewNumericDate(now),
 			ExpiresAt: jwt.NewNumericDate(out.ExpiresAt)}})
 	text, err := t.SignedString(s.keys[0])
@@ -91,12 +91,17 @@ func (s sessions) check(token string, now time.Time) (uuid.UUID, *claims) {
 	return uuid.Nil, nil
 }
 
-// Login proves a person by e-mail address and password. addr is the client's address, for the limit on failures.
+// Proof is a person who has shown a credential. It holds until their sessions are ended: see StillProved.
+type Proof struct {
+	Person room.Person
+	Since  time.Time // when they were last ended
+}
+
+// CheckPassword proves a person by e-mail address and password. addr is the client's address, for the limit on failures.
 // Unauthenticated when there is no such person or another password, which cannot be told apart, also not by time;
-// Forbidden when the password is right and the person disabled; RateLimited after too many failures. No session is
-// given without its audit row.
-func (d *Identity) Login(ctx context.Context, email string, password secret.Text, addr string) (Session, error) {
-	email, err := cleanEmail(email)
+// Forbidden when the password is right and the person disabled; RateLimited after too many failures.
+func (d *Identity) CheckPassword(ctx context.Context, email string, password secret.Text, addr string) (Proof, error) {
+	email, err := CleanEmail(email)
 	if err != nil || len(password.Reveal()) > maxPassword {
 		email, password = "", secret.Text{} // hashed all the same
 	}
@@ -106,37 +111,31 @@ func (d *Identity) Login(ctx context.Context, email string, password secret.Text
 			p, _, _ := d.secretsOf(ctx, email) // the row is worth having without the person too
 			d.loginFailed(ctx, p, "locked_out")
 		}
-		return Session{}, err
+		return Proof{}, err
 	}
 	p, s, err := d.secretsOf(ctx, email)
 	if err != nil {
 		pass.undecided()
-		return Session{}, err
+		return Proof{}, err
 	}
 	ok, stale, err := d.hasher.verify(ctx, s.PasswordHash, password)
 	switch {
 	case err != nil:
 		pass.undecided()
-		return Session{}, err
+		return Proof{}, err
 	case !ok:
 		d.loginFailed(ctx, p, "wrong_credentials")
-		return Session{}, fault.New(fault.Unauthenticated, "wrong e-mail address or password")
+		return Proof{}, fault.New(fault.Unauthenticated, "wrong e-mail address or password")
 	}
 	if p.DisabledAt != nil { // stays counted, or one person could use up the rows of failures
 		d.loginFailed(ctx, p, "disabled")
-		return Session{}, disabled()
+		return Proof{}, disabled()
 	}
 	pass.succeeded()
-	err = d.st.Update(ctx, "audit login", func(tx *store.Tx) error {
-		return d.record(ctx, tx, p.Actor(), "person.login", "person", p.ID, map[string]any{"name": p.Name})
-	})
-	if err != nil {
-		return Session{}, err
-	}
 	if stale {
 		d.rehash(ctx, p, s.PasswordHash, password)
 	}
-	return d.sessions.issue(p, s.SessionsAfter, d.clock.Now())
+	return Proof{p, s.SessionsAfter}, nil
 }
 
 // secretsOf reads what a sign-in is checked against; nothing for an address nobody has.
@@ -186,53 +185,54 @@ func (d *Identity) rehash(ctx context.Context, p room.Person, old string, passwo
 	}
 }
 
-// AuthenticatePerson finds whom a cookie proves, as the database knows that person now. Unauthenticated when the cookie is
-// not ours, expired or void; Forbidden when the person is disabled.
-func (d *Identity) AuthenticatePerson(ctx context.Context, cookie string) (room.Person, error) {
-	p, _, err := d.authenticatePerson(ctx, cookie)
-	return p, err
-}
-
-func (d *Identity) authenticatePerson(ctx context.Context, cookie string) (p room.Person, since time.Time, err error) {
-	id, stated := d.sessions.check(cookie, d.clock.Now())
-	if stated == nil {
-		return p, since, noSession()
-	}
-	err = d.st.View(ctx, func(tx store.Reader) error {
-		p, since, err = personSessions(tx, id)
-		return err
-	})
+// StillProved returns a person as the database knows them now. Unauthenticated when their sessions were ended after the proof;
+// Forbidden when they are disabled.
+func StillProved(tx store.Reader, id uuid.UUID, since time.Time) (room.Person, error) {
+	p, now, err := personSessions(tx, id)
 	switch {
 	case fault.Is(err, fault.NotFound):
-		return room.Person{}, since, noSession()
+		return room.Person{}, noSession()
 	case err != nil:
-		return room.Person{}, since, err
+		return room.Person{}, err
 	case p.DisabledAt != nil:
-		return room.Person{}, since, disabled()
-	case since.UnixMicro() != stated.Since:
-		return room.Person{}, since, noSession()
+		return room.Person{}, disabled()
+	case !now.Equal(since):
+		return room.Person{}, noSession()
 	}
-	return p, since, nil
+	return p, nil
 }
 
-// Refresh exchanges a good cookie for one that lasts as long as a new one.
-func (d *Identity) Refresh(ctx context.Context, cookie string) (Session, error) {
-	p, since, err := d.authenticatePerson(ctx, cookie)
-	if err != nil {
-		return Session{}, err
-	}
-	return d.sessions.issue(p, since, d.clock.Now())
+// Token is what a gateway cookie states.
+type Token struct {
+	PersonID, SessionID uuid.UUID
+	Since, ExpiresAt    time.Time
 }
 
-// Logout ends every session of the person. A cookie has no record of its own, so this is how one that was signed out
-// stays out.
+// IssueToken signs a gateway cookie for a stored session.
+func (d *Identity) IssueToken(p Proof, session uuid.UUID) (Session, error) {
+	return d.sessions.issue(p.Person, session, p.Since, d.clock.Now())
+}
+
+// ReadToken checks a cookie's signature and age, and nothing else. Unauthenticated when it is not ours or has expired.
+func (d *Identity) ReadToken(cookie string) (Token, error) {
+	id, stated := d.sessions.check(cookie, d.clock.Now())
+	if stated == nil {
+		return Token{}, noSession()
+	}
+	return Token{id, stated.Session, time.UnixMicro(stated.Since), stated.ExpiresAt.Time}, nil
+}
+
+// Logout ends every session of the person.
 func (d *Identity) Logout(ctx context.Context, by room.Person) error {
-	return d.changePerson(ctx, "log out", by.ID, func(tx *store.Tx, p *room.Person) error {
-		if err := d.endSessions(tx, p); err != nil {
-			return err
-		}
-		return d.record(ctx, tx, by.Actor(), "person.sessions.ended", "person", p.ID, nil)
-	})
+	return d.changePerson(ctx, "log out", by.ID, func(tx *store.Tx, p *room.Person) error { return d.EndSessions(ctx, tx, *p) })
+}
+
+// EndSessions is Logout in the caller's transaction.
+func (d *Identity) EndSessions(ctx context.Context, tx *store.Tx, p room.Person) error {
+	if err := d.endSessions(tx, &p); err != nil {
+		return err
+	}
+	return d.record(ctx, tx, p.Actor(), "person.sessions.ended", "person", p.ID, nil)
 }
 
 // endSessions voids every cookie of the person.
@@ -245,7 +245,7 @@ func (d *Identity) endSessions(tx *store.Tx, p *room.Person) error {
 	if !at.After(since) {
 		at = since.Add(time.Microsecond)
 	}
-	right.Changing(tx, d.rights, sessionsOf(p.ID))
+	d.opts.RightsChanging(tx)
 	return setPersonSessions(tx, p.No, at)
 }
 

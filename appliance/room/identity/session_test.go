@@ -41,25 +41,16 @@ func TestLoginGivesACookie(t *testing.T) {
 		claims["role"] != "user" || claims["exp"].(float64)-claims["iat"].(float64) != 86400 {
 		t.Errorf("token %v %v", head, claims)
 	}
-	if p, err := r.AuthenticatePerson(t.Context(), s.Token.Reveal()); err != nil || p.ID != ada.ID {
+	if p, err := r.whose(t.Context(), s.Token.Reveal()); err != nil || p.ID != ada.ID {
 		t.Errorf("%+v, %v", p, err)
 	}
 	r.clk.Advance(24*time.Hour - time.Second)
-	if _, err := r.AuthenticatePerson(t.Context(), s.Token.Reveal()); err != nil {
+	if _, err := r.whose(t.Context(), s.Token.Reveal()); err != nil {
 		t.Errorf("a second before its end: %v", err)
 	}
-	again, err := r.Refresh(t.Context(), s.Token.Reveal())
-	if err != nil {
-		t.Fatal(err)
-	}
 	r.clk.Advance(time.Second)
-	_, err = r.AuthenticatePerson(t.Context(), s.Token.Reveal())
+	_, err = r.whose(t.Context(), s.Token.Reveal())
 	r.wants("after its end", err, fault.Unauthenticated, "not signed in")
-	_, err = r.Refresh(t.Context(), s.Token.Reveal())
-	r.wants("refresh after its end", err, fault.Unauthenticated, "not signed in")
-	if _, err := r.AuthenticatePerson(t.Context(), again.Token.Reveal()); err != nil {
-		t.Errorf("the refreshed cookie: %v", err)
-	}
 }
 
 func unpack(t *testing.T, part string) map[string]any {
@@ -103,7 +94,7 @@ func TestForgedCookiesAreRefused(t *testing.T) {
 		return text
 	}
 	same := func(jwt.MapClaims) {}
-	if _, err := r.AuthenticatePerson(t.Context(), with(jwt.SigningMethodHS256, key, same)); err != nil {
+	if _, err := r.whose(t.Context(), with(jwt.SigningMethodHS256, key, same)); err != nil {
 		t.Fatalf("what the test signs itself is not accepted: %v", err)
 	}
 	other := map[string]any{}
@@ -128,11 +119,11 @@ func TestForgedCookiesAreRefused(t *testing.T) {
 		"no person":         with(jwt.SigningMethodHS256, key, func(c jwt.MapClaims) { c["sub"] = "ada" }),
 		"too long":          good + strings.Repeat("A", 5000),
 	} {
-		_, err := r.AuthenticatePerson(t.Context(), token)
+		_, err := r.whose(t.Context(), token)
 		r.wants(name, err, fault.Unauthenticated, "not signed in")
 	}
 	// What a token says of the role is not believed.
-	p, err := r.AuthenticatePerson(t.Context(), with(jwt.SigningMethodHS256, key, func(c jwt.MapClaims) { c["role"] = "admin" }))
+	p, err := r.whose(t.Context(), with(jwt.SigningMethodHS256, key, func(c jwt.MapClaims) { c["role"] = "admin" }))
 	if err != nil || p.ID != ada.ID || p.Actor().Admin {
 		t.Errorf("%+v, %v", p, err)
 	}
@@ -150,18 +141,18 @@ func TestCookiesVoidedByChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	second := r.cookie("ada")
-	_, err := r.AuthenticatePerson(t.Context(), first)
+	_, err := r.whose(t.Context(), first)
 	r.wants("cookie from before the password", err, fault.Unauthenticated, "not signed in")
-	p, err := r.AuthenticatePerson(t.Context(), second)
+	p, err := r.whose(t.Context(), second)
 	if err != nil {
 		t.Fatalf("cookie from after it: %v", err)
 	}
 	if err := r.Logout(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
-	_, err = r.AuthenticatePerson(t.Context(), second)
+	_, err = r.whose(t.Context(), second)
 	r.wants("cookie from before the logout", err, fault.Unauthenticated, "not signed in")
-	if _, err := r.AuthenticatePerson(t.Context(), bob); err != nil {
+	if _, err := r.whose(t.Context(), bob); err != nil {
 		t.Errorf("somebody else's cookie: %v", err)
 	}
 	if rows := r.audits("person.password.set"); len(rows) != 1 || rows[0].user != ada.ID.String() {
@@ -175,14 +166,14 @@ func TestCookiesOutliveTheMasterSecret(t *testing.T) {
 	r.person("ada")
 	old := r.cookie("ada")
 	r.use(identity.Keys{Current: master("b"), Previous: []secret.Bytes{master("c"), master("a")}})
-	if _, err := r.AuthenticatePerson(t.Context(), old); err != nil {
+	if _, err := r.whose(t.Context(), old); err != nil {
 		t.Errorf("under a previous secret: %v", err)
 	}
 	renewed := r.cookie("ada")
 	r.use(identity.Keys{Current: master("b")})
-	_, err := r.AuthenticatePerson(t.Context(), old)
+	_, err := r.whose(t.Context(), old)
 	r.wants("under a secret that is gone", err, fault.Unauthenticated, "not signed in")
-	if _, err := r.AuthenticatePerson(t.Context(), renewed); err != nil {
+	if _, err := r.whose(t.Context(), renewed); err != nil {
 		t.Errorf("under the current secret: %v", err)
 	}
 }
@@ -193,7 +184,7 @@ func TestFailedLogins(t *testing.T) {
 	ada := r.person("ada")
 	r.person("bob")
 	try := func(email, password, addr string) error {
-		_, err := r.Login(t.Context(), email, secret.NewText(password), addr)
+		_, err := r.CheckPassword(t.Context(), email, secret.NewText(password), addr)
 		return err
 	}
 	const here, there = "192.0.2.1", "192.0.2.2"
@@ -236,7 +227,7 @@ func TestLoginLimitOfOneOrigin(t *testing.T) {
 	r := newRig(t)
 	r.person("ada")
 	login := func(email, addr string) error {
-		_, err := r.Login(t.Context(), email, secret.NewText("ada-password"), addr)
+		_, err := r.CheckPassword(t.Context(), email, secret.NewText("ada-password"), addr)
 		return err
 	}
 	// One peer has a whole /64.
@@ -267,7 +258,7 @@ func TestHashesFollowTheParameters(t *testing.T) {
 		t.Error("not hashed anew")
 	}
 	for _, c := range []string{cookie, again, r.cookie("ada")} {
-		if _, err := r.AuthenticatePerson(t.Context(), c); err != nil {
+		if _, err := r.whose(t.Context(), c); err != nil {
 			t.Errorf("cookie: %v", err)
 		}
 	}

@@ -1,0 +1,122 @@
+// Package account signs people, API keys and the machine's administrator in to the console and the gateway. It keeps
+// sessions, one-time links and second factors. Passwords belong to room/identity, and rights to agent.
+//
+// Nothing here has to follow a change elsewhere: a session is checked against its person or key whenever it is used, and a
+// link against the rights that its maker has then.
+package account
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/clock"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/identity"
+	"signalbox/appliance/secret"
+	"signalbox/appliance/sliced"
+	"signalbox/appliance/wake"
+	"signalbox/store"
+)
+
+// Parts are what a Service is made of.
+type Parts struct {
+	Store, Upkeep store.Lane
+	People        *identity.Identity
+	Directory     *agent.Directory
+	Audit         *audit.Log
+	Hub           *wake.Hub
+	Clock         clock.Clock
+	Sealer        *secret.Sealer
+	Mailer        Mailer
+	// ConsoleURL is the console's public address; "" when none is configured, which turns reset mails off.
+	ConsoleURL string
+	// Trouble is told of a failure that its caller is not. It must not block.
+	Trouble func(op string, err error)
+}
+
+// Service is safe for concurrent use. Where a request came from is read from the context (room.WithOrigin).
+type Service struct {
+	p      Parts
+	cookie string
+	resets chan resetRequest
+}
+
+// Keys of the meta table.
+const (
+	metaInstance = "cookie_instance"
+	metaSignedIn = "signed_in" // there since the first session
+)
+
+// New returns a Service. It seals again what a previous master secret sealed, so that this can be dropped afterwards.
+func New(ctx context.Context, p Parts) (*Service, error) {
+	s := &Service{p: p, resets: make(chan resetRequest, maxWaitingResets)}
+	var instance int64
+	var found bool
+	err := p.Store.View(ctx, func(tx store.Reader) (err error) {
+		instance, found, err = store.MetaNumber(tx, metaInstance)
+		return err
+	})
+	if err == nil && !found {
+		instance = int64(rand.Uint32())
+		err = p.Store.Update(ctx, "name the cookie", func(tx *store.Tx) error { return store.SetMetaNumber(tx, metaInstance, instance) })
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.cookie = fmt.Sprintf("signalbox_%08x", instance)
+	return s, s.reseal(ctx)
+}
+
+// CookieName is the name of the console's cookie. Cookies ignore ports, so it differs between two servers on one host.
+func (s *Service) CookieName() string { return s.cookie }
+
+const pruneRows = 200
+
+// Prune removes sessions and links that have expired.
+func (s *Service) Prune(ctx context.Context) (int, error) {
+	return sliced.Update(ctx, s.p.Upkeep, "prune sessions", pruneRows, func(tx *store.Tx) (int, error) {
+		return deleteExpired(tx, pruneRows)
+	})
+}
+
+// record audits what the principal with the id did; "" is a stranger.
+func (s *Service) record(ctx context.Context, tx *store.Tx, by string, e audit.Entry, metadata map[string]any) (err error) {
+	if metadata != nil {
+		if e.Metadata, err = json.Marshal(metadata); err != nil {
+			return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", e.Action)
+		}
+	}
+	from := room.OriginOf(ctx)
+	e.UserID, e.SourceIP, e.UserAgent = optional.Of(by), optional.Of(from.SourceIP), optional.Of(from.UserAgent)
+	return s.p.Audit.Append(tx, e)
+}
+
+func entry(action, targetType string, target uuid.UUID) audit.Entry {
+	return audit.Entry{Action: action, TargetType: targetType, TargetID: optional.Of(target.String()),
+		Result: audit.Success, Outcome: audit.Allow}
+}
+
+// actingAs notes a principal as the origin of what follows.
+func actingAs(ctx context.Context, who agent.Principal) context.Context {
+	return room.WithOrigin(ctx, room.Origin{Principal: who.ID, SourceIP: who.SourceIP, UserAgent: who.UserAgent})
+}
+
+// digest is how a token or code is stored. They are random and long, so it needs neither salt nor key.
+func digest(text string) []byte {
+	sum := sha256.Sum256([]byte(text))
+	return sum[:]
+}
+
+// refused reports whether err says no, as opposed to a failure to find out.
+func refused(err error) bool {
+	return fault.Is(err, fault.Unauthenticated) || fault.Is(err, fault.Forbidden) || fault.Is(err, fault.NotFound)
+}

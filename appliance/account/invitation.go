@@ -1,0 +1,127 @@
+package account
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/identity"
+	"signalbox/appliance/secret"
+	"signalbox/store"
+)
+
+// NewInvitation asks for an invitation.
+type NewInvitation struct {
+	Email     string
+	Role      agent.Role // "": an account for rooms alone
+	ProjectID *uuid.UUID // nil: all projects
+}
+
+// Invite makes an invitation, in place of an earlier one to the same address and project. Forbidden when it would give more
+// than its maker has.
+func (s *Service) Invite(ctx context.Context, who agent.Principal, n NewInvitation) (l Link, err error) {
+	l = Link{Purpose: ForInvitation, Role: n.Role, ProjectID: n.ProjectID, MadeBy: who.ID, maker: who}
+	if l.Email, err = identity.CleanEmail(n.Email); err != nil {
+		return Link{}, err
+	}
+	if l.Email == identity.OperatorEmail || l.Email == identity.BootstrapEmail {
+		return Link{}, fault.Field("email", "is one that Signalbox keeps for itself")
+	}
+	if n.Role.Rank() == 0 && (n.Role != "" || n.ProjectID != nil) {
+		return Link{}, fault.Field("role", "must be viewer, operator, admin or auditor")
+	}
+	err = s.p.Store.Update(ctx, "invite", func(tx *store.Tx) (err error) {
+		if err := l.check(tx); err != nil {
+			return err
+		}
+		if n.ProjectID != nil {
+			if l.projectNo, l.Project, err = activeProject(tx, *n.ProjectID); fault.Is(err, fault.NotFound) {
+				return fault.Field("project_id", "must be the id of an active project")
+			} else if err != nil {
+				return err
+			}
+		}
+		if err := deleteLinksLike(tx, l); err != nil {
+			return err
+		}
+		if l, err = makeLink(tx, l, invitationAge); err != nil {
+			return err
+		}
+		return s.recordInvitation(actingAs(ctx, who), tx, who.ID, "invitation.created", l)
+	})
+	return l, err
+}
+
+// Invitations lists those that still work, in the projects whose members the principal may see, the newest first.
+func (s *Service) Invitations(ctx context.Context, who agent.Principal) (out []Link, err error) {
+	err = s.p.Store.View(ctx, func(tx store.Reader) error {
+		all, err := openInvitations(tx)
+		for _, l := range all {
+			if len(out) == maxListed || mayManage(who, false, l.ProjectID) != nil {
+				continue
+			}
+			if err := l.check(tx); err == nil {
+				out = append(out, l)
+			} else if !refused(err) {
+				return err
+			}
+		}
+		return err
+	})
+	return out, err
+}
+
+// RevokeInvitation ends an invitation. NotFound when it has ended, or is to a project that the principal does not manage.
+func (s *Service) RevokeInvitation(ctx context.Context, who agent.Principal, id uuid.UUID) error {
+	return s.p.Store.Update(ctx, "revoke invitation", func(tx *store.Tx) error {
+		l, err := invitationByID(tx, id)
+		if err == nil {
+			err = mayManage(who, true, l.ProjectID)
+		}
+		if refused(err) {
+			return fault.New(fault.NotFound, "invitation not found")
+		}
+		if err != nil {
+			return err
+		}
+		if err := deleteLink(tx, id); err != nil {
+			return err
+		}
+		return s.recordInvitation(actingAs(ctx, who), tx, who.ID, "invitation.revoked", l)
+	})
+}
+
+// Accept uses an invitation. A newcomer chooses name and password. Whoever has a password must give it: the link alone opens
+// no account, since its maker knows it too.
+func (s *Service) Accept(ctx context.Context, code secret.Text, name string, password secret.Text) (Entry, error) {
+	l, err := s.Open(ctx, code)
+	if err != nil {
+		return Entry{}, err
+	}
+	c, err := s.claim(ctx, identity.NewPerson{Name: name, Email: l.Email, Password: password, Role: room.RoleUser})
+	if err != nil {
+		return Entry{}, err
+	}
+	return s.redeem(ctx, code, ForInvitation, func(tx *store.Tx, l Link) (Entry, error) {
+		p, err := s.settle(ctx, tx, l.maker, c)
+		if err == nil && l.Role != "" {
+			err = s.grant(tx, l.maker, p, l.Role, l.ProjectID)
+		}
+		if err == nil {
+			err = s.recordInvitation(ctx, tx, p.ID.String(), "invitation.accepted", l)
+		}
+		if err != nil {
+			return Entry{}, err
+		}
+		return s.admit(ctx, tx, p)
+	})
+}
+
+func (s *Service) recordInvitation(ctx context.Context, tx *store.Tx, by, action string, l Link) error {
+	e := entry(action, "invitation", l.ID)
+	e.ProjectNo = l.projectNo
+	return s.record(ctx, tx, by, e, map[string]any{"email": l.Email, "role": l.Role})
+}

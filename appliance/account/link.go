@@ -1,0 +1,133 @@
+package account
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/identity"
+	"signalbox/appliance/secret"
+	"signalbox/store"
+)
+
+// Purpose says what a link does.
+type Purpose string
+
+// The purposes of links.
+const (
+	ForLocal      Purpose = "local"      // signs in as the machine's administrator
+	ForPassword   Purpose = "password"   // lets a person choose a password
+	ForInvitation Purpose = "invitation" // gives a role, and an account if there is none
+	forSecondStep Purpose = "second_step"
+)
+
+// How long links work.
+const (
+	localLinkAge  = 15 * time.Minute
+	resetAge      = 24 * time.Hour
+	mailedAge     = time.Hour
+	invitationAge = 7 * 24 * time.Hour
+	secondStepAge = 10 * time.Minute
+)
+
+// Link is a code that works once.
+type Link struct {
+	ID      uuid.UUID
+	Purpose Purpose
+	Code    secret.Text // known only when the link is made
+	Email   string      // whom it is for
+	Person  room.Person // who has that address, when the link is opened; zero: nobody
+	// DropsFactor has a password link turn off two-factor authentication.
+	DropsFactor bool
+	Role        agent.Role // that an invitation gives; "": none
+	ProjectID   *uuid.UUID // where; nil: in all projects
+	Project     string     // its slug
+	MadeBy      string     // id of a principal
+	CreatedAt   time.Time
+	ExpiresAt   time.Time
+
+	projectNo int64
+	since     time.Time // as of identity.Proof
+	maker     agent.Principal
+}
+
+// Path is the link below the console's address. The code stands behind #, so it reaches no log and no Referer.
+func (l Link) Path() string { return "/in#" + l.Code.Reveal() }
+
+// Maker is the name of who made a link that was opened or listed.
+func (l Link) Maker() string { return l.maker.Name }
+
+var errLinkGone = fault.New(fault.Gone, "this link has expired or was already used")
+
+func makeLink(tx *store.Tx, l Link, age time.Duration) (Link, error) {
+	l.ID, l.Code, l.CreatedAt, l.ExpiresAt = uuid.New(), secret.NewText(strings.ToLower(rand.Text())), tx.Now(), tx.Now().Add(age)
+	return l, insertLink(tx, l, digest(l.Code.Reveal()))
+}
+
+// plainCode undoes what happens to a code that is pasted or typed: the rest of its link, spaces, hyphens, capitals.
+func plainCode(code secret.Text) string {
+	text := code.Reveal()
+	text = strings.ReplaceAll(text[strings.LastIndexByte(text, '#')+1:], "-", "")
+	return strings.ToLower(strings.Join(strings.Fields(text), ""))
+}
+
+// openLink finds a link that still works.
+func openLink(tx store.Reader, code secret.Text, purposes ...Purpose) (Link, error) {
+	l, err := linkByCode(tx, digest(plainCode(code)))
+	if err == nil {
+		err = l.check(tx)
+	}
+	if refused(err) || err == nil && !slices.Contains(purposes, l.Purpose) {
+		return Link{}, errLinkGone
+	}
+	return l, err
+}
+
+// check reads the link's person and maker, and refuses it unless the maker could make it now.
+func (l *Link) check(tx store.Reader) (err error) {
+	if l.maker, err = agent.PrincipalByID(tx, l.MadeBy); err != nil || l.Purpose == ForLocal {
+		return err
+	}
+	if l.Person, err = identity.PersonByEmail(tx, l.Email); store.NoRowIsZero(err) != nil {
+		return err
+	}
+	if l.Purpose == ForInvitation {
+		return mayInvite(l.maker, *l)
+	}
+	if _, err := identity.StillProved(tx, l.Person.ID, l.since); err != nil || l.Purpose == forSecondStep {
+		return err
+	}
+	return mayReset(tx, l.maker, l.Person)
+}
+
+// Open tells what a link is for, without using it up. Gone when it does not work, for whatever reason.
+func (s *Service) Open(ctx context.Context, code secret.Text) (l Link, err error) {
+	err = s.p.Store.View(ctx, func(tx store.Reader) (err error) {
+		l, err = openLink(tx, code, ForLocal, ForPassword, ForInvitation)
+		return err
+	})
+	return l, err
+}
+
+// redeem uses a link up, unless fn fails.
+func (s *Service) redeem(ctx context.Context, code secret.Text, purpose Purpose, fn func(*store.Tx, Link) (Entry, error)) (out Entry, err error) {
+	err = s.p.Store.Update(ctx, "use link", func(tx *store.Tx) error {
+		l, err := openLink(tx, code, purpose)
+		if err != nil {
+			return err
+		}
+		if err := deleteLink(tx, l.ID); err != nil {
+			return err
+		}
+		out, err = fn(tx, l)
+		return err
+	})
+	return out, err
+}

@@ -1,0 +1,73 @@
+package appliance
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/account"
+	"signalbox/appliance/secret"
+	"signalbox/transport/console"
+	"signalbox/transport/gateway"
+	"signalbox/transport/roomhttp"
+)
+
+// buildAccounts makes signing in, and the gateway by which people who have signed in reach their rooms.
+func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
+	box, err := secret.NewSealer(b.master.Current, b.master.Previous...)
+	if err != nil {
+		return plane{}, fmt.Errorf("key of second factors: %w", err)
+	}
+	parts := account.Parts{
+		Store:     b.db,
+		Upkeep:    b.db.Upkeep(),
+		People:    s.rooms.identity,
+		Directory: s.agents.directory,
+		Audit:     b.auditLog,
+		Hub:       b.hub,
+		Clock:     b.clock,
+		Sealer:    box,
+		Mailer:    s.notifications.service,
+		Trouble:   s.rooms.trouble,
+	}
+	if public := b.cfg.Server.PublicURL; public != "" {
+		parts.ConsoleURL = public + console.Prefix
+	}
+	if s.accounts, err = account.New(ctx, parts); err != nil {
+		return plane{}, fmt.Errorf("accounts: %w", err)
+	}
+	people := gateway.New(gateway.Services{
+		Accounts:    s.accounts,
+		Identity:    s.rooms.identity,
+		Directory:   s.rooms.directory,
+		Timeline:    s.rooms.timeline,
+		Media:       s.rooms.media,
+		Connections: s.rooms.connections,
+		Hub:         b.hub,
+	}, gateway.Options{
+		Version:     b.version,
+		BehindProxy: b.cfg.Server.BehindProxy,
+		Epoch:       b.db.Epoch(),
+		Clock:       b.clock,
+		Log:         b.logOf("rooms"),
+	})
+	return plane{
+		routes:  func(r router) { people.Routes(r.behind(b.doors.people, roomhttp.WriteErrorJSON)) },
+		runners: []runner{{"reset mails", s.accounts.SendResets}},
+		workers: []worker{{"expired sessions", retentionEvery, s.accounts.Prune}},
+	}, nil
+}
+
+// FirstLink makes a link that signs in to the console once. It is "" when the console has an admin, who has a password.
+func (a *Appliance) FirstLink(ctx context.Context) (string, error) {
+	stage, err := a.services.accounts.Stage(ctx)
+	if err != nil || stage.HasAdmin {
+		return "", err
+	}
+	link, err := a.services.accounts.LocalLink(ctx, uuid.Nil, false)
+	if err != nil {
+		return "", err
+	}
+	return a.URL() + console.Prefix + link.Path(), nil
+}

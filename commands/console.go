@@ -1,0 +1,137 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance"
+	"signalbox/transport/api/shape"
+)
+
+func newConsoleCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "console",
+		Short: "Sign in to the web console",
+		Example: `  signalbox console link
+  signalbox console link --person ben@example.com`,
+	}
+	cmd.AddCommand(newConsoleLinkCommand(opts))
+	return cmd
+}
+
+const resetTwoFactorHelp = "also turn off the person's two-factor authentication"
+
+func newConsoleLinkCommand(opts *options) *cobra.Command {
+	var person string
+	var resetTwoFactor bool
+	cmd := &cobra.Command{
+		Use:   "link",
+		Short: "Print a link that signs in to the console once",
+		Long: `Print a link that works once, within 15 minutes. It signs a browser in as this machine's administrator for 12 hours, or with
+--person lets that person choose a password. It needs the admin socket, so run it on the server.`,
+		Example: `  signalbox console link
+  signalbox console link --person ben@example.com --reset-two-factor`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			var c *client
+			body := map[string]any{"reset_two_factor": resetTwoFactor}
+			switch {
+			case cmd.Flags().Changed("person"):
+				c, body["person_id"], err = opts.clientAnd(cmd.Context(), kindPerson, person)
+			case resetTwoFactor:
+				err = usagef("--reset-two-factor needs --person")
+			default:
+				c, err = opts.newClient()
+			}
+			if err != nil {
+				return err
+			}
+			return opts.makeLink(cmd.Context(), c, "/console-links", body)
+		},
+	}
+	cmd.Flags().StringVar(&person, "person", "", "whose password the link sets: email, name or id")
+	cmd.Flags().BoolVar(&resetTwoFactor, "reset-two-factor", false, resetTwoFactorHelp)
+	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
+	return cmd
+}
+
+func newPeopleResetCommand(opts *options) *cobra.Command {
+	var resetTwoFactor bool
+	cmd := &cobra.Command{
+		Use:   "reset PERSON",
+		Short: "Print a link by which a person chooses a new password",
+		Long: `Print a link by which a person chooses a new password. It works once, within 24 hours, and replaces earlier ones. Nothing
+changes until it is used.`,
+		Example: `  signalbox people reset ben@example.com
+  signalbox people reset ben@example.com --reset-two-factor`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: firstArg(opts.completePeople()),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, id, err := opts.clientAnd(cmd.Context(), kindPerson, args[0])
+			if err != nil {
+				return err
+			}
+			return opts.makeLink(cmd.Context(), c, apiPath("people", id, "password-link"), map[string]any{"reset_two_factor": resetTwoFactor})
+		},
+	}
+	cmd.Flags().BoolVar(&resetTwoFactor, "reset-two-factor", false, resetTwoFactorHelp)
+	return cmd
+}
+
+func (o *options) makeLink(ctx context.Context, c *client, path string, body any) error {
+	var link record[shape.OneTimeLink]
+	if err := c.post(ctx, path, body, &link); err != nil {
+		return err
+	}
+	if o.json {
+		return o.out.object("link", link)
+	}
+	o.printLink(link.V)
+	return nil
+}
+
+// printLink keeps stdout for the link alone.
+func (o *options) printLink(link shape.OneTimeLink) {
+	o.out.text("%s", oneLine(link.URL))
+	o.out.say("The link works once. Expires: %s", o.out.when(&link.ExpiresAt))
+	if tunnel := tunnelTo(link.URL); tunnel != "" {
+		o.out.say("From another computer, first run: %s", tunnel)
+	}
+}
+
+// tunnelTo is the command that makes a loopback address work on another computer; "" for any other address.
+func tunnelTo(address string) string {
+	u, err := url.Parse(address)
+	if err != nil || !isLoopback(u.Hostname()) || u.Port() == "" {
+		return ""
+	}
+	host, err := os.Hostname()
+	if err != nil {
+		host = "SERVER"
+	}
+	return "ssh -L " + shellQuote(u.Port()+":"+u.Host) + " " + shellQuote(host)
+}
+
+// offerConsole tells the way into the console at a start. Only a terminal gets a link: anything else is a log.
+func (o *options) offerConsole(ctx context.Context, a *appliance.Appliance, command string) {
+	say := func(format string, args ...any) { fmt.Fprintf(o.stdio.Out, format+"\n", args...) }
+	var link string
+	if o.stdio.IsTerminal {
+		link, _ = a.FirstLink(ctx) // the command will say what is wrong
+	}
+	if link == "" {
+		say("Console: %s/console/", a.URL())
+		say("For a sign-in link, run: %s", command)
+		return
+	}
+	say("Open the console with this link. It works once, within 15 minutes:")
+	say("  %s", link)
+	if tunnel := tunnelTo(link); tunnel != "" {
+		say("From another computer, first run: %s", tunnel)
+	}
+	say("For a new link, run: %s", command)
+}

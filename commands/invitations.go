@@ -1,0 +1,108 @@
+package commands
+
+import (
+	"cmp"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/optional"
+	"signalbox/transport/api/shape"
+)
+
+func newInvitationsCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "invitations",
+		Short: "Invite people by link",
+		Example: `  signalbox invitations create ben@example.com --role operator
+  signalbox invitations list`,
+	}
+	cmd.AddCommand(newInvitationsCreateCommand(opts), newInvitationsListCommand(opts), &cobra.Command{
+		Use:   "revoke INVITATION",
+		Short: "Revoke an invitation, named by its email or id",
+		Example: `  signalbox invitations revoke ben@example.com
+  signalbox invitations revoke 3c1aca06 --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return opts.deleteListed(cmd.Context(), "invitation", args[0], "revoked")
+		},
+	})
+	return cmd
+}
+
+func newInvitationsCreateCommand(opts *options) *cobra.Command {
+	role, roles := "viewer", []string{"viewer", "operator", "admin", "auditor", "none"}
+	var everywhere bool
+	cmd := &cobra.Command{
+		Use:   "create EMAIL",
+		Short: "Print a link that gives an account and a role",
+		Long: `Print a link that gives a role in the project. It works once, within 7 days; pass it on yourself. A newcomer chooses a name and
+a password, and somebody who has an account enters its password.`,
+		Example: `  signalbox invitations create ben@example.com --role operator
+  signalbox invitations create ada@example.com --role admin --all-projects`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if everywhere && cmd.Flags().Changed("project") {
+				return usagef("--all-projects and --project exclude each other")
+			}
+			c, err := opts.newClient()
+			if err != nil {
+				return err
+			}
+			body := map[string]any{"email": args[0]}
+			if role != "none" {
+				body["role"] = role
+			}
+			if role != "none" && !everywhere {
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return err
+				}
+				var p shape.Project
+				if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
+					return err
+				}
+				body["project_id"] = p.ID
+			}
+			var made record[shape.Invitation]
+			if err := c.post(cmd.Context(), "/invitations", body, &made); err != nil {
+				return err
+			}
+			if opts.json {
+				return opts.out.object("invitation", made)
+			}
+			opts.printLink(shape.OneTimeLink{URL: made.V.URL, ExpiresAt: made.V.ExpiresAt})
+			return nil
+		},
+	}
+	cmd.Flags().Var(&oneOf{into: &role, words: roles}, "role", "viewer, operator, admin, auditor, or none for rooms only")
+	cmd.Flags().BoolVar(&everywhere, "all-projects", false, "give the role in all projects, future ones too")
+	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+func newInvitationsListCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List open invitations",
+		Example: `  signalbox invitations list
+  signalbox invitations list --json`,
+		RunE: runList(opts, listing[shape.Invitation]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Invitation], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				return fetchAll[shape.Invitation](cmd.Context(), c, "/invitations", nil)
+			},
+			header: []string{"EMAIL", "ROLE", "PROJECT", "BY", "EXPIRES", "ID"},
+			row: func(i shape.Invitation) []string {
+				role, project := "none", "-"
+				if i.Role != nil {
+					role, project = *i.Role, cmp.Or(optional.Value(i.ProjectSlug), "(all)")
+				}
+				return []string{i.Email, role, project, i.CreatedByName, opts.out.when(&i.ExpiresAt), i.ID}
+			},
+		}),
+	}
+}

@@ -1,0 +1,106 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/optional"
+	"signalbox/transport/api/shape"
+)
+
+func newSessionsCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "sessions",
+		Short: "List and end sessions of the console and the gateway",
+		Example: `  signalbox sessions list
+  signalbox sessions end 3c1aca06`,
+	}
+	cmd.AddCommand(newSessionsListCommand(opts), &cobra.Command{
+		Use:   "end SESSION",
+		Short: "Sign one browser or client out",
+		Long:  "Sign one browser or client out. A session is named by its id, a unique beginning of it, or the email of a person who has only one.",
+		Example: `  signalbox sessions end 3c1aca06
+  signalbox sessions end ben@example.com --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return opts.deleteListed(cmd.Context(), "session", args[0], "ended")
+		},
+	})
+	return cmd
+}
+
+func newSessionsListCommand(opts *options) *cobra.Command {
+	var person string
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List who is signed in",
+		Example: `  signalbox sessions list
+  signalbox sessions list --person ben@example.com --json`,
+		RunE: runList(opts, listing[shape.SignIn]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.SignIn], error) {
+				c, err := opts.newClient()
+				query := url.Values{}
+				if cmd.Flags().Changed("person") {
+					var id string
+					c, id, err = opts.clientAnd(cmd.Context(), kindPerson, person)
+					query.Set("person_id", id)
+				}
+				if err != nil {
+					return nil, err
+				}
+				return fetchAll[shape.SignIn](cmd.Context(), c, "/sessions", query)
+			},
+			header: []string{"WHO", "KIND", "ADDRESS", "CLIENT", "STARTED", "LAST SEEN", "ID"},
+			row: func(n shape.SignIn) []string {
+				return []string{cmp.Or(optional.Value(n.Email), n.Name), n.Kind, dash(n.SourceIP), dash(cut(n.UserAgent, 40)),
+					opts.out.when(&n.CreatedAt), opts.out.when(&n.LastSeenAt), n.ID}
+			},
+		}),
+	}
+	cmd.Flags().StringVar(&person, "person", "", "only this person's: email, name or id")
+	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
+	return cmd
+}
+
+// deleteListed deletes the session or invitation that has the email, or whose id begins with arg.
+func (o *options) deleteListed(ctx context.Context, kind, arg, did string) error {
+	c, err := o.newClient()
+	if err != nil {
+		return err
+	}
+	id, whole := fullID(arg)
+	if !whole {
+		var all []struct{ ID, Email string }
+		if err := c.get(ctx, apiPath(kind+"s"), nil, &all); err != nil {
+			return err
+		}
+		var ids []string
+		for _, one := range all {
+			if text := strings.ToLower(arg); text != "" && one.Email == text || len(text) >= 4 && strings.HasPrefix(one.ID, text) {
+				ids = append(ids, one.ID)
+			}
+		}
+		switch len(ids) {
+		case 0:
+			return notFound("no %s %q", kind, arg)
+		case 1:
+			id = ids[0]
+		default:
+			return ambiguous(kind, arg, ids)
+		}
+	}
+	if err := c.do(ctx, http.MethodDelete, apiPath(kind+"s", id), nil, nil, nil); err != nil {
+		return err
+	}
+	if o.json {
+		return o.out.document(field{kind + "_id", id}, field{did, true})
+	}
+	o.out.text("%s %s %s", kind, id, did)
+	return nil
+}

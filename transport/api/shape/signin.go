@@ -1,0 +1,35 @@
+package shape
+
+// SignIn is the session of a browser or a gateway client.
+type SignIn struct {
+	ID         string  `json:"id"`
+	Kind       string  `json:"kind"`     // person, api_key or local
+	OwnerID    *string `json:"owner_id"` // of the person or key
+	Name       string  `json:"name"`
+	Email      *string `json:"email"`
+	SourceIP   string  `json:"source_ip"`
+	UserAgent  string  `json:"user_agent"`
+	CreatedAt  Time    `json:"created_at"`
+	LastSeenAt Time    `json:"last_seen_at"`
+	ExpiresAt  Time    `json:"expires_at"`
+}
+
+// OneTimeLink is shown once, when it is made.
+type OneTimeLink struct {
+	URL       string `json:"url"`
+	ExpiresAt Time   `json:"expires_at"`
+}
+
+// Invitation is an invitation that nobody has accepted yet.
+type Invitation struct {
+	ID            string  `json:"id"`
+	Email         string  `json:"email"`
+	Role          *string `json:"role"`       // null: rooms only
+	ProjectID     *string `json:"project_id"` // null: all projects
+	ProjectSlug   *string `json:"project_slug"`
+	CreatedBy     string  `json:"created_by"`
+	CreatedByName string  `json:"created_by_name"`
+	CreatedAt     Time    `json:"created_at"`
+	ExpiresAt     Time    `json:"expires_at"`
+	URL           string  `json:"url,omitempty"` // only when it is made
+}

@@ -1,0 +1,105 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+
+	"signalbox/appliance/account"
+	"signalbox/appliance/fault"
+)
+
+// pasteLinkForm takes the code of any one-time link, from the script or by hand.
+func pasteLinkForm(v *visit) (*form, error) {
+	f := &form{Title: "Use a one-time link", Verb: "Continue",
+		Text:   []string{"To get a sign-in link, run this on the server:"},
+		Fields: []field{{Name: "code", Label: "Open the link, or paste it here", Required: true}},
+		Do:     func() (*page, error) { return followLink(v) }}
+	if v.PostForm.Has("code") {
+		f.Text = []string{"Ask the sender for a new link. If you run this server, make one there:"}
+	}
+	return f.card(cli("console", "link"), v.backToSignIn()), nil
+}
+
+func followLink(v *visit) (*page, error) {
+	l, err := v.c.Accounts.Open(v.Context(), v.secret("code"))
+	if err != nil {
+		return nil, err
+	}
+	if l.Purpose != account.ForLocal {
+		return v.step(formOfLink(v, l), "accept"), nil
+	}
+	stage, err := v.c.Accounts.Stage(v.Context())
+	if err != nil {
+		return nil, err
+	}
+	if !stage.HasAdmin {
+		v.Form.Set("next", v.url("account", "new"))
+	}
+	return v.enter(v.c.Accounts.SignInLocally(v.origin(), v.secret("code")))
+}
+
+func openedLinkForm(v *visit) (*form, error) {
+	l, err := v.c.Accounts.Open(v.Context(), v.secret("code"))
+	if fault.Is(err, fault.Gone) || l.Purpose == account.ForLocal {
+		return pasteLinkForm(v)
+	}
+	return formOfLink(v, l), err
+}
+
+func newPasswordField(label string) field {
+	return field{Name: "password", Label: label, Kind: "password", Autocomplete: "new-password", Required: true, Help: "At least 8 characters."}
+}
+
+func ownNameField() field {
+	return field{Name: "name", Label: "Your name", Autocomplete: "name", Required: true}
+}
+
+// formOfLink asks for what a password link or an invitation needs.
+func formOfLink(v *visit, l account.Link) *form {
+	code := v.secret("code")
+	f := &form{Fields: []field{{Name: "code", Kind: "hidden", Value: code.Reveal()}}}
+	if l.Purpose == account.ForPassword {
+		f.Title, f.Verb = "Choose a new password", "Set password"
+		f.Text = []string{"This sets the password for " + l.Email + " and signs out its other sessions."}
+		if l.DropsFactor {
+			f.Text = append(f.Text, "It also turns off two-factor authentication.")
+		}
+		f.Fields = append(f.Fields, newPasswordField("New password"))
+		f.Do = func() (*page, error) {
+			return v.enter(v.c.Accounts.ResetPassword(v.origin(), code, v.secret("password")))
+		}
+		return f.card("")
+	}
+	f.Title, f.Verb = "You're invited to Signalbox", "Accept invitation"
+	f.Text = []string{"This invitation gives " + l.Email + " access to rooms."}
+	if l.Role != "" {
+		f.Text = []string{fmt.Sprintf("This invitation gives %s the %s role in %s.", l.Email, l.Role, cmp.Or(l.Project, "all projects"))}
+	}
+	switch {
+	case l.Person.HasPassword:
+		f.Fields = append(f.Fields, field{Name: "password", Label: "Your password", Kind: "password", Autocomplete: "current-password",
+			Required: true, Help: "You already have an account."})
+	case l.Person.No != 0:
+		f.Fields = append(f.Fields, newPasswordField("Choose a password"))
+	default:
+		f.Fields = append(f.Fields, ownNameField(), newPasswordField("Choose a password"))
+	}
+	f.Do = func() (*page, error) {
+		return v.enter(v.c.Accounts.Accept(v.origin(), code, v.value("name"), v.secret("password")))
+	}
+	return f.card("")
+}
+
+func firstAdminForm(v *visit) (*form, error) {
+	me, err := v.me()
+	if err == nil && me.Session.Kind != account.OfLocal {
+		err = fault.New(fault.Forbidden, "this needs a link from: signalbox console link")
+	}
+	f := &form{Title: "Create your admin account", Verb: "Create account",
+		Text:   []string{"With an account you can sign in from any browser."},
+		Fields: []field{ownNameField(), emailField(), newPasswordField("Password")},
+		Do: func() (*page, error) {
+			return v.enter(v.c.Accounts.CreateAdmin(v.origin(), me, v.value("name"), v.value("email"), v.secret("password")))
+		}}
+	return f.card("", link{Label: "Skip: use only this browser, for 12 hours", URL: v.url()}), err
+}
