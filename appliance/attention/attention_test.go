@@ -105,7 +105,7 @@ func TestOneLineForEachCauseGravestFirst(t *testing.T) {
 	}
 
 	titles := []string{"disk space runs out", "1 notification has not reached ops", "mail.send fails with KeyError", "bot is not listening in plaza",
-		"2 fires wait for an agent that runs rq", "2 commands wait for agent idle", "agent web is offline"}
+		"2 scheduled runs wait for an online rq agent", "2 commands wait for agent idle", "agent web is offline"}
 	list := awaitTitles(t, s, titles...)
 	var status shape.Status
 	s.Do("GET", "/status", nil, 200, &status)

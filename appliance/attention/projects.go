@@ -130,16 +130,16 @@ func (v survey) fires() error {
 		if f.held { // the server has just started, and agents are on their way back
 			continue
 		}
-		waiting := counted(f.fires, "fire waits", "fires wait")
+		waiting := counted(f.fires, "scheduled run waits", "scheduled runs wait")
 		if f.fires > maxFires {
-			waiting = fmt.Sprintf("more than %d fires wait", maxFires)
+			waiting = fmt.Sprintf("more than %d scheduled runs wait", maxFires)
 		}
 		detail := "schedule " + f.schedule
 		if f.schedules > 1 {
 			detail += " and " + counted(f.schedules-1, "other", "others")
 		}
 		v.add(Concern{Key: "fires-" + uuid.NewSHA1(v.project.ID, []byte(engine)).String(), Kind: notify.FireBuffered, Level: Expiring,
-			Of: "fire", ID: f.oldest, Name: f.schedule, Title: waiting + " for an agent that runs " + engine, Detail: detail,
+			Of: "fire", ID: f.oldest, Name: f.schedule, Title: waiting + " for an online " + engine + " agent", Detail: detail,
 			Next: "signalbox fires explain " + f.oldest.String(), Count: f.fires, Since: f.since, Until: f.until})
 	}
 }

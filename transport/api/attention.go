@@ -4,8 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/agent"
 	"signalbox/appliance/attention"
 	"signalbox/appliance/optional"
@@ -34,14 +32,15 @@ func (a *API) listAttention(w http.ResponseWriter, c *call) error {
 // concerns are those that the caller may know of: of one project, or with "" all.
 func (a *API) concerns(c *call, project string) (shape.Attention, error) {
 	q := attention.Query{Who: c.who, Project: project}
-	switch reads := agent.Authorize(c.who, roomsResource, false, agent.Viewer, nil) == nil; {
-	case c.who.Kind == agent.KindPerson, reads && c.who.PersonID != uuid.Nil:
-		p, err := a.Rooms.Identity.Person(c.Context(), c.who.PersonID)
+	switch {
+	case mayInRooms(c.who, false, agent.Viewer) != nil:
+	case c.who.Personal():
+		_, by, err := a.operator(c)
 		if err != nil {
 			return shape.Attention{}, err
 		}
-		q.InRooms = new(p.Actor())
-	case reads: // not the operator person, whose first use is a write: the status must answer while writes fail
+		q.InRooms = &by
+	default: // not the operator person, whose first use is a write: the status must answer while writes fail
 		q.InRooms = &room.Actor{Admin: true}
 	}
 	list, err := a.Attention.List(c.Context(), q)

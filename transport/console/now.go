@@ -1,7 +1,153 @@
 package console
 
+import (
+	"net/http"
+	"strings"
+
+	"signalbox/transport/api/shape"
+)
+
 func nowRoutes() []route { return []route{show("/{$}", nowPage)} }
 
+// concernLines are the rows of the partial "concerns".
+type concernLines struct {
+	Lines     []concernLine
+	Truncated bool
+}
+
+type concernLine struct {
+	shape.Concern
+	State, Headline, URL string
+	Where                string // the project, for a visitor who has several
+	Actions              []action
+}
+
 func nowPage(v *visit) (*page, error) {
-	return &page{View: "now", Title: "Now", CLI: "signalbox status", Data: v.projects}, nil
+	var a shape.Attention
+	if err := v.get("/attention", &a); err != nil {
+		return nil, err
+	}
+	data := struct {
+		Concerns concernLines
+		More     []link
+		goingOn
+	}{Concerns: v.concernLines(a)}
+	if err := data.read(v); err != nil {
+		return nil, err
+	}
+	p := &page{View: "now", Data: &data, Title: "Now", Live: true, Lead: count(len(a.Items), "thing needs", "things need") + " you."}
+	switch {
+	case a.Truncated:
+		p.Lead = "More than " + p.Lead
+		for _, project := range v.projects {
+			data.More = append(data.More, link{Label: "All failures in " + project.Name, URL: v.url("p", project.Slug, "failures")})
+		}
+	case len(a.Items) == 0 && len(data.Doors) > 0:
+		p.Lead = "Nothing needs you. Choose where to start."
+	case len(a.Items) == 0:
+		p.Lead = "Nothing needs you."
+	}
+	if v.may(http.MethodGet, "/status") {
+		p.CLI = cli("status")
+	}
+	return p, nil
+}
+
+func (v *visit) concernLines(a shape.Attention) concernLines {
+	out := concernLines{Truncated: a.Truncated}
+	for _, c := range a.Items {
+		l := concernLine{Concern: c, State: concernState(c), Headline: c.Title}
+		switch plain(c.Of) {
+		case "failure", "message": // these begin with a name
+		default:
+			l.Headline = capitalized(c.Title)
+		}
+		if c.Project != nil {
+			v.leadIntoProject(&l, *c.Project)
+		} else {
+			v.leadElsewhere(&l)
+		}
+		out.Lines = append(out.Lines, l)
+	}
+	return out
+}
+
+// capitalized is sentence without the full stop.
+func capitalized(s string) string { return sentence(s)[:len(s)] }
+
+func concernState(c shape.Concern) string {
+	switch {
+	case c.Trigger == "room_agent_deaf":
+		return "away"
+	case c.Trigger == "agent_offline", c.Trigger == "daemon_offline":
+		return "offline"
+	case c.Trigger == "job_failed":
+		return "failed"
+	case c.Level == "expiring":
+		return "waiting"
+	}
+	return c.Level
+}
+
+// leadTo links the line to a page, and adds a button for it.
+func (l *concernLine) leadTo(label, url string) {
+	l.URL = url
+	l.Actions = append(l.Actions, action{Label: label, URL: url, Link: true})
+}
+
+func (v *visit) leadIntoProject(l *concernLine, slug string) {
+	url := func(segments ...any) string { return v.url("p", slug) + path(segments...) }
+	offer := func(a action, route ...any) {
+		if v.may(http.MethodPost, path("projects", slug)+path(route...)) {
+			l.Actions = append(l.Actions, a)
+		}
+	}
+	if p, ok := v.projectNamed(slug); ok && len(v.projects) > 1 && v.PathValue("slug") == "" {
+		l.Where = p.Name
+	}
+	switch of := plain(l.Of); of {
+	case "failure":
+		l.URL = url("failures", l.ID)
+		offer(action{Label: "Retry…", Icon: "rotate-cw", URL: l.URL + "/retry"}, "bulk-retry-requests")
+		offer(action{Label: "Resolve", URL: l.URL + "/resolve", Post: true}, "failures", l.ID, "resolve")
+		offer(action{Label: "Ignore", URL: l.URL + "/ignore", Post: true}, "failures", l.ID, "ignore")
+	case "command", "fire":
+		l.leadTo("See why", url(of+"s", l.ID))
+		if l.Count > 1 && v.here() != url("waiting") {
+			l.URL = url("waiting")
+		}
+	case "agent":
+		if l.Until != nil {
+			l.leadTo("View commands", query(url("commands"), "status", "pending", "agent_id", l.ID))
+		}
+		l.leadTo("View agent", url("agents", l.ID))
+	case "schedule":
+		l.leadTo("See why", url("schedules", l.ID))
+		offer(action{Label: "Enable", URL: l.URL + "/enable", Post: true}, "schedules", l.ID, "enable")
+	case "queue":
+		l.leadTo("View workers", url("workers"))
+		l.URL = query(url("tasks"), "queue", l.Name)
+	case "notification":
+		l.leadTo("View channels", url("notifications", "channels"))
+		l.leadTo("See why", url("notifications", l.ID))
+	}
+}
+
+func (v *visit) leadElsewhere(l *concernLine) {
+	switch of := plain(l.Of); {
+	case of == "":
+		l.leadTo("View system", v.url("system"))
+	case of == "message":
+		l.leadTo("Open room", v.url("rooms", l.RoomID))
+		l.leadTo("See why", query(v.url("messages", l.ID), "agent", l.Name))
+	case !v.may(http.MethodGet, path(of+"s", l.ID)): // knows of the archive only through the status
+	case of == "job":
+		l.leadTo("See why", v.url("jobs", l.ID))
+	default:
+		l.leadTo("View "+of, v.url(of+"s", l.ID))
+	}
+	// The archive's titles have ids where a reader of the archive expects names.
+	if l.Name != nil && plain(l.Of) != "message" {
+		l.Headline = strings.Replace(l.Headline, short(l.ID), clip(80, l.Name), 1)
+	}
 }

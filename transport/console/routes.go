@@ -21,6 +21,8 @@ func routes() []route {
 		failureRoutes(),
 		taskRoutes(),
 		bulkRetryRoutes(),
+		waitingRoutes(),
+		commandRoutes(),
 		scheduleRoutes(),
 		notificationRoutes(),
 		projectRoutes(),

@@ -54,6 +54,7 @@ func (w *why) offer(label, url string) {
 // whyCommand takes the name of the command's agent, or "".
 func (v *visit) whyCommand(e shape.CommandExplanation, agentName string) *why {
 	c := e.Command
+	e.Next.What = strings.Replace(e.Next.What, "ends as timeout", "times out", 1)
 	w := newWhy(tone(c.Status), e.Summary, e.Sentences, e.Next)
 	if c.IssuedBy != nil && c.IssuedByName != nil && len(w.Story) > 0 {
 		w.Story[0] = strings.Replace(w.Story[0], "by "+*c.IssuedBy, "by "+*c.IssuedByName, 1)
@@ -81,9 +82,9 @@ func sessionLabel(worker *string, session string) string {
 	return cmp.Or(plain(worker), "Session "+short(session))
 }
 
-// whyFire takes the fire's state as the page words it.
-func (v *visit) whyFire(e shape.FireExplanation, state string) *why {
-	w := newWhy(tone(state), e.Summary, e.Sentences, e.Next)
+func (v *visit) whyFire(e shape.FireExplanation) *why {
+	e.Next.What = strings.Replace(e.Next.What, "ends as buffer_expired", "expires", 1)
+	w := newWhy(scheduleRun{e.Fire}.State().Tone, e.Summary, e.Sentences, e.Next)
 	for _, c := range e.Candidates {
 		w.Candidates = append(w.Candidates, whyCandidate{c.Name, v.projectURL("agents", c.AgentID), c.Reason, c.Eligible})
 	}
@@ -187,5 +188,5 @@ func messageFate(code string) string {
 	case "dropped", "not_kept", "passed":
 		return "unknown"
 	}
-	return "not sent"
+	return "skipped"
 }

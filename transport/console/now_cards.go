@@ -1,0 +1,166 @@
+package console
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+
+	"signalbox/transport/api/shape"
+)
+
+// goingOn is the lower part of Now: figures of the planes that are in use or, while none is, the ways to begin.
+type goingOn struct {
+	Project   shape.Project // whose figures these are; zero for a visitor without any
+	Several   bool          // projects
+	Cards     []nowCard
+	Doors     []nowDoor
+	Unstarted *shape.Agent // was minted, and no agent of the project has connected yet
+}
+
+type nowCard struct {
+	ID, Label, URL, Value, Meaning, Tone string
+	At                                   *shape.Time // in place of Value
+	Spark                                *spark
+}
+
+type nowDoor struct {
+	Icon, Title, Text, Command string
+	Action                     action
+}
+
+func (g *goingOn) read(v *visit) error {
+	g.Project, g.Several = v.project, len(v.projects) > 1
+	for _, part := range []func(*visit) error{g.queues, g.archive, g.rooms} {
+		if err := part(v); err != nil {
+			return err
+		}
+	}
+	if len(g.Cards) == 0 && v.project.Slug != "" {
+		g.doors(v)
+	}
+	return nil
+}
+
+func (g *goingOn) queues(v *visit) error {
+	if v.project.Slug == "" {
+		return nil
+	}
+	var workers []struct{ State string }
+	if err := v.getIfAllowed(v.api("workers"), &workers); err != nil {
+		return err
+	}
+	if len(workers) == 0 && v.may(http.MethodGet, v.api("agents")) {
+		var agents []shape.Agent
+		if err := v.get(v.api("agents"), &agents); err != nil || len(agents) == 0 {
+			return err
+		}
+		if !slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.State != "unknown" }) {
+			g.Unstarted = &agents[0]
+			return nil
+		}
+	}
+	if err := g.tasks(v); err != nil {
+		return err
+	}
+	if known := len(workers); known > 0 {
+		online := slices.DeleteFunc(workers, func(w struct{ State string }) bool { return w.State != "online" })
+		g.Cards = append(g.Cards, nowCard{ID: "workers", Label: "Workers online", URL: v.projectURL("workers"), Value: number(len(online)),
+			Meaning: "of " + number(known) + " known"})
+	}
+	return g.nextRun(v)
+}
+
+func (g *goingOn) tasks(v *visit) error {
+	var t *shape.Trend
+	if err := v.getIfAllowed(query(v.api("trends"), "last", "1h", "step", "1m"), &t); err != nil || t == nil {
+		return err
+	}
+	points := t.Total.Points
+	failed := nowCard{ID: "failed", Label: "Tasks failed", URL: query(v.projectURL("tasks"), "state", "failure", "since", "1h"),
+		Value: number(t.Total.Failed), Meaning: "in the last hour", Spark: new(sparkOf("Failed tasks by minute", points.Failed, points.Failed))}
+	if t.Total.Failed > 0 {
+		failed.Tone = "bad"
+	}
+	g.Cards = append(g.Cards, nowCard{ID: "tasks", Label: "Tasks finished", URL: query(v.projectURL("tasks"), "since", "1h"),
+		Value: number(t.Total.Finished), Meaning: "in the last hour", Spark: new(sparkOf("Finished tasks by minute", points.Finished, points.Failed))},
+		failed)
+	return nil
+}
+
+func (g *goingOn) nextRun(v *visit) error {
+	var schedules shape.Page[shape.Schedule]
+	if err := v.getIfAllowed(query(v.api("schedules"), "enabled", true, "limit", pageRows), &schedules); err != nil {
+		return err
+	}
+	due := slices.DeleteFunc(schedules.Items, func(s shape.Schedule) bool { return s.NextRunAt == nil })
+	switch {
+	case schedules.NextCursor != nil: // the next run may be on any page
+		g.Cards = append(g.Cards, nowCard{ID: "next", Label: "Schedules", URL: v.projectURL("schedules"), Value: number(pageRows) + "+", Meaning: "enabled"})
+	case len(due) > 0:
+		s := slices.MinFunc(due, func(a, b shape.Schedule) int { return a.NextRunAt.Std().Compare(b.NextRunAt.Std()) })
+		g.Cards = append(g.Cards, nowCard{ID: "next", Label: "Next scheduled run", URL: v.projectURL("schedules", s.ID), At: s.NextRunAt, Meaning: s.Name})
+	}
+	return nil
+}
+
+func (g *goingOn) archive(v *visit) error {
+	if !v.c.Archive {
+		return nil
+	}
+	var daemons []struct{}
+	if err := v.getIfAllowed("/daemons", &daemons); err != nil || len(daemons) == 0 {
+		return err
+	}
+	var jobs shape.Page[shape.Job]
+	if err := v.get(query("/jobs", "open", true, "limit", pageRows), &jobs); err != nil {
+		return err
+	}
+	card := nowCard{ID: "jobs", Label: "Open archive jobs", URL: query(v.url("jobs"), "open", true), Value: number(len(jobs.Items)),
+		Meaning: "none is running"}
+	if jobs.NextCursor != nil {
+		card.Value += "+"
+	}
+	var running, progress float64
+	for _, j := range jobs.Items {
+		if j.State == "running" {
+			running, progress = running+1, progress+j.Progress.OverallFraction
+		}
+	}
+	if running > 0 {
+		card.Meaning = fmt.Sprintf("%.0f running, %.0f%% done", running, 100*progress/running)
+	}
+	g.Cards = append(g.Cards, card)
+	return nil
+}
+
+func (g *goingOn) rooms(v *visit) error {
+	var rooms []shape.Named
+	if err := v.getIfAllowed("/rooms", &rooms); err != nil || len(rooms) == 0 {
+		return err
+	}
+	card := nowCard{ID: "rooms", Label: "Rooms", URL: v.url("rooms"), Value: number(len(rooms)), Meaning: clip(30, rooms[0].Name)}
+	if len(rooms) > 1 {
+		card.Meaning += " and " + count(len(rooms)-1, "other")
+	}
+	g.Cards = append(g.Cards, card)
+	return nil
+}
+
+func (g *goingOn) doors(v *visit) {
+	tasks := nowDoor{"list-checks", "Watch a task queue", "See what your Celery, RQ or Dramatiq workers do, and retry what fails.",
+		v.cli("agents", "mint", "web-1", "--out", "web-1.env"), action{Label: "View agents", URL: v.projectURL("agents"), Link: true}}
+	if v.may(http.MethodPost, v.api("agents")) {
+		tasks.Action = action{Label: "Connect a worker…", URL: v.projectURL("agents", "new"), Tone: "primary"}
+	}
+	if v.may(http.MethodGet, v.api("agents")) {
+		g.Doors = append(g.Doors, tasks)
+	}
+	if v.may(http.MethodGet, "/rooms") {
+		g.Doors = append(g.Doors, nowDoor{"messages-square", "Open a room", "Give people and AI agents a place to talk, and see who heard what.",
+			cli("rooms", "create", "plaza"), action{Label: "Go to rooms", URL: v.url("rooms"), Link: true}})
+	}
+	if v.c.Archive && v.may(http.MethodGet, "/daemons") {
+		g.Doors = append(g.Doors, nowDoor{"hard-drive", "Archive your files", "Run a daemon on each machine, and make verified copies between them.",
+			cli("daemon", "run"), action{Label: "Go to daemons", URL: v.url("daemons"), Link: true}})
+	}
+}

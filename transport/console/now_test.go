@@ -1,0 +1,59 @@
+package console_test
+
+import (
+	"html"
+	"regexp"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/sample"
+	"signalbox/transport/console"
+)
+
+// target is where the first link or button leads whose address matches.
+func (p seen) target(pattern string) string {
+	p.t.Helper()
+	m := regexp.MustCompile(`(?:href|formaction)="` + console.Prefix + `([^"]*` + pattern + `[^"]*)"`).FindStringSubmatch(p.html)
+	if m == nil {
+		p.t.Fatalf("%s has no link like %s", p.path, pattern)
+	}
+	return html.UnescapeString(m[1])
+}
+
+func TestNowOfAnEmptyAppliance(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	admin := signedIn(t, s, "admin")
+	admin.get("/").shows("Nothing needs you.", "signalbox agents mint web-1", "Connect a worker", "signalbox rooms create plaza").lacks("Going on")
+	signedIn(t, s, "viewer").get("/").shows("Watch a task queue").lacks("Connect a worker")
+	admin.get("/p/default/waiting").shows("Nothing waits.")
+	admin.get("/p/default/commands").shows("No commands yet")
+	s.Mint(hostile)
+	admin.get("/").shows("Agent " + hostile + " has not connected yet")
+	s.Room("plaza")
+	admin.get("/").shows("All clear", "Rooms 1 plaza").lacks("Watch a task queue")
+}
+
+func TestNowLeadsToTheReasons(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	shop := sample.Open(t, s.URL(), s.Config.DataDir)
+	shop.FillTasks()
+	shop.FillRooms()
+	shop.Report(hostile, "failure", "t-1")
+	operator := signedIn(t, s, "operator")
+	now := operator.get("/").shows("things need you.", "billing.charge fails with ConnectionError", "37 failures", hostile+" fails", "Retry… Resolve Ignore",
+		"1 scheduled run waits for an online rq agent", "1 command waits", "No worker is known to take from queue",
+		"review-bot is not listening in releases", "Tasks finished", "Next scheduled run").lacks("build-bot")
+	if text := now.text(); strings.LastIndex(text, "failing ") > strings.Index(text, "waiting ") {
+		t.Errorf("what waits comes before what fails: %s", text)
+	}
+	signedIn(t, s, "viewer").get("/").shows("billing.charge fails", "See why").lacks("Retry…", "Resolve", "Ignore")
+
+	operator.get("/p/default/waiting").shows("1 command, 1 scheduled run, 1 queue without a worker.", "nightly-report", "Retry task").lacks("billing.charge")
+	operator.get(now.target("/fires/")).shows("Run of nightly-report", "If nothing changes, it expires", "unavailable reports-1 It lists rq and is offline.")
+	message := operator.get(now.target("/messages/")).shows("can you look at", "Kept for review-bot", "Start review-bot.", "Other agents in the room build-bot")
+	operator.get(message.target("/messages/")).shows("Other agents in the room review-bot waiting")
+	operator.get(operator.get("/p/default/fires?status=acked_success").target("/fires/")).shows("The task succeeded.")
+}
