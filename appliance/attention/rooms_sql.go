@@ -45,13 +45,11 @@ type message struct {
 	room       string
 }
 
-// selectMessage finds a message in a room that the actor may know of.
+// selectMessage finds a message that the actor may read: people read only the rooms that they are in.
 func selectMessage(tx store.Reader, by room.Actor, itemNo int64) (m message, visible bool, err error) {
-	err = tx.QueryRow(`SELECT i.id, r.id, r.name FROM room_items i JOIN rooms r ON r.room_no = i.room_no WHERE i.item_no = ?`, itemNo).
-		Scan(&m.id, &m.roomID, &m.room)
-	if err != nil {
-		return m, false, store.NoRowIsZero(err)
-	}
-	visible, err = room.RoomVisible(tx, by, m.roomID)
+	visible, err = store.Found(tx.QueryRow(`SELECT i.id, r.id, r.name FROM room_items i JOIN rooms r ON r.room_no = i.room_no
+		WHERE i.item_no = ? AND r.deleted_at IS NULL
+		AND (? OR EXISTS (SELECT 1 FROM room_people m WHERE m.room_no = r.room_no AND m.person_no = ?))`, itemNo, by.Admin, by.No).
+		Scan(&m.id, &m.roomID, &m.room))
 	return m, visible, err
 }

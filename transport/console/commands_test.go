@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -53,9 +54,9 @@ func TestARetrySaysHowItsTaskWent(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	report := func(kind, id string) {
+	report := func(kind, id string, age time.Duration) {
 		send(agentwire.TypeEventBatch, uuid.NewString(), string(agentclient.AppendEventBatch(nil, []agentclient.Event{{ID: uuid.New(),
-			Kind: "task." + kind, Engine: "celery", TaskID: id, OccurredAt: s.Now(),
+			Kind: "task." + kind, Engine: "celery", TaskID: id, OccurredAt: s.Now().Add(-age),
 			Data: `{"args":[1],"exception":"KeyError","kwargs":{},"task_name":"mail.send"}`}})))
 		receive()
 	}
@@ -64,8 +65,8 @@ func TestARetrySaysHowItsTaskWent(t *testing.T) {
 	}
 	var page string
 	retry := func(id string) {
-		report("received", id)
-		report("failed", id)
+		report("received", id, time.Minute)
+		report("failed", id, time.Minute)
 		page = "/p/default/commands/" + s.Issue(m, "retry-task", map[string]any{"engine": "celery", "task_id": id, "recorded_arguments": true}).ID
 	}
 	says := func(text string) seen {
@@ -77,15 +78,15 @@ func TestARetrySaysHowItsTaskWent(t *testing.T) {
 	retry("first")
 	answer("new", "")
 	says("The retry was queued.").lacks("View task")
-	report("started", "new")
+	report("started", "new", 0)
 	says("The retry is running.")
-	report("succeeded", "new")
+	report("succeeded", "new", 0)
 	says("The retry succeeded.").shows("Resolve the failure").target("/tasks/celery/new")
 
 	retry("same-id")
 	answer("same-id", "")
 	says("It has not finished yet.")
-	report("failed", "same-id")
+	report("failed", "same-id", 0)
 	says("The retry ran and failed. KeyError")
 
 	retry("refused")

@@ -56,4 +56,14 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 	message := operator.get(now.target("/messages/")).shows("can you look at", "Kept for review-bot", "Start review-bot.", "Other agents in the room build-bot")
 	operator.get(message.target("/messages/")).shows("Other agents in the room review-bot waiting")
 	operator.get(operator.get("/p/default/fires?status=acked_success").target("/fires/")).shows("The task succeeded.")
+
+	operator.post(now.target("/resolve"), "from", console.Prefix+"/").shows("Undo", "billing.charge fails").lacks(hostile + " fails")
+
+	// Neither person has a project, and only Ben is in the room.
+	stranger(t, s).post("/in", "email", sample.BenEmail, "password", sample.BenPassword).
+		shows("1 thing needs you.", "review-bot", "You are not in any project yet").lacks("signalbox status")
+	shop.Call("POST", "/people", map[string]any{"name": "Kim", "email": "kim@shop.example", "password": sample.BenPassword}, nil)
+	kim := stranger(t, s)
+	kim.post("/in", "email", "kim@shop.example", "password", sample.BenPassword).shows("Nothing needs you.").lacks("review-bot")
+	kim.get(message.path).lacks("can you look at")
 }
