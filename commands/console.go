@@ -121,7 +121,7 @@ func (o *options) offerConsole(ctx context.Context, a *appliance.Appliance, comm
 	say := func(format string, args ...any) { fmt.Fprintf(o.stdio.Out, format+"\n", args...) }
 	var link string
 	if o.stdio.IsTerminal {
-		link, _ = a.FirstLink(ctx) // the command will say what is wrong
+		link, _ = a.FirstLink(context.WithoutCancel(ctx)) // the command will say what is wrong
 	}
 	if link == "" {
 		say("Console: %s/console/", a.URL())

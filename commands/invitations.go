@@ -43,7 +43,7 @@ a password, and somebody who has an account enters its password.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if everywhere && cmd.Flags().Changed("project") {
-				return usagef("--all-projects and --project exclude each other")
+				return usagef("--all-projects excludes --project")
 			}
 			c, err := opts.newClient()
 			if err != nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 )
 
@@ -69,8 +70,13 @@ func TestFirstKeyIsToldAtTheFirstReadyStart(t *testing.T) {
 		t.Errorf("the first ready start: exit code %d: %s%s", code, out, talk)
 	}
 	code, out, talk = serveOnce(t, data, "--listen", "127.0.0.1:0")
-	if code != ExitOK || !strings.HasPrefix(out, "Signalbox is ready at http://127.0.0.1:") || strings.Count(out, "\n") != 1 {
+	if code != ExitOK || !strings.HasPrefix(out, "Signalbox is ready at http://127.0.0.1:") || strings.Contains(out, "z4k_") {
 		t.Errorf("a later start: exit code %d: %s%s", code, out, talk)
+	}
+	for _, want := range []string{"/console/in#", "ssh -L ", "console link --data-dir "} { // the console has no admin yet
+		if !strings.Contains(out, want) {
+			t.Errorf("a later start lacks %q: %s", want, out)
+		}
 	}
 }
 
@@ -134,5 +140,15 @@ func TestEnvFilesHoldNoQuotes(t *testing.T) {
 	lines := strings.Split(b.String(), "\n")
 	if lines[0] != "A=x=1" || !strings.HasPrefix(lines[1], "# B is left out") || strings.Contains(b.String(), "export") {
 		t.Errorf("got %s", &b)
+	}
+}
+
+func TestALogGetsNoConsoleLink(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	s := appliancetest.Start(t)
+	newOptions(Stdio{Out: &out}, Assets{}).offerConsole(t.Context(), s.Appliance(), "signalbox console link")
+	if got := out.String(); !strings.Contains(got, "run: signalbox console link") || s.Count("SELECT count(*) FROM sign_in_links") != 0 {
+		t.Errorf("told %s", got)
 	}
 }

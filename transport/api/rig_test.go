@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 	"go.uber.org/goleak"
 
+	"signalbox/appliance/account"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
@@ -115,10 +116,14 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 		fire.Options{Retention: time.Hour, ReplayInterval: time.Minute, Clock: g.clock})
 	g.schedules = schedule.NewSchedules(g.db, fires, g.commands, log, g.hub,
 		schedule.Options{Clock: g.clock, TriggerEvery: 5 * time.Second})
+	accounts, err := account.New(t.Context(), account.Parts{Store: g.db, Directory: g.directory, Audit: log, Hub: g.hub, Clock: g.clock})
+	if err != nil {
+		t.Fatal(err)
+	}
 	g.api = New(Services{Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
 		Audit:    log.Bind(g.db),
 		Presence: &g.sessions, System: fixedStatus{}, Attention: allIsWell{}, Upkeep: g.db, Backups: backup.Directory{DB: g.db}, Hub: g.hub, Rooms: g.buildRooms(log),
-		Notifications: g.buildNotify(log)}, o)
+		Notifications: g.buildNotify(log), Accounts: accounts}, o)
 	mux := http.NewServeMux()
 	g.api.Routes(mux)
 	g.handler = transport.Front{Log: zerolog.Nop()}.Wrap(transport.Mux(mux))
