@@ -131,7 +131,8 @@ func (w *ingest) event(ev *ingestEvent) (added bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	ev.task.Echo = w.r.echoes.repeats(w.g.peer, ev, added)
+	var tallied bool
+	ev.task.Echo, tallied = w.r.echoes.repeats(w.g.peer, ev, added)
 	if !added {
 		return false, nil
 	}
@@ -144,7 +145,7 @@ func (w *ingest) event(ev *ingestEvent) (added bool, err error) {
 			w.noteFailure(row, ev)
 		}
 	}
-	w.touch(ev)
+	w.touch(ev, tallied)
 	return true, nil
 }
 
@@ -198,7 +199,7 @@ func (w *ingest) noteEnd(row *taskRow, ev *ingestEvent) {
 
 // touch notes the worker and the queue that an event names. The newest event of the transaction decides the worker's
 // state.
-func (w *ingest) touch(ev *ingestEvent) {
+func (w *ingest) touch(ev *ingestEvent, tallied bool) {
 	if ev.queue != "" {
 		if w.queues == nil {
 			w.queues = map[rowKey]struct{}{}
@@ -212,7 +213,7 @@ func (w *ingest) touch(ev *ingestEvent) {
 		w.workers, w.tallies = map[rowKey]WorkerTouch{}, map[rowKey]WorkerTally{}
 	}
 	key := rowKey{ev.Engine, ev.wrk}
-	if !ev.task.Echo {
+	if !tallied {
 		w.tally(key, ev)
 	}
 	t, ok := w.workers[key]

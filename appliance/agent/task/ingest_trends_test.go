@@ -83,6 +83,22 @@ func TestTrendsCountAnAttemptOnce(t *testing.T) {
 	g.want("counted", g.trends(), "mail{1 0 1 7 7 -1} q{1 0 1 7 7 -1} w{1 0 1 7 7 -1}")
 }
 
+// As z4j-celery 1.13 reports with --pool threads: from inside the task, and again from the broker.
+func TestAttemptReportedWithAndWithoutItsWorkerCountsOnce(t *testing.T) {
+	t.Parallel()
+	g := newIngestRig(t)
+	g.restart(true)
+	const inside, broker = `{"task_name":"mail","worker":null}`, `{"worker":"w"}`
+	g.one(batch(t, event("task.started", "a", 0, broker)))
+	for i, data := range []string{inside, broker, broker, inside} { // two attempts
+		g.one(batch(t, event("task.retried", "a", time.Duration(i)*time.Second, data)))
+	}
+	g.want("task and worker", g.text(`SELECT retry_count FROM tasks UNION ALL SELECT retried FROM workers`), "2 | 2")
+	if got := g.trends(); !strings.HasSuffix(got, "w{0 0 2 -1 -1 -1}") {
+		t.Errorf("trends: %s", got)
+	}
+}
+
 func TestWorkerKeepsItsLastFinishedTask(t *testing.T) {
 	t.Parallel()
 	g := newIngestRig(t)
