@@ -24,6 +24,7 @@ import (
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/attention"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/backup"
@@ -121,6 +122,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 		t.Fatal(err)
 	}
 	g.api = New(Services{Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
+		Trends:   trend.New(g.db),
 		Audit:    log.Bind(g.db),
 		Presence: &g.sessions, System: fixedStatus{}, Attention: allIsWell{}, Upkeep: g.db, Backups: backup.Directory{DB: g.db}, Hub: g.hub, Rooms: g.buildRooms(log),
 		Notifications: g.buildNotify(log), Accounts: accounts}, o)

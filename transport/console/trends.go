@@ -216,8 +216,8 @@ func (v *visit) trendCards(t *shape.Trend, by string) []trendCard {
 		{ID: "finished", Label: "Finished", Value: number(r.Finished), URL: r.Tasks,
 			Meaning: "up to " + number(slices.Max(r.Points.Finished)) + " in " + seconds(t.StepSeconds)},
 		failed,
-		{ID: "p50", Label: "Run time, p50", Value: millis(r.P50MS), Meaning: "half of the tasks were faster", URL: r.Tasks},
-		{ID: "p95", Label: "Run time, p95", Value: millis(r.P95MS), Meaning: "1 task in 20 was slower", URL: r.Tasks},
+		{ID: "p50", Label: "Run time, p50", Value: millis(r.P50MS), Meaning: "half were faster", URL: r.Tasks},
+		{ID: "p95", Label: "Run time, p95", Value: millis(r.P95MS), Meaning: "1 in 20 was slower", URL: r.Tasks},
 	}
 }
 

@@ -69,12 +69,13 @@ func TestTrendsPage(t *testing.T) {
 	var key struct{ Token string }
 	s.Do("POST", "/api-keys", map[string]any{"name": "narrow", "scopes": []string{"projects:read", "tasks:read"}}, http.StatusCreated, &key)
 	narrow := stranger(t, s)
-	narrow.header.Set("Authorization", "Bearer "+key.Token)
 	narrow.post("/in/key", "key", key.Token)
 	narrow.get(page).shows("3 tasks finished").lacks("Queue depth")
 	narrow.get(page+"?by=queue").shows("mail 3 1").lacks("Queue depth", "Peak depth")
 
+	s.Stop()
 	s.Write(`INSERT INTO trend_starts VALUES (1, ?)`, s.Now().Add(-time.Minute).UnixMicro()) // as an upgrade leaves it
+	s.Restart()
 	v.get(page).shows("These numbers count from")
 	if got := curves()[0]; got != "M1 2h0L2 0" {
 		t.Errorf("the time before the upgrade is drawn: %s", got)
@@ -90,12 +91,14 @@ func BenchmarkTrendsPage(b *testing.B) {
 	}{{"25 names", 25, 0}, {"250 names", 250, 0}, {"250 new names every 6 hours", 250, 250}} {
 		b.Run(c.name, func(b *testing.B) {
 			s := appliancetest.Start(b)
+			s.Stop()
 			for i := range 120 {
 				for dimension, cells := range map[string][]byte{"task": busyBucket(i*c.shift, c.names), "queue": busyBucket(0, 25)} {
 					s.Write(`INSERT INTO trend_buckets (project_no, dimension, seconds, starts_at, cells) VALUES (1, ?, 21600, ?, ?)`,
 						dimension, s.Now().Truncate(6*time.Hour).Add(time.Duration(-6*i)*time.Hour).UnixMicro(), cells)
 				}
 			}
+			s.Restart()
 			const page = "/p/default/trends?last=30d&by=task"
 			v := signedIn(b, s, "viewer")
 			v.get(page).shows("4,320,000,000 tasks finished")

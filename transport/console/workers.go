@@ -59,7 +59,8 @@ func (v *visit) backlogs() (map[queueKey]bool, error) {
 
 func (v *visit) workerRow(w shape.Worker, backlogs map[queueKey]bool) workerRow {
 	idle := v.c.Clock.Now().Sub(cmp.Or(w.LastFinishedAt, &w.CreatedAt).Std())
-	return workerRow{Worker: w, Stalled: w.State == "online" && idle > stalledAfter &&
+	known := w.LastFinishedAt != nil || w.Processed == 0 // older versions kept the count alone
+	return workerRow{Worker: w, Stalled: w.State == "online" && known && idle > stalledAfter &&
 		slices.ContainsFunc(w.Queues, func(name string) bool { return backlogs[queueKey{w.Engine, name}] })}
 }
 
