@@ -18,7 +18,7 @@ func TestTaskAndFailurePages(t *testing.T) {
 
 	r.fail("celery:first", "mail.send", "to")
 	r.fail("celery:second", "mail.send", "to")
-	r.fail("celery:"+hostile, hostile, hostile)
+	r.fail("celery:id"+hostile, hostile, hostile)
 	r.report("received", "celery:child", map[string]any{"task_name": "mail.log", "parent_task_id": "first", "root_task_id": "first",
 		"args": make([]int, 40)})
 	r.get(tasksAt).shows("4 tasks, of which 3 failed.", "Refused: no mail.send", hostile, "Retry selected")
@@ -35,7 +35,7 @@ func TestTaskAndFailurePages(t *testing.T) {
 		t.Error("a waiting task is not explained, or its long arguments are not folded")
 	}
 	r.report("succeeded", "celery:large", map[string]any{"task_name": hostile, "result": strings.Repeat("x", 300000)})
-	odd := tasksAt + "/celery/" + url.PathEscape(hostile)
+	odd := tasksAt + "/celery/id" + url.PathEscape(hostile)
 	for _, path := range []string{tasksAt, tasksAt + "/celery/large", odd, odd + "/retry", "/p/default/failures",
 		r.failureOf(hostile), r.failureOf(hostile) + "/retry"} {
 		if n := len(r.get(path).shows(hostile).html); n > 150000 {
