@@ -93,8 +93,8 @@ func (view *failureView) noteDeployment(v *visit) error {
 		if a.Name != view.InCommon.Agents[0].Name || a.LastConnectAt == nil {
 			continue
 		}
-		if after := view.Since.Std().Sub(a.LastConnectAt.Std()); after >= 0 && after <= soon {
-			view.Connected = spanText(after.Seconds()) + " after " + a.Name + " connected"
+		if after := view.Since.Std().Sub(a.LastConnectAt.Std().Truncate(time.Second)); after >= 0 && after <= soon {
+			view.Connected = spanText(max(1, after.Seconds())) + " after " + a.Name + " connected"
 			if a.AgentVersion != nil {
 				view.Connected += " as version " + *a.AgentVersion
 			}

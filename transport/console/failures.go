@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -44,16 +45,24 @@ func failuresPage(v *visit) (*page, error) {
 	if err := v.get(v.api("task-names"), &names); err != nil {
 		return nil, err
 	}
-	state := oneOf("state", "State", failure.States()...)
-	state.Value = string(failure.Open)
+	state := field{Name: "state", Label: "State", Kind: "select", Options: []option{{Label: "Open"}, {Value: "resolved", Label: "Resolved"},
+		{Value: "ignored", Label: "Ignored"}, {Value: "any", Label: "Any"}}}
+	if v.value("state") == string(failure.Open) {
+		state.Options[0].Value = string(failure.Open)
+	}
 	fields := []field{state, {Name: "task_name", Label: "Task", Placeholder: "Any", Options: options(names...)}, sinceFilter()}
 	if v.value("engine") != "" {
 		fields = append(fields, oneOf("engine", "Engine"))
 	}
 	view := &failuresView{Filters: v.filters(fields...), Tasks: v.projectURL("tasks"), Try: v.cli("tasks", "list", "--state", "failure")}
-	view.State = view.Filters.Query.Get("state")
+	q, line := maps.Clone(view.Filters.Query), []any{"failures", "list"}
+	if q.Del("state"); v.value("state") != "any" {
+		view.State = cmp.Or(v.value("state"), string(failure.Open))
+		q.Set("state", view.State)
+		line = append(line, "--state", view.State)
+	}
 	var err error
-	if view.List, err = listOf[shape.Failure](v, v.api("failures"), view.Filters.Query); err != nil {
+	if view.List, err = listOf[shape.Failure](v, v.api("failures"), q); err != nil {
 		return nil, err
 	}
 	hours, err := v.failuresByHour(view.List.Items...)
@@ -61,11 +70,11 @@ func failuresPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	for _, g := range view.List.Items {
-		view.Rows = append(view.Rows, failureRow{g, v.projectURL("failures", g.ID), failureTitle(g), firstLine(task.Headline(g.SampleException)),
+		message := firstLine(strings.TrimPrefix(task.Headline(g.SampleException), g.ExceptionClass+": "))
+		view.Rows = append(view.Rows, failureRow{g, v.projectURL("failures", g.ID), failureTitle(g), message,
 			failureSpark(hours[g.ID]), v.failureStateActions(g)})
 	}
-	line := []any{"failures", "list"}
-	for _, f := range view.Filters.Fields {
+	for _, f := range view.Filters.Fields[1:] {
 		if f.Value != "" {
 			line = append(line, "--"+strings.TrimPrefix(f.Name, "task_"), f.Value)
 		}

@@ -113,7 +113,7 @@ func (view *taskView) read(v *visit) (err error) {
 	if view.Events = events.Items; events.NextCursor != nil {
 		view.OlderCLI = v.cli("tasks", "show", view.Engine+":"+view.TaskID, "--events", 5000)
 	}
-	slices.Reverse(view.Events)
+	slices.SortStableFunc(view.Events, compareTaskEvents)
 	if len(tree.Nodes) > 1 {
 		view.Tree, view.Truncated = taskBranches(tree.Nodes), tree.Truncated
 	}
@@ -132,6 +132,12 @@ func (view *taskView) read(v *visit) (err error) {
 		view.Why, err = v.whyTask(view.Slug, view.Engine, view.TaskID)
 	}
 	return err
+}
+
+// compareTaskEvents is the order in which things happened. Events are stored to the second, and a whole run often fits in one.
+func compareTaskEvents(a, b shape.Event) int {
+	stages := []string{"task.received", "task.started", "task.retried", "task.failed", "task.succeeded", "task.revoked"}
+	return cmp.Or(a.OccurredAt.Std().Compare(b.OccurredAt.Std()), slices.Index(stages, a.Kind)-slices.Index(stages, b.Kind))
 }
 
 func (view *taskView) addValue(label string, raw json.RawMessage) (err error) {

@@ -124,7 +124,7 @@ func (v *visit) taskFilters() (filters, error) {
 		return out
 	}
 	fields := []field{
-		{Name: "search", Label: "Search", Kind: "search", Placeholder: "Part of a name or ID"},
+		{Name: "search", Label: "Search", Kind: "search", Placeholder: "Name or ID"},
 		oneOf("state", "State", task.Failure, task.Success, task.Started, task.Received, task.Retry, task.Revoked, task.Pending),
 		{Name: "name", Label: "Task", Placeholder: "Any", Options: options(names...)},
 		{Name: "queue", Label: "Queue", Placeholder: "Any", Options: suggest(queues)},

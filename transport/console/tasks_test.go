@@ -3,6 +3,7 @@ package console_test
 import (
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,6 +30,9 @@ func TestTaskAndFailurePages(t *testing.T) {
 		if p.path != tasksAt+"/celery/first" || strings.Count(p.html, "<mark>  File &#34;/srv/app/") != 1 {
 			t.Errorf("%s leads to %s, or the application's frame is not marked", form, p.path)
 		}
+		if !regexp.MustCompile(`task.received .* task.started .* task.failed`).MatchString(p.text()) {
+			t.Errorf("the events are out of order: %s", p.text())
+		}
 	}
 	r.get(tasksAt+"/celery/none").is(http.StatusNotFound, "No worker has reported")
 	if p := r.get(tasksAt + "/celery/child").shows("Cancel task"); !strings.Contains(p.html, `id="why"`) || !strings.Contains(p.html, `id="value-0">`) {
@@ -52,6 +56,7 @@ func TestTaskAndFailurePages(t *testing.T) {
 		t.Error("Undo does not lead back to ignored")
 	}
 	r.get("/p/default/failures").shows("1 open failure.").lacks("mail.send")
+	r.get("/p/default/failures?state=any").shows("2 failures.", "resolved")
 	r.fail("celery:third", "mail.send", "to")
 	r.get(group).shows("It came back")
 
