@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/google/uuid"
+
 	"signalbox/transport/api/shape"
 )
 
@@ -43,7 +45,7 @@ func (v *visit) auditRow(e shape.AuditEntry) auditRow {
 	}
 	var about struct{ Name, Slug string }
 	_ = json.Unmarshal(e.Metadata, &about) // many rows name nothing
-	row.Target.Label = cmp.Or(about.Name, about.Slug, words(e.TargetType)+" "+clip(18, e.TargetID))
+	row.Target.Label = cmp.Or(about.Name, about.Slug, words(e.TargetType)+" "+auditID(e.TargetID))
 	if kind := auditTargets[e.TargetType]; kind != "" && e.TargetID != nil && v.may(http.MethodGet, path(kind)) {
 		row.Target.URL = v.url(kind, e.TargetID)
 	} else if kind := auditProjectTargets[e.TargetType]; kind != "" && e.TargetID != nil && row.Project != "" {
@@ -58,6 +60,14 @@ func (v *visit) auditRow(e shape.AuditEntry) auditRow {
 	return row
 }
 
+// auditID shortens a UUID, and keeps more of an id that is a name.
+func auditID(id *string) string {
+	if uuid.Validate(plain(id)) == nil {
+		return short(id)
+	}
+	return clip(32, id)
+}
+
 func auditActor(e shape.AuditEntry) string {
 	switch {
 	case plain(e.UserID) == "local":
@@ -65,7 +75,7 @@ func auditActor(e shape.AuditEntry) string {
 	case e.UserID == nil:
 		return cmp.Or(plain(e.SourceIP), "Signalbox")
 	}
-	return cmp.Or(plain(e.UserName), clip(18, e.UserID))
+	return cmp.Or(plain(e.UserName), auditID(e.UserID))
 }
 
 func (v *visit) auditFilters() filters {

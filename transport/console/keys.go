@@ -22,11 +22,10 @@ func keyRoutes() []route {
 
 type keyRow struct {
 	shape.APIKey
-	Project  string
-	Limits   string // its scopes, unless they are the role's
-	Expired  bool
-	Activity string // URL
-	Actions  []action
+	Project string
+	Limits  string // its scopes, unless they are the role's
+	Expired bool
+	Actions []action
 }
 
 func (v *visit) keyRow(k shape.APIKey) keyRow {
@@ -34,16 +33,28 @@ func (v *visit) keyRow(k shape.APIKey) keyRow {
 	if k.ProjectID != nil {
 		row.Project = cmp.Or(v.slugOfProject(k.ProjectID), "an unavailable project")
 	}
-	if !slices.Equal(k.Scopes, slices.Sorted(slices.Values(agent.DefaultScopes(agent.Role(k.Role))))) {
-		row.Limits = strings.Join(k.Scopes, ", ")
+	switch usual := agent.DefaultScopes(agent.Role(k.Role)); {
+	case sameScopes(k.Scopes, usual):
+	case sameScopes(k.Scopes, withoutRooms(usual)):
+		row.Limits = "without rooms"
+	default:
+		row.Limits = "with " + strings.Join(k.Scopes, ", ")
 	}
 	if v.may(http.MethodGet, "/audit") {
-		row.Activity = query(v.url("audit"), "user_id", k.ID)
+		row.Actions = []action{{Label: "Activity", URL: query(v.url("audit"), "user_id", k.ID), Link: true}}
 	}
 	if v.may(http.MethodDelete, path("api-keys", k.ID)) {
-		row.Actions = []action{{Label: "Revoke…", URL: v.url("keys", k.ID, "revoke")}}
+		row.Actions = append(row.Actions, action{Label: "Revoke…", URL: v.url("keys", k.ID, "revoke")})
 	}
 	return row
+}
+
+func sameScopes(sorted, others []string) bool {
+	return slices.Equal(sorted, slices.Sorted(slices.Values(others)))
+}
+
+func withoutRooms(scopes []string) []string {
+	return slices.DeleteFunc(slices.Clone(scopes), func(s string) bool { return strings.HasPrefix(s, "rooms:") })
 }
 
 // slugOfProject is empty for a project that the visitor cannot open.
@@ -111,6 +122,10 @@ func newKeyForm(v *visit) (*form, error) {
 			{Name: "scopes", Label: "Scopes", Advanced: true, Placeholder: "projects:read tasks:read",
 				Help: "Limits the key to these. Leave empty for all that the role allows."},
 		}}
+	if agent.Reaches(v.who, nil) == nil {
+		f.Fields = append(f.Fields, field{Name: "rooms", Kind: "checkbox", Label: "Include rooms",
+			Help: "A key for all projects can then read every chat that you can, private ones too. Admin keys always include rooms."})
+	}
 	if v.who.Personal() {
 		f.Text = []string{"The key can never do more than you can, and stops working if your account is disabled."}
 	}
@@ -123,6 +138,9 @@ func newKeyForm(v *visit) (*form, error) {
 func (v *visit) createKey() (*page, error) {
 	body := map[string]any{"name": v.value("name"), "role": v.value("role"), "project_id": optional.Of(v.value("project_id")),
 		"scopes": strings.Fields(strings.ReplaceAll(v.value("scopes"), ",", " "))}
+	if v.value("scopes")+v.value("rooms")+v.value("project_id") == "" { // a key for a board on a wall must not open private chats unasked
+		body["scopes"] = withoutRooms(agent.DefaultScopes(agent.Role(v.value("role"))))
+	}
 	var address shape.Address
 	if err := cmp.Or(v.putDays(body, "expires_in_days"), v.get("/address", &address)); err != nil {
 		return nil, err

@@ -77,28 +77,30 @@ func membersPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	data := struct {
-		Rows []membershipRow
+		List list[membershipRow]
 		Next string
 	}{Next: v.cli("members", "set", "ben@example.com", "viewer")}
+	var rows []membershipRow
 	active := map[string]bool{}
 	for _, m := range all {
 		row := v.membershipRow(m)
 		if m.ProjectID == nil { // a button here would seem to be about this project alone
 			row.Actions = nil
 		}
-		data.Rows = append(data.Rows, row)
+		rows = append(rows, row)
 		if !m.Disabled {
 			active[m.PersonID] = true
 		}
 	}
+	data.List = pageOfAll(v, rows)
 	p := &page{View: "members", Data: data, Title: "Members", Live: true, CLI: v.cli("members", "list"),
 		Lead: count(len(active), "person has", "people have") + " access to " + v.project.Name + "."}
+	if len(active) == 0 {
+		p.Lead = "Only API keys and the local admin have access to " + v.project.Name + "."
+	}
 	if v.may(http.MethodPost, v.api("memberships")) {
 		p.Actions = []action{{Label: "Add member…", URL: v.projectURL("members", "new")},
 			{Label: "Invite…", URL: query(v.url("invitations", "new"), "project", v.project.Slug), Icon: "plus", Tone: "primary"}}
-		if !v.may(http.MethodPost, "/invitations") {
-			p.Actions = p.Actions[:1]
-		}
 	}
 	return p, nil
 }
