@@ -43,6 +43,7 @@ var typedFields = map[string][]string{
 	"override_kwargs":  {"--kwargs"},
 	"owner_id":         {"--owner"},
 	"password":         {"--password-file"},
+	"person":           {"PERSON"},
 	"person_id":        {"--person"},
 	"person_ids":       {"--person"},
 	"policy":           {"--file", "--open"},

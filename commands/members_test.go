@@ -8,7 +8,6 @@ import (
 
 func TestMembers(t *testing.T) {
 	r := newRun(t)
-	serveForTest(t, r.dir)
 	var done struct{}
 	runJSON(t, r, ExitOK, &done, "people", "create", "ben@example.com")
 	for _, step := range []struct {
