@@ -35,7 +35,7 @@ func (a *API) concerns(c *call, project string) (shape.Attention, error) {
 	switch {
 	case mayInRooms(c.who, false, agent.Viewer) != nil:
 	case c.who.Personal():
-		_, by, err := a.operator(c)
+		_, by, err := a.actor(c)
 		if err != nil {
 			return shape.Attention{}, err
 		}

@@ -21,7 +21,7 @@ func showPerson(p *room.Person) shape.Person {
 
 // peopleAdmin is the caller as an admin: who manages people is decided by grants, never by a role in rooms.
 func (a *API) peopleAdmin(c *call) (context.Context, room.Actor, error) {
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	by.Admin = true
 	return ctx, by, err
 }
@@ -36,7 +36,7 @@ func (a *API) personNamed(ctx context.Context, text string) (room.Person, error)
 }
 
 func (a *API) listPeople(w http.ResponseWriter, c *call) error {
-	ctx, _, err := a.operator(c) // so that it is there to be listed
+	ctx, _, err := a.actor(c) // so that it is there to be listed
 	if err != nil {
 		return err
 	}

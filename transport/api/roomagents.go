@@ -214,7 +214,7 @@ func (a *API) registerRoomAgent(w http.ResponseWriter, c *call) error {
 	if err := b.err(); err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -256,7 +256,7 @@ func (a *API) rotateRoomAgent(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -272,7 +272,7 @@ func (a *API) deleteRoomAgent(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -321,7 +321,7 @@ func (a *API) setPolicy(w http.ResponseWriter, c *call) error {
 			return err
 		}
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -343,7 +343,7 @@ func (a *API) listRegistrationKeys(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -370,7 +370,7 @@ func (a *API) mintRegistrationKey(w http.ResponseWriter, c *call) error {
 	if err := b.err(); err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -386,7 +386,7 @@ func (a *API) revokeRegistrationKey(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}

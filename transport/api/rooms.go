@@ -22,7 +22,7 @@ func (a *API) listRooms(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (a *API) createRoom(w http.ResponseWriter, c *call) error {
 	if err := b.err(); err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (a *API) updateRoom(w http.ResponseWriter, c *call) error {
 	if err := b.err(); err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (a *API) deleteRoom(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}

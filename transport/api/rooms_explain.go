@@ -26,7 +26,7 @@ func (a *API) getItem(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (a *API) explainItem(w http.ResponseWriter, c *call) error {
 
 // explainFacts gathers what an explanation looks at. The parts are read one after the other: an answer is of a moment.
 func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts, queued *shape.Queued, err error) {
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return f, nil, err
 	}

@@ -136,7 +136,7 @@ func hearers(conns []explain.Connection) (n int) {
 
 // speaker is who posts.
 func (a *API) speaker(c *call, as string) (context.Context, room.Actor, error) {
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil || as == "" {
 		return ctx, by, err
 	}

@@ -21,7 +21,7 @@ func (a *API) setArchived(w http.ResponseWriter, c *call, change func(context.Co
 	if err != nil {
 		return err
 	}
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (a *API) resolveNamed(w http.ResponseWriter, c *call) error {
 }
 
 func (a *API) match(c *call, kind string, m *matcher) error {
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return err
 	}

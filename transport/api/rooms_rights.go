@@ -11,10 +11,10 @@ import (
 	"signalbox/appliance/room"
 )
 
-// operator returns who the caller is in rooms. People and their keys act as that person, and ownership decides. Other keys and
+// actor returns who the caller is in rooms. People and their keys act as that person, and ownership decides. Other keys and
 // the admin socket act as the operator person, with an admin's rights that this person alone does not have: scope and role have
 // decided for them. The context carries the caller to the audit rows.
-func (a *API) operator(c *call) (context.Context, room.Actor, error) {
+func (a *API) actor(c *call) (context.Context, room.Actor, error) {
 	ctx := room.WithOrigin(c.Context(), room.Origin{Principal: c.who.ID, SourceIP: c.who.SourceIP, UserAgent: c.who.UserAgent})
 	if c.who.Personal() {
 		p, err := a.Rooms.Identity.Person(ctx, c.who.PersonID)
@@ -71,7 +71,7 @@ type sight struct {
 }
 
 func (a *API) sightOf(c *call) (sight, error) {
-	ctx, by, err := a.operator(c)
+	ctx, by, err := a.actor(c)
 	s := sight{by: by, rooms: map[string]bool{}}
 	if err != nil || by.Admin {
 		return s, err

@@ -29,7 +29,7 @@ func (a *API) inRoom(c *call) (ctx context.Context, by room.Actor, r room.Room, 
 	if err != nil {
 		return nil, by, r, err
 	}
-	if ctx, by, err = a.operator(c); err != nil {
+	if ctx, by, err = a.actor(c); err != nil {
 		return ctx, by, r, err
 	}
 	r, err = a.Rooms.Directory.Room(ctx, by, id)
