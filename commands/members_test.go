@@ -7,7 +7,9 @@ import (
 )
 
 func TestMembers(t *testing.T) {
-	r := newRun(t)
+	t.Parallel()
+	r := &run{dir: shortDir(t)}
+	serveForTest(t, r.dir)
 	var done struct{}
 	runJSON(t, r, ExitOK, &done, "people", "create", "ben@example.com")
 	for _, step := range []struct {

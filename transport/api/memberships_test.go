@@ -3,7 +3,9 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -192,4 +194,26 @@ func TestKeysShrinkAndEndWithTheirPerson(t *testing.T) {
 	local.gets(200, "DELETE", "/projects/two/memberships/ada", "")
 	child.gets(403, "GET", "/projects/two/tasks", "")
 	ada.gets(200, "DELETE", "/api-keys/"+child.id, "")
+}
+
+func TestRoleEndsWhileTheBodyArrives(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	var key shape.MintedAPIKey
+	ada := g.person("ada", map[string]agent.Role{"": agent.Admin})
+	g.must(json.Unmarshal([]byte(ada.gets(200, "POST", "/api-keys", `{"name":"k","role":"admin"}`)), &key))
+	body, send := io.Pipe()
+	defer body.Close()
+	go func() {
+		defer send.Close()
+		_, _ = io.WriteString(send, `{"name":`) // returns once the handler reads, so the request was admitted
+		g.caller("local").gets(200, "POST", "/memberships", `{"person":"ada","role":"viewer"}`)
+		_, _ = io.WriteString(send, `"late"}`)
+	}()
+	r, w := httptest.NewRequest("POST", Prefix+"/projects/one/agents", body), httptest.NewRecorder()
+	r.Header.Set("Authorization", "Bearer "+key.Token)
+	if g.handler.ServeHTTP(w, r); w.Code != http.StatusForbidden {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+	ada.gets(200, "GET", "/projects/one/agents", "", `!"late"`)
 }

@@ -99,7 +99,8 @@ func membersPage(v *visit) (*page, error) {
 		p.Lead = "Only API keys and the local admin have access to " + v.project.Name + "."
 	}
 	if v.may(http.MethodPost, v.api("memberships")) {
-		p.Actions = []action{{Label: "Add member…", URL: v.projectURL("members", "new")},
+		p.Actions = []action{{Label: "Invitations", URL: v.url("invitations"), Link: true},
+			{Label: "Add member…", URL: v.projectURL("members", "new")},
 			{Label: "Invite…", URL: query(v.url("invitations", "new"), "project", v.project.Slug), Icon: "plus", Tone: "primary"}}
 	}
 	return p, nil
