@@ -214,6 +214,9 @@ func (a retryArguments) fields() []field {
 		{Name: "override_kwargs", Label: "Keyword arguments", Kind: "textarea", Value: a.kwargs,
 			Placeholder: `A JSON object, such as {"user": 7} or {}`, Required: a.needed},
 	}
+	if strings.Contains(a.args+a.kwargs, "[REDACTED") {
+		fields[1].Help = "What you enter is stored with the command, where everyone in this project can read it."
+	}
 	if a.fallback {
 		fields = append(fields, recordedArgumentsField())
 	}

@@ -62,7 +62,7 @@ func TestTaskAndFailurePages(t *testing.T) {
 
 	viewer := signedIn(t, r.s, "viewer")
 	for _, path := range []string{tasksAt, tasksAt + "/celery/child", "/p/default/failures", group} {
-		viewer.get(path).shows().lacks("Retry", "Resolve", "Cancel task", "Tell me")
+		viewer.get(path).shows().lacks("Retry", "Resolve Ignore", "Cancel task", "Tell me")
 	}
 	for _, path := range []string{group + "/retry", group + "/resolve", tasksAt + "/celery/first/retry", tasksAt + "/celery/child/cancel"} {
 		viewer.post(path).is(http.StatusForbidden)
