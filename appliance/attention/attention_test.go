@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -59,8 +60,8 @@ func fail(t *testing.T, s *appliancetest.Server, m *appliancetest.Minted, names 
 	return ws
 }
 
-// triggersFor lists the triggers that a new key gets to see.
-func triggersFor(t *testing.T, s *appliancetest.Server, key map[string]any) (triggers []string) {
+// seenBy lists what a new key gets to see.
+func seenBy(t *testing.T, s *appliancetest.Server, key map[string]any) []shape.Concern {
 	t.Helper()
 	var made struct{ Token string }
 	key["name"], key["role"] = uuid.NewString(), "viewer"
@@ -76,10 +77,7 @@ func triggersFor(t *testing.T, s *appliancetest.Server, key map[string]any) (tri
 	if err := json.NewDecoder(answer.Body).Decode(&list); err != nil || list.Items == nil {
 		t.Fatal(answer.Status, err)
 	}
-	for _, c := range list.Items {
-		triggers = append(triggers, c.Trigger)
-	}
-	return triggers
+	return list.Items
 }
 
 func TestOneLineForEachCauseGravestFirst(t *testing.T) {
@@ -117,12 +115,12 @@ func TestOneLineForEachCauseGravestFirst(t *testing.T) {
 
 	for scope, want := range map[string]string{"home": "system_trouble", "tasks": "task_failed", "agents": "agent_offline",
 		"schedules": "fire_buffered", "rooms": "room_agent_deaf", "notifications": "channel_failing"} {
-		if got := triggersFor(t, s, map[string]any{"scopes": []string{scope + ":read"}}); !slices.Equal(got, []string{want}) {
+		if got := seenBy(t, s, map[string]any{"scopes": []string{scope + ":read"}}); len(got) != 1 || got[0].Trigger != want {
 			t.Errorf("%s:read sees %v", scope, got)
 		}
 	}
 	s.Do("POST", "/projects", map[string]any{"slug": "other", "name": "Other"}, 201, &made)
-	if got := triggersFor(t, s, map[string]any{"project_id": made.ID}); got != nil {
+	if got := seenBy(t, s, map[string]any{"project_id": made.ID}); len(got) > 0 {
 		t.Errorf("a key of another project sees %v", got)
 	}
 
@@ -146,4 +144,43 @@ func TestManyFailuresAreCutAndSaidToBe(t *testing.T) {
 	if s.Do("GET", "/attention?project=default", nil, 200, &list); len(list.Items) != 20 || !list.Truncated {
 		t.Errorf("%d concerns, truncated %t", len(list.Items), list.Truncated)
 	}
+}
+
+func TestTheArchiveIsNamedOnlyToItsReaders(t *testing.T) {
+	t.Parallel()
+	jump := appliancetest.NewJump(0)
+	s := appliancetest.Start(t, appliancetest.WithClock(jump))
+	vault := appliancetest.NewMachine(t, s.URL(), s.Config.DataDir, "vault")
+	vault.Start()
+	s.Eventually("the daemon has registered", func() bool { return s.Try("GET", "/daemons/"+vault.ID.String(), nil, nil) == nil })
+	vault.Stop()
+	s.Eventually("the daemon is offline", func() bool {
+		jump.By(time.Minute)
+		return s.Count(`SELECT count(*) FROM daemons WHERE offline_at IS NOT NULL`) == 1
+	})
+	awaitTitles(t, s, "archive daemon "+vault.ID.String()[:8]+" is offline")
+	for scope, named := range map[string]bool{"home:read": false, "archive:read": true} {
+		got := seenBy(t, s, map[string]any{"scopes": []string{scope}})
+		if text, _ := json.Marshal(got); len(got) != 1 || got[0].Since == nil || strings.Contains(string(text), "vault") != named {
+			t.Errorf("%s: %s", scope, text)
+		}
+	}
+}
+
+func TestAScheduleThatWasTurnedOffIsHeld(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Schedules.CircuitBreakerThreshold = 1 }))
+	ws := fail(t, s, s.Mint("web"), "mail.send")
+	var made struct{ ID string }
+	s.Do("POST", project+"/schedules", map[string]any{"name": "nightly", "engine": "celery", "kind": "interval", "expression": "1s", "task_name": "t"}, 201, &made)
+	command, err := ws.Receive()
+	if err == nil {
+		err = ws.SendJSON(agentwire.TypeCommandResult, command.ID, agentclient.ResultPayload(false, "", "no broker"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitTitles(t, s, "schedule nightly was turned off", "mail.send fails with KeyError")
+	s.Do("POST", project+"/schedules/"+made.ID+"/enable", nil, 200, nil)
+	awaitTitles(t, s, "mail.send fails with KeyError")
 }

@@ -121,7 +121,7 @@ func commandPage(v *visit) (*page, error) {
 		Slug, TaskURL string
 		Why           *why
 		Outcome       *commandOutcome
-	}{commandRow: c, Slug: v.project.Slug, Why: v.whyCommand(e, c.Agent)}
+	}{commandRow: c, Slug: v.project.Slug, Why: v.whyCommand(e, c)}
 	if t, err := v.reportedTask(c.Engine, c.TaskID); err != nil {
 		return nil, err
 	} else if t != nil {

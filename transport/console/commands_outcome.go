@@ -51,7 +51,7 @@ func (v *visit) queuedTask(c commandRow, subject string) (*commandOutcome, error
 	if id == "" {
 		return nil, nil
 	}
-	o := &commandOutcome{Tone: "runs", Icon: "hourglass", Text: subject + " was queued.", Detail: "No worker has reported on it yet."}
+	o := &commandOutcome{Tone: "runs", Icon: "hourglass", Text: subject + " was queued.", Detail: "There is no report on it from a worker."}
 	t, err := v.reportedTask(cmp.Or(c.Engine, result.Engine), id)
 	if t == nil {
 		return o, err

@@ -18,7 +18,7 @@ type concernLines struct {
 type concernLine struct {
 	shape.Concern
 	State, Headline, URL string
-	Where                string // the project, for a visitor who has several
+	Where                string // the project, unless it is the one in the header
 	Actions              []action
 }
 
@@ -102,15 +102,15 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 			l.Actions = append(l.Actions, a)
 		}
 	}
-	if p, ok := v.projectNamed(slug); ok && len(v.projects) > 1 && v.PathValue("slug") == "" {
+	if p, ok := v.projectNamed(slug); ok && slug != v.project.Slug {
 		l.Where = p.Name
 	}
 	switch of := plain(l.Of); of {
 	case "failure":
 		l.URL = url("failures", l.ID)
 		offer(action{Label: "Retry…", Icon: "rotate-cw", URL: l.URL + "/retry"}, "bulk-retry-requests")
-		offer(action{Label: "Resolve", URL: l.URL + "/resolve", Post: true}, "failures", l.ID, "resolve")
-		offer(action{Label: "Ignore", URL: l.URL + "/ignore", Post: true}, "failures", l.ID, "ignore")
+		offer(action{Label: "Resolve", URL: l.URL + "/resolve", Post: true, Tone: "quiet"}, "failures", l.ID, "resolve")
+		offer(action{Label: "Ignore", URL: l.URL + "/ignore", Post: true, Tone: "quiet"}, "failures", l.ID, "ignore")
 	case "command", "fire":
 		l.leadTo("See why", url(of+"s", l.ID))
 		if l.Count > 1 && v.here() != url("waiting") {
@@ -119,8 +119,10 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 	case "agent":
 		if l.Until != nil {
 			l.leadTo("View commands", query(url("commands"), "status", "pending", "agent_id", l.ID))
+		} else {
+			l.leadTo("View agent", url("agents", l.ID))
 		}
-		l.leadTo("View agent", url("agents", l.ID))
+		l.URL = url("agents", l.ID)
 	case "schedule":
 		l.leadTo("See why", url("schedules", l.ID))
 		offer(action{Label: "Enable", URL: l.URL + "/enable", Post: true}, "schedules", l.ID, "enable")
@@ -128,7 +130,6 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 		l.leadTo("View workers", url("workers"))
 		l.URL = query(url("tasks"), "queue", l.Name)
 	case "notification":
-		l.leadTo("View channels", url("notifications", "channels"))
 		l.leadTo("See why", url("notifications", l.ID))
 	}
 }
@@ -138,7 +139,6 @@ func (v *visit) leadElsewhere(l *concernLine) {
 	case of == "":
 		l.leadTo("View system", v.url("system"))
 	case of == "message":
-		l.leadTo("Open room", v.url("rooms", l.RoomID))
 		l.leadTo("See why", query(v.url("messages", l.ID), "agent", l.Name))
 	case !v.may(http.MethodGet, path(of+"s", l.ID)): // knows of the archive only through the status
 	case of == "job":

@@ -116,21 +116,35 @@ func (g *goingOn) archive(v *visit) error {
 		return err
 	}
 	card := nowCard{ID: "jobs", Label: "Open archive jobs", URL: query(v.url("jobs"), "open", true), Value: number(len(jobs.Items)),
-		Meaning: "none is running"}
+		Meaning: jobsPace(jobs.Items)}
 	if jobs.NextCursor != nil {
 		card.Value += "+"
 	}
-	var running, progress float64
-	for _, j := range jobs.Items {
-		if j.State == "running" {
-			running, progress = running+1, progress+j.Progress.OverallFraction
-		}
-	}
-	if running > 0 {
-		card.Meaning = fmt.Sprintf("%.0f running, %.0f%% done", running, 100*progress/running)
-	}
 	g.Cards = append(g.Cards, card)
 	return nil
+}
+
+// jobsPace says how far the running jobs are. A rate is known only for the step at hand, so the estimate goes no further.
+func jobsPace(jobs []shape.Job) string {
+	var running, done, secondsLeft float64
+	for _, j := range jobs {
+		if j.State != "running" {
+			continue
+		}
+		p := j.Progress
+		running, done = running+1, done+p.OverallFraction
+		if p.BytesTotal != nil && p.BytesDone != nil && p.BytesPerSecond > 0 {
+			secondsLeft = max(secondsLeft, (float64(*p.BytesTotal)-float64(*p.BytesDone))/float64(p.BytesPerSecond))
+		}
+	}
+	if running == 0 {
+		return "none is running"
+	}
+	text := fmt.Sprintf("%.0f running, %.0f%% done", running, 100*done/running)
+	if secondsLeft >= 60 {
+		text += ", about " + seconds(int(secondsLeft/60)*60) + " left in this step"
+	}
+	return text
 }
 
 func (g *goingOn) rooms(v *visit) error {

@@ -38,9 +38,15 @@ func newWhy(tone, summary string, sentences []string, next shape.NextStep) *why 
 	if strings.HasPrefix(next.What, "nothing") {
 		next = shape.NextStep{}
 	}
-	return &why{Tone: tone, Summary: summary, Next: next,
-		Story: slices.DeleteFunc(slices.Clone(sentences), func(s string) bool { return s == summary })}
+	// The summary and the deadline stand at the top, so the story need not repeat them.
+	story := slices.DeleteFunc(slices.Clone(sentences), func(s string) bool {
+		return s == summary || next.At != nil && strings.HasPrefix(s, "Without ") && strings.Contains(s, next.What)
+	})
+	next.What = plainEnds.Replace(next.What)
+	return &why{Tone: tone, Summary: summary, Next: next, Story: story}
 }
+
+var plainEnds = strings.NewReplacer("ends as timeout", "times out", "ends as buffer_expired", "expires")
 
 // Icon goes with the tone.
 func (w *why) Icon() string {
@@ -51,18 +57,18 @@ func (w *why) offer(label, url string) {
 	w.Actions = append(w.Actions, action{Label: label, URL: url, Link: true})
 }
 
-// whyCommand takes the name of the command's agent, or "".
-func (v *visit) whyCommand(e shape.CommandExplanation, agentName string) *why {
-	c := e.Command
-	e.Next.What = strings.Replace(e.Next.What, "ends as timeout", "times out", 1)
+func (v *visit) whyCommand(e shape.CommandExplanation, c commandRow) *why {
 	w := newWhy(tone(c.Status), e.Summary, e.Sentences, e.Next)
 	if c.IssuedBy != nil && c.IssuedByName != nil && len(w.Story) > 0 {
 		w.Story[0] = strings.Replace(w.Story[0], "by "+*c.IssuedBy, "by "+*c.IssuedByName, 1)
 	}
 	switch waits := plain(e.WaitingFor); {
-	case waits == "agent" && len(e.Candidates) == 0 && agentName != "":
-		w.Advice = "Start the worker with the environment file of agent " + agentName + ". With Celery, for example:"
-		w.Command = "source" + strings.TrimPrefix(cli("./"+agentName+".env"), "signalbox") + " && celery -A tasks worker"
+	case waits == "agent" && len(e.Candidates) == 0 && c.Agent != "":
+		w.Advice = "Start the worker with the environment file of agent " + c.Agent + "."
+		if c.Engine == "celery" {
+			w.Advice += " For example:"
+			w.Command = "source" + strings.TrimPrefix(cli("./"+c.Agent+".env"), "signalbox") + " && celery -A tasks worker"
+		}
 	case waits == "engine", waits == "retry_contract":
 		w.Advice = "Connect a worker of this engine with a current agent package, or cancel the command and send it to another agent."
 	}
@@ -83,13 +89,12 @@ func sessionLabel(worker *string, session string) string {
 }
 
 func (v *visit) whyFire(e shape.FireExplanation) *why {
-	e.Next.What = strings.Replace(e.Next.What, "ends as buffer_expired", "expires", 1)
 	w := newWhy(scheduleRun{e.Fire}.State().Tone, e.Summary, e.Sentences, e.Next)
 	for _, c := range e.Candidates {
 		w.Candidates = append(w.Candidates, whyCandidate{c.Name, v.projectURL("agents", c.AgentID), c.Reason, c.Eligible})
 	}
 	if plain(e.WaitingFor) == "agent" && !slices.ContainsFunc(e.Candidates, func(c shape.FireCandidate) bool { return c.Eligible }) {
-		w.Advice = "Start a " + e.Fire.Engine + " worker that is connected to this project."
+		w.Advice = "Start one of your " + e.Fire.Engine + " workers, or connect a new one."
 		w.offer("View agents", v.projectURL("agents"))
 		if v.may(http.MethodPost, v.api("agents")) {
 			w.Actions = append(w.Actions, action{Label: "Connect a worker…", URL: v.projectURL("agents", "new")})

@@ -169,7 +169,7 @@ func (e *explanation) unstarted() {
 	case unserved:
 		e.conclude(WaitsForConsumer, "No worker is known to take from %s.", queue)
 		e.say("Only workers that an agent reports are known.")
-		e.Advice = "Start a " + e.Task.Engine + " worker for " + queue + "."
+		e.Advice = "Start a worker for " + queue + "."
 	case e.Task.State == Retry:
 		e.conclude(WaitsForRetry, "An attempt failed, and %s has scheduled another. The agent did not say for when.", e.Task.Engine)
 	case len(c.taking) > 0 && len(c.maybe) == 0 && !slices.ContainsFunc(c.taking, func(w Worker) bool { return !w.full() }):
