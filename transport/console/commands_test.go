@@ -26,7 +26,7 @@ func TestAWaitingCommandIsExplainedAndCancelled(t *testing.T) {
 	viewer.get(list+"?status=pending").shows("celery:t-1", hostile, "commands list --state pending")
 	viewer.get(page).shows().lacks("Cancel command…")
 	viewer.post(page + "/cancel").is(http.StatusForbidden)
-	operator.get(page + "/cancel").shows("it will not be sent")
+	operator.get(page+"/cancel").shows("it will not be sent", "Go back")
 	operator.post(page+"/cancel").shows("The command was cancelled.", "It was cancelled").lacks("Cancel command…")
 	operator.post(page+"/cancel").is(http.StatusConflict, "has already ended")
 	viewer.get(list + "?status=pending").shows("No commands match")

@@ -63,6 +63,17 @@ func options(values ...string) []option {
 // Has reports whether an option is chosen.
 func (f field) Has(value string) bool { return f.Value == value || slices.Contains(f.Values, value) }
 
+// Dismiss labels the button that leaves the form.
+func (f *form) Dismiss() string {
+	switch {
+	case f.Verb == "":
+		return "Close"
+	case strings.HasPrefix(f.Verb, "Cancel"):
+		return "Go back"
+	}
+	return "Cancel"
+}
+
 // Folded returns the advanced fields.
 func (f *form) Folded() []field {
 	return slices.DeleteFunc(slices.Clone(f.Fields), func(f field) bool { return !f.Advanced })
