@@ -84,8 +84,8 @@ func accountDialog(path string, build func(*visit, account.Visitor) (*form, erro
 			return nil, err
 		}
 		f.Cancel = v.url("account")
-		f.Fields = append([]field{{Name: "current_password", Label: "Current password", Kind: "password", Autocomplete: "current-password",
-			Required: true}}, f.Fields...)
+		f.Fields = append([]field{usernameField(me.Person.Email), {Name: "current_password", Label: "Current password", Kind: "password",
+			Autocomplete: "current-password", Required: true}}, f.Fields...)
 		return f, nil
 	})
 }

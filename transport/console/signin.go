@@ -71,7 +71,11 @@ func (v *visit) backToSignIn() link { return link{Label: "Back to sign in", URL:
 // step answers a form with the next one. A redirect would have to carry its secret in the address.
 func (v *visit) step(f *form, step ...any) *page {
 	f.Action, f.RequestID = v.signInURL(step...), uuid.NewString()
-	return f.page()
+	p := f.page()
+	if v.wanted() != "" {
+		p.Assets = append(p.Assets, "signin.js") // hands on the wanted page's fragment
+	}
+	return p
 }
 
 // enter answers with a new session, or asks for the second factor.
@@ -108,6 +112,9 @@ func emailField() field {
 	return field{Name: "email", Label: "Email", Autocomplete: "username", Required: true}
 }
 
+// usernameField is not shown. It tells password managers whose password the form takes.
+func usernameField(name string) field { return field{Name: "username", Kind: "username", Value: name} }
+
 func signInForm(v *visit) (*form, error) {
 	stage, err := v.c.Accounts.Stage(v.Context())
 	if err != nil {
@@ -135,8 +142,9 @@ func signInForm(v *visit) (*form, error) {
 
 func keySignInForm(v *visit) (*form, error) {
 	f := &form{Title: "Sign in with an API key", Verb: "Sign in",
-		Fields: []field{{Name: "key", Label: "API key", Kind: "password", Placeholder: secret.APIKeyPrefix + "…", Required: true,
-			Help: "You get the key's role. The key is not stored in this browser."}},
+		Fields: []field{usernameField("API key"),
+			{Name: "key", Label: "API key", Kind: "password", Placeholder: secret.APIKeyPrefix + "…", Required: true,
+				Help: "You get the key's role. The key is not stored in this browser."}},
 		Do: func() (*page, error) {
 			if err := v.c.keysWorkFor(v.Request); err != nil {
 				return nil, err

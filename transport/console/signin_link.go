@@ -11,7 +11,7 @@ import (
 // pasteLinkForm takes the code of any one-time link, from the script or by hand.
 func pasteLinkForm(v *visit) (*form, error) {
 	f := &form{Title: "Use a one-time link", Verb: "Continue",
-		Text:   []string{"To get a sign-in link, run this on the server:"},
+		Text:   []string{"Signalbox prints a sign-in link when it first starts in a terminal. For a new one, run this on the server:"},
 		Fields: []field{{Name: "code", Label: "Open the link, or paste it here", Required: true}},
 		Do:     func() (*page, error) { return followLink(v) }}
 	if v.PostForm.Has("code") {
@@ -57,7 +57,7 @@ func ownNameField() field {
 // formOfLink asks for what a password link or an invitation needs.
 func formOfLink(v *visit, l account.Link) *form {
 	code := v.secret("code")
-	f := &form{Fields: []field{{Name: "code", Kind: "hidden", Value: code.Reveal()}}}
+	f := &form{Fields: []field{usernameField(l.Email), {Name: "code", Kind: "hidden", Value: code.Reveal()}}}
 	if l.Purpose == account.ForPassword {
 		f.Title, f.Verb = "Choose a new password", "Set password"
 		f.Text = []string{"This sets the password for " + l.Email + " and signs out its other sessions."}

@@ -3,7 +3,7 @@
   const follow = () => {
     const code = location.hash.slice(1);
     if (!code) return;
-    if (location.search.includes("next=")) {
+    if (location.search.includes("next=") || !location.pathname.endsWith("/in")) {
       // The fragment belongs to the page that was asked for. Redirects carry it there.
       document.querySelector(".signin").action += location.hash;
       return;
