@@ -100,7 +100,8 @@ func (s *Server) State(without ...string) State {
 			return err
 		}
 		for _, table := range tables {
-			if slices.Contains(without, table) || table == "room_connections" { // a lapse may change that at any time
+			// A lapse may change connections at any time, and trends are folded by their own timer.
+			if slices.Contains(without, table) || table == "room_connections" || table == "trend_journal" || table == "trend_buckets" {
 				continue
 			}
 			if state[table], err = digest(db, table); err != nil {

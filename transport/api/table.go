@@ -265,7 +265,7 @@ func recordRoutes() []route {
 			doc: doc{group: groupRecords, body: "`task_ids` (≤1000, each as `GET …/tasks/{task_id}` takes it), or any of `filter_state`, `filter_name`, " +
 				"`filter_queue`, `filter_since`, `filter_until`. Unknown fields are refused", answer: "200 `{deleted_count}`"}},
 		{method: "GET", path: "/projects/{slug}/workers", resource: "workers", role: agent.Viewer, handle: (*API).listWorkers,
-			doc: doc{group: groupRecords, answer: "200 array of Worker"}},
+			doc: doc{group: groupRecords, answer: "200 array of Worker, with `last_finished_at` and `last_finished_task_id`"}},
 		{method: "GET", path: "/projects/{slug}/workers/{id}", resource: "workers", role: agent.Viewer,
 			handle: (*API).getWorker,
 			doc:    doc{group: groupRecords, answer: "200 Worker and `metadata`"}},

@@ -68,8 +68,7 @@ func TestTrendsPage(t *testing.T) {
 
 	var key struct{ Token string }
 	s.Do("POST", "/api-keys", map[string]any{"name": "narrow", "scopes": []string{"projects:read", "tasks:read"}}, http.StatusCreated, &key)
-	narrow := stranger(t, s)
-	narrow.post("/in/key", "key", key.Token)
+	narrow := signedInWithKey(t, s, key.Token)
 	narrow.get(page).shows("3 tasks finished").lacks("Queue depth")
 	narrow.get(page+"?by=queue").shows("mail 3 1").lacks("Queue depth", "Peak depth")
 
