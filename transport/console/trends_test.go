@@ -118,7 +118,7 @@ func BenchmarkTrendsPage(b *testing.B) {
 func busyBucket(first, names int) (cells []byte) {
 	const bins = 80
 	tasks := uint64(5000 * 6 * 3600 / 3 / names)
-	runtimes := append([]byte{16}, slices.Repeat(binary.AppendUvarint(nil, tasks/bins), bins)...)
+	runtimes := append([]byte{16, 2}, slices.Repeat(binary.LittleEndian.AppendUint16(nil, uint16(tasks/bins)), bins)...)
 	for i := range names {
 		name := fmt.Sprint("shop.billing.tasks.charge_", first+i)
 		cells = append(append(cells, byte(len(name))), name...)

@@ -136,7 +136,7 @@ func (b bucket) encode() []byte {
 }
 
 // eachCell walks an encoded bucket. It leaves histograms encoded, since they are most of the work and often not needed. The
-// arguments of fn are valid during the call.
+// counts are valid during the call of fn.
 func eachCell(encoded []byte, fn func(name []byte, n *counts, runtimes []byte) error) error {
 	d := decoder{rest: encoded}
 	var n counts

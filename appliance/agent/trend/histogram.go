@@ -1,6 +1,9 @@
 package trend
 
-import "math/bits"
+import (
+	"encoding/binary"
+	"math/bits"
+)
 
 // Run times below 16 ms have a bin each. Above, each doubling has eight, so the middle of a bin is within 6.25 % of all
 // that is in it. Stored buckets depend on these numbers.
@@ -53,28 +56,54 @@ func (h histogram) at(rank int64) int64 {
 	return 0
 }
 
-// appendTo encodes the number of the first bin in use, and the counts from there on.
+// appendTo encodes the number of the first bin in use, the size of a count, and the counts from there on. They have one size
+// because a month has millions of them, and varints take several times as long to add up.
 func (h histogram) appendTo(b []byte) []byte {
-	first := 0
-	for first < len(h) && h[first] == 0 {
-		first++
+	first, size := len(h), 1
+	for bin, n := range h {
+		if n != 0 {
+			first = min(first, bin)
+		}
+		for bits.Len64(uint64(n)) > 8*size {
+			size *= 2
+		}
 	}
-	b = appendNumber(b, int64(first))
+	b = appendNumber(appendNumber(b, int64(first)), int64(size))
 	for _, n := range h[first:] {
-		b = appendNumber(b, n)
+		b = binary.LittleEndian.AppendUint64(b, uint64(n))[:len(b)+size]
 	}
 	return b
 }
 
 func (h *histogram) addEncoded(b []byte) error {
 	d := decoder{rest: b}
-	for bin := d.number(); d.more(); bin++ {
-		if bin >= binCount {
-			d.fail()
-			break
+	first, size := d.number(), d.number()
+	b = d.rest
+	if size == 0 || first > binCount-int64(len(b))/size {
+		d.fail()
+		return d.err()
+	}
+	end := first + int64(len(b))/size
+	h.grow(int(end))
+	switch bins := (*h)[first:end]; size {
+	case 1:
+		for i := range bins {
+			bins[i] += int64(b[i])
 		}
-		h.grow(int(bin) + 1)
-		(*h)[bin] += d.number()
+	case 2:
+		for i := range bins {
+			bins[i] += int64(binary.LittleEndian.Uint16(b[2*i : 2*i+2 : 2*i+2]))
+		}
+	case 4:
+		for i := range bins {
+			bins[i] += int64(binary.LittleEndian.Uint32(b[4*i : 4*i+4 : 4*i+4]))
+		}
+	case 8:
+		for i := range bins {
+			bins[i] += int64(binary.LittleEndian.Uint64(b[8*i:]))
+		}
+	default:
+		d.fail()
 	}
 	return d.err()
 }

@@ -1,8 +1,10 @@
 package trend
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"hash/maphash"
 	"slices"
 
 	"github.com/google/uuid"
@@ -22,16 +24,28 @@ const (
 	Deepest      Order = "depth"
 )
 
-func (o Order) weight(c *counts) int64 {
+// ranked is a name with what orders it.
+type ranked struct {
+	name   []byte
+	weight int64
+	over   int64 // divides the weight, where that is a mean
+}
+
+func (r *ranked) weigh(o Order, n *counts) {
 	switch o {
 	case MostFailed:
-		return c.failed
+		r.weight += n.failed
 	case Slowest:
-		return c.sumMS / max(c.timed, 1)
+		r.weight, r.over = r.weight+n.sumMS, r.over+n.timed
 	case Deepest:
-		return c.depth
+		r.weight = max(r.weight, n.depth)
+	default:
+		r.weight += n.succeeded + n.failed
 	}
-	return c.succeeded + c.failed
+}
+
+func (r ranked) compare(other ranked) int {
+	return cmp.Or(cmp.Compare(other.weight, r.weight), bytes.Compare(r.name, other.name))
 }
 
 // Query asks for the numbers of a project.
@@ -104,50 +118,51 @@ func (s *Service) Read(ctx context.Context, projectNo int64, q Query) (t Trend, 
 		t.Total, _, err = sum(buckets, nil, q.Name)
 		return t, err
 	}
-	names, err := rank(buckets, q.Order)
-	if err != nil {
+	var names []string
+	if names, t.Names, err = rank(buckets, q.Order, q.Limit); err != nil {
 		return t, err
 	}
-	t.Names = len(names)
-	t.Total, t.Series, err = sum(buckets, names[:min(len(names), q.Limit)], "")
+	t.Total, t.Series, err = sum(buckets, names, "")
 	return t, err
 }
 
-// rank returns all names of the buckets in order.
-func rank(buckets [][]byte, o Order) ([]string, error) {
-	type ranked struct {
-		name   string
-		weight int64
-		counts
-	}
-	var all []*ranked
-	byName := map[string]*ranked{otherName: {}}
+// rank returns the first names of the buckets in an order, and how many there are in all. Names that change all the time make
+// tens of thousands, so they are neither copied nor sorted.
+func rank(buckets [][]byte, o Order, limit int) (names []string, count int, err error) {
+	var all []ranked
+	places, seed := map[uint64]int32{}, maphash.MakeSeed()
 	for _, b := range buckets {
 		err := eachCell(b, func(name []byte, n *counts, _ []byte) error {
-			r := byName[string(name)]
-			if r == nil {
-				r = &ranked{name: string(name)}
-				byName[r.name], all = r, append(all, r)
+			if string(name) == otherName {
+				return nil
 			}
-			r.add(n)
-			r.weight = o.weight(&r.counts)
+			hash := maphash.Bytes(seed, name)
+			i, known := places[hash]
+			if !known {
+				if i = int32(len(all)); len(all) == cap(all) {
+					all = slices.Grow(all, max(MaxNames, len(all)))
+				}
+				places[hash], all = i, append(all, ranked{name: name})
+			}
+			all[i].weigh(o, n)
 			return nil
 		})
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 	}
-	slices.SortFunc(all, func(a, b *ranked) int {
-		if a.weight != b.weight {
-			return cmp.Compare(b.weight, a.weight)
+	var first []ranked
+	for _, r := range all {
+		r.weight /= max(r.over, 1)
+		if len(first) < limit || limit > 0 && r.compare(first[limit-1]) < 0 {
+			at, _ := slices.BinarySearchFunc(first, r, ranked.compare)
+			first = slices.Insert(first[:min(len(first), limit-1)], at, r)
 		}
-		return cmp.Compare(a.name, b.name)
-	})
-	names := make([]string, len(all))
-	for i, r := range all {
-		names[i] = r.name
 	}
-	return names, nil
+	for _, r := range first {
+		names = append(names, string(r.name))
+	}
+	return names, len(all), nil
 }
 
 // seriesBuilder makes a Series step by step.

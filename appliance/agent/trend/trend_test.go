@@ -240,6 +240,16 @@ func TestRetentionRemovesFineBucketsFirst(t *testing.T) {
 	}
 }
 
+func TestHistogramsKeepCountsOfEverySize(t *testing.T) {
+	t.Parallel()
+	for _, n := range []int64{1, 255, 256, 1<<16 - 1, 1 << 16, 1<<32 - 1, 1 << 32} {
+		got := histogram{5, 5}
+		if err := got.addEncoded(histogram{0, 1, n, 0, 2}.appendTo(nil)); err != nil || !slices.Equal(got, histogram{5, 6, n, 0, 2}) {
+			t.Errorf("%d: got %v, %v", n, got, err)
+		}
+	}
+}
+
 func TestWindows(t *testing.T) {
 	t.Parallel()
 	noon := now.Truncate(time.Hour)
