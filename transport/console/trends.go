@@ -208,7 +208,10 @@ func fewerBars(counts []int64) []int64 {
 func (v *visit) trendCards(t *shape.Trend, by string) []trendCard {
 	r := v.trendRow(t, by, &t.Total)
 	failed := trendCard{ID: "failed", Label: "Failure rate", Value: r.Rate, URL: r.Failures,
-		Meaning: number(r.Failed) + " failed, " + count(r.Retried, "retry", "retries")}
+		Meaning: number(r.Failed) + " failed"}
+	if r.Retried > 0 {
+		failed.Meaning += ", " + count(r.Retried, "automatic retry", "automatic retries")
+	}
 	if r.Failed > 0 {
 		failed.Tone = "bad"
 	}
