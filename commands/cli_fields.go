@@ -37,6 +37,7 @@ var typedFields = map[string][]string{
 	"is_enabled":       {"--disabled"},
 	"kind":             {"--cron", "--every", "--at"},
 	"label":            {"LABEL"},
+	"last":             {"--since"},
 	"name":             {"NAME", "ROLE"},
 	"observed_depth":   {"--depth"},
 	"override_args":    {"--args"},
