@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 )
@@ -41,7 +42,7 @@ var loadAssets = sync.OnceValue(func() assets {
 	for name, patterns := range bundles {
 		var text []byte
 		for _, file := range embedded(patterns...) {
-			text, bundled[file] = append(append(text, contentOf(file)...), '\n'), true
+			text, bundled[file] = append(append(text, withoutComments(file)...), '\n'), true
 		}
 		a.add(name, text)
 	}
@@ -64,6 +65,16 @@ func embedded(patterns ...string) (names []string) {
 func contentOf(name string) []byte {
 	text, _ := files.ReadFile(name) // embedded has listed it
 	return text
+}
+
+var scriptComment = regexp.MustCompile(`(?m)^ *//.*$`)
+
+// withoutComments empties the comment lines of the shell's scripts, so that explaining them costs visitors nothing.
+func withoutComments(name string) []byte {
+	if strings.HasPrefix(name, "asset/shell/") {
+		return scriptComment.ReplaceAll(contentOf(name), nil)
+	}
+	return contentOf(name)
 }
 
 func (a assets) add(name string, text []byte) {

@@ -20,6 +20,7 @@ addEventListener('click', event => {
 
 addEventListener('pageshow', event => {
   if (event.persisted && liveSwitch) return location.reload(); // its request id may have been used
+  if ($('main > .note')) setTimeout(() => scrollTo(0, 0)); // a reload restores a place that hides the notice
   const row = history.state?.row && document.getElementById(history.state.row);
   if (row) focusRow(row, {preventScroll: true});
   if (location.search.includes('pin=')) history.replaceState(null, '', shownAddress + location.hash);
