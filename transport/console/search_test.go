@@ -1,0 +1,47 @@
+package console_test
+
+import (
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest"
+)
+
+func TestSearchFindsNamesAndPastedIDs(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	s.NewProject("shop")
+	web, far, plaza := s.Mint("web-1"), s.MintIn("shop", "till"), s.Room("plaza").String()
+	s.Mint("old-web-1")
+	const task = "3c1aca06-52f1-4c7e-9d11-0123456789ab"
+	uploadEvents(t, web, "task.succeeded", task, "mail")
+	uploadEvents(t, web, "task.failed", hostile)
+	uploadEvents(t, far, "task.started", "t-1")
+	command := s.Issue(far, "cancel-task", map[string]any{"engine": "celery", "task_id": "t-1"}).ID
+	v := signedIn(t, s, "viewer")
+	first := regexp.MustCompile(`(?s)<div class="hits">.*?href="/console([^"]*)"`)
+	for text, want := range map[string]string{
+		"sched":                  "/p/default/schedules",
+		"shop":                   "/p/shop/tasks",
+		"WEB-1":                  "/p/default/agents/" + web.ID.String(),
+		"mail":                   "/p/default/tasks?name=job.mail",
+		"outb":                   "/p/default/tasks?queue=outbound",
+		hostile:                  "/p/default/failures/",
+		"celery:3c1a…":           "/p/default/tasks/celery/" + task,
+		"celery:t-1":             "/p/shop/tasks/celery/t-1",
+		command[:23]:             "/p/shop/commands/" + command,
+		"laz":                    "/rooms/" + plaza,
+		"plaza:12":               "/rooms/" + plaza,
+		"audit":                  "/p/default/tasks?search=audit", // no page of a viewer
+		"..:../agents":           "/p/default/tasks?search=",
+		strings.Repeat("é", 300): "/p/default/tasks?search=",
+	} {
+		p := v.get("/search?project=default&q=" + url.QueryEscape(text)).shows()
+		if got := first.FindStringSubmatch(p.html)[1]; !strings.HasPrefix(got, want) {
+			t.Errorf("%q leads to %s, want %s", text, got, want)
+		}
+	}
+	v.get("/search").shows("Failures Page")
+}
