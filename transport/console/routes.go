@@ -23,6 +23,8 @@ func routes() []route {
 		bulkRetryRoutes(),
 		waitingRoutes(),
 		commandRoutes(),
+		roomRoutes(),
+		archiveRoutes(),
 		scheduleRoutes(),
 		notificationRoutes(),
 		projectRoutes(),

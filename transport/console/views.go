@@ -57,14 +57,14 @@ func icon(name string) (template.HTML, error) {
 func tone(state any) string {
 	switch strings.ToLower(words(state)) {
 	case "success", "succeeded", "completed", "done", "online", "connected", "resolved", "delivered", "sent", "enabled", "active", "ready",
-		"healthy", "ok", "allow", "heard":
+		"healthy", "ok", "allow", "heard", "listening":
 		return "good"
 	case "failure", "failed", "failing", "open", "timeout", "expired", "offline", "lost", "rejected", "deny", "denied", "error", "degraded",
 		"at risk", "held", "manual", "missed":
 		return "bad"
-	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "away", "deaf", "stale", "draining":
+	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "away", "deaf", "stale", "draining", "stalled", "not listening":
 		return "waits"
-	case "started", "running", "dispatched", "in progress", "sending":
+	case "started", "running", "dispatched", "in progress", "sending", "starting", "probing":
 		return "runs"
 	}
 	return ""

@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/api/shape"
 )
 
-// FillArchive puts in real daemons with routes and jobs. nas has copied two folders to attic; the copy to offsite waits,
-// because that daemon has gone.
+// FillArchive puts in real daemons with routes and jobs. nas has copied one folder to attic, and a second is being verified
+// there until the test ends. The copy to offsite waits, because that daemon has gone.
 func (s *Shop) FillArchive() {
 	s.t.Helper()
 	machine := func(name string, opts ...appliancetest.MachineOption) *appliancetest.Machine {
@@ -20,6 +21,12 @@ func (s *Shop) FillArchive() {
 	}
 	nas := machine("nas")
 	attic, offsite := machine("attic", appliancetest.SeesOutboxOf(nas)), machine("offsite", appliancetest.SeesOutboxOf(nas))
+	var slow atomic.Bool
+	attic.Options.Reached = func(point string) {
+		if point == "verify: read" && slow.Load() {
+			<-s.t.Context().Done()
+		}
+	}
 	for i, folder := range []string{"database-dumps", "invoices-2025", "product-photos"} {
 		for n := range 2 + i {
 			name := fmt.Sprintf("%s/%04d", strings.ReplaceAll(s.name(folder), "/", ""), n)
@@ -47,10 +54,12 @@ func (s *Shop) FillArchive() {
 			"source": object{"daemon": nas.ID, "resource": r.ResourceID}, "target": object{"daemon": to.ID},
 			"destination": object{"root": to.Name + "-content"}})}
 	}
-	for _, r := range held.Items[1:] {
-		s.await("/jobs?state=completed", s.create("/jobs", preview(r, attic)))
-	}
+	s.await("/jobs?state=completed", s.create("/jobs", preview(held.Items[1], attic)))
+	slow.Store(true)
+	s.create("/jobs", preview(held.Items[2], attic))
+	s.await("/jobs?state=running", `"step":"verify"`)
 	last := preview(held.Items[0], offsite)
 	offsite.Stop()
+	s.await("/daemons/"+offsite.ID.String(), `"attached":false`)
 	s.create("/jobs", last)
 }

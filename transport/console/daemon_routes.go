@@ -1,0 +1,56 @@
+package console
+
+import (
+	"slices"
+
+	"signalbox/transport/api/shape"
+)
+
+type daemonRouteRow struct{ shape.RouteDetail }
+
+// Status is "ready" only if a job could use the route now.
+func (r daemonRouteRow) Status() string {
+	if r.State == "ready" && !r.Ready {
+		return "waiting"
+	}
+	return r.State
+}
+
+func daemonRoutesPage(v *visit) (*page, error) {
+	var rows []daemonRouteRow
+	if err := v.get(query("/routes", "include_removed", v.value("include_removed")), &rows); err != nil {
+		return nil, err
+	}
+	ready := 0
+	for _, r := range rows {
+		if r.Ready {
+			ready++
+		}
+	}
+	p := &page{View: "routes", Data: pageOfAll(v, rows), Title: "Routes", Live: true, CLI: cli("routes", "list"), Tabs: v.activeOrAll("include_removed")}
+	if len(rows) > 0 {
+		p.Lead = number(ready) + " of " + count(len(rows), "route") + " ready to carry files."
+	}
+	if v.value("include_removed") == "true" {
+		p.CLI += " --removed"
+	}
+	return p, nil
+}
+
+func daemonRoutePage(v *visit) (*page, error) {
+	id, redirect, err := v.wholeIDInArchive("route")
+	if id == "" {
+		return redirect, err
+	}
+	var r daemonRouteRow
+	if err := v.get(path("routes", id), &r); err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(r.Updates, func(a, b shape.RouteUpdate) int { return b.At.Std().Compare(a.At.Std()) })
+	lead := "Files cannot travel from "
+	if r.Ready {
+		lead = "Files can travel from "
+	}
+	return &page{View: "route", Data: r, Title: r.Name, State: r.Status(), Lead: lead + r.Source.Daemon + " to " + r.Target.Daemon + ".",
+		Live: true, Crumbs: []link{{Label: "Routes", URL: v.url("routes")}}, CLI: cli("routes", "show", id)}, nil
+}

@@ -1,0 +1,101 @@
+package console
+
+import (
+	"slices"
+
+	"signalbox/transport/api/shape"
+)
+
+// daemonState does not call a daemon online while control only waits for it to come back.
+func daemonState(d shape.Daemon) string {
+	if d.State == "online" && !d.Attached {
+		return "away"
+	}
+	return d.State
+}
+
+type daemonRow struct {
+	shape.Daemon
+	Status string
+}
+
+func daemonsPage(v *visit) (*page, error) {
+	var rows []daemonRow
+	if err := v.get("/daemons", &rows); err != nil {
+		return nil, err
+	}
+	online := 0
+	for i := range rows {
+		if rows[i].Status = daemonState(rows[i].Daemon); rows[i].Status == "online" {
+			online++
+		}
+	}
+	p := &page{View: "daemons", Data: pageOfAll(v, rows), Title: "Daemons", Live: true, CLI: cli("daemons", "list")}
+	if len(rows) > 0 {
+		p.Lead = number(online) + " of " + count(len(rows), "daemon") + " online."
+	}
+	return p, nil
+}
+
+type storageRow struct{ shape.Storage }
+
+func (s storageRow) Used() uint64 { return s.TotalBytes - min(s.FreeBytes, s.TotalBytes) }
+
+type resourceRow struct{ shape.Resource }
+
+// Status is what the daemon says of the content, which is no proof that it can be read back.
+func (r resourceRow) Status() string {
+	switch {
+	case r.Placeless():
+		return "not found"
+	case r.Unread():
+		return "not read yet"
+	case r.BackendState == "stopped_incomplete":
+		return "incomplete"
+	case r.BackendState == "stopped_complete" || r.BackendState == "not_managed":
+		return "present"
+	}
+	return r.BackendState
+}
+
+func daemonPage(v *visit) (*page, error) {
+	id, redirect, err := v.wholeIDInArchive("daemon")
+	if id == "" {
+		return redirect, err
+	}
+	var d struct {
+		shape.DaemonDetail
+		Roots     []storageRow
+		Resources list[resourceRow]
+		ListedAt  *shape.Time
+		Jobs      shape.Page[jobRow]
+		Refresh   string
+	}
+	if err := v.get(path("daemons", id), &d.DaemonDetail); err != nil {
+		return nil, err
+	}
+	if d.Resources, err = listOf[resourceRow](v, path("daemons", id, "resources"), nil); err != nil {
+		return nil, err
+	}
+	if err := v.get(query("/jobs", "daemon", id, "limit", 5), &d.Jobs); err != nil {
+		return nil, err
+	}
+	for _, s := range d.Storage {
+		d.Roots = append(d.Roots, storageRow{s})
+	}
+	if i := slices.IndexFunc(d.Views, func(view shape.InventoryView) bool { return view.Scope == "resources" }); i >= 0 {
+		d.ListedAt = &d.Views[i].CommittedAt
+	}
+	d.Refresh = cli("inventory", "resources", d.Name, "--refresh")
+	p := &page{View: "daemon", Data: d, Title: d.Name, State: daemonState(d.Daemon), Live: true,
+		Crumbs: []link{{Label: "Daemons", URL: v.url("daemons")}}, CLI: cli("daemons", "show", id)}
+	switch p.State {
+	case "online":
+		p.Lead = "Connected from " + d.Remote + "."
+	case "paused":
+		p.Lead = "Paused. Its jobs wait until it goes on."
+	default:
+		p.Lead = "Not connected. Its jobs wait until it is back."
+	}
+	return p, nil
+}

@@ -1,0 +1,215 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"strconv"
+
+	"signalbox/transport/api/shape"
+)
+
+func archiveRoutes() []route {
+	return []route{
+		show("/jobs", withArchive(jobsPage)),
+		show("/jobs/{id}", withArchive(jobPage)),
+		show("/daemons", withArchive(daemonsPage)),
+		show("/daemons/{id}", withArchive(daemonPage)),
+		show("/routes", withArchive(daemonRoutesPage)),
+		show("/routes/{id}", withArchive(daemonRoutePage)),
+	}
+}
+
+func withArchive(serve handler) handler {
+	return func(v *visit) (*page, error) {
+		if !v.c.Archive {
+			return &page{View: "archive-off", Title: "Archive", Status: http.StatusNotFound}, nil
+		}
+		return serve(v)
+	}
+}
+
+// wholeIDInArchive is wholeID for a job, daemon or route.
+func (v *visit) wholeIDInArchive(kind string) (id string, redirect *page, err error) {
+	return v.wholeID(query("/archive/resolve", "kind", kind, "text", v.PathValue("id")))
+}
+
+type jobRow struct{ shape.Job }
+
+// Status is the state in the words of the page.
+func (j jobRow) Status() string {
+	switch {
+	case j.Held():
+		return "held"
+	case j.Restored():
+		return "restored"
+	case j.InTrash():
+		return "in trash"
+	case j.State == "preflight" || j.State == "assigning" || j.State == "assigned":
+		return "starting"
+	}
+	return j.State
+}
+
+// Name is the title, which a job that only a daemon knew may lack.
+func (j jobRow) Name() string { return cmp.Or(j.Title, "Job "+short(j.ID)) }
+
+// Percent rounds down: 100 means done.
+func (j jobRow) Percent() int { return int(j.Progress.OverallFraction * 100) }
+
+// Purpose says what goes where.
+func (j jobRow) Purpose() string {
+	unknown := &shape.JobPeer{Name: "an unknown daemon"}
+	source, target := cmp.Or(j.Source, unknown).Name, cmp.Or(j.Target, unknown).Name
+	switch {
+	case j.Operation == "adopt":
+		return "Adopt on " + target
+	case j.Operation == "evict":
+		return "Remove from " + source + ", keep on " + target
+	case j.Refresh:
+		return "Refresh " + target + " from " + source
+	case j.EvictAfter:
+		return "Move from " + source + " to " + target
+	}
+	return "Copy from " + source + " to " + target
+}
+
+func jobsPage(v *visit) (*page, error) {
+	var daemons []shape.Daemon
+	if err := v.get("/daemons", &daemons); err != nil {
+		return nil, err
+	}
+	daemon, state := oneOf("daemon", "Daemon"), oneOf("state", "State", "running", "waiting", "stalled", "completed", "failed", "cancelled")
+	state.Options = append(state.Options, option{Value: "manual", Label: "Held"})
+	for _, d := range daemons {
+		daemon.Options = append(daemon.Options, option{Value: d.ID, Label: d.Name})
+	}
+	onlyOpen := v.value("open") == "true"
+	if onlyOpen { // the API takes only one of the two
+		state = field{Name: "open", Kind: "hidden"}
+	}
+	f := v.filters(state, oneOf("operation", "Operation", "transfer", "adopt", "evict"), daemon)
+	jobs, err := listOf[jobRow](v, "/jobs", f.Query)
+	if err != nil {
+		return nil, err
+	}
+	var open shape.Page[shape.Job]
+	if err := v.get(query("/jobs", "open", true, "limit", pageRows), &open); err != nil {
+		return nil, err
+	}
+	line := []any{"jobs", "list"}
+	for _, filter := range f.Fields {
+		if filter.Value != "" {
+			line = append(line, "--"+filter.Name+"="+filter.Value)
+		}
+	}
+	return &page{View: "jobs", Title: "Jobs", Lead: jobsLead(open), Live: true, CLI: cli(line...),
+		Tabs: []link{{Label: "All", URL: v.here(), Current: !onlyOpen}, {Label: "In progress", URL: query(v.here(), "open", true), Current: onlyOpen}},
+		Data: struct {
+			Filters filters
+			Jobs    list[jobRow]
+			Daemons int
+		}{f, jobs, len(daemons)}}, nil
+}
+
+func jobsLead(open shape.Page[shape.Job]) string {
+	if len(open.Items) == 0 {
+		return "No job is in progress."
+	}
+	lead := count(len(open.Items), "job is", "jobs are") + " in progress."
+	if open.NextCursor != nil {
+		return "At least " + lead
+	}
+	held := 0
+	for _, j := range open.Items {
+		if j.Held() {
+			held++
+		}
+	}
+	if held > 0 {
+		lead += " " + count(held, "needs", "need") + " a decision."
+	}
+	return lead
+}
+
+type jobStepRow struct {
+	shape.JobStep
+	Label, Status, Proof string
+}
+
+var jobStepLabels = map[string]string{"stage": "Prepare the files", "transfer": "Transfer", "materialize": "Put in place",
+	"verify": "Verify the copy", "commit": "Commit", "release": "Move to the trash", "purge": "Empty the trash", "restore": "Restore"}
+
+func jobSteps(j shape.JobDetail) (rows []jobStepRow) {
+	for _, s := range j.StepList {
+		row := jobStepRow{JobStep: s, Label: cmp.Or(jobStepLabels[s.Step], s.Step), Status: "not started", Proof: stepProof(s.Evidence.Raw)}
+		switch {
+		case s.State == "done":
+			row.Status = "done"
+		case s.State == "active" || s.Attempts > 0:
+			row.Status = jobRow{j.Job}.Status()
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// stepProof is the part of a step's evidence that a person asks for. The page folds the rest away.
+func stepProof(evidence json.RawMessage) string {
+	var e struct {
+		Stage *struct {
+			Files int64  `json:"payload_files"`
+			Bytes uint64 `json:"payload_logical_bytes"`
+		}
+		Verify *struct {
+			Files int64  `json:"files_checked"`
+			Bytes uint64 `json:"bytes_read"`
+		}
+	}
+	switch {
+	case json.Unmarshal(evidence, &e) != nil:
+	case e.Stage != nil:
+		return count(e.Stage.Files, "file") + ", " + size(e.Stage.Bytes)
+	case e.Verify != nil:
+		return count(e.Verify.Files, "file") + " checked, " + size(e.Verify.Bytes) + " read back"
+	}
+	return ""
+}
+
+func jobPage(v *visit) (*page, error) {
+	id, redirect, err := v.wholeIDInArchive("job")
+	if id == "" {
+		return redirect, err
+	}
+	var j shape.JobDetail
+	if err := v.get(path("jobs", id), &j); err != nil {
+		return nil, err
+	}
+	explanation, err := v.whyJob(id)
+	if err != nil {
+		return nil, err
+	}
+	var way shape.Route
+	if j.RouteID != nil {
+		if err := v.getIfAllowed(path("routes", j.RouteID), &way); err != nil {
+			return nil, err
+		}
+	}
+	row := jobRow{j.Job}
+	explanation.Tone = tone(row.Status())
+	if j.State == "completed" || j.State == "running" { // the steps tell it better while all goes well
+		explanation.Attempts = nil
+	}
+	lead := row.Purpose() + "."
+	if !j.Ended() {
+		lead += " " + strconv.Itoa(row.Percent()) + "% done."
+	}
+	return &page{View: "job", Title: row.Name(), State: row.Status(), Lead: lead, Live: true,
+		Crumbs: []link{{Label: "Jobs", URL: v.url("jobs")}}, CLI: cli("jobs", "show", id),
+		Data: struct {
+			shape.JobDetail
+			Why   *why
+			Rows  []jobStepRow
+			Route shape.Route
+		}{j, explanation, jobSteps(j), way}}, nil
+}

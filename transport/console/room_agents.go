@@ -1,0 +1,62 @@
+package console
+
+import (
+	"signalbox/transport/api/shape"
+)
+
+type roomAgentRow struct {
+	shape.RoomAgent
+	State string
+}
+
+func hearingOf(a shape.RoomAgent) hearing {
+	return hearing{Name: a.Name, ReactsTo: a.ReactsTo, Reasons: a.Deaf}
+}
+
+func roomAgentsPage(v *visit) (*page, error) {
+	var rows []roomAgentRow
+	if err := v.get(query("/room-agents", "room", v.value("room")), &rows); err != nil {
+		return nil, err
+	}
+	all := make([]hearing, len(rows))
+	for i := range rows {
+		all[i] = hearingOf(rows[i].RoomAgent)
+		rows[i].State = all[i].State()
+	}
+	p := &page{View: "room-agents", Data: pageOfAll(v, rows), Title: "Room agents", Lead: whoListens(all), Live: true, CLI: cli("roomagents", "list")}
+	if id := v.value("room"); id != "" {
+		var r shape.Room
+		if err := v.get(path("rooms", id), &r); err != nil {
+			return nil, err
+		}
+		p.Title, p.CLI = "Agents in "+r.Name, cli("roomagents", "list", "--room", id)
+		p.Crumbs = []link{{Label: "Rooms", URL: v.url("rooms")}, {Label: r.Name, URL: v.url("rooms", id)}}
+	}
+	return p, nil
+}
+
+func roomAgentPage(v *visit) (*page, error) {
+	id, redirect, err := v.wholeID(query("/resolve", "kind", "room_agent", "text", v.PathValue("id")))
+	if id == "" {
+		return redirect, err
+	}
+	var a struct {
+		shape.RoomAgentDetail
+		Hears  []hearing
+		Open   []shape.Connection
+		Invite string
+	}
+	if err := v.get(path("room-agents", id), &a.RoomAgentDetail); err != nil {
+		return nil, err
+	}
+	if err := v.getIfAllowed(query("/connections", "agent", id), &a.Open); err != nil {
+		return nil, err
+	}
+	for _, r := range a.Rooms {
+		a.Hears = append(a.Hears, hearing{ID: r.ID, Name: r.Name, URL: v.url("rooms", r.ID), Alias: r.Alias, ReactsTo: r.ReactsTo, Reasons: r.Deaf})
+	}
+	a.Invite = cli("rooms", "invite", "plaza", a.Name)
+	h := hearingOf(a.RoomAgent)
+	return &page{View: "room-agent", Data: a, Title: a.Name, State: h.State(), Lead: whoListens([]hearing{h}), Live: true,
+		Crumbs: []link{{Label: "Room agents", URL: v.url("room-agents")}}, CLI: cli("roomagents", "show", a.Name)}, nil
+}
