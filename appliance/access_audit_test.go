@@ -21,7 +21,7 @@ func TestEveryChangeLeavesAnAuditRow(t *testing.T) {
 	agents, archive := auditedAgents(t), auditedArchive(t)
 	undecided, mux := map[string]bool{}, http.NewServeMux()
 	for _, pattern := range agents.Appliance().Patterns() {
-		if !strings.HasPrefix(pattern, "GET ") && !strings.HasPrefix(pattern, "HEAD ") {
+		if !strings.HasPrefix(pattern, "GET ") && !strings.HasPrefix(pattern, "HEAD ") && !ofConsole(pattern) {
 			undecided[pattern] = true
 		}
 	}

@@ -159,7 +159,7 @@ func TestEveryRouteAndCaller(t *testing.T) {
 		r.knock("GET /api/v1/whoami", h)
 	}
 	r.Faults.FailCommits(appliancetest.ErrDatabase) // so that whoever is let in changes nothing for the next
-	patterns := r.Appliance().Patterns()
+	patterns := slices.DeleteFunc(slices.Clone(r.Appliance().Patterns()), ofConsole)
 	for _, pattern := range patterns {
 		if d := decided[pattern]; d != nil {
 			r.checkRoute(pattern, d[0], d[1:], has)

@@ -22,25 +22,23 @@ func TestScreenshots(t *testing.T) {
 		t.Skip("run by make screenshots")
 	}
 	shop := sample.StartWithHistory(t)
-	shop.Hostile = os.Getenv("DATA") == "hostile"
-	if os.Getenv("DATA") == "empty" {
-		shop.SkipHistory()
-	} else {
-		shop.Fill()
-	}
-	base, key := shop.URL+console.Prefix, shop.Key(cmp.Or(os.Getenv("ROLE"), "admin"))
+	shop.Fill(cmp.Or(os.Getenv("DATA"), "full"))
+	base := shop.URL + console.Prefix
 	if os.Getenv("SERVE") != "" {
 		t.Logf("serving until interrupted (pid %d)\n%s/\nAPI key: %s\nperson: %s, %q\n--data-dir %s",
-			os.Getpid(), base, key, sample.BenEmail, sample.BenPassword, shop.DataDir)
+			os.Getpid(), base, shop.Key("admin"), sample.BenEmail, sample.Password, shop.DataDir)
 		ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		<-ctx.Done()
 		return
 	}
 
-	member := browser.NewVisitor(t, base, nil).SignIn(key)
+	member := browser.Enter(t, shop, base, nil, cmp.Or(os.Getenv("ROLE"), browser.Roles(shop)[0]))
 	visits := []map[string]any{{"cookies": member.Cookies(), "pages": pagesToPicture(t, member)}}
-	browser.Run(t, "screenshots.js", map[string]any{"base": base, "visits": visits, "directory": directory, "key": key,
+	if !strings.HasPrefix(os.Getenv("PAGES"), "/") {
+		visits = append(visits, map[string]any{"pages": pagesToPicture(t, browser.Enter(t, shop, base, nil, "stranger"))})
+	}
+	browser.Run(t, "screenshots.js", map[string]any{"base": base, "visits": visits, "directory": directory,
 		"widths":  strings.Fields(cmp.Or(os.Getenv("WIDTHS"), "390 1280 1920")),
 		"schemes": strings.Fields(cmp.Or(os.Getenv("SCHEMES"), "light dark"))}, nil)
 }
@@ -59,7 +57,7 @@ func pagesToPicture(t *testing.T, v *browser.Visitor) map[string]string {
 	if err != nil {
 		t.Fatalf("PAGES: %v", err)
 	}
-	paths := browser.Distinct(v.Crawl("/"), (*browser.Page).Name)
+	paths := browser.Distinct(v.Tour(), (*browser.Page).Name)
 	maps.DeleteFunc(paths, func(name, _ string) bool { return !pattern.MatchString(name) })
 	return paths
 }

@@ -24,11 +24,10 @@ type Visitor struct {
 	base   *url.URL
 	client *http.Client
 	routes *routeTable
-	key    string
+	role   string
 }
 
-// NewVisitor returns a stranger to the console at base, which ends in /console. A nil transport is the default one.
-func NewVisitor(t testing.TB, base string, transport *http.Transport) *Visitor {
+func newVisitor(t testing.TB, base string, transport *http.Transport) *Visitor {
 	t.Helper()
 	u, err := url.Parse(base)
 	if err != nil {
@@ -53,11 +52,11 @@ func (v *Visitor) inside(u *url.URL) bool {
 	return u.Host == v.base.Host && strings.HasPrefix(u.Path, v.base.Path+"/")
 }
 
-// SignIn signs in with an API key.
-func (v *Visitor) SignIn(key string) *Visitor {
+func (v *Visitor) enter(path string, form url.Values) *Visitor {
 	v.t.Helper()
-	v.key = key
-	v.Post("/in/key", url.Values{"key": {key}})
+	if p := v.send(http.MethodPost, path, form); p.Status != http.StatusOK {
+		v.t.Fatalf("sign in: status %d: %s", p.Status, text(p.root))
+	}
 	return v
 }
 
@@ -75,12 +74,6 @@ func (v *Visitor) Get(path string) *Page {
 	return v.send(http.MethodGet, path, nil)
 }
 
-// Post sends a form.
-func (v *Visitor) Post(path string, form url.Values) *Page {
-	v.t.Helper()
-	return v.send(http.MethodPost, path, form)
-}
-
 func (v *Visitor) send(method, path string, form url.Values) *Page {
 	v.t.Helper()
 	must := func(err error) {
@@ -91,7 +84,6 @@ func (v *Visitor) send(method, path string, form url.Values) *Page {
 	r, err := http.NewRequestWithContext(v.t.Context(), method, v.base.String()+path, strings.NewReader(form.Encode()))
 	must(err)
 	r.Header = http.Header{"Accept": {"text/html"}, "Accept-Encoding": {"gzip"}, "Content-Type": {"application/x-www-form-urlencoded"}}
-	r.Header.Set("Authorization", "Bearer "+v.key)
 	answer, err := v.client.Do(r)
 	must(err)
 	defer answer.Body.Close()
@@ -118,9 +110,9 @@ func (v *Visitor) below(u *url.URL) string { return strings.TrimPrefix(u.Request
 
 func (v *Visitor) route(u *url.URL) string { return v.routes.match(http.MethodGet, v.below(u)) }
 
-// Crawl opens the paths and all that they lead to. Of links that are alike it follows the first: those between the same two
+// crawl opens the paths and all that they lead to. Of links that are alike it follows the first: those between the same two
 // routes, with the same parameters, from rows in the same state.
-func (v *Visitor) Crawl(paths ...string) (pages []*Page) {
+func (v *Visitor) crawl(paths []string) (pages []*Page) {
 	v.t.Helper()
 	from, followed := map[string]string{}, map[string]bool{}
 	for _, path := range paths {

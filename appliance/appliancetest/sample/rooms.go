@@ -14,8 +14,12 @@ import (
 // FillRooms puts in two people and three rooms. In "releases", build-bot is connected and answers; review-bot is not.
 func (s *Shop) FillRooms() {
 	s.t.Helper()
-	ben := s.create("/people", object{"name": s.name("Ben Okafor"), "email": BenEmail, "password": BenPassword})
-	mia := s.create("/people", object{"name": s.name("Mia Lindqvist"), "email": "mia@shop.example"})
+	ben := s.create("/people", object{"name": s.name("Ben Okafor"), "email": BenEmail, "password": Password, "role": "admin"})
+	mia := s.create("/people", object{"name": s.name("Mia Lindqvist"), "email": MiaEmail, "password": Password})
+	s.Call("POST", "/memberships", object{"person": ben, "role": "admin"}, nil)
+	s.Call("POST", project+"/memberships", object{"person": mia, "role": "operator"}, nil)
+	s.Call("POST", "/invitations", object{"email": "noor@shop.example", "role": "viewer"}, nil)
+	s.HasPeople = true
 	build, review := s.roomAgent("build-bot", "Runs builds and deploys"), s.roomAgent("review-bot", "Reviews pull requests")
 	room := func(name, description string, agents ...uuid.UUID) string {
 		return s.create("/rooms", object{"name": s.name(name), "description": s.name(description),

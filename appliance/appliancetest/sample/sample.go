@@ -21,14 +21,15 @@ import (
 // day is how far the shop's history goes back.
 const day = 24 * time.Hour
 
-// Ben is a person of the shop who has a password.
+// The people of the shop. Ben is an admin of everything. Mia is an operator of the first project alone.
 const (
-	BenEmail    = "ben@shop.example"
-	BenPassword = "seven green lanterns"
+	BenEmail = "ben@shop.example"
+	MiaEmail = "mia@shop.example"
+	Password = "seven green lanterns"
 )
 
-// Markup is in every text of a hostile shop. A page that holds an element or an attribute named "hostile" let it through.
-const Markup = `"' hostile=1><hostile><script>alert(1)</script>`
+// markup is in every text of a hostile shop. A page that holds an element or an attribute named "hostile" let it through.
+const markup = `"' hostile=1><hostile><script>alert(1)</script>`
 
 const project = "/projects/" + appliancetest.Project
 
@@ -36,15 +37,14 @@ const project = "/projects/" + appliancetest.Project
 // carries out retries and fires. Methods must be called from the test's goroutine.
 type Shop struct {
 	URL, DataDir string
-	// Hostile, set before filling, adds markup, right-to-left text, control characters and great length wherever the server
-	// takes them.
-	Hostile bool
+	HasPeople    bool
 
-	clock  *appliancetest.Jump // the server's; nil: the system's
-	t      testing.TB
-	admin  *http.Client
-	random *rand.Rand
-	web    *agent
+	hostile bool
+	clock   *appliancetest.Jump // the server's; nil: the system's
+	t       testing.TB
+	admin   *http.Client
+	random  *rand.Rand
+	web     *agent
 }
 
 // Open returns a shop on a running server, with nothing in it yet.
@@ -71,12 +71,19 @@ func StartWithHistory(t testing.TB) *Shop {
 	return s
 }
 
-// SkipHistory brings the clock of StartWithHistory to the present with nothing put in.
-func (s *Shop) SkipHistory() { s.jumpTo(time.Now()) }
-
-// Fill puts in everything.
-func (s *Shop) Fill() {
+// Fill puts in one kind of data: "empty" is none, "full" is everything, and "hostile" is everything with markup, right-to-left
+// text, control characters and great length wherever the server takes them.
+func (s *Shop) Fill(data string) {
 	s.t.Helper()
+	switch data {
+	case "empty":
+		s.jumpTo(time.Now())
+		return
+	case "full", "hostile":
+		s.hostile = data == "hostile"
+	default:
+		s.t.Fatalf("the data must be empty, full or hostile, not %q", data)
+	}
 	s.FillTasks()
 	s.FillRooms()
 	s.FillArchive()
@@ -138,6 +145,14 @@ func (s *Shop) Key(role string) string {
 	return key.Token
 }
 
+// Link makes a one-time link that signs in as the local administrator.
+func (s *Shop) Link() string {
+	s.t.Helper()
+	var link struct{ URL string }
+	s.Call("POST", "/console-links", nil, &link)
+	return link.URL
+}
+
 // create posts the body and returns the id of what was made.
 func (s *Shop) create(path string, body object) string {
 	s.t.Helper()
@@ -189,15 +204,15 @@ func (s *Shop) now() time.Time {
 
 // name is a name that an operator gives: the server refuses control characters in those.
 func (s *Shop) name(plain string) string {
-	if !s.Hostile {
+	if !s.hostile {
 		return plain
 	}
-	return plain + Markup + " חנות"
+	return plain + markup + " חנות"
 }
 
 // text is what a program reports or a person writes.
 func (s *Shop) text(plain string) string {
-	if !s.Hostile {
+	if !s.hostile {
 		return plain
 	}
 	return s.name(plain) + "\u202e\x1b[31m\a{{.}}%s/../?#&" + strings.Repeat("W", 70)

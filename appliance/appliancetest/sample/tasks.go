@@ -173,7 +173,7 @@ func (s *Shop) lastMinutes() {
 		events = append(events, r.events()...)
 	}
 	s.web.report(events)
-	if !s.Hostile {
+	if !s.hostile {
 		return
 	}
 	huge := s.failing(checkout, exception{"RecursionError", "maximum recursion depth exceeded", ""}, now)

@@ -4,11 +4,10 @@ const { main } = require('./harness');
 const heights = { 390: 844, 1920: 1080 };
 const tallest = 2400; // a hundred rows look like thirty
 
-main(async (browser, { base, visits, widths, schemes, directory, key }) => {
+main(async (browser, { base, visits, widths, schemes, directory }) => {
   for (const { cookies, pages } of visits) {
     const context = await browser.newContext({ timezoneId: 'Europe/Berlin', locale: 'en-GB', reducedMotion: 'reduce' });
     await context.addCookies(cookies ?? []);
-    await context.setExtraHTTPHeaders({ Authorization: `Bearer ${key}` });
     const page = await context.newPage();
     page.on('console', (message) => console.log(`${page.url()}: ${message.text()}`));
     page.on('pageerror', (error) => console.log(`${page.url()}: ${error}`));

@@ -1,0 +1,40 @@
+package console_test
+
+import (
+	"testing"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/browser"
+	"signalbox/appliance/appliancetest/sample"
+	"signalbox/appliance/config"
+	"signalbox/transport/console"
+)
+
+// TestEveryPageForEveryRole follows all links that each kind of visitor is shown. browser.Faults has the rules.
+func TestEveryPageForEveryRole(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ data, prefix string }{{"empty", "/signalbox"}, {"full", ""}, {"hostile", "/signalbox"}} {
+		t.Run(c.data, func(t *testing.T) {
+			t.Parallel()
+			s := appliancetest.Start(t, appliancetest.WithConfig(func(cfg *config.Config) {
+				if c.prefix != "" {
+					cfg.Server.PublicURL = "http://localhost" + c.prefix
+				}
+			}))
+			shop := sample.Open(t, s.URL(), s.Config.DataDir)
+			shop.Fill(c.data)
+			var all []*browser.Page
+			for _, role := range browser.Roles(shop) {
+				pages := browser.Enter(t, shop, s.URL()+c.prefix+console.Prefix, nil, role).Tour()
+				t.Logf("%s: %d pages", role, len(pages))
+				all = append(all, pages...)
+			}
+			for _, fault := range browser.Faults(all) {
+				t.Error(fault)
+			}
+			if missed := browser.Unvisited(all); c.data != "empty" && len(missed) > 0 {
+				t.Errorf("nothing leads to %q: link them, or add what they show to the sample shop", missed)
+			}
+		})
+	}
+}
