@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/explain"
 	"signalbox/transport/api/shape"
@@ -76,6 +77,7 @@ type roomView struct {
 	shape.RoomDetail
 	Agents        []hearing
 	Messages      []roomMessage
+	MembersOnly   bool   // and the visitor is none
 	Older, Newest string // URLs
 	Say, Invite   string // command lines
 }
@@ -97,7 +99,8 @@ func roomPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	var log shape.ItemPage
-	if err := v.get(query(path("rooms", id, "messages"), "limit", messagesShown, "before", v.value("before")), &log); err != nil {
+	err = v.get(query(path("rooms", id, "messages"), "limit", messagesShown, "before", v.value("before")), &log)
+	if r.MembersOnly = fault.Is(err, fault.Forbidden); err != nil && !r.MembersOnly {
 		return nil, err
 	}
 	if r.Messages, err = roomMessages(log.Items); err != nil {

@@ -48,4 +48,9 @@ func TestRoomPages(t *testing.T) {
 		}
 	}
 	v.get(older).shows("line 0.", "Newest").lacks("line 1.", "Older")
+
+	mia := stranger(t, s)
+	mia.post("/in", "email", sample.MiaEmail, "password", sample.Password).shows()
+	mia.get("/rooms").shows("long", "Two customers").lacks("line 50.")
+	mia.get("/rooms/long").shows("Only members").lacks("line 50.")
 }

@@ -182,9 +182,12 @@ func (t *routeTable) match(method, path string) string {
 	return strings.TrimPrefix(pattern, method+" "+console.Prefix)
 }
 
+// noPages are the GET routes that only scripts call, and the one for unknown paths. Chromium visits them.
+var noPages = []string{"/live", "/signed-in", "/"}
+
 // Unvisited returns the console's GET routes that made none of the pages.
 func Unvisited(pages []*Page) []string {
 	return slices.DeleteFunc(newRouteTable().gets, func(route string) bool {
-		return slices.ContainsFunc(pages, func(p *Page) bool { return p.Route == route || p.asked == route })
+		return slices.Contains(noPages, route) || slices.ContainsFunc(pages, func(p *Page) bool { return p.Route == route || p.asked == route })
 	})
 }
