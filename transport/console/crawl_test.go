@@ -24,8 +24,10 @@ func TestEveryPageForEveryRole(t *testing.T) {
 			shop := sample.Open(t, s.URL(), s.Config.DataDir)
 			shop.Fill(c.data)
 			var all []*browser.Page
-			for _, role := range browser.Roles(shop) {
-				pages := browser.Enter(t, shop, s.URL()+c.prefix+console.Prefix, nil, role).Tour()
+			for i, role := range browser.Roles(shop) {
+				v := browser.Enter(t, shop, s.URL()+c.prefix+console.Prefix, nil, role)
+				v.Thorough = i == 0
+				pages := v.Tour()
 				t.Logf("%s: %d pages", role, len(pages))
 				all = append(all, pages...)
 			}

@@ -51,7 +51,7 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 	}
 	signedIn(t, s, "viewer").get("/").shows("billing.charge fails", "See why").lacks("Retry…", "Resolve", "Ignore")
 
-	operator.get("/p/default/waiting").shows("1 command, 1 scheduled run, 1 queue without a worker.", "nightly-report", "Retry task").lacks("billing.charge")
+	operator.get("/p/default/waiting").shows("1 command, 1 scheduled run, 1 bulk retry, 1 queue without a worker.", "nightly-report", "Retry task").lacks("billing.charge")
 	operator.get(now.target("/fires/")).shows("Run of nightly-report", "If nothing changes, it expires", "unavailable reports-1 It lists rq and is offline.")
 	message := operator.get(now.target("/messages/")).shows("can you look at", "Kept for review-bot", "Start review-bot.", "Other agents in the room build-bot")
 	operator.get(message.target("/messages/")).shows("Other agents in the room review-bot waiting")
@@ -60,10 +60,10 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 	operator.post(now.target("/resolve"), "from", console.Prefix+"/").shows("Undo", "billing.charge fails").lacks(hostile + " fails")
 
 	// Neither person has a project, and only Ben is in the room.
-	stranger(t, s).post("/in", "email", sample.BenEmail, "password", sample.BenPassword).
+	stranger(t, s).post("/in", "email", sample.BenEmail, "password", sample.Password).
 		shows("1 thing needs you.", "review-bot", "You are not in any project yet").lacks("signalbox status")
-	shop.Call("POST", "/people", map[string]any{"name": "Kim", "email": "kim@shop.example", "password": sample.BenPassword}, nil)
+	shop.Call("POST", "/people", map[string]any{"name": "Kim", "email": "kim@shop.example", "password": sample.Password}, nil)
 	kim := stranger(t, s)
-	kim.post("/in", "email", "kim@shop.example", "password", sample.BenPassword).shows("Nothing needs you.").lacks("review-bot")
+	kim.post("/in", "email", "kim@shop.example", "password", sample.Password).shows("Nothing needs you.").lacks("review-bot")
 	kim.get(message.path).lacks("can you look at")
 }

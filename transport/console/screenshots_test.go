@@ -26,7 +26,7 @@ func TestScreenshots(t *testing.T) {
 	base := shop.URL + console.Prefix
 	if os.Getenv("SERVE") != "" {
 		t.Logf("serving until interrupted (pid %d)\n%s/\nAPI key: %s\nperson: %s, %q\n--data-dir %s",
-			os.Getpid(), base, shop.Key("admin"), sample.BenEmail, sample.Password, shop.DataDir)
+			os.Getpid(), base, shop.Key("admin"), sample.AdaEmail, sample.Password, shop.DataDir)
 		ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		<-ctx.Done()
@@ -57,6 +57,7 @@ func pagesToPicture(t *testing.T, v *browser.Visitor) map[string]string {
 	if err != nil {
 		t.Fatalf("PAGES: %v", err)
 	}
+	v.Thorough = true
 	paths := browser.Distinct(v.Tour(), (*browser.Page).Name)
 	maps.DeleteFunc(paths, func(name, _ string) bool { return !pattern.MatchString(name) })
 	return paths

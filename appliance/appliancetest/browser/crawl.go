@@ -20,11 +20,15 @@ import (
 
 // Visitor reads the console over plain HTTP, with cookies.
 type Visitor struct {
-	t      testing.TB
-	base   *url.URL
-	client *http.Client
-	routes *routeTable
-	role   string
+	// Thorough makes a tour follow about three times as many links.
+	Thorough bool
+
+	targets map[string]target // by method and address; most links are on many pages
+	t       testing.TB
+	base    *url.URL
+	client  *http.Client
+	routes  *routeTable
+	role    string
 }
 
 func newVisitor(t testing.TB, base string, transport *http.Transport) *Visitor {
@@ -38,7 +42,8 @@ func newVisitor(t testing.TB, base string, transport *http.Transport) *Visitor {
 	}
 	t.Cleanup(transport.CloseIdleConnections)
 	jar, _ := cookiejar.New(nil)
-	v := &Visitor{t: t, base: u, routes: newRouteTable(), client: &http.Client{Transport: transport, Jar: jar}}
+	v := &Visitor{t: t, base: u, routes: newRouteTable(), targets: map[string]target{},
+		client: &http.Client{Transport: transport, Jar: jar}}
 	v.client.CheckRedirect = func(r *http.Request, via []*http.Request) error {
 		if !v.inside(r.URL) || len(via) > 5 {
 			return fmt.Errorf("redirect %d leads to %s", len(via), r.URL)
@@ -103,6 +108,7 @@ func (v *Visitor) send(method, path string, form url.Values) *Page {
 	}
 	p.root, err = html.Parse(strings.NewReader(p.source))
 	must(err)
+	p.findReferences()
 	return p
 }
 
@@ -110,8 +116,7 @@ func (v *Visitor) below(u *url.URL) string { return strings.TrimPrefix(u.Request
 
 func (v *Visitor) route(u *url.URL) string { return v.routes.match(http.MethodGet, v.below(u)) }
 
-// crawl opens the paths and all that they lead to. Of links that are alike it follows the first: those between the same two
-// routes, with the same parameters, from rows in the same state.
+// crawl opens the paths and all that they lead to. Of links that are alike it follows the first.
 func (v *Visitor) crawl(paths []string) (pages []*Page) {
 	v.t.Helper()
 	from, followed := map[string]string{}, map[string]bool{}
@@ -122,23 +127,31 @@ func (v *Visitor) crawl(paths []string) (pages []*Page) {
 		p := v.Get(paths[i])
 		p.from = from[paths[i]]
 		pages = append(pages, p)
-		for _, ref := range p.references() {
-			if ref.method != http.MethodGet || !v.inside(ref.url) {
+		for _, ref := range p.references {
+			if ref.method != http.MethodGet || ref.route == "" || from[ref.path] != "" {
 				continue
 			}
-			path := v.below(ref.url)
-			likeness := fmt.Sprint(p.Route, v.route(ref.url), projectOf(path), slices.Sorted(maps.Keys(ref.url.Query())), rowState(ref.node))
-			if ref.node.Data != "a" && ref.node.Data != "form" || closest(ref.node, "nav") != nil && len(ref.url.Query()) == 1 {
-				likeness = path // assets and tabs are few
+			if kind := v.kindOf(p, ref); !followed[kind] {
+				followed[kind], from[ref.path] = true, p.Path
+				paths = append(paths, ref.path)
 			}
-			if from[path] == "" && !followed[likeness] {
-				from[path] = p.Path
-				paths = append(paths, path)
-			}
-			followed[likeness] = true
 		}
 	}
 	return pages
+}
+
+// kindOf is equal for links that are alike: to one route, from rows in the same state. A thorough visitor also tells them apart
+// by their page, their project and their parameters.
+func (v *Visitor) kindOf(p *Page, ref reference) string {
+	kind := ref.route + " " + rowState(ref.node)
+	if !v.Thorough {
+		return kind
+	}
+	query := ref.url.Query()
+	if ref.node.Data != "a" && ref.node.Data != "form" || closest(ref.node, "nav") != nil && len(query) == 1 {
+		return ref.path // assets and tabs are few
+	}
+	return fmt.Sprintln(kind, p.Route, projectOf(ref.path), slices.Sorted(maps.Keys(query)), query.Get("kind"))
 }
 
 func projectOf(path string) string {

@@ -3,8 +3,6 @@ package browser
 import (
 	"fmt"
 	"net/http"
-	"regexp"
-	"slices"
 	"strings"
 
 	"golang.org/x/net/html"
@@ -17,7 +15,7 @@ const (
 )
 
 // debris is what a template or a format leaves when it is given the wrong thing, and the characters that a page must replace.
-var debris = regexp.MustCompile(`ZgotmplZ|&lt;nil&gt;|&lt;no value&gt;|%!\w?\(|\b0x[0-9a-f]{9,}|\bNaN\b|0001-01-01|[\a\x1b\x{202e}]`)
+var debris = []string{"ZgotmplZ", "&lt;nil&gt;", "&lt;no value&gt;", "%!", ">0x", " 0x", ">NaN", " NaN", "0001-01-01", "\a", "\x1b", "\u202e"}
 
 // Faults returns what is wrong with the pages, each fault once for a route.
 func Faults(pages []*Page) (faults []string) {
@@ -48,15 +46,17 @@ func (p *Page) check(fault complaint) {
 	if p.sent > mostBytes {
 		fault("%d bytes, the budget is %d", p.sent, mostBytes)
 	}
-	if at := debris.FindStringIndex(p.source); at != nil {
-		fault("shows %q", p.source[max(0, at[0]-60):at[1]])
+	for _, piece := range debris {
+		if at := strings.Index(p.source, piece); at >= 0 {
+			fault("shows %q", p.source[max(0, at-60):at+len(piece)])
+		}
 	}
 	p.checkElements(fault)
-	for _, ref := range p.references() {
-		switch v := p.visitor; {
-		case !v.inside(ref.url):
+	for _, ref := range p.references {
+		switch {
+		case ref.path == "":
 			fault("%s is outside the console", ref.url)
-		case slices.Contains([]string{"", "/"}, v.routes.match(ref.method, v.below(ref.url))):
+		case ref.route == "" || ref.route == "/":
 			fault("there is no route for %s %s", ref.method, ref.url)
 		}
 	}

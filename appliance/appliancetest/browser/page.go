@@ -26,6 +26,8 @@ type Page struct {
 	sent    int    // bytes, compressed
 	source  string // "" unless it is HTML
 	root    *html.Node
+
+	references []reference
 }
 
 // Name is the page's route and state as words, such as "tasks-one-failure".
@@ -66,10 +68,32 @@ func Distinct(pages []*Page, kind func(*Page) string) map[string]string {
 type reference struct {
 	node   *html.Node
 	method string
-	url    *url.URL
+	target
 }
 
-func (p *Page) references() (refs []reference) {
+type target struct {
+	url         *url.URL
+	path, route string // "" outside the console
+}
+
+func (p *Page) resolve(method, address string) target {
+	v := p.visitor
+	t, known := v.targets[method+address]
+	if known && strings.HasPrefix(address, "/") {
+		return t
+	}
+	u, err := p.url.Parse(address)
+	if err != nil {
+		u = &url.URL{Opaque: address}
+	}
+	if t = (target{url: u}); v.inside(u) {
+		t.path, t.route = v.below(u), v.routes.match(method, v.below(u))
+	}
+	v.targets[method+address] = t
+	return t
+}
+
+func (p *Page) findReferences() {
 	for n := range p.root.Descendants() {
 		for _, a := range n.Attr {
 			method := http.MethodGet
@@ -82,14 +106,10 @@ func (p *Page) references() (refs []reference) {
 			default:
 				continue
 			}
-			u, err := p.url.Parse(a.Val)
-			if err != nil {
-				u = &url.URL{Opaque: a.Val}
-			}
-			refs = append(refs, reference{n, strings.ToUpper(method), u})
+			method = strings.ToUpper(method)
+			p.references = append(p.references, reference{n, method, p.resolve(method, a.Val)})
 		}
 	}
-	return refs
 }
 
 func attribute(n *html.Node, name string) string {

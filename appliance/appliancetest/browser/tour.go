@@ -13,7 +13,7 @@ import (
 func Roles(shop *sample.Shop) []string {
 	roles := []string{"local", "admin", "operator", "viewer", "auditor", "stranger"}
 	if shop.HasPeople {
-		return append([]string{"ben", "mia"}, roles...)
+		return append([]string{"ada", "mia", "ben"}, roles...)
 	}
 	return roles
 }
@@ -28,10 +28,8 @@ func Enter(t testing.TB, shop *sample.Shop, base string, transport *http.Transpo
 		return v
 	case "local":
 		return v.enter("/in/link", url.Values{"code": {shop.Link()}})
-	case "ben":
-		return v.enter("/in", url.Values{"email": {sample.BenEmail}, "password": {sample.Password}})
-	case "mia":
-		return v.enter("/in", url.Values{"email": {sample.MiaEmail}, "password": {sample.Password}})
+	case "ada", "mia", "ben":
+		return v.enter("/in", url.Values{"email": {role + "@shop.example"}, "password": {sample.Password}})
 	}
 	return v.enter("/in/key", url.Values{"key": {shop.Key(role)}})
 }
@@ -39,6 +37,7 @@ func Enter(t testing.TB, shop *sample.Shop, base string, transport *http.Transpo
 // unlinked are the pages that people come to by typing or by sending a form, for a role that can open them.
 var unlinked = map[string][]string{
 	"stranger": {"", "/in/code", "/in/accept"},
+	"ada":      {"/account/two-factor/off", "/account/recovery-codes", "/sessions/end-others", "/p/default/tasks/" + sample.TaskID},
 	"local":    {"/account/new", "/in/done", "/out", "/search?q=bil"},
 }
 

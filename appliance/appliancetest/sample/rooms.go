@@ -11,19 +11,22 @@ import (
 	"signalbox/transport/roomclient"
 )
 
-// FillRooms puts in two people and three rooms. In "releases", build-bot is connected and answers; review-bot is not.
+// FillRooms puts in the people and three rooms. In "releases", build-bot is connected and answers; review-bot is not.
 func (s *Shop) FillRooms() {
 	s.t.Helper()
-	ben := s.create("/people", object{"name": s.name("Ben Okafor"), "email": BenEmail, "password": Password, "role": "admin"})
+	ben := s.create("/people", object{"name": s.name("Ben Okafor"), "email": BenEmail, "password": Password})
+	ada := s.create("/people", object{"name": s.name("Ada Moreau"), "email": AdaEmail, "password": Password, "role": "admin"})
 	mia := s.create("/people", object{"name": s.name("Mia Lindqvist"), "email": MiaEmail, "password": Password})
-	s.Call("POST", "/memberships", object{"person": ben, "role": "admin"}, nil)
+	s.Call("POST", "/memberships", object{"person": ada, "role": "admin"}, nil)
 	s.Call("POST", project+"/memberships", object{"person": mia, "role": "operator"}, nil)
 	s.Call("POST", "/invitations", object{"email": "noor@shop.example", "role": "viewer"}, nil)
+	left := s.create("/people", object{"name": s.name("Tom Weber"), "email": "tom@shop.example"})
+	s.Call("POST", "/people/"+left+"/disable", nil, nil)
 	s.HasPeople = true
 	build, review := s.roomAgent("build-bot", "Runs builds and deploys"), s.roomAgent("review-bot", "Reviews pull requests")
 	room := func(name, description string, agents ...uuid.UUID) string {
 		return s.create("/rooms", object{"name": s.name(name), "description": s.name(description),
-			"agent_ids": append([]uuid.UUID{}, agents...), "person_ids": []string{ben, mia}})
+			"agent_ids": append([]uuid.UUID{}, agents...), "person_ids": []string{ada, ben, mia}})
 	}
 	releases := room("releases", "What ships today, and what holds it up", build.AgentID, review.AgentID)
 	support := room("support", "Questions from customers")

@@ -49,6 +49,9 @@ var (
 	badImage = exception{"UnidentifiedImageError", "cannot identify image file 'uploads/teapot.heic'", `
   File "/srv/shop/images/tasks.py", line 12, in make_thumbnail
     with Image.open(path) as image:`}
+	tooSlow = exception{"JobTimeoutException", "Task exceeded maximum timeout value (180 seconds)", `
+  File "/srv/shop/reports/tasks.py", line 44, in export_orders
+    writer.writerows(orders.iterator())`}
 	deadlock = exception{"OperationalError", "deadlock detected", `
   File "/srv/shop/stock/tasks.py", line 27, in reserve
     item = Item.objects.select_for_update().get(sku=sku)`}

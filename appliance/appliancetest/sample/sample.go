@@ -21,8 +21,9 @@ import (
 // day is how far the shop's history goes back.
 const day = 24 * time.Hour
 
-// The people of the shop. Ben is an admin of everything. Mia is an operator of the first project alone.
+// The people of the shop. Ada is an admin of everything, Mia an operator of the first project, and Ben has only his rooms.
 const (
+	AdaEmail = "ada@shop.example"
 	BenEmail = "ben@shop.example"
 	MiaEmail = "mia@shop.example"
 	Password = "seven green lanterns"

@@ -12,8 +12,8 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// FailedCharges is how often billing.charge has failed in a filled shop.
-const FailedCharges = 37
+// TaskID is the id of one of the tasks. The others are random.
+const TaskID = "7c1f0b52-93ad-4e06-8a41-d2f5c8b9e310"
 
 // FillTasks puts in the agents with their workers and tasks, failures, schedules, commands and notifications.
 func (s *Shop) FillTasks() {
@@ -27,8 +27,9 @@ func (s *Shop) FillTasks() {
 	s.web = s.connect("web-1", "celery", s.health)
 	away := s.connect("reports-1", "rq", func() object { return object{"rq.broker_type": "redis"} })
 	exported := s.run(export, end.Add(-day-time.Minute))
-	exported.engine = "rq"
-	away.report(exported.events())
+	stuck := s.failing(export, tooSlow, end.Add(-day-time.Hour))
+	exported.id, exported.engine, stuck.engine = TaskID, "rq", "rq"
+	away.report(append(stuck.events(), exported.events()...))
 	away.leave()
 	s.await(project+"/agents/"+away.id, `"state":"offline"`)
 
@@ -40,6 +41,8 @@ func (s *Shop) FillTasks() {
 	s.Call("POST", nightly+"/trigger", object{}, nil)
 	s.lastMinutes()
 	s.triage()
+
+	s.create(project+"/bulk-retry-requests", object{"filter": object{"engine": "rq"}})
 
 	// The server keeps a command for an agent that is away, and says so with 503.
 	status, answer := s.request("POST", project+"/commands/retry-task",
@@ -108,7 +111,7 @@ func (s *Shop) mishaps(end time.Time) (runs []run) {
 		times       int
 		last, apart time.Duration
 	}{
-		{charge, refused, FailedCharges, 2 * time.Minute, 220 * time.Second},
+		{charge, refused, 37, 2 * time.Minute, 220 * time.Second},
 		{sendReceipt, noAddress, 6, 48 * time.Minute, 190 * time.Minute},
 		{thumbnail, badImage, 4, 3 * time.Hour, 5 * time.Hour},
 		{reserve, deadlock, 3, 17 * time.Hour, time.Minute},
