@@ -37,7 +37,7 @@ To export schedules, save what "list --json" prints: import takes it.`,
 	cmd.AddCommand(newSchedulesCreateCommand(opts), newSchedulesListCommand(opts), newSchedulesShowCommand(opts), newSchedulesExplainCommand(opts),
 		newSchedulesUpdateCommand(opts), newSchedulesEnableCommand(opts, true), newSchedulesEnableCommand(opts, false),
 		newSchedulesTriggerCommand(opts), newSchedulesDeleteCommand(opts), newSchedulesImportCommand(opts), newSchedulesDiffCommand(opts),
-		newSchedulesResyncCommand(opts))
+		newSchedulesResyncCommand(opts), newSchedulesPreviewCommand(opts))
 	return cmd
 }
 

@@ -22,12 +22,7 @@ func (f *scheduleFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringVar(&f.engine, "engine", "", "engine that runs the task, such as celery")
 	fl.StringVar(&f.task, "task", "", "name of the task")
-	fl.StringVar(&f.cron, "cron", "", `when, as crontab has it: "30 1 * * *", six fields with seconds first, or @daily`)
-	fl.StringVar(&f.every, "every", "", `when, as an interval: 30s, 5m, 1h30m, 2d, or "every 15 minutes"`)
-	fl.StringVar(&f.at, "at", "", "when, once: an ISO 8601 time such as 2027-06-01T08:00:00+02:00")
-	fl.StringVar(&f.timezone, "timezone", "", "IANA time zone of --cron and of --at without an offset (default UTC)")
-	fl.Var(&oneOf{into: &f.dayRule, words: []string{"either", "both"}}, "day-rule",
-		"where --cron restricts day of month and day of week: either matches, as in crontab (default), or both, as in Celery")
+	f.addTiming(cmd)
 	fl.StringVar(&f.queue, "queue", "", "queue of the task; its own when absent")
 	fl.Var(&oneOf{into: &f.priority, words: []string{"critical", "high", "normal", "low"}}, "priority",
 		"a label that agents do not read: critical, high, normal (default) or low")
@@ -37,6 +32,16 @@ func (f *scheduleFlags) add(cmd *cobra.Command) {
 		"what becomes of missed slots: skip, fire_one_missed (default) or fire_all_missed")
 	fl.StringVar(&f.source, "source", "", "where the schedule comes from (default dashboard)")
 	fl.StringVar(&f.externalID, "external-id", "", "what its own scheduler calls it, such as dcb:17 for celery-beat")
+}
+
+func (f *scheduleFlags) addTiming(cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.StringVar(&f.cron, "cron", "", `when, as crontab has it: "30 1 * * *", six fields with seconds first, or @daily`)
+	fl.StringVar(&f.every, "every", "", `when, as an interval: 30s, 5m, 1h30m, 2d, or "every 15 minutes"`)
+	fl.StringVar(&f.at, "at", "", "when, once: an ISO 8601 time such as 2027-06-01T08:00:00+02:00")
+	fl.StringVar(&f.timezone, "timezone", "", "IANA time zone of --cron and of --at without an offset (default UTC)")
+	fl.Var(&oneOf{into: &f.dayRule, words: []string{"either", "both"}}, "day-rule",
+		"where --cron restricts day of month and day of week: either matches, as in crontab (default), or both, as in Celery")
 	cmd.MarkFlagsMutuallyExclusive("cron", "every", "at")
 }
 

@@ -1,0 +1,69 @@
+package commands
+
+import (
+	"fmt"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/input"
+	"signalbox/transport/api/shape"
+)
+
+func newSchedulesPreviewCommand(opts *options) *cobra.Command {
+	var flags scheduleFlags
+	var limit int
+	cmd := &cobra.Command{
+		Use:   "preview [SCHEDULE]",
+		Short: "Show the next runs of a timing or a schedule, without changing anything",
+		Example: `  signalbox schedules preview --cron "30 2 * * 1-5" --timezone Europe/Berlin
+  signalbox schedules preview nightly --limit 20`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			query := url.Values{"limit": {itoa(limit)}}
+			for name, value := range flags.body(cmd) {
+				query.Set(name, fmt.Sprint(value))
+			}
+			if len(args) == 0 && !query.Has("kind") {
+				return usagef("give a schedule, --cron, --every or --at")
+			}
+			s, err := opts.newScope(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if len(args) > 0 {
+				id, err := s.resolve(cmd.Context(), "schedule", args[0])
+				if err != nil {
+					return err
+				}
+				query.Set("schedule_id", id)
+			}
+			var p record[shape.SchedulePreview]
+			if err := s.get(cmd.Context(), s.path("schedules:preview"), query, &p); err != nil {
+				return err
+			}
+			return opts.showNextRuns(p)
+		},
+	}
+	flags.addTiming(cmd)
+	cmd.Flags().IntVar(&limit, "limit", 5, "how many runs, up to 100")
+	return cmd
+}
+
+func (o *options) showNextRuns(p record[shape.SchedulePreview]) error {
+	if o.json {
+		return o.out.object("preview", p)
+	}
+	zone, err := input.Zone(p.V.Timezone)
+	if err != nil { // only the server's machine knows it
+		zone = time.UTC
+	}
+	for _, at := range p.V.Runs {
+		o.out.text("%s", at.Std().In(zone).Format("Mon "+time.RFC3339))
+	}
+	for _, note := range p.V.Notes {
+		o.out.say("%s", printable(note))
+	}
+	return nil
+}
