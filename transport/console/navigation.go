@@ -107,5 +107,7 @@ func (v *visit) links(places []place, url, api func(...any) string) (links []lin
 	return links
 }
 
-// within reports whether this page is the one at url, or below it.
-func (v *visit) within(url string) bool { return strings.HasPrefix(v.here()+"/", url+"/") }
+// within reports whether this page is the one at url, or below it. Runs count as below schedules.
+func (v *visit) within(url string) bool {
+	return strings.HasPrefix(v.here()+"/", url+"/") || url == v.projectURL("schedules") && v.within(v.projectURL("fires"))
+}
