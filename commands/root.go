@@ -145,6 +145,7 @@ or to a remote one with --server and an API key.
 		newCompletionCommand(opts),
 	)
 	root.CompletionOptions.DisableDefaultCmd = true
+	opts.addWebFlags(root)
 	checkUsage(root)
 	return root
 }

@@ -1,0 +1,145 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+// addWebFlags gives --web to the commands of webPages.
+func (o *options) addWebFlags(root *cobra.Command) {
+	for _, p := range webPages() {
+		for name := range strings.SplitSeq(p.commands, ", ") {
+			cmd, rest, err := root.Find(strings.Fields(name))
+			if err != nil || len(rest) > 0 {
+				panic("webPages: no command " + name)
+			}
+			web, usual := cmd.Flags().Bool("web", false, "print the address of this in the console, and open it on a desktop"), cmd.RunE
+			cmd.RunE = func(cmd *cobra.Command, args []string) error {
+				if *web {
+					return o.showOnWeb(&p, cmd, args)
+				}
+				return usual(cmd, args)
+			}
+		}
+	}
+}
+
+func (o *options) showOnWeb(p *webPage, cmd *cobra.Command, args []string) error {
+	base, err := o.browserAddress(cmd.Context())
+	if err != nil {
+		return err
+	}
+	path, err := o.webPath(p, cmd, args)
+	if err != nil {
+		return err
+	}
+	query, err := o.webQuery(p, cmd)
+	if err != nil {
+		return err
+	}
+	link := strings.TrimSuffix(base+"/console"+path+"?"+query.Encode(), "?")
+	if o.json {
+		return o.out.object("url", link)
+	}
+	o.out.text("%s", oneLine(link))
+	if program := browserProgram(o.stdio, runtime.GOOS); len(program) > 0 {
+		browser := exec.Command(program[0], append(program[1:], link)...)
+		browser.Env = slices.DeleteFunc(slices.Clone(o.stdio.Env), func(v string) bool { return strings.HasPrefix(v, "SIGNALBOX_") })
+		if err := browser.Start(); err != nil {
+			o.out.say("could not open a browser: %v", err)
+			return nil
+		}
+		return browser.Process.Release() // it may run until its window is closed
+	}
+	return nil
+}
+
+// browserAddress is server.public_url, or else the address by which this machine reaches the server.
+func (o *options) browserAddress(ctx context.Context) (string, error) {
+	c, err := o.newClient()
+	if err != nil {
+		return "", err
+	}
+	var address shape.Address
+	switch err := c.get(ctx, "/address", nil, &address); {
+	case fault.Is(err, fault.NotFound):
+		return "", errors.New("this server has no console; upgrade it to use --web")
+	case err != nil:
+		return "", err
+	case !address.IsPublic && strings.Contains(c.target, "://"):
+		return c.base, nil
+	}
+	if _, err := parseServer(address.URL); err != nil { // the desktop would open any scheme
+		return "", fmt.Errorf("the server's address: %w", err)
+	}
+	return address.URL, nil
+}
+
+func (o *options) webPath(p *webPage, cmd *cobra.Command, args []string) (string, error) {
+	path := p.path
+	if !strings.HasPrefix(path, "/") {
+		s, err := o.newScope(cmd.Context())
+		if err != nil {
+			return "", err
+		}
+		o.project, path = s.slug, apiPath("p", s.slug)+"/"+path // settled once for all finders
+	}
+	if p.find == nil || len(args) == 0 {
+		return path, nil
+	}
+	rest, err := p.find(o, cmd, args[0])
+	if strings.HasPrefix(rest, "/") {
+		return rest, err
+	}
+	return path + "/" + rest, err
+}
+
+// webQuery carries the filters over, and says which flags of a list the page has no place for.
+func (o *options) webQuery(p *webPage, cmd *cobra.Command) (query url.Values, err error) {
+	query = url.Values{}
+	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+		value := flag.Value.String()
+		if err != nil || !flag.Changed || flag.Name == "web" || value == "" || flag.Value.Type() == "bool" && value == flag.DefValue {
+			return
+		}
+		i := slices.IndexFunc(p.filters, func(f webFilter) bool { return f.flag == flag.Name })
+		if i < 0 {
+			if cmd.Flags().NArg() == 0 {
+				o.out.say("--%s does not apply to the page", flag.Name)
+			}
+			return
+		}
+		if convert := p.filters[i].value; convert != nil {
+			value, err = convert(o, cmd, value)
+		}
+		query.Set(p.filters[i].name, value)
+	})
+	return query, err
+}
+
+// browserProgram is the command that opens a URL; none in a pipe or without a desktop.
+func browserProgram(stdio Stdio, system string) []string {
+	switch {
+	case !stdio.IsTerminal:
+		return nil
+	case stdio.env("BROWSER") != "":
+		return strings.Fields(stdio.env("BROWSER"))
+	case system == "darwin" && stdio.env("SSH_CONNECTION") == "":
+		return []string{"open"}
+	case stdio.env("DISPLAY") != "" || stdio.env("WAYLAND_DISPLAY") != "":
+		return []string{"xdg-open"}
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package commands
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
+)
+
+// webPage is the page of the console that shows what some commands show.
+type webPage struct {
+	commands string    // separated by ", "
+	path     string    // below the console; without a leading slash, below the project
+	find     webFinder // turns the first argument into the rest of the path
+	filters  []webFilter
+}
+
+// webFilter carries a flag over into the page's query.
+type webFilter struct {
+	flag, name string
+	value      webFinder // nil: as it was typed
+}
+
+// webFinder turns what was typed into its form in a URL. A result with a leading slash is a whole path below the console.
+type webFinder func(o *options, cmd *cobra.Command, text string) (string, error)
+
+func webPages() []webPage {
+	same := func(flag string) webFilter { return webFilter{flag, flag, nil} }
+	state, status, since := same("state"), webFilter{"state", "status", nil}, webTime("since")
+	return []webPage{
+		{"status", "/", nil, nil},
+		{"failures list", "failures", nil, []webFilter{state, since, same("engine"), {"name", "task_name", nil}}},
+		{"failures show", "failures", idInProject("failure"), nil},
+		{"tasks list", "tasks", nil, []webFilter{state, since, webTime("until"), same("name"), same("search"), same("queue"),
+			same("worker"), same("priority"), {"failure", "failure", idInProject("failure")}}},
+		{"tasks show, tasks tree, tasks explain", "tasks", webTask, nil},
+		{"commands list, commands watch", "commands", idInProject("command"), []webFilter{status, since, same("action"),
+			{"agent", "agent_id", idInProject("agent")}}},
+		{"commands show, commands explain", "commands", webCommand, nil},
+		{"bulk-retries list", "bulk-retries", nil, []webFilter{same("open")}},
+		{"bulk-retries show, bulk-retries watch", "bulk-retries", webBulkRetry, []webFilter{status}},
+		{"schedules list", "schedules", nil, []webFilter{same("engine"), same("scheduler"), same("source"), {"state", "enabled", webEnabled}}},
+		{"schedules show, schedules explain", "schedules", idInProject("schedule"), nil},
+		{"fires list", "fires", nil, []webFilter{status, since, {"schedule", "schedule_id", idInProject("schedule")}}},
+		{"fires show, fires explain", "fires", idInProject("fire"), nil},
+		{"trends", "trends", nil, []webFilter{since, webTime("until"), same("step"), same("by"), same("name"), same("sort"), same("limit")}},
+		{"workers", "workers", nil, []webFilter{state, same("engine")}},
+		{"queues", "queues", nil, []webFilter{same("engine")}},
+		{"agents list", "agents", nil, []webFilter{state, {"revoked", "include_revoked", nil}}},
+		{"agents show", "agents", idInProject("agent"), nil},
+		{"notifications list", "notifications", nil, []webFilter{state, {"channel", "channel_id", webChannel}}},
+		{"notifications show", "notifications", webNotification, nil},
+		{"notifications channels list", "notifications/channels", nil, nil},
+		{"notifications rules list", "notifications/rules", nil, nil},
+		{"audit list", "audit", nil, []webFilter{since, same("outcome"), {"action", "action_prefix", nil}, {"user", "user_id", nil}}},
+
+		{"rooms list", "/rooms", nil, []webFilter{{"archived", "include_archived", nil}}},
+		{"rooms show, rooms tail", "/rooms", idInRooms(kindRoom), nil},
+		{"rooms explain", "/messages", webMessage, []webFilter{{"agent", "agent", idInRooms(kindRoomAgent)}}},
+		{"roomagents list", "/room-agents", nil, []webFilter{{"room", "room", idInRooms(kindRoom)}}},
+		{"roomagents show", "/room-agents", idInRooms(kindRoomAgent), nil},
+
+		{"jobs list", "/jobs", nil, []webFilter{state, same("open"), same("operation"), {"daemon", "daemon", idInArchive(kindDaemon)}}},
+		{"jobs show, jobs explain, jobs watch", "/jobs", webJob, nil},
+		{"daemons list, daemons show", "/daemons", idInArchive(kindDaemon), nil},
+		{"routes list", "/routes", nil, []webFilter{{"removed", "include_removed", nil}}},
+		{"routes show", "/routes", idInArchive(kindRoute), nil},
+
+		{"projects list, projects show", "/projects", nil, nil},
+		{"people list, people show", "/people", idInRooms(kindPerson), nil},
+		{"members list", "members", nil, nil},
+		{"invitations list", "/invitations", nil, nil},
+		{"sessions list", "/sessions", nil, []webFilter{{"person", "person_id", idInRooms(kindPerson)}}},
+		{"apikeys list", "/keys", nil, nil},
+	}
+}
+
+// webTime leaves a duration as it is, so that the link still means "the last hour" tomorrow.
+func webTime(flag string) webFilter {
+	return webFilter{flag, flag, func(o *options, _ *cobra.Command, text string) (string, error) {
+		if _, err := parseDuration(text); err == nil {
+			return text, nil
+		}
+		return timeBound("--"+flag, text, o.now())
+	}}
+}
+
+func webEnabled(_ *options, _ *cobra.Command, state string) (string, error) {
+	return fmt.Sprint(state == "enabled"), nil
+}
+
+func idInProject(kind string) webFinder {
+	return func(o *options, cmd *cobra.Command, text string) (string, error) {
+		s, err := o.newScope(cmd.Context())
+		if err != nil {
+			return "", err
+		}
+		return s.resolve(cmd.Context(), kind, text)
+	}
+}
+
+func idInRooms(kind string) webFinder {
+	return func(o *options, cmd *cobra.Command, text string) (string, error) {
+		_, id, err := o.clientAnd(cmd.Context(), kind, text)
+		return id, err
+	}
+}
+
+func idInArchive(kind string) webFinder {
+	return func(o *options, cmd *cobra.Command, text string) (string, error) {
+		_, found, err := o.archiveClient(cmd.Context(), kind, text)
+		return found.ID, err
+	}
+}
+
+func webTask(o *options, cmd *cobra.Command, text string) (string, error) {
+	s, err := o.newScope(cmd.Context())
+	if err != nil {
+		return "", err
+	}
+	t, err := s.findTask(cmd.Context(), taskRef{cmd.Flag("engine").Value.String(), text})
+	return apiPath(t.V.Engine, t.V.TaskID)[1:], err
+}
+
+// webCommand leads to the job, or else the daemon, of a command to a daemon.
+func webCommand(o *options, cmd *cobra.Command, text string) (string, error) {
+	at, err := o.onAnyPlane(cmd, text)
+	switch {
+	case err != nil || at.kind == planeAgentCommand:
+		return at.id, err
+	case at.kind == planeJob:
+		return apiPath("jobs", at.id), nil
+	}
+	var e shape.DaemonCommandExplanation
+	if err = at.client.get(cmd.Context(), apiPath("archive", "commands", at.id, "explain"), nil, &e); e.Job != nil {
+		return apiPath("jobs", e.Job.ID), err
+	}
+	return apiPath("daemons", e.Command.DaemonID), err
+}
+
+func webBulkRetry(o *options, cmd *cobra.Command, text string) (string, error) {
+	_, id, err := o.resolveBulkRetry(cmd, text)
+	return id, err
+}
+
+func webChannel(o *options, cmd *cobra.Command, text string) (string, error) {
+	_, channel, err := o.theChannel(cmd.Context(), text)
+	return channel.V.ID, err
+}
+
+func webNotification(o *options, cmd *cobra.Command, text string) (string, error) {
+	_, id, err := o.notification(cmd.Context(), text)
+	return id, err
+}
+
+func webMessage(o *options, cmd *cobra.Command, text string) (string, error) {
+	c, err := o.newClient()
+	if err != nil {
+		return "", err
+	}
+	return c.findItem(cmd.Context(), text)
+}
+
+func webJob(o *options, cmd *cobra.Command, text string) (string, error) {
+	_, job, err := o.theJob(cmd.Context(), text)
+	return job.V.ID, err
+}

@@ -1,0 +1,193 @@
+package commands
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/sample"
+	"signalbox/appliance/config"
+	"signalbox/appliance/notify"
+)
+
+const linkedURL = "http://box.test/signalbox"
+
+// linked is a full server below a prefix, and a browser that is signed in.
+type linked struct {
+	*testing.T
+	s       *appliancetest.Server
+	browser http.Client
+}
+
+func (l *linked) cli(stdio Stdio, args ...string) string {
+	l.Helper()
+	var out, talk bytes.Buffer
+	stdio.Out, stdio.Err, stdio.Env = &out, &talk, append(stdio.Env, "SIGNALBOX_DATA_DIR="+l.s.Config.DataDir)
+	if code := Execute(l.Context(), args, stdio, Assets{}); code != 0 {
+		l.Errorf("%v: exit code %d: %s", args, code, &talk)
+	}
+	return strings.TrimSpace(out.String())
+}
+
+// ids are those of what `GROUP list` shows.
+func (l *linked) ids(group string) (ids []string) {
+	var list struct{ Items []struct{ ID string } }
+	if err := json.Unmarshal([]byte(l.cli(Stdio{}, strings.Fields(group+" list --json")...)), &list); len(list.Items) == 0 {
+		l.Fatalf("no %s: %v", group, err)
+	}
+	for _, item := range list.Items {
+		ids = append(ids, item.ID)
+	}
+	return ids
+}
+
+// open wants a link to be a page, without a redirect.
+func (l *linked) open(link string) string {
+	l.Helper()
+	path, ok := strings.CutPrefix(link, linkedURL+"/console/")
+	answer, err := l.browser.Get(l.s.URL() + "/signalbox/console/" + path)
+	if err != nil {
+		l.Fatal(err)
+	}
+	defer answer.Body.Close()
+	page, _ := io.ReadAll(answer.Body)
+	if !ok || answer.StatusCode != http.StatusOK {
+		l.Errorf("%q: %s", link, answer.Status)
+	}
+	return string(page)
+}
+
+func TestEveryLinkLeadsToAPage(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Server.PublicURL = linkedURL }))
+	shop := sample.Open(t, s.URL(), s.Config.DataDir)
+	shop.Fill("full")
+	s.Revoke(s.Mint("retired-1"))
+	l := &linked{T: t, s: s, browser: *s.Client()}
+	l.browser.Jar, _ = cookiejar.New(nil)
+	l.browser.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	answer, err := l.browser.PostForm(s.URL()+"/signalbox/console/in/key", url.Values{"key": {shop.Key("admin")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer.Body.Close()
+
+	root := newRootCommand(newOptions(Stdio{}, Assets{}))
+	for _, p := range webPages() {
+		for name := range strings.SplitSeq(p.commands, ", ") {
+			args := strings.Fields(name)
+			cmd, _, _ := root.Find(args)
+			if name == "rooms explain" {
+				args = append(args, "releases:4")
+			} else if cmd.ValidateArgs(nil) != nil {
+				args = append(args, l.ids(args[0])[0])
+			}
+			l.open(l.cli(Stdio{}, append(args, "--web")...))
+			if strings.HasPrefix(p.commands, name) {
+				l.checkFilters(&p, cmd, args)
+			}
+		}
+	}
+	shop.Report("odd", "success", "a/b c?#%")
+	l.open(l.cli(Stdio{}, "tasks", "show", "celery:a/b c?#%", "--web"))
+	l.open(l.cli(Stdio{}, "commands", "explain", l.ids("jobs")[0], "--web"))
+	l.checkNotifications()
+}
+
+// checkFilters wants each filter in the URL, and a sign that the page knows it: an input, a link or its flag.
+func (l *linked) checkFilters(p *webPage, cmd *cobra.Command, args []string) {
+	values := map[string]string{"since": "2h", "until": "1h", "priority": "low", "agent": "build-bot", "agent_id": "web-1", "room": "releases",
+		"schedule_id": "sync-stock", "channel_id": "pager", "daemon": "nas", "operation": "evict", "outcome": "deny", "action": "retry_task",
+		"step": "10m", "by": "task", "sort": "failed", "limit": "5", "person_id": sample.BenEmail, "failure": l.ids("failures")[0][:8]}
+	if p.path == "trends" {
+		args = append(args, "--by=task") // which --name needs
+	}
+	unfiltered := l.open(l.cli(Stdio{}, append(args, "--web")...))
+	for _, f := range p.filters {
+		value := cmp.Or(values[f.name], "true")
+		if choice, ok := cmd.Flag(f.flag).Value.(*oneOf); ok {
+			value = choice.words[0]
+		}
+		link := l.cli(Stdio{}, append(args, "--"+f.flag+"="+value, "--web")...)
+		page := l.open(link)
+		sign := cmp.Or(map[string]string{"revoked": "retired-1", "limit": "limit=5"}[f.flag], `name="`+f.name+`"`)
+		known := strings.Contains(page, sign) || strings.Contains(page, "--"+f.flag) || strings.Contains(unfiltered, f.name+"=")
+		if !strings.Contains(link, f.name+"=") || !known {
+			l.Errorf("%s does not filter by --%s", link, f.flag)
+		}
+	}
+}
+
+func (l *linked) checkNotifications() {
+	l.cli(Stdio{}, "notifications", "send", "team-chat", "my own words")
+	pages := map[string]string{"task_failed": "/failures/", "fire_buffered": "/fires/", "test": "/notifications/", "custom": "/notifications/"}
+	for _, id := range l.ids("notifications") {
+		var n struct {
+			Body struct{ Type, Text, URL string }
+		}
+		l.s.Do("GET", "/projects/default/notifications/"+id, nil, http.StatusOK, &n)
+		l.open(n.Body.URL)
+		if b := n.Body; !strings.Contains(b.URL, pages[b.Type]) || strings.HasSuffix(b.Text, "\n"+b.URL+"\n") == (b.Type == "custom") {
+			l.Errorf("%+v", b)
+		}
+	}
+	data := map[string]string{}
+	for _, kind := range []string{"failure", "agent", "schedule", "command", "job", "daemon", "route"} {
+		data[kind+"_id"] = l.ids(kind + "s")[0]
+	}
+	for _, trigger := range notify.Triggers() {
+		l.open(linkedURL + "/console" + notify.Page(trigger, "default", data))
+		l.open(linkedURL + "/console" + notify.Page(trigger, "default", nil))
+	}
+}
+
+func TestWebWithoutAPublicURL(t *testing.T) {
+	t.Parallel()
+	l := &linked{T: t, s: appliancetest.Start(t)}
+	script := filepath.Join(t.TempDir(), "browser")
+	if err := os.WriteFile(script, []byte(`printf %s "$1$SIGNALBOX_API_KEY" > "$0.opened"`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	desktop := Stdio{IsTerminal: true, Env: []string{"BROWSER=/bin/sh " + script, "SIGNALBOX_API_KEY=secret"}}
+	want := l.s.URL() + "/console/p/default/tasks?name=a+%26+b&since=2h"
+	if got := l.cli(desktop, "tasks", "list", "--since", "2h", "--name", "a & b", "--web"); got != want {
+		t.Fatalf("printed %s, want %s", got, want)
+	}
+	l.s.Eventually("the browser", func() bool {
+		opened, _ := os.ReadFile(script + ".opened")
+		return string(opened) == want
+	})
+	if got := l.cli(Stdio{}, "status", "--web", "--json"); got != `{"schema_version":1,"url":"`+l.s.URL()+`/console/"}` {
+		t.Errorf("--json: %s", got)
+	}
+}
+
+func TestBrowserOpensOnADesktopOnly(t *testing.T) {
+	for _, c := range []struct {
+		system, env string
+		terminal    bool
+		want        string
+	}{
+		{"linux", "DISPLAY=:0", true, "[xdg-open]"},
+		{"linux", "DISPLAY=:0", false, "[]"},
+		{"linux", "", true, "[]"},
+		{"darwin", "", true, "[open]"},
+		{"darwin", "SSH_CONNECTION=x", true, "[]"},
+	} {
+		if got := fmt.Sprint(browserProgram(Stdio{IsTerminal: c.terminal, Env: []string{c.env}}, c.system)); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
