@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"io"
 	"maps"
+	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,7 +13,7 @@ import (
 	"signalbox/appliance/appliancetest"
 )
 
-var requestIDField = regexp.MustCompile(`"request_id":"[^"]*"`)
+var requestIDField = regexp.MustCompile(`"request_id":"[^"]*"|name="request_id" value="[^"]*"`)
 
 // alike makes a request twice, with $it as the hidden thing and as one that is not there, and returns the common status.
 func (r *accessRig) alike(caller, line, hidden string) (status int) {
@@ -143,19 +145,39 @@ func (r *accessRig) privateInAnswers() {
 	}
 }
 
+// alsoInTheConsole signs in with the caller's API key, because the console takes no bearer token.
+func (r *accessRig) alsoInTheConsole(caller string) {
+	r.t.Helper()
+	client := *r.Client()
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	key := strings.TrimPrefix(r.headers[caller].Get("Authorization"), "Bearer ")
+	answer, err := client.PostForm(r.URL()+"/console/in/key", url.Values{"key": {key}})
+	noError(r.t, err)
+	answer.Body.Close()
+	cookie, err := http.ParseSetCookie(answer.Header.Get("Set-Cookie"))
+	noError(r.t, err)
+	r.headers[caller].Set("Cookie", cookie.Name+"="+cookie.Value)
+}
+
 func (r *accessRig) privateProjects() {
 	r.create("own", "local", `POST /api/v1/projects {"slug":"own","name":"Own"}`)
 	r.apiKey("bound", "local", `"role":"admin","project_id":"$own"`)
 	r.apiKey("narrow", "local", `"scopes":["rooms:read"]`)
-	r.ids["slug"] = "default"
+	r.want(201, "local", `POST /api/v1/projects {"slug":"merger","name":"Merger"}`)
+	r.ids["slug"] = "merger"
+	r.alsoInTheConsole("bound")
+	r.alsoInTheConsole("narrow")
 	for _, kind := range []string{"agent", "command", "failure", "schedule", "fire", "apikey", "moon"} {
 		r.alike("narrow", "GET /api/v1/projects/$it/resolve?prefix=abcd&kind="+kind, "slug")
 	}
 	for _, pattern := range r.Appliance().Patterns() {
 		if strings.Contains(pattern, "{slug}") {
 			line := wildcard.ReplaceAllString(strings.Replace(pattern, "{slug}", "$it", 1), "x")
-			r.alike("bound", line, "slug")
-			r.alike("narrow", line, "slug")
+			for _, caller := range []string{"bound", "narrow"} {
+				if got := r.alike(caller, line, "slug"); got != 403 && ofConsole(pattern) {
+					r.t.Errorf("%s as %s: %d", line, caller, got)
+				}
+			}
 		}
 	}
 	r.Archive("own")
