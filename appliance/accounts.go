@@ -7,7 +7,6 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/account"
-	"signalbox/appliance/secret"
 	"signalbox/transport/console"
 	"signalbox/transport/gateway"
 	"signalbox/transport/roomhttp"
@@ -15,29 +14,28 @@ import (
 
 // buildAccounts makes signing in, and the gateway by which people who have signed in reach their rooms.
 func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
-	box, err := secret.NewSealer(b.master.Current, b.master.Previous...)
-	if err != nil {
-		return plane{}, fmt.Errorf("key of second factors: %w", err)
-	}
 	parts := account.Parts{
-		Store:     b.db,
-		Upkeep:    b.db.Upkeep(),
-		People:    s.rooms.identity,
-		Directory: s.agents.directory,
-		Audit:     b.auditLog,
-		Hub:       b.hub,
-		Clock:     b.clock,
-		Sealer:    box,
-		Mailer:    s.notifications.service,
-		Trouble:   s.rooms.trouble,
+		Store:           b.db,
+		Upkeep:          b.db.Upkeep(),
+		People:          s.rooms.identity,
+		Directory:       s.agents.directory,
+		Audit:           b.auditLog,
+		Hub:             b.hub,
+		Clock:           b.clock,
+		Mailer:          s.notifications.service,
+		Epoch:           b.db.Epoch(),
+		Secret:          b.master.Current,
+		PreviousSecrets: b.master.Previous,
+		Trouble:         s.rooms.trouble,
 	}
 	if public := b.cfg.Server.PublicURL; public != "" {
 		parts.ConsoleURL = public + console.Prefix
 	}
+	var err error
 	if s.accounts, err = account.New(ctx, parts); err != nil {
 		return plane{}, fmt.Errorf("accounts: %w", err)
 	}
-	people := gateway.New(gateway.Services{
+	people, err := gateway.New(gateway.Services{
 		Accounts:    s.accounts,
 		Identity:    s.rooms.identity,
 		Directory:   s.rooms.directory,
@@ -48,10 +46,14 @@ func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
 	}, gateway.Options{
 		Version:     b.version,
 		BehindProxy: b.cfg.Server.BehindProxy,
+		Origin:      b.cfg.Server.PublicOrigin(),
 		Epoch:       b.db.Epoch(),
 		Clock:       b.clock,
 		Log:         b.logOf("rooms"),
 	})
+	if err != nil {
+		return plane{}, fmt.Errorf("gateway: %w", err)
+	}
 	return plane{
 		routes:  func(r router) { people.Routes(r.behind(b.doors.people, roomhttp.WriteErrorJSON)) },
 		runners: []runner{{"reset mails", s.accounts.SendResets}},

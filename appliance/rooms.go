@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/account"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/loop"
@@ -100,6 +101,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 	p.identity = identity.New(p.db, p.auditLog, keys, identity.Options{
 		Clock:          p.clock,
 		OnDelete:       p.forgetRoomAgent,
+		OnDisable:      account.EndLinksOf,
 		MayActAs:       mayActAs,
 		Trouble:        p.trouble,
 		RightsChanging: func(tx *store.Tx) { right.Changing(tx, p.hub, agent.AccessKey{}) },

@@ -1,8 +1,7 @@
 // Package account signs people, API keys and the machine's administrator in to the console and the gateway. It keeps
 // sessions, one-time links and second factors. Passwords belong to room/identity, and rights to agent.
 //
-// Nothing here has to follow a change elsewhere: a session is checked against its person or key whenever it is used, and a
-// link against the rights that its maker has then.
+// A session is checked against its person or key whenever it is used, and a link against the rights that its maker has then.
 package account
 
 import (
@@ -10,7 +9,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 
 	"github.com/google/uuid"
 
@@ -35,8 +33,11 @@ type Parts struct {
 	Audit         *audit.Log
 	Hub           *wake.Hub
 	Clock         clock.Clock
-	Sealer        *secret.Sealer
 	Mailer        Mailer
+	Epoch         string // of the database
+	// The master secrets.
+	Secret          secret.Bytes
+	PreviousSecrets []secret.Bytes
 	// ConsoleURL is the console's public address; "" when none is configured, which turns reset mails off.
 	ConsoleURL string
 	// Trouble is told of a failure that its caller is not. It must not block.
@@ -47,28 +48,18 @@ type Parts struct {
 type Service struct {
 	p      Parts
 	cookie string
+	sealer *secret.Sealer
 	resets chan resetRequest
 }
 
-// Keys of the meta table.
-const (
-	metaInstance = "cookie_instance"
-	metaSignedIn = "signed_in" // there since the first session
-)
-
 // New returns a Service. It seals again what a previous master secret sealed, so that this can be dropped afterwards.
 func New(ctx context.Context, p Parts) (*Service, error) {
-	s := &Service{p: p, resets: make(chan resetRequest, maxWaitingResets)}
-	var instance int64
-	var found bool
-	err := p.Store.View(ctx, func(tx store.Reader) (err error) {
-		instance, found, err = store.MetaNumber(tx, metaInstance)
-		return err
-	})
-	if err == nil && !found {
-		instance = int64(rand.Uint32())
-		err = p.Store.Update(ctx, "name the cookie", func(tx *store.Tx) error { return store.SetMetaNumber(tx, metaInstance, instance) })
+	sealer, err := secret.NewSealer(p.Secret, p.PreviousSecrets...)
+	if err != nil {
+		return nil, fmt.Errorf("key of second factors: %w", err)
 	}
+	s := &Service{p: p, sealer: sealer, resets: make(chan resetRequest, maxWaitingResets)}
+	instance, err := s.start(ctx)
 	if err != nil {
 		return nil, err
 	}

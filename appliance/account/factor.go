@@ -86,7 +86,7 @@ func (s *Service) EnableTwoFactor(ctx context.Context, v Visitor, password, seed
 		if f.lastStep == 0 {
 			return fault.Field("code", "is not correct; check that the clocks of your phone and the server are right")
 		}
-		f.sealed = s.p.Sealer.Seal(raw, f.label())
+		f.sealed = s.sealer.Seal(raw, f.label())
 		if err := putFactor(tx, f); err != nil {
 			return err
 		}
@@ -169,7 +169,7 @@ func (s *Service) spendCode(ctx context.Context, tx *store.Tx, p room.Person, ty
 		return &fault.Error{Code: fault.RateLimited, Retry: wait,
 			Msg: fmt.Sprintf("too many wrong codes: try again in %d min, or use a recovery code", (wait+time.Minute-1)/time.Minute)}, nil
 	}
-	seed, _, err := s.p.Sealer.Open(f.sealed, f.label())
+	seed, _, err := s.sealer.Open(f.sealed, f.label())
 	if err != nil {
 		return fault.Field("code", "cannot be checked because the server's master secret has changed; use a recovery code"), nil
 	}
@@ -192,8 +192,8 @@ func (s *Service) reseal(ctx context.Context) error {
 	err := s.p.Store.View(ctx, func(tx store.Reader) error {
 		all, err := allFactors(tx)
 		for _, f := range all {
-			if seed, current, err := s.p.Sealer.Open(f.sealed, f.label()); err == nil && !current {
-				f.sealed = s.p.Sealer.Seal(seed, f.label())
+			if seed, current, err := s.sealer.Open(f.sealed, f.label()); err == nil && !current {
+				f.sealed = s.sealer.Seal(seed, f.label())
 				stale = append(stale, f)
 			}
 		}

@@ -52,11 +52,14 @@ func (s *Service) SignInLocally(ctx context.Context, code secret.Text) (Entry, e
 	})
 }
 
+// ErrNotLocal refuses what only the machine's administrator may do.
+var ErrNotLocal = fault.New(fault.Forbidden, "this needs a link from: signalbox console link")
+
 // CreateAdmin makes the machine's administrator a person who is admin of all projects, and signs that person in instead.
 // A person who has the address already keeps their name, rooms and password, which must then be the one given.
 func (s *Service) CreateAdmin(ctx context.Context, v Visitor, name, email string, password secret.Text) (out Entry, err error) {
 	if v.Session.Kind != OfLocal {
-		return Entry{}, fault.New(fault.Forbidden, "this needs a link from: signalbox console link")
+		return Entry{}, ErrNotLocal
 	}
 	n, err := s.claim(ctx, identity.NewPerson{Name: name, Email: email, Password: password, Role: room.RoleAdmin})
 	if err != nil {
@@ -64,7 +67,7 @@ func (s *Service) CreateAdmin(ctx context.Context, v Visitor, name, email string
 	}
 	ctx = actingAs(ctx, v.Principal)
 	err = s.p.Store.Update(ctx, "create admin", func(tx *store.Tx) error {
-		if _, _, err := sessionByID(tx, v.Session.ID); err != nil {
+		if err := stillSignedIn(tx, v); err != nil {
 			return err
 		}
 		p, err := s.settle(ctx, tx, v.Principal, n)

@@ -59,7 +59,7 @@ func (s *Service) readGatewayCookie(tx store.Reader, cookie string) (v Visitor, 
 	}
 	v = Visitor{since: t.Since, Session: Session{Kind: OfPerson, OwnerID: t.PersonID, Gateway: true, ExpiresAt: t.ExpiresAt}}
 	if t.SessionID != uuid.Nil {
-		v.Session, _, err = sessionByID(tx, t.SessionID)
+		v.Session, err = sessionByID(tx, t.SessionID)
 	}
 	if t.ExpiresAt.Before(v.Session.ExpiresAt) {
 		v.Session.ExpiresAt = t.ExpiresAt

@@ -4,6 +4,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
 	"signalbox/store"
 )
 
@@ -58,6 +59,19 @@ func insertLink(tx *store.Tx, l Link, hash []byte) error {
 
 func deleteLink(tx *store.Tx, id uuid.UUID) error {
 	_, err := tx.Exec(`DELETE FROM sign_in_links WHERE id = ?`, id)
+	return err
+}
+
+func deleteAllLinks(tx *store.Tx) error {
+	_, err := tx.Exec(`DELETE FROM sign_in_links`)
+	return err
+}
+
+// EndLinksOf removes the links that a person or their keys have made. Call it when the person is disabled: the links would
+// else be listed nowhere, and work again once the person is enabled.
+func EndLinksOf(tx *store.Tx, p room.Person) error {
+	_, err := tx.Exec(`DELETE FROM sign_in_links WHERE made_by = ? OR unhex(made_by, '-') IN (SELECT id FROM api_keys WHERE person_no = ?)`,
+		p.ID.String(), p.No)
 	return err
 }
 

@@ -122,6 +122,11 @@ func (s *Service) touch(ctx context.Context, n Session) {
 		return
 	}
 	err := s.p.Store.Update(ctx, "touch session", func(tx *store.Tx) error {
+		if n.Kind == OfKey { // or the key of a board on a wall would look unused
+			if err := agent.TouchAPIKey(tx, n.OwnerID, tx.Now()); err != nil {
+				return err
+			}
+		}
 		return touchSession(tx, n.ID, cmp.Or(room.OriginOf(ctx).SourceIP, n.SourceIP))
 	})
 	if err != nil && ctx.Err() == nil {
@@ -179,7 +184,7 @@ func (s *Service) EndOwnSession(ctx context.Context, v Visitor, id uuid.UUID) er
 
 func (s *Service) end(ctx context.Context, who agent.Principal, id uuid.UUID, may func(Session) bool) error {
 	return s.p.Store.Update(ctx, "end session", func(tx *store.Tx) error {
-		n, _, err := sessionByID(tx, id)
+		n, err := sessionByID(tx, id)
 		if fault.Is(err, fault.NotFound) || err == nil && !may(n) {
 			return fault.New(fault.NotFound, "session not found")
 		}
@@ -209,21 +214,29 @@ func (s *Service) EndOtherSessions(ctx context.Context, v Visitor) (out Entry, e
 // change runs a change to the visitor's own account, unless the session has ended meanwhile.
 func (s *Service) change(ctx context.Context, op string, v Visitor, fn func(*store.Tx) error) error {
 	if v.Session.Kind != OfPerson {
-		return errNoAccount
+		return ErrNoAccount
 	}
 	return s.p.Store.Update(ctx, op, func(tx *store.Tx) error {
 		if _, err := identity.StillProved(tx, v.Person.ID, v.since); err != nil {
 			return err
 		}
-		if v.Session.ID != uuid.Nil {
-			if _, _, err := sessionByID(tx, v.Session.ID); fault.Is(err, fault.NotFound) {
-				return errSignedOut
-			} else if err != nil {
-				return err
-			}
+		if err := stillSignedIn(tx, v); err != nil {
+			return err
 		}
 		return fn(tx)
 	})
 }
 
-var errNoAccount = fault.New(fault.Forbidden, "this needs a personal account: sign in with your email and password")
+func stillSignedIn(tx store.Reader, v Visitor) error {
+	if v.Session.ID == uuid.Nil {
+		return nil
+	}
+	_, err := sessionByID(tx, v.Session.ID)
+	if fault.Is(err, fault.NotFound) {
+		return errSignedOut
+	}
+	return err
+}
+
+// ErrNoAccount refuses a key or the machine's administrator what only a person has.
+var ErrNoAccount = fault.New(fault.Forbidden, "this needs a personal account: sign in with your email and password")

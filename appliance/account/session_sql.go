@@ -24,9 +24,9 @@ func sessionByToken(tx store.Reader, hash []byte) (n Session, since time.Time, e
 	return n, since, err
 }
 
-func sessionByID(tx store.Reader, id uuid.UUID) (n Session, since time.Time, err error) {
-	err = tx.QueryRow(selectSessions+`s.id = ?3`, tx.Now(), tx.Now().Add(-idleAge), id).Scan(n.dest(&since)...)
-	return n, since, err
+func sessionByID(tx store.Reader, id uuid.UUID) (n Session, err error) {
+	err = tx.QueryRow(selectSessions+`s.id = ?3`, tx.Now(), tx.Now().Add(-idleAge), id).Scan(n.dest(new(time.Time))...)
+	return n, err
 }
 
 func liveSessions(tx store.Reader, owner uuid.UUID, limit int) ([]Session, error) {
@@ -57,6 +57,11 @@ func extendSession(tx *store.Tx, id uuid.UUID, until time.Time) error {
 
 func deleteSession(tx *store.Tx, id uuid.UUID) error {
 	_, err := tx.Exec(`DELETE FROM sign_in_sessions WHERE id = ?`, id)
+	return err
+}
+
+func deleteKeySessions(tx *store.Tx) error {
+	_, err := tx.Exec(`DELETE FROM sign_in_sessions WHERE kind = 'api_key'`)
 	return err
 }
 

@@ -99,7 +99,7 @@ func (s *Service) SignInWithKey(ctx context.Context, key secret.Text) (out Entry
 // confirm asks a signed-in person for the password again, so that an open browser is not enough to take the account.
 func (s *Service) confirm(ctx context.Context, v Visitor, password secret.Text) error {
 	if v.Session.Kind != OfPerson {
-		return errNoAccount
+		return ErrNoAccount
 	}
 	_, err := s.p.People.CheckPassword(ctx, v.Person.Email, password, room.OriginOf(ctx).SourceIP)
 	if fault.Is(err, fault.Unauthenticated) {

@@ -85,8 +85,8 @@ func insertAPIKey(tx *store.Tx, k APIKey, hash string) error {
 	return err
 }
 
-// touchAPIKey moves the key's last use to now unless it is after notBefore already.
-func touchAPIKey(tx *store.Tx, id uuid.UUID, notBefore time.Time) error {
+// TouchAPIKey moves the key's last use to now unless it is after notBefore already.
+func TouchAPIKey(tx *store.Tx, id uuid.UUID, notBefore time.Time) error {
 	_, err := tx.Exec(`UPDATE api_keys SET last_used_at = ? WHERE id = ? AND (last_used_at IS NULL OR last_used_at <= ?)`,
 		tx.Now(), id, notBefore)
 	return err

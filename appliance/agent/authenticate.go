@@ -129,7 +129,7 @@ func (d *Directory) AuthenticateAPIKey(ctx context.Context, authorizationHeader 
 		return Principal{}, invalidKey()
 	}
 	if stale := now.Add(-lastUsedEvery); k.LastUsedAt == nil || !k.LastUsedAt.After(stale) {
-		err := d.st.Update(ctx, "touch api key", func(tx *store.Tx) error { return touchAPIKey(tx, k.ID, stale) })
+		err := d.st.Update(ctx, "touch api key", func(tx *store.Tx) error { return TouchAPIKey(tx, k.ID, stale) })
 		if err != nil {
 			d.opts.Trouble("touch api key", err)
 		}

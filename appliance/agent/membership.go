@@ -67,6 +67,9 @@ func MayActAs(tx store.Reader, who Principal, person uuid.UUID) error {
 			return fault.New(fault.Forbidden, "this person has rights in projects that you do not have")
 		}
 	}
+	if p.builtIn && MayMakeRoomAdmin(who) != nil { // it is in every room made from the command line, and nobody would notice
+		return fault.New(fault.Forbidden, "only an admin of rooms may manage the built-in %s", p.name)
+	}
 	if p.roomAdmin {
 		return MayMakeRoomAdmin(who)
 	}

@@ -77,7 +77,7 @@ func accountDialog(path string, build func(*visit, account.Visitor) (*form, erro
 			return nil, err
 		}
 		if me.Session.Kind != account.OfPerson {
-			return nil, fault.New(fault.Forbidden, "this needs a personal account: sign in with your email and password")
+			return nil, account.ErrNoAccount
 		}
 		f, err := build(v, me)
 		if err != nil {

@@ -53,11 +53,7 @@ func inviteForm(v *visit) (*form, error) {
 			where.Value = p.ID
 		}
 	}
-	role := field{Name: "role", Label: "Role", Kind: "radio", Value: "viewer", Required: true, Options: []option{
-		{"viewer", "Viewer", "Sees everything except the audit log."},
-		{"operator", "Operator", "Can also retry tasks, send commands and edit schedules."},
-		{"auditor", "Auditor", "A viewer who can read the audit log."},
-		{"admin", "Admin", "Can do everything, including managing members."}}}
+	role := memberRoleField("viewer")
 	if v.may(http.MethodPost, "/people") {
 		where.Options = append(where.Options, option{Value: allProjects, Label: "All projects"})
 		role.Options = append(role.Options, option{roomsOnly, "Rooms only", "No access to projects."})

@@ -74,6 +74,34 @@ func TestInvitations(t *testing.T) {
 	wantAudited(t, s, "invitation.created", "invitation.accepted", "invitation.revoked")
 }
 
+// Commands take a name, an email or an id for a person. A newcomer must not get what was meant for somebody else.
+func TestNewcomerCannotPassForAnother(t *testing.T) {
+	t.Parallel()
+	s := stoppedClock(t)
+	var ben shape.Person
+	s.Do("POST", "/people", map[string]any{"name": "Bén", "email": "ben@example.org"}, 201, &ben)
+	eve := stranger(t, s)
+	form := eve.openLink(oneTimeLink(s, "/invitations", map[string]any{"email": "eve@example.org"}))
+	for _, name := range []string{"Bén", " BÉN ", "ben@example.org", "hired-next-week@example.org", ben.ID, ben.ID[:8], "local", "operator"} {
+		eve.answer(form, "name", name, "password", goodPassword).is(422, "another name")
+	}
+	eve.answer(form, "name", "Eve@example.org", "password", goodPassword).shows()
+}
+
+func TestOnlyAnAdminOfRoomsGetsIntoTheOperator(t *testing.T) {
+	t.Parallel()
+	s := stoppedClock(t)
+	id := newAccount(s, "ada@example.org")
+	s.Do("POST", "/memberships", map[string]any{"person": id, "role": "admin"}, 200, nil)
+	s.Do("GET", "/people", nil, 200, nil)
+	operator := "/people/" + s.Text("SELECT hex(id) FROM people WHERE kind = 'operator'")
+	ada := signedInAs(t, s, "ada@example.org", goodPassword)
+	ada.post(operator+"/reset").is(403, "admin of rooms")
+	ada.get(operator).shows().lacks("Reset password")
+	s.Do("PUT", "/people/"+id+"/role", map[string]any{"role": "admin"}, 200, nil)
+	ada.post(operator + "/reset").shows("Reset link ready")
+}
+
 func TestResetLinkGivesNoMoreThanItsMakerHas(t *testing.T) {
 	t.Parallel()
 	s := stoppedClock(t)

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"maps"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -103,21 +104,46 @@ func (r *recent) end(key [sha256.Size]byte, s *sent) {
 	close(s.ended)
 }
 
+// answer waits for the first answer to a form. It is nil if the visitor leaves before.
+func (s *sent) answer(ctx context.Context) (*page, error) {
+	select {
+	case <-s.ended:
+		return s.page, s.err
+	case <-ctx.Done():
+		return nil, nil
+	}
+}
+
+// formKey goes by the cookies and not by their session, which the form may end.
+func (v *visit) formKey() [sha256.Size]byte {
+	return sha256.Sum256([]byte(strings.Join(append(v.c.cookies(v.Request), v.URL.RequestURI(), v.PostForm.Encode()), "\n")))
+}
+
+// renewedSession is the answer to this very form, if its first sending has replaced the visitor's session. After a double click
+// the browser has neither the new cookie nor what was shown with it.
+func (v *visit) renewedSession() *page {
+	v.c.recent.mu.Lock()
+	s := v.c.recent.forms[v.formKey()]
+	v.c.recent.mu.Unlock()
+	if s == nil || v.c.Clock.Now().Sub(s.at) > repeatWindow {
+		return nil
+	}
+	if p, err := s.answer(v.Context()); err == nil && p != nil && p.cookie != nil {
+		return p
+	}
+	return nil
+}
+
 // once makes a double click act once: the same form with the same request id gets the first one's answer.
 func once(post handler) handler {
 	return func(v *visit) (*page, error) {
 		if !v.PostForm.Has("request_id") {
 			return post(v)
 		}
-		key := sha256.Sum256([]byte(v.session + " " + v.URL.RequestURI() + " " + v.PostForm.Encode()))
+		key := v.formKey()
 		s, first := v.c.recent.begin(key)
 		if !first {
-			select {
-			case <-s.ended:
-				return s.page, s.err
-			case <-v.Context().Done():
-				return nil, nil
-			}
+			return s.answer(v.Context())
 		}
 		defer v.c.recent.end(key, s)
 		// At the second click the browser hangs up on the first, which must not stop halfway.

@@ -94,7 +94,14 @@ func (v *visit) signInFirst(why error) *page {
 
 // signOut ends the sessions of both cookies, or the other one would sign the visitor in again.
 func signOut(v *visit) (*page, error) {
-	for _, cookie := range v.c.cookies(v.Request) {
+	if err := v.endSessionsOf(v.c.cookies(v.Request)); err != nil {
+		return nil, err
+	}
+	return v.withSession(goTo(v.url("in")), account.Entry{Age: -time.Second}), nil
+}
+
+func (v *visit) endSessionsOf(cookies []string) error {
+	for _, cookie := range cookies {
 		me, err := v.c.Accounts.Authenticate(v.origin(), cookie)
 		if err == nil {
 			err = v.c.Accounts.EndOwnSession(v.origin(), me, me.Session.ID)
@@ -102,8 +109,8 @@ func signOut(v *visit) (*page, error) {
 		switch fault.CodeOf(err) {
 		case "", fault.Unauthenticated, fault.Forbidden, fault.NotFound:
 		default:
-			return nil, err
+			return err
 		}
 	}
-	return v.withSession(goTo(v.url("in")), account.Entry{Age: -time.Second}), nil
+	return nil
 }

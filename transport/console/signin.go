@@ -86,6 +86,11 @@ func (v *visit) enter(e account.Entry, err error) (*page, error) {
 	case !e.Challenge.IsZero():
 		return v.step(secondStepForm(v, e.Challenge), "code"), nil
 	}
+	// The new cookie takes the place of the old one, whose session nobody could then sign out of. A link is used up by now,
+	// so a failure must not keep the visitor out.
+	if err := v.endSessionsOf(transport.Cookies(v.Request, v.c.Accounts.CookieName())); err != nil {
+		v.c.Log.Warn().Err(err).Msg("former session of a browser not ended")
+	}
 	return v.withSession(goTo(v.signInURL("done")), e), nil
 }
 

@@ -93,7 +93,7 @@ func formOfLink(v *visit, l account.Link) *form {
 func firstAdminForm(v *visit) (*form, error) {
 	me, err := v.me()
 	if err == nil && me.Session.Kind != account.OfLocal {
-		err = fault.New(fault.Forbidden, "this needs a link from: signalbox console link")
+		err = account.ErrNotLocal
 	}
 	f := &form{Title: "Create your admin account", Verb: "Create account",
 		Text:   []string{"With an account you can sign in from any browser."},

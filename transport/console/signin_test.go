@@ -193,6 +193,11 @@ func TestSessionCookieBehindAProxy(t *testing.T) {
 		}
 	}
 	v.header.Del("X-Forwarded-Proto")
+	for origin, want := range map[string]int{"https://elsewhere.invalid": 403, "https://home.invalid": 401} { // the proxy sends its own Host
+		browser := stranger(t, s)
+		browser.header.Set("Origin", origin)
+		browser.atGateway("POST", "/auth/logout", nil, want)
+	}
 	v.get("/in/done").is(401, "HTTPS only", "server.behind_proxy")
 	v.post("/in/key", "key", "z4k_any").is(403, "server.api_ip_allowlist")
 }

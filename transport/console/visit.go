@@ -39,7 +39,13 @@ func (v *visit) run(rt route, serve handler) (*page, error) {
 		return nil, err
 	}
 	who, session, err := v.c.identify(v.Context(), v.Request)
-	switch stranger := fault.Is(err, fault.Unauthenticated); {
+	stranger := fault.Is(err, fault.Unauthenticated)
+	if stranger {
+		if p := v.renewedSession(); p != nil {
+			return p, nil
+		}
+	}
+	switch {
 	case stranger && rt.open:
 		return serve(v)
 	case stranger && v.scripted:

@@ -101,6 +101,7 @@ type Options struct {
 	// Epoch names the numbering of messages; a restored database has another.
 	Epoch   string
 	Version string // of the server; "": not told
+	Origin  string // of server.public_url, which a proxy may not pass on as Host; may be empty
 	// BehindProxy says that TLS ends at a proxy in front: cookies are Secure unless the proxy says that it was asked over
 	// plain HTTP.
 	BehindProxy bool
@@ -119,7 +120,7 @@ type Server struct {
 }
 
 // New returns a Server.
-func New(s Services, o Options) *Server {
+func New(s Services, o Options) (*Server, error) {
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}
@@ -129,7 +130,13 @@ func New(s Services, o Options) *Server {
 	if o.StreamsEach <= 0 {
 		o.StreamsEach = 16
 	}
-	return &Server{svc: s, opts: o, origins: http.NewCrossOriginProtection(), streams: newStreams(o.Streams, o.StreamsEach)}
+	origins := http.NewCrossOriginProtection()
+	if o.Origin != "" {
+		if err := origins.AddTrustedOrigin(o.Origin); err != nil {
+			return nil, err
+		}
+	}
+	return &Server{svc: s, opts: o, origins: origins, streams: newStreams(o.Streams, o.StreamsEach)}, nil
 }
 
 // Routes registers the routes.

@@ -83,7 +83,7 @@ func newRig(t *testing.T, change ...func(*gateway.Options)) *rig {
 		media.Options{Dir: filepath.Join(t.TempDir(), "media"), MaxFile: 1000, Clock: r.clk, Reserve: -1})
 	r.ok("media", err)
 	r.accounts, err = account.New(t.Context(), account.Parts{Store: r.db, People: r.people, Audit: log, Hub: r.hub, Clock: r.clk,
-		Trouble: func(op string, err error) { t.Errorf("%s: %v", op, err) }})
+		Secret: master, Trouble: func(op string, err error) { t.Errorf("%s: %v", op, err) }})
 	r.ok("accounts", err)
 
 	o := gateway.Options{Epoch: "present", Version: "9.9", Clock: r.clk, Log: zerolog.New(r.logged), StreamsEach: 2}
@@ -91,8 +91,10 @@ func newRig(t *testing.T, change ...func(*gateway.Options)) *rig {
 		fn(&o)
 	}
 	mux := http.NewServeMux()
-	gateway.New(gateway.Services{Identity: r.people, Directory: r.dir, Timeline: r.log, Media: files, Connections: conns,
-		Hub: r.hub, Accounts: r.accounts}, o).Routes(mux)
+	server, err := gateway.New(gateway.Services{Identity: r.people, Directory: r.dir, Timeline: r.log, Media: files, Connections: conns,
+		Hub: r.hub, Accounts: r.accounts}, o)
+	r.ok("gateway", err)
+	server.Routes(mux)
 	srv := httptest.NewServer(transport.Chain(transport.Mux(mux), transport.ClientAddresses(&transport.Networks{})))
 	t.Cleanup(srv.Close)
 	r.url = srv.URL

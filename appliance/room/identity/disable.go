@@ -73,6 +73,11 @@ func (d *Identity) setDisabled(ctx context.Context, tx *store.Tx, by room.Actor,
 	if err := d.endSessions(tx, p); err != nil {
 		return err
 	}
+	if disabled && d.opts.OnDisable != nil {
+		if err := d.opts.OnDisable(tx, *p); err != nil {
+			return err
+		}
+	}
 	agents := 0
 	err = eachAgentOf(tx, p.No, func(a room.Agent) error {
 		agents++

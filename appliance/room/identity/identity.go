@@ -46,6 +46,8 @@ type Options struct {
 	// MayActAs refuses a principal that lacks rights which the person has outside rooms. It is asked inside the transaction that
 	// sets the person's password or enables them. nil refuses nobody.
 	MayActAs func(tx store.Reader, principal string, person uuid.UUID) error
+	// OnDisable runs inside the transaction that disables a person. nil does nothing.
+	OnDisable func(tx *store.Tx, p room.Person) error
 	// RightsChanging is told, inside the transaction, that a person's sessions or role may end with it. nil tells nobody.
 	RightsChanging func(tx *store.Tx)
 	// Trouble is told of a failure that its caller is not. nil tells nobody. It must not block.

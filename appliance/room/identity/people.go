@@ -3,6 +3,7 @@ package identity
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"strings"
 
 	"github.com/google/uuid"
@@ -70,16 +71,43 @@ func (n NewPerson) person() (room.Person, error) {
 	return p, err
 }
 
-// StorePerson is CreatePerson in the transaction of a caller who has checked the right to it, with a hash from HashPassword.
+// StorePerson is CreatePerson for somebody who chooses their own name, in the transaction of a caller who has checked the right
+// to it, with a hash from HashPassword.
 func (d *Identity) StorePerson(ctx context.Context, tx *store.Tx, n NewPerson, hash string) (room.Person, error) {
 	p, err := n.person()
 	if err == nil && (p.Email == OperatorEmail || p.Email == BootstrapEmail) {
 		err = fault.Field("email", "is one that Signalbox keeps for itself")
 	}
 	if err == nil {
+		err = checkOwnName(tx, p)
+	}
+	if err == nil {
 		err = d.insertPerson(ctx, tx, p.Actor(), &p, Secrets{PasswordHash: hash})
 	}
 	return p, err
+}
+
+// standsForOthers matches an e-mail address, an id or its beginning, and the names that the server gives.
+var standsForOthers = regexp.MustCompile(`(?i)@|^([0-9a-f-]{8,}|local|operator|bootstrap)$`)
+
+// checkOwnName keeps a newcomer from getting what is meant for another: roles and places in rooms are given by name, e-mail
+// address or id.
+func checkOwnName(tx store.Reader, p room.Person) error {
+	if standsForOthers.MatchString(p.Name) && !strings.EqualFold(p.Name, p.Email) {
+		return fault.Field("name", "looks like an e-mail address, an id or a built-in name; choose another name")
+	}
+	for after := int64(0); ; {
+		page, err := listPeople(tx, after, peoplePage)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		for _, other := range page {
+			if strings.EqualFold(other.Name, p.Name) {
+				return fault.Field("name", "is taken; add your last name, or choose another name")
+			}
+			after = other.No
+		}
+	}
 }
 
 // insertPerson stores a person and its audit row.
