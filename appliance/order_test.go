@@ -51,7 +51,7 @@ func (h *happenings) wantInOrder(t *testing.T, prefixes ...string) {
 func TestOrderOfStopAndStart(t *testing.T) {
 	t.Parallel()
 	var h happenings
-	s := appliancetest.Start(t, frozen(), appliancetest.WithLog(&h))
+	s := appliancetest.Start(t, frozen(), appliancetest.FromNothing(), appliancetest.WithLog(&h))
 	s.Faults.OnQueued(func(op string) { h.add("write: " + op) })
 	m := s.Mint("a")
 	ws := dial(t, m.Config)

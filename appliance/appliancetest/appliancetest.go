@@ -47,6 +47,9 @@ func WithConfig(change func(*config.Config)) Option {
 // WithLog writes the appliance's log to w.
 func WithLog(w io.Writer) Option { return func(s *Server) { s.log = zerolog.New(w) } }
 
+// FromNothing leaves the data directory empty, so that the appliance makes its secret and its database.
+func FromNothing() Option { return func(s *Server) { s.unfurnished = true } }
+
 // Server is a running appliance. Its methods fail the test when they cannot do what they say; they must be called from
 // the test's goroutine.
 type Server struct {
@@ -66,6 +69,8 @@ type Server struct {
 	running bool
 	base    string
 	reader  atomic.Pointer[sql.DB] // nil unless the appliance runs
+
+	unfurnished bool
 }
 
 // Start starts an appliance and stops it with the test.
@@ -112,7 +117,7 @@ func Start(t testing.TB, opts ...Option) *Server {
 // from nothing.
 func (s *Server) furnish(dir string) {
 	s.t.Helper()
-	if entries, _ := os.ReadDir(dir); len(entries) > 0 || s.Config.DataDir != dir || !s.Config.Secret.Secret.IsZero() {
+	if entries, _ := os.ReadDir(dir); len(entries) > 0 || s.unfurnished || s.Config.DataDir != dir || !s.Config.Secret.Secret.IsZero() {
 		return
 	}
 	storetest.WriteEmpty(s.t, filepath.Join(dir, appliance.DatabaseFile))
