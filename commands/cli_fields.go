@@ -53,7 +53,7 @@ var typedFields = map[string][]string{
 	"read_visibility":  {"--read"},
 	"resource":         {"RESOURCE"},
 	"role":             {"ROLE"},
-	"schedule_id":      {"--schedule"},
+	"schedule_id":      {"--schedule", "SCHEDULE"},
 	"schedule_name":    {"--name"},
 	"schedules":        {"FILE"},
 	"secret":           {"--secret-file"},

@@ -26,9 +26,11 @@ var ownReaders = map[string][]string{
 	"hands the bytes to this package": {"appliance/input", "appliance:readSecret", "transport/api:readBody", "transport/roomhttp:ReadJSON",
 		"transport/roomhttp:text", "transport/roommcp:decodeBody"},
 	"keeps what older versions stored working": {"appliance/agent/schedule:zone"},
-	"a protocol fixes the bytes":               {"transport/agentconn", "transport/agentwire", "transport/roomclient", "appliance/agent/command:filterValue"},
+	"a protocol fixes the bytes": {"transport/agentconn", "transport/agentwire", "transport/roomclient",
+		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA"},
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
-		"appliance:readStamp", "commands:readAddress", "commands:take"},
+		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:prose",
+		"transport/console:bulkRetryForm"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {
