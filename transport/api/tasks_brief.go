@@ -26,7 +26,7 @@ func (a *API) listBriefs(w http.ResponseWriter, c *call, f task.Filter, page age
 				State: b.State, WorkerName: optional.Of(b.Worker), Exception: optional.Of(b.Exception), RuntimeMS: b.RuntimeMS,
 				ReceivedAt: maybe(b.ReceivedAt), CreatedAt: shape.Time(b.CreatedAt), Retry: c.showRetry(b.Retry)}
 		},
-		place: task.BriefCursor,
+		place: task.BriefCursor, fixed: true,
 	})
 }
 

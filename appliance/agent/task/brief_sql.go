@@ -55,7 +55,7 @@ CROSS JOIN tasks x ON x.task_no = e.task_no WHERE f.failure_group_no = `+sqlGrou
 		q.And("t.id >= ?", firstTaskID(f.Since))
 	}
 	if !page.After.IsZero() {
-		q.And("t.id < ?", page.After.ID)
+		q.And("t.id "+page.Below()+" ?", page.After.ID)
 	}
 	return q.Text(sqlBrief) + ` ORDER BY t.id DESC LIMIT ?`, append(q.Args, page.Limit)
 }
