@@ -64,7 +64,7 @@ func (a *API) startBulkRetry(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	req, err := bulkretry.ParseRequest(text)
-	if err != nil || !req.DryRun { // a count is a search like any list
+	if !req.DryRun { // a count is a search like any list
 		if err := a.countBulk(c); err != nil {
 			return err
 		}

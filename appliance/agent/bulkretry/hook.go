@@ -112,19 +112,12 @@ func (s *Service) parentEnded(tx *store.Tx, cmd command.Command) error {
 		if err := closeBulkRetry(tx, b.No, reason); err != nil {
 			return err
 		}
-		issued, err := bulkRetryTasks(tx, b.No, Issued, 0, MaxTasks)
+		rows, err := untaken(tx, b.No)
 		if err != nil {
 			return err
 		}
-		for _, row := range issued {
-			child, err := command.ByNo(tx, row.CommandNo)
-			if err != nil {
-				return err
-			}
-			if child.Status != command.Pending {
-				continue
-			}
-			if err := s.commands.CancelIn(tx, child.No, reason); err != nil {
+		for _, row := range rows {
+			if err := s.commands.CancelIn(tx, row.CommandNo, reason); err != nil {
 				return err
 			}
 		}
@@ -135,6 +128,21 @@ func (s *Service) parentEnded(tx *store.Tx, cmd command.Command) error {
 	no := b.No
 	tx.Hint(func() { s.mark(no) })
 	return s.commands.SetResult(tx, cmd, b.result())
+}
+
+// untaken returns the tasks whose child no agent has taken yet.
+func untaken(tx *store.Tx, no int64) (rows []TaskRow, err error) {
+	issued, err := bulkRetryTasks(tx, no, Issued, 0, MaxTasks)
+	for _, row := range issued {
+		child, err := command.ByNo(tx, row.CommandNo)
+		if err != nil {
+			return nil, err
+		}
+		if child.Status == command.Pending {
+			rows = append(rows, row)
+		}
+	}
+	return rows, err
 }
 
 func endedAs(status command.Status) string {

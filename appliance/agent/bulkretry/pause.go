@@ -6,7 +6,6 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/agent/command"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
@@ -46,23 +45,16 @@ func (s *Service) SetPaused(ctx context.Context, p agent.Principal, projectNo in
 
 // pause takes back the children that no agent has taken; their tasks wait again.
 func (s *Service) pause(tx *store.Tx, b BulkRetry) error {
-	issued, err := bulkRetryTasks(tx, b.No, Issued, 0, MaxTasks)
+	rows, err := untaken(tx, b.No)
 	if err != nil {
 		return err
 	}
-	for _, row := range issued {
-		child, err := command.ByNo(tx, row.CommandNo)
-		if err != nil {
-			return err
-		}
-		if child.Status != command.Pending {
-			continue
-		}
+	for _, row := range rows {
 		row.Status = Waiting // first, or childEnded would count the task as cancelled
 		if err := updateBulkRetryTask(tx, row); err != nil {
 			return err
 		}
-		if err := s.commands.CancelIn(tx, child.No, "never handed to an agent: the bulk retry was paused"); err != nil {
+		if err := s.commands.CancelIn(tx, row.CommandNo, "never handed to an agent: the bulk retry was paused"); err != nil {
 			return err
 		}
 	}

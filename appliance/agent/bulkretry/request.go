@@ -72,6 +72,7 @@ func ParseRequest(body []byte) (r Request, err error) {
 		return r, fault.Field("body", "must be a JSON object")
 	}
 	r.Max = DefaultMax
+	r.DryRun, _ = root.Get("dry_run").Bool() // known also of a request that is refused
 	for key, v := range root.EachMember() {
 		if err := r.member(string(key), v); err != nil {
 			return r, err
