@@ -42,8 +42,10 @@ func TestProjectPages(t *testing.T) {
 	admin.post("/projects/new", "name", "Shop", "slug", "shop", "retention_days", "many").is(422, "whole number")
 	admin.post("/projects/new", "name", hostile, "slug", "shop", "description", "Sells things").shows("Created "+hostile, "Sells things")
 	admin.post("/projects/new", "name", "Again", "slug", "shop").is(409, "Create project")
-	admin.post("/p/shop/edit", "name", "Store", "slug", "store", "environment", "staging", "timezone", "Europe/Berlin", "retention_days", "7").
-		shows("store · staging · Europe/Berlin · 7 days").lacks("Sells things")
+	edit := []string{"name", "Store", "slug", "store", "environment", "staging", "timezone", "Europe/Berlin", "retention_days", "7"}
+	admin.post("/p/shop/edit", edit...).is(422, "older than 7 days", "Type “shop” to confirm", "signalbox projects update shop")
+	admin.post("/p/shop/edit", append(edit, "confirm", "shop")...).shows("store · staging · Europe/Berlin · 7 days").lacks("Sells things")
+	admin.post("/p/store/edit", edit...).shows("Saved Store")
 	archived := admin.post("/p/store/archive").shows("Store archived")
 	viewer.get("/projects").shows().lacks("Store", "Edit", "New project", "Members")
 	viewer.get("/p/default/edit").is(403)

@@ -116,9 +116,17 @@ func newProjectForm(v *visit) (*form, error) {
 }
 
 func editProjectForm(v *visit) (*form, error) {
-	return &form{Title: "Edit " + v.project.Name, Fields: projectFields(v.project), Verb: "Save changes", Cancel: v.url("projects"),
-		Do: func() (*page, error) { return v.saveProject(http.MethodPatch, v.api(), "Saved") },
-	}, v.need(http.MethodPatch, v.api())
+	p := v.project
+	f := &form{Title: "Edit " + p.Name, Fields: projectFields(p), Verb: "Save changes", Cancel: v.url("projects"),
+		CLI: cli("projects", "update", p.Slug, "--name", p.Name),
+		Do:  func() (*page, error) { return v.saveProject(http.MethodPatch, v.api(), "Saved") }}
+	// The form comes back with this question when it is sent with fewer days.
+	if days, _ := strconv.Atoi(v.PostForm.Get("retention_days")); days > 0 && days < p.RetentionDays {
+		f.Confirm, f.Danger = p.Slug, true
+		f.Text = []string{"Tasks and events older than " + count(days, "day") + " will be deleted for good. So far they are kept for " +
+			count(p.RetentionDays, "day") + "."}
+	}
+	return f, v.need(http.MethodPatch, v.api())
 }
 
 // archiveProjectForm asks first although a project can be restored: what its workers miss meanwhile cannot.
