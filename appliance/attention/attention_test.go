@@ -184,3 +184,16 @@ func TestAScheduleThatWasTurnedOffIsHeld(t *testing.T) {
 	s.Do("POST", project+"/schedules/"+made.ID+"/enable", nil, 200, nil)
 	awaitTitles(t, s, "mail.send fails with KeyError")
 }
+
+func TestFailuresWithoutAGroupOfTheirOwnAreNamedSo(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Agent.FailureGroups = 1 }))
+	fail(t, s, s.Mint("web"), "first", "second")
+	var list shape.Attention
+	s.Do("GET", "/attention", nil, 200, &list)
+	if !slices.ContainsFunc(list.Items, func(c shape.Concern) bool {
+		return c.Name == nil && strings.HasPrefix(c.Title, "tasks fail in more ways")
+	}) {
+		t.Errorf("%+v", list.Items)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/notify"
 	"signalbox/store"
@@ -72,15 +73,19 @@ func (v survey) failures() error {
 		c := Concern{Kind: notify.TaskFailed, Level: Failing, Of: "failure", ID: g.id, Name: g.task, Title: g.task + " fails",
 			Detail: counted(g.failures, "failure", "failures"), Next: "signalbox failures show " + g.id.String(), Count: g.failures,
 			Since: g.firstAt, LastAt: g.lastAt}
-		if g.class != "" {
+		if g.fingerprint == failure.CatchAll {
+			c.Name, c.Title = "", "tasks fail in more ways than the project has failure groups"
+		} else if g.class != "" {
 			c.Title += " with " + g.class
 		}
 		if g.frame != "" {
 			c.Detail += " at " + g.frame
 		}
 		if g.reopened > 0 {
-			c.Since = g.stateAt
 			c.Detail += ", came back " + counted(g.reopened, "time", "times")
+			if !g.byPerson {
+				c.Since = g.stateAt
+			}
 		}
 		v.add(c)
 	}

@@ -12,17 +12,20 @@ import (
 type openFailure struct {
 	id                       uuid.UUID
 	task, class, frame       string
+	fingerprint              string
+	byPerson                 bool // somebody has reopened it
 	failures, reopened       int64
 	firstAt, lastAt, stateAt time.Time
 }
 
 const sqlOpenFailures = `SELECT id, task_name, exception_class, coalesce(frames ->> 0, ''), failures, reopened, first_seen_at, last_seen_at,
-state_at FROM failure_groups WHERE project_no = ? AND state = 'open' ORDER BY state_at DESC LIMIT ?`
+state_at, fingerprint, state_by IS NOT NULL
+FROM failure_groups WHERE project_no = ? AND state = 'open' ORDER BY state_at DESC LIMIT ?`
 
 // selectOpenFailures returns the groups that were opened last.
 func selectOpenFailures(tx store.Reader, projectNo int64, limit int) ([]openFailure, error) {
 	return store.All(tx, func(row *store.Row) (g openFailure, err error) {
-		err = row.Scan(&g.id, &g.task, &g.class, &g.frame, &g.failures, &g.reopened, &g.firstAt, &g.lastAt, &g.stateAt)
+		err = row.Scan(&g.id, &g.task, &g.class, &g.frame, &g.failures, &g.reopened, &g.firstAt, &g.lastAt, &g.stateAt, &g.fingerprint, &g.byPerson)
 		return g, err
 	}, sqlOpenFailures, projectNo, limit)
 }

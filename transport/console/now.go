@@ -57,9 +57,7 @@ func (v *visit) concernLines(a shape.Attention) concernLines {
 	out := concernLines{Truncated: a.Truncated}
 	for _, c := range a.Items {
 		l := concernLine{Concern: c, State: concernState(c), Headline: c.Title}
-		switch plain(c.Of) {
-		case "failure", "message": // these begin with a name
-		default:
+		if of := plain(c.Of); c.Name == nil || of != "failure" && of != "message" { // those begin with their name
 			l.Headline = capitalized(c.Title)
 		}
 		if c.Project != nil {

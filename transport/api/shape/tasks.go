@@ -23,6 +23,17 @@ type Failure struct {
 	SampleException string   `json:"sample_exception"`
 }
 
+// CameBack reports whether a failure, and not a person, has opened the group again.
+func (g Failure) CameBack() bool { return g.Reopened > 0 && g.State == "open" && g.StateBy == nil }
+
+// Since is when it came back, or else was first seen.
+func (g Failure) Since() Time {
+	if g.CameBack() {
+		return g.StateAt
+	}
+	return g.FirstSeenAt
+}
+
 // FailedTask is one failure of a group.
 type FailedTask struct {
 	EventID    string     `json:"event_id"`
