@@ -66,9 +66,13 @@ with the rows that belong to no project.`,
 	return cmd
 }
 
+func (o *options) namesProject() bool {
+	return o.project != "" || o.stdio.env("SIGNALBOX_PROJECT") != ""
+}
+
 // auditRoute is the project's route when a project was named, else the global one.
 func (o *options) auditRoute(cmd *cobra.Command) (getter, string, error) {
-	if o.project == "" && o.stdio.env("SIGNALBOX_PROJECT") == "" {
+	if !o.namesProject() {
 		c, err := o.newClient()
 		return c, "/audit", err
 	}

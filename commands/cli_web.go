@@ -45,8 +45,9 @@ func (o *options) showOnWeb(p *webPage, cmd *cobra.Command, args []string) error
 	if err != nil {
 		return err
 	}
-	query, err := o.webQuery(p, cmd)
-	if err != nil {
+	path, defaults, _ := strings.Cut(path, "?")
+	query, _ := url.ParseQuery(defaults)
+	if err := o.addWebFilters(query, p, cmd); err != nil {
 		return err
 	}
 	link := strings.TrimSuffix(base+"/console"+path+"?"+query.Encode(), "?")
@@ -89,6 +90,9 @@ func (o *options) browserAddress(ctx context.Context) (string, error) {
 
 func (o *options) webPath(p *webPage, cmd *cobra.Command, args []string) (string, error) {
 	path := p.path
+	if path == "audit" && !o.namesProject() {
+		path = "/audit"
+	}
 	if !strings.HasPrefix(path, "/") {
 		s, err := o.newScope(cmd.Context())
 		if err != nil {
@@ -106,9 +110,8 @@ func (o *options) webPath(p *webPage, cmd *cobra.Command, args []string) (string
 	return path + "/" + rest, err
 }
 
-// webQuery carries the filters over, and says which flags of a list the page has no place for.
-func (o *options) webQuery(p *webPage, cmd *cobra.Command) (query url.Values, err error) {
-	query = url.Values{}
+// addWebFilters carries the filters over, and says which flags of a list the page has no place for.
+func (o *options) addWebFilters(query url.Values, p *webPage, cmd *cobra.Command) (err error) {
 	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 		value := flag.Value.String()
 		if err != nil || !flag.Changed || flag.Name == "web" || value == "" || flag.Value.Type() == "bool" && value == flag.DefValue {
@@ -126,7 +129,7 @@ func (o *options) webQuery(p *webPage, cmd *cobra.Command) (query url.Values, er
 		}
 		query.Set(p.filters[i].name, value)
 	})
-	return query, err
+	return err
 }
 
 // browserProgram is the command that opens a URL; none in a pipe or without a desktop.

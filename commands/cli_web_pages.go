@@ -11,7 +11,7 @@ import (
 // webPage is the page of the console that shows what some commands show.
 type webPage struct {
 	commands string    // separated by ", "
-	path     string    // below the console; without a leading slash, below the project
+	path     string    // below the console; without a leading slash, below the project. Flags replace what its query has
 	find     webFinder // turns the first argument into the rest of the path
 	filters  []webFilter
 }
@@ -30,7 +30,7 @@ func webPages() []webPage {
 	state, status, since := same("state"), webFilter{"state", "status", nil}, webTime("since")
 	return []webPage{
 		{"status", "/", nil, nil},
-		{"failures list", "failures", nil, []webFilter{state, since, same("engine"), {"name", "task_name", nil}}},
+		{"failures list", "failures?state=any", nil, []webFilter{state, since, same("engine"), {"name", "task_name", nil}}},
 		{"failures show", "failures", idInProject("failure"), nil},
 		{"tasks list", "tasks", nil, []webFilter{state, since, webTime("until"), same("name"), same("search"), same("queue"),
 			same("worker"), same("priority"), {"failure", "failure", idInProject("failure")}}},
@@ -44,7 +44,8 @@ func webPages() []webPage {
 		{"schedules show, schedules explain", "schedules", idInProject("schedule"), nil},
 		{"fires list", "fires", nil, []webFilter{status, since, {"schedule", "schedule_id", idInProject("schedule")}}},
 		{"fires show, fires explain", "fires", idInProject("fire"), nil},
-		{"trends", "trends", nil, []webFilter{since, webTime("until"), same("step"), same("by"), same("name"), same("sort"), same("limit")}},
+		{"trends", "trends", nil, []webFilter{since, webTime("until"), same("step"), same("by"), same("name"), same("sort"), same("limit"),
+			{"points", "as", func(*options, *cobra.Command, string) (string, error) { return "table", nil }}}},
 		{"workers", "workers", nil, []webFilter{state, same("engine")}},
 		{"queues", "queues", nil, []webFilter{same("engine")}},
 		{"agents list", "agents", nil, []webFilter{state, {"revoked", "include_revoked", nil}}},
@@ -63,7 +64,7 @@ func webPages() []webPage {
 
 		{"jobs list", "/jobs", nil, []webFilter{state, same("open"), same("operation"), {"daemon", "daemon", idInArchive(kindDaemon)}}},
 		{"jobs show, jobs explain, jobs watch", "/jobs", webJob, nil},
-		{"daemons list, daemons show", "/daemons", idInArchive(kindDaemon), nil},
+		{"daemons list, daemons show, inventory resources, inventory storage", "/daemons", idInArchive(kindDaemon), nil},
 		{"routes list", "/routes", nil, []webFilter{{"removed", "include_removed", nil}}},
 		{"routes show", "/routes", idInArchive(kindRoute), nil},
 

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/browser"
 	"signalbox/appliance/appliancetest/sample"
 	"signalbox/appliance/config"
 	"signalbox/appliance/notify"
@@ -91,6 +92,8 @@ func TestEveryLinkLeadsToAPage(t *testing.T) {
 			cmd, _, _ := root.Find(args)
 			if name == "rooms explain" {
 				args = append(args, "releases:4")
+			} else if args[0] == "inventory" {
+				args = append(args, "nas")
 			} else if cmd.ValidateArgs(nil) != nil {
 				args = append(args, l.ids(args[0])[0])
 			}
@@ -104,9 +107,28 @@ func TestEveryLinkLeadsToAPage(t *testing.T) {
 	l.open(l.cli(Stdio{}, "tasks", "show", "celery:a/b c?#%", "--web"))
 	l.open(l.cli(Stdio{}, "commands", "explain", l.ids("jobs")[0], "--web"))
 	l.checkNotifications()
+	checkOfferedCommands(t, browser.Enter(t, shop, s.URL()+"/signalbox/console", nil, "admin").Tour())
 }
 
-// checkFilters wants each filter in the URL, and a sign that the page knows it: an input, a link or its flag.
+// checkOfferedCommands wants a command on every live page, and each command to be one that exists.
+func checkOfferedCommands(t *testing.T, pages []*browser.Page) {
+	checked := map[string]bool{}
+	for _, p := range pages {
+		if len(p.Commands()) == 0 && p.IsLive() {
+			t.Errorf("%s offers no command", p.Path)
+		}
+		for _, line := range p.Commands() {
+			if !checked[line] {
+				checked[line] = true
+				if err := parseLine(line); err != nil {
+					t.Errorf("%s offers %q: %v", p.Path, line, err)
+				}
+			}
+		}
+	}
+}
+
+// checkFilters wants each filter in the URL, and again in the command that the page offers.
 func (l *linked) checkFilters(p *webPage, cmd *cobra.Command, args []string) {
 	values := map[string]string{"since": "2h", "until": "1h", "priority": "low", "agent": "build-bot", "agent_id": "web-1", "room": "releases",
 		"schedule_id": "sync-stock", "channel_id": "pager", "daemon": "nas", "operation": "evict", "outcome": "deny", "action": "retry_task",
@@ -114,17 +136,14 @@ func (l *linked) checkFilters(p *webPage, cmd *cobra.Command, args []string) {
 	if p.path == "trends" {
 		args = append(args, "--by=task") // which --name needs
 	}
-	unfiltered := l.open(l.cli(Stdio{}, append(args, "--web")...))
 	for _, f := range p.filters {
 		value := cmp.Or(values[f.name], "true")
 		if choice, ok := cmd.Flag(f.flag).Value.(*oneOf); ok {
 			value = choice.words[0]
 		}
 		link := l.cli(Stdio{}, append(args, "--"+f.flag+"="+value, "--web")...)
-		page := l.open(link)
-		sign := cmp.Or(map[string]string{"revoked": "retired-1", "limit": "limit=5"}[f.flag], `name="`+f.name+`"`)
-		known := strings.Contains(page, sign) || strings.Contains(page, "--"+f.flag) || strings.Contains(unfiltered, f.name+"=")
-		if !strings.Contains(link, f.name+"=") || !known {
+		_, offered, _ := strings.Cut(l.open(link), `id="cli"`)
+		if !strings.Contains(link, f.name+"=") || !strings.Contains(offered, "--"+f.flag) {
 			l.Errorf("%s does not filter by --%s", link, f.flag)
 		}
 	}
@@ -169,6 +188,16 @@ func TestWebWithoutAPublicURL(t *testing.T) {
 		opened, _ := os.ReadFile(script + ".opened")
 		return string(opened) == want
 	})
+	for command, page := range map[string]string{ // each shows the rows that the command does
+		"audit list":                   "/audit",
+		"audit list --project default": "/p/default/audit",
+		"failures list":                "/p/default/failures?state=any",
+		"trends --points":              "/p/default/trends?as=table",
+	} {
+		if got := l.cli(Stdio{}, strings.Fields(command+" --web")...); got != l.s.URL()+"/console"+page {
+			t.Errorf("%s: %s", command, got)
+		}
+	}
 	if got := l.cli(Stdio{}, "status", "--web", "--json"); got != `{"schema_version":1,"url":"`+l.s.URL()+`/console/"}` {
 		t.Errorf("--json: %s", got)
 	}

@@ -63,7 +63,6 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 // Examples must parse: a flag that was renamed has to be renamed there too.
 func TestExamplesParse(t *testing.T) {
 	t.Parallel()
-	words := regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
 	walk(newRootCommand(newOptions(Stdio{}, Assets{})), func(cmd *cobra.Command) {
 		text := strings.ReplaceAll(cmd.Example, "\\\n", " ")
 		for _, line := range strings.Split(text, "\n") {
@@ -75,23 +74,29 @@ func TestExamplesParse(t *testing.T) {
 			if !ok || strings.HasPrefix(rest, "serve") || strings.HasPrefix(rest, "bench") {
 				continue
 			}
-			var args []string
-			for _, w := range words.FindAllString(rest, -1) {
-				args = append(args, strings.Trim(w, `'"`))
-			}
-			root := newRootCommand(newOptions(Stdio{}, Assets{}))
-			target, left, err := root.Find(args)
-			if err == nil {
-				err = target.ParseFlags(left)
-			}
-			if err == nil {
-				err = target.ValidateArgs(target.Flags().Args())
-			}
-			if err != nil && !strings.Contains(line, "…") {
+			if err := parseLine(rest); err != nil && !strings.Contains(line, "…") {
 				t.Errorf("%s: example %q: %v", cmd.CommandPath(), line, err)
 			}
 		}
 	})
+}
+
+// parseLine reads what follows "signalbox" in a command line, and runs nothing.
+func parseLine(rest string) error {
+	words := regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
+	var args []string
+	for _, w := range words.FindAllString(rest, -1) {
+		args = append(args, strings.Trim(w, `'"`))
+	}
+	root := newRootCommand(newOptions(Stdio{}, Assets{}))
+	target, left, err := root.Find(args)
+	if err == nil {
+		err = target.ParseFlags(left)
+	}
+	if err == nil {
+		err = target.ValidateArgs(target.Flags().Args())
+	}
+	return err
 }
 
 func TestEveryFaultHasAnExitCode(t *testing.T) {

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"cmp"
-	"fmt"
 	"net/url"
 	"slices"
 	"time"
@@ -97,7 +96,7 @@ func (o *options) showTrend(t *shape.Trend) error {
 	row := func(name string, s *shape.TrendSeries) []string {
 		rate := "-"
 		if s.FailureRate != nil {
-			rate = fmt.Sprintf("%.3g%%", 100**s.FailureRate)
+			rate = shape.Percent(*s.FailureRate)
 		}
 		return []string{cmp.Or(s.Name, name), itoa(s.Finished), itoa(s.Failed), rate, itoa(s.Retried), runtimeText(s.P50MS),
 			runtimeText(s.P95MS), number(s.MaxDepth), textSparkline(s.Points.Finished)}

@@ -1,10 +1,13 @@
 package commands
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/transport/api/shape"
 )
 
 func TestTrendFlagsBecomeAQuery(t *testing.T) {
@@ -25,6 +28,17 @@ func TestTextSparkline(t *testing.T) {
 	for want, counts := range map[string][]int64{"": nil, "▁▁": {0, 0}, "▁▂▅█": {0, 1, 500, 1000}, strings.Repeat("█", 24): slices.Repeat([]int64{3}, 144)} {
 		if got := textSparkline(counts); got != want {
 			t.Errorf("%v: got %s, want %s", counts, got, want)
+		}
+	}
+}
+
+func TestFailureRatesAreNeverRoundedToNoneOrAll(t *testing.T) {
+	t.Parallel()
+	for want, rate := range map[string]float64{"<0.1%": 5e-7, "12.5%": .125, ">99.9%": .9996, "100%": 1} {
+		var out bytes.Buffer
+		err := newOptions(Stdio{Out: &out}, Assets{}).showTrend(&shape.Trend{Total: shape.TrendSeries{FailureRate: &rate}})
+		if err != nil || !slices.Contains(strings.Fields(out.String()), want) {
+			t.Errorf("want %s: %s, %v", want, &out, err)
 		}
 	}
 }

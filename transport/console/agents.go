@@ -45,7 +45,7 @@ func agentsPage(v *visit) (*page, error) {
 	for _, a := range agents {
 		state, asked := a.State, true
 		if a.RevokedAt != nil {
-			state, asked = "revoked", v.value("state")+v.value("include_revoked") != ""
+			state, asked = "revoked", v.value("state") != "" || v.value("include_revoked") == "true"
 		}
 		if states[state]++; asked && v.passes("state", state) && v.passes("engine", a.EngineAdapters...) && v.nameMatches(a.Name) {
 			rows = append(rows, agentRow{a, agentBadge(&a)})
@@ -53,7 +53,11 @@ func agentsPage(v *visit) (*page, error) {
 	}
 	d := fleetOf(v, len(agents), rows, field{Name: "state", Label: "State", Kind: "select", Options: append(
 		[]option{{Label: "Not revoked"}, {Value: "unknown", Label: "never connected"}}, options("online", "offline", "revoked")...)})
-	p := &page{View: "agents", Data: d, Title: "Agents", Lead: "This project has no agent.", Live: true, CLI: v.cli("agents", "list")}
+	p := &page{View: "agents", Data: d, Title: "Agents", Lead: "This project has no agent.", Live: true,
+		CLI: v.cliWith("agents list", "state", v.value("state"), "revoked?", v.value("include_revoked"))}
+	if v.value("state") == "revoked" {
+		p.CLI = v.cli("agents", "list", "--revoked")
+	}
 	if active := len(agents) - states["revoked"]; active > 0 {
 		p.Lead = fmt.Sprintf("%s of %s online.", number(states["online"]), count(active, "agent"))
 	}

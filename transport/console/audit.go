@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
-	"slices"
 
 	"github.com/google/uuid"
 
@@ -88,15 +87,12 @@ func (v *visit) auditFilters() filters {
 }
 
 func auditPage(v *visit) (*page, error) {
-	source, where, command := "/audit", "on this server", []any{"audit", "list"}
+	source, where := "/audit", "on this server"
 	if v.PathValue("slug") != "" {
-		source, where, command = v.api("audit"), "in "+v.project.Name, append(command, "--project", v.project.Slug)
+		source, where = v.api("audit"), "in "+v.project.Name
 	}
-	for flag := range slices.Chunk([]string{"--action", "action_prefix", "--outcome", "outcome", "--since", "since", "--user", "user_id"}, 2) {
-		if value := v.value(flag[1]); value != "" {
-			command = append(command, flag[0], value)
-		}
-	}
+	command := withFlags("audit list", "project", v.PathValue("slug"), "action", v.value("action_prefix"), "outcome", v.value("outcome"),
+		"since", v.value("since"), "user", v.value("user_id"))
 	f := v.auditFilters()
 	l, err := listOf[shape.AuditEntry](v, source, f.Query)
 	if err != nil {

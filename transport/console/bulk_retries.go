@@ -60,7 +60,7 @@ func bulkRetriesPage(v *visit) (*page, error) {
 			open++
 		}
 	}
-	p := &page{View: "bulk_retries", Title: "Bulk retries", Live: true, CLI: v.cli("bulk-retries", "list"), Data: struct {
+	p := &page{View: "bulk_retries", Title: "Bulk retries", Live: true, CLI: v.cliWith("bulk-retries list", "open?", v.value("open")), Data: struct {
 		Filters       filters
 		List          list[shape.BulkRetry]
 		Rows          []bulkRetryRow
@@ -118,7 +118,8 @@ func bulkRetryPage(v *visit) (*page, error) {
 		}
 	}
 	p := &page{View: "bulk_retry", Data: view, Title: "Retry of " + count(b.Total, "task"), State: view.State, Lead: view.lead(), Live: true,
-		Crumbs: []link{{Label: "Bulk retries", URL: v.projectURL("bulk-retries")}}, CLI: v.cli("bulk-retries", "show", short(id))}
+		Crumbs: []link{{Label: "Bulk retries", URL: v.projectURL("bulk-retries")}},
+		CLI:    v.cliWith("bulk-retries show "+short(id), "tasks?", "true", "state", v.value("status"))}
 	if view.MayRetry && !b.Terminal() {
 		steer := action{Label: "Pause", Icon: "pause", URL: view.URL + "/pause", Post: true}
 		if b.PausedAt != nil {
@@ -146,7 +147,11 @@ func (b bulkRetryRow) lead() string {
 func steerBulkRetry(verb, notice string) handler {
 	return func(v *visit) (*page, error) {
 		id := v.PathValue("id")
-		return done(v.back(v.projectURL("bulk-retries", id)), notice), v.call(http.MethodPost, v.api("bulk-retry-requests", id, verb), nil, nil)
+		p := done(v.back(v.projectURL("bulk-retries", id)), notice)
+		if verb == "pause" { // a resume hands tasks over at once
+			p.withUndo(v.projectURL("bulk-retries", id, "resume"))
+		}
+		return p, v.call(http.MethodPost, v.api("bulk-retry-requests", id, verb), nil, nil)
 	}
 }
 

@@ -83,12 +83,7 @@ func commandsPage(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	line := []any{"commands", "list"}
-	for i, flag := range []string{"--state", "--action", "--agent", "--since"} {
-		if value := f.Fields[i].Value; value != "" {
-			line = append(line, flag, value)
-		}
-	}
+	line := withFlags("commands list", "state", v.value("status"), "action", v.value("action"), "agent", v.value("agent_id"), "since", v.value("since"))
 	data := struct {
 		Filters filters
 		List    list[shape.Command]

@@ -27,12 +27,10 @@ func daemonRoutesPage(v *visit) (*page, error) {
 			ready++
 		}
 	}
-	p := &page{View: "routes", Data: pageOfAll(v, rows), Title: "Routes", Live: true, CLI: cli("routes", "list"), Tabs: v.activeOrAll("include_removed")}
+	p := &page{View: "routes", Data: pageOfAll(v, rows), Title: "Routes", Live: true, Tabs: v.activeOrAll("include_removed"),
+		CLI: cli(withFlags("routes list", "removed?", v.value("include_removed"))...)}
 	if len(rows) > 0 {
 		p.Lead = number(ready) + " of " + count(len(rows), "route") + " ready to carry files."
-	}
-	if v.value("include_removed") == "true" {
-		p.CLI += " --removed"
 	}
 	return p, nil
 }

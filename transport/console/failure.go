@@ -17,9 +17,8 @@ type failureView struct {
 	shape.FailureDetail
 	Slug      string
 	Problem   *exceptionView
-	CameBack  bool
-	Since     shape.Time
 	LastDay   int64
+	Upgraded  bool // within that day, from a version without trends
 	Spark     spark
 	Common    []failureTrait
 	Connected string // how the beginning relates to the agent's last start
@@ -65,17 +64,13 @@ func failurePage(v *visit) (*page, error) {
 func (view *failureView) describe(v *visit) error {
 	view.Problem = exceptionOf(view.SampleException, plain(view.SampleTraceback))
 	view.Problem.Frames, view.Problem.Folded = view.Frames, len(view.Frames) > 0
-	view.Since = view.FirstSeenAt
-	if view.CameBack = view.Reopened > 0 && view.State == string(failure.Open); view.CameBack {
-		view.Since = view.StateAt
-	}
 	view.Common = []failureTrait{{"Worker", "worker", view.InCommon.Workers}, {"Queue", "queue", view.InCommon.Queues}}
 	hours, err := v.failuresByHour(view.Failure)
 	if err != nil {
 		return err
 	}
-	view.Spark = failureSpark(hours[view.ID])
-	for _, n := range hours[view.ID] {
+	view.Spark, view.Upgraded = failureSpark(hours.Groups[view.ID]), hours.CountedSince != nil
+	for _, n := range hours.Groups[view.ID] {
 		view.LastDay += n
 	}
 	return view.noteDeployment(v)
@@ -93,7 +88,7 @@ func (view *failureView) noteDeployment(v *visit) error {
 		if a.Name != view.InCommon.Agents[0].Name || a.LastConnectAt == nil {
 			continue
 		}
-		if after := view.Since.Std().Sub(a.LastConnectAt.Std().Truncate(time.Second)); after >= 0 && after <= soon {
+		if after := view.Since().Std().Sub(a.LastConnectAt.Std().Truncate(time.Second)); after >= 0 && after <= soon {
 			view.Connected = spanText(max(1, after.Seconds())) + " after " + a.Name + " connected"
 			if a.AgentVersion != nil {
 				view.Connected += " as version " + *a.AgentVersion
@@ -116,7 +111,7 @@ func (view *failureView) lead() string {
 	switch {
 	case view.State != string(failure.Open) && view.StateBy != nil:
 		return text + ". " + sentence(view.State+" by "+*view.StateBy)
-	case view.CameBack:
+	case view.CameBack():
 		return text + ". It came back after being resolved."
 	}
 	return text + "."

@@ -55,11 +55,10 @@ func failuresPage(v *visit) (*page, error) {
 		fields = append(fields, oneOf("engine", "Engine"))
 	}
 	view := &failuresView{Filters: v.filters(fields...), Tasks: v.projectURL("tasks"), Try: v.cli("tasks", "list", "--state", "failure")}
-	q, line := maps.Clone(view.Filters.Query), []any{"failures", "list"}
+	q := maps.Clone(view.Filters.Query)
 	if q.Del("state"); v.value("state") != "any" {
 		view.State = cmp.Or(v.value("state"), string(failure.Open))
 		q.Set("state", view.State)
-		line = append(line, "--state", view.State)
 	}
 	var err error
 	if view.List, err = listOf[shape.Failure](v, v.api("failures"), q); err != nil {
@@ -72,13 +71,9 @@ func failuresPage(v *visit) (*page, error) {
 	for _, g := range view.List.Items {
 		message := firstLine(strings.TrimPrefix(task.Headline(g.SampleException), g.ExceptionClass+": "))
 		view.Rows = append(view.Rows, failureRow{g, v.projectURL("failures", g.ID), failureTitle(g), message,
-			failureSpark(hours[g.ID]), v.failureStateActions(g)})
+			failureSpark(hours.Groups[g.ID]), v.failureStateActions(g)})
 	}
-	for _, f := range view.Filters.Fields[1:] {
-		if f.Value != "" {
-			line = append(line, "--"+strings.TrimPrefix(f.Name, "task_"), f.Value)
-		}
-	}
+	line := withFlags("failures list", "state", view.State, "name", v.value("task_name"), "since", v.value("since"), "engine", v.value("engine"))
 	p := &page{View: "failures", Data: view, Title: "Failures", Live: true, CLI: v.cli(line...), Lead: "Failed tasks, grouped by cause."}
 	if n := len(view.Rows); n > 0 && view.List.Next == "" && view.List.First == "" {
 		p.Lead = count(n, strings.TrimSpace(view.State+" failure")) + ". Tasks that fail for the same reason are grouped."
@@ -87,17 +82,16 @@ func failuresPage(v *visit) (*page, error) {
 }
 
 // failuresByHour counts the last day's failures of each group.
-func (v *visit) failuresByHour(groups ...shape.Failure) (map[string][]int64, error) {
+func (v *visit) failuresByHour(groups ...shape.Failure) (hours shape.FailureTrends, err error) {
 	if len(groups) == 0 {
-		return nil, nil
+		return hours, nil
 	}
 	q := url.Values{"last": {"24h"}, "step": {"1h"}}
 	for _, g := range groups {
 		q.Add("id", g.ID)
 	}
-	var trends shape.FailureTrends
-	err := v.get(withQuery(v.api("trends", "failures"), q), &trends)
-	return trends.Groups, err
+	err = v.get(withQuery(v.api("trends", "failures"), q), &hours)
+	return hours, err
 }
 
 func failureSpark(hours []int64) spark { return sparkOf("Failures in the last 24 hours", hours, hours) }

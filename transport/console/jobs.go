@@ -97,12 +97,7 @@ func jobsPage(v *visit) (*page, error) {
 	if err := v.get(query("/jobs", "open", true, "limit", pageRows), &open); err != nil {
 		return nil, err
 	}
-	line := []any{"jobs", "list"}
-	for _, filter := range f.Fields {
-		if filter.Value != "" {
-			line = append(line, "--"+filter.Name+"="+filter.Value)
-		}
-	}
+	line := withFlags("jobs list", "open?", f.Query.Get("open"), "state", f.Query.Get("state"), "operation", v.value("operation"), "daemon", v.value("daemon"))
 	return &page{View: "jobs", Title: "Jobs", Lead: jobsLead(open), Live: true, CLI: cli(line...),
 		Tabs: []link{{Label: "All", URL: v.here(), Current: !onlyOpen}, {Label: "In progress", URL: query(v.here(), "open", true), Current: onlyOpen}},
 		Data: struct {

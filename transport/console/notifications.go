@@ -147,7 +147,7 @@ func deliveriesPage(v *visit) (*page, error) {
 		Filters filters
 		List    list[deliveryRow]
 	}{s, f, l}
-	command := v.listCommand("notifications", "state", v.value("state"), "channel", v.value("channel_id"))
+	command := v.cliWith("notifications list", "state", v.value("state"), "channel", v.value("channel_id"))
 	return v.notificationsTab(s, "deliveries", data, command, nil), nil
 }
 

@@ -75,14 +75,17 @@ func (g *goingOn) tasks(v *visit) error {
 	if err := v.getIfAllowed(query(v.api("trends"), "last", "1h", "step", "1m"), &t); err != nil || t == nil {
 		return err
 	}
-	points := t.Total.Points
+	points, period := t.Total.Points, "in the last hour"
+	if t.CountedSince != nil {
+		period = "since the upgrade"
+	}
 	failed := nowCard{ID: "failed", Label: "Tasks failed", URL: query(v.projectURL("tasks"), "state", "failure", "since", "1h"),
-		Value: number(t.Total.Failed), Meaning: "in the last hour", Spark: new(sparkOf("Failed tasks by minute", points.Failed, points.Failed))}
+		Value: number(t.Total.Failed), Meaning: period, Spark: new(sparkOf("Failed tasks by minute", points.Failed, points.Failed))}
 	if t.Total.Failed > 0 {
 		failed.Tone = "bad"
 	}
 	g.Cards = append(g.Cards, nowCard{ID: "tasks", Label: "Tasks finished", URL: query(v.projectURL("tasks"), "since", "1h"),
-		Value: number(t.Total.Finished), Meaning: "in the last hour", Spark: new(sparkOf("Finished tasks by minute", points.Finished, points.Failed))},
+		Value: number(t.Total.Finished), Meaning: period, Spark: new(sparkOf("Finished tasks by minute", points.Finished, points.Failed))},
 		failed)
 	return nil
 }

@@ -65,7 +65,7 @@ func queuesPage(v *visit) (*page, error) {
 	if unserved > 0 {
 		lead += " " + count(unserved, "queue has", "queues have") + " no worker."
 	}
-	return &page{View: "queues", Title: "Queues", Lead: lead, Live: true, CLI: v.cli("queues"),
+	return &page{View: "queues", Title: "Queues", Lead: lead, Live: true, CLI: v.cliWith("queues", "engine", v.value("engine")),
 		Data: queuesData{fleetOf(v, len(queues), rows), v.may(http.MethodPost, v.api("commands", "purge-queue")), int(measured) < len(queues)}}, nil
 }
 

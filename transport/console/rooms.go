@@ -57,12 +57,10 @@ func roomsPage(v *visit) (*page, error) {
 		}
 		rows.Items = append(rows.Items, row)
 	}
-	p := &page{View: "rooms", Data: rows, Title: "Rooms", Live: true, CLI: cli("rooms", "list"), Tabs: v.activeOrAll("include_archived")}
+	p := &page{View: "rooms", Data: rows, Title: "Rooms", Live: true, Tabs: v.activeOrAll("include_archived"),
+		CLI: cli(withFlags("rooms list", "archived?", v.value("include_archived"))...)}
 	if len(rooms) > 0 {
 		p.Lead = count(len(rooms), "room") + " where people and agents talk."
-	}
-	if v.value("include_archived") == "true" {
-		p.CLI += " --archived"
 	}
 	return p, nil
 }

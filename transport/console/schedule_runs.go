@@ -48,5 +48,5 @@ func runsPage(v *visit) (*page, error) {
 	}{v.project.Slug, f, l}
 	return &page{View: "schedule-runs", Data: data, Title: "Schedules", Lead: "Every run, and whether its task reached the queue.",
 		Tabs: v.scheduleTabs(), Live: true,
-		CLI: v.listCommand("fires", "schedule", v.value("schedule_id"), "state", v.value("status"), "since", v.value("since"))}, nil
+		CLI: v.cliWith("fires list", "schedule", v.value("schedule_id"), "state", v.value("status"), "since", v.value("since"))}, nil
 }

@@ -128,7 +128,7 @@ func schedulesPage(v *visit) (*page, error) {
 		l.Items[i].Runs, l.Items[i].zone = runsOf[s.ID], v.scheduleZone(s.Timezone)
 	}
 	p := &page{View: "schedules", Title: "Schedules", Lead: schedulesLead(l), Tabs: v.scheduleTabs(), Live: true,
-		CLI: v.listCommand("schedules", "state", map[string]string{"true": "enabled", "false": "disabled"}[v.value("enabled")],
+		CLI: v.cliWith("schedules list", "state", map[string]string{"true": "enabled", "false": "disabled"}[v.value("enabled")],
 			"engine", v.value("engine"), "scheduler", v.value("scheduler"), "source", v.value("source"))}
 	if v.may(http.MethodPost, v.api("schedules")) {
 		p.Actions = []action{{Label: "New schedule", URL: v.projectURL("schedules", "new"), Icon: "plus", Link: true, Tone: "primary"}}
@@ -140,17 +140,6 @@ func schedulesPage(v *visit) (*page, error) {
 		Create        []action
 	}{v.project.Slug, v.scheduleExample(), f, l, p.Actions}
 	return p, nil
-}
-
-// listCommand is `GROUP list` with those of the flags and values that have a value.
-func (v *visit) listCommand(group string, flags ...string) string {
-	line := []any{group, "list"}
-	for pair := range slices.Chunk(flags, 2) {
-		if pair[1] != "" {
-			line = append(line, "--"+pair[0], pair[1])
-		}
-	}
-	return v.cli(line...)
 }
 
 func (v *visit) scheduleExample() string {

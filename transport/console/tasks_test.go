@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/transport/api/shape"
 )
 
 func TestTaskAndFailurePages(t *testing.T) {
@@ -24,6 +27,9 @@ func TestTaskAndFailurePages(t *testing.T) {
 		"args": make([]int, 40)})
 	r.get(tasksAt).shows("4 tasks, of which 3 failed.", "Refused: no mail.send", hostile, "Retry selected")
 	r.get(tasksAt+"?search=AIL.&state=failure&since=2h&worker=web@vm").shows("2 matching tasks.", "--since 2h").lacks("mail.log", hostile)
+	for range 12 { // more than the limit on bulk actions, which a count does not use up
+		r.get("/p/default/bulk-retries/new?since=soon").is(http.StatusUnprocessableEntity, "since")
+	}
 	r.get(tasksAt + "?name=mail").shows("No tasks match")
 	for _, form := range []string{"/celery/first", "/celery:first", "/celery/fir"} {
 		p := r.get(tasksAt+form).shows("on web@vm", "Refused: no mail.send", "task.started", "this task failure mail.log").lacks("Cancel task")
@@ -140,8 +146,56 @@ func TestBulkRetryTakesWhatWasConfirmed(t *testing.T) {
 	viewer := signedIn(t, r.s, "viewer")
 	viewer.get(rest).shows("Waiting 2").lacks("Pause")
 	viewer.post(rest + "/pause").is(http.StatusForbidden)
-	r.post(rest+"/pause").shows("paused", "Resume")
+	r.post(rest+"/pause").shows("paused", "Resume", "Undo")
 	r.get("/p/default/bulk-retries").shows("paused", "Selected tasks")
 	r.post(rest + "/resume").shows("Pause").lacks("paused")
 	r.confirm(r.get(rest + "/cancel").shows("2 waiting tasks")).shows("Cancelled 2").lacks("Pause")
+}
+
+func TestTasksStayWhenMoreThanAPageArrives(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	v, web := signedIn(t, s, "viewer"), s.Mint("web")
+	uploadEvents(t, web, "task.started", "first", "second")
+	_, pin, _ := strings.Cut(v.get(tasksAt).html, ` data-pin="`)
+	pin, _, _ = strings.Cut(pin, `"`)
+	flood := make([]string, 120)
+	for i := range flood {
+		flood[i] = uuid.NewString()
+	}
+	uploadEvents(t, web, "task.started", flood...)
+	v.get(tasksAt+"?pin="+pin).shows("2 tasks.", "job.first", "job.second", "+ newer")
+}
+
+func TestUndoIsNoComeback(t *testing.T) {
+	t.Parallel()
+	r := newTaskRig(t)
+	r.fail("celery:first", "mail.send", "to")
+	group := r.failureOf("mail.send")
+	r.post(group + "/resolve").shows()
+	r.s.Eventually("a failure opens the group again", func() bool {
+		r.raise("celery:"+uuid.NewString(), "mail.send")
+		return r.s.Count(`SELECT reopened FROM failure_groups`) == 1
+	})
+	r.get(group).shows("Came back")
+	r.post(group + "/ignore").shows()
+	r.post(group+"/reopen").shows("First seen").lacks("Came back", "came back")
+	var g shape.Failure
+	var now shape.Attention
+	r.s.Do("GET", "/projects"+strings.TrimPrefix(group, "/p"), nil, http.StatusOK, &g)
+	if r.s.Do("GET", "/attention", nil, http.StatusOK, &now); !now.Items[0].Since.Std().Equal(g.FirstSeenAt.Std()) {
+		t.Errorf("fails since %v, first seen %v", now.Items[0].Since.Std(), g.FirstSeenAt.Std())
+	}
+}
+
+func TestCountsSayWhenTheyBeganWithAnUpgrade(t *testing.T) {
+	t.Parallel()
+	r := newTaskRig(t)
+	r.fail("celery:first", "mail.send", "to")
+	r.get("/").shows("in the last hour")
+	r.s.Stop()
+	r.s.Write(`INSERT INTO trend_starts SELECT project_no, max(occurred_at) FROM events`)
+	r.s.Restart()
+	r.get("/").shows("since the upgrade").lacks("in the last hour")
+	r.get(r.failureOf("mail.send")).shows("Since the upgrade").lacks("Last 24 hours")
 }

@@ -224,20 +224,7 @@ func (v *visit) trendCards(t *shape.Trend, by string) []trendCard {
 	}
 }
 
-// percentText never rounds some to none, or most to all.
-func percentText(share *float64) string {
-	return formatNumber(share, func(n float64) string {
-		switch {
-		case n > 0 && n < .001:
-			return "<0.1%"
-		case n > .999 && n < 1:
-			return ">99.9%"
-		case n == 0 || n == 1:
-			return fmt.Sprintf("%.0f%%", 100*n)
-		}
-		return fmt.Sprintf("%.1f%%", 100*n)
-	})
-}
+func percentText(share *float64) string { return formatNumber(share, shape.Percent) }
 
 func trendLead(s *shape.TrendSeries, period string) string {
 	switch {
@@ -250,17 +237,8 @@ func trendLead(s *shape.TrendSeries, period string) string {
 }
 
 func (v *visit) trendCommand(by, name string) string {
-	words := []any{"trends"}
-	for _, flag := range [][2]string{{"since", cmp.Or(v.value("since"), v.value("last"))}, {"until", v.value("until")},
-		{"step", v.value("step")}, {"by", by}, {"name", name}, {"sort", v.value("sort")}} {
-		if flag[1] != "" {
-			words = append(words, "--"+flag[0], flag[1])
-		}
-	}
-	if v.value("as") == "table" {
-		words = append(words, "--points")
-	}
-	return v.cli(words...)
+	return v.cliWith("trends", "since", cmp.Or(v.value("since"), v.value("last")), "until", v.value("until"), "step", v.value("step"),
+		"by", by, "name", name, "sort", v.value("sort"), "limit", v.value("limit"), "points?", strconv.FormatBool(v.value("as") == "table"))
 }
 
 // trendSteps lists the steps that were counted, newest first.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -87,4 +88,25 @@ func (v *visit) cli(words ...any) string {
 		words = append(words, "--project", v.project.Slug)
 	}
 	return cli(words...)
+}
+
+// withFlags is the words of a command with those of the flags that have a value. A switch, written "open?", stands alone if it is true.
+func withFlags(command string, flagsAndValues ...string) (words []any) {
+	for word := range strings.FieldsSeq(command) {
+		words = append(words, word)
+	}
+	for pair := range slices.Chunk(flagsAndValues, 2) {
+		switch flag, isSwitch := strings.CutSuffix("--"+pair[0], "?"); {
+		case isSwitch && pair[1] == "true":
+			words = append(words, flag)
+		case !isSwitch && pair[1] != "":
+			words = append(words, flag, pair[1])
+		}
+	}
+	return words
+}
+
+// cliWith is withFlags as a command line in the visit's project.
+func (v *visit) cliWith(command string, flagsAndValues ...string) string {
+	return v.cli(withFlags(command, flagsAndValues...)...)
 }

@@ -102,7 +102,8 @@ func workersPage(v *visit) (*page, error) {
 	}
 	state := oneOf("state", "State", "online", "offline", "draining")
 	state.Options = append(state.Options, option{Value: "unknown", Label: "silent"})
-	p := &page{View: "workers", Title: "Workers", Live: true, CLI: v.cli("workers"), Lead: "No worker has reported yet.",
+	p := &page{View: "workers", Title: "Workers", Live: true, Lead: "No worker has reported yet.",
+		CLI:  v.cliWith("workers", "state", v.value("state"), "engine", v.value("engine")),
 		Data: fleetOf(v, len(workers), append(present, gone...), state, field{Name: "queue", Label: "Queue"})}
 	if len(workers) > 0 {
 		p.Lead = fmt.Sprintf("%s of %s online, running %s at the last report.", number(online), count(len(workers), "worker"), count(running, "task"))

@@ -119,9 +119,11 @@ func resizePoolForm(v *visit, w *shape.Worker) control {
 			if err != nil || n < 1 || n > 100 {
 				return fault.Field("delta", "must be a whole number from 1 to 100")
 			}
-			if body["delta"] = n; v.value("change") == "shrink" {
-				body["delta"] = -n
+			sign, known := map[string]int{"grow": 1, "shrink": -1}[v.value("change")]
+			if !known {
+				return fault.Field("change", "choose whether to add or remove processes")
 			}
+			body["delta"] = sign * n
 			return nil
 		}}
 }

@@ -121,6 +121,7 @@ func TestWorkerPages(t *testing.T) {
 		operator.get(one + "/" + c.page).shows("web@vm").lacks("Send through")
 		d.issued(operator.post(one+"/"+c.page, fields...), c.action, c.want, `"worker_name":"web@vm"`)
 	}
+	operator.post(one+"/pool", "agent_id", agent, "change", "less", "delta", "1").is(http.StatusUnprocessableEntity, "add or remove")
 	operator.post(one+"/pool", "agent_id", agent, "delta", "-1").is(http.StatusUnprocessableEntity, "from 1 to 100")
 	operator.post(one+"/rate-limit", "agent_id", agent, "task_name", "t", "rate", "fast").is(http.StatusUnprocessableEntity, "Rate Must")
 	d.issued(operator.post(one+"/restart", "agent_id", s.Mint("away").ID.String()), "restart_worker", `"status":"pending"`)

@@ -85,6 +85,9 @@ func (p *Page) checkElements(fault complaint) {
 	}
 }
 
+// IsLive reports whether a stream keeps the page up to date.
+func (p *Page) IsLive() bool { return strings.Contains(p.source, ` data-has="`) }
+
 // Commands are the command lines of signalbox that the page offers to copy.
 func (p *Page) Commands() (lines []string) {
 	for _, n := range find(p.root, class("copy")) {

@@ -1,5 +1,7 @@
 package shape
 
+import "fmt"
+
 // TrendWindow is the time that a trend covers. Point i begins at From plus i steps; the last may still be filling.
 type TrendWindow struct {
 	From        Time  `json:"from"`
@@ -29,6 +31,19 @@ type TrendSeries struct {
 	P95MS       *int64      `json:"p95_ms"`
 	MaxDepth    *int64      `json:"max_depth"`
 	Points      TrendPoints `json:"points"`
+}
+
+// Percent words a failure rate. It never rounds some to none, or most to all.
+func Percent(share float64) string {
+	switch {
+	case share > 0 && share < .001:
+		return "<0.1%"
+	case share > .999 && share < 1:
+		return ">99.9%"
+	case share == 0 || share == 1:
+		return fmt.Sprintf("%.0f%%", 100*share)
+	}
+	return fmt.Sprintf("%.1f%%", 100*share)
 }
 
 // TrendPoints has one value for each step; null where nothing was reported.
