@@ -45,6 +45,9 @@ a password, and somebody who has an account enters its password.`,
 			if everywhere && cmd.Flags().Changed("project") {
 				return usagef("--all-projects excludes --project")
 			}
+			if role == "none" && (everywhere || cmd.Flags().Changed("project")) {
+				return usagef("--role none gives access to no project, so it excludes --project and --all-projects")
+			}
 			c, err := opts.newClient()
 			if err != nil {
 				return err

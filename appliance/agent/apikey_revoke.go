@@ -37,6 +37,9 @@ func (d *Directory) revokeKey(ctx context.Context, who Principal, id uuid.UUID, 
 		if err := r.walk(r.spareCaller); err != nil {
 			return err
 		}
+		if err := r.spareOthers(k.ID); err != nil {
+			return err
+		}
 		if handOver {
 			if err := r.handOver(); err != nil {
 				return err
@@ -75,6 +78,28 @@ func (r revocation) spareCaller(id uuid.UUID) error {
 		return nil
 	}
 	return r.give(id, r.key.CreatedBy)
+}
+
+// spareOthers lifts out the keys that the caller may not revoke: they were handed over to a person who has lost rights since.
+func (r revocation) spareOthers(maker uuid.UUID) error {
+	made, err := apiKeysMadeBy(r.tx, maker)
+	if err != nil {
+		return err
+	}
+	for _, id := range made {
+		k, err := apiKeyByID(r.tx, id)
+		switch {
+		case err != nil:
+		case r.who.manages(k, true):
+			err = r.spareOthers(id)
+		default:
+			err = r.give(id, r.key.CreatedBy)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r revocation) handOver() error {
