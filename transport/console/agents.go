@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
+	"signalbox/appliance/fault"
 	"signalbox/transport/api/shape"
 )
 
@@ -82,6 +84,9 @@ type agentLoss struct {
 
 func agentPage(v *visit) (*page, error) {
 	id, redirect, err := v.wholeIDInProject("agent")
+	if fault.Is(err, fault.NotFound) {
+		return v.revokedAgent(err)
+	}
 	if id == "" {
 		return redirect, err
 	}
@@ -98,6 +103,7 @@ func agentPage(v *visit) (*page, error) {
 	p := &page{View: "agent", Data: d, Title: d.Name, State: agentBadge(&d.Agent), Lead: d.lead(), Live: true,
 		CLI: v.cli("agents", "show", short(id)), Crumbs: []link{{Label: "Agents", URL: v.projectURL("agents")}}}
 	if d.RevokedAt != nil {
+		p.CLI = v.cli("agents", "show", id) // only its whole id still finds it
 		return p, nil
 	}
 	p.Actions = []action{{Label: "How to connect", URL: v.projectURL("agents", id, "setup"), Link: true}}
@@ -108,6 +114,20 @@ func agentPage(v *visit) (*page, error) {
 		p.Actions = append(p.Actions, action{Label: "Revoke…", URL: v.projectURL("agents", id, "revoke"), Tone: "danger"})
 	}
 	return p, nil
+}
+
+// revokedAgent leads to the agent that last had the path's name, which the failures that it reported still link to.
+func (v *visit) revokedAgent(notFound error) (*page, error) {
+	var agents []shape.Agent
+	if err := v.get(query(v.api("agents"), "include_revoked", true), &agents); err != nil {
+		return nil, err
+	}
+	agents = slices.DeleteFunc(agents, func(a shape.Agent) bool { return a.RevokedAt == nil || a.Name != v.PathValue("id") })
+	if len(agents) == 0 {
+		return nil, notFound
+	}
+	last := slices.MaxFunc(agents, func(a, b shape.Agent) int { return a.RevokedAt.Std().Compare(b.RevokedAt.Std()) })
+	return goTo(v.projectURL("agents", last.ID)), nil
 }
 
 func (d *agentData) lead() string {

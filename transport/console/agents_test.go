@@ -3,6 +3,7 @@ package console_test
 import (
 	"net/http"
 	"regexp"
+	"strings"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
@@ -51,4 +52,14 @@ func TestAgentFromMintingToRevoking(t *testing.T) {
 	admin.post(one+"/revoke", "confirm", "web").shows("Revoked web.", "0 of 1 agent online").lacks("web revoked")
 	admin.get(all + "?state=revoked").shows("web revoked").lacks(hostile)
 	admin.get(one + "/setup").shows("its token no longer works").lacks("Revoke…")
+}
+
+func TestARevokedAgentIsFoundByItsName(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	s.Revoke(s.Mint("old"))
+	v := signedIn(t, s, "viewer")
+	p := v.get("/p/default/agents/old")
+	p.shows("It was revoked", "signalbox agents show "+strings.TrimPrefix(p.path, "/p/default/agents/"))
+	v.get("/p/default/agents/never").is(http.StatusNotFound)
 }

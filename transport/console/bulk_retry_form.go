@@ -25,7 +25,7 @@ func retryMatchingForm(v *visit) (*form, error) {
 	if v.Form.Has("selected") && !v.Form.Has("task") {
 		return &form{Title: "No tasks selected", Text: []string{"Tick the tasks that you want to retry."}, Cancel: back}, nil
 	}
-	about := describeTaskFilter(chosen.Get)
+	about := describeTaskFilter(v.value)
 	if v.Form.Has("task") {
 		about = "Selected tasks"
 	}
@@ -183,7 +183,7 @@ func describeTaskFilter(value func(name string) string) string {
 	if group := value("failure"); group != "" {
 		text = "Tasks of failure " + short(group)
 	}
-	for _, part := range [][2]string{{"name", "named"}, {"search", "matching"}, {"queue", "in queue"}, {"worker", "on"},
+	for _, part := range [][2]string{{"engine", "of"}, {"name", "named"}, {"search", "matching"}, {"queue", "in queue"}, {"worker", "on"},
 		{"priority", "with priority"}, {"since", "since"}, {"until", "before"}} {
 		if s := value(part[0]); s != "" {
 			text += " " + part[1] + " " + clip(80, s)

@@ -47,6 +47,15 @@ func channelSettings(kind string) []field {
 	return nil
 }
 
+// channelExample is a command that adds a channel of the kind.
+func (v *visit) channelExample(kind string) string {
+	return v.cliWith("notifications channels create ops --kind " + kind + " " + map[string]string{
+		"service": "--url-file ntfy.url",
+		"email":   "--host mail.example.com --from signalbox@example.com --to ops@example.com",
+		"webhook": "--url https://hooks.example.com/signalbox",
+	}[kind])
+}
+
 // typedSettings reads the settings that were filled in.
 func (v *visit) typedSettings(f *form) (settings map[string]any, err error) {
 	settings = map[string]any{}
@@ -128,8 +137,7 @@ func (v *visit) chooseChannelKind(text, next string) *form {
 }
 
 func newChannelForm(v *visit) (*form, error) {
-	s, err := v.notifySetupToChange()
-	if err != nil {
+	if err := v.need(http.MethodPost, v.api("notifications", "channels")); err != nil {
 		return nil, err
 	}
 	kind := v.value("kind")
@@ -139,7 +147,7 @@ func newChannelForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: "Add a channel: " + labelOf(channelKinds, kind), Text: []string{"Settings are stored encrypted and are not shown again."},
 		Fields: append([]field{{Name: "name", Label: "Name", Placeholder: "ops", Required: true}}, settings...),
-		Verb:   "Add channel", Cancel: v.projectURL("notifications", "channels"), CLI: s.ChannelExample}
+		Verb:   "Add channel", Cancel: v.projectURL("notifications", "channels"), CLI: v.channelExample(kind)}
 	f.Do = func() (*page, error) {
 		return v.saveChannel(http.MethodPost, v.api("notifications", "channels"), f, map[string]any{"name": v.value("name"), "kind": kind})
 	}

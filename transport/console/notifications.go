@@ -47,7 +47,7 @@ func (v *visit) notifySetup() (*notifySetup, error) {
 	channels := v.api("notifications", "channels")
 	s := &notifySetup{Slug: v.project.Slug, MayChange: v.may(http.MethodPost, channels),
 		MaySend:        v.may(http.MethodPost, channels+path(uuid.Nil, "test")),
-		ChannelExample: v.cli("notifications", "channels", "create", "ops", "--kind", "webhook", "--url", "https://hooks.example.com/signalbox")}
+		ChannelExample: v.channelExample("webhook")}
 	if err := v.get(channels, &s.Channels); err != nil {
 		return nil, err
 	}

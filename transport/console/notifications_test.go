@@ -70,7 +70,7 @@ func TestChannelFormsHaveEverySetting(t *testing.T) {
 	sender := notifysend.New(notifysend.Options{})
 	defer sender.Close()
 	for _, kind := range sender.Kinds() {
-		form := v.get(add + string(kind.Name))
+		form := v.get(add + string(kind.Name)).shows("--kind " + string(kind.Name))
 		for _, f := range kind.Fields {
 			if !strings.Contains(form.html, `name="settings.`+f.Name+`"`) {
 				t.Errorf("the form of %s lacks %s", kind.Name, f.Name)

@@ -127,6 +127,7 @@ func TestBulkRetryTakesWhatWasConfirmed(t *testing.T) {
 	all := r.get(r.failureOf("mail.send") + "/retry").shows("Retry 3 tasks")
 	r.get(start + "?search=mail&since=2h").shows("Retry 3 tasks")
 	r.confirm(r.get(start).shows("which engine"), "engine", "huey").shows("one by one")
+	r.get(start + "?engine=celery").shows("Failed tasks of celery")
 	r.post(start+"?selected=true", "count", "3").is(http.StatusConflict, "No tasks selected")
 
 	ticked := uuid.MustParse(r.s.Text(`SELECT hex(id) FROM tasks WHERE task_id = 'a'`)).String()
