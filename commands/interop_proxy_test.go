@@ -75,6 +75,8 @@ type proxied struct {
 	strip  bool
 	tls    *tls.Config
 	late   []string // events that took longer than a second
+
+	nginxEdits []string // pairs of old and new text in deploy/nginx.conf
 }
 
 func newProxied(t *testing.T, binary string) *proxied {
@@ -143,11 +145,11 @@ func (p *proxied) example(name string, replace ...string) string {
 }
 
 func (p *proxied) startNginx() {
-	site := p.example("nginx.conf",
+	site := p.example("nginx.conf", append([]string{
 		"listen 443 ssl;", fmt.Sprintf("listen 127.0.0.1:%d ssl;", p.port),
 		"/etc/ssl/signalbox/cert.pem", filepath.Join(p.dir, "cert.pem"),
 		"/etc/ssl/signalbox/key.pem", filepath.Join(p.dir, "key.pem"),
-		"server 127.0.0.1:7700;", "server "+p.server.listen+";")
+		"server 127.0.0.1:7700;", "server " + p.server.listen + ";"}, p.nginxEdits...)...)
 	if p.strip {
 		lines := strings.Split(site, "\n")
 		kept := lines[:0]

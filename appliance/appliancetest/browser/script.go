@@ -1,4 +1,4 @@
-// Package browser looks at the console from outside: a Visitor crawls it over plain HTTP, and Run drives Chromium by the
+// Package browser looks at the console from outside: a Visitor crawls it over plain HTTP, and Play drives Chromium by the
 // Playwright scripts in testdata.
 package browser
 
@@ -19,17 +19,24 @@ import (
 // Favours are what a script may ask its test for, by name. They run on the test's goroutine.
 type Favours map[string]func(args []string) any
 
-// Run runs a script of testdata and fails the test with each fault that it reports. The script reads given as JSON.
-func Run(t testing.TB, script string, given any, favours Favours) {
+// Chromium is a running browser. It plays one script at a time, each with cookies of its own.
+type Chromium struct {
+	orders *json.Encoder
+	lines  *bufio.Scanner
+	busy   bool // still so after a favour has ended its test
+}
+
+// Start starts a browser that lasts as long as the test.
+func Start(t testing.TB) *Chromium {
 	t.Helper()
 	must := func(err error) {
 		if err != nil {
-			t.Fatalf("%s: %v", script, err)
+			t.Fatalf("start the browser: %v", err)
 		}
 	}
 	tools, err := findTools()
 	must(err)
-	cmd := exec.Command("node", filepath.Join(tools.scripts, script))
+	cmd := exec.Command("node", filepath.Join(tools.scripts, "runner.js"))
 	cmd.Env = append(os.Environ(), "NODE_PATH="+tools.modules, "CHROMIUM="+tools.chromium)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -38,40 +45,69 @@ func Run(t testing.TB, script string, given any, favours Favours) {
 	stdout, err := cmd.StdoutPipe()
 	must(err)
 	must(cmd.Start())
-	defer func() {
-		stdin.Close() // ends a script whose favour has failed the test
+	t.Cleanup(func() {
+		stdin.Close()
 		if err := cmd.Wait(); err != nil {
-			t.Errorf("%s: %v\n%s", script, err, &stderr)
+			t.Errorf("the browser: %v\n%s", err, &stderr)
 		}
-	}()
-	answers := json.NewEncoder(stdin)
-	must(answers.Encode(given))
-	lines := bufio.NewScanner(stdout)
-	lines.Buffer(nil, 1<<20)
-	for lines.Scan() {
+	})
+	c := &Chromium{orders: json.NewEncoder(stdin), lines: bufio.NewScanner(stdout)}
+	c.lines.Buffer(nil, 1<<20)
+	return c
+}
+
+// Run plays a script in a browser of its own.
+func Run(t testing.TB, script string, given any, favours Favours) {
+	t.Helper()
+	Start(t).Play(t, script, given, favours)
+}
+
+// Play calls what a file of testdata exports, with given, and fails the test with each fault that it reports. "live.js#tabs"
+// names one of several exported functions.
+func (c *Chromium) Play(t testing.TB, script string, given any, favours Favours) {
+	t.Helper()
+	if c.busy {
+		t.Fatal("an earlier script has not ended")
+	}
+	c.busy = true
+	send := func(v any) {
+		if err := c.orders.Encode(v); err != nil {
+			t.Fatalf("%s: %v", script, err)
+		}
+	}
+	send(map[string]any{"script": script, "given": given})
+	for c.lines.Scan() {
 		var line struct {
 			Fault, Ask string
 			Args       []string
+			Done       bool
 		}
 		switch {
-		case json.Unmarshal(lines.Bytes(), &line) != nil:
-			t.Log(lines.Text())
+		case json.Unmarshal(c.lines.Bytes(), &line) != nil:
+			t.Log(c.lines.Text())
+		case line.Done:
+			c.busy = false
+			return
 		case line.Fault != "":
 			t.Error(line.Fault)
 		case favours[line.Ask] == nil:
 			t.Fatalf("%s asks for %q, which this test does not offer", script, line.Ask)
 		default:
-			must(answers.Encode(favours[line.Ask](line.Args)))
+			send(favours[line.Ask](line.Args))
 		}
 	}
-	must(lines.Err())
+	t.Fatalf("%s: the browser has gone: %v", script, c.lines.Err())
 }
 
 type tools struct{ scripts, modules, chromium string }
 
 var findTools = sync.OnceValues(func() (found tools, err error) {
-	if found.chromium, err = exec.LookPath("chromium"); err != nil {
-		return found, fmt.Errorf("install the chromium of your distribution: %w", err)
+	// The headless shell is the same engine without a window's machinery, and takes much less processor time.
+	if found.chromium, err = exec.LookPath("chromium-headless-shell"); err != nil {
+		found.chromium, err = exec.LookPath("chromium")
+	}
+	if err != nil {
+		return found, fmt.Errorf("install the chromium-headless-shell or chromium of your distribution: %w", err)
 	}
 	module, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {

@@ -1,10 +1,14 @@
-// What all scripts share. A script talks to its Go test in lines of JSON: it reads what it is given, and writes faults and requests.
+// What all scripts share. A script talks to its Go test in lines of JSON: it writes faults and requests, and reads the answers.
 const readline = require('node:readline');
-const { chromium } = require('playwright-core');
 
-const input = readline.createInterface({ input: process.stdin }).on('close', () => process.exit(1));
+const input = readline.createInterface({ input: process.stdin });
+const whenInputEnds = new Promise((resolve) => input.on('close', resolve));
 const lines = input[Symbol.asyncIterator]();
-const read = async () => JSON.parse((await lines.next()).value);
+
+async function read() {
+  const { value, done } = await lines.next();
+  return done ? new Promise(() => {}) : JSON.parse(value); // the runner is about to exit
+}
 
 // fault fails the test and goes on.
 const fault = (text) => console.log(JSON.stringify({ fault: text }));
@@ -15,20 +19,41 @@ function ask(favour, ...args) {
   return read();
 }
 
-// main runs a script with a browser that can reach this machine only.
-async function main(script) {
-  const given = await read();
-  const browser = await chromium.launch({
-    executablePath: process.env.CHROMIUM,
-    args: ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1'],
+// openTab opens a new browser profile. In all its tabs it is a fault to ask a host other than home's, or to write to the console,
+// which is how violations of the content security policy show. Failed requests are noted there too: a script that
+// provokes one names its status or error in `failures`.
+async function openTab(browser, home, { cookies, failures, ...options } = {}) {
+  const context = await browser.newContext({ ignoreHTTPSErrors: true, reducedMotion: 'reduce', ...options });
+  context.setDefaultTimeout(300e3);
+  await context.addCookies(cookies ?? []);
+  context.on('console', (message) => {
+    const text = message.text();
+    if (!(/^(Failed to load resource|htmx: htmx:(sse:)?error)/.test(text) && failures?.test(text))) fault(`${message.location().url} wrote: ${text}`);
   });
-  try {
-    await script(browser, given);
-  } catch (error) {
-    fault(error.stack);
-  }
-  await browser.close();
-  process.exit(0);
+  context.on('weberror', (error) => fault(`${error.page()?.url()} threw: ${error.error().stack}`));
+  context.on('request', (request) => {
+    if (new URL(request.url()).hostname !== new URL(home).hostname) fault(`a request to ${request.url()}`);
+  });
+  return context.newPage();
 }
 
-module.exports = { ask, fault, main };
+// visit opens a path of the console as one of the sample shop's roles.
+async function visit(browser, base, role, path, options) {
+  const page = await openTab(browser, base, { cookies: await ask('enter', role), ...options });
+  if (path) await page.goto(base + path);
+  return page;
+}
+
+const see = (within, text) => within.getByText(text).filter({ visible: true }).first().waitFor();
+const click = (within, text) => within.locator('a, button, summary').filter({ hasText: text, visible: true }).first().click();
+const liveState = (page, state) => page.locator(`#live[data-state=${state}]`).waitFor();
+
+// submit fills in a form's fields by name, sends it with Enter, and returns the answer.
+async function submit(page, fields) {
+  let input;
+  for (const [name, value] of Object.entries(fields)) await (input = page.locator(`[name=${name}]:visible`)).fill(value);
+  const [answer] = await Promise.all([page.waitForResponse((r) => r.request().method() === 'POST'), input.press('Enter')]);
+  return answer;
+}
+
+module.exports = { ask, click, fault, liveState, openTab, read, see, submit, visit, whenInputEnds };

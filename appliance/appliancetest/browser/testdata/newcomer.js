@@ -1,13 +1,9 @@
 // From the first link to a failed task of a real worker, its retry, and the charts of it all.
 const assert = require('node:assert/strict');
-const { ask, fault, main } = require('./harness');
+const { ask, openTab } = require('./harness');
 
-main(async (browser, given) => {
-  const context = await browser.newContext({ permissions: ['clipboard-read', 'clipboard-write'] });
-  const page = await context.newPage();
-  page.setDefaultTimeout(60e3);
-  page.on('console', (message) => fault(message.text()));
-  page.on('pageerror', (error) => fault(error.stack));
+module.exports = async (browser, given) => {
+  const page = await openTab(browser, given.link.url, { permissions: ['clipboard-read', 'clipboard-write'] });
   const click = (role, name, options) => page.getByRole(role, { name }).first().click(options);
 
   const began = Date.now();
@@ -22,7 +18,7 @@ main(async (browser, given) => {
   await page.getByText('the payment gateway did not answer').first().waitFor();
   console.log(`a failed task after ${Math.round((Date.now() - began) / 1000)} s`);
 
-  const task = await context.newPage();
+  const task = await page.context().newPage();
   await task.goto(page.url());
   await click('link', 'Trends');
   await page.getByText('5 tasks finished in the last 24 hours, and 1 failed.').waitFor();
@@ -54,4 +50,4 @@ main(async (browser, given) => {
   await plot.waitFor();
   await page.setViewportSize({ width: 390, height: 800 });
   await page.waitForFunction(() => document.querySelector('#plot-finished canvas').clientWidth < 390);
-});
+};

@@ -1,10 +1,9 @@
 // Takes a picture of each page at each width in each colour scheme.
-const { main } = require('./harness');
 
 const heights = { 390: 844, 1920: 1080 };
 const tallest = 2400; // a hundred rows look like thirty
 
-main(async (browser, { base, visits, widths, schemes, directory }) => {
+module.exports = async (browser, { base, visits, widths, schemes, directory }) => {
   for (const { cookies, pages } of visits) {
     const context = await browser.newContext({ timezoneId: 'Europe/Berlin', locale: 'en-GB', reducedMotion: 'reduce' });
     await context.addCookies(cookies ?? []);
@@ -28,4 +27,4 @@ main(async (browser, { base, visits, widths, schemes, directory }) => {
     }
     await context.close();
   }
-});
+};

@@ -1,0 +1,63 @@
+// Retrying, which is what people come for.
+const assert = require('node:assert/strict');
+const { examine } = require('./axe');
+const { ask, click, liveState, see, visit } = require('./harness');
+
+// tabTo presses Tab until the focus is on the text, where it must show.
+async function tabTo(page, text) {
+  for (let presses = 0; presses < 100; presses++) {
+    const focus = await page.evaluate(() => {
+      const e = document.activeElement;
+      return e === document.body ? {} : { text: e.textContent.trim(), shows: getComputedStyle(e).outlineStyle !== 'none' };
+    });
+    if (focus.text?.startsWith(text)) return assert.ok(focus.shows, `the focus on "${text}" does not show`);
+    await page.keyboard.press('Tab');
+  }
+  assert.fail(`Tab does not reach "${text}"`);
+}
+
+exports.byKeyboard = async (browser, { base, all }) => {
+  await ask('report', 'keyboard.job', 'failure', 'keyboard-1', 'keyboard-2');
+  const page = await visit(browser, base, 'operator', '/');
+  const choose = async (text) => {
+    await tabTo(page, text);
+    await page.keyboard.press('Enter');
+  };
+  await choose('Skip to content');
+  await choose('keyboard.job');
+  await page.waitForURL(/failures\//);
+  await choose('Skip to content');
+  await choose('Retry 2 failed tasks');
+  await see(page, 'Retry 2 tasks?');
+  await page.keyboard.press('Escape');
+  await page.locator('#dialog > *').first().waitFor({ state: 'detached' });
+  await page.keyboard.press('Enter'); // the focus is back on the button
+  await see(page, 'Retry 2 tasks?');
+  await examine(page, { all });
+  await choose('Retry 2 tasks');
+  await page.waitForURL(/bulk-retries\//);
+  await page.locator('#bulk-task-rows .badge', { hasText: 'success' }).nth(1).waitFor();
+};
+
+// This also takes a stream, a dialog and a redirect through a proxy.
+exports.doubleClick = async (browser, { base }) => {
+  const made = async () => (await ask('call', 'GET', '/projects/default/bulk-retry-requests')).items.length;
+  for (const javaScriptEnabled of [true, false]) {
+    const name = `twice.${javaScriptEnabled}`, before = await made();
+    const fail = () => ask('report', name, 'failure', ...Array.from({ length: 37 }, (_, i) => `${name}-${i}`));
+    const page = await visit(browser, base, 'operator', null, { javaScriptEnabled });
+    if (!javaScriptEnabled) await fail();
+    await page.goto(`${base}/p/default/tasks?name=${name}`);
+    if (javaScriptEnabled) await liveState(page, 'live').then(fail);
+    await click(page, 'Retry all that match');
+    const [sent] = await Promise.all([page.waitForRequest((r) => r.method() === 'POST'), page.getByRole('button', { name: 'Retry 37 tasks' }).dblclick()]);
+    await page.waitForURL(/bulk-retries\/[0-9a-f-]{36}$/);
+    assert.ok(page.url().startsWith(base));
+    if (javaScriptEnabled) { // the browser may have swallowed the second click, and the server must not depend on that
+      const again = ([url, body]) => fetch(url, { method: 'POST', body: new URLSearchParams(body) }).then((answer) => answer.url);
+      assert.equal(await page.evaluate(again, [sent.url(), sent.postData()]), page.url());
+    }
+    assert.equal(await made(), before + 1);
+    await page.context().close();
+  }
+};
