@@ -43,7 +43,7 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 	shop.FillRooms()
 	shop.Report(hostile, "failure", "t-1")
 	operator := signedIn(t, s, "operator")
-	now := operator.get("/").shows("things need you.", "billing.charge fails with ConnectionError", "37 failures", hostile+" fails", "Retry… Resolve Ignore",
+	now := operator.get("/").shows("things need you.", "billing.charge fails with ConnectionError", "37 failures", hostile+" fails", "Resolve Ignore Retry…",
 		"1 scheduled run waits for an online rq agent", "1 command waits", "No worker is known to take from queue",
 		"review-bot is not listening in releases", "Tasks finished", "Next scheduled run").lacks("build-bot")
 	if text := now.text(); strings.LastIndex(text, "failing ") > strings.Index(text, "waiting ") {

@@ -81,7 +81,8 @@ func (s *Shop) health() object {
 	now := s.now()
 	depths, details := object{s.text(reindex.queue): 1}, object{}
 	for i, t := range []task{checkout, sendReceipt, thumbnail, charge} {
-		depths[s.text(t.queue)] = int(bustle(now) * float64(i*i*3+now.Minute()%7))
+		swell := 1 + math.Sin(float64(now.Unix())/float64(1500+400*i))/4
+		depths[s.text(t.queue)] = int(bustle(now) * swell * float64(i*i*6+8))
 	}
 	for i, worker := range workers {
 		var queues []object
@@ -127,9 +128,9 @@ func (s *Shop) mishaps(end time.Time) (runs []run) {
 // playDay reports the day's tasks step by step. With a clock, which is for pictures, the shop is busier and the steps are shorter.
 func (s *Shop) playDay(end time.Time, hourly string) {
 	s.t.Helper()
-	step, most := time.Hour, 8.0
+	step, least, most := time.Hour, 1, 8.0
 	if s.clock != nil {
-		step = 5 * time.Minute
+		step, least, most = 5*time.Minute, 12, 30
 	}
 	mishaps := s.mishaps(end)
 	for from := end.Add(-day); from.Before(end); {
@@ -138,7 +139,7 @@ func (s *Shop) playDay(end time.Time, hourly string) {
 			to = end
 		}
 		var events []object
-		for range 1 + int(most*bustle(to)*(0.5+s.random.Float64())) {
+		for range least + int(most*bustle(to)*(0.5+s.random.Float64())) {
 			at := from.Add(time.Duration(s.random.Int64N(int64(to.Sub(from)))) - 30*time.Second)
 			events = append(events, s.run(everyday[s.random.IntN(len(everyday))], at).events()...)
 		}

@@ -15,7 +15,8 @@ module.exports = async (browser, { base, visits, widths, schemes, directory }) =
       for (const width of widths.map(Number)) {
         await page.setViewportSize({ width, height: heights[width] ?? 800 });
         // A window as tall as the page keeps the side bar whole.
-        const height = await page.evaluate(() => document.documentElement.scrollHeight);
+        const [height, needed] = await page.evaluate(() => [document.documentElement.scrollHeight, document.documentElement.scrollWidth]);
+        if (needed > width) console.log(`${name} scrolls sideways: ${needed} px at ${width}`);
         await page.setViewportSize({ width, height: Math.min(height, tallest) });
         for (const colorScheme of schemes) {
           await page.emulateMedia({ colorScheme });

@@ -68,10 +68,21 @@
   // A value between two gaps has no line, so it gets a dot.
   const lonePoints = ({data}, series) => data[series].flatMap((value, i, all) => value != null && all[i - 1] == null && all[i + 1] == null ? [i] : []);
 
+  // An interval that is still filling looks like a sudden drop, so its line is pale.
+  const paleAtEnd = colour => ({ctx, bbox, data}) => {
+    if (!(bbox.width > 0) || data[0].length < 3) return colour;
+    const line = ctx.createLinearGradient(bbox.left, 0, bbox.left + bbox.width, 0);
+    const last = 1 - 1 / (data[0].length - 1);
+    line.addColorStop(last, colour);
+    line.addColorStop(last, colour.replace(')', ', .25)'));
+    return line;
+  };
+
   function create(box, chart, colours) {
     const style = getComputedStyle(box);
     const unit = units[chart.dataset.unit];
     const axis = {stroke: style.getPropertyValue('--muted'), font: `11px ${style.fontFamily}`, ticks: {show: false}};
+    const filling = 'filling' in chart.parentElement.dataset;
     const readout = element('div', {className: 'readout', hidden: true});
     const plot = new uPlot({
       width: box.clientWidth,
@@ -83,11 +94,11 @@
       scales: {y: {range: (_, least, most) => [0, Math.min((most || 1) * 1.1, unit.most ?? Infinity)]}},
       axes: [
         {...axis, size: 26, space: 64, grid: {show: false}, values: timeLabels},
-        {...axis, size: 54, grid: {stroke: style.getPropertyValue('--line'), width: 1}, incrs: unit.steps, values: (_, ticks) => ticks.map(unit.tick ?? unit.text)},
+        {...axis, size: 48, grid: {stroke: style.getPropertyValue('--line'), width: 1}, incrs: unit.steps, values: (_, ticks) => ticks.map(unit.tick ?? unit.text)},
       ],
       series: [{}, ...colours.map(stroke => ({
-        stroke, width: 1.5, fill: colours.length > 2 ? null : stroke.replace(')', ', .08)'),
-        points: {show: false, filter: lonePoints, size: 4, fill: stroke},
+        stroke: filling ? paleAtEnd(stroke) : stroke, width: 1.5, fill: colours.length > 2 ? null : stroke.replace(')', ', .08)'),
+        points: {show: false, filter: lonePoints, size: 4, stroke, fill: stroke},
       }))],
       hooks: {setSelect: [zoom], setCursor: [plot => showValues(plot, readout, chart)]},
     }, dataOf(chart), box);
