@@ -21,7 +21,7 @@ func TestArchivePages(t *testing.T) {
 	sample.Open(t, s.URL(), s.Config.DataDir).FillArchive()
 	v.get("/jobs").shows("2 jobs are in progress", "invoices-2025 Copy from nas to attic completed")
 	v.get("/jobs?open=true").shows("product-photos", "step 4 of 5").lacks("invoices-2025")
-	v.get("/jobs?state=failed").shows("No jobs match", "--state=failed")
+	v.get("/jobs?state=failed").shows("No jobs match", "--state failed")
 	job := func(state string) seen {
 		var jobs shape.Page[shape.Job]
 		s.Do("GET", "/jobs?state="+state, nil, http.StatusOK, &jobs)
