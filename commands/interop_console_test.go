@@ -91,7 +91,7 @@ func TestInteropConsoleScenes(t *testing.T) {
 		t.Run(way, func(t *testing.T) {
 			s := newConsoleSite(t, chromium, way)
 			whole := way == directly || everythingInBrowser()
-			given := map[string]any{"guesses": whole, "elsewhere": s.formElsewhere(s.base + "/out")}
+			given := map[string]any{"whole": whole, "elsewhere": s.formElsewhere(s.base + "/out")}
 			play := func(scripts ...string) {
 				for _, script := range scripts {
 					t.Run(script, func(t *testing.T) { s.play(t, script, given, nil) })

@@ -2,6 +2,7 @@ package browser
 
 import (
 	"slices"
+	"strings"
 
 	"golang.org/x/net/html"
 )
@@ -33,10 +34,11 @@ func (known Markup) Novel(pages []*Page) (novel []*Page) {
 	return novel
 }
 
-// parts are the page's kinds of element.
+// parts are the page's kinds of element, and its classes.
 func (p *Page) parts() (parts []string) {
 	for _, n := range find(p.root, func(n *html.Node) bool { return closest(n, "svg", "head") == nil }) {
-		parts = append(parts, n.Data+"."+attribute(n, "class")+" "+attribute(n, "type"))
+		parts = append(parts, n.Data+" "+attribute(n, "type"))
+		parts = append(parts, strings.Fields(attribute(n, "class"))...)
 	}
 	slices.Sort(parts)
 	return slices.Compact(parts)

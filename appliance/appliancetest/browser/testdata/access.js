@@ -2,7 +2,7 @@
 const assert = require('node:assert/strict');
 const { ask, click, liveState, openTab, see, submit, visit } = require('./harness');
 
-exports.firstRun = async (browser, { base, guesses }) => {
+exports.firstRun = async (browser, { base, whole }) => {
   const home = new URL(base.replace(/console$/, ''));
   const page = await openTab(browser, base, { failures: /status of (401|410|429)/ });
   await page.goto(home.href);
@@ -30,7 +30,7 @@ exports.firstRun = async (browser, { base, guesses }) => {
   await page.goto(wanted);
   await submit(page, { email, password });
   await page.waitForURL(wanted);
-  if (!guesses) return;
+  if (!whole) return;
 
   await signOut();
   const signIn = async (password) => {

@@ -40,9 +40,9 @@ exports.byKeyboard = async (browser, { base, all }) => {
 };
 
 // This also takes a stream, a dialog and a redirect through a proxy.
-exports.doubleClick = async (browser, { base }) => {
+exports.doubleClick = async (browser, { base, whole }) => {
   const made = async () => (await ask('call', 'GET', '/projects/default/bulk-retry-requests')).items.length;
-  for (const javaScriptEnabled of [true, false]) {
+  for (const javaScriptEnabled of whole ? [true, false] : [true]) {
     const name = `twice.${javaScriptEnabled}`, before = await made();
     const fail = () => ask('report', name, 'failure', ...Array.from({ length: 37 }, (_, i) => `${name}-${i}`));
     const page = await visit(browser, base, 'operator', null, { javaScriptEnabled });

@@ -7,7 +7,8 @@ const { fault, read, whenInputEnds } = require('./harness');
     executablePath: process.env.CHROMIUM,
     args: ['--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1',
       // These save processor time: no page lives long enough to pay for optimizing its scripts.
-      '--disable-gpu', '--disable-software-rasterizer', '--js-flags=--max-optimized-bytecode-size=0 --no-maglev --min-semi-space-size=32'],
+      '--disable-gpu', '--disable-software-rasterizer', '--in-process-gpu',
+      '--js-flags=--max-optimized-bytecode-size=0 --no-maglev --min-semi-space-size=32'],
     timeout: 600e3,
   });
   whenInputEnds.then(() => browser.close()).then(() => process.exit(0));
