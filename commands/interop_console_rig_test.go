@@ -23,6 +23,9 @@ const (
 	directly       = "directly"
 	prefixStripped = "prefix stripped"
 	prefixKept     = "prefix kept"
+
+	// nginx's usual way of stripping also decodes %2F, so a name with a slash gets lost before Signalbox sees it. This way does not.
+	prefixCutOff = "prefix cut off"
 )
 
 // everythingInBrowser asks for every page with all data, for every role, each way. Otherwise the browser gets a sample, and the
@@ -61,8 +64,12 @@ func (s *consoleSite) startBehindNginx(t *testing.T, way string) {
 	s.server.start()
 	s.transport = &http.Transport{TLSClientConfig: p.certificate()}
 	p.nginxEdits = []string{"location / {", "location /signalbox/ {"}
-	if way == prefixStripped {
-		p.nginxEdits = append(p.nginxEdits, "proxy_pass http://signalbox;", "proxy_pass http://signalbox/;")
+	const pass = "proxy_pass http://signalbox;"
+	switch way {
+	case prefixStripped:
+		p.nginxEdits = append(p.nginxEdits, pass, "proxy_pass http://signalbox/;")
+	case prefixCutOff:
+		p.nginxEdits = append(p.nginxEdits, pass, `if ($request_uri ~ "^/signalbox(?<rest>/.*)") { proxy_pass http://signalbox$rest; }`)
 	}
 	p.startNginx()
 }

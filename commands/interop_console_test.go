@@ -27,6 +27,9 @@ func TestInteropConsolePages(t *testing.T) {
 			if i != j && !everythingInBrowser() {
 				continue
 			}
+			if data == "hostile" && way == prefixStripped {
+				way = prefixCutOff
+			}
 			t.Run(data+"/"+way, func(t *testing.T) {
 				s := newConsoleSite(t, chromium, way)
 				s.shop.Fill(data)
