@@ -41,7 +41,8 @@ func (o *options) showOnWeb(p *webPage, cmd *cobra.Command, args []string) error
 	if err != nil {
 		return err
 	}
-	path, err := o.webPath(p, cmd, args)
+	path, section, _ := strings.Cut(p.path, "#")
+	path, err = o.webPath(p, path, cmd, args)
 	if err != nil {
 		return err
 	}
@@ -51,6 +52,9 @@ func (o *options) showOnWeb(p *webPage, cmd *cobra.Command, args []string) error
 		return err
 	}
 	link := strings.TrimSuffix(base+"/console"+path+"?"+query.Encode(), "?")
+	if section != "" {
+		link += "#" + section
+	}
 	if o.json {
 		return o.out.object("url", link)
 	}
@@ -88,8 +92,7 @@ func (o *options) browserAddress(ctx context.Context) (string, error) {
 	return address.URL, nil
 }
 
-func (o *options) webPath(p *webPage, cmd *cobra.Command, args []string) (string, error) {
-	path := p.path
+func (o *options) webPath(p *webPage, path string, cmd *cobra.Command, args []string) (string, error) {
 	if path == "audit" && !o.namesProject() {
 		path = "/audit"
 	}
@@ -99,6 +102,9 @@ func (o *options) webPath(p *webPage, cmd *cobra.Command, args []string) (string
 			return "", err
 		}
 		o.project, path = s.slug, apiPath("p", s.slug)+"/"+path // settled once for all finders
+	}
+	if i := slices.IndexFunc(p.filters, func(f webFilter) bool { return f.name == "" }); i >= 0 {
+		args = []string{cmd.Flag(p.filters[i].flag).Value.String()}
 	}
 	if p.find == nil || len(args) == 0 {
 		return path, nil
@@ -122,6 +128,9 @@ func (o *options) addWebFilters(query url.Values, p *webPage, cmd *cobra.Command
 			if cmd.Flags().NArg() == 0 {
 				o.out.say("--%s does not apply to the page", flag.Name)
 			}
+			return
+		}
+		if p.filters[i].name == "" {
 			return
 		}
 		if convert := p.filters[i].value; convert != nil {

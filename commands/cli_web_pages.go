@@ -11,12 +11,13 @@ import (
 // webPage is the page of the console that shows what some commands show.
 type webPage struct {
 	commands string    // separated by ", "
-	path     string    // below the console; without a leading slash, below the project. Flags replace what its query has
+	path     string    // below the console; without a leading slash, below the project. Flags replace what its query has. May end in #section
 	find     webFinder // turns the first argument into the rest of the path
 	filters  []webFilter
 }
 
-// webFilter carries a flag over into the page's query.
+// webFilter carries a flag over into the page's query. A flag without a name there is for the page's finder, which gets the first
+// such flag in place of an argument.
 type webFilter struct {
 	flag, name string
 	value      webFinder // nil: as it was typed
@@ -35,6 +36,7 @@ func webPages() []webPage {
 		{"tasks list", "tasks", nil, []webFilter{state, since, webTime("until"), same("name"), same("search"), same("queue"),
 			same("worker"), same("priority"), {"failure", "failure", idInProject("failure")}}},
 		{"tasks show, tasks tree, tasks explain", "tasks", webTask, nil},
+		{"events list, events tail", "tasks#events", webTaskOfEvents, []webFilter{{flag: "task-id"}, {flag: "engine"}}},
 		{"commands list, commands watch", "commands", idInProject("command"), []webFilter{status, since, same("action"),
 			{"agent", "agent_id", idInProject("agent")}}},
 		{"commands show, commands explain", "commands", webCommand, nil},
@@ -58,9 +60,12 @@ func webPages() []webPage {
 
 		{"rooms list", "/rooms", nil, []webFilter{{"archived", "include_archived", nil}}},
 		{"rooms show, rooms tail", "/rooms", idInRooms(kindRoom), nil},
+		{"rooms roles list, rooms links list", "/rooms#room-about", idInRooms(kindRoom), nil},
 		{"rooms explain", "/messages", webMessage, []webFilter{{"agent", "agent", idInRooms(kindRoomAgent)}}},
 		{"roomagents list", "/room-agents", nil, []webFilter{{"room", "room", idInRooms(kindRoom)}}},
 		{"roomagents show", "/room-agents", idInRooms(kindRoomAgent), nil},
+		{"connections list", "/room-agents", webConnections, []webFilter{{flag: "agent"}}},
+		{"connections show", "/room-agents#connections", webConnection, nil},
 
 		{"jobs list", "/jobs", nil, []webFilter{state, same("open"), same("operation"), {"daemon", "daemon", idInArchive(kindDaemon)}}},
 		{"jobs show, jobs explain, jobs watch", "/jobs", webJob, nil},
@@ -122,6 +127,32 @@ func webTask(o *options, cmd *cobra.Command, text string) (string, error) {
 	}
 	t, err := s.findTask(cmd.Context(), taskRef{cmd.Flag("engine").Value.String(), text})
 	return apiPath(t.V.Engine, t.V.TaskID)[1:], err
+}
+
+func webTaskOfEvents(o *options, cmd *cobra.Command, text string) (string, error) {
+	if text == "" {
+		return "", usagef("--web: needs --task-id, since the console shows events on the page of their task")
+	}
+	return webTask(o, cmd, text)
+}
+
+// webConnections leads to one agent's connections, or else to the list that says which agents are connected.
+func webConnections(o *options, cmd *cobra.Command, agent string) (string, error) {
+	if agent == "" {
+		return "/room-agents", nil
+	}
+	return idInRooms(kindRoomAgent)(o, cmd, agent)
+}
+
+// webConnection leads to the agent that has a connection.
+func webConnection(o *options, cmd *cobra.Command, text string) (string, error) {
+	c, id, err := o.clientAnd(cmd.Context(), kindConnection, text)
+	if err != nil {
+		return "", err
+	}
+	var found shape.Connection
+	err = c.get(cmd.Context(), apiPath("connections", id), nil, &found)
+	return found.Agent.ID, err
 }
 
 // webCommand leads to the job, or else the daemon, of a command to a daemon.

@@ -85,6 +85,7 @@ func TestEveryLinkLeadsToAPage(t *testing.T) {
 	}
 	answer.Body.Close()
 
+	shop.Report("odd", "success", "a/b c?#%")
 	root := newRootCommand(newOptions(Stdio{}, Assets{}))
 	for _, p := range webPages() {
 		for name := range strings.SplitSeq(p.commands, ", ") {
@@ -92,6 +93,8 @@ func TestEveryLinkLeadsToAPage(t *testing.T) {
 			cmd, _, _ := root.Find(args)
 			if name == "rooms explain" {
 				args = append(args, "releases:4")
+			} else if args[0] == "events" {
+				args = append(args, "--task-id", "celery:a/b c?#%")
 			} else if args[0] == "inventory" {
 				args = append(args, "nas")
 			} else if cmd.ValidateArgs(nil) != nil {
@@ -103,7 +106,8 @@ func TestEveryLinkLeadsToAPage(t *testing.T) {
 			}
 		}
 	}
-	shop.Report("odd", "success", "a/b c?#%")
+	shop.Report("plain", "success", "t-1")
+	l.checkSections()
 	l.open(l.cli(Stdio{}, "tasks", "show", "celery:a/b c?#%", "--web"))
 	l.open(l.cli(Stdio{}, "commands", "explain", l.ids("jobs")[0], "--web"))
 	l.checkNotifications()
@@ -137,6 +141,9 @@ func (l *linked) checkFilters(p *webPage, cmd *cobra.Command, args []string) {
 		args = append(args, "--by=task") // which --name needs
 	}
 	for _, f := range p.filters {
+		if f.name == "" {
+			continue
+		}
 		value := cmp.Or(values[f.name], "true")
 		if choice, ok := cmd.Flag(f.flag).Value.(*oneOf); ok {
 			value = choice.words[0]
@@ -146,6 +153,27 @@ func (l *linked) checkFilters(p *webPage, cmd *cobra.Command, args []string) {
 		if !strings.Contains(link, f.name+"=") || !strings.Contains(offered, "--"+f.flag) {
 			l.Errorf("%s does not filter by --%s", link, f.flag)
 		}
+	}
+}
+
+// checkSections wants what has no page of its own to lead to the page of its owner, and to a section that is there.
+func (l *linked) checkSections() {
+	for _, c := range [][3]string{
+		{"events list --engine celery --task-id t-1", "tasks show celery:t-1", "#events"},
+		{"rooms roles list releases", "rooms show releases", "#room-about"},
+		{"connections list", "roomagents list", ""},
+		{"connections list --agent build-bot", "roomagents show build-bot", ""},
+		{"connections show " + l.ids("connections")[0][:8], "roomagents show build-bot", "#connections"},
+	} {
+		link, owner := l.cli(Stdio{}, strings.Fields(c[0]+" --web")...), l.cli(Stdio{}, strings.Fields(c[1]+" --web")...)
+		if link != owner+c[2] || c[2] != "" && !strings.Contains(l.open(link), `id="`+c[2][1:]+`"`) {
+			l.Errorf("%s leads to %s, want %s", c[0], link, owner+c[2])
+		}
+	}
+	var talk bytes.Buffer
+	stdio := Stdio{Out: io.Discard, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + l.s.Config.DataDir}}
+	if code := Execute(l.Context(), []string{"events", "list", "--web"}, stdio, Assets{}); code != ExitUsage || !strings.Contains(talk.String(), "needs --task-id") {
+		l.Errorf("events of all tasks: exit code %d: %s", code, &talk)
 	}
 }
 
