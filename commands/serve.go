@@ -166,7 +166,7 @@ func (o *options) welcome(ctx context.Context, cfg *config.Config, a *appliance.
 	o.offerConsole(ctx, a, program+" console link"+dir)
 	say("")
 	say("Next, in another terminal:")
-	say("  %s agents mint my-agent%s        # prints the environment for a z4j-bare agent", program, dir)
+	say("  %s agents mint my-agent%s        # prints the settings that a worker connects with", program, dir)
 	say("  %s rooms create plaza%s          # makes a room to speak in", program, dir)
 	say("  %s status%s", program, dir)
 	trust, target := curlTarget(url, cfg.Server.TLSCertFile, nil)
