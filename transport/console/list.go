@@ -42,6 +42,17 @@ func listOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
 	if err != nil {
 		return l, err
 	}
+	if p.Pin == "" && l.First == "" {
+		p.Page, err = readDownTo(marks, p.Page, func(cursor string, limit int) (more shape.Page[T], err error) {
+			q.Set("cursor", cursor)
+			q.Set("limit", strconv.Itoa(limit))
+			err = v.get(withQuery(path, q), &more)
+			return more, err
+		})
+		if err != nil {
+			return l, err
+		}
+	}
 	l.Items, marks = arrange(p.Items, marks)
 	l.Pin, l.Newer, l.MoreNewer = p.Pin+"."+marks, p.Newer+len(p.Items)-len(l.Items), p.Newer >= shape.MaxNewer
 	if p.NextCursor != nil {

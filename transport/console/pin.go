@@ -6,7 +6,10 @@ import (
 	"encoding/base64"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
+
+	"signalbox/transport/api/shape"
 )
 
 // A pin keeps a list still while it is read. It is "PLACE.MARKS": the API's pin, where the list has one, and a mark for each row
@@ -15,7 +18,10 @@ import (
 //
 // The pin is in the page, in the partial "newer", so it outlasts a stream. A list without that partial is not pinned.
 
-const markLen = 4
+const (
+	markLen      = 4
+	maxReadsDown = 10 // a row that has left its list is looked for this long, once
+)
 
 // takePin takes the pin out of a request's query, so that no link of the page inherits it.
 func takePin(r *http.Request) (*http.Request, string) {
@@ -46,6 +52,32 @@ func markOf(row any) string {
 	}
 	sum := sha256.Sum256([]byte(plain(id.Interface())))
 	return base64.RawURLEncoding.EncodeToString(sum[:3])
+}
+
+// readDownTo lengthens the first page of a list that the API cannot pin, until it has the marked rows that newer ones pushed off
+// it. No read is longer than the room left beside the marked rows, so the page's cursor follows the last row that is shown.
+func readDownTo[T any](marks string, p shape.Page[T], read func(cursor string, limit int) (shape.Page[T], error)) (shape.Page[T], error) {
+	missing, room := map[string]bool{}, pageRows
+	for mark := range slices.Chunk([]byte(marks), markLen) {
+		missing[string(mark)] = true
+	}
+	var rows []T
+	for last, reads := p, 0; ; reads++ {
+		rows = append(rows, last.Items...)
+		for i := range last.Items {
+			if mark := markOf(&last.Items[i]); missing[mark] {
+				delete(missing, mark)
+				p, room = shape.Page[T]{Items: rows, NextCursor: last.NextCursor}, room-1
+			}
+		}
+		if len(missing) == 0 || room <= 0 || last.NextCursor == nil || reads == maxReadsDown {
+			return p, nil
+		}
+		var err error
+		if last, err = read(*last.NextCursor, room); err != nil {
+			return p, err
+		}
+	}
 }
 
 // arrange returns the rows to show, and their marks: those that were shown, in the order they had, and then the new ones below

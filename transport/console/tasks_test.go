@@ -168,6 +168,21 @@ func TestTasksStayWhenMoreThanAPageArrives(t *testing.T) {
 	v.get(tasksAt+"?pin="+pin).shows("2 tasks.", "job.first", "job.second", "+ newer")
 }
 
+func TestFailuresStayWhenMoreThanAPageArrives(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	v, web := signedIn(t, s, "viewer"), s.Mint("web")
+	uploadEvents(t, web, "task.failed", "first", "second")
+	_, pin, _ := strings.Cut(v.get("/p/default/failures").html, ` data-pin="`)
+	pin, _, _ = strings.Cut(pin, `"`)
+	flood := make([]string, 120)
+	for i := range flood {
+		flood[i] = "flood" + string(rune('g'+i/12)) + string(rune('g'+i%12))
+	}
+	uploadEvents(t, web, "task.failed", flood...)
+	v.get("/p/default/failures?pin="+pin).shows("2 open failures.", "job.first", "job.second", "120 newer")
+}
+
 func TestUndoIsNoComeback(t *testing.T) {
 	t.Parallel()
 	r := newTaskRig(t)
