@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"signalbox/appliance/agent/schedule"
@@ -15,7 +16,9 @@ import (
 )
 
 var (
-	timingFields   = []string{"kind", "expression", "timezone", "day_rule"}
+	timingFields = []string{"kind", "expression", "timezone", "day_rule"}
+	kindOptions  = []option{{Value: "cron", Label: "By cron expression"}, {Value: "interval", Label: "At a fixed interval"},
+		{Value: "clocked", Label: "Only once"}}
 	catchUpOptions = []option{{Value: "fire_one_missed", Label: "Run once to catch up"},
 		{Value: "fire_all_missed", Label: "Run every missed slot"}, {Value: "skip", Label: "Skip missed slots"}}
 )
@@ -38,7 +41,7 @@ func (v *visit) nextRuns(timing url.Values) (nextRuns, error) {
 	var p shape.SchedulePreview
 	switch err := v.get(withQuery(v.api("schedules:preview"), timing), &p); {
 	case fault.Is(err, fault.Invalid):
-		named := strings.NewReplacer("expression: ", "Timing: ", "timezone: ", "Time zone: ", "kind: ", "Repeat: ")
+		named := strings.NewReplacer("expression: of ", "The timing of ", "expression: ", "Timing: ", "timezone: ", "Time zone: ", "kind: ", "Repeat: ")
 		return nextRuns{Instead: sentence(named.Replace(fault.Message(err))), Invalid: true}, nil
 	case fault.Is(err, fault.Conflict):
 		return nextRuns{Instead: sentence(fault.Message(err))}, nil
@@ -70,7 +73,19 @@ func (v *visit) typedRuns(id string) (nextRuns, error) {
 			timing.Set(name, strings.ReplaceAll(value, "\t", " "))
 		}
 	}
-	return v.nextRuns(timing)
+	runs, err := v.nextRuns(timing)
+	if _, notNumber := strconv.Atoi(v.value("expression")); !runs.Invalid || notNumber == nil { // a number may begin any timing
+		return runs, err
+	}
+	// The field's help shows all kinds of timing, so people type one and overlook the choice above it.
+	for _, kind := range kindOptions {
+		timing.Set("kind", kind.Value)
+		if other, err := v.nextRuns(timing); err != nil || len(other.Runs) > 0 {
+			runs.Instead = "For this timing, set Repeat to “" + kind.Label + "”."
+			return runs, err
+		}
+	}
+	return runs, nil
 }
 
 // nextRunsPage is what the editor fetches while one types.
@@ -105,14 +120,17 @@ type scheduleEditor struct {
 func (scheduleEditor) IsTiming(name string) bool { return slices.Contains(timingFields, name) }
 
 func (v *visit) scheduleForm(s *shape.Schedule, engines []string) (*form, error) {
+	var tasks []string
+	if err := v.getIfAllowed(v.api("task-names"), &tasks); err != nil {
+		return nil, err
+	}
 	next, err := v.typedRuns(s.ID)
-	kind := field{Name: "kind", Label: "Repeat", Kind: "select", Value: s.Kind, Options: []option{{Value: "cron", Label: "By cron expression"},
-		{Value: "interval", Label: "At a fixed interval"}, {Value: "clocked", Label: "Only once"}}}
+	kind := field{Name: "kind", Label: "Repeat", Kind: "select", Value: s.Kind, Options: kindOptions}
 	kind.offer(s.Kind)
 	return &form{View: "schedule-editor", Data: scheduleEditor{query(v.projectURL("schedules", "preview"), "schedule_id", s.ID), next},
 		Fields: []field{
 			{Name: "name", Label: "Name", Value: s.Name, Placeholder: "nightly", Required: true},
-			{Name: "task_name", Label: "Task", Value: s.TaskName, Placeholder: "reports.nightly", Required: true},
+			{Name: "task_name", Label: "Task", Value: s.TaskName, Placeholder: "reports.nightly", Options: options(tasks...), Required: true},
 			{Name: "engine", Label: "Engine", Value: s.Engine, Placeholder: "celery", Options: options(engines...), Required: true},
 			{Name: "queue", Label: "Queue", Value: plain(s.Queue), Placeholder: "The task’s default"},
 			{Name: "args", Label: "Arguments", Kind: "textarea", Value: editableJSON(s.Args), Placeholder: `[1, "a"]`},
@@ -165,6 +183,9 @@ func (v *visit) saveSchedule(method, at string, f *form, chosen func(name string
 	}
 	var s shape.WrittenSchedule
 	if err := v.call(method, at, body, &s); err != nil {
+		if next := f.Data.(scheduleEditor).Next; next.Invalid && strings.HasPrefix(fault.Message(err), "expression: ") {
+			return nil, fault.Field("expression", "%s", strings.TrimSuffix(strings.TrimPrefix(next.Instead, "Timing: "), "."))
+		}
 		return nil, err
 	}
 	return done(v.projectURL("schedules", s.ID), withWarnings("Saved "+s.Name+".", s.Warnings)), nil

@@ -80,3 +80,26 @@ func TestEditingAScheduleChangesOnlyWhatWasEdited(t *testing.T) {
 		}
 	}
 }
+
+func TestScheduleEditorNamesTheKindOfATiming(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	uploadEvents(t, s.Mint("web"), "task.succeeded", "mail")
+	v := signedIn(t, s, "operator")
+	const all = "/p/default/schedules"
+	for typed, want := range map[string]string{
+		"kind=cron&expression=15m":              "set Repeat to “At a fixed interval”",
+		"kind=cron&expression=2999-06-01+08:00": "set Repeat to “Only once”",
+		"kind=interval&expression=@daily":       "set Repeat to “By cron expression”",
+		"kind=cron&expression=30":               "The timing of a cron schedule must",
+	} {
+		v.get(all + "/preview?" + typed).shows(want)
+	}
+	editor := v.get(all + "/new")
+	if !strings.Contains(editor.html, `<option value="job.mail"`) {
+		t.Error("the editor does not suggest the known task")
+	}
+	editor = v.fillIn(editor, "name", "often", "task_name", "job.mail", "engine", "celery", "expression", "15m").
+		is(http.StatusUnprocessableEntity, "“At a fixed interval”. Cron:").lacks("five fields")
+	v.fillIn(editor, "kind", "interval").shows("Saved often")
+}
