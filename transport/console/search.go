@@ -65,7 +65,8 @@ func searchPage(v *visit) (*page, error) {
 }
 
 const (
-	matchInside = iota + 1
+	matchMessage = iota + 1 // of a failure
+	matchInside
 	matchStart
 	matchWhole
 )
@@ -116,6 +117,9 @@ func (s *search) pages() {
 		link{Label: "Sessions", URL: s.v.url("sessions"), Icon: "monitor-smartphone"}) {
 		s.add(s.rank(l.Label), "Page", l.Icon, l.Label, l.URL)
 	}
+	if s.v.may(http.MethodGet, "/invitations") {
+		s.add(s.rank("Invitations", "Invite someone"), "Page", "users", "Invitations", s.v.url("invitations"))
+	}
 	for _, p := range s.v.projects {
 		s.add(s.rank(p.Name, p.Slug), "Project", "folder", p.Name, s.v.url("p", p.Slug, "tasks"))
 	}
@@ -126,6 +130,7 @@ type searchRow struct {
 	ID, Name, Title, Email string
 	TaskName               string `json:"task_name"`
 	ExceptionClass         string `json:"exception_class"`
+	SampleException        string `json:"sample_exception"`
 }
 
 // searchRows reads an array, a page or the series of a trend.
@@ -171,7 +176,7 @@ func (s *search) list(kind, icon, route string, url func(searchRow) string) {
 		if strings.HasPrefix(r.ID, strings.ToLower(s.Text)) && idStart.MatchString(s.Text) {
 			return matchWhole
 		}
-		return s.rank(r.Name, r.Title, r.Email, r.TaskName, r.ExceptionClass)
+		return cmp.Or(s.rank(r.Name, r.Title, r.Email, r.TaskName, r.ExceptionClass), min(s.rank(r.SampleException), matchMessage))
 	}
 	rows = slices.DeleteFunc(rows, func(r searchRow) bool { return rank(r) == 0 })
 	slices.SortStableFunc(rows, func(a, b searchRow) int { return rank(b) - rank(a) })

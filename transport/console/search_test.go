@@ -45,3 +45,13 @@ func TestSearchFindsNamesAndPastedIDs(t *testing.T) {
 	}
 	v.get("/search").shows("Failures Page")
 }
+
+func TestSearchFindsErrorMessagesAndInvitations(t *testing.T) {
+	t.Parallel()
+	r := newTaskRig(t)
+	r.report("failed", "celery:t-1", map[string]any{"task_name": "charge", "exception": "Refused", "exception_message": "the gateway is down"})
+	r.get("/search?q=Gateway").shows("1 result", "charge · Refused")
+	signedIn(t, r.s, "viewer").get("/search?q=invite").shows("0 results")
+	admin := signedIn(t, r.s, "admin")
+	admin.get(admin.get("/search?q=invite").target("/invitations")).shows("No open invitations")
+}
