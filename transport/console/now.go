@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"signalbox/transport/api/shape"
@@ -32,6 +33,9 @@ func nowPage(v *visit) (*page, error) {
 		More     []link
 		goingOn
 	}{Concerns: v.concernLines(a)}
+	if err := data.Concerns.countRetries(v); err != nil {
+		return nil, err
+	}
 	if err := data.read(v); err != nil {
 		return nil, err
 	}
@@ -68,6 +72,40 @@ func (v *visit) concernLines(a shape.Attention) concernLines {
 		out.Lines = append(out.Lines, l)
 	}
 	return out
+}
+
+// Counting reads a group's failures at every update of the page, so it stops at these many lines and failures.
+const (
+	countedLines    = 10
+	countedFailures = 500
+)
+
+// countRetries puts the number of tasks on the buttons that retry, and takes away those that would find none.
+func (c concernLines) countRetries(v *visit) error {
+	lines, failures := countedLines, countedFailures
+	for i := range c.Lines {
+		l := &c.Lines[i]
+		retry := slices.IndexFunc(l.Actions, func(a action) bool { return a.URL == l.URL+"/retry" })
+		if retry < 0 || lines == 0 || l.Count > int64(failures) {
+			continue
+		}
+		var g *shape.FailureDetail
+		if err := v.getIfAllowed(query(path("projects", *l.Project, "failures", l.ID), "latest", 0), &g); err != nil {
+			return err
+		}
+		if lines--; g == nil {
+			continue
+		}
+		switch failures -= g.InCommon.Tasks; {
+		case g.InCommon.More: // only the dialog counts them all
+		case g.InCommon.Retryable > 0:
+			l.Actions[retry].Label = "Retry " + count(g.InCommon.Retryable, "task") + "…"
+		default:
+			l.Actions = slices.Delete(l.Actions, retry, retry+1)
+			l.Detail = new(plain(l.Detail) + " · nothing left to retry")
+		}
+	}
+	return nil
 }
 
 // capitalized is sentence without the full stop.

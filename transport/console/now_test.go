@@ -3,6 +3,7 @@ package console_test
 import (
 	"html"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -43,13 +44,13 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 	shop.FillRooms()
 	shop.Report(hostile, "failure", "t-1")
 	operator := signedIn(t, s, "operator")
-	now := operator.get("/").shows("things need you.", "billing.charge fails with ConnectionError", "37 failures", hostile+" fails", "Resolve Ignore Retry…",
+	now := operator.get("/").shows("things need you.", "billing.charge fails with ConnectionError", "37 failures", hostile+" fails", "Resolve Ignore Retry 37 tasks…",
 		"1 scheduled run waits for an online rq agent", "1 command waits", "No worker is known to take from queue",
 		"review-bot is not listening in releases", "Tasks finished", "Next scheduled run").lacks("build-bot")
 	if text := now.text(); strings.LastIndex(text, "failing ") > strings.Index(text, "waiting ") {
 		t.Errorf("what waits comes before what fails: %s", text)
 	}
-	signedIn(t, s, "viewer").get("/").shows("billing.charge fails", "See why").lacks("Retry…", "Resolve", "Ignore")
+	signedIn(t, s, "viewer").get("/").shows("billing.charge fails", "See why").lacks("Retry", "Resolve", "Ignore")
 
 	operator.get("/p/default/waiting").shows("1 command, 1 scheduled run, 1 bulk retry, 1 queue without a worker.", "nightly-report", "Retry task").lacks("billing.charge")
 	operator.get(now.target("/fires/")).shows("Run of nightly-report", "If nothing changes, it expires", "unavailable reports-1 It lists rq and is offline.")
@@ -66,4 +67,30 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 	kim := stranger(t, s)
 	kim.post("/in", "email", "kim@shop.example", "password", sample.Password).shows("Nothing needs you.").lacks("review-bot")
 	kim.get(message.path).lacks("can you look at")
+}
+
+func TestNowCountsWhatIsLeftToRetry(t *testing.T) {
+	t.Parallel()
+	r := newTaskRig(t)
+	r.fail("celery:first", "mail.send", "to")
+	r.fail("celery:second", "mail.send", "to")
+	for _, step := range [][2]string{{"first", "Retry 2 tasks"}, {"second", "Retry 1 task"}} {
+		r.get(r.get("/").shows("2 failures", step[1]+"…").target("/retry")).shows(step[1] + "?")
+		r.confirm(r.get(tasksAt + "/celery/" + step[0] + "/retry"))
+		r.answer("retry_task", step[0]+"-again", "")
+	}
+	r.get("/").shows("nothing left to retry", "Resolve").lacks("Retry")
+}
+
+func TestNowDoesNotCountALargeGroup(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	ids := make([]string, 501)
+	for i := range ids {
+		ids[i] = strconv.Itoa(i)
+	}
+	shop := sample.Open(t, s.URL(), s.Config.DataDir)
+	shop.FillTasks()
+	shop.Report("mail.send", "failure", ids...)
+	signedIn(t, s, "operator").get("/").shows("501 failures", "Retry…", "Retry 37 tasks…")
 }
