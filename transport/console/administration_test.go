@@ -66,6 +66,7 @@ func TestMemberPages(t *testing.T) {
 	members := ada.post("/p/default/members/new", "person", "ben@example.org", "role", "viewer").shows("2 people have access", "Invite")
 	ben.get("/p/default/audit").is(403, "role auditor")
 	ben.post(members.addressOf("Change role…"), "role", "admin").is(403)
+	ada.get(members.addressOf("Change role…")).shows(" in Default")
 	ada.post(members.addressOf("Change role…"), "role", "auditor").shows("now has the auditor role", "Members")
 	const log = "/p/default/audit"
 	if !strings.Contains(ben.get("/projects").html, log) {
@@ -90,7 +91,8 @@ func TestPeoplePages(t *testing.T) {
 	admin.get("/people?search=BEN").shows("2 people can sign in", "rooms only").lacks("ada@")
 	admin.get(admin.get("/people/ben@example.org").shows("No access to any project").addressOf("Reset password…")).shows()
 	admin.post(page+"/access", "role", "admin").is(422)
-	admin.post(page+"/access", "project", "", "role", "admin").shows("Admin in all projects")
+	admin.post(page+"/access", "project", "default", "role", "viewer").shows("Viewer in Default", "Default viewer")
+	admin.post(page+"/access", "project", "", "role", "admin").shows("in all projects", "All projects admin")
 	admin.post("/people/"+adaID+"/rooms", "role", "admin").shows("private chats included")
 	ada.get("/people").is(403)
 	ben.get(page).shows("Your account").lacks("Disable")
@@ -123,7 +125,7 @@ func TestKeyPages(t *testing.T) {
 	board.get("/projects").shows("1 project.")
 	board.get("/keys").is(403)
 	signedIn(t, s, "admin").get("/keys?person_id="+id).shows("has 1 key", "limited to what ben")
-	revoke := ben.get("/keys").shows("1 key ", "For default, with projects:read, tasks:read").lacks(token, "never expires").addressOf("Revoke…")
+	revoke := ben.get("/keys").shows("1 key ", "For Default, with projects:read, tasks:read").lacks(token, "never expires").addressOf("Revoke…")
 	ben.post(revoke, "confirm", "another").is(422)
 	ben.post(revoke, "confirm", hostile).shows("No API keys")
 	board.get("/projects").lacks("1 project.")

@@ -35,7 +35,8 @@ type auditRow struct {
 }
 
 func (v *visit) auditRow(e shape.AuditEntry) auditRow {
-	row := auditRow{AuditEntry: e, Project: v.slugOfProject(e.ProjectID), Who: link{Label: auditActor(e)}}
+	slug := v.slugOfProject(e.ProjectID)
+	row := auditRow{AuditEntry: e, Project: v.projectName(slug), Who: link{Label: auditActor(e)}}
 	if e.UserID != nil {
 		q := v.URL.Query()
 		q.Del("cursor")
@@ -47,8 +48,8 @@ func (v *visit) auditRow(e shape.AuditEntry) auditRow {
 	row.Target.Label = cmp.Or(about.Name, about.Slug, words(e.TargetType)+" "+auditID(e.TargetID))
 	if kind := auditTargets[e.TargetType]; kind != "" && e.TargetID != nil && v.may(http.MethodGet, path(kind)) {
 		row.Target.URL = v.url(kind, e.TargetID)
-	} else if kind := auditProjectTargets[e.TargetType]; kind != "" && e.TargetID != nil && row.Project != "" {
-		row.Target.URL = v.url("p", row.Project, kind, e.TargetID)
+	} else if kind := auditProjectTargets[e.TargetType]; kind != "" && e.TargetID != nil && slug != "" {
+		row.Target.URL = v.url("p", slug, kind, e.TargetID)
 	}
 	switch {
 	case e.Outcome == "deny":
@@ -70,7 +71,7 @@ func auditID(id *string) string {
 func auditActor(e shape.AuditEntry) string {
 	switch {
 	case plain(e.UserID) == "local":
-		return "Local admin"
+		return actor(e.UserID)
 	case e.UserID == nil:
 		return cmp.Or(plain(e.SourceIP), "Signalbox")
 	}

@@ -9,7 +9,7 @@ import (
 // daemonState does not call a daemon online while control only waits for it to come back.
 func daemonState(d shape.Daemon) string {
 	if d.State == "online" && !d.Attached {
-		return "away"
+		return "offline"
 	}
 	return d.State
 }

@@ -110,7 +110,7 @@ func (view *failureView) lead() string {
 	}
 	switch {
 	case view.State != string(failure.Open) && view.StateBy != nil:
-		return text + ". " + sentence(view.State+" by "+*view.StateBy)
+		return text + ". " + sentence(view.State+" by "+actor(view.StateBy))
 	case view.CameBack():
 		return text + ". It came back after being resolved."
 	}

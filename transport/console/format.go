@@ -12,6 +12,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/archive"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
@@ -122,6 +123,14 @@ func short(id any) string { return strings.TrimSuffix(clip(8, id), "…") }
 
 // words turns a name such as retry_task into words.
 func words(x any) string { return strings.ReplaceAll(plain(x), "_", " ") }
+
+// actor is the name of whoever did something. The API calls the user of the admin socket or of a one-time link "local".
+func actor(name any) string {
+	if plain(name) == agent.KindLocal {
+		return "Local admin"
+	}
+	return plain(name)
+}
 
 // sentence gives a message of the server a capital and a full stop. A first word that looks like a name keeps its spelling.
 func sentence(x any) string {

@@ -23,13 +23,21 @@ func invitationRoutes() []route {
 	}
 }
 
+type invitationRow struct {
+	shape.Invitation
+	Place string
+}
+
 func invitationsPage(v *visit) (*page, error) {
 	var data struct {
-		Open    []shape.Invitation
+		Open    []invitationRow
 		MayEdit bool
 	}
 	if err := v.get("/invitations", &data.Open); err != nil {
 		return nil, err
+	}
+	for i, one := range data.Open {
+		data.Open[i].Place = v.placeOfRole(one.ProjectSlug)
 	}
 	p := &page{View: "invitations", Data: &data, Title: "Invitations", CLI: cli("invitations", "list"), Live: true,
 		Lead: count(len(data.Open), "invitation is", "invitations are") + " waiting to be accepted."}

@@ -29,7 +29,7 @@ func TestArchivePages(t *testing.T) {
 	}
 	job("completed").shows("3 files checked", "read back", "nas-to-attic").lacks("not started")
 	job("running").shows("Verify the copy on attic running", "not started").lacks("read back")
-	v.get("/daemons").shows("2 of 3 daemons online")
+	v.get("/daemons").shows("2 of 3 daemons online", "offsite offline")
 	v.get("/daemons/nas").shows("Connected from", "database-dumps nas-content present 2", "free of")
 	v.get("/daemons/offsite").shows("Not connected", "Copy from nas to offsite").lacks("attic")
 	v.get("/routes").shows("nas-to-attic ready nas attic")

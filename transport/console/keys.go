@@ -31,7 +31,7 @@ type keyRow struct {
 func (v *visit) keyRow(k shape.APIKey) keyRow {
 	row := keyRow{APIKey: k, Project: "all projects", Expired: k.ExpiresAt != nil && !v.c.Clock.Now().Before(k.ExpiresAt.Std())}
 	if k.ProjectID != nil {
-		row.Project = cmp.Or(v.slugOfProject(k.ProjectID), "an unavailable project")
+		row.Project = cmp.Or(v.projectName(v.slugOfProject(k.ProjectID)), "an unavailable project")
 	}
 	switch usual := agent.DefaultScopes(agent.Role(k.Role)); {
 	case sameScopes(k.Scopes, usual):

@@ -40,16 +40,30 @@ func membershipsAPI(slug string) string {
 	return path("projects", slug, "memberships")
 }
 
-func membershipPlace(m shape.Membership) string { return cmp.Or(plain(m.ProjectSlug), "all projects") }
+// projectName falls back on the slug for a project that the visitor cannot open.
+func (v *visit) projectName(slug string) string {
+	for _, p := range v.projects {
+		if p.Slug == slug {
+			return p.Name
+		}
+	}
+	return slug
+}
+
+// placeOfRole says where a role holds.
+func (v *visit) placeOfRole(slug *string) string {
+	return cmp.Or(v.projectName(plain(slug)), "all projects")
+}
 
 type membershipRow struct {
 	shape.Membership
+	Project   string
 	PersonURL string
 	Actions   []action
 }
 
 func (v *visit) membershipRow(m shape.Membership) membershipRow {
-	row := membershipRow{Membership: m}
+	row := membershipRow{Membership: m, Project: v.projectName(plain(m.ProjectSlug))}
 	if v.may(http.MethodGet, "/people") {
 		row.PersonURL = v.url("people", m.PersonID)
 	}
@@ -138,7 +152,7 @@ func (v *visit) setMembership(slug, person, back string) (*page, error) {
 	if v.isPerson(m.PersonID) && m.Role != "admin" { // the page may be closed to them now
 		back = v.url("projects")
 	}
-	return done(back, m.Name+" now has the "+m.Role+" role in "+membershipPlace(m)+"."), nil
+	return done(back, m.Name+" now has the "+m.Role+" role in "+v.placeOfRole(m.ProjectSlug)+"."), nil
 }
 
 // membershipOfQuery finds the membership that a form is about, and the page to return to.
@@ -163,7 +177,7 @@ func (v *visit) membershipOfQuery() (m shape.Membership, back string, err error)
 
 func changeRoleForm(v *visit) (*form, error) {
 	m, back, err := v.membershipOfQuery()
-	return &form{Title: "Role of " + m.Name + " in " + membershipPlace(m), Fields: []field{memberRoleField(m.Role)},
+	return &form{Title: "Role of " + m.Name + " in " + v.placeOfRole(m.ProjectSlug), Fields: []field{memberRoleField(m.Role)},
 		Text: []string{"The change applies at once, also to the API keys they made."}, Verb: "Change role", Cancel: back,
 		Do: func() (*page, error) { return v.setMembership(plain(m.ProjectSlug), m.PersonID, back) },
 	}, err
@@ -171,7 +185,7 @@ func changeRoleForm(v *visit) (*form, error) {
 
 func removeMemberForm(v *visit) (*form, error) {
 	m, back, err := v.membershipOfQuery()
-	api, what := membershipsAPI(plain(m.ProjectSlug)), "the "+m.Role+" role in "+membershipPlace(m)
+	api, what := membershipsAPI(plain(m.ProjectSlug)), "the "+m.Role+" role in "+v.placeOfRole(m.ProjectSlug)
 	return &form{Title: "Remove " + what + "?", Verb: "Remove role", Danger: true, Cancel: back,
 		Text: []string{m.Name + " loses it at once, and so do the API keys they made. Only an admin can give it back."},
 		Do: func() (*page, error) {

@@ -63,7 +63,7 @@ func (v *visit) navigation() navigation {
 	if v.session == "" {
 		return navigation{}
 	}
-	n := navigation{Name: v.who.Name, Project: v.project.Name, Views: v.savedViews()}
+	n := navigation{Name: actor(v.who.Name), Project: v.project.Name, Views: v.savedViews()}
 	add := func(title string, links []link) {
 		if len(links) > 0 {
 			n.Sections = append(n.Sections, section{title, links})

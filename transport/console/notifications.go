@@ -125,9 +125,9 @@ func (d deliveryRow) Outcome() string { return labelOf(deliveryStates, d.State) 
 // Title is the subject without the project's name before it.
 func (d deliveryRow) Title() string {
 	if _, rest, ok := strings.Cut(d.Subject, "] "); ok {
-		return rest
+		return capitalized(rest)
 	}
-	return d.Subject
+	return capitalized(d.Subject)
 }
 
 func deliveriesPage(v *visit) (*page, error) {

@@ -46,7 +46,7 @@ func TestNotificationsFromFirstRuleToDeletion(t *testing.T) {
 	operator.get(channels + "/new").is(http.StatusForbidden)
 	failed := operator.choose(operator.get(channels).lacks("Edit"), "Send test").shows("Not delivered", "410 Gone")
 	viewer.get(failed.path[:len(all)+9]).shows("410 Gone").lacks("Retry")
-	viewer.get(all + "?state=dead").shows("test of channel " + hostile)
+	viewer.get(all + "?state=dead").shows("Test of channel " + hostile)
 	viewer.get(channels).shows("not getting through to "+hostile, "410 Gone")
 	accepts.Store(true)
 	operator.choose(failed, "Retry").shows("Queued")

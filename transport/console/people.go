@@ -48,14 +48,14 @@ func (v *visit) membershipsByPerson() (map[string][]shape.Membership, error) {
 	return by, err
 }
 
-// accessText is "admin in shop, viewer in all projects"; empty for a visitor who may not know.
+// accessText is "admin in Shop, viewer in all projects"; empty for a visitor who may not know.
 func (v *visit) accessText(memberships []shape.Membership) string {
 	if !v.may(http.MethodGet, "/memberships") {
 		return ""
 	}
 	var roles []string
 	for _, m := range memberships {
-		roles = append(roles, m.Role+" in "+membershipPlace(m))
+		roles = append(roles, m.Role+" in "+v.placeOfRole(m.ProjectSlug))
 	}
 	return cmp.Or(strings.Join(roles, ", "), "rooms only")
 }

@@ -3,10 +3,12 @@ package console
 import "signalbox/transport/api/shape"
 
 // runState is what pages call the status of a fire. A fire ends when its task is submitted, so none is called a success.
-type runState struct{ status, Word, Tone string }
+type runState struct{ status, Word string }
 
-var runStates = []runState{{"acked_success", "submitted", "good"}, {"buffered", "waiting", "waits"}, {"delivered", "sent to agent", "runs"},
-	{"acked_failed", "failed", "bad"}, {"failed", "not sent", "bad"}, {"buffer_expired", "expired", "bad"}}
+func (s runState) Tone() string { return tone(s.Word) }
+
+var runStates = []runState{{"acked_success", "submitted"}, {"buffered", "waiting"}, {"delivered", "sent to agent"},
+	{"acked_failed", "failed"}, {"failed", "not sent"}, {"buffer_expired", "expired"}}
 
 // scheduleRun is a fire in a list.
 type scheduleRun struct{ shape.Fire }

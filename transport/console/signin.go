@@ -138,7 +138,7 @@ func signInForm(v *visit) (*form, error) {
 	ways := []link{{Label: "Forgot password?", URL: v.signInURL("forgot")}, {Label: "Use an API key", URL: v.signInURL("key")},
 		{Label: "Paste a link", URL: v.signInURL("link")}}
 	if v.session != "" { // no redirect: the address may hold a link's code, which only the browser sees
-		ways = append(ways, link{Label: "Continue as " + v.who.Name, URL: v.signInURL("done")})
+		ways = append(ways, link{Label: "Continue as " + actor(v.who.Name), URL: v.signInURL("done")})
 	} else if _, err := v.Cookie(v.c.Accounts.CookieName()); err == nil && v.Method == http.MethodGet {
 		f.Text = []string{"Your session has ended. Sign in again to continue."}
 	}

@@ -133,6 +133,9 @@ func TestFirstRun(t *testing.T) {
 
 	local := stranger(t, s)
 	local.openLink(oneTimeLink(s, "/console-links", nil)).shows().lacks("Create your admin account")
+	if !strings.Contains(local.get("/").html, "Local admin") {
+		t.Error("the header does not name the local admin")
+	}
 	s.Restart()
 	local.wantSignedIn(true)
 	s.Clock.Advance(12 * time.Hour)

@@ -156,9 +156,9 @@ func retryTaskForm(v *visit) (*form, error) {
 func retryEffect(t shape.Task, last *shape.TaskRetry) string {
 	switch status := command.Status(last.Status); {
 	case status == command.Completed:
-		return "This task was already retried by " + last.IssuedByName + ". Retrying runs it once more."
+		return "This task was already retried by " + actor(last.IssuedByName) + ". Retrying runs it once more."
 	case status == command.Pending || status == command.Dispatched:
-		return "A retry by " + last.IssuedByName + " is already on its way. With another one the task runs twice."
+		return "A retry by " + actor(last.IssuedByName) + " is already on its way. With another one the task runs twice."
 	case status == command.TimedOut:
 		return "The last retry got no answer. If it did go through, the task runs twice."
 	case !task.Terminal(t.State):
@@ -203,9 +203,9 @@ func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
 
 // recordedArgumentsField asks for consent, because a record may differ from the original without showing it.
 func recordedArgumentsField() field {
-	return field{Name: "recorded_arguments", Kind: "checkbox", Value: "true", Label: "Use the recorded arguments if Celery no longer has the originals",
-		Help: "Celery keeps them only with result_extended = True. In the record, dates and decimals are text, and arguments that your app " +
-			"hides are missing. Masked values are never sent."}
+	return field{Name: "recorded_arguments", Kind: "checkbox", Value: "true", Label: "If Celery no longer has the arguments, use Signalbox’s copy",
+		Help: "The copy is exact for plain text and numbers. It has dates and decimals as text, and lacks arguments that your app hides. " +
+			"Masked values are never sent. Celery keeps its own only with result_extended = True."}
 }
 
 func (a retryArguments) fields() []field {

@@ -215,9 +215,12 @@ func (v *visit) trendCards(t *shape.Trend, by string) []trendCard {
 	if r.Failed > 0 {
 		failed.Tone = "bad"
 	}
+	finished := trendCard{ID: "finished", Label: "Finished", Value: number(r.Finished), URL: r.Tasks, Meaning: "none in this period"}
+	if r.Finished > 0 {
+		finished.Meaning = "up to " + number(slices.Max(r.Points.Finished)) + " in " + seconds(t.StepSeconds)
+	}
 	return []trendCard{
-		{ID: "finished", Label: "Finished", Value: number(r.Finished), URL: r.Tasks,
-			Meaning: "up to " + number(slices.Max(r.Points.Finished)) + " in " + seconds(t.StepSeconds)},
+		finished,
 		failed,
 		{ID: "p50", Label: "Run time, p50", Value: millis(r.P50MS), Meaning: "half were faster", URL: r.Tasks},
 		{ID: "p95", Label: "Run time, p95", Value: millis(r.P95MS), Meaning: "1 in 20 was slower", URL: r.Tasks},

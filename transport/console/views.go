@@ -11,6 +11,7 @@ import (
 // parseViews reads view/ into one set: a page is named by its file, a partial by its define.
 func (c *Console) parseViews() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
+		"actor":     actor,
 		"asset":     c.assetURL,
 		"clip":      clip,
 		"count":     count,
@@ -57,14 +58,14 @@ func icon(name string) (template.HTML, error) {
 func tone(state any) string {
 	switch strings.ToLower(words(state)) {
 	case "success", "succeeded", "completed", "done", "online", "connected", "resolved", "delivered", "sent", "enabled", "active", "ready",
-		"healthy", "ok", "allow", "heard", "listening":
+		"healthy", "ok", "allow", "heard", "listening", "submitted":
 		return "good"
 	case "failure", "failed", "failing", "open", "timeout", "expired", "offline", "lost", "rejected", "deny", "denied", "error", "degraded",
-		"at risk", "held", "manual", "missed":
+		"at risk", "held", "manual", "missed", "not sent":
 		return "bad"
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "away", "deaf", "stale", "draining", "stalled", "not listening":
 		return "waits"
-	case "started", "running", "dispatched", "in progress", "sending", "starting", "probing":
+	case "started", "running", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent":
 		return "runs"
 	}
 	return ""

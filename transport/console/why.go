@@ -89,7 +89,7 @@ func sessionLabel(worker *string, session string) string {
 }
 
 func (v *visit) whyFire(e shape.FireExplanation) *why {
-	w := newWhy(scheduleRun{e.Fire}.State().Tone, e.Summary, e.Sentences, e.Next)
+	w := newWhy(scheduleRun{e.Fire}.State().Tone(), e.Summary, e.Sentences, e.Next)
 	for _, c := range e.Candidates {
 		w.Candidates = append(w.Candidates, whyCandidate{c.Name, v.projectURL("agents", c.AgentID), c.Reason, c.Eligible})
 	}
@@ -146,6 +146,7 @@ func (v *visit) whyJob(id string) (*why, error) {
 		return nil, err
 	}
 	w := newWhy("", e.Summary, e.Sentences, shape.NextStep{})
+	w.sayOfflineOnce()
 	if !strings.HasPrefix(e.NextAction, "Nothing") {
 		w.Advice = e.NextAction
 	}
@@ -158,6 +159,27 @@ func (v *visit) whyJob(id string) (*why, error) {
 	const newest = 20
 	w.Attempts = w.Attempts[max(0, len(w.Attempts)-newest):]
 	return w, nil
+}
+
+// sayOfflineOnce keeps, of the sentences that say a job's daemon is offline, the one with its name and when it was last seen.
+func (w *why) sayOfflineOnce() {
+	var named []string
+	for _, s := range slices.Clone(w.Story) {
+		daemon, _, ok := strings.Cut(s, " is offline, last seen ")
+		if !ok {
+			continue
+		}
+		named = append(named, s)
+		w.Story = slices.DeleteFunc(w.Story, func(other string) bool {
+			return other != s && (strings.HasPrefix(sentence(other), daemon+" is offline") ||
+				strings.HasPrefix(sentence(other), daemon+": the daemon went offline") ||
+				strings.Contains(other, " is not sent: The daemon is offline"))
+		})
+	}
+	if len(named) > 0 && strings.HasSuffix(w.Summary, " a daemon that is offline.") {
+		w.Summary = strings.Join(named, " ")
+		w.Story = slices.DeleteFunc(w.Story, func(s string) bool { return slices.Contains(named, s) })
+	}
 }
 
 func (v *visit) whyMessage(e shape.ItemExplanation) *why {
