@@ -70,10 +70,11 @@ func TestNewestSessionGetsTheCommand(t *testing.T) {
 	s := appliancetest.Start(t)
 	m := s.Mint("a")
 	worker := func(id string) *agentclient.WS {
-		return dial(t, s.With(m, func(c *agentclient.Config) { c.WorkerID = id }))
+		ws := dial(t, s.With(m, func(c *agentclient.Config) { c.WorkerID = id }))
+		settle(t, ws) // a session is registered after its hello_ack, so the next could overtake it
+		return ws
 	}
 	one, two, three := worker("w1"), worker("w2"), worker("w3")
-	settle(t, three) // registered
 	first := s.Issue(m, "restart-worker", restartFields())
 	if got := command(t, three); got.ID != first.ID {
 		t.Errorf("got %s", got.ID)
