@@ -1,5 +1,5 @@
 (
-set -e; umask 077; cd "$(mktemp -d)"
+set -e; umask 077; cd "$(mktemp -d)"; mkdir example; cd example
 cat > signalbox.env <<'END'
 ENVIRONMENT
 END
@@ -8,9 +8,9 @@ import pathlib, threading
 import z4j_celery  # connects the worker to Signalbox
 from celery import Celery, signals
 
-# A folder stands in for Redis or RabbitMQ.
-app = Celery("shop", broker="filesystem://localhost", backend="file://results")
-app.conf.broker_transport_options = {"data_folder_in": "queue", "data_folder_out": "queue"}
+# The worker's memory stands in for Redis or RabbitMQ.
+app = Celery("shop", broker="memory://localhost", backend="file://results")
+app.conf.broker_transport_options = {"polling_interval": 0.1}
 app.conf.worker_send_task_events = True
 app.conf.result_extended = True
 
@@ -26,7 +26,7 @@ def charge(order):
 def place_orders(**_):
     threading.Timer(3, lambda: [charge.delay(order) for order in range(1001, 1006)]).start()
 END
-mkdir queue results
+mkdir results
 python3 -m venv .venv
 .venv/bin/pip install --no-compile 'z4j-celery~=1.13.0' celery
 . ./signalbox.env
