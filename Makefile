@@ -40,6 +40,7 @@ PLAIN := ExamplesParse|.*CommandsExist|EveryFieldIsTyped|CitationsName|SQLStands
 PLAIN := $(PLAIN)|DecideEveryClass|Simulation|EveryHourAndEveryDay|HostileObject|MemoryOfDecoding|ManyFiles|Sparse\b
 PLAIN := $(PLAIN)|.*Of200000Files|ScatteredChanges|HistoriesAreBounded|CacheIsBounded|UploadInParts|RandomTrees|DeathAroundEveryWrite
 PLAIN := $(PLAIN)|ConformanceFindsViolations|RoomVectorsWith|VectorsFailWhenChanged|TwoHundredThousandFiles|TenThousandResources
+PLAIN := $(PLAIN)|EveryPageForEveryRole|EveryLinkLeadsToAPage|EveryRouteAndCaller|WhatIsPrivateIsNotThere|OneBlockInAGibibyte
 
 # The detector has nothing to find in a package that neither starts a goroutine, nor locks, nor uses the store.
 CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |"sync|"signalbox/store' .)))
@@ -104,7 +105,7 @@ check: static test race kill fuzz
 release-check:
 	ARCHIVE_SEEDS=10000 ARCHIVE_PROPERTY_RUNS=40 SIGNALBOX_TEST_TREES=20 SIGNALBOX_CRASH=all SIGNALBOX_FAULTS=all $(MAKE) static test cross
 	$(MAKE) race SAMPLE= PLAIN=None CONCURRENT=./...
-	$(MAKE) kill fuzz interop soak KILLS=1000 FUZZTIME=500000x FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m
+	$(MAKE) kill fuzz interop soak KILLS=1000 FUZZTIME=500000x FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m SIGNALBOX_BROWSER=all
 
 ## static: all that is found without running the program
 static: fmt vet lint proto-lint tidy
@@ -171,14 +172,14 @@ fuzz/%:
 ## bench: the figures of docs/performance.md
 bench:
 	$(GO) test -run '^$$' -bench . -benchtime $(BENCHTIME) -benchmem ./...
+	$(GO) test -tags interop -run '^$$' -bench ConsoleInBrowser -benchtime 1x ./commands
 
 ## interop: published agents in a real Celery worker against the real binary, room clients behind nginx and Caddy, archive
-## daemons across a network that loses packets, notifications through a real mail server; needs python3 with venv,
-## redis-server, nginx, caddy, opensmtpd, dovecot-submissiond, transmission-daemon, rsync, git,
-## iproute2, strace, systemd-analyze and, for namespaces, root
+## daemons across a network that loses packets, notifications through a real mail server, the console in Chromium;
+## docs/contributing.md lists what it needs
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) $(GOTEST) -tags interop -count=1 -parallel 8 \
-	  -timeout 40m -run '^TestInterop' -v ./commands/ ./transport/agentwire/
+	  -timeout $(if $(SIGNALBOX_BROWSER),4h,40m) -run '^TestInterop' -v ./commands/ ./transport/agentwire/
 
 ## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 20 and npm.
 ## Fewer: PAGES='^tasks|now' (names of pictures) or PAGES='/rooms /search?q=mail' (paths), WIDTHS='390 1280', SCHEMES=dark.
