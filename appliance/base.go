@@ -58,6 +58,7 @@ func newBase(o Options) *base {
 	}
 	b.readiness = transport.NewReadiness(b.checkDatabase)
 	b.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), b.swallowed)
+	b.registry.MustRegister(serverMetrics(o.Version, o.Config.DataDir)...)
 	return b
 }
 

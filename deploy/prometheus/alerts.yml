@@ -1,0 +1,139 @@
+# Alert rules for Signalbox, which Prometheus must scrape as the job "signalbox". See docs/metrics.md.
+#
+# Some counters appear with their first value, and increase() does not see that step: their rules add "unless ... offset".
+groups:
+  - name: signalbox-server
+    rules:
+      - alert: SignalboxDown
+        expr: up{job="signalbox"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Signalbox at {{ $labels.instance }} does not answer."
+          description: "Agents keep their events meanwhile; schedules do not fire. Read its log. See docs/operations.md."
+
+      - alert: SignalboxNotScraped
+        expr: absent(up{job="signalbox"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus has no target in the job signalbox."
+          description: "Without one, nobody is told when the server is down. See docs/metrics.md."
+
+      - alert: SignalboxDiskLow
+        expr: signalbox_disk_free_bytes < 1024 ^ 3
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The data directory of {{ $labels.instance }} has {{ $value | humanize1024 }}B left."
+          description: "On a full disk nothing is stored or acknowledged. Free space or keep fewer days. See docs/operations.md."
+
+      # The second line keeps a single step, such as a new backup, from counting as a trend on a roomy disk.
+      - alert: SignalboxDiskFilling
+        expr: |
+          predict_linear(signalbox_disk_free_bytes[12h], 3 * 86400) < 0
+            and signalbox_disk_free_bytes / signalbox_disk_size_bytes < 0.2
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "At this rate the disk of {{ $labels.instance }} is full within three days."
+          description: "Find what grows: the database, attachments, backups or another program. See docs/operations.md."
+
+      - alert: SignalboxWritesFail
+        expr: |
+          increase(signalbox_store_ops_total{result="failed"}[15m]) > 0
+            or (signalbox_store_ops_total{result="failed"} > 0 unless signalbox_store_ops_total{result="failed"} offset 15m)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} could not store: {{ $labels.op }}."
+          description: "The disk is full or failing, or another program locks the database. Read the log. See docs/operations.md."
+
+      - alert: SignalboxWritesWait
+        expr: signalbox_store_queue_depth > 100
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} writes wait for the disk of {{ $labels.instance }}."
+          description: "The disk is too slow for this load, and every acknowledgement waits for it. See docs/performance.md."
+
+      - alert: SignalboxPanicked
+        expr: |
+          increase(signalbox_http_panics_total[15m]) > 0
+            or increase(signalbox_store_panics_total[15m]) > 0
+            or increase(signalbox_session_panics_total[15m]) > 0
+            or (signalbox_session_panics_total > 0 unless signalbox_session_panics_total offset 15m)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} contained a panic."
+          description: "That is a defect in Signalbox. It goes on serving; the log has the stack to report. See docs/operations.md."
+
+      - alert: SignalboxNotificationsLost
+        expr: |
+          increase(signalbox_notification_attempts_total{outcome="dead"}[1h]) > 0
+            or (signalbox_notification_attempts_total{outcome="dead"} > 0
+              unless signalbox_notification_attempts_total{outcome="dead"} offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gave up on a notification by {{ $labels.channel }}."
+          description: "Somebody was not told. The console's page Notifications says why. See docs/notifications.md#delivery."
+
+  - name: signalbox-task-queues
+    rules:
+      - alert: SignalboxCommandUnacknowledged
+        expr: signalbox_command_oldest_unacked_seconds > 120
+        labels: {severity: warning}
+        annotations:
+          summary: "An agent of {{ $labels.instance }} has not acknowledged a command for {{ $value | humanizeDuration }}."
+          description: "`signalbox commands explain ID` says what it waits for. See docs/agent-plane.md#what-is-promised-about-commands."
+
+      - alert: SignalboxFiresWait
+        expr: signalbox_schedule_fires_pending > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Fires of schedules wait for an agent on {{ $labels.instance }}."
+          description: "Scheduled tasks do not run. `signalbox fires explain FIRE` says why. See docs/schedules.md#the-buffer."
+
+      - alert: SignalboxAgentFramesRefused
+        expr: increase(signalbox_agent_verify_failures_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses an agent's frames over {{ $labels.transport }}."
+          description: "Its Z4J_HMAC_SECRET is wrong, or its clock is over 60 s off. See docs/agent-plane.md#why-an-agent-is-refused."
+
+  - name: signalbox-rooms
+    rules:
+      - alert: SignalboxRoomEventsMissed
+        expr: increase(signalbox_room_gaps_total{reason="retention"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A room agent of {{ $labels.instance }} missed events."
+          description: "It was away for longer than events are kept, and was told so. See docs/rooms.md#gaps-and-retention."
+
+      - alert: SignalboxStoodStill
+        expr: increase(signalbox_room_stalls_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} stood still."
+          description: "The machine was suspended or starved. Room connections were given that time. See docs/metrics.md#rooms."
+
+  - name: signalbox-archive
+    rules:
+      - alert: SignalboxArchiveJobManual
+        expr: |
+          increase(signalbox_archive_job_moves_total{state="manual"}[1h]) > 0
+            or (signalbox_archive_job_moves_total{state="manual"} > 0
+              unless signalbox_archive_job_moves_total{state="manual"} offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: "An archive job of {{ $labels.instance }} needs a person's decision."
+          description: "The job waits even after this alert ends: run `signalbox status`. See docs/archive-reference.md#the-three-decisions."
+
+      - alert: SignalboxArchiveTrouble
+        expr: |
+          increase(signalbox_archive_trouble_total[15m]) > 0
+            or (signalbox_archive_trouble_total > 0 unless signalbox_archive_trouble_total offset 15m)
+        labels: {severity: warning}
+        annotations:
+          summary: "Background work of the archive failed on {{ $labels.instance }}: {{ $labels.what }}."
+          description: "It is tried again; the log has the cause. See docs/archive-reference.md#troubleshooting."
