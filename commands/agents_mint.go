@@ -20,7 +20,8 @@ import (
 )
 
 func newAgentsMintCommand(opts *options) *cobra.Command {
-	var brainURL, format, outPath string
+	var to mintTo
+	var ifMissing bool
 	cmd := &cobra.Command{
 		Use:   "mint NAME",
 		Short: "Create an agent and print the environment it connects with",
@@ -28,26 +29,42 @@ func newAgentsMintCommand(opts *options) *cobra.Command {
 the EnvironmentFile of a unit or the env file of a container.
 
 The token is shown this once; the HMAC secret can be shown again with "agents secret". With --out they go to a new file that only its owner can read, and not
-to the terminal. The address is the one given with --brain-url, else the server's own.`,
+to the terminal. The address is the one given with --brain-url, else the server's own.
+
+With --if-missing the command can run at every start: it succeeds and changes nothing when the agent exists and the file of
+--out is that agent's. It never replaces a file or an agent, so one without the other is a conflict.`,
 		Example: `  signalbox agents mint web-1
   signalbox agents mint web-1 --brain-url https://signalbox.example.com --format env --out web-1.env
+  signalbox agents mint web-1 --if-missing --out /agent/web-1.env --group-readable
   signalbox agents mint web-1 --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if brainURL != "" {
-				if _, err := parseServer(brainURL); err != nil {
+			if to.brainURL != "" {
+				if _, err := parseServer(to.brainURL); err != nil {
 					return usagef("--brain-url: %w", err)
 				}
 			}
-			if format != formatShell && format != formatEnv {
-				return usagef("--format: must be shell or env, got %q", format)
+			if to.format != formatShell && to.format != formatEnv {
+				return usagef("--format: must be shell or env, got %q", to.format)
 			}
-			return opts.mint(cmd.Context(), args[0], mintTo{brainURL: brainURL, format: format, path: outPath})
+			if to.groupReadable && to.path == "" {
+				return usagef("--group-readable needs --out")
+			}
+			s, err := opts.newScope(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if ifMissing {
+				return opts.mintIfMissing(cmd.Context(), s, args[0], to)
+			}
+			return opts.mint(cmd.Context(), s, args[0], to)
 		},
 	}
-	cmd.Flags().StringVar(&brainURL, "brain-url", "", "address the agent will use, when it differs from what this command sees")
-	cmd.Flags().StringVar(&format, "format", formatShell, "shell: export lines; env: NAME=VALUE lines for an env file")
-	cmd.Flags().StringVar(&outPath, "out", "", "new file for the environment, readable by its owner only; never overwrites")
+	cmd.Flags().StringVar(&to.brainURL, "brain-url", "", "address the agent will use, when it differs from what this command sees")
+	cmd.Flags().StringVar(&to.format, "format", formatShell, "shell: export lines; env: NAME=VALUE lines for an env file")
+	cmd.Flags().StringVar(&to.path, "out", "", "new file for the environment, readable by its owner only; never overwrites")
+	cmd.Flags().BoolVar(&to.groupReadable, "group-readable", false, "let the group of the --out file read it too, for a worker that runs as another user")
+	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "succeed and change nothing if this was done before")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{formatShell, formatEnv}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
@@ -59,13 +76,12 @@ const (
 )
 
 // mintTo says where a minted environment goes and in what form; path is empty for stdout.
-type mintTo struct{ brainURL, format, path string }
+type mintTo struct {
+	brainURL, format, path string
+	groupReadable          bool
+}
 
-func (o *options) mint(ctx context.Context, name string, to mintTo) (err error) {
-	s, err := o.newScope(ctx)
-	if err != nil {
-		return err
-	}
+func (o *options) mint(ctx context.Context, s *scope, name string, to mintTo) (err error) {
 	var file *os.File
 	if to.path != "" {
 		// Made before the agent: what is minted is shown once and must have a place to go to.
@@ -78,6 +94,11 @@ func (o *options) mint(ctx context.Context, name string, to mintTo) (err error) 
 				err = errors.Join(err, os.Remove(to.path))
 			}
 		}()
+		if to.groupReadable {
+			if err := file.Chmod(0o640); err != nil {
+				return fmt.Errorf("--group-readable: %w", err)
+			}
+		}
 	}
 	var m minted
 	if err := s.post(ctx, s.path("agents"), map[string]any{"name": name}, &m); err != nil {
@@ -93,12 +114,12 @@ func (o *options) mint(ctx context.Context, name string, to mintTo) (err error) 
 			return fmt.Errorf("write the environment of agent %s: %w", m.Agent.V.ID, err)
 		}
 		if o.json {
-			return o.out.document(field{"agent", m.Agent}, field{"path", to.path})
+			return o.out.document(field{"agent", m.Agent}, field{"path", to.path}, field{"minted", true})
 		}
 		o.out.text("%s", to.path)
 	} else if o.json {
 		return o.out.document(field{"agent", m.Agent}, field{"token", m.Token},
-			field{"hmac_secret", m.HMACSecret}, field{"env", env})
+			field{"hmac_secret", m.HMACSecret}, field{"env", env}, field{"minted", true})
 	} else {
 		o.out.wrote = true
 		if err := writeEnvironment(o.stdio.Out, to.format, env); err != nil {
