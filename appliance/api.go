@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/backup"
 	"signalbox/appliance/fault"
 	"signalbox/transport/api"
+	"signalbox/transport/api/shape"
 )
 
 // buildAPI makes the operators' REST API over the services of all planes.
@@ -23,6 +24,7 @@ func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
 		Refusals:          b.doors.refusals,
 		URL:               b.URL,
 		URLIsPublic:       b.cfg.Server.PublicURL != "",
+		Authority:         func() *shape.Authority { return s.certificates.authority(&b.cfg.Server) },
 		Acts:              b.auditLog,
 		Bulk:              b.rateBucket("bulk", g.BulkRateLimit),
 		ChannelTests:      b.rateBucket("channel-tests", g.ChannelTestRateLimit),
@@ -131,6 +133,7 @@ func (s system) Status(ctx context.Context) (api.Status, error) {
 		return api.Status{}, err
 	}
 	st.DiskFreeBytes, st.DiskBytes, _ = backup.DiskSpace(s.db.Path()) // some file systems do not tell
+	st.Certificates = ShowCertificates(s.certificates.States())
 	st.MediaBytes = s.rooms.media.Used()
 	st.SchemaVersion = s.db.SchemaVersion()
 	if reason := s.readiness.Reason(ctx); reason != "" {

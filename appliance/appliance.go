@@ -46,7 +46,6 @@ type Appliance struct {
 	planes   []plane
 	group    *group
 
-	certificates   *transport.Certificates
 	metricsHandler *transport.MetricsHandler
 	server         *transport.Server
 	manager        *transport.ServiceManager

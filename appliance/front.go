@@ -15,14 +15,9 @@ func (a *Appliance) bind() error {
 	c := a.cfg
 	a.metricsHandler = transport.NewMetricsHandler(a.registry, c.Metrics.AuthToken.Reveal())
 	var err error
-	if c.Server.TLS() {
-		if a.certificates, err = transport.LoadCertificates(c.Server.TLSCertFile, c.Server.TLSKeyFile, a.clock, a.log); err != nil {
-			return err
-		}
-	}
 	cfg := transport.ServerConfig{
 		Listen:        c.Server.Listen,
-		TLS:           a.certificates,
+		TLS:           a.services.certificates.Config(),
 		Handler:       transport.Below(c.Server.PathPrefix(), transport.Routed(a.routes(), a.front().Wrap)),
 		AdminSocket:   c.AdminSocketPath(),
 		AdminHandler:  transport.Routed(a.adminRoutes(), a.adminFront().Wrap),
@@ -36,6 +31,9 @@ func (a *Appliance) bind() error {
 	if a.server, err = transport.NewServer(cfg); err != nil {
 		return err
 	}
+	if own := a.services.certificates; own.Own != nil {
+		own.ownURL = c.Server.OwnURL(own.hostname, a.server.Addresses()[transport.ListenerMain])
+	}
 	a.listenerURL = a.Addresses()[AddressURL]
 	return nil
 }
@@ -47,11 +45,12 @@ func (b *base) URL() string { return cmp.Or(b.cfg.Server.PublicURL, b.listenerUR
 // AddressURL is the name, among the addresses, of the main listener's base URL.
 const AddressURL = "url"
 
-// Addresses returns every bound address by the listener's name, and the base URL of the main one under AddressURL.
+// Addresses returns every bound address by the listener's name, and the base URL of the main one under AddressURL. Where the
+// server gets its own certificate, that URL has one of its names.
 func (a *Appliance) Addresses() map[string]string {
 	addresses := a.server.Addresses()
 	scheme := "http"
-	if a.certificates != nil {
+	if a.cfg.Server.TLS() {
 		scheme = "https"
 	}
 	host, port, err := net.SplitHostPort(addresses[transport.ListenerMain])
@@ -61,7 +60,10 @@ func (a *Appliance) Addresses() map[string]string {
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		host = "localhost"
 	}
-	addresses[AddressURL] = scheme + "://" + net.JoinHostPort(host, port)
+	addresses[AddressURL] = cmp.Or(a.services.certificates.ownURL, scheme+"://"+net.JoinHostPort(host, port))
+	if public := a.cfg.Server.ACMEHosts; len(public) > 0 { // no order succeeds unless port 443 leads here
+		addresses[AddressURL] = "https://" + public[0]
+	}
 	return addresses
 }
 

@@ -36,6 +36,7 @@ var arrows = []arrow{
 	{from: "./transport/agentwire/...", not: "./transport/session ./appliance/agent/... net/http/... github.com/gorilla/... github.com/rs/..."},
 	{from: "./transport/session/...", not: domains + " ./transport/agentconn ./transport/roomconn"},
 	{from: "./transport/notifysend/...", not: "./transport/api/... github.com/rs/..."},
+	{from: "./transport/certs", not: "./...", except: ground + " ./appliance/loop"},
 	{from: "./appliance/config", not: "./appliance/agent/... ./store/..."},
 	{from: "./appliance/secret", not: "./store/... ./transport/... ./commands/..."},
 

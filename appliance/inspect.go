@@ -39,11 +39,12 @@ func Inspect(c *config.Config) (problems []config.Problem, warnings []config.War
 			}
 		}
 	}
-	if s := c.Server; s.TLSCertFile != "" && s.TLSKeyFile != "" {
+	if s := c.Server; s.TLSFiles() {
 		_, certErr, keyErr := transport.ReadKeyPair(s.TLSCertFile, s.TLSKeyFile)
 		note("server.tls_cert_file", certErr)
 		note("server.tls_key_file", keyErr)
 	}
+	inspectTLS(c, note)
 	note("server.listen", inspectAddress(c.Server.Listen))
 	if m := c.Metrics; m.Enabled && m.Listen == c.Server.Listen && !strings.HasSuffix(m.Listen, ":0") {
 		note("metrics.listen", errors.New("is taken by server.listen; choose another port, or use metrics.public"))

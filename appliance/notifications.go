@@ -19,6 +19,8 @@ type notifications struct {
 	*base
 	service *notify.Service
 	sender  *notifysend.Sender
+
+	certificates *certificates
 }
 
 func buildNotifications(_ context.Context, b *base, s *services) (plane, error) {
@@ -27,7 +29,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 		return plane{}, fmt.Errorf("key of notification channels: %w", err)
 	}
 	m := newNotifyMetrics(b.logOf("notify"))
-	p := &notifications{base: b}
+	p := &notifications{base: b, certificates: s.certificates}
 	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock})
 	// The listener's address would be a dead link on the phone that gets the message.
 	consoleURL := ""
@@ -90,7 +92,11 @@ func (p *notifications) close(context.Context) {
 }
 
 func (p *notifications) troubleProbes() []notify.Probe {
-	return []notify.Probe{{Name: notify.TroubleDatabase, Check: p.databaseTrouble}, {Name: notify.TroubleDisk, Check: p.diskTrouble}}
+	return []notify.Probe{
+		{Name: notify.TroubleDatabase, Check: p.databaseTrouble},
+		{Name: notify.TroubleDisk, Check: p.diskTrouble},
+		{Name: notify.TroubleTLS, Check: p.certificates.Trouble},
+	}
 }
 
 func (p *notifications) databaseTrouble() string {

@@ -14,6 +14,7 @@ import (
 // planes lists what the appliance is made of, in the order of building. Each may use the services of those before it.
 func planes() []builder {
 	return []builder{
+		buildTLS,
 		buildNotifications,
 		buildAgents,
 		buildRooms, // gives a restored database its new epoch, so whoever reads the epoch comes later
@@ -29,6 +30,7 @@ type builder func(context.Context, *base, *services) (plane, error)
 
 // services is what planes offer to those that are built after them. Each builder fills in its own field.
 type services struct {
+	certificates  *certificates
 	notifications *notifications
 	agents        *agents
 	rooms         *rooms

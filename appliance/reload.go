@@ -27,8 +27,8 @@ func (a *Appliance) Reload(next *config.Config) (waiting []string, err error) {
 	if err := merged.Validate(); err != nil {
 		return nil, fmt.Errorf("reload: %w", err)
 	}
-	if a.certificates != nil {
-		if err := a.certificates.Use(merged.Server.TLSCertFile, merged.Server.TLSKeyFile); err != nil {
+	if files := a.services.certificates.files; files != nil {
+		if err := files.Use(merged.Server.TLSCertFile, merged.Server.TLSKeyFile); err != nil {
 			return nil, fmt.Errorf("reload: %w", err)
 		}
 	}

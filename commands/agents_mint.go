@@ -127,6 +127,7 @@ func (o *options) mint(ctx context.Context, s *scope, name string, to mintTo) (e
 		}
 	}
 	o.adviseMinted(name, to.brainURL)
+	o.adviseWorkerTrust(ctx, s.client, to.brainURL)
 	return nil
 }
 

@@ -308,7 +308,7 @@ func (c *client) send(ctx context.Context, method, path string, query url.Values
 // Next steps after trouble with TLS.
 const (
 	hintHTTPS     = "the server may speak https there: write https:// instead of http://"
-	hintAuthority = "give the authority that signed the certificate with --ca-file"
+	hintAuthority = "give the authority that signed the certificate with --ca-file; `signalbox tls ca` on the server prints its own"
 )
 
 // refusal is the error of an answer that is none of success, with the next step that only the asking side knows.

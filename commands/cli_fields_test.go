@@ -116,7 +116,7 @@ func exampleLines() (lines []string) {
 			}
 			rest, ok := strings.CutPrefix(line, "signalbox ")
 			switch strings.Split(rest, " ")[0] {
-			case "serve", "bench", "daemon", "conformance", "status", "healthcheck", "backup", "restore", "db", "config", "manifest":
+			case "serve", "bench", "daemon", "conformance", "status", "healthcheck", "backup", "restore", "db", "config", "manifest", "tls":
 				continue
 			}
 			if ok && !strings.Contains(rest, "…") {

@@ -91,6 +91,9 @@ func (o *options) makeLink(ctx context.Context, c *client, path string, body any
 		return o.out.object("link", link)
 	}
 	o.printLink(link.V)
+	if authorityOf(ctx, c, link.V.URL) != nil {
+		o.out.say("%s", o.browserAdvice())
+	}
 	return nil
 }
 
@@ -119,6 +122,9 @@ func tunnelTo(address string) string {
 // offerConsole tells the way into the console at a start. Only a terminal gets a link: anything else is a log.
 func (o *options) offerConsole(ctx context.Context, a *appliance.Appliance, command string) {
 	say := func(format string, args ...any) { fmt.Fprintf(o.stdio.Out, format+"\n", args...) }
+	if a.Authority().Serves(a.URL()) {
+		defer say("%s", o.browserAdvice())
+	}
 	var link string
 	if o.stdio.IsTerminal {
 		link, _ = a.FirstLink(context.WithoutCancel(ctx)) // the command will say what is wrong

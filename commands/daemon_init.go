@@ -30,7 +30,7 @@ func newDaemonInitCommand(opts *options, file *string) *cobra.Command {
 directory, receive and outbox roots. Content roots must be there. Nothing that exists is changed.
 
 Roots are given as ID=PATH, or as PATH alone: the ID is then the kind. Keep receive and outbox roots on the file system of
-the content, then jobs can link and rename instead of copying.`,
+the content, then jobs can link and rename instead of copying. --ca-file becomes tls.ca_file.`,
 		Example: `  signalbox daemon init --config nas.toml --control ws://127.0.0.1:7700/daemon/v2 --name nas --content media=/srv/media \
       --receive /srv/in --outbox /srv/out --token-file daemon.token
   signalbox daemon init --config pi.toml --control wss://box.example/daemon/v2 --name pi --content /srv/archive \
@@ -79,6 +79,14 @@ func (o *options) initDaemon(file string, in daemonInit) error {
 		CertificateSHA256: in.pin, AllowPlain: in.allowPlain}
 	if e.DataDir, err = filepath.Abs(in.dataDir); err != nil {
 		return err
+	}
+	if o.caFile != "" {
+		if _, err := readAuthorities(o.caFile); err != nil {
+			return err
+		}
+		if e.CAFile, err = filepath.Abs(o.caFile); err != nil {
+			return err
+		}
 	}
 	for _, list := range []struct {
 		kind daemonconfig.RootKind

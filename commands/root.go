@@ -106,6 +106,7 @@ or to a remote one with --server and an API key.
 		newConfigCommand(opts),
 		newStatusCommand(opts),
 		newHealthcheckCommand(opts),
+		newTLSCommand(opts),
 		newProjectsCommand(opts),
 		newAgentsCommand(opts),
 		newCommandsCommand(opts),

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/config"
 	"signalbox/store"
+	"signalbox/transport/certs"
 )
 
 func newServeCommand(opts *options) *cobra.Command {
@@ -170,6 +171,9 @@ func (o *options) welcome(ctx context.Context, cfg *config.Config, a *appliance.
 	say("  %s rooms create plaza%s          # makes a room to speak in", program, dir)
 	say("  %s status%s", program, dir)
 	trust, target := curlTarget(url, cfg.Server.TLSCertFile, nil)
+	if a.Authority().Serves(url) {
+		trust = "--cacert " + shellQuote(certs.Place{DataDir: filepath.Dir(keyFile)}.Path(certs.CAFile)) + " "
+	}
 	say("  curl %s-H \"Authorization: Bearer $(cat %s)\" %s/api/v1/projects", trust, shellQuote(keyFile), target)
 	say("")
 }

@@ -9,7 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/certs"
 )
 
 func newStatusCommand(opts *options) *cobra.Command {
@@ -50,6 +52,7 @@ func (o *options) showStatus(s shape.Status) error {
 		[2]string{"version", s.Version}, [2]string{"started", o.out.when(&s.StartedAt)}, [2]string{"epoch", s.Epoch},
 		[2]string{"database", fmt.Sprintf("%s, %s and %s of WAL, schema %d", s.Store.Path, bytesText(s.Store.SizeBytes),
 			bytesText(s.Store.WALBytes), s.Store.SchemaVersion)},
+		[2]string{"certificate", o.certificateFacts(s.Certificates)},
 		[2]string{"task sessions", fmt.Sprintf("%d WebSocket, %d long-poll", s.Sessions.WS, s.Sessions.LongPoll)},
 		[2]string{"task agents", fmt.Sprintf("%d of %d online", s.Agents.Online, s.Agents.Total)},
 		[2]string{"commands", fmt.Sprintf("%d pending, %d dispatched", s.Commands.Pending, s.Commands.Dispatched)},
@@ -162,6 +165,11 @@ func (o *options) askReady(cmd *cobra.Command) (readyAnswer, error) {
 	address, addressErr := o.readAddress()
 	if addressErr != nil {
 		return answer, err
+	}
+	if cfg, err := o.localConfig(); err == nil && o.caFile == "" && o.stdio.env("SIGNALBOX_CA_FILE") == "" {
+		if bundle := appliance.AuthorityPlace(cfg).Path(certs.BundleFile); exists(bundle) {
+			o.caFile = bundle
+		}
 	}
 	remote, remoteErr := o.newRemoteClient("addresses.json", address)
 	if remoteErr != nil {

@@ -45,7 +45,7 @@ func TestAClientThatReadsNothingDoesNotDelayAStop(t *testing.T) {
 					defer cancel()
 					_, _ = w.Write(backlog)
 				}
-				s := startServer(t, ServerConfig{Listen: "127.0.0.1:0", TLS: certs,
+				s := startServer(t, ServerConfig{Listen: "127.0.0.1:0", TLS: serving(certs),
 					Handler:       Front{Log: zerolog.Nop()}.Wrap(http.HandlerFunc(flood)),
 					DrainSessions: func(ctx context.Context) error { return group.Drain(ctx, 0) }})
 				c, err := net.Dial("tcp", s.Addresses()[ListenerMain])

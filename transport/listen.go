@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -94,6 +95,16 @@ const bareRefusal = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; chars
 
 // Inner returns the connection below, for those who take it over.
 func (c *headConn) Inner() net.Conn { return c.Conn }
+
+// tlsState is what net/http would put into a request if headConn did not hide the TLS below it; nil without TLS.
+func tlsState(c net.Conn) *tls.ConnectionState {
+	if head, ok := c.(*headConn); ok {
+		if secure, ok := head.Conn.(*tls.Conn); ok {
+			return new(secure.ConnectionState())
+		}
+	}
+	return nil
+}
 
 // Read remembers where the bytes went; it does not copy them.
 func (c *headConn) Read(p []byte) (int, error) {

@@ -36,12 +36,12 @@ const (
 
 // ServerConfig says what to bind and what to serve there. An empty address binds nothing.
 type ServerConfig struct {
-	Listen        string        // host:port of the main listener; port 0 lets the system choose
-	TLS           *Certificates // of the main listener; nil is plain HTTP
-	Handler       http.Handler  // of the main listener
-	AdminSocket   string        // path of the local admin socket
-	AdminHandler  http.Handler  // its requests are marked for IsLocalAdmin
-	MetricsListen string        // host:port of the metrics listener
+	Listen        string       // host:port of the main listener; port 0 lets the system choose
+	TLS           *tls.Config  // of the main listener; nil is plain HTTP
+	Handler       http.Handler // of the main listener
+	AdminSocket   string       // path of the local admin socket
+	AdminHandler  http.Handler // its requests are marked for IsLocalAdmin
+	MetricsListen string       // host:port of the metrics listener
 	Metrics       http.Handler
 	Readiness     *Readiness
 	// DrainSessions tells the live sessions to come back and waits for their end; it runs beside the requests in flight.
@@ -95,7 +95,7 @@ func (s *Server) bind() error {
 		}
 		var outer net.Listener = l
 		if s.cfg.TLS != nil {
-			outer = tls.NewListener(l, s.cfg.TLS.Config())
+			outer = tls.NewListener(l, s.cfg.TLS)
 		}
 		s.add(ListenerMain, headListener{outer}, s.cfg.Handler, false)
 	}
@@ -129,11 +129,12 @@ func (s *Server) add(name string, l net.Listener, h http.Handler, last bool) {
 	}})
 }
 
-// withDrain makes the drain known to Parked.
+// withDrain makes the drain known to Parked, and TLS to every handler.
 func (s *Server) withDrain(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r, info := withInfo(r)
 		info.drain = s.drain
+		r.TLS = tlsState(Conn(r.Context()))
 		h.ServeHTTP(w, r)
 	})
 }

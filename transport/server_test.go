@@ -371,7 +371,7 @@ func webSocketAndDrain(t *testing.T, scheme string, certs *Certificates) {
 	front := Front{Log: zerolog.Nop()}
 	s := startServer(t, ServerConfig{
 		Listen: "127.0.0.1:0",
-		TLS:    certs,
+		TLS:    serving(certs),
 		Handler: front.Wrap(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			err := plane.Accept(w, r, AddrKey(ClientAddr(r.Context())),
 				func(_ context.Context, s *session.Session) (session.Handler, error) { return echoHandler{s}, nil })

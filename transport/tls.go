@@ -17,7 +17,7 @@ import (
 	"signalbox/appliance/input"
 )
 
-// certificateLook is how often, at most, handshakes look at the files for a change.
+// certificateLook is how often, at most, the files are looked at for a change.
 const certificateLook = 10 * time.Second
 
 // Certificates is a key pair from two PEM files, loaded again when they change. A pair that cannot be loaded leaves the
@@ -31,6 +31,7 @@ type Certificates struct {
 
 	mu    sync.Mutex // one loader
 	stamp [2]fileStamp
+	told  string // the failure that was logged last
 }
 
 // fileStamp reports whether a file has changed.
@@ -121,21 +122,15 @@ func (t *Certificates) stamps() (s [2]fileStamp, err error) {
 	return s, nil
 }
 
-// Config is the server configuration that uses the pair. HTTP/2 is not offered: WebSocket needs HTTP/1.1 and so do the
-// agents.
-func (t *Certificates) Config() *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}, GetCertificate: t.get}
-}
-
-// get returns the pair, after a look at the files when one is due. Only one handshake looks; the others go on with what
+// Current returns the pair, after a look at the files when one is due. Only one caller looks; the others go on with what
 // there is.
-func (t *Certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+func (t *Certificates) Current() *tls.Certificate {
 	now := t.clock.Now().UnixNano()
 	due := t.nextLook.Load()
 	if now >= due && t.nextLook.CompareAndSwap(due, now+int64(certificateLook)) {
 		t.look()
 	}
-	return t.pair.Load(), nil
+	return t.pair.Load()
 }
 
 func (t *Certificates) look() {
@@ -147,7 +142,10 @@ func (t *Certificates) look() {
 			t.log.Info().Str("file", t.certFile).Msg("TLS certificate reloaded")
 		}
 	}
-	if err != nil {
+	if err == nil {
+		t.told = ""
+	} else if t.told != err.Error() {
+		t.told = err.Error()
 		t.log.Error().Err(err).Msg("TLS certificate not reloaded, the one before stays in use")
 	}
 }

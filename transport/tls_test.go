@@ -49,6 +49,14 @@ func writePair(t *testing.T, dir string, serial int64) (certFile, keyFile string
 	return certFile, keyFile
 }
 
+// serving is the listener's configuration for files, which may be nil.
+func serving(files *Certificates) *tls.Config {
+	if files == nil {
+		return nil
+	}
+	return &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return files.Current(), nil }}
+}
+
 func serialOf(t *testing.T, addr string) int64 {
 	t.Helper()
 	conn, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true})
@@ -68,7 +76,7 @@ func TestTLSReload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := startServer(t, ServerConfig{Listen: "127.0.0.1:0", TLS: certs, Handler: http.NotFoundHandler()})
+	s := startServer(t, ServerConfig{Listen: "127.0.0.1:0", TLS: serving(certs), Handler: http.NotFoundHandler()})
 	addr := s.Addresses()[ListenerMain]
 	if got := serialOf(t, addr); got != 1 {
 		t.Fatalf("serial %d", got)
@@ -98,22 +106,25 @@ func TestTLSReload(t *testing.T) {
 	if got := serialOf(t, addr); got != 3 {
 		t.Fatalf("a broken file replaced the pair: serial %d", got)
 	}
-	if !strings.Contains(log.String(), "stays in use") {
-		t.Fatal("nobody was told")
+	c.Advance(certificateLook)
+	certs.Current()
+	if n := strings.Count(log.String(), "stays in use"); n != 1 {
+		t.Fatalf("told %d times", n)
 	}
 }
 
+// Cookies are Secure only if the handler knows of the TLS.
 func TestTLSServesRequests(t *testing.T) {
 	certFile, keyFile := writePair(t, t.TempDir(), 1)
 	certs, err := LoadCertificates(certFile, keyFile, fakeClock(), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := startServer(t, ServerConfig{Listen: "127.0.0.1:0", TLS: certs, Handler: http.HandlerFunc(
-		func(w http.ResponseWriter, r *http.Request) { WriteJSON(w, r, http.StatusOK, r.Proto) })})
+	s := startServer(t, ServerConfig{Listen: "127.0.0.1:0", TLS: serving(certs), Handler: http.HandlerFunc(
+		func(w http.ResponseWriter, r *http.Request) { WriteJSON(w, r, http.StatusOK, OverTLS(r, false)) })})
 	cl := client(t)
 	cl.Transport.(*http.Transport).TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
-	if status, body := fetch(t, cl, "https://"+s.Addresses()[ListenerMain]); status != 200 || body != "\"HTTP/1.1\"\n" {
+	if status, body := fetch(t, cl, "https://"+s.Addresses()[ListenerMain]); status != 200 || body != "true\n" {
 		t.Fatalf("%d %s", status, body)
 	}
 }

@@ -5,6 +5,8 @@ package appliancetest
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"database/sql"
 	"io"
 	"net"
@@ -142,6 +144,11 @@ func (s *Server) start() {
 	s.app, s.cancel, s.ended, s.running = app, cancel, ended, true
 	s.reader.Store(s.openReader())
 	s.base = "http://" + app.Addresses()[transport.ListenerMain]
+	if a := app.Authority(); a != nil {
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM([]byte(a.PEM))
+		s.base, s.client.Transport.(*http.Transport).TLSClientConfig = a.URL, &tls.Config{RootCAs: roots, Time: s.Now}
+	}
 	select {
 	case <-ready:
 	case err := <-ended:

@@ -157,6 +157,9 @@ func (s *Service) ofServer(q Query, l *List) {
 		if text, since := s.src.Notifications.Look(p); text != "" {
 			c := told(notify.TroubleConcern(p.Name, text), AtRisk, since, text)
 			c.Key = "trouble-" + p.Name
+			if p.Name == notify.TroubleTLS { // clients keep what they cannot send
+				c.Level = Failing
+			}
 			l.add(c)
 		}
 	}

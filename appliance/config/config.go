@@ -60,6 +60,15 @@ type Server struct {
 	// TLSCertFile and TLSKeyFile are PEM files, both set or both empty.
 	TLSCertFile string `toml:"tls_cert_file"`
 	TLSKeyFile  string `toml:"tls_key_file"`
+	// TLSMode is TLSInternal or empty. TLSNames and TLSTrustDir belong to it; see OwnNames.
+	TLSMode     string `toml:"tls"`
+	TLSNames    Hosts  `toml:"tls_names"`
+	TLSTrustDir string `toml:"tls_trust_dir"`
+	// ACMEHosts are the names whose certificates are ordered at ACMEDirectory; empty turns ACME off.
+	ACMEHosts     Hosts  `toml:"acme_hosts"`
+	ACMEEmail     string `toml:"acme_email"`
+	ACMEDirectory string `toml:"acme_directory"`
+	ACMECAFile    string `toml:"acme_ca_file"`
 	// BehindProxy states that TLS ends at a proxy in front, which permits a plain listener off loopback.
 	BehindProxy bool `toml:"behind_proxy"`
 	// PublicURL is the address that people open, with any path prefix and without a trailing slash; it may be empty.
@@ -201,6 +210,7 @@ func Default() *Config {
 		DataDir: "signalbox-data",
 		Server: Server{
 			Listen:          "127.0.0.1:7700",
+			ACMEDirectory:   letsEncrypt,
 			DrainTimeout:    Duration(20 * time.Second),
 			MaxPayloadSize:  8 * KiB,
 			EventsBodyLimit: 32 * MiB,
@@ -276,9 +286,6 @@ func (c *Config) AdminSocketPath() string {
 	}
 	return filepath.Join(c.DataDir, "signalbox.sock")
 }
-
-// TLS reports whether the main listener serves TLS itself.
-func (s *Server) TLS() bool { return s.TLSCertFile != "" && s.TLSKeyFile != "" }
 
 // FrameCap is the cap of an inbound WebSocket frame in bytes: the smaller of the two settings wins.
 func (a *Agent) FrameCap() int64 { return min(a.WSMaxFrame, a.WSFrameLimit).Bytes() }

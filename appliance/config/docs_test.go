@@ -163,8 +163,15 @@ func changeAll(t *testing.T, c *Config) {
 }
 
 func otherValue(b binding) string {
-	if b.Path == "server.public_url" {
+	switch b.Path {
+	case "server.public_url", "server.acme_directory":
 		return "https://example.com/signalbox"
+	case "server.tls":
+		return TLSInternal
+	case "server.acme_hosts":
+		return "example.com"
+	case "server.acme_email":
+		return "ops@example.com"
 	}
 	switch b.Kind {
 	case "integer":

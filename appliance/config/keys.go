@@ -64,6 +64,7 @@ func bind(c *Config) []binding {
 	var all []binding
 	all = append(all, bindTop(c)...)
 	all = append(all, bindServer(&c.Server)...)
+	all = append(all, bindTLS(&c.Server)...)
 	all = append(all, bindMetrics(&c.Metrics)...)
 	all = append(all, bindLog(&c.Log)...)
 	all = append(all, bindSecret(&c.Secret)...)
@@ -116,7 +117,7 @@ func bindServer(s *Server) []binding {
 	return []binding{
 		key("server.listen", textValue{p: &s.Listen, text: "host:port; port 0 lets the system choose", ok: checkListen},
 			"TCP address of the main listener: agents, REST API and health.",
-			"Change it to be reached from other machines; off loopback it needs TLS files or behind_proxy.",
+			"Change it to be reached from other machines; off loopback it needs TLS or behind_proxy.",
 			short("SIGNALBOX_LISTEN"), z4j("Z4J_BIND_HOST", "Z4J_BIND_PORT")),
 		key("server.admin_socket", textValue{p: &s.AdminSocket, text: "a path of at most 107 bytes, or empty", ok: checkSocket},
 			"Path of the local admin socket (mode 0600); empty means signalbox.sock in the data directory.",

@@ -250,7 +250,7 @@ func TestFileShapes(t *testing.T) {
 		{"dotted name in quotes", "\"server.listen\" = 'a:1'\n", "server.listen: unknown key"},
 		{"far from everything", "zzzzzzzzzzzzzzzzzzzzzzzzzzzz = 1\n", "zzzzzzzzzzzzzzzzzzzzzzzzzzzz: unknown key (s.toml:1)"},
 		{"inline table", "server = {listen = 'x',\n}\n", "server.listen: must be host:port, got \"x\" (s.toml:1)"},
-		{"table in an inline table", "server = {\n  drain_timeout = '1s',\n  tls = {x = 1}}\n", "server.tls: unknown key"},
+		{"table in an inline table", "server = {\n  drain_timeout = '1s',\n  ssl = {x = 1}}\n", "server.ssl: unknown key"},
 		{"boolean for a string", "data_dir = true\n", "data_dir: must be a string, got a boolean (s.toml:1)"},
 		{"token file", "[metrics]\n\nauth_token_file = '/nonexistent/file'\n", "metrics.auth_token: read the secret file: open /nonexistent/file"},
 		{"date", "data_dir = 2020-01-01\n", "data_dir: must be a string, got a date or time (s.toml:1)"},

@@ -64,6 +64,7 @@ func validate(c *Config, o *Origins, unread map[string]bool) []Problem {
 		}
 	}
 	v.listeners()
+	v.certificates()
 	v.timing()
 	v.liveness()
 	v.bounds()
@@ -114,9 +115,9 @@ func (v *validator) listeners() {
 			set, missing = missing, set
 		}
 		v.add(missing, fmt.Sprintf("must be set too, because %s is set", set))
-	} else if v.fine("server.listen") && !isLoopback(s.Listen) && !s.TLS() && !s.BehindProxy {
-		v.add("server.listen", fmt.Sprintf("%s can be reached from other machines without TLS; set server.tls_cert_file and "+
-			"server.tls_key_file, or server.behind_proxy = true when a proxy in front terminates TLS", s.Listen))
+	} else if v.fine("server.listen", "server.tls", "server.acme_hosts") && !isLoopback(s.Listen) && !s.TLS() && !s.BehindProxy {
+		v.add("server.listen", fmt.Sprintf("%s can be reached from other machines without TLS; set server.tls = \"internal\", "+
+			"server.acme_hosts, server.tls_cert_file and server.tls_key_file, or server.behind_proxy = true when a proxy in front terminates TLS", s.Listen))
 	}
 	if v.fine("server.admin_socket", "data_dir") && len(v.c.AdminSocketPath()) > maxSocketPath {
 		v.add("data_dir", fmt.Sprintf("signalbox.sock in it has a path of %d bytes, and a socket path holds at most %d; set "+
@@ -175,8 +176,8 @@ func (v *validator) bounds() {
 
 // review finds what is allowed but probably not meant.
 func review(c *Config, o *Origins) []Warning {
-	var out []Warning
 	s, a := &c.Server, &c.Agent
+	out := reviewTLS(s)
 	if s.BehindProxy && len(s.TrustedProxies) == 0 {
 		out = append(out, Warning{"server.trusted_proxies",
 			"is empty behind a proxy: rate limits and allowlists see the proxy's address instead of the client's"})

@@ -119,7 +119,7 @@ func TestRules(t *testing.T) {
 }
 
 func openListen(addr string) string {
-	return "server.listen: " + addr + " can be reached from other machines without TLS; set server.tls_cert_file and " +
+	return "server.listen: " + addr + " can be reached from other machines without TLS; set server.tls = \"internal\", server.acme_hosts, server.tls_cert_file and " +
 		"server.tls_key_file, or server.behind_proxy = true when a proxy in front terminates TLS"
 }
 

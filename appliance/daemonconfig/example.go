@@ -8,7 +8,7 @@ import (
 // Example are the values that Render fills into a new file.
 type Example struct {
 	Control, ClientID, Name, Role, DataDir, TokenFile string
-	CertificateSHA256                                 string
+	CAFile, CertificateSHA256                         string
 	AllowPlain                                        bool
 	Roots                                             []Root
 	Shared                                            []Share
@@ -41,7 +41,7 @@ func Render(e Example) []byte {
 	line("")
 	line("[tls]")
 	line("# PEM file of roots to trust instead of the system's; empty: the system's.")
-	line("ca_file = \"\"")
+	line("ca_file = %q", e.CAFile)
 	line("# SHA-256 of control's certificate, 64 hex digits: only that one is then accepted. Empty: not pinned.")
 	line("certificate_sha256 = %q", e.CertificateSHA256)
 	line("")

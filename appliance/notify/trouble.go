@@ -17,6 +17,7 @@ const (
 	TroubleDatabase = "database" // writes fail
 	TroubleDamage   = "damage"   // the database is damaged or its disk fails; the appliance stops
 	TroubleArchive  = "archive"  // a purge waits, or the copy that it rests on is lost
+	TroubleTLS      = "tls"      // a certificate is missing, or its renewal is overdue
 )
 
 // Probe reports whether the appliance is in one kind of trouble.
@@ -100,7 +101,7 @@ func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrenc
 }
 
 var troubleTitles = map[string]string{TroubleDisk: "disk space runs out", TroubleDatabase: "the database takes no writes",
-	TroubleDamage: "the database is damaged; the appliance stops"}
+	TroubleDamage: "the database is damaged; the appliance stops", TroubleTLS: "a TLS certificate is missing or runs out"}
 
 func troubleOf(projectNo int64, name, text string, at time.Time) Occurrence {
 	return Occurrence{ProjectNo: projectNo, Trigger: SystemTrouble, Name: name, GroupKey: name, Title: "Signalbox: " + troubleTitles[name],

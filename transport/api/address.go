@@ -11,5 +11,8 @@ func (a *API) address(w http.ResponseWriter, c *call) error {
 	if a.opts.URL != nil {
 		out.URL = a.opts.URL()
 	}
+	if a.opts.Authority != nil {
+		out.Authority = a.opts.Authority()
+	}
 	return reply(w, c, http.StatusOK, out)
 }

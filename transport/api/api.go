@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/right"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
 // Prefix is where the surface begins (agents H.1).
@@ -25,6 +26,8 @@ type Options struct {
 	// URL is the address to show to people; URLIsPublic says that it is server.public_url.
 	URL         func() string
 	URLIsPublic bool
+	// Authority returns the server's own, or nil.
+	Authority func() *shape.Authority
 
 	// Acts writes audit rows inside the transactions of services that do not know who asks. Required.
 	Acts *audit.Log

@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
 	"signalbox/appliance/wake"
+	"signalbox/transport/api/shape"
 )
 
 // Commands issues, ends and explains commands; *command.Commands is one.
@@ -141,11 +142,12 @@ type Status struct {
 	DiskBytes     int64 // 0: unknown
 	DiskFreeBytes int64
 	SchemaVersion int
-	WebSockets    int      // live sessions
-	LongPolls     int      // live sessions
-	RoomAgents    int64    // registered
-	Rooms         int64    // archived ones too
-	MediaBytes    int64    // files of messages
+	WebSockets    int   // live sessions
+	LongPolls     int   // live sessions
+	RoomAgents    int64 // registered
+	Rooms         int64 // archived ones too
+	MediaBytes    int64 // files of messages
+	Certificates  []shape.Certificate
 	Degraded      []string // reasons; empty is healthy
 }
 

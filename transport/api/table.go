@@ -77,11 +77,13 @@ func systemRoutes() []route {
 		{method: "GET", path: "/whoami", where: anywhere, role: agent.Viewer, handle: (*API).whoami,
 			doc: doc{group: groupSystem, answer: "200 `{principal, kind: local|api_key, name, role, scopes, project_id}`"}},
 		{method: "GET", path: "/address", where: anywhere, role: agent.Viewer, handle: (*API).address,
-			doc: doc{group: groupSystem, answer: "200 `{url, is_public}`: `server.public_url`, or else the address of the main listener"}},
+			doc: doc{group: groupSystem, answer: "200 `{url, is_public}`: `server.public_url`, or else the address of the main listener. " +
+				"With `server.tls = \"internal\"` also `authority: {pem, sha256, names, url, trust_dir?}`"}},
 		{method: "GET", path: "/status", where: everywhere, resource: "home", role: agent.Viewer, handle: (*API).status,
 			doc: doc{group: groupSystem, answer: "200 `{version, started_at, epoch, store: {path, size_bytes, wal_bytes, " +
 				"disk_bytes, disk_free_bytes, schema_version}, sessions: {ws, longpoll}, agents: {online, total}, commands: {pending, dispatched}, rooms: " +
 				"{agents: {connected, total}, rooms, attached: {transport: number}, detached, media_bytes}, degraded: [reasons], " +
+				"certificates?: [{source, names, expires_at, trouble?}], " +
 				"attention, attention_truncated}`; the last two are the answer of `GET /attention`"}},
 		{method: "GET", path: "/attention", where: anywhere, role: agent.Viewer, handle: (*API).listAttention,
 			doc: doc{group: groupSystem, query: "`project`: a slug, for only what concerns that project",

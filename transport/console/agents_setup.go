@@ -34,6 +34,7 @@ func (v *visit) firstAgent() firstAgent {
 type agentSetup struct {
 	shape.AgentDetail
 	Slug         string
+	Trust        string       // lines that make a worker trust the server's own authority, if it has to
 	Task, Failed *shape.Event // the latest that it reported
 
 	// Only in the answer that minted it.
@@ -66,11 +67,11 @@ func newAgentForm(v *visit) (*form, error) {
 			{Name: "address", Label: "Address of Signalbox", Kind: "url", Value: address.URL, Required: true, Advanced: true,
 				Help: "As the workers reach it. From another machine it must be https."}},
 		Do: func() (*page, error) {
-			return v.mintAgent(!slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.LastSeenAt != nil }))
+			return v.mintAgent(address.Authority, !slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.LastSeenAt != nil }))
 		}}, nil
 }
 
-func (v *visit) mintAgent(first bool) (*page, error) {
+func (v *visit) mintAgent(authority *shape.Authority, first bool) (*page, error) {
 	address := strings.TrimRight(v.value("address"), "/")
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.ContainsAny(address, "?#@ ") {
@@ -88,6 +89,7 @@ func (v *visit) mintAgent(first bool) (*page, error) {
 	d := agentSetup{AgentDetail: shape.AgentDetail{Agent: m.Agent}, Slug: v.project.Slug, First: first,
 		Environment: env.Shell(), EnvFile: env.File(), Example: strings.Replace(celeryExample, "ENVIRONMENT\n", env.Shell(), 1),
 		Loopback: ip.IsLoopback() || u.Hostname() == "localhost"}
+	d.trust(authority, address)
 	d.Insecure = !d.Loopback && u.Scheme == "http"
 	return &page{View: "agent-setup", Data: d, Title: "Connect " + m.Agent.Name,
 		Lead: "Copy what you need before you leave: the token is shown only once."}, nil
@@ -102,6 +104,11 @@ func agentSetupPage(v *visit) (*page, error) {
 	if d.RevokedAt != nil {
 		return goTo(v.projectURL("agents", d.ID)), nil
 	}
+	var address shape.Address
+	if err := v.get("/address", &address); err != nil {
+		return nil, err
+	}
+	d.trust(address.Authority, address.URL)
 	// The project's latest events, not the agent's: looking for those of an agent without any reads them all.
 	var events shape.Page[shape.Event]
 	if err := v.getIfAllowed(query(v.api("events"), "limit", pageRows), &events); err != nil {

@@ -4,4 +4,6 @@ package shape
 type Address struct {
 	URL      string `json:"url"`
 	IsPublic bool   `json:"is_public"`
+
+	Authority *Authority `json:"authority,omitempty"`
 }

@@ -61,6 +61,8 @@ type Status struct {
 	Rooms     *RoomCounts   `json:"rooms"`
 	Degraded  []string      `json:"degraded"`
 
+	Certificates []Certificate `json:"certificates,omitempty"`
+
 	Attention     []Concern `json:"attention"`
 	MoreAttention bool      `json:"attention_truncated"`
 }

@@ -1,0 +1,117 @@
+package commands
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/rs/zerolog"
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance"
+	"signalbox/appliance/clock"
+	"signalbox/appliance/config"
+	"signalbox/transport/certs"
+)
+
+func newTLSInitCommand(opts *options) *cobra.Command {
+	var names []string
+	var replace bool
+	cmd := &cobra.Command{
+		Use:   "init",
+		Short: "Make the server's own authority and certificate, and print the settings and what clients need",
+		Long: `Make an authority and a certificate in the data directory. Run it on the server, as the server's user. An authority that is there
+is kept. A server with server.tls = "internal" does the same at its first start, and renews the certificate by itself.
+
+After --replace every client needs the new authority. The former one's files are kept as tls/replaced-*, and a running server goes on
+with it until its restart.`,
+		Example: `  signalbox tls init --name nas.lan --name 192.0.2.10
+  signalbox tls init --replace`,
+		RunE: func(*cobra.Command, []string) (err error) {
+			for i, name := range names {
+				if names[i], err = config.ParseTLSName(name); err != nil {
+					return usagef("--name: %w", err)
+				}
+			}
+			return opts.initTLS(names, replace)
+		},
+	}
+	cmd.Flags().StringSliceVar(&names, "name", nil, "host name or address that clients use; may be repeated (default: server.tls_names)")
+	cmd.Flags().BoolVar(&replace, "replace", false, "make a new authority in place of one that is lost, leaked or about to expire")
+	return cmd
+}
+
+func (o *options) initTLS(names []string, replace bool) error {
+	if o.server != "" || o.stdio.env("SIGNALBOX_SERVER") != "" {
+		return usagef("tls init writes into the data directory: run it on the server, without --server or SIGNALBOX_SERVER")
+	}
+	wanted := &settingFlags{given: map[string]string{"server.tls": config.TLSInternal, "server.tls_cert_file": "", "server.tls_key_file": ""}}
+	if len(names) > 0 {
+		wanted.given["server.tls_names"] = strings.Join(names, ",")
+	}
+	cfg, _, _, err := o.loadConfig(wanted)
+	if err != nil {
+		return &usageError{err: err}
+	}
+	if err := ownDataDir(cfg.DataDir); err != nil {
+		return err
+	}
+	place, s := appliance.AuthorityPlace(cfg), &cfg.Server
+	var a *certs.Authority
+	if replace {
+		a, err = place.Replace(o.now())
+	} else {
+		a, err = place.Open(o.now(), false)
+	}
+	if err != nil {
+		return err
+	}
+	if a.Made {
+		o.out.say("Made a new authority. Back up %s: without it, every client needs another.", place.Path(certs.KeyFile))
+	} else {
+		o.out.say("Kept the authority in %s.", place.Path(certs.KeyFile))
+	}
+	if present, _, _, err := o.loadConfig(nil); err != nil || !present.Server.OwnAuthority() || !slices.Equal(present.Server.TLSNames, s.TLSNames) {
+		o.adviseTLSSettings(s)
+	} else if replace {
+		o.out.say("Give it to every client, then restart the server.")
+	}
+	hostname, _ := os.Hostname()
+	own, err := certs.NewOwn(place, a, s.OwnNames(hostname), clock.System(), zerolog.Nop())
+	if err != nil {
+		return err
+	}
+	return o.printTLS(appliance.ShowCertificates(own.States()), appliance.DescribeAuthority(s, a, own.Names, s.OwnURL(hostname, s.Listen)))
+}
+
+// adviseTLSSettings also opens a listener on loopback in s, as the advice does.
+func (o *options) adviseTLSSettings(s *config.Server) {
+	if host, port, _ := net.SplitHostPort(s.Listen); isLoopback(host) {
+		s.Listen = net.JoinHostPort("0.0.0.0", port)
+	}
+	names := ""
+	if len(s.TLSNames) > 0 {
+		names = `  tls_names = ["` + strings.Join(s.TLSNames, `", "`) + "\"]\n"
+	}
+	o.out.say("Put this into the server's configuration, in place of any TLS files, and restart it:\n\n  [server]\n  listen = %q\n  tls = %q\n%s",
+		s.Listen, config.TLSInternal, names)
+}
+
+// ownDataDir makes the data directory, and refuses that of another user: the server could not read what we write there.
+func ownDataDir(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	info, err := os.Stat(dir)
+	if err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	if owner := info.Sys().(*syscall.Stat_t).Uid; int(owner) != os.Geteuid() {
+		return &exitError{code: ExitUsage, msg: fmt.Sprintf("%s belongs to user %d, who could not read a key of yours", dir, owner),
+			hint: fmt.Sprintf("run it as the server's user: sudo -u '#%d' signalbox tls init …", owner)}
+	}
+	return nil
+}
