@@ -297,6 +297,7 @@ func (w *writer) failBatch(err error) {
 		}
 	}
 	w.trouble.Store(&err)
+	w.resets.Add(2)
 	w.log.Warn().Err(err).Int("callers", len(b.applied)+len(b.refused)).Msg("batch failed")
 	if isFatal(err) {
 		w.fail(fault.Wrap(fault.Corrupt, err, "%s", codeMessage(fault.Corrupt)))

@@ -29,6 +29,7 @@ type checkpointer struct {
 	log     zerolog.Logger
 	metrics *metrics
 	commits *atomic.Int64
+	resets  *atomic.Int64
 	hook    func(mode, result string)
 
 	partial  bool // the last checkpoint had somebody in its way
@@ -48,7 +49,7 @@ func newCheckpointer(ctx context.Context, o Options, w *writer, m *metrics) (*ch
 		conn: c, wal: o.Path + "-wal", limits: o.Limits, clock: o.Upkeep, log: o.Log, metrics: m, commits: &w.commits, hook: o.Hooks.Checkpointed,
 		wake: make(chan struct{}, 1), requests: make(chan chan error), stopping: make(chan struct{}), done: make(chan struct{}),
 	}
-	w.onCommit = p.notify
+	w.onCommit, p.resets = p.notify, &w.resets
 	return p, nil
 }
 
@@ -164,6 +165,10 @@ func (p *checkpointer) checkpoint(mode string) error {
 }
 
 func (p *checkpointer) pragma(mode string) error {
+	if mode == "TRUNCATE" {
+		p.resets.Add(1)
+		defer p.resets.Add(1)
+	}
 	var busy, logged, copied int64
 	err := p.conn.sc.QueryRowContext(background, "PRAGMA wal_checkpoint("+mode+")").Scan(&busy, &logged, &copied)
 	result := "complete"

@@ -72,11 +72,13 @@ type writer struct {
 	commits  atomic.Int64                  // any goroutine
 	trouble  atomic.Pointer[error]         // any goroutine; why the latest batch failed, nil after a good one
 	observer atomic.Pointer[func()]        // any goroutine; see DB.OnCommit
+	resets   atomic.Int64                  // any goroutine; counts what moves data_version by our own doing, and is odd meanwhile
 	onCommit func()
 
 	lost     bool // SQLite rolled the open transaction back by itself; set by the rollback hook
 	unserved int  // commits of callers since maintenance had its turn
 	batch    batch
+	foreign  foreignWatch
 	stopOnce sync.Once
 	watchdog *time.Timer
 	pool     sync.Pool

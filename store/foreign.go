@@ -1,0 +1,58 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"time"
+)
+
+// foreignWatch is what the writer remembers between two calls of WrittenByOthers.
+type foreignWatch struct {
+	looked          bool
+	version, resets int64
+}
+
+// WrittenByOthers reports whether another program has written to the database since the last call. It never says so wrongly, but
+// it can miss a write: SQLite's data_version also moves when we empty the log or a batch fails, and such a span proves nothing.
+func (db *DB) WrittenByOthers(ctx context.Context) (written bool, err error) {
+	w := db.writer
+	err = db.maintain(ctx, "look for other writers", func(c *conn) error {
+		before := w.resets.Load()
+		version, err := c.int64("PRAGMA data_version")
+		if err != nil {
+			return err
+		}
+		last := w.foreign
+		w.foreign = foreignWatch{looked: true, version: version, resets: before}
+		written = last.looked && version != last.version && last.resets%2 == 0 && last.resets == w.resets.Load()
+		return nil
+	})
+	return written, err
+}
+
+// Peek runs fn on the database file at path as it is, without its log. It takes no lock and makes no file, so it suits a look at
+// a server that is down. What the log holds is missing, and beside a writer fn may fail.
+func Peek(ctx context.Context, path string, fn func(Reader) error) error {
+	processSettings()
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return fmt.Errorf("database path: %w", err)
+	}
+	db, err := sql.Open("sqlite", (&url.URL{Scheme: "file", Path: path, RawQuery: "mode=ro&immutable=1"}).String())
+	if err != nil {
+		return fmt.Errorf("open database %s: %w", path, err)
+	}
+	sc, err := db.Conn(ctx)
+	if err != nil {
+		_ = db.Close()
+		return fmt.Errorf("open database %s: %w", path, mapError(err))
+	}
+	c := &conn{db: db, sc: sc, stmts: make(map[string]*stmt)}
+	defer func() { _ = c.close() }()
+	tx := &reader{c: c, ctx: ctx, now: time.Now().UTC()}
+	defer tx.end()
+	return fn(tx)
+}
