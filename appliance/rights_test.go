@@ -199,6 +199,15 @@ func TestStreamEndsWithItsRight(t *testing.T) {
 	}
 }
 
+func TestEveryStreamAsksProxiesNotToBuffer(t *testing.T) {
+	r := newRightsRig(t)
+	for _, b := range []*liveBody{restStream("/projects/shop/events/stream")(r), r.chatStream(), r.agentStream(), r.mcpStream()} {
+		if got := b.Header.Get("X-Accel-Buffering"); got != "no" {
+			t.Errorf("%s: X-Accel-Buffering is %q", b.Request.URL.Path, got)
+		}
+	}
+}
+
 // The streams open a second before the key and the cookie expire, so no heartbeat comes due.
 func TestStreamEndsWhenItsRightExpires(t *testing.T) {
 	r := newRightsRig(t)

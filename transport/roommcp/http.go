@@ -75,6 +75,7 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	sdk := func(w http.ResponseWriter, r *http.Request) error {
+		w.Header().Set("X-Accel-Buffering", "no") // as on our own streams
 		s.handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
 		return nil
 	}
