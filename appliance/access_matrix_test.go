@@ -118,7 +118,7 @@ func (r *accessRig) knock(pattern string, h http.Header) int {
 func (r *accessRig) knockAtSocket(url string, h http.Header) int {
 	r.t.Helper()
 	conn, resp, err := (&websocket.Dialer{Subprotocols: []string{archiveconn.Subprotocol}}).Dial(url, h)
-	if resp != nil && err != nil && strings.Contains(url, archiveconn.Path) { // agents are refused on the socket only
+	if resp != nil && err != nil && (strings.Contains(url, archiveconn.Path) || strings.Contains(url, "/doctor/")) { // agents are refused on the socket only
 		return resp.StatusCode
 	}
 	noError(r.t, err)
@@ -179,14 +179,20 @@ func (r *accessRig) checkRoute(pattern, list string, needs []string, has map[str
 		needs = slices.Concat(needs, []string{"here"})
 	}
 	var welcome http.Header
+	own := list == "own"
 	for name, h := range r.headers {
 		words := strings.Fields("anybody " + has[name])
-		may := !slices.ContainsFunc(needs, func(need string) bool { return !slices.Contains(words, need) })
+		may := !slices.ContainsFunc(needs, func(need string) bool {
+			return !slices.ContainsFunc(strings.Split(need, "|"), func(one string) bool { return slices.Contains(words, one) })
+		})
 		if got := r.knock(pattern, h); may == (got == 401 || got == 403) {
 			r.t.Errorf("%s as %s: %d, but it is for %v", pattern, name, got, needs)
 		}
 		if may {
 			welcome = h.Clone()
+		}
+		if may && own {
+			list = map[bool]string{true: "agent", false: "api"}[name == "worker"]
 		}
 	}
 	if welcome == nil {

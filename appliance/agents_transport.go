@@ -52,6 +52,7 @@ func (p *agents) buildTransports() error {
 		FirstFrame:    g.WSFirstFrameTimeout.Std(),
 		PerAgentCap:   g.WSPerAgentCap,
 		IngestQueue:   g.WSIngestQueue,
+		Dropped:       p.notices.Dropped,
 		ProjectSecret: p.projectSecret,
 	})
 	p.longpoll = agentconn.NewLongPoll(gate, services, agentconn.LongPollOptions{

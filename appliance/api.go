@@ -98,6 +98,7 @@ func newAttention(b *base, s *services) *attention.Service {
 		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
 		Notifications: s.notifications.service,
 		Probes:        s.notifications.troubleProbes(),
+		Notices:       s.doctor.noticed,
 		Connections:   s.rooms.connections,
 	}
 	if b.cfg.Archive.Enabled {

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/config"
+	"signalbox/appliance/doctor"
 	"signalbox/appliance/refusal"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
@@ -39,9 +40,11 @@ type base struct {
 	sessions  *session.Group
 	doors     *doors
 	readiness *transport.Readiness
+	notices   *doctor.Notices
 	swallowed *prometheus.CounterVec
 
-	listenerURL string // set by bind; see URL
+	listenerURL  string // set by bind; see URL
+	listenerAddr string // host:port, set with it
 }
 
 // newBase makes the part of a base that needs no closing; open makes the rest.
@@ -57,6 +60,7 @@ func newBase(o Options) *base {
 		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that their caller was not told of.", "module", "site"),
 	}
 	b.readiness = transport.NewReadiness(b.checkDatabase)
+	b.notices = b.newNotices()
 	b.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), b.swallowed)
 	b.registry.MustRegister(serverMetrics(o.Version, o.Config.DataDir)...)
 	return b

@@ -35,6 +35,7 @@ func (a *Appliance) bind() error {
 		own.ownURL = c.Server.OwnURL(own.hostname, a.server.Addresses()[transport.ListenerMain])
 	}
 	a.listenerURL = a.Addresses()[AddressURL]
+	a.listenerAddr = a.Addresses()[transport.ListenerMain]
 	return nil
 }
 

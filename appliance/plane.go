@@ -20,6 +20,7 @@ func planes() []builder {
 		buildRooms, // gives a restored database its new epoch, so whoever reads the epoch comes later
 		buildAccounts,
 		buildArchive,
+		buildDoctor,
 		buildAPI,
 		buildConsole,
 	}
@@ -36,6 +37,7 @@ type services struct {
 	rooms         *rooms
 	accounts      *account.Service
 	archive       *archiveControl
+	doctor        *examiner
 	api           *api.API
 }
 

@@ -107,6 +107,7 @@ or to a remote one with --server and an API key.
 		newStatusCommand(opts),
 		newHealthcheckCommand(opts),
 		newTLSCommand(opts),
+		newDoctorCommand(opts),
 		newProjectsCommand(opts),
 		newAgentsCommand(opts),
 		newCommandsCommand(opts),

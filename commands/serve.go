@@ -53,9 +53,9 @@ func runServe(ctx context.Context, opts *options, settings *settingFlags) error 
 		LogLevel: level, Getenv: opts.stdio.env})
 	switch {
 	case store.InUse(err): // the key that may be there now is the other process's to tell of
-		return explainStart(err)
+		return explainStart(err, cfg)
 	case err != nil:
-		return errors.Join(explainStart(err), greeting.keepForLater())
+		return errors.Join(explainStart(err, cfg), greeting.keepForLater())
 	}
 	defer a.Close() // Run has closed it already, unless it panicked
 	ctx, stop := handleSignals(ctx, log, func() { reload(opts, settings, a, log) })
@@ -67,14 +67,18 @@ func runServe(ctx context.Context, opts *options, settings *settingFlags) error 
 	return errors.Join(err, greeting.keepForLater())
 }
 
-// explainStart gives the two most likely mistakes of a start their next step.
-func explainStart(err error) error {
+// explainStart gives the most likely mistakes of a start their next step.
+func explainStart(err error, cfg *config.Config) error {
 	switch {
 	case store.InUse(err):
 		return &exitError{code: ExitConflict, msg: err.Error(),
 			hint: "one server runs on a data directory; stop that process, or name another directory with --data-dir"}
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &exitError{code: ExitConflict, msg: err.Error(), hint: "choose another address with --listen"}
+	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS):
+		if owner := appliance.JudgeOwner(cfg); owner.Remedy != "" {
+			return &exitError{code: exitCode(err), msg: err.Error(), hint: owner.String()}
+		}
 	}
 	return err
 }

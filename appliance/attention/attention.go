@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/clock"
+	"signalbox/appliance/doctor"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
@@ -51,6 +52,7 @@ const (
 	RoomAgentDeaf  notify.Trigger = "room_agent_deaf"
 	ChannelFailing notify.Trigger = "channel_failing"
 	DaemonPaused   notify.Trigger = "daemon_paused"
+	SetupFault     notify.Trigger = "setup_fault"
 )
 
 // Concern is one cause that needs a person.
@@ -80,6 +82,7 @@ type Sources struct {
 	OfflineGrace  time.Duration // as for notifications
 	Notifications *notify.Service
 	Probes        []notify.Probe
+	Notices       func() []doctor.Notice
 	Connections   *connection.Registry
 	Archive       *Archive // nil: turned off
 }
@@ -162,6 +165,14 @@ func (s *Service) ofServer(q Query, l *List) {
 			}
 			l.add(c)
 		}
+	}
+	for _, n := range s.src.Notices() {
+		c := Concern{Key: "trouble-" + string(n.Check), Kind: SetupFault, Level: Failing, Title: n.Title(), Detail: n.String(), Next: n.String(),
+			Count: 1, Since: n.Since, LastAt: n.LastAt}
+		if n.EndangersData() {
+			c.Level = AtRisk
+		}
+		l.add(c)
 	}
 }
 

@@ -118,6 +118,23 @@ func (b *Book) ExplainUnknown(name string, lastSeen *time.Time) (sentences []str
 	return sentences
 }
 
+// Latest returns the newest refusal for a cause of any peer whose credential was recognized, and its time.
+func (b *Book) Latest(cause string, within time.Duration) (latest Refusal, at time.Time, found bool) {
+	if b == nil {
+		return Refusal{}, time.Time{}, false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, list := range b.peers {
+		for _, r := range list {
+			if r.Cause == cause && r.Name != "" && b.age(r) <= within && (!found || r.at.After(latest.at)) {
+				latest, found = r, true
+			}
+		}
+	}
+	return latest, latest.at, found
+}
+
 func (b *Book) recent(peer uuid.UUID, within time.Duration) []Refusal {
 	if b == nil {
 		return nil

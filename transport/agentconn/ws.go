@@ -46,6 +46,8 @@ type WebSocketOptions struct {
 	PerAgentCap   int           // most worker slots of one agent; 0: none
 	IngestQueue   int           // most frames waiting for the database, per connection
 	ProjectSecret func(project uuid.UUID) secret.Bytes
+	// Dropped, when set, is told the age of each connection that broke without a close frame.
+	Dropped func(agent uuid.UUID, age time.Duration)
 }
 
 // WebSocket serves /ws/agent. Create it with NewWebSocket; it is an http.Handler.

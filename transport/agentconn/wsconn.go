@@ -304,6 +304,9 @@ func (c *wsConn) OnClose(ctx context.Context, closed session.Closed) {
 	if closed.Reason == session.Oversize {
 		c.refused(frameTooLarge(c.ws.opts.MaxFrame))
 	}
+	if dropped := c.ws.opts.Dropped; dropped != nil && closed.Reason == session.PeerGone {
+		dropped(c.peer.AgentID, closed.Age)
+	}
 	c.mu.Lock()
 	idle := c.idle
 	c.mu.Unlock()

@@ -170,6 +170,19 @@ func TestAuditAndSystemPages(t *testing.T) {
 	auditor.post("/audit/verify").shows("failed its check", "was changed")
 }
 
+func TestWhatTheServerNoticesIsShown(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) {
+		if err := os.Mkdir(filepath.Join(c.DataDir, ".stfolder"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}))
+	admin := signedIn(t, s, "admin")
+	for _, page := range []string{"/", "/system"} {
+		admin.get(page).shows("The data directory is in a synced folder", "Syncthing copies", "sync backups instead")
+	}
+}
+
 func TestSystemPageOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Agent.DiskFreeWarning = 1 << 60 }))

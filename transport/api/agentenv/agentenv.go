@@ -4,6 +4,7 @@ package agentenv
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -49,6 +50,20 @@ func (e Environment) lines(export string) string {
 	b.WriteString("# WebSocket is the default. Behind a proxy that strips Upgrade headers, use long-poll (over https only):\n")
 	b.WriteString("# " + export + "Z4J_TRANSPORT=longpoll\n")
 	return b.String()
+}
+
+// assignment is a line of an env file: a value in either kind of quotes or bare, and perhaps a comment.
+var assignment = regexp.MustCompile(`^\s*(?:export\s+)?(\w+)=(?:'([^']*)'|"([^"]*)"|(\S*))(?:\s+#.*)?\s*$`)
+
+// Parse reads what Shell or File wrote and a person may have edited, as "NAME=value". It expands nothing, and passes over lines
+// that are no plain assignment.
+func Parse(text string) (env []string) {
+	for line := range strings.SplitSeq(text, "\n") {
+		if m := assignment.FindStringSubmatch(line); m != nil {
+			env = append(env, m[1]+"="+m[2]+m[3]+m[4])
+		}
+	}
+	return env
 }
 
 // Quote leaves plain words as they are and puts anything else in a shell's single quotes.
