@@ -1,4 +1,4 @@
-# Targets for people (see README.md): run, test. docs/contributing.md explains the others.
+# Targets for people (see README.md): run, test, install, packages, image. docs/contributing.md explains the others.
 
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS     := -s -w -X main.version=$(VERSION)
@@ -7,6 +7,8 @@ GOBUILD     := $(GO) build -ldflags '$(LDFLAGS)'
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@latest
 BUF         := github.com/bufbuild/buf/cmd/buf@v1.75.0
+NFPM        := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+CYCLONEDX   := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 
 # SQLite itself is left out of the race detector: it is translated C
 # whose memory is none of Go's, so the detector would look at each of its accesses and pass over it, which makes the tests
@@ -18,7 +20,7 @@ RACETEST = SIGNALBOX_SAMPLE=$(SAMPLE) GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(G
 # All else is without cgo, as the program is shipped, and with the same flags, so that each dependency is compiled once for all.
 # -trimpath lets all checkouts share what is compiled.
 export CGO_ENABLED := 0
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
 
 # Tests that prove nothing about disks keep their files in memory, where a commit takes a tenth of the time. That needs
 # 4 GiB free in /dev/shm and the right to run programs from it; `make test RAMDISK=` does without.
@@ -60,10 +62,26 @@ OUTAGE     ?= 60s
 PROXY_IDLE ?= 75s
 BENCHTIME  ?= 1s
 
+# Installing and packing; docs/install.md has the meanings.
+PREFIX            ?= /usr/local
+DIST              ?= dist
+ARCHES            ?= amd64 arm64 armv7
+FORMATS           ?= deb rpm apk tar.gz sbom
+MAINTAINER        ?= unstated <nobody@invalid>
+PACKAGE_VERSION   ?= $(shell sh deploy/package/version.sh '$(VERSION)')
+SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
+MANUAL            := $(DIST)/manual
+RELEASE           := $(DIST)/release
+$(if $(filter-out amd64 arm64 armv7,$(ARCHES)),$(error ARCHES may name amd64, arm64 and armv7, got '$(ARCHES)'))
+$(if $(filter-out deb rpm apk tar.gz sbom,$(FORMATS)),$(error FORMATS may name deb, rpm, apk, tar.gz and sbom, got '$(FORMATS)'))
+
 SOURCES := $(shell find . -name '*.go' -not -path './bin/*'; find $(addprefix transport/console/,asset icon view) store/migrations) go.mod go.sum schema.sql config.example.toml
 
-.PHONY: all build cross run test race check release-check static fmt vet lint proto proto-lint proto-release tidy fuzz kill soak bench interop screenshots vuln clean
-all: build
+.PHONY: all build cross install uninstall packages image release-folder FORCE
+.PHONY: run test race check release-check static fmt vet lint proto proto-lint proto-release tidy fuzz kill soak bench interop screenshots vuln clean
+
+## all: what `install` needs, so that root need not have Go
+all: bin/signalbox $(MANUAL)
 
 ## build: the binary for this machine in bin/, and static ones for linux/amd64, arm64 and armv7 in dist/
 build: bin/signalbox cross
@@ -71,14 +89,59 @@ build: bin/signalbox cross
 bin/signalbox: $(SOURCES)
 	$(GOBUILD) -o $@ .
 
-cross: dist/signalbox-linux-amd64 dist/signalbox-linux-arm64 dist/signalbox-linux-armv7
+cross: $(ARCHES:%=$(DIST)/signalbox-linux-%)
 
-dist/signalbox-linux-amd64: $(SOURCES)
+$(DIST)/signalbox-linux-amd64: $(SOURCES) $(DIST)/version
 	GOOS=linux GOARCH=amd64 $(GOBUILD) -o $@ .
-dist/signalbox-linux-arm64: $(SOURCES)
+$(DIST)/signalbox-linux-arm64: $(SOURCES) $(DIST)/version
 	GOOS=linux GOARCH=arm64 $(GOBUILD) -o $@ .
-dist/signalbox-linux-armv7: $(SOURCES)
+$(DIST)/signalbox-linux-armv7: $(SOURCES) $(DIST)/version
 	GOOS=linux GOARCH=arm GOARM=7 $(GOBUILD) -o $@ .
+
+# A new tag changes no source, yet the binaries must tell it.
+$(DIST)/version: FORCE
+	@mkdir -p $(DIST) && echo '$(VERSION)' | cmp -s - $@ || echo '$(VERSION)' >$@
+
+$(MANUAL): $(SOURCES)
+	rm -rf $@ $@.new && $(GO) run ./commands/release/manual $@.new && mv $@.new $@
+
+## install: binary, units, man pages, completions and manual into DESTDIR and PREFIX; it touches no running service.
+## As root, in a PREFIX where systemd finds the units, also what is missing of user, configuration and master secret.
+install: all
+	@case '$(PREFIX)' in /*) ;; *) echo "PREFIX must be an absolute path, got '$(PREFIX)'" >&2; exit 2 ;; esac
+	sh deploy/package/stage.sh bin/signalbox $(MANUAL) '$(PREFIX)' '$(DESTDIR)$(PREFIX)'
+	@case "$$(id -u):$(DESTDIR):$(PREFIX:/=)" in 0::/usr | 0::/usr/local) sh '$(PREFIX)/share/signalbox/setup.sh' ;; esac
+
+INSTALLED := bin/signalbox lib/systemd/system/signalbox.service lib/systemd/system/signalbox-daemon.service \
+  $(addprefix share/signalbox/,setup.sh user.sh serve.sh first-task.sh signalbox.toml) \
+  share/doc/signalbox share/man/man1/signalbox.1.gz share/man/man1/signalbox-*.1.gz share/bash-completion/completions/signalbox \
+  share/zsh/site-functions/_signalbox share/fish/vendor_completions.d/signalbox.fish
+
+## uninstall: remove what `install` copied; configuration, master secret and data stay, also data in ~/.local/share/signalbox
+uninstall:
+	cd '$(DESTDIR)$(PREFIX)' && rm -rf $(INSTALLED) && { rmdir share/signalbox 2>/dev/null || true; }
+
+## packages: FORMATS for each of ARCHES, and their checksums, in dist/release
+packages: cross $(MANUAL) release-folder
+	@set -e; export NFPM='$(GO) run $(NFPM)' MAINTAINER='$(MAINTAINER)' PACKAGE_VERSION=$(PACKAGE_VERSION) SOURCE_DATE_EPOCH=$(SOURCE_DATE_EPOCH); \
+	for arch in $(ARCHES); do for format in $(FORMATS); do \
+	  binary=$(DIST)/signalbox-linux-$$arch sbom=$(RELEASE)/signalbox_$${PACKAGE_VERSION}_$$arch.cdx.json; \
+	  if [ $$format = sbom ]; then \
+	    $(GO) run $(CYCLONEDX) bin -json -std -noserial -notimestamp -version '$(VERSION)' -output $$sbom $$binary; echo $$sbom; \
+	  else sh deploy/package/pack.sh $$format $$arch $$binary $(MANUAL) $(RELEASE); fi; \
+	done; done
+	@$(CHECKSUMS)
+
+## image: the container image for each of ARCHES in dist/release, made without an engine
+image: cross release-folder
+	@$(GO) run ./commands/release/image -version $(PACKAGE_VERSION) -time $(SOURCE_DATE_EPOCH) -binaries $(DIST) -out $(RELEASE) $(ARCHES)
+	@$(CHECKSUMS)
+
+# The folder holds one version, so that signalbox_*_amd64.deb names one file.
+release-folder:
+	@mkdir -p $(RELEASE) && find $(RELEASE) -maxdepth 1 -name 'signalbox_*' ! -name 'signalbox_$(PACKAGE_VERSION)_*' -delete
+
+CHECKSUMS = cd $(RELEASE) && sha256sum signalbox_* >SHA256SUMS
 
 ## run: serve on loopback with the embedded defaults; state in ./signalbox-data
 run: bin/signalbox
@@ -103,7 +166,7 @@ check: static test race kill fuzz
 
 ## release-check: the same and more, with every loop long
 release-check:
-	ARCHIVE_SEEDS=10000 ARCHIVE_PROPERTY_RUNS=40 SIGNALBOX_TEST_TREES=20 SIGNALBOX_CRASH=all SIGNALBOX_FAULTS=all $(MAKE) static test cross
+	ARCHIVE_SEEDS=10000 ARCHIVE_PROPERTY_RUNS=40 SIGNALBOX_TEST_TREES=20 SIGNALBOX_CRASH=all SIGNALBOX_FAULTS=all $(MAKE) static test packages image
 	$(MAKE) race SAMPLE= PLAIN=None CONCURRENT=./...
 	$(MAKE) kill fuzz interop soak KILLS=1000 FUZZTIME=500000x FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m SIGNALBOX_BROWSER=all
 

@@ -52,7 +52,7 @@ func findTools(t *testing.T) tools {
 }
 
 // virtualEnvironment returns the Python of an environment with the requirements. It is kept in the user's cache under a
-// name made of the requirements and the Python version; a lock file lets test processes share it.
+// name made of the requirements and the Python version.
 func virtualEnvironment(requirements string) (string, error) {
 	base, err := exec.LookPath("python3")
 	if err != nil {
@@ -67,12 +67,29 @@ func virtualEnvironment(requirements string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w\n%s", base, err, version)
 	}
+	sum := sha256.Sum256(append(content, version...))
+	dir, err := inUserCache(hex.EncodeToString(sum[:8]), func(dir string) error {
+		if out, err := runProgram(ctx, os.Environ(), base, "-m", "venv", dir); err != nil {
+			return fmt.Errorf("make a virtual environment (Debian: install python3-venv): %w\n%s", err, out)
+		}
+		out, err := runProgram(ctx, os.Environ(), filepath.Join(dir, "bin", "python"), "-m", "pip", "install", "--quiet",
+			"--disable-pip-version-check", "--requirement", requirements)
+		if err != nil {
+			return fmt.Errorf("pip install: %w\n%s", err, out)
+		}
+		return nil
+	})
+	return filepath.Join(dir, "bin", "python"), err
+}
+
+// inUserCache returns a directory of the user's cache, which fill has filled in this run or an earlier one. A lock file lets
+// test processes share it.
+func inUserCache(name string, fill func(dir string) error) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		cache = os.TempDir()
 	}
-	sum := sha256.Sum256(append(content, version...))
-	dir := filepath.Join(cache, "signalbox-interop", hex.EncodeToString(sum[:8]))
+	dir := filepath.Join(cache, "signalbox-interop", name)
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return "", err
 	}
@@ -84,21 +101,17 @@ func virtualEnvironment(requirements string) (string, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("lock %s: %w", lock.Name(), err)
 	}
-	python, complete := filepath.Join(dir, "bin", "python"), filepath.Join(dir, "complete")
-	if _, err := os.Stat(complete); err == nil {
-		return python, nil
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	complete := filepath.Join(dir, "complete")
+	if _, err := os.Stat(complete); !errors.Is(err, fs.ErrNotExist) {
+		return dir, err
+	}
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
 		return "", err
 	}
-	if out, err := runProgram(ctx, os.Environ(), base, "-m", "venv", "--clear", dir); err != nil {
-		return "", fmt.Errorf("make a virtual environment (Debian: install python3-venv): %w\n%s", err, out)
+	if err := fill(dir); err != nil {
+		return "", err
 	}
-	out, err := runProgram(ctx, os.Environ(), python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
-		"--requirement", requirements)
-	if err != nil {
-		return "", fmt.Errorf("pip install: %w\n%s", err, out)
-	}
-	return python, os.WriteFile(complete, nil, 0o600)
+	return dir, os.WriteFile(complete, nil, 0o600)
 }
 
 // newCertificate makes an authority and a certificate of 127.0.0.1 that it signed. It sets r.caFile.

@@ -40,6 +40,9 @@ func Execute(ctx context.Context, args []string, stdio Stdio, assets Assets) int
 	return newOptions(stdio, assets).execute(ctx, args)
 }
 
+// Tree returns the commands to be described, as in man pages, and not to be run.
+func Tree() *cobra.Command { return newRootCommand(newOptions(Stdio{}, Assets{})) }
+
 func newOptions(stdio Stdio, assets Assets) *options {
 	opts := &options{stdio: stdio, assets: assets, now: time.Now, retryDelay: 500 * time.Millisecond}
 	opts.out = &printer{stdio: stdio, opts: opts}

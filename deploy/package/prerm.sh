@@ -1,0 +1,12 @@
+#!/bin/sh
+# Only a removal stops and disables: dpkg then says remove, and rpm 0. Both call this for an upgrade too.
+set -eu
+case ${1-} in remove | 0) ;; *) exit 0 ;; esac
+[ -d /run/systemd/system ] || exit 0
+
+for unit in signalbox-daemon signalbox; do
+  # A unit of the same name that runs another binary is not the package's.
+  if systemctl show -p ExecStart $unit | grep -q 'path=/usr/bin/signalbox '; then
+    systemctl --quiet disable --now $unit || true
+  fi
+done
