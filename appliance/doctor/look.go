@@ -58,8 +58,10 @@ func Look(ctx context.Context, s Subject) Machine {
 	}
 	if s.View != nil {
 		m.ContentsErr = s.View(ctx, read)
-	} else if _, err := os.Stat(database); !errors.Is(err, fs.ErrNotExist) {
+	} else if _, err := os.Stat(database); err == nil {
 		m.ContentsErr = store.Peek(ctx, database, read)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		m.ContentsErr = err
 	}
 	var limit unix.Rlimit
 	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) // fails only for an unknown resource

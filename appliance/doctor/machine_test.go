@@ -159,7 +159,7 @@ func TestTheHolderOfAPortIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The number in a lock file that nobody has open is that of a server long gone.
-	wantOne(t, Report{bind(l, lock).judge()}, fmt.Sprintf("is held by process %d (doctor.test)", os.Getpid()))
+	wantOne(t, Report{bind(l, lock).judge()}, fmt.Sprintf("is held by process %d (%.15s)", os.Getpid(), filepath.Base(os.Args[0])))
 	open, err := os.Open(lock)
 	if err != nil {
 		t.Fatal(err)
