@@ -20,6 +20,10 @@ import (
 // backupSlicePages is how much of the database one slice copies: 1 MiB, one or two milliseconds of the writer.
 const backupSlicePages = 256
 
+// backupSyncSlices is after how many slices the copy is forced to disk. The last slice ends with a sync on the writer's
+// goroutine: on a slow disk, all writes would stand still for minutes if that had the whole copy to write.
+const backupSyncSlices = 4
+
 // onConn runs fn on the connection that a backup reads from, between commits.
 type onConn func(ctx context.Context, fn func(*conn) error) error
 
@@ -145,6 +149,7 @@ func copyPages(ctx context.Context, tmp string, on onConn) (err error) {
 			return err
 		})
 	})
+	done := 0
 	for more, allowed := true, math.MaxInt; more && err == nil; allowed -= backupSlicePages / 2 {
 		var left int
 		err = on(ctx, func(*conn) (err error) {
@@ -157,6 +162,9 @@ func copyPages(ctx context.Context, tmp string, on onConn) (err error) {
 		}
 		if err == nil && more && left > allowed {
 			return errOutrun
+		}
+		if done++; err == nil && more && done%backupSyncSlices == 0 {
+			err = syncFile(tmp)
 		}
 	}
 	return err

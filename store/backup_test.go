@@ -1,9 +1,12 @@
 package store
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"testing"
+
+	"signalbox/appliance/fault"
 )
 
 // Before every slice of the copy something happens that would keep it from ever ending.
@@ -61,5 +64,33 @@ func TestBackupEndsWhoeverCommits(t *testing.T) {
 				t.Errorf("copy: %v, %v", problems, err)
 			}
 		})
+	}
+}
+
+func TestBackupGivenUpHalfWayLeavesNothing(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	steps := 0
+	db := openTest(t, func(o *Options) {
+		o.Hooks.Queued = func(op string) {
+			if op == "backup" {
+				if steps++; steps == 2 { // the first slice
+					cancel()
+				}
+			}
+		}
+	})
+	fill(t, db, 4000)
+	path := filepath.Join(t.TempDir(), "copy.db")
+	err := db.Backup(ctx, path)
+	if left, _ := filepath.Glob(path + "*"); !fault.Is(err, fault.Canceled) || len(left) > 0 {
+		t.Fatalf("%v; left %v", err, left)
+	}
+	if err := copyOneState(ctx, db.path, path); !fault.Is(err, fault.Canceled) {
+		t.Errorf("from one snapshot: %v", err)
+	}
+	if err := db.Backup(t.Context(), path); err != nil {
+		t.Errorf("the next backup: %v", err)
 	}
 }

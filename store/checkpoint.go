@@ -17,6 +17,57 @@ import (
 // lookEvery is how often the checkpointer looks at the log while commits happen. Without commits it sleeps.
 const lookEvery = 100 * time.Millisecond
 
+// The longest pauses while a reader pins the log, which Litestream does for as long as it runs.
+const (
+	maxPassivePause  = 5 * time.Second
+	maxTruncatePause = 5 * time.Minute
+)
+
+// backoff holds off a kind of checkpoint that was in vain, twice as long each time.
+type backoff struct {
+	clock       clock.Clock
+	first, most time.Duration
+
+	pause time.Duration
+	timer clock.Timer // nil unless it holds off
+}
+
+// after takes the outcome of a checkpoint.
+func (b *backoff) after(inVain bool) {
+	b.release()
+	if !inVain {
+		b.pause = 0
+		return
+	}
+	b.pause = min(max(2*b.pause, b.first), b.most)
+	b.timer = b.clock.NewTimer(b.pause)
+}
+
+// ended fires at the end of the pause. Whoever receives from it calls release.
+func (b *backoff) ended() <-chan time.Time {
+	if b.timer == nil {
+		return nil
+	}
+	return b.timer.C()
+}
+
+func (b *backoff) release() {
+	if b.timer != nil {
+		b.timer.Stop()
+		b.timer = nil
+	}
+}
+
+// allows reports whether there is no pause, or it is over.
+func (b *backoff) allows() bool {
+	select {
+	case <-b.ended():
+		b.release()
+	default:
+	}
+	return b.timer == nil
+}
+
 // checkpointer keeps the write-ahead log small, on a connection of its own. While commits happen it copies the log
 // into the database beside the writer (PASSIVE: waits for nobody, keeps nobody waiting) as soon as it passes a size,
 // so that the checkpoint inside a COMMIT, the net below, finds little to do. When it has been quiet it empties the
@@ -32,7 +83,10 @@ type checkpointer struct {
 	resets  *atomic.Int64
 	hook    func(mode, result string)
 
-	partial  bool // the last checkpoint had somebody in its way
+	passive, truncate backoff
+
+	partial  bool  // the last checkpoint had somebody in its way
+	copied   int64 // how far into the log it came
 	asleep   atomic.Bool
 	wake     chan struct{}
 	requests chan chan error
@@ -49,6 +103,8 @@ func newCheckpointer(ctx context.Context, o Options, w *writer, m *metrics) (*ch
 		conn: c, wal: o.Path + "-wal", limits: o.Limits, clock: o.Upkeep, log: o.Log, metrics: m, commits: &w.commits, hook: o.Hooks.Checkpointed,
 		wake: make(chan struct{}, 1), requests: make(chan chan error), stopping: make(chan struct{}), done: make(chan struct{}),
 	}
+	p.passive = backoff{clock: o.Upkeep, first: 2 * lookEvery, most: maxPassivePause}
+	p.truncate = backoff{clock: o.Upkeep, first: o.Limits.IdleAfter, most: maxTruncatePause}
 	w.onCommit, p.resets = p.notify, &w.resets
 	return p, nil
 }
@@ -70,6 +126,8 @@ func (p *checkpointer) stop() {
 
 func (p *checkpointer) run() {
 	defer close(p.done)
+	defer p.passive.release()
+	defer p.truncate.release()
 	seen := int64(-1) // the log of the last run may still be there: look once
 	for {
 		if seen == p.commits.Load() {
@@ -83,21 +141,24 @@ func (p *checkpointer) run() {
 			return
 		}
 		seen = p.commits.Load()
-		// A log that a reader kept from being emptied is looked at again after the next quiet time.
-		if _ = p.checkpoint("TRUNCATE"); p.partial {
-			seen = -1
+		if p.truncate.allows() {
+			_ = p.empty()
 		}
 	}
 }
 
-// sleep waits for a commit. It returns false when the store closes.
+// sleep waits for a commit, or for the next try at a log that a reader kept from being emptied. It returns false when the
+// store closes.
 func (p *checkpointer) sleep() bool {
 	for {
 		select {
 		case <-p.wake:
 			return true
+		case <-p.truncate.ended():
+			p.truncate.release()
+			return true
 		case reply := <-p.requests:
-			reply <- p.checkpoint("TRUNCATE")
+			reply <- p.empty()
 		case <-p.stopping:
 			return false
 		}
@@ -114,7 +175,7 @@ func (p *checkpointer) watch() bool {
 		select {
 		case <-t.C():
 		case reply := <-p.requests:
-			reply <- p.checkpoint("TRUNCATE")
+			reply <- p.empty()
 			continue
 		case <-p.stopping:
 			return false
@@ -125,9 +186,12 @@ func (p *checkpointer) watch() bool {
 			seen, quiet = n, 0
 		}
 		// The file keeps its size when the log starts over, so its size alone cannot tell that there is work.
-		if p.size() >= p.limits.CheckpointBytes && seen != done {
+		if p.size() >= p.limits.CheckpointBytes && seen != done && p.passive.allows() {
 			done = seen
+			before := p.copied
 			_ = p.checkpoint("PASSIVE")
+			// Short readers leave many checkpoints partial, but let each come further than the last.
+			p.passive.after(p.partial && p.copied == before)
 		}
 		t.Reset(lookEvery)
 	}
@@ -147,24 +211,22 @@ func (p *checkpointer) size() int64 {
 	return i.Size()
 }
 
-// checkpoint runs one checkpoint of the mode. Readers or the writer in the way leave it partial, which is no error.
-func (p *checkpointer) checkpoint(mode string) error {
+// empty copies the log and truncates it.
+func (p *checkpointer) empty() error {
 	p.partial = false
-	if mode == "TRUNCATE" {
-		if p.size() == 0 {
-			return nil
-		}
-		// Copy first without keeping the writer out, so that the part that does is short.
-		if err := p.pragma("PASSIVE"); err != nil {
-			return err
-		}
+	defer func() { p.truncate.after(p.partial) }()
+	if p.size() == 0 {
+		return nil
 	}
-	err := p.pragma(mode)
-	p.size()
-	return err
+	// Copy first without keeping the writer out, so that the part that does is short.
+	if err := p.checkpoint("PASSIVE"); err != nil {
+		return err
+	}
+	return p.checkpoint("TRUNCATE")
 }
 
-func (p *checkpointer) pragma(mode string) error {
+// checkpoint runs one checkpoint of the mode. Readers or the writer in the way leave it partial, which is no error.
+func (p *checkpointer) checkpoint(mode string) error {
 	if mode == "TRUNCATE" {
 		p.resets.Add(1)
 		defer p.resets.Add(1)
@@ -182,7 +244,8 @@ func (p *checkpointer) pragma(mode string) error {
 	case busy != 0 || copied < logged:
 		result = "partial"
 	}
-	p.partial = result == "partial"
+	p.partial, p.copied = result == "partial", copied
+	p.size() // for the gauge
 	p.metrics.checkpoints.WithLabelValues(mode, result).Inc()
 	if p.hook != nil {
 		p.hook(mode, result)

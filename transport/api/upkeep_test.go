@@ -173,3 +173,40 @@ func TestUpkeepIsDoneOneByOne(t *testing.T) {
 		t.Errorf("after it: %d %s", a.status, a.body)
 	}
 }
+
+// endlessBackup copies until it is given up.
+type endlessBackup struct {
+	Upkeep
+	begun chan struct{}
+}
+
+func (e endlessBackup) Backup(ctx context.Context, _ string) error {
+	close(e.begun)
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestBackupEndsWithItsClient(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	endless := endlessBackup{g.db, make(chan struct{})}
+	g.api.Upkeep = endless
+	client := g.local()
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	go func() {
+		<-endless.begun
+		leave()
+	}()
+	body := strings.NewReader(pathBody(filepath.Join(t.TempDir(), "copy.db")))
+	req, err := http.NewRequestWithContext(ctx, "POST", "http://local"+Prefix+"/backup", body)
+	g.must(err)
+	if resp, err := client.Do(req); err == nil {
+		t.Fatalf("answered %s, %v", resp.Status, resp.Body.Close())
+	}
+	g.api.upkeep.Lock() // waits for the end of the copy
+	defer g.api.upkeep.Unlock()
+	if rows := g.ok(http.StatusOK, "GET", "/audit?action_prefix=backup.", "", nil); strings.Contains(rows.body, `"action"`) {
+		t.Errorf("audit: %s", rows.body)
+	}
+}
