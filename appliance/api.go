@@ -15,9 +15,6 @@ import (
 
 // buildAPI makes the operators' REST API over the services of all planes.
 func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
-	if err := b.backups().Sweep(); err != nil {
-		b.trouble("remove an unfinished backup", err)
-	}
 	g := b.cfg.Agent
 	s.api = api.New(apiServices(b, s), api.Options{
 		Allow:             b.doors.api.list,
@@ -41,10 +38,6 @@ func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
 	}, nil
 }
 
-func (b *base) backups() backup.Directory {
-	return backup.Directory{DB: b.db, Reserve: b.cfg.Agent.DiskFreeWarning.Bytes()}
-}
-
 func apiServices(b *base, s *services) api.Services {
 	all := api.Services{
 		Accounts:      s.accounts,
@@ -62,7 +55,8 @@ func apiServices(b *base, s *services) api.Services {
 		System:        system{b, s},
 		Attention:     newAttention(b, s),
 		Upkeep:        b.db,
-		Backups:       b.backups(),
+		Backups:       s.backups.directory,
+		Drill:         s.backups.verify,
 		Hub:           b.hub,
 		Refused: api.Refused{
 			Agents:     s.agents.refused,
@@ -97,7 +91,7 @@ func newAttention(b *base, s *services) *attention.Service {
 		Directory:     s.agents.directory,
 		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
 		Notifications: s.notifications.service,
-		Probes:        s.notifications.troubleProbes(),
+		Probes:        s.notifications.probes,
 		Notices:       s.doctor.noticed,
 		Connections:   s.rooms.connections,
 	}
@@ -137,6 +131,7 @@ func (s system) Status(ctx context.Context) (api.Status, error) {
 	st.Certificates = ShowCertificates(s.certificates.States())
 	st.MediaBytes = s.rooms.media.Used()
 	st.SchemaVersion = s.db.SchemaVersion()
+	st.Backup = s.backups.schedule.Status()
 	if reason := s.readiness.Reason(ctx); reason != "" {
 		st.Degraded = append(st.Degraded, reason)
 	}

@@ -30,6 +30,8 @@ type Options struct {
 	Clock    clock.Clock    // nil: the system's
 	Getenv   func(string) string
 	Hooks    store.Hooks // failpoints of tests
+
+	drilled bool // a backup is started to see that it can be: it binds nothing and tells nobody
 }
 
 // FirstRun says what New made because it was not there.
@@ -84,7 +86,11 @@ func newWith(ctx context.Context, o Options, builders []builder) (*Appliance, er
 }
 
 func (a *Appliance) build(ctx context.Context, o Options, builders []builder) error {
-	if err := a.open(ctx, o, a.databaseFailed); err != nil {
+	onFatal := a.databaseFailed
+	if o.drilled {
+		onFatal = a.group.fail
+	}
+	if err := a.open(ctx, o, onFatal); err != nil {
 		return err
 	}
 	for _, build := range builders {
@@ -108,6 +114,9 @@ func (a *Appliance) build(ctx context.Context, o Options, builders []builder) er
 				return err
 			}
 		}
+	}
+	if o.drilled {
+		return nil
 	}
 	return a.bind()
 }

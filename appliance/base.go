@@ -29,6 +29,7 @@ import (
 type base struct {
 	cfg       *config.Config // of the start; what Reload may change is not read from here
 	version   string
+	schema    string // text of schema.sql
 	start     time.Time
 	log       zerolog.Logger
 	clock     clock.Clock
@@ -52,6 +53,7 @@ func newBase(o Options) *base {
 	b := &base{
 		cfg:       o.Config,
 		version:   o.Version,
+		schema:    o.Schema,
 		start:     o.Clock.Now(),
 		log:       o.Log,
 		clock:     o.Clock,

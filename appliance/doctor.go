@@ -194,7 +194,7 @@ func (p *examiner) serveMachine(w http.ResponseWriter, r *http.Request) {
 	machine := doctor.Look(r.Context(), s)
 	p.looking.Unlock()
 	report := append(doctor.Report{doctor.Server.Is(doctor.OK, "Signalbox %s runs at %s.", p.version, p.listenerURL)}, machine.Judge()...)
-	for _, probe := range p.services.notifications.troubleProbes() {
+	for _, probe := range p.services.notifications.probes {
 		switch text := probe.Check(); {
 		case text == "", probe.Name == notify.TroubleDisk: // the disk is judged above
 		case probe.Name == notify.TroubleTLS:

@@ -45,6 +45,11 @@ func Inspect(c *config.Config) (problems []config.Problem, warnings []config.War
 		note("server.tls_key_file", keyErr)
 	}
 	inspectTLS(c, note)
+	if dir := c.Backup.Dir; dir != "" {
+		if err := inspectDataDir(dir); err != nil { // the server starts all the same
+			warnings = append(warnings, config.Warning{Path: "backup.dir", Msg: "backups would fail as this user: " + err.Error()})
+		}
+	}
 	note("server.listen", inspectAddress(c.Server.Listen))
 	if m := c.Metrics; m.Enabled && m.Listen == c.Server.Listen && !strings.HasSuffix(m.Listen, ":0") {
 		note("metrics.listen", errors.New("is taken by server.listen; choose another port, or use metrics.public"))

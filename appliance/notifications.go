@@ -19,8 +19,7 @@ type notifications struct {
 	*base
 	service *notify.Service
 	sender  *notifysend.Sender
-
-	certificates *certificates
+	probes  []notify.Probe // later planes add theirs while they are built
 }
 
 func buildNotifications(_ context.Context, b *base, s *services) (plane, error) {
@@ -29,7 +28,12 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 		return plane{}, fmt.Errorf("key of notification channels: %w", err)
 	}
 	m := newNotifyMetrics(b.logOf("notify"))
-	p := &notifications{base: b, certificates: s.certificates}
+	p := &notifications{base: b}
+	p.probes = []notify.Probe{
+		{Name: notify.TroubleDatabase, Check: p.databaseTrouble},
+		{Name: notify.TroubleDisk, Check: p.diskTrouble},
+		{Name: notify.TroubleTLS, Check: s.certificates.Trouble},
+	}
 	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock})
 	// The listener's address would be a dead link on the phone that gets the message.
 	consoleURL := ""
@@ -52,7 +56,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 		runners: []runner{
 			{"notifications", p.service.Run},
 			{"offline agents", p.service.WatchOffline},
-			{"system trouble", func(ctx context.Context) error { return p.service.WatchTrouble(ctx, p.troubleProbes()) }},
+			{"system trouble", func(ctx context.Context) error { return p.service.WatchTrouble(ctx, p.probes) }},
 		},
 		workers: []worker{{"notification retention", retentionEvery, p.prune}},
 		prepare: p.prepare,
@@ -89,14 +93,6 @@ func (p *notifications) close(context.Context) {
 	defer cancel()
 	p.service.WaitDirect(ctx)
 	p.sender.Close()
-}
-
-func (p *notifications) troubleProbes() []notify.Probe {
-	return []notify.Probe{
-		{Name: notify.TroubleDatabase, Check: p.databaseTrouble},
-		{Name: notify.TroubleDisk, Check: p.diskTrouble},
-		{Name: notify.TroubleTLS, Check: p.certificates.Trouble},
-	}
 }
 
 func (p *notifications) databaseTrouble() string {

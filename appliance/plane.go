@@ -20,6 +20,7 @@ func planes() []builder {
 		buildRooms, // gives a restored database its new epoch, so whoever reads the epoch comes later
 		buildAccounts,
 		buildArchive,
+		buildBackups,
 		buildDoctor,
 		buildAPI,
 		buildConsole,
@@ -37,6 +38,7 @@ type services struct {
 	rooms         *rooms
 	accounts      *account.Service
 	archive       *archiveControl
+	backups       *backups
 	doctor        *examiner
 	api           *api.API
 }

@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/url"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance"
+	"signalbox/appliance/backup"
 	"signalbox/appliance/config"
 	"signalbox/appliance/fault"
 	"signalbox/store"
@@ -88,7 +90,7 @@ func inUse(err error, hint string) error {
 }
 
 func newBackupCommand(opts *options) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Copy the database to a new file, while the appliance runs or when it is stopped",
 		Long: `Copy the database to a new file of mode 0600. The copy is one consistent state, on disk when the command ends, and
@@ -97,7 +99,9 @@ goes on serving meanwhile; of a stopped one the command copies the database unde
 
 An existing file is never overwritten. The master secret is not in the copy: keep secret.key (mode 0600) as well, but
 apart from the copy. Without it every credential in the copy is void. Files that people and agents attached to messages
-are not in it either: copy the directory media of the data directory afterwards.`,
+are not in it either: copy the directory media of the data directory afterwards.
+
+The appliance also makes backups by itself, with those files: see backup.every and backup.dir.`,
 		Example: `  signalbox backup /var/backups/signalbox.db
   signalbox backup "signalbox-$(date +%F).db" --data-dir /var/lib/signalbox --json`,
 		Args: cobra.ExactArgs(1),
@@ -129,6 +133,31 @@ are not in it either: copy the directory media of the data directory afterwards.
 			return err
 		},
 	}
+	cmd.AddCommand(newBackupVerifyCommand(opts))
+	return cmd
+}
+
+// restoreAttachments brings back the attachments that lie beside a backup whose database has been restored.
+func (o *options) restoreAttachments(ctx context.Context, u *localUpkeep, file string) error {
+	n, err := backup.RestoreAttachments(ctx, file, filepath.Join(u.cfg.DataDir, appliance.MediaDir))
+	if err != nil {
+		return fmt.Errorf("the database is restored, but not all of its attachments; mend the cause and restore again: %w", err)
+	}
+	if n > 0 {
+		o.out.say("attachments brought back: %d", n)
+	}
+	return nil
+}
+
+// backupLine is how the schedule of backups stands; "" without one.
+func (o *options) backupLine(b *shape.BackupStatus) string {
+	switch {
+	case b == nil:
+		return ""
+	case b.LastAt == nil:
+		return "none yet, first " + o.out.when(b.NextAt)
+	}
+	return fmt.Sprintf("last %s, next %s, drilled %s", o.out.when(b.LastAt), o.out.when(b.NextAt), o.out.when(b.DrilledAt))
 }
 
 func (o *options) backupStopped(ctx context.Context, f *store.File, path string) (shape.Backup, error) {

@@ -3,6 +3,7 @@ package commands
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/store/storetest"
 )
 
 // serveAgain runs `serve` on a directory that has been served before, where no welcome tells that it is ready.
@@ -151,5 +154,21 @@ func TestDamageIsFound(t *testing.T) {
 	runJSON(t, r, ExitFailed, &found, "db", "check")
 	if found.Check.OK || len(found.Check.Problems) == 0 {
 		t.Errorf("found %+v", found)
+	}
+}
+
+func TestRestoreBringsAttachmentsBack(t *testing.T) {
+	t.Parallel()
+	r, from := &run{dir: shortDir(t)}, t.TempDir()
+	name := filepath.Join("2c", "f24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824")
+	kept := filepath.Join(from, "signalbox-20270301T020000Z.media", name)
+	file := filepath.Join(from, "signalbox-20270301T020000Z.db")
+	storetest.WriteEmpty(t, file)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(kept), 0o700), os.WriteFile(kept, []byte("hello"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	runJSON(t, r, ExitOK, &struct{}{}, "restore", file, "--yes")
+	if content, err := os.ReadFile(filepath.Join(r.dir, "media", name)); string(content) != "hello" {
+		t.Errorf("%q, %v", content, err)
 	}
 }

@@ -97,7 +97,7 @@ func parseOnly(args []string) error {
 	if err := cmd.ParseFlags(rest); err != nil {
 		return err
 	}
-	if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 {
+	if isGroup(cmd) && cmd.Flags().NArg() > 0 {
 		return usagef("unknown command %q for %q", cmd.Flags().Arg(0), cmd.CommandPath())
 	}
 	return cmd.ValidateArgs(cmd.Flags().Args())

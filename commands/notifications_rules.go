@@ -90,7 +90,7 @@ type ruleFlags struct {
 func (f *ruleFlags) add(cmd *cobra.Command) {
 	cmd.Flags().Var(&oneOf{into: &f.trigger, words: notificationTriggers}, "trigger", strings.Join(notificationTriggers, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("trigger", cobra.FixedCompletions(notificationTriggers, cobra.ShellCompDirectiveNoFileComp))
-	cmd.Flags().StringVar(&f.pattern, "pattern", "", "only names like this, with * and ?: of tasks, agents, schedules, actions, or disk, database, damage, archive and tls")
+	cmd.Flags().StringVar(&f.pattern, "pattern", "", "only names like this, with * and ?: of tasks, agents, schedules, actions, or disk, database, damage, archive, tls, backup and drill")
 	durationVar(cmd.Flags(), &f.group, "group", 5*time.Minute, "one message at most in this time about the same, 10s to 24h")
 	cmd.Flags().StringSliceVar(&f.channels, "channel", nil, "channel to tell: name, id or unique id prefix; repeatable")
 }

@@ -56,7 +56,7 @@ Run it as the user of the appliance. The master secret is not in a backup: secre
 				return err
 			}
 			opts.sayAfterRestore(u)
-			return nil
+			return opts.restoreAttachments(cmd.Context(), u, args[0])
 		},
 	}
 	confirm.add(cmd)

@@ -177,7 +177,7 @@ func checkUsage(cmd *cobra.Command) {
 		checkUsage(sub)
 	}
 	cmd.SuggestionsMinimumDistance = 2
-	if cmd.HasSubCommands() && cmd.HasParent() {
+	if isGroup(cmd) && cmd.HasParent() {
 		own := cmd.RunE
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if err := knownSubcommand(cmd, args); err != nil {
@@ -207,6 +207,9 @@ func checkUsage(cmd *cobra.Command) {
 		return nil
 	}
 }
+
+// isGroup reports whether an argument of the command can only be a subcommand. That of `backup FILE` can also be a file.
+func isGroup(cmd *cobra.Command) bool { return cmd.HasSubCommands() && cmd.Use == cmd.Name() }
 
 // knownSubcommand refuses an argument of a group: it was meant to be a subcommand.
 func knownSubcommand(cmd *cobra.Command, args []string) error {

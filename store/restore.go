@@ -162,7 +162,9 @@ func copyFile(ctx context.Context, from, to string) (n int64, err error) {
 			return n, mapError(err)
 		}
 		m, err := io.CopyN(out, in, piece)
-		n += m
+		if n += m; err == nil {
+			err = out.Sync() // a drill copies beside a server, whose commits must not wait behind gigabytes
+		}
 		if errors.Is(err, io.EOF) {
 			return n, nil
 		}

@@ -88,6 +88,7 @@ func Start(t testing.TB, opts ...Option) *Server {
 	s.Config.Server.Listen = "127.0.0.1:0"
 	s.Config.Metrics.Listen = "127.0.0.1:0"
 	s.Config.Server.DrainTimeout = config.Duration(10 * time.Second)
+	s.Config.Backup.Every = 0 // or a clock that jumps a day would set off a backup and a drill
 	for _, opt := range opts {
 		opt(s)
 	}

@@ -1,4 +1,8 @@
-// Package backup keeps checked copies of the database in one directory beside it. It never replaces or deletes a finished copy.
+// Package backup keeps checked copies of the database, with their attachments, in one directory, and makes them by schedule.
+// It never replaces a finished backup, and deletes only those that the schedule made.
+//
+// A backup is up to three entries with one stem: the database (.db), the attachments (.media) and the schedule's mark
+// (.scheduled). The database gets its name last and loses it first, so whatever is listed is whole.
 package backup
 
 import (
@@ -8,18 +12,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
 
 const (
-	nameLayout = "signalbox-20060102T150405Z.db"
-	// minReserve leaves room for the write-ahead log, which may grow while the copy is made.
-	minReserve = 256 << 20
+	nameLayout        = "signalbox-20060102T150405Z.db"
+	suffixAttachments = ".media"
+	suffixMark        = ".scheduled"
 )
 
 // Source is the database; *store.DB is one.
@@ -29,29 +33,44 @@ type Source interface {
 	Backup(ctx context.Context, path string) error
 }
 
-// Directory is the directory of copies. Calls of Add and Sweep must not overlap.
+// Directory is the directory of backups. Calls of Add and Stage must not overlap unless they differ in Worker.
 type Directory struct {
 	DB      Source
-	Reserve int64 // bytes of the disk that a copy must leave free
+	Dir     string // absolute; "": backups beside the database
+	Media   string // the server's attachments; "": it has none
+	Reserve int64  // bytes of the disk that a copy must leave free
+	Worker  Worker
+
+	// Check judges a copy that has passed SQLite's integrity check. It may be nil.
+	Check func(context.Context, *store.File) error
+	// Free returns the free bytes of a directory's disk; nil asks the system.
+	Free func(dir string) (int64, error)
 }
 
-// File is a finished copy.
+// File is a finished backup.
 type File struct {
 	Path string
-	Size int64
+	Size int64 // of the database
 	At   time.Time
+	// Epoch is that of the database from which the schedule made it; "" for a backup that a person made or keeps.
+	Epoch string
 }
 
-// Path is where the copies are. It is made with the first one.
-func (d Directory) Path() string { return filepath.Join(filepath.Dir(d.DB.Path()), "backups") }
+// Scheduled reports whether the backup is the schedule's, which thins it out in time.
+func (f File) Scheduled() bool { return f.Epoch != "" }
 
-// staging holds a copy until it has passed its check.
-func (d Directory) staging() string { return filepath.Join(d.Path(), ".unfinished") }
+// beside is the path of another entry of the backup whose database is at path.
+func beside(path, suffix string) string { return strings.TrimSuffix(path, ".db") + suffix }
 
-// Sweep removes what an interrupted Add left.
-func (d Directory) Sweep() error { return os.RemoveAll(d.staging()) }
+// Path is where the backups are. It is made with the first one.
+func (d Directory) Path() string {
+	if d.Dir != "" {
+		return d.Dir
+	}
+	return filepath.Join(filepath.Dir(d.DB.Path()), "backups")
+}
 
-// List returns the copies, newest first. Other files are left out.
+// List returns the backups, newest first. Other files are left out.
 func (d Directory) List() ([]File, error) {
 	entries, err := os.ReadDir(d.Path())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -64,54 +83,72 @@ func (d Directory) List() ([]File, error) {
 			continue
 		}
 		if info, err := e.Info(); err == nil && info.Mode().IsRegular() {
-			files = append(files, File{Path: filepath.Join(d.Path(), e.Name()), Size: info.Size(), At: at})
+			path := filepath.Join(d.Path(), e.Name())
+			epoch, _ := os.ReadFile(beside(path, suffixMark)) // in doubt it is a person's
+			files = append(files, File{Path: path, Size: info.Size(), At: at, Epoch: strings.TrimSpace(string(epoch))})
 		}
 	}
 	return files, nil
 }
 
-// Add copies the database, checks all of the copy, and only then gives it its name. Conflict when the disk has too little room.
-func (d Directory) Add(ctx context.Context, now time.Time) (File, error) {
-	if err := errors.Join(d.Sweep(), os.MkdirAll(d.staging(), 0o700)); err != nil {
-		return File{}, failed(err)
+// Find returns the backup at path, which may have any name, or the newest one of the directory at path. NotFound when
+// there is none.
+func Find(path string) (File, error) {
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return File{}, fault.New(fault.NotFound, "there is no backup at %s", path)
+	case err != nil:
+		return File{}, fault.Wrap(fault.Unavailable, err, "the backup cannot be read: %v", err)
+	case !info.IsDir():
+		return File{Path: path, Size: info.Size()}, nil
 	}
-	defer func() { _ = d.Sweep() }() // else the next one does it
-	if err := d.checkRoom(ctx); err != nil {
-		return File{}, err
-	}
-	staged := filepath.Join(d.staging(), "copy.db")
-	if err := d.DB.Backup(ctx, staged); err != nil {
-		return File{}, err
-	}
-	if err := check(ctx, staged); err != nil {
-		return File{}, fault.Wrap(fault.Unavailable, err, "the copy did not pass its check and was discarded: %v", err)
-	}
-	f, err := d.publish(staged, now)
+	files, err := Directory{Dir: path}.List()
 	if err != nil {
-		return File{}, failed(err)
+		return File{}, err
 	}
-	return f, nil
+	if len(files) == 0 {
+		return File{}, fault.New(fault.NotFound, "there is no backup in %s", path)
+	}
+	return files[0], nil
+}
+
+// Add copies the database and its attachments, checks all of the copy, and only then gives it its name. Conflict when the
+// disk has too little room; nothing was written then.
+func (d Directory) Add(ctx context.Context, now time.Time) (File, error) { return d.add(ctx, now, "") }
+
+// add marks the backup as the schedule's when it is given an epoch.
+func (d Directory) add(ctx context.Context, now time.Time, epoch string) (f File, err error) {
+	size, _, err := d.DB.Space(ctx)
+	if err != nil {
+		return File{}, err
+	}
+	err = d.Stage(ctx, size, func(ctx context.Context, dir string) error {
+		staged := filepath.Join(dir, "copy.db")
+		// Before the copy for the attachments that are deleted right after it, and afterwards for those that came meanwhile.
+		if err := d.takeAttachments(ctx, staged); err != nil {
+			return failed(err)
+		}
+		if err := d.DB.Backup(ctx, staged); err != nil {
+			return err
+		}
+		if err := d.takeAttachments(ctx, staged); err != nil {
+			return failed(err)
+		}
+		if err := d.check(ctx, staged); err != nil {
+			return fault.Wrap(fault.Unavailable, err, "the copy did not pass its check and was discarded: %v", err)
+		}
+		if f, err = d.publish(staged, now, epoch); err != nil {
+			return failed(err)
+		}
+		return nil
+	})
+	return f, err
 }
 
 func failed(err error) error { return fault.Wrap(fault.Unavailable, err, "the backup failed: %v", err) }
 
-func (d Directory) checkRoom(ctx context.Context) error {
-	size, _, err := d.DB.Space(ctx)
-	if err != nil {
-		return err
-	}
-	free, _, err := DiskSpace(d.Path())
-	if err != nil {
-		return failed(err)
-	}
-	if reserve := max(d.Reserve, minReserve); free-size < reserve {
-		return fault.New(fault.Conflict, "not enough disk space: the backup needs %d MiB and must leave %d MiB, but only %d MiB are free in %s",
-			size>>20+1, reserve>>20, free>>20, d.Path())
-	}
-	return nil
-}
-
-func check(ctx context.Context, path string) error {
+func (d Directory) check(ctx context.Context, path string) error {
 	f, err := store.OpenFile(ctx, path)
 	if err != nil {
 		return err
@@ -121,36 +158,68 @@ func check(ctx context.Context, path string) error {
 	if len(problems) > 0 {
 		return errors.New(problems[0])
 	}
-	return err
+	if err != nil || d.Check == nil {
+		return err
+	}
+	return d.Check(ctx, f)
 }
 
-// publish names the copy after the first second from now on that no other has.
-func (d Directory) publish(staged string, now time.Time) (File, error) {
+// naming keeps two workers from taking the same name.
+var naming sync.Mutex
+
+// publish names the backup after the first second from now on that no other has.
+func (d Directory) publish(staged string, now time.Time, epoch string) (File, error) {
 	info, err := os.Stat(staged)
 	if err != nil {
 		return File{}, err
 	}
-	for at := now.UTC().Truncate(time.Second); ; at = at.Add(time.Second) {
-		f := File{Path: filepath.Join(d.Path(), at.Format(nameLayout)), Size: info.Size(), At: at}
-		if _, err := os.Lstat(f.Path); errors.Is(err, fs.ErrNotExist) {
-			return f, errors.Join(os.Rename(staged, f.Path), syncDir(d.Path()), syncDir(filepath.Dir(d.Path())))
-		} else if err != nil {
+	naming.Lock()
+	defer naming.Unlock()
+	f := File{Size: info.Size(), Epoch: epoch}
+	for f.At = now.UTC().Truncate(time.Second); ; f.At = f.At.Add(time.Second) {
+		f.Path = filepath.Join(d.Path(), f.At.Format(nameLayout))
+		if _, err := os.Lstat(f.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return File{}, err
+		} else if err != nil && !HasAttachments(f.Path) {
+			break
 		}
 	}
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
+	if epoch != "" {
+		err = writeFile(beside(f.Path, suffixMark), strings.NewReader(epoch+"\n"))
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	if from := beside(staged, suffixAttachments); err == nil && exists(from) {
+		err = os.Rename(from, beside(f.Path, suffixAttachments))
+	}
+	if err == nil {
+		err = syncDir(d.Path())
+	}
+	if err == nil {
+		err = os.Rename(staged, f.Path)
+	}
+	if err != nil {
+		return File{}, errors.Join(err, Remove(f))
+	}
+	return f, errors.Join(syncDir(d.Path()), syncDir(filepath.Dir(d.Path())))
 }
 
-// DiskSpace returns the bytes that this process may still use on the file system of a path, and its size.
-func DiskSpace(path string) (free, total int64, err error) {
-	var st unix.Statfs_t
-	err = unix.Statfs(path, &st)
-	return int64(st.Bavail) * int64(st.Bsize), int64(st.Blocks) * int64(st.Bsize), err
+// Remove deletes a backup. The mark goes last: it tells whose the rest is after a crash.
+func Remove(f File) error {
+	for _, path := range []string{f.Path, beside(f.Path, suffixAttachments), beside(f.Path, suffixMark)} {
+		if err := os.RemoveAll(path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeRemains deletes marks and attachments of the schedule's backups whose database is gone.
+func (d Directory) removeRemains() error {
+	entries, err := os.ReadDir(d.Path())
+	for _, e := range entries {
+		stem, marked := strings.CutSuffix(e.Name(), suffixMark)
+		if path := filepath.Join(d.Path(), stem+".db"); marked && strings.HasPrefix(stem, "signalbox-") && !exists(path) {
+			err = errors.Join(err, Remove(File{Path: path}))
+		}
+	}
+	return err
 }

@@ -24,6 +24,8 @@ type Config struct {
 	Secret Secrets `toml:"secret"`
 	// Store tunes SQLite.
 	Store Store `toml:"store"`
+	// Backup is the schedule of backups.
+	Backup Backup `toml:"backup"`
 	// Agent is the agent plane.
 	Agent Agent `toml:"agent"`
 	// Schedules is the scheduler of the agent plane.
@@ -223,6 +225,7 @@ func Default() *Config {
 			BatchMaxRows:   2000,
 			QueueMaxWrites: 8192,
 		},
+		Backup:    defaultBackup(),
 		Agent:     defaultAgent(),
 		Schedules: defaultSchedules(),
 		Archive:   defaultArchive(),

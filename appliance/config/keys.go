@@ -69,6 +69,7 @@ func bind(c *Config) []binding {
 	all = append(all, bindLog(&c.Log)...)
 	all = append(all, bindSecret(&c.Secret)...)
 	all = append(all, bindStore(&c.Store)...)
+	all = append(all, bindBackup(&c.Backup)...)
 	all = append(all, bindAgentCommands(&c.Agent)...)
 	all = append(all, bindAgentRetries(&c.Agent)...)
 	all = append(all, bindAgentSessions(&c.Agent)...)

@@ -21,6 +21,8 @@ func sectionDoc(section string) string {
 		return "Master secrets. Each can be read from a file: secret_file and previous_secrets_file, or a variable with _FILE."
 	case "store":
 		return "SQLite. The defaults suit a small machine with an SSD."
+	case "backup":
+		return "Backups by schedule: each is checked, and old ones are thinned out."
 	case "agent":
 		return "The agent plane: commands, sessions, limits, retention."
 	case "schedules":

@@ -91,7 +91,7 @@ func (r *Rule) checkPattern() error {
 	var names []string
 	switch r.Trigger {
 	case SystemTrouble:
-		names = []string{TroubleDisk, TroubleDatabase, TroubleDamage, TroubleArchive, TroubleTLS}
+		names = []string{TroubleDisk, TroubleDatabase, TroubleDamage, TroubleArchive, TroubleTLS, TroubleBackup, TroubleDrill}
 	case JobFailed, JobHeld:
 		names = []string{"transfer", "adopt", "evict"}
 	case DaemonOffline, RouteBroken:

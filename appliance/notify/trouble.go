@@ -18,6 +18,8 @@ const (
 	TroubleDamage   = "damage"   // the database is damaged or its disk fails; the appliance stops
 	TroubleArchive  = "archive"  // a purge waits, or the copy that it rests on is lost
 	TroubleTLS      = "tls"      // a certificate is missing, or its renewal is overdue
+	TroubleBackup   = "backup"   // a scheduled backup failed, or the last good one is too old
+	TroubleDrill    = "drill"    // the last backup was not shown to restore and start
 )
 
 // Probe reports whether the appliance is in one kind of trouble.
@@ -101,6 +103,7 @@ func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrenc
 }
 
 var troubleTitles = map[string]string{TroubleDisk: "disk space runs out", TroubleDatabase: "the database takes no writes",
+	TroubleBackup: "backups are not being made", TroubleDrill: "the last backup may not restore",
 	TroubleDamage: "the database is damaged; the appliance stops", TroubleTLS: "a TLS certificate is missing or runs out"}
 
 func troubleOf(projectNo int64, name, text string, at time.Time) Occurrence {

@@ -142,6 +142,7 @@ type Status struct {
 	DiskBytes     int64 // 0: unknown
 	DiskFreeBytes int64
 	SchemaVersion int
+	Backup        backup.Status
 	WebSockets    int   // live sessions
 	LongPolls     int   // live sessions
 	RoomAgents    int64 // registered
@@ -170,6 +171,7 @@ type Services struct {
 	Attention     Attention
 	Upkeep        Upkeep
 	Backups       backup.Directory
+	Drill         func(ctx context.Context, path string) (backup.Drilled, error) // "" is the newest of Backups
 	Hub           *wake.Hub
 	Rooms         RoomServices
 	Notifications *notify.Service

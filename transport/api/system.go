@@ -36,6 +36,7 @@ func (a *API) status(w http.ResponseWriter, c *call) error {
 			DiskBytes: s.DiskBytes, DiskFreeBytes: s.DiskFreeBytes},
 		Sessions: shape.SessionCounts{WS: s.WebSockets, LongPoll: s.LongPolls}, Agents: shape.AgentCounts{Online: agents.Online, Total: agents.Total},
 		Commands: shape.CommandCounts{Pending: open.Pending, Dispatched: open.Dispatched}, Rooms: a.roomsOf(s), Degraded: texts(s.Degraded),
+		Backup:       backupStatusOf(s.Backup),
 		Certificates: s.Certificates,
 		Attention:    concerns.Items, MoreAttention: concerns.Truncated})
 }

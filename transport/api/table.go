@@ -84,6 +84,7 @@ func systemRoutes() []route {
 				"disk_bytes, disk_free_bytes, schema_version}, sessions: {ws, longpoll}, agents: {online, total}, commands: {pending, dispatched}, rooms: " +
 				"{agents: {connected, total}, rooms, attached: {transport: number}, detached, media_bytes}, degraded: [reasons], " +
 				"certificates?: [{source, names, expires_at, trouble?}], " +
+				"backup: {every_seconds, last_at, next_at, drilled_at} or null without a schedule, " +
 				"attention, attention_truncated}`; the last two are the answer of `GET /attention`"}},
 		{method: "GET", path: "/attention", where: anywhere, role: agent.Viewer, handle: (*API).listAttention,
 			doc: doc{group: groupSystem, query: "`project`: a slug, for only what concerns that project",

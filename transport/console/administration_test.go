@@ -152,7 +152,7 @@ func TestAuditAndSystemPages(t *testing.T) {
 	admin, auditor := signedIn(t, s, "admin"), signedIn(t, s, "auditor")
 	auditor.get("/system").shows("running normally", "Free disk").lacks("Back")
 	auditor.post("/system/backup").is(403)
-	admin.get("/system").shows("No backups")
+	admin.get("/system").shows("No backups", "The schedule is off")
 	backedUp := admin.post("/system/backup").shows("Backed up and checked")
 	files, err := os.ReadDir(filepath.Join(s.Config.DataDir, "backups"))
 	if err != nil || len(files) != 1 {
@@ -189,4 +189,16 @@ func TestSystemPageOnAFullDisk(t *testing.T) {
 	admin := signedIn(t, s, "admin")
 	admin.get("/system").shows("degraded", "1 problem", "agent.disk_free_warning")
 	admin.post("/system/backup").is(409, "Not enough disk space")
+}
+
+func TestSystemPageShowsThatBackupsFail(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) {
+		c.Backup.Every, c.Backup.Dir = 1, filepath.Join(c.DataDir, "secret.key", "backups") // due at once, where no directory can be
+	}))
+	s.Eventually("the backup has failed", func() bool {
+		_, answer := s.Admin("GET", "/attention", nil)
+		return strings.Contains(string(answer), "not a directory")
+	})
+	signedIn(t, s, "admin").get("/system").shows("1 problem", "Backups are not being made", "no good scheduled backup yet")
 }

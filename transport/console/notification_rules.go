@@ -19,7 +19,7 @@ var ruleTriggers = []option{
 	{Value: "fire_expired", Label: "A scheduled run expires"},
 	{Value: "circuit_breaker", Label: "A schedule is disabled after repeated failures"},
 	{Value: "command_timeout", Label: "A command times out"},
-	{Value: "system_trouble", Label: "The disk, database, archive or certificate is in trouble"},
+	{Value: "system_trouble", Label: "The disk, database, backups, archive or certificate is in trouble"},
 	{Value: "job_failed", Label: "An archive job fails"},
 	{Value: "job_held", Label: "An archive job needs a decision"},
 	{Value: "daemon_offline", Label: "An archive daemon goes offline"},

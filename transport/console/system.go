@@ -60,7 +60,7 @@ func backupForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	return &form{Title: "Back up the database", Verb: "Back up now", Cancel: v.url("system"), CLI: cli("backup", "/backup/signalbox.db"),
-		Text: []string{"Signalbox copies its database to " + backups.Directory + " and checks the copy, while it keeps running.",
+		Text: []string{"Signalbox copies its database and attachments to " + backups.Directory + " and checks the copy, while it keeps running.",
 			"A large database takes minutes. Keep this page open until it is done."},
 		Do: func() (*page, error) {
 			var b shape.Backup

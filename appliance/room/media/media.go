@@ -125,9 +125,27 @@ func (m *Media) recount(ctx context.Context) error {
 func (m *Media) temp() string { return filepath.Join(m.o.Dir, "tmp") }
 
 // path of the file of a digest: a directory by its first byte, so that none grows too large.
-func (m *Media) path(digest [32]byte) string {
-	name := fmt.Sprintf("%x", digest)
-	return filepath.Join(m.o.Dir, name[:2], name[2:])
+func (m *Media) path(digest [32]byte) string { return filepath.Join(m.o.Dir, fileName(digest)) }
+
+func fileName(digest [32]byte) string { return fmt.Sprintf("%x/%x", digest[:1], digest[1:]) }
+
+// EachFile calls fn, until it fails, with the name below the directory of every file that a row needs, each once.
+func (m *Media) EachFile(ctx context.Context, fn func(name string) error) error {
+	for after := []byte{0}; ; {
+		var page [][]byte
+		err := m.st.View(ctx, func(tx store.Reader) (err error) {
+			page, err = selectDigests(tx, after, sweepRows)
+			return err
+		})
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		for _, after = range page {
+			if err := errors.Join(ctx.Err(), fn(fileName([32]byte(after)))); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 // memberRoom returns the number of the room when the actor is in it: NotFound for a room it cannot see, else Forbidden.

@@ -89,6 +89,11 @@ func hasContent(tx store.Reader, digest [32]byte) (has bool, err error) {
 	return has, err
 }
 
+// selectDigests is a page of all contents, in order.
+func selectDigests(tx store.Reader, after []byte, limit int) ([][]byte, error) {
+	return store.Column[[]byte](tx, `SELECT DISTINCT sha256 FROM room_media WHERE sha256 > ? ORDER BY sha256 LIMIT ?`, after, limit)
+}
+
 // selectBytes sums the sizes of all contents, each once.
 func selectBytes(tx store.Reader) (n int64, err error) {
 	err = tx.QueryRow(`SELECT coalesce(sum(size), 0) FROM (SELECT max(size) AS size FROM room_media GROUP BY sha256)`).Scan(&n)

@@ -60,6 +60,7 @@ type Status struct {
 	Commands  CommandCounts `json:"commands"`
 	Rooms     *RoomCounts   `json:"rooms"`
 	Degraded  []string      `json:"degraded"`
+	Backup    *BackupStatus `json:"backup"` // nil without a schedule
 
 	Certificates []Certificate `json:"certificates,omitempty"`
 
@@ -160,6 +161,31 @@ type StoredBackup struct {
 	Path      string `json:"path"`
 	SizeBytes int64  `json:"size_bytes"`
 	CreatedAt Time   `json:"created_at"`
+	Scheduled bool   `json:"scheduled"` // it is thinned out in time
+}
+
+// BackupStatus is how the schedule of backups stands.
+type BackupStatus struct {
+	EverySeconds float64 `json:"every_seconds"`
+	LastAt       *Time   `json:"last_at"` // of the last good one
+	NextAt       *Time   `json:"next_at"`
+	DrilledAt    *Time   `json:"drilled_at"` // of the last drill that passed
+}
+
+// Drill is the result of restoring and starting a backup.
+type Drill struct {
+	OK                 bool    `json:"ok"`
+	Problem            *string `json:"problem"`
+	Path               string  `json:"path"`
+	SizeBytes          int64   `json:"size_bytes"`
+	SchemaVersion      int     `json:"schema_version"`
+	Agents             int     `json:"agents"`
+	RoomAgents         int64   `json:"room_agents"`
+	Rooms              int64   `json:"rooms"`
+	AuditRows          int64   `json:"audit_rows"`
+	Attachments        int     `json:"attachments"`
+	MissingAttachments int     `json:"missing_attachments"`
+	Seconds            float64 `json:"seconds"`
 }
 
 // Check is the result of checking the database.

@@ -1,0 +1,166 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// HasAttachments reports whether the backup at path was made with its attachments, which a plain copy of the database is not.
+func HasAttachments(path string) bool {
+	return exists(beside(path, suffixAttachments)) || exists(beside(path, suffixMark))
+}
+
+// RestoreAttachments gives the directory media the attachments of the backup at path that it lacks or has damaged, and
+// returns how many those were. It removes nothing and may be repeated.
+func RestoreAttachments(ctx context.Context, path, media string) (int, error) {
+	c := carry{from: beside(path, suffixAttachments), to: media, mend: true, link: os.Link}
+	var owner unix.Stat_t
+	if os.Geteuid() == 0 && unix.Stat(filepath.Dir(media), &owner) == nil {
+		c.owner = &owner
+	}
+	return c.run(ctx)
+}
+
+// takeAttachments gives the staged backup the server's attachments.
+func (d Directory) takeAttachments(ctx context.Context, staged string) error {
+	if d.Media == "" {
+		return nil
+	}
+	c := carry{from: d.Media, to: beside(staged, suffixAttachments), link: os.Link}
+	if newest, err := Find(d.Path()); err == nil {
+		c.earlier = beside(newest.Path, suffixAttachments)
+	}
+	_, err := c.run(ctx)
+	return err
+}
+
+// carry brings attachments from one directory to another. An attachment is named by its content (ab/cdef…) and never
+// changes, so a hard link is as good as a copy.
+type carry struct {
+	from, to string
+	earlier  string // has many of them, and is on the disk of to if from is not; may be ""
+	mend     bool   // replace damaged files in to
+	link     func(from, to string) error
+	owner    *unix.Stat_t // who gets what root brings, because the server could not read it otherwise; may be nil
+}
+
+func (c carry) give(name string) {
+	if c.owner != nil {
+		_ = os.Lchown(filepath.Join(c.to, name), int(c.owner.Uid), int(c.owner.Gid)) // a file system without owners
+	}
+}
+
+func (c carry) run(ctx context.Context) (total int, err error) {
+	shards, err := hexNames(c.from, 2)
+	if err != nil {
+		return 0, err
+	}
+	for _, shard := range shards {
+		n, err := c.shard(ctx, shard)
+		if total += n; err != nil {
+			return total, err
+		}
+	}
+	if total == 0 {
+		return 0, nil
+	}
+	return total, errors.Join(syncDir(c.to), syncDir(filepath.Dir(c.to)))
+}
+
+func (c carry) shard(ctx context.Context, shard string) (n int, err error) {
+	names, err := hexNames(filepath.Join(c.from, shard), 2*sha256.Size-2)
+	if err != nil || len(names) == 0 {
+		return 0, err
+	}
+	if err := os.MkdirAll(filepath.Join(c.to, shard), 0o700); err != nil {
+		return 0, err
+	}
+	c.give(".")
+	c.give(shard)
+	for _, name := range names {
+		if err := ctx.Err(); err != nil {
+			return n, err
+		}
+		carried, err := c.file(filepath.Join(shard, name))
+		if err != nil {
+			return n, fmt.Errorf("attachment: %w", err)
+		}
+		if carried {
+			c.give(filepath.Join(shard, name))
+			n++
+		}
+	}
+	if n == 0 {
+		return 0, nil
+	}
+	return n, syncDir(filepath.Join(c.to, shard))
+}
+
+func (c carry) file(name string) (carried bool, err error) {
+	from, to := filepath.Join(c.from, name), filepath.Join(c.to, name)
+	switch {
+	case !exists(to):
+		if c.link(from, to) == nil || c.earlier != "" && c.link(filepath.Join(c.earlier, name), to) == nil {
+			return true, nil
+		}
+	case !c.mend || sameFile(from, to) || CheckAttachment(to) == nil || CheckAttachment(from) != nil:
+		return false, nil
+	}
+	in, err := os.Open(from)
+	if errors.Is(err, fs.ErrNotExist) { // the server has deleted it meanwhile
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = in.Close() }()
+	return true, writeFile(to, in)
+}
+
+func sameFile(a, b string) bool {
+	one, err1 := os.Stat(a)
+	two, err2 := os.Stat(b)
+	return err1 == nil && err2 == nil && os.SameFile(one, two)
+}
+
+// hexNames lists the entries of a directory that are named by so many hex digits; a missing directory has none.
+func hexNames(dir string, digits int) (names []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if name := e.Name(); len(name) == digits && strings.Trim(name, "0123456789abcdef") == "" {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+// CheckAttachment reads an attachment and compares it with its name. A missing one is fs.ErrNotExist.
+func CheckAttachment(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	sum := sha256.New()
+	if _, err := io.Copy(sum, f); err != nil {
+		return err
+	}
+	shard, name := filepath.Base(filepath.Dir(path)), filepath.Base(path)
+	if hex.EncodeToString(sum.Sum(nil)) != shard+name {
+		return fmt.Errorf("the attachment %s/%s is damaged", shard, name)
+	}
+	return nil
+}

@@ -1,0 +1,93 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"signalbox/store"
+	"signalbox/store/storetest"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// attach puts a file where the server would, and returns its name below dir.
+func attach(t *testing.T, dir, content string) string {
+	t.Helper()
+	sum := sha256.Sum256([]byte(content))
+	name := fmt.Sprintf("%x/%x", sum[:1], sum[1:])
+	must(t, os.MkdirAll(filepath.Join(dir, name[:2]), 0o700))
+	must(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	return name
+}
+
+// meanwhile is a database that does something right after each copy.
+type meanwhile struct {
+	*store.DB
+	do func(ctx context.Context) error
+}
+
+func (m meanwhile) Backup(ctx context.Context, path string) error {
+	if err := m.DB.Backup(ctx, path); err != nil {
+		return err
+	}
+	return m.do(ctx)
+}
+
+func TestAttachmentsGoWithTheBackupAndComeBack(t *testing.T) {
+	t.Parallel()
+	media := t.TempDir()
+	stays, goes, comes := attach(t, media, "stays"), attach(t, media, "goes"), ""
+	attach(t, filepath.Join(media, "tmp"), "an upload under way")
+	d := Directory{Media: media, DB: meanwhile{storetest.Open(t), func(context.Context) error {
+		comes = attach(t, media, "comes")
+		return os.Remove(filepath.Join(media, goes))
+	}}}
+	f, err := d.Add(t.Context(), time.Now())
+	must(t, err)
+	kept := beside(f.Path, suffixAttachments)
+	if all, _ := filepath.Glob(kept + "/*/*"); len(all) != 3 || !sameFile(filepath.Join(media, stays), filepath.Join(kept, stays)) {
+		t.Fatalf("the backup has %v, or no links", all)
+	}
+
+	must(t, os.Remove(filepath.Join(media, comes)))
+	must(t, os.WriteFile(filepath.Join(media, comes), []byte("c0mes"), 0o600))
+	for _, want := range []int{2, 0} {
+		if n, err := RestoreAttachments(t.Context(), f.Path, media); n != want || err != nil {
+			t.Errorf("%d came back, want %d: %v", n, want, err)
+		}
+	}
+	for _, name := range []string{stays, goes, comes} {
+		must(t, CheckAttachment(filepath.Join(media, name)))
+	}
+}
+
+func TestAttachmentsAreCopiedToAnotherDiskOnce(t *testing.T) {
+	t.Parallel()
+	media, first, second := t.TempDir(), t.TempDir(), t.TempDir()
+	name := attach(t, media, "hello")
+	link := func(from, to string) error {
+		if from == filepath.Join(media, name) {
+			return syscall.EXDEV
+		}
+		return os.Link(from, to)
+	}
+	for _, c := range []carry{{from: media, to: first, link: link}, {from: media, to: second, earlier: first, link: link}} {
+		_, err := c.run(t.Context())
+		must(t, err)
+	}
+	must(t, CheckAttachment(filepath.Join(first, name)))
+	if !sameFile(filepath.Join(first, name), filepath.Join(second, name)) {
+		t.Error("the second backup has a copy of its own")
+	}
+}

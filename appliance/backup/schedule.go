@@ -1,0 +1,281 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"signalbox/appliance/clock"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
+)
+
+const (
+	// DrillEvery is how often the last backup is restored and started, beginning with the first one.
+	DrillEvery = 30 * 24 * time.Hour
+	// catchUp is how long a server that was off may take for its overdue backup before anybody is told.
+	catchUp = time.Hour
+)
+
+// ScheduleOptions are what a Schedule is made of. All but Log are required.
+type ScheduleOptions struct {
+	Directory Directory
+	Every     time.Duration
+	Keep      Keep
+	Epoch     string // of the database
+	StateFile string // beside the database: it must be there when the backups' disk is not
+	// Drill restores and starts the backup at path, working in d.
+	Drill func(ctx context.Context, d Directory, path string) (Drilled, error)
+	Clock clock.Clock
+	Log   zerolog.Logger
+}
+
+// Drilled is what a drill found in a backup. An error beside it says that there was no drill.
+type Drilled struct {
+	File
+	Problem            string // why the backup is no good; "" when it is
+	SchemaVersion      int
+	Agents             int
+	RoomAgents, Rooms  int64
+	AuditRows          int64
+	Attachments        int // that are there and whole
+	MissingAttachments int
+}
+
+// Schedule makes backups, thins them out and drills them. Safe for concurrent use.
+type Schedule struct {
+	o ScheduleOptions
+
+	saving sync.Mutex // orders the writes of the state, which those who only look must not wait for
+	saved  state
+
+	mu    sync.Mutex
+	state state
+	late  time.Time // since when this process has seen the last backup too old
+}
+
+// NewSchedule takes up where the last run left off. It writes nothing.
+func NewSchedule(o ScheduleOptions) *Schedule {
+	o.Directory.Worker = ForSchedule
+	s := &Schedule{o: o, saved: readState(o.StateFile)}
+	if s.state = s.saved; s.state.Dir != o.Directory.Path() {
+		now := o.Clock.Now()
+		s.state = state{Dir: o.Directory.Path(), Since: now, Backup: job{Wait: now.Add(min(settle, o.Every))}}
+	}
+	return s
+}
+
+// Run does what is due until ctx ends. It looks at the clock every minute: a timer would not notice that it was set, or that
+// the machine slept.
+func (s *Schedule) Run(ctx context.Context) error {
+	loop.Every(ctx, s.o.Clock, 0, min(max(s.o.Every/4, time.Second), time.Minute), func() { s.turn(ctx) })
+	return nil
+}
+
+func (s *Schedule) turn(ctx context.Context) {
+	var onTime bool
+	st := s.update(func(st *state) { onTime = st.followClock(s.o.Clock.Now()) })
+	if !onTime {
+		return
+	}
+	if !s.o.Clock.Now().Before(st.Backup.due(s.o.Every)) {
+		s.attempt(ctx, "scheduled backup", func(st *state) *job { return &st.Backup }, s.o.Every, s.backUp)
+		st = s.look()
+	}
+	if ctx.Err() == nil && st.drillIsDue(s.o.Clock.Now()) && exists(st.Path) {
+		s.attempt(ctx, "drill of the last backup", func(st *state) *job { return &st.Drill }, DrillEvery, s.drill)
+	}
+}
+
+// attempt runs a job once and keeps its state.
+func (s *Schedule) attempt(ctx context.Context, what string, of func(*state) *job, every time.Duration, run func(context.Context) error) {
+	began, stopwatch := s.o.Clock.Now(), time.Now()
+	before := s.update(func(st *state) { of(st).begin(began, every) })
+	err := run(ctx)
+	if err != nil && ctx.Err() != nil {
+		return
+	}
+	after := s.update(func(st *state) { of(st).end(began, s.o.Clock.Now(), time.Since(stopwatch), every, err) })
+	if err != nil && (of(&before).Error == "" || !fault.Is(err, fault.Conflict)) { // a full disk is logged once
+		s.o.Log.Error().Err(err).Time("next_try", of(&after).Wait).Msg(what + " failed")
+	}
+}
+
+func (s *Schedule) backUp(ctx context.Context) error {
+	d, stopwatch := s.o.Directory, time.Now()
+	if err := s.checkRoom(ctx); err != nil {
+		return err
+	}
+	made, err := d.add(ctx, s.o.Clock.Now(), s.o.Epoch)
+	if err != nil {
+		return err
+	}
+	took := time.Since(stopwatch)
+	s.update(func(st *state) { st.Path, st.Size, st.Seconds = made.Path, made.Size, took.Seconds() })
+	removed, err := s.thin(made)
+	if err != nil {
+		s.o.Log.Warn().Err(err).Msg("old backups were not removed")
+	}
+	s.o.Log.Info().Str("file", made.Path).Int64("size_bytes", made.Size).Dur("took_ms", took).Int("removed", removed).
+		Msg("scheduled backup made and checked")
+	return nil
+}
+
+// checkRoom refuses a backup after which, even with all older ones gone, no further copy of the database would fit. The
+// next backup, a drill, a restore and the snapshot of an upgrade each need that room, and nobody asked for this backup.
+func (s *Schedule) checkRoom(ctx context.Context) error {
+	d := s.o.Directory
+	size, _, err := d.DB.Space(ctx)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(d.Path(), 0o700); err != nil {
+		return failed(err)
+	}
+	files, err := d.List()
+	if err != nil {
+		return err
+	}
+	more := size
+	for _, f := range thinnable(files, s.o.Epoch) {
+		more -= f.Size
+	}
+	return d.checkRoom(size, max(more, 0))
+}
+
+func (s *Schedule) thin(made File) (removed int, err error) {
+	d := s.o.Directory
+	files, err1 := d.List()
+	free, err2 := d.free()
+	if err := errors.Join(err1, err2); err != nil {
+		return 0, err
+	}
+	others := slices.DeleteFunc(thinnable(files, s.o.Epoch), func(f File) bool { return f.Path == made.Path })
+	for _, f := range s.o.Keep.Thin(made, others, free-d.reserve()) {
+		if e := Remove(f); e != nil {
+			err = errors.Join(err, e)
+		} else {
+			removed++
+		}
+	}
+	return removed, errors.Join(err, d.removeRemains())
+}
+
+func (s *Schedule) drill(ctx context.Context) error {
+	found, err := s.o.Drill(ctx, s.o.Directory, s.look().Path)
+	if err == nil {
+		err = found.err()
+	}
+	if err == nil {
+		s.o.Log.Info().Str("file", found.Path).Msg("drill passed: the last backup restores and starts")
+	}
+	return err
+}
+
+func (d Drilled) err() error {
+	if d.Problem == "" {
+		return nil
+	}
+	return fault.New(fault.Unavailable, "%s: %s", d.Path, d.Problem)
+}
+
+// NoteDrill takes a drill that a person asked for. It counts as the schedule's if it was of the last backup or a newer one.
+func (s *Schedule) NoteDrill(found Drilled) {
+	now := s.o.Clock.Now()
+	s.update(func(st *state) {
+		if found.Path == st.Path || strings.HasPrefix(found.Path, st.Dir+"/") && found.At.After(st.Backup.Done) {
+			st.Drill.end(now, now, 0, DrillEvery, found.err())
+		}
+	})
+}
+
+func (s *Schedule) look() state {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state
+}
+
+// update changes the state, saves it if it differs from the file, and returns it. A full disk does not stop the schedule:
+// the backups may go to another.
+func (s *Schedule) update(change func(*state)) state {
+	s.saving.Lock()
+	defer s.saving.Unlock()
+	s.mu.Lock()
+	change(&s.state)
+	st := s.state
+	s.mu.Unlock()
+	if st != s.saved {
+		s.saved = st
+		if err := writeState(s.o.StateFile, st); err != nil {
+			s.o.Log.Warn().Err(err).Msg("the state of the backup schedule was not saved")
+		}
+	}
+	return st
+}
+
+// Status is how the schedule stands. Times are zero for what has not happened.
+type Status struct {
+	Every       time.Duration
+	Last, Next  time.Time
+	LastDrill   time.Time // that passed
+	LastSize    int64
+	LastSeconds float64
+}
+
+// Status does not touch the disk. A nil Schedule, which is one that is turned off, has the zero Status.
+func (s *Schedule) Status() Status {
+	if s == nil {
+		return Status{}
+	}
+	st := s.look()
+	return Status{Every: s.o.Every, Last: st.Backup.Done, Next: st.Backup.due(s.o.Every), LastDrill: st.Drill.Done, LastSize: st.Size,
+		LastSeconds: st.Seconds}
+}
+
+// Trouble says what is wrong with the backups, "" when nothing is. It does not touch the disk.
+func (s *Schedule) Trouble() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now, j := s.o.Clock.Now(), s.state.Backup
+	if now.Sub(cmp.Or(j.Done, s.state.Since)) <= 2*s.o.Every {
+		s.late = time.Time{}
+	} else if s.late.IsZero() {
+		s.late = now
+	}
+	last := "There is no good scheduled backup yet."
+	if !j.Done.IsZero() {
+		last = "The last good scheduled backup is from " + j.Done.Format("2006-01-02 15:04 UTC") + "."
+	}
+	switch {
+	case j.Error != "":
+		return fmt.Sprintf("%s The last try ended with: %s. Free space or set backup.dir if the disk is the cause; it is tried again.",
+			last, j.Error)
+	case s.late.IsZero():
+		return ""
+	case j.Tries > 1:
+		return "The server keeps stopping before its backup is done. " + last
+	case now.Sub(s.late) >= min(catchUp, s.o.Every):
+		return "Backups take too long for backup.every. " + last
+	}
+	return ""
+}
+
+// DrillTrouble says what is wrong with the drill, "" when nothing is. It does not touch the disk.
+func (s *Schedule) DrillTrouble() string {
+	const next = " Run `signalbox backup verify` to try again."
+	switch j := s.look().Drill; {
+	case j.Error != "":
+		return "The drill of the last backup failed: " + j.Error + "." + next
+	case j.Tries > 3:
+		return "The server keeps stopping before the drill of its last backup is done." + next
+	}
+	return ""
+}

@@ -1,0 +1,127 @@
+package appliance
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"signalbox/appliance/audit"
+	"signalbox/appliance/backup"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+// BackupStateFile lies beside the database and holds what the schedule of backups remembers.
+const BackupStateFile = "backups.json"
+
+// backups is the plane that copies the database and the attachments, on demand and by schedule.
+type backups struct {
+	*base
+	directory backup.Directory
+	schedule  *backup.Schedule // nil: turned off
+}
+
+func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
+	p := &backups{base: b}
+	var err error
+	if p.directory, err = b.backupDirectory(); err != nil {
+		return plane{}, err
+	}
+	p.directory.DB, p.directory.Check = b.db, p.checkCopy
+	if err := p.directory.Sweep(); err != nil {
+		b.trouble("remove an unfinished backup", err)
+	}
+	s.backups = p
+	c := b.cfg.Backup
+	if c.Every == 0 {
+		return plane{metrics: p.collectors()}, nil
+	}
+	p.schedule = backup.NewSchedule(backup.ScheduleOptions{
+		Directory: p.directory,
+		Every:     c.Every.Std(),
+		Keep:      backup.Keep{Daily: c.KeepDaily, Weekly: c.KeepWeekly, Monthly: c.KeepMonthly},
+		Epoch:     b.db.Epoch(),
+		StateFile: filepath.Join(b.cfg.DataDir, BackupStateFile),
+		Drill:     b.drill,
+		Clock:     b.clock,
+		Log:       b.logOf("backup"),
+	})
+	s.notifications.probes = append(s.notifications.probes,
+		notify.Probe{Name: notify.TroubleBackup, Check: p.schedule.Trouble},
+		notify.Probe{Name: notify.TroubleDrill, Check: p.schedule.DrillTrouble})
+	return plane{metrics: p.collectors(), runners: []runner{{"backups", p.schedule.Run}}}, nil
+}
+
+// backupDirectory is as much of the directory of backups as needs no database.
+func (b *base) backupDirectory() (backup.Directory, error) {
+	dir, err := filepath.Abs(b.cfg.BackupDir())
+	if err != nil {
+		return backup.Directory{}, fmt.Errorf("directory of backups: %w", err)
+	}
+	return backup.Directory{Dir: dir, Media: filepath.Join(b.cfg.DataDir, MediaDir), Reserve: b.cfg.Agent.DiskFreeWarning.Bytes()}, nil
+}
+
+// checkCopy is what a copy must pass besides SQLite's own check.
+func (p *backups) checkCopy(ctx context.Context, f *store.File) error {
+	if err := f.CompareSchema(ctx, p.schema); err != nil {
+		return err
+	}
+	return f.Read(ctx, func(copied store.Lane) error {
+		report, err := p.auditLog.Verify(ctx, copied)
+		if err != nil {
+			return err
+		}
+		return p.judgeAudit(ctx, report)
+	})
+}
+
+// judgeAudit refuses a copy whose audit chain is broken, unless the database's own breaks at the same row. Such a copy is as
+// good as any can be, and a previous secret that was dropped early must not leave a server without backups for months.
+func (b *base) judgeAudit(ctx context.Context, copied audit.Report) error {
+	if copied.OK() {
+		return nil
+	}
+	if b.db != nil {
+		own, err := b.auditLog.Verify(ctx, b.db)
+		if err != nil {
+			return err
+		}
+		if !own.OK() && *own.Broken == *copied.Broken {
+			b.log.Warn().Int64("audit_row", own.Broken.No).Str("reason", string(own.Broken.Reason)).
+				Msg("the audit chain of the database is broken, and so is that of its backup")
+			return nil
+		}
+	}
+	if copied.Broken.Reason == audit.UnknownKey {
+		return fmt.Errorf("audit row %d was written under another master secret", copied.Broken.No)
+	}
+	return fmt.Errorf("the audit chain breaks at row %d: %s", copied.Broken.No, copied.Broken.Reason)
+}
+
+// verify is a drill that a person asks for.
+func (p *backups) verify(ctx context.Context, path string) (backup.Drilled, error) {
+	found, err := p.drill(ctx, p.directory, path)
+	if err == nil && p.schedule != nil {
+		p.schedule.NoteDrill(found)
+	}
+	return found, err
+}
+
+func (p *backups) collectors() []prometheus.Collector {
+	unix := func(t time.Time) float64 { return float64(max(t.Unix(), 0)) }
+	return []prometheus.Collector{
+		gauge("signalbox_backup_last_success_timestamp_seconds", "When the last good scheduled backup began; 0 without one.",
+			func() float64 { return unix(p.schedule.Status().Last) }),
+		gauge("signalbox_backup_last_size_bytes", "Size of the database in the last good scheduled backup.",
+			func() float64 { return float64(p.schedule.Status().LastSize) }),
+		gauge("signalbox_backup_last_duration_seconds", "How long the last good scheduled backup took, with its check.",
+			func() float64 { return p.schedule.Status().LastSeconds }),
+		gauge("signalbox_backup_last_drill_timestamp_seconds", "When a backup last passed a drill; 0 without one.",
+			func() float64 { return unix(p.schedule.Status().LastDrill) }),
+		gauge("signalbox_backup_interval_seconds", "The setting backup.every; 0 when the schedule is off.",
+			func() float64 { return p.schedule.Status().Every.Seconds() }),
+	}
+}

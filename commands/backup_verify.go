@@ -1,0 +1,80 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance"
+	"signalbox/transport/api"
+	"signalbox/transport/api/shape"
+)
+
+func newBackupVerifyCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "verify [FILE]",
+		Short: "Restore a backup into a temporary directory and start it; exit code 1 when that fails",
+		Long: `Restore a backup into a temporary directory, start it, check database, audit chain and attachments, and remove it again.
+FILE is a backup or a directory of them; without it, the newest one in backup.dir is taken. The appliance does the same by
+itself once a month.
+
+The started copy opens no port, sends no notification and fires no schedule. It needs the master secret, and as much room in
+backup.dir as the backup has. A running appliance does the work itself, as its own user.`,
+		Example: `  signalbox backup verify
+  signalbox backup verify /mnt/offsite/backups --json`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			u, err := opts.newUpkeep(cmd)
+			if err != nil {
+				return err
+			}
+			body := map[string]string{}
+			if len(args) > 0 {
+				if body["path"], err = filepath.Abs(args[0]); err != nil {
+					return err
+				}
+			}
+			var r shape.Drill
+			if err = u.client.do(cmd.Context(), "POST", "/backups/verify", nil, body, &r); nothingListens(err) {
+				r, err = opts.drillStopped(cmd.Context(), body["path"])
+			}
+			if err != nil {
+				return err
+			}
+			return opts.showDrill(r)
+		},
+	}
+}
+
+func (o *options) drillStopped(ctx context.Context, path string) (shape.Drill, error) {
+	cfg, _, _, err := o.loadConfig(nil) // all of it: the master secret may come from a variable
+	if err != nil {
+		return shape.Drill{}, &usageError{err: err}
+	}
+	o.out.say("no appliance is running; this command does the drill itself")
+	start := o.now()
+	found, err := appliance.Drill(ctx, appliance.Options{Config: cfg, Schema: o.assets.Schema}, path)
+	return api.DrillOf(found, o.now().Sub(start).Seconds()), err
+}
+
+func (o *options) showDrill(r shape.Drill) error {
+	var err error
+	switch {
+	case o.json:
+		err = o.out.object("verify", r)
+	case r.OK:
+		o.out.text("%s restores and starts (%s, schema %d, %.1f s)", printable(r.Path), bytesText(r.SizeBytes), r.SchemaVersion, r.Seconds)
+		err = o.out.facts([2]string{"task agents", fmt.Sprint(r.Agents)}, [2]string{"room agents", fmt.Sprint(r.RoomAgents)},
+			[2]string{"rooms", fmt.Sprint(r.Rooms)}, [2]string{"audit rows", fmt.Sprint(r.AuditRows)},
+			[2]string{"attachments", fmt.Sprint(r.Attachments)})
+	}
+	if !r.OK {
+		return exitf(ExitFailed, "%s failed the drill: %s", r.Path, text(r.Problem))
+	}
+	if r.MissingAttachments > 0 {
+		o.out.say("attachments that its messages name and that are not in the backup: %d", r.MissingAttachments)
+	}
+	return err
+}
