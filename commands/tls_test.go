@@ -103,7 +103,7 @@ func TestAnOverdueCertificateNeedsAPerson(t *testing.T) {
 	made := shortDir(t)
 	tlsSays(t, made, ExitOK, "tls init --name nas.lan")
 	pair := filepath.Join(made, "tls", "server.key")
-	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now().AddDate(0, 0, 75).Add(-time.Hour)),
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now().Add((75*24-1)*time.Hour)),
 		appliancetest.WithConfig(func(c *config.Config) { c.Server.TLSCertFile, c.Server.TLSKeyFile = pair, pair }))
 	tlsSays(t, s.Config.DataDir, ExitOK, "status", "a TLS certificate is missing or runs out", "nas.lan expires in 15 days")
 	var status shape.Status
