@@ -1,0 +1,11 @@
+import z4j_celery  # noqa: F401  connects the worker, as the Z4J_* environment says
+from celery import Celery
+
+app = Celery("tasks", broker="redis://redis:6379/0", backend="redis://redis:6379/1")
+app.conf.worker_send_task_events = True  # started, succeeded, failed
+app.conf.result_extended = True  # keeps arguments, which a retry needs
+
+
+@app.task
+def add(a, b):
+    return a + b
