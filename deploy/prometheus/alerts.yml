@@ -39,6 +39,46 @@ groups:
           summary: "At this rate the disk of {{ $labels.instance }} is full within three days."
           description: "Find what grows: the database, attachments, backups or another program. See docs/operations.md."
 
+      # "for" gives a server that was switched off the time to catch up.
+      - alert: SignalboxBackupOld
+        expr: time() - (signalbox_backup_last_success_timestamp_seconds > 0) > 2 * (signalbox_backup_interval_seconds > 0)
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "The last good backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} old."
+          description: "`signalbox status` says why later ones failed. See docs/backups.md#when-you-are-told."
+
+      - alert: SignalboxBackupMissing
+        expr: signalbox_backup_last_success_timestamp_seconds == 0 and signalbox_backup_interval_seconds > 0
+        for: 2h
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no good scheduled backup."
+          description: "`signalbox status` says why none succeeded. See docs/backups.md#when-you-are-told."
+
+      - alert: SignalboxCertificateExpires
+        expr: ((signalbox_tls_certificate_expiry_timestamp_seconds{source!="authority"} > 0) - time()) / 86400 < 14
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: 'The certificate of {{ $labels.name }} on {{ $labels.instance }} has {{ printf "%.0f" $value }} days left.'
+          description: "It was not renewed. `signalbox tls` says why. See docs/tls.md#renewal."
+
+      - alert: SignalboxCertificateMissing
+        expr: signalbox_tls_certificate_expiry_timestamp_seconds == 0
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no certificate for {{ $labels.name }}."
+          description: "Clients of that name are refused. `signalbox tls` says why. See docs/tls.md#when-an-order-fails."
+
+      - alert: SignalboxAuthorityExpires
+        expr: (signalbox_tls_certificate_expiry_timestamp_seconds{source="authority"} - time()) / 86400 < 180
+        labels: {severity: warning}
+        annotations:
+          summary: 'The own authority of {{ $labels.instance }} has {{ printf "%.0f" $value }} days left.'
+          description: "Every client needs the new one, so replace it in good time. See docs/tls.md#losing-or-replacing-it."
+
       - alert: SignalboxWritesFail
         expr: |
           increase(signalbox_store_ops_total{result="failed"}[15m]) > 0
