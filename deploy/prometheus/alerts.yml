@@ -10,7 +10,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Signalbox at {{ $labels.instance }} does not answer."
-          description: "Agents keep their events meanwhile; schedules do not fire. Read its log. See docs/operations.md."
+          description: "Agents keep their events meanwhile; schedules do not fire. Read its log. See docs/operations.md#something-is-wrong."
 
       - alert: SignalboxNotScraped
         expr: absent(up{job="signalbox"})
@@ -26,7 +26,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The data directory of {{ $labels.instance }} has {{ $value | humanize1024 }}B left."
-          description: "On a full disk nothing is stored or acknowledged. Free space or keep fewer days. See docs/operations.md."
+          description: "On a full disk nothing is stored or acknowledged. Free space or keep fewer days. See docs/operations.md#something-is-wrong."
 
       # The second line keeps a single step, such as a new backup, from counting as a trend on a roomy disk.
       - alert: SignalboxDiskFilling
@@ -37,7 +37,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "At this rate the disk of {{ $labels.instance }} is full within three days."
-          description: "Find what grows: the database, attachments, backups or another program. See docs/operations.md."
+          description: "Find what grows: the database, attachments, backups or another program. See docs/operations.md#something-is-wrong."
 
       # "for" gives a server that was switched off the time to catch up.
       - alert: SignalboxBackupOld
@@ -86,7 +86,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} could not store: {{ $labels.op }}."
-          description: "The disk is full or failing, or another program locks the database. Read the log. See docs/operations.md."
+          description: "The disk is full or failing, or another program locks the database. Read the log. See docs/operations.md#something-is-wrong."
 
       - alert: SignalboxWritesWait
         expr: signalbox_store_queue_depth > 100
@@ -105,7 +105,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} contained a panic."
-          description: "That is a defect in Signalbox. It goes on serving; the log has the stack to report. See docs/operations.md."
+          description: "That is a defect in Signalbox. It goes on serving; the log has the stack to report. See docs/operations.md#logs."
 
       - alert: SignalboxNotificationsLost
         expr: |
