@@ -242,7 +242,9 @@ func holder(wanted *net.TCPAddr) (pid int, program string, open []string) {
 	if err != nil {
 		return 0, "", nil
 	}
+	//lint:ignore SA1019 netlink is faster, but would be another module for one look
 	v4, _ := proc.NetTCP() // a kernel may lack either
+	//lint:ignore SA1019 the same
 	v6, _ := proc.NetTCP6()
 	sockets := map[string]bool{}
 	for _, s := range append(v4, v6...) {
