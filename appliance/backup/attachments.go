@@ -25,10 +25,22 @@ func HasAttachments(path string) bool {
 func RestoreAttachments(ctx context.Context, path, media string) (int, error) {
 	c := carry{from: beside(path, suffixAttachments), to: media, mend: true, link: os.Link}
 	var owner unix.Stat_t
-	if os.Geteuid() == 0 && unix.Stat(filepath.Dir(media), &owner) == nil {
-		c.owner = &owner
+	if os.Geteuid() == 0 && unix.Stat(filepath.Dir(media), &owner) == nil && owner.Uid != 0 {
+		c.owner, c.link = &owner, linkFilesOf(owner.Uid)
 	}
 	return c.run(ctx)
+}
+
+// linkFilesOf links only what the user owns already. A backup shares its attachments with its server, which would lose them
+// if one of the links were given away.
+func linkFilesOf(uid uint32) func(from, to string) error {
+	return func(from, to string) error {
+		var st unix.Stat_t
+		if unix.Lstat(from, &st) != nil || st.Uid != uid {
+			return fs.ErrPermission
+		}
+		return os.Link(from, to)
+	}
 }
 
 // takeAttachments gives the staged backup the server's attachments.

@@ -91,3 +91,38 @@ func TestAttachmentsAreCopiedToAnotherDiskOnce(t *testing.T) {
 		t.Error("the second backup has a copy of its own")
 	}
 }
+
+// The attachments of a backup are links to the server's own, so a new owner of one is the new owner of both.
+func TestRootTakesNoAttachmentFromItsOwner(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root changes owners")
+	}
+	const server, another = 4001, 4002
+	ownerOf := func(path string) int {
+		info, err := os.Stat(path)
+		must(t, err)
+		return int(info.Sys().(*syscall.Stat_t).Uid)
+	}
+	for _, c := range []struct {
+		name        string
+		dir, wanted int
+		linked      bool
+	}{
+		{"a drill in root's directory", 0, server, true},
+		{"a restore for the server", server, server, true},
+		{"a restore for another user", another, another, false},
+	} {
+		path, dataDir := filepath.Join(t.TempDir(), "monday.db"), t.TempDir()
+		name := attach(t, beside(path, suffixAttachments), "hello")
+		kept, restored := filepath.Join(beside(path, suffixAttachments), name), filepath.Join(dataDir, "media", name)
+		must(t, os.Chown(kept, server, server))
+		must(t, os.Chown(dataDir, c.dir, c.dir))
+		_, err := RestoreAttachments(t.Context(), path, filepath.Join(dataDir, "media"))
+		must(t, err)
+		if ownerOf(kept) != server || ownerOf(restored) != c.wanted || sameFile(kept, restored) != c.linked {
+			t.Errorf("%s: the backup's is of user %d, the restored one of %d; linked: %t", c.name, ownerOf(kept), ownerOf(restored),
+				sameFile(kept, restored))
+		}
+	}
+}
