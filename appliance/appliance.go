@@ -86,11 +86,13 @@ func newWith(ctx context.Context, o Options, builders []builder) (*Appliance, er
 }
 
 func (a *Appliance) build(ctx context.Context, o Options, builders []builder) error {
-	onFatal := a.databaseFailed
+	waiting := &standIn{base: a.base, extend: ExtendStart(a.manager, a.log)}
+	defer waiting.leave()
+	onFatal, migrating := a.databaseFailed, waiting.migrating
 	if o.drilled {
-		onFatal = a.group.fail
+		onFatal, migrating = a.group.fail, nil
 	}
-	if err := a.open(ctx, o, onFatal); err != nil {
+	if err := a.open(ctx, o, onFatal, migrating); err != nil {
 		return err
 	}
 	for _, build := range builders {
@@ -118,6 +120,7 @@ func (a *Appliance) build(ctx context.Context, o Options, builders []builder) er
 	if o.drilled {
 		return nil
 	}
+	waiting.leave()
 	return a.bind()
 }
 

@@ -68,9 +68,10 @@ func newBase(o Options) *base {
 	return b
 }
 
-// open opens the data and makes what all transports share. onFatal is called when the database is damaged.
-func (b *base) open(ctx context.Context, o Options, onFatal func(error)) (err error) {
-	if err := b.openData(ctx, o, onFatal); err != nil {
+// open opens the data and makes what all transports share. onFatal is called when the database is damaged, migrating
+// while it is upgraded.
+func (b *base) open(ctx context.Context, o Options, onFatal func(error), migrating func(store.Progress)) (err error) {
+	if err := b.openData(ctx, o, onFatal, migrating); err != nil {
 		return err
 	}
 	b.auditLog = audit.New(b.master.AuditKeys())
@@ -82,7 +83,7 @@ func (b *base) open(ctx context.Context, o Options, onFatal func(error)) (err er
 }
 
 // openData prepares the data directory, the master secret and the database.
-func (b *base) openData(ctx context.Context, o Options, onFatal func(error)) error {
+func (b *base) openData(ctx context.Context, o Options, onFatal func(error), migrating func(store.Progress)) error {
 	if err := prepareDataDir(b.cfg.DataDir); err != nil {
 		return err
 	}
@@ -103,6 +104,7 @@ func (b *base) openData(ctx context.Context, o Options, onFatal func(error)) err
 		},
 		Hooks:      o.Hooks,
 		OnFatal:    onFatal,
+		Migrating:  migrating,
 		Registerer: b.registry,
 	})
 	if err != nil {

@@ -102,7 +102,7 @@ func TestReleasedServerIsRestoredAndServesBesideForeignTables(t *testing.T) {
 	}
 }
 
-func TestReleasedServerKeepsAllSnapshotsUntilItIsReady(t *testing.T) {
+func TestReleasedServerTakesOneSnapshotAndKeepsTheOthers(t *testing.T) {
 	t.Parallel()
 	c, path := releasedConfig(t)
 	unpackReleased(t, releasedServer, c.DataDir)
@@ -127,8 +127,8 @@ func TestReleasedServerKeepsAllSnapshotsUntilItIsReady(t *testing.T) {
 		t.Fatalf("snapshots after failed starts: %v", before)
 	}
 	serveReleased(t, c)
-	if after, _ := filepath.Glob(path + ".pre-v*"); !slices.Equal(after, before[1:]) {
-		t.Fatalf("snapshots after a good start: %v, want %v", after, before[1:])
+	if after, _ := filepath.Glob(path + ".pre-v*"); !slices.Equal(after, before) {
+		t.Fatalf("snapshots after a good start: %v, want %v", after, before)
 	}
 	checkRowsKept(t, unpackReleased(t, releasedServer, t.TempDir(), "DELETE FROM meta WHERE key = 'epoch'"), before[3])
 }

@@ -153,6 +153,7 @@ func (a *Appliance) startWorkers() {
 		}
 	}
 	startWorker(worker{"audit retention", retentionEvery, a.pruneAudit})
+	startWorker(worker{"snapshot retention", retentionEvery, a.pruneSnapshots})
 	a.group.start("watchdog", func(ctx context.Context) error {
 		a.manager.Watchdog(ctx, a.clock, func() bool { return a.readiness.Reason(ctx) == "" })
 		return nil

@@ -27,32 +27,41 @@ type certificates struct {
 	ownURL   string // set by bind
 }
 
-func buildTLS(ctx context.Context, b *base, s *services) (_ plane, err error) {
+// loadCertificates reads what the configuration names and contacts nobody. own opens the own authority for its names.
+func (b *base) loadCertificates(own func(names []string) (*certs.Own, error)) (_ *certificates, err error) {
 	c, server := &certificates{Keeper: certs.Keeper{Clock: b.clock}}, &b.cfg.Server
 	c.hostname, _ = os.Hostname() // without one, the other names remain
-	s.certificates = c
 	if server.TLSFiles() {
 		if c.files, err = transport.LoadCertificates(server.TLSCertFile, server.TLSKeyFile, b.clock, b.log); err != nil {
-			return plane{}, err
+			return nil, err
 		}
 		c.Files = c.files.Current
 	}
 	if server.OwnAuthority() {
-		if c.Own, err = b.openAuthority(ctx, server.OwnNames(c.hostname)); err != nil {
-			return plane{}, fmt.Errorf("own authority: %w", err)
+		if c.Own, err = own(server.OwnNames(c.hostname)); err != nil {
+			return nil, fmt.Errorf("own authority: %w", err)
 		}
 	}
 	if len(server.ACMEHosts) > 0 {
 		roots, err := acmeRoots(server)
 		if err != nil {
-			return plane{}, fmt.Errorf("server.acme_ca_file: %w", err)
+			return nil, fmt.Errorf("server.acme_ca_file: %w", err)
 		}
 		c.ACME, err = certs.NewACME(certs.ACMEOptions{DataDir: b.cfg.DataDir, Hosts: server.ACMEHosts, Email: server.ACMEEmail,
 			Directory: server.ACMEDirectory, Roots: roots, Clock: b.clock, Log: b.logOf("tls")})
 		if err != nil {
-			return plane{}, fmt.Errorf("ACME: %w", err)
+			return nil, fmt.Errorf("ACME: %w", err)
 		}
 	}
+	return c, nil
+}
+
+func buildTLS(ctx context.Context, b *base, s *services) (plane, error) {
+	c, err := b.loadCertificates(func(names []string) (*certs.Own, error) { return b.openAuthority(ctx, names) })
+	if err != nil {
+		return plane{}, err
+	}
+	s.certificates = c
 	expiry := prometheus.NewDesc("signalbox_tls_certificate_expiry_timestamp_seconds",
 		"When a certificate of the main listener, or the own authority, expires; 0 while a name has none.", []string{"source", "name"}, nil)
 	p := plane{metrics: []prometheus.Collector{expiries{expiry, &c.Keeper}}}

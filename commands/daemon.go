@@ -90,7 +90,8 @@ ready (Type=notify).`,
 func (o *options) runDaemon(ctx context.Context, c *daemonconfig.Config) error {
 	log, _ := appliance.NewLogger(o.stdio.Err, config.Log{Level: c.Log.Level, Format: c.Log.Format}, o.stdio.IsTerminal)
 	version := readVersion(o.assets.Version).Version
-	h, err := daemonhost.New(ctx, daemonhost.Options{Config: c, Version: version, Log: log})
+	notifier := transport.NewServiceManager(o.stdio.env, os.Getpid())
+	h, err := daemonhost.New(ctx, daemonhost.Options{Config: c, Version: version, Log: log, Migrating: appliance.ExtendStart(notifier, log)})
 	if store.InUse(err) {
 		return &exitError{code: ExitConflict, msg: err.Error(), hint: "one daemon runs on a data directory; stop that process, or name another data_dir"}
 	}
@@ -99,7 +100,6 @@ func (o *options) runDaemon(ctx context.Context, c *daemonconfig.Config) error {
 	}
 	ctx, stop := handleSignals(ctx, log, func() { log.Info().Msg("SIGHUP: a daemon takes its configuration only when it starts") })
 	defer stop()
-	notifier := transport.NewServiceManager(o.stdio.env, os.Getpid())
 	watching, quiet := context.WithCancel(ctx)
 	defer quiet()
 	err = h.Run(ctx, func() {

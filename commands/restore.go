@@ -21,9 +21,12 @@ type restoreResult struct {
 }
 
 func newRestoreCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+	var (
+		confirm       confirmation
+		beforeUpgrade bool
+	)
 	cmd := &cobra.Command{
-		Use:   "restore FILE",
+		Use:   "restore [FILE]",
 		Short: "Put a backup in the place of the database of a stopped appliance",
 		Long: `Put a copy of a backup in the place of the database. The appliance must be stopped. FILE is checked first: it must be
 a whole Signalbox database that this program knows; otherwise nothing changes. FILE itself stays as it is.
@@ -32,10 +35,22 @@ The present database is kept beside the new one as signalbox.db.before-restore-<
 it. A crash at any moment leaves the one or the other in place. Whatever was acknowledged after the backup is gone from
 the new one. That includes revocations: revoke again the keys and agents, and disable again the people, that you shut out since.
 
-Run it as the user of the appliance. The master secret is not in a backup: secret.key must be in the data directory.`,
+Run it as the user of the appliance. The master secret is not in a backup: secret.key must be in the data directory.
+
+With --before-upgrade in the place of FILE, it goes back to the snapshot from before the last upgrade. It first says what
+that loses, also while the appliance runs. Start the old version afterwards.`,
 		Example: `  signalbox restore /var/backups/signalbox.db --yes
-  signalbox restore signalbox.db --data-dir /var/lib/signalbox --yes --json`,
-		Args: cobra.ExactArgs(1),
+  signalbox restore signalbox.db --data-dir /var/lib/signalbox --yes --json
+  signalbox restore --before-upgrade`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case beforeUpgrade && len(args) > 0:
+				return usagef("restore takes FILE or --before-upgrade, not both")
+			case !beforeUpgrade && len(args) == 0:
+				return usagef("restore needs FILE, or --before-upgrade")
+			}
+			return cobra.MaximumNArgs(1)(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			u, err := opts.newUpkeep(cmd)
 			if err != nil {
@@ -44,6 +59,9 @@ Run it as the user of the appliance. The master secret is not in a backup: secre
 			database, err := u.database()
 			if err != nil {
 				return err
+			}
+			if beforeUpgrade {
+				return opts.restoreBeforeUpgrade(cmd.Context(), database, confirm)
 			}
 			if err := confirm.ask(opts, fmt.Sprintf("Put %s in the place of %s?", args[0], database)); err != nil {
 				return err
@@ -60,12 +78,14 @@ Run it as the user of the appliance. The master secret is not in a backup: secre
 		},
 	}
 	confirm.add(cmd)
+	cmd.Flags().BoolVar(&beforeUpgrade, "before-upgrade", false, "go back to the snapshot from before the last upgrade")
 	return cmd
 }
 
-func (o *options) showRestored(r store.Restored) error {
+func (o *options) showRestored(r store.Restored, more ...field) error {
 	if o.json {
-		return o.out.object("restore", restoreResult{Path: r.Path, Kept: orNull(r.Kept), SizeBytes: r.Bytes, SchemaVersion: r.Version})
+		result := restoreResult{Path: r.Path, Kept: orNull(r.Kept), SizeBytes: r.Bytes, SchemaVersion: r.Version}
+		return o.out.document(append([]field{{"restore", result}}, more...)...)
 	}
 	o.out.text("%s restored (%s, schema %d)", r.Path, bytesText(r.Bytes), r.Version)
 	if r.Kept != "" {

@@ -143,6 +143,7 @@ or to a remote one with --server and an API key.
 		newManifestCommand(opts),
 		newBackupCommand(opts),
 		newRestoreCommand(opts),
+		newUpgradeCommand(opts),
 		newDBCommand(opts),
 		newBenchCommand(opts),
 		newConformanceCommand(opts),

@@ -27,7 +27,10 @@ func newServeCommand(opts *options) *cobra.Command {
 signal ends it at once. SIGHUP takes over the log level, the TLS files, the allowlists and the metrics token.
 
 Without any configuration it listens on loopback and keeps everything in the data directory: database, minted secrets,
-the first admin API key (admin.key), the admin socket, and, while it is ready, addresses.json.`,
+the first admin API key (admin.key), the admin socket, and, while it is ready, addresses.json.
+
+The first start of a new version may migrate the database. It takes a snapshot first, logs its progress every 5 s, and may
+be killed at any moment.`,
 		Example: `  signalbox serve
   signalbox serve --config /etc/signalbox/signalbox.toml
   signalbox serve --data-dir /var/lib/signalbox --listen 127.0.0.1:7800 --log-level debug`,

@@ -132,7 +132,7 @@ func findProblems(ctx context.Context, path string, quick bool) (problems []stri
 		return problems, fmt.Errorf("integrity check: %w", mapError(err))
 	}
 	_ = rows.Close()
-	if err := foreignKeyCheck(c); err != nil {
+	if err := foreignKeyCheck(ctx, c); err != nil {
 		if !fault.Is(err, fault.Invalid) {
 			return problems, fmt.Errorf("integrity check: %w", err)
 		}

@@ -102,13 +102,16 @@ func inspect(ctx context.Context, file string, id uint32, newest int) (fileState
 	case app != int64(id):
 		return fileState{}, foreign(file, fmt.Sprintf("application id %#x instead of %#x", app, id))
 	case version > int64(newest):
-		return fileState{}, fault.New(fault.Conflict,
-			"database %s has version %d, this program knows versions up to %d: run the newer program, or restore a backup made before the upgrade",
-			file, version, newest)
+		return fileState{}, tooNew(file, int(version), newest)
 	case version < firstVersion:
 		return fileState{}, foreign(file, fmt.Sprintf("version %d", version))
 	}
 	return fileState{version: int(version)}, nil
+}
+
+func tooNew(file string, version, newest int) error {
+	return fault.New(fault.Conflict, "database %s has version %d, this program knows versions up to %d: run the newer program, "+
+		"or restore the snapshot from before the upgrade (of a server: signalbox restore --before-upgrade)", file, version, newest)
 }
 
 func foreign(file, what string) error {
@@ -149,6 +152,14 @@ type upgrade struct {
 	clock   clock.Clock
 	hooks   Hooks
 	log     zerolog.Logger
+
+	progress *progress
+}
+
+// newUpgrade takes options that have their defaults.
+func newUpgrade(c *conn, o Options, s scripts) *upgrade {
+	return &upgrade{conn: c, path: o.Path, id: o.ApplicationID, schema: o.Schema, scripts: s, clock: o.Clock, hooks: o.Hooks, log: o.Log,
+		progress: &progress{clock: o.Upkeep, log: o.Log, tell: o.Migrating}}
 }
 
 func (u *upgrade) run(ctx context.Context, state fileState) error {
@@ -184,18 +195,25 @@ func (u *upgrade) stamp(version int) error {
 	return mapError(err)
 }
 
-// migrate keeps a snapshot and runs the scripts that are missing, each in its own transaction.
+// migrate keeps a snapshot and runs the scripts that are missing.
 func (u *upgrade) migrate(ctx context.Context, from int) error {
+	defer u.progress.begin(from, u.scripts.version())()
 	if err := u.snapshot(ctx, from); err != nil {
 		return fmt.Errorf("snapshot before migrating: %w", err)
 	}
+	return u.runScripts(ctx, from)
+}
+
+// runScripts runs those above from, each in its own transaction.
+func (u *upgrade) runScripts(ctx context.Context, from int) error {
 	// A script that rebuilds a table must drop the old one without its references being followed. The pragma does
 	// nothing inside a transaction; the check before each COMMIT takes its place.
 	if err := u.conn.script("PRAGMA foreign_keys = OFF"); err != nil {
 		return mapError(err)
 	}
-	for _, s := range u.scripts {
-		if err := u.apply(s); err != nil {
+	for _, s := range u.scripts[from-firstVersion:] {
+		u.progress.running(s)
+		if err := u.apply(ctx, s); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
@@ -206,7 +224,7 @@ func (u *upgrade) migrate(ctx context.Context, from int) error {
 }
 
 // apply runs one script unless the version, read again under the lock, shows that it ran.
-func (u *upgrade) apply(s script) error {
+func (u *upgrade) apply(ctx context.Context, s script) error {
 	ran := false
 	err := u.inTransaction(func() error {
 		at, err := u.conn.int64("PRAGMA user_version")
@@ -219,10 +237,11 @@ func (u *upgrade) apply(s script) error {
 		if at != int64(s.version-1) {
 			return fault.New(fault.Conflict, "the database is at version %d, this script needs %d", at, s.version-1)
 		}
-		if err := u.conn.script(s.sql); err != nil {
+		// Unlike a write of the queue this may be interrupted: nobody else's work is in the transaction.
+		if _, err := u.conn.sc.ExecContext(ctx, s.sql); err != nil {
 			return mapError(err)
 		}
-		if err := foreignKeyCheck(u.conn); err != nil {
+		if err := foreignKeyCheck(ctx, u.conn); err != nil {
 			return err
 		}
 		ran = true
@@ -262,8 +281,8 @@ func (u *upgrade) inTransaction(fn func() error) error {
 const maxViolations = 10
 
 // foreignKeyCheck lists rows whose parent is missing. It must be a query: executed as a statement it reports nothing.
-func foreignKeyCheck(c *conn) error {
-	rows, err := c.sc.QueryContext(background, `SELECT "table", coalesce(rowid, 0), parent FROM pragma_foreign_key_check LIMIT ?`,
+func foreignKeyCheck(ctx context.Context, c *conn) error {
+	rows, err := c.sc.QueryContext(ctx, `SELECT "table", coalesce(rowid, 0), parent FROM pragma_foreign_key_check LIMIT ?`,
 		maxViolations)
 	if err != nil {
 		return mapError(err)

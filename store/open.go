@@ -36,8 +36,8 @@ type Options struct {
 	ApplicationID uint32
 	// Clock gives transactions their timestamps; nil means the system's.
 	Clock clock.Clock
-	// Upkeep runs the timers of the checkpointer; nil means the system's clock. It is apart from Clock so that a test
-	// of domain time does not meet the store's timers.
+	// Upkeep runs the timers of the checkpointer and of Migrating; nil means the system's clock. It is apart from Clock so
+	// that a test of domain time does not meet the store's timers.
 	Upkeep clock.Clock
 	// Log takes what an operator should know; the zero value is silent.
 	Log zerolog.Logger
@@ -50,6 +50,9 @@ type Options struct {
 	// OnFatal, when set, is called once, on the store's goroutine, when the file is damaged or its disk fails; all
 	// later writes are refused. It must not block.
 	OnFatal func(error)
+	// Migrating, when set, is called while Open migrates the file: before the snapshot, every 5 s, and with Over at the
+	// end. Calls do not overlap, and the migration waits for the first and the last.
+	Migrating func(Progress)
 	// Registerer takes the metrics; nil keeps them unregistered.
 	Registerer prometheus.Registerer
 }
@@ -83,6 +86,8 @@ type Hooks struct {
 	BeforeMigrationCommit func(version int) error
 	// AfterMigrationCommit runs when the migration to version is durable.
 	AfterMigrationCommit func(version int) error
+	// FreeBytes answers in the place of the file system when an upgrade or its rehearsal asks for room.
+	FreeBytes func() int64
 }
 
 func (o *Options) defaults() {
@@ -187,8 +192,8 @@ func Open(ctx context.Context, o Options) (db *DB, err error) {
 			_ = c.close()
 		}
 	}()
-	up := upgrade{conn: c, path: o.Path, id: o.ApplicationID, schema: o.Schema, scripts: scripts, clock: o.Clock, hooks: o.Hooks, log: o.Log}
-	if err := up.run(ctx, state); err != nil {
+	removeAbandonedRehearsal(o.Path)
+	if err := newUpgrade(c, o, scripts).run(ctx, state); err != nil {
 		return nil, err
 	}
 	if db, err = start(ctx, o, c, lock); err != nil {
@@ -204,7 +209,7 @@ func start(ctx context.Context, o Options, c *conn, lock *fileLock) (*DB, error)
 	if err != nil {
 		return nil, err
 	}
-	snapshot, err := pendingSnapshot(c)
+	snapshot, err := namedSnapshot(c, metaSnapshot)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"io"
@@ -61,8 +62,13 @@ func Restore(ctx context.Context, from, to string, now time.Time) (r Restored, e
 	if err := finishRestore(to); err != nil {
 		return r, err
 	}
+	return restoreLocked(ctx, from, to, now, nil)
+}
+
+// restoreLocked is Restore for the holder of the lock. The statements of adapt run on the copy.
+func restoreLocked(ctx context.Context, from, to string, now time.Time, adapt []string) (r Restored, err error) {
 	tmp, stamp := to+suffixRestoring, now.UTC().Format(restoreStamp)
-	if r, err = takeCopy(ctx, from, tmp); err != nil {
+	if r, err = takeCopy(ctx, from, tmp, adapt); err != nil {
 		removeCopy(tmp)
 		return Restored{}, fmt.Errorf("restore %s: %w", from, err)
 	}
@@ -70,6 +76,7 @@ func Restore(ctx context.Context, from, to string, now time.Time) (r Restored, e
 	if _, err := os.Lstat(to); err == nil {
 		r.Kept = to + suffixBefore + stamp
 	}
+	giveToOwner(tmp, to)
 	err = os.Rename(tmp, to+suffixRestore+stamp)
 	if err != nil {
 		removeCopy(tmp)
@@ -83,6 +90,14 @@ func Restore(ctx context.Context, from, to string, now time.Time) (r Restored, e
 		return r, fmt.Errorf("restore %s: not finished, the next start tries again: %w", from, err)
 	}
 	return r, nil
+}
+
+// giveToOwner hands a copy that root made to the owner of the database, or of its directory, who could not open it otherwise.
+func giveToOwner(tmp, database string) {
+	var st syscall.Stat_t
+	if os.Geteuid() == 0 && (syscall.Stat(database, &st) == nil || syscall.Stat(filepath.Dir(database), &st) == nil) {
+		_ = os.Lchown(tmp, int(st.Uid), int(st.Gid)) // a file system without owners
+	}
 }
 
 // checkSource looks at the file without opening it as a database.
@@ -117,7 +132,7 @@ func checkSource(from, to string) error {
 }
 
 // takeCopy copies the file, checks the copy, and makes it durable.
-func takeCopy(ctx context.Context, from, tmp string) (r Restored, err error) {
+func takeCopy(ctx context.Context, from, tmp string, adapt []string) (r Restored, err error) {
 	removeCopy(tmp)
 	if r.Bytes, err = copyFile(ctx, from, tmp); err != nil {
 		return r, err
@@ -141,7 +156,22 @@ func takeCopy(ctx context.Context, from, tmp string) (r Restored, err error) {
 	if len(problems) > 0 {
 		return r, fault.New(fault.Corrupt, "the file is damaged: %s", strings.Join(problems[:min(len(problems), 3)], "; "))
 	}
+	if err := execOnCopy(ctx, tmp, adapt); err != nil {
+		return r, err
+	}
 	return r, standAlone(tmp)
+}
+
+func execOnCopy(ctx context.Context, tmp string, statements []string) error {
+	if len(statements) == 0 {
+		return nil
+	}
+	db, err := sql.Open("sqlite", dsnPlain(tmp))
+	if err != nil {
+		return err
+	}
+	_, err = db.ExecContext(ctx, strings.Join(statements, ";"))
+	return errors.Join(mapError(err), db.Close())
 }
 
 // copyFile copies bytes to a new file of mode 0600; ctx is looked at between pieces.

@@ -122,7 +122,7 @@ func TestRestoreSurvivesAKillAnywhere(t *testing.T) {
 		from, _ := closedWith(t, "restored")
 		path := filepath.Join(t.TempDir(), "test.db")
 		crashed(t, path, "former")
-		if _, err := takeCopy(context.Background(), from, path+suffixRestoring); err != nil {
+		if _, err := takeCopy(context.Background(), from, path+suffixRestoring, nil); err != nil {
 			t.Fatal(err)
 		}
 		want := []string{"former"}
@@ -259,7 +259,7 @@ func TestStartSaysWhatToDoAboutARestoreThatCannotFinish(t *testing.T) {
 			o := tempOptions(t)
 			crashed(t, o.Path, "former")
 			pending := o.Path + suffixRestore + restoreName
-			if _, err := takeCopy(t.Context(), from, pending); err != nil {
+			if _, err := takeCopy(t.Context(), from, pending, nil); err != nil {
 				t.Fatal(err)
 			}
 			remove := obstruct(t, o.Path)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/clock"
+	"signalbox/appliance/fault"
 )
 
 // programOf returns the options of a program whose schema has this version. Every migration changes the row of oldDatabase.
@@ -113,19 +115,82 @@ func TestSnapshotThatWasMovedAwayIsTakenAgain(t *testing.T) {
 	}
 }
 
-func TestSnapshotsOfTheLastUpgradesAreKept(t *testing.T) {
+func TestUpgradeWithoutRoomLeavesTheOldVersion(t *testing.T) {
 	t.Parallel()
 	path := oldDatabase(t)
-	for i, year := range []int{2026, 2027, 2028, 2029, 1970} { // the last one runs before the machine's clock is set
-		o := programOf(path, i+2)
-		o.Clock = clock.NewFake(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC))
-		startAndStop(t, o)
+	o := programOf(path, 2)
+	o.Hooks.FreeBytes = func() int64 { return 4096 }
+	if _, err := Open(t.Context(), o); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "needs 1 MiB, and 0 MiB are free") {
+		t.Fatalf("open: %v", err)
 	}
-	var want []string
-	for _, name := range []string{"4-2028", "5-2029", "6-1970"} {
-		want = append(want, path+".pre-v"+name+"0101T000000.000000Z.bak")
+	if left := snapshots(t, path); len(left) > 0 {
+		t.Errorf("it left %v", left)
 	}
-	if got := snapshots(t, path); !slices.Equal(got, want) {
-		t.Errorf("kept %v, want %v", got, want)
+	startAndStop(t, programOf(path, firstVersion))
+}
+
+func TestSnapshotsAreKeptForThirtyDaysAndABackup(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	first := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	for name, c := range map[string]struct {
+		now, backup time.Duration // after the first of five upgrades, one a day; a backup of 0 is none
+		scheduled   bool
+		kept        int
+	}{
+		"young":                    {29 * day, 28 * day, true, 5},
+		"two are old":              {31 * day, 28 * day, true, 3},
+		"all are old":              {40 * day, 39 * day, true, 0},
+		"no backup has succeeded":  {400 * day, 0, true, 5},
+		"backups failed after two": {400 * day, day + time.Hour, true, 3},
+		"no schedule, young":       {29 * day, 0, false, 5},
+		"no schedule, old":         {400 * day, 0, false, keptSnapshots},
+	} {
+		path, now := oldDatabase(t), clock.NewFake(first)
+		o := programOf(path, 6)
+		o.Clock = now
+		db := openWith(t, o)
+		for i := range 4 {
+			file, ended := fmt.Sprintf("%s.pre-v1-2026010%dT000000.000000Z.bak", path, i+1), first.Add(time.Duration(i)*day)
+			if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Chtimes(file, ended, ended)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		now.Advance(4 * day) // the last upgrade was begun long before it came up
+		if err := db.Started(); err != nil {
+			t.Fatal(err)
+		}
+		all, b := snapshots(t, path), Backups{Scheduled: c.scheduled}
+		if c.backup > 0 {
+			b.LastGood = first.Add(c.backup)
+		}
+		now.Advance(c.now - 4*day)
+		n, err := db.PruneSnapshots(t.Context(), b)
+		if got := snapshots(t, path); err != nil || n != 5-c.kept || !slices.Equal(got, all[5-c.kept:]) {
+			t.Errorf("%s: removed %d (%v) and kept %v, want the last %d", name, n, err, got, c.kept)
+		}
 	}
+}
+
+func TestSnapshotOutlastsAnUnfinishedUpgradeAndAnUnsetClock(t *testing.T) {
+	t.Parallel()
+	path, now := oldDatabase(t), clock.NewFake(time.Unix(60, 0))
+	o := programOf(path, 2)
+	o.Clock = now
+	db := openWith(t, o)
+	prune := func(after time.Duration, want int) {
+		t.Helper()
+		now.Advance(after)
+		if n, err := db.PruneSnapshots(t.Context(), Backups{Scheduled: true, LastGood: now.Now()}); n != want || err != nil {
+			t.Fatalf("at %v: removed %d, %v", now.Now(), n, err)
+		}
+	}
+	prune(time.Hour, 0)
+	prune(2*snapshotLife, 0)
+	if err := db.Started(); err != nil {
+		t.Fatal(err)
+	}
+	prune(57*365*24*time.Hour, 0) // the clock is set
+	prune(snapshotLife-time.Second, 0)
+	prune(time.Second, 1)
 }

@@ -5,13 +5,16 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"signalbox/appliance/fault"
 )
 
 // Reasons for not being ready (agents H.7).
 const (
-	ReasonStarting = "starting"
-	ReasonDatabase = "database"
-	ReasonDraining = "draining"
+	ReasonStarting  = "starting"
+	ReasonMigrating = "migrating"
+	ReasonDatabase  = "database"
+	ReasonDraining  = "draining"
 )
 
 // Readiness says whether the appliance takes work. It begins as starting; Ready and Drain move it on, and a database
@@ -25,6 +28,7 @@ const (
 	stateStarting int32 = iota
 	stateReady
 	stateDraining
+	stateMigrating
 )
 
 // readyCheckTimeout bounds the database check: an orchestrator's probe gives up after a few seconds.
@@ -45,6 +49,8 @@ func (r *Readiness) Reason(ctx context.Context) string {
 	switch r.state.Load() {
 	case stateStarting:
 		return ReasonStarting
+	case stateMigrating:
+		return ReasonMigrating
 	case stateDraining:
 		return ReasonDraining
 	}
@@ -82,4 +88,18 @@ func (r *Readiness) Routes(mux Router) {
 	mux.HandleFunc("GET /health", health) // clients of rooms find the base URL by it (rooms H.8)
 	mux.HandleFunc("GET /readyz", ready)
 	mux.HandleFunc("GET /api/v1/health/ready", ready)
+}
+
+// Migrating answers for an appliance whose database is being migrated: alive, not ready, and 503 on every other route.
+func Migrating() http.Handler {
+	var r Readiness
+	r.state.Store(stateMigrating)
+	mux := http.NewServeMux()
+	r.Routes(mux)
+	mux.HandleFunc("/", func(w http.ResponseWriter, req *http.Request) {
+		err := fault.New(fault.Unavailable, "the server is migrating its database after an upgrade; its log tells how far it is")
+		err.Retry = 5 * time.Second
+		WriteError(w, req, err)
+	})
+	return mux
 }

@@ -35,6 +35,14 @@ func NewServiceManager(getenv func(string) string, pid int) *ServiceManager {
 // Ready says that the service takes requests, also at the end of a reload.
 func (n *ServiceManager) Ready() error { return n.send("READY=1") }
 
+// startExtension is how much longer a start may take from each Starting on. It covers the rest of the start after the last call.
+const startExtension = 10 * time.Minute
+
+// Starting says that a long start goes on, and asks for more time. status is a line for `systemctl status`; "" removes it.
+func (n *ServiceManager) Starting(status string) error {
+	return n.send("STATUS=" + status + "\nEXTEND_TIMEOUT_USEC=" + strconv.FormatInt(startExtension.Microseconds(), 10))
+}
+
 // Stopping says that the service drains.
 func (n *ServiceManager) Stopping() error { return n.send("STOPPING=1") }
 

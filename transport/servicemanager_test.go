@@ -45,7 +45,8 @@ func TestNotify(t *testing.T) {
 			for _, step := range []struct {
 				do   func() error
 				want string
-			}{{n.Ready, `^READY=1$`}, {n.Reloading, `^RELOADING=1\nMONOTONIC_USEC=[1-9][0-9]*$`}, {n.Stopping, `^STOPPING=1$`}} {
+			}{{n.Ready, `^READY=1$`}, {n.Reloading, `^RELOADING=1\nMONOTONIC_USEC=[1-9][0-9]*$`}, {n.Stopping, `^STOPPING=1$`},
+				{func() error { return n.Starting("at 5%") }, `^STATUS=at 5%\nEXTEND_TIMEOUT_USEC=600000000$`}} {
 				if err := step.do(); err != nil {
 					t.Fatal(err)
 				}

@@ -38,6 +38,8 @@ type Options struct {
 	Version string
 	Log     zerolog.Logger
 	Clock   clock.Clock // nil: the system's
+	// Migrating is store.Options.Migrating of the daemon's database.
+	Migrating func(store.Progress)
 
 	// Dialer, Store and Hooks are for tests.
 	Dialer daemon.Dialer // nil: a WebSocket to Config.Control
@@ -87,7 +89,7 @@ func (h *Host) open(ctx context.Context) error {
 		return fmt.Errorf("client_id: %w", err)
 	}
 	h.db, err = daemon.OpenDatabase(ctx, id, store.Options{Path: filepath.Join(c.DataDir, DatabaseFile), Clock: h.o.Clock,
-		Log: h.log.With().Str("part", "store").Logger(), Hooks: h.o.Store, OnFatal: h.fail})
+		Log: h.log.With().Str("part", "store").Logger(), Hooks: h.o.Store, OnFatal: h.fail, Migrating: h.o.Migrating})
 	if err != nil {
 		return fmt.Errorf("open database: %w", err)
 	}
@@ -265,6 +267,9 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 	defer h.status.close()
 	if err := h.db.Started(); err != nil {
 		return err
+	}
+	if _, err := h.db.PruneSnapshots(ctx, store.Backups{}); err != nil {
+		h.log.Warn().Err(err).Msg("snapshots of earlier upgrades were not removed")
 	}
 	go func() {
 		select {

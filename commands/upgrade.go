@@ -1,0 +1,100 @@
+package commands
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/store"
+)
+
+func newUpgradeCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "upgrade",
+		Short:   "Try an upgrade on a copy of the database",
+		Example: "  signalbox upgrade rehearse",
+	}
+	cmd.AddCommand(interruptible(newUpgradeRehearseCommand(opts)))
+	return cmd
+}
+
+type rehearsalResult struct {
+	FromSchema      int     `json:"from_schema"`
+	ToSchema        int     `json:"to_schema"`
+	Seconds         float64 `json:"seconds"`
+	SnapshotSeconds float64 `json:"snapshot_seconds"`
+	SnapshotBytes   int64   `json:"snapshot_bytes"`
+	NeededBytes     int64   `json:"needed_bytes"`
+	FreeBytes       int64   `json:"free_bytes"`
+	Fits            bool    `json:"fits"`
+}
+
+func newUpgradeRehearseCommand(opts *options) *cobra.Command {
+	var dir string
+	cmd := &cobra.Command{
+		Use:   "rehearse",
+		Short: "Migrate a copy of the database with this binary, and tell the time and the space it takes",
+		Long: `Run this with the new binary before you install it. It copies the database, migrates the copy as a start would, and
+removes it. The database is only read, and the old version may go on serving; its write-ahead log grows while the copy
+is made.
+
+Exit code 0 when the upgrade will work, 1 when a migration fails or the upgrade will not fit on the disk.`,
+		Example: `  signalbox upgrade rehearse --data-dir /var/lib/signalbox
+  signalbox upgrade rehearse --copy-dir /mnt/scratch --json`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			u, err := opts.newUpkeep(cmd)
+			if err != nil {
+				return err
+			}
+			database, err := u.database()
+			if err != nil {
+				return err
+			}
+			if err := checkPath("--copy-dir", dir); err != nil {
+				return err
+			}
+			began := false
+			r, err := store.Rehearse(cmd.Context(), store.Options{Path: database, Schema: opts.assets.Schema,
+				Migrating: func(p store.Progress) {
+					if began = true; !p.Over {
+						opts.out.say("on a copy: %s", p)
+					}
+				}}, dir)
+			switch {
+			case err != nil && cmd.Context().Err() != nil:
+				return exitf(ExitFailed, "the rehearsal was interrupted; nothing was changed")
+			case err != nil && began:
+				return exitf(ExitFailed, "the rehearsal failed, and nothing was changed: %v", err)
+			case err != nil:
+				return err
+			}
+			return opts.showRehearsal(r)
+		},
+	}
+	cmd.Flags().StringVar(&dir, "copy-dir", "", "directory for the copy (default: the data directory, whose disk gives the true time)")
+	return cmd
+}
+
+func (o *options) showRehearsal(r store.Rehearsal) (err error) {
+	took, fits := r.SnapshotTime+r.MigrationTime, r.NeededBytes() <= r.FreeBytes
+	switch {
+	case o.json:
+		err = o.out.object("rehearsal", rehearsalResult{FromSchema: r.From, ToSchema: r.To, Seconds: took.Seconds(),
+			SnapshotSeconds: r.SnapshotTime.Seconds(), SnapshotBytes: r.SnapshotBytes, NeededBytes: r.NeededBytes(),
+			FreeBytes: r.FreeBytes, Fits: fits})
+	case r.From == r.To:
+		o.out.text("nothing to migrate: the database has schema %d, as this version does", r.To)
+	default:
+		const step = 10 * time.Millisecond
+		err = o.out.facts(
+			[2]string{"schema", fmt.Sprintf("%d to %d, migrated without error", r.From, r.To)},
+			[2]string{"time", fmt.Sprintf("%s without service, %s of it for the snapshot", took.Round(step), r.SnapshotTime.Round(step))},
+			[2]string{"space", fmt.Sprintf("%s, %s of it for the snapshot", bytesText(r.NeededBytes()), bytesText(r.SnapshotBytes))},
+			[2]string{"free", bytesText(r.FreeBytes)})
+	}
+	if err == nil && !fits {
+		return exitf(ExitFailed, "the upgrade will not fit: free another %s on the disk of the data directory", bytesText(r.NeededBytes()-r.FreeBytes))
+	}
+	return err
+}

@@ -1,0 +1,115 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"signalbox/store"
+	"signalbox/transport/api/shape"
+)
+
+// losses are what going back counts. The tables and columns are in every released schema.
+var losses = []struct {
+	key, one, many string
+	tally          store.Tally
+}{
+	{"tasks", "task", "tasks", store.Tally{Table: "tasks", Column: "id"}},
+	{"events", "event", "events", store.Tally{Table: "events", Column: "id"}},
+	{"commands", "command", "commands", store.Tally{Table: "commands", Column: "id"}},
+	{"schedules", "schedule", "schedules", store.Tally{Table: "schedules", Column: "id"}},
+	{"projects", "project", "projects", store.Tally{Table: "projects", Column: "id"}},
+	{"agents", "agent", "agents", store.Tally{Table: "agents", Column: "id"}},
+	{"api_keys", "API key", "API keys", store.Tally{Table: "api_keys", Column: "id"}},
+	{"people", "person", "people", store.Tally{Table: "people", Column: "id"}},
+	{"rooms", "room", "rooms", store.Tally{Table: "rooms", Column: "id"}},
+	{"room_agents", "room agent", "room agents", store.Tally{Table: "room_agents", Column: "id"}},
+	{"room_items", "item in rooms", "items in rooms", store.Tally{Table: "room_items", Column: "id"}},
+	{"archive_jobs", "archive job", "archive jobs", store.Tally{Table: "archive_jobs", Column: "id"}},
+	{"audit_rows", "audit row", "audit rows", store.Tally{Table: "audit_log", Column: "occurred_at"}},
+	{"revoked_agents", "revoked agent", "revoked agents", store.Tally{Table: "agents", Column: "revoked_at", Known: true}},
+	{"revoked_api_keys", "revoked API key", "revoked API keys", store.Tally{Table: "api_keys", Column: "revoked_at", Known: true}},
+	{"revoked_registration_keys", "revoked registration key", "revoked registration keys",
+		store.Tally{Table: "registration_keys", Column: "revoked_at", Known: true}},
+	{"disabled_people", "disabled person", "disabled people", store.Tally{Table: "people", Column: "disabled_at", Known: true}},
+}
+
+type wayBackResult struct {
+	Snapshot  string           `json:"snapshot"`
+	LostSince shape.Time       `json:"lost_since"`
+	Lost      map[string]int64 `json:"lost"` // null when the database could not be read
+	Dropped   []string         `json:"dropped"`
+}
+
+// restoreBeforeUpgrade tells what going back costs, asks, and goes back.
+func (o *options) restoreBeforeUpgrade(ctx context.Context, database string, confirm confirmation) error {
+	w, err := store.FindWayBack(ctx, database, o.assets.Schema)
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	o.out.say("Going back to schema %d, from the snapshot %s", w.Snapshot.Version, w.Snapshot.Path)
+	lost := o.sayLosses(ctx, w)
+	if len(w.Drops) > 0 {
+		o.out.say("Left out, because the old version refuses to start with them: %s. Stop the program that made them, such as Litestream.",
+			oneLine(strings.Join(w.Drops, ", ")))
+	}
+	if err := w.Busy(); err != nil {
+		return inUse(err, "stop the appliance first; nothing was changed")
+	}
+	if err := confirm.ask(o, "Go back?"); err != nil {
+		return err
+	}
+	r, err := w.Take(ctx, o.now())
+	if err != nil {
+		return err
+	}
+	if err := o.showRestored(r, field{"before_upgrade", wayBackResult{Snapshot: w.Snapshot.Path,
+		LostSince: shape.Time(w.Snapshot.Taken), Lost: lost, Dropped: nonNil(w.Drops)}}); err != nil {
+		return err
+	}
+	o.out.say("install the version that ran before the upgrade, run its `config check`, and start it; a newer one would upgrade again")
+	return nil
+}
+
+// sayLosses returns the counts by key, or nil when they cannot be had.
+func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]int64 {
+	since := dayAndTime(w.Snapshot.Taken.Local(), o.now())
+	tallies := make([]store.Tally, len(losses))
+	for i, l := range losses {
+		tallies[i] = l.tally
+	}
+	counts, err := w.Count(ctx, tallies)
+	if err != nil {
+		o.out.say("You lose everything since %s. It cannot be counted: %s", since, oneLine(err.Error()))
+		return nil
+	}
+	lost := map[string]int64{}
+	var added, shutOut []string
+	for i, l := range losses {
+		switch lost[l.key] = counts[i]; {
+		case counts[i] == 0:
+		case l.tally.Known:
+			shutOut = append(shutOut, count(int(counts[i]), l.one, l.many))
+		default:
+			added = append(added, count(int(counts[i]), l.one, l.many))
+		}
+	}
+	o.out.say("You lose everything since %s: %s.", since, strings.Join(append(added, "every change to what was there before"), ", "))
+	if len(shutOut) > 0 {
+		o.out.say("These will work again: %s. Shut them out once more.", strings.Join(shutOut, ", "))
+	}
+	if lost["archive_jobs"] > 0 {
+		o.out.say("What archive jobs copied, moved or deleted stays as it is on the disks.")
+	}
+	return lost
+}
+
+// dayAndTime words a time in the past as people remember it.
+func dayAndTime(t, now time.Time) string {
+	if age := now.Sub(t); age >= 0 && age < 6*24*time.Hour {
+		return fmt.Sprintf("%s (%s ago)", t.Format("Monday 15:04 MST"), roughly(age))
+	}
+	return t.Format("Monday 2 January 2006 15:04 MST")
+}

@@ -1,0 +1,81 @@
+package commands
+
+import (
+	"compress/gzip"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+)
+
+// releasedDataDir makes a data directory as 544f8da left it.
+func releasedDataDir(t *testing.T, dir string) {
+	t.Helper()
+	packed, err := os.Open("../appliance/testdata/released/schema-7/server.db.gz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer packed.Close()
+	r, err := gzip.NewReader(packed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	content, err := io.ReadAll(r)
+	if err := errors.Join(err, os.WriteFile(filepath.Join(dir, "signalbox.db"), content, 0o600),
+		os.WriteFile(filepath.Join(dir, "secret.key"), []byte("the-master-secret-of-the-released-fixtures"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
+	t.Parallel()
+	r := &run{dir: shortDir(t)}
+	releasedDataDir(t, r.dir)
+	schema, err := os.ReadFile("../schema.sql")
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect := func(t *testing.T, answer string, code int, pattern string, args ...string) {
+		t.Helper()
+		opts, out, talk := r.options(answer, answer != "")
+		opts.assets.Schema = string(schema)
+		got := opts.execute(t.Context(), args)
+		if text := talk.String() + out.String(); got != code || !regexp.MustCompile("(?s)"+pattern).MatchString(text) {
+			t.Errorf("%v: exit code %d, want %d and %s in:\n%s", args, got, code, pattern, text)
+		}
+	}
+	back := []string{"restore", "--before-upgrade"}
+	expect(t, "", ExitUsage, "needs FILE, or --before-upgrade", "restore")
+	expect(t, "", ExitUsage, "not both", append(back, "x.db")...)
+	expect(t, "", ExitNotFound, "no snapshot", back...)
+	expect(t, "", ExitConflict, "no place for the copy", "upgrade", "rehearse", "--copy-dir", filepath.Join(r.dir, "missing"))
+	expect(t, "", ExitOK, `schema: +7 to \d+, migrated without error\ntime: .*space: +\S+ .iB, .*free: `, "upgrade", "rehearse")
+	const loss = `You lose everything since \w+day \d\d:\d\d .*: 2 agents, .*These will work again: 1 revoked agent\.`
+	t.Run("upgraded", func(t *testing.T) {
+		serveAgain(t, r.dir)
+		var agents struct{ Items []struct{ ID string } }
+		runJSON(t, r, ExitOK, &agents, "agents", "list")
+		runJSON(t, r, ExitOK, &struct{}{}, "agents", "revoke", agents.Items[0].ID, "--yes")
+		runJSON(t, r, ExitOK, &struct{}{}, "agents", "mint", "lost-1")
+		runJSON(t, r, ExitOK, &struct{}{}, "agents", "mint", "lost-2")
+		expect(t, "", ExitOK, "nothing to migrate", "upgrade", "rehearse")
+		expect(t, "y\n", ExitConflict, loss+".*stop the appliance first", back...)
+	})
+	expect(t, "", ExitUsage, loss+".*Say so with --yes", back...)
+	expect(t, "n\n", ExitFailed, loss+".*nothing changed", back...)
+	expect(t, "y\n", ExitOK, loss+`.*Go back\?.*"schema_version": 7\s.*"before_upgrade":.*"agents": 2,`, append(back, "--json")...)
+	expect(t, "y\n", ExitNotFound, "no snapshot of an earlier schema", back...)
+}
+
+func TestDayAndTime(t *testing.T) {
+	t.Parallel()
+	tuesday := time.Date(2026, 12, 22, 14, 2, 0, 0, time.UTC)
+	for days, want := range map[int]string{3: "Tuesday 14:02 UTC (3d ago)", 7: "Tuesday 22 December 2026 14:02 UTC"} {
+		if got := dayAndTime(tuesday, tuesday.AddDate(0, 0, days)); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
