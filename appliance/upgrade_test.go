@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"signalbox/appliance"
+	"signalbox/appliance/appliancetest"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -147,6 +148,30 @@ func TestMigratingServerSaysSo(t *testing.T) {
 	defer stop()
 	if err := a.Run(ctx, func() { expect("/readyz", http.StatusOK, "ready"); stop() }); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestOldSnapshotGoesAfterAScheduledBackup(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, frozen(), configure(backedUpDaily))
+	snapshot := func(version, days int) (exists func() bool) {
+		file, ended := fmt.Sprintf("%s.pre-v%d-20260101T000000.000000Z.bak", s.DatabasePath(), version), s.Now().AddDate(0, 0, -days)
+		noError(t, errors.Join(os.WriteFile(file, nil, 0o600), os.Chtimes(file, ended, ended)))
+		return func() bool {
+			_, err := os.Stat(file)
+			return err == nil
+		}
+	}
+	old, young := snapshot(8, 31), snapshot(9, 1)
+	backedUp := func() bool { return s.Metric("signalbox_backup_last_success_timestamp_seconds") > 0 }
+	advanceUntil(s, time.Minute, "the backup begins", func() bool { return !old() || s.Faults.Queued("backup") > 0 })
+	if !old() && !backedUp() {
+		t.Fatal("the snapshot went before a backup")
+	}
+	s.Eventually("the backup is good", backedUp)
+	advanceUntil(s, 20*time.Minute, "the old snapshot goes", func() bool { return !old() })
+	if !young() {
+		t.Error("the young snapshot went too")
 	}
 }
 
