@@ -159,7 +159,12 @@ func (s *Schedule) thin(made File) (removed int, err error) {
 		return 0, err
 	}
 	others := slices.DeleteFunc(thinnable(files, s.o.Epoch), func(f File) bool { return f.Path == made.Path })
-	for _, f := range s.o.Keep.Thin(made, others, free-d.reserve()) {
+	drop, early := s.o.Keep.Thin(made, others, free-d.reserve())
+	if early > 0 {
+		s.o.Log.Warn().Int("backups", early).Int64("free_bytes", free).
+			Msg("the oldest backups go before their time, for lack of room: free space, or set backup.dir to a larger disk")
+	}
+	for _, f := range drop {
 		if e := Remove(f); e != nil {
 			err = errors.Join(err, e)
 		} else {

@@ -16,8 +16,8 @@ type Keep struct{ Daily, Weekly, Monthly int }
 // beyond its reserve.
 //
 // Backups dated after made are not judged by age: one of the two clocks was wrong. After that the oldest go until what is
-// left takes no more than it leaves spare, so that backups never have more than half of the room.
-func (k Keep) Thin(made File, others []File, spare int64) (drop []File) {
+// left takes no more than it leaves spare, so that backups never have more than half of the room. early counts those.
+func (k Keep) Thin(made File, others []File, spare int64) (drop []File, early int) {
 	periods := []struct {
 		left int
 		of   func(time.Time) [2]int
@@ -52,8 +52,9 @@ func (k Keep) Thin(made File, others []File, spare int64) (drop []File) {
 			break
 		}
 		drop, taken, spare = append(drop, f), taken-f.Size, spare+f.Size
+		early++
 	}
-	return drop
+	return drop, early
 }
 
 // thinnable picks, from a list that is newest first, the backups that the schedule of the database with this epoch may

@@ -54,8 +54,13 @@ func TestThin(t *testing.T) {
 		{"what age frees counts as room", Keep{3, 0, 0}, 0, "2027-03-10", week, "2027-03-07 2027-03-06 2027-03-05"},
 		{"no room at all", Keep{7, 4, 6}, -plenty, "2027-03-10", "2027-03-09 2027-03-08", "2027-03-08 2027-03-09"},
 	} {
-		if got := paths(c.keep.Thin(dated(t, c.made)[0], dated(t, c.others), c.spare)); got != c.drop {
+		made, others := dated(t, c.made)[0], dated(t, c.others)
+		drop, early := c.keep.Thin(made, others, c.spare)
+		if got := paths(drop); got != c.drop {
 			t.Errorf("%s: dropped %q, want %q", c.name, got, c.drop)
+		}
+		if byAge, _ := c.keep.Thin(made, others, plenty); early != len(drop)-len(byAge) {
+			t.Errorf("%s: %d of %d went early, but %d go by age", c.name, early, len(drop), len(byAge))
 		}
 	}
 }
@@ -65,7 +70,7 @@ func TestThinningDayByDayLeavesDaysWeeksAndMonths(t *testing.T) {
 	var kept []File
 	for at := time.Date(2026, 1, 1, 2, 0, 0, 0, time.UTC); at.Before(time.Date(2027, 3, 18, 0, 0, 0, 0, time.UTC)); at = at.AddDate(0, 0, 1) {
 		made := File{Path: at.Format("01-02"), At: at, Size: 1}
-		drop := Keep{7, 4, 6}.Thin(made, kept, 1000)
+		drop, _ := Keep{7, 4, 6}.Thin(made, kept, 1000)
 		kept = slices.Insert(slices.DeleteFunc(kept, func(f File) bool { return slices.Contains(drop, f) }), 0, made)
 	}
 	if got, want := paths(kept), "03-17 03-16 03-15 03-14 03-13 03-12 03-11 03-07 02-28 01-31 12-31 11-30 10-31"; got != want {
