@@ -32,7 +32,8 @@ ENV SIGNALBOX_DATA_DIR=/data \
 VOLUME /data
 EXPOSE 7700/tcp
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=15s --timeout=5s --start-period=30s --retries=3 \
+# The start period ends with the first good answer. It is long so that a migration does not count as a failure.
+HEALTHCHECK --interval=15s --timeout=5s --start-period=1h0m0s --retries=3 \
     CMD ["/signalbox", "healthcheck", "--request-timeout", "4s"]
 ENTRYPOINT ["/signalbox"]
 CMD ["serve"]

@@ -45,7 +45,7 @@ func newContainer(version string) container {
 		ExposedPorts: map[string]struct{}{"7700/tcp": {}},
 		Labels:       map[string]string{"org.opencontainers.image.version": version},
 		Healthcheck: healthcheck{Test: []string{"CMD", "/signalbox", "healthcheck", "--request-timeout", "4s"},
-			Interval: 15 * time.Second, Timeout: 5 * time.Second, StartPeriod: 30 * time.Second, Retries: 3},
+			Interval: 15 * time.Second, Timeout: 5 * time.Second, StartPeriod: time.Hour, Retries: 3},
 	}
 }
 
