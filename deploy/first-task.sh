@@ -93,6 +93,7 @@ chmod 600 "$log"
 worker=$!
 
 listed() {
+  kill -0 "$worker" 2>>"$log" || exit 1
   signalbox tasks list --worker "$agent@$(uname -n)" --name hello.add --state success --limit 1 >tasks 2>>"$log" && grep -q hello.add tasks
 }
 await listed

@@ -6,9 +6,7 @@ version_schema: none
 section: net
 maintainer: ${MAINTAINER}
 license: unstated
-description: |-
-  Server for task queues, rooms and archive jobs
-  One static binary with SQLite inside, for small teams and homelabs.
+description: Server for task queues, rooms and archive jobs, with SQLite inside # one line: the apk has no way to write more
 umask: 0o022
 contents:
   - {src: usr, dst: /usr, type: tree}
