@@ -42,6 +42,11 @@ func (b *base) drill(ctx context.Context, d backup.Directory, path string) (foun
 	if err != nil {
 		return found, err
 	}
+	if b.cfg.Backup.Dir == "" { // a machine that only verifies has no data directory yet
+		if err := os.MkdirAll(b.cfg.DataDir, 0o700); err != nil {
+			return found, fault.New(fault.Unavailable, "data directory: %v", err)
+		}
+	}
 	err = d.Stage(ctx, found.Size, func(ctx context.Context, dir string) error {
 		cfg.DataDir = dir
 		err := b.restoreAndStart(ctx, cfg, &found)
@@ -63,7 +68,8 @@ func (b *base) drillConfig() (*config.Config, error) {
 	if c.Secret.Secret.IsZero() {
 		text, err := readSecret(filepath.Join(b.cfg.DataDir, SecretFile))
 		if err != nil {
-			return nil, fault.Wrap(fault.Unavailable, err, "a backup starts only with its master secret: %v", err)
+			return nil, fault.New(fault.Unavailable, "a backup starts only with its master secret: %v; "+
+				"name the file that holds it in SIGNALBOX_SECRET_FILE", err)
 		}
 		c.Secret.Secret = config.NewSecret(text.Reveal())
 	}

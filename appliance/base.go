@@ -148,6 +148,7 @@ func (b *base) checkAuditKey(ctx context.Context) error {
 	} else if broken != nil && broken.Reason == audit.UnknownKey {
 		b.log.Error().Int64("audit_row", broken.No).Msg("this master secret is not the one the database was written under: " +
 			"agents and API keys made before are refused; put the right secret back, or name it among the previous ones")
+		b.notices.Keep(doctor.WrongSecret())
 	}
 	return nil
 }

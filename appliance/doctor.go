@@ -251,7 +251,16 @@ func LookAtMachine(ctx context.Context, c *config.Config, now time.Time) doctor.
 	if file := c.Server.TLSCertFile; file != "" {
 		s.Certificate = func(context.Context) ([]*x509.Certificate, error) { return doctor.ReadChain(file) }
 	}
-	return doctor.Look(ctx, s)
+	m := doctor.Look(ctx, s)
+	if c.Server.OwnAuthority() {
+		var former string
+		// A database that is missing remembers nothing, and one that cannot be read has its own result.
+		if m.DatabaseBytes > 0 {
+			_ = store.Peek(ctx, filepath.Join(s.Dir, s.Database), func(tx store.Reader) (err error) { former, err = selectAuthority(tx); return err })
+		}
+		_, m.AuthorityErr = AuthorityPlace(c).Check(former != "")
+	}
+	return m
 }
 
 // JudgeOwner says whether this user may serve the data directory.

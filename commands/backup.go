@@ -8,8 +8,11 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -106,6 +109,9 @@ The appliance also makes backups by itself, with those files: see backup.every a
   signalbox backup "signalbox-$(date +%F).db" --data-dir /var/lib/signalbox --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if word := args[0]; isNearVerify(cmd, word) {
+				return usagef("%q is no command; did you mean verify? To copy the database to a file of that name, write ./%s", word, word)
+			}
 			path, err := filepath.Abs(args[0])
 			if err != nil {
 				return err
@@ -133,8 +139,16 @@ The appliance also makes backups by itself, with those files: see backup.every a
 			return err
 		},
 	}
+	cmd.SuggestionsMinimumDistance = 2
 	cmd.AddCommand(newBackupVerifyCommand(opts))
 	return cmd
+}
+
+// isNearVerify tells a mistyped verify, whose copy and exit code 0 would pass for a verified backup. Words with anything but
+// letters are files, and so are short ones, which cobra would take for the command's beginning.
+func isNearVerify(backup *cobra.Command, word string) bool {
+	notLetter := func(r rune) bool { return !unicode.IsLetter(r) }
+	return len(word) >= len("verify")-1 && !strings.ContainsFunc(word, notLetter) && slices.Contains(backup.SuggestionsFor(word), "verify")
 }
 
 // restoreAttachments brings back the attachments that lie beside a backup whose database has been restored.

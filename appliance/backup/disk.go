@@ -34,12 +34,32 @@ const (
 
 func (d Directory) staging(w Worker) string { return filepath.Join(d.Path(), ".unfinished"+string(w)) }
 
+// make makes the directory, but none above it: a mistyped path or a disk that is not mounted must not put the backups on
+// another disk than the one that was meant.
+func (d Directory) make() error {
+	switch err := os.Mkdir(d.Path(), 0o700); {
+	case errors.Is(err, fs.ErrNotExist):
+		return fault.New(fault.Unavailable, "there is no directory %s to hold backup.dir: mount its disk, make it, or correct the setting",
+			filepath.Dir(filepath.Clean(d.Path())))
+	case err != nil && !errors.Is(err, fs.ErrExist):
+		return unwritable(err)
+	}
+	return nil
+}
+
+func unwritable(err error) error {
+	return fault.Wrap(fault.Unavailable, err, "the directory of backups cannot be written to: %v", err)
+}
+
 // Stage gives work an empty directory on the backups' disk and removes it afterwards. It refuses (Conflict) when need bytes
 // would cut into the reserve, and ends work's context when anything does so meanwhile.
 func (d Directory) Stage(ctx context.Context, need int64, work func(ctx context.Context, dir string) error) error {
+	if err := d.make(); err != nil {
+		return err
+	}
 	dir := d.staging(d.Worker)
-	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
-		return fault.Wrap(fault.Unavailable, err, "the directory of backups cannot be written to: %v", err)
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+		return unwritable(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // else the next one does it
 	if err := d.checkRoom(need, 0); err != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -137,8 +136,8 @@ func (s *Schedule) checkRoom(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(d.Path(), 0o700); err != nil {
-		return failed(err)
+	if err := d.make(); err != nil {
+		return err
 	}
 	files, err := d.List()
 	if err != nil {

@@ -256,3 +256,19 @@ func TestDrillIsMonthlyAndItsFailureIsTold(t *testing.T) {
 	r.NoteDrill(Drilled{File: File{Path: r.look().Path}})
 	want(3, false)
 }
+
+func TestOnlyTheLastElementOfTheDirectoryIsMade(t *testing.T) {
+	r, disk := newRig(t), filepath.Join(t.TempDir(), "disk")
+	r.o.Directory.Dir = filepath.Join(disk, "backups")
+	r.restart(0)
+	r.pass(settle)
+	_, err := r.o.Directory.Add(t.Context(), r.clock.Now())
+	if want := "there is no directory " + disk + " "; !strings.Contains(r.Schedule.Trouble(), want) || err == nil || !strings.Contains(err.Error(), want) || exists(disk) {
+		t.Fatalf("without the parent: %q; by hand: %v", r.Schedule.Trouble(), err)
+	}
+	must(t, os.Mkdir(disk, 0o700))
+	r.pass(time.Hour)
+	if files, err := r.o.Directory.List(); err != nil || len(files) != 1 || r.Schedule.Trouble() != "" {
+		t.Errorf("with the parent: %v, %v, %q", files, err, r.Schedule.Trouble())
+	}
+}

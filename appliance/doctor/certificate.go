@@ -82,8 +82,12 @@ func judgeChain(chain []*x509.Certificate, host string, roots *x509.CertPool, no
 	case lacksIntermediate(chain):
 		return TLS.Is(Problem, "The certificate comes without its intermediate; browsers forgive that, agents do not.").Do("Use fullchain.pem."), true
 	}
-	return TLS.Is(Problem, "The certificate is signed by %.100q, which is not trusted here.", chain[len(chain)-1].Issuer.String()).
-		Do("Give the agent a bundle with that authority in `SSL_CERT_FILE`. If it is an intermediate, serve fullchain.pem."), true
+	issuer := chain[len(chain)-1].Issuer
+	r = TLS.Is(Problem, "The certificate is signed by %.100q, which is not trusted here.", issuer.String())
+	if strings.HasPrefix(issuer.CommonName, "Signalbox authority ") {
+		return r.Do("Run `signalbox tls bundle` on the server, and give the agent what it prints as the file in `SSL_CERT_FILE`."), true
+	}
+	return r.Do("Give the agent a bundle with that authority in `SSL_CERT_FILE`. If it is an intermediate, serve fullchain.pem."), true
 }
 
 // lacksIntermediate reports a certificate that comes alone and says where its issuer can be fetched, as browsers would.

@@ -32,6 +32,7 @@ const (
 	DNS         Check = "dns"
 	TLS         Check = "tls"
 	OtherWriter Check = "other_writer"
+	Secret      Check = "master_secret"
 )
 
 // Level is how a check came out.
@@ -104,6 +105,12 @@ func UpgradeStripped(proxy string) Result {
 func AddressLost(proxy netip.Addr) Result {
 	return Address.Is(Warning, "All clients behind %s count as one, because its X-Forwarded-For is not trusted.", proxy).
 		Do("If that is your proxy, add `%s` to `server.trusted_proxies`.", proxy)
+}
+
+// WrongSecret is the result for a database that was last written under a master secret which the server does not have.
+func WrongSecret() Result {
+	return Secret.Is(Problem, "The database was last written under another master secret; agents and API keys made under that one are refused.").
+		Do("Put the right secret back, or name the other in `secret.previous_secrets`, and restart.")
 }
 
 // RaiseTimeout is the remedy for connections that are cut.

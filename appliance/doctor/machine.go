@@ -33,6 +33,8 @@ type Machine struct {
 	Chain    []*x509.Certificate
 	ChainErr error
 	Roots    *x509.CertPool // nil: the system's
+
+	AuthorityErr error // why a server that is down would not open its own authority
 }
 
 // Storage is where a directory lies.
@@ -78,6 +80,10 @@ func (m Machine) Judge() Report {
 		r = append(r, p.judge())
 	}
 	switch {
+	case errors.Is(m.AuthorityErr, fs.ErrPermission):
+		r = append(r, TLS.Is(Skipped, "This user cannot read the own authority: %v.", m.AuthorityErr))
+	case m.AuthorityErr != nil:
+		r = append(r, TLS.Is(Problem, "The server cannot start with its own authority.").Do("%v.", m.AuthorityErr))
 	case m.ChainErr != nil:
 		r = append(r, TLS.Is(Problem, "The certificate cannot be read: %v.", m.ChainErr).Do("Run `signalbox config check`, and look at the server's log."))
 	case len(m.Chain) > 0:
@@ -109,6 +115,9 @@ func (o Ownership) Judge(running bool) Result {
 	if o.WriteErr != nil {
 		return Owner.Is(Problem, "As %d, nothing can be written: %v.", o.UID, o.WriteErr).
 			Do("Give the server a data directory of its own, on a disk that is writable and has room.")
+	}
+	if len(o.Owned) == 0 {
+		return Owner.Is(Note, "The data directory is not there; user %d could make it.", o.UID)
 	}
 	return Owner.Is(OK, "User %d can write to the data directory.", o.UID)
 }

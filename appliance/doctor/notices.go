@@ -28,6 +28,7 @@ var titles = map[Check]string{
 	FileSystem:  "the data directory is on a network file system",
 	Synced:      "the data directory is in a synced folder",
 	OtherWriter: "another program writes to the database",
+	Secret:      "the master secret is not that of the database",
 }
 
 // Title is the notice in a few words.

@@ -1,6 +1,7 @@
 package doctor_test
 
 import (
+	"crypto/x509"
 	"database/sql"
 	"fmt"
 	"io/fs"
@@ -20,6 +21,7 @@ import (
 	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/certs"
 )
 
 // watched is a server with a clock that stands still, and its log.
@@ -223,5 +225,54 @@ func TestLookingAtAStoppedServerChangesNothing(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Dir(w.Config.DataDir)); err == nil {
 		t.Error("the data directory was made")
+	}
+}
+
+func TestServerNoticesAWrongMasterSecret(t *testing.T) {
+	t.Parallel()
+	w := watch(t)
+	w.Mint("web")
+	w.saysNothing("under the right secret")
+	w.Stop()
+	right := w.Config.Secret.Secret
+	for _, c := range []struct {
+		secret config.Secret
+		told   bool
+	}{{config.NewSecret(strings.Repeat("another ", 5)), true}, {right, false}} {
+		w.Config.Secret.Secret = c.secret
+		w.Restart()
+		for path, want := range map[string]string{"/status": "the master secret is not", "/doctor/machine": `"master_secret","level":"problem"`} {
+			if code, body := w.Admin("GET", path, nil); code != http.StatusOK || strings.Contains(string(body), want) != c.told {
+				t.Errorf("%s, want it told: %v: %d %s", path, c.told, code, body)
+			}
+		}
+		w.Stop()
+	}
+}
+
+func TestAuthorityAndDirectoryOfAServerThatIsDown(t *testing.T) {
+	t.Parallel()
+	c := config.Default()
+	c.DataDir, c.Server.TLSMode, c.Server.Listen = filepath.Join(t.TempDir(), "data"), config.TLSInternal, "127.0.0.1:0"
+	c.Metrics.Listen = ""
+	look := func() string { return fmt.Sprint(appliance.LookAtMachine(t.Context(), c, time.Now()).Judge()) }
+	if got := look(); !strings.Contains(got, "The data directory is not there") || strings.Contains(got, "authority") {
+		t.Errorf("before the first start: %s", got)
+	}
+	noError(t, os.Mkdir(c.DataDir, 0o700))
+	place := appliance.AuthorityPlace(c)
+	_, err := place.Open(time.Now(), false)
+	noError(t, err)
+	if got := look(); !strings.Contains(got, "can write to the data directory") || strings.Contains(got, "authority") {
+		t.Errorf("with the key: %s", got)
+	}
+	chain, err := doctor.ReadChain(place.Path(certs.CAFile))
+	noError(t, err)
+	if r := doctor.Certificate(chain, "", x509.NewCertPool(), time.Now()); !strings.Contains(r.Remedy, "signalbox tls bundle") {
+		t.Errorf("for an agent that does not trust it: %v", r)
+	}
+	noError(t, os.Remove(place.Path(certs.KeyFile)))
+	if got := look(); !strings.Contains(got, "cannot start") || !strings.Contains(got, "authority.key is missing") {
+		t.Errorf("without the key: %s", got)
 	}
 }
