@@ -35,6 +35,7 @@ func TestDeadLettersAreListedByAnAgent(t *testing.T) {
 		t.Errorf("nobody there: %d %s", status, body)
 	}
 	ws := dial(t, s.With(m, retrier))
+	settle(t, ws) // a session is registered after its hello_ack
 	long := strings.Repeat("é", 600)
 	for name, tc := range map[string]struct {
 		success bool
