@@ -31,6 +31,13 @@ func (c *change) acked(e Acked) error {
 	if r.Status == Accepted || r.Status == Rejected || r.Status == Conflicted || r.Status == Closed {
 		return nil // said before, or found in the daemon's cursor
 	}
+	if e.Status == pb.AckStatus_ACK_STATUS_REJECTED && (r.Status == Superseded || r.Status == Withdrawn) &&
+		e.Cursor != nil && p.Position.Ahead(e.Cursor.Position) {
+		// Events have overtaken this answer, and nobody waits for it: its cursor is old, not in conflict. A database that
+		// went back shows at the next registration.
+		r.Status, r.Code = Rejected, e.Code
+		return nil
+	}
 	if e.Cursor != nil {
 		p.Reported, p.State, p.Absent = e.Cursor, e.Cursor.State, false
 	}

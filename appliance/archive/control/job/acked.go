@@ -46,6 +46,9 @@ func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, 
 			return err
 		}
 	}
+	if row.State == command.Rejected {
+		ev.Cursor = c.k
+	}
 	var what decide.Event = ev
 	if row.State == command.Conflict && row.Before != "" && row.Before.Answered() {
 		// It contradicts an answer that was applied long ago.

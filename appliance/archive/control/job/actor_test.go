@@ -229,13 +229,18 @@ func (p *part) reconcile(m *pb.ReconcileJobCommand) {
 // reject answers a command with a rejection.
 func (a *actor) reject(c *pb.Command, code pb.ErrorCode) {
 	a.r.t.Helper()
+	a.send(a.rejection(c, code))
+}
+
+// rejection is the answer that rejects a command now, with the cursor of this moment.
+func (a *actor) rejection(c *pb.Command, code pb.ErrorCode) *pb.CommandAck {
 	ack := &pb.CommandAck{CommandId: c.CommandId, Status: pb.AckStatus_ACK_STATUS_REJECTED, PayloadSha256: archive.PayloadDigest(c),
 		Error: &pb.ErrorDetail{Code: code, Retryable: archive.Retryable(code), Message: "refused by the test"}, DecidedAt: timestamppb.New(start)}
 	if p := a.jobs[c.JobId]; p != nil {
 		ack.Cursor = proto.CloneOf(p.cursor)
 	}
 	a.known[c.CommandId] = ack
-	a.send(ack)
+	return ack
 }
 
 // emit makes the next event under the open lease; it is in the log, and not sent.

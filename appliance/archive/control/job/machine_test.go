@@ -299,6 +299,26 @@ func TestOperatorCancelsInOrder(t *testing.T) {
 	r.vault.accept(r.vault.one(archive.CloseJob))
 }
 
+// The daemon refused the cancel before it committed, and the commit overtook that answer. The cursor in the answer knows of no
+// commit, which is its age and no conflict.
+func TestRefusalThatTheCommitOvertookIsOldNews(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	id := r.begin()
+	r.upTo(id, commit)
+	r.vault.accept(r.vault.one(archive.ExecuteStep))
+	r.ok("cancel", r.eng.Cancel(r.ctx(), id, "too late", job.By{Principal: "ann"}))
+	c := r.vault.one(archive.CancelJob)
+	r.vault.does(id, startedEvent)
+	late := r.vault.rejection(c, pb.ErrorCode_ERROR_CODE_STALE_REVISION)
+	r.vault.does(id, completedEvent)
+	r.in(id, completed)
+	r.vault.send(late)
+	r.in(id, completed)
+	r.vault.accept(r.vault.one(archive.CloseJob))
+	r.in(id, completed)
+}
+
 func TestCommitWinsOverCancel(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
