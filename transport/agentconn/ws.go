@@ -173,10 +173,7 @@ func (w *WebSocket) handshake(ctx context.Context, s *session.Session, c caller)
 	conn.rowAt = conn.connectedAt
 	ack := agentwire.AppendHelloAck(nil, w.clock.Now(), agentwire.HelloAck{BrainVersion: w.opts.Version, AgentID: id.Agent.ID,
 		ProjectID: id.Project.ID, SessionID: sessionID, Heartbeat: w.opts.Heartbeat, MaxFrameBytes: w.opts.MaxFrame})
-	if err := s.Send(ack); err != nil {
-		return nil, w.abandon(conn, err)
-	}
-	if err := w.enter(ctx, conn); err != nil {
+	if err := w.enter(ctx, conn, ack); err != nil {
 		return nil, err
 	}
 	w.log.Info().Str(fieldAgent, id.Agent.ID.String()).Str(fieldProject, id.Project.Slug).Str("worker", conn.peer.Worker).
@@ -209,16 +206,23 @@ func closeFor(err error) error {
 	}
 }
 
-// enter registers the connection and checks once more that it is welcome: from here on a revocation finds it.
-func (w *WebSocket) enter(ctx context.Context, conn *wsConn) error {
+// enter registers the connection, answers its hello and checks once more that it is welcome: from here on a revocation finds
+// it. It is registered first, so that whoever has seen the hello_ack finds the session; no command overtakes the hello_ack,
+// because a session gets none before it is proven.
+func (w *WebSocket) enter(ctx context.Context, conn *wsConn, ack []byte) error {
 	replaced, ok := w.slots.register(conn.peer.AgentID, conn.peer.Worker, conn)
 	if !ok {
+		_ = conn.session.Send(ack) // agents B.2: this refusal follows the hello_ack
 		conn.refused(tooManyWorkers(w.opts.PerAgentCap))
 		return w.abandon(conn, session.Fail(session.Capacity, nil))
 	}
 	w.feeds.enter(conn.peer)
 	if replaced != nil {
 		replaced.session.Close(session.Replaced)
+	}
+	if err := conn.session.Send(ack); err != nil {
+		w.leave(conn)
+		return err
 	}
 	if err := w.directory.CheckAlive(ctx, conn.peer.AgentNo); err != nil {
 		reason := session.Revoked
