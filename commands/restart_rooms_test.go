@@ -180,9 +180,11 @@ func (w *restarted) watch(r *killReceiver) {
 func (p *process) storeFigures(t *testing.T) (writes, waiting int) {
 	t.Helper()
 	for line := range strings.Lines(p.metrics(t)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		n, _ := strconv.ParseFloat(value, 64)
+		cut := strings.LastIndexByte(line, ' ') + 1 // labels may hold spaces
+		name := strings.TrimSpace(line[:cut])
+		n, _ := strconv.ParseFloat(strings.TrimSpace(line[cut:]), 64)
 		switch {
+		case strings.Contains(name, `op="look for other writers"`): // by the clock, so as many as the machine is slow
 		case strings.HasPrefix(name, "signalbox_store_ops_total{"):
 			writes += int(n)
 		case name == "signalbox_store_queue_depth":
