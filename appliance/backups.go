@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"time"
@@ -44,24 +45,29 @@ func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
 		Every:     c.Every.Std(),
 		Keep:      backup.Keep{Daily: c.KeepDaily, Weekly: c.KeepWeekly, Monthly: c.KeepMonthly},
 		Epoch:     b.db.Epoch(),
-		StateFile: filepath.Join(b.cfg.DataDir, BackupStateFile),
+		StateFile: b.backupStateFile(),
 		Drill:     b.drill,
 		Clock:     b.clock,
 		Log:       b.logOf("backup"),
 	})
+	p.directory.Owner = p.schedule.Owner()
 	s.notifications.probes = append(s.notifications.probes,
 		notify.Probe{Name: notify.TroubleBackup, Check: p.schedule.Trouble},
 		notify.Probe{Name: notify.TroubleDrill, Check: p.schedule.DrillTrouble})
 	return plane{metrics: p.collectors(), runners: []runner{{"backups", p.schedule.Run}}}, nil
 }
 
+func (b *base) backupStateFile() string { return filepath.Join(b.cfg.DataDir, BackupStateFile) }
+
 // backupDirectory is as much of the directory of backups as needs no database.
 func (b *base) backupDirectory() (backup.Directory, error) {
-	dir, err := filepath.Abs(b.cfg.BackupDir())
-	if err != nil {
+	dir, err1 := filepath.Abs(b.cfg.BackupDir())
+	dataDir, err2 := filepath.Abs(b.cfg.DataDir)
+	if err := errors.Join(err1, err2); err != nil {
 		return backup.Directory{}, fmt.Errorf("directory of backups: %w", err)
 	}
-	return backup.Directory{Dir: dir, Media: filepath.Join(b.cfg.DataDir, MediaDir), Reserve: b.cfg.Agent.DiskFreeWarning.Bytes()}, nil
+	return backup.Directory{Dir: dir, DataDir: dataDir, Media: filepath.Join(dataDir, MediaDir), Reserve: b.cfg.Agent.DiskFreeWarning.Bytes(),
+		Owner: backup.Owner(b.backupStateFile()), Clock: b.clock}, nil
 }
 
 // checkCopy is what a copy must pass besides SQLite's own check.
@@ -74,31 +80,53 @@ func (p *backups) checkCopy(ctx context.Context, f *store.File) error {
 		if err != nil {
 			return err
 		}
-		return p.judgeAudit(ctx, report)
+		return p.judgeAudit(ctx, p.auditLog, report)
 	})
 }
 
 // judgeAudit refuses a copy whose audit chain is broken, unless the database's own breaks at the same row. Such a copy is as
 // good as any can be, and a previous secret that was dropped early must not leave a server without backups for months.
-func (b *base) judgeAudit(ctx context.Context, copied audit.Report) error {
+func (b *base) judgeAudit(ctx context.Context, log *audit.Log, copied audit.Report) error {
 	if copied.OK() {
 		return nil
 	}
-	if b.db != nil {
-		own, err := b.auditLog.Verify(ctx, b.db)
-		if err != nil {
-			return err
-		}
-		if !own.OK() && *own.Broken == *copied.Broken {
-			b.log.Warn().Int64("audit_row", own.Broken.No).Str("reason", string(own.Broken.Reason)).
-				Msg("the audit chain of the database is broken, and so is that of its backup")
-			return nil
-		}
+	own, err := b.ownAudit(ctx, log)
+	if err != nil {
+		return err
+	}
+	if !own.OK() && *own.Broken == *copied.Broken {
+		b.log.Warn().Int64("audit_row", own.Broken.No).Str("reason", string(own.Broken.Reason)).
+			Msg("the audit chain of the database is broken, and so is that of its backup")
+		return nil
 	}
 	if copied.Broken.Reason == audit.UnknownKey {
 		return fmt.Errorf("audit row %d was written under another master secret", copied.Broken.No)
 	}
 	return fmt.Errorf("the audit chain breaks at row %d: %s", copied.Broken.No, copied.Broken.Reason)
+}
+
+// ownAudit walks the database's own chain. That of a stopped server excuses nothing if it cannot be read, or if it ends under
+// another master secret: with a wrong one, every chain breaks at the same row.
+func (b *base) ownAudit(ctx context.Context, log *audit.Log) (own audit.Report, err error) {
+	if b.db != nil {
+		return log.Verify(ctx, b.db)
+	}
+	f, err := store.OpenFile(ctx, filepath.Join(b.cfg.DataDir, DatabaseFile))
+	if err != nil {
+		return audit.Report{}, ctx.Err()
+	}
+	defer f.Close()
+	err = f.Read(ctx, func(stopped store.Lane) error {
+		end, err := log.CheckEnd(ctx, stopped)
+		if err == nil && (end == nil || end.Reason != audit.UnknownKey) {
+			own, err = log.Verify(ctx, stopped)
+		}
+		return err
+	})
+	if err != nil {
+		return audit.Report{}, ctx.Err()
+	}
+	return own, nil
 }
 
 // verify is a drill that a person asks for.

@@ -26,7 +26,6 @@ func Drill(ctx context.Context, o Options, path string) (backup.Drilled, error) 
 	if err != nil {
 		return backup.Drilled{}, err
 	}
-	d.Worker = backup.ForCommandLine
 	if _, err := os.Lstat(d.Path()); errors.Is(err, fs.ErrNotExist) {
 		defer os.Remove(d.Path()) // made by root, it would keep the server from writing its backups
 	}
@@ -35,7 +34,7 @@ func Drill(ctx context.Context, o Options, path string) (backup.Drilled, error) 
 
 // drill does what an operator does after a loss, in a directory of its own.
 func (b *base) drill(ctx context.Context, d backup.Directory, path string) (found backup.Drilled, err error) {
-	if found.File, err = backup.Find(cmp.Or(path, d.Path())); err != nil {
+	if found.File, err = d.Find(cmp.Or(path, d.Path())); err != nil {
 		return found, err
 	}
 	cfg, err := b.drillConfig()
@@ -47,7 +46,7 @@ func (b *base) drill(ctx context.Context, d backup.Directory, path string) (foun
 			return found, fault.New(fault.Unavailable, "data directory: %v", err)
 		}
 	}
-	err = d.Stage(ctx, found.Size, func(ctx context.Context, dir string) error {
+	err = d.Stage(ctx, found.Need(), func(ctx context.Context, dir string) error {
 		cfg.DataDir = dir
 		err := b.restoreAndStart(ctx, cfg, &found)
 		if err != nil && ctx.Err() == nil {
@@ -110,7 +109,7 @@ func (b *base) restoreAndStart(ctx context.Context, cfg *config.Config, found *b
 		return err
 	}
 	found.AuditRows = report.Checked
-	if err := b.judgeAudit(ctx, report); err != nil {
+	if err := b.judgeAudit(ctx, a.auditLog, report); err != nil {
 		return err
 	}
 	return a.services.rooms.media.EachFile(ctx, func(name string) error {

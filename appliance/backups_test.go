@@ -120,7 +120,7 @@ func TestDrilledServerBindsAndSendsNothing(t *testing.T) {
 	s.Do("POST", "/backup", map[string]string{"path": file}, 200, nil)
 	s.Stop()
 
-	s.Config.Backup.Dir = filepath.Join(t.TempDir(), strings.Repeat("x", 110))
+	s.Config.Backup.Dir = filepath.Join(filepath.Dir(file), strings.Repeat("x", 110))
 	calls := h.called()
 	found, err := appliance.Drill(t.Context(), appliance.Options{Config: s.Config, Schema: storetest.Schema(t)}, file)
 	if err != nil || found.Problem != "" || h.called() != calls {
@@ -163,5 +163,28 @@ func TestBackupIsCheckedBeforeItGetsItsName(t *testing.T) {
 	var d shape.Drill
 	if s.Do("POST", "/backups/verify", nil, 200, &d); d.OK || !strings.Contains(*d.Problem, "audit chain breaks at row 1") {
 		t.Errorf("%+v", d)
+	}
+}
+
+func TestStoppedServersDrillExcusesAChainThatIsBrokenInTheDatabaseToo(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) { c.Agent.DiskFreeWarning = 0 }))
+	s.Mint("worker")
+	s.Stop()
+	s.Write(`UPDATE audit_log SET action = action || '!'`)
+	s.Restart()
+	s.Do("POST", "/backups", nil, 201, nil)
+	s.Stop()
+	problem := func() string {
+		found, err := appliance.Drill(t.Context(), appliance.Options{Config: s.Config, Schema: storetest.Schema(t)}, "")
+		noError(t, err)
+		return found.Problem
+	}
+	if got := problem(); got != "" {
+		t.Errorf("broken in both: %s", got)
+	}
+	s.Write(`UPDATE audit_log SET action = rtrim(action, '!')`)
+	if got := problem(); !strings.Contains(got, "audit chain breaks at row 1") {
+		t.Errorf("broken in the backup alone: %q", got)
 	}
 }

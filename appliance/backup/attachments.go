@@ -44,16 +44,25 @@ func linkFilesOf(uid uint32) func(from, to string) error {
 }
 
 // takeAttachments gives the staged backup the server's attachments.
-func (d Directory) takeAttachments(ctx context.Context, staged string) error {
-	if d.Media == "" {
-		return nil
-	}
-	c := carry{from: d.Media, to: beside(staged, suffixAttachments), link: os.Link}
-	if newest, err := Find(d.Path()); err == nil {
-		c.earlier = beside(newest.Path, suffixAttachments)
-	}
-	_, err := c.run(ctx)
+func (d Directory) takeAttachments(ctx context.Context, staged, earlier string) error {
+	_, err := carry{from: d.Media, to: beside(staged, suffixAttachments), earlier: earlier, link: d.linker()}.run(ctx)
 	return err
+}
+
+// earlierAttachments is where the newest backup has its own; "" without one.
+func (d Directory) earlierAttachments() string {
+	newest, err := d.Find(d.Path())
+	if err != nil {
+		return ""
+	}
+	return beside(newest.Path, suffixAttachments)
+}
+
+func (d Directory) linker() func(from, to string) error {
+	if d.link != nil {
+		return d.link
+	}
+	return os.Link
 }
 
 // carry brings attachments from one directory to another. An attachment is named by its content (ab/cdef…) and never
@@ -145,7 +154,7 @@ func sameFile(a, b string) bool {
 	return err1 == nil && err2 == nil && os.SameFile(one, two)
 }
 
-// hexNames lists the entries of a directory that are named by so many hex digits; a missing directory has none.
+// hexNames lists the entries of a directory that are named by so many hex digits; a missing directory has none, nor has "".
 func hexNames(dir string, digits int) (names []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

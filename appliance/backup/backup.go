@@ -1,11 +1,12 @@
 // Package backup keeps checked copies of the database, with their attachments, in one directory, and makes them by schedule.
-// It never replaces a finished backup, and deletes only those that the schedule made.
+// It never replaces a finished backup, and deletes only those that this server's schedule made.
 //
 // A backup is up to three entries with one stem: the database (.db), the attachments (.media) and the schedule's mark
 // (.scheduled). The database gets its name last and loses it first, so whatever is listed is whole.
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -13,9 +14,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
@@ -24,6 +25,9 @@ const (
 	nameLayout        = "signalbox-20060102T150405Z.db"
 	suffixAttachments = ".media"
 	suffixMark        = ".scheduled"
+
+	// ahead is how far a name may be ahead of a clock that is right: another had its second, or another machine gave it.
+	ahead = time.Minute
 )
 
 // Source is the database; *store.DB is one.
@@ -33,18 +37,22 @@ type Source interface {
 	Backup(ctx context.Context, path string) error
 }
 
-// Directory is the directory of backups. Calls of Add and Stage must not overlap unless they differ in Worker.
+// Directory is the directory of backups. Any number of goroutines and servers may work in it at once.
 type Directory struct {
 	DB      Source
-	Dir     string // absolute; "": backups beside the database
-	Media   string // the server's attachments; "": it has none
-	Reserve int64  // bytes of the disk that a copy must leave free
-	Worker  Worker
+	Dir     string      // absolute; "": backups beside the database
+	DataDir string      // absolute; may be ""
+	Media   string      // the server's attachments; "": it has none
+	Reserve int64       // bytes of the disk that a copy must leave free
+	Owner   string      // see Mark; "" when it is not known
+	Clock   clock.Clock // nil: the system's
 
 	// Check judges a copy that has passed SQLite's integrity check. It may be nil.
 	Check func(context.Context, *store.File) error
 	// Free returns the free bytes of a directory's disk; nil asks the system.
 	Free func(dir string) (int64, error)
+
+	link func(from, to string) error // nil: os.Link
 }
 
 // File is a finished backup.
@@ -52,11 +60,10 @@ type File struct {
 	Path string
 	Size int64 // of the database
 	At   time.Time
-	// Epoch is that of the database from which the schedule made it; "" for a backup that a person made or keeps.
-	Epoch string
+	Mark
 }
 
-// Scheduled reports whether the backup is the schedule's, which thins it out in time.
+// Scheduled reports whether the backup is a schedule's, which thins it out in time.
 func (f File) Scheduled() bool { return f.Epoch != "" }
 
 // beside is the path of another entry of the backup whose database is at path.
@@ -70,13 +77,15 @@ func (d Directory) Path() string {
 	return filepath.Join(filepath.Dir(d.DB.Path()), "backups")
 }
 
-// List returns the backups, newest first. Other files are left out.
+// List returns the backups, newest first. Those dated in the future come last: a clock was wrong, and whatever was made
+// under the present one is newer. Other files are left out.
 func (d Directory) List() ([]File, error) {
 	entries, err := os.ReadDir(d.Path())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fault.Wrap(fault.Unavailable, err, "the backups cannot be listed: %v", err)
 	}
-	var files []File
+	var files, future []File
+	latest := cmp.Or(d.Clock, clock.System()).Now().Add(ahead)
 	for _, e := range slices.Backward(entries) {
 		at, err := time.Parse(nameLayout, e.Name())
 		if err != nil {
@@ -84,16 +93,19 @@ func (d Directory) List() ([]File, error) {
 		}
 		if info, err := e.Info(); err == nil && info.Mode().IsRegular() {
 			path := filepath.Join(d.Path(), e.Name())
-			epoch, _ := os.ReadFile(beside(path, suffixMark)) // in doubt it is a person's
-			files = append(files, File{Path: path, Size: info.Size(), At: at, Epoch: strings.TrimSpace(string(epoch))})
+			if f := (File{Path: path, Size: info.Size(), At: at, Mark: readMark(path)}); at.After(latest) {
+				future = append(future, f)
+			} else {
+				files = append(files, f)
+			}
 		}
 	}
-	return files, nil
+	return append(files, future...), nil
 }
 
-// Find returns the backup at path, which may have any name, or the newest one of the directory at path. NotFound when
-// there is none.
-func Find(path string) (File, error) {
+// Find returns the backup at path, which may have any name, or the newest one of the directory at path. It passes over
+// those of other servers if it can. NotFound when there is none.
+func (d Directory) Find(path string) (File, error) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -103,42 +115,46 @@ func Find(path string) (File, error) {
 	case !info.IsDir():
 		return File{Path: path, Size: info.Size()}, nil
 	}
-	files, err := Directory{Dir: path}.List()
+	d.Dir = path
+	files, err := d.List()
 	if err != nil {
 		return File{}, err
 	}
 	if len(files) == 0 {
 		return File{}, fault.New(fault.NotFound, "there is no backup in %s", path)
 	}
-	return files[0], nil
+	return files[max(slices.IndexFunc(files, func(f File) bool { return f.Owner == "" || f.Owner == d.Owner }), 0)], nil
 }
 
 // Add copies the database and its attachments, checks all of the copy, and only then gives it its name. Conflict when the
 // disk has too little room; nothing was written then.
-func (d Directory) Add(ctx context.Context, now time.Time) (File, error) { return d.add(ctx, now, "") }
+func (d Directory) Add(ctx context.Context, now time.Time) (File, error) {
+	return d.add(ctx, now, Mark{}, 0)
+}
 
-// add marks the backup as the schedule's when it is given an epoch.
-func (d Directory) add(ctx context.Context, now time.Time, epoch string) (f File, err error) {
+// add marks the backup as the schedule's when it is given a mark, and leaves spare bytes free besides the reserve.
+func (d Directory) add(ctx context.Context, now time.Time, mark Mark, spare int64) (f File, err error) {
 	size, _, err := d.DB.Space(ctx)
 	if err != nil {
 		return File{}, err
 	}
-	err = d.Stage(ctx, size, func(ctx context.Context, dir string) error {
+	need := Need{database: size, attachments: d.Media, earlier: d.earlierAttachments(), spare: spare}
+	err = d.Stage(ctx, need, func(ctx context.Context, dir string) error {
 		staged := filepath.Join(dir, "copy.db")
 		// Before the copy for the attachments that are deleted right after it, and afterwards for those that came meanwhile.
-		if err := d.takeAttachments(ctx, staged); err != nil {
+		if err := d.takeAttachments(ctx, staged, need.earlier); err != nil {
 			return failed(err)
 		}
 		if err := d.DB.Backup(ctx, staged); err != nil {
 			return err
 		}
-		if err := d.takeAttachments(ctx, staged); err != nil {
+		if err := d.takeAttachments(ctx, staged, need.earlier); err != nil {
 			return failed(err)
 		}
 		if err := d.check(ctx, staged); err != nil {
 			return fault.Wrap(fault.Unavailable, err, "the copy did not pass its check and was discarded: %v", err)
 		}
-		if f, err = d.publish(staged, now, epoch); err != nil {
+		if f, err = d.publish(staged, now, mark); err != nil {
 			return failed(err)
 		}
 		return nil
@@ -164,28 +180,38 @@ func (d Directory) check(ctx context.Context, path string) error {
 	return d.Check(ctx, f)
 }
 
-// naming keeps two workers from taking the same name.
-var naming sync.Mutex
+// claimName finds the first second from now on that no other backup has, and holds it until it is released.
+func (d Directory) claimName(now time.Time) (f File, release func(), err error) {
+	for f.At = now.UTC().Truncate(time.Second); ; f.At = f.At.Add(time.Second) {
+		f.Path = filepath.Join(d.Path(), f.At.Format(nameLayout))
+		if _, release, err = d.claim(filepath.Base(f.Path)); errors.Is(err, fs.ErrExist) {
+			continue
+		} else if err != nil {
+			return File{}, nil, err
+		}
+		_, err = os.Lstat(f.Path)
+		if errors.Is(err, fs.ErrNotExist) && !HasAttachments(f.Path) {
+			return f, release, nil
+		}
+		if release(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return File{}, nil, err
+		}
+	}
+}
 
-// publish names the backup after the first second from now on that no other has.
-func (d Directory) publish(staged string, now time.Time, epoch string) (File, error) {
+// publish gives the staged backup its name.
+func (d Directory) publish(staged string, now time.Time, mark Mark) (File, error) {
 	info, err := os.Stat(staged)
 	if err != nil {
 		return File{}, err
 	}
-	naming.Lock()
-	defer naming.Unlock()
-	f := File{Size: info.Size(), Epoch: epoch}
-	for f.At = now.UTC().Truncate(time.Second); ; f.At = f.At.Add(time.Second) {
-		f.Path = filepath.Join(d.Path(), f.At.Format(nameLayout))
-		if _, err := os.Lstat(f.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return File{}, err
-		} else if err != nil && !HasAttachments(f.Path) {
-			break
-		}
+	f, release, err := d.claimName(now)
+	if err != nil {
+		return File{}, err
 	}
-	if epoch != "" {
-		err = writeFile(beside(f.Path, suffixMark), strings.NewReader(epoch+"\n"))
+	defer release()
+	if f.Size, f.Mark = info.Size(), mark; f.Scheduled() {
+		err = mark.write(f.Path)
 	}
 	if from := beside(staged, suffixAttachments); err == nil && exists(from) {
 		err = os.Rename(from, beside(f.Path, suffixAttachments))
@@ -212,12 +238,12 @@ func Remove(f File) error {
 	return nil
 }
 
-// removeRemains deletes marks and attachments of the schedule's backups whose database is gone.
-func (d Directory) removeRemains() error {
+// removeRemains deletes marks and attachments of one schedule's backups whose database is gone.
+func (d Directory) removeRemains(own Mark) error {
 	entries, err := os.ReadDir(d.Path())
 	for _, e := range entries {
 		stem, marked := strings.CutSuffix(e.Name(), suffixMark)
-		if path := filepath.Join(d.Path(), stem+".db"); marked && strings.HasPrefix(stem, "signalbox-") && !exists(path) {
+		if path := filepath.Join(d.Path(), stem+".db"); marked && !exists(path) && own.owns(readMark(path)) {
 			err = errors.Join(err, Remove(File{Path: path}))
 		}
 	}

@@ -1,97 +1,56 @@
 package backup
 
 import (
-	"context"
 	"errors"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/fault"
 )
 
-const (
-	// minReserve leaves room for the write-ahead log, which may grow while the copy is made.
-	minReserve = 256 << 20
-	// watchEvery is how often work under way looks at the free space.
-	watchEvery = 100 * time.Millisecond
-)
+// minReserve leaves room for the write-ahead log, which may grow while the copy is made.
+const minReserve = 256 << 20
 
-// Worker is who works in the directory. Each has a place of its own for unfinished work, so none waits for another.
-type Worker string
-
-// The workers.
-const (
-	ForRequest     Worker = ""
-	ForSchedule    Worker = "-schedule"
-	ForCommandLine Worker = "-verify"
-)
-
-func (d Directory) staging(w Worker) string { return filepath.Join(d.Path(), ".unfinished"+string(w)) }
-
-// make makes the directory, but none above it: a mistyped path or a disk that is not mounted must not put the backups on
-// another disk than the one that was meant.
+// make makes the directory, but none above it, and not in what may be an empty mount point: a mistyped path or a disk that
+// is not mounted must not put the backups on another disk than the one that was meant.
 func (d Directory) make() error {
+	parent := filepath.Dir(filepath.Clean(d.Path()))
+	if !exists(d.Path()) && parent != d.DataDir && mayAwaitDisk(parent) {
+		return fault.New(fault.Unavailable, "%s is empty and no disk is mounted on it: mount the disk; if there is to be none, make %s yourself",
+			parent, d.Path())
+	}
 	switch err := os.Mkdir(d.Path(), 0o700); {
 	case errors.Is(err, fs.ErrNotExist):
-		return fault.New(fault.Unavailable, "there is no directory %s to hold backup.dir: mount its disk, make it, or correct the setting",
-			filepath.Dir(filepath.Clean(d.Path())))
+		return fault.New(fault.Unavailable, "there is no directory %s to hold backup.dir: mount its disk, make it, or correct the setting", parent)
 	case err != nil && !errors.Is(err, fs.ErrExist):
 		return unwritable(err)
 	}
 	return nil
 }
 
+// mayAwaitDisk reports whether dir looks like a mount point without its disk.
+func mayAwaitDisk(dir string) bool {
+	f, err := os.Open(dir)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	_, err = f.Readdirnames(1)
+	return errors.Is(err, io.EOF) && !isMounted(dir)
+}
+
+// isMounted goes by the device and not by the table of mounts, in which systemd's sandbox has every writable path.
+func isMounted(dir string) bool {
+	var own, above unix.Stat_t
+	return unix.Stat(dir, &own) == nil && unix.Stat(dir+"/..", &above) == nil && own.Dev != above.Dev
+}
+
 func unwritable(err error) error {
 	return fault.Wrap(fault.Unavailable, err, "the directory of backups cannot be written to: %v", err)
-}
-
-// Stage gives work an empty directory on the backups' disk and removes it afterwards. It refuses (Conflict) when need bytes
-// would cut into the reserve, and ends work's context when anything does so meanwhile.
-func (d Directory) Stage(ctx context.Context, need int64, work func(ctx context.Context, dir string) error) error {
-	if err := d.make(); err != nil {
-		return err
-	}
-	dir := d.staging(d.Worker)
-	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
-		return unwritable(err)
-	}
-	defer func() { _ = os.RemoveAll(dir) }() // else the next one does it
-	if err := d.checkRoom(need, 0); err != nil {
-		return err
-	}
-	full := fault.New(fault.Unavailable, "given up: less than %d MiB were left free in %s", d.reserve()>>20, d.Path())
-	ctx, cancel := context.WithCancelCause(ctx)
-	var watch sync.WaitGroup
-	defer watch.Wait()
-	defer cancel(nil)
-	watch.Go(func() {
-		for tick := time.Tick(watchEvery); ; {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick:
-			}
-			if free, err := d.free(); err == nil && free < d.reserve() {
-				cancel(full)
-			}
-		}
-	})
-	err := work(ctx, dir)
-	if err != nil && errors.Is(context.Cause(ctx), full) {
-		return full
-	}
-	return err
-}
-
-// Sweep removes what interrupted work has left. None may be under way.
-func (d Directory) Sweep() error {
-	return errors.Join(os.RemoveAll(d.staging(ForRequest)), os.RemoveAll(d.staging(ForSchedule)), os.RemoveAll(d.staging(ForCommandLine)))
 }
 
 // checkRoom refuses a copy of need bytes that would leave less than the reserve and more bytes.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -51,7 +51,8 @@ type Drilled struct {
 
 // Schedule makes backups, thins them out and drills them. Safe for concurrent use.
 type Schedule struct {
-	o ScheduleOptions
+	o    ScheduleOptions
+	mark Mark
 
 	saving sync.Mutex // orders the writes of the state, which those who only look must not wait for
 	saved  state
@@ -63,14 +64,23 @@ type Schedule struct {
 
 // NewSchedule takes up where the last run left off. It writes nothing.
 func NewSchedule(o ScheduleOptions) *Schedule {
-	o.Directory.Worker = ForSchedule
+	o.Directory.Clock = o.Clock
 	s := &Schedule{o: o, saved: readState(o.StateFile)}
 	if s.state = s.saved; s.state.Dir != o.Directory.Path() {
 		now := o.Clock.Now()
 		s.state = state{Dir: o.Directory.Path(), Since: now, Backup: job{Wait: now.Add(min(settle, o.Every))}}
 	}
+	s.state.Owner, s.state.Home = takeOwner(s.saved, filepath.Dir(o.StateFile), s.state.Dir)
+	if s.saved.Owner != "" && s.saved.Owner != s.state.Owner {
+		o.Log.Warn().Str("dir", s.state.Dir).
+			Msg("the data directory was moved or copied: the backups that it made before are no longer thinned out")
+	}
+	s.mark, s.o.Directory.Owner = Mark{Epoch: o.Epoch, Owner: s.state.Owner}, s.state.Owner
 	return s
 }
+
+// Owner is the name in this server's marks.
+func (s *Schedule) Owner() string { return s.mark.Owner }
 
 // Run does what is due until ctx ends. It looks at the clock every minute: a timer would not notice that it was set, or that
 // the machine slept.
@@ -110,16 +120,22 @@ func (s *Schedule) attempt(ctx context.Context, what string, of func(*state) *jo
 
 func (s *Schedule) backUp(ctx context.Context) error {
 	d, stopwatch := s.o.Directory, time.Now()
-	if err := s.checkRoom(ctx); err != nil {
-		return err
+	if s.look().Mounted && mayAwaitDisk(d.Path()) {
+		return fault.New(fault.Unavailable, "the disk that was mounted on %s is not there: mount it, or set backup.dir to another directory", d.Path())
 	}
-	made, err := d.add(ctx, s.o.Clock.Now(), s.o.Epoch)
+	spare, err := s.spare(ctx)
 	if err != nil {
 		return err
 	}
-	took := time.Since(stopwatch)
-	s.update(func(st *state) { st.Path, st.Size, st.Seconds = made.Path, made.Size, took.Seconds() })
-	removed, err := s.thin(made)
+	made, err := d.add(ctx, s.o.Clock.Now(), s.mark, spare)
+	if err != nil {
+		return err
+	}
+	took, mounted := time.Since(stopwatch), isMounted(d.Path())
+	s.update(func(st *state) {
+		st.Path, st.Size, st.Seconds, st.Mounted = made.Path, made.Size, took.Seconds(), mounted
+	})
+	removed, err := s.thin(ctx, made)
 	if err != nil {
 		s.o.Log.Warn().Err(err).Msg("old backups were not removed")
 	}
@@ -128,37 +144,40 @@ func (s *Schedule) backUp(ctx context.Context) error {
 	return nil
 }
 
-// checkRoom refuses a backup after which, even with all older ones gone, no further copy of the database would fit. The
+// spare is what a backup must leave free so that, with all older ones gone, a further copy of the database would fit. The
 // next backup, a drill, a restore and the snapshot of an upgrade each need that room, and nobody asked for this backup.
-func (s *Schedule) checkRoom(ctx context.Context) error {
+func (s *Schedule) spare(ctx context.Context) (int64, error) {
 	d := s.o.Directory
-	size, _, err := d.DB.Space(ctx)
+	spare, _, err := d.DB.Space(ctx)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if err := d.make(); err != nil {
-		return err
+		return 0, err
 	}
 	files, err := d.List()
-	if err != nil {
-		return err
+	for _, f := range thinnable(files, s.mark) {
+		if spare > 0 {
+			spare -= weighed(ctx, f).Size
+		}
 	}
-	more := size
-	for _, f := range thinnable(files, s.o.Epoch) {
-		more -= f.Size
-	}
-	return d.checkRoom(size, max(more, 0))
+	return max(spare, 0), err
 }
 
-func (s *Schedule) thin(made File) (removed int, err error) {
+func (s *Schedule) thin(ctx context.Context, made File) (removed int, err error) {
 	d := s.o.Directory
 	files, err1 := d.List()
 	free, err2 := d.free()
 	if err := errors.Join(err1, err2); err != nil {
 		return 0, err
 	}
-	others := slices.DeleteFunc(thinnable(files, s.o.Epoch), func(f File) bool { return f.Path == made.Path })
-	drop, early := s.o.Keep.Thin(made, others, free-d.reserve())
+	var others []File
+	for _, f := range thinnable(files, s.mark) {
+		if f.Path != made.Path {
+			others = append(others, weighed(ctx, f))
+		}
+	}
+	drop, early := s.o.Keep.Thin(weighed(ctx, made), others, free-d.reserve())
 	if early > 0 {
 		s.o.Log.Warn().Int("backups", early).Int64("free_bytes", free).
 			Msg("the oldest backups go before their time, for lack of room: free space, or set backup.dir to a larger disk")
@@ -170,7 +189,7 @@ func (s *Schedule) thin(made File) (removed int, err error) {
 			removed++
 		}
 	}
-	return removed, errors.Join(err, d.removeRemains())
+	return removed, errors.Join(err, d.removeRemains(s.mark))
 }
 
 func (s *Schedule) drill(ctx context.Context) error {
@@ -195,7 +214,8 @@ func (d Drilled) err() error {
 func (s *Schedule) NoteDrill(found Drilled) {
 	now := s.o.Clock.Now()
 	s.update(func(st *state) {
-		if found.Path == st.Path || strings.HasPrefix(found.Path, st.Dir+"/") && found.At.After(st.Backup.Done) {
+		newer := found.At.After(st.Backup.Done) && !found.At.After(now.Add(ahead)) && (!found.Scheduled() || s.mark.owns(found.Mark))
+		if found.Path == st.Path || newer && strings.HasPrefix(found.Path, st.Dir+"/") {
 			st.Drill.end(now, now, 0, DrillEvery, found.err())
 		}
 	})
@@ -242,6 +262,19 @@ func (s *Schedule) Status() Status {
 	st := s.look()
 	return Status{Every: s.o.Every, Last: st.Backup.Done, Next: st.Backup.due(s.o.Every), LastDrill: st.Drill.Done, LastSize: st.Size,
 		LastSeconds: st.Seconds}
+}
+
+// Proven is a time since which a backup has been made and a drill has passed. It is zero while the drill fails, and for a
+// nil Schedule.
+func (s *Schedule) Proven() time.Time {
+	if s == nil || s.DrillTrouble() != "" {
+		return time.Time{}
+	}
+	st := s.look()
+	if st.Drill.Done.Before(st.Backup.Done) {
+		return st.Drill.Done
+	}
+	return st.Backup.Done
 }
 
 // Trouble says what is wrong with the backups, "" when nothing is. It does not touch the disk.

@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"signalbox/appliance/clock"
+	"signalbox/appliance/fault"
 	"signalbox/store"
 )
 
@@ -43,7 +45,7 @@ func newRig(t *testing.T) *rig {
 	r := &rig{DB: db, t: t, clock: clock.NewFake(time.Date(2027, 3, 1, 2, 0, 0, 0, time.UTC))}
 	r.free.Store(100 * claimed)
 	r.o = ScheduleOptions{Every: day, Keep: Keep{Daily: 2}, Epoch: "first", StateFile: filepath.Join(dir, "state"), Clock: r.clock,
-		Directory: Directory{DB: r, Media: filepath.Join(dir, "media"), Free: func(string) (int64, error) { return r.free.Load(), nil }},
+		Directory: Directory{DB: r, Clock: r.clock, Media: filepath.Join(dir, "media"), Free: func(string) (int64, error) { return r.free.Load(), nil }},
 		Drill: func(_ context.Context, _ Directory, path string) (Drilled, error) {
 			r.drills++
 			return Drilled{File: File{Path: path}, Problem: r.problem}, nil
@@ -148,7 +150,7 @@ func TestOldBackupsGoOnlyAfterAGoodOne(t *testing.T) {
 
 	remains := filepath.Join(r.o.Directory.Path(), "signalbox-20200101T000000Z") // of a crash
 	attach(t, remains+suffixAttachments, "hello")
-	must(t, os.WriteFile(remains+suffixMark, nil, 0o600))
+	must(t, r.mark.write(remains+".db"))
 	r.o.Directory.Check = nil
 	r.restart(2 * settle)
 	r.want(6, 3, "")
@@ -238,6 +240,9 @@ func TestDrillIsMonthlyAndItsFailureIsTold(t *testing.T) {
 		if got := r.DrillTrouble(); r.drills != drills || strings.Contains(got, "it does not start") != failed {
 			t.Fatalf("%d drills, want %d; trouble %q", r.drills, drills, got)
 		}
+		if proven := r.Proven(); proven.IsZero() != (failed || drills == 0) || proven.After(r.Status().LastDrill) {
+			t.Fatalf("after %d drills, backups are proven as of %v", drills, proven)
+		}
 	}
 	want(0, false)
 	r.pass(settle)
@@ -268,7 +273,95 @@ func TestOnlyTheLastElementOfTheDirectoryIsMade(t *testing.T) {
 	}
 	must(t, os.Mkdir(disk, 0o700))
 	r.pass(time.Hour)
+	if r.want(0, 0, "no disk is mounted on it"); exists(r.o.Directory.Dir) {
+		t.Fatal("it was made in an empty mount point")
+	}
+	must(t, os.Mkdir(filepath.Join(disk, "lost+found"), 0o700))
+	r.pass(time.Hour)
 	if files, err := r.o.Directory.List(); err != nil || len(files) != 1 || r.Schedule.Trouble() != "" {
 		t.Errorf("with the parent: %v, %v, %q", files, err, r.Schedule.Trouble())
+	}
+}
+
+func TestNoBackupGoesIntoTheMountPointOfADiskThatIsGone(t *testing.T) {
+	t.Parallel()
+	if !isMounted("/proc") || isMounted(t.TempDir()) {
+		t.Fatal("mounts are not told from directories")
+	}
+	r := newRig(t)
+	r.pass(settle)
+	r.update(func(st *state) { st.Mounted = true })
+	dir := r.o.Directory.Path()
+	must(t, errors.Join(os.Rename(dir, dir+"-disk"), os.Mkdir(dir, 0o700)))
+	r.restart(day)
+	r.want(1, 0, "mount it")
+	must(t, errors.Join(os.Remove(dir), os.Rename(dir+"-disk", dir)))
+	r.pass(settle)
+	r.want(2, 2, "")
+}
+
+func TestBackupDatedInTheFutureIsNotTheNewest(t *testing.T) {
+	t.Parallel()
+	const years = 50 * 365 * day
+	r := newRig(t)
+	r.pass(years)
+	future := r.look().Path
+	r.pass(-years)
+	r.pass(settle)
+	last := r.look().Path
+	found, err := r.o.Directory.Find(r.o.Directory.Path())
+	if r.want(2, 2, ""); err != nil || found.Path != last || last == future {
+		t.Fatalf("found %s, want %s: %v", found.Path, last, err)
+	}
+	r.o.Epoch = "second"
+	for range 3 {
+		r.restart(day)
+	}
+	if !exists(last) {
+		t.Error("the last backup of the former database is gone")
+	}
+}
+
+func TestAttachmentsThatAreCopiedCountAgainstTheRoom(t *testing.T) {
+	t.Parallel()
+	const size = 1 << 20
+	r := newRig(t)
+	d := &r.o.Directory
+	attach(t, d.Media, strings.Repeat("x", size))
+	fits := func(what string, copied int64, do func() error) {
+		t.Helper()
+		r.free.Store(claimed + minReserve + copied - 1)
+		if err := do(); !fault.Is(err, fault.Conflict) {
+			t.Fatalf("%s, with a byte too few: %v", what, err)
+		}
+		r.free.Add(1)
+		must(t, do())
+	}
+	var made File
+	add := func() (err error) { made, err = d.Add(t.Context(), r.clock.Now()); return err }
+	d.link = func(from, to string) error {
+		if strings.HasPrefix(from, d.Media) {
+			return syscall.EXDEV
+		}
+		return os.Link(from, to)
+	}
+	fits("the first on another disk", size, add)
+	fits("the second on another disk", 0, add)
+	d.link = nil
+	fits("on the same disk", 0, add)
+	d.link = func(string, string) error { return syscall.EPERM }
+	fits("without links", size, add)
+	made.Size = claimed
+	fits("a drill without links", size, func() error {
+		return d.Stage(t.Context(), made.Need(), func(context.Context, string) error { return nil })
+	})
+
+	// The databases of two backups would be far from half of the room.
+	r.free.Store(100 * claimed)
+	r.restart(settle)
+	first := r.look().Path
+	r.during = func(context.Context) error { r.free.Store(minReserve + size); return nil }
+	if r.pass(day); exists(first) || r.look().Path == first {
+		t.Errorf("the older one stays; trouble: %q", r.Schedule.Trouble())
 	}
 }

@@ -26,6 +26,8 @@ const (
 
 // state is what the schedule remembers over restarts. All waits are times in it, so a restart neither renews nor skips one.
 type state struct {
+	Owner  string    `json:"owner"` // see Mark
+	Home   string    `json:"home"`  // of the data directory that took this name
 	Dir    string    `json:"dir"`
 	Since  time.Time `json:"since"`           // the first start with a schedule for Dir
 	Behind time.Time `json:"behind,omitzero"` // since when the clock stands before times that it has shown
@@ -36,6 +38,7 @@ type state struct {
 	Path    string  `json:"path,omitempty"`
 	Size    int64   `json:"size_bytes,omitempty"`
 	Seconds float64 `json:"seconds,omitempty"`
+	Mounted bool    `json:"mounted,omitempty"` // a disk was mounted on Dir itself
 }
 
 // job is the state of work that recurs.
@@ -98,7 +101,7 @@ func (s *state) followClock(now time.Time) bool {
 	case s.Behind.IsZero() || s.Behind.After(now):
 		s.Behind = now
 	case now.Sub(s.Behind) >= settle:
-		*s = state{Dir: s.Dir, Since: now, Backup: job{Wait: now}}
+		*s = state{Owner: s.Owner, Home: s.Home, Dir: s.Dir, Mounted: s.Mounted, Since: now, Backup: job{Wait: now}}
 	}
 	return s.Behind.IsZero()
 }

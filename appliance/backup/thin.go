@@ -57,13 +57,16 @@ func (k Keep) Thin(made File, others []File, spare int64) (drop []File, early in
 	return drop, early
 }
 
-// thinnable picks, from a list that is newest first, the backups that the schedule of the database with this epoch may
-// remove. The last backup of every former database stays: after a lost disk a new, empty server must not thin out the one
-// that is yet to be restored.
-func thinnable(files []File, epoch string) (own []File) {
-	seen := map[string]bool{epoch: true}
+// thinnable picks, from a list that is newest first, the backups that the schedule with this mark may remove: none of
+// another server. The last backup of each of its former databases stays, so that a server whose database was lost or restored
+// cannot thin out the one that is needed.
+func thinnable(files []File, mark Mark) (own []File) {
+	seen := map[string]bool{mark.Epoch: true}
 	for _, f := range files {
-		if f.Scheduled() && seen[f.Epoch] {
+		if !mark.owns(f.Mark) {
+			continue
+		}
+		if seen[f.Epoch] {
 			own = append(own, f)
 		}
 		seen[f.Epoch] = true

@@ -80,9 +80,11 @@ func TestThinningDayByDayLeavesDaysWeeksAndMonths(t *testing.T) {
 
 func TestOnlyTheSchedulesOwnAreThinned(t *testing.T) {
 	t.Parallel()
-	files := []File{{Path: "a", Epoch: "now"}, {Path: "by hand"}, {Path: "last before the restore", Epoch: "old"}, {Path: "b", Epoch: "old"},
-		{Path: "by hand too"}, {Path: "c", Epoch: "now"}}
-	if got := paths(thinnable(files, "now")); got != "a b c" {
+	now, old, theirs := Mark{"now", "we"}, Mark{"old", "we"}, Mark{"now", "they"}
+	files := []File{{Path: "a", Mark: now}, {Path: "by hand"}, {Path: "last before the restore", Mark: old}, {Path: "b", Mark: old},
+		{Path: "by hand too"}, {Path: "x", Mark: theirs}, {Path: "y", Mark: theirs}, {Path: "c", Mark: Mark{Epoch: "now"}},
+		{Path: "anybody's", Mark: Mark{Epoch: "old"}}}
+	if got := paths(thinnable(files, now)); got != "a b c" {
 		t.Errorf("thinnable: %s", got)
 	}
 }

@@ -31,7 +31,7 @@ var ownReaders = map[string][]string{
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA"},
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
 		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:prose",
-		"transport/console:bulkRetryForm", "transport/certs", "appliance/backup:readState"},
+		"transport/console:bulkRetryForm", "transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:homeOf"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {
