@@ -94,6 +94,5 @@ func (s *standIn) leave() {
 }
 
 func (a *Appliance) pruneSnapshots(ctx context.Context) (int, error) {
-	s := a.services.backups.schedule.Status()
-	return a.db.PruneSnapshots(ctx, store.Backups{Scheduled: s.Every > 0, LastGood: s.Last})
+	return a.db.PruneSnapshots(ctx, a.services.backups.schedule.Proven())
 }

@@ -163,10 +163,10 @@ func TestOldSnapshotGoesAfterAScheduledBackup(t *testing.T) {
 		}
 	}
 	old, young := snapshot(8, 31), snapshot(9, 1)
-	backedUp := func() bool { return s.Metric("signalbox_backup_last_success_timestamp_seconds") > 0 }
+	backedUp := func() bool { return s.Metric("signalbox_backup_last_drill_timestamp_seconds") > 0 }
 	advanceUntil(s, time.Minute, "the backup begins", func() bool { return !old() || s.Faults.Queued("backup") > 0 })
 	if !old() && !backedUp() {
-		t.Fatal("the snapshot went before a backup")
+		t.Fatal("the snapshot went before a backup had passed its drill")
 	}
 	s.Eventually("the backup is good", backedUp)
 	advanceUntil(s, 20*time.Minute, "the old snapshot goes", func() bool { return !old() })

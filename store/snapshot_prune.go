@@ -11,21 +11,16 @@ import (
 const (
 	// snapshotLife is how long after its upgrade a snapshot stays at least.
 	snapshotLife = 30 * 24 * time.Hour
-	// keptSnapshots is how many stay for good where no backup will ever take their place.
+	// keptSnapshots is how many stay for as long as no backup takes their place.
 	keptSnapshots = 3
 	// firstPlausibleYear tells a time from that of a machine whose clock was not set yet.
 	firstPlausibleYear = 2020
 )
 
-// Backups is what PruneSnapshots must know of the other copies of a database.
-type Backups struct {
-	Scheduled bool
-	LastGood  time.Time // of the scheduled ones; zero when there is none
-}
-
-// PruneSnapshots removes each snapshot whose upgrade is 30 days past and was followed by a good scheduled backup. Without a
-// schedule, three newer snapshots take the place of that backup. Nothing goes while an upgrade is under way.
-func (db *DB) PruneSnapshots(ctx context.Context, b Backups) (removed int, err error) {
+// PruneSnapshots removes each snapshot whose upgrade is 30 days past and was followed by a good backup, or by three newer
+// snapshots. proven is the last time that such a backup is known to follow; zero when there is none. Nothing goes while an
+// upgrade is under way.
+func (db *DB) PruneSnapshots(ctx context.Context, proven time.Time) (removed int, err error) {
 	found, err := snapshotsOf(db.path)
 	if err != nil || len(found) == 0 {
 		return 0, err
@@ -45,7 +40,7 @@ func (db *DB) PruneSnapshots(ctx context.Context, b Backups) (removed int, err e
 	}
 	slices.SortStableFunc(found, func(a, b Snapshot) int { return ended[b.Path].Compare(ended[a.Path]) })
 	for newer, s := range found {
-		replaced := b.LastGood.After(ended[s.Path]) || !b.Scheduled && newer >= keptSnapshots
+		replaced := proven.After(ended[s.Path]) || newer >= keptSnapshots
 		if !replaced || now.Sub(ended[s.Path]) < snapshotLife {
 			continue
 		}

@@ -135,16 +135,15 @@ func TestSnapshotsAreKeptForThirtyDaysAndABackup(t *testing.T) {
 	first := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 	for name, c := range map[string]struct {
 		now, backup time.Duration // after the first of five upgrades, one a day; a backup of 0 is none
-		scheduled   bool
 		kept        int
 	}{
-		"young":                    {29 * day, 28 * day, true, 5},
-		"two are old":              {31 * day, 28 * day, true, 3},
-		"all are old":              {40 * day, 39 * day, true, 0},
-		"no backup has succeeded":  {400 * day, 0, true, 5},
-		"backups failed after two": {400 * day, day + time.Hour, true, 3},
-		"no schedule, young":       {29 * day, 0, false, 5},
-		"no schedule, old":         {400 * day, 0, false, keptSnapshots},
+		"young":                     {29 * day, 28 * day, 5},
+		"two are old":               {31 * day, 28 * day, 3},
+		"all are old":               {40 * day, 39 * day, 0},
+		"backups failed after two":  {400 * day, day + time.Hour, 3},
+		"backups failed after four": {400 * day, 3*day + time.Hour, 1},
+		"no backup, young":          {29 * day, 0, 5},
+		"no backup, old":            {400 * day, 0, keptSnapshots},
 	} {
 		path, now := oldDatabase(t), clock.NewFake(first)
 		o := programOf(path, 6)
@@ -160,12 +159,12 @@ func TestSnapshotsAreKeptForThirtyDaysAndABackup(t *testing.T) {
 		if err := db.Started(); err != nil {
 			t.Fatal(err)
 		}
-		all, b := snapshots(t, path), Backups{Scheduled: c.scheduled}
+		all, proven := snapshots(t, path), time.Time{}
 		if c.backup > 0 {
-			b.LastGood = first.Add(c.backup)
+			proven = first.Add(c.backup)
 		}
 		now.Advance(c.now - 4*day)
-		n, err := db.PruneSnapshots(t.Context(), b)
+		n, err := db.PruneSnapshots(t.Context(), proven)
 		if got := snapshots(t, path); err != nil || n != 5-c.kept || !slices.Equal(got, all[5-c.kept:]) {
 			t.Errorf("%s: removed %d (%v) and kept %v, want the last %d", name, n, err, got, c.kept)
 		}
@@ -181,7 +180,7 @@ func TestSnapshotOutlastsAnUnfinishedUpgradeAndAnUnsetClock(t *testing.T) {
 	prune := func(after time.Duration, want int) {
 		t.Helper()
 		now.Advance(after)
-		if n, err := db.PruneSnapshots(t.Context(), Backups{Scheduled: true, LastGood: now.Now()}); n != want || err != nil {
+		if n, err := db.PruneSnapshots(t.Context(), now.Now()); n != want || err != nil {
 			t.Fatalf("at %v: removed %d, %v", now.Now(), n, err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"os/user"
 	"path/filepath"
 	"strconv"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
@@ -268,7 +269,7 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 	if err := h.db.Started(); err != nil {
 		return err
 	}
-	if _, err := h.db.PruneSnapshots(ctx, store.Backups{}); err != nil {
+	if _, err := h.db.PruneSnapshots(ctx, time.Time{}); err != nil {
 		h.log.Warn().Err(err).Msg("snapshots of earlier upgrades were not removed")
 	}
 	go func() {
