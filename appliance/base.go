@@ -115,13 +115,20 @@ func (b *base) openData(ctx context.Context, o Options, onFatal func(error), mig
 	return errors.Join(removeAddresses(b.cfg.DataDir), removeTemporary(b.cfg.DataDir))
 }
 
+// configuredMaster has no current secret if that is in the data directory.
+func configuredMaster(c *config.Config) (master agent.SecretSet) {
+	for _, p := range c.Secret.PreviousSecrets {
+		master.Previous = append(master.Previous, secret.NewBytes([]byte(p.Reveal())))
+	}
+	if s := c.Secret.Secret; !s.IsZero() {
+		master.Current = secret.NewBytes([]byte(s.Reveal()))
+	}
+	return master
+}
+
 // loadSecrets takes the master secret from the configuration, or from its file, which is made at the first start.
 func (b *base) loadSecrets() error {
-	for _, p := range b.cfg.Secret.PreviousSecrets {
-		b.master.Previous = append(b.master.Previous, secret.NewBytes([]byte(p.Reveal())))
-	}
-	if s := b.cfg.Secret.Secret; !s.IsZero() {
-		b.master.Current = secret.NewBytes([]byte(s.Reveal()))
+	if b.master = configuredMaster(b.cfg); !b.cfg.Secret.Secret.IsZero() {
 		return nil
 	}
 	path := filepath.Join(b.cfg.DataDir, SecretFile)

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/loop"
@@ -252,6 +253,10 @@ func LookAtMachine(ctx context.Context, c *config.Config, now time.Time) doctor.
 		s.Certificate = func(context.Context) ([]*x509.Certificate, error) { return doctor.ReadChain(file) }
 	}
 	m := doctor.Look(ctx, s)
+	if m.DatabaseBytes > 0 {
+		m.Master = new(doctor.Master)
+		m.Master.Wrong, m.Master.Err = hasWrongSecret(ctx, c)
+	}
 	if c.Server.OwnAuthority() {
 		var former string
 		// A database that is missing remembers nothing, and one that cannot be read has its own result.
@@ -261,6 +266,24 @@ func LookAtMachine(ctx context.Context, c *config.Config, now time.Time) doctor.
 		_, m.AuthorityErr = AuthorityPlace(c).Check(former != "")
 	}
 	return m
+}
+
+// hasWrongSecret asks of a server that is down what its start would.
+func hasWrongSecret(ctx context.Context, c *config.Config) (wrong bool, err error) {
+	master := configuredMaster(c)
+	if c.Secret.Secret.IsZero() {
+		text, err := readSecret(filepath.Join(c.DataDir, SecretFile))
+		if err != nil {
+			return false, err
+		}
+		master.Current = secret.NewBytes([]byte(text.Reveal()))
+	}
+	err = store.Peek(ctx, filepath.Join(c.DataDir, DatabaseFile), func(tx store.Reader) error {
+		end, err := audit.New(master.AuditKeys()).CheckEndIn(tx)
+		wrong = end != nil && end.Reason == audit.UnknownKey
+		return err
+	})
+	return wrong, err
 }
 
 // JudgeOwner says whether this user may serve the data directory.

@@ -86,13 +86,19 @@ func (l *Log) Verify(ctx context.Context, st store.Lane) (Report, error) {
 // CheckEnd looks at the last row only: the cheap question whether this database was written under a secret that we have.
 // nil when the end holds, also when there is no row.
 func (l *Log) CheckEnd(ctx context.Context, st store.Lane) (broken *Broken, err error) {
-	err = st.View(ctx, func(tx store.Reader) error {
-		end, why, err := l.checkTail(tx)
-		if end > 0 {
-			broken = why
-		}
+	err = st.View(ctx, func(tx store.Reader) (err error) {
+		broken, err = l.CheckEndIn(tx)
 		return err
 	})
+	return broken, err
+}
+
+// CheckEndIn is CheckEnd within the caller's snapshot.
+func (l *Log) CheckEndIn(tx store.Reader) (*Broken, error) {
+	end, broken, err := l.checkTail(tx)
+	if end == 0 {
+		return nil, err
+	}
 	return broken, err
 }
 

@@ -35,6 +35,14 @@ type Machine struct {
 	Roots    *x509.CertPool // nil: the system's
 
 	AuthorityErr error // why a server that is down would not open its own authority
+
+	Master *Master // of a server that is down and has a database
+}
+
+// Master is how the master secret fits the database.
+type Master struct {
+	Wrong bool
+	Err   error // why that is not known
 }
 
 // Storage is where a directory lies.
@@ -79,6 +87,9 @@ func (m Machine) Judge() Report {
 	for _, p := range m.Ports {
 		r = append(r, p.judge())
 	}
+	if m.Master != nil {
+		r = append(r, m.Master.judge())
+	}
 	switch {
 	case errors.Is(m.AuthorityErr, fs.ErrPermission):
 		r = append(r, TLS.Is(Skipped, "This user cannot read the own authority: %v.", m.AuthorityErr))
@@ -90,6 +101,20 @@ func (m Machine) Judge() Report {
 		r = append(r, OwnCertificate(m.Chain, m.Host, m.Roots, m.Now))
 	}
 	return r
+}
+
+// judge takes no missing file for a problem: a unit hands the server a secret that this command does not see.
+func (m Master) judge() Result {
+	switch {
+	case errors.Is(m.Err, fs.ErrNotExist):
+		return Secret.Is(Skipped, "The master secret is neither in the data directory nor configured for this command.").
+			Do("Name its file; with the packaged unit, `SIGNALBOX_SECRET_FILE=/etc/signalbox/secret.key`.")
+	case m.Err != nil:
+		return Secret.Is(Skipped, "The master secret cannot be held against the database: %v.", m.Err)
+	case m.Wrong:
+		return WrongSecret()
+	}
+	return Secret.Is(OK, "The master secret fits the database.")
 }
 
 // Judge says whether the server can use its directory. running says that UID is the server's own.

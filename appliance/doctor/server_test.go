@@ -250,6 +250,32 @@ func TestServerNoticesAWrongMasterSecret(t *testing.T) {
 	}
 }
 
+func TestMasterSecretOfAServerThatIsDown(t *testing.T) {
+	t.Parallel()
+	w := watch(t)
+	w.Mint("web")
+	w.Stop()
+	want := func(when string, level doctor.Level) {
+		t.Helper()
+		r := appliance.LookAtMachine(t.Context(), w.Config, w.Now()).Judge()
+		if !slices.ContainsFunc(r, func(r doctor.Result) bool { return r.Check == doctor.Secret && r.Level == level }) {
+			t.Errorf("%s: want %s, got %v", when, level, r)
+		}
+	}
+	want("the right one", doctor.OK)
+	file, another := filepath.Join(w.Config.DataDir, appliance.SecretFile), strings.Repeat("another ", 5)
+	right, err := os.ReadFile(file)
+	noError(t, err)
+	noError(t, os.WriteFile(file, []byte(another), 0o600))
+	want("another in the file", doctor.Problem)
+	noError(t, os.Remove(file))
+	want("none to be seen", doctor.Skipped)
+	w.Config.Secret.Secret = config.NewSecret(another)
+	want("another is configured", doctor.Problem)
+	w.Config.Secret.PreviousSecrets = append(w.Config.Secret.PreviousSecrets, config.NewSecret(strings.TrimSpace(string(right))))
+	want("the right one is a previous one", doctor.OK)
+}
+
 func TestAuthorityAndDirectoryOfAServerThatIsDown(t *testing.T) {
 	t.Parallel()
 	c := config.Default()
