@@ -3,6 +3,7 @@ package commands
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,16 +23,20 @@ type settingFlags struct{ given map[string]string }
 // add defines the flags on cmd. The data directory has a global flag already.
 func (s *settingFlags) add(cmd *cobra.Command) {
 	s.given = map[string]string{}
-	for _, key := range config.Keys() {
+	present := config.Keys()
+	for i, key := range slices.Concat(present, config.RetiredKeys()) {
 		if key.Path == "data_dir" {
 			continue
 		}
-		cmd.Flags().Var(&settingFlag{into: s.given, path: key.Path, kind: key.Kind}, key.Flag, key.Doc)
+		define := func(value *settingFlag, name, usage string) {
+			cmd.Flags().VarPF(value, name, "", usage).Hidden = i >= len(present)
+		}
+		define(&settingFlag{into: s.given, path: key.Path, kind: key.Kind}, key.Flag, key.Doc)
 		if key.Kind == "boolean" {
 			cmd.Flags().Lookup(key.Flag).NoOptDefVal = "true"
 		}
 		if key.Secret {
-			cmd.Flags().Var(&settingFlag{into: s.given, path: key.Path + "_file", kind: "file"}, key.Flag+"-file",
+			define(&settingFlag{into: s.given, path: key.Path + "_file", kind: "file"}, key.Flag+"-file",
 				"File that holds the value of --"+key.Flag+".")
 		}
 	}

@@ -42,8 +42,9 @@ func (k Key) Section() string {
 func (k Key) Name() string { return k.Path[strings.LastIndexByte(k.Path, '.')+1:] }
 
 // Keys lists every setting in the order of the example file.
-func Keys() []Key {
-	bound := bind(Default())
+func Keys() []Key { return keysOf(bind(Default())) }
+
+func keysOf(bound []binding) []Key {
 	out := make([]Key, len(bound))
 	for i, b := range bound {
 		out[i] = b.Key

@@ -31,7 +31,7 @@ func bindBackup(b *Backup) []binding {
 			"Time between two backups; 0 turns the schedule and its drill off.",
 			"Lower it to lose less with the database. Turn it off only if something else makes backups."),
 		key("backup.dir", textValue{p: &b.Dir, text: "a directory path, or empty", ok: checkPath},
-			"Directory of the backups, for this server alone; empty means backups in the data directory.",
+			"Directory of the backups; empty means backups in the data directory.",
 			"Put it on another disk, to survive the loss of the database's."),
 		key("backup.keep_daily", intValue{&b.KeepDaily, 0, 1000},
 			"Days of which the last scheduled backup is kept. Only days with a backup count.",

@@ -122,7 +122,7 @@ func bindAgentRecords(a *Agent) []binding {
 			"Days for which delivered and dead notifications are kept.",
 			"Raise it to look further back."),
 		key("agent.disk_free_warning", sizeValue{&a.DiskFreeWarning, 0, 0},
-			"Free space of the data directory below which notification rules about the appliance are told; 0 never tells.",
+			"Free space of the data directory below which notification rules about the server are told; 0 never tells.",
 			"Set it to what the database grows by in a few days."),
 		key("agent.redaction_extra_key_patterns", patternsValue(&a.RedactionExtraKeyPatterns),
 			"Further keys whose values are redacted before an event is stored; matched anywhere in the key, in any case.",

@@ -33,7 +33,11 @@ type LoadOptions struct {
 // Every problem is collected; the error is then an *InvalidError and the configuration is nil. Warnings are returned
 // either way. The Origins tell where each value came from.
 func Load(opts LoadOptions) (*Config, *Origins, []Warning, error) {
-	l := newLoader(opts.Env)
+	return load(opts, retiredKeys())
+}
+
+func load(opts LoadOptions, retired []binding) (*Config, *Origins, []Warning, error) {
+	l := newLoader(opts.Env, retired...)
 	if file := opts.File; file != "" {
 		l.readFile(file)
 	} else if file = l.env["SIGNALBOX_CONFIG"]; file != "" {
@@ -42,6 +46,7 @@ func Load(opts LoadOptions) (*Config, *Origins, []Warning, error) {
 	l.applyZ4J()
 	l.applyEnv(opts.KnownEnv)
 	l.applyFlags(opts.Flags)
+	l.warnOfRetired(retired)
 	l.problems = append(l.problems, validate(l.cfg, &l.origins, l.unread)...)
 	l.warnings = append(l.warnings, review(l.cfg, &l.origins)...)
 	l.checkLeftovers()
@@ -67,12 +72,12 @@ type loader struct {
 	warnings []Warning
 }
 
-func newLoader(env []string) *loader {
+func newLoader(env []string, retired ...binding) *loader {
 	l := &loader{
 		cfg: Default(), byPath: map[string]*binding{}, env: map[string]string{},
 		origins: Origins{map[string]Origin{}}, unread: map[string]bool{},
 	}
-	l.keys = bind(l.cfg)
+	l.keys = append(bind(l.cfg), retired...)
 	for i := range l.keys {
 		l.byPath[l.keys[i].Path] = &l.keys[i]
 	}

@@ -33,6 +33,11 @@ func typeError(want string, got any) error {
 	return fmt.Errorf("must be %s, got %s", want, tomlType(got))
 }
 
+// notAString names the rule too: who writes tls = true needs to hear of "internal".
+func notAString(v value, got any) error {
+	return fmt.Errorf("%w; accepted: %s", typeError("a string", got), v.rule())
+}
+
 func tomlType(v any) string {
 	switch v.(type) {
 	case string:
@@ -224,7 +229,7 @@ func (v textValue) set(text string) (err error) {
 func (v textValue) setTOML(x any) error {
 	s, ok := x.(string)
 	if !ok {
-		return typeError("a string", x)
+		return notAString(v, x)
 	}
 	return v.set(s)
 }
@@ -246,7 +251,7 @@ func (v enumValue[T]) literal() string             { return quoteTOML(string(*v.
 func (v enumValue[T]) setTOML(x any) error {
 	s, ok := x.(string)
 	if !ok {
-		return typeError("a string", x)
+		return notAString(v, x)
 	}
 	return v.set(s)
 }
