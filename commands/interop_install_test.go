@@ -184,8 +184,8 @@ const firstReleaseCommit = "544f8da"
 // firstRelease is the binary of that commit, built once into the user's cache.
 func firstRelease(t *testing.T) string {
 	t.Helper()
-	if exec.Command("git", "cat-file", "-e", firstReleaseCommit).Run() != nil {
-		t.Skipf("this clone lacks commit %s: git fetch --unshallow", firstReleaseCommit)
+	if err := haveFirstRelease(); err != nil {
+		t.Skipf("NOT TESTED: the upgrade from the first release, and all that follows it in this test: %v", err)
 	}
 	dir, err := inUserCache("binary-"+firstReleaseCommit, func(dir string) error {
 		source := t.TempDir()
