@@ -100,7 +100,7 @@ func (p *notifications) databaseTrouble() string {
 		return ""
 	}
 	return "Writes fail: a full or failing disk, or a lock of another program. What is not stored is not acknowledged. " +
-		"The log of the appliance tells more."
+		"The log of the server tells more."
 }
 
 // diskTrouble looks at the free space of the data directory.

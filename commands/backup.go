@@ -36,7 +36,7 @@ type localUpkeep struct {
 
 func (o *options) newUpkeep(cmd *cobra.Command) (*localUpkeep, error) {
 	if o.server != "" || o.dataDir == "" && o.stdio.env("SIGNALBOX_SERVER") != "" {
-		return nil, usagef("%s works on the machine of the appliance only: leave out --server and SIGNALBOX_SERVER, name the "+
+		return nil, usagef("%s works on the server's machine only: leave out --server and SIGNALBOX_SERVER, name the "+
 			"data directory with --data-dir", cmd.CommandPath())
 	}
 	cfg, err := o.localConfig()
@@ -95,16 +95,16 @@ func inUse(err error, hint string) error {
 func newBackupCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Copy the database to a new file, while the appliance runs or when it is stopped",
+		Short: "Copy the database to a new file, while the server runs or when it is stopped",
 		Long: `Copy the database to a new file of mode 0600. The copy is one consistent state, on disk when the command ends, and
-holds everything acknowledged before it began. A running appliance writes the file itself, as its own user, and
+holds everything acknowledged before it began. A running server writes the file itself, as its own user, and
 goes on serving meanwhile; of a stopped one the command copies the database under its lock.
 
 An existing file is never overwritten. The master secret is not in the copy: keep secret.key (mode 0600) as well, but
 apart from the copy. Without it every credential in the copy is void. Files that people and agents attached to messages
 are not in it either: copy the directory media of the data directory afterwards.
 
-The appliance also makes backups by itself, with those files: see backup.every and backup.dir.`,
+The server also makes backups by itself, with those files: see backup.every and backup.dir.`,
 		Example: `  signalbox backup /var/backups/signalbox.db
   signalbox backup "signalbox-$(date +%F).db" --data-dir /var/lib/signalbox --json`,
 		Args: cobra.ExactArgs(1),
@@ -175,7 +175,7 @@ func (o *options) backupLine(b *shape.BackupStatus) string {
 }
 
 func (o *options) backupStopped(ctx context.Context, f *store.File, path string) (shape.Backup, error) {
-	o.out.say("no appliance is running; copying the database itself")
+	o.out.say("no server is running; copying the database itself")
 	start := o.now()
 	if err := f.Backup(ctx, path); err != nil {
 		return shape.Backup{}, err

@@ -17,11 +17,11 @@ func newBackupVerifyCommand(opts *options) *cobra.Command {
 		Use:   "verify [FILE]",
 		Short: "Restore a backup into a temporary directory and start it; exit code 1 when that fails",
 		Long: `Restore a backup into a temporary directory, start it, check database, audit chain and attachments, and remove it again.
-FILE is a backup or a directory of them; without it, the newest one in backup.dir is taken. The appliance does the same by
+FILE is a backup or a directory of them; without it, the newest one in backup.dir is taken. The server does the same by
 itself once a month.
 
 The started copy opens no port, sends no notification and fires no schedule. It needs the master secret, and as much room in
-backup.dir as the backup has. A running appliance does the work itself, as its own user.`,
+backup.dir as the backup has. A running server does the work itself, as its own user.`,
 		Example: `  signalbox backup verify
   signalbox backup verify /mnt/offsite/backups --json`,
 		Args: cobra.MaximumNArgs(1),
@@ -53,7 +53,7 @@ func (o *options) drillStopped(ctx context.Context, path string) (shape.Drill, e
 	if err != nil {
 		return shape.Drill{}, &usageError{err: err}
 	}
-	o.out.say("no appliance is running; this command does the drill itself")
+	o.out.say("no server is running; this command does the drill itself")
 	start := o.now()
 	found, err := appliance.Drill(ctx, appliance.Options{Config: cfg, Schema: o.assets.Schema}, path)
 	return api.DrillOf(found, o.now().Sub(start).Seconds()), err

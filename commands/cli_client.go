@@ -76,7 +76,7 @@ func (o *options) newSocketClient() (*client, error) {
 		http:    &http.Client{Transport: transport, CheckRedirect: refuseRedirect},
 		base:    "http://signalbox",
 		target:  path,
-		hint:    "is `signalbox serve` running? Name another data directory with --data-dir, a remote appliance with --server",
+		hint:    "is `signalbox serve` running? Name another data directory with --data-dir, a remote server with --server",
 		timeout: o.requestTimeout,
 	}, nil
 }

@@ -14,7 +14,7 @@ func newCompletionCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "completion bash|zsh|fish|powershell",
 		Short: "Write a completion script for a shell",
-		Long: `Write a completion script for a shell. Project slugs and agent names are completed too while the appliance can be
+		Long: `Write a completion script for a shell. Project slugs and agent names are completed too while the server can be
 reached.`,
 		Example: `  source <(signalbox completion bash)
   signalbox completion zsh > "${fpath[1]}/_signalbox"

@@ -101,22 +101,31 @@ func (o *options) makeLink(ctx context.Context, c *client, path string, body any
 func (o *options) printLink(link shape.OneTimeLink) {
 	o.out.text("%s", oneLine(link.URL))
 	o.out.say("The link works once. Expires: %s", o.out.when(&link.ExpiresAt))
-	if tunnel := tunnelTo(link.URL); tunnel != "" {
+	if tunnel := tunnelTo(link.URL, o.inContainer()); tunnel != "" {
 		o.out.say("From another computer, first run: %s", tunnel)
 	}
 }
 
 // tunnelTo is the command that makes a loopback address work on another computer; "" for any other address.
-func tunnelTo(address string) string {
+func tunnelTo(address string, inContainer bool) string {
 	u, err := url.Parse(address)
 	if err != nil || !isLoopback(u.Hostname()) || u.Port() == "" {
 		return ""
 	}
+	tunnel := "ssh -L " + shellQuote(u.Port()+":"+u.Host) + " "
+	if inContainer { // nobody outside knows its name
+		return tunnel + "HOST  # the machine that publishes this container's port"
+	}
 	host, err := os.Hostname()
 	if err != nil {
-		host = "SERVER"
+		host = "HOST"
 	}
-	return "ssh -L " + shellQuote(u.Port()+":"+u.Host) + " " + shellQuote(host)
+	return tunnel + shellQuote(host)
+}
+
+// inContainer goes by the marks of Docker, Podman and Kubernetes.
+func (o *options) inContainer() bool {
+	return exists("/.dockerenv") || exists("/run/.containerenv") || o.stdio.env("KUBERNETES_SERVICE_HOST") != ""
 }
 
 // offerConsole tells the way into the console at a start. Only a terminal gets a link: anything else is a log.
@@ -136,7 +145,7 @@ func (o *options) offerConsole(ctx context.Context, a *appliance.Appliance, comm
 	}
 	say("Open the console with this link. It works once, within 15 minutes:")
 	say("  %s", link)
-	if tunnel := tunnelTo(link); tunnel != "" {
+	if tunnel := tunnelTo(link, o.inContainer()); tunnel != "" {
 		say("From another computer, first run: %s", tunnel)
 	}
 	say("For a new link, run: %s", command)

@@ -26,7 +26,7 @@ func newDBCheckCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Read the whole database and report damage; exit code 1 when there is any",
-		Long: `Read the whole database, compare indexes with tables and follow every reference, while the appliance runs or when it is
+		Long: `Read the whole database, compare indexes with tables and follow every reference, while the server runs or when it is
 stopped. Nothing is changed. On a large database it takes minutes, and the write-ahead log grows meanwhile.`,
 		Example: `  signalbox db check
   signalbox db check --quick --json`,
@@ -55,7 +55,7 @@ stopped. Nothing is changed. On a large database it takes minutes, and the write
 }
 
 func (o *options) checkStopped(ctx context.Context, f *store.File, quick bool) (shape.Check, error) {
-	o.out.say("no appliance is running; checking %s itself", f.Path())
+	o.out.say("no server is running; checking %s itself", f.Path())
 	start := o.now()
 	problems, err := f.IntegrityCheck(ctx, quick)
 	return shape.Check{OK: len(problems) == 0, Quick: quick, SchemaVersion: f.SchemaVersion(),
@@ -74,7 +74,7 @@ func (o *options) showCheck(r shape.Check) error {
 	}
 	if !r.OK {
 		e := exitf(ExitFailed, "the database is damaged: %d findings", len(r.Problems))
-		e.hint = "stop the appliance and restore a backup with `signalbox restore FILE`; the damaged database is kept"
+		e.hint = "stop the server and restore a backup with `signalbox restore FILE`; the damaged database is kept"
 		return e
 	}
 	if !o.json {
@@ -87,7 +87,7 @@ func newDBVacuumCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "vacuum",
 		Short: "Give the space of deleted rows back to the file system",
-		Long: `Give the space of deleted rows back to the file system, in small slices between other writes while the appliance runs,
+		Long: `Give the space of deleted rows back to the file system, in small slices between other writes while the server runs,
 or under the lock when it is stopped. Without it the space is used again for new rows, which is fine unless the disk is
 wanted for something else.`,
 		Example: `  signalbox db vacuum
@@ -115,7 +115,7 @@ wanted for something else.`,
 }
 
 func (o *options) vacuumStopped(ctx context.Context, f *store.File) (r shape.Vacuum, err error) {
-	o.out.say("no appliance is running; vacuuming %s itself", f.Path())
+	o.out.say("no server is running; vacuuming %s itself", f.Path())
 	start := o.now()
 	if r.BytesBefore, _, err = f.Space(ctx); err != nil {
 		return r, err

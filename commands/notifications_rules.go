@@ -148,7 +148,7 @@ func newRulesCreateCommand(opts *options) *cobra.Command {
 in one message. Failures of tasks are of one kind when they have the same cause, as ` + "`signalbox failures`" + ` shows them.`,
 		Example: `  signalbox notifications rules create mail-failures --trigger task_failed --pattern 'mail.*' --group 15m --channel ops
   signalbox notifications rules create agents --trigger agent_offline --channel ops --channel phone
-  signalbox notifications rules create appliance --trigger system_trouble --channel phone`,
+  signalbox notifications rules create trouble --trigger system_trouble --channel phone`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.trigger == "" {

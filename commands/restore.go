@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance"
+	"signalbox/appliance/backup"
 	"signalbox/store"
 )
 
@@ -27,18 +28,18 @@ func newRestoreCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "restore [FILE]",
-		Short: "Put a backup in the place of the database of a stopped appliance",
-		Long: `Put a copy of a backup in the place of the database. The appliance must be stopped. FILE is checked first: it must be
+		Short: "Put a backup in the place of the database of a stopped server",
+		Long: `Put a copy of a backup in the place of the database. The server must be stopped. FILE is checked first: it must be
 a whole Signalbox database that this program knows; otherwise nothing changes. FILE itself stays as it is.
 
 The present database is kept beside the new one as signalbox.db.before-restore-<time>; remove it when you no longer need
 it. A crash at any moment leaves the one or the other in place. Whatever was acknowledged after the backup is gone from
 the new one. That includes revocations: revoke again the keys and agents, and disable again the people, that you shut out since.
 
-Run it as the user of the appliance. The master secret is not in a backup: secret.key must be in the data directory.
+Run it as the user of the server. The master secret is not in a backup: secret.key must be in the data directory.
 
 With --before-upgrade in the place of FILE, it goes back to the snapshot from before the last upgrade. It first says what
-that loses, also while the appliance runs. Start the old version afterwards.`,
+that loses, also while the server runs. Start the old version afterwards.`,
 		Example: `  signalbox restore /var/backups/signalbox.db --yes
   signalbox restore signalbox.db --data-dir /var/lib/signalbox --yes --json
   signalbox restore --before-upgrade`,
@@ -63,12 +64,15 @@ that loses, also while the appliance runs. Start the old version afterwards.`,
 			if beforeUpgrade {
 				return opts.restoreBeforeUpgrade(cmd.Context(), database, confirm)
 			}
+			if err := refuseDirectory(args[0]); err != nil {
+				return err
+			}
 			if err := confirm.ask(opts, fmt.Sprintf("Put %s in the place of %s?", args[0], database)); err != nil {
 				return err
 			}
 			r, err := store.Restore(cmd.Context(), args[0], database, opts.now())
 			if err != nil {
-				return inUse(err, "stop the appliance first; nothing was changed")
+				return inUse(err, "stop the server first; nothing was changed")
 			}
 			if err := opts.showRestored(r); err != nil {
 				return err
@@ -80,6 +84,22 @@ that loses, also while the appliance runs. Start the old version afterwards.`,
 	confirm.add(cmd)
 	cmd.Flags().BoolVar(&beforeUpgrade, "before-upgrade", false, "go back to the snapshot from before the last upgrade")
 	return cmd
+}
+
+// refuseDirectory names the newest backup but does not take it: that may be the one with the mistake in it, or another server's.
+func refuseDirectory(path string) error {
+	if info, err := os.Stat(path); err != nil || !info.IsDir() {
+		return nil
+	}
+	const what = "%s is a directory, and restore takes the .db file of one backup"
+	files, err := backup.Directory{Dir: path}.List()
+	switch {
+	case err != nil:
+		return usagef(what+"; %v", path, err)
+	case len(files) == 0:
+		return usagef(what+"; none in it is named signalbox-TIME.db", path)
+	}
+	return usagef(what+"; the newest in it is %s", path, files[0].Path)
 }
 
 func (o *options) showRestored(r store.Restored, more ...field) error {
@@ -100,8 +120,8 @@ func (o *options) sayAfterRestore(u *localUpkeep) {
 	secret := filepath.Join(u.cfg.DataDir, appliance.SecretFile)
 	if _, err := os.Stat(secret); errors.Is(err, fs.ErrNotExist) && u.cfg.Secret.Secret.IsZero() {
 		o.out.say("unless it is configured, put the master secret of the backup at %s (mode 0600) before you start: "+
-			"the appliance does not start without it", absolute(secret))
+			"the server does not start without it", absolute(secret))
 		return
 	}
-	o.out.say("start the appliance and run `signalbox audit verify`: it also tells whether the master secret is the right one")
+	o.out.say("start the server and run `signalbox audit verify`: it also tells whether the master secret is the right one")
 }

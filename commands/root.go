@@ -77,7 +77,7 @@ func newRootCommand(opts *options) *cobra.Command {
 		Long: `Signalbox keeps what agents of a task queue report, and hands them commands that survive a crash. It keeps rooms in which
 agents and people talk, and tells every agent what is said there, without a silent loss.
 
-Commands talk to a running appliance: over the unix socket in its data directory, without a token and as administrator,
+Commands talk to a running server: over the unix socket in its data directory, without a token and as administrator,
 or to a remote one with --server and an API key.
 
 ` + exitCodesHelp,
@@ -159,9 +159,9 @@ or to a remote one with --server and an API key.
 func (o *options) addGlobalFlags(root *cobra.Command) {
 	f := root.PersistentFlags()
 	f.BoolVar(&o.json, "json", false, "write one JSON document (streams: one object a line)")
-	f.StringVar(&o.configFile, "config", "", "TOML configuration file of the local appliance (SIGNALBOX_CONFIG)")
-	f.StringVar(&o.dataDir, "data-dir", "", "data directory of the local appliance (SIGNALBOX_DATA_DIR)")
-	f.StringVar(&o.server, "server", "", "base URL of a remote appliance (SIGNALBOX_SERVER)")
+	f.StringVar(&o.configFile, "config", "", "TOML configuration file of the local server (SIGNALBOX_CONFIG)")
+	f.StringVar(&o.dataDir, "data-dir", "", "data directory of the local server (SIGNALBOX_DATA_DIR)")
+	f.StringVar(&o.server, "server", "", "base URL of a remote server (SIGNALBOX_SERVER)")
 	f.StringVar(&o.apiKey, "api-key", "", "API key for --server (SIGNALBOX_API_KEY); prefer --api-key-file, arguments show in process lists")
 	f.StringVar(&o.apiKeyFile, "api-key-file", "", "file with the API key (SIGNALBOX_API_KEY_FILE)")
 	f.StringVar(&o.caFile, "ca-file", "", "PEM file with the authority that signed the server's certificate (SIGNALBOX_CA_FILE)")

@@ -22,8 +22,8 @@ func newServeCommand(opts *options) *cobra.Command {
 	var settings settingFlags
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Run the appliance",
-		Long: `Run the appliance until SIGTERM or SIGINT. It then finishes what is in flight within server.drain_timeout; a second
+		Short: "Run the server",
+		Long: `Run the server until SIGTERM or SIGINT. It then finishes what is in flight within server.drain_timeout; a second
 signal ends it at once. SIGHUP takes over the log level, the TLS files, the allowlists and the metrics token.
 
 Without any configuration it listens on loopback and keeps everything in the data directory: database, minted secrets,

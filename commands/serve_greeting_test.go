@@ -152,3 +152,16 @@ func TestALogGetsNoConsoleLink(t *testing.T) {
 		t.Errorf("told %s", got)
 	}
 }
+
+func TestTunnelNamesNoContainer(t *testing.T) {
+	t.Parallel()
+	const link, tunnel = "https://localhost:7700/console/in#code", "ssh -L 7700:localhost:7700 "
+	host, err := os.Hostname()
+	if got := tunnelTo(link, false); err != nil || got != tunnel+shellQuote(host) {
+		t.Errorf("on a machine: %s, %v", got, err)
+	}
+	o := newOptions(Stdio{Env: []string{"KUBERNETES_SERVICE_HOST=192.0.2.1"}}, Assets{})
+	if got := tunnelTo(link, o.inContainer()); !strings.HasPrefix(got, tunnel+"HOST  # ") {
+		t.Errorf("in a container: %s", got)
+	}
+}

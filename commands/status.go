@@ -17,9 +17,9 @@ import (
 func newStatusCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show how the appliance is doing; exit code 8 when it is degraded",
-		Long: `Show how the appliance is doing, and what needs a person: data at risk, held jobs, failing tasks, waiting fires and
-commands, and whatever is offline. These leave the exit code at 0; it is 8 when the appliance itself is degraded.`,
+		Short: "Show how the server is doing; exit code 8 when it is degraded",
+		Long: `Show how the server is doing, and what needs a person: data at risk, held jobs, failing tasks, waiting fires and
+commands, and whatever is offline. These leave the exit code at 0; it is 8 when the server itself is degraded.`,
 		Example: `  signalbox status
   signalbox status --server https://signalbox.example.com --api-key-file admin.key --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -109,8 +109,8 @@ func bytesText(n int64) string {
 func newHealthcheckCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "healthcheck",
-		Short: "Ask whether the appliance is ready; for container health checks",
-		Long: `Ask the readiness route of the appliance. It needs no API key. The address is --server, else the admin socket, else the
+		Short: "Ask whether the server is ready; for container health checks",
+		Long: `Ask the readiness route of the server. It needs no API key. The address is --server, else the admin socket, else the
 main listener named in addresses.json of the data directory.
 
 Exit code 0 when ready, 8 when it answers but is not ready, 6 when nothing answers.`,

@@ -56,7 +56,7 @@ func (o *options) restoreBeforeUpgrade(ctx context.Context, database string, con
 			oneLine(strings.Join(w.Drops, ", ")))
 	}
 	if err := w.Busy(); err != nil {
-		return inUse(err, "stop the appliance first; nothing was changed")
+		return inUse(err, "stop the server first; nothing was changed")
 	}
 	if err := confirm.ask(o, "Go back?"); err != nil {
 		return err

@@ -62,7 +62,7 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 		runJSON(t, r, ExitOK, &struct{}{}, "agents", "mint", "lost-1")
 		runJSON(t, r, ExitOK, &struct{}{}, "agents", "mint", "lost-2")
 		expect(t, "", ExitOK, "nothing to migrate", "upgrade", "rehearse")
-		expect(t, "y\n", ExitConflict, loss+".*stop the appliance first", back...)
+		expect(t, "y\n", ExitConflict, loss+".*stop the server first", back...)
 	})
 	expect(t, "", ExitUsage, loss+".*Say so with --yes", back...)
 	expect(t, "n\n", ExitFailed, loss+".*nothing changed", back...)

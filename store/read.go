@@ -46,7 +46,7 @@ func (p *readPool) drain(n int) {
 func (p *readPool) take(ctx context.Context) (*conn, error) {
 	select {
 	case <-p.stop:
-		return nil, fault.Wrap(fault.Unavailable, fmt.Errorf("view: database closed"), "the appliance is stopping")
+		return nil, fault.Wrap(fault.Unavailable, fmt.Errorf("view: database closed"), "the server is stopping")
 	default:
 	}
 	select {
@@ -63,7 +63,7 @@ func (p *readPool) take(ctx context.Context) (*conn, error) {
 	case <-ctx.Done():
 		return nil, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was given up before it was read")
 	case <-p.stop:
-		return nil, fault.Wrap(fault.Unavailable, fmt.Errorf("view: database closed"), "the appliance is stopping")
+		return nil, fault.Wrap(fault.Unavailable, fmt.Errorf("view: database closed"), "the server is stopping")
 	}
 }
 

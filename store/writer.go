@@ -187,7 +187,7 @@ func (w *writer) closedError(op string) error {
 	if f := w.fatal.Load(); f != nil {
 		return f
 	}
-	return fault.Wrap(fault.Unavailable, fmt.Errorf("%s: database closed", op), "the appliance is stopping, nothing was applied")
+	return fault.Wrap(fault.Unavailable, fmt.Errorf("%s: database closed", op), "the server is stopping, nothing was applied")
 }
 
 // stop has the goroutine serve what is queued and end, and waits for it.

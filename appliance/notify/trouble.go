@@ -104,7 +104,7 @@ func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrenc
 
 var troubleTitles = map[string]string{TroubleDisk: "disk space runs out", TroubleDatabase: "the database takes no writes",
 	TroubleBackup: "backups are not being made", TroubleDrill: "the last backup may not restore",
-	TroubleDamage: "the database is damaged; the appliance stops", TroubleTLS: "a TLS certificate is missing or runs out"}
+	TroubleDamage: "the database is damaged; the server stops", TroubleTLS: "a TLS certificate is missing or runs out"}
 
 func troubleOf(projectNo int64, name, text string, at time.Time) Occurrence {
 	return Occurrence{ProjectNo: projectNo, Trigger: SystemTrouble, Name: name, GroupKey: name, Title: "Signalbox: " + troubleTitles[name],

@@ -45,7 +45,7 @@ type doc struct {
 
 // The groups of docs/api.md, in its order.
 const (
-	groupSystem   = "Appliance"
+	groupSystem   = "Server"
 	groupKeys     = "API keys"
 	groupProjects = "Projects"
 	groupAgents   = "Agents"

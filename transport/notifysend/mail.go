@@ -47,7 +47,7 @@ func (s *Sender) mailKind() notify.ChannelKind {
 		{Name: "password", Type: notify.SecretField, Help: "the password"},
 		{Name: "from", Required: true, Help: "the sender's address"},
 		{Name: "to", Type: notify.ListField, Help: "an address to write to"},
-		{Name: "ehlo", Help: "the full host name to greet the server with (default: the appliance's, or the sender's domain)"},
+		{Name: "ehlo", Help: "the full host name to greet the mail server with (default: this machine's, or the sender's domain)"},
 		caField}}
 }
 

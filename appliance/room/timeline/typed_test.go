@@ -235,7 +235,7 @@ func TestCommandsForTheDirectory(t *testing.T) {
 	}
 
 	before := r.counts()
-	dir.err = fault.New(fault.Unavailable, "the appliance is stopping")
+	dir.err = fault.New(fault.Unavailable, "the server is stopping")
 	d := timeline.Draft{Actor: alice, RoomID: in.ID, Body: "!invite-agent other", RequestID: "r"}
 	if _, err := r.log.Post(ctx, d); !errors.Is(err, dir.err) {
 		t.Errorf("a failure of the directory: %v", err)
