@@ -30,9 +30,12 @@ const (
 	CapTree                 = "content.tree"         // directories, links, ownership and odd names of plain trees; refresh
 )
 
+// CapTorrentState gates share limits, seeding facts, whether a torrent was stopped, and the traits of a torrent client.
+const CapTorrentState = "backend.torrent_state"
+
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
-	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree}
+	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState}
 
 // EarliestClock is 2000-01-01 in Unix seconds. No clock may tell an earlier time, and for a peer without CapAnyDate no file.
 const EarliestClock = 946_684_800

@@ -24,6 +24,60 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Reread is how much a backend reads of verified content that it is given.
+type Reread int32
+
+const (
+	// Invalid wherever a value is required.
+	Reread_REREAD_UNSPECIFIED Reread = 0
+	Reread_REREAD_NOTHING     Reread = 1
+	Reread_REREAD_ONE_PIECE   Reread = 2
+	Reread_REREAD_ALL         Reread = 3
+)
+
+// Enum value maps for Reread.
+var (
+	Reread_name = map[int32]string{
+		0: "REREAD_UNSPECIFIED",
+		1: "REREAD_NOTHING",
+		2: "REREAD_ONE_PIECE",
+		3: "REREAD_ALL",
+	}
+	Reread_value = map[string]int32{
+		"REREAD_UNSPECIFIED": 0,
+		"REREAD_NOTHING":     1,
+		"REREAD_ONE_PIECE":   2,
+		"REREAD_ALL":         3,
+	}
+)
+
+func (x Reread) Enum() *Reread {
+	p := new(Reread)
+	*p = x
+	return p
+}
+
+func (x Reread) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Reread) Descriptor() protoreflect.EnumDescriptor {
+	return file_archive_control_v1_common_proto_enumTypes[0].Descriptor()
+}
+
+func (Reread) Type() protoreflect.EnumType {
+	return &file_archive_control_v1_common_proto_enumTypes[0]
+}
+
+func (x Reread) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Reread.Descriptor instead.
+func (Reread) EnumDescriptor() ([]byte, []int) {
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{0}
+}
+
 // ClientRole is what a client may do, fixed for one connection.
 type ClientRole int32
 
@@ -62,11 +116,11 @@ func (x ClientRole) String() string {
 }
 
 func (ClientRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[0].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[1].Descriptor()
 }
 
 func (ClientRole) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[0]
+	return &file_archive_control_v1_common_proto_enumTypes[1]
 }
 
 func (x ClientRole) Number() protoreflect.EnumNumber {
@@ -75,7 +129,7 @@ func (x ClientRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClientRole.Descriptor instead.
 func (ClientRole) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{0}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{1}
 }
 
 // ParticipantRole is a client's part in one job or route.
@@ -113,11 +167,11 @@ func (x ParticipantRole) String() string {
 }
 
 func (ParticipantRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[1].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[2].Descriptor()
 }
 
 func (ParticipantRole) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[1]
+	return &file_archive_control_v1_common_proto_enumTypes[2]
 }
 
 func (x ParticipantRole) Number() protoreflect.EnumNumber {
@@ -126,7 +180,7 @@ func (x ParticipantRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ParticipantRole.Descriptor instead.
 func (ParticipantRole) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{1}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{2}
 }
 
 // JobOperation is the kind of a job; it selects the plan of steps.
@@ -167,11 +221,11 @@ func (x JobOperation) String() string {
 }
 
 func (JobOperation) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[2].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[3].Descriptor()
 }
 
 func (JobOperation) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[2]
+	return &file_archive_control_v1_common_proto_enumTypes[3]
 }
 
 func (x JobOperation) Number() protoreflect.EnumNumber {
@@ -180,7 +234,7 @@ func (x JobOperation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobOperation.Descriptor instead.
 func (JobOperation) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{3}
 }
 
 // JobStep is one step of a plan.
@@ -237,11 +291,11 @@ func (x JobStep) String() string {
 }
 
 func (JobStep) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[3].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[4].Descriptor()
 }
 
 func (JobStep) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[3]
+	return &file_archive_control_v1_common_proto_enumTypes[4]
 }
 
 func (x JobStep) Number() protoreflect.EnumNumber {
@@ -250,7 +304,7 @@ func (x JobStep) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobStep.Descriptor instead.
 func (JobStep) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{4}
 }
 
 // JobState is the state of a job as one side sees it.
@@ -318,11 +372,11 @@ func (x JobState) String() string {
 }
 
 func (JobState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[4].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[5].Descriptor()
 }
 
 func (JobState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[4]
+	return &file_archive_control_v1_common_proto_enumTypes[5]
 }
 
 func (x JobState) Number() protoreflect.EnumNumber {
@@ -331,7 +385,7 @@ func (x JobState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobState.Descriptor instead.
 func (JobState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{4}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{5}
 }
 
 // WaitReason is why a job waits.
@@ -393,11 +447,11 @@ func (x WaitReason) String() string {
 }
 
 func (WaitReason) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[5].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[6].Descriptor()
 }
 
 func (WaitReason) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[5]
+	return &file_archive_control_v1_common_proto_enumTypes[6]
 }
 
 func (x WaitReason) Number() protoreflect.EnumNumber {
@@ -406,7 +460,7 @@ func (x WaitReason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaitReason.Descriptor instead.
 func (WaitReason) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{5}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{6}
 }
 
 // JobEventKind is the kind of a job event; the values from 30 on end the lease.
@@ -462,11 +516,11 @@ func (x JobEventKind) String() string {
 }
 
 func (JobEventKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[6].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[7].Descriptor()
 }
 
 func (JobEventKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[6]
+	return &file_archive_control_v1_common_proto_enumTypes[7]
 }
 
 func (x JobEventKind) Number() protoreflect.EnumNumber {
@@ -475,7 +529,7 @@ func (x JobEventKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobEventKind.Descriptor instead.
 func (JobEventKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{7}
 }
 
 // AckStatus is a client's decision on a command.
@@ -519,11 +573,11 @@ func (x AckStatus) String() string {
 }
 
 func (AckStatus) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[7].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[8].Descriptor()
 }
 
 func (AckStatus) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[7]
+	return &file_archive_control_v1_common_proto_enumTypes[8]
 }
 
 func (x AckStatus) Number() protoreflect.EnumNumber {
@@ -532,7 +586,7 @@ func (x AckStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AckStatus.Descriptor instead.
 func (AckStatus) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{8}
 }
 
 // CleanupPolicy is what happens to a job's own files when it ends.
@@ -570,11 +624,11 @@ func (x CleanupPolicy) String() string {
 }
 
 func (CleanupPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[8].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[9].Descriptor()
 }
 
 func (CleanupPolicy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[8]
+	return &file_archive_control_v1_common_proto_enumTypes[9]
 }
 
 func (x CleanupPolicy) Number() protoreflect.EnumNumber {
@@ -583,7 +637,7 @@ func (x CleanupPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CleanupPolicy.Descriptor instead.
 func (CleanupPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{9}
 }
 
 // ReconcileDisposition is how a job goes on after a reconciliation.
@@ -627,11 +681,11 @@ func (x ReconcileDisposition) String() string {
 }
 
 func (ReconcileDisposition) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[9].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[10].Descriptor()
 }
 
 func (ReconcileDisposition) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[9]
+	return &file_archive_control_v1_common_proto_enumTypes[10]
 }
 
 func (x ReconcileDisposition) Number() protoreflect.EnumNumber {
@@ -640,7 +694,7 @@ func (x ReconcileDisposition) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReconcileDisposition.Descriptor instead.
 func (ReconcileDisposition) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{10}
 }
 
 // MaterializeMethod is how a file came to exist at a place.
@@ -693,11 +747,11 @@ func (x MaterializeMethod) String() string {
 }
 
 func (MaterializeMethod) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[10].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[11].Descriptor()
 }
 
 func (MaterializeMethod) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[10]
+	return &file_archive_control_v1_common_proto_enumTypes[11]
 }
 
 func (x MaterializeMethod) Number() protoreflect.EnumNumber {
@@ -706,7 +760,7 @@ func (x MaterializeMethod) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MaterializeMethod.Descriptor instead.
 func (MaterializeMethod) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{11}
 }
 
 // VerifyLevel is how much a verification reads.
@@ -747,11 +801,11 @@ func (x VerifyLevel) String() string {
 }
 
 func (VerifyLevel) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[11].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[12].Descriptor()
 }
 
 func (VerifyLevel) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[11]
+	return &file_archive_control_v1_common_proto_enumTypes[12]
 }
 
 func (x VerifyLevel) Number() protoreflect.EnumNumber {
@@ -760,7 +814,7 @@ func (x VerifyLevel) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VerifyLevel.Descriptor instead.
 func (VerifyLevel) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{12}
 }
 
 // SparsePolicy is what to do with holes.
@@ -801,11 +855,11 @@ func (x SparsePolicy) String() string {
 }
 
 func (SparsePolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[12].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[13].Descriptor()
 }
 
 func (SparsePolicy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[12]
+	return &file_archive_control_v1_common_proto_enumTypes[13]
 }
 
 func (x SparsePolicy) Number() protoreflect.EnumNumber {
@@ -814,7 +868,7 @@ func (x SparsePolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SparsePolicy.Descriptor instead.
 func (SparsePolicy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{13}
 }
 
 // PartfileMode is what to do with a partfile.
@@ -858,11 +912,11 @@ func (x PartfileMode) String() string {
 }
 
 func (PartfileMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[13].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[14].Descriptor()
 }
 
 func (PartfileMode) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[13]
+	return &file_archive_control_v1_common_proto_enumTypes[14]
 }
 
 func (x PartfileMode) Number() protoreflect.EnumNumber {
@@ -871,7 +925,7 @@ func (x PartfileMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PartfileMode.Descriptor instead.
 func (PartfileMode) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{14}
 }
 
 // ConflictPolicy is what to do when a destination name is taken.
@@ -909,11 +963,11 @@ func (x ConflictPolicy) String() string {
 }
 
 func (ConflictPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[14].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[15].Descriptor()
 }
 
 func (ConflictPolicy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[14]
+	return &file_archive_control_v1_common_proto_enumTypes[15]
 }
 
 func (x ConflictPolicy) Number() protoreflect.EnumNumber {
@@ -922,7 +976,7 @@ func (x ConflictPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ConflictPolicy.Descriptor instead.
 func (ConflictPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{15}
 }
 
 // QuiescePolicy is when the source is stopped while it is read.
@@ -960,11 +1014,11 @@ func (x QuiescePolicy) String() string {
 }
 
 func (QuiescePolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[15].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[16].Descriptor()
 }
 
 func (QuiescePolicy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[15]
+	return &file_archive_control_v1_common_proto_enumTypes[16]
 }
 
 func (x QuiescePolicy) Number() protoreflect.EnumNumber {
@@ -973,7 +1027,7 @@ func (x QuiescePolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QuiescePolicy.Descriptor instead.
 func (QuiescePolicy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{16}
 }
 
 // ActivationPolicy is what happens to the torrent at the target after a commit.
@@ -1011,11 +1065,11 @@ func (x ActivationPolicy) String() string {
 }
 
 func (ActivationPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[16].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[17].Descriptor()
 }
 
 func (ActivationPolicy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[16]
+	return &file_archive_control_v1_common_proto_enumTypes[17]
 }
 
 func (x ActivationPolicy) Number() protoreflect.EnumNumber {
@@ -1024,7 +1078,7 @@ func (x ActivationPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationPolicy.Descriptor instead.
 func (ActivationPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{17}
 }
 
 // InventoryScope is what an inventory query asks for.
@@ -1071,11 +1125,11 @@ func (x InventoryScope) String() string {
 }
 
 func (InventoryScope) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[17].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[18].Descriptor()
 }
 
 func (InventoryScope) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[17]
+	return &file_archive_control_v1_common_proto_enumTypes[18]
 }
 
 func (x InventoryScope) Number() protoreflect.EnumNumber {
@@ -1084,7 +1138,7 @@ func (x InventoryScope) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use InventoryScope.Descriptor instead.
 func (InventoryScope) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{18}
 }
 
 // InventoryPurpose is why an inventory query is asked.
@@ -1131,11 +1185,11 @@ func (x InventoryPurpose) String() string {
 }
 
 func (InventoryPurpose) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[18].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[19].Descriptor()
 }
 
 func (InventoryPurpose) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[18]
+	return &file_archive_control_v1_common_proto_enumTypes[19]
 }
 
 func (x InventoryPurpose) Number() protoreflect.EnumNumber {
@@ -1144,7 +1198,7 @@ func (x InventoryPurpose) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use InventoryPurpose.Descriptor instead.
 func (InventoryPurpose) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{19}
 }
 
 // RouteKind is how a job directory gets from the source to the target.
@@ -1185,11 +1239,11 @@ func (x RouteKind) String() string {
 }
 
 func (RouteKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[19].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[20].Descriptor()
 }
 
 func (RouteKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[19]
+	return &file_archive_control_v1_common_proto_enumTypes[20]
 }
 
 func (x RouteKind) Number() protoreflect.EnumNumber {
@@ -1198,7 +1252,7 @@ func (x RouteKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RouteKind.Descriptor instead.
 func (RouteKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{20}
 }
 
 // RouteState is one side's state of a route.
@@ -1251,11 +1305,11 @@ func (x RouteState) String() string {
 }
 
 func (RouteState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[20].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[21].Descriptor()
 }
 
 func (RouteState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[20]
+	return &file_archive_control_v1_common_proto_enumTypes[21]
 }
 
 func (x RouteState) Number() protoreflect.EnumNumber {
@@ -1264,7 +1318,7 @@ func (x RouteState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RouteState.Descriptor instead.
 func (RouteState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{21}
 }
 
 // FileKind is the kind of a file.
@@ -1313,11 +1367,11 @@ func (x FileKind) String() string {
 }
 
 func (FileKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[21].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[22].Descriptor()
 }
 
 func (FileKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[21]
+	return &file_archive_control_v1_common_proto_enumTypes[22]
 }
 
 func (x FileKind) Number() protoreflect.EnumNumber {
@@ -1326,7 +1380,7 @@ func (x FileKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FileKind.Descriptor instead.
 func (FileKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{22}
 }
 
 // DeltaAction is how a file of a manifest gets to the target.
@@ -1370,11 +1424,11 @@ func (x DeltaAction) String() string {
 }
 
 func (DeltaAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[22].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[23].Descriptor()
 }
 
 func (DeltaAction) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[22]
+	return &file_archive_control_v1_common_proto_enumTypes[23]
 }
 
 func (x DeltaAction) Number() protoreflect.EnumNumber {
@@ -1383,7 +1437,7 @@ func (x DeltaAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DeltaAction.Descriptor instead.
 func (DeltaAction) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{23}
 }
 
 // ArtifactKind is the kind of a job directory's auxiliary file.
@@ -1427,11 +1481,11 @@ func (x ArtifactKind) String() string {
 }
 
 func (ArtifactKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[23].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[24].Descriptor()
 }
 
 func (ArtifactKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[23]
+	return &file_archive_control_v1_common_proto_enumTypes[24]
 }
 
 func (x ArtifactKind) Number() protoreflect.EnumNumber {
@@ -1440,7 +1494,7 @@ func (x ArtifactKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ArtifactKind.Descriptor instead.
 func (ArtifactKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{23}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{24}
 }
 
 // LeaseState is the state of a command's lease at the client.
@@ -1484,11 +1538,11 @@ func (x LeaseState) String() string {
 }
 
 func (LeaseState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[24].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[25].Descriptor()
 }
 
 func (LeaseState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[24]
+	return &file_archive_control_v1_common_proto_enumTypes[25]
 }
 
 func (x LeaseState) Number() protoreflect.EnumNumber {
@@ -1497,7 +1551,7 @@ func (x LeaseState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LeaseState.Descriptor instead.
 func (LeaseState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{24}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{25}
 }
 
 // RootKind is what a configured directory is for.
@@ -1538,11 +1592,11 @@ func (x RootKind) String() string {
 }
 
 func (RootKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[25].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[26].Descriptor()
 }
 
 func (RootKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[25]
+	return &file_archive_control_v1_common_proto_enumTypes[26]
 }
 
 func (x RootKind) Number() protoreflect.EnumNumber {
@@ -1551,7 +1605,7 @@ func (x RootKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RootKind.Descriptor instead.
 func (RootKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{25}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{26}
 }
 
 // BackendState is what a client's backend does with a resource.
@@ -1607,11 +1661,11 @@ func (x BackendState) String() string {
 }
 
 func (BackendState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[26].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[27].Descriptor()
 }
 
 func (BackendState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[26]
+	return &file_archive_control_v1_common_proto_enumTypes[27]
 }
 
 func (x BackendState) Number() protoreflect.EnumNumber {
@@ -1620,7 +1674,7 @@ func (x BackendState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BackendState.Descriptor instead.
 func (BackendState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{26}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{27}
 }
 
 // DiskPresence is where the bytes of a file are.
@@ -1664,11 +1718,11 @@ func (x DiskPresence) String() string {
 }
 
 func (DiskPresence) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[27].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[28].Descriptor()
 }
 
 func (DiskPresence) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[27]
+	return &file_archive_control_v1_common_proto_enumTypes[28]
 }
 
 func (x DiskPresence) Number() protoreflect.EnumNumber {
@@ -1677,7 +1731,7 @@ func (x DiskPresence) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DiskPresence.Descriptor instead.
 func (DiskPresence) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{27}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{28}
 }
 
 // ProtocolVersion is a version of this protocol.
@@ -2400,6 +2454,125 @@ func (x *FilesystemProfile) GetSupportsNoreplaceRename() bool {
 	return false
 }
 
+// ShareLimits say when a torrent client stops seeding a torrent. An absent limit is the client's global one.
+type ShareLimits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bytes sent for each byte of the content.
+	Ratio *ShareLimit `protobuf:"bytes,1,opt,name=ratio,proto3" json:"ratio,omitempty"`
+	// Minutes of seeding.
+	SeedingMinutes *ShareLimit `protobuf:"bytes,2,opt,name=seeding_minutes,json=seedingMinutes,proto3" json:"seeding_minutes,omitempty"`
+	// Minutes without a peer that takes something.
+	IdleMinutes   *ShareLimit `protobuf:"bytes,3,opt,name=idle_minutes,json=idleMinutes,proto3" json:"idle_minutes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShareLimits) Reset() {
+	*x = ShareLimits{}
+	mi := &file_archive_control_v1_common_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareLimits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareLimits) ProtoMessage() {}
+
+func (x *ShareLimits) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_common_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareLimits.ProtoReflect.Descriptor instead.
+func (*ShareLimits) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ShareLimits) GetRatio() *ShareLimit {
+	if x != nil {
+		return x.Ratio
+	}
+	return nil
+}
+
+func (x *ShareLimits) GetSeedingMinutes() *ShareLimit {
+	if x != nil {
+		return x.SeedingMinutes
+	}
+	return nil
+}
+
+func (x *ShareLimits) GetIdleMinutes() *ShareLimit {
+	if x != nil {
+		return x.IdleMinutes
+	}
+	return nil
+}
+
+// ShareLimit is one limit of a torrent's own.
+type ShareLimit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// There is none, whatever the client's global one is; value is 0 then.
+	Unlimited bool `protobuf:"varint,1,opt,name=unlimited,proto3" json:"unlimited,omitempty"`
+	// Finite and not negative.
+	Value         float64 `protobuf:"fixed64,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShareLimit) Reset() {
+	*x = ShareLimit{}
+	mi := &file_archive_control_v1_common_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareLimit) ProtoMessage() {}
+
+func (x *ShareLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_common_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareLimit.ProtoReflect.Descriptor instead.
+func (*ShareLimit) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ShareLimit) GetUnlimited() bool {
+	if x != nil {
+		return x.Unlimited
+	}
+	return false
+}
+
+func (x *ShareLimit) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
 // Ownership is whose a file, link or directory is, and who may use it.
 type Ownership struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2415,7 +2588,7 @@ type Ownership struct {
 
 func (x *Ownership) Reset() {
 	*x = Ownership{}
-	mi := &file_archive_control_v1_common_proto_msgTypes[8]
+	mi := &file_archive_control_v1_common_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2427,7 +2600,7 @@ func (x *Ownership) String() string {
 func (*Ownership) ProtoMessage() {}
 
 func (x *Ownership) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_common_proto_msgTypes[8]
+	mi := &file_archive_control_v1_common_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2440,7 +2613,7 @@ func (x *Ownership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ownership.ProtoReflect.Descriptor instead.
 func (*Ownership) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Ownership) GetMode() uint32 {
@@ -2530,11 +2703,25 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\x0fsupports_sparse\x18\x06 \x01(\bR\x0esupportsSparse\x12+\n" +
 	"\x11supports_hardlink\x18\a \x01(\bR\x10supportsHardlink\x12)\n" +
 	"\x10supports_reflink\x18\b \x01(\bR\x0fsupportsReflink\x12:\n" +
-	"\x19supports_noreplace_rename\x18\t \x01(\bR\x17supportsNoreplaceRenameJ\x06\b\x84\a\x10\xe8\a\"K\n" +
+	"\x19supports_noreplace_rename\x18\t \x01(\bR\x17supportsNoreplaceRenameJ\x06\b\x84\a\x10\xe8\a\"\xd7\x01\n" +
+	"\vShareLimits\x124\n" +
+	"\x05ratio\x18\x01 \x01(\v2\x1e.archive_control.v1.ShareLimitR\x05ratio\x12G\n" +
+	"\x0fseeding_minutes\x18\x02 \x01(\v2\x1e.archive_control.v1.ShareLimitR\x0eseedingMinutes\x12A\n" +
+	"\fidle_minutes\x18\x03 \x01(\v2\x1e.archive_control.v1.ShareLimitR\vidleMinutesJ\x06\b\x84\a\x10\xe8\a\"H\n" +
+	"\n" +
+	"ShareLimit\x12\x1c\n" +
+	"\tunlimited\x18\x01 \x01(\bR\tunlimited\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05valueJ\x06\b\x84\a\x10\xe8\a\"K\n" +
 	"\tOwnership\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x03 \x01(\rR\x03gidJ\x06\b\x84\a\x10\xe8\a*|\n" +
+	"\x03gid\x18\x03 \x01(\rR\x03gidJ\x06\b\x84\a\x10\xe8\a*Z\n" +
+	"\x06Reread\x12\x16\n" +
+	"\x12REREAD_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eREREAD_NOTHING\x10\x01\x12\x14\n" +
+	"\x10REREAD_ONE_PIECE\x10\x02\x12\x0e\n" +
+	"\n" +
+	"REREAD_ALL\x10\x03*|\n" +
 	"\n" +
 	"ClientRole\x12\x1b\n" +
 	"\x17CLIENT_ROLE_UNSPECIFIED\x10\x00\x12\x16\n" +
@@ -2746,60 +2933,66 @@ func file_archive_control_v1_common_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_common_proto_rawDescData
 }
 
-var file_archive_control_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 28)
-var file_archive_control_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_archive_control_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 29)
+var file_archive_control_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_archive_control_v1_common_proto_goTypes = []any{
-	(ClientRole)(0),               // 0: archive_control.v1.ClientRole
-	(ParticipantRole)(0),          // 1: archive_control.v1.ParticipantRole
-	(JobOperation)(0),             // 2: archive_control.v1.JobOperation
-	(JobStep)(0),                  // 3: archive_control.v1.JobStep
-	(JobState)(0),                 // 4: archive_control.v1.JobState
-	(WaitReason)(0),               // 5: archive_control.v1.WaitReason
-	(JobEventKind)(0),             // 6: archive_control.v1.JobEventKind
-	(AckStatus)(0),                // 7: archive_control.v1.AckStatus
-	(CleanupPolicy)(0),            // 8: archive_control.v1.CleanupPolicy
-	(ReconcileDisposition)(0),     // 9: archive_control.v1.ReconcileDisposition
-	(MaterializeMethod)(0),        // 10: archive_control.v1.MaterializeMethod
-	(VerifyLevel)(0),              // 11: archive_control.v1.VerifyLevel
-	(SparsePolicy)(0),             // 12: archive_control.v1.SparsePolicy
-	(PartfileMode)(0),             // 13: archive_control.v1.PartfileMode
-	(ConflictPolicy)(0),           // 14: archive_control.v1.ConflictPolicy
-	(QuiescePolicy)(0),            // 15: archive_control.v1.QuiescePolicy
-	(ActivationPolicy)(0),         // 16: archive_control.v1.ActivationPolicy
-	(InventoryScope)(0),           // 17: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 18: archive_control.v1.InventoryPurpose
-	(RouteKind)(0),                // 19: archive_control.v1.RouteKind
-	(RouteState)(0),               // 20: archive_control.v1.RouteState
-	(FileKind)(0),                 // 21: archive_control.v1.FileKind
-	(DeltaAction)(0),              // 22: archive_control.v1.DeltaAction
-	(ArtifactKind)(0),             // 23: archive_control.v1.ArtifactKind
-	(LeaseState)(0),               // 24: archive_control.v1.LeaseState
-	(RootKind)(0),                 // 25: archive_control.v1.RootKind
-	(BackendState)(0),             // 26: archive_control.v1.BackendState
-	(DiskPresence)(0),             // 27: archive_control.v1.DiskPresence
-	(*ProtocolVersion)(nil),       // 28: archive_control.v1.ProtocolVersion
-	(*ResourceIdentity)(nil),      // 29: archive_control.v1.ResourceIdentity
-	(*ResourceRef)(nil),           // 30: archive_control.v1.ResourceRef
-	(*ByteCounters)(nil),          // 31: archive_control.v1.ByteCounters
-	(*Progress)(nil),              // 32: archive_control.v1.Progress
-	(*JobCursor)(nil),             // 33: archive_control.v1.JobCursor
-	(*Limits)(nil),                // 34: archive_control.v1.Limits
-	(*FilesystemProfile)(nil),     // 35: archive_control.v1.FilesystemProfile
-	(*Ownership)(nil),             // 36: archive_control.v1.Ownership
-	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
+	(Reread)(0),                   // 0: archive_control.v1.Reread
+	(ClientRole)(0),               // 1: archive_control.v1.ClientRole
+	(ParticipantRole)(0),          // 2: archive_control.v1.ParticipantRole
+	(JobOperation)(0),             // 3: archive_control.v1.JobOperation
+	(JobStep)(0),                  // 4: archive_control.v1.JobStep
+	(JobState)(0),                 // 5: archive_control.v1.JobState
+	(WaitReason)(0),               // 6: archive_control.v1.WaitReason
+	(JobEventKind)(0),             // 7: archive_control.v1.JobEventKind
+	(AckStatus)(0),                // 8: archive_control.v1.AckStatus
+	(CleanupPolicy)(0),            // 9: archive_control.v1.CleanupPolicy
+	(ReconcileDisposition)(0),     // 10: archive_control.v1.ReconcileDisposition
+	(MaterializeMethod)(0),        // 11: archive_control.v1.MaterializeMethod
+	(VerifyLevel)(0),              // 12: archive_control.v1.VerifyLevel
+	(SparsePolicy)(0),             // 13: archive_control.v1.SparsePolicy
+	(PartfileMode)(0),             // 14: archive_control.v1.PartfileMode
+	(ConflictPolicy)(0),           // 15: archive_control.v1.ConflictPolicy
+	(QuiescePolicy)(0),            // 16: archive_control.v1.QuiescePolicy
+	(ActivationPolicy)(0),         // 17: archive_control.v1.ActivationPolicy
+	(InventoryScope)(0),           // 18: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 19: archive_control.v1.InventoryPurpose
+	(RouteKind)(0),                // 20: archive_control.v1.RouteKind
+	(RouteState)(0),               // 21: archive_control.v1.RouteState
+	(FileKind)(0),                 // 22: archive_control.v1.FileKind
+	(DeltaAction)(0),              // 23: archive_control.v1.DeltaAction
+	(ArtifactKind)(0),             // 24: archive_control.v1.ArtifactKind
+	(LeaseState)(0),               // 25: archive_control.v1.LeaseState
+	(RootKind)(0),                 // 26: archive_control.v1.RootKind
+	(BackendState)(0),             // 27: archive_control.v1.BackendState
+	(DiskPresence)(0),             // 28: archive_control.v1.DiskPresence
+	(*ProtocolVersion)(nil),       // 29: archive_control.v1.ProtocolVersion
+	(*ResourceIdentity)(nil),      // 30: archive_control.v1.ResourceIdentity
+	(*ResourceRef)(nil),           // 31: archive_control.v1.ResourceRef
+	(*ByteCounters)(nil),          // 32: archive_control.v1.ByteCounters
+	(*Progress)(nil),              // 33: archive_control.v1.Progress
+	(*JobCursor)(nil),             // 34: archive_control.v1.JobCursor
+	(*Limits)(nil),                // 35: archive_control.v1.Limits
+	(*FilesystemProfile)(nil),     // 36: archive_control.v1.FilesystemProfile
+	(*ShareLimits)(nil),           // 37: archive_control.v1.ShareLimits
+	(*ShareLimit)(nil),            // 38: archive_control.v1.ShareLimit
+	(*Ownership)(nil),             // 39: archive_control.v1.Ownership
+	(*timestamppb.Timestamp)(nil), // 40: google.protobuf.Timestamp
 }
 var file_archive_control_v1_common_proto_depIdxs = []int32{
-	29, // 0: archive_control.v1.ResourceRef.identity:type_name -> archive_control.v1.ResourceIdentity
-	31, // 1: archive_control.v1.Progress.bytes:type_name -> archive_control.v1.ByteCounters
-	37, // 2: archive_control.v1.Progress.last_content_movement_at:type_name -> google.protobuf.Timestamp
-	4,  // 3: archive_control.v1.JobCursor.state:type_name -> archive_control.v1.JobState
-	1,  // 4: archive_control.v1.JobCursor.role:type_name -> archive_control.v1.ParticipantRole
-	3,  // 5: archive_control.v1.JobCursor.active_step:type_name -> archive_control.v1.JobStep
-	6,  // [6:6] is the sub-list for method output_type
-	6,  // [6:6] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	30, // 0: archive_control.v1.ResourceRef.identity:type_name -> archive_control.v1.ResourceIdentity
+	32, // 1: archive_control.v1.Progress.bytes:type_name -> archive_control.v1.ByteCounters
+	40, // 2: archive_control.v1.Progress.last_content_movement_at:type_name -> google.protobuf.Timestamp
+	5,  // 3: archive_control.v1.JobCursor.state:type_name -> archive_control.v1.JobState
+	2,  // 4: archive_control.v1.JobCursor.role:type_name -> archive_control.v1.ParticipantRole
+	4,  // 5: archive_control.v1.JobCursor.active_step:type_name -> archive_control.v1.JobStep
+	38, // 6: archive_control.v1.ShareLimits.ratio:type_name -> archive_control.v1.ShareLimit
+	38, // 7: archive_control.v1.ShareLimits.seeding_minutes:type_name -> archive_control.v1.ShareLimit
+	38, // 8: archive_control.v1.ShareLimits.idle_minutes:type_name -> archive_control.v1.ShareLimit
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_common_proto_init() }
@@ -2812,8 +3005,8 @@ func file_archive_control_v1_common_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_common_proto_rawDesc), len(file_archive_control_v1_common_proto_rawDesc)),
-			NumEnums:      28,
-			NumMessages:   9,
+			NumEnums:      29,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -759,7 +759,13 @@ type ResourceSummary struct {
 	// Entries with a note, those that cannot be carried included.
 	NotedCount uint32 `protobuf:"varint,15,opt,name=noted_count,json=notedCount,proto3" json:"noted_count,omitempty"`
 	// Why the resource is in state ERROR, at most 1024 bytes.
-	Problem       string `protobuf:"bytes,16,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,16,opt,name=problem,proto3" json:"problem,omitempty"`
+	// The torrent's own limits. This and the following fields are sent only to a control that accepts backend.torrent_state.
+	ShareLimits *ShareLimits `protobuf:"bytes,17,opt,name=share_limits,json=shareLimits,proto3" json:"share_limits,omitempty"`
+	// A torrent client has it stopped, or had when it came from there.
+	Stopped bool `protobuf:"varint,18,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// Absent where no torrent client counts. A change of it alone does not raise the inventory revision.
+	Seeding       *SeedingFacts `protobuf:"bytes,19,opt,name=seeding,proto3" json:"seeding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -906,6 +912,218 @@ func (x *ResourceSummary) GetProblem() string {
 	return ""
 }
 
+func (x *ResourceSummary) GetShareLimits() *ShareLimits {
+	if x != nil {
+		return x.ShareLimits
+	}
+	return nil
+}
+
+func (x *ResourceSummary) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
+func (x *ResourceSummary) GetSeeding() *SeedingFacts {
+	if x != nil {
+		return x.Seeding
+	}
+	return nil
+}
+
+// SeedingFacts are what a torrent client has counted of a torrent.
+type SeedingFacts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As the client shows it; finite and not negative.
+	Ratio float64 `protobuf:"fixed64,1,opt,name=ratio,proto3" json:"ratio,omitempty"`
+	// How long it has been seeded.
+	Seconds uint64 `protobuf:"varint,2,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	// Bytes sent to peers.
+	UploadedBytes uint64 `protobuf:"varint,3,opt,name=uploaded_bytes,json=uploadedBytes,proto3" json:"uploaded_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SeedingFacts) Reset() {
+	*x = SeedingFacts{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SeedingFacts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SeedingFacts) ProtoMessage() {}
+
+func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SeedingFacts.ProtoReflect.Descriptor instead.
+func (*SeedingFacts) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SeedingFacts) GetRatio() float64 {
+	if x != nil {
+		return x.Ratio
+	}
+	return 0
+}
+
+func (x *SeedingFacts) GetSeconds() uint64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
+func (x *SeedingFacts) GetUploadedBytes() uint64 {
+	if x != nil {
+		return x.UploadedBytes
+	}
+	return 0
+}
+
+// BackendTraits are what a preview must know of a torrent client.
+type BackendTraits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As backend_kind of a manifest: 1 to 64 bytes.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// For people, at most 128 bytes.
+	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	// What it reads of a whole torrent without padding; required.
+	Rereads Reread `protobuf:"varint,3,opt,name=rereads,proto3,enum=archive_control.v1.Reread" json:"rereads,omitempty"`
+	// What it reads of any other; required.
+	RereadsPartial Reread `protobuf:"varint,4,opt,name=rereads_partial,json=rereadsPartial,proto3,enum=archive_control.v1.Reread" json:"rereads_partial,omitempty"`
+	// It refuses torrents of both versions.
+	NoHybrid bool `protobuf:"varint,5,opt,name=no_hybrid,json=noHybrid,proto3" json:"no_hybrid,omitempty"`
+	// It refuses torrents of version 2 alone.
+	NoV2Only bool `protobuf:"varint,6,opt,name=no_v2_only,json=noV2Only,proto3" json:"no_v2_only,omitempty"`
+	// Padding must be there as files.
+	NeedsPadding bool `protobuf:"varint,7,opt,name=needs_padding,json=needsPadding,proto3" json:"needs_padding,omitempty"`
+	// It has no limit of the seeding time.
+	NoSeedingTimeLimit bool `protobuf:"varint,8,opt,name=no_seeding_time_limit,json=noSeedingTimeLimit,proto3" json:"no_seeding_time_limit,omitempty"`
+	// It has no limit of the idle time.
+	NoIdleLimit bool `protobuf:"varint,9,opt,name=no_idle_limit,json=noIdleLimit,proto3" json:"no_idle_limit,omitempty"`
+	// It has no categories, and keeps one as a label.
+	CategoryAsLabel bool `protobuf:"varint,10,opt,name=category_as_label,json=categoryAsLabel,proto3" json:"category_as_label,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *BackendTraits) Reset() {
+	*x = BackendTraits{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackendTraits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackendTraits) ProtoMessage() {}
+
+func (x *BackendTraits) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackendTraits.ProtoReflect.Descriptor instead.
+func (*BackendTraits) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *BackendTraits) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *BackendTraits) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *BackendTraits) GetRereads() Reread {
+	if x != nil {
+		return x.Rereads
+	}
+	return Reread_REREAD_UNSPECIFIED
+}
+
+func (x *BackendTraits) GetRereadsPartial() Reread {
+	if x != nil {
+		return x.RereadsPartial
+	}
+	return Reread_REREAD_UNSPECIFIED
+}
+
+func (x *BackendTraits) GetNoHybrid() bool {
+	if x != nil {
+		return x.NoHybrid
+	}
+	return false
+}
+
+func (x *BackendTraits) GetNoV2Only() bool {
+	if x != nil {
+		return x.NoV2Only
+	}
+	return false
+}
+
+func (x *BackendTraits) GetNeedsPadding() bool {
+	if x != nil {
+		return x.NeedsPadding
+	}
+	return false
+}
+
+func (x *BackendTraits) GetNoSeedingTimeLimit() bool {
+	if x != nil {
+		return x.NoSeedingTimeLimit
+	}
+	return false
+}
+
+func (x *BackendTraits) GetNoIdleLimit() bool {
+	if x != nil {
+		return x.NoIdleLimit
+	}
+	return false
+}
+
+func (x *BackendTraits) GetCategoryAsLabel() bool {
+	if x != nil {
+		return x.CategoryAsLabel
+	}
+	return false
+}
+
 // StorageEntry is one configured directory of a client.
 type StorageEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -928,14 +1146,16 @@ type StorageEntry struct {
 	// Why no torrent in this content root can be started now. Sent only to a control that accepts inventory.notes.
 	CannotStart string `protobuf:"bytes,9,opt,name=cannot_start,json=cannotStart,proto3" json:"cannot_start,omitempty"`
 	// For a content root. Sent only to a control that accepts content.tree.
-	Publishing    *Publishing `protobuf:"bytes,10,opt,name=publishing,proto3" json:"publishing,omitempty"`
+	Publishing *Publishing `protobuf:"bytes,10,opt,name=publishing,proto3" json:"publishing,omitempty"`
+	// For a content root of a torrent client. Sent only to a control that accepts backend.torrent_state.
+	Backend       *BackendTraits `protobuf:"bytes,11,opt,name=backend,proto3" json:"backend,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StorageEntry) Reset() {
 	*x = StorageEntry{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -947,7 +1167,7 @@ func (x *StorageEntry) String() string {
 func (*StorageEntry) ProtoMessage() {}
 
 func (x *StorageEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -960,7 +1180,7 @@ func (x *StorageEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageEntry.ProtoReflect.Descriptor instead.
 func (*StorageEntry) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StorageEntry) GetRootId() string {
@@ -1033,6 +1253,13 @@ func (x *StorageEntry) GetPublishing() *Publishing {
 	return nil
 }
 
+func (x *StorageEntry) GetBackend() *BackendTraits {
+	if x != nil {
+		return x.Backend
+	}
+	return nil
+}
+
 // Publishing is what becomes of ownership and links in a content root.
 type Publishing struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1058,7 +1285,7 @@ type Publishing struct {
 
 func (x *Publishing) Reset() {
 	*x = Publishing{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1070,7 +1297,7 @@ func (x *Publishing) String() string {
 func (*Publishing) ProtoMessage() {}
 
 func (x *Publishing) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1310,7 @@ func (x *Publishing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Publishing.ProtoReflect.Descriptor instead.
 func (*Publishing) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Publishing) GetFileMode() uint32 {
@@ -1169,7 +1396,7 @@ type InventoryQuery struct {
 
 func (x *InventoryQuery) Reset() {
 	*x = InventoryQuery{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1408,7 @@ func (x *InventoryQuery) String() string {
 func (*InventoryQuery) ProtoMessage() {}
 
 func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1421,7 @@ func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryQuery.ProtoReflect.Descriptor instead.
 func (*InventoryQuery) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InventoryQuery) GetQueryId() string {
@@ -1279,7 +1506,7 @@ type ResourceFilter struct {
 
 func (x *ResourceFilter) Reset() {
 	*x = ResourceFilter{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1291,7 +1518,7 @@ func (x *ResourceFilter) String() string {
 func (*ResourceFilter) ProtoMessage() {}
 
 func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1304,7 +1531,7 @@ func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceFilter.ProtoReflect.Descriptor instead.
 func (*ResourceFilter) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ResourceFilter) GetText() string {
@@ -1379,7 +1606,7 @@ type InventoryChunk struct {
 
 func (x *InventoryChunk) Reset() {
 	*x = InventoryChunk{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1618,7 @@ func (x *InventoryChunk) String() string {
 func (*InventoryChunk) ProtoMessage() {}
 
 func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1631,7 @@ func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryChunk.ProtoReflect.Descriptor instead.
 func (*InventoryChunk) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *InventoryChunk) GetQueryId() string {
@@ -1572,7 +1799,7 @@ type ResourceList struct {
 
 func (x *ResourceList) Reset() {
 	*x = ResourceList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1584,7 +1811,7 @@ func (x *ResourceList) String() string {
 func (*ResourceList) ProtoMessage() {}
 
 func (x *ResourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1597,7 +1824,7 @@ func (x *ResourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceList.ProtoReflect.Descriptor instead.
 func (*ResourceList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ResourceList) GetEntries() []*ResourceSummary {
@@ -1622,7 +1849,7 @@ type ContentTreePart struct {
 
 func (x *ContentTreePart) Reset() {
 	*x = ContentTreePart{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +1861,7 @@ func (x *ContentTreePart) String() string {
 func (*ContentTreePart) ProtoMessage() {}
 
 func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +1874,7 @@ func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTreePart.ProtoReflect.Descriptor instead.
 func (*ContentTreePart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ContentTreePart) GetHeader() *ContentTree {
@@ -1682,7 +1909,7 @@ type JobCursorList struct {
 
 func (x *JobCursorList) Reset() {
 	*x = JobCursorList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1921,7 @@ func (x *JobCursorList) String() string {
 func (*JobCursorList) ProtoMessage() {}
 
 func (x *JobCursorList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1934,7 @@ func (x *JobCursorList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCursorList.ProtoReflect.Descriptor instead.
 func (*JobCursorList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *JobCursorList) GetEntries() []*JobCursor {
@@ -1728,7 +1955,7 @@ type RouteSnapshotList struct {
 
 func (x *RouteSnapshotList) Reset() {
 	*x = RouteSnapshotList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1740,7 +1967,7 @@ func (x *RouteSnapshotList) String() string {
 func (*RouteSnapshotList) ProtoMessage() {}
 
 func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1753,7 +1980,7 @@ func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshotList.ProtoReflect.Descriptor instead.
 func (*RouteSnapshotList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RouteSnapshotList) GetEntries() []*RouteSnapshot {
@@ -1774,7 +2001,7 @@ type StorageList struct {
 
 func (x *StorageList) Reset() {
 	*x = StorageList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +2013,7 @@ func (x *StorageList) String() string {
 func (*StorageList) ProtoMessage() {}
 
 func (x *StorageList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1799,7 +2026,7 @@ func (x *StorageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageList.ProtoReflect.Descriptor instead.
 func (*StorageList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StorageList) GetEntries() []*StorageEntry {
@@ -1893,7 +2120,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xb4\x05\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xce\x06\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12#\n" +
@@ -1913,7 +2140,27 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x0funcarried_count\x18\x0e \x01(\rR\x0euncarriedCount\x12\x1f\n" +
 	"\vnoted_count\x18\x0f \x01(\rR\n" +
 	"notedCount\x12\x18\n" +
-	"\aproblem\x18\x10 \x01(\tR\aproblemJ\x06\b\x84\a\x10\xe8\a\"\xcf\x03\n" +
+	"\aproblem\x18\x10 \x01(\tR\aproblem\x12B\n" +
+	"\fshare_limits\x18\x11 \x01(\v2\x1f.archive_control.v1.ShareLimitsR\vshareLimits\x12\x18\n" +
+	"\astopped\x18\x12 \x01(\bR\astopped\x12:\n" +
+	"\aseeding\x18\x13 \x01(\v2 .archive_control.v1.SeedingFactsR\aseedingJ\x06\b\x84\a\x10\xe8\a\"m\n" +
+	"\fSeedingFacts\x12\x14\n" +
+	"\x05ratio\x18\x01 \x01(\x01R\x05ratio\x12\x18\n" +
+	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12%\n" +
+	"\x0euploaded_bytes\x18\x03 \x01(\x04R\ruploadedBytesJ\x06\b\x84\a\x10\xe8\a\"\xa3\x03\n" +
+	"\rBackendTraits\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
+	"\arereads\x18\x03 \x01(\x0e2\x1a.archive_control.v1.RereadR\arereads\x12C\n" +
+	"\x0frereads_partial\x18\x04 \x01(\x0e2\x1a.archive_control.v1.RereadR\x0erereadsPartial\x12\x1b\n" +
+	"\tno_hybrid\x18\x05 \x01(\bR\bnoHybrid\x12\x1c\n" +
+	"\n" +
+	"no_v2_only\x18\x06 \x01(\bR\bnoV2Only\x12#\n" +
+	"\rneeds_padding\x18\a \x01(\bR\fneedsPadding\x121\n" +
+	"\x15no_seeding_time_limit\x18\b \x01(\bR\x12noSeedingTimeLimit\x12\"\n" +
+	"\rno_idle_limit\x18\t \x01(\bR\vnoIdleLimit\x12*\n" +
+	"\x11category_as_label\x18\n" +
+	" \x01(\bR\x0fcategoryAsLabelJ\x06\b\x84\a\x10\xe8\a\"\x8c\x04\n" +
 	"\fStorageEntry\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x129\n" +
 	"\troot_kind\x18\x02 \x01(\x0e2\x1c.archive_control.v1.RootKindR\brootKind\x12\x1f\n" +
@@ -1929,7 +2176,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"publishing\x18\n" +
 	" \x01(\v2\x1e.archive_control.v1.PublishingR\n" +
-	"publishingJ\x06\b\x84\a\x10\xe8\a\"\x8a\x02\n" +
+	"publishing\x12;\n" +
+	"\abackend\x18\v \x01(\v2!.archive_control.v1.BackendTraitsR\abackendJ\x06\b\x84\a\x10\xe8\a\"\x8a\x02\n" +
 	"\n" +
 	"Publishing\x12\x1b\n" +
 	"\tfile_mode\x18\x01 \x01(\rR\bfileMode\x12%\n" +
@@ -2007,7 +2255,7 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_inventory_proto_rawDescData
 }
 
-var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*FileEntry)(nil),             // 0: archive_control.v1.FileEntry
 	(*ContentTree)(nil),           // 1: archive_control.v1.ContentTree
@@ -2015,71 +2263,80 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*PartfileFacts)(nil),         // 3: archive_control.v1.PartfileFacts
 	(*ContentTotals)(nil),         // 4: archive_control.v1.ContentTotals
 	(*ResourceSummary)(nil),       // 5: archive_control.v1.ResourceSummary
-	(*StorageEntry)(nil),          // 6: archive_control.v1.StorageEntry
-	(*Publishing)(nil),            // 7: archive_control.v1.Publishing
-	(*InventoryQuery)(nil),        // 8: archive_control.v1.InventoryQuery
-	(*ResourceFilter)(nil),        // 9: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 10: archive_control.v1.InventoryChunk
-	(*ResourceList)(nil),          // 11: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 12: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 13: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 14: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 15: archive_control.v1.StorageList
-	(FileKind)(0),                 // 16: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 18: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 19: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 20: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 21: archive_control.v1.BackendState
-	(RootKind)(0),                 // 22: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 23: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 24: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 25: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 26: archive_control.v1.InventoryPurpose
-	(*ResourceIdentity)(nil),      // 27: archive_control.v1.ResourceIdentity
-	(*JobCursor)(nil),             // 28: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 29: archive_control.v1.RouteSnapshot
+	(*SeedingFacts)(nil),          // 6: archive_control.v1.SeedingFacts
+	(*BackendTraits)(nil),         // 7: archive_control.v1.BackendTraits
+	(*StorageEntry)(nil),          // 8: archive_control.v1.StorageEntry
+	(*Publishing)(nil),            // 9: archive_control.v1.Publishing
+	(*InventoryQuery)(nil),        // 10: archive_control.v1.InventoryQuery
+	(*ResourceFilter)(nil),        // 11: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 12: archive_control.v1.InventoryChunk
+	(*ResourceList)(nil),          // 13: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 14: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 15: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 16: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 17: archive_control.v1.StorageList
+	(FileKind)(0),                 // 18: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 20: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 21: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 22: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 23: archive_control.v1.BackendState
+	(*ShareLimits)(nil),           // 24: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 25: archive_control.v1.Reread
+	(RootKind)(0),                 // 26: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 27: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 28: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 29: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 30: archive_control.v1.InventoryPurpose
+	(*ResourceIdentity)(nil),      // 31: archive_control.v1.ResourceIdentity
+	(*JobCursor)(nil),             // 32: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 33: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	16, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	17, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	18, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	19, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
-	20, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	18, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	19, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	20, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	21, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	22, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
 	2,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
 	0,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
 	3,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
 	4,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	21, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
-	20, // 10: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	21, // 11: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	17, // 12: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	22, // 13: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	23, // 14: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	24, // 15: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	7,  // 16: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
-	25, // 17: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	26, // 18: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	9,  // 19: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	21, // 20: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	27, // 21: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	24, // 22: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	11, // 23: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	12, // 24: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	13, // 25: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	14, // 26: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	15, // 27: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	5,  // 28: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	1,  // 29: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	0,  // 30: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	28, // 31: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	29, // 32: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	6,  // 33: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	23, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	22, // 10: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	23, // 11: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	19, // 12: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	24, // 13: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	6,  // 14: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
+	25, // 15: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	25, // 16: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	26, // 17: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	27, // 18: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	28, // 19: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	9,  // 20: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	7,  // 21: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
+	29, // 22: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	30, // 23: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	11, // 24: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	23, // 25: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	31, // 26: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	28, // 27: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	13, // 28: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	14, // 29: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	15, // 30: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	16, // 31: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	17, // 32: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	5,  // 33: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	1,  // 34: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	0,  // 35: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	32, // 36: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	33, // 37: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	8,  // 38: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -2090,7 +2347,7 @@ func file_archive_control_v1_inventory_proto_init() {
 	file_archive_control_v1_common_proto_init()
 	file_archive_control_v1_errors_proto_init()
 	file_archive_control_v1_route_proto_init()
-	file_archive_control_v1_inventory_proto_msgTypes[10].OneofWrappers = []any{
+	file_archive_control_v1_inventory_proto_msgTypes[12].OneofWrappers = []any{
 		(*InventoryChunk_Resources)(nil),
 		(*InventoryChunk_ContentTree)(nil),
 		(*InventoryChunk_Jobs)(nil),
@@ -2103,7 +2360,7 @@ func file_archive_control_v1_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -604,8 +604,12 @@ type Destination struct {
 	Labels []string `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty"`
 	// Keep the resource's own directory layout.
 	PreserveLayout bool `protobuf:"varint,5,opt,name=preserve_layout,json=preserveLayout,proto3" json:"preserve_layout,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The torrent's own limits. This and the next field are set only when all participants announce backend.torrent_state.
+	ShareLimits *ShareLimits `protobuf:"bytes,6,opt,name=share_limits,json=shareLimits,proto3" json:"share_limits,omitempty"`
+	// It was stopped at the source. A backend that runs nothing keeps this for the next job.
+	Stopped       bool `protobuf:"varint,7,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Destination) Reset() {
@@ -669,6 +673,20 @@ func (x *Destination) GetLabels() []string {
 func (x *Destination) GetPreserveLayout() bool {
 	if x != nil {
 		return x.PreserveLayout
+	}
+	return false
+}
+
+func (x *Destination) GetShareLimits() *ShareLimits {
+	if x != nil {
+		return x.ShareLimits
+	}
+	return nil
+}
+
+func (x *Destination) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
 	}
 	return false
 }
@@ -2340,13 +2358,15 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\x03 \x01(\x04R\tfreeBytes\x120\n" +
 	"\x14backend_has_resource\x18\x04 \x01(\bR\x12backendHasResource\x12T\n" +
-	"\x12filesystem_profile\x18\x05 \x01(\v2%.archive_control.v1.FilesystemProfileR\x11filesystemProfileJ\x06\b\x84\a\x10\xe8\a\"\xbd\x01\n" +
+	"\x12filesystem_profile\x18\x05 \x01(\v2%.archive_control.v1.FilesystemProfileR\x11filesystemProfileJ\x06\b\x84\a\x10\xe8\a\"\x9b\x02\n" +
 	"\vDestination\x12&\n" +
 	"\x0fcontent_root_id\x18\x01 \x01(\tR\rcontentRootId\x12!\n" +
 	"\frelative_dir\x18\x02 \x01(\tR\vrelativeDir\x12\x1a\n" +
 	"\bcategory\x18\x03 \x01(\tR\bcategory\x12\x16\n" +
 	"\x06labels\x18\x04 \x03(\tR\x06labels\x12'\n" +
-	"\x0fpreserve_layout\x18\x05 \x01(\bR\x0epreserveLayoutJ\x06\b\x84\a\x10\xe8\a\"\x84\x06\n" +
+	"\x0fpreserve_layout\x18\x05 \x01(\bR\x0epreserveLayout\x12B\n" +
+	"\fshare_limits\x18\x06 \x01(\v2\x1f.archive_control.v1.ShareLimitsR\vshareLimits\x12\x18\n" +
+	"\astopped\x18\a \x01(\bR\astoppedJ\x06\b\x84\a\x10\xe8\a\"\x84\x06\n" +
 	"\vJobPolicies\x12B\n" +
 	"\fverify_level\x18\x01 \x01(\x0e2\x1f.archive_control.v1.VerifyLevelR\vverifyLevel\x12E\n" +
 	"\rsparse_policy\x18\x02 \x01(\x0e2 .archive_control.v1.SparsePolicyR\fsparsePolicy\x12E\n" +
@@ -2548,23 +2568,24 @@ var file_archive_control_v1_job_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
 	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
 	(*FilesystemProfile)(nil),     // 29: archive_control.v1.FilesystemProfile
-	(VerifyLevel)(0),              // 30: archive_control.v1.VerifyLevel
-	(SparsePolicy)(0),             // 31: archive_control.v1.SparsePolicy
-	(PartfileMode)(0),             // 32: archive_control.v1.PartfileMode
-	(ConflictPolicy)(0),           // 33: archive_control.v1.ConflictPolicy
-	(MaterializeMethod)(0),        // 34: archive_control.v1.MaterializeMethod
-	(QuiescePolicy)(0),            // 35: archive_control.v1.QuiescePolicy
-	(ActivationPolicy)(0),         // 36: archive_control.v1.ActivationPolicy
-	(CleanupPolicy)(0),            // 37: archive_control.v1.CleanupPolicy
-	(JobEventKind)(0),             // 38: archive_control.v1.JobEventKind
-	(JobStep)(0),                  // 39: archive_control.v1.JobStep
-	(JobState)(0),                 // 40: archive_control.v1.JobState
-	(*Progress)(nil),              // 41: archive_control.v1.Progress
-	(*ErrorDetail)(nil),           // 42: archive_control.v1.ErrorDetail
-	(BackendState)(0),             // 43: archive_control.v1.BackendState
-	(*JobCursor)(nil),             // 44: archive_control.v1.JobCursor
-	(AckStatus)(0),                // 45: archive_control.v1.AckStatus
-	(LeaseState)(0),               // 46: archive_control.v1.LeaseState
+	(*ShareLimits)(nil),           // 30: archive_control.v1.ShareLimits
+	(VerifyLevel)(0),              // 31: archive_control.v1.VerifyLevel
+	(SparsePolicy)(0),             // 32: archive_control.v1.SparsePolicy
+	(PartfileMode)(0),             // 33: archive_control.v1.PartfileMode
+	(ConflictPolicy)(0),           // 34: archive_control.v1.ConflictPolicy
+	(MaterializeMethod)(0),        // 35: archive_control.v1.MaterializeMethod
+	(QuiescePolicy)(0),            // 36: archive_control.v1.QuiescePolicy
+	(ActivationPolicy)(0),         // 37: archive_control.v1.ActivationPolicy
+	(CleanupPolicy)(0),            // 38: archive_control.v1.CleanupPolicy
+	(JobEventKind)(0),             // 39: archive_control.v1.JobEventKind
+	(JobStep)(0),                  // 40: archive_control.v1.JobStep
+	(JobState)(0),                 // 41: archive_control.v1.JobState
+	(*Progress)(nil),              // 42: archive_control.v1.Progress
+	(*ErrorDetail)(nil),           // 43: archive_control.v1.ErrorDetail
+	(BackendState)(0),             // 44: archive_control.v1.BackendState
+	(*JobCursor)(nil),             // 45: archive_control.v1.JobCursor
+	(AckStatus)(0),                // 46: archive_control.v1.AckStatus
+	(LeaseState)(0),               // 47: archive_control.v1.LeaseState
 }
 var file_archive_control_v1_job_proto_depIdxs = []int32{
 	25, // 0: archive_control.v1.JobDefinition.operation:type_name -> archive_control.v1.JobOperation
@@ -2583,54 +2604,55 @@ var file_archive_control_v1_job_proto_depIdxs = []int32{
 	5,  // 13: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
 	4,  // 14: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
 	29, // 15: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
-	30, // 16: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
-	31, // 17: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
-	32, // 18: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
-	33, // 19: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
-	34, // 20: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
-	34, // 21: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
-	35, // 22: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
-	36, // 23: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
-	28, // 24: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
-	37, // 25: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
-	38, // 26: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
-	39, // 27: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
-	40, // 28: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
-	41, // 29: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
-	42, // 30: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
-	11, // 31: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
-	27, // 32: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
-	12, // 33: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
-	13, // 34: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
-	14, // 35: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
-	15, // 36: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
-	16, // 37: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
-	17, // 38: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
-	18, // 39: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
-	19, // 40: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
-	23, // 41: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
-	24, // 42: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
-	32, // 43: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
-	30, // 44: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
-	27, // 45: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
-	26, // 46: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
-	27, // 47: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
-	43, // 48: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
-	27, // 49: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
-	44, // 50: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
-	9,  // 51: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
-	21, // 52: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
-	11, // 53: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
-	22, // 54: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
-	42, // 55: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
-	45, // 56: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
-	46, // 57: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
-	39, // 58: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
-	59, // [59:59] is the sub-list for method output_type
-	59, // [59:59] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	30, // 16: archive_control.v1.Destination.share_limits:type_name -> archive_control.v1.ShareLimits
+	31, // 17: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
+	32, // 18: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
+	33, // 19: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
+	34, // 20: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
+	35, // 21: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
+	35, // 22: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
+	36, // 23: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
+	37, // 24: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
+	28, // 25: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
+	38, // 26: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
+	39, // 27: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
+	40, // 28: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
+	41, // 29: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
+	42, // 30: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
+	43, // 31: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
+	11, // 32: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
+	27, // 33: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
+	12, // 34: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
+	13, // 35: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
+	14, // 36: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
+	15, // 37: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
+	16, // 38: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
+	17, // 39: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
+	18, // 40: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
+	19, // 41: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
+	23, // 42: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
+	24, // 43: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
+	33, // 44: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
+	31, // 45: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
+	27, // 46: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
+	26, // 47: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
+	27, // 48: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
+	44, // 49: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
+	27, // 50: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
+	45, // 51: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
+	9,  // 52: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
+	21, // 53: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
+	11, // 54: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
+	22, // 55: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
+	43, // 56: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
+	46, // 57: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
+	47, // 58: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
+	40, // 59: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_job_proto_init() }

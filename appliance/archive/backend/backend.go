@@ -1,5 +1,5 @@
-// Package backend is the one seam between the archive daemon and whatever holds the content: plain directories now,
-// qBittorrent and Transmission behind the same interface later (archive 8.1).
+// Package backend is the one seam between the archive daemon and whatever holds the content: plain directories,
+// qBittorrent or Transmission (archive 8.1).
 //
 // What holds for every implementation, and is checked by package backendtest:
 //
@@ -61,7 +61,8 @@ type Backend interface {
 
 	// TrashedEntry lists the files that RemoveEntry has put into the trash of the job, and changes nothing.
 	TrashedEntry(ctx context.Context, resourceID, job string) ([]Trashed, error)
-	// RestoreEntry takes RemoveEntry back, once the data is in its place again. It replaces nothing. Repeating it is harmless.
+	// RestoreEntry takes RemoveEntry back, once the data is in its place again. It replaces nothing, and a torrent client
+	// gets the torrent stopped: Unquiesce starts what ran. Repeating it is harmless.
 	RestoreEntry(ctx context.Context, resourceID, job string) error
 
 	// MapPath turns a path as the backend names it into a content root and a path below it. The longest configured
@@ -83,6 +84,20 @@ type Description struct {
 	SparseUnselected bool
 	// NeedsPadding: padding files must exist on disk (SYNTHESIZE).
 	NeedsPadding bool
+
+	// Client: it is a torrent client, and holds nothing but torrents. The fields below are about clients alone.
+	Client bool
+	// Rereads is what it reads of verified content that it is given. RereadsPartial is the same for a torrent with a selection
+	// or padding; 0: as Rereads.
+	Rereads, RereadsPartial archivepb.Reread
+	// IncompleteSuffix ends the names of files that it has only parts of.
+	IncompleteSuffix string
+	// NoHybrid and NoV2Only name the torrents that it refuses.
+	NoHybrid, NoV2Only bool
+	// NoSeedingTimeLimit and NoIdleLimit name the share limits that it cannot hold.
+	NoSeedingTimeLimit, NoIdleLimit bool
+	// CategoryAsLabel: it has no categories, and keeps one as JoinCategory does.
+	CategoryAsLabel bool
 }
 
 // Location is a place below a content root.
@@ -153,6 +168,10 @@ type Addition struct {
 	Selected *archivepb.IndexSet
 	Category string
 	Labels   []string
+	// ShareLimits are set as far as the backend has such limits; nil: its global ones.
+	ShareLimits *archivepb.ShareLimits
+	// Stopped: it was stopped where it came from. A backend that runs nothing remembers this until Activate.
+	Stopped bool
 	// Proven is what VERIFY found when it read the content, nil if it did not. A backend may use it to spare a second
 	// reading, as far as it can tell that the files are still the same.
 	Proven *verify.Result

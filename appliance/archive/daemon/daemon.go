@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
@@ -34,6 +35,8 @@ type Options struct {
 	Capabilities []string
 	// CannotStart tells why no torrent can be started now, "" if one can. It may be nil.
 	CannotStart func() string
+	// Client describes the torrent client that holds the content, or fails while that cannot be used; nil: there is none.
+	Client func(context.Context) (backend.Description, error)
 	// Publishing is what holds for all content roots; what each file system can do is added. It may be nil.
 	Publishing *pb.Publishing
 	Store      store.Lane // of OpenDatabase

@@ -32,12 +32,18 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapTree) {
 			m.UncarriedCount, m.NotedCount, m.Problem = 0, 0, ""
 		}
+		if !s.accepts(archive.CapTorrentState) {
+			m.ShareLimits, m.Stopped, m.Seeding = nil, false, nil
+		}
 	case *pb.StorageEntry:
 		if !s.accepts(archive.CapNotes) {
 			m.CannotStart = ""
 		}
 		if !s.accepts(archive.CapTree) {
 			m.Publishing = nil
+		}
+		if !s.accepts(archive.CapTorrentState) {
+			m.Backend = nil
 		}
 	case *pb.ContentTree:
 		if m != nil && !s.accepts(archive.CapNotes) {

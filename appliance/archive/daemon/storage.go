@@ -23,6 +23,11 @@ type Root struct {
 func (d *Daemon) storage(ctx context.Context) []*pb.StorageEntry {
 	out := make([]*pb.StorageEntry, len(d.o.Roots))
 	open := make([]*beneath.Root, len(d.o.Roots))
+	var about backend.Description
+	var away error
+	if d.o.Client != nil {
+		about, away = d.o.Client(ctx)
+	}
 	for i, r := range d.o.Roots {
 		e := &pb.StorageEntry{RootId: r.ID, RootKind: r.Kind}
 		out[i] = e
@@ -44,6 +49,9 @@ func (d *Daemon) storage(ctx context.Context) []*pb.StorageEntry {
 					e.Publishing = p
 				}
 			}
+		}
+		if err == nil && r.Kind == pb.RootKind_ROOT_KIND_CONTENT {
+			e.Backend, err = about.Traits(), away
 		}
 		if err != nil {
 			e.Error = backend.Detail(err)

@@ -53,7 +53,8 @@ func (b *Backend) AddStopped(ctx context.Context, a backend.Addition) (string, e
 		}
 		return id, b.learnProven(ctx, id, a.Proven)
 	}
-	side := &Sidecar{RootID: root.ID, RelativeDir: a.Location.Dir, Selected: selected, Category: a.Category, Labels: a.Labels}
+	side := &Sidecar{RootID: root.ID, RelativeDir: a.Location.Dir, Selected: selected, Category: a.Category, Labels: a.Labels,
+		ShareLimits: backend.LimitsOf(a.ShareLimits), Stopped: a.Stopped}
 	if err := b.writeEntry(root.Dir, hashOf(id), side, a.Metainfo); err != nil {
 		return "", err
 	}

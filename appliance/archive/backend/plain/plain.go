@@ -5,7 +5,7 @@
 //
 // Torrent files are read from three places: the metainfo directory and the library directory, if configured, and the
 // directory .archive-control/torrents of each content root, where AddStopped puts its own. A file X.torrent may have a
-// sidecar X.torrent.json with its place, selection, category and labels (see Sidecar). Torrent files that are refused
+// sidecar X.torrent.json with its place, selection, category, labels and share limits (see Sidecar). Torrent files that are refused
 // are named in Listing-independent form by Refused.
 //
 // # Where content is

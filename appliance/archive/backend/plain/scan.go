@@ -320,7 +320,7 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	var n [8]byte
 	for _, m := range out.Resources {
 		sum := fresh[m.GetResource().GetResourceId()]
-		for _, part := range []string{m.GetResource().GetResourceId(), sum.revision, m.GetContentRevision(), m.GetBackendState().String(), m.GetCategory(), strings.Join(m.GetLabels(), "\x00"), m.GetProblem(), sum.shape} {
+		for _, part := range []string{m.GetResource().GetResourceId(), sum.revision, m.GetContentRevision(), m.GetBackendState().String(), m.GetCategory(), strings.Join(m.GetLabels(), "\x00"), m.GetProblem(), sum.shape, backend.StateToken(m)} {
 			binary.BigEndian.PutUint64(n[:], uint64(len(part)))
 			h.Write(n[:])
 			h.Write([]byte(part))

@@ -55,6 +55,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		}
 		if side := r.torrent.sidecar(); side != nil {
 			m.Category, m.Labels = side.Category, side.Labels
+			m.ShareLimits, m.Stopped = side.ShareLimits.Message(), side.Stopped && !r.torrent.active
 		}
 		m.AddedAt = timestamppb.New(r.torrent.files[0].stat.Mtime())
 	}

@@ -33,6 +33,9 @@ type Sidecar struct {
 	Selected [][2]uint32 `json:"selected,omitempty"`
 	Category string      `json:"category,omitempty"`
 	Labels   []string    `json:"labels,omitempty"`
+	// ShareLimits and Stopped are what a torrent client had of it, kept for the next one.
+	ShareLimits *backend.Limits `json:"share_limits,omitempty"`
+	Stopped     bool            `json:"stopped,omitempty"`
 }
 
 const maxSidecar = 4 << 20
@@ -54,6 +57,9 @@ func parseSidecar(b []byte) (*Sidecar, error) {
 		if err := pathrule.CheckSpelled(join(s.RelativeDir, s.Name)); err != nil {
 			return nil, err
 		}
+	}
+	if err := s.ShareLimits.Check(); err != nil {
+		return nil, err
 	}
 	for i, r := range s.Selected {
 		if r[0] > r[1] || (i > 0 && r[0] <= s.Selected[i-1][1]) {

@@ -32,7 +32,7 @@ func registered(ctx context.Context, job *daemon.Job) (daemon.JournalEntry, bool
 func addition(job *daemon.Job, m *pb.TransferManifest, metainfo []byte) backend.Addition {
 	d := job.Definition.GetDestination()
 	a := backend.Addition{Metainfo: metainfo, Location: backend.Location{RootID: d.GetContentRootId(), Dir: d.GetRelativeDir()},
-		Category: d.GetCategory(), Labels: d.GetLabels()}
+		Category: d.GetCategory(), Labels: d.GetLabels(), ShareLimits: d.GetShareLimits(), Stopped: d.GetStopped()}
 	if metainfo != nil {
 		a.Selected = job.Definition.GetRequested()
 	} else if len(m.GetFiles()) > 0 {

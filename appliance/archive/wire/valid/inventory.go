@@ -92,6 +92,8 @@ func (c *checker) summary(m *pb.ResourceSummary) {
 	c.pathOrEmpty("relative_dir", m.RelativeDir)
 	c.fileTime("added_at", m.AddedAt)
 	c.size("problem", m.Problem, 0, MaxDetailValue)
+	optional(c, "share_limits", m.ShareLimits, (*checker).shareLimits)
+	optional(c, "seeding", m.Seeding, (*checker).seeding)
 }
 
 // StorageEntry checks one root.
@@ -101,6 +103,7 @@ func (c *checker) storage(m *pb.StorageEntry) {
 	c.must(m.RootId != "", "root_id", "is required")
 	chosen(c, "root_kind", m.RootKind, pb.RootKind_name)
 	optional(c, "publishing", m.Publishing, (*checker).publishing)
+	optional(c, "backend", m.Backend, (*checker).traits)
 	optional(c, "error", m.Error, (*checker).detail)
 }
 

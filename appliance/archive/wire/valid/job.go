@@ -72,6 +72,7 @@ func Destination(m *pb.Destination) error { return run(m, (*checker).destination
 func (c *checker) destination(m *pb.Destination) {
 	c.must(m.ContentRootId != "", "content_root_id", "is required")
 	c.pathOrEmpty("relative_dir", m.RelativeDir)
+	optional(c, "share_limits", m.ShareLimits, (*checker).shareLimits)
 }
 
 // JobPolicies checks policies. Each must be chosen: a policy that is unset may be one that was lost.

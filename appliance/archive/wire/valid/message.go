@@ -190,6 +190,14 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).ownership)
 	case *pb.Publishing:
 		return run(m, (*checker).publishing)
+	case *pb.ShareLimits:
+		return run(m, (*checker).shareLimits)
+	case *pb.ShareLimit:
+		return run(m, (*checker).shareLimit)
+	case *pb.SeedingFacts:
+		return run(m, (*checker).seeding)
+	case *pb.BackendTraits:
+		return run(m, (*checker).traits)
 	case *pb.TreePlan:
 		return run(m, (*checker).treePlan)
 	case *pb.Refresh:

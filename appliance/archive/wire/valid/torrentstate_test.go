@@ -1,0 +1,39 @@
+package valid_test
+
+import (
+	"math"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/wire/valid"
+)
+
+func torrentStateSamples() map[string]proto.Message {
+	limits := &pb.ShareLimits{Ratio: &pb.ShareLimit{Value: 2.5}, SeedingMinutes: &pb.ShareLimit{Unlimited: true}, IdleMinutes: &pb.ShareLimit{}}
+	resource := treeSamples()["odd resource"].(*pb.ResourceSummary).GetResource()
+	return map[string]proto.Message{
+		"seeded resource": &pb.ResourceSummary{Resource: resource, ShareLimits: limits, Stopped: true,
+			Seeding: &pb.SeedingFacts{Ratio: 1.5, Seconds: 60, UploadedBytes: 1000}},
+		"destination with a state": &pb.Destination{ContentRootId: "films", ShareLimits: limits, Stopped: true},
+		"root of a client": &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Backend: &pb.BackendTraits{Kind: "transmission",
+			Version: "3.00", Rereads: pb.Reread_REREAD_ALL, RereadsPartial: pb.Reread_REREAD_ALL, NoHybrid: true, NoV2Only: true, NeedsPadding: true,
+			NoSeedingTimeLimit: true, NoIdleLimit: true, CategoryAsLabel: true}},
+	}
+}
+
+func TestTorrentStateRules(t *testing.T) {
+	for field, m := range map[string]proto.Message{
+		"ratio.value":           &pb.ShareLimits{Ratio: &pb.ShareLimit{Value: -1}},
+		"idle_minutes.value":    &pb.ShareLimits{IdleMinutes: &pb.ShareLimit{Value: math.Inf(1)}},
+		"seeding_minutes.value": &pb.ShareLimits{SeedingMinutes: &pb.ShareLimit{Unlimited: true, Value: 1}},
+		"ratio":                 &pb.SeedingFacts{Ratio: math.NaN()},
+		"rereads":               &pb.BackendTraits{Kind: "transmission"},
+	} {
+		if err := valid.Message(m); err == nil || !strings.HasPrefix(err.Error(), field+": ") {
+			t.Errorf("%s: %v", field, err)
+		}
+	}
+}
