@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 // sharing makes a server whose backups go to dir.
@@ -78,5 +79,20 @@ func TestWorkUnderWayIsSafeFromAnotherServer(t *testing.T) {
 	defer release()
 	if second, err := b.o.Directory.Add(t.Context(), a.clock.Now()); err != nil || second.Path == first.Path {
 		t.Errorf("both took %s: %v", first.Path, err)
+	}
+}
+
+// Servers that were started together sweep and claim at the same moments.
+func TestSweepSparesADirectoryThatIsBeingClaimed(t *testing.T) {
+	t.Parallel()
+	d := Directory{Dir: t.TempDir()}
+	top := filepath.Join(d.Dir, unfinished+"-new")
+	must(t, os.Mkdir(top, 0o700))
+	if must(t, d.Sweep()); !exists(top) {
+		t.Fatal("it is gone")
+	}
+	must(t, os.Chtimes(top, time.Time{}, time.Now().Add(-2*claimWithin)))
+	if must(t, d.Sweep()); exists(top) {
+		t.Error("what a crash left stays")
 	}
 }

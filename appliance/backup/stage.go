@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +20,8 @@ import (
 const (
 	// unfinished begins the name of every directory of work under way.
 	unfinished = ".unfinished"
+	// claimWithin is how long after it was made such a directory may still be without its lock.
+	claimWithin = time.Hour
 	// watchEvery is how often work under way looks at the free space.
 	watchEvery = 100 * time.Millisecond
 )
@@ -121,10 +124,10 @@ func (d Directory) Sweep() error {
 		return nil
 	}
 	for _, e := range entries {
-		if !e.IsDir() || !strings.HasPrefix(e.Name(), unfinished) {
+		top := filepath.Join(d.Path(), e.Name())
+		if !e.IsDir() || !strings.HasPrefix(e.Name(), unfinished) || beingClaimed(top) {
 			continue
 		}
-		top := filepath.Join(d.Path(), e.Name())
 		switch lock, lockErr := lockUnfinished(top); {
 		case lockErr == nil:
 			err = errors.Join(err, removeUnfinished(top, lock))
@@ -133,4 +136,14 @@ func (d Directory) Sweep() error {
 		}
 	}
 	return err
+}
+
+// beingClaimed reports whether a directory is new and holds no work yet, so that its maker may be about to lock it.
+func beingClaimed(top string) bool {
+	entries, _ := os.ReadDir(top)
+	if slices.ContainsFunc(entries, fs.DirEntry.IsDir) || len(entries) > 1 {
+		return false
+	}
+	info, err := os.Stat(top)
+	return err != nil || time.Since(info.ModTime()) < claimWithin
 }
