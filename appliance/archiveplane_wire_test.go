@@ -21,6 +21,7 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid/validtest"
 	"signalbox/appliance/config"
@@ -185,7 +186,7 @@ func sceneUnknownStep(r *archiveRig) {
 			r.t.Error(err)
 		}
 		changed, v := frame.Decode([]byte(strings.Replace(compact(r.t, text), "JOB_STEP_STAGE", "JOB_STEP_TELEPORT", 1)), frame.Options{From: frame.FromControl,
-			Registered: true, Client: r.nas.ID.String()})
+			Registered: true, Client: r.nas.ID.String(), PeerMinor: daemon.OwnMinor, OwnMinor: daemon.OwnMinor})
 		if v != nil {
 			r.t.Error(v)
 			return true

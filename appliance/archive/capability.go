@@ -11,6 +11,10 @@ const (
 	CapRouteSharedDirectory = "route.shared_directory"
 	CapRouteRsyncSSH        = "route.rsync_ssh"
 	CapRouteSyncthing       = "route.syncthing"
+	CapRouteDirect          = "route.direct"
+	CapRouteRelayed         = "route.relayed"
+	CapRouteAutomatic       = "route.automatic"
+	CapRouteLimits          = "route.limits" // bandwidth and hours of a route are kept
 	CapRouteProvisioning    = "route.provisioning"
 	CapSparse               = "content.sparse"
 	CapReflink              = "content.reflink"
@@ -34,6 +38,7 @@ const (
 const CapTorrentState = "backend.torrent_state"
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
+	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState}
 
@@ -52,6 +57,12 @@ func RouteCapability(kind pb.RouteKind) string {
 		return CapRouteRsyncSSH
 	case pb.RouteKind_ROUTE_KIND_SYNCTHING:
 		return CapRouteSyncthing
+	case pb.RouteKind_ROUTE_KIND_DIRECT:
+		return CapRouteDirect
+	case pb.RouteKind_ROUTE_KIND_RELAYED:
+		return CapRouteRelayed
+	case pb.RouteKind_ROUTE_KIND_AUTOMATIC:
+		return CapRouteAutomatic
 	}
 	return ""
 }

@@ -391,7 +391,8 @@ func (c *client) read() *pb.Envelope {
 	if err != nil || typ != websocket.TextMessage {
 		c.t.Fatalf("read: %d, %v", typ, err)
 	}
-	f, v := frame.Decode(data, frame.Options{From: frame.FromControl, Registered: c.generation != 0, Client: c.id.String()})
+	f, v := frame.Decode(data, frame.Options{From: frame.FromControl, Registered: c.generation != 0, Client: c.id.String(),
+		PeerMinor: registry.Minor})
 	if v != nil {
 		c.t.Fatalf("control sent a bad frame: %v", v)
 	}

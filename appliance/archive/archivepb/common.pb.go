@@ -1210,6 +1210,12 @@ const (
 	RouteKind_ROUTE_KIND_SHARED_DIRECTORY RouteKind = 10
 	RouteKind_ROUTE_KIND_RSYNC_SSH        RouteKind = 20
 	RouteKind_ROUTE_KIND_SYNCTHING        RouteKind = 30
+	// A TLS stream between the daemons, dialled by either. Minor 1.
+	RouteKind_ROUTE_KIND_DIRECT RouteKind = 40
+	// The same stream, passed on by control. Minor 1.
+	RouteKind_ROUTE_KIND_RELAYED RouteKind = 50
+	// The best of several ways that works at the time. Minor 1.
+	RouteKind_ROUTE_KIND_AUTOMATIC RouteKind = 60
 )
 
 // Enum value maps for RouteKind.
@@ -1219,12 +1225,18 @@ var (
 		10: "ROUTE_KIND_SHARED_DIRECTORY",
 		20: "ROUTE_KIND_RSYNC_SSH",
 		30: "ROUTE_KIND_SYNCTHING",
+		40: "ROUTE_KIND_DIRECT",
+		50: "ROUTE_KIND_RELAYED",
+		60: "ROUTE_KIND_AUTOMATIC",
 	}
 	RouteKind_value = map[string]int32{
 		"ROUTE_KIND_UNSPECIFIED":      0,
 		"ROUTE_KIND_SHARED_DIRECTORY": 10,
 		"ROUTE_KIND_RSYNC_SSH":        20,
 		"ROUTE_KIND_SYNCTHING":        30,
+		"ROUTE_KIND_DIRECT":           40,
+		"ROUTE_KIND_RELAYED":          50,
+		"ROUTE_KIND_AUTOMATIC":        60,
 	}
 )
 
@@ -1253,6 +1265,71 @@ func (x RouteKind) Number() protoreflect.EnumNumber {
 // Deprecated: Use RouteKind.Descriptor instead.
 func (RouteKind) EnumDescriptor() ([]byte, []int) {
 	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{20}
+}
+
+// RouteWay is one way in which the target of a DIRECT, RELAYED or AUTOMATIC route fetches job directories. Minor 1.
+type RouteWay int32
+
+const (
+	// Invalid wherever a value is required.
+	RouteWay_ROUTE_WAY_UNSPECIFIED RouteWay = 0
+	// The target reads the source's outbox in place.
+	RouteWay_ROUTE_WAY_SHARED_DIRECTORY RouteWay = 10
+	// A TLS stream that the target dials.
+	RouteWay_ROUTE_WAY_TARGET_DIALS RouteWay = 20
+	// A TLS stream that the source dials.
+	RouteWay_ROUTE_WAY_SOURCE_DIALS RouteWay = 30
+	// The target runs rsync over ssh.
+	RouteWay_ROUTE_WAY_RSYNC_SSH RouteWay = 40
+	// A TLS stream through control's relay.
+	RouteWay_ROUTE_WAY_RELAYED RouteWay = 50
+)
+
+// Enum value maps for RouteWay.
+var (
+	RouteWay_name = map[int32]string{
+		0:  "ROUTE_WAY_UNSPECIFIED",
+		10: "ROUTE_WAY_SHARED_DIRECTORY",
+		20: "ROUTE_WAY_TARGET_DIALS",
+		30: "ROUTE_WAY_SOURCE_DIALS",
+		40: "ROUTE_WAY_RSYNC_SSH",
+		50: "ROUTE_WAY_RELAYED",
+	}
+	RouteWay_value = map[string]int32{
+		"ROUTE_WAY_UNSPECIFIED":      0,
+		"ROUTE_WAY_SHARED_DIRECTORY": 10,
+		"ROUTE_WAY_TARGET_DIALS":     20,
+		"ROUTE_WAY_SOURCE_DIALS":     30,
+		"ROUTE_WAY_RSYNC_SSH":        40,
+		"ROUTE_WAY_RELAYED":          50,
+	}
+)
+
+func (x RouteWay) Enum() *RouteWay {
+	p := new(RouteWay)
+	*p = x
+	return p
+}
+
+func (x RouteWay) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RouteWay) Descriptor() protoreflect.EnumDescriptor {
+	return file_archive_control_v1_common_proto_enumTypes[21].Descriptor()
+}
+
+func (RouteWay) Type() protoreflect.EnumType {
+	return &file_archive_control_v1_common_proto_enumTypes[21]
+}
+
+func (x RouteWay) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RouteWay.Descriptor instead.
+func (RouteWay) EnumDescriptor() ([]byte, []int) {
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{21}
 }
 
 // RouteState is one side's state of a route.
@@ -1305,11 +1382,11 @@ func (x RouteState) String() string {
 }
 
 func (RouteState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[21].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[22].Descriptor()
 }
 
 func (RouteState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[21]
+	return &file_archive_control_v1_common_proto_enumTypes[22]
 }
 
 func (x RouteState) Number() protoreflect.EnumNumber {
@@ -1318,7 +1395,7 @@ func (x RouteState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RouteState.Descriptor instead.
 func (RouteState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{22}
 }
 
 // FileKind is the kind of a file.
@@ -1367,11 +1444,11 @@ func (x FileKind) String() string {
 }
 
 func (FileKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[22].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[23].Descriptor()
 }
 
 func (FileKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[22]
+	return &file_archive_control_v1_common_proto_enumTypes[23]
 }
 
 func (x FileKind) Number() protoreflect.EnumNumber {
@@ -1380,7 +1457,7 @@ func (x FileKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FileKind.Descriptor instead.
 func (FileKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{23}
 }
 
 // DeltaAction is how a file of a manifest gets to the target.
@@ -1424,11 +1501,11 @@ func (x DeltaAction) String() string {
 }
 
 func (DeltaAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[23].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[24].Descriptor()
 }
 
 func (DeltaAction) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[23]
+	return &file_archive_control_v1_common_proto_enumTypes[24]
 }
 
 func (x DeltaAction) Number() protoreflect.EnumNumber {
@@ -1437,7 +1514,7 @@ func (x DeltaAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DeltaAction.Descriptor instead.
 func (DeltaAction) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{23}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{24}
 }
 
 // ArtifactKind is the kind of a job directory's auxiliary file.
@@ -1481,11 +1558,11 @@ func (x ArtifactKind) String() string {
 }
 
 func (ArtifactKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[24].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[25].Descriptor()
 }
 
 func (ArtifactKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[24]
+	return &file_archive_control_v1_common_proto_enumTypes[25]
 }
 
 func (x ArtifactKind) Number() protoreflect.EnumNumber {
@@ -1494,7 +1571,7 @@ func (x ArtifactKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ArtifactKind.Descriptor instead.
 func (ArtifactKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{24}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{25}
 }
 
 // LeaseState is the state of a command's lease at the client.
@@ -1538,11 +1615,11 @@ func (x LeaseState) String() string {
 }
 
 func (LeaseState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[25].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[26].Descriptor()
 }
 
 func (LeaseState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[25]
+	return &file_archive_control_v1_common_proto_enumTypes[26]
 }
 
 func (x LeaseState) Number() protoreflect.EnumNumber {
@@ -1551,7 +1628,7 @@ func (x LeaseState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LeaseState.Descriptor instead.
 func (LeaseState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{25}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{26}
 }
 
 // RootKind is what a configured directory is for.
@@ -1592,11 +1669,11 @@ func (x RootKind) String() string {
 }
 
 func (RootKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[26].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[27].Descriptor()
 }
 
 func (RootKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[26]
+	return &file_archive_control_v1_common_proto_enumTypes[27]
 }
 
 func (x RootKind) Number() protoreflect.EnumNumber {
@@ -1605,7 +1682,7 @@ func (x RootKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RootKind.Descriptor instead.
 func (RootKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{26}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{27}
 }
 
 // BackendState is what a client's backend does with a resource.
@@ -1661,11 +1738,11 @@ func (x BackendState) String() string {
 }
 
 func (BackendState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[27].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[28].Descriptor()
 }
 
 func (BackendState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[27]
+	return &file_archive_control_v1_common_proto_enumTypes[28]
 }
 
 func (x BackendState) Number() protoreflect.EnumNumber {
@@ -1674,7 +1751,7 @@ func (x BackendState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BackendState.Descriptor instead.
 func (BackendState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{27}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{28}
 }
 
 // DiskPresence is where the bytes of a file are.
@@ -1718,11 +1795,11 @@ func (x DiskPresence) String() string {
 }
 
 func (DiskPresence) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[28].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[29].Descriptor()
 }
 
 func (DiskPresence) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[28]
+	return &file_archive_control_v1_common_proto_enumTypes[29]
 }
 
 func (x DiskPresence) Number() protoreflect.EnumNumber {
@@ -1731,7 +1808,7 @@ func (x DiskPresence) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DiskPresence.Descriptor instead.
 func (DiskPresence) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{28}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{29}
 }
 
 // ProtocolVersion is a version of this protocol.
@@ -2854,13 +2931,24 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\x1bINVENTORY_PURPOSE_PREFLIGHT\x10\x02\x12$\n" +
 	" INVENTORY_PURPOSE_JOB_MONITORING\x10\x03\x12%\n" +
 	"!INVENTORY_PURPOSE_ROUTE_DISCOVERY\x10\x04\x12$\n" +
-	" INVENTORY_PURPOSE_RECONCILIATION\x10\x05*|\n" +
+	" INVENTORY_PURPOSE_RECONCILIATION\x10\x05*\xc5\x01\n" +
 	"\tRouteKind\x12\x1a\n" +
 	"\x16ROUTE_KIND_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bROUTE_KIND_SHARED_DIRECTORY\x10\n" +
 	"\x12\x18\n" +
 	"\x14ROUTE_KIND_RSYNC_SSH\x10\x14\x12\x18\n" +
-	"\x14ROUTE_KIND_SYNCTHING\x10\x1e*\xdc\x01\n" +
+	"\x14ROUTE_KIND_SYNCTHING\x10\x1e\x12\x15\n" +
+	"\x11ROUTE_KIND_DIRECT\x10(\x12\x16\n" +
+	"\x12ROUTE_KIND_RELAYED\x102\x12\x18\n" +
+	"\x14ROUTE_KIND_AUTOMATIC\x10<*\xad\x01\n" +
+	"\bRouteWay\x12\x19\n" +
+	"\x15ROUTE_WAY_UNSPECIFIED\x10\x00\x12\x1e\n" +
+	"\x1aROUTE_WAY_SHARED_DIRECTORY\x10\n" +
+	"\x12\x1a\n" +
+	"\x16ROUTE_WAY_TARGET_DIALS\x10\x14\x12\x1a\n" +
+	"\x16ROUTE_WAY_SOURCE_DIALS\x10\x1e\x12\x17\n" +
+	"\x13ROUTE_WAY_RSYNC_SSH\x10(\x12\x15\n" +
+	"\x11ROUTE_WAY_RELAYED\x102*\xdc\x01\n" +
 	"\n" +
 	"RouteState\x12\x1b\n" +
 	"\x17ROUTE_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
@@ -2933,7 +3021,7 @@ func file_archive_control_v1_common_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_common_proto_rawDescData
 }
 
-var file_archive_control_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 29)
+var file_archive_control_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 30)
 var file_archive_control_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_archive_control_v1_common_proto_goTypes = []any{
 	(Reread)(0),                   // 0: archive_control.v1.Reread
@@ -2957,37 +3045,38 @@ var file_archive_control_v1_common_proto_goTypes = []any{
 	(InventoryScope)(0),           // 18: archive_control.v1.InventoryScope
 	(InventoryPurpose)(0),         // 19: archive_control.v1.InventoryPurpose
 	(RouteKind)(0),                // 20: archive_control.v1.RouteKind
-	(RouteState)(0),               // 21: archive_control.v1.RouteState
-	(FileKind)(0),                 // 22: archive_control.v1.FileKind
-	(DeltaAction)(0),              // 23: archive_control.v1.DeltaAction
-	(ArtifactKind)(0),             // 24: archive_control.v1.ArtifactKind
-	(LeaseState)(0),               // 25: archive_control.v1.LeaseState
-	(RootKind)(0),                 // 26: archive_control.v1.RootKind
-	(BackendState)(0),             // 27: archive_control.v1.BackendState
-	(DiskPresence)(0),             // 28: archive_control.v1.DiskPresence
-	(*ProtocolVersion)(nil),       // 29: archive_control.v1.ProtocolVersion
-	(*ResourceIdentity)(nil),      // 30: archive_control.v1.ResourceIdentity
-	(*ResourceRef)(nil),           // 31: archive_control.v1.ResourceRef
-	(*ByteCounters)(nil),          // 32: archive_control.v1.ByteCounters
-	(*Progress)(nil),              // 33: archive_control.v1.Progress
-	(*JobCursor)(nil),             // 34: archive_control.v1.JobCursor
-	(*Limits)(nil),                // 35: archive_control.v1.Limits
-	(*FilesystemProfile)(nil),     // 36: archive_control.v1.FilesystemProfile
-	(*ShareLimits)(nil),           // 37: archive_control.v1.ShareLimits
-	(*ShareLimit)(nil),            // 38: archive_control.v1.ShareLimit
-	(*Ownership)(nil),             // 39: archive_control.v1.Ownership
-	(*timestamppb.Timestamp)(nil), // 40: google.protobuf.Timestamp
+	(RouteWay)(0),                 // 21: archive_control.v1.RouteWay
+	(RouteState)(0),               // 22: archive_control.v1.RouteState
+	(FileKind)(0),                 // 23: archive_control.v1.FileKind
+	(DeltaAction)(0),              // 24: archive_control.v1.DeltaAction
+	(ArtifactKind)(0),             // 25: archive_control.v1.ArtifactKind
+	(LeaseState)(0),               // 26: archive_control.v1.LeaseState
+	(RootKind)(0),                 // 27: archive_control.v1.RootKind
+	(BackendState)(0),             // 28: archive_control.v1.BackendState
+	(DiskPresence)(0),             // 29: archive_control.v1.DiskPresence
+	(*ProtocolVersion)(nil),       // 30: archive_control.v1.ProtocolVersion
+	(*ResourceIdentity)(nil),      // 31: archive_control.v1.ResourceIdentity
+	(*ResourceRef)(nil),           // 32: archive_control.v1.ResourceRef
+	(*ByteCounters)(nil),          // 33: archive_control.v1.ByteCounters
+	(*Progress)(nil),              // 34: archive_control.v1.Progress
+	(*JobCursor)(nil),             // 35: archive_control.v1.JobCursor
+	(*Limits)(nil),                // 36: archive_control.v1.Limits
+	(*FilesystemProfile)(nil),     // 37: archive_control.v1.FilesystemProfile
+	(*ShareLimits)(nil),           // 38: archive_control.v1.ShareLimits
+	(*ShareLimit)(nil),            // 39: archive_control.v1.ShareLimit
+	(*Ownership)(nil),             // 40: archive_control.v1.Ownership
+	(*timestamppb.Timestamp)(nil), // 41: google.protobuf.Timestamp
 }
 var file_archive_control_v1_common_proto_depIdxs = []int32{
-	30, // 0: archive_control.v1.ResourceRef.identity:type_name -> archive_control.v1.ResourceIdentity
-	32, // 1: archive_control.v1.Progress.bytes:type_name -> archive_control.v1.ByteCounters
-	40, // 2: archive_control.v1.Progress.last_content_movement_at:type_name -> google.protobuf.Timestamp
+	31, // 0: archive_control.v1.ResourceRef.identity:type_name -> archive_control.v1.ResourceIdentity
+	33, // 1: archive_control.v1.Progress.bytes:type_name -> archive_control.v1.ByteCounters
+	41, // 2: archive_control.v1.Progress.last_content_movement_at:type_name -> google.protobuf.Timestamp
 	5,  // 3: archive_control.v1.JobCursor.state:type_name -> archive_control.v1.JobState
 	2,  // 4: archive_control.v1.JobCursor.role:type_name -> archive_control.v1.ParticipantRole
 	4,  // 5: archive_control.v1.JobCursor.active_step:type_name -> archive_control.v1.JobStep
-	38, // 6: archive_control.v1.ShareLimits.ratio:type_name -> archive_control.v1.ShareLimit
-	38, // 7: archive_control.v1.ShareLimits.seeding_minutes:type_name -> archive_control.v1.ShareLimit
-	38, // 8: archive_control.v1.ShareLimits.idle_minutes:type_name -> archive_control.v1.ShareLimit
+	39, // 6: archive_control.v1.ShareLimits.ratio:type_name -> archive_control.v1.ShareLimit
+	39, // 7: archive_control.v1.ShareLimits.seeding_minutes:type_name -> archive_control.v1.ShareLimit
+	39, // 8: archive_control.v1.ShareLimits.idle_minutes:type_name -> archive_control.v1.ShareLimit
 	9,  // [9:9] is the sub-list for method output_type
 	9,  // [9:9] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
@@ -3005,7 +3094,7 @@ func file_archive_control_v1_common_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_common_proto_rawDesc), len(file_archive_control_v1_common_proto_rawDesc)),
-			NumEnums:      29,
+			NumEnums:      30,
 			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Route is a way for job directories from one client to another. It does not change after its creation.
+// Route is a way for job directories from one client to another. Its ID, kind and clients never change.
 type Route struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// UUID.
@@ -42,7 +42,9 @@ type Route struct {
 	// Optional settings.
 	Options *RouteOptions `protobuf:"bytes,7,opt,name=options,proto3" json:"options,omitempty"`
 	// Name for people.
-	DisplayName   string `protobuf:"bytes,8,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	DisplayName string `protobuf:"bytes,8,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	// The ways, best first, each once: required for DIRECT, RELAYED and AUTOMATIC, else empty. Minor 1.
+	Ways          []RouteWay `protobuf:"varint,9,rep,packed,name=ways,proto3,enum=archive_control.v1.RouteWay" json:"ways,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,6 +135,13 @@ func (x *Route) GetDisplayName() string {
 	return ""
 }
 
+func (x *Route) GetWays() []RouteWay {
+	if x != nil {
+		return x.Ways
+	}
+	return nil
+}
+
 // RouteOptions are settings of a route.
 type RouteOptions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -218,6 +227,7 @@ type RouteEndpoint struct {
 	//	*RouteEndpoint_Shared
 	//	*RouteEndpoint_Rsync
 	//	*RouteEndpoint_Syncthing
+	//	*RouteEndpoint_Peer
 	Endpoint      isRouteEndpoint_Endpoint `protobuf_oneof:"endpoint"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -294,6 +304,15 @@ func (x *RouteEndpoint) GetSyncthing() *SyncthingEndpoint {
 	return nil
 }
 
+func (x *RouteEndpoint) GetPeer() *PeerEndpoint {
+	if x != nil {
+		if x, ok := x.Endpoint.(*RouteEndpoint_Peer); ok {
+			return x.Peer
+		}
+	}
+	return nil
+}
+
 type isRouteEndpoint_Endpoint interface {
 	isRouteEndpoint_Endpoint()
 }
@@ -313,11 +332,91 @@ type RouteEndpoint_Syncthing struct {
 	Syncthing *SyncthingEndpoint `protobuf:"bytes,18,opt,name=syncthing,proto3,oneof"`
 }
 
+type RouteEndpoint_Peer struct {
+	// Of DIRECT, RELAYED and AUTOMATIC. Minor 1.
+	Peer *PeerEndpoint `protobuf:"bytes,19,opt,name=peer,proto3,oneof"`
+}
+
 func (*RouteEndpoint_Shared) isRouteEndpoint_Endpoint() {}
 
 func (*RouteEndpoint_Rsync) isRouteEndpoint_Endpoint() {}
 
 func (*RouteEndpoint_Syncthing) isRouteEndpoint_Endpoint() {}
+
+func (*RouteEndpoint_Peer) isRouteEndpoint_Endpoint() {}
+
+// PeerEndpoint is an end of a route with ways.
+type PeerEndpoint struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The client's Ed25519 public key: 64 lowercase hex digits, or empty until the client has told it.
+	PublicKey string `protobuf:"bytes,1,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	// Where the client listens, as host:port; at most 16.
+	Addresses []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// For the way SHARED_DIRECTORY, as in SharedEndpoint.
+	SharedMarker string `protobuf:"bytes,3,opt,name=shared_marker,json=sharedMarker,proto3" json:"shared_marker,omitempty"`
+	// For the way RSYNC_SSH.
+	Rsync         *RsyncEndpoint `protobuf:"bytes,4,opt,name=rsync,proto3" json:"rsync,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerEndpoint) Reset() {
+	*x = PeerEndpoint{}
+	mi := &file_archive_control_v1_route_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerEndpoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerEndpoint) ProtoMessage() {}
+
+func (x *PeerEndpoint) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_route_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerEndpoint.ProtoReflect.Descriptor instead.
+func (*PeerEndpoint) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *PeerEndpoint) GetPublicKey() string {
+	if x != nil {
+		return x.PublicKey
+	}
+	return ""
+}
+
+func (x *PeerEndpoint) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *PeerEndpoint) GetSharedMarker() string {
+	if x != nil {
+		return x.SharedMarker
+	}
+	return ""
+}
+
+func (x *PeerEndpoint) GetRsync() *RsyncEndpoint {
+	if x != nil {
+		return x.Rsync
+	}
+	return nil
+}
 
 // SharedEndpoint is an end of a shared directory.
 type SharedEndpoint struct {
@@ -330,7 +429,7 @@ type SharedEndpoint struct {
 
 func (x *SharedEndpoint) Reset() {
 	*x = SharedEndpoint{}
-	mi := &file_archive_control_v1_route_proto_msgTypes[3]
+	mi := &file_archive_control_v1_route_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +441,7 @@ func (x *SharedEndpoint) String() string {
 func (*SharedEndpoint) ProtoMessage() {}
 
 func (x *SharedEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_route_proto_msgTypes[3]
+	mi := &file_archive_control_v1_route_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +454,7 @@ func (x *SharedEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedEndpoint.ProtoReflect.Descriptor instead.
 func (*SharedEndpoint) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SharedEndpoint) GetSharedMarker() string {
@@ -384,7 +483,7 @@ type RsyncEndpoint struct {
 
 func (x *RsyncEndpoint) Reset() {
 	*x = RsyncEndpoint{}
-	mi := &file_archive_control_v1_route_proto_msgTypes[4]
+	mi := &file_archive_control_v1_route_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -396,7 +495,7 @@ func (x *RsyncEndpoint) String() string {
 func (*RsyncEndpoint) ProtoMessage() {}
 
 func (x *RsyncEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_route_proto_msgTypes[4]
+	mi := &file_archive_control_v1_route_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -409,7 +508,7 @@ func (x *RsyncEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RsyncEndpoint.ProtoReflect.Descriptor instead.
 func (*RsyncEndpoint) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{4}
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RsyncEndpoint) GetHost() string {
@@ -460,7 +559,7 @@ type SyncthingEndpoint struct {
 
 func (x *SyncthingEndpoint) Reset() {
 	*x = SyncthingEndpoint{}
-	mi := &file_archive_control_v1_route_proto_msgTypes[5]
+	mi := &file_archive_control_v1_route_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -472,7 +571,7 @@ func (x *SyncthingEndpoint) String() string {
 func (*SyncthingEndpoint) ProtoMessage() {}
 
 func (x *SyncthingEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_route_proto_msgTypes[5]
+	mi := &file_archive_control_v1_route_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -485,7 +584,7 @@ func (x *SyncthingEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncthingEndpoint.ProtoReflect.Descriptor instead.
 func (*SyncthingEndpoint) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{5}
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SyncthingEndpoint) GetDeviceId() string {
@@ -519,7 +618,7 @@ type CreateRoute struct {
 
 func (x *CreateRoute) Reset() {
 	*x = CreateRoute{}
-	mi := &file_archive_control_v1_route_proto_msgTypes[6]
+	mi := &file_archive_control_v1_route_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -531,7 +630,7 @@ func (x *CreateRoute) String() string {
 func (*CreateRoute) ProtoMessage() {}
 
 func (x *CreateRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_route_proto_msgTypes[6]
+	mi := &file_archive_control_v1_route_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -544,7 +643,7 @@ func (x *CreateRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateRoute.ProtoReflect.Descriptor instead.
 func (*CreateRoute) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CreateRoute) GetRoute() *Route {
@@ -592,7 +691,7 @@ type UpdateRoute struct {
 
 func (x *UpdateRoute) Reset() {
 	*x = UpdateRoute{}
-	mi := &file_archive_control_v1_route_proto_msgTypes[7]
+	mi := &file_archive_control_v1_route_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -604,7 +703,7 @@ func (x *UpdateRoute) String() string {
 func (*UpdateRoute) ProtoMessage() {}
 
 func (x *UpdateRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_route_proto_msgTypes[7]
+	mi := &file_archive_control_v1_route_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -617,7 +716,7 @@ func (x *UpdateRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRoute.ProtoReflect.Descriptor instead.
 func (*UpdateRoute) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *UpdateRoute) GetRoute() *Route {
@@ -665,7 +764,7 @@ type RemoveRoute struct {
 
 func (x *RemoveRoute) Reset() {
 	*x = RemoveRoute{}
-	mi := &file_archive_control_v1_route_proto_msgTypes[8]
+	mi := &file_archive_control_v1_route_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +776,7 @@ func (x *RemoveRoute) String() string {
 func (*RemoveRoute) ProtoMessage() {}
 
 func (x *RemoveRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_route_proto_msgTypes[8]
+	mi := &file_archive_control_v1_route_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +789,7 @@ func (x *RemoveRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRoute.ProtoReflect.Descriptor instead.
 func (*RemoveRoute) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RemoveRoute) GetRouteId() string {
@@ -750,7 +849,7 @@ type RouteUpdate struct {
 
 func (x *RouteUpdate) Reset() {
 	*x = RouteUpdate{}
-	mi := &file_archive_control_v1_route_proto_msgTypes[9]
+	mi := &file_archive_control_v1_route_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +861,7 @@ func (x *RouteUpdate) String() string {
 func (*RouteUpdate) ProtoMessage() {}
 
 func (x *RouteUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_route_proto_msgTypes[9]
+	mi := &file_archive_control_v1_route_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +874,7 @@ func (x *RouteUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteUpdate.ProtoReflect.Descriptor instead.
 func (*RouteUpdate) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RouteUpdate) GetUpdateId() string {
@@ -866,14 +965,22 @@ type ProbeResult struct {
 	// A rename survives a power loss.
 	DurableRename bool `protobuf:"varint,7,opt,name=durable_rename,json=durableRename,proto3" json:"durable_rename,omitempty"`
 	// What the file system can do.
-	Profile       *FilesystemProfile `protobuf:"bytes,8,opt,name=profile,proto3" json:"profile,omitempty"`
+	Profile *FilesystemProfile `protobuf:"bytes,8,opt,name=profile,proto3" json:"profile,omitempty"`
+	// The client's own key, as in PeerEndpoint; only for a route with ways. Minor 1.
+	PublicKey string `protobuf:"bytes,9,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	// The client's own addresses, as in PeerEndpoint; only for a route with ways. Minor 1.
+	Addresses []string `protobuf:"bytes,10,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// What the target found of each way, in the route's order. Minor 1.
+	Ways []*WayResult `protobuf:"bytes,11,rep,name=ways,proto3" json:"ways,omitempty"`
+	// The client's offset from UTC now, as +HH:MM or -HH:MM; only for a route with a schedule. Minor 1.
+	UtcOffset     string `protobuf:"bytes,12,opt,name=utc_offset,json=utcOffset,proto3" json:"utc_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProbeResult) Reset() {
 	*x = ProbeResult{}
-	mi := &file_archive_control_v1_route_proto_msgTypes[10]
+	mi := &file_archive_control_v1_route_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +992,7 @@ func (x *ProbeResult) String() string {
 func (*ProbeResult) ProtoMessage() {}
 
 func (x *ProbeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_route_proto_msgTypes[10]
+	mi := &file_archive_control_v1_route_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +1005,7 @@ func (x *ProbeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResult.ProtoReflect.Descriptor instead.
 func (*ProbeResult) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ProbeResult) GetNonceSeen() string {
@@ -957,6 +1064,107 @@ func (x *ProbeResult) GetProfile() *FilesystemProfile {
 	return nil
 }
 
+func (x *ProbeResult) GetPublicKey() string {
+	if x != nil {
+		return x.PublicKey
+	}
+	return ""
+}
+
+func (x *ProbeResult) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *ProbeResult) GetWays() []*WayResult {
+	if x != nil {
+		return x.Ways
+	}
+	return nil
+}
+
+func (x *ProbeResult) GetUtcOffset() string {
+	if x != nil {
+		return x.UtcOffset
+	}
+	return ""
+}
+
+// WayResult is what a probe found of one way.
+type WayResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required.
+	Way RouteWay `protobuf:"varint,1,opt,name=way,proto3,enum=archive_control.v1.RouteWay" json:"way,omitempty"`
+	// The source's probe file came over it.
+	Works bool `protobuf:"varint,2,opt,name=works,proto3" json:"works,omitempty"`
+	// Why it does not work; at most 1024 bytes.
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// It has worked since the route was last probed on request.
+	Worked        bool `protobuf:"varint,4,opt,name=worked,proto3" json:"worked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WayResult) Reset() {
+	*x = WayResult{}
+	mi := &file_archive_control_v1_route_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WayResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WayResult) ProtoMessage() {}
+
+func (x *WayResult) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_route_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WayResult.ProtoReflect.Descriptor instead.
+func (*WayResult) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *WayResult) GetWay() RouteWay {
+	if x != nil {
+		return x.Way
+	}
+	return RouteWay_ROUTE_WAY_UNSPECIFIED
+}
+
+func (x *WayResult) GetWorks() bool {
+	if x != nil {
+		return x.Works
+	}
+	return false
+}
+
+func (x *WayResult) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *WayResult) GetWorked() bool {
+	if x != nil {
+		return x.Worked
+	}
+	return false
+}
+
 // RouteUpdateAck tells which updates control has stored.
 type RouteUpdateAck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -974,7 +1182,7 @@ type RouteUpdateAck struct {
 
 func (x *RouteUpdateAck) Reset() {
 	*x = RouteUpdateAck{}
-	mi := &file_archive_control_v1_route_proto_msgTypes[11]
+	mi := &file_archive_control_v1_route_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1194,7 @@ func (x *RouteUpdateAck) String() string {
 func (*RouteUpdateAck) ProtoMessage() {}
 
 func (x *RouteUpdateAck) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_route_proto_msgTypes[11]
+	mi := &file_archive_control_v1_route_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1207,7 @@ func (x *RouteUpdateAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteUpdateAck.ProtoReflect.Descriptor instead.
 func (*RouteUpdateAck) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RouteUpdateAck) GetRouteId() string {
@@ -1051,7 +1259,7 @@ type RouteSnapshot struct {
 
 func (x *RouteSnapshot) Reset() {
 	*x = RouteSnapshot{}
-	mi := &file_archive_control_v1_route_proto_msgTypes[12]
+	mi := &file_archive_control_v1_route_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1271,7 @@ func (x *RouteSnapshot) String() string {
 func (*RouteSnapshot) ProtoMessage() {}
 
 func (x *RouteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_route_proto_msgTypes[12]
+	mi := &file_archive_control_v1_route_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1284,7 @@ func (x *RouteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshot.ProtoReflect.Descriptor instead.
 func (*RouteSnapshot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_route_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RouteSnapshot) GetRouteId() string {
@@ -1125,7 +1333,7 @@ var File_archive_control_v1_route_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_route_proto_rawDesc = "" +
 	"\n" +
-	"\x1earchive_control/v1/route.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x86\x03\n" +
+	"\x1earchive_control/v1/route.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb8\x03\n" +
 	"\x05Route\x12\x19\n" +
 	"\broute_id\x18\x01 \x01(\tR\arouteId\x121\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1d.archive_control.v1.RouteKindR\x04kind\x12(\n" +
@@ -1134,19 +1342,27 @@ const file_archive_control_v1_route_proto_rawDesc = "" +
 	"\x06source\x18\x05 \x01(\v2!.archive_control.v1.RouteEndpointR\x06source\x129\n" +
 	"\x06target\x18\x06 \x01(\v2!.archive_control.v1.RouteEndpointR\x06target\x12:\n" +
 	"\aoptions\x18\a \x01(\v2 .archive_control.v1.RouteOptionsR\aoptions\x12!\n" +
-	"\fdisplay_name\x18\b \x01(\tR\vdisplayNameJ\x06\b\x84\a\x10\xe8\a\"\xc3\x01\n" +
+	"\fdisplay_name\x18\b \x01(\tR\vdisplayName\x120\n" +
+	"\x04ways\x18\t \x03(\x0e2\x1c.archive_control.v1.RouteWayR\x04waysJ\x06\b\x84\a\x10\xe8\a\"\xc3\x01\n" +
 	"\fRouteOptions\x12;\n" +
 	"\x1abandwidth_bytes_per_second\x18\x01 \x01(\x04R\x17bandwidthBytesPerSecond\x12\x1a\n" +
 	"\bschedule\x18\x02 \x01(\tR\bschedule\x12*\n" +
 	"\x11max_parallel_jobs\x18\x03 \x01(\rR\x0fmaxParallelJobs\x12&\n" +
-	"\x0fin_place_writes\x18\x04 \x01(\bR\rinPlaceWritesJ\x06\b\x84\a\x10\xe8\a\"\xfc\x01\n" +
+	"\x0fin_place_writes\x18\x04 \x01(\bR\rinPlaceWritesJ\x06\b\x84\a\x10\xe8\a\"\xb4\x02\n" +
 	"\rRouteEndpoint\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12<\n" +
 	"\x06shared\x18\x10 \x01(\v2\".archive_control.v1.SharedEndpointH\x00R\x06shared\x129\n" +
 	"\x05rsync\x18\x11 \x01(\v2!.archive_control.v1.RsyncEndpointH\x00R\x05rsync\x12E\n" +
-	"\tsyncthing\x18\x12 \x01(\v2%.archive_control.v1.SyncthingEndpointH\x00R\tsyncthingB\n" +
+	"\tsyncthing\x18\x12 \x01(\v2%.archive_control.v1.SyncthingEndpointH\x00R\tsyncthing\x126\n" +
+	"\x04peer\x18\x13 \x01(\v2 .archive_control.v1.PeerEndpointH\x00R\x04peerB\n" +
 	"\n" +
-	"\bendpointJ\x06\b\x84\a\x10\xe8\a\"=\n" +
+	"\bendpointJ\x06\b\x84\a\x10\xe8\a\"\xb1\x01\n" +
+	"\fPeerEndpoint\x12\x1d\n" +
+	"\n" +
+	"public_key\x18\x01 \x01(\tR\tpublicKey\x12\x1c\n" +
+	"\taddresses\x18\x02 \x03(\tR\taddresses\x12#\n" +
+	"\rshared_marker\x18\x03 \x01(\tR\fsharedMarker\x127\n" +
+	"\x05rsync\x18\x04 \x01(\v2!.archive_control.v1.RsyncEndpointR\x05rsyncJ\x06\b\x84\a\x10\xe8\a\"=\n" +
 	"\x0eSharedEndpoint\x12#\n" +
 	"\rshared_marker\x18\x01 \x01(\tR\fsharedMarkerJ\x06\b\x84\a\x10\xe8\a\"\x87\x01\n" +
 	"\rRsyncEndpoint\x12\x12\n" +
@@ -1188,7 +1404,7 @@ const file_archive_control_v1_route_proto_rawDesc = "" +
 	"\x05error\x18\t \x01(\v2\x1f.archive_control.v1.ErrorDetailR\x05error\x12;\n" +
 	"\vobserved_at\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"observedAtJ\x06\b\x84\a\x10\xe8\a\"\xc9\x02\n" +
+	"observedAtJ\x06\b\x84\a\x10\xe8\a\"\xd8\x03\n" +
 	"\vProbeResult\x12\x1d\n" +
 	"\n" +
 	"nonce_seen\x18\x01 \x01(\tR\tnonceSeen\x12\x16\n" +
@@ -1199,7 +1415,19 @@ const file_archive_control_v1_route_proto_rawDesc = "" +
 	"\tsparse_ok\x18\x05 \x01(\bR\bsparseOk\x12.\n" +
 	"\x13noreplace_rename_ok\x18\x06 \x01(\bR\x11noreplaceRenameOk\x12%\n" +
 	"\x0edurable_rename\x18\a \x01(\bR\rdurableRename\x12?\n" +
-	"\aprofile\x18\b \x01(\v2%.archive_control.v1.FilesystemProfileR\aprofileJ\x06\b\x84\a\x10\xe8\a\"\xc9\x01\n" +
+	"\aprofile\x18\b \x01(\v2%.archive_control.v1.FilesystemProfileR\aprofile\x12\x1d\n" +
+	"\n" +
+	"public_key\x18\t \x01(\tR\tpublicKey\x12\x1c\n" +
+	"\taddresses\x18\n" +
+	" \x03(\tR\taddresses\x121\n" +
+	"\x04ways\x18\v \x03(\v2\x1d.archive_control.v1.WayResultR\x04ways\x12\x1d\n" +
+	"\n" +
+	"utc_offset\x18\f \x01(\tR\tutcOffsetJ\x06\b\x84\a\x10\xe8\a\"\x89\x01\n" +
+	"\tWayResult\x12.\n" +
+	"\x03way\x18\x01 \x01(\x0e2\x1c.archive_control.v1.RouteWayR\x03way\x12\x14\n" +
+	"\x05works\x18\x02 \x01(\bR\x05works\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06worked\x18\x04 \x01(\bR\x06workedJ\x06\b\x84\a\x10\xe8\a\"\xc9\x01\n" +
 	"\x0eRouteUpdateAck\x12\x19\n" +
 	"\broute_id\x18\x01 \x01(\tR\arouteId\x127\n" +
 	"\x04side\x18\x02 \x01(\x0e2#.archive_control.v1.ParticipantRoleR\x04side\x12.\n" +
@@ -1225,56 +1453,64 @@ func file_archive_control_v1_route_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_route_proto_rawDescData
 }
 
-var file_archive_control_v1_route_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_archive_control_v1_route_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_archive_control_v1_route_proto_goTypes = []any{
 	(*Route)(nil),                 // 0: archive_control.v1.Route
 	(*RouteOptions)(nil),          // 1: archive_control.v1.RouteOptions
 	(*RouteEndpoint)(nil),         // 2: archive_control.v1.RouteEndpoint
-	(*SharedEndpoint)(nil),        // 3: archive_control.v1.SharedEndpoint
-	(*RsyncEndpoint)(nil),         // 4: archive_control.v1.RsyncEndpoint
-	(*SyncthingEndpoint)(nil),     // 5: archive_control.v1.SyncthingEndpoint
-	(*CreateRoute)(nil),           // 6: archive_control.v1.CreateRoute
-	(*UpdateRoute)(nil),           // 7: archive_control.v1.UpdateRoute
-	(*RemoveRoute)(nil),           // 8: archive_control.v1.RemoveRoute
-	(*RouteUpdate)(nil),           // 9: archive_control.v1.RouteUpdate
-	(*ProbeResult)(nil),           // 10: archive_control.v1.ProbeResult
-	(*RouteUpdateAck)(nil),        // 11: archive_control.v1.RouteUpdateAck
-	(*RouteSnapshot)(nil),         // 12: archive_control.v1.RouteSnapshot
-	(RouteKind)(0),                // 13: archive_control.v1.RouteKind
-	(ParticipantRole)(0),          // 14: archive_control.v1.ParticipantRole
-	(RouteState)(0),               // 15: archive_control.v1.RouteState
-	(*ErrorDetail)(nil),           // 16: archive_control.v1.ErrorDetail
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(*FilesystemProfile)(nil),     // 18: archive_control.v1.FilesystemProfile
+	(*PeerEndpoint)(nil),          // 3: archive_control.v1.PeerEndpoint
+	(*SharedEndpoint)(nil),        // 4: archive_control.v1.SharedEndpoint
+	(*RsyncEndpoint)(nil),         // 5: archive_control.v1.RsyncEndpoint
+	(*SyncthingEndpoint)(nil),     // 6: archive_control.v1.SyncthingEndpoint
+	(*CreateRoute)(nil),           // 7: archive_control.v1.CreateRoute
+	(*UpdateRoute)(nil),           // 8: archive_control.v1.UpdateRoute
+	(*RemoveRoute)(nil),           // 9: archive_control.v1.RemoveRoute
+	(*RouteUpdate)(nil),           // 10: archive_control.v1.RouteUpdate
+	(*ProbeResult)(nil),           // 11: archive_control.v1.ProbeResult
+	(*WayResult)(nil),             // 12: archive_control.v1.WayResult
+	(*RouteUpdateAck)(nil),        // 13: archive_control.v1.RouteUpdateAck
+	(*RouteSnapshot)(nil),         // 14: archive_control.v1.RouteSnapshot
+	(RouteKind)(0),                // 15: archive_control.v1.RouteKind
+	(RouteWay)(0),                 // 16: archive_control.v1.RouteWay
+	(ParticipantRole)(0),          // 17: archive_control.v1.ParticipantRole
+	(RouteState)(0),               // 18: archive_control.v1.RouteState
+	(*ErrorDetail)(nil),           // 19: archive_control.v1.ErrorDetail
+	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
+	(*FilesystemProfile)(nil),     // 21: archive_control.v1.FilesystemProfile
 }
 var file_archive_control_v1_route_proto_depIdxs = []int32{
-	13, // 0: archive_control.v1.Route.kind:type_name -> archive_control.v1.RouteKind
+	15, // 0: archive_control.v1.Route.kind:type_name -> archive_control.v1.RouteKind
 	2,  // 1: archive_control.v1.Route.source:type_name -> archive_control.v1.RouteEndpoint
 	2,  // 2: archive_control.v1.Route.target:type_name -> archive_control.v1.RouteEndpoint
 	1,  // 3: archive_control.v1.Route.options:type_name -> archive_control.v1.RouteOptions
-	3,  // 4: archive_control.v1.RouteEndpoint.shared:type_name -> archive_control.v1.SharedEndpoint
-	4,  // 5: archive_control.v1.RouteEndpoint.rsync:type_name -> archive_control.v1.RsyncEndpoint
-	5,  // 6: archive_control.v1.RouteEndpoint.syncthing:type_name -> archive_control.v1.SyncthingEndpoint
-	0,  // 7: archive_control.v1.CreateRoute.route:type_name -> archive_control.v1.Route
-	14, // 8: archive_control.v1.CreateRoute.side:type_name -> archive_control.v1.ParticipantRole
-	0,  // 9: archive_control.v1.UpdateRoute.route:type_name -> archive_control.v1.Route
-	14, // 10: archive_control.v1.UpdateRoute.side:type_name -> archive_control.v1.ParticipantRole
-	14, // 11: archive_control.v1.RemoveRoute.side:type_name -> archive_control.v1.ParticipantRole
-	14, // 12: archive_control.v1.RouteUpdate.side:type_name -> archive_control.v1.ParticipantRole
-	15, // 13: archive_control.v1.RouteUpdate.state:type_name -> archive_control.v1.RouteState
-	10, // 14: archive_control.v1.RouteUpdate.probe:type_name -> archive_control.v1.ProbeResult
-	16, // 15: archive_control.v1.RouteUpdate.error:type_name -> archive_control.v1.ErrorDetail
-	17, // 16: archive_control.v1.RouteUpdate.observed_at:type_name -> google.protobuf.Timestamp
-	18, // 17: archive_control.v1.ProbeResult.profile:type_name -> archive_control.v1.FilesystemProfile
-	14, // 18: archive_control.v1.RouteUpdateAck.side:type_name -> archive_control.v1.ParticipantRole
-	14, // 19: archive_control.v1.RouteSnapshot.side:type_name -> archive_control.v1.ParticipantRole
-	9,  // 20: archive_control.v1.RouteSnapshot.updates:type_name -> archive_control.v1.RouteUpdate
-	15, // 21: archive_control.v1.RouteSnapshot.state:type_name -> archive_control.v1.RouteState
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	16, // 4: archive_control.v1.Route.ways:type_name -> archive_control.v1.RouteWay
+	4,  // 5: archive_control.v1.RouteEndpoint.shared:type_name -> archive_control.v1.SharedEndpoint
+	5,  // 6: archive_control.v1.RouteEndpoint.rsync:type_name -> archive_control.v1.RsyncEndpoint
+	6,  // 7: archive_control.v1.RouteEndpoint.syncthing:type_name -> archive_control.v1.SyncthingEndpoint
+	3,  // 8: archive_control.v1.RouteEndpoint.peer:type_name -> archive_control.v1.PeerEndpoint
+	5,  // 9: archive_control.v1.PeerEndpoint.rsync:type_name -> archive_control.v1.RsyncEndpoint
+	0,  // 10: archive_control.v1.CreateRoute.route:type_name -> archive_control.v1.Route
+	17, // 11: archive_control.v1.CreateRoute.side:type_name -> archive_control.v1.ParticipantRole
+	0,  // 12: archive_control.v1.UpdateRoute.route:type_name -> archive_control.v1.Route
+	17, // 13: archive_control.v1.UpdateRoute.side:type_name -> archive_control.v1.ParticipantRole
+	17, // 14: archive_control.v1.RemoveRoute.side:type_name -> archive_control.v1.ParticipantRole
+	17, // 15: archive_control.v1.RouteUpdate.side:type_name -> archive_control.v1.ParticipantRole
+	18, // 16: archive_control.v1.RouteUpdate.state:type_name -> archive_control.v1.RouteState
+	11, // 17: archive_control.v1.RouteUpdate.probe:type_name -> archive_control.v1.ProbeResult
+	19, // 18: archive_control.v1.RouteUpdate.error:type_name -> archive_control.v1.ErrorDetail
+	20, // 19: archive_control.v1.RouteUpdate.observed_at:type_name -> google.protobuf.Timestamp
+	21, // 20: archive_control.v1.ProbeResult.profile:type_name -> archive_control.v1.FilesystemProfile
+	12, // 21: archive_control.v1.ProbeResult.ways:type_name -> archive_control.v1.WayResult
+	16, // 22: archive_control.v1.WayResult.way:type_name -> archive_control.v1.RouteWay
+	17, // 23: archive_control.v1.RouteUpdateAck.side:type_name -> archive_control.v1.ParticipantRole
+	17, // 24: archive_control.v1.RouteSnapshot.side:type_name -> archive_control.v1.ParticipantRole
+	10, // 25: archive_control.v1.RouteSnapshot.updates:type_name -> archive_control.v1.RouteUpdate
+	18, // 26: archive_control.v1.RouteSnapshot.state:type_name -> archive_control.v1.RouteState
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_route_proto_init() }
@@ -1288,6 +1524,7 @@ func file_archive_control_v1_route_proto_init() {
 		(*RouteEndpoint_Shared)(nil),
 		(*RouteEndpoint_Rsync)(nil),
 		(*RouteEndpoint_Syncthing)(nil),
+		(*RouteEndpoint_Peer)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1295,7 +1532,7 @@ func file_archive_control_v1_route_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_route_proto_rawDesc), len(file_archive_control_v1_route_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

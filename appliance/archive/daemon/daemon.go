@@ -24,7 +24,7 @@ import (
 )
 
 // OwnMinor is the minor version of the protocol that this program speaks; the major is 2.
-const OwnMinor = 0
+const OwnMinor = 1
 
 // Options are everything a daemon is made of. Store, Dialer, Steps and Inventory are required.
 type Options struct {

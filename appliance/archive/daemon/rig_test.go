@@ -314,7 +314,7 @@ func (w *wire) Send(_ context.Context, e *pb.Envelope, _ daemon.Lane) error {
 	if most := int(w.limits().GetMaxEnvelopeBytes()); len(b) > most*9/10 {
 		w.t.Errorf("sent %d bytes, the limit is 90%% of %d", len(b), most)
 	}
-	f, v := frame.Decode(b, frame.Options{From: frame.FromClient, Registered: true, Client: self.String(),
+	f, v := frame.Decode(b, frame.Options{From: frame.FromClient, Registered: true, Client: self.String(), PeerMinor: daemon.OwnMinor, OwnMinor: daemon.OwnMinor,
 		MaxChunkEntries: int(w.limits().GetMaxChunkEntries())})
 	if v != nil {
 		w.t.Errorf("sent a frame that control refuses: %v\n%s", v, b)

@@ -17,7 +17,7 @@ import (
 // Major is the protocol major that this control speaks, Minor the highest minor.
 const (
 	Major = 2
-	Minor = 0
+	Minor = 1
 )
 
 // Liveness are the settings that daemons are told at registration. Zero fields take the defaults of the protocol.

@@ -148,6 +148,13 @@ func TestRoutes(t *testing.T) {
 		{"no end", "endpoint", func(m *pb.RouteEndpoint) { m.Endpoint = nil }, 0},
 		{"empty end", "shared", func(m *pb.RouteEndpoint) { m.Endpoint = &pb.RouteEndpoint_Shared{} }, 0},
 	})
+	hold(t, func() *pb.Route { return validtest.Routes()[3] }, []rule[*pb.Route]{
+		{"no way", "ways", func(m *pb.Route) { m.Ways = nil }, 0},
+		{"a way twice", "ways[1]", func(m *pb.Route) { m.Ways[1] = m.Ways[0] }, 0},
+		{"a way of another kind", "ways[1]", func(m *pb.Route) { m.Kind = pb.RouteKind_ROUTE_KIND_DIRECT }, 0},
+		{"too many addresses", "source.peer.addresses", func(m *pb.Route) { m.Source.GetPeer().Addresses = make([]string, 17) }, 0},
+		{"no key yet", "", func(m *pb.Route) { m.Source.GetPeer().PublicKey = "" }, 0},
+	})
 	hold(t, func() *pb.Route { return validtest.Routes()[2] }, []rule[*pb.Route]{
 		{"line break in a device", "source.syncthing.device_id", func(m *pb.Route) { m.Source.GetSyncthing().DeviceId = "a\nb" }, 0},
 		{"line break in a folder", "source.syncthing.folder_id", func(m *pb.Route) { m.Source.GetSyncthing().FolderId = "a\nb" }, 0},

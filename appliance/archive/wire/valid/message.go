@@ -172,6 +172,10 @@ func Message(m proto.Message) error {
 		return RsyncEndpoint(m)
 	case *pb.SyncthingEndpoint:
 		return SyncthingEndpoint(m)
+	case *pb.PeerEndpoint:
+		return PeerEndpoint(m)
+	case *pb.WayResult:
+		return WayResult(m)
 	case *pb.CreateRoute:
 		return CreateRoute(m)
 	case *pb.UpdateRoute:

@@ -1,9 +1,21 @@
 package valid
 
-import pb "signalbox/appliance/archive/archivepb"
+import (
+	"slices"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+)
 
 // nonceDigits is the length of a probe nonce.
 const nonceDigits = 32
+
+// Limits of routes with ways (archive 6.7).
+const (
+	MaxAddresses    = 16
+	MaxAddressBytes = 260 // a host name and a port
+	MaxReasonBytes  = 1024
+)
 
 // Route checks a route (archive 6.2).
 func Route(m *pb.Route) error { return run(m, (*checker).route) }
@@ -15,22 +27,32 @@ func (c *checker) route(m *pb.Route) {
 	c.uuid("target_client_id", m.TargetClientId)
 	required(c, "source", m.Source, (*checker).endpoint)
 	required(c, "target", m.Target, (*checker).endpoint)
-	c.must(endpointKind(m.Source) == m.Kind, "source.endpoint", "must be that of the route's kind")
-	c.must(endpointKind(m.Target) == m.Kind, "target.endpoint", "must be that of the route's kind")
+	c.must(endpointFits(m.Source, m.Kind), "source.endpoint", "must be that of the route's kind")
+	c.must(endpointFits(m.Target, m.Kind), "target.endpoint", "must be that of the route's kind")
 	optional(c, "options", m.Options, (*checker).routeOptions)
 	c.size("display_name", m.DisplayName, 0, MaxDisplayName)
+	chosenAll(c, "ways", m.Ways, pb.RouteWay_name)
+	c.must(len(m.Ways) > 0 == (archive.Ways(m.Kind) != nil), "ways", "are required for DIRECT, RELAYED and AUTOMATIC, and for no other kind")
+	for i, way := range m.Ways {
+		if !slices.Contains(archive.Ways(m.Kind), way) || slices.Contains(m.Ways[:i], way) {
+			c.fail("ways["+itoa(i)+"]", "must be a way of the route's kind, and not in the list twice")
+			return
+		}
+	}
 }
 
-func endpointKind(m *pb.RouteEndpoint) pb.RouteKind {
+func endpointFits(m *pb.RouteEndpoint, kind pb.RouteKind) bool {
 	switch m.GetEndpoint().(type) {
 	case *pb.RouteEndpoint_Shared:
-		return pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY
+		return kind == pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY
 	case *pb.RouteEndpoint_Rsync:
-		return pb.RouteKind_ROUTE_KIND_RSYNC_SSH
+		return kind == pb.RouteKind_ROUTE_KIND_RSYNC_SSH
 	case *pb.RouteEndpoint_Syncthing:
-		return pb.RouteKind_ROUTE_KIND_SYNCTHING
+		return kind == pb.RouteKind_ROUTE_KIND_SYNCTHING
+	case *pb.RouteEndpoint_Peer:
+		return archive.Ways(kind) != nil
 	}
-	return pb.RouteKind_ROUTE_KIND_UNSPECIFIED
+	return false
 }
 
 // RouteEndpoint checks one end of a route.
@@ -45,6 +67,8 @@ func (c *checker) endpoint(m *pb.RouteEndpoint) {
 		required(c, "rsync", e.Rsync, (*checker).rsync)
 	case *pb.RouteEndpoint_Syncthing:
 		required(c, "syncthing", e.Syncthing, (*checker).syncthing)
+	case *pb.RouteEndpoint_Peer:
+		required(c, "peer", e.Peer, (*checker).peer)
 	default:
 		c.fail("endpoint", "is required")
 	}
@@ -73,6 +97,24 @@ func SyncthingEndpoint(m *pb.SyncthingEndpoint) error { return run(m, (*checker)
 func (c *checker) syncthing(m *pb.SyncthingEndpoint) {
 	c.printable("device_id", m.DeviceId)
 	c.printable("folder_id", m.FolderId)
+}
+
+// PeerEndpoint checks an end of a route with ways.
+func PeerEndpoint(m *pb.PeerEndpoint) error { return run(m, (*checker).peer) }
+
+func (c *checker) peer(m *pb.PeerEndpoint) {
+	c.hashOrEmpty("public_key", m.PublicKey)
+	c.addresses("addresses", m.Addresses)
+	c.printable("shared_marker", m.SharedMarker)
+	optional(c, "rsync", m.Rsync, (*checker).rsync)
+}
+
+func (c *checker) addresses(field string, list []string) {
+	c.must(len(list) <= MaxAddresses, field, "must have at most "+itoa(MaxAddresses)+" elements")
+	c.sizes(field, list, 1, MaxAddressBytes)
+	for i, s := range list {
+		c.printable(field+"["+itoa(i)+"]", s)
+	}
 }
 
 // RouteOptions checks settings of a route.
@@ -144,6 +186,20 @@ func ProbeResult(m *pb.ProbeResult) error { return run(m, (*checker).probe) }
 func (c *checker) probe(m *pb.ProbeResult) {
 	c.hexOrEmpty("nonce_seen", m.NonceSeen, nonceDigits)
 	c.hashOrEmpty("sha256", m.Sha256)
+	c.hashOrEmpty("public_key", m.PublicKey)
+	c.addresses("addresses", m.Addresses)
+	c.must(len(m.Ways) < len(pb.RouteWay_name), "ways", "must not have more elements than there are ways")
+	each(c, "ways", m.Ways, (*checker).wayResult)
+	_, zoned := archive.Zone(m.UtcOffset)
+	c.must(m.UtcOffset == "" || zoned, "utc_offset", "must be empty, +HH:MM or -HH:MM")
+}
+
+// WayResult checks what a probe found of one way.
+func WayResult(m *pb.WayResult) error { return run(m, (*checker).wayResult) }
+
+func (c *checker) wayResult(m *pb.WayResult) {
+	chosen(c, "way", m.Way, pb.RouteWay_name)
+	c.size("reason", m.Reason, 0, MaxReasonBytes)
 }
 
 // RouteUpdateAck checks the answer to updates.

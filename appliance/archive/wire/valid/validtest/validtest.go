@@ -150,7 +150,7 @@ func Event(kind pb.JobEventKind) *pb.JobEvent {
 	return e
 }
 
-// Routes returns a route of every kind.
+// Routes returns a route of every kind of endpoint.
 func Routes() []*pb.Route {
 	route := func(kind pb.RouteKind, source, target *pb.RouteEndpoint) *pb.Route {
 		return &pb.Route{RouteId: UUID(4), Kind: kind, SourceClientId: Client, TargetClientId: Target, Source: source, Target: target,
@@ -166,10 +166,17 @@ func Routes() []*pb.Route {
 	syncthing := func(root string) *pb.RouteEndpoint {
 		return &pb.RouteEndpoint{RootId: root, Endpoint: &pb.RouteEndpoint_Syncthing{Syncthing: &pb.SyncthingEndpoint{DeviceId: "D", FolderId: "f"}}}
 	}
+	peer := func(root string) *pb.RouteEndpoint {
+		return &pb.RouteEndpoint{RootId: root, Endpoint: &pb.RouteEndpoint_Peer{Peer: &pb.PeerEndpoint{PublicKey: Hash(13),
+			Addresses: []string{"box:7701"}, SharedMarker: "marker", Rsync: rsync(root).GetRsync()}}}
+	}
+	automatic := route(pb.RouteKind_ROUTE_KIND_AUTOMATIC, peer("outbox"), peer("receive"))
+	automatic.Ways = []pb.RouteWay{pb.RouteWay_ROUTE_WAY_TARGET_DIALS, pb.RouteWay_ROUTE_WAY_RELAYED}
 	return []*pb.Route{
 		route(pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY, shared("outbox"), shared("receive")),
 		route(pb.RouteKind_ROUTE_KIND_RSYNC_SSH, rsync("outbox"), rsync("receive")),
 		route(pb.RouteKind_ROUTE_KIND_SYNCTHING, syncthing("outbox"), syncthing("receive")),
+		automatic,
 	}
 }
 
@@ -178,6 +185,8 @@ func Update(sequence uint64) *pb.RouteUpdate {
 	return &pb.RouteUpdate{UpdateId: UUID(20 + int(sequence)), RouteId: UUID(4), CreationCommandId: UUID(7), Sequence: sequence, CommandId: UUID(7),
 		Side: pb.ParticipantRole_PARTICIPANT_ROLE_TARGET, State: pb.RouteState_ROUTE_STATE_READY,
 		Probe: &pb.ProbeResult{NonceSeen: strings.Repeat("ab", 16), Sha256: Hash(12), SameFilesystem: true, FreeBytes: 1 << 40, SparseOk: true,
-			NoreplaceRenameOk: true, DurableRename: true, Profile: Profile()},
+			NoreplaceRenameOk: true, DurableRename: true, Profile: Profile(), PublicKey: Hash(13), Addresses: []string{"home:7701"}, UtcOffset: "+01:00",
+			Ways: []*pb.WayResult{{Way: pb.RouteWay_ROUTE_WAY_TARGET_DIALS, Reason: "no answer", Worked: true},
+				{Way: pb.RouteWay_ROUTE_WAY_RELAYED, Works: true, Worked: true}}},
 		Error: Failure(), ObservedAt: at(6)}
 }
