@@ -83,13 +83,16 @@ func TestArchiveTorrentTrouble(t *testing.T) {
 	r.scenes(scenePartialSelection, sceneOwnHashWins, sceneEvilTorrents, sceneBackendError)
 }
 
-// scenePartialSelection: archive 9 row 30. Pieces that hold bytes of files that stay behind cannot be had: refused, or accepted.
+// scenePartialSelection: archive 9 row 30. Pieces that hold bytes of files that stay behind go along, unless they are
+// given up.
 func scenePartialSelection(r *archiveRig) {
 	r.torrent(torrenttest.Options{Version: torrenttest.V1, Name: "pack"}, torrenttest.Entry{Path: "a", Data: torrenttest.Bytes(1, 40_000)},
 		torrenttest.Entry{Path: "b", Data: torrenttest.Bytes(2, 50_000)})
 	kept := untouched(r.t, r.nas.Path("content", ""))
-	p := r.preview(r.transfer("pack", map[string]any{"indices": "0"}))
-	r.refused(p, "partfile_mismatch", "a", "b")
+	if p := r.preview(r.transfer("pack", map[string]any{"indices": "0"})); p.Summary["partfile_mode"] != "EXPLODE" {
+		r.t.Errorf("preview: %+v", p)
+	}
+	r.refused(r.preview(r.transfer("pack", map[string]any{"indices": "0", "policies": map[string]any{"partfile": "drop"}})), "partfile_mismatch", "a", "b")
 	j := r.await(r.run("pack", map[string]any{"indices": "0", "accept_drop": true, "policies": map[string]any{"keep_free_bytes": 1, "partfile": "drop",
 		"activation": "leave_stopped"}}).ID, "completed")
 	if _, e := j.step("materialize"); e["partfile_result"] != "drop" && e["partfile_result"] != "PARTFILE_MODE_DROP" {

@@ -13,15 +13,15 @@ import (
 
 // jobPlan is what the flags ask for: a preview, and perhaps the job that it is for.
 type jobPlan struct {
-	route, indices, root, dir, category                   string
-	verify, sparse, partfile, conflict, keepFree          string
-	files, labels                                         []string
-	evictAfter, acceptDrop, stopped, libraryLinks, copies bool
-	parent                                                string
-	retention, maxVerifyAge, wait                         time.Duration
-	listFiles, watch, leaveOut, refresh                   bool
-	confirm                                               confirmation
-	given                                                 func(flag string) bool
+	route, indices, root, dir, category                          string
+	verify, sparse, partfile, conflict, keepFree                 string
+	files, labels                                                []string
+	evictAfter, acceptDrop, stopped, start, libraryLinks, copies bool
+	parent                                                       string
+	retention, maxVerifyAge, wait                                time.Duration
+	listFiles, watch, leaveOut, refresh                          bool
+	confirm                                                      confirmation
+	given                                                        func(flag string) bool
 }
 
 // jobRequest is what is asked for, with the names a person knows.
@@ -66,9 +66,10 @@ func (p *jobPlan) addFiles(cmd *cobra.Command) {
 	p.addPatterns(cmd)
 	f.StringVar(&p.indices, "indices", "", "only files of these indices, such as 0-3,7; inventory tree shows them")
 	f.StringVar(&p.dir, "dir", "", "directory below the target's content root")
-	f.StringVar(&p.category, "category", "", "category in the target's torrent client")
-	f.StringArrayVar(&p.labels, "label", nil, "label in the target's torrent client; repeatable")
+	f.StringVar(&p.category, "category", "", "category in the target's torrent client; default: as at the source")
+	f.StringArrayVar(&p.labels, "label", nil, "label in the target's torrent client; repeatable; default: as at the source")
 	f.BoolVar(&p.stopped, "leave-stopped", false, "do not start it in the target's torrent client")
+	f.BoolVar(&p.start, "start", false, "start it there although it is stopped at the source")
 	p.word(cmd, &p.verify, "verify", "how much a verification reads", "quick", "standard", "strict")
 	p.word(cmd, &p.conflict, "on-conflict", "when a file's name is taken at the target", "fail", "adopt_identical")
 	cmd.MarkFlagsMutuallyExclusive("files", "indices")

@@ -229,6 +229,7 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{"made anew", count(s.Synthesized)},
 			[2]string{"symbolic links", count(s.Symlinks)}, [2]string{"as hard links", count(s.HardLinks)}, [2]string{"left out", count(s.LeftOut)},
 			[2]string{"not requested", count(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
+		facts = append(facts, arrivalFacts(s.Arrival)...)
 		if s.DroppedPieces > 0 {
 			facts = append(facts, [2]string{"pieces dropped", itoa(s.DroppedPieces)})
 		}

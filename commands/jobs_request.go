@@ -26,7 +26,12 @@ func (p *jobPlan) fill(body map[string]any) error {
 	if p.copies {
 		policies["stage_methods"] = []string{"copy_sparse"}
 	}
-	if p.stopped {
+	switch {
+	case p.stopped && p.start:
+		return usagef("--start and --leave-stopped exclude each other")
+	case p.start:
+		policies["activation"] = "start"
+	case p.stopped:
 		policies["activation"] = "leave_stopped"
 	}
 	if p.keepFree != "" {

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
 	ways "signalbox/appliance/archive/control/route"
@@ -101,11 +102,16 @@ func showIdentity(r *pb.ResourceIdentity) shape.ContentIdentity {
 
 func showResource(r *inventory.Resource) shape.Resource {
 	s := r.Summary
+	var seeding *shape.Seeding
+	if f := s.GetSeeding(); f != nil {
+		seeding = &shape.Seeding{Ratio: f.GetRatio(), Seconds: f.GetSeconds(), UploadedBytes: f.GetUploadedBytes()}
+	}
 	return shape.Resource{ResourceID: s.GetResource().GetResourceId(), Name: inventory.NameOf(s), Identity: showIdentity(s.GetResource().GetIdentity()),
 		ContentRevision: s.GetContentRevision(), LogicalBytes: s.GetLogicalBytes(), SelectedBytes: s.GetSelectedBytes(),
 		CompletedSelectedBytes: s.GetCompletedSelectedBytes(), FileCount: s.GetFileCount(), BackendState: enumText(s.GetBackendState()),
 		Root: s.GetContentRootId(), RelativeDir: s.GetRelativeDir(), Category: s.GetCategory(), Labels: texts(s.GetLabels()),
 		UncarriedCount: s.GetUncarriedCount(), NotedCount: s.GetNotedCount(), Problem: optional.Of(s.GetProblem()),
+		ShareLimits: (*shape.ShareLimits)(backend.LimitsOf(s.GetShareLimits())), Stopped: s.GetStopped(), Seeding: seeding,
 		PartialSelection: s.GetPartialSelection(), Absent: r.Absent, SeenAt: shape.Time(r.SeenAt)}
 }
 

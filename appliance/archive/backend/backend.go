@@ -61,8 +61,8 @@ type Backend interface {
 
 	// TrashedEntry lists the files that RemoveEntry has put into the trash of the job, and changes nothing.
 	TrashedEntry(ctx context.Context, resourceID, job string) ([]Trashed, error)
-	// RestoreEntry takes RemoveEntry back, once the data is in its place again. It replaces nothing, and a torrent client
-	// gets the torrent stopped: Unquiesce starts what ran. Repeating it is harmless.
+	// RestoreEntry takes RemoveEntry back, once the data is in its place again. It replaces nothing. A torrent that ran
+	// before the Quiesce that preceded RemoveEntry runs again. Repeating it is harmless.
 	RestoreEntry(ctx context.Context, resourceID, job string) error
 
 	// MapPath turns a path as the backend names it into a content root and a path below it. The longest configured

@@ -85,8 +85,25 @@ type Resource struct {
 	Category               string          `json:"category"`
 	Labels                 []string        `json:"labels"`
 	PartialSelection       bool            `json:"partial_selection"`
+	ShareLimits            *ShareLimits    `json:"share_limits"`
+	Stopped                bool            `json:"stopped"`
+	Seeding                *Seeding        `json:"seeding"`
 	Absent                 bool            `json:"absent"`
 	SeenAt                 Time            `json:"seen_at"`
+}
+
+// ShareLimits are a torrent's own. An absent one is its client's global limit; -1 is none.
+type ShareLimits struct {
+	Ratio          *float64 `json:"ratio,omitempty"`
+	SeedingMinutes *float64 `json:"seeding_minutes,omitempty"`
+	IdleMinutes    *float64 `json:"idle_minutes,omitempty"`
+}
+
+// Seeding is what a torrent client has counted of a torrent.
+type Seeding struct {
+	Ratio         float64 `json:"ratio"`
+	Seconds       uint64  `json:"seconds"`
+	UploadedBytes uint64  `json:"uploaded_bytes"`
 }
 
 // Placeless reports a torrent file whose content is in no root.

@@ -119,11 +119,14 @@ func (c *change) stepFailed(e Happened) {
 	case j.State == waiting && j.Wait == waitOperator:
 		j.Failures++
 	case e.Code == codeSpace:
-		// STEP_FAILED retryable, attempts left (5 per step; NO_SPACE unlimited) | WAITING(the code's reason)
+		// STEP_FAILED retryable, attempts left (5 per step; NO_SPACE and BACKEND_UNAVAILABLE unlimited) | WAITING(the code's reason)
 		c.goOn()
 		c.wait(waitSpace, e.Code)
 	default:
 		j.Failures++
+		if archive.WaitFor(e.Code) == waitBackend {
+			j.Allowance++ // a torrent client comes back by itself, and it may take days
+		}
 		c.goOn()
 		if j.Failures < j.Allowance {
 			c.wait(archive.WaitFor(e.Code), e.Code)

@@ -68,6 +68,9 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if d, err := p.contents(ctx, f, o); d != nil || err != nil {
 		return f, d, err
 	}
+	if o.previewed == nil {
+		f.carryState(asked)
+	}
 	f.resolve()
 	f.copyToMove()
 	if err := p.store.View(ctx, func(tx store.Reader) error { return p.holder(tx, f, o) }); err != nil {
@@ -302,9 +305,9 @@ func (p *collector) roots(ctx context.Context, peer *Peer) ([]*pb.StorageEntry, 
 
 // destination completes what the operator asked: the same directory as at the source, below the only content root.
 func destination(f *Facts, asked *pb.Destination) (*pb.Destination, *pb.ErrorDetail) {
-	d := &pb.Destination{RelativeDir: f.Resource.GetRelativeDir(), Category: f.Resource.GetCategory(), Labels: f.Resource.GetLabels(), PreserveLayout: true}
+	d := &pb.Destination{RelativeDir: f.Resource.GetRelativeDir(), PreserveLayout: true}
 	if f.Operation == adopt {
-		d.ContentRootId = f.Resource.GetContentRootId()
+		d.ContentRootId, d.Category, d.Labels = f.Resource.GetContentRootId(), f.Resource.GetCategory(), f.Resource.GetLabels()
 	}
 	if asked != nil {
 		root := d.ContentRootId

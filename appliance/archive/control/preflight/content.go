@@ -31,7 +31,9 @@ func (f *Facts) built(yield func(*File) bool) {
 }
 
 // synthesizes reports whether the target makes padding files.
-func (f *Facts) synthesizes() bool { return f.Target.Has(archive.CapPaddingSynthesis) }
+func (f *Facts) synthesizes() bool {
+	return f.Operation == transfer && f.Target.Has(archive.CapPaddingSynthesis)
+}
 
 // destinationPath is where a file ends below its root.
 func (f *Facts) destinationPath(path string) string {
@@ -91,10 +93,17 @@ func checkPaths(f *Facts) *pb.ErrorDetail {
 	const next = "leave the file out, or choose a target that can hold it"
 	var paths []string
 	var broken *pb.ErrorDetail
+	padding := map[string]bool{} // it may share a name
 	f.built(func(s *File) bool {
 		if err := f.checkName(s.Path, 0); err != nil {
 			broken = pathFailure(err, next)
 			return false
+		}
+		if s.Kind == kindPadding {
+			if padding[s.Path] {
+				return true
+			}
+			padding[s.Path] = true
 		}
 		paths = append(paths, f.destinationPath(s.Path))
 		return true
@@ -154,7 +163,13 @@ func (f *Facts) partfile() (mode pb.PartfileMode, gaps int, d *pb.ErrorDetail) {
 	if len(list) == 0 {
 		return mode, 0, nil
 	}
+	// Signalbox's daemon calls a file complete only when it has found all its pieces, wherever their other bytes lie.
+	found := f.Source.Has(archive.CapTorrentState) && f.Source.Has(archive.CapPartfileExplode) &&
+		countFiles(f.SourceTree, func(s *File) bool { return s.Kind == kindRegular && f.Requested.Contains(s.Index) && !s.complete() }) == 0
 	if f.Operation == adopt {
+		if found && mode != pb.PartfileMode_PARTFILE_MODE_DROP && !f.AcceptDrop {
+			return pb.PartfileMode_PARTFILE_MODE_EXPLODE, len(list), nil
+		}
 		return f.dropped(list, "the content at the target has no bytes of it")
 	}
 	stored := f.SourceTree.Header.GetPartfile()
@@ -166,7 +181,8 @@ func (f *Facts) partfile() (mode pb.PartfileMode, gaps int, d *pb.ErrorDetail) {
 		switch {
 		case copies && kept:
 			return pb.PartfileMode_PARTFILE_MODE_COPY, len(list), nil
-		case explodes && (kept || f.neighboursComplete(list)):
+		case found && f.AcceptDrop: // whoever says so wants no other files at the target
+		case explodes && (kept || found || f.neighboursComplete(list)):
 			return pb.PartfileMode_PARTFILE_MODE_EXPLODE, len(list), nil
 		}
 	case pb.PartfileMode_PARTFILE_MODE_COPY:
@@ -174,7 +190,7 @@ func (f *Facts) partfile() (mode pb.PartfileMode, gaps int, d *pb.ErrorDetail) {
 			return mode, len(list), nil
 		}
 	case pb.PartfileMode_PARTFILE_MODE_EXPLODE:
-		if kept || f.neighboursComplete(list) {
+		if kept || found || f.neighboursComplete(list) {
 			return mode, len(list), nil
 		}
 	}
@@ -230,6 +246,9 @@ func checkPieces(f *Facts) *pb.ErrorDetail {
 }
 
 func checkFormat(f *Facts) *pb.ErrorDetail {
+	if d := checkClient(f); d != nil && f.Operation == transfer {
+		return d
+	}
 	id := f.SourceTree.Header.GetResource().GetIdentity()
 	if f.SourceTree.Header.GetTorrent() != nil && id.GetInfohashV1() == "" && id.GetInfohashV2() != "" && !f.Target.Has(archive.CapV2) {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "choose another target",

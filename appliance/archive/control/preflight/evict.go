@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/files/torrent"
 )
 
 // byDigest reports whether an eviction compares the files of both sides by path and digest.
@@ -92,9 +94,10 @@ func checkKept(f *Facts) *pb.ErrorDetail {
 	case f.byDigest():
 		return checkCommitted(f)
 	}
+	gaps := f.gaps()
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]
-		if !s.worthKeeping() && (s.Kind != kindSymlink || !f.Requested.Contains(s.Index)) {
+		if !s.worthKeeping(gaps) && (s.Kind != kindSymlink || !f.Requested.Contains(s.Index)) {
 			continue
 		}
 		t, ok := f.TargetTree.find(s.Index)
@@ -191,8 +194,9 @@ func checkMove(f *Facts) *pb.ErrorDetail {
 			fmt.Sprintf("daemon %s is too old to move a part of a directory, one with symbolic links, or one into a directory that holds more", old.Name),
 			"daemon", old.Name, "capability", archive.CapTree)
 	}
+	shared := f.gaps()
 	for i := range f.SourceTree.Files {
-		if s := &f.SourceTree.Files[i]; s.worthKeeping() && !f.Requested.Contains(s.Index) {
+		if s := &f.SourceTree.Files[i]; s.worthKeeping(shared) && !f.Requested.Contains(s.Index) {
 			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "request it too, or copy without --evict-after",
 				fmt.Sprintf("a torrent is given up as a whole, and file %s is not requested: it would be lost", quote(s.Path)), "path", s.Path)
 		}
@@ -209,7 +213,13 @@ func (f *Facts) occupantHasMore() bool {
 	return f.OccupantTree != nil && countFiles(f.OccupantTree, func(t *File) bool { return source[t.Path] == nil }) > 0
 }
 
-// worthKeeping reports whether a file has bytes beyond fragments of pieces that it shares with selected files.
-func (f *File) worthKeeping() bool {
-	return f.Kind != kindPadding && (f.Completed > 0 || f.Disk > 0) && (f.Selected || f.complete())
+// worthKeeping reports whether a file has bytes beyond fragments of pieces that it shares with selected files. A small one
+// may be complete by those alone.
+func (f *File) worthKeeping(shared []torrent.Gap) bool {
+	isShared := func(piece uint32) bool {
+		_, found := slices.BinarySearchFunc(shared, piece, func(g torrent.Gap, piece uint32) int { return cmp.Compare(g.Piece, piece) })
+		return found
+	}
+	fragments := f.Last-f.First <= 1 && isShared(f.First) && isShared(f.Last)
+	return f.Kind != kindPadding && (f.Completed > 0 || f.Disk > 0) && (f.Selected || f.complete() && !fragments)
 }

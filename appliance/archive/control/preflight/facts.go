@@ -105,7 +105,8 @@ type Facts struct {
 	MaxVerifyAge      time.Duration
 	AllowLibraryLinks bool
 
-	copiesToMove bool // copyToMove has changed the policies
+	copiesToMove bool     // copyToMove has changed the policies
+	unheld       []string // what carryState has left out, in sentences
 
 	// Set by resolve.
 	leftOut        map[uint32]omission // by index at the source

@@ -70,6 +70,7 @@ type Summary struct {
 	HardLinks   uint64          `json:"hard_links,omitempty"` // of Transfer: further names of a file, for which no bytes are carried
 	LeftOut     uint64          `json:"left_out,omitempty"`
 	Refresh     *RefreshSummary `json:"refresh,omitempty"`
+	Arrival     *Arrival        `json:"arrival,omitempty"`
 }
 
 // plan lists what happens to every file, in the order of the tree, and to the directories that have a change. The
@@ -220,7 +221,7 @@ func summarize(f *Facts) Summary {
 	if f.Operation == transfer {
 		s.Needs = append(f.sourceNeeds(), f.targetNeeds()...)
 		s.StageMethod, s.Materialize = methodText(f.stageMethod()), methodText(f.materializeMethod())
-		s.SharesBytes = f.sharesBytes()
+		s.SharesBytes, s.Arrival = f.sharesBytes(), f.arrival()
 	}
 	if f.Operation != evict {
 		if mode, gaps, _ := f.partfile(); gaps > 0 {
@@ -281,6 +282,9 @@ func warnings(f *Facts) []string {
 			"--copy (policies.stage_methods: copy_sparse)", f.Source.Name, f.Target.Name)
 	}
 	if f.Operation == transfer {
+		for _, text := range f.stateWarnings() {
+			add("%s", text)
+		}
 		if sparse := countFiles(f.SourceTree, func(s *File) bool { return s.Sparse && f.Requested.Contains(s.Index) }); sparse > 0 && !f.sparseKept(f.contentRoot()) {
 			add("%d files have holes, which the target does not keep", sparse)
 		}
@@ -296,9 +300,13 @@ func warnings(f *Facts) []string {
 	}
 	if f.Operation != evict {
 		if mode, gaps, _ := f.partfile(); gaps > 0 {
-			switch mode {
-			case pb.PartfileMode_PARTFILE_MODE_DROP:
+			switch {
+			case mode == pb.PartfileMode_PARTFILE_MODE_DROP:
 				add("%d pieces can be neither verified nor seeded, as you accepted", gaps)
+			case f.Operation == adopt:
+			case mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE:
+				add("%d pieces also hold bytes of files that are not requested; these bytes go along (EXPLODE), into files of those names that are "+
+					"empty for the rest", gaps)
 			default:
 				add("%d pieces also hold bytes of files that are not requested; these bytes go along (%s)", gaps, trimPrefix(mode.String(), "PARTFILE_MODE_"))
 			}

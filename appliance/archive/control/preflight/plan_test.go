@@ -38,7 +38,7 @@ func TestPlanOfEveryFile(t *testing.T) {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}
 	s := summarize(f)
-	s.Needs = nil
+	s.Needs, s.Arrival = nil, nil
 	if !reflect.DeepEqual(s, Summary{Files: 6, Requested: 3, RequestedBytes: 300, Present: 1, PresentBytes: 100, Transfer: 2, TransferBytes: 200,
 		Synthesized: 1, Omitted: 2, StageMethod: "HARDLINK", Materialize: "RENAME", SharesBytes: true}) {
 		t.Errorf("summary %+v", s)

@@ -158,10 +158,13 @@ func (f *Facts) targetNeeds() []Need {
 	return []Need{first}
 }
 
-// artifactBytes is the size of the partfile that goes along.
+// artifactBytes is the size of the partfile that goes along, or the most that fragments can take.
 func (f *Facts) artifactBytes() uint64 {
-	if mode, n, _ := f.partfile(); n > 0 && mode == pb.PartfileMode_PARTFILE_MODE_COPY {
+	switch mode, n, _ := f.partfile(); {
+	case n > 0 && mode == pb.PartfileMode_PARTFILE_MODE_COPY:
 		return f.SourceTree.Header.GetPartfile().GetBytes()
+	case mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE:
+		return uint64(n) * f.SourceTree.Header.GetTorrent().GetPieceBytes()
 	}
 	return 0
 }

@@ -127,6 +127,9 @@ func (m *build) one(ctx context.Context, f *target) error {
 	if f.file.GetKind() == pb.FileKind_FILE_KIND_SYMLINK {
 		return m.symlink(f)
 	}
+	if f.synthesized() {
+		return m.synthesize(f)
+	}
 	if origin := m.origins[f.file.GetLinkGroup()]; origin != nil {
 		return m.hardlink(ctx, f, origin)
 	}

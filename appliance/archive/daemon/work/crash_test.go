@@ -74,6 +74,7 @@ var scenes = []scene{
 		r.transfer("shows")
 		r.def.Policies.StageMethods = methods{bySparse}
 	}, check: wholeCopy},
+	{name: "fragments", setup: layNeighbours, job: explodeMiddle, check: hasFragments},
 }
 
 func (c scene) prepare(t *testing.T) (r *rig, source, target map[string]line) {

@@ -67,6 +67,8 @@ type target struct {
 	built string // in the work area
 	entry daemon.JournalEntry
 	done  bool // stands under its final name
+
+	fragments []fragment // of a synthesized one
 }
 
 // workTree is where a job builds what it publishes.
@@ -115,7 +117,11 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := m.covered(path.Base(m.jobDir)); err != nil {
+	_, meta, err := readMetainfo(m.from, path.Base(m.jobDir), m.manifest)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.covered(meta); err != nil {
 		return nil, err
 	}
 	var data uint64
@@ -131,6 +137,16 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 		data += f.GetAllocatedBytes()
 		m.files = append(m.files, to)
 	}
+	more, err := m.toSynthesize(ctx, meta)
+	if err != nil {
+		return nil, err
+	}
+	size := m.manifest.GetTotals().GetLogicalBytes()
+	for _, to := range more {
+		to.entry = files[int64(to.file.GetIndex())]
+		size += to.file.GetLogicalBytes()
+	}
+	m.files = append(m.files, more...)
 	for _, d := range m.manifest.GetDirectories() {
 		final := finalName(t.Job, d.GetPath())
 		if n := max(len(final), len(path.Join(m.work, d.GetPath()))); n > maxPath {
@@ -139,17 +155,16 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 		}
 		m.dirs[final] = d
 	}
-	m.meter = newMeter(t, len(m.files), m.manifest.GetTotals().GetLogicalBytes(), data)
+	m.meter = newMeter(t, len(m.files), size, data)
 	return m, nil
 }
 
-// covered applies the piece coverage rule (archive 3.3 check 11) once more, before anything is made: bytes of
-// unselected neighbours are not brought, so the pieces that hold them can be neither verified nor seeded. A job that does
+// covered applies the piece coverage rule (archive 3.3 check 11) once more, before anything is made: unless bytes of
+// unselected neighbours are brought, the pieces that hold them can be neither verified nor seeded. A job that does
 // not accept that ends here.
-func (m *build) covered(dir string) error {
-	_, meta, err := readMetainfo(m.from, dir, m.manifest)
-	if err != nil || meta == nil {
-		return err
+func (m *build) covered(meta *torrent.Metainfo) error {
+	if meta == nil || explodes(m.job) {
+		return nil
 	}
 	want, err := requestedSet(m.job)
 	if err != nil {
@@ -260,6 +275,10 @@ func (m *build) identical(ctx context.Context, f *target, st beneath.Stat) error
 	switch {
 	case !st.Mode.IsRegular():
 		return conflict("and is no regular file")
+	case f.synthesized() && len(f.fragments) > 0:
+		return nil // never written to: VERIFY finds out whether it has the fragments
+	case f.synthesized() && uint64(st.Size) == f.file.GetLogicalBytes() && zeros(m.to, f.final):
+		return nil
 	case uint64(st.Size) != f.file.GetLogicalBytes() || want == nil:
 		return conflict("with other content")
 	}
@@ -298,12 +317,18 @@ func (m *build) evidence() (*pb.StepEvidence, error) {
 	p := newProvenance()
 	for _, f := range m.files {
 		p.add(f.entry)
+		if len(f.fragments) > 0 {
+			e.PartfileResult = pb.PartfileMode_PARTFILE_MODE_EXPLODE
+		}
 		e.Methods[methodName(f.entry.Method)]++
 		if f.entry.Method == pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT {
 			e.FilesAlreadyPresent++
 			continue
 		}
 		e.FilesCreated++
+		if f.synthesized() && len(f.fragments) == 0 {
+			e.PaddingSynthesized++
+		}
 		if !m.watchesHoles(f) {
 			continue
 		}

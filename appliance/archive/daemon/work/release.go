@@ -43,6 +43,9 @@ func (w *Worker) release(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 	} else {
 		var err error
 		if files, at, err = w.mayRelease(ctx, t); err != nil {
+			if !ended(ctx, err) {
+				err = afterwards(err, w.wake(ctx, t.Job))
+			}
 			return nil, err
 		}
 	}
@@ -108,7 +111,7 @@ func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon
 			"nothing was given up", "expected", age.String())
 	}
 	resource := def.GetSource().GetResourceId()
-	if err := w.o.Backend.Quiesce(ctx, resource); err != nil {
+	if err := w.quiesceToRelease(ctx, t, resource); err != nil {
 		return nil, at, err
 	}
 	tree, err := w.treeOf(ctx, t, resource)
@@ -136,6 +139,11 @@ func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon
 	if err != nil {
 		return nil, at, err
 	}
+	padding, err := w.paddingToRelease(ctx, t.Job, tree)
+	if err != nil {
+		return nil, at, err
+	}
+	files = append(files, padding...)
 	return files, tree.Location, w.intend(ctx, t.Job, tree, files)
 }
 
@@ -260,6 +268,9 @@ func (w *Worker) toRelease(job *daemon.Job, tree *backend.Tree) ([]daemon.Journa
 
 // forget has the backend forget the torrent. What it put aside of its own files is journaled, so that PURGE removes that too.
 func (w *Worker) forget(ctx context.Context, job *daemon.Job, resource string, e *pb.ReleaseEvidence) error {
+	if err := owe(ctx, job, false); err != nil {
+		return err
+	}
 	list, err := w.o.Backend.RemoveEntry(ctx, resource, job.ID.String())
 	if err != nil {
 		return err

@@ -40,6 +40,12 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 		return nil, err
 	}
 	w.o.Reached("restore: entry")
+	if err := owe(ctx, t.Job, true); err != nil {
+		return nil, err
+	}
+	if err := w.wake(ctx, t.Job); err != nil {
+		return nil, err
+	}
 	for _, b := range bins {
 		if err := b.remove(); err != nil {
 			return nil, err

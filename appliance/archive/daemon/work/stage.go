@@ -349,7 +349,7 @@ func (s *staging) artifacts(ctx context.Context) error {
 	s.manifest.Fingerprints.InfoSha256 = info
 	s.manifest.Artifacts = append(s.manifest.Artifacts, &pb.ManifestArtifact{Kind: pb.ArtifactKind_ARTIFACT_KIND_METAINFO, Payload: layout.Metainfo,
 		Bytes: w.Bytes, Sha256: w.SHA256})
-	return nil
+	return s.fragments(ctx, metainfo)
 }
 
 func (s *staging) evidence() *pb.StepEvidence {
@@ -379,37 +379,4 @@ func (w *Worker) giveUp(ctx context.Context, job *daemon.Job, rootID, dir string
 		return nil
 	}
 	return w.removeTrees(ctx, job, dir, pb.JobStep_JOB_STEP_STAGE)
-}
-
-// quiesceEntry is the name of the journal entry that keeps the backend's state from before the content was brought to
-// rest.
-const quiesceEntry = ".quiesce"
-
-// quiesce brings the content to rest, so that wake can restore what was before, also after a crash.
-func (w *Worker) quiesce(ctx context.Context, job *daemon.Job, resource string, earlier pb.BackendState) error {
-	_, known, err := job.Journal.Get(ctx, pb.JobStep_JOB_STEP_STAGE, thing, quiesceEntry)
-	if err != nil {
-		return err
-	}
-	if !known {
-		e := daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_STAGE, Index: thing, Name: quiesceEntry, State: daemon.Published, Size: uint64(earlier)}
-		if err := job.Journal.Put(ctx, e); err != nil {
-			return err
-		}
-	}
-	return w.o.Backend.Quiesce(ctx, resource)
-}
-
-// wake restores the state from before quiesce, if there is one to restore.
-func (w *Worker) wake(ctx context.Context, job *daemon.Job) error {
-	e, known, err := job.Journal.Get(ctx, pb.JobStep_JOB_STEP_STAGE, thing, quiesceEntry)
-	if err != nil || !known || e.State != daemon.Published {
-		return err
-	}
-	err = w.o.Backend.Unquiesce(ctx, job.Definition.GetSource().GetResourceId(), pb.BackendState(e.Size))
-	if err != nil && backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_NOT_FOUND {
-		return err
-	}
-	e.State = daemon.Removed
-	return job.Journal.Put(ctx, e)
 }

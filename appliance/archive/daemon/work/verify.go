@@ -64,6 +64,12 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	if err != nil {
 		return nil, explained(err, got.Manifest)
 	}
+	if explodes(t.Job) {
+		l := lying{to, t.Job.Definition.GetDestination().GetRelativeDir(), name}
+		if err := w.proveEdges(ctx, t.Job, meta, l, pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, result); err != nil {
+			return nil, err
+		}
+	}
 	if err := w.proveShape(ctx, t.Job, to, got.Manifest); err != nil {
 		return nil, explained(err, got.Manifest)
 	}
@@ -199,10 +205,14 @@ func (w *Worker) verifyHeld(ctx context.Context, t *daemon.Task) (*pb.VerifyEvid
 	if err != nil {
 		return nil, err
 	}
-	if content.Torrent == nil {
-		if err := sameTree(t.Job, root, tree, result); err != nil {
-			return nil, err
-		}
+	switch {
+	case content.Torrent == nil:
+		err = sameTree(t.Job, root, tree, result)
+	case explodes(t.Job) || t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT:
+		err = w.proveEdges(ctx, t.Job, content.Torrent, lyingAt(root, tree), pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, result)
+	}
+	if err != nil {
+		return nil, err
 	}
 	w.o.Reached("verify: read")
 	again, err := w.treeOf(ctx, t, resource)

@@ -1,0 +1,211 @@
+package preflight
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+)
+
+// What a transfer carries of a torrent beside its bytes, and what a torrent client at the target makes of it.
+
+// Arrival is the state that a torrent will have at the target of a transfer.
+type Arrival struct {
+	Client      string          `json:"client,omitempty"` // kind and version; empty: a directory
+	Category    string          `json:"category,omitempty"`
+	Labels      []string        `json:"labels,omitempty"`
+	ShareLimits *backend.Limits `json:"share_limits,omitempty"`
+	Started     bool            `json:"started"`
+	// RereadBytes is what the client reads before it seeds, RereadSeconds how long that takes at rereadRate.
+	RereadBytes   uint64 `json:"reread_bytes"`
+	RereadSeconds uint64 `json:"reread_seconds"`
+}
+
+// rereadRate is what one spinning disk reads in a second. Nothing has measured the target's when the preview is made.
+const rereadRate = 100 << 20
+
+// sourceClient and targetClient are nil for a directory.
+func (f *Facts) sourceClient() *pb.BackendTraits { return f.sourceRoot().GetBackend() }
+func (f *Facts) targetClient() *pb.BackendTraits { return f.contentRoot().GetBackend() }
+
+func clientName(t *pb.BackendTraits) string {
+	name := map[string]string{"qbittorrent": "qBittorrent", "transmission": "Transmission"}[t.GetKind()]
+	return strings.TrimSpace(cmp.Or(name, t.GetKind()) + " " + t.GetVersion())
+}
+
+// targetText names the target's client in a sentence.
+func (f *Facts) targetText() string {
+	return fmt.Sprintf("%s at daemon %s", clientName(f.targetClient()), f.Target.Name)
+}
+
+// categoryRule is qBittorrent's: no backslash, and a slash only between two names.
+var categoryRule = regexp.MustCompile(`^[^\\/]+(/[^\\/]+)*$`)
+
+func (f *Facts) holdsCategory(name string) bool {
+	switch c := f.targetClient(); {
+	case c == nil || name == "":
+		return true
+	case c.GetCategoryAsLabel():
+		return f.holdsLabel(name)
+	}
+	return categoryRule.MatchString(name)
+}
+
+// holdsLabel reports a label that arrives as it is: clients split at commas and cut off spaces.
+func (f *Facts) holdsLabel(label string) bool {
+	return f.targetClient() == nil || label != "" && !strings.Contains(label, ",") && strings.TrimSpace(label) == label
+}
+
+// carryState gives a transfer what the torrent has at the source, wherever the operator has asked for nothing else, and notes
+// what the target cannot hold of that.
+func (f *Facts) carryState(asked *pb.JobPolicies) {
+	if f.Operation != transfer {
+		return
+	}
+	r, d := f.Resource, f.Destination
+	unheld := func(format string, args ...any) {
+		f.unheld = append(f.unheld, fmt.Sprintf("%s cannot hold ", f.targetText())+fmt.Sprintf(format, args...)+"; it is left out")
+	}
+	if d.Category == "" {
+		if d.Category = r.GetCategory(); !f.holdsCategory(d.Category) {
+			unheld("the category %s", quote(d.Category))
+			d.Category = ""
+		}
+	}
+	if len(d.Labels) == 0 {
+		for _, l := range r.GetLabels() {
+			if f.holdsLabel(l) {
+				d.Labels = append(d.Labels, l)
+			} else {
+				unheld("the label %s", quote(l))
+			}
+		}
+	}
+	if asked.GetActivation() == 0 && r.GetStopped() {
+		f.Policies.Activation = pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED
+	}
+	if asked.GetQuiesce() == 0 && f.sourceClient() != nil {
+		f.Policies.Quiesce = pb.QuiescePolicy_QUIESCE_POLICY_ALWAYS
+	}
+	if !f.Source.Has(archive.CapTorrentState) || !f.Target.Has(archive.CapTorrentState) {
+		if r.GetShareLimits() != nil {
+			f.unheld = append(f.unheld, fmt.Sprintf("daemon %s is too old to keep share limits; they are left out", f.Target.Name))
+		}
+		return
+	}
+	limits := proto.CloneOf(r.GetShareLimits())
+	// Where a client has no such limit at all, a torrent without one loses nothing.
+	drop := func(l **pb.ShareLimit, what string) {
+		if *l != nil && !(*l).GetUnlimited() {
+			unheld("a limit of the %s (%g minutes)", what, (*l).GetValue())
+		}
+		*l = nil
+	}
+	if limits != nil && f.targetClient().GetNoSeedingTimeLimit() {
+		drop(&limits.SeedingMinutes, "seeding time")
+	}
+	if limits != nil && f.targetClient().GetNoIdleLimit() {
+		drop(&limits.IdleMinutes, "idle time")
+	}
+	d.ShareLimits, d.Stopped = backend.LimitsOf(limits).Message(), r.GetStopped()
+}
+
+// checkClient refuses what the target's torrent client would.
+func checkClient(f *Facts) *pb.ErrorDetail {
+	c, id := f.targetClient(), f.SourceTree.Header.GetResource().GetIdentity()
+	v1, v2 := id.GetInfohashV1() != "", id.GetInfohashV2() != ""
+	switch {
+	case v2 && !v1 && c.GetNoV2Only():
+		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "choose a target with qBittorrent or a directory",
+			f.targetText()+" takes no torrent of version 2 alone")
+	case v2 && v1 && c.GetNoHybrid():
+		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "upgrade it to 4.0 or later, or choose another target",
+			f.targetText()+" takes no hybrid torrent")
+	case !f.holdsCategory(f.Destination.GetCategory()):
+		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "choose one without commas, backslashes, or slashes at its ends",
+			fmt.Sprintf("destination.category: %s cannot hold %s", f.targetText(), quote(f.Destination.GetCategory())))
+	}
+	if i := slices.IndexFunc(f.Destination.GetLabels(), func(l string) bool { return !f.holdsLabel(l) }); i >= 0 {
+		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "choose one without commas, and without spaces at its ends",
+			fmt.Sprintf("destination.labels: %s cannot hold %s", f.targetText(), quote(f.Destination.GetLabels()[i])))
+	}
+	return nil
+}
+
+func (f *Facts) paddingFiles() int {
+	return countFiles(f.SourceTree, func(s *File) bool { return s.Kind == kindPadding && f.synthesizes() })
+}
+
+// rereads is how many bytes the target's client reads of what it is given.
+func (f *Facts) rereads() (n uint64, all bool) {
+	how := f.targetClient().GetRereads()
+	if f.unselected() != nil || f.paddingFiles() > 0 {
+		how = f.targetClient().GetRereadsPartial()
+	}
+	for s := range f.requestedFiles {
+		n += s.Logical
+	}
+	switch how {
+	case pb.Reread_REREAD_ALL:
+		return n, true
+	case pb.Reread_REREAD_ONE_PIECE:
+		return min(n, f.SourceTree.Header.GetTorrent().GetPieceBytes()), false
+	}
+	return 0, false
+}
+
+// arrival is nil where no torrent is registered.
+func (f *Facts) arrival() *Arrival {
+	if f.Operation != transfer || !f.SourceTree.Header.GetMetainfoAvailable() || f.knownToClient() {
+		return nil
+	}
+	d := f.Destination
+	a := &Arrival{Client: clientName(f.targetClient()), Category: d.GetCategory(), Labels: d.GetLabels(),
+		ShareLimits: backend.LimitsOf(d.GetShareLimits()), Started: f.starts()}
+	a.RereadBytes, _ = f.rereads()
+	a.RereadSeconds = a.RereadBytes / rereadRate
+	return a
+}
+
+func (f *Facts) knownToClient() bool { return f.targetClient() != nil && f.TargetTree != nil }
+
+// stateWarnings are for a transfer.
+func (f *Facts) stateWarnings() []string {
+	if f.knownToClient() {
+		return []string{f.targetText() + " has the torrent already: its category, labels and share limits stay as they are there"}
+	}
+	out := slices.Clone(f.unheld)
+	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+	if f.Resource.GetStopped() && !f.starts() {
+		add("the torrent is stopped at daemon %s, and stays stopped at daemon %s (--start starts it)", f.Source.Name, f.Target.Name)
+	}
+	c := f.targetClient()
+	if c == nil {
+		return out
+	}
+	if category := f.Destination.GetCategory(); category != "" && c.GetCategoryAsLabel() {
+		add("%s has no categories: the torrent gets the label %s", f.targetText(), quote(backend.CategoryLabel+category))
+	}
+	if s := f.Resource.GetSeeding(); s.GetRatio() > 0 {
+		add("no client can be given a ratio or a seeding time: %s counts from 0, not from ratio %.2f", f.targetText(), s.GetRatio())
+	}
+	if n := f.paddingFiles(); n > 0 {
+		add("%s takes padding for files: %d files of zeros are made for it, as holes where the disk has them", f.targetText(), n)
+	}
+	if n, all := f.rereads(); all {
+		took := "less than a minute"
+		if d := time.Duration(n/rereadRate) * time.Second; d >= time.Minute {
+			took = "about " + strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
+		}
+		add("%s reads all %s once more before it seeds: %s at 100 MiB/s", f.targetText(), archive.SizeText(n), took)
+	}
+	return out
+}

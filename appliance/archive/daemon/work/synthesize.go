@@ -1,0 +1,190 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/torrent"
+)
+
+// Files that no payload stands for and a torrent client needs all the same: padding, and files that are not requested but hold
+// fragments. They are holes for the rest, and are built, published and taken back like any other.
+
+// fragment is a stretch of a synthesized file with its place in the job directory's file of fragments.
+type fragment struct {
+	torrent.Part
+	at int64
+}
+
+func (f *target) synthesized() bool {
+	return f.file.GetAction() == pb.DeltaAction_DELTA_ACTION_SYNTHESIZE
+}
+
+// toSynthesize lists them.
+func (m *build) toSynthesize(ctx context.Context, meta *torrent.Metainfo) ([]*target, error) {
+	if meta == nil || !meta.HasPadding && !explodes(m.job) {
+		return nil, nil
+	}
+	about, err := m.w.o.Backend.Describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// Like a file of the job, so that the client may read it. Transmission 4 reads all of a torrent that has a new file.
+	like := m.manifest.GetFiles()[max(0, slices.IndexFunc(m.manifest.GetFiles(), func(f *pb.ManifestFile) bool {
+		return f.GetKind() == pb.FileKind_FILE_KIND_REGULAR
+	}))]
+	var list []*target
+	byName := map[string]*target{}
+	file := func(i int, suffix string) *target {
+		f := &meta.Files[i]
+		name := f.Path + suffix
+		if byName[name] == nil { // padding may share a name
+			byName[name] = &target{final: finalName(m.job, name), built: path.Join(m.work, name), file: &pb.ManifestFile{Index: uint32(i), Path: name,
+				Kind: pb.FileKind_FILE_KIND_REGULAR, Action: pb.DeltaAction_DELTA_ACTION_SYNTHESIZE, Ownership: like.GetOwnership(),
+				Mtime: cmp.Or(like.GetMtime(), timestamppb.New(m.w.o.Clock.Now()))}}
+			list = append(list, byName[name])
+		}
+		t := byName[name]
+		t.file.LogicalBytes = max(t.file.LogicalBytes, uint64(f.Bytes))
+		return t
+	}
+	for i := range meta.Files {
+		if meta.Files[i].Kind == torrent.Padding && about.NeedsPadding {
+			file(i, "")
+		}
+	}
+	if !explodes(m.job) {
+		return list, nil
+	}
+	e, err := edgesOf(m.job, meta)
+	if err != nil {
+		return nil, err
+	}
+	var at int64
+	for _, edge := range e.list {
+		for _, p := range edge.Parts {
+			if !e.isFragment(p) {
+				continue
+			}
+			suffix := about.IncompleteSuffix
+			if _, there, err := found(m.to, finalName(m.job, meta.Files[p.File].Path)); err != nil {
+				return nil, err
+			} else if there { // a client would take this one
+				suffix = ""
+			}
+			t := file(p.File, suffix)
+			t.fragments = append(t.fragments, fragment{p, at})
+			at += p.Bytes
+		}
+	}
+	if at > 0 && !slices.ContainsFunc(m.manifest.GetArtifacts(), func(a *pb.ManifestArtifact) bool {
+		return a.GetPayload() == layout.Fragments && a.GetBytes() == uint64(at)
+	}) {
+		return nil, failure(pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, fmt.Sprintf("the job directory lacks the %d bytes of fragments that the job needs", at))
+	}
+	return list, nil
+}
+
+// synthesize builds one. VERIFY proves the fragments by the torrent's hashes.
+func (m *build) synthesize(f *target) error {
+	to, err := m.to.Create(f.built, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(m.pour(f, to), to.Close()); err != nil {
+		return err
+	}
+	st, err := m.dress(f, beneath.Stat{})
+	if err != nil {
+		return err
+	}
+	return m.build(f, pb.MaterializeMethod_MATERIALIZE_METHOD_SYNTHESIZED, st)
+}
+
+func (m *build) pour(f *target, to *beneath.File) error {
+	if err := to.Truncate(int64(f.file.GetLogicalBytes())); err != nil || len(f.fragments) == 0 {
+		return err
+	}
+	from, err := m.from.Open(path.Join(m.jobDir, layout.Fragments))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = from.Close() }()
+	for _, p := range f.fragments {
+		if _, err := io.Copy(io.NewOffsetWriter(to, p.Offset), io.NewSectionReader(from, p.at, p.Bytes)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// paddingToRelease lists the padding that a client has as files: it goes with the torrent. What has other names or another size
+// may be more than padding, and stays.
+func (w *Worker) paddingToRelease(ctx context.Context, job *daemon.Job, tree *backend.Tree) ([]daemon.JournalEntry, error) {
+	if !tree.Header.GetTorrent().GetHasPadding() {
+		return nil, nil
+	}
+	about, err := w.o.Backend.Describe(ctx)
+	if err != nil || !about.NeedsPadding {
+		return nil, err
+	}
+	root, err := w.root(tree.Location.RootID, "content root of the resource")
+	if err != nil {
+		return nil, err
+	}
+	var list []daemon.JournalEntry
+	seen := map[string]bool{}
+	for i := range tree.Files.Len() {
+		f := tree.Files.Entry(i)
+		name := path.Join(tree.Location.Dir, f.GetPath())
+		if f.GetKind() != pb.FileKind_FILE_KIND_PADDING || seen[name] {
+			continue
+		}
+		st, there, err := found(root, name)
+		if err != nil {
+			return nil, err
+		}
+		if !there || !st.Mode.IsRegular() || st.Nlink != 1 || uint64(st.Size) != f.GetLogicalBytes() || !zeros(root, name) {
+			continue
+		}
+		trashed, err := trashName(job, name)
+		if err != nil {
+			return nil, err
+		}
+		seen[name] = true
+		list = append(list, identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_RELEASE, Index: int64(f.GetIndex()), RootID: tree.Location.RootID,
+			Name: name, TempName: trashed, Method: pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME, State: daemon.Intent}, st))
+	}
+	return list, nil
+}
+
+// zeros reports a file that can be read and holds nothing else.
+func zeros(root *beneath.Root, name string) bool {
+	f, err := root.Open(name)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	buf := make([]byte, 64<<10)
+	for off := int64(0); ; {
+		n, err := f.ReadAt(buf, off)
+		if slices.ContainsFunc(buf[:n], func(b byte) bool { return b != 0 }) {
+			return false
+		}
+		if err != nil || n == 0 {
+			return err == io.EOF
+		}
+		off += int64(n)
+	}
+}
