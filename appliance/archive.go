@@ -22,6 +22,7 @@ import (
 	"signalbox/store"
 	"signalbox/transport"
 	"signalbox/transport/archiveconn"
+	"signalbox/transport/archiverelay"
 )
 
 // DaemonTokenFile holds the token of daemons in the data directory, when none is configured.
@@ -82,8 +83,18 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 		Metrics:   p.metrics.conn,
 		Refused:   p.refused,
 	})
+	relay := archiverelay.New(p.sessions, archiverelay.Services{
+		Authentic: p.daemons.Authentic,
+		Side:      p.routes.RelaySide,
+		Clock:     p.clock,
+		Metrics:   b.registry,
+	})
 	return plane{
-		routes:  func(r router) { conn.Routes(r.behind(b.doors.agents, transport.WriteError)) },
+		routes: func(r router) {
+			daemons := r.behind(b.doors.agents, transport.WriteError)
+			conn.Routes(daemons)
+			relay.Routes(daemons)
+		},
 		metrics: p.metrics.collectors(),
 		runners: []runner{
 			{"daemon liveness", p.daemons.Run},

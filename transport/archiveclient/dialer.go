@@ -165,6 +165,15 @@ func (d *Dialer) Dial(ctx context.Context) (daemon.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	ws, err := d.socket(ctx, d.o.URL, Subprotocol, nil, 4<<10)
+	if err != nil {
+		return nil, err
+	}
+	return newConn(ws, token, d.o.WriteTimeout), nil
+}
+
+// socket opens a WebSocket to control, with a write buffer of so many bytes.
+func (d *Dialer) socket(ctx context.Context, address, subprotocol string, header http.Header, buffer int) (*websocket.Conn, error) {
 	// The library ends a handshake at a deadline, not when ctx is cancelled: closing the connection under it does.
 	release := func() bool { return true }
 	dial := func(dialling context.Context, network, address string) (net.Conn, error) {
@@ -174,9 +183,9 @@ func (d *Dialer) Dial(ctx context.Context) (daemon.Conn, error) {
 		}
 		return c, err
 	}
-	dialer := websocket.Dialer{TLSClientConfig: d.tls, Subprotocols: []string{Subprotocol}, Proxy: http.ProxyFromEnvironment,
-		NetDialContext: dial, HandshakeTimeout: archive.RegistrationDeadline, ReadBufferSize: 4 << 10, WriteBufferSize: 4 << 10}
-	ws, resp, err := dialer.DialContext(ctx, d.o.URL, nil)
+	dialer := websocket.Dialer{TLSClientConfig: d.tls, Subprotocols: []string{subprotocol}, Proxy: http.ProxyFromEnvironment,
+		NetDialContext: dial, HandshakeTimeout: archive.RegistrationDeadline, ReadBufferSize: 4 << 10, WriteBufferSize: buffer}
+	ws, resp, err := dialer.DialContext(ctx, address, header)
 	release()
 	if err != nil {
 		if ctx.Err() != nil {
@@ -188,9 +197,9 @@ func (d *Dialer) Dial(ctx context.Context) (daemon.Conn, error) {
 		}
 		return nil, fault.Wrap(fault.Unavailable, err, "control cannot be reached")
 	}
-	if ws.Subprotocol() != Subprotocol {
+	if ws.Subprotocol() != subprotocol {
 		_ = ws.Close()
-		return nil, fault.New(fault.Incompatible, "the server does not speak %s", Subprotocol)
+		return nil, fault.New(fault.Incompatible, "the server does not speak %s", subprotocol)
 	}
-	return newConn(ws, token, d.o.WriteTimeout), nil
+	return ws, nil
 }

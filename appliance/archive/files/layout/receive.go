@@ -46,12 +46,21 @@ func (x *Extras) add(name string, temporary bool) {
 // MANIFEST_INVALID or the code of a path for what no waiting mends. Payload is compared by size, the torrent file by its
 // digests; everything else is read by VERIFY.
 func Receive(ctx context.Context, root *beneath.Root, jobID string, attempt uint32, exp Expect) (*Received, error) {
-	dir := JobDir(jobID, attempt)
-	exp.JobID, exp.Attempt = jobID, attempt
-	marker, manifest, err := readPair(root, dir)
+	marker, manifest, err := readPair(root, JobDir(jobID, attempt))
 	if err != nil {
 		return nil, err
 	}
+	r, err := Accept(jobID, attempt, marker, manifest, exp)
+	if err != nil {
+		return nil, err
+	}
+	return r, r.CheckPayload(ctx, root)
+}
+
+// Accept is the part of Receive that looks at marker and manifest, for a receiver that gets them before the payload.
+func Accept(jobID string, attempt uint32, marker, manifest []byte, exp Expect) (_ *Received, err error) {
+	dir := JobDir(jobID, attempt)
+	exp.JobID, exp.Attempt = jobID, attempt
 	r := &Received{Marker: &pb.ReadyMarker{}, Manifest: &pb.TransferManifest{}}
 	if err := decode(join(dir, MarkerFile), marker, r.Marker); err != nil {
 		return nil, err
@@ -68,10 +77,16 @@ func Receive(ctx context.Context, root *beneath.Root, jobID string, attempt uint
 	if err := checkTotals(dir, r); err != nil {
 		return nil, err
 	}
+	return r, nil
+}
+
+// CheckPayload is the part of Receive that follows Accept. It fills in the Extras.
+func (r *Received) CheckPayload(ctx context.Context, root *beneath.Root) error {
+	dir := JobDir(r.Marker.GetJobId(), r.Marker.GetAttempt())
 	if err := checkSizes(ctx, root, dir, r); err != nil {
-		return r, err
+		return err
 	}
-	return r, checkTorrent(root, dir, r.Manifest)
+	return checkTorrent(root, dir, r.Manifest)
 }
 
 // readPair reads marker and manifest. What is not there, or not there as a regular file with one link, is NotReady.
