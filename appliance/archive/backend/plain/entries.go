@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
@@ -99,21 +100,21 @@ func (b *Backend) writeEntry(dir *beneath.Root, hash string, s *Sidecar, raw []b
 	if err != nil {
 		return err
 	}
-	if err := makeDir(dir, torrentsDir); err != nil {
+	if err := disk.MakeDir(dir, torrentsDir); err != nil {
 		return err
 	}
 	name := torrentsDir + "/" + hash + ".torrent"
 	if _, err := dir.Lstat(name); beneath.IsNotFound(err) {
-		if same, _ := sameFile(dir, name+".json", data); !same {
+		if same, _ := disk.SameFile(dir, name+".json", data); !same {
 			if err := dir.Unlink(name + ".json"); err != nil && !beneath.IsNotFound(err) {
 				return err
 			}
 		}
 	}
-	if err := placeFile(dir, name+".json", data, 0o600); err != nil {
+	if err := disk.PlaceFile(dir, name+".json", data, 0o600); err != nil {
 		return err
 	}
-	return placeFile(dir, name, raw, 0o600)
+	return disk.PlaceFile(dir, name, raw, 0o600)
 }
 
 // addTree registers content without a torrent. At the top of a root it is a resource by itself; elsewhere it needs a
@@ -140,11 +141,11 @@ func (b *Backend) addTree(ctx context.Context, root Root, a backend.Addition) (s
 		if err != nil {
 			return "", err
 		}
-		if err := makeDir(root.Dir, torrentsDir); err != nil {
+		if err := disk.MakeDir(root.Dir, torrentsDir); err != nil {
 			return "", err
 		}
 		id := treeID(root.ID, top)
-		if err := placeFile(root.Dir, torrentsDir+"/tree-"+strings.TrimPrefix(id, "tree:")+".json", data, 0o600); err != nil {
+		if err := disk.PlaceFile(root.Dir, torrentsDir+"/tree-"+strings.TrimPrefix(id, "tree:")+".json", data, 0o600); err != nil {
 			return "", err
 		}
 	}
@@ -253,16 +254,16 @@ func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendSta
 			return none, err
 		}
 	}
-	if err := makeDir(s.root, torrentsDir); err != nil {
+	if err := disk.MakeDir(s.root, torrentsDir); err != nil {
 		return none, err
 	}
 	// A client takes away what it finds in the library, and the content would be a torrent no more.
 	if !slices.ContainsFunc(s.res.torrent.files, func(f *torrentFile) bool { return f.from != fromLibrary }) {
-		if err := placeFile(s.root, torrentsDir+"/"+hashOf(id)+".torrent", raw, 0o600); err != nil {
+		if err := disk.PlaceFile(s.root, torrentsDir+"/"+hashOf(id)+".torrent", raw, 0o600); err != nil {
 			return none, err
 		}
 	}
-	if err := placeFile(s.root, torrentsDir+"/"+hashOf(id)+".active", nil, 0o600); err != nil {
+	if err := disk.PlaceFile(s.root, torrentsDir+"/"+hashOf(id)+".active", nil, 0o600); err != nil {
 		return none, err
 	}
 	r, err := b.find(ctx, id, true)
@@ -270,6 +271,19 @@ func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendSta
 		return none, err
 	}
 	return r.state(true), nil
+}
+
+// handOverTorrent gives a torrent file to the library. A client goes by what a file holds, so a name that something else
+// has taken is passed over.
+func handOverTorrent(library *beneath.Root, hash string, raw []byte, mode fs.FileMode) error {
+	name := hash + ".torrent"
+	for n := 2; ; n++ {
+		_, err := library.Lstat(name)
+		if same, _ := disk.SameFile(library, name, raw); same || err != nil {
+			return disk.HandOver(library, name, raw, mode)
+		}
+		name = fmt.Sprintf("%s-%d.torrent", hash, n)
+	}
 }
 
 // RemoveEntry implements backend.Backend: every torrent file, sidecar and marker of the resource is renamed into the
@@ -288,7 +302,7 @@ func (b *Backend) UndoAdd(ctx context.Context, id, job string) ([]backend.Trashe
 
 // remove puts the files of an entry aside that are chosen. remains tells that some of them are still there.
 func (b *Backend) remove(ctx context.Context, id, job string, chosen func(entryFile) bool, remains func(*resource) bool) ([]backend.Trashed, error) {
-	if err := checkJob(job); err != nil {
+	if err := disk.CheckJob(job); err != nil {
 		return nil, err
 	}
 	b.change.Lock()
@@ -346,9 +360,6 @@ func (b *Backend) entryFiles(r *resource) []entryFile {
 	return out
 }
 
-// entryPrefix begins the names of an entry's files in the trash.
-func entryPrefix(id string) string { return "entry-" + id[strings.IndexByte(id, ':')+1:] + "-" }
-
 func (b *Backend) trashFile(r *resource, e entryFile, id, job string) error {
 	if _, err := e.dir.Lstat(e.name); err != nil {
 		if beneath.IsNotFound(err) {
@@ -357,7 +368,7 @@ func (b *Backend) trashFile(r *resource, e entryFile, id, job string) error {
 		return err
 	}
 	// The name ends differently, so that nothing that watches a directory takes it for a torrent file.
-	base := entryPrefix(id) + e.from.String() + "-" + path.Base(e.name)
+	base := disk.EntryPrefix(id) + e.from.String() + "-" + path.Base(e.name)
 	if len(base) > maxTrashBase {
 		base = base[:maxTrashBase]
 	}
@@ -376,7 +387,7 @@ func (b *Backend) trashFile(r *resource, e entryFile, id, job string) error {
 
 // moveTo renames a file into a directory, under another name if the name is taken.
 func moveTo(from *beneath.Root, name string, to *beneath.Root, dir, base string) error {
-	if err := makeDir(to, dir); err != nil {
+	if err := disk.MakeDir(to, dir); err != nil {
 		return err
 	}
 	for n := 0; ; n++ {

@@ -6,15 +6,14 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
-	"time"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
-	"signalbox/appliance/loop"
 )
 
 // scopes names, for every file of a torrent, what a proof about it rests on: the torrent, its place in it, and the state
@@ -214,7 +213,7 @@ func (b *Backend) verifyPart(ctx context.Context, s *snapshot, part []int, o ver
 		}
 		op.at = func(k int) int { return part[k] }
 	}
-	stood, err := b.waitForAge(ctx, s, part)
+	stood, err := disk.WaitForAge(ctx, b.o.Clock, len(part), func(k int) hashcache.Key { return hashcache.KeyOf(s.files[part[k]].stat) })
 	if err != nil {
 		return nil, err
 	}
@@ -223,42 +222,6 @@ func (b *Backend) verifyPart(ctx context.Context, s *snapshot, part []int, o ver
 		return nil, err
 	}
 	return r, b.learn(ctx, s, part, r, stood)
-}
-
-// A file system's clock moves in ticks. A file that is written again within the tick of its last change may keep its
-// times, and its size, and so its key; only when the tick is over does a key name one content. Times in whole seconds
-// hint at a file system that knows no finer ones. Times in the future, of a copied mtime or from before a clock was set
-// back, tell no age; such a key may be trusted when it was seen unchanged over the longest tick of the process's own time.
-const (
-	tick       = 50 * time.Millisecond
-	coarseTick = 2 * time.Second
-)
-
-// youth is how long after now a key must not be trusted yet; 0: it may be.
-func youth(k hashcache.Key, now time.Time) time.Duration {
-	t := tick
-	if k.CtimeNS%int64(time.Second) == 0 && k.MtimeNS%int64(time.Second) == 0 {
-		t = coarseTick
-	}
-	return max(0, time.Unix(0, max(k.CtimeNS, k.MtimeNS)).Add(t).Sub(now))
-}
-
-// waitForAge lets the keys of the files become trustworthy, at most as long as the longest tick. After that much, stood is
-// set: a key of the snapshot that is still the file's has stood for a tick, whatever its times say. The timer counts that,
-// for it does not follow when the clock is set.
-func (b *Backend) waitForAge(ctx context.Context, s *snapshot, part []int) (stood bool, err error) {
-	var wait time.Duration
-	now := b.o.Clock.Now()
-	for _, i := range part {
-		wait = max(wait, youth(hashcache.KeyOf(s.files[i].stat), now))
-	}
-	if wait == 0 {
-		return false, nil
-	}
-	if !loop.Sleep(ctx, b.o.Clock, min(wait, coarseTick)) {
-		return false, context.Cause(ctx)
-	}
-	return wait >= coarseTick, nil
 }
 
 // outdated is the error of a reading after which a new snapshot will do: files are gone, or cannot be read.
@@ -304,7 +267,7 @@ func (b *Backend) learn(ctx context.Context, s *snapshot, part []int, r *verify.
 		if scope != nil {
 			v.Proofs, f.completed = []hashcache.Proof{{Scope: scope(i), GoodBytes: got.GoodBytes}}, got.GoodBytes
 		}
-		if key := hashcache.KeyOf(f.stat); stood || youth(key, got.OpenedAt) == 0 {
+		if key := hashcache.KeyOf(f.stat); stood || disk.Youth(key, got.OpenedAt) == 0 {
 			proven = append(proven, hashcache.Entry{Key: key, Value: v})
 		}
 	}

@@ -4,13 +4,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/wire/valid"
 )
 
 // What the backend finds out so that messages can name a file.
@@ -38,8 +37,7 @@ func (s *snapshot) touchedLast() *diskFile {
 	return last
 }
 
-// beside counts the files in a torrent's directory that are not the torrent's, and names the first ones. A directory that
-// cannot be read counts as one: it must not keep the torrent from being copied.
+// beside counts the files in a torrent's directory that are not the torrent's, and names the first ones.
 func (s *snapshot) beside(ctx context.Context) (names []string, count uint32) {
 	if !s.anythingThere() || s.files[0].path == s.res.name {
 		return nil, 0
@@ -48,27 +46,7 @@ func (s *snapshot) beside(ctx context.Context) (names []string, count uint32) {
 	for i := range s.files {
 		own[s.files[i].path] = true
 	}
-	note := func(p string) {
-		count++
-		names = append(names, shown(p))
-		slices.Sort(names)
-		names = names[:min(len(names), valid.MaxFilesBeside)]
-	}
-	for dirs := []string{s.res.name}; len(dirs) > 0 && ctx.Err() == nil; dirs = dirs[1:] {
-		dir := dirs[0]
-		err := s.root.ReadDir(join(s.res.dir, dir), func(e beneath.Entry) error {
-			if p := join(dir, e.Name); e.Type.IsDir() {
-				dirs = append(dirs, p)
-			} else if !own[p] {
-				note(p)
-			}
-			return nil
-		})
-		if err != nil {
-			note(dir + "/")
-		}
-	}
-	return names, count
+	return disk.Beside(ctx, s.root, s.res.dir, s.res.name, own)
 }
 
 // restless finds content that changes faster than it can be hashed: whoever waits for its tree would wait in vain.

@@ -34,25 +34,21 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"path"
-	"strings"
 	"sync"
 	"time"
 
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
 	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
 )
 
-// Root is a content root: an open directory with its configured ID.
-type Root struct {
-	ID  string
-	Dir *beneath.Root
-}
+// Root is a content root.
+type Root = disk.Root
 
 // Options say what a backend works on. The directories stay the caller's, who closes them after the last call.
 type Options struct {
@@ -83,8 +79,8 @@ type Options struct {
 type Backend struct {
 	o        Options
 	torrents *torrentCache
-	change   sync.Mutex // held while files of the backend's own are written or moved
-	hashing  keyLock    // by resource: content is hashed by one call at a time
+	change   sync.Mutex   // held while files of the backend's own are written or moved
+	hashing  disk.KeyLock // by resource: content is hashed by one call at a time
 	restless restless
 	failures failures
 
@@ -97,7 +93,7 @@ type Backend struct {
 const (
 	controlDir   = pathrule.ControlDir
 	torrentsDir  = controlDir + "/torrents"
-	trashDir     = controlDir + "/trash"
+	trashDir     = disk.TrashDir
 	defaultDepth = 3
 	defaultQuiet = 5 * time.Second
 )
@@ -106,18 +102,8 @@ var _ backend.Backend = (*Backend)(nil)
 
 // New makes a backend. It reads nothing yet.
 func New(o Options) (*Backend, error) {
-	if len(o.Roots) == 0 {
-		return nil, fault.Field("roots", "at least one content root is needed")
-	}
-	seen := map[string]bool{}
-	for _, r := range o.Roots {
-		if r.ID == "" || r.Dir == nil {
-			return nil, fault.Field("roots", "a content root needs an ID and a directory")
-		}
-		if seen[r.ID] {
-			return nil, fault.Field("roots", "the ID %q is given twice", r.ID)
-		}
-		seen[r.ID] = true
+	if err := disk.CheckRoots(o.Roots); err != nil {
+		return nil, err
 	}
 	if o.Cache == nil {
 		o.Cache = hashcache.NewMemory()
@@ -185,26 +171,7 @@ func (b *Backend) Refused() []error {
 
 // MapPath implements backend.Backend: backend paths are absolute paths as the roots are configured.
 func (b *Backend) MapPath(backendPath string) (backend.Location, error) {
-	clean := path.Clean(backendPath)
-	best, found := backend.Location{}, -1
-	for _, r := range b.o.Roots {
-		dir := path.Clean(r.Dir.Dir())
-		if len(dir) <= found {
-			continue
-		}
-		if clean == dir {
-			best, found = backend.Location{RootID: r.ID}, len(dir)
-		} else if below, ok := strings.CutPrefix(clean, strings.TrimSuffix(dir, "/")+"/"); ok {
-			best, found = backend.Location{RootID: r.ID, Dir: below}, len(dir)
-		}
-	}
-	if found < 0 || !strings.HasPrefix(backendPath, "/") {
-		return backend.Location{}, backend.Fail("PATH_UNMAPPED", "the path %q is below no content root", backendPath).With("path", backendPath)
-	}
-	if err := pathrule.CheckDir(best.Dir); err != nil {
-		return backend.Location{}, err
-	}
-	return best, nil
+	return disk.Locate(b.o.Roots, backendPath, backendPath)
 }
 
 // UnmapPath implements backend.Backend.
@@ -219,22 +186,10 @@ func (b *Backend) UnmapPath(l backend.Location) (string, error) {
 	return path.Join(path.Clean(r.Dir.Dir()), l.Dir), nil
 }
 
-func (b *Backend) root(id string) (Root, error) {
-	for _, r := range b.o.Roots {
-		if r.ID == id {
-			return r, nil
-		}
-	}
-	return Root{}, backend.Fail("PATH_UNMAPPED", "there is no content root %q", id).With("root_id", id)
-}
+func (b *Backend) root(id string) (Root, error) { return disk.FindRoot(b.o.Roots, id) }
 
 // torrentID and treeID make resource IDs.
-func torrentID(m *torrent.Metainfo) string {
-	if m.HasV1 {
-		return "torrent:" + m.V1Hex()
-	}
-	return "torrent:" + m.V2Hex()
-}
+func torrentID(m *torrent.Metainfo) string { return disk.TorrentID(m.V1Hex(), m.V2Hex()) }
 
 func treeID(rootID, place string) string {
 	h := sha256.Sum256([]byte(rootID + "\x00" + place))
@@ -247,38 +202,4 @@ func join(dir, name string) string {
 		return name
 	}
 	return dir + "/" + name
-}
-
-// keyLock lets one holder a key at a time.
-type keyLock struct {
-	mu   sync.Mutex
-	held map[string]chan struct{}
-}
-
-// lock waits for the key; the function returned gives it back.
-func (k *keyLock) lock(ctx context.Context, key string) (func(), error) {
-	for {
-		k.mu.Lock()
-		if k.held == nil {
-			k.held = map[string]chan struct{}{}
-		}
-		wait, taken := k.held[key]
-		if !taken {
-			mine := make(chan struct{})
-			k.held[key] = mine
-			k.mu.Unlock()
-			return func() {
-				k.mu.Lock()
-				delete(k.held, key)
-				k.mu.Unlock()
-				close(mine)
-			}, nil
-		}
-		k.mu.Unlock()
-		select {
-		case <-wait:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-	}
 }

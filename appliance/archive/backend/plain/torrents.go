@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
@@ -225,7 +226,7 @@ func (b *Backend) readTreeSidecar(f *found, root int, name string) {
 func (b *Backend) readTorrentDir(ctx context.Context, f *found, proto torrentFile, dir string, other func(string)) error {
 	var names []string
 	err := proto.dir.ReadDir(dir, func(e beneath.Entry) error {
-		if e.Type == 0 && strings.HasSuffix(e.Name, ".torrent") && !strings.HasPrefix(e.Name, tempPrefix) {
+		if e.Type == 0 && strings.HasSuffix(e.Name, ".torrent") && !strings.HasPrefix(e.Name, disk.TempPrefix) {
 			names = append(names, e.Name)
 		} else if e.Type == 0 && other != nil {
 			other(e.Name)

@@ -9,20 +9,13 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
 )
 
 // maxTrashBase leaves room in a name for the number and the ending that a file gets in the trash.
 const maxTrashBase = 230
-
-func checkJob(job string) error {
-	if err := pathrule.Check(job); err != nil || strings.Contains(job, "/") {
-		return backend.Fail("INVALID_ARGUMENT", "job: must be one path component")
-	}
-	return nil
-}
 
 // trashedFile is a file of an entry in the trash area of dir.
 type trashedFile struct {
@@ -32,7 +25,7 @@ type trashedFile struct {
 
 // trashedFiles lists what an entry left in the trash of a job, by root and name.
 func (b *Backend) trashedFiles(id, job string) ([]trashedFile, error) {
-	if err := checkJob(job); err != nil || !strings.Contains(id, ":") {
+	if err := disk.CheckJob(job); err != nil || !strings.Contains(id, ":") {
 		return nil, err
 	}
 	var out []trashedFile
@@ -41,7 +34,7 @@ func (b *Backend) trashedFiles(id, job string) ([]trashedFile, error) {
 			continue
 		}
 		err := r.Dir.ReadDir(trashDir+"/"+job, func(e beneath.Entry) error {
-			if strings.HasPrefix(e.Name, entryPrefix(id)) {
+			if strings.HasPrefix(e.Name, disk.EntryPrefix(id)) {
 				out = append(out, trashedFile{backend.Trashed{RootID: r.ID, Name: trashDir + "/" + job + "/" + e.Name}, r.Dir})
 			}
 			return nil
@@ -94,12 +87,12 @@ func (b *Backend) untrash(f trashedFile, id string) error {
 		return backend.Fail("NOT_FOUND", "%s came from backend.%s_dir, which is not configured any more", shown(name), shown(from))
 	}
 	if from == fromRoot.String() {
-		if err := makeDir(to, torrentsDir); err != nil {
+		if err := disk.MakeDir(to, torrentsDir); err != nil {
 			return err
 		}
 		name = torrentsDir + "/" + name
 	}
-	if same, _ := sameFile(to, name, data); same { // somebody has added it again
+	if same, _ := disk.SameFile(to, name, data); same { // somebody has added it again
 		err = f.dir.Unlink(f.Name)
 	} else {
 		err = f.dir.RenameNoReplace(f.Name, to, name)
@@ -119,7 +112,7 @@ func (b *Backend) untrash(f trashedFile, id string) error {
 func formerName(trashed, id string, data []byte) (from, name string) {
 	base := strings.TrimSuffix(trashed, ".released")
 	base = strings.TrimSuffix(base, path.Ext(base))
-	from, name, _ = strings.Cut(strings.TrimPrefix(base, entryPrefix(id)), "-")
+	from, name, _ = strings.Cut(strings.TrimPrefix(base, disk.EntryPrefix(id)), "-")
 	if len(base) < maxTrashBase {
 		return from, name
 	}

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
@@ -84,7 +85,7 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 		return backend.Fail("BUSY", "%d of %d files of %q have not been hashed in their present state", len(missing), len(s.files), shown(s.res.name)).
 			With("files", len(missing))
 	}
-	unlock, err := b.hashing.lock(ctx, s.res.id)
+	unlock, err := b.hashing.Lock(ctx, s.res.id)
 	if err != nil {
 		return err
 	}
@@ -148,26 +149,11 @@ func (s *snapshot) findHoles(ctx context.Context) error {
 			return err
 		}
 		var err error
-		if f.sparse, err = s.hasHole(join(s.res.dir, f.path)); err != nil && !beneath.IsNotFound(err) {
+		if f.sparse, err = disk.HasHole(s.root, join(s.res.dir, f.path)); err != nil && !beneath.IsNotFound(err) {
 			return err
 		}
 	}
 	return nil
-}
-
-func (s *snapshot) hasHole(name string) (bool, error) {
-	f, err := s.root.Open(name)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return false, err
-	}
-	var data int64
-	err = f.Extents(func(_, n int64) error { data += n; return nil })
-	return data < st.Size, err
 }
 
 // fileList makes entries from a snapshot.
@@ -236,7 +222,7 @@ func (b *Backend) Check(ctx context.Context, id string, progress func(verify.Pro
 	if err != nil {
 		return nil, err
 	}
-	unlock, err := b.hashing.lock(ctx, id)
+	unlock, err := b.hashing.Lock(ctx, id)
 	if err != nil {
 		return nil, err
 	}

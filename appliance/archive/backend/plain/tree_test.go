@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
@@ -457,25 +458,9 @@ func TestQuiesceNoticesWriters(t *testing.T) {
 	}
 }
 
-func TestKeysOfYoungFilesAreNotTrusted(t *testing.T) {
+// Hashing waits until the key may be trusted, so that the next call need not read again.
+func TestHashingWaitsForYoungFiles(t *testing.T) {
 	t.Parallel()
-	at := time.Unix(1000, 5)
-	for name, c := range map[string]struct {
-		ctime, mtime time.Time
-		want         time.Duration
-	}{
-		"old":           {at.Add(-time.Second), at.Add(-time.Hour), 0},
-		"just old":      {at.Add(-tick), at.Add(-tick), 0},
-		"young":         {at.Add(-time.Millisecond), at.Add(-time.Hour), tick - time.Millisecond},
-		"whole seconds": {time.Unix(999, 0), time.Unix(5, 0), coarseTick - time.Second - 5},
-		"future":        {at.Add(time.Hour), at, time.Hour + tick},
-	} {
-		k := hashcache.Key{CtimeNS: c.ctime.UnixNano(), MtimeNS: c.mtime.UnixNano()}
-		if got := youth(k, at); got != c.want {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
-		}
-	}
-	// Hashing waits until the key may be trusted, so that the next call need not read again.
 	d := setup(t, nil)
 	write(t, filepath.Join(d.root, "t/f"), []byte("x"))
 	st, err := d.o.Roots[0].Dir.Lstat("t/f")
@@ -489,7 +474,7 @@ func TestKeysOfYoungFilesAreNotTrusted(t *testing.T) {
 		done <- err
 	}()
 	d.clock.BlockUntil(1)
-	d.clock.Advance(coarseTick)
+	d.clock.Advance(disk.CoarseTick)
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -522,7 +507,7 @@ func TestTimesInTheFutureAreTrustedOnceTheyStand(t *testing.T) {
 				done <- err
 			}()
 			d.clock.BlockUntil(1)
-			d.clock.Advance(coarseTick)
+			d.clock.Advance(disk.CoarseTick)
 			return <-done
 		}
 		if err := read(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
@@ -23,10 +24,10 @@ func TestTorrentFileThatIsPickedUpHasArrived(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = root.Close() })
-		if err := handOver(root, "x.torrent", []byte("x"), 0o600); err != nil {
+		if err := disk.HandOver(root, "x.torrent", []byte("x"), 0o600); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		if placeFile(root, "x.torrent", []byte("x"), 0o600) == nil {
+		if disk.PlaceFile(root, "x.torrent", []byte("x"), 0o600) == nil {
 			t.Errorf("%s: the loss of a file that must stay went unnoticed", name)
 		}
 	}

@@ -1,10 +1,9 @@
-package plain
+package disk
 
 import (
 	"bytes"
 	"crypto/rand"
 	"encoding/hex"
-	"fmt"
 	"io/fs"
 	"path"
 
@@ -12,13 +11,14 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 )
 
-const tempPrefix = ".archive-control-tmp-"
+// TempPrefix begins the name of a file that is being written.
+const TempPrefix = ".archive-control-tmp-"
 
-// placeFile writes a file by the atomic procedure (archive 7.3): exclusive temporary file, flush, rename without
+// PlaceFile writes a file by the atomic procedure (archive 7.3): exclusive temporary file, flush, rename without
 // replacement, flush of the directory, read back. A file that is there with the same bytes is success; with others it is
 // RESOURCE_CONFLICT and stays.
-func placeFile(dir *beneath.Root, name string, data []byte, mode fs.FileMode) error {
-	if err := handOver(dir, name, data, mode); err != nil {
+func PlaceFile(dir *beneath.Root, name string, data []byte, mode fs.FileMode) error {
+	if err := HandOver(dir, name, data, mode); err != nil {
 		return err
 	}
 	_, err := dir.Lstat(name)
@@ -28,17 +28,17 @@ func placeFile(dir *beneath.Root, name string, data []byte, mode fs.FileMode) er
 	return err
 }
 
-// handOver is placeFile for a directory that a torrent client watches. It deletes or renames what it has picked up, within
+// HandOver is PlaceFile for a directory that a torrent client watches. It deletes or renames what it has picked up, within
 // a millisecond, so a file that is gone after it got its name has arrived.
-func handOver(dir *beneath.Root, name string, data []byte, mode fs.FileMode) error {
-	same, err := sameFile(dir, name, data)
+func HandOver(dir *beneath.Root, name string, data []byte, mode fs.FileMode) error {
+	same, err := SameFile(dir, name, data)
 	if err != nil || same {
 		return err
 	}
 	var random [8]byte
 	rand.Read(random[:])
-	temp := path.Join(path.Dir(name), tempPrefix+hex.EncodeToString(random[:]))
-	if err := writeTemp(dir, temp, data, mode); err != nil {
+	temp := path.Join(path.Dir(name), TempPrefix+hex.EncodeToString(random[:]))
+	if err := WriteNew(dir, temp, data, mode); err != nil {
 		_ = dir.Unlink(temp) // made by us a moment ago; what cannot be removed is ignored by every scan
 		return err
 	}
@@ -51,25 +51,12 @@ func handOver(dir *beneath.Root, name string, data []byte, mode fs.FileMode) err
 	if _, err := dir.SyncDir(path.Dir(name)); err != nil {
 		return err
 	}
-	_, err = sameFile(dir, name, data)
+	_, err = SameFile(dir, name, data)
 	return err
 }
 
-// handOverTorrent gives a torrent file to the library. A client goes by what a file holds, so a name that something else
-// has taken is passed over.
-func handOverTorrent(library *beneath.Root, hash string, raw []byte, mode fs.FileMode) error {
-	name := hash + ".torrent"
-	for n := 2; ; n++ {
-		_, err := library.Lstat(name)
-		if same, _ := sameFile(library, name, raw); same || err != nil {
-			return handOver(library, name, raw, mode)
-		}
-		name = fmt.Sprintf("%s-%d.torrent", hash, n)
-	}
-}
-
-// makeDir makes a directory of the backend's own and those above it, durably.
-func makeDir(root *beneath.Root, dir string) error {
+// MakeDir makes a directory of the backend's own and those above it, durably.
+func MakeDir(root *beneath.Root, dir string) error {
 	created, err := root.MkdirAll(dir, 0o700)
 	if err != nil {
 		return err
@@ -82,7 +69,8 @@ func makeDir(root *beneath.Root, dir string) error {
 	return nil
 }
 
-func writeTemp(dir *beneath.Root, temp string, data []byte, mode fs.FileMode) error {
+// WriteNew makes a file with exactly this mode, and flushes it.
+func WriteNew(dir *beneath.Root, temp string, data []byte, mode fs.FileMode) error {
 	f, err := dir.Create(temp, mode)
 	if err != nil {
 		return err
@@ -100,8 +88,8 @@ func writeTemp(dir *beneath.Root, temp string, data []byte, mode fs.FileMode) er
 	return err
 }
 
-// sameFile reports whether the file is there with the data; with other data it is an error.
-func sameFile(dir *beneath.Root, name string, data []byte) (bool, error) {
+// SameFile reports whether the file is there with the data; with other data it is an error.
+func SameFile(dir *beneath.Root, name string, data []byte) (bool, error) {
 	old, err := dir.ReadFile(name, int64(len(data)))
 	switch {
 	case beneath.IsNotFound(err):
