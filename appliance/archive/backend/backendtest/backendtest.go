@@ -28,6 +28,8 @@ type Fixture struct {
 	RootDir string // the content root in the file system
 	// Pass lets the time pass that Quiesce waits for. It is called beside a running call and may be nil.
 	Pass func()
+	// Untracked leaves the tracker out of the torrents, for a real client.
+	Untracked bool
 }
 
 // Run runs the suite; open makes a fixture of its own for each test.
@@ -75,13 +77,6 @@ func versions(t *testing.T, b backend.Backend) []torrenttest.Version {
 		out = append(out, torrenttest.V2)
 	}
 	return out
-}
-
-// content lays content below a directory of the root and makes its torrent.
-func content(t *testing.T, f Fixture, v torrenttest.Version, dir, name string) []byte {
-	t.Helper()
-	torrenttest.Lay(t, filepath.Join(f.RootDir, dir, name), entries())
-	return torrenttest.Make(torrenttest.Options{Version: v, Name: name}, entries())
 }
 
 func add(t *testing.T, f Fixture, raw []byte, dir string) string {

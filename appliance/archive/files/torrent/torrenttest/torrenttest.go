@@ -40,6 +40,7 @@ type Options struct {
 	Pad        bool   // v1: pad every file to a piece boundary; always so in a hybrid
 	Single     bool   // a torrent of one file: the only entry, without a directory
 	Announce   string // default an address that tests can look for in output
+	Untracked  bool   // that address is only a comment, so that a real client calls nobody
 	Private    bool
 }
 
@@ -100,6 +101,10 @@ func Tree(o Options, entries []Entry) map[string]any {
 		info["private"] = 1
 	}
 	top := map[string]any{"announce": o.Announce, "info": info}
+	if o.Untracked {
+		// qBittorrent gives a torrent file without a date today's when it is exported.
+		top = map[string]any{"comment": o.Announce, "creation date": 1_500_000_000, "info": info}
+	}
 	if o.Version != V2 {
 		addV1(o, info, entries)
 	}

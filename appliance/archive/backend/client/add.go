@@ -1,0 +1,343 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/archive/files/verify"
+)
+
+// entry is how a client holds a torrent.
+type entry struct {
+	RootID string `json:"root_id"`
+	Dir    string `json:"relative_dir,omitempty"`
+	// Unselected and the keys of Names are indices of the torrent.
+	Unselected []int          `json:"unselected,omitempty"`
+	Names      map[int]string `json:"names,omitempty"` // of files that were renamed in the client
+	Settings
+	Managed bool `json:"managed,omitempty"`
+	Running bool `json:"running,omitempty"`
+}
+
+// AddStopped implements backend.Backend. What Proven does not cover is read first. It returns when the client has ended its own
+// check, if it makes one; if it disagrees with what was proven, the entry is taken out again.
+func (b *Backend) AddStopped(ctx context.Context, a backend.Addition) (string, error) {
+	if _, err := b.UnmapPath(a.Location); err != nil {
+		return "", err
+	}
+	if a.Metainfo == nil {
+		return "", backend.Fail("UNSUPPORTED_FORMAT", "a torrent client cannot hold %q, which has no torrent file", shown(a.Name))
+	}
+	m, err := torrent.Parse(a.Metainfo)
+	if err != nil {
+		return "", err
+	}
+	e := entry{RootID: a.Location.RootID, Dir: a.Location.Dir, Settings: Settings{a.Category, a.Labels, backend.LimitsOf(a.ShareLimits)}}
+	if a.Selected != nil {
+		selected, err := archive.ReadIndexSet("selected", a.Selected)
+		if err != nil {
+			return "", err
+		}
+		for i, f := range m.Files {
+			if f.Kind != torrent.Padding && !selected.Contains(uint32(i)) {
+				e.Unselected = append(e.Unselected, i)
+			}
+		}
+	}
+	id := disk.TorrentID(m.V1Hex(), m.V2Hex())
+	unlock, err := b.changing.Lock(ctx, id)
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	if _, err := b.add(ctx, a.Metainfo, m, e, a.Proven); err != nil {
+		return "", err
+	}
+	return id, nil
+}
+
+// add has the client hold a torrent as the entry says, stopped, and returns the view that it went by.
+func (b *Backend) add(ctx context.Context, raw []byte, m *torrent.Metainfo, e entry, proven *verify.Result) (*view, error) {
+	v, err := b.plan(ctx, raw, m, e)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := b.UnmapPath(v.at)
+	if err != nil {
+		return nil, err
+	}
+	t, found, err := b.holding(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	if found && b.local(t.Dir) != b.local(dir) {
+		at, _ := b.MapPath(t.Dir)
+		return nil, backend.Fail("RESOURCE_CONFLICT", "%s has the torrent %q already, at its %s", v.about.Name, shown(m.Name), shown(t.Dir)).
+			With("root_id", at.RootID).With("path", shown(at.Dir))
+	}
+	if found && (t.Activity == Running || !hasNote(v.root, v.id, addingNote)) {
+		return b.hadBefore(ctx, v, proven)
+	}
+	if err := b.provePath(ctx, v.about, dir); err != nil {
+		return nil, err
+	}
+	if err := v.look(ctx); err != nil {
+		return nil, err
+	}
+	if err := b.learnProven(ctx, v, proven); err != nil {
+		return nil, err
+	}
+	if err := b.prove(ctx, v); err != nil {
+		return nil, err
+	}
+	a := v.addition(dir, e.Settings)
+	again := hasNote(v.root, v.id, addingNote)
+	if err := putNote(v.root, v.id, addingNote, raw); err != nil {
+		return nil, err
+	}
+	if !found {
+		err = b.o.Driver.Add(ctx, a)
+	}
+	if again && backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT { // it may not have listed it yet
+		if t, late := b.appeared(ctx, m); late == nil && t.Activity != Running && b.local(t.Dir) == b.local(dir) {
+			err = nil
+		}
+	}
+	if err == nil {
+		err = b.finish(ctx, v, a)
+	}
+	if err == nil {
+		return v, b.added(ctx, v)
+	}
+	if ctx.Err() != nil || archive.Retryable(backend.CodeOf(err)) {
+		return nil, err // the next call goes on from here
+	}
+	if v.t.Handle != "" {
+		if err := b.forget(ctx, v.t.Handle); err != nil {
+			return nil, err
+		}
+	}
+	return nil, errors.Join(err, b.dropNotes(v.id, addingNote))
+}
+
+// plan is the view of an entry that is to be.
+func (b *Backend) plan(ctx context.Context, raw []byte, m *torrent.Metainfo, e entry) (*view, error) {
+	a, err := b.ask(ctx)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case m.HasV2 && m.HasV1 && a.NoHybrid:
+		return nil, backend.Fail("UNSUPPORTED_FORMAT", "%s %s cannot hold %q, a hybrid torrent", a.Name, a.Version, shown(m.Name))
+	case !m.HasV1 && a.NoV2Only:
+		return nil, backend.Fail("UNSUPPORTED_FORMAT", "%s cannot hold %q, a torrent of version 2", a.Name, shown(m.Name))
+	case slices.ContainsFunc(e.Labels, func(l string) bool { return strings.Contains(l, ",") }):
+		return nil, backend.Fail("INVALID_ARGUMENT", "labels: %s cannot hold one with a comma", a.Name)
+	}
+	v, err := b.newView(a, raw, m, backend.Location{RootID: e.RootID, Dir: e.Dir})
+	if err != nil {
+		return nil, err
+	}
+	for i := range v.files {
+		f := &v.files[i]
+		if name, renamed := e.Names[i]; renamed {
+			f.name = name
+		}
+		if _, out := slices.BinarySearch(e.Unselected, i); out {
+			f.selected = false
+		}
+		if err := checkName(v.at, f.name); err != nil {
+			return nil, err
+		}
+	}
+	return v, nil
+}
+
+// hadBefore compares a torrent that the client has at the place with the plan, and changes nothing about it.
+func (b *Backend) hadBefore(ctx context.Context, plan *view, proven *verify.Result) (*view, error) {
+	v, err := b.current(ctx, plan.id)
+	if err != nil {
+		return nil, err
+	}
+	for i := range v.files {
+		if v.files[i].selected != plan.files[i].selected {
+			return nil, backend.Fail("RESOURCE_CONFLICT", "%s has the torrent %q already, with another selection", v.about.Name, shown(v.m.Name))
+		}
+	}
+	if err := b.learnProven(ctx, v, proven); err != nil {
+		return nil, err
+	}
+	return v, b.dropNotes(v.id, addingNote)
+}
+
+// addition says how the client gets the content of a view that is proven.
+func (v *view) addition(dir string, s Settings) Add {
+	a := Add{Metainfo: v.raw, Dir: dir, Settings: s, Reading: Trusted, Flat: v.m.MultiFile && !v.about.NeedsPadding}
+	own, suffixed, padded := true, false, true
+	for k, i := range v.listed() {
+		f, t := &v.files[i], &v.m.Files[i]
+		if t.Kind == torrent.Padding {
+			padded = padded && (f.there || !v.sharesPieceWithSelected(i))
+			if !v.sharesPieceWithSelected(i) {
+				a.Unwanted = append(a.Unwanted, k) // wanted, it would have its piece fetched
+			}
+			continue
+		}
+		if !f.selected {
+			a.Unwanted = append(a.Unwanted, k)
+		}
+		own, a.Flat = own && f.name == t.Path, a.Flat && v.m.Name+"/"+f.name == t.Path
+		suffixed = suffixed || f.selected && f.suffix != ""
+	}
+	switch {
+	case v.incomplete() >= 0 || !padded || !own && !a.Flat:
+		a.Reading = Blind
+	case len(a.Unwanted) > 0 || suffixed:
+		a.Reading = Checked
+	}
+	return a
+}
+
+// sharesPieceWithSelected is about padding, which fills the last piece of the files before it.
+func (v *view) sharesPieceWithSelected(i int) (shares bool) {
+	v.inPiece(v.m.Span(i).First, func(j int, _, _ int64) { shares = shares || v.files[j].selected })
+	return shares
+}
+
+// finish brings a torrent that the client was given to where it should be. Every part of it may have been done before.
+func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
+	if v.t, err = b.appeared(ctx, v.m); err != nil {
+		return err
+	}
+	handle := v.t.Handle
+	if _, err := b.idle(ctx, handle); err != nil {
+		return err
+	}
+	c, err := b.changes(ctx, v, a)
+	if err != nil {
+		return err
+	}
+	if err := b.o.Driver.Arrange(ctx, handle, a, c); err != nil {
+		return err
+	}
+	err = b.poll(ctx, func(waited time.Duration) (bool, error) {
+		left, err := b.changes(ctx, v, a)
+		done := len(left.Unwanted)+len(left.Renames) == 0
+		if err == nil && !done && waited > patience {
+			err = backend.Fail("UNSAFE_STATE", "%s does not take the selection or the names of the files of %q", v.about.Name, shown(v.m.Name))
+		}
+		return done, err
+	})
+	if err != nil {
+		return err
+	}
+	var t Torrent
+	if a.Reading == Trusted && len(c.Renames) == 0 {
+		t, err = b.verdict(ctx, handle, true)
+	} else {
+		t, err = b.idle(ctx, handle)
+	}
+	if err != nil {
+		return err
+	}
+	v.t = t
+	if b.local(t.Dir) != b.local(a.Dir) || t.Managed || t.Activity == Running {
+		return backend.Fail("UNSAFE_STATE", "%s has not taken %q stopped and at its %s, as it was told", v.about.Name, shown(v.m.Name), shown(a.Dir))
+	}
+	if v.incomplete() >= 0 {
+		return nil
+	}
+	return b.convince(ctx, v)
+}
+
+// changes compares the client's list of files with the view.
+func (b *Backend) changes(ctx context.Context, v *view, a Add) (c Changes, err error) {
+	list, err := b.clientsFiles(ctx, v)
+	if err != nil {
+		return c, err
+	}
+	for _, k := range a.Unwanted {
+		if list[k].Wanted {
+			c.Unwanted = append(c.Unwanted, k)
+		}
+	}
+	for k, i := range v.listed() {
+		from, to := list[k].Path, v.files[i].name
+		if from == to || v.m.Files[i].Kind == torrent.Padding {
+			continue
+		}
+		for _, name := range []string{from, from + v.about.Suffix} { // the client would move it over the content
+			if _, err := v.root.Lstat(path.Join(v.at.Dir, name)); !beneath.IsNotFound(err) {
+				return c, backend.Fail("PATH_CONFLICT", "%s cannot be told that %s is called %s while something has the old name; move that away",
+					v.about.Name, shown(from), shown(to)).With("path", shown(name))
+			}
+		}
+		c.Renames = append(c.Renames, Rename{from, to})
+	}
+	return c, nil
+}
+
+// convince has the client check a stopped torrent that is proven here, unless it holds it complete.
+func (b *Backend) convince(ctx context.Context, v *view) (err error) {
+	if v.t.Complete && v.t.Activity != Broken {
+		return nil
+	}
+	if v.t.Diverted {
+		return backend.Fail("UNSAFE_STATE", "%s holds %q incomplete, and a check might move it to the incomplete folder; turn that off for this torrent",
+			v.about.Name, shown(v.m.Name))
+	}
+	for i, t := range v.m.Files {
+		if v.about.NeedsPadding && t.Kind == torrent.Padding && !v.files[i].there && v.sharesPieceWithSelected(i) {
+			return backend.Fail("RESOURCE_INCOMPLETE", "%s needs the padding %s as a file of %d zeros", v.about.Name, shown(t.Path), t.Bytes).With("path", shown(t.Path))
+		}
+	}
+	if err := b.o.Driver.Recheck(ctx, v.t.Handle); err != nil {
+		return err
+	}
+	t, err := b.verdict(ctx, v.t.Handle, false)
+	if err != nil {
+		return err
+	}
+	if v.t = t; t.Complete && t.Activity == Stopped {
+		return nil
+	}
+	return b.disagreement(ctx, v)
+}
+
+// disagreement names a file that is right and that the client does not have.
+func (b *Backend) disagreement(ctx context.Context, v *view) error {
+	b.mu.Lock()
+	clear(b.proven) // its container may have other mounts by now
+	b.mu.Unlock()
+	list, err := b.clientsFiles(ctx, v)
+	if err != nil {
+		return err
+	}
+	i := max(0, slices.IndexFunc(list, func(f File) bool { return f.Wanted && f.Completed < f.Bytes }))
+	f := &v.files[v.listed()[i]]
+	return backend.Fail("RESOURCE_INCOMPLETE", "%s does not accept %s, which was read and is right; see whether its user may read the file (mode %04o, owner %d:%d)",
+		v.about.Name, shown(f.name), f.stat.Mode.Perm(), f.stat.UID, f.stat.GID).With("path", shown(f.name))
+}
+
+// added ends an addition. The torrent file is kept if the client does not give it back.
+func (b *Backend) added(ctx context.Context, v *view) error {
+	if err := b.dropNotes(v.id, keptNote, stoppedNote); err != nil {
+		return err
+	}
+	if _, _, err := b.clientsMetainfo(ctx, v.t); err != nil {
+		if err := putNote(v.root, v.id, keptNote, v.raw); err != nil {
+			return err
+		}
+	}
+	return b.dropNotes(v.id, addingNote)
+}

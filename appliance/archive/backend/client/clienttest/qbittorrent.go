@@ -1,0 +1,363 @@
+package clienttest
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"signalbox/appliance/archive/files/torrent/torrenttest"
+)
+
+// APIKey is the one that a mock of qBittorrent takes from 5.2 on.
+const APIKey = "qbt_0123456789abcdefghijklmnopqr"
+
+var apiVersions = map[string]string{"4.3.9": "2.8.2", "4.4.5": "2.8.5", "4.5.2": "2.8.19", "4.6.7": "2.9.3", "5.0.4": "2.11.2", "5.1.0": "2.11.4",
+	"5.2.3": "2.15.1", "5.3.0": "2.16.2"}
+
+func (m *Mocked) cookieName() string {
+	if m.from("5.2") {
+		return "QBT_SID_8080"
+	}
+	return "SID"
+}
+
+// sessionOf is "" for a request that is not let in.
+func (m *Mocked) sessionOf(r *http.Request) string {
+	if m.from("5.2") && r.Header.Get("Authorization") == "Bearer "+APIKey {
+		return "key"
+	}
+	if c, err := r.Cookie(m.cookieName()); err == nil && strings.HasPrefix(c.Value, fmt.Sprint(m.session, "+/")) {
+		return c.Value
+	}
+	return ""
+}
+
+func (m *Mocked) login(w http.ResponseWriter, r *http.Request) {
+	right := m.sessionOf(r) != "" || r.FormValue("username") == username && r.FormValue("password") == password
+	switch {
+	case m.wrong >= 5:
+		http.Error(w, "Your IP address has been banned after too many failed authentication attempts.", http.StatusForbidden)
+		return
+	case right:
+		http.SetCookie(w, &http.Cookie{Name: m.cookieName(), Value: fmt.Sprint(m.session, "+/", len(m.calls), r.RemoteAddr), Path: "/"})
+	default:
+		m.wrong++
+	}
+	if m.from("5.2") {
+		w.WriteHeader(map[bool]int{true: http.StatusNoContent, false: http.StatusUnauthorized}[right])
+	} else {
+		fmt.Fprint(w, map[bool]string{true: "Ok.", false: "Fails."}[right])
+	}
+}
+
+func (m *Mocked) serveQBittorrent(w http.ResponseWriter, r *http.Request) {
+	route, ok := strings.CutPrefix(r.URL.Path, "/api/v2/")
+	switch {
+	case !ok:
+		http.NotFound(w, r)
+	case !m.begins(w, route):
+	case r.Header.Get("Origin") != "":
+		http.Error(w, "Unauthorized", http.StatusUnauthorized)
+	case route == "auth/login":
+		m.login(w, r)
+	case m.sessionOf(r) == "":
+		http.Error(w, "Forbidden", http.StatusForbidden)
+	case m.readQBittorrent(w, r, route):
+	case r.Method != http.MethodPost:
+		http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
+	case route == "torrents/add":
+		m.addQBittorrent(w, r)
+	default:
+		w.WriteHeader(m.changeQBittorrent(r, route))
+	}
+}
+
+// readQBittorrent reports whether it knows the route.
+func (m *Mocked) readQBittorrent(w http.ResponseWriter, r *http.Request, route string) bool {
+	var answer any
+	h := m.torrents[r.FormValue("hash")]
+	switch route {
+	case "app/version":
+		answer = []byte("v" + m.version)
+	case "app/webapiVersion":
+		answer = []byte(apiVersions[m.version])
+	case "app/buildInfo":
+		answer = map[string]any{"libtorrent": "2.0.11.0", "bitness": 64}
+	case "app/preferences":
+		answer = map[string]any{"save_path": m.seen(m.o.Downloads), "temp_path_enabled": m.o.Incomplete != "", "temp_path": m.seen(m.o.Incomplete),
+			"incomplete_files_ext": m.o.Incomplete != "", "auto_tmm_enabled": m.o.AutoManage, "max_ratio_act": 0, "web_ui_api_key": APIKey}
+	case "torrents/categories":
+		all := map[string]any{}
+		for name := range m.categories {
+			all[name] = map[string]string{"name": name, "savePath": ""}
+		}
+		answer = all
+	case "torrents/info":
+		list := []any{}
+		for _, h := range m.named(strings.Split(r.FormValue("hashes"), "|"), r.FormValue("hashes") == "") {
+			if h.asked() {
+				info := m.info(h)
+				info["hash"] = h.handle
+				list = append(list, info)
+			}
+		}
+		answer = list
+	case "sync/maindata":
+		answer = m.maindata(m.sessionOf(r), r.FormValue("rid"))
+	case "torrents/files":
+		if h != nil {
+			answer = m.fileInfos(h)
+		}
+	case "torrents/export":
+		if h != nil && m.from("4.5") {
+			answer = h.raw
+		}
+	default:
+		return false
+	}
+	if raw, ok := answer.([]byte); ok {
+		_, _ = w.Write(raw)
+	} else if answer == nil {
+		http.NotFound(w, r)
+	} else {
+		_ = json.NewEncoder(w).Encode(answer)
+	}
+	return true
+}
+
+func (m *Mocked) state(h *held) string {
+	side := map[bool]string{true: "UP", false: "DL"}[m.complete(h)]
+	switch {
+	case h.busy != "":
+		return h.busy
+	case h.broken:
+		return "missingFiles"
+	case h.running:
+		return "stalled" + side
+	case m.from("5.0"):
+		return "stopped" + side
+	}
+	return "paused" + side
+}
+
+func (m *Mocked) info(h *held) map[string]any {
+	wanted, left := m.sums(h)
+	top, _, _ := strings.Cut(h.names[0], "/")
+	if slices.ContainsFunc(m.places(h), func(i int) bool { return !strings.HasPrefix(h.names[i]+"/", top+"/") }) {
+		top = ""
+	}
+	info := map[string]any{"infohash_v1": h.m.V1Hex(), "infohash_v2": h.m.V2Hex(), "name": h.m.Name, "state": m.state(h),
+		"progress": 1 - float64(left)/float64(max(wanted, 1)), "amount_left": left, "size": wanted, "total_size": h.m.TotalBytes,
+		"save_path": h.dir, "download_path": h.incompleteDir, "content_path": path.Join(h.place(), top), "category": h.category,
+		"tags": strings.Join(h.labels, ", "), "auto_tmm": h.managed, "added_on": h.added.Unix(), "ratio": 0, "seeding_time": 0, "uploaded": 0,
+		"ratio_limit": -2, "seeding_time_limit": -2, "tracker": torrenttest.Announce}
+	if m.from("4.6") {
+		info["inactive_seeding_time_limit"] = -2
+	}
+	maps.Copy(info, h.settings)
+	return info
+}
+
+// places gives the indices of the files that it lists.
+func (m *Mocked) places(h *held) (indices []int) {
+	for i := range h.names {
+		if m.counts(h, i) {
+			indices = append(indices, i)
+		}
+	}
+	return indices
+}
+
+func (m *Mocked) fileInfos(h *held) (list []any) {
+	for k, i := range m.places(h) {
+		size, progress := h.m.Files[i].Bytes, 1.0
+		if size > 0 {
+			progress = float64(h.completed(i)) / float64(size)
+		}
+		list = append(list, map[string]any{"index": k, "name": h.names[i], "size": size, "progress": progress,
+			"priority": map[bool]int{false: 1}[h.unwanted[i]]})
+	}
+	return list
+}
+
+type maindata struct {
+	rid      int
+	torrents map[string]map[string]any
+}
+
+// maindata tells what has changed since the last answer in the session, if the caller has that, and else all.
+func (m *Mocked) maindata(session, rid string) map[string]any {
+	last, now := cmp.Or(m.told[session], &maindata{}), map[string]map[string]any{}
+	full := last.rid == 0 || rid != strconv.Itoa(last.rid)
+	changed, removed := map[string]any{}, []string{}
+	for _, h := range m.named(nil, true) {
+		if !h.asked() {
+			continue
+		}
+		now[h.handle] = m.info(h)
+		fields := maps.Clone(now[h.handle])
+		maps.DeleteFunc(fields, func(name string, value any) bool { return !full && last.torrents[h.handle][name] == value })
+		if len(fields) > 0 {
+			changed[h.handle] = fields
+		}
+	}
+	for handle := range last.torrents {
+		if now[handle] == nil {
+			removed = append(removed, handle)
+		}
+	}
+	m.told[session] = &maindata{last.rid + 1, now}
+	answer := map[string]any{"rid": last.rid + 1, "server_state": map[string]any{"dht_nodes": 0}}
+	if len(changed) > 0 {
+		answer["torrents"] = changed
+	}
+	if full {
+		answer["full_update"], answer["trackers"] = true, map[string]any{torrenttest.Announce: []string{}}
+	} else if len(removed) > 0 {
+		answer["torrents_removed"] = removed
+	}
+	return answer
+}
+
+func (m *Mocked) addQBittorrent(w http.ResponseWriter, r *http.Request) {
+	var h *held
+	if file, _, err := r.FormFile("torrents"); err == nil {
+		raw, _ := io.ReadAll(file)
+		h = m.parse(raw)
+	}
+	switch {
+	case h == nil:
+		http.Error(w, "Error: 'x.torrent' is not a valid torrent file.", http.StatusUnsupportedMediaType)
+		return
+	case m.torrents[h.handle] != nil && m.from("5.2"):
+		w.WriteHeader(http.StatusConflict)
+		return
+	case m.torrents[h.handle] != nil:
+		fmt.Fprint(w, "Fails.")
+		return
+	}
+	set := func(before, version, now string, otherwise bool) bool {
+		value := r.FormValue(map[bool]string{false: before, true: now}[m.from(version)])
+		return value == "true" || value == "" && otherwise
+	}
+	h.category, h.dir = r.FormValue("category"), cmp.Or(r.FormValue("savepath"), m.seen(m.o.Downloads))
+	m.categories[h.category] = true
+	h.labels = slices.Sorted(strings.FieldsFuncSeq(r.FormValue("tags"), func(c rune) bool { return c == ',' }))
+	if h.managed = set("", "", "autoTMM", m.o.AutoManage); h.managed {
+		h.dir = path.Join(m.seen(m.o.Downloads), h.category)
+	}
+	if set("", "", "useDownloadPath", true) {
+		h.incompleteDir = m.seen(m.o.Incomplete)
+	}
+	for field, name := range map[string]string{"ratioLimit": "ratio_limit", "seedingTimeLimit": "seeding_time_limit", "inactiveSeedingTimeLimit": "inactive_seeding_time_limit"} {
+		if n, err := strconv.ParseFloat(r.FormValue(field), 64); err == nil && m.info(h)[name] != nil {
+			h.settings[name] = n
+		}
+	}
+	for i := range h.names {
+		if r.FormValue("contentLayout") == "NoSubfolder" {
+			h.names[i] = strings.TrimPrefix(h.names[i], h.m.Name+"/")
+		}
+	}
+	stopped, unread := set("paused", "5.0", "stopped", false), set("skip_checking", "5.3", "seedMode", false)
+	h.steps = []func(){func() { h.hidden = true }, func() { h.busy = "checkingResumeData" }, func() {
+		switch {
+		case unread && !m.allThere(h):
+			h.broken = true
+			return
+		case unread:
+			h.believe()
+		case !stopped:
+			m.check(h, m.o.Incomplete != "")
+		}
+		if !stopped {
+			m.start(h)
+		}
+	}}
+	m.keep(h)
+	if m.from("5.2") {
+		fmt.Fprintf(w, `{"success_count":1,"failure_count":0,"pending_count":0,"added_torrent_ids":[%q]}`, h.handle)
+	} else {
+		fmt.Fprint(w, "Ok.")
+	}
+}
+
+// changeQBittorrent returns the status. What it tells of a torrent is out of date for one more answer.
+func (m *Mocked) changeQBittorrent(r *http.Request, route string) int {
+	start, stop := "torrents/resume", "torrents/pause"
+	if m.from("5.0") {
+		start, stop = "torrents/start", "torrents/stop"
+	}
+	later := func(h *held, steps ...func()) { h.steps = append(append(h.steps, func() {}), steps...) }
+	var change func(h *held)
+	switch route {
+	case start:
+		change = func(h *held) { later(h, func() { m.start(h) }) }
+	case stop:
+		change = func(h *held) { later(h, func() { h.running = false }) }
+	case "torrents/recheck":
+		change = func(h *held) {
+			later(h, func() { h.busy = "checkingDL" }, func() { m.check(h, m.o.Incomplete != "") })
+		}
+	case "torrents/delete":
+		if r.FormValue("deleteFiles") == "" {
+			return http.StatusBadRequest
+		}
+		change = func(h *held) { m.remove(h, r.FormValue("deleteFiles") == "true") }
+	case "torrents/setLocation":
+		change = func(h *held) {
+			m.move(h, r.FormValue("location"))
+			h.dir, h.managed = r.FormValue("location"), false
+		}
+	case "torrents/setAutoManagement":
+		change = func(h *held) {
+			if h.managed = r.FormValue("enable") == "true"; h.managed {
+				dir := path.Join(m.seen(m.o.Downloads), h.category)
+				m.move(h, dir)
+				h.dir = dir
+			}
+		}
+	case "torrents/filePrio", "torrents/renameFile":
+		return m.changeFiles(r, route)
+	default:
+		return http.StatusNotFound
+	}
+	for _, h := range m.named(strings.Split(r.FormValue("hashes"), "|"), r.FormValue("hashes") == "all") {
+		change(h)
+	}
+	return http.StatusOK
+}
+
+func (m *Mocked) changeFiles(r *http.Request, route string) int {
+	h := m.torrents[r.FormValue("hash")]
+	if h == nil {
+		return http.StatusNotFound
+	}
+	if route == "torrents/renameFile" {
+		i := slices.Index(h.names, r.FormValue("oldPath"))
+		if i < 0 || slices.Contains(h.names, r.FormValue("newPath")) {
+			return http.StatusConflict
+		}
+		if name, info := m.file(h, i); info != nil {
+			m.rename(name, path.Join(m.local(h.place()), r.FormValue("newPath")))
+		}
+		h.names[i] = r.FormValue("newPath")
+		return http.StatusOK
+	}
+	places := m.places(h)
+	for id := range strings.SplitSeq(r.FormValue("id"), "|") {
+		k, err := strconv.Atoi(id)
+		if err != nil || k < 0 || k >= len(places) {
+			return http.StatusConflict
+		}
+		h.unwanted[places[k]] = r.FormValue("priority") == "0"
+	}
+	return http.StatusOK
+}

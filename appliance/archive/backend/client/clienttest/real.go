@@ -1,0 +1,126 @@
+package clienttest
+
+import (
+	"cmp"
+	"crypto/pbkdf2"
+	"crypto/sha512"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+)
+
+// Real starts qbittorrent-nox or transmission-daemon in a scratch profile. Give it no torrent with a tracker: see Untracked.
+func Real(t testing.TB, kind string, o Options) *Program {
+	t.Helper()
+	if o.Downloads == "" {
+		o.Downloads = t.TempDir()
+	}
+	o.Host = cmp.Or(o.Host, "127.0.0.1")
+	profile, port := t.TempDir(), freePort(t)
+	p := &Program{Kind: kind, URL: "http://" + net.JoinHostPort(o.Host, strconv.Itoa(port)), Username: username, Password: password, Downloads: o.Downloads}
+	var args []string
+	if kind == QBittorrent {
+		p.TorrentsDir = filepath.Join(profile, "qBittorrent/data/BT_backup")
+		args = qbittorrentProfile(t, profile, port, o)
+	} else {
+		p.TorrentsDir = filepath.Join(profile, "torrents")
+		args = transmissionProfile(t, profile, port, o)
+	}
+	args = slices.Concat(o.Prefix, args)
+	log, err := os.Create(filepath.Join(profile, "output"))
+	must(t, err)
+	defer log.Close()
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "HOME="+profile, "LC_ALL=C.UTF-8"), log, log
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+	p.Driver = p.NewDriver(t, password)
+	if !p.eventually(func() bool {
+		about, failed := p.Driver.About(t.Context())
+		p.Version, err = about.Version, failed
+		return err == nil
+	}) {
+		output, _ := os.ReadFile(log.Name())
+		t.Fatalf("%s does not answer: %v\n%s", kind, err, output)
+	}
+	return p
+}
+
+// given has the ports that were handed out: the kernel may offer one again before the program has bound it.
+var given sync.Map
+
+func freePort(t testing.TB) int {
+	for {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		must(t, err)
+		port := l.Addr().(*net.TCPAddr).Port
+		must(t, l.Close())
+		if _, again := given.LoadOrStore(port, true); !again {
+			return port
+		}
+	}
+}
+
+var hashedPassword = sync.OnceValue(func() string {
+	salt := []byte("sixteen bytes...")
+	key, _ := pbkdf2.Key(sha512.New, password, salt, 100_000, 64)
+	return base64.StdEncoding.EncodeToString(salt) + ":" + base64.StdEncoding.EncodeToString(key)
+})
+
+func qbittorrentProfile(t testing.TB, dir string, port int, o Options) []string {
+	config := fmt.Sprintf(`[LegalNotice]
+Accepted=true
+[Meta]
+MigrationVersion=99
+[Network]
+PortForwardingEnabled=false
+[BitTorrent]
+Session\DHTEnabled=false
+Session\PeXEnabled=false
+Session\LSDEnabled=false
+Session\Interface=lo
+Session\InterfaceAddress=127.0.0.1
+Session\Port=%d
+Session\QueueingSystemEnabled=false
+Session\RefreshInterval=100
+Session\DefaultSavePath=%q
+Session\TempPath=%q
+Session\TempPathEnabled=%t
+Session\AddExtensionToIncompleteFiles=%[4]t
+Session\DisableAutoTMMByDefault=%t
+[Preferences]
+Connection\ResolvePeerCountries=false
+WebUI\UseUPnP=false
+WebUI\Address=%s
+WebUI\Port=%d
+WebUI\Username=%s
+WebUI\Password_PBKDF2="@ByteArray(%s)"
+`, freePort(t), o.Downloads, o.Incomplete, o.Incomplete != "", !o.AutoManage, o.Host, port, username, hashedPassword())
+	must(t, os.MkdirAll(filepath.Join(dir, "qBittorrent/config"), 0o700))
+	must(t, os.WriteFile(filepath.Join(dir, "qBittorrent/config/qBittorrent.conf"), []byte(config), 0o600))
+	return []string{"qbittorrent-nox", "--profile=" + dir}
+}
+
+func transmissionProfile(t testing.TB, dir string, port int, o Options) []string {
+	settings, err := json.Marshal(map[string]any{
+		"dht-enabled": false, "lpd-enabled": false, "pex-enabled": false, "utp-enabled": false, "port-forwarding-enabled": false,
+		"bind-address-ipv4": "127.0.0.1", "bind-address-ipv6": "::1", "peer-port": freePort(t), "scrape-paused-torrents-enabled": false,
+		"rpc-bind-address": o.Host, "rpc-port": port, "rpc-whitelist-enabled": false,
+		"rpc-authentication-required": true, "rpc-username": username, "rpc-password": password,
+		"download-dir": o.Downloads, "incomplete-dir": o.Incomplete, "incomplete-dir-enabled": o.Incomplete != "",
+	})
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(dir, "settings.json"), settings, 0o600))
+	return []string{"transmission-daemon", "--foreground", "--config-dir", dir}
+}

@@ -1,0 +1,232 @@
+package clienttest
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive/files/torrent/torrenttest"
+)
+
+const sessionHeader = "X-Transmission-Session-Id"
+
+var rpcVersions = map[string]int{"2.94": 15, "3.00": 16, "4.0.6": 17, "4.1.4": 19}
+
+type rpcArguments struct {
+	IDs, Fields, Labels           []string
+	Metainfo                      []byte
+	Dir                           string `json:"download-dir"`
+	Unwanted                      []int  `json:"files-unwanted"`
+	WithFiles                     bool   `json:"delete-local-data"`
+	Paused, Move                  bool
+	Location, Path, Name          string
+	SeedRatioLimit, SeedIdleLimit *float64
+	SeedRatioMode, SeedIdleMode   *float64
+}
+
+func (m *Mocked) serveTransmission(w http.ResponseWriter, r *http.Request) {
+	var call struct {
+		Method    string
+		Arguments rpcArguments
+	}
+	session := fmt.Sprint("session", m.session)
+	switch user, given, _ := r.BasicAuth(); {
+	case user != username || given != password:
+		m.wrong++
+		http.Error(w, "<h1>401: Unauthorized</h1>", http.StatusUnauthorized)
+	case r.URL.Path != "/transmission/rpc":
+		http.NotFound(w, r)
+	case r.Header.Get(sessionHeader) != session:
+		if w.Header().Set(sessionHeader, session); m.from("4.1") {
+			w.Header().Set("X-Transmission-Rpc-Version", "6.0.1")
+		}
+		http.Error(w, "<h1>409: Conflict</h1>", http.StatusConflict)
+	case json.NewDecoder(r.Body).Decode(&call) != nil:
+		w.WriteHeader(http.StatusBadRequest)
+	case m.begins(w, call.Method):
+		answer := map[string]any{}
+		result := cmp.Or(m.rpc(call.Method, &call.Arguments, answer), "success")
+		_ = json.NewEncoder(w).Encode(map[string]any{"result": result, "arguments": answer})
+	}
+}
+
+// rpc returns the text of an error, if there is one.
+func (m *Mocked) rpc(method string, a *rpcArguments, answer map[string]any) string {
+	var change func(h *held)
+	switch method {
+	case "session-get":
+		maps.Copy(answer, map[string]any{"version": m.version + " (bb6b5a062e)", "rpc-version": rpcVersions[m.version], "download-dir": m.seen(m.o.Downloads),
+			"config-dir": m.configDir(), "incomplete-dir-enabled": m.o.Incomplete != "", "incomplete-dir": m.seen(m.o.Incomplete)})
+		return ""
+	case "free-space":
+		if _, err := os.Stat(m.local(a.Path)); err == nil || m.quota {
+			answer["size-bytes"] = 1 << 30
+		} else if answer["size-bytes"] = -1; m.from("4") {
+			return "No such file or directory"
+		}
+		return ""
+	case "torrent-add":
+		return m.addTransmission(a, answer)
+	case "torrent-get":
+		answer["torrents"] = []any{}
+		change = func(h *held) {
+			if h.asked() {
+				answer["torrents"] = append(answer["torrents"].([]any), m.fields(h, a.Fields))
+			}
+		}
+	case "torrent-set":
+		if slices.ContainsFunc(a.Labels, func(l string) bool { return strings.Contains(l, ",") }) {
+			return "labels cannot contain comma (,) character"
+		}
+		change = func(h *held) { h.set(a) }
+	case "torrent-start":
+		change = func(h *held) {
+			_, first := m.file(h, 0)
+			if h.broken = slices.Contains(h.have, true) && first == nil && !m.allThere(h); !h.broken { // "No data found!"
+				m.start(h)
+			}
+		}
+	case "torrent-stop":
+		change = func(h *held) { h.steps = append(h.steps, func() {}, func() { h.running = false }) }
+	case "torrent-verify":
+		change = m.verify
+	case "torrent-remove":
+		change = func(h *held) { m.remove(h, a.WithFiles) }
+	case "torrent-set-location":
+		change = func(h *held) {
+			if a.Move {
+				m.move(h, a.Location)
+			}
+			h.dir = a.Location
+		}
+	case "torrent-rename-path":
+		change = func(h *held) { m.renamePath(h, a.Path, path.Join(path.Dir(a.Path), a.Name)) }
+	default:
+		return "method name not recognized"
+	}
+	for _, h := range m.named(a.IDs, len(a.IDs) == 0) {
+		change(h)
+	}
+	return ""
+}
+
+// configDir is one that only the container has, if there is one.
+func (m *Mocked) configDir() string {
+	if m.o.Container.Client != "" {
+		return "/signalbox-mock-config"
+	}
+	return path.Dir(m.torrentsDir)
+}
+
+func (m *Mocked) verify(h *held) {
+	h.busy = "verifying"
+	h.steps = append(h.steps, func() { h.busy = "verifying" }, func() { m.check(h, m.from("4")) })
+}
+
+func (h *held) set(a *rpcArguments) {
+	if a.Labels != nil {
+		h.labels = a.Labels
+	}
+	for i := range h.unwanted {
+		h.unwanted[i] = h.unwanted[i] || a.Unwanted != nil && (len(a.Unwanted) == 0 || slices.Contains(a.Unwanted, i))
+	}
+	for name, value := range map[string]*float64{"seedRatioLimit": a.SeedRatioLimit, "seedRatioMode": a.SeedRatioMode,
+		"seedIdleLimit": a.SeedIdleLimit, "seedIdleMode": a.SeedIdleMode} {
+		if value != nil {
+			h.settings[name] = *value
+		}
+	}
+}
+
+func (m *Mocked) addTransmission(a *rpcArguments, answer map[string]any) string {
+	h := m.parse(a.Metainfo)
+	switch {
+	case !m.from("4") && (h == nil || h.m.HasV2):
+		return "invalid or corrupt torrent file"
+	case h == nil || !h.m.HasV1:
+		return "unrecognized info"
+	case m.torrents[h.handle] != nil:
+		answer["torrent-duplicate"] = map[string]string{"hashString": h.handle}
+		return ""
+	}
+	h.dir = cmp.Or(a.Dir, m.seen(m.o.Downloads))
+	if !m.from("4") {
+		a.Labels = nil
+	}
+	h.set(a)
+	if m.from("4") && m.looksLikeASeed(h) {
+		h.believe()
+	} else {
+		m.verify(h)
+	}
+	if !a.Paused {
+		h.steps = append(h.steps, func() { m.start(h) })
+	}
+	m.keep(h)
+	answer["torrent-added"] = map[string]string{"hashString": h.handle}
+	return ""
+}
+
+// looksLikeASeed is the quick check of Transmission 4: all files are there, whole and older, and the first piece is right.
+func (m *Mocked) looksLikeASeed(h *held) bool {
+	for i, f := range h.m.Files {
+		name, info := m.file(h, i)
+		if info == nil || info.Size() != f.Bytes || strings.HasSuffix(name, ".part") || info.ModTime().Unix() >= h.added.Unix() {
+			return false
+		}
+	}
+	pieces, _ := m.good(h)
+	m.read += h.m.PieceBytes
+	return len(pieces) > 0 && pieces[0]
+}
+
+func (m *Mocked) renamePath(h *held, from, to string) {
+	dir := m.local(h.dir)
+	if _, err := os.Lstat(path.Join(dir, to)); err != nil {
+		_ = os.Rename(path.Join(dir, from), path.Join(dir, to)) // what is not there is only called otherwise
+	}
+	for i, name := range h.names {
+		if strings.HasPrefix(name+"/", from+"/") {
+			h.names[i] = to + name[len(from):]
+		}
+	}
+}
+
+func (m *Mocked) fields(h *held, names []string) map[string]any {
+	wanted, left := m.sums(h)
+	status := 0
+	switch {
+	case h.busy != "":
+		status = 2
+	case h.running && left > 0:
+		status = 4
+	case h.running:
+		status = 6
+	}
+	top, _, _ := strings.Cut(h.names[0], "/")
+	all := map[string]any{"hashString": h.handle, "name": top, "downloadDir": h.dir, "status": status,
+		"torrentFile": path.Join(m.configDir(), "torrents", h.handle+".torrent"),
+		"error":       map[bool]int{true: 3, false: 1}[h.broken], "errorString": "Could not connect to " + torrenttest.Announce,
+		"totalSize": h.m.TotalBytes, "sizeWhenDone": wanted, "leftUntilDone": left, "labels": append([]string{}, h.labels...),
+		"addedDate": h.added.Unix(), "secondsSeeding": 0, "uploadedEver": 0, "uploadRatio": -1,
+		"seedRatioLimit": 2, "seedRatioMode": 0, "seedIdleLimit": 30, "seedIdleMode": 0}
+	maps.Copy(all, h.settings)
+	if slices.Contains(names, "files") {
+		var files, flags []any
+		for i, f := range h.m.Files {
+			files = append(files, map[string]any{"name": h.names[i], "length": f.Bytes, "bytesCompleted": h.completed(i)})
+			if flags = append(flags, map[bool]int{false: 1}[h.unwanted[i]]); m.version == "4.0.6" { // as some 4.0 do
+				flags[i] = !h.unwanted[i]
+			}
+		}
+		all["files"], all["wanted"] = files, flags
+	}
+	maps.DeleteFunc(all, func(name string, _ any) bool { return !slices.Contains(names, name) })
+	return all
+}

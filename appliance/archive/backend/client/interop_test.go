@@ -1,0 +1,42 @@
+//go:build interop
+
+package client_test
+
+import (
+	"testing"
+
+	"signalbox/appliance/archive/backend/client/clienttest"
+)
+
+func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starter)) {
+	t.Parallel()
+	for _, tests := range []map[string]func(*testing.T, starter){tests, {
+		"conformance":                            conformance,
+		"client never moves content":             clientNeverMovesContent,
+		"hundred percent proves nothing":         hundredPercentProvesNothing,
+		"nothing is downloaded into links":       nothingIsDownloadedIntoLinks,
+		"removing takes one torrent and no file": removingTakesOneTorrentAndNoFile,
+		"paths are mapped and proven":            pathsAreMappedAndProven,
+		"incomplete names are read":              incompleteNamesAreRead,
+		"restore needs only the trash":           restoreNeedsOnlyTheTrash,
+		"renamed files keep their names":         renamedFilesKeepTheirNames,
+		"selection with shared pieces":           selectionWithSharedPieces,
+	}} {
+		for name, test := range tests {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				test(t, func(t *testing.T, o clienttest.Options) *clienttest.Program { return clienttest.Real(t, kind, o) })
+			})
+		}
+	}
+}
+
+func TestInteropQBittorrent(t *testing.T) {
+	interop(t, clienttest.QBittorrent, map[string]func(*testing.T, starter){
+		"incomplete folder is never used":    incompleteFolderIsNeverUsed,
+		"layout and management are restored": layoutAndManagementAreRestored,
+		"partfile proves shared pieces":      partfileProvesSharedPieces,
+	})
+}
+
+func TestInteropTransmission(t *testing.T) { interop(t, clienttest.Transmission, nil) }

@@ -1,0 +1,170 @@
+package client
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/beneath"
+)
+
+// memory keeps between listings what would cost a call or a look at the disk for every torrent.
+type memory struct {
+	mu       sync.Mutex
+	torrents []Torrent // of the last listing; replaced, never changed
+	listed   time.Time
+	handles  map[string]string // by resource, where the ID does not tell
+	shapes   map[string]shape  // by handle
+	watches  []*watch          // the latest last
+	// disturbances counts the times that watched files were found changed.
+	disturbances uint64
+}
+
+// shape is what only the list of its files tells about a torrent. It holds while the client's sums stay the same.
+type shape struct {
+	bytes, wantedBytes int64
+	v2                 string
+	files              uint32
+	logical, selected  uint64
+}
+
+// watch is a torrent whose tree was asked for lately. A client does not notice that files change or vanish, and looking at
+// those of all torrents would take too long; so a listing looks at these. It is never changed.
+type watch struct {
+	t         Torrent
+	root      *beneath.Root
+	files     map[string]beneath.Stat // zero: not there
+	revision  string                  // empty if there are more files than those
+	completed uint64
+	complete  bool
+}
+
+const (
+	maxWatched     = 20_000 // files of all torrents
+	maxWatchedEach = 5_000
+)
+
+func (m *memory) handle(id string) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.handles[id]
+}
+
+func (m *memory) met(t Torrent) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.noteHandle(t)
+}
+
+func (m *memory) noteHandle(t Torrent) {
+	if t.V1 == "" || t.V1 == t.Handle {
+		return
+	}
+	if m.handles == nil {
+		m.handles = map[string]string{}
+	}
+	m.handles[t.id()] = t.Handle
+}
+
+// keep takes a listing, and forgets the torrents that are gone.
+func (m *memory) keep(list []Torrent, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.torrents, m.listed, m.handles = list, now, nil
+	there := make(map[string]bool, len(list))
+	for _, t := range list {
+		there[t.Handle] = true
+		m.noteHandle(t)
+	}
+	maps.DeleteFunc(m.shapes, func(handle string, _ shape) bool { return !there[handle] })
+	m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool { return !there[w.t.Handle] })
+}
+
+func (m *memory) shape(t Torrent) (shape, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s, ok := m.shapes[t.Handle]
+	return s, ok && s.bytes == t.Bytes && s.wantedBytes == t.WantedBytes
+}
+
+func (m *memory) keepShape(t Torrent, s shape) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.shapes == nil {
+		m.shapes = map[string]shape{}
+	}
+	s.bytes, s.wantedBytes = t.Bytes, t.WantedBytes
+	m.shapes[t.Handle] = s
+}
+
+func shapeOf(v *view, sum *archivepb.ContentTotals) shape {
+	return shape{v2: v.m.V2Hex(), files: uint32(sum.FileCount), logical: sum.Logical, selected: sum.Selected}
+}
+
+// looked takes what a view has found.
+func (m *memory) looked(v *view, revision string) {
+	sum := v.totals()
+	m.keepShape(v.t, shapeOf(v, sum))
+	if v.t.Activity == Running && !v.t.Complete {
+		return // its files change all the time
+	}
+	w := &watch{t: v.t, root: v.root, files: map[string]beneath.Stat{}, completed: sum.CompletedSelected, complete: v.incomplete() < 0}
+	if len(v.files) <= maxWatchedEach {
+		w.revision = revision
+	}
+	for i := range min(len(v.files), maxWatchedEach) {
+		w.files[v.diskPath(i)] = v.files[i].stat
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.watches = slices.DeleteFunc(m.watches, func(old *watch) bool {
+		if old.t.Handle == w.t.Handle && old.revision != w.revision {
+			m.disturbances++
+		}
+		return old.t.Handle == w.t.Handle
+	})
+	m.watches = append(m.watches, w)
+	for i, files := len(m.watches)-1, 0; i >= 0; i-- {
+		if files += len(m.watches[i].files); files > maxWatched {
+			m.watches = slices.Delete(m.watches, 0, i+1)
+			break
+		}
+	}
+}
+
+// undisturbed looks at the watched files. It returns the watches that still hold, by handle, and ends the others.
+func (m *memory) undisturbed() (holding map[string]*watch, disturbances uint64) {
+	m.mu.Lock()
+	watches := slices.Clone(m.watches)
+	m.mu.Unlock()
+	holding = map[string]*watch{}
+	ended := map[*watch]bool{}
+	for _, w := range watches {
+		if ended[w] = w.disturbed(); !ended[w] {
+			holding[w.t.Handle] = w
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(holding) < len(watches) {
+		m.disturbances++
+		m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool { return ended[w] })
+	}
+	return holding, m.disturbances
+}
+
+func (w *watch) disturbed() bool {
+	for name, was := range w.files {
+		if now, _ := w.root.Lstat(name); !now.Unchanged(was) {
+			return true
+		}
+	}
+	return false
+}
+
+// holdsFor reports whether the client still says what it said then.
+func (w *watch) holdsFor(t Torrent) bool {
+	return w != nil && w.t.Dir == t.Dir && w.t.Top == t.Top && w.t.WantedBytes == t.WantedBytes && w.t.LeftBytes == t.LeftBytes
+}

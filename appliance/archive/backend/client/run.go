@@ -1,0 +1,117 @@
+package client
+
+import (
+	"context"
+
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+)
+
+// Activate implements backend.Backend. It reads what is not proven yet, and starts only what the client holds complete as well.
+// A torrent that has reached its share limit comes back as stopped.
+func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendState, error) {
+	unlock, err := b.changing.Lock(ctx, id)
+	if err != nil {
+		return 0, err
+	}
+	defer unlock()
+	return b.activate(ctx, id)
+}
+
+func (b *Backend) activate(ctx context.Context, id string) (archivepb.BackendState, error) {
+	proven, err := b.current(ctx, id)
+	if err != nil {
+		return 0, err
+	}
+	if err := b.prove(ctx, proven); err != nil {
+		return 0, err
+	}
+	if i := proven.incomplete(); i >= 0 {
+		name := shown(proven.m.Files[i].Path)
+		return 0, backend.Fail("RESOURCE_INCOMPLETE", "the file %s is not complete", name).With("path", name)
+	}
+	if _, err := b.idle(ctx, proven.t.Handle); err != nil {
+		return 0, err
+	}
+	v, err := b.current(ctx, id) // hours may have passed
+	if err != nil {
+		return 0, err
+	}
+	for i := range v.files {
+		if f, was := &v.files[i], &proven.files[i]; f.selected != was.selected || f.selected && !f.stat.Unchanged(was.stat) {
+			return 0, backend.Fail("STALE_FINGERPRINT", "the content of %q changed before it was started", shown(v.m.Name))
+		}
+	}
+	if v.t.Activity != Running || !v.t.Complete {
+		if err := b.stop(ctx, v.t.Handle); err != nil {
+			return 0, err
+		}
+		if err := b.convince(ctx, v); err != nil {
+			return 0, err
+		}
+		if v.t, err = b.start(ctx, v.t.Handle); err != nil {
+			return 0, err
+		}
+	}
+	return v.t.state(true), b.dropNotes(id, stoppedNote)
+}
+
+// Quiesce implements backend.Backend.
+func (b *Backend) Quiesce(ctx context.Context, id string) error {
+	unlock, err := b.changing.Lock(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	t, err := b.find(ctx, id)
+	if err != nil {
+		return err
+	}
+	if t.Activity == Running && t.Complete {
+		b.noteStopped(t)
+	}
+	return b.stop(ctx, t.Handle)
+}
+
+// Unquiesce implements backend.Backend. It reads nothing, for it only gives back what was; but a torrent whose files have gone or
+// were found damaged meanwhile is left stopped.
+func (b *Backend) Unquiesce(ctx context.Context, id string, earlier archivepb.BackendState) error {
+	unlock, err := b.changing.Lock(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	t, err := b.find(ctx, id)
+	if err != nil {
+		return err
+	}
+	if earlier != archivepb.BackendState_BACKEND_STATE_SEEDING {
+		return nil // its note, if it has one, is that of another job
+	}
+	if t.Activity == Stopped && t.Complete {
+		v, err := b.current(ctx, id)
+		if err != nil {
+			return err
+		}
+		if err := b.recall(ctx, v); err != nil {
+			return err
+		}
+		if !v.refuted() {
+			if _, err := b.start(ctx, t.Handle); err != nil {
+				return err
+			}
+		}
+	}
+	return b.dropNotes(id, stoppedNote)
+}
+
+// refuted reports whether the disk or a reading speaks against a client that says it has all. Its edges are left to it.
+func (v *view) refuted() bool {
+	for _, piece := range v.edges() {
+		v.inPiece(piece, func(i int, _, n int64) {
+			v.files[i].edgeBytes += n
+			v.files[i].goodEdgeBytes += n
+		})
+	}
+	return v.incomplete() >= 0
+}

@@ -1,0 +1,220 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"path"
+	"slices"
+
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/archive/files/partfile"
+	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/files/torrent"
+)
+
+// maxEntryBytes has room for a long name for every file.
+const maxEntryBytes = 128 << 20
+
+// trashNames are those of the entry, the torrent file and the partfile in the trash of a job. The endings keep a client that
+// watches directories from taking them.
+func trashNames(id, job string) (record, metainfo, parts string) {
+	prefix := disk.TrashDir + "/" + job + "/" + disk.EntryPrefix(id)
+	return prefix + "client.json.released", prefix + "client.torrent.released", prefix + "client.parts.released"
+}
+
+// RemoveEntry implements backend.Backend. Before the client is told, the torrent file and all that RestoreEntry needs are
+// written to the job's trash in the content root.
+func (b *Backend) RemoveEntry(ctx context.Context, id, job string) ([]backend.Trashed, error) {
+	if err := disk.CheckJob(job); err != nil {
+		return nil, err
+	}
+	if _, ok := hashOf(id); !ok {
+		return nil, nil
+	}
+	unlock, err := b.changing.Lock(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	t, err := b.find(ctx, id)
+	if err == nil {
+		if err = b.record(ctx, t, job); err == nil {
+			err = b.forget(ctx, t.Handle)
+		} else if _, gone := b.find(ctx, id); isNotFound(gone) { // by the attempt before
+			err = nil
+		}
+	} else if isNotFound(err) {
+		err = nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := b.dropNotes(id, addingNote, keptNote, stoppedNote, copyNote); err != nil {
+		return nil, err
+	}
+	return b.TrashedEntry(ctx, id, job)
+}
+
+// record writes what the client has of a torrent. What an earlier attempt wrote may be out of date, and is replaced.
+func (b *Backend) record(ctx context.Context, t Torrent, job string) error {
+	v, err := b.describe(ctx, t)
+	if err != nil {
+		return err
+	}
+	e := entry{RootID: v.at.RootID, Dir: v.at.Dir, Names: map[int]string{}, Settings: t.Settings, Managed: t.Managed,
+		Running: t.Activity == Running || b.heldStill(v)}
+	for i, f := range v.m.Files {
+		if f.Kind != torrent.Padding && !v.files[i].selected {
+			e.Unselected = append(e.Unselected, i)
+		}
+		if v.files[i].name != f.Path {
+			e.Names[i] = v.files[i].name
+		}
+	}
+	data, err := json.Marshal(e)
+	if err != nil {
+		return err
+	}
+	record, metainfo, parts := trashNames(v.id, job)
+	if err := disk.MakeDir(v.root, disk.TrashDir+"/"+job); err != nil {
+		return err
+	}
+	// qBittorrent deletes the partfile with the torrent, though it is told that files stay.
+	if v.lookForPartfile(); v.partfileName != "" {
+		if err := unlinkAll(v.root, parts); err != nil {
+			return err
+		}
+		if err := duplicate(ctx, v.root, v.id, v.partfileName, parts); err != nil {
+			return err
+		}
+	}
+	if err := unlinkAll(v.root, record, metainfo); err != nil {
+		return err
+	}
+	if err := disk.PlaceFile(v.root, metainfo, v.raw, 0o600); err != nil {
+		return err
+	}
+	return disk.PlaceFile(v.root, record, data, 0o600)
+}
+
+// duplicate gives the bytes of a file another name, which appears whole or not at all.
+func duplicate(ctx context.Context, root *beneath.Root, id, from, to string) error {
+	temp := noteName(id, copyNote)
+	if err := errors.Join(disk.MakeDir(root, notesDir), unlinkAll(root, temp)); err != nil {
+		return err
+	}
+	methods := []archivepb.MaterializeMethod{archivepb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK, archivepb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}
+	if _, err := copyfile.Place(ctx, root, from, root, temp, methods, copyfile.Options{Mode: 0o644, SkipDigest: true}); err != nil {
+		return err
+	}
+	if err := root.RenameNoReplace(temp, root, to); err != nil {
+		return err
+	}
+	_, err := root.SyncDir(path.Dir(to))
+	return err
+}
+
+func unlinkAll(root *beneath.Root, names ...string) error {
+	for _, name := range names {
+		if err := root.Unlink(name); err != nil && !beneath.IsNotFound(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// TrashedEntry implements backend.Backend.
+func (b *Backend) TrashedEntry(_ context.Context, id, job string) (list []backend.Trashed, err error) {
+	if err := disk.CheckJob(job); err != nil {
+		return nil, err
+	}
+	if _, ok := hashOf(id); !ok {
+		return nil, nil
+	}
+	record, metainfo, parts := trashNames(id, job)
+	for _, r := range b.o.Roots {
+		for _, name := range []string{record, metainfo, parts} {
+			if _, err := r.Dir.Lstat(name); err == nil {
+				list = append(list, backend.Trashed{RootID: r.ID, Name: name})
+			} else if !beneath.IsNotFound(err) {
+				return nil, err
+			}
+		}
+	}
+	return list, nil
+}
+
+// RestoreEntry implements backend.Backend by the trash alone. The content is read, and the torrent is started if it ran and is
+// complete.
+func (b *Backend) RestoreEntry(ctx context.Context, id, job string) error {
+	unlock, err := b.changing.Lock(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	trashed, err := b.TrashedEntry(ctx, id, job)
+	if err != nil {
+		return err
+	}
+	for _, f := range trashed { // the record before the others, which are nothing without it
+		r, _ := disk.FindRoot(b.o.Roots, f.RootID)
+		if record, _, _ := trashNames(id, job); f.Name == record {
+			if err := b.restore(ctx, r, id, job); err != nil {
+				return err
+			}
+		}
+		if err := unlinkAll(r.Dir, f.Name); err != nil {
+			return err
+		}
+		if _, err := r.Dir.SyncDir(disk.TrashDir + "/" + job); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Backend) restore(ctx context.Context, r Root, id, job string) error {
+	record, metainfo, parts := trashNames(id, job)
+	data, err := r.Dir.ReadFile(record, maxEntryBytes)
+	if err != nil {
+		return err
+	}
+	raw, err := r.Dir.ReadFile(metainfo, torrent.MaxMetainfoBytes)
+	if err != nil {
+		return err
+	}
+	m, err := torrent.Parse(raw)
+	var e entry
+	if err != nil || disk.TorrentID(m.V1Hex(), m.V2Hex()) != id || json.Unmarshal(data, &e) != nil || e.RootID != r.ID ||
+		!slices.IsSorted(e.Unselected) || e.Limits.Check() != nil {
+		return backend.Fail("UNSUPPORTED_FORMAT", "%s or the torrent file beside it is damaged; add the torrent to the client by hand", record).With("path", record)
+	}
+	if _, err := r.Dir.Lstat(parts); err == nil && pathrule.CheckDir(e.Dir) == nil {
+		name := path.Join(e.Dir, partfile.Names(m)[0])
+		if _, err := r.Dir.Lstat(name); beneath.IsNotFound(err) {
+			if err := duplicate(ctx, r.Dir, id, parts, name); err != nil {
+				return err
+			}
+		}
+	}
+	v, err := b.add(ctx, raw, m, e, nil)
+	if err != nil {
+		return err
+	}
+	if e.Managed && v.t.Complete && !v.t.Managed {
+		if err := b.o.Driver.Manage(ctx, v.t); err != nil {
+			return err
+		}
+	}
+	if e.Running {
+		if _, err := b.activate(ctx, id); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE {
+			return err
+		}
+	}
+	return nil
+}
