@@ -72,8 +72,8 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 		return client.About{}, err
 	}
 	const removeWithFiles = 3
-	a := client.About{Name: d.peer.Name, Untried: slices.Compare(program, []int{5, 4, 0}) >= 0, Suffix: ".!qB", DownloadDir: p.SavePath,
-		Diverts: true, Manages: p.AutoTMM, DeletesAtLimit: p.LimitAction == removeWithFiles,
+	a := client.About{Name: d.peer.Name, Untried: slices.Compare(program, []int{5, 4, 0}) >= 0, Suffix: ".!qB", UnwantedDir: ".unwanted",
+		DownloadDir: p.SavePath, Diverts: true, Manages: p.AutoTMM, DeletesAtLimit: p.LimitAction == removeWithFiles,
 		Description: backend.Description{Kind: "qbittorrent", Version: version, PartfileFormat: "libtorrent",
 			Rereads: archivepb.Reread_REREAD_NOTHING, RereadsPartial: archivepb.Reread_REREAD_ALL,
 			NoV2Only: strings.HasPrefix(build.Libtorrent, "1."), NoIdleLimit: before(2, 9, 2)}}

@@ -197,7 +197,7 @@ func (v *view) addition(dir string, s Settings) Add {
 			a.Unwanted = append(a.Unwanted, k)
 		}
 		own, a.Flat = own && f.name == t.Path, a.Flat && v.m.Name+"/"+f.name == t.Path
-		suffixed = suffixed || f.selected && f.suffix != ""
+		suffixed = suffixed || f.selected && f.alias != ""
 	}
 	switch {
 	case v.incomplete() >= 0 || !padded || !own && !a.Flat:
@@ -289,7 +289,7 @@ func (b *Backend) changes(ctx context.Context, v *view, a Add) (c Changes, err e
 
 // convince has the client check a stopped torrent that is proven here, unless it holds it complete.
 func (b *Backend) convince(ctx context.Context, v *view) (err error) {
-	if v.t.Complete && v.t.Activity != Broken {
+	if v.t.Complete { // also where Transmission remembers an error: starting clears that
 		return nil
 	}
 	if v.t.Diverted {
@@ -308,7 +308,7 @@ func (b *Backend) convince(ctx context.Context, v *view) (err error) {
 	if err != nil {
 		return err
 	}
-	if v.t = t; t.Complete && t.Activity == Stopped {
+	if v.t = t; t.Complete {
 		return nil
 	}
 	return b.disagreement(ctx, v)

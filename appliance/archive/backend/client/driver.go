@@ -47,6 +47,8 @@ type About struct {
 	Untried bool
 	// Suffix is what it may add to the name of an incomplete file.
 	Suffix string
+	// UnwantedDir is the name of the directory beside an unselected file that it may keep the file in.
+	UnwantedDir string
 
 	DownloadDir string
 	// TorrentsDir is its folder of torrent files, if it tells.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
@@ -28,6 +29,31 @@ func TestLayoutAndManagementAreRestored(t *testing.T) {
 }
 func TestPartfileProvesSharedPieces(t *testing.T) {
 	eachMock(t, "qbittorrent 5.3", partfileProvesSharedPieces)
+}
+
+func TestStartsOnceTheDiskIsBack(t *testing.T) { eachMock(t, "", startsOnceTheDiskIsBack) }
+
+func startsOnceTheDiskIsBack(t *testing.T, start starter) {
+	r := newRig(t, start, clienttest.Options{})
+	s := r.lay("disk")
+	if !r.qbittorrent() {
+		r.p.Seed(t, s.raw, clienttest.Torrent{Dir: r.dir + "/disk", Stopped: true})
+	}
+	must(t, os.Rename(r.dir+"/disk", r.dir+"/away"))
+	if r.qbittorrent() {
+		must(t, r.p.Driver.Add(t.Context(), client.Add{Metainfo: s.raw, Dir: r.dir + "/disk", Reading: client.Trusted}))
+	} else {
+		must(t, r.p.Driver.Start(t.Context(), s.hash))
+	}
+	r.p.Await(t, s.hash, func(t client.Torrent) bool { return t.Activity == client.Broken })
+	if got := r.list().Resources[0]; got.BackendState != archivepb.BackendState_BACKEND_STATE_ERROR || !strings.Contains(got.Problem, "mounted") {
+		t.Errorf("%v", got)
+	}
+	wantFinding(t, r.Diagnose(t.Context()), client.TopicDownloadFolder, client.Failure, "/disk is missing")
+	_, err := r.Activate(t.Context(), s.id)
+	wantError(t, err, "RESOURCE_INCOMPLETE", "show/a")
+	must(t, os.Rename(r.dir+"/away", r.dir+"/disk"))
+	r.activate(s)
 }
 
 func (r *rig) settings() client.Settings {
@@ -138,6 +164,14 @@ func selectionWithSharedPieces(t *testing.T, start starter) {
 	same()
 	if sum := r.with(nil).tree(s).Header.Totals; sum.Selected != 80_000 || sum.CompletedSelected != 80_000 {
 		t.Errorf("%v", sum)
+	}
+	if r.qbittorrent() { // where it keeps such files, if it is told to
+		aside := r.dir + "/show/.unwanted/" + files()[1].Path
+		must(t, os.Mkdir(r.dir+"/show/.unwanted", 0o755), os.Rename(middle, aside))
+		if h := r.tree(s).Header; h.Totals.CompletedSelected != 80_000 || h.FilesBesideCount != 0 {
+			t.Errorf("%v", h)
+		}
+		middle = aside
 	}
 	must(t, os.WriteFile(middle, make([]byte, 70_001), 0o644)) // the client does not notice
 	if sum := r.with(nil).tree(s).Header.Totals; sum.CompletedSelected != 3*16384+150_001-8*16384 {
@@ -252,7 +286,7 @@ func TestCutAtEveryCall(t *testing.T) {
 	for _, name := range []string{"qbittorrent 4.4.5", "transmission 4.1.4"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for n, cut := 0, true; cut; n++ {
+			for n, cut := 0, true; cut; n += sweep.Size(9, 1) {
 				cut = false
 				t.Run(fmt.Sprint(n), func(t *testing.T) {
 					r := newRig(t, mock(name), clienttest.Options{})

@@ -20,6 +20,9 @@ func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starte
 		"incomplete names are read":              incompleteNamesAreRead,
 		"restore needs only the trash":           restoreNeedsOnlyTheTrash,
 		"renamed files keep their names":         renamedFilesKeepTheirNames,
+		"starts once the disk is back":           startsOnceTheDiskIsBack,
+		"refused password is not repeated":       refusedPasswordIsNotRepeated,
+		"diagnosis":                              diagnosis,
 		"selection with shared pieces":           selectionWithSharedPieces,
 	}} {
 		for name, test := range tests {

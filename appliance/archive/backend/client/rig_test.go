@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/backendtest"
@@ -30,7 +31,7 @@ func mock(name string) starter {
 // eachMock runs a test against the mocks whose names begin so.
 func eachMock(t *testing.T, prefix string, test func(*testing.T, starter)) {
 	t.Parallel()
-	for _, name := range clienttest.Versions {
+	for _, name := range sweep.Size([]string{"qbittorrent 5.3.0", "transmission 3.00"}, clienttest.Versions) {
 		if strings.HasPrefix(name, prefix) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -49,7 +50,7 @@ type rig struct {
 	options client.Options
 }
 
-func must(t *testing.T, errs ...error) {
+func must(t testing.TB, errs ...error) {
 	t.Helper()
 	for _, err := range errs {
 		if err != nil {
@@ -65,7 +66,7 @@ func newRig(t *testing.T, start starter, o clienttest.Options) *rig {
 	return r.with(func(o *client.Options) { o.Roots = rootAt(t, r.dir) })
 }
 
-func rootAt(t *testing.T, dir string) []client.Root {
+func rootAt(t testing.TB, dir string) []client.Root {
 	t.Helper()
 	root, err := beneath.Open(dir, beneath.Options{})
 	must(t, err)

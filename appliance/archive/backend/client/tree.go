@@ -50,7 +50,7 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 		if !f.there {
 			continue
 		}
-		own[f.name+f.suffix] = true
+		own[f.onDisk()] = true
 		if f.stat.CtimeNS > touched {
 			touched, h.TouchedLast = f.stat.CtimeNS, v.m.Files[i].Path
 		}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -35,7 +36,7 @@ type view struct {
 // file is one entry of a view.
 type file struct {
 	name     string // the client's
-	suffix   string // what its name on disk has beyond that
+	alias    string // the name on disk, if it is another one while the file is incomplete
 	selected bool
 	claimed  int64 // complete bytes by the client's word
 
@@ -146,8 +147,18 @@ func (b *Backend) clientsFiles(ctx context.Context, v *view) ([]File, error) {
 }
 
 // diskPath is the file's name below the content root.
-func (v *view) diskPath(i int) string {
-	return path.Join(v.at.Dir, v.files[i].name) + v.files[i].suffix
+func (v *view) diskPath(i int) string { return path.Join(v.at.Dir, v.files[i].onDisk()) }
+
+func (f *file) onDisk() string { return cmp.Or(f.alias, f.name) }
+
+// aliases are the other names that the client may have given to a file on disk.
+func (v *view) aliases(f *file) []string {
+	names := []string{f.name + v.about.Suffix}
+	if dir, base := path.Split(f.name); !f.selected && v.about.UnwantedDir != "" {
+		aside := path.Join(dir, v.about.UnwantedDir, base)
+		names = append(names, aside, aside+v.about.Suffix)
+	}
+	return names
 }
 
 // look fills in what is on disk.
@@ -162,12 +173,14 @@ func (v *view) look(ctx context.Context) error {
 		}
 		f := &v.files[i]
 		err := v.lookAt(i)
-		if beneath.IsNotFound(err) && !names[f.name+v.about.Suffix] && len(path.Base(f.name)+v.about.Suffix) <= pathrule.MaxComponent {
-			f.suffix = v.about.Suffix
-			err = v.lookAt(i)
+		for _, alias := range v.aliases(f) {
+			if beneath.IsNotFound(err) && !names[alias] && checkName(v.at, alias) == nil {
+				f.alias = alias
+				err = v.lookAt(i)
+			}
 		}
 		if !f.there {
-			f.suffix = ""
+			f.alias = ""
 		}
 		if err != nil && !beneath.IsNotFound(err) {
 			return err
@@ -238,7 +251,7 @@ func (v *view) presence(i int) archivepb.DiskPresence {
 	switch f := &v.files[i]; {
 	case !f.there:
 		return archivepb.DiskPresence_DISK_PRESENCE_ABSENT
-	case f.suffix != "":
+	case f.alias != "":
 		return archivepb.DiskPresence_DISK_PRESENCE_INCOMPLETE_NAME
 	}
 	return archivepb.DiskPresence_DISK_PRESENCE_FINAL_NAME

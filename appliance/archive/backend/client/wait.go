@@ -85,7 +85,7 @@ func (b *Backend) verdict(ctx context.Context, handle string, fresh bool) (Torre
 		case t.Activity == Running:
 			return false, nil
 		}
-		return t.Activity == Stopped && t.Complete || t.Activity == Broken && fresh || waited-since > grace, nil
+		return t.Complete || t.Activity == Broken && fresh || waited-since > grace, nil
 	})
 }
 

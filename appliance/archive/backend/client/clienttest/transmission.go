@@ -93,7 +93,11 @@ func (m *Mocked) rpc(method string, a *rpcArguments, answer map[string]any) stri
 			}
 		}
 	case "torrent-stop":
-		change = func(h *held) { h.steps = append(h.steps, func() {}, func() { h.running = false }) }
+		change = func(h *held) {
+			if h.running {
+				h.steps = append(h.steps, func() {}, func() { h.running = false })
+			}
+		}
 	case "torrent-verify":
 		change = m.verify
 	case "torrent-remove":
