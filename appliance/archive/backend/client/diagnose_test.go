@@ -10,9 +10,9 @@ import (
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/appliance/archive/backend/client/clienttest"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/clock"
+	"signalbox/transport/torrenthttp/clienttest"
 )
 
 func wantFinding(t *testing.T, all []client.Finding, topic client.Topic, level client.Level, text string) {

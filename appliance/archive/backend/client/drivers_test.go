@@ -10,10 +10,10 @@ import (
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/appliance/archive/backend/client/clienttest"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/secret"
 	"signalbox/transport/qbittorrent"
+	"signalbox/transport/torrenthttp/clienttest"
 	"signalbox/transport/transmission"
 )
 

@@ -15,10 +15,10 @@ import (
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/appliance/archive/backend/client/clienttest"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/archive/files/verify"
+	"signalbox/transport/torrenthttp/clienttest"
 )
 
 func TestRestoreNeedsOnlyTheTrash(t *testing.T)   { eachMock(t, "", restoreNeedsOnlyTheTrash) }

@@ -6,9 +6,9 @@ import (
 
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/appliance/archive/backend/client/clienttest"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/transport/torrenthttp/clienttest"
 )
 
 func fill(p *clienttest.Program, n int) {

@@ -15,10 +15,10 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/backendtest"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/appliance/archive/backend/client/clienttest"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/transport/torrenthttp/clienttest"
 )
 
 // starter starts a mock, or with the tag interop a real program.

@@ -9,8 +9,8 @@ import (
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/appliance/archive/backend/client/clienttest"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/transport/torrenthttp/clienttest"
 )
 
 // The rules that keep data safe. Where it can, each test also shows that the client does the harm when the rule is not kept.
