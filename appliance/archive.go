@@ -176,6 +176,7 @@ func (p *archiveControl) buildServices(log zerolog.Logger) {
 		Ask:          p.askForRoutes,
 		OnChange:     func(tx *store.Tx, routeNo int64, _ bool) error { return p.jobs.OnRoute(tx, routeNo) },
 		OnOutOfOrder: p.routeBroke,
+		OnFallBack:   p.routeFellBack,
 		Alert:        p.alertQuarantine,
 	})
 	p.preflight = preflight.New(p.db, preflight.Options{

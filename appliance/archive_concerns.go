@@ -41,3 +41,7 @@ func (p *archiveControl) daemonWentOffline(tx *store.Tx, no int64) error {
 func (p *archiveControl) routeBroke(tx *store.Tx, r *route.Route) error {
 	return p.notify.Began(tx, notify.RouteConcern(r.ID, r.Name))
 }
+
+func (p *archiveControl) routeFellBack(tx *store.Tx, r *route.Route) error {
+	return p.notify.Began(tx, notify.FallBackConcern(r.ID, r.Name))
+}

@@ -22,8 +22,8 @@ func newDaemonCheckCommand(opts *options, load func() (*daemonconfig.Config, err
 		Use:   "check",
 		Short: "Check the daemon's configuration, roots, token file and the way to control; exit code 1 when something is wrong",
 		Long: `Check everything a daemon needs before it runs: the configuration file, the token file and its mode, every root (owner, space,
-what its file system can do), shared outboxes, and whether control answers. The token itself is not sent, so a running daemon
-is not disturbed. Roots that were never used are not marked.`,
+what its file system can do), shared outboxes, the key and the port for routes, and whether control answers. The token
+itself is not sent, so a running daemon is not disturbed. Roots that were never used are not marked.`,
 		Example: `  signalbox daemon check --config nas.toml
   signalbox daemon check --config nas.toml --offline --json`,
 		Args: cobra.NoArgs,

@@ -19,6 +19,7 @@ type daemonInit struct {
 	control, name, role, dataDir, tokenFile, pin string
 	allowPlain                                   bool
 	content, receive, outbox, shared             []string
+	listen                                       daemonconfig.Listen
 }
 
 func newDaemonInitCommand(opts *options, file *string) *cobra.Command {
@@ -29,10 +30,10 @@ func newDaemonInitCommand(opts *options, file *string) *cobra.Command {
 		Long: `Write a configuration file with a new client ID and make the directories that belong to the daemon alone: its data
 directory, receive and outbox roots. Content roots must be there. Nothing that exists is changed.
 
-Roots are given as ID=PATH, or as PATH alone: the ID is then the kind. Keep receive and outbox roots on the file system of
-the content, then jobs can link and rename instead of copying. --ca-file becomes tls.ca_file.`,
-		Example: `  signalbox daemon init --config nas.toml --control ws://127.0.0.1:7700/daemon/v2 --name nas --content media=/srv/media \
-      --receive /srv/in --outbox /srv/out --token-file daemon.token
+Roots are given as ID=PATH, or as PATH alone: the ID is then the kind. Without --receive and --outbox, both are made in
+.archive-control of the first content root. Keep others on the file system of the content too, then jobs can link and rename
+instead of copying. --ca-file becomes tls.ca_file.`,
+		Example: `  signalbox daemon init --config nas.toml --control ws://127.0.0.1:7700/daemon/v2 --name nas --content media=/srv/media
   signalbox daemon init --config pi.toml --control wss://box.example/daemon/v2 --name pi --content /srv/archive \
       --receive /srv/in --outbox /srv/out --shared outbox=/mnt/nas/out`,
 		Args: cobra.NoArgs,
@@ -56,6 +57,8 @@ the content, then jobs can link and rename instead of copying. --ca-file becomes
 	f.StringArrayVar(&in.receive, "receive", nil, "receive root, [ID=]PATH; may be repeated")
 	f.StringArrayVar(&in.outbox, "outbox", nil, "outbox root, [ID=]PATH; may be repeated")
 	f.StringArrayVar(&in.shared, "shared", nil, "where this machine sees another one's outbox, MARKER=PATH; may be repeated")
+	f.StringVar(&in.listen.Address, "listen", daemonconfig.ListenAuto, "where other daemons reach this one: auto (port 7701, or a free one), off, or [HOST]:PORT")
+	f.StringArrayVar(&in.listen.Advertise, "advertise", nil, "HOST:PORT that other daemons are told to dial; may be repeated; default: this machine's addresses")
 	return cmd
 }
 
@@ -76,7 +79,7 @@ func (o *options) initDaemon(file string, in daemonInit) error {
 		in.dataDir = strings.TrimSuffix(file, filepath.Ext(file)) + "-state"
 	}
 	e := daemonconfig.Example{Control: in.control, ClientID: uuid.NewString(), Name: in.name, Role: in.role, TokenFile: in.tokenFile,
-		CertificateSHA256: in.pin, AllowPlain: in.allowPlain}
+		CertificateSHA256: in.pin, AllowPlain: in.allowPlain, Listen: in.listen}
 	if e.DataDir, err = filepath.Abs(in.dataDir); err != nil {
 		return err
 	}
@@ -110,7 +113,7 @@ func (o *options) initDaemon(file string, in daemonInit) error {
 		}
 		e.Shared = append(e.Shared, daemonconfig.Share{Marker: marker, Path: path})
 	}
-	text := daemonconfig.Render(e)
+	text := daemonconfig.Render(e.WithDefaultRoots())
 	c, err := daemonconfig.Parse(text, file, filepath.Dir(file))
 	if err != nil {
 		return &usageError{err: err}

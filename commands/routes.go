@@ -27,7 +27,7 @@ by its name, its id or a unique beginning of its id.`,
   signalbox routes list`,
 	}
 	cmd.AddCommand(newRoutesCreateCommand(opts), newRoutesListCommand(opts), newRoutesShowCommand(opts), newRoutesTestCommand(opts),
-		newRoutesRemoveCommand(opts))
+		newRoutesSetCommand(opts), newRoutesRemoveCommand(opts))
 	return cmd
 }
 
@@ -56,22 +56,30 @@ func (o *options) learnRoots(ctx context.Context, c *client, daemon shape.Named,
 
 func newRoutesCreateCommand(opts *options) *cobra.Command {
 	var (
-		from, to, sourceRoot, targetRoot, marker string
-		wait                                     time.Duration
+		from, to, sourceRoot, targetRoot, marker, kind string
+		limits                                         routeLimits
+		wait                                           time.Duration
 	)
 	cmd := &cobra.Command{
 		Use:   "create NAME",
-		Short: "Make a route over a directory that both daemons reach, and have it tested",
-		Long: `Make a route over a directory that both daemons reach, such as a share of one that the other mounts, and have it tested.
+		Short: "Make a route from one daemon to another, and find out how files can travel",
+		Long: `Make a route from one daemon to another. Every way is tried with a probe file: a directory that both reach, a direct connection
+in either direction, and the server as a relay. Jobs take the best that works, and the next when that breaks. --kind keeps a
+route to one kind.
 
-The source writes into one of its outbox roots, and the target reads the same files in one of its receive roots. Where a
+The source writes into one of its outbox roots, and the target fetches the files into one of its receive roots. Where a
 daemon has only one, it need not be named. The route is made in any case; the exit code is 8 while it is not ready.`,
 		Example: `  signalbox routes create nas-to-attic --from nas --to attic
+  signalbox routes create box-to-nas --from box --to nas --kind direct --bandwidth 20MB --hours 22:00-06:00
   signalbox routes create nas-to-attic --from nas --to attic --source-root outbox --target-root incoming --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if from == "" || to == "" {
 				return usagef("--from and --to: name the daemons that have the files and get them")
+			}
+			body, err := limits.body(cmd)
+			if err != nil {
+				return err
 			}
 			ctx := cmd.Context()
 			c, source, err := opts.archiveClient(ctx, kindDaemon, from)
@@ -88,8 +96,9 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 			if err := opts.learnRoots(ctx, c, target, targetRoot, wait); err != nil {
 				return err
 			}
-			body := map[string]any{"name": args[0], "source": source.ID, "target": target.ID}
-			for key, value := range map[string]string{"source_root": sourceRoot, "target_root": targetRoot, "shared_marker": marker} {
+			body["name"], body["source"], body["target"] = args[0], source.ID, target.ID
+			for key, value := range map[string]string{"source_root": sourceRoot, "target_root": targetRoot, "shared_marker": marker,
+				"kind": strings.ReplaceAll(kind, "-", "_")} {
 				if value != "" {
 					body[key] = value
 				}
@@ -114,7 +123,11 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 	cmd.Flags().StringVar(&sourceRoot, "source-root", "", "outbox root of the source (default: its only one)")
 	cmd.Flags().StringVar(&targetRoot, "target-root", "", "receive root of the target (default: its only one)")
 	cmd.Flags().StringVar(&marker, "marker", "", "name under which the target knows the source's directory (default: the outbox root's)")
+	cmd.Flags().StringVar(&kind, "kind", "", "automatic, shared_directory, direct or relayed (default: automatic; with --marker, shared_directory)")
+	limits.add(cmd)
 	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "longest wait for the verdict, up to 2m; 0: do not wait")
+	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions([]string{"automatic", "shared_directory", "direct", "relayed"},
+		cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("from", opts.completeDaemons())
 	_ = cmd.RegisterFlagCompletionFunc("to", opts.completeDaemons())
 	return cmd
@@ -156,7 +169,7 @@ func newRoutesListCommand(opts *options) *cobra.Command {
 				if len(r.NotReadyBecause) > 0 {
 					why = r.NotReadyBecause[0]
 				}
-				return []string{r.Name, r.State, r.Source.Daemon + " → " + r.Target.Daemon, words(r.Kind), r.ID, cut(why, 80)}
+				return []string{r.Name, r.State, r.Source.Daemon + " → " + r.Target.Daemon, routeKindText(r), r.ID, cut(why, 80)}
 			},
 		}),
 	}
@@ -190,13 +203,18 @@ func (o *options) showRoute(r record[shape.RouteDetail]) error {
 	if o.json {
 		return o.out.object("route", r)
 	}
-	err := o.out.facts([2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"kind", words(r.V.Kind)}, [2]string{"state", r.V.State},
+	err := o.out.facts([2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"kind", routeKindText(r.V.Route)}, [2]string{"state", r.V.State},
+		[2]string{"bandwidth", bandwidthText(r.V.Bandwidth)}, [2]string{"hours", o.hoursText(r.V.Route)},
+		[2]string{"source listens at", strings.Join(r.V.Source.Addresses, ", ")}, [2]string{"target listens at", strings.Join(r.V.Target.Addresses, ", ")},
 		[2]string{"marker", text(r.V.SharedMarker)}, [2]string{"created", o.out.when(&r.V.CreatedAt)}, [2]string{"removed", o.out.when(r.V.RemovedAt)})
 	if err != nil {
 		return err
 	}
 	for _, why := range r.V.NotReadyBecause {
 		o.out.text("not ready: %s", oneLine(why))
+	}
+	if err := o.showWays(r.V.Route); err != nil {
+		return err
 	}
 	o.out.text("")
 	rows := [][]string{}

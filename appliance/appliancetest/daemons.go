@@ -86,6 +86,7 @@ func NewMachine(t testing.TB, url, dataDir, name string, opts ...MachineOption) 
 	c.Control = "ws" + strings.TrimPrefix(url, "http") + "/daemon/v2"
 	c.ClientID, c.Name, c.DataDir = m.ID.String(), name, filepath.Join(dir, "state")
 	c.TokenFile = filepath.Join(dataDir, appliance.DaemonTokenFile)
+	c.Listen.Address = "127.0.0.1:0"
 	c.Backend.QuietTime = config.Duration(time.Millisecond)
 	c.Roots = []daemonconfig.Root{{ID: name + "-content", Kind: daemonconfig.Content, Path: m.Path(ContentRoot, "")},
 		{ID: name + "-receive", Kind: daemonconfig.Receive, Path: m.Path(ReceiveRoot, "")},

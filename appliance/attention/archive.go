@@ -78,6 +78,8 @@ func (a *Archive) machines(ctx context.Context, add func(Concern)) error {
 	for _, r := range routes {
 		if r.OutOfOrder() {
 			add(told(notify.RouteConcern(r.ID, r.Name), Failing, r.UpdatedAt, r.Error.GetMessage()))
+		} else if how := r.FallenBack(); how != "" {
+			add(told(notify.FallBackConcern(r.ID, r.Name), Waiting, r.TargetSide.UpdatedAt, how))
 		}
 	}
 	return err

@@ -42,6 +42,7 @@ type Config struct {
 	AllowPlain bool `toml:"allow_plain"`
 
 	TLS     TLS     `toml:"tls"`
+	Listen  Listen  `toml:"listen"`
 	Log     Log     `toml:"log"`
 	Backend Backend `toml:"backend"`
 	Work    Work    `toml:"work"`
@@ -136,6 +137,7 @@ type Share struct {
 func Default() *Config {
 	return &Config{
 		Role:    "source_and_target",
+		Listen:  Listen{Address: ListenAuto, Advertise: []string{}},
 		Log:     Log{Level: config.LevelInfo, Format: config.FormatAuto},
 		Backend: Backend{Kind: "directory", LibraryMode: "0600", SearchDepth: 3, QuietTime: config.Duration(5 * time.Second)},
 		Work:    Work{TransfersPerRoot: 1, VerifiesPerRoot: 1},

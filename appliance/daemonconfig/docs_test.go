@@ -45,7 +45,7 @@ func TestDocsTellDefaults(t *testing.T) {
 	}
 	d := daemonconfig.Default()
 	for key, want := range map[string]string{
-		"role": d.Role, "log.level": string(d.Log.Level), "log.format": string(d.Log.Format), "backend.kind": d.Backend.Kind,
+		"role": d.Role, "listen.address": d.Listen.Address, "log.level": string(d.Log.Level), "log.format": string(d.Log.Format), "backend.kind": d.Backend.Kind,
 		"backend.library_mode": d.Backend.LibraryMode, "backend.quiet_time": d.Backend.QuietTime.String(),
 		"publish.file_mode": d.Publish.FileMode, "publish.directory_mode": d.Publish.DirectoryMode,
 	} {

@@ -12,6 +12,7 @@ type Example struct {
 	AllowPlain                                        bool
 	Roots                                             []Root
 	Shared                                            []Share
+	Listen                                            Listen
 }
 
 // Render writes a configuration file with every key, its meaning and its default or the given value.
@@ -45,6 +46,7 @@ func Render(e Example) []byte {
 	line("# SHA-256 of control's certificate, 64 hex digits: only that one is then accepted. Empty: not pinned.")
 	line("certificate_sha256 = %q", e.CertificateSHA256)
 	line("")
+	e.Listen.render(line)
 	line("[log]")
 	line("# trace, debug, info, warn or error; auto, text or json.")
 	line("level = %q", string(d.Log.Level))

@@ -59,6 +59,7 @@ func (c *Config) problems() []config.Problem {
 			v.add("tls.certificate_sha256", "must be 64 hex digits")
 		}
 	}
+	v.listen(c.Listen)
 	v.roots(c)
 	return v.all
 }
@@ -152,7 +153,7 @@ func (v *validator) roots(c *Config) {
 		kinds[r.Kind]++
 		v.require(at+" path", r.Path, "must be set")
 		for j, other := range c.Roots[:i] {
-			if r.Path != "" && other.Path != "" && inside(r.Path, other.Path) {
+			if r.Path != "" && other.Path != "" && inside(r.Path, other.Path) && !r.Within(other) && !other.Within(r) {
 				v.add(at, "its path and that of root %d (%s) lie in each other", j+1, other.ID)
 			}
 		}

@@ -65,6 +65,7 @@ type Host struct {
 	// content is the backend, with what it refuses reported once.
 	content *reportingBackend
 	status  *statusServer
+	streams *streams
 	fatal   chan error
 }
 
@@ -120,10 +121,13 @@ func (h *Host) open(ctx context.Context) error {
 			return err
 		}
 	}
+	if h.streams, err = h.newStreams(id); err != nil {
+		return err
+	}
 	list, shares := h.roots.engineRoots()
 	h.engine, err = daemon.New(ctx, daemon.Options{Name: c.Name, Software: "signalbox/" + h.o.Version, Role: roles[c.Role], Capabilities: capabilities,
 		Store: h.db, Dialer: dialer, Steps: h.worker(content, publish), Inventory: h.content, Roots: list,
-		Routes:  map[pb.RouteKind]daemon.RouteKind{pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY: daemon.NewSharedDirectory(list, shares)},
+		Routes:  h.routeKinds(list, shares),
 		Workers: daemon.Workers{TransfersPerRoot: c.Work.TransfersPerRoot, VerifiesPerRoot: c.Work.VerifiesPerRoot}, Clock: h.o.Clock,
 		CannotStart: h.cannotStart, Publishing: publish, Notify: h.notice, Hooks: h.o.Hooks})
 	return err
@@ -193,7 +197,7 @@ func (h *Host) worker(content *plain.Backend, p *pb.Publishing) *work.Worker {
 	if rate == 0 {
 		rate = c.Work.ReadRate.Bytes()
 	}
-	return work.New(work.Options{Name: c.Name, Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: daemon.HashCache(h.db),
+	return work.New(work.Options{Name: c.Name, Carriers: h.carriers(), Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: daemon.HashCache(h.db),
 		Read: copyfile.NewBucket(h.o.Clock, c.Work.ReadRate.Bytes()), ReadRate: c.Work.ReadRate.Bytes(), Write: copyfile.NewBucket(h.o.Clock, rate),
 		FileMode: file, DirMode: dir, Group: group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached})
 }
@@ -284,6 +288,7 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 		ready()
 	}
 	err = h.engine.Run(ctx)
+	h.streams.close()
 	if cause := context.Cause(ctx); err == nil && cause != nil && !errors.Is(cause, context.Canceled) {
 		err = cause
 	}
@@ -293,6 +298,9 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 // Close frees everything. It must not be called while Run runs.
 func (h *Host) Close() error {
 	var err error
+	if h.streams != nil {
+		h.streams.close()
+	}
 	if h.db != nil {
 		err = h.db.Close()
 		h.db = nil
@@ -315,7 +323,8 @@ func (h *Host) refused(err error) { h.log.Warn().Err(err).Msg("torrent file is n
 func (h *Host) notice(n daemon.Notice) {
 	level := zerolog.InfoLevel
 	switch n.What {
-	case daemon.WhatDisconnected, daemon.WhatCommand, daemon.WhatCleanup, daemon.WhatInventory, daemon.WhatProtocol, daemon.WhatStepFailed:
+	case daemon.WhatDisconnected, daemon.WhatCommand, daemon.WhatCleanup, daemon.WhatInventory, daemon.WhatProtocol, daemon.WhatStepFailed,
+		daemon.WhatWayBroke:
 		level = zerolog.WarnLevel
 	case daemon.WhatRefused, daemon.WhatConflict, daemon.WhatHeld, daemon.WhatStore:
 		level = zerolog.ErrorLevel

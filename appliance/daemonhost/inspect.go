@@ -72,6 +72,10 @@ func Inspect(ctx context.Context, c *daemonconfig.Config, call bool) []Finding {
 		_, err := groupID(c.Publish.Group)
 		add("publish.group", err, "%s", c.Publish.Group)
 	}
+	key, err := inspectKey(c.DataDir)
+	add("key for routes", err, "%s", key)
+	port, err := inspectListen(c)
+	add("listen", err, "%s", port)
 	if dialer, err := newDialer(c); err != nil {
 		add("control", err, "")
 	} else if call {

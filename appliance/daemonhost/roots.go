@@ -107,6 +107,9 @@ func apart(list []opened) error {
 	last := list[len(list)-1]
 	for _, other := range list[:len(list)-1] {
 		for _, p := range [][2]opened{{last, other}, {other, last}} {
+			if p[0].Within(p[1].Root) {
+				continue
+			}
 			in, err := liesIn(p[0].Path, p[1].dir)
 			if err != nil {
 				return fmt.Errorf("root %s (%s): %w", p[0].ID, p[0].Path, err)
@@ -216,7 +219,6 @@ func readKnown(dataDir string) (map[string]bool, error) {
 	return known, nil
 }
 
-// writeKnown replaces the file whole: the temporary file is flushed before it gets the name.
 func writeKnown(dataDir string, known map[string]bool) error {
 	ids := []string{}
 	for id := range known {
@@ -226,13 +228,17 @@ func writeKnown(dataDir string, known map[string]bool) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dataDir, rootsFile)
+	return replaceFile(filepath.Join(dataDir, rootsFile), append(text, '\n'))
+}
+
+// replaceFile writes a private file whole: the temporary file is flushed before it gets the name.
+func replaceFile(path string, content []byte) error {
 	temp := path + ".tmp"
 	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(append(text, '\n'))
+	_, err = f.Write(content)
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err != nil {
 		return err

@@ -40,6 +40,13 @@ func RouteConcern(id uuid.UUID, label string) Concern {
 		Title: "archive route " + short(id) + " is broken", Next: "signalbox routes show " + id.String()}
 }
 
+// FallBackConcern is a route whose best way is broken, and which works over another.
+func FallBackConcern(id uuid.UUID, label string) Concern {
+	c := RouteConcern(id, label)
+	c.Title = "archive route " + short(id) + " has fallen back to a slower way"
+	return c
+}
+
 // AlertConcern is what ArchiveTrouble has told of, for the status.
 func AlertConcern(job uuid.UUID, label, title string) Concern {
 	c := JobConcern(job, label, TroubleArchive, false)

@@ -40,6 +40,7 @@ type ArchiveRoutes interface {
 	List(ctx context.Context, removed bool) ([]ways.View, error)
 	Show(ctx context.Context, name string) (ways.View, []ways.Update, error)
 	Test(ctx context.Context, id uuid.UUID) error
+	Set(ctx context.Context, id uuid.UUID, c ways.Change) error
 	Remove(ctx context.Context, id uuid.UUID, provisioned bool) error
 }
 

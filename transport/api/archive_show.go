@@ -149,7 +149,8 @@ func showStorage(s *inventory.Storage) shape.Storage {
 }
 
 func showRouteSide(d *ways.Daemon, e *pb.RouteEndpoint, s *ways.Side) shape.RouteSide {
-	out := shape.RouteSide{DaemonID: d.Ref.ID.String(), Daemon: d.Name, Online: d.Online, RootID: e.GetRootId()}
+	out := shape.RouteSide{DaemonID: d.Ref.ID.String(), Daemon: d.Name, Online: d.Online, RootID: e.GetRootId(),
+		PublicKey: optional.Of(e.GetPeer().GetPublicKey()), Addresses: texts(e.GetPeer().GetAddresses())}
 	if s != nil {
 		out.State, out.Sequence, out.Quarantined = enumText(s.State), s.LastSequence, s.Quarantined
 		out.Error, out.UpdatedAt = showArchiveError(s.Error), instant(s.UpdatedAt)
@@ -157,12 +158,25 @@ func showRouteSide(d *ways.Daemon, e *pb.RouteEndpoint, s *ways.Side) shape.Rout
 	return out
 }
 
-func showRoute(v *ways.View) shape.Route {
-	return shape.Route{ID: v.ID.String(), Name: v.Name, Kind: enumText(v.Message.GetKind()), State: enumText(v.Verdict.State), Ready: v.Verdict.Ready,
-		NotReadyBecause: texts(v.Verdict.Why), SharedMarker: optional.Of(v.Message.GetSource().GetShared().GetSharedMarker()),
-		Source: showRouteSide(&v.Source, v.Message.GetSource(), v.SourceSide),
-		Target: showRouteSide(&v.Target, v.Message.GetTarget(), v.TargetSide), Error: showArchiveError(v.Verdict.Error),
+func (a *API) showRoute(v *ways.View) shape.Route {
+	r := shape.Route{ID: v.ID.String(), Name: v.Name, Kind: enumText(v.Message.GetKind()), State: enumText(v.Verdict.State), Ready: v.Verdict.Ready,
+		NotReadyBecause: texts(v.Verdict.Why), SharedMarker: optional.Of(archive.SharedMarker(v.Message)),
+		Ways: []shape.RouteWay{}, FallenBack: optional.Of(v.FallenBack()), Hours: optional.Of(v.Message.GetOptions().GetSchedule()),
+		Bandwidth: optional.Of(v.Message.GetOptions().GetBandwidthBytesPerSecond()),
+		Source:    showRouteSide(&v.Source, v.Message.GetSource(), v.SourceSide),
+		Target:    showRouteSide(&v.Target, v.Message.GetTarget(), v.TargetSide), Error: showArchiveError(v.Verdict.Error),
 		CreatedAt: shape.Time(v.CreatedAt), RemovedAt: instant(v.RemovedAt)}
+	if way := v.Way(); way != pb.RouteWay_ROUTE_WAY_UNSPECIFIED {
+		r.Way = optional.Of(enumText(way))
+	}
+	for _, w := range v.Ways() {
+		r.Ways = append(r.Ways, shape.RouteWay{Way: enumText(w.GetWay()), Name: archive.WayText(w.GetWay()), Works: w.GetWorks(),
+			Reason: optional.Of(w.GetReason())})
+	}
+	if h, now := v.Hours(), a.opts.Clock.Now(); !h.Open(now) {
+		r.OpensAt = instant(h.NextOpen(now))
+	}
+	return r
 }
 
 func showRouteUpdate(u *ways.Update) shape.RouteUpdate {

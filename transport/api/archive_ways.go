@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	ways "signalbox/appliance/archive/control/route"
+	"signalbox/appliance/archive/hours"
 	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
@@ -28,7 +29,7 @@ func (a *API) listRoutes(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, each(list, showRoute))
+	return reply(w, c, http.StatusOK, each(list, a.showRoute))
 }
 
 // replyRoute answers with a route. With a wait, it waits as long for the verdict of the probe that is under way.
@@ -62,7 +63,7 @@ func (a *API) replyRoute(w http.ResponseWriter, c *call, status int, name string
 			}
 		}
 	}
-	return reply(w, c, status, shape.RouteDetail{Route: showRoute(&v), Updates: each(updates, showRouteUpdate)})
+	return reply(w, c, status, shape.RouteDetail{Route: a.showRoute(&v), Updates: each(updates, showRouteUpdate)})
 }
 
 // probing reports whether a verdict is to come: a side that is online owes an answer.
@@ -94,13 +95,16 @@ func (a *API) createRoute(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	b.only("name", "kind", "source", "target", "source_root", "target_root", "shared_marker")
-	n := ways.New{Name: b.required("name"), Kind: pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY, SourceRoot: optional.Value(b.text("source_root")),
+	b.only("name", "kind", "source", "target", "source_root", "target_root", "shared_marker", "bandwidth", "hours")
+	n := ways.New{Name: b.required("name"), SourceRoot: optional.Value(b.text("source_root")),
 		TargetRoot: optional.Value(b.text("target_root")), SharedMarker: optional.Value(b.text("shared_marker"))}
 	if word := b.text("kind"); word != nil {
 		if n.Kind = pb.RouteKind(enumValue(n.Kind.Descriptor(), *word)); n.Kind == 0 {
-			b.bad("kind", "must be shared_directory")
+			b.bad("kind", "must be automatic, shared_directory, direct, relayed or rsync_ssh")
 		}
+	}
+	if c := b.routeLimits(); optional.Value(c.Bandwidth) != 0 || optional.Value(c.Hours) != "" {
+		n.Options = &pb.RouteOptions{BandwidthBytesPerSecond: optional.Value(c.Bandwidth), Schedule: optional.Value(c.Hours)}
 	}
 	for _, end := range []struct {
 		name string
@@ -124,6 +128,60 @@ func (a *API) createRoute(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return a.replyRoute(w, c, http.StatusCreated, id.String(), 0)
+}
+
+// routeLimits reads bandwidth and hours. null takes a limit away, as 0 and "always" do.
+func (b *body) routeLimits() (c ways.Change) {
+	if b.has("bandwidth") {
+		c.Bandwidth = new(uint64(optional.Value(b.long("bandwidth", 0))))
+	}
+	if b.has("hours") {
+		h, err := hours.Parse(optional.Value(b.text("hours")))
+		if err != nil {
+			b.bad("hours", "%s", err)
+		}
+		c.Hours = new(h.String())
+	}
+	return c
+}
+
+func (a *API) setRoute(w http.ResponseWriter, c *call) error {
+	q := c.query()
+	wait := q.wait()
+	if err := q.err(); err != nil {
+		return err
+	}
+	id, err := c.pathID("id")
+	if err != nil {
+		return err
+	}
+	b, err := c.body()
+	if err != nil {
+		return err
+	}
+	defer b.release()
+	b.only("bandwidth", "hours")
+	change, facts := b.routeLimits(), map[string]any{}
+	if change.Bandwidth != nil {
+		facts["bandwidth"] = *change.Bandwidth
+	}
+	if change.Hours != nil {
+		facts["hours"] = *change.Hours
+	}
+	if len(facts) == 0 {
+		b.bad("bandwidth", "or hours is required")
+	}
+	if err := b.err(); err != nil {
+		return err
+	}
+	s, err := a.archive()
+	if err != nil {
+		return err
+	}
+	if err := s.Routes.Set(a.audited(c, "route.update", "route", facts), id, change); err != nil {
+		return err
+	}
+	return a.replyRoute(w, c, http.StatusOK, id.String(), wait)
 }
 
 func (a *API) testRoute(w http.ResponseWriter, c *call) error {

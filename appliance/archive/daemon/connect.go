@@ -175,6 +175,7 @@ func (d *Daemon) registered(ctx context.Context, conn Conn, e *pb.Envelope) (*se
 		routesDirty: make(chan struct{}, 1), accepted: a.GetCapabilities()}
 	orDefault(&s.heartbeat, archive.HeartbeatInterval)
 	orDefault(&s.retry, archive.CommandRetry)
+	d.probeWays()
 	d.tell(Notice{What: WhatConnected, Generation: generation})
 	return s, nil
 }

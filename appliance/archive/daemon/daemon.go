@@ -86,6 +86,7 @@ type Daemon struct {
 	runners   map[uuid.UUID]*runner
 	slots     map[string]chan struct{}
 	probers   map[routeKey]*prober
+	passages  map[routeKey]*passage
 	hashing   map[string]*queuedReading // resources that are read to be identified, or wait for it
 	hasher    chan struct{}             // one at a time
 	surveyor  chan struct{}             // and one of the torrents that nobody waits for
@@ -117,7 +118,7 @@ func New(ctx context.Context, o Options) (*Daemon, error) {
 		o.Workers.Others = 4
 	}
 	d := &Daemon{o: o, hub: wake.New(), confirmed: map[uuid.UUID]*session{}, quiet: map[uuid.UUID]time.Time{},
-		runners: map[uuid.UUID]*runner{}, slots: map[string]chan struct{}{}, probers: map[routeKey]*prober{},
+		runners: map[uuid.UUID]*runner{}, slots: map[string]chan struct{}{}, probers: map[routeKey]*prober{}, passages: map[routeKey]*passage{},
 		hashing: map[string]*queuedReading{}, hasher: make(chan struct{}, 1), surveyor: make(chan struct{}, 1)}
 	err := o.Store.View(ctx, func(tx store.Reader) (err error) {
 		d.id, err = selectIdentity(tx)
@@ -137,7 +138,7 @@ func (d *Daemon) capabilities() []string {
 		list = append(list, archive.RouteCapability(kind))
 	}
 	if len(d.o.Routes) > 0 {
-		list = append(list, archive.CapRouteProvisioning)
+		list = append(list, archive.CapRouteProvisioning, archive.CapRouteLimits)
 	}
 	slices.Sort(list)
 	return slices.Compact(list)

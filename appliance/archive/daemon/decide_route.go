@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/hours"
 )
 
 // RouteFacts are what a route command looks at.
@@ -37,7 +38,11 @@ func decideCreateRoute(c *pb.Command, x *pb.CreateRoute, f Facts) Outcome {
 }
 
 func decideUpdateRoute(c *pb.Command, x *pb.UpdateRoute, f Facts) Outcome {
-	if o := f.knownRoute(x.GetExpectedSequence()); o != nil {
+	expected := x.GetExpectedSequence()
+	if row := f.Route.Row; row != nil && archive.Revisable(x.GetRoute()) {
+		expected = max(expected, row.LastSequence) // the command may have crossed an update (archive 6.7)
+	}
+	if o := f.knownRoute(expected); o != nil {
 		return *o
 	}
 	row := *f.Route.Row
@@ -94,6 +99,7 @@ func (f Facts) routeFits(r *pb.Route, side pb.ParticipantRole) *Outcome {
 	if side == pb.ParticipantRole_PARTICIPANT_ROLE_TARGET {
 		own = r.GetTargetClientId()
 	}
+	_, unreadable := hours.Parse(r.GetOptions().GetSchedule())
 	capability := archive.RouteCapability(r.GetKind())
 	switch {
 	case own != f.Machine.ClientID:
@@ -103,6 +109,8 @@ func (f Facts) routeFits(r *pb.Route, side pb.ParticipantRole) *Outcome {
 		return refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "this daemon does not have routes of this kind")
 	case r.GetOptions().GetInPlaceWrites():
 		return refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "route.options.in_place_writes: must be false")
+	case unreadable != nil:
+		return refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "route.options.schedule: %s", unreadable)
 	case f.Route.Refusal != nil:
 		return &Outcome{Status: pb.AckStatus_ACK_STATUS_REJECTED, Store: true, Error: f.Route.Refusal}
 	}

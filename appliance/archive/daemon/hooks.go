@@ -96,6 +96,7 @@ const (
 	WhatStore        = "database refused a write"
 	WhatProtocol     = "control reported an error"
 	WhatRoute        = "route changed"
+	WhatWayBroke     = "a way of a route broke"
 	WhatInventory    = "inventory answer failed"
 )
 

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
@@ -44,7 +45,7 @@ func (k *sharedDirectory) root(id string, kind pb.RootKind) *Root {
 
 func (k *sharedDirectory) share(r *pb.Route) *Share {
 	for i := range k.shares {
-		if k.shares[i].Marker == r.GetTarget().GetShared().GetSharedMarker() {
+		if k.shares[i].Marker == archive.SharedMarker(r) {
 			return &k.shares[i]
 		}
 	}
@@ -63,15 +64,26 @@ func (k *sharedDirectory) own(r *pb.Route, side pb.ParticipantRole) (id string, 
 
 // Check looks for the root of this side, and at the target for the share.
 func (k *sharedDirectory) Check(r *pb.Route, side pb.ParticipantRole) *pb.ErrorDetail {
-	source := side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE
+	if d := k.checkRoot(r, side); d != nil || side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
+		return d
+	}
+	return k.checkShare(r)
+}
+
+func (k *sharedDirectory) checkRoot(r *pb.Route, side pb.ParticipantRole) *pb.ErrorDetail {
 	id, root := k.own(r, side)
 	switch {
-	case root == nil && source:
+	case root == nil && side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE:
 		return valid.Detail(pb.ErrorCode_ERROR_CODE_NOT_FOUND, fmt.Sprintf("there is no outbox root %q here", id), "root_id", id)
 	case root == nil:
 		return valid.Detail(pb.ErrorCode_ERROR_CODE_NOT_FOUND, fmt.Sprintf("there is no receive root %q here", id), "root_id", id)
-	case !source && k.share(r) == nil:
-		marker := r.GetTarget().GetShared().GetSharedMarker()
+	}
+	return nil
+}
+
+func (k *sharedDirectory) checkShare(r *pb.Route) *pb.ErrorDetail {
+	if k.share(r) == nil {
+		marker := archive.SharedMarker(r)
 		return valid.Detail(pb.ErrorCode_ERROR_CODE_PATH_UNMAPPED,
 			fmt.Sprintf("this daemon is not told where it sees the shared outbox %q: add a [[shared]] entry with this marker", marker), "marker", marker)
 	}
@@ -104,6 +116,28 @@ func (k *sharedDirectory) Probe(ctx context.Context, p RouteProbe) (*pb.ProbeRes
 	if d := k.Check(p.Route, p.Side); d != nil {
 		return nil, backend.Fail("PATH_UNMAPPED", "%s", d.GetMessage())
 	}
+	result, err := k.measure(ctx, p)
+	if err != nil || p.Side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
+		return result, err
+	}
+	text, err := k.Fetch(ctx, p.Route)
+	if err != nil {
+		return result, err
+	}
+	if seen(result, p.Route, text); result.NonceSeen == "" {
+		return result, backend.Fail("UNAVAILABLE", "the probe file in the shared outbox %q is not of this route", archive.SharedMarker(p.Route))
+	}
+	return result, nil
+}
+
+// seen notes the probe file as the target has read it.
+func seen(result *pb.ProbeResult, r *pb.Route, text []byte) {
+	sum := sha256.Sum256(text)
+	result.NonceSeen, result.Sha256 = nonceIn(r, text), hex.EncodeToString(sum[:])
+}
+
+// measure is the part of a probe that needs nothing of the other side.
+func (k *sharedDirectory) measure(ctx context.Context, p RouteProbe) (*pb.ProbeResult, error) {
 	_, root := k.own(p.Route, p.Side)
 	dir, err := root.Open()
 	if err != nil {
@@ -125,7 +159,7 @@ func (k *sharedDirectory) Probe(ctx context.Context, p RouteProbe) (*pb.ProbeRes
 	if p.Side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
 		return result, k.leave(dir, p, result)
 	}
-	return result, k.find(p, result)
+	return result, nil
 }
 
 // leave writes the probe file, unless it is there already.
@@ -168,41 +202,36 @@ func (k *sharedDirectory) leave(dir *beneath.Root, p RouteProbe, result *pb.Prob
 	return err
 }
 
-// find reads the source's probe file. The owner file of the directory must name the source and its root: an empty mount
+// Fetch reads the source's probe file. The owner file of the directory must name the source and its root: an empty mount
 // point has none, and the outbox of another machine may have a root of that name.
-func (k *sharedDirectory) find(p RouteProbe, result *pb.ProbeResult) error {
-	share := k.share(p.Route)
+func (k *sharedDirectory) Fetch(_ context.Context, r *pb.Route) ([]byte, error) {
+	if d := k.checkShare(r); d != nil {
+		return nil, backend.Fail("PATH_UNMAPPED", "%s", d.GetMessage())
+	}
+	share := k.share(r)
 	dir, err := share.Open()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := dir.Verify(); err != nil {
-		return err
+		return nil, err
 	}
 	owner, err := dir.Owner()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if want := p.Route.GetSource().GetRootId(); owner.Root != want {
-		return backend.Fail("UNAVAILABLE", "the shared outbox %q holds root %q instead of %q; is it mounted?", share.Marker, owner.Root, want)
+	if want := r.GetSource().GetRootId(); owner.Root != want {
+		return nil, backend.Fail("UNAVAILABLE", "the shared outbox %q holds root %q instead of %q; is it mounted?", share.Marker, owner.Root, want)
 	}
-	if want := p.Route.GetSourceClientId(); owner.Daemon != "" && owner.Daemon != want {
-		return backend.Fail("UNAVAILABLE", "the shared outbox %q is root %q of daemon %s instead of daemon %s; is the right one mounted?", share.Marker,
+	if want := r.GetSourceClientId(); owner.Daemon != "" && owner.Daemon != want {
+		return nil, backend.Fail("UNAVAILABLE", "the shared outbox %q is root %q of daemon %s instead of daemon %s; is the right one mounted?", share.Marker,
 			owner.Root, owner.Daemon, want)
 	}
-	text, err := dir.ReadFile(probeName(p.Route), maxProbe)
+	text, err := dir.ReadFile(probeName(r), maxProbe)
 	if beneath.IsNotFound(err) {
-		return backend.Fail("UNAVAILABLE", "the source's probe file is not in the shared outbox %q", share.Marker)
+		return nil, backend.Fail("UNAVAILABLE", "the source's probe file is not in the shared outbox %q", share.Marker)
 	}
-	if err != nil {
-		return err
-	}
-	sum := sha256.Sum256(text)
-	result.NonceSeen, result.Sha256 = nonceIn(p.Route, text), hex.EncodeToString(sum[:])
-	if result.NonceSeen == "" {
-		return backend.Fail("UNAVAILABLE", "the probe file in the shared outbox %q is not of this route", share.Marker)
-	}
-	return nil
+	return text, err
 }
 
 // Remove takes the source's probe file away.

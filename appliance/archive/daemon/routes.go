@@ -3,10 +3,10 @@ package daemon
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/archive"
@@ -36,6 +36,8 @@ type RouteProbe struct {
 	Side  pb.ParticipantRole
 	// Nonce is control's: 32 hex digits.
 	Nonce string
+	// Last is what was told last about this nonce, also by an earlier process; nil for the first probe.
+	Last *pb.ProbeResult
 }
 
 type routeKey struct {
@@ -57,6 +59,7 @@ const (
 type prober struct {
 	again  bool
 	cancel context.CancelFunc // of its wait
+	lost   int                // looks in a row that found the route fallen back; of its goroutine
 }
 
 // routeOf returns the route that a command is about.
@@ -145,10 +148,13 @@ func (d *Daemon) keepRoute(key routeKey, p *prober) {
 		d.mu.Lock()
 		p.again, p.cancel = false, cancel
 		d.mu.Unlock()
-		done, err := d.lookAtRoute(ctx, key, failures)
+		done, err := d.lookAtRoute(ctx, key, p, failures)
 		wait := readyLookEvery
 		if failures++; err == nil {
 			failures = 0
+			if p.lost > 0 { // the better way is often back soon
+				wait = probeBackoff.Delay(p.lost-1, d.o.Random())
+			}
 		} else {
 			wait = probeBackoff.Delay(failures-1, d.o.Random())
 		}
@@ -176,17 +182,20 @@ func (d *Daemon) keepRoute(key routeKey, p *prober) {
 }
 
 // lookAtRoute probes or removes the side of the route. done: there is nothing left to look at. An error: look again soon.
-func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, failures int) (done bool, err error) {
+func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, by *prober, failures int) (done bool, err error) {
 	var row RouteRow
+	var last *pb.ProbeResult
 	err = d.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		row, _, err = selectRoute(tx, key.id, key.side)
+		if row, _, err = selectRoute(tx, key.id, key.side); err == nil {
+			last, err = lastProbe(tx, row)
+		}
 		return err
 	})
 	if err != nil {
 		return false, err
 	}
 	kind := d.o.Routes[row.Route.GetKind()]
-	p := RouteProbe{Route: row.Route, Side: row.Side, Nonce: row.ProbeNonce}
+	p := RouteProbe{Route: row.Route, Side: row.Side, Nonce: row.ProbeNonce, Last: last}
 	switch {
 	case row.State == pb.RouteState_ROUTE_STATE_REMOVED, row.State == pb.RouteState_ROUTE_STATE_FAILED, row.Route == nil:
 		return true, nil
@@ -199,12 +208,20 @@ func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, failures int) (d
 		}
 		return true, d.routeState(ctx, row, pb.RouteState_ROUTE_STATE_REMOVED, nil, nil)
 	}
+	look := d.looking(key)
 	result, err := kind.Probe(ctx, p)
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
+	d.found(key, look, result)
+	if by.lost++; archive.LostWay(result) == nil {
+		by.lost = 0
+	}
+	if result != nil && row.Route.GetOptions().GetSchedule() != "" {
+		result.UtcOffset = archive.Offset(d.o.Clock.Now())
+	}
 	if err == nil {
-		if row.State == pb.RouteState_ROUTE_STATE_READY {
+		if row.State == pb.RouteState_ROUTE_STATE_READY && sameFindings(last, result) {
 			return false, nil
 		}
 		return false, d.routeState(ctx, row, pb.RouteState_ROUTE_STATE_READY, result, nil)
@@ -213,11 +230,38 @@ func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, failures int) (d
 	if !archive.Retryable(detail.GetCode()) {
 		return true, d.routeState(ctx, row, pb.RouteState_ROUTE_STATE_FAILED, result, detail)
 	}
-	patient := row.State != pb.RouteState_ROUTE_STATE_READY && failures < probePatience
-	if patient || row.State == pb.RouteState_ROUTE_STATE_DEGRADED {
+	if d.patient(row, result, failures) || row.State == pb.RouteState_ROUTE_STATE_DEGRADED {
 		return false, err
 	}
 	return false, errors.Join(err, d.routeState(ctx, row, pb.RouteState_ROUTE_STATE_DEGRADED, result, detail))
+}
+
+// patient reports whether a look that failed is not worth telling yet.
+func (d *Daemon) patient(row RouteRow, result *pb.ProbeResult, failures int) bool {
+	ready := row.State == pb.RouteState_ROUTE_STATE_READY
+	if len(result.GetWays()) == 0 {
+		return !ready && failures < probePatience
+	}
+	// Ways fail while the source or control restarts, which is no fault of the route. A person who waits for a verdict gets it
+	// sooner, for each look has waited for the ways already.
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.session == nil || failures < 1 || ready && failures < probePatience
+}
+
+// lastProbe is the result in the side's latest update, which is nil after a command.
+func lastProbe(tx store.Reader, row RouteRow) (*pb.ProbeResult, error) {
+	list, err := selectRouteUpdates(tx, row.ID, row.Side, row.LastSequence)
+	if len(list) == 0 {
+		return nil, err
+	}
+	return list[0].GetProbe(), err
+}
+
+// sameFindings reports whether control would learn nothing that it acts on from the second result.
+func sameFindings(a, b *pb.ProbeResult) bool {
+	return a.GetPublicKey() == b.GetPublicKey() && slices.Equal(a.GetAddresses(), b.GetAddresses()) && a.GetUtcOffset() == b.GetUtcOffset() &&
+		slices.EqualFunc(a.GetWays(), b.GetWays(), func(x, y *pb.WayResult) bool { return x.GetWorks() == y.GetWorks() })
 }
 
 // routeState tells a new state of the route, unless a command has changed it meanwhile.
@@ -245,119 +289,4 @@ func (d *Daemon) routeState(ctx context.Context, was RouteRow, state pb.RouteSta
 		s.pokeRoutes()
 	}
 	return nil
-}
-
-// routeSnapshots are the answer to a ROUTES query: every side with its history, of which each takes at most so many bytes. What
-// is cut is the oldest, all of it acknowledged; the sequence of the first update tells how much.
-func routeSnapshots(tx store.Reader, most int) ([]proto.Message, error) {
-	rows, err := selectRoutes(tx)
-	if err != nil {
-		return nil, err
-	}
-	var out []proto.Message
-	for _, r := range rows {
-		updates, err := selectRouteUpdates(tx, r.ID, r.Side, 1)
-		if err == nil {
-			updates, err = newest(updates, r.AckedSequence, most-routeSnapshotFrame)
-		}
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, &pb.RouteSnapshot{RouteId: r.ID.String(), Side: r.Side, CreationCommandId: r.CreationCommandID.String(),
-			LastSequence: r.LastSequence, Updates: updates, State: r.State})
-	}
-	return out, nil
-}
-
-// routeSnapshotFrame is what a RouteSnapshot without updates takes, and more.
-const routeSnapshotFrame = 1 << 10
-
-// newest are the last updates that take no more than so many bytes, and all that are not acknowledged.
-func newest(list []*pb.RouteUpdate, acked uint64, most int) ([]*pb.RouteUpdate, error) {
-	for i := len(list) - 1; i >= 0; i-- {
-		n, err := jsonSize(list[i])
-		if err != nil {
-			return nil, err
-		}
-		if most -= n; most < 0 && list[i].GetSequence() <= acked {
-			return list[i+1:], nil
-		}
-	}
-	return list, nil
-}
-
-// pokeRoutes has the route outbox looked at.
-func (s *session) pokeRoutes() { poke(s.routesDirty) }
-
-// pumpRoutes sends the updates that control has not acknowledged: at once after the registration, when there are new ones,
-// and again every command_retry, unchanged (archive 6.2).
-func (s *session) pumpRoutes() error {
-	sent := map[routeKey]uint64{}
-	timer := s.d.o.Clock.NewTimer(s.retry)
-	defer timer.Stop()
-	for {
-		if err := s.sendRoutes(sent); err != nil {
-			return err
-		}
-		select {
-		case <-s.ctx.Done():
-			return nil
-		case <-s.routesDirty:
-		case <-timer.C():
-			clear(sent)
-			timer.Reset(s.retry)
-		}
-	}
-}
-
-// sendRoutes sends what is neither acknowledged nor sent.
-func (s *session) sendRoutes(sent map[routeKey]uint64) error {
-	var updates []*pb.RouteUpdate
-	err := s.d.o.Store.View(s.ctx, func(tx store.Reader) error {
-		updates = nil
-		rows, err := selectRoutes(tx)
-		if err != nil {
-			return err
-		}
-		for _, r := range rows {
-			from := max(r.AckedSequence, sent[r.key()]) + 1
-			if from > r.LastSequence {
-				continue
-			}
-			list, err := selectRouteUpdates(tx, r.ID, r.Side, from)
-			if err != nil {
-				return err
-			}
-			updates = append(updates, list...)
-			sent[r.key()] = r.LastSequence
-		}
-		return nil
-	})
-	for i := 0; i < len(updates) && err == nil; i++ {
-		err = s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_RouteUpdate{RouteUpdate: updates[i]}}, Bulk, "")
-	}
-	return err
-}
-
-// routeAck takes in which updates control has stored.
-func (s *session) routeAck(a *pb.RouteUpdateAck) error {
-	id, err := uuid.Parse(a.GetRouteId())
-	if err != nil {
-		return nil
-	}
-	return s.d.update(s.ctx, "daemon.route_ack", func(tx *store.Tx) error {
-		row, ok, err := selectRoute(tx, id, a.GetSide())
-		if err != nil || !ok || row.CreationCommandID.String() != a.GetCreationCommandId() {
-			return err
-		}
-		through := min(a.GetPersistedThrough(), row.LastSequence)
-		if through <= row.AckedSequence {
-			return nil
-		}
-		row.AckedSequence = through
-		if err := putRoute(tx, row); err != nil || row.LastSequence <= archive.KeptRouteUpdates {
-			return err
-		}
-		return trimRouteUpdates(tx, id, row.Side, min(through, row.LastSequence-archive.KeptRouteUpdates))
-	})
 }

@@ -176,8 +176,10 @@ func (w *work) findRoute(tx store.Reader) error {
 // perform does the work. A returned error means: try again later.
 func (d *Daemon) perform(ctx context.Context, w *work) error {
 	switch {
+	case w.execute.GetStep() == pb.JobStep_JOB_STEP_TRANSFER && w.route != nil:
+		return d.performTransfer(ctx, w)
 	case w.execute != nil:
-		return d.performStep(ctx, w)
+		return d.performStep(ctx, w, try{})
 	case w.cancel != nil:
 		return d.performUndo(ctx, w)
 	default:

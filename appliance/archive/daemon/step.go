@@ -17,8 +17,8 @@ import (
 // errLeaseGone tells a worker that its lease is not open any more.
 var errLeaseGone = errors.New("the lease is not open any more")
 
-// performStep runs one leased step from STEP_STARTED to its terminal event.
-func (d *Daemon) performStep(ctx context.Context, w *work) error {
+// performStep runs one leased step from STEP_STARTED to its terminal event, unless the try gives way to another.
+func (d *Daemon) performStep(ctx context.Context, w *work, try try) error {
 	release, err := d.slot(ctx, w)
 	if err != nil {
 		return err
@@ -30,8 +30,8 @@ func (d *Daemon) performStep(ctx context.Context, w *work) error {
 	}
 	m := newMeter(d, w, made)
 	t := &Task{Job: d.job(w), CommandID: w.lease.CommandID, Execute: w.execute, Resumed: resumed, Progress: m.report,
-		Confirmed: d.confirmation(w),
-		Commit:    func(ctx context.Context, r CommitRecord) error { return d.commit(ctx, w, r) }}
+		Way: try.way, Limit: try.limit, Confirmed: d.confirmation(w),
+		Commit: func(ctx context.Context, r CommitRecord) error { return d.commit(ctx, w, r) }}
 	measured := make(chan struct{})
 	measuring, stop := context.WithCancel(ctx)
 	go func() {
@@ -47,6 +47,9 @@ func (d *Daemon) performStep(ctx context.Context, w *work) error {
 	<-measured
 	if ctx.Err() != nil || errors.Is(err, errLeaseGone) {
 		return nil // the lease is not ours any more, or the next process runs the step again
+	}
+	if err != nil && try.givesWay != nil && try.givesWay(ctx, m.last(), err) {
+		return nil
 	}
 	if err == nil {
 		err = checkEvidence(w.execute.GetStep(), evidence)

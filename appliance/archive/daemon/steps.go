@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/copyfile"
 )
 
 // Steps does the work of steps and the clean-up of jobs. The engine calls it from its workers: several jobs at a time,
@@ -65,6 +66,9 @@ type Task struct {
 	Execute *pb.ExecuteStepCommand
 	// Resumed tells that an earlier process, or an earlier call, has already started this lease.
 	Resumed bool
+	// Way is the one that this call of TRANSFER tries, and Limit the bandwidth of its route, shared by the route's jobs.
+	Way   pb.RouteWay
+	Limit *copyfile.Bucket
 
 	// Confirmed blocks until control has confirmed the lease: for COMMIT to this process, for RELEASE and PURGE over
 	// the present connection, so that a source gives up nothing while control is out of reach (archive 3.5, 3.6). It is

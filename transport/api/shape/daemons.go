@@ -179,6 +179,8 @@ type RouteSide struct {
 	Quarantined bool          `json:"quarantined"`
 	Error       *ArchiveError `json:"error"`
 	UpdatedAt   *Time         `json:"updated_at"`
+	PublicKey   *string       `json:"public_key"` // of its streams
+	Addresses   []string      `json:"addresses"`  // where the other side dials it
 }
 
 // Route is a way for files from one daemon to another.
@@ -190,11 +192,25 @@ type Route struct {
 	Ready           bool          `json:"ready"`
 	NotReadyBecause []string      `json:"not_ready_because"`
 	SharedMarker    *string       `json:"shared_marker"`
+	Way             *string       `json:"way"`         // how a job would travel now; null while the route is not ready
+	Ways            []RouteWay    `json:"ways"`        // what the latest probe found, best first
+	FallenBack      *string       `json:"fallen_back"` // which better way is lost, and why
+	Bandwidth       *uint64       `json:"bandwidth"`   // bytes per second
+	Hours           *string       `json:"hours"`
+	OpensAt         *Time         `json:"opens_at"` // null within its hours
 	Source          RouteSide     `json:"source"`
 	Target          RouteSide     `json:"target"`
 	Error           *ArchiveError `json:"error"`
 	CreatedAt       Time          `json:"created_at"`
 	RemovedAt       *Time         `json:"removed_at"`
+}
+
+// RouteWay is what a probe found of one way of a route.
+type RouteWay struct {
+	Way    string  `json:"way"`  // shared_directory, target_dials, source_dials, rsync_ssh or relayed
+	Name   string  `json:"name"` // for people
+	Works  bool    `json:"works"`
+	Reason *string `json:"reason"` // why not
 }
 
 // RouteUpdate is one report of a side about its route.

@@ -12,6 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/hours"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/wake"
@@ -46,6 +47,8 @@ type Routes interface {
 	Ready(tx store.Reader, routeNo int64) (ready bool, why string, err error)
 	// Reconciled reports whether both daemons have their side of the route and neither is in quarantine.
 	Reconciled(tx store.Reader, routeNo int64) (bool, error)
+	// Hours returns when the route carries.
+	Hours(tx store.Reader, routeNo int64) (hours.Hours, error)
 }
 
 // People are those who do not look at alerts. It is implemented above this package.

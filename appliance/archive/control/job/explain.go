@@ -69,6 +69,9 @@ func (jt *jobTx) explain(d Detail) (x Explanation, err error) {
 	if x.NextAction, err = jt.advice(d); err != nil {
 		return x, err
 	}
+	if err := jt.explainRoute(&x, say, d); err != nil {
+		return x, err
+	}
 	if d.Error != nil {
 		say("%s (%s).", strings.TrimSuffix(d.Error.GetMessage(), "."), codeText(d.Error.GetCode()))
 	}

@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/hours"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
@@ -146,6 +147,8 @@ func (r *routes) Ready(store.Reader, int64) (bool, string, error) {
 	defer r.mu.Unlock()
 	return r.ready, "the test says so", nil
 }
+
+func (r *routes) Hours(store.Reader, int64) (hours.Hours, error) { return hours.Hours{}, nil }
 
 func (r *routes) Reconciled(store.Reader, int64) (bool, error) {
 	r.mu.Lock()

@@ -120,6 +120,9 @@ func (p *collector) registryFacts(tx store.Reader, f *Facts, o order) error {
 		return err
 	}
 	f.Route = &RouteFacts{No: row.No, Name: row.Name, Message: row.Message}
+	if f.Route.Way, err = route.WayOf(tx, row); err != nil {
+		return err
+	}
 	f.Route.Ready, f.Route.Why, err = p.o.Routes.Ready(tx, row.No)
 	return err
 }

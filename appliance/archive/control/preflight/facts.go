@@ -45,6 +45,7 @@ type RouteFacts struct {
 	No      int64
 	Name    string
 	Message *pb.Route
+	Way     pb.RouteWay // in use; unset while the route is not ready
 	Ready   bool
 	Why     string // why it is not
 }

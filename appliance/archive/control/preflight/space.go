@@ -29,7 +29,7 @@ func (f *Facts) sparseKept(e *pb.StorageEntry) bool {
 // message says whether roots of two daemons are on one file system; the same size with the same room left does.
 func (f *Facts) sharesBytes() bool {
 	if f.Operation != transfer || f.stageMethod() != pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK || !f.bringsLinkable() ||
-		f.Route.Message.GetKind() != pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY {
+		!f.Route.shared() {
 		return false
 	}
 	switch f.materializeMethod() {
@@ -40,6 +40,11 @@ func (f *Facts) sharesBytes() bool {
 	from, to := f.outboxRoot(), f.receiveRoot()
 	apart := max(from.GetFreeBytes(), to.GetFreeBytes()) - min(from.GetFreeBytes(), to.GetFreeBytes())
 	return from.GetTotalBytes() != 0 && from.GetTotalBytes() == to.GetTotalBytes() && apart <= max(from.GetTotalBytes()/1000, 64<<20)
+}
+
+// shared reports whether the files would come over a shared directory. Every other way makes copies of them.
+func (r *RouteFacts) shared() bool {
+	return r.Message.GetKind() == pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY || r.Way == pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY
 }
 
 // bringsLinkable reports whether a file is carried whose inode the target can take as it is.

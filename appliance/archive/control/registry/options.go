@@ -67,7 +67,7 @@ type Options struct {
 	Limits *pb.Limits
 	// Capabilities are those that control is willing to use; nil: all it knows.
 	Capabilities []string
-	Minor        uint32 // highest minor spoken; the constant Minor unless a test says otherwise
+	Minor        uint32 // highest minor spoken; 0: the constant Minor
 	Clock        clock.Clock
 	Hub          *wake.Hub // woken with archive.DaemonKey after changes of a daemon, archive.DaemonsKey after those of any daemon or alert
 	Observer     Observer  // may be nil

@@ -66,6 +66,9 @@ func New(store store.Lane, o Options) *Registry {
 	if o.Observer == nil {
 		o.Observer = nobody{}
 	}
+	if o.Minor == 0 {
+		o.Minor = Minor
+	}
 	if o.Capabilities == nil {
 		o.Capabilities = archive.Capabilities()
 	}

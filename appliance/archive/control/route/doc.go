@@ -8,5 +8,8 @@
 // A probe goes over both sides in order. The source is asked first, with a fresh nonce, and leaves a probe file in its
 // outbox root; once it reports READY the target is asked with the same nonce, and reads that file.
 //
+// The daemons of a route with ways tell their keys and addresses in their probes. Control writes them into the route and
+// has both sides probe again, until each has what the other told (archive 6.7).
+//
 // A kind of route is one entry of the table kinds: its capability, its endpoints and what its probes must show.
 package route

@@ -3,6 +3,7 @@ package route
 import (
 	"fmt"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
@@ -52,6 +53,9 @@ func Judge(f Facts) Verdict {
 		v.worse(pb.RouteState_ROUTE_STATE_FAILED, f.Error, "%s; create the route again", orText(f.Error, "the histories of the route disagree"))
 	}
 	v.side(f.Source, source)
+	if t := f.Target.Side; archive.Ways(f.Kind) != nil && !f.Source.Online && f.Target.Online && t != nil && t.findsNoWay() {
+		return v // as it must while the source is offline, which is no fault of the route
+	}
 	v.side(f.Target, target)
 	if k, ok := kinds[f.Kind]; !ok {
 		v.worse(pb.RouteState_ROUTE_STATE_FAILED, nil, "routes of kind %s are not offered", kindName(f.Kind))

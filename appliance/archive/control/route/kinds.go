@@ -3,6 +3,7 @@ package route
 import (
 	"fmt"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
@@ -19,6 +20,9 @@ type kind struct {
 
 var kinds = map[pb.RouteKind]kind{
 	pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY: {capability: "route.shared_directory", endpoints: sharedEndpoints, cross: sharedCross},
+	pb.RouteKind_ROUTE_KIND_DIRECT:           {capability: archive.CapRouteDirect, endpoints: peerEndpoints, cross: waysCross},
+	pb.RouteKind_ROUTE_KIND_RELAYED:          {capability: archive.CapRouteRelayed, endpoints: peerEndpoints, cross: waysCross},
+	pb.RouteKind_ROUTE_KIND_AUTOMATIC:        {capability: archive.CapRouteAutomatic, endpoints: peerEndpoints, cross: waysCross},
 }
 
 // sharedEndpoints marks both ends with the name under which the target finds the source's outbox: the ID of the outbox

@@ -46,7 +46,7 @@ func (r *Routes) reset(tx *store.Tx, s *Side) error {
 
 // probeSource asks the source for a new probe.
 func (r *Routes) probeSource(tx *store.Tx, row *Route) error {
-	nonce, err := newNonce()
+	nonce, err := newNonce(row.Message)
 	if err != nil {
 		return err
 	}

@@ -2,8 +2,6 @@ package route
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"strings"
 	"unicode"
@@ -35,6 +33,8 @@ type Options struct {
 	OnChange func(tx *store.Tx, routeNo int64, ready bool) error
 	// OnOutOfOrder is told, in its transaction, when a route comes to be so. May be nil.
 	OnOutOfOrder func(tx *store.Tx, r *Route) error
+	// OnFallBack is told, in its transaction, when a route goes over to a worse way. May be nil.
+	OnFallBack func(tx *store.Tx, r *Route) error
 	// Alert is told why updates of a daemon are in quarantine, or a route of it is broken; an empty detail: none is any
 	// more. May be nil.
 	Alert func(tx *store.Tx, daemonNo int64, detail string) error
@@ -52,36 +52,45 @@ func NewRoutes(store store.Lane, o Options) *Routes { return &Routes{store: stor
 
 // New is what an operator asks for.
 type New struct {
-	Name   string // 1-128 bytes, unique
-	Kind   pb.RouteKind
-	Source uuid.UUID // daemon
-	Target uuid.UUID // daemon
+	Name   string       // 1-128 bytes, unique
+	Kind   pb.RouteKind // unset: AUTOMATIC, or SHARED_DIRECTORY with a marker, or where a daemon has nothing else
+	Source uuid.UUID    // daemon
+	Target uuid.UUID    // daemon
 	// SourceRoot is the outbox root, TargetRoot the receive root. Empty: the only one that the daemon's storage shows.
 	SourceRoot string
 	TargetRoot string
 	// SharedMarker is the name under which the target knows the source's outbox directory; empty: the outbox root's ID.
 	SharedMarker string
-	Options      *pb.RouteOptions // may be nil
+	// Rsync is where the target reaches the source by ssh; may be nil.
+	Rsync   *pb.RsyncEndpoint
+	Options *pb.RouteOptions // may be nil
 }
 
 // Create makes a route and asks the source for its probe. It returns before anything is probed. Invalid names the field
 // that breaks a rule; NotFound: no such daemon; Conflict: the name is taken, or a daemon lacks a capability (UNSUPPORTED).
 func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
-	k, ok := kinds[n.Kind]
-	if !ok {
-		return uuid.Nil, fault.Field("kind", "%s is not offered; offered is SHARED_DIRECTORY", kindName(n.Kind))
+	if _, ok := kinds[n.Kind]; !ok && n.Kind != pb.RouteKind_ROUTE_KIND_UNSPECIFIED {
+		return uuid.Nil, fault.Field("kind", "%s is not offered; offered are %s", kindName(n.Kind), offered())
 	}
 	if err := validNew(n); err != nil {
 		return uuid.Nil, err
 	}
 	id := uuid.New()
 	err := r.store.Update(ctx, "create route", func(tx *store.Tx) error {
+		n, err := withKind(tx, n)
+		if err != nil {
+			return err
+		}
+		k := kinds[n.Kind]
 		s, err := daemonFor(tx, "source", n.Source, pb.ClientRole_CLIENT_ROLE_TARGET, k)
 		if err != nil {
 			return err
 		}
 		t, err := daemonFor(tx, "target", n.Target, pb.ClientRole_CLIENT_ROLE_SOURCE, k)
 		if err != nil {
+			return err
+		}
+		if err := keepsLimits(t, n.Options); err != nil {
 			return err
 		}
 		sourceRoot, err := rootFor(tx, "source_root", s, n.SourceRoot, pb.RootKind_ROOT_KIND_OUTBOX)
@@ -93,7 +102,7 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 			return err
 		}
 		m := &pb.Route{RouteId: id.String(), Kind: n.Kind, SourceClientId: n.Source.String(), TargetClientId: n.Target.String(),
-			Options: n.Options, DisplayName: n.Name}
+			Options: n.Options, DisplayName: n.Name, Ways: waysFor(n)}
 		if m.Source, m.Target, err = k.endpoints(n, sourceRoot, targetRoot); err != nil {
 			return err
 		}
@@ -111,11 +120,7 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 		if err := audit.RecordAct(ctx, tx, id.String()); err != nil {
 			return err
 		}
-		nonce, err := newNonce()
-		if err != nil {
-			return err
-		}
-		if err := r.ask(tx, &row, source, nonce); err != nil {
+		if err := r.probeSource(tx, &row); err != nil {
 			return err
 		}
 		return r.settle(tx, row.No)
@@ -143,7 +148,7 @@ func validNew(n New) error {
 	case len(n.SharedMarker) > 160 || strings.ContainsFunc(n.SharedMarker, unicode.IsControl):
 		return fault.Field("shared_marker", "at most 160 bytes without control characters")
 	}
-	return nil
+	return validLimits(n.Options)
 }
 
 // daemonFor reads a daemon and checks that it can hold the side; wrong is the role that rules it out.
@@ -209,14 +214,6 @@ func quoted(list []string) string {
 		return "none"
 	}
 	return strings.Join(list, ", ")
-}
-
-func newNonce() (string, error) {
-	var b [16]byte
-	if _, err := rand.Read(b[:]); err != nil {
-		return "", fault.Wrap(fault.Internal, err, "no random bytes")
-	}
-	return hex.EncodeToString(b[:]), nil
 }
 
 // ask has one side created or probed anew with the nonce.
@@ -290,11 +287,7 @@ func (r *Routes) Test(ctx context.Context, id uuid.UUID) error {
 				return fault.New(fault.Conflict, "%s has not answered the probe before yet", roleName(role))
 			}
 		}
-		nonce, err := newNonce()
-		if err != nil {
-			return err
-		}
-		if err := r.ask(tx, &row, source, nonce); err != nil {
+		if err := r.probeSource(tx, &row); err != nil {
 			return err
 		}
 		return r.settle(tx, row.No)
@@ -422,6 +415,9 @@ func (r *Routes) settle(tx *store.Tx, routeNo int64) error {
 	}
 	f, err := facts(tx, &row)
 	if err != nil {
+		return err
+	}
+	if f, err = r.revise(tx, &row, f); err != nil {
 		return err
 	}
 	if turn(f) {

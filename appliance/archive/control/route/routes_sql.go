@@ -89,6 +89,15 @@ func updateRoute(tx *store.Tx, v *Route) error {
 	return err
 }
 
+func updateMessage(tx *store.Tx, v *Route) error {
+	message, err := archive.Stored(v.Message)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE archive_routes SET route = ? WHERE route_no = ?`, message, v.No)
+	return err
+}
+
 const sideSelect = `SELECT s.route_no, s.side, s.daemon_no, d.id, s.creation_command_id, s.latest_command_id,
 		coalesce(c.command_no, 0), s.accepted, s.nonce, s.last_sequence, s.fresh_after, s.state, s.probe, s.error, s.quarantined,
 		s.quarantine, s.asked_no, s.asked_after, s.remove_command_id, s.updated_at

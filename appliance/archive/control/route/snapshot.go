@@ -301,6 +301,9 @@ func (r *Routes) OnRegister(tx *store.Tx, link archive.Link, came Came) error {
 				return err
 			}
 		}
+		if err := r.searchAgain(tx, &row, link); err != nil {
+			return err
+		}
 		if err := r.settle(tx, row.No); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ const (
 	target = pb.ParticipantRole_PARTICIPANT_ROLE_TARGET
 )
 
-// Route is what is stored of a route. Its message never changes.
+// Route is what is stored of a route. Of its message only the options, keys and addresses change.
 type Route struct {
 	No      int64
 	ID      uuid.UUID

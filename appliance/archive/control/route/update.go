@@ -125,8 +125,12 @@ func (r *Routes) arrived(tx *store.Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate)
 		if err := insertUpdate(tx, &row); err != nil {
 			return false, err
 		}
+		before := s.Probe
 		s.apply(u)
 		if err := r.drain(tx, s); err != nil {
+			return false, err
+		}
+		if err := r.tellFallBack(tx, s, before); err != nil {
 			return false, err
 		}
 		s.UpdatedAt = tx.Now()
@@ -152,8 +156,14 @@ func (r *Routes) arrived(tx *store.Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate)
 
 // apply moves the side on by its next update.
 func (s *Side) apply(u *pb.RouteUpdate) {
+	// A daemon may report on the command before while the latest is on its way (archive 6.7).
+	crossed := s.LastSequence == s.FreshAfter && s.Latest != s.Creation && u.GetCommandId() != "" && u.GetCommandId() != s.Latest.String()
 	s.LastSequence = u.GetSequence()
 	s.State = u.GetState()
+	if crossed {
+		s.FreshAfter = s.LastSequence
+		return
+	}
 	if s.Accepted || u.GetError() != nil {
 		s.Error = u.GetError()
 	}

@@ -6,6 +6,7 @@ import (
 	"path"
 	"time"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
@@ -20,19 +21,21 @@ const lookAgain = 5 * time.Second
 
 // transfer brings the job directory into the receive root (archive 3.2, 6.1).
 func (w *Worker) transfer(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
-	switch kind := t.Job.Route.GetKind(); kind {
-	case pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY:
+	kind := t.Job.Route.GetKind()
+	if kind == pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY || t.Way == pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY {
 		return w.transferShared(ctx, t)
-	default:
-		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, fmt.Sprintf("routes of kind %v are not known here", kind))
 	}
+	if c := w.o.Carriers[t.Way]; c != nil {
+		return w.fetch(ctx, t, c, t.Limit)
+	}
+	return nil, failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, fmt.Sprintf("routes of kind %v are not known here", kind))
 }
 
 // transferShared copies from the shared outbox: by link or clone on one file system, otherwise by bytes, each file going
 // on where an earlier attempt ended.
 func (w *Worker) transferShared(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	params := t.Execute.GetTransfer()
-	from, err := w.o.Roots.Shared(t.Job.Route.GetTarget().GetShared().GetSharedMarker())
+	from, err := w.o.Roots.Shared(archive.SharedMarker(t.Job.Route))
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +188,7 @@ func (c *carrying) some(ctx context.Context, files []carried) error {
 			methods = carriers[len(carriers)-1:]
 		}
 		r, err := copyfile.Place(ctx, c.from, path.Join(c.dir, f.name), c.to, path.Join(c.dir, f.name), methods,
-			copyfile.Options{Limit: c.w.o.Write, Progress: c.meter.within, Resume: true, SkipDigest: true,
+			copyfile.Options{Limit: copyfile.Both(c.w.o.Write, c.t.Limit), Progress: c.meter.within, Resume: true, SkipDigest: true,
 				Check: func(st beneath.Stat) error {
 					if uint64(st.Size) != f.bytes {
 						return failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, fmt.Sprintf("%s has %d bytes, the manifest says %d", f.name, st.Size, f.bytes), "path", f.name)

@@ -37,6 +37,8 @@ type Options struct {
 	Roots   Roots
 	Backend backend.Backend
 	Clock   clock.Clock
+	// Carriers fetch job directories over the ways other than a shared directory.
+	Carriers map[pb.RouteWay]Carrier
 	// Name is the daemon's, for messages.
 	Name string
 	// Cache is the backend's: what is known of a file is carried over when staging gives it one more name. nil: none.

@@ -1,6 +1,7 @@
 package copyfile
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -15,10 +16,15 @@ type Bucket struct {
 	mu    sync.Mutex
 	rate  int64
 	free  time.Time // when what was granted so far is used up
+
+	parts []*Bucket // of Both; it then has no rate of its own
 }
 
 // NewBucket returns a limit of rate bytes per second; a rate of 0 does not limit.
 func NewBucket(c clock.Clock, rate int64) *Bucket { return &Bucket{clock: c, rate: rate} }
+
+// Both returns a limit that keeps to two others, which stay shared with whoever else has them.
+func Both(a, b *Bucket) *Bucket { return &Bucket{parts: []*Bucket{a, b}} }
 
 // Rate returns the limit in bytes per second, 0 for none.
 func (b *Bucket) Rate() int64 {
@@ -27,7 +33,13 @@ func (b *Bucket) Rate() int64 {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.rate
+	rate := b.rate
+	for _, p := range b.parts {
+		if r := p.Rate(); r > 0 && (rate == 0 || r < rate) {
+			rate = r
+		}
+	}
+	return rate
 }
 
 // SetRate changes the limit for what is granted from now on.
@@ -42,6 +54,9 @@ func (b *Bucket) SetRate(rate int64) {
 func (b *Bucket) Wait(ctx context.Context, n int) error {
 	if b == nil {
 		return nil
+	}
+	if b.parts != nil {
+		return cmp.Or(b.parts[0].Wait(ctx, n), b.parts[1].Wait(ctx, n))
 	}
 	b.mu.Lock()
 	now := b.clock.Now()

@@ -1,0 +1,234 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/wire/valid"
+	"signalbox/store"
+)
+
+// Way is one way in which a target reaches the outbox of a route's source (archive 6.7).
+type Way interface {
+	// Fetch brings the source's probe file. Its error tells a person why the way does not work.
+	Fetch(ctx context.Context, r *pb.Route) ([]byte, error)
+}
+
+// Streams are this daemon's end of the streams between daemons.
+type Streams interface {
+	// Keep makes this side of the route ready for the other, as the route is now, until Drop. It returns the daemon's public
+	// key and where it can be dialled. It is called before every probe and does not block.
+	Keep(r *pb.Route, side pb.ParticipantRole) (publicKey string, addresses []string)
+	Drop(r *pb.Route)
+}
+
+// How long a probe waits for a way. One that works may be busy with a transfer; the others keep a person waiting.
+const (
+	waitForWay        = 5 * time.Second
+	waitForWorkingWay = 15 * time.Second
+)
+
+// withWays is the RouteKind of every route whose target fetches over one or more ways.
+type withWays struct {
+	*sharedDirectory
+	ways    map[pb.RouteWay]Way
+	streams Streams
+	stuck   sync.Map // by route ID: closed when the reading of its share comes back
+}
+
+// NewWays returns the kind for DIRECT, RELAYED and AUTOMATIC. The shared directory is a way without being listed.
+func NewWays(roots []Root, shares []Share, ways map[pb.RouteWay]Way, streams Streams) RouteKind {
+	return &withWays{sharedDirectory: &sharedDirectory{roots: roots, shares: shares}, ways: ways, streams: streams}
+}
+
+// Check asks only for the root: a way that is not set up is a finding of the probe.
+func (k *withWays) Check(r *pb.Route, side pb.ParticipantRole) *pb.ErrorDetail {
+	return k.checkRoot(r, side)
+}
+
+// Probe tells this daemon's key and addresses. The source leaves the probe file, and the target fetches it over every way.
+func (k *withWays) Probe(ctx context.Context, p RouteProbe) (*pb.ProbeResult, error) {
+	if d := k.Check(p.Route, p.Side); d != nil {
+		return nil, backend.Fail("PATH_UNMAPPED", "%s", d.GetMessage())
+	}
+	result, err := k.measure(ctx, p)
+	if err != nil {
+		return result, err
+	}
+	own := p.Route.GetTarget().GetPeer()
+	if own != nil {
+		result.PublicKey, result.Addresses = k.streams.Keep(p.Route, p.Side)
+	}
+	if p.Side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE || own.GetPublicKey() != result.PublicKey {
+		return result, nil // a target that the source does not know yet is asked again when it does
+	}
+	return result, k.tryWays(ctx, p, result)
+}
+
+// fetched is what came over one way.
+type fetched struct {
+	text []byte
+	err  error
+}
+
+func (k *withWays) tryWays(ctx context.Context, p RouteProbe, result *pb.ProbeResult) error {
+	ways := archive.WaysOf(p.Route)
+	before, got := make([]*pb.WayResult, len(ways)), make([]fetched, len(ways))
+	copy(before, p.Last.GetWays())
+	round := func(wanted func(i int) bool) {
+		var group sync.WaitGroup
+		for i, way := range ways {
+			if wanted(i) {
+				group.Go(func() { got[i].text, got[i].err = k.fetch(ctx, p, way, before[i].GetWorks()) })
+			}
+		}
+		group.Wait()
+	}
+	round(func(int) bool { return true })
+	// One way may have failed before the source was up, and another have waited for it: that is no reason to fall back.
+	if best := slices.IndexFunc(got, func(f fetched) bool { return f.err == nil }); best > 0 {
+		round(func(i int) bool { return i < best && before[i].GetWorks() })
+	}
+	var reasons []string
+	for i, way := range ways {
+		w := &pb.WayResult{Way: way, Works: got[i].err == nil, Worked: got[i].err == nil || before[i].GetWorked()}
+		switch {
+		case !w.Works:
+			w.Reason = archive.Clip(backend.Detail(got[i].err).GetMessage(), valid.MaxReasonBytes)
+			reasons = append(reasons, archive.WayText(way)+": "+archive.Clip(w.Reason, 160))
+		case result.NonceSeen == "" && nonceIn(p.Route, got[i].text) == p.Nonce:
+			seen(result, p.Route, got[i].text)
+		}
+		result.Ways = append(result.Ways, w)
+	}
+	switch {
+	case len(reasons) < len(ways) && result.NonceSeen == "":
+		result.NonceSeen, result.Sha256 = p.Last.GetNonceSeen(), p.Last.GetSha256()
+	case len(reasons) < len(ways):
+	case len(p.Route.GetWays()) == 0:
+		return got[0].err // of a kind that is its own only way
+	default:
+		return backend.Fail("UNAVAILABLE", "no way works (%s)", strings.Join(reasons, "; "))
+	}
+	return nil
+}
+
+// fetch brings the probe file over one way, and checks it.
+func (k *withWays) fetch(ctx context.Context, p RouteProbe, way pb.RouteWay, working bool) (text []byte, err error) {
+	wait := waitForWay
+	if working || way == pb.RouteWay_ROUTE_WAY_RSYNC_SSH { // which has a login to make each time
+		wait = waitForWorkingWay
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	switch w := k.ways[way]; {
+	case way == pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY:
+		text, err = k.fetchShared(ctx, p.Route)
+	case way == pb.RouteWay_ROUTE_WAY_SOURCE_DIALS && len(p.Route.GetTarget().GetPeer().GetAddresses()) == 0:
+		err = backend.Fail("UNAVAILABLE", "the target listens at no address") // so there is no call to wait for
+	case w == nil:
+		err = backend.Fail("UNSUPPORTED", "this daemon does not have this way")
+	default:
+		text, err = w.Fetch(ctx, p.Route)
+	}
+	switch nonce := nonceIn(p.Route, text); {
+	case err != nil:
+		return nil, err
+	case nonce == "":
+		return nil, backend.Fail("UNAVAILABLE", "what came is no probe file of this route")
+	case nonce != p.Nonce && !working: // a way that has proven itself may see the source's next probe before this side is asked
+		return nil, backend.Fail("UNAVAILABLE", "the probe file that came is not the latest: the way may lead to a stale copy of the outbox")
+	}
+	return text, nil
+}
+
+// fetchShared does not wait beyond ctx for a mount whose server is gone, and leaves at most one call of a route hanging there.
+func (k *withWays) fetchShared(ctx context.Context, r *pb.Route) ([]byte, error) {
+	done := make(chan fetched, 1)
+	for {
+		mine := make(chan struct{})
+		earlier, busy := k.stuck.LoadOrStore(r.GetRouteId(), mine)
+		if !busy {
+			go func() {
+				text, err := k.Fetch(ctx, r)
+				k.stuck.Delete(r.GetRouteId())
+				close(mine)
+				done <- fetched{text, err}
+			}()
+			earlier = (chan struct{})(nil)
+		}
+		select {
+		case f := <-done:
+			return f.text, f.err
+		case <-earlier.(chan struct{}):
+		case <-ctx.Done():
+			return nil, backend.Fail("UNAVAILABLE", "the shared outbox %q does not answer", archive.SharedMarker(r))
+		}
+	}
+}
+
+// Remove also ends the route's streams.
+func (k *withWays) Remove(ctx context.Context, p RouteProbe, provisioned bool) error {
+	k.streams.Drop(p.Route)
+	return k.sharedDirectory.Remove(ctx, p, provisioned)
+}
+
+// Route returns a route that this daemon has, and its side of it. NOT_FOUND: it has none, or removes it.
+func (d *Daemon) Route(ctx context.Context, id string) (r *pb.Route, side pb.ParticipantRole, err error) {
+	routeID, _ := uuid.Parse(id) // no route has the nil UUID
+	err = d.o.Store.View(ctx, func(tx store.Reader) error {
+		for _, side = range []pb.ParticipantRole{pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE, pb.ParticipantRole_PARTICIPANT_ROLE_TARGET} {
+			row, ok, err := selectRoute(tx, routeID, side)
+			if err != nil || ok && row.State != pb.RouteState_ROUTE_STATE_REMOVING && row.State != pb.RouteState_ROUTE_STATE_REMOVED {
+				r = row.Route
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil && r == nil {
+		err = backend.Fail("NOT_FOUND", "daemon %s does not have this route", d.o.Name)
+	}
+	return r, side, err
+}
+
+// Outbox returns the root from which the target of a route may read the directory of a job, or with no job the probe file. Only
+// the source serves, and only open jobs of that very route.
+func (d *Daemon) Outbox(ctx context.Context, routeID, jobID string) (*beneath.Root, error) {
+	r, side, err := d.Route(ctx, routeID)
+	if err != nil {
+		return nil, err
+	}
+	if side != pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
+		return nil, backend.Fail("PERMISSION_DENIED", "daemon %s is not the source of this route", d.o.Name)
+	}
+	if jobID != "" {
+		var job JobRow
+		id, _ := uuid.Parse(jobID)
+		err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
+			job, _, err = selectJob(tx, id)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		if job.Ended || job.Role != side || job.Definition.GetRouteId() != r.GetRouteId() {
+			return nil, backend.Fail("NOT_FOUND", "daemon %s has no such open job on this route", d.o.Name)
+		}
+	}
+	for _, root := range d.o.Roots {
+		if root.Kind == pb.RootKind_ROOT_KIND_OUTBOX && root.ID == r.GetSource().GetRootId() {
+			return root.Open()
+		}
+	}
+	return nil, backend.Fail("NOT_FOUND", "daemon %s has no outbox root %q any more", d.o.Name, r.GetSource().GetRootId())
+}

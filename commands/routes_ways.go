@@ -1,0 +1,132 @@
+package commands
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/hours"
+	"signalbox/appliance/config"
+	"signalbox/transport/api/shape"
+)
+
+// routeLimits are the flags that limit a route.
+type routeLimits struct{ bandwidth, hours string }
+
+func (l *routeLimits) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&l.bandwidth, "bandwidth", "", "most bytes per second over all jobs of the route, such as 20MB; none: no limit")
+	cmd.Flags().StringVar(&l.hours, "hours", "", `when files travel, by the target's clock, such as 22:00-06:00 or "mon-fri 01:00-07:00, sat,sun Europe/Berlin"; always: no limit`)
+}
+
+// body has the flags that were given.
+func (l *routeLimits) body(cmd *cobra.Command) (map[string]any, error) {
+	body := map[string]any{}
+	if cmd.Flags().Changed("bandwidth") {
+		var size config.Size
+		if l.bandwidth != "none" {
+			if err := size.UnmarshalText([]byte(strings.TrimSuffix(l.bandwidth, "/s"))); err != nil {
+				return nil, usagef("--bandwidth: %v", err)
+			}
+		}
+		body["bandwidth"] = size.Bytes()
+	}
+	if cmd.Flags().Changed("hours") {
+		if _, err := hours.Parse(l.hours); err != nil {
+			return nil, usagef("--hours: %v", err)
+		}
+		body["hours"] = l.hours
+	}
+	return body, nil
+}
+
+func newRoutesSetCommand(opts *options) *cobra.Command {
+	var limits routeLimits
+	var wait time.Duration
+	cmd := &cobra.Command{
+		Use:   "set ROUTE",
+		Short: "Change the bandwidth or the hours of a route",
+		Long:  `Change the bandwidth or the hours of a route. Running transfers follow as soon as both daemons are online, and keep what has arrived.`,
+		Example: `  signalbox routes set nas-to-attic --bandwidth 5MB --hours 22:00-06:00
+  signalbox routes set nas-to-attic --bandwidth none --hours always --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: opts.then(opts.completeRoutes()),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			body, err := limits.body(cmd)
+			if err != nil {
+				return err
+			}
+			if len(body) == 0 {
+				return usagef("--bandwidth or --hours: say what to change")
+			}
+			c, id, err := opts.archiveClient(cmd.Context(), kindRoute, args[0])
+			if err != nil {
+				return err
+			}
+			var r record[shape.RouteDetail]
+			if err := c.do(cmd.Context(), http.MethodPatch, apiPath("routes", id.ID), nil, body, &r); err != nil {
+				return err
+			}
+			if wait > 0 {
+				if r, err = opts.awaitRoute(cmd.Context(), c, http.MethodGet, apiPath("routes", id.ID), wait); err != nil {
+					return err
+				}
+			}
+			return opts.showRoute(r)
+		},
+	}
+	limits.add(cmd)
+	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "longest wait until both daemons have the change, up to 2m; 0: do not wait")
+	return cmd
+}
+
+// routeKindText is the kind, after the way in use where the route has a choice.
+func routeKindText(r shape.Route) string {
+	for _, w := range r.Ways {
+		if w.Way == text(r.Way) && len(r.Ways) > 1 {
+			if r.Kind == "automatic" {
+				return w.Name + " (automatic)"
+			}
+			return w.Name
+		}
+	}
+	return words(r.Kind)
+}
+
+func bandwidthText(b *uint64) string {
+	if b == nil {
+		return ""
+	}
+	return archive.SizeText(*b) + "/s"
+}
+
+func (o *options) hoursText(r shape.Route) string {
+	if r.OpensAt != nil {
+		return text(r.Hours) + "; closed, opens " + o.out.when(r.OpensAt)
+	}
+	return text(r.Hours)
+}
+
+// showWays tells what the probe found of each way.
+func (o *options) showWays(r shape.Route) error {
+	if r.FallenBack != nil {
+		o.out.text("fallen back %s", oneLine(*r.FallenBack))
+	}
+	if len(r.Ways) == 0 {
+		return nil
+	}
+	var rows [][]string
+	for _, w := range r.Ways {
+		works := "no"
+		if w.Works && w.Way == text(r.Way) {
+			works = "yes, in use"
+		} else if w.Works {
+			works = "yes"
+		}
+		rows = append(rows, []string{w.Name, works, dash(text(w.Reason))})
+	}
+	o.out.text("")
+	return o.out.table([]string{"WAY", "WORKS", "WHY NOT"}, rows)
+}
