@@ -65,6 +65,7 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 		SavePath    string `json:"save_path"`
 		TempOn      bool   `json:"temp_path_enabled"`
 		TempPath    string `json:"temp_path"`
+		SuffixOn    bool   `json:"incomplete_files_ext"`
 		AutoTMM     bool   `json:"auto_tmm_enabled"`
 		LimitAction int    `json:"max_ratio_act"`
 	}
@@ -77,6 +78,9 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 		Description: backend.Description{Kind: "qbittorrent", Version: version, PartfileFormat: "libtorrent",
 			Rereads: archivepb.Reread_REREAD_NOTHING, RereadsPartial: archivepb.Reread_REREAD_ALL,
 			NoV2Only: strings.HasPrefix(build.Libtorrent, "1."), NoIdleLimit: before(2, 9, 2)}}
+	if p.SuffixOn { // it would rename a file that is laid without
+		a.IncompleteSuffix = a.Suffix
+	}
 	if p.TempOn {
 		a.IncompleteDir = p.TempPath
 	}

@@ -113,11 +113,13 @@ func TestWhatIsNoClientIsToldWithoutBeingQuoted(t *testing.T) {
 		serve      http.HandlerFunc
 		code, text string
 	}{
-		"a page":      {say("<html>" + torrenttest.Announce), "BACKEND_UNAVAILABLE", "is not the interface of"},
-		"other JSON":  {say(`{"result":"success","arguments":{}}`), "BACKEND_UNAVAILABLE", "is not the interface of"},
-		"no page":     {http.NotFound, "BACKEND_UNAVAILABLE", "is not the interface of"},
-		"no end":      {say(`{"result":"` + strings.Repeat("a", 2<<20)), "LIMIT_EXCEEDED", "more than"},
-		"a failure":   {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, torrenttest.Announce, http.StatusBadGateway) }, "BACKEND_UNAVAILABLE", "502"},
+		"a page":     {say("<html>" + torrenttest.Announce), "BACKEND_UNAVAILABLE", "is not the interface of"},
+		"other JSON": {say(`{"result":"success","arguments":{}}`), "BACKEND_UNAVAILABLE", "is not the interface of"},
+		"no page":    {http.NotFound, "BACKEND_UNAVAILABLE", "is not the interface of"},
+		"no end":     {say(`{"result":"` + strings.Repeat("a", 2<<20)), "LIMIT_EXCEEDED", "more than"},
+		"a failure": {func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, torrenttest.Announce, http.StatusBadGateway)
+		}, "BACKEND_UNAVAILABLE", "502"},
 		"a hang-up":   {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "BACKEND_UNAVAILABLE", "cannot be reached"},
 		"a side door": {http.RedirectHandler("/passkey", http.StatusTemporaryRedirect).ServeHTTP, "BACKEND_UNAVAILABLE", "another address"},
 	} {

@@ -155,7 +155,11 @@ func (r *rig) withoutTheMiddle(s show) (a backend.Addition, middle string) {
 }
 
 func selectionWithSharedPieces(t *testing.T, start starter) {
-	r := newRig(t, start, clienttest.Options{})
+	t.Run("plain names", func(t *testing.T) { sharedPieces(t, newRig(t, start, clienttest.Options{})) })
+	t.Run("with suffix", func(t *testing.T) { sharedPieces(t, newRig(t, start, clienttest.Options{Incomplete: t.TempDir()})) })
+}
+
+func sharedPieces(t *testing.T, r *rig) {
 	s := r.lay("")
 	a, middle := r.withoutTheMiddle(s)
 	same := untouched(t, r.dir)
