@@ -225,7 +225,7 @@ func (o opener) OpenFile(_ context.Context, i int) (verify.File, error) {
 }
 
 func TestVerifiedContentIsReadNoMoreThanTheClientMust(t *testing.T) {
-	eachMock(t, "", func(t *testing.T, start starter) {
+	these(t, clienttest.Versions, "", func(t *testing.T, start starter) {
 		r := newRig(t, start, clienttest.Options{})
 		s := r.lay("")
 		a := s.at("")

@@ -28,10 +28,15 @@ func mock(name string) starter {
 	return func(t *testing.T, o clienttest.Options) *clienttest.Program { return clienttest.Mock(t, name, o) }
 }
 
-// eachMock runs a test against the mocks whose names begin so.
+// eachMock runs a test against the oldest and the newest mocks whose names begin so. Those between have nothing of their own
+// but how they are called, which TestConformance sees to.
 func eachMock(t *testing.T, prefix string, test func(*testing.T, starter)) {
+	these(t, []string{"qbittorrent 4.4.5", "qbittorrent 5.3.0", "transmission 3.00", "transmission 4.1.4"}, prefix, test)
+}
+
+func these(t *testing.T, versions []string, prefix string, test func(*testing.T, starter)) {
 	t.Parallel()
-	for _, name := range sweep.Size([]string{"qbittorrent 5.3.0", "transmission 3.00"}, clienttest.Versions) {
+	for _, name := range sweep.Size([]string{"qbittorrent 5.3.0", "transmission 3.00"}, versions) {
 		if strings.HasPrefix(name, prefix) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -223,4 +228,4 @@ func conformance(t *testing.T, start starter) {
 	})
 }
 
-func TestConformance(t *testing.T) { eachMock(t, "", conformance) }
+func TestConformance(t *testing.T) { these(t, clienttest.Versions, "", conformance) }
