@@ -23,7 +23,10 @@ func newDaemonCheckCommand(opts *options, load func() (*daemonconfig.Config, err
 		Short: "Check the daemon's configuration, roots, token file and the way to control; exit code 1 when something is wrong",
 		Long: `Check everything a daemon needs before it runs: the configuration file, the token file and its mode, every root (owner, space,
 what its file system can do), shared outboxes, the key and the port for routes, and whether control answers. The token
-itself is not sent, so a running daemon is not disturbed. Roots that were never used are not marked.`,
+itself is not sent, so a running daemon is not disturbed. Roots that were never used are not marked.
+
+Of a torrent client it tries the password, the version and the path map, and warns of an incomplete folder and of automatic
+management. To prove a path it puts a small file there for a moment.`,
 		Example: `  signalbox daemon check --config nas.toml
   signalbox daemon check --config nas.toml --offline --json`,
 		Args: cobra.NoArgs,
@@ -32,12 +35,12 @@ itself is not sent, so a running daemon is not disturbed. Roots that were never 
 			if err != nil {
 				return err
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), 30*time.Second)
+			ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Minute)
 			defer cancel()
 			return opts.showDaemonCheck(daemonhost.Inspect(ctx, c, !offline))
 		},
 	}
-	cmd.Flags().BoolVar(&offline, "offline", false, "do not call control")
+	cmd.Flags().BoolVar(&offline, "offline", false, "do not call control or the torrent client")
 	return cmd
 }
 
@@ -58,6 +61,8 @@ func (o *options) showDaemonCheck(list []daemonhost.Finding) error {
 			mark := "ok"
 			if !f.OK {
 				mark = "WRONG"
+			} else if f.Warning {
+				mark = "warning"
 			}
 			rows = append(rows, []string{mark, f.Subject, f.Text})
 		}

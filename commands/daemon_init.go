@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,6 +21,7 @@ type daemonInit struct {
 	allowPlain                                   bool
 	content, receive, outbox, shared             []string
 	listen                                       daemonconfig.Listen
+	client                                       clientInit
 }
 
 func newDaemonInitCommand(opts *options, file *string) *cobra.Command {
@@ -32,17 +34,22 @@ directory, receive and outbox roots. Content roots must be there. Nothing that e
 
 Roots are given as ID=PATH, or as PATH alone: the ID is then the kind. Without --receive and --outbox, both are made in
 .archive-control of the first content root. Keep others on the file system of the content too, then jobs can link and rename
-instead of copying. --ca-file becomes tls.ca_file.`,
-		Example: `  signalbox daemon init --config nas.toml --control ws://127.0.0.1:7700/daemon/v2 --name nas --content media=/srv/media
+instead of copying. --ca-file becomes tls.ca_file.
+
+With --qbittorrent or --transmission a torrent client holds the content. It is asked for its folders, which become the content roots
+unless --content names some; for a client in a container the path map is found and proven. On a terminal you are asked for what is
+missing, and a password that you type goes into a file beside the configuration. Nothing is written unless the client works.`,
+		Example: `  signalbox daemon init --config seedbox.toml --control wss://box.example/daemon/v2 --qbittorrent http://127.0.0.1:8080
+  signalbox daemon init --config nas.toml --control ws://127.0.0.1:7700/daemon/v2 --name nas --content media=/srv/media
   signalbox daemon init --config pi.toml --control wss://box.example/daemon/v2 --name pi --content /srv/archive \
       --receive /srv/in --outbox /srv/out --shared outbox=/mnt/nas/out`,
 		Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			path, err := opts.daemonFile(*file)
 			if err != nil {
 				return err
 			}
-			return opts.initDaemon(path, in)
+			return opts.initDaemon(cmd.Context(), path, in)
 		},
 	}
 	f := cmd.Flags()
@@ -59,15 +66,26 @@ instead of copying. --ca-file becomes tls.ca_file.`,
 	f.StringArrayVar(&in.shared, "shared", nil, "where this machine sees another one's outbox, MARKER=PATH; may be repeated")
 	f.StringVar(&in.listen.Address, "listen", daemonconfig.ListenAuto, "where other daemons reach this one: auto (port 7701, or a free one), off, or [HOST]:PORT")
 	f.StringArrayVar(&in.listen.Advertise, "advertise", nil, "HOST:PORT that other daemons are told to dial; may be repeated; default: this machine's addresses")
+	in.client.add(cmd)
 	return cmd
 }
 
-func (o *options) initDaemon(file string, in daemonInit) error {
+func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) error {
+	held, err := in.client.backend()
+	if err != nil {
+		return err
+	}
+	setup := &clientSetup{dialog: o.newDialog()}
+	defer setup.close()
+	if in.control == "" && held.IsClient() {
+		if in.control, err = setup.ask("URL of control, such as wss://box.example/daemon/v2", ""); err != nil {
+			return err
+		}
+	}
 	if in.control == "" {
 		return usagef("--control is required: the URL of Archive Control, such as wss://box.example/daemon/v2")
 	}
-	file, err := filepath.Abs(file)
-	if err != nil {
+	if file, err = filepath.Abs(file); err != nil {
 		return err
 	}
 	if in.name == "" {
@@ -113,14 +131,30 @@ func (o *options) initDaemon(file string, in daemonInit) error {
 		}
 		e.Shared = append(e.Shared, daemonconfig.Share{Marker: marker, Path: path})
 	}
+	if e.Client = held; held.IsClient() {
+		if err := setup.complete(ctx, &e, file); err != nil {
+			return err
+		}
+	}
 	text := daemonconfig.Render(e.WithDefaultRoots())
 	c, err := daemonconfig.Parse(text, file, filepath.Dir(file))
 	if err != nil {
 		return &usageError{err: err}
 	}
+	if held.IsClient() {
+		if err := setup.try(ctx, c); err != nil {
+			return err
+		}
+	}
 	made, err := makeDaemonDirs(c)
 	if err != nil {
 		return err
+	}
+	if !setup.typed.IsZero() {
+		if err := writeNew(c.Backend.PasswordFile, []byte(setup.typed.Reveal()+"\n")); err != nil {
+			return err
+		}
+		made = append(made, c.Backend.PasswordFile)
 	}
 	if err := writeNew(file, text); err != nil {
 		return err
@@ -179,11 +213,15 @@ func makeDaemonDirs(c *daemonconfig.Config) (made []string, err error) {
 	return made, nil
 }
 
+func existsAlready(file string) error {
+	return &exitError{code: ExitConflict, msg: file + " exists and was left as it is", hint: "edit it, or name another file with --config"}
+}
+
 // writeNew writes a file that must not exist yet.
 func writeNew(file string, text []byte) error {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return &exitError{code: ExitConflict, msg: file + " exists and was left as it is", hint: "edit it, or name another file with --config"}
+		return existsAlready(file)
 	}
 	if err != nil {
 		return err

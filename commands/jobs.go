@@ -273,7 +273,7 @@ func newJobsRetryCommand(opts *options) *cobra.Command {
 		Use:   "retry JOB",
 		Short: "Have a waiting job tried again, and grant it attempts",
 		Long: `Grant attempts to a job that waits because its step failed too often, or because a command was sent as often as allowed and
-never acknowledged. A job that waits for free space, for what holds the content, or for the end of a pause is tried at once. A
+never acknowledged. A job that waits for free space, for a torrent client, or for the end of a pause is tried at once. A
 job that has failed is not retried: make a new one.`,
 		Example: `  signalbox jobs retry 0193a2b4c5d6
   signalbox jobs retry 0193a2b4c5d6 --attempts 10 --json`,

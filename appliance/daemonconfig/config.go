@@ -1,6 +1,6 @@
 // Package daemonconfig holds the settings of an archive daemon: one TOML file with what the machine has and may do.
 //
-// The token is never in it: the file names the file that holds it (archive 8.7).
+// No token or password is ever in it: it names the files that hold them (archive 8.7).
 package daemonconfig
 
 import (
@@ -67,8 +67,19 @@ type Log struct {
 
 // Backend is the [backend] section: who holds the content.
 type Backend struct {
-	// Kind is directory.
+	// Kind is Directory, QBittorrent or Transmission.
 	Kind string `toml:"kind"`
+	// URL is the web interface of a torrent client. It and the keys up to Paths are for clients, the others for a directory.
+	URL  string `toml:"url"`
+	User string `toml:"user"`
+	// PasswordFile and APIKeyFile hold the client's secret; only their owner may read them.
+	PasswordFile string `toml:"password_file"`
+	APIKeyFile   string `toml:"api_key_file"`
+	// TorrentsDir is where this machine sees the torrent files of a client that does not hand them out; empty: where the client
+	// says, mapped.
+	TorrentsDir string `toml:"torrents_dir"`
+	// Paths map the client's directories to this machine's. What none covers has the same path on both sides.
+	Paths []PathMap `toml:"path"`
 	// MetainfoDir holds *.torrent files that describe content below the content roots; may be empty.
 	MetainfoDir string `toml:"metainfo_dir"`
 	// LibraryDir takes the torrent file of content that COMMIT activates; may be empty. Whoever watches it starts it whole:
@@ -83,6 +94,22 @@ type Backend struct {
 	CheckOpenFiles bool `toml:"check_open_files"`
 	// QuietTime is how far apart the two scans are that must be equal before content is staged.
 	QuietTime config.Duration `toml:"quiet_time"`
+}
+
+// The kinds of backends.
+const (
+	Directory    = "directory"
+	QBittorrent  = "qbittorrent"
+	Transmission = "transmission"
+)
+
+// IsClient reports whether a torrent client holds the content.
+func (b *Backend) IsClient() bool { return b.Kind == QBittorrent || b.Kind == Transmission }
+
+// PathMap is a [[backend.path]]: one directory as a client in a container names it, and as this machine does.
+type PathMap struct {
+	Client string `toml:"client"`
+	Local  string `toml:"local"`
 }
 
 // Work is the [work] section: how much the daemon does at a time.
@@ -139,7 +166,7 @@ func Default() *Config {
 		Role:    "source_and_target",
 		Listen:  Listen{Address: ListenAuto, Advertise: []string{}},
 		Log:     Log{Level: config.LevelInfo, Format: config.FormatAuto},
-		Backend: Backend{Kind: "directory", LibraryMode: "0600", SearchDepth: 3, QuietTime: config.Duration(5 * time.Second)},
+		Backend: Backend{Kind: Directory, LibraryMode: "0600", SearchDepth: 3, QuietTime: config.Duration(5 * time.Second)},
 		Work:    Work{TransfersPerRoot: 1, VerifiesPerRoot: 1},
 		Publish: Publish{FileMode: KeepMode, DirectoryMode: KeepMode},
 	}
@@ -218,6 +245,12 @@ func (c *Config) resolve(dir string) []config.Problem {
 	resolve("data_dir", &c.DataDir)
 	resolve("token_file", &c.TokenFile)
 	resolve("tls.ca_file", &c.TLS.CAFile)
+	resolve("backend.password_file", &c.Backend.PasswordFile)
+	resolve("backend.api_key_file", &c.Backend.APIKeyFile)
+	resolve("backend.torrents_dir", &c.Backend.TorrentsDir)
+	for i := range c.Backend.Paths {
+		resolve(fmt.Sprintf("backend.path %d local", i+1), &c.Backend.Paths[i].Local)
+	}
 	resolve("backend.metainfo_dir", &c.Backend.MetainfoDir)
 	resolve("backend.library_dir", &c.Backend.LibraryDir)
 	for i, r := range c.Roots {

@@ -40,7 +40,9 @@ func TestRenderedFileLoads(t *testing.T) {
 
 // TestRenderNamesEveryKey holds the rendered file to the fields of the structure.
 func TestRenderNamesEveryKey(t *testing.T) {
-	text := string(daemonconfig.Render(full()))
+	e := full()
+	e.Client.Paths = []daemonconfig.PathMap{{Client: "/downloads", Local: "/srv/media"}}
+	text := string(daemonconfig.Render(e))
 	var walk func(reflect.Type)
 	walk = func(typ reflect.Type) {
 		for i := range typ.NumField() {
@@ -86,7 +88,7 @@ func TestRules(t *testing.T) {
 		{"role", change("source_and_target\"", "sauce\""), []string{`role: must be one of source, target, source_and_target, got "sauce"`}},
 		{"no token file", change(`"daemon.token"`, `""`), []string{"token_file: must be set: the file that holds the token of Archive Control"}},
 		{"pin", change(`certificate_sha256 = ""`, `certificate_sha256 = "ab"`), []string{"tls.certificate_sha256: must be 64 hex digits"}},
-		{"backend", change(`"directory"`, `"floppy"`), []string{`backend.kind: must be one of directory, got "floppy"`}},
+		{"backend", change(`"directory"`, `"floppy"`), []string{`backend.kind: must be one of directory, qbittorrent, transmission, got "floppy"`}},
 		{"library mode", change(`library_mode = "0600"`, `library_mode = "rw"`), []string{`backend.library_mode: must be octal permission bits up to 0777 ` +
 			`that hold at least 0400, got "rw"`}},
 		{"search depth", change("search_depth = 3", "search_depth = 99"), []string{"backend.search_depth: must be 0 to 16, got 99"}},

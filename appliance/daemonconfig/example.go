@@ -1,6 +1,7 @@
 package daemonconfig
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -10,6 +11,7 @@ type Example struct {
 	Control, ClientID, Name, Role, DataDir, TokenFile string
 	CAFile, CertificateSHA256                         string
 	AllowPlain                                        bool
+	Client                                            Backend // without a kind: a directory
 	Roots                                             []Root
 	Shared                                            []Share
 	Listen                                            Listen
@@ -53,8 +55,10 @@ func Render(e Example) []byte {
 	line("format = %q", string(d.Log.Format))
 	line("")
 	line("[backend]")
-	line("# Who holds the content: directory.")
-	line("kind = %q", d.Backend.Kind)
+	line("# Who holds the content: directory, qbittorrent or transmission.")
+	line("kind = %q", cmp.Or(e.Client.Kind, d.Backend.Kind))
+	renderClient(line, &e.Client)
+	line("# The keys from here to quiet_time are for the kind directory.")
 	line("# Directory of *.torrent files that describe content below the content roots; empty: none.")
 	line("metainfo_dir = \"\"")
 	line("# Directory that takes the torrent file of content that a job has brought here; empty: none.")
@@ -67,6 +71,7 @@ func Render(e Example) []byte {
 	line("check_open_files = %t", d.Backend.CheckOpenFiles)
 	line("# Two scans so far apart must be equal before content is staged.")
 	line("quiet_time = %q", d.Backend.QuietTime.String())
+	renderPaths(line, &e.Client)
 	line("")
 	line("[work]")
 	line("# Steps at work on one root at a time.")

@@ -42,7 +42,8 @@ func (c *Config) problems() []config.Problem {
 	v.word("role", c.Role, "source", "target", "source_and_target")
 	v.word("log.level", string(c.Log.Level), "trace", "debug", "info", "warn", "error")
 	v.word("log.format", string(c.Log.Format), "auto", "text", "json")
-	v.word("backend.kind", c.Backend.Kind, "directory")
+	v.word("backend.kind", c.Backend.Kind, Directory, QBittorrent, Transmission)
+	v.client(&c.Backend)
 	if c.Backend.QuietTime < 0 || c.Backend.QuietTime.Std().Minutes() > 10 {
 		v.add("backend.quiet_time", "must be 0s to 10m")
 	}

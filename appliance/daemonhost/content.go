@@ -10,8 +10,42 @@ import (
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/plain"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/daemonconfig"
 )
+
+// content is the backend with what the host must know of it.
+type content struct {
+	backend.Backend
+	inventory    daemon.Inventory
+	capabilities []string
+	refused      func() []error                                     // why torrent files are not used
+	client       func(context.Context) (backend.Description, error) // nil: it is no torrent client
+}
+
+func (h *Host) openContent(ctx context.Context) (*content, error) {
+	for _, r := range h.roots.list {
+		if r.Kind != daemonconfig.Content {
+			continue
+		}
+		if err := sweep(r.dir); err != nil {
+			return nil, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, err)
+		}
+	}
+	if h.o.Config.Backend.IsClient() {
+		return h.openClient()
+	}
+	b, err := h.backend()
+	if err != nil {
+		return nil, err
+	}
+	about, err := b.Describe(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("backend: %w", err)
+	}
+	return &content{Backend: b, inventory: &reportingBackend{Backend: b, tell: h.refused}, capabilities: about.Capabilities, refused: b.Refused}, nil
+}
 
 // reportingBackend is the plain backend as inventory. It reports what a scan refuses once, and again if that was mended and
 // came back.

@@ -1,4 +1,4 @@
-// Package daemonhost is the composition root of an archive daemon: it builds the engine, the workers, the directory
+// Package daemonhost is the composition root of an archive daemon: it builds the engine, the workers, the
 // backend and the connection to control from a configuration, runs them, and takes them down in order.
 package daemonhost
 
@@ -18,6 +18,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/plain"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/daemon/work"
@@ -50,20 +51,20 @@ type Options struct {
 	Files func(root string) beneath.Hook
 	// Reached is called at the named points of the work on files.
 	Reached func(point string)
-	// QuietWith replaces the clock of the two scans before content is staged; nil: Clock.
+	// QuietWith replaces the clock of the backend, which waits for content to rest and for a torrent client; nil: Clock.
 	QuietWith clock.Clock
 }
 
 // Host is one daemon. Close frees what is open and may be called more than once.
 type Host struct {
-	o      Options
-	log    zerolog.Logger
-	db     *store.DB
-	roots  *roots
-	others []*beneath.Root
-	engine *daemon.Daemon
-	// content is the backend, with what it refuses reported once.
-	content *reportingBackend
+	o       Options
+	log     zerolog.Logger
+	db      *store.DB
+	roots   *roots
+	others  []*beneath.Root
+	engine  *daemon.Daemon
+	content *content
+	driver  driver // nil without a torrent client
 	status  *statusServer
 	streams *streams
 	fatal   chan error
@@ -98,16 +99,10 @@ func (h *Host) open(ctx context.Context) error {
 	if h.roots, err = openRoots(c, h.o.Files); err != nil {
 		return err
 	}
-	content, err := h.backend()
-	if err != nil {
+	if h.content, err = h.openContent(ctx); err != nil {
 		return err
 	}
-	h.content = &reportingBackend{Backend: content, tell: h.refused}
-	about, err := content.Describe(ctx)
-	if err != nil {
-		return fmt.Errorf("backend: %w", err)
-	}
-	capabilities, err := h.capabilities(ctx, about.Capabilities)
+	capabilities, err := h.capabilities(ctx, h.content.capabilities)
 	if err != nil {
 		return err
 	}
@@ -126,10 +121,10 @@ func (h *Host) open(ctx context.Context) error {
 	}
 	list, shares := h.roots.engineRoots()
 	h.engine, err = daemon.New(ctx, daemon.Options{Name: c.Name, Software: "signalbox/" + h.o.Version, Role: roles[c.Role], Capabilities: capabilities,
-		Store: h.db, Dialer: dialer, Steps: h.worker(content, publish), Inventory: h.content, Roots: list,
+		Store: h.db, Dialer: dialer, Steps: h.worker(h.content.Backend, publish), Inventory: h.content.inventory, Roots: list,
 		Routes:  h.routeKinds(list, shares),
 		Workers: daemon.Workers{TransfersPerRoot: c.Work.TransfersPerRoot, VerifiesPerRoot: c.Work.VerifiesPerRoot}, Clock: h.o.Clock,
-		CannotStart: h.cannotStart, Publishing: publish, Notify: h.notice, Hooks: h.o.Hooks})
+		CannotStart: h.cannotStart, Client: h.content.client, Publishing: publish, Notify: h.notice, Hooks: h.o.Hooks})
 	return err
 }
 
@@ -163,9 +158,6 @@ func (h *Host) backend() (*plain.Backend, error) {
 		SearchDepth: depth, CheckOpenFiles: c.Backend.CheckOpenFiles, Verify: verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}}
 	for _, r := range h.roots.list {
 		if r.Kind == daemonconfig.Content {
-			if err := sweep(r.dir); err != nil {
-				return nil, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, err)
-			}
 			o.Roots = append(o.Roots, plain.Root{ID: r.ID, Dir: r.dir})
 		}
 	}
@@ -187,7 +179,7 @@ func (h *Host) backend() (*plain.Backend, error) {
 }
 
 // worker makes what does the steps.
-func (h *Host) worker(content *plain.Backend, p *pb.Publishing) *work.Worker {
+func (h *Host) worker(content backend.Backend, p *pb.Publishing) *work.Worker {
 	c := h.o.Config
 	file, dir, group := fs.FileMode(p.FileMode), fs.FileMode(p.DirectoryMode), -1
 	if p.FixedGroup {
@@ -266,7 +258,7 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var err error
-	if h.status, err = serveStatus(ctx, filepath.Join(h.o.Config.DataDir, SocketFile), h.engine, h.o.Config.Control, h.content.Refused,
+	if h.status, err = serveStatus(ctx, filepath.Join(h.o.Config.DataDir, SocketFile), h.engine, h.o.Config.Control, h.content.refused,
 		h.roots); err != nil {
 		return err
 	}
@@ -308,6 +300,10 @@ func (h *Host) Close() error {
 	if h.roots != nil {
 		h.roots.close()
 		h.roots = nil
+	}
+	if h.driver != nil {
+		h.driver.Close()
+		h.driver = nil
 	}
 	for _, r := range h.others {
 		_ = r.Close()

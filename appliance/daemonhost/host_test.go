@@ -172,7 +172,7 @@ func TestRefusedTorrentsAreTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 3 {
-		if _, err := h.content.ListResources(t.Context()); err != nil {
+		if _, err := h.content.inventory.ListResources(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -18,6 +18,8 @@ type Finding struct {
 	Subject string `json:"subject"`
 	OK      bool   `json:"ok"`
 	Text    string `json:"text"`
+	// Warning: it is OK, and something may still hurt.
+	Warning bool `json:"warning,omitempty"`
 }
 
 // Inspect looks at everything that a daemon needs, without its database and without registering. It writes into roots only
@@ -67,6 +69,9 @@ func Inspect(ctx context.Context, c *daemonconfig.Config, call bool) []Finding {
 		if key, path := d[0], d[1]; path != "" {
 			add(key, inspectDir(path), "%s", path)
 		}
+	}
+	if c.Backend.IsClient() {
+		out = append(out, inspectClient(ctx, c, call)...)
 	}
 	if c.Publish.Group != "" {
 		_, err := groupID(c.Publish.Group)

@@ -95,7 +95,7 @@ func (jt *jobTx) adviceWait(d Detail) (string, error) {
 		return jt.does("Make room, then have it tried at once: %s. It is looked at again without that too, and finished files are not "+
 			"copied again.", "jobs retry"), nil
 	case waitBackend:
-		return jt.does("Mend what holds the content at the daemon, then have it tried at once: %s. It is tried again without that too.",
+		return jt.does("Start or mend that torrent client (signalbox daemon check on its machine tells what is wrong), then have it tried at once: %s. It is tried again without that too.",
 			"jobs retry"), nil
 	case waitBackoff:
 		return jt.does("Nothing: it is tried again by itself; %s has it tried at once.", "jobs retry"), nil

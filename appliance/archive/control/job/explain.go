@@ -115,7 +115,7 @@ func (jt *jobTx) explainWait(x *Explanation, say func(string, ...any), d Detail,
 	case waitSpace:
 		x.Summary, x.WaitsFor = "The job waits for free space.", "free space"
 	case waitBackend:
-		x.Summary, x.WaitsFor = "The job waits for what holds the content at the daemon.", "time"
+		x.Summary, x.WaitsFor = "The job waits for the torrent client of a daemon.", "time"
 	case waitBackoff:
 		x.Summary, x.WaitsFor = "The job is tried again after a pause.", "time"
 	case waitReconcile:
