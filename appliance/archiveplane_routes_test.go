@@ -2,166 +2,18 @@ package appliance_test
 
 import (
 	"bytes"
-	"crypto/rand"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
-	"path/filepath"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonhost"
 )
-
-type archiveRoute struct {
-	ID, Kind, State, Way string
-	Ready                bool
-	NotReadyBecause      []string `json:"not_ready_because"`
-	FallenBack           string   `json:"fallen_back"`
-	OpensAt              string   `json:"opens_at"`
-	Ways                 []struct {
-		Way, Reason string
-		Works       bool
-	}
-	Source, Target struct {
-		PublicKey string `json:"public_key"`
-		Addresses []string
-	}
-}
-
-// whyNot is the reason why a way does not work; "" when it does.
-func (v archiveRoute) whyNot(way string) string {
-	for _, w := range v.Ways {
-		if w.Way == way {
-			return w.Reason
-		}
-	}
-	return "the route has no such way"
-}
-
-// newApartRig is a rig whose machines share no directory, and listen as said. Both are started.
-func newApartRig(t *testing.T, nasListens, vaultListens bool, prepare ...func(*archiveRig)) *archiveRig {
-	t.Helper()
-	r := newArchiveRig(t)
-	r.vault.Config.Shared = nil
-	for m, listens := range map[*machine]bool{r.nas: nasListens, r.vault: vaultListens} {
-		if !listens {
-			m.Config.Listen.Address = daemonconfig.ListenOff
-		}
-	}
-	for _, p := range prepare {
-		p(r)
-	}
-	r.nas.Start()
-	r.vault.Start()
-	r.online(r.nas)
-	r.online(r.vault)
-	return r
-}
-
-// forward stands before a machine's listener, wherever the machine's log says that it is.
-type forward struct {
-	*appliancetest.Proxy
-	logs *logs
-}
-
-func (r *archiveRig) forward(m *machine) forward {
-	f := forward{appliancetest.StartProxy(r.t, ""), r.logs}
-	m.Config.Listen.Advertise = []string{strings.TrimPrefix(f.URL(), "http://")}
-	appliancetest.LogTo(f)(m.Machine)
-	return f
-}
-
-func (f forward) Write(p []byte) (int, error) {
-	var line struct{ Message, Address string }
-	if json.Unmarshal(p, &line) == nil && line.Message == "listening for other daemons" {
-		f.Retarget(line.Address)
-	}
-	return f.logs.Write(p)
-}
-
-func (f forward) shut() {
-	f.Always(func(int) appliancetest.Plan { return appliancetest.Plan{Refuse: true} })
-	f.CutAll()
-}
-
-// received is how many bytes have come back through a proxy.
-func (r *archiveRig) received(p *appliancetest.Proxy) (n int64) {
-	for i := range p.Count() {
-		n += p.Link(r.t, i).Passed(appliancetest.ToClient)
-	}
-	return n
-}
-
-func (r *archiveRig) makeRoute(more map[string]any) {
-	r.t.Helper()
-	body := map[string]any{"name": "nas to vault", "source": r.nas.ID, "target": r.vault.ID, "source_root": "nas-outbox", "target_root": "vault-receive"}
-	maps.Copy(body, more)
-	var v archiveRoute
-	r.Do("POST", "/routes", body, 201, &v)
-	r.route = v.ID
-}
-
-// awaitRoute moves the target's clock on meanwhile, for it looks at a route that works once a minute.
-func (r *archiveRig) awaitRoute(what string, as func(archiveRoute) bool) (v archiveRoute) {
-	r.t.Helper()
-	defer func() {
-		if r.t.Failed() {
-			r.t.Logf("the route: %+v", v)
-		}
-	}()
-	r.Eventually("the route "+what, func() bool {
-		v = archiveRoute{}
-		r.Do("GET", "/routes/"+r.route, nil, 200, &v)
-		if !as(v) && v.Ready {
-			r.vault.clock.By(time.Second)
-		}
-		return as(v)
-	})
-	return v
-}
-
-func (r *archiveRig) awaitWay(way string) archiveRoute {
-	r.t.Helper()
-	return r.awaitRoute("over "+way, func(v archiveRoute) bool { return v.Way == way })
-}
-
-// putFilm makes content of random bytes at nas.
-func (r *archiveRig) putFilm(name string, size int) []byte {
-	film := make([]byte, size)
-	_, _ = rand.Read(film)
-	r.nas.Put("content", name+"/film.mkv", film)
-	return film
-}
-
-// arrives waits for the job, compares the film, and returns how it was carried.
-func (r *archiveRig) arrives(id, name string, film []byte) (detail string) {
-	r.t.Helper()
-	j := r.await(id, "completed")
-	if got, err := os.ReadFile(r.vault.Path("content", name+"/film.mkv")); err != nil || !bytes.Equal(got, film) {
-		r.t.Fatalf("the film has not arrived as it is: %d of %d bytes, %v", len(got), len(film), err)
-	}
-	attempts, evidence := j.step("transfer")
-	if attempts != 1 {
-		r.t.Errorf("TRANSFER took %d attempts: %s", attempts, r.story(id))
-	}
-	return fmt.Sprint(evidence["carrier_detail"])
-}
-
-// bytesThere is how much of a job's only file is at vault.
-func (r *archiveRig) bytesThere(id string) int64 {
-	names, _ := filepath.Glob(r.vault.Path("receive", "jobs/"+id+"-*/payload/*"))
-	for _, name := range names {
-		if st, err := os.Stat(name); err == nil {
-			return st.Size()
-		}
-	}
-	return 0
-}
 
 func TestRouteFindsItsWay(t *testing.T) {
 	t.Parallel()
@@ -259,18 +111,53 @@ func TestRouteFallsBackInAJobAndReturns(t *testing.T) {
 	film = r.putFilm("second", size)
 	j = r.run("second", nil)
 	r.Eventually("the beginning of the film", func() bool { return r.bytesThere(j.ID) > 0 })
-	before := r.received(direct.Proxy)
 	direct.Always(nil)
 	if v := r.awaitWay("target_dials"); v.FallenBack != "" {
 		t.Errorf("%+v", v)
 	}
-	r.Eventually("the film on the direct way", func() bool {
-		r.vault.clock.By(100 * time.Millisecond)
-		return r.received(direct.Proxy) > before+100_000
-	})
+	r.flowsThrough(direct)
 	r.listed("route_broken", r.route, false)
 	r.Do("PATCH", "/routes/"+r.route, map[string]any{"bandwidth": nil}, 200, nil)
 	r.arrives(j.ID, "second", film)
+}
+
+// TestShareAndStreamGoOnWithEachOthersFiles: a job loses its share in the middle of a file, and gets it back before the end.
+func TestShareAndStreamGoOnWithEachOthersFiles(t *testing.T) {
+	t.Parallel()
+	var direct forward
+	r := newApartRig(t, true, false, func(r *archiveRig) {
+		appliancetest.SeesOutboxOf(r.nas.Machine)(r.vault.Machine)
+		direct = r.forward(r.nas)
+	})
+	h := newHook(t)
+	var channel struct{ ID string }
+	r.Do("POST", "/projects/default/notifications/channels", map[string]any{"name": "ops", "kind": "webhook", "settings": map[string]any{"url": h.URL}}, 201, &channel)
+	r.Do("POST", "/projects/default/notifications/rules", map[string]any{"name": "routes", "trigger": "route_broken", "channels": []string{channel.ID}}, 201, nil)
+	var gone atomic.Bool
+	r.vault.beforeFiles(func(root string, op beneath.Op, _ string) error {
+		switch {
+		case op == beneath.OpLink || op == beneath.OpReflink: // as between two machines
+			return syscall.EXDEV
+		case root == "nas-outbox" && gone.Load():
+			return syscall.EIO
+		}
+		return nil
+	})
+	r.makeRoute(map[string]any{"bandwidth": 16 << 10})
+	r.awaitWay("shared_directory")
+	film := r.putFilm("films", 8<<20)
+	j := r.run("films", nil)
+	r.goesOn(j.ID, "the start")
+	gone.Store(true)
+	r.awaitWay("target_dials")
+	r.flowsThrough(direct)
+	r.Eventually("a message", func() bool { return strings.Contains(fmt.Sprint(h.accepted()), "fallen back") })
+	gone.Store(false)
+	r.awaitWay("shared_directory")
+	r.Do("PATCH", "/routes/"+r.route, map[string]any{"bandwidth": 0}, 200, nil)
+	if detail := r.arrives(j.ID, "films", film); !strings.Contains(detail, "shared directory") {
+		t.Errorf("carried by %q", detail)
+	}
 }
 
 // TestRouteOutlivesRestartsAndKeys: one job goes on while each party restarts, the daemons without their keys.
@@ -284,15 +171,7 @@ func TestRouteOutlivesRestartsAndKeys(t *testing.T) {
 			first := r.awaitWay(way)
 			film := r.putFilm("films", 8<<20)
 			j := r.run("films", nil)
-			goesOn := func(after string) {
-				t.Helper()
-				had := r.bytesThere(j.ID)
-				r.Eventually("more of the film after "+after, func() bool {
-					r.vault.clock.By(100 * time.Millisecond)
-					return r.bytesThere(j.ID) > had
-				})
-			}
-			goesOn("the start")
+			r.goesOn(j.ID, "the start")
 			for _, m := range []*machine{r.nas, r.vault} {
 				m.Stop()
 				path := m.Path("state", daemonhost.KeyFile)
@@ -304,15 +183,28 @@ func TestRouteOutlivesRestartsAndKeys(t *testing.T) {
 					t.Fatal(err)
 				}
 				m.Start()
-				goesOn("the new key of " + m.Name)
+				r.goesOn(j.ID, "the new key of " + m.Name)
 			}
 			r.restartWith(func() {})
-			goesOn("the restart of control")
+			r.goesOn(j.ID, "the restart of control")
 			if v := r.awaitWay(way); v.Source.PublicKey == first.Source.PublicKey || v.Target.PublicKey == first.Target.PublicKey {
 				t.Errorf("a key is as before: %+v", v)
 			}
 			r.Do("PATCH", "/routes/"+r.route, map[string]any{"bandwidth": 0}, 200, nil)
 			r.arrives(j.ID, "films", film)
+
+			r.rest()
+			for _, m := range []*machine{r.nas, r.vault} {
+				was := r.awaitWay(way)
+				m.Stop()
+				if err := os.RemoveAll(m.Path("state", "")); err != nil {
+					t.Fatal(err)
+				}
+				m.Start()
+				r.awaitRoute("after "+m.Name+" has lost its data directory", func(v archiveRoute) bool {
+					return v.Way == way && v.Source.PublicKey+v.Target.PublicKey != was.Source.PublicKey+was.Target.PublicKey
+				})
+			}
 		})
 	}
 }

@@ -134,8 +134,9 @@ func (d *Daemon) performTransfer(ctx context.Context, w *work) error {
 			x.await(trying, func(p passage, open bool) bool {
 				// Only a way that is back counts: one whose probes work and whose transfers fail would be tried for ever.
 				back := slices.ContainsFunc(p.works, func(w pb.RouteWay) bool { return x.better(w, way) && !slices.Contains(works, w) })
+				lost := len(x.route.GetWays()) > 0 && len(p.works) > 0 && !slices.Contains(p.works, way)
 				works = p.works
-				return back || !open
+				return back || lost || !open
 			})
 		})
 		err := d.performStep(trying, w, try{way: way, limit: limit, givesWay: func(ctx context.Context, last *pb.Progress, err error) bool {

@@ -167,6 +167,10 @@ func TestTransferChangesItsWay(t *testing.T) {
 		if c.ctx.Err() == nil {
 			t.Error("the try over the worse way goes on")
 		}
+
+		// A try that notices nothing is ended by the probe.
+		r.net.set(dials)
+		r.try(relayed)
 	})
 }
 

@@ -77,3 +77,21 @@ func TestCopyUnderALimit(t *testing.T) {
 		}
 	})
 }
+
+func TestBothKeepsTheLowerRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slow, fast := copyfile.NewBucket(clock.System(), 1000), copyfile.NewBucket(clock.System(), 4000)
+		for _, b := range []*copyfile.Bucket{copyfile.Both(slow, fast), copyfile.Both(fast, slow), copyfile.Both(nil, slow)} {
+			time.Sleep(time.Hour)
+			start := time.Now()
+			for range 5 {
+				if err := b.Wait(t.Context(), 1000); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if took := time.Since(start); took != 4*time.Second || b.Rate() != 1000 {
+				t.Errorf("5000 bytes at %d/s took %v", b.Rate(), took)
+			}
+		}
+	})
+}
