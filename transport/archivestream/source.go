@@ -211,11 +211,14 @@ func (s *sender) answer(r request) error {
 	if err := s.content(r.file, f, before, at); err != nil {
 		return err
 	}
-	// Staging may have linked the content itself, which its owner can still write to.
-	if after, err := f.Stat(); err != nil {
-		return err
-	} else if !after.Unchanged(before) {
-		return changed(f)
+	// Staging may have linked the content itself, which its owner can still write to. Where reading took a while, finding that
+	// now saves the rest of the transfer; VERIFY finds it in any case.
+	if before.Size > maxData {
+		if after, err := f.Stat(); err != nil {
+			return err
+		} else if !after.Unchanged(before) {
+			return changed(f)
+		}
 	}
 	s.frame(header{kind: kindEnd, file: r.file, offset: before.Size})
 	return nil

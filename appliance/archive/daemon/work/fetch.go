@@ -73,7 +73,7 @@ func (w *Worker) fetch(ctx context.Context, t *daemon.Task, c Carrier, limit *co
 	detail, err := f.carry(ctx, c, limit)
 	var e *pb.StepEvidence
 	if err == nil {
-		e, err = f.seal(ctx, detail)
+		e, err = f.seal(detail)
 	}
 	if codeOf(err) == pb.ErrorCode_ERROR_CODE_WRITE_ERROR {
 		// As over a shared directory (archive 9 row 43), and also when ctx has ended: what was lost may still read as right.
@@ -187,11 +187,15 @@ func (f *fetching) list() ([]arrival.File, *meter) {
 	return files, m
 }
 
-// seal looks at the payload as its receiver will, and writes the marker.
-func (f *fetching) seal(ctx context.Context, detail string) (*pb.StepEvidence, error) {
-	if err := f.got.CheckPayload(ctx, f.to); layout.IsNotReady(err) {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, "the received job directory is not complete: "+err.Error(), "path", f.dir)
-	} else if err != nil {
+// seal writes the marker, if all has come.
+func (f *fetching) seal(detail string) (*pb.StepEvidence, error) {
+	for i, file := range f.files.Files() {
+		if !f.files.Whole(i) {
+			return nil, failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, fmt.Sprintf("%s has not come with the %d bytes that the manifest says",
+				file.Name, file.Bytes), "path", file.Name)
+		}
+	}
+	if err := f.got.CheckTorrent(f.to); err != nil {
 		return nil, err
 	}
 	if _, err := layout.WriteAtomic(f.to, path.Join(f.dir, layout.MarkerFile), f.marker); err != nil {

@@ -18,9 +18,10 @@ import (
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
-// mixedData is the data of mixed, framing what one stream may add to it: its handshake, its frames and the marker.
+// The data of plainTree and of mixed, and what one stream may add to it: its handshake, its frames and the marker.
 const (
-	mixedData = 2<<20 + 70_000 + 300 + 40_001 + 2*4096
+	plainData = 70_000 + 300 + 40_001
+	mixedData = plainData + 2<<20 + 2*4096
 	framing   = 20 << 10
 )
 
@@ -90,7 +91,12 @@ func TestEveryWayCarriesAJob(t *testing.T) {
 
 // The target is killed before each change of its disk or journal. What it had written must not come again.
 func TestFetchKilledAtEveryChange(t *testing.T) {
-	s := mixed(t).over(targetDials)
+	r := newRig(t)
+	r.plainTree()
+	r.src.put("shows/large", torrenttest.Bytes(7, 600_000), 0o644)
+	r.start()
+	r.transfer("shows")
+	s := r.over(targetDials)
 	for n := 1; ; n++ {
 		stop := &stopper{n: n}
 		s.dst.start(stop)
@@ -110,7 +116,7 @@ func TestFetchKilledAtEveryChange(t *testing.T) {
 		if err := s.fetch(t.Context()); err != nil {
 			t.Fatalf("killed at %s: %v", stop.what(), err)
 		}
-		s.whole(mixedData - there + framing)
+		s.whole(600_000 + plainData - there + framing)
 		must(t, s.dst.worker.Close(t.Context(), s.job(s.dst)))
 	}
 }

@@ -42,7 +42,10 @@ func (r *Root) open(op Op, name string, flags int, mode uint32) (*File, error) {
 	if err := r.before(op, name); err != nil {
 		return nil, r.fail(op, name, err)
 	}
-	fd, err := r.openat(checked, flags|unix.O_NONBLOCK, mode) // not blocking: a pipe must not hold us up
+	if op != OpCreate {
+		flags |= unix.O_NONBLOCK // a pipe must not hold us up
+	}
+	fd, err := r.openat(checked, flags, mode)
 	if err != nil {
 		switch err {
 		case unix.EISDIR, unix.ENXIO, unix.ENODEV:
@@ -50,13 +53,16 @@ func (r *Root) open(op Op, name string, flags int, mode uint32) (*File, error) {
 		}
 		return nil, r.fail(op, name, err)
 	}
+	if op == OpCreate { // what we have just made is a regular file
+		return &File{root: r, name: name, f: os.NewFile(uintptr(fd), name), fd: fd}, nil
+	}
 	var st unix.Stat_t
 	if err = unix.Fstat(fd, &st); err == nil && st.Mode&unix.S_IFMT != unix.S_IFREG {
 		unix.Close(fd)
 		return nil, &Error{Code: UnsupportedFormat, Op: op, Path: name, Err: notRegular{}}
 	}
 	if err == nil {
-		err = unix.SetNonblock(fd, false)
+		_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0) // blocking again
 	}
 	if err != nil {
 		unix.Close(fd)

@@ -3,7 +3,6 @@ package layout
 import (
 	"bytes"
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"path"
@@ -60,11 +59,10 @@ func WriteAtomic(root *beneath.Root, name string, content []byte) (Written, erro
 	if err != nil {
 		return Written{}, err
 	}
-	sum := sha256.Sum256(back)
-	if sum != sha256.Sum256(content) {
+	if !bytes.Equal(back, content) {
 		return Written{}, failure(beneath.WriteError, name, "reads back with other content than was written")
 	}
-	return Written{SHA256: hex.EncodeToString(sum[:]), Bytes: uint64(len(back)), Durable: durable}, nil
+	return Written{SHA256: digest(back), Bytes: uint64(len(back)), Durable: durable}, nil
 }
 
 func writeAndClose(f *beneath.File, content []byte) error {

@@ -54,7 +54,10 @@ func Receive(ctx context.Context, root *beneath.Root, jobID string, attempt uint
 	if err != nil {
 		return nil, err
 	}
-	return r, r.CheckPayload(ctx, root)
+	if err := checkSizes(ctx, root, JobDir(jobID, attempt), r); err != nil {
+		return r, err
+	}
+	return r, r.CheckTorrent(root)
 }
 
 // Accept is the part of Receive that looks at marker and manifest, for a receiver that gets them before the payload.
@@ -80,13 +83,9 @@ func Accept(jobID string, attempt uint32, marker, manifest []byte, exp Expect) (
 	return r, nil
 }
 
-// CheckPayload is the part of Receive that follows Accept. It fills in the Extras.
-func (r *Received) CheckPayload(ctx context.Context, root *beneath.Root) error {
-	dir := JobDir(r.Marker.GetJobId(), r.Marker.GetAttempt())
-	if err := checkSizes(ctx, root, dir, r); err != nil {
-		return err
-	}
-	return checkTorrent(root, dir, r.Manifest)
+// CheckTorrent is the last part of Receive, for a receiver that knows the sizes because it has written the files.
+func (r *Received) CheckTorrent(root *beneath.Root) error {
+	return checkTorrent(root, JobDir(r.Marker.GetJobId(), r.Marker.GetAttempt()), r.Manifest)
 }
 
 // readPair reads marker and manifest. What is not there, or not there as a regular file with one link, is NotReady.

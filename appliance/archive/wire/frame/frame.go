@@ -4,6 +4,8 @@
 package frame
 
 import (
+	"runtime"
+
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -204,9 +206,11 @@ func DecodeFile(data []byte, m proto.Message) *Violation {
 		v.Code = invalid
 		return v
 	}
-	if _, v := parse(data, m, false); v != nil {
-		v.Code = invalid
-		return v
+	if manifest, ok := m.(*pb.TransferManifest); !ok || !parseInParts(data, manifest, runtime.GOMAXPROCS(0)) {
+		if _, v := parse(data, m, false); v != nil {
+			v.Code = invalid
+			return v
+		}
 	}
 	if err := valid.Message(m); err != nil {
 		v := violation(8, -1, err.Error())
