@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -39,7 +40,7 @@ func (d *Dialer) DialRelay(ctx context.Context, daemonID uuid.UUID, routeID stri
 	}
 	ws.SetReadLimit(relayMessage)
 	c := &relayed{Conn: ws.NetConn(), ws: ws}
-	pong := ws.PingHandler()
+	var answering atomic.Bool
 	ws.SetPingHandler(func(data string) error {
 		// Once the other daemon has spoken, only its own messages show that it lives.
 		if !c.joined {
@@ -47,7 +48,14 @@ func (d *Dialer) DialRelay(ctx context.Context, daemonID uuid.UUID, routeID stri
 				return err
 			}
 		}
-		return pong(data)
+		// The library's own answer has a deadline of a second, and ends the connection when a busy line misses it.
+		if answering.CompareAndSwap(false, true) {
+			go func() {
+				defer answering.Store(false)
+				_ = ws.WriteControl(websocket.PongMessage, []byte(data), time.Time{}) // the next read or write tells of a failure
+			}()
+		}
+		return nil
 	})
 	return c, nil
 }

@@ -243,7 +243,7 @@ func (w *Way) open(ctx context.Context, route *pb.Route, jobDir string) (*link, 
 			return nil, err
 		}
 		// An offer may be of a source that has restarted since.
-		if err := ask(o.link, func() error { return <-o.opened }); !work.IsBroken(err) {
+		if err := ask(o.link, func() error { return <-o.opened }); !work.IsBroken(err) || soon.Err() != nil {
 			return o.link, err
 		}
 	}
