@@ -27,7 +27,7 @@ func (n *Node) call(ctx, soon context.Context, dial dialFunc, peer *pb.PeerEndpo
 		return nil, broken("%s", reason(err))
 	}
 	l := n.newLink(ctx, conn)
-	defer context.AfterFunc(soon, func() { l.close(broken("no answer in time")) })()
+	defer l.before(soon)()
 	if err := l.handshake(tls.Client, n.tls); err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (n *Node) connect(ctx, soon context.Context, route *pb.Route, side pb.Parti
 	if err != nil {
 		return nil, err
 	}
-	defer context.AfterFunc(soon, func() { l.close(broken("no answer in time")) })()
+	defer l.before(soon)()
 	if !n.enter(route.GetRouteId(), l) {
 		return nil, l.fail(broken("the route has %d streams already", maxStreams))
 	}
@@ -219,7 +219,7 @@ func (w *Way) open(ctx context.Context, route *pb.Route, jobDir string) (*link, 
 	soon, cancel := context.WithTimeout(ctx, n.o.Timeout/2)
 	defer cancel()
 	ask := func(l *link, answer func() error) error {
-		defer context.AfterFunc(soon, func() { l.close(broken("no answer in time")) })()
+		defer l.before(soon)()
 		err := l.send(header{kind: kindOpen}.with(nil, jobDir))
 		if err == nil {
 			err = answer()

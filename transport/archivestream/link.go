@@ -125,6 +125,11 @@ func (l *link) within(d time.Duration) (stop func() bool) {
 	return time.AfterFunc(d, func() { l.close(broken("no answer in time")) }).Stop
 }
 
+// before closes the link unless stop is called before ctx ends.
+func (l *link) before(ctx context.Context) (stop func() bool) {
+	return context.AfterFunc(ctx, func() { l.close(broken("no answer in time")) })
+}
+
 // handshake makes the link TLS; role is tls.Client or tls.Server.
 func (l *link) handshake(role func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config) error {
 	l.tls = role(l.socket, config)

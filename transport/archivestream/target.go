@@ -78,7 +78,7 @@ func (w *Way) use(ctx context.Context, route *pb.Route, jobDir string, limits []
 		return err
 	}
 	defer l.close(errClosed)
-	defer context.AfterFunc(ctx, func() { l.close(broken("no answer in time")) })()
+	defer l.before(ctx)()
 	in := &inbox{link: l, used: make(chan struct{}, 1)}
 	go in.grant(limits)
 	if err = fn(in); work.IsBroken(err) {
