@@ -72,6 +72,7 @@ func New(group *session.Group, s Services) *Relay {
 			PongWait:     time.Minute,
 			WriteTimeout: 2 * time.Minute, // a target does not read while its disk is busy
 			CloseWait:    2 * time.Second,
+			Brief:        true,
 			Codes: map[session.Reason]session.CloseCode{
 				session.Protocol:         {Code: 4400, Text: "only binary messages are relayed"},
 				session.Revoked:          {Code: 4403, Text: "control does not relay this route any more"},

@@ -65,22 +65,14 @@ func (f *filler) run() error {
 			lacking = append(lacking, i)
 		}
 	}
-	var asking sync.WaitGroup
-	asking.Go(func() { f.stop(f.ask(lacking)) })
-	err := f.receive(len(lacking))
-	asking.Wait()
-	return cmp.Or(f.failed, err)
-}
-
-// receive reads and writes until so many files have ended.
-func (f *filler) receive(files int) error {
 	var group sync.WaitGroup
+	group.Go(func() { f.stop(f.ask(lacking)) })
 	var writers [filesAtOnce]chan piece
 	for i := range writers {
 		writers[i] = make(chan piece, queuedPieces)
 		group.Go(func() { f.write(writers[i]) })
 	}
-	err := f.listen(files, writers[:])
+	err := f.listen(len(lacking), writers[:])
 	if err != nil {
 		f.close(err)
 	}
@@ -88,7 +80,7 @@ func (f *filler) receive(files int) error {
 		close(w)
 	}
 	group.Wait()
-	return err
+	return cmp.Or(f.failed, err)
 }
 
 // stop ends the stream if there is an error.

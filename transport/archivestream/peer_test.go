@@ -2,16 +2,13 @@ package archivestream
 
 import (
 	"bytes"
-	"context"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/arrival"
 )
 
 // script is a source that answers open, waits for a request if it has frames to send, and sends them.
@@ -62,7 +59,7 @@ func TestATargetRefusesABrokenSource(t *testing.T) {
 	} {
 		bubble(t, name, func(t *testing.T, r *rig) {
 			r.answer = func(l *link) { _ = script(l, c.frames); <-l.ctx.Done() }
-			dir, _ := receiving(t, slices.Repeat([]int64{10}, maxBegun+1)...)
+			dir := receiving(t, slices.Repeat([]int64{10}, maxBegun+1)...)
 			failsWith(t, r.carry(t.Context(), dir), c.code, c.text)
 		})
 	}
@@ -138,27 +135,30 @@ func FuzzRequests(f *testing.F) {
 	})
 }
 
-// FuzzAnswers gives the target's reader and writers any bytes: only the files that were asked for appear, no larger than listed.
+// FuzzAnswers gives the target's reader any bytes: its writers get only pieces of files that were asked for, in order and
+// within the listed size.
 func FuzzAnswers(f *testing.F) {
 	f.Add(slices.Concat(frame(kindData, 1, 2, "abc"), frame(kindEnd, 2, 10, ""), frame(kindEnd, 1, 10, "")))
-	f.Add(slices.Concat(frame(kindKept, 1, 2, ""), frame(kindFail, 2, 5, "why")))
+	f.Add(slices.Concat(frame(kindKept, 2, 4, ""), frame(kindFail, 2, 5, "why")))
+	dir := receiving(f, 10, 10, 10)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		dir, root := receiving(t, 10, 10)
-		l := &link{frames: frames{r: bytes.NewReader(data)}}
-		l.ctx, l.close = context.WithCancelCause(t.Context())
-		in := newFiller(&inbox{link: l}, dir)
-		for i := range 2 {
-			in.coming[uint32(i)+1] = &coming{index: i}
-			in.asked <- struct{}{}
-		}
-		if err := in.receive(2); (err == nil) != (dir.Whole(0) && dir.Whole(1)) {
-			t.Errorf("ended with %v", err)
-		}
-		must(t, filepath.WalkDir(root.Dir(), func(name string, e fs.DirEntry, err error) error {
-			if info, _ := os.Lstat(name); err == nil && !e.IsDir() && (info.Size() > 10 || !strings.HasSuffix(name, "/payload/0") && !strings.HasSuffix(name, "/payload/1")) {
-				t.Errorf("%s has %d bytes", name, info.Size())
+		in := newFiller(&inbox{link: &link{frames: frames{r: bytes.NewReader(data)}}}, dir)
+		in.coming[1], in.coming[2] = &coming{index: 0}, &coming{index: 1, want: arrival.Want{From: 1, Until: 4}, start: 1, at: 1}
+		in.asked <- struct{}{}
+		in.asked <- struct{}{}
+		writer := make(chan piece, len(data)/headerBytes)
+		err := in.listen(2, []chan piece{writer})
+		close(writer)
+		at, ended := [2]int64{0, 1}, [2]bool{}
+		for p := range writer {
+			i, end := p.file.index, p.offset+int64(len(p.data))
+			if ended[i] || p.offset < at[i] || end > 10 || p.end && end != 10 || p.file.start != p.file.want.From && p.file.start != p.file.want.Until {
+				t.Fatalf("%+v of %+v", p, p.file)
 			}
-			return err
-		}))
+			at[i], ended[i] = end, p.end
+		}
+		if (err == nil) != (ended[0] && ended[1]) {
+			t.Errorf("%v have ended, and the error is %v", ended, err)
+		}
 	})
 }

@@ -112,7 +112,7 @@ func (r *rig) put(name, content string) {
 func (r *rig) direct() *Way { return r.target.Way(pb.RouteWay_ROUTE_WAY_TARGET_DIALS) }
 
 // receiving is an empty job directory that lacks files of these sizes.
-func receiving(t testing.TB, sizes ...int64) (*arrival.Dir, *beneath.Root) {
+func receiving(t testing.TB, sizes ...int64) *arrival.Dir {
 	o := arrival.Options{Root: newRoot(t), Dir: "jobs/" + jobDir, Keep: func(context.Context, []byte) error { return nil }, Progress: func(int, int64, int64) {}}
 	for i, n := range sizes {
 		o.Files = append(o.Files, arrival.File{Name: fmt.Sprintf("payload/%d", i), Bytes: n, Data: n})
@@ -120,7 +120,7 @@ func receiving(t testing.TB, sizes ...int64) (*arrival.Dir, *beneath.Root) {
 	dir, err := arrival.Open(context.Background(), o)
 	must(t, err)
 	t.Cleanup(dir.Close)
-	return dir, o.Root
+	return dir
 }
 
 func (r *rig) carry(ctx context.Context, dir *arrival.Dir, limits ...*copyfile.Bucket) error {

@@ -116,7 +116,7 @@ func TestDeadPeersAreFound(t *testing.T) {
 			_ = script(l, nil)
 			_, _ = io.Copy(io.Discard, l.tls)
 		}
-		dir, _ := receiving(t, 10)
+		dir := receiving(t, 10)
 		start := time.Now()
 		failsWith(t, r.carry(t.Context(), dir), interrupted, "no answer in time")
 		if d := time.Since(start); d != 30*time.Second {
@@ -151,7 +151,7 @@ func (r *rig) sharing(t *testing.T, bytes, rate int64) {
 	limit, start := copyfile.NewBucket(clock.System(), rate), time.Now()
 	var jobs sync.WaitGroup
 	for range 2 {
-		dir, _ := receiving(t, bytes)
+		dir := receiving(t, bytes)
 		jobs.Go(func() {
 			if err := r.carry(t.Context(), dir, nil, limit); err != nil || !dir.Whole(0) {
 				t.Error(err)
@@ -169,7 +169,7 @@ func TestMemoryDoesNotGrowWithAFile(t *testing.T) {
 	const size = 48 << 20
 	r := newRig(t)
 	r.put("jobs/"+jobDir+"/payload/0", strings.Repeat("x", size))
-	dir, _ := receiving(t, size)
+	dir := receiving(t, size)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	must(t, r.carry(t.Context(), dir))

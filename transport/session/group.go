@@ -45,6 +45,8 @@ type Options struct {
 	CloseWait time.Duration
 	// CleanupTimeout bounds OnClose's context; 10 s.
 	CleanupTimeout time.Duration
+	// Brief says that sessions come and go in normal work: those that end in order are logged at debug.
+	Brief bool
 	// Codes are the plane's close codes and texts; reasons it leaves out get the engine's.
 	Codes map[Reason]CloseCode
 }
@@ -312,7 +314,11 @@ func (p *Plane) ended(s *Session, c Closed) {
 	s.mu.Lock()
 	principal := s.principal
 	s.mu.Unlock()
-	e := g.log.Info().Str("kind", p.opts.Kind).Uint64("session", s.id).Str("peer", s.peer).
+	level := zerolog.InfoLevel
+	if p.opts.Brief && (c.Reason == Normal || c.Reason == PeerClosed) {
+		level = zerolog.DebugLevel
+	}
+	e := g.log.WithLevel(level).Str("kind", p.opts.Kind).Uint64("session", s.id).Str("peer", s.peer).
 		Stringer("reason", c.Reason).Dur("age_ms", c.Age).
 		Uint64("messages_in", s.messagesIn.Load()).Uint64("messages_out", s.messagesOut.Load())
 	if principal != "" {
