@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/agentclient"
+	"signalbox/transport/api/shape"
 )
 
 // TestEveryChangeLeavesAnAuditRow plays testdata/rights/audit.txt, which must account for every route that is no read and
@@ -74,6 +75,7 @@ func TestNoChangeWithoutItsAuditRow(t *testing.T) {
 		{archive, `POST /api/v1/routes {"name":"back","source":"$vault","target":"$nas","source_root":"vault-outbox",` +
 			`"target_root":"nas-receive"}`, "archive_routes"},
 		{archive, "POST /api/v1/job-previews $transfer", "archive_previews"},
+		{archive, "POST /api/v1/copies/$content/scrub {}", "daemon_commands WHERE kind = 30"},
 		{archive, "POST /api/v1/routes/$route/test", "archive_routes"},
 		{archive, "DELETE /api/v1/routes/$route", "archive_routes WHERE removed_at IS NULL"},
 	} {
@@ -148,6 +150,7 @@ func auditedArchive(t *testing.T) *accessRig {
 	transfer, err := json.Marshal(a.transfer("films", nil))
 	noError(t, err)
 	r.ids["route"], r.ids["transfer"] = a.route, string(transfer)
+	r.ids["content"] = a.content("films", "known", func(shape.Content) bool { return true }).Key
 	r.ids["nas"], r.ids["vault"] = a.nas.ID.String(), a.vault.ID.String()
 	return r
 }

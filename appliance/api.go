@@ -76,6 +76,7 @@ func apiServices(b *base, s *services) api.Services {
 			Daemons:   s.archive.daemons,
 			Commands:  s.archive.commands,
 			Inventory: s.archive.inventory,
+			Copies:    s.archive.copies,
 			Routes:    s.archive.routes,
 			Jobs:      s.archive.jobs,
 			Previews:  s.archive.preflight,
@@ -96,7 +97,7 @@ func newAttention(b *base, s *services) *attention.Service {
 		Connections:   s.rooms.connections,
 	}
 	if b.cfg.Archive.Enabled {
-		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs}
+		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs, Copies: s.archive.copies}
 	}
 	return attention.New(src)
 }

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
@@ -38,6 +39,7 @@ type archiveControl struct {
 	daemons   *registry.Registry
 	commands  *command.Queue
 	inventory *inventory.Inventory
+	copies    *copies.Service
 	routes    *route.Routes
 	preflight *preflight.Preflight
 	jobs      *job.Engine
@@ -63,10 +65,10 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 	p.daemons.SetHooks(registry.Hooks{
 		OnRegister: p.onRegister,
 		OnOffline:  []func(*store.Tx, int64) error{p.inventory.OnOffline, p.routes.OnOffline, p.jobs.OnOffline, p.daemonWentOffline},
-		OnForget:   []func(*store.Tx, int64) error{p.inventory.OnForget, p.routes.OnForget},
+		OnForget:   []func(*store.Tx, int64) error{p.inventory.OnForget, p.copies.OnForget, p.routes.OnForget},
 	})
 	// Each takes up what the last run left.
-	for _, start := range []func(context.Context) error{p.daemons.Start, p.inventory.Start, p.preflight.Start} {
+	for _, start := range []func(context.Context) error{p.daemons.Start, p.inventory.Start, p.copies.Start, p.preflight.Start} {
 		if err := start(ctx); err != nil {
 			return plane{}, fmt.Errorf("archive plane: %w", err)
 		}
@@ -76,6 +78,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 		Commands:  p.commands,
 		Jobs:      p.jobs,
 		Inventory: p.inventory,
+		Copies:    p.copies,
 		Routes:    p.routes,
 		Hub:       p.hub,
 		Clock:     p.clock,
@@ -100,11 +103,13 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"daemon liveness", p.daemons.Run},
 			{"daemon commands", p.commands.Run},
 			{"daemon inventory", p.inventory.Run},
+			{"copies", p.copies.Run},
 			{"preflights", p.preflight.Run},
 			{"archive jobs", p.jobs.Run},
 		},
 		workers: []worker{
 			{"inventory retention", retentionEvery, p.inventory.Prune},
+			{"overdue scrubs", retentionEvery, p.copies.OrderOverdue},
 			{"preview retention", retentionEvery, p.preflight.Prune},
 			{"daemon command retention", retentionEvery, p.pruneCommands},
 		},
@@ -169,6 +174,7 @@ func (p *archiveControl) buildServices(log zerolog.Logger) {
 			return p.routes.OnRoutes(tx, link, requestNo, list)
 		},
 	})
+	p.buildCopies(log)
 	p.routes = route.NewRoutes(p.db, route.Options{
 		Commands:     p.commands,
 		Hub:          p.hub,
@@ -196,6 +202,8 @@ func (p *archiveControl) buildServices(log zerolog.Logger) {
 		Storage:   p.preflight,
 		Routes:    p.routes,
 		People:    jobPeople{p.notify, log},
+
+		OnEvidence: p.copies.OnEvidence,
 	}, job.Options{
 		Clock:        p.clock,
 		Observer:     p.metrics,
@@ -245,6 +253,7 @@ func (p *archiveControl) handleCommands() {
 		p.commands.Handle(kind, p.jobs)
 	}
 	p.commands.Handle(archive.InventoryQuery, p.inventory)
+	p.commands.Handle(archive.ScrubCopies, p.copies)
 	for _, kind := range []command.Kind{archive.CreateRoute, archive.UpdateRoute, archive.RemoveRoute} {
 		p.commands.Handle(kind, p.routes)
 	}

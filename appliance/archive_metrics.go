@@ -24,6 +24,7 @@ type archiveMetrics struct {
 	entries   *prometheus.CounterVec
 	queries   *prometheus.CounterVec
 	trouble   *prometheus.CounterVec
+	ofCopies  []prometheus.Collector
 }
 
 var (
@@ -46,7 +47,7 @@ func newArchiveMetrics(reg prometheus.Registerer, log zerolog.Logger) *archiveMe
 }
 
 func (m *archiveMetrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.events, m.refused, m.moves, m.decisions, m.entries, m.queries, m.trouble}
+	return append([]prometheus.Collector{m.events, m.refused, m.moves, m.decisions, m.entries, m.queries, m.trouble}, m.ofCopies...)
 }
 
 // enumLabel is a value of the schema as a label.

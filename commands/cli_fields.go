@@ -38,6 +38,7 @@ var typedFields = map[string][]string{
 	"kind":             {"--cron", "--every", "--at"},
 	"label":            {"LABEL"},
 	"last":             {"--since"},
+	"max_age_seconds":  {"--max-age"},
 	"name":             {"NAME", "ROLE"},
 	"observed_depth":   {"--depth"},
 	"override_args":    {"--args"},

@@ -29,6 +29,7 @@ type jobRequest struct {
 	body           map[string]any
 	source, target shape.Named
 	resource       shape.Named
+	mend           string // in place of body: the preview that the server has begun for a mend
 }
 
 func newJobsPreviewCommand(opts *options) *cobra.Command {

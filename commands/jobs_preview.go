@@ -27,7 +27,7 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 	if err != nil {
 		return err
 	}
-	preview, err := o.preview(ctx, c, r.body, p.wait)
+	preview, err := o.preview(ctx, c, r, p.wait)
 	if err != nil {
 		return err
 	}
@@ -106,9 +106,12 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 const previewPatience = 60 * time.Second
 
 // preview has a preview made and waits until it is done.
-func (o *options) preview(ctx context.Context, c *client, body map[string]any, wait time.Duration) (v record[shape.Preview], err error) {
+func (o *options) preview(ctx context.Context, c *client, r *jobRequest, wait time.Duration) (v record[shape.Preview], err error) {
 	deadline := time.Now().Add(wait)
-	method, path := http.MethodPost, "/job-previews"
+	method, path, body := http.MethodPost, "/job-previews", r.body
+	if r.mend != "" {
+		method, path = http.MethodGet, apiPath("job-previews", r.mend)
+	}
 	if o.stdio.IsTerminal {
 		o.out.say("asking the daemons")
 	}
@@ -149,6 +152,8 @@ func question(r *jobRequest, p *jobPlan, v *shape.Preview) string {
 	}
 	q := fmt.Sprintf("Copy %s from %s to %s?", what, r.source.Name, r.target.Name)
 	switch {
+	case r.mend != "":
+		q = mendQuestion(r, v)
 	case s.Refresh != nil:
 		q = fmt.Sprintf("Refresh the copy of %s at %s (%d new, %d changed, %d gone)? Old versions stay in its trash.", r.resource.Name, r.target.Name,
 			s.Refresh.New, s.Refresh.Changed, s.Refresh.Gone)
@@ -191,6 +196,9 @@ func (o *options) plannedTable(files []record[shape.PlannedFile]) error {
 
 // operation is the word that was typed. To the server a refresh is a transfer.
 func (r *jobRequest) operation(v *shape.Preview) string {
+	if r.mend != "" {
+		return "mend"
+	}
 	if r.body["refresh"] == true {
 		return "refresh"
 	}

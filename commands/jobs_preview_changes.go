@@ -81,7 +81,7 @@ func (o *options) consent(ctx context.Context, c *client, p *jobPlan, r *jobRequ
 		return v, err
 	}
 	r.body["leave_out"] = true
-	if v, err = o.preview(ctx, c, r.body, p.wait); err != nil || v.V.State != "passed" {
+	if v, err = o.preview(ctx, c, r, p.wait); err != nil || v.V.State != "passed" {
 		return v, err
 	}
 	now, err := c.changed(ctx, v.V.ID, "left_out", allPlanned)

@@ -138,6 +138,7 @@ or to a remote one with --server and an API key.
 		newDaemonCommand(opts),
 		newDaemonsCommand(opts),
 		newInventoryCommand(opts),
+		newCopiesCommand(opts),
 		newRoutesCommand(opts),
 		newJobsCommand(opts),
 		newManifestCommand(opts),

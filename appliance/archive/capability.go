@@ -38,9 +38,12 @@ const (
 const CapTorrentState = "backend.torrent_state"
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
-	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits,
+	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState}
+
+// CapScrub gates reports of copies, scrubs and mends.
+const CapScrub = "content.scrub"
 
 // EarliestClock is 2000-01-01 in Unix seconds. No clock may tell an earlier time, and for a peer without CapAnyDate no file.
 const EarliestClock = 946_684_800

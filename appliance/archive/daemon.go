@@ -66,11 +66,13 @@ const (
 	UpdateRoute        CommandKind = 23
 	RemoveRoute        CommandKind = 24
 	CloseJob           CommandKind = 25
+	ScrubCopies        CommandKind = 30
 )
 
 var commandNames = map[CommandKind]string{AssignJob: "assign_job", ExecuteStep: "execute_step", CancelJob: "cancel_job",
 	ReconcileJob: "reconcile_job", InventoryQuery: "inventory_query", RequestJobSnapshot: "request_job_snapshot",
-	CreateRoute: "create_route", UpdateRoute: "update_route", RemoveRoute: "remove_route", CloseJob: "close_job"}
+	CreateRoute: "create_route", UpdateRoute: "update_route", RemoveRoute: "remove_route", CloseJob: "close_job",
+	ScrubCopies: "scrub_copies"}
 
 // String returns the name of the operation as in the schema.
 func (k CommandKind) String() string {
@@ -103,6 +105,8 @@ func KindOf(c *pb.Command) CommandKind {
 		return RemoveRoute
 	case *pb.Command_CloseJob:
 		return CloseJob
+	case *pb.Command_ScrubCopies:
+		return ScrubCopies
 	}
 	return 0
 }

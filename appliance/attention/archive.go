@@ -3,7 +3,10 @@ package attention
 import (
 	"context"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
@@ -15,6 +18,7 @@ type Archive struct {
 	Daemons *registry.Registry
 	Routes  *route.Routes
 	Jobs    *job.Engine
+	Copies  *copies.Service
 }
 
 // ofArchive tells a caller who may read the status but not the archive no more than a notification would.
@@ -42,6 +46,9 @@ func (s *Service) ofArchive(ctx context.Context, q Query, l *List) error {
 			}
 			add(c)
 		}
+	}
+	if err := a.rot(ctx, named, add); err != nil {
+		return err
 	}
 	if err := a.machines(ctx, add); err != nil {
 		return err
@@ -80,6 +87,29 @@ func (a *Archive) machines(ctx context.Context, add func(Concern)) error {
 			add(told(notify.RouteConcern(r.ID, r.Name), Failing, r.UpdatedAt, r.Error.GetMessage()))
 		} else if how := r.FallenBack(); how != "" {
 			add(told(notify.FallBackConcern(r.ID, r.Name), Waiting, r.TargetSide.UpdatedAt, how))
+		}
+	}
+	return err
+}
+
+// rot finds the copies with rotten files.
+func (a *Archive) rot(ctx context.Context, named bool, add func(Concern)) error {
+	list, err := a.Copies.Rotten(ctx, maxConcerns+1)
+	for _, content := range list {
+		for _, x := range content.Copies {
+			if x.Damaged == 0 {
+				continue
+			}
+			label := content.Name
+			if files := archive.RottenFiles(x.Report); len(files) > 0 {
+				label = files[0].GetPath()
+			}
+			c := told(notify.RotConcern(x.DaemonID, label+" at "+x.Daemon), AtRisk, x.DamagedSince, x.RotText())
+			c.Key, c.Count = "rot-"+uuid.NewSHA1(x.DaemonID, []byte(x.ResourceID)).String(), int64(x.Damaged)
+			if named {
+				c.Next = "signalbox copies show " + content.ShortKey()
+			}
+			add(c)
 		}
 	}
 	return err

@@ -164,6 +164,8 @@ func changeAll(t *testing.T, c *Config) {
 
 func otherValue(b binding) string {
 	switch b.Path {
+	case "archive.scrub_hours":
+		return "22:00-06:00"
 	case "server.public_url", "server.acme_directory":
 		return "https://example.com/signalbox"
 	case "server.tls":

@@ -3,6 +3,8 @@ package config
 import (
 	"errors"
 	"time"
+
+	"signalbox/appliance/archive/hours"
 )
 
 // Archive is the [archive] section: the settings of the archive plane (archive 2.5, 2.6, 5.2).
@@ -28,6 +30,10 @@ type Archive struct {
 	MaxOutboundEnvelopes int  `toml:"max_outbound_envelopes"`
 	MaxOutboundSize      Size `toml:"max_outbound_size"`
 	MaxActiveJobs        int  `toml:"max_active_jobs"`
+	// When and how fast daemons read their copies back (archive 11).
+	ScrubDays  int    `toml:"scrub_days"`
+	ScrubRate  Size   `toml:"scrub_rate"`
+	ScrubHours string `toml:"scrub_hours"`
 }
 
 func defaultArchive() Archive {
@@ -46,6 +52,8 @@ func defaultArchive() Archive {
 		MaxOutboundEnvelopes: 256,
 		MaxOutboundSize:      8 * MiB,
 		MaxActiveJobs:        256,
+		ScrubDays:            90,
+		ScrubRate:            20 * MiB,
 	}
 }
 
@@ -55,6 +63,14 @@ func daemonTokenRule(token Secret) error {
 		return errors.New("must have 32 to 512 bytes")
 	}
 	return nil
+}
+
+func hoursRule(text string) error {
+	if len(text) > 1024 {
+		return errors.New("must have at most 1024 bytes")
+	}
+	_, err := hours.Parse(text)
+	return err
 }
 
 func bindArchive(a *Archive) []binding {
@@ -107,5 +123,14 @@ func bindArchive(a *Archive) []binding {
 		key("archive.max_active_jobs", intValue{&a.MaxActiveJobs, 16, 512},
 			"Most jobs that one daemon takes part in at a time.",
 			"Lower it for small machines."),
+		key("archive.scrub_days", intValue{&a.ScrubDays, 0, 3650},
+			"Days after which a committed copy is read back, and for which a reading counts as proof; 0 reads back only when asked.",
+			"Lower it for old disks; raise it where they are to sleep."),
+		key("archive.scrub_rate", sizeValue{&a.ScrubRate, 64 * KiB, 64 << 10 * MiB},
+			"Bytes per second that a daemon reads back at most.",
+			"Raise it when scrubs fall behind: 20MiB reads 1.6 TiB a day."),
+		key("archive.scrub_hours", textValue{p: &a.ScrubHours, text: `hours such as "22:00-06:00" or "sat,sun 01:00-07:00 Europe/Berlin", or empty`, ok: hoursRule},
+			"When copies are read back by age, in each daemon's own time unless a zone is named; empty means always.",
+			"Set it where disks are to be quiet by day."),
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/plain"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/daemon/scrub"
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
@@ -64,6 +65,7 @@ type Host struct {
 	others  []*beneath.Root
 	engine  *daemon.Daemon
 	content *content
+	scrubs  *scrub.Scrubber
 	driver  driver // nil without a torrent client
 	status  *statusServer
 	streams *streams
@@ -119,9 +121,10 @@ func (h *Host) open(ctx context.Context) error {
 	if h.streams, err = h.newStreams(id); err != nil {
 		return err
 	}
+	h.scrubs = h.scrubber(h.content.Backend)
 	list, shares := h.roots.engineRoots()
 	h.engine, err = daemon.New(ctx, daemon.Options{Name: c.Name, Software: "signalbox/" + h.o.Version, Role: roles[c.Role], Capabilities: capabilities,
-		Store: h.db, Dialer: dialer, Steps: h.worker(h.content.Backend, publish), Inventory: h.content.inventory, Roots: list,
+		Store: h.db, Dialer: dialer, Steps: h.worker(h.content.Backend, publish), Inventory: h.content.inventory, Scrubs: h.scrubs, Roots: list,
 		Routes:  h.routeKinds(list, shares),
 		Workers: daemon.Workers{TransfersPerRoot: c.Work.TransfersPerRoot, VerifiesPerRoot: c.Work.VerifiesPerRoot}, Clock: h.o.Clock,
 		CannotStart: h.cannotStart, Client: h.content.client, Publishing: publish, Notify: h.notice, Hooks: h.o.Hooks})
@@ -191,7 +194,8 @@ func (h *Host) worker(content backend.Backend, p *pb.Publishing) *work.Worker {
 	}
 	return work.New(work.Options{Name: c.Name, Carriers: h.carriers(), Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: daemon.HashCache(h.db),
 		Read: copyfile.NewBucket(h.o.Clock, c.Work.ReadRate.Bytes()), ReadRate: c.Work.ReadRate.Bytes(), Write: copyfile.NewBucket(h.o.Clock, rate),
-		FileMode: file, DirMode: dir, Group: group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached})
+		FileMode: file, DirMode: dir, Group: group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached,
+		Committed: h.scrubs.Committed})
 }
 
 // bits reads octal permission bits; 0 for daemonconfig.KeepMode.

@@ -54,6 +54,12 @@ func AlertConcern(job uuid.UUID, label, title string) Concern {
 	return c
 }
 
+// RotConcern is a copy in which a scrub has found rotten files.
+func RotConcern(daemon uuid.UUID, label string) Concern {
+	return Concern{Trigger: SystemTrouble, Name: TroubleArchive, Of: "daemon", ID: daemon, Label: label,
+		Title: "an archived copy has rotten files", Next: "signalbox copies --verdict rotten"}
+}
+
 // TroubleConcern is what a Probe has found, for the status.
 func TroubleConcern(name, text string) Concern {
 	return Concern{Trigger: SystemTrouble, Name: name, Title: troubleTitles[name], Next: text}

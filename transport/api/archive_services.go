@@ -7,6 +7,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
@@ -79,6 +80,7 @@ type Archive struct {
 	Daemons   ArchiveDaemons
 	Commands  *command.Queue
 	Inventory ArchiveInventory
+	Copies    *copies.Service
 	Routes    ArchiveRoutes
 	Jobs      ArchiveJobs
 	Previews  ArchivePreviews

@@ -88,6 +88,8 @@ func (c *conn) dispatch(ctx context.Context, e *pb.Envelope) (proto.Message, err
 		return nil, v.svc.Inventory.Chunk(ctx, c.link, p.InventoryChunk)
 	case *pb.Envelope_RouteUpdate:
 		return answer(v.svc.Routes.Update(ctx, c.link, p.RouteUpdate))
+	case *pb.Envelope_CopyReports:
+		return answer(v.svc.Copies.Reports(ctx, c.link, p.CopyReports))
 	case *pb.Envelope_ProtocolError:
 		v.svc.Log.Warn().Str("daemon", c.client).Str("code", label(p.ProtocolError.Error.GetCode())).
 			Str("envelope", p.ProtocolError.OffendingEnvelopeId).Bool("fatal", p.ProtocolError.Fatal).

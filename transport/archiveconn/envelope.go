@@ -63,6 +63,8 @@ func put(e *pb.Envelope, payload proto.Message) error {
 		e.Payload = &pb.Envelope_JobEventAck{JobEventAck: m}
 	case *pb.RouteUpdateAck:
 		e.Payload = &pb.Envelope_RouteUpdateAck{RouteUpdateAck: m}
+	case *pb.CopyReportsAck:
+		e.Payload = &pb.Envelope_CopyReportsAck{CopyReportsAck: m}
 	case *pb.ProtocolError:
 		e.Payload = &pb.Envelope_ProtocolError{ProtocolError: m}
 	default:

@@ -67,6 +67,11 @@ type Inventory interface {
 	OnDetach(link archive.Link)
 }
 
+// Copies takes what daemons tell of their copies.
+type Copies interface {
+	Reports(ctx context.Context, link archive.Link, reports *pb.CopyReports) (*pb.CopyReportsAck, error)
+}
+
 // Routes takes what daemons tell of routes. A nil acknowledgement is none.
 type Routes interface {
 	Update(ctx context.Context, link archive.Link, update *pb.RouteUpdate) (*pb.RouteUpdateAck, error)
@@ -88,6 +93,7 @@ type Services struct {
 	Jobs      Jobs
 	Inventory Inventory
 	Routes    Routes
+	Copies    Copies
 	Hub       *wake.Hub
 	Clock     clock.Clock
 	Log       zerolog.Logger

@@ -53,6 +53,7 @@ type Command struct {
 	//	*Command_UpdateRoute
 	//	*Command_RemoveRoute
 	//	*Command_CloseJob
+	//	*Command_ScrubCopies
 	Operation     isCommand_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -227,6 +228,15 @@ func (x *Command) GetCloseJob() *CloseJob {
 	return nil
 }
 
+func (x *Command) GetScrubCopies() *ScrubCopies {
+	if x != nil {
+		if x, ok := x.Operation.(*Command_ScrubCopies); ok {
+			return x.ScrubCopies
+		}
+	}
+	return nil
+}
+
 type isCommand_Operation interface {
 	isCommand_Operation()
 }
@@ -281,6 +291,11 @@ type Command_CloseJob struct {
 	CloseJob *CloseJob `protobuf:"bytes,25,opt,name=close_job,json=closeJob,proto3,oneof"`
 }
 
+type Command_ScrubCopies struct {
+	// Has copies read back. Only for a client that announces content.scrub.
+	ScrubCopies *ScrubCopies `protobuf:"bytes,30,opt,name=scrub_copies,json=scrubCopies,proto3,oneof"`
+}
+
 func (*Command_AssignJob) isCommand_Operation() {}
 
 func (*Command_ExecuteStep) isCommand_Operation() {}
@@ -300,6 +315,8 @@ func (*Command_UpdateRoute) isCommand_Operation() {}
 func (*Command_RemoveRoute) isCommand_Operation() {}
 
 func (*Command_CloseJob) isCommand_Operation() {}
+
+func (*Command_ScrubCopies) isCommand_Operation() {}
 
 // CommandPrecondition is the state of the job that a command was made for.
 type CommandPrecondition struct {
@@ -1411,7 +1428,7 @@ var File_archive_control_v1_command_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\n" +
-	" archive_control/v1/command.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\"archive_control/v1/inventory.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xef\a\n" +
+	" archive_control/v1/command.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\"archive_control/v1/inventory.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1earchive_control/v1/scrub.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb5\b\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"command_id\x18\x01 \x01(\tR\tcommandId\x12\x1b\n" +
@@ -1431,7 +1448,8 @@ const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\fcreate_route\x18\x16 \x01(\v2\x1f.archive_control.v1.CreateRouteH\x00R\vcreateRoute\x12D\n" +
 	"\fupdate_route\x18\x17 \x01(\v2\x1f.archive_control.v1.UpdateRouteH\x00R\vupdateRoute\x12D\n" +
 	"\fremove_route\x18\x18 \x01(\v2\x1f.archive_control.v1.RemoveRouteH\x00R\vremoveRoute\x12;\n" +
-	"\tclose_job\x18\x19 \x01(\v2\x1c.archive_control.v1.CloseJobH\x00R\bcloseJobB\v\n" +
+	"\tclose_job\x18\x19 \x01(\v2\x1c.archive_control.v1.CloseJobH\x00R\bcloseJob\x12D\n" +
+	"\fscrub_copies\x18\x1e \x01(\v2\x1f.archive_control.v1.ScrubCopiesH\x00R\vscrubCopiesB\v\n" +
 	"\toperationJ\x06\b\x84\a\x10\xe8\a\"\xb8\x01\n" +
 	"\x13CommandPrecondition\x12+\n" +
 	"\x11expected_revision\x18\x01 \x01(\x04R\x10expectedRevision\x12?\n" +
@@ -1544,16 +1562,17 @@ var file_archive_control_v1_command_proto_goTypes = []any{
 	(*CreateRoute)(nil),           // 19: archive_control.v1.CreateRoute
 	(*UpdateRoute)(nil),           // 20: archive_control.v1.UpdateRoute
 	(*RemoveRoute)(nil),           // 21: archive_control.v1.RemoveRoute
-	(AckStatus)(0),                // 22: archive_control.v1.AckStatus
-	(*ErrorDetail)(nil),           // 23: archive_control.v1.ErrorDetail
-	(*JobCursor)(nil),             // 24: archive_control.v1.JobCursor
-	(*JobDefinition)(nil),         // 25: archive_control.v1.JobDefinition
-	(ParticipantRole)(0),          // 26: archive_control.v1.ParticipantRole
-	(JobStep)(0),                  // 27: archive_control.v1.JobStep
-	(*CommitEvidence)(nil),        // 28: archive_control.v1.CommitEvidence
-	(CleanupPolicy)(0),            // 29: archive_control.v1.CleanupPolicy
-	(ReconcileDisposition)(0),     // 30: archive_control.v1.ReconcileDisposition
-	(JobState)(0),                 // 31: archive_control.v1.JobState
+	(*ScrubCopies)(nil),           // 22: archive_control.v1.ScrubCopies
+	(AckStatus)(0),                // 23: archive_control.v1.AckStatus
+	(*ErrorDetail)(nil),           // 24: archive_control.v1.ErrorDetail
+	(*JobCursor)(nil),             // 25: archive_control.v1.JobCursor
+	(*JobDefinition)(nil),         // 26: archive_control.v1.JobDefinition
+	(ParticipantRole)(0),          // 27: archive_control.v1.ParticipantRole
+	(JobStep)(0),                  // 28: archive_control.v1.JobStep
+	(*CommitEvidence)(nil),        // 29: archive_control.v1.CommitEvidence
+	(CleanupPolicy)(0),            // 30: archive_control.v1.CleanupPolicy
+	(ReconcileDisposition)(0),     // 31: archive_control.v1.ReconcileDisposition
+	(JobState)(0),                 // 32: archive_control.v1.JobState
 }
 var file_archive_control_v1_command_proto_depIdxs = []int32{
 	17, // 0: archive_control.v1.Command.issued_at:type_name -> google.protobuf.Timestamp
@@ -1568,35 +1587,36 @@ var file_archive_control_v1_command_proto_depIdxs = []int32{
 	20, // 9: archive_control.v1.Command.update_route:type_name -> archive_control.v1.UpdateRoute
 	21, // 10: archive_control.v1.Command.remove_route:type_name -> archive_control.v1.RemoveRoute
 	15, // 11: archive_control.v1.Command.close_job:type_name -> archive_control.v1.CloseJob
-	22, // 12: archive_control.v1.CommandAck.status:type_name -> archive_control.v1.AckStatus
-	22, // 13: archive_control.v1.CommandAck.stored_status:type_name -> archive_control.v1.AckStatus
-	23, // 14: archive_control.v1.CommandAck.error:type_name -> archive_control.v1.ErrorDetail
-	24, // 15: archive_control.v1.CommandAck.cursor:type_name -> archive_control.v1.JobCursor
-	17, // 16: archive_control.v1.CommandAck.decided_at:type_name -> google.protobuf.Timestamp
-	25, // 17: archive_control.v1.AssignJob.definition:type_name -> archive_control.v1.JobDefinition
-	26, // 18: archive_control.v1.AssignJob.role:type_name -> archive_control.v1.ParticipantRole
-	27, // 19: archive_control.v1.ExecuteStepCommand.step:type_name -> archive_control.v1.JobStep
-	5,  // 20: archive_control.v1.ExecuteStepCommand.stage:type_name -> archive_control.v1.StageParams
-	6,  // 21: archive_control.v1.ExecuteStepCommand.transfer:type_name -> archive_control.v1.TransferParams
-	7,  // 22: archive_control.v1.ExecuteStepCommand.materialize:type_name -> archive_control.v1.MaterializeParams
-	8,  // 23: archive_control.v1.ExecuteStepCommand.verify:type_name -> archive_control.v1.VerifyParams
-	9,  // 24: archive_control.v1.ExecuteStepCommand.commit:type_name -> archive_control.v1.CommitParams
-	10, // 25: archive_control.v1.ExecuteStepCommand.release:type_name -> archive_control.v1.ReleaseParams
-	11, // 26: archive_control.v1.ExecuteStepCommand.purge:type_name -> archive_control.v1.PurgeParams
-	12, // 27: archive_control.v1.ExecuteStepCommand.restore:type_name -> archive_control.v1.RestoreParams
-	28, // 28: archive_control.v1.ReleaseParams.target_commit:type_name -> archive_control.v1.CommitEvidence
-	17, // 29: archive_control.v1.PurgeParams.not_before:type_name -> google.protobuf.Timestamp
-	29, // 30: archive_control.v1.CancelJobCommand.cleanup:type_name -> archive_control.v1.CleanupPolicy
-	24, // 31: archive_control.v1.ReconcileJobCommand.authoritative:type_name -> archive_control.v1.JobCursor
-	30, // 32: archive_control.v1.ReconcileJobCommand.disposition:type_name -> archive_control.v1.ReconcileDisposition
-	23, // 33: archive_control.v1.ReconcileJobCommand.reason:type_name -> archive_control.v1.ErrorDetail
-	25, // 34: archive_control.v1.ReconcileJobCommand.definition:type_name -> archive_control.v1.JobDefinition
-	31, // 35: archive_control.v1.CloseJob.final_state:type_name -> archive_control.v1.JobState
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	22, // 12: archive_control.v1.Command.scrub_copies:type_name -> archive_control.v1.ScrubCopies
+	23, // 13: archive_control.v1.CommandAck.status:type_name -> archive_control.v1.AckStatus
+	23, // 14: archive_control.v1.CommandAck.stored_status:type_name -> archive_control.v1.AckStatus
+	24, // 15: archive_control.v1.CommandAck.error:type_name -> archive_control.v1.ErrorDetail
+	25, // 16: archive_control.v1.CommandAck.cursor:type_name -> archive_control.v1.JobCursor
+	17, // 17: archive_control.v1.CommandAck.decided_at:type_name -> google.protobuf.Timestamp
+	26, // 18: archive_control.v1.AssignJob.definition:type_name -> archive_control.v1.JobDefinition
+	27, // 19: archive_control.v1.AssignJob.role:type_name -> archive_control.v1.ParticipantRole
+	28, // 20: archive_control.v1.ExecuteStepCommand.step:type_name -> archive_control.v1.JobStep
+	5,  // 21: archive_control.v1.ExecuteStepCommand.stage:type_name -> archive_control.v1.StageParams
+	6,  // 22: archive_control.v1.ExecuteStepCommand.transfer:type_name -> archive_control.v1.TransferParams
+	7,  // 23: archive_control.v1.ExecuteStepCommand.materialize:type_name -> archive_control.v1.MaterializeParams
+	8,  // 24: archive_control.v1.ExecuteStepCommand.verify:type_name -> archive_control.v1.VerifyParams
+	9,  // 25: archive_control.v1.ExecuteStepCommand.commit:type_name -> archive_control.v1.CommitParams
+	10, // 26: archive_control.v1.ExecuteStepCommand.release:type_name -> archive_control.v1.ReleaseParams
+	11, // 27: archive_control.v1.ExecuteStepCommand.purge:type_name -> archive_control.v1.PurgeParams
+	12, // 28: archive_control.v1.ExecuteStepCommand.restore:type_name -> archive_control.v1.RestoreParams
+	29, // 29: archive_control.v1.ReleaseParams.target_commit:type_name -> archive_control.v1.CommitEvidence
+	17, // 30: archive_control.v1.PurgeParams.not_before:type_name -> google.protobuf.Timestamp
+	30, // 31: archive_control.v1.CancelJobCommand.cleanup:type_name -> archive_control.v1.CleanupPolicy
+	25, // 32: archive_control.v1.ReconcileJobCommand.authoritative:type_name -> archive_control.v1.JobCursor
+	31, // 33: archive_control.v1.ReconcileJobCommand.disposition:type_name -> archive_control.v1.ReconcileDisposition
+	24, // 34: archive_control.v1.ReconcileJobCommand.reason:type_name -> archive_control.v1.ErrorDetail
+	26, // 35: archive_control.v1.ReconcileJobCommand.definition:type_name -> archive_control.v1.JobDefinition
+	32, // 36: archive_control.v1.CloseJob.final_state:type_name -> archive_control.v1.JobState
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_command_proto_init() }
@@ -1609,6 +1629,7 @@ func file_archive_control_v1_command_proto_init() {
 	file_archive_control_v1_inventory_proto_init()
 	file_archive_control_v1_job_proto_init()
 	file_archive_control_v1_route_proto_init()
+	file_archive_control_v1_scrub_proto_init()
 	file_archive_control_v1_command_proto_msgTypes[0].OneofWrappers = []any{
 		(*Command_AssignJob)(nil),
 		(*Command_ExecuteStep)(nil),
@@ -1620,6 +1641,7 @@ func file_archive_control_v1_command_proto_init() {
 		(*Command_UpdateRoute)(nil),
 		(*Command_RemoveRoute)(nil),
 		(*Command_CloseJob)(nil),
+		(*Command_ScrubCopies)(nil),
 	}
 	file_archive_control_v1_command_proto_msgTypes[4].OneofWrappers = []any{
 		(*ExecuteStepCommand_Stage)(nil),

@@ -57,6 +57,8 @@ type Envelope struct {
 	//	*Envelope_RouteUpdate
 	//	*Envelope_RouteUpdateAck
 	//	*Envelope_ProtocolError
+	//	*Envelope_CopyReports
+	//	*Envelope_CopyReportsAck
 	Payload       isEnvelope_Payload `protobuf_oneof:"payload"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -267,6 +269,24 @@ func (x *Envelope) GetProtocolError() *ProtocolError {
 	return nil
 }
 
+func (x *Envelope) GetCopyReports() *CopyReports {
+	if x != nil {
+		if x, ok := x.Payload.(*Envelope_CopyReports); ok {
+			return x.CopyReports
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetCopyReportsAck() *CopyReportsAck {
+	if x != nil {
+		if x, ok := x.Payload.(*Envelope_CopyReportsAck); ok {
+			return x.CopyReportsAck
+		}
+	}
+	return nil
+}
+
 type isEnvelope_Payload interface {
 	isEnvelope_Payload()
 }
@@ -341,6 +361,16 @@ type Envelope_ProtocolError struct {
 	ProtocolError *ProtocolError `protobuf:"bytes,40,opt,name=protocol_error,json=protocolError,proto3,oneof"`
 }
 
+type Envelope_CopyReports struct {
+	// Client to a control that accepts content.scrub.
+	CopyReports *CopyReports `protobuf:"bytes,44,opt,name=copy_reports,json=copyReports,proto3,oneof"`
+}
+
+type Envelope_CopyReportsAck struct {
+	// Control to client.
+	CopyReportsAck *CopyReportsAck `protobuf:"bytes,45,opt,name=copy_reports_ack,json=copyReportsAck,proto3,oneof"`
+}
+
 func (*Envelope_RegisterRequest) isEnvelope_Payload() {}
 
 func (*Envelope_RegisterResponse) isEnvelope_Payload() {}
@@ -369,12 +399,15 @@ func (*Envelope_RouteUpdateAck) isEnvelope_Payload() {}
 
 func (*Envelope_ProtocolError) isEnvelope_Payload() {}
 
+func (*Envelope_CopyReports) isEnvelope_Payload() {}
+
+func (*Envelope_CopyReportsAck) isEnvelope_Payload() {}
+
 var File_archive_control_v1_envelope_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_envelope_proto_rawDesc = "" +
 	"\n" +
-	"!archive_control/v1/envelope.proto\x12\x12archive_control.v1\x1a archive_control/v1/command.proto\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\"archive_control/v1/inventory.proto\x1a\x1carchive_control/v1/job.proto\x1a%archive_control/v1/registration.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa6\n" +
-	"\n" +
+	"!archive_control/v1/envelope.proto\x12\x12archive_control.v1\x1a archive_control/v1/command.proto\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\"archive_control/v1/inventory.proto\x1a\x1carchive_control/v1/job.proto\x1a%archive_control/v1/registration.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1earchive_control/v1/scrub.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbc\v\n" +
 	"\bEnvelope\x12\x1f\n" +
 	"\venvelope_id\x18\x01 \x01(\tR\n" +
 	"envelopeId\x12=\n" +
@@ -397,7 +430,9 @@ const file_archive_control_v1_envelope_proto_rawDesc = "" +
 	"\x0finventory_chunk\x18  \x01(\v2\".archive_control.v1.InventoryChunkH\x00R\x0einventoryChunk\x12D\n" +
 	"\froute_update\x18$ \x01(\v2\x1f.archive_control.v1.RouteUpdateH\x00R\vrouteUpdate\x12N\n" +
 	"\x10route_update_ack\x18% \x01(\v2\".archive_control.v1.RouteUpdateAckH\x00R\x0erouteUpdateAck\x12J\n" +
-	"\x0eprotocol_error\x18( \x01(\v2!.archive_control.v1.ProtocolErrorH\x00R\rprotocolErrorB\t\n" +
+	"\x0eprotocol_error\x18( \x01(\v2!.archive_control.v1.ProtocolErrorH\x00R\rprotocolError\x12D\n" +
+	"\fcopy_reports\x18, \x01(\v2\x1f.archive_control.v1.CopyReportsH\x00R\vcopyReports\x12N\n" +
+	"\x10copy_reports_ack\x18- \x01(\v2\".archive_control.v1.CopyReportsAckH\x00R\x0ecopyReportsAckB\t\n" +
 	"\apayloadJ\x06\b\x84\a\x10\xe8\aB1Z/signalbox/appliance/archive/archivepb;archivepbb\x06proto3"
 
 var (
@@ -431,6 +466,8 @@ var file_archive_control_v1_envelope_proto_goTypes = []any{
 	(*RouteUpdate)(nil),           // 14: archive_control.v1.RouteUpdate
 	(*RouteUpdateAck)(nil),        // 15: archive_control.v1.RouteUpdateAck
 	(*ProtocolError)(nil),         // 16: archive_control.v1.ProtocolError
+	(*CopyReports)(nil),           // 17: archive_control.v1.CopyReports
+	(*CopyReportsAck)(nil),        // 18: archive_control.v1.CopyReportsAck
 }
 var file_archive_control_v1_envelope_proto_depIdxs = []int32{
 	1,  // 0: archive_control.v1.Envelope.version:type_name -> archive_control.v1.ProtocolVersion
@@ -449,11 +486,13 @@ var file_archive_control_v1_envelope_proto_depIdxs = []int32{
 	14, // 13: archive_control.v1.Envelope.route_update:type_name -> archive_control.v1.RouteUpdate
 	15, // 14: archive_control.v1.Envelope.route_update_ack:type_name -> archive_control.v1.RouteUpdateAck
 	16, // 15: archive_control.v1.Envelope.protocol_error:type_name -> archive_control.v1.ProtocolError
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	17, // 16: archive_control.v1.Envelope.copy_reports:type_name -> archive_control.v1.CopyReports
+	18, // 17: archive_control.v1.Envelope.copy_reports_ack:type_name -> archive_control.v1.CopyReportsAck
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_envelope_proto_init() }
@@ -468,6 +507,7 @@ func file_archive_control_v1_envelope_proto_init() {
 	file_archive_control_v1_job_proto_init()
 	file_archive_control_v1_registration_proto_init()
 	file_archive_control_v1_route_proto_init()
+	file_archive_control_v1_scrub_proto_init()
 	file_archive_control_v1_envelope_proto_msgTypes[0].OneofWrappers = []any{
 		(*Envelope_RegisterRequest)(nil),
 		(*Envelope_RegisterResponse)(nil),
@@ -483,6 +523,8 @@ func file_archive_control_v1_envelope_proto_init() {
 		(*Envelope_RouteUpdate)(nil),
 		(*Envelope_RouteUpdateAck)(nil),
 		(*Envelope_ProtocolError)(nil),
+		(*Envelope_CopyReports)(nil),
+		(*Envelope_CopyReportsAck)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

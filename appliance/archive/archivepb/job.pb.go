@@ -204,7 +204,7 @@ type TreePlan struct {
 	SourceShapeRevision string `protobuf:"bytes,1,opt,name=source_shape_revision,json=sourceShapeRevision,proto3" json:"source_shape_revision,omitempty"`
 	// Every directory is part of the job; otherwise those above requested files.
 	AllDirectories bool `protobuf:"varint,2,opt,name=all_directories,json=allDirectories,proto3" json:"all_directories,omitempty"`
-	// Only for a TRANSFER of a plain tree.
+	// Only for a TRANSFER of a plain tree, or one that mends.
 	Refresh *Refresh `protobuf:"bytes,3,opt,name=refresh,proto3" json:"refresh,omitempty"`
 	// Only for an EVICT that gives up empty directories: control's digest of the directories of the copy, which it compares
 	// before PURGE. 64 lowercase hex digits, or empty.
@@ -281,7 +281,10 @@ type Refresh struct {
 	// Its shape_revision: 64 lowercase hex digits.
 	ShapeRevision string `protobuf:"bytes,3,opt,name=shape_revision,json=shapeRevision,proto3" json:"shape_revision,omitempty"`
 	// Entries that are changed or gone at the source, directories too, by their index in the tree of the copy.
-	Retired       *IndexSet `protobuf:"bytes,4,opt,name=retired,proto3" json:"retired,omitempty"`
+	Retired *IndexSet `protobuf:"bytes,4,opt,name=retired,proto3" json:"retired,omitempty"`
+	// Makes the job a mend: these rotten files are what is retired, and the copy may be a torrent's, without a shape_revision.
+	// At most 200; only for clients that announce content.scrub.
+	Mends         []*FileFinding `protobuf:"bytes,5,rep,name=mends,proto3" json:"mends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -340,6 +343,13 @@ func (x *Refresh) GetShapeRevision() string {
 func (x *Refresh) GetRetired() *IndexSet {
 	if x != nil {
 		return x.Retired
+	}
+	return nil
+}
+
+func (x *Refresh) GetMends() []*FileFinding {
+	if x != nil {
+		return x.Mends
 	}
 	return nil
 }
@@ -2312,7 +2322,7 @@ var File_archive_control_v1_job_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\n" +
-	"\x1carchive_control/v1/job.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x06\n" +
+	"\x1carchive_control/v1/job.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1earchive_control/v1/scrub.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x06\n" +
 	"\rJobDefinition\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12>\n" +
 	"\toperation\x18\x02 \x01(\x0e2 .archive_control.v1.JobOperationR\toperation\x12\"\n" +
@@ -2335,13 +2345,14 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x15source_shape_revision\x18\x01 \x01(\tR\x13sourceShapeRevision\x12'\n" +
 	"\x0fall_directories\x18\x02 \x01(\bR\x0eallDirectories\x125\n" +
 	"\arefresh\x18\x03 \x01(\v2\x1b.archive_control.v1.RefreshR\arefresh\x126\n" +
-	"\x17kept_directories_sha256\x18\x04 \x01(\tR\x15keptDirectoriesSha256J\x06\b\x84\a\x10\xe8\a\"\xbc\x01\n" +
+	"\x17kept_directories_sha256\x18\x04 \x01(\tR\x15keptDirectoriesSha256J\x06\b\x84\a\x10\xe8\a\"\xf3\x01\n" +
 	"\aRefresh\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12%\n" +
 	"\x0eshape_revision\x18\x03 \x01(\tR\rshapeRevision\x126\n" +
-	"\aretired\x18\x04 \x01(\v2\x1c.archive_control.v1.IndexSetR\aretiredJ\x06\b\x84\a\x10\xe8\a\"\xd1\x01\n" +
+	"\aretired\x18\x04 \x01(\v2\x1c.archive_control.v1.IndexSetR\aretired\x125\n" +
+	"\x05mends\x18\x05 \x03(\v2\x1f.archive_control.v1.FileFindingR\x05mendsJ\x06\b\x84\a\x10\xe8\a\"\xd1\x01\n" +
 	"\rEvictionBasis\x12G\n" +
 	"\rtarget_commit\x18\x01 \x01(\v2\".archive_control.v1.CommitEvidenceR\ftargetCommit\x12?\n" +
 	"\x0emax_verify_age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fmaxVerifyAge\x12.\n" +
@@ -2566,26 +2577,27 @@ var file_archive_control_v1_job_proto_goTypes = []any{
 	(JobOperation)(0),             // 25: archive_control.v1.JobOperation
 	(*ResourceRef)(nil),           // 26: archive_control.v1.ResourceRef
 	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
-	(*FilesystemProfile)(nil),     // 29: archive_control.v1.FilesystemProfile
-	(*ShareLimits)(nil),           // 30: archive_control.v1.ShareLimits
-	(VerifyLevel)(0),              // 31: archive_control.v1.VerifyLevel
-	(SparsePolicy)(0),             // 32: archive_control.v1.SparsePolicy
-	(PartfileMode)(0),             // 33: archive_control.v1.PartfileMode
-	(ConflictPolicy)(0),           // 34: archive_control.v1.ConflictPolicy
-	(MaterializeMethod)(0),        // 35: archive_control.v1.MaterializeMethod
-	(QuiescePolicy)(0),            // 36: archive_control.v1.QuiescePolicy
-	(ActivationPolicy)(0),         // 37: archive_control.v1.ActivationPolicy
-	(CleanupPolicy)(0),            // 38: archive_control.v1.CleanupPolicy
-	(JobEventKind)(0),             // 39: archive_control.v1.JobEventKind
-	(JobStep)(0),                  // 40: archive_control.v1.JobStep
-	(JobState)(0),                 // 41: archive_control.v1.JobState
-	(*Progress)(nil),              // 42: archive_control.v1.Progress
-	(*ErrorDetail)(nil),           // 43: archive_control.v1.ErrorDetail
-	(BackendState)(0),             // 44: archive_control.v1.BackendState
-	(*JobCursor)(nil),             // 45: archive_control.v1.JobCursor
-	(AckStatus)(0),                // 46: archive_control.v1.AckStatus
-	(LeaseState)(0),               // 47: archive_control.v1.LeaseState
+	(*FileFinding)(nil),           // 28: archive_control.v1.FileFinding
+	(*durationpb.Duration)(nil),   // 29: google.protobuf.Duration
+	(*FilesystemProfile)(nil),     // 30: archive_control.v1.FilesystemProfile
+	(*ShareLimits)(nil),           // 31: archive_control.v1.ShareLimits
+	(VerifyLevel)(0),              // 32: archive_control.v1.VerifyLevel
+	(SparsePolicy)(0),             // 33: archive_control.v1.SparsePolicy
+	(PartfileMode)(0),             // 34: archive_control.v1.PartfileMode
+	(ConflictPolicy)(0),           // 35: archive_control.v1.ConflictPolicy
+	(MaterializeMethod)(0),        // 36: archive_control.v1.MaterializeMethod
+	(QuiescePolicy)(0),            // 37: archive_control.v1.QuiescePolicy
+	(ActivationPolicy)(0),         // 38: archive_control.v1.ActivationPolicy
+	(CleanupPolicy)(0),            // 39: archive_control.v1.CleanupPolicy
+	(JobEventKind)(0),             // 40: archive_control.v1.JobEventKind
+	(JobStep)(0),                  // 41: archive_control.v1.JobStep
+	(JobState)(0),                 // 42: archive_control.v1.JobState
+	(*Progress)(nil),              // 43: archive_control.v1.Progress
+	(*ErrorDetail)(nil),           // 44: archive_control.v1.ErrorDetail
+	(BackendState)(0),             // 45: archive_control.v1.BackendState
+	(*JobCursor)(nil),             // 46: archive_control.v1.JobCursor
+	(AckStatus)(0),                // 47: archive_control.v1.AckStatus
+	(LeaseState)(0),               // 48: archive_control.v1.LeaseState
 }
 var file_archive_control_v1_job_proto_depIdxs = []int32{
 	25, // 0: archive_control.v1.JobDefinition.operation:type_name -> archive_control.v1.JobOperation
@@ -2599,60 +2611,61 @@ var file_archive_control_v1_job_proto_depIdxs = []int32{
 	1,  // 8: archive_control.v1.JobDefinition.tree:type_name -> archive_control.v1.TreePlan
 	2,  // 9: archive_control.v1.TreePlan.refresh:type_name -> archive_control.v1.Refresh
 	4,  // 10: archive_control.v1.Refresh.retired:type_name -> archive_control.v1.IndexSet
-	16, // 11: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
-	28, // 12: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
-	5,  // 13: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
-	4,  // 14: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
-	29, // 15: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
-	30, // 16: archive_control.v1.Destination.share_limits:type_name -> archive_control.v1.ShareLimits
-	31, // 17: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
-	32, // 18: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
-	33, // 19: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
-	34, // 20: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
-	35, // 21: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
-	35, // 22: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
-	36, // 23: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
-	37, // 24: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
-	28, // 25: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
-	38, // 26: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
-	39, // 27: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
-	40, // 28: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
-	41, // 29: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
-	42, // 30: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
-	43, // 31: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
-	11, // 32: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
-	27, // 33: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
-	12, // 34: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
-	13, // 35: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
-	14, // 36: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
-	15, // 37: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
-	16, // 38: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
-	17, // 39: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
-	18, // 40: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
-	19, // 41: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
-	23, // 42: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
-	24, // 43: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
-	33, // 44: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
-	31, // 45: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
-	27, // 46: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
-	26, // 47: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
-	27, // 48: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
-	44, // 49: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
-	27, // 50: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
-	45, // 51: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
-	9,  // 52: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
-	21, // 53: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
-	11, // 54: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
-	22, // 55: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
-	43, // 56: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
-	46, // 57: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
-	47, // 58: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
-	40, // 59: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	28, // 11: archive_control.v1.Refresh.mends:type_name -> archive_control.v1.FileFinding
+	16, // 12: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
+	29, // 13: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
+	5,  // 14: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
+	4,  // 15: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
+	30, // 16: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
+	31, // 17: archive_control.v1.Destination.share_limits:type_name -> archive_control.v1.ShareLimits
+	32, // 18: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
+	33, // 19: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
+	34, // 20: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
+	35, // 21: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
+	36, // 22: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
+	36, // 23: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
+	37, // 24: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
+	38, // 25: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
+	29, // 26: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
+	39, // 27: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
+	40, // 28: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
+	41, // 29: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
+	42, // 30: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
+	43, // 31: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
+	44, // 32: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
+	11, // 33: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
+	27, // 34: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
+	12, // 35: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
+	13, // 36: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
+	14, // 37: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
+	15, // 38: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
+	16, // 39: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
+	17, // 40: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
+	18, // 41: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
+	19, // 42: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
+	23, // 43: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
+	24, // 44: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
+	34, // 45: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
+	32, // 46: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
+	27, // 47: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
+	26, // 48: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
+	27, // 49: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
+	45, // 50: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
+	27, // 51: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
+	46, // 52: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
+	9,  // 53: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
+	21, // 54: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
+	11, // 55: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
+	22, // 56: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
+	44, // 57: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
+	47, // 58: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
+	48, // 59: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
+	41, // 60: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_job_proto_init() }
@@ -2662,6 +2675,7 @@ func file_archive_control_v1_job_proto_init() {
 	}
 	file_archive_control_v1_common_proto_init()
 	file_archive_control_v1_errors_proto_init()
+	file_archive_control_v1_scrub_proto_init()
 	file_archive_control_v1_job_proto_msgTypes[11].OneofWrappers = []any{
 		(*StepEvidence_Stage)(nil),
 		(*StepEvidence_Transfer)(nil),

@@ -40,6 +40,11 @@ func (d *Daemon) command(ctx context.Context, s *session, f *frame.Frame) error 
 		if err = apply(tx, out); err != nil {
 			return err
 		}
+		if out.Scrub != nil {
+			if err = d.o.Scrubs.Order(tx, out.Scrub); err != nil {
+				return err
+			}
+		}
 		ack, err = answer(tx, c, job, facts, out)
 		return err
 	})

@@ -43,6 +43,8 @@ type Options struct {
 	Dialer     Dialer
 	Steps      Steps
 	Inventory  Inventory
+	// Scrubs may be nil: the daemon then reads nothing back.
+	Scrubs Scrubs
 	// Roots are the configured directories, for STORAGE answers.
 	Roots []Root
 	// Routes are the kinds of routes that this daemon has.
@@ -140,6 +142,9 @@ func (d *Daemon) capabilities() []string {
 	if len(d.o.Routes) > 0 {
 		list = append(list, archive.CapRouteProvisioning, archive.CapRouteLimits)
 	}
+	if d.o.Scrubs != nil {
+		list = append(list, archive.CapScrub)
+	}
 	slices.Sort(list)
 	return slices.Compact(list)
 }
@@ -173,6 +178,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 		d.cancel(err)
 		d.group.Wait()
 		return unlessEnded(ctx, err)
+	}
+	if d.o.Scrubs != nil {
+		d.group.Go(func() { d.o.Scrubs.Run(d.ctx) })
 	}
 	d.group.Go(d.housekeeping)
 	d.group.Go(d.connections)

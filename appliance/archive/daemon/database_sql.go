@@ -2,7 +2,7 @@ package daemon
 
 import (
 	"context"
-	_ "embed"
+	"embed"
 	"fmt"
 	"io/fs"
 	"time"
@@ -17,6 +17,11 @@ import (
 //go:embed schema.sql
 var schema string
 
+// scripts bring an older database to the schema, by the rules of package migrations.
+//
+//go:embed migrations
+var scripts embed.FS
+
 // applicationID marks a daemon's database file: "SgBd". The appliance refuses it, and the daemon the appliance's.
 const applicationID = 0x53674264
 
@@ -24,7 +29,11 @@ const applicationID = 0x53674264
 // application ID of o. A new database gets a new state epoch and stores client, or an ID of its own for uuid.Nil. Conflict when
 // the file is no daemon database or belongs to another client. The caller must Close it.
 func OpenDatabase(ctx context.Context, client uuid.UUID, o store.Options) (*store.DB, error) {
-	o.Schema, o.Migrations, o.ApplicationID = schema, noScripts{}, applicationID
+	migrations, err := fs.Sub(scripts, "migrations")
+	if err != nil {
+		return nil, err
+	}
+	o.Schema, o.Migrations, o.ApplicationID = schema, migrations, applicationID
 	db, err := store.Open(ctx, o)
 	if err != nil {
 		return nil, err
@@ -66,13 +75,6 @@ func prepareDatabase(ctx context.Context, db *store.DB, client uuid.UUID) error 
 		}
 		return nil
 	})
-}
-
-// noScripts is the file system without migrations: the schema has only its first version.
-type noScripts struct{}
-
-func (noScripts) Open(name string) (fs.File, error) {
-	return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 }
 
 // exec runs a statement whose result does not matter.

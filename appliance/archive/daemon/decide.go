@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
@@ -91,6 +92,8 @@ type Outcome struct {
 	AckAll bool
 	// Route is to be put, with a first update of its state.
 	Route *RouteRow
+	// Scrub is to be ordered.
+	Scrub *pb.ScrubCopies
 
 	// Interrupt tells that the worker of the job must stop; Work that the job has something to do.
 	Interrupt, Work bool
@@ -129,6 +132,13 @@ func Decide(c *pb.Command, f Facts) Outcome {
 	switch op := c.GetOperation().(type) {
 	case *pb.Command_InventoryQuery:
 		return decideQuery(f)
+	case *pb.Command_ScrubCopies:
+		if !slices.Contains(f.Machine.Capabilities, archive.CapScrub) {
+			return rejected(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "this daemon does not scrub")
+		}
+		o := accepted()
+		o.Scrub = op.ScrubCopies
+		return o
 	case *pb.Command_CreateRoute:
 		return decideCreateRoute(c, op.CreateRoute, f)
 	case *pb.Command_UpdateRoute:

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/fault"
@@ -39,6 +40,7 @@ type session struct {
 
 	dirty       chan struct{} // the outboxes have something to send
 	routesDirty chan struct{} // so has the route outbox
+	reportsAcks chan *pb.CopyReportsAck
 }
 
 // serve runs the connection until it ends and waits for everything that it started.
@@ -50,6 +52,10 @@ func (s *session) serve(ctx context.Context) error {
 	s.group.Go(func() { s.end(s.beat()) })
 	s.group.Go(func() { s.end(s.pump()) })
 	s.group.Go(func() { s.end(s.pumpRoutes()) })
+	if s.d.o.Scrubs != nil && s.accepts(archive.CapScrub) {
+		s.reportsAcks = make(chan *pb.CopyReportsAck, 4)
+		s.group.Go(func() { s.end(s.reportCopies()) })
+	}
 	s.group.Go(func() { s.end(s.read()) })
 	<-s.ctx.Done()
 	s.d.mu.Lock()
@@ -104,6 +110,8 @@ func (s *session) handle(f *frame.Frame) error {
 		return s.eventAck(p.JobEventAck)
 	case *pb.Envelope_RouteUpdateAck:
 		return s.routeAck(p.RouteUpdateAck)
+	case *pb.Envelope_CopyReportsAck:
+		s.reportsAck(p.CopyReportsAck)
 	case *pb.Envelope_ProtocolError:
 		e := p.ProtocolError.GetError()
 		err := fault.New(fault.Incompatible, "control reports %s: %s", e.GetCode(), e.GetMessage())

@@ -24,6 +24,7 @@ func (d *Daemon) performStep(ctx context.Context, w *work, try try) error {
 		return err
 	}
 	defer release()
+	defer d.giveWay(w.execute.GetStep())()
 	resumed, made, err := d.begin(ctx, w)
 	if err != nil {
 		return gone(err)

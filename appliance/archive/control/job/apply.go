@@ -429,6 +429,11 @@ func (jt *jobTx) storeEvidence(step pb.JobStep, c cause) error {
 	if err := putProof(jt.tx, &p); err != nil {
 		return err
 	}
+	if told := jt.e.onEvidence; told != nil {
+		if err := told(jt.tx, jt.row.No, step); err != nil {
+			return err
+		}
+	}
 	return jt.entry(EntryEvidence, c.from.Daemon.No, c.from.No, map[string]any{"step": stepText(step), "sha256": p.SHA256})
 }
 

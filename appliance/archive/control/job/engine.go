@@ -96,6 +96,8 @@ type Parts struct {
 	Storage   StorageCheck
 	Routes    Routes
 	People    People
+	// OnEvidence is told of each completed step, in the transaction that stores its evidence. May be nil.
+	OnEvidence func(tx *store.Tx, jobNo int64, step pb.JobStep) error
 }
 
 // Options of an Engine. Zero fields take the defaults.
@@ -146,20 +148,21 @@ func (o *Options) setDefaults() {
 
 // Engine moves jobs. Its methods are safe for concurrent use; those that write return when the write is durable.
 type Engine struct {
-	st        store.Lane
-	commands  Commands
-	daemons   Daemons
-	audit     *audit.Log
-	hub       *wake.Hub
-	preflight Preflight
-	storage   StorageCheck
-	routes    Routes
-	people    People
-	clock     clock.Clock
-	observer  Observer
-	o         Options
-	started   time.Time // of this process, for archive 4.6
-	looked    time.Time // the clock's date at the last turn
+	st         store.Lane
+	commands   Commands
+	daemons    Daemons
+	audit      *audit.Log
+	hub        *wake.Hub
+	preflight  Preflight
+	storage    StorageCheck
+	routes     Routes
+	people     People
+	onEvidence func(tx *store.Tx, jobNo int64, step pb.JobStep) error
+	clock      clock.Clock
+	observer   Observer
+	o          Options
+	started    time.Time // of this process, for archive 4.6
+	looked     time.Time // the clock's date at the last turn
 
 	defs  definitions
 	acks  acks
@@ -174,7 +177,8 @@ type Engine struct {
 func New(p Parts, o Options) *Engine {
 	o.setDefaults()
 	e := &Engine{st: p.Store, commands: p.Commands, daemons: p.Daemons, audit: p.Audit, hub: p.Hub, preflight: p.Preflight,
-		storage: p.Storage, routes: p.Routes, people: p.People, clock: o.Clock, observer: o.Observer, o: o, started: o.Clock.Now()}
+		storage: p.Storage, routes: p.Routes, people: p.People, clock: o.Clock, observer: o.Observer, o: o, started: o.Clock.Now(),
+		onEvidence: p.OnEvidence}
 	e.acks.init()
 	e.parts.init()
 	e.timer.init()

@@ -64,6 +64,8 @@ func (r Request) validate() error {
 		return fault.Field("parent_job", "is for EVICT only")
 	case r.EvictAfter && !transfer:
 		return fault.Field("evict_after", "is for TRANSFER only")
+	case r.EvictAfter && r.Mend != "":
+		return fault.Field("evict_after", "is not for a mend")
 	case r.MaxVerifyAge < 0:
 		return fault.Field("max_verify_age", "must not be negative")
 	}

@@ -94,6 +94,8 @@ type Request struct {
 	LeaveOut bool
 	// Refresh has a TRANSFER make the copy at its destination equal to the source. Old versions go to the target's trash.
 	Refresh bool
+	// Mend names the resource at the target whose rotten files a refresh is to replace, and nothing else.
+	Mend string
 }
 
 // requestJSON is the stored form of a Request.
@@ -113,13 +115,15 @@ type requestJSON struct {
 	AcceptDrop        bool            `json:"accept_drop,omitempty"`
 	LeaveOut          bool            `json:"leave_out,omitempty"`
 	Refresh           bool            `json:"refresh,omitempty"`
+	Mend              string          `json:"mend,omitempty"`
 }
 
 // MarshalJSON makes the stored form: snake case keys, enums by name, messages in the protobuf mapping.
 func (r Request) MarshalJSON() ([]byte, error) {
 	out := requestJSON{Operation: r.Operation.String(), Source: r.Source, Target: r.Target, ResourceID: r.ResourceID,
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
-		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh}
+		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
+		Mend: r.Mend}
 	var err error
 	if r.Requested != nil {
 		if out.Requested, err = protojson.Marshal(r.Requested); err != nil {
@@ -151,7 +155,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	}
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks,
-		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh}
+		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, Mend: in.Mend}
 	if in.Route != nil {
 		r.Route = *in.Route
 	}

@@ -105,6 +105,9 @@ func needed(f *Facts) (both, sourceOnly, targetOnly []string) {
 	if f.WithTree || f.Refresh {
 		both = append(both, archive.CapTree)
 	}
+	if f.Mend != "" {
+		both = append(both, archive.CapScrub)
+	}
 	if f.Operation == evict || f.EvictAfter {
 		sourceOnly = append(sourceOnly, archive.CapEviction)
 	}
@@ -155,7 +158,7 @@ func checkCapabilities(f *Facts) *pb.ErrorDetail {
 			for _, c := range list {
 				if !side.p.Has(c) {
 					next := "use other options, or a daemon that has it"
-					if c == archive.CapTree {
+					if c == archive.CapTree || c == archive.CapScrub {
 						next = "upgrade that daemon"
 					}
 					return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, next,
@@ -237,8 +240,14 @@ func checkTarget(f *Facts) *pb.ErrorDetail {
 			fmt.Sprintf("daemon %s has a resource that agrees with this one in one identity and differs in another", f.Target.Name),
 			"resource_id", f.TargetResource.GetResource().GetResourceId())
 	}
+	if d := checkRot(f); d != nil {
+		return d
+	}
 	switch f.Operation {
 	case transfer:
+		if f.Mend != "" {
+			return checkMend(f)
+		}
 		if f.Refresh {
 			return checkRefresh(f)
 		}

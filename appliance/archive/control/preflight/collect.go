@@ -42,7 +42,7 @@ type collector struct {
 func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.ErrorDetail, err error) {
 	f = &Facts{Operation: o.request.Operation, AcceptDrop: o.request.AcceptDrop, Parent: o.parent, Commit: o.commit,
 		MaxVerifyAge: o.request.MaxVerifyAge, AllowLibraryLinks: o.request.AllowLibraryLinks, LeaveOut: o.request.LeaveOut,
-		Refresh: o.request.Refresh, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
+		Refresh: o.request.Refresh, Mend: o.request.Mend, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge
 	}
@@ -68,7 +68,10 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if d, err := p.contents(ctx, f, o); d != nil || err != nil {
 		return f, d, err
 	}
-	if o.previewed == nil {
+	if err := p.reports(ctx, f); err != nil {
+		return f, nil, err
+	}
+	if o.previewed == nil && f.Mend == "" {
 		f.carryState(asked)
 	}
 	f.resolve()
@@ -173,6 +176,9 @@ func (p *collector) contents(ctx context.Context, f *Facts, o order) (*pb.ErrorD
 			d = checkSource(f)
 		}
 		return d, err
+	}
+	if f.Mend != "" {
+		return p.toMend(ctx, f, o)
 	}
 	if d := p.requested(f, o); d != nil {
 		return d, nil

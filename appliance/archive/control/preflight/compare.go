@@ -190,7 +190,7 @@ func (c *comparison) change(f *Facts, s *File) Change {
 		return Added
 	case !c.has(s):
 		return Changed
-	case f.attributesDiffer(s, t):
+	case f.Mend == "" && f.attributesDiffer(s, t):
 		return Attributes
 	}
 	return ""

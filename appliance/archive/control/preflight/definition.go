@@ -46,7 +46,7 @@ func draft(f *Facts) *pb.JobDefinition {
 		def.Baseline.BackendHasResource, def.Baseline.TargetContentRevision = true, c.tree.Revision
 		if f.Refresh {
 			def.Tree.Refresh = &pb.Refresh{ResourceId: c.tree.Header.GetResource().GetResourceId(), ContentRevision: c.tree.Revision,
-				ShapeRevision: c.tree.Header.GetShapeRevision(), Retired: c.retired.Message()}
+				ShapeRevision: c.tree.Header.GetShapeRevision(), Retired: c.retired.Message(), Mends: f.mends()}
 		}
 	}
 	return def

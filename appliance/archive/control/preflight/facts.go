@@ -106,6 +106,10 @@ type Facts struct {
 	MaxVerifyAge      time.Duration
 	AllowLibraryLinks bool
 
+	Mend string // the resource at the target whose rotten files are replaced; Refresh is set too
+	// SourceReport and TargetReport are what scrubs found of the two resources; nil: nothing.
+	SourceReport, TargetReport *pb.CopyReport
+
 	copiesToMove bool     // copyToMove has changed the policies
 	unheld       []string // what carryState has left out, in sentences
 

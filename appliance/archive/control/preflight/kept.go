@@ -20,6 +20,9 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 	}
 	kept := def.GetEviction().GetTargetCommit().GetResource()
 	peer := Peer{Ref: archive.DaemonRef{No: target.No, ID: target.ID}, Name: target.Name}
+	if d, err := p.rottenAt(ctx, &peer, kept.GetResourceId()); d != nil || err != nil {
+		return d, err
+	}
 	was, dates := p.earlier(ctx, target.ID, def, revision)
 	tree, d, err := (&collector{Preflight: p}).tree(ctx, &peer, kept.GetResourceId())
 	switch {

@@ -23,6 +23,10 @@ func (f *Facts) resolve() {
 		return
 	}
 	f.leftOut = map[uint32]omission{}
+	if f.Mend != "" {
+		f.directories, f.compared = f.takenDirectories(), f.mendComparison()
+		return
+	}
 	f.allDirectories = f.SourceTree.plain() && f.Choice.everything()
 	switch f.Operation {
 	case transfer:

@@ -61,6 +61,9 @@ func (w *Worker) commit(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 		}
 		return nil, held(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend began to download after the start; it was stopped at once", "resource_id", resource)
 	}
+	if err := w.committed(ctx, t.Job, tree); err != nil {
+		return nil, err
+	}
 	ref := tree.Header.GetResource()
 	ref.ClientId = t.Job.ClientID.String()
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Commit{Commit: &pb.CommitEvidence{CommitId: id.String(), JobId: t.Job.ID.String(),

@@ -52,7 +52,7 @@ func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 	switch h := tree.Header; {
 	case h.GetContentRevision() != plan.GetContentRevision() || h.GetShapeRevision() != plan.GetShapeRevision():
 		return nil, staleCopy(h.GetTouchedLast(), "the copy has changed since the preview"+touched(tree))
-	case h.GetMetainfoAvailable() || tree.Location.RootID != m.toID || tree.Files.Len() > 0 && len(m.files) > 0 &&
+	case h.GetMetainfoAvailable() && !mends(m.job) || tree.Location.RootID != m.toID || tree.Files.Len() > 0 && len(m.files) > 0 &&
 		path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath())) != finalName(m.job, top(m.files[0].file.GetPath())):
 		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.resource_id must name the content without a torrent that stands at "+
 			"the job's destination", "resource_id", plan.GetResourceId())
@@ -63,7 +63,7 @@ func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 // placeNotShared refuses a copy in which another resource has its files, a torrent for one. One that only has hard links to
 // them, as a snapshot has, loses nothing.
 func (m *build) placeNotShared(ctx context.Context, tree *backend.Tree) error {
-	if len(tree.Header.GetSharedWith()) == 0 {
+	if len(tree.Header.GetSharedWith()) == 0 || mends(m.job) { // a mend brings back the bytes that all of them had
 		return nil
 	}
 	list, err := m.w.o.Backend.ListResources(ctx)
@@ -109,6 +109,9 @@ func (m *build) openRefresh(ctx context.Context) error {
 	all := slices.Concat(m.refresh.files, m.refresh.dirs)
 	if uint64(len(all)) != retired.Count() {
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.retired must hold only indices that the copy has")
+	}
+	if err := m.provenGood(); err != nil {
+		return err
 	}
 	if err := m.noOtherRoot(all); err != nil {
 		return err
@@ -176,7 +179,11 @@ func (m *build) retire(ctx context.Context) error {
 	if refreshOf(m.job) == nil {
 		return nil
 	}
-	if _, err := m.earlierCopy(ctx); err != nil {
+	tree, err := m.earlierCopy(ctx)
+	if err != nil {
+		return err
+	}
+	if err := m.stopSeeding(ctx, tree); err != nil {
 		return err
 	}
 	m.w.o.Reached("refresh: checked")
@@ -252,7 +259,7 @@ func syncRetired(job *daemon.Job, r *beneath.Root, retired []daemon.JournalEntry
 
 // finishRefresh gives the files and directories that stayed the mode, owner and time of the source.
 func (m *build) finishRefresh(ctx context.Context) error {
-	if refreshOf(m.job) == nil {
+	if refreshOf(m.job) == nil || mends(m.job) {
 		return nil
 	}
 	files, before, err := m.toRedress()

@@ -30,7 +30,8 @@ func options(e *pb.Envelope) frame.Options {
 		return frame.Options{From: frame.FromClient}
 	case *pb.Envelope_RegisterResponse, *pb.Envelope_RegisterRejected:
 		o.Registered = false
-	case *pb.Envelope_Heartbeat, *pb.Envelope_CommandAck, *pb.Envelope_JobEvent, *pb.Envelope_JobSnapshot, *pb.Envelope_InventoryChunk, *pb.Envelope_RouteUpdate:
+	case *pb.Envelope_Heartbeat, *pb.Envelope_CommandAck, *pb.Envelope_JobEvent, *pb.Envelope_JobSnapshot, *pb.Envelope_InventoryChunk, *pb.Envelope_RouteUpdate,
+		*pb.Envelope_CopyReports:
 		o.From = frame.FromClient
 	}
 	return o

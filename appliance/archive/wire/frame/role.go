@@ -64,6 +64,10 @@ func payloadField(name []byte) int32 {
 		return 37
 	case "protocolError", "protocol_error":
 		return 40
+	case "copyReports", "copy_reports":
+		return 44
+	case "copyReportsAck", "copy_reports_ack":
+		return 45
 	}
 	return 0
 }

@@ -51,6 +51,10 @@ func (c *checker) payload(m *pb.Envelope) {
 		required(c, "route_update_ack", p.RouteUpdateAck, (*checker).routeUpdateAck)
 	case *pb.Envelope_ProtocolError:
 		required(c, "protocol_error", p.ProtocolError, (*checker).protocolError)
+	case *pb.Envelope_CopyReports:
+		required(c, "copy_reports", p.CopyReports, (*checker).copyReports)
+	case *pb.Envelope_CopyReportsAck:
+		required(c, "copy_reports_ack", p.CopyReportsAck, (*checker).copyReportsAck)
 	default:
 		c.fail("payload", "is required")
 	}

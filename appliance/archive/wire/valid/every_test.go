@@ -33,6 +33,7 @@ func schema(f func(protoreflect.MessageDescriptor)) {
 		pb.File_archive_control_v1_common_proto, pb.File_archive_control_v1_errors_proto, pb.File_archive_control_v1_envelope_proto,
 		pb.File_archive_control_v1_registration_proto, pb.File_archive_control_v1_command_proto, pb.File_archive_control_v1_job_proto,
 		pb.File_archive_control_v1_inventory_proto, pb.File_archive_control_v1_route_proto, pb.File_archive_control_v1_manifest_proto,
+		pb.File_archive_control_v1_scrub_proto,
 	} {
 		for i := range file.Messages().Len() {
 			f(file.Messages().Get(i))
@@ -217,6 +218,9 @@ func TestEveryFieldIsLookedAt(t *testing.T) {
 					}
 					if fd.Message().Name() == "Duration" {
 						bad = []int64{-1, 91 * 24 * 3600, math.MaxInt64}
+					}
+					if fd.Name() == "scrub_age" {
+						bad[1] = int64(valid.MaxScrubAge.Seconds()) + 1
 					}
 					for _, n := range bad {
 						when.Set(field, protoreflect.ValueOfInt64(n))

@@ -44,6 +44,20 @@ func Message(m proto.Message) error {
 		return CancelJobCommand(m)
 	case *pb.ReconcileJobCommand:
 		return ReconcileJobCommand(m)
+	case *pb.CopyReports:
+		return run(m, (*checker).copyReports)
+	case *pb.CopyReportsAck:
+		return run(m, (*checker).copyReportsAck)
+	case *pb.CopyReport:
+		return run(m, (*checker).copyReport)
+	case *pb.FileFinding:
+		return run(m, (*checker).fileFinding)
+	case *pb.Hardware:
+		return run(m, (*checker).hardware)
+	case *pb.RootDisk:
+		return run(m, (*checker).rootDisk)
+	case *pb.ScrubCopies:
+		return run(m, (*checker).scrubCopies)
 	case *pb.CloseJob:
 		return CloseJob(m)
 	case *pb.RequestJobSnapshot:

@@ -41,7 +41,10 @@ func (c *checker) treePlan(m *pb.TreePlan) {
 func (c *checker) refresh(m *pb.Refresh) {
 	c.size("resource_id", m.ResourceId, 1, MaxResourceID)
 	c.hash("content_revision", m.ContentRevision)
-	c.hash("shape_revision", m.ShapeRevision)
+	if len(m.Mends) == 0 || m.ShapeRevision != "" {
+		c.hash("shape_revision", m.ShapeRevision)
+	}
+	c.findings("mends", m.Mends)
 	optional(c, "retired", m.Retired, (*checker).indices)
 }
 

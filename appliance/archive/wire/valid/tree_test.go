@@ -17,7 +17,8 @@ func treeSamples() map[string]proto.Message {
 	tree.ShapeRevision = validtest.Hash(2)
 	refresh := validtest.Definition()
 	refresh.Tree = &pb.TreePlan{SourceShapeRevision: validtest.Hash(2), AllDirectories: true, KeptDirectoriesSha256: validtest.Hash(5),
-		Refresh: &pb.Refresh{ResourceId: "tree:1", ContentRevision: validtest.Hash(3), ShapeRevision: validtest.Hash(4), Retired: refresh.Requested}}
+		Refresh: &pb.Refresh{ResourceId: "tree:1", ContentRevision: validtest.Hash(3), ShapeRevision: validtest.Hash(4), Retired: refresh.Requested,
+			Mends: []*pb.FileFinding{validtest.Finding()}}}
 	manifest := validtest.Manifest()
 	manifest.Torrent = nil
 	manifest.Directories = []*pb.ManifestDirectory{{Path: "photos", Ownership: own, Mtime: file.Mtime}}

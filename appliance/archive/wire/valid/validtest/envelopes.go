@@ -180,8 +180,21 @@ func Envelopes() map[string]*pb.Envelope {
 	add("route_update", 5, &pb.Envelope{Payload: &pb.Envelope_RouteUpdate{RouteUpdate: Update(1)}})
 	add("route_update_ack", 5, &pb.Envelope{Payload: &pb.Envelope_RouteUpdateAck{RouteUpdateAck: &pb.RouteUpdateAck{RouteId: UUID(4),
 		Side: pb.ParticipantRole_PARTICIPANT_ROLE_TARGET, CreationCommandId: UUID(7), PersistedThrough: 1}}})
+	add("copy_reports", 5, &pb.Envelope{Payload: &pb.Envelope_CopyReports{CopyReports: &pb.CopyReports{Sequence: 1,
+		Hardware: &pb.Hardware{BootSha256: Hash(22), MachineSha256: Hash(23), Roots: []*pb.RootDisk{{RootId: "films", Device: 2049, Drives: []string{"sda"}, Remote: true}}},
+		Copies: []*pb.CopyReport{{Resource: Resource(Client), Gone: true}, {Resource: Resource(Client), ReadAt: at(20), EndedAt: at(21), Scrubbing: true, DoneBytes: 1,
+			TotalBytes: 2, RottenCount: 1, EditedCount: 1, Findings: []*pb.FileFinding{Finding()}, Problem: "the disk is away"}}}}})
+	add("copy_reports_ack", 5, &pb.Envelope{Payload: &pb.Envelope_CopyReportsAck{CopyReportsAck: &pb.CopyReportsAck{Sequence: 1, ScrubAge: seconds(3600),
+		ScrubRate: 1 << 20, ScrubHours: "22:00-06:00"}}})
+	add("command_scrub", 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: command(&pb.Command{Operation: &pb.Command_ScrubCopies{
+		ScrubCopies: &pb.ScrubCopies{ResourceIds: []string{"torrent:1"}, AtOnce: true}}})}})
 	add("protocol_error", 5, &pb.Envelope{Payload: &pb.Envelope_ProtocolError{ProtocolError: &pb.ProtocolError{Error: Failure(), OffendingEnvelopeId: UUID(44), Fatal: true}}})
 	return out
+}
+
+// Finding is a rotten file.
+func Finding() *pb.FileFinding {
+	return &pb.FileFinding{Path: "films/a", Kind: pb.FindingKind_FINDING_KIND_ROTTEN, Sha256: Hash(24)}
 }
 
 // Manifest is a manifest with files of every kind.

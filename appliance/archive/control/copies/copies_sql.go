@@ -1,0 +1,283 @@
+package copies
+
+import (
+	"strings"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/store"
+)
+
+func selectMachines(tx store.Reader) ([]*Machine, error) {
+	list, err := store.All(tx, func(row *store.Row) (*Machine, error) {
+		m := &Machine{hardware: &pb.Hardware{}, free: map[string]*uint64{}}
+		var hardware []byte
+		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Online, &m.CanScrub, &m.ListedAt, &hardware); err != nil {
+			return nil, err
+		}
+		_, err := archive.ReadStored(hardware, m.hardware)
+		return m, err
+	}, `SELECT d.daemon_no, d.id, d.name, d.online,
+			EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = ?), v.committed_at, h.hardware
+		FROM daemons d LEFT JOIN daemon_views v ON v.daemon_no = d.daemon_no AND v.scope = ? LEFT JOIN daemon_hardware h ON h.daemon_no = d.daemon_no
+		WHERE d.forgotten_at IS NULL ORDER BY d.name, d.daemon_no`, archive.CapScrub, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES))
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range list {
+		roots, err := inventory.SelectStorage(tx, m.No)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range roots {
+			if r.Entry.GetError() == nil {
+				m.free[r.Entry.GetRootId()] = &r.Entry.FreeBytes
+			}
+		}
+	}
+	return list, nil
+}
+
+// digestOf is the digest in the key of a row of daemon_resources, as its index has it.
+const digestOf = `coalesce(nullif(r.infohash_v1, ''), nullif(r.infohash_v2, ''), r.tree)`
+
+const copySelect = `SELECT r.daemon_no, r.summary, r.seen_at, coalesce(c.verified_key, ''), c.verified_at, j.id, coalesce(c.verified_files, 0),
+		coalesce(c.verified_bytes, 0), coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, ''), coalesce(c.linked, 0), c.report,
+		c.scrubbed_at, c.rotten_since, coalesce(c.outdated, 0) > 0
+	FROM daemon_resources r LEFT JOIN archive_copies c ON c.daemon_no = r.daemon_no AND c.resource_id = r.resource_id
+		LEFT JOIN archive_jobs j ON j.job_no = c.verified_job_no
+	WHERE r.absent = 0`
+
+// copiesOfKey also takes rotten copies, whose identity may have changed with their bytes.
+const copiesOfKey = copySelect + ` AND r.resource_no IN (SELECT resource_no FROM daemon_resources r WHERE ` + digestOf + ` = ?
+		UNION SELECT resource_no FROM archive_copies c CROSS JOIN daemon_resources USING (daemon_no, resource_id)
+			WHERE c.rotten_since IS NOT NULL AND c.report_key = ?)`
+
+// selectCopies reads the resources that may be of a key, or all for "".
+func selectCopies(tx store.Reader, key string) ([]row, error) {
+	if key == "" {
+		return store.All(tx, scanCopy, copySelect)
+	}
+	_, digest, _ := strings.Cut(key, ":")
+	return store.All(tx, scanCopy, copiesOfKey, digest, key)
+}
+
+func scanCopy(from *store.Row) (r row, err error) {
+	var summary, report []byte
+	if err := from.Scan(&r.daemonNo, &summary, &r.seenAt, &r.verifiedKey, &r.verifiedAt, &r.verifiedBy, &r.verifiedFiles, &r.verifiedBytes,
+		&r.origin.daemonNo, &r.origin.resource, &r.linked, &report, &r.scrubbedAt, &r.rottenSince, &r.outdated); err != nil {
+		return r, err
+	}
+	r.summary = &pb.ResourceSummary{}
+	if _, err := archive.ReadStored(summary, r.summary); err != nil {
+		return r, err
+	}
+	r.report, err = readReport(report)
+	return r, err
+}
+
+func readReport(b []byte) (*pb.CopyReport, error) {
+	if len(b) == 0 {
+		return nil, nil
+	}
+	r := &pb.CopyReport{}
+	_, err := archive.ReadStored(b, r)
+	return r, err
+}
+
+// Report returns what a daemon last told of a copy, nil for nothing.
+func Report(tx store.Reader, daemonNo int64, resourceID string) (*pb.CopyReport, error) {
+	var b []byte
+	if _, err := store.Found(tx.QueryRow(`SELECT report FROM archive_copies WHERE daemon_no = ? AND resource_id = ?`, daemonNo, resourceID).Scan(&b)); err != nil {
+		return nil, err
+	}
+	return readReport(b)
+}
+
+// selectRotten returns the keys of the content with a rotten copy, that with the oldest first.
+func selectRotten(tx store.Reader, limit int) ([]string, error) {
+	return store.Column[string](tx, `SELECT c.report_key FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
+		WHERE c.rotten_since IS NOT NULL AND r.absent = 0 GROUP BY c.report_key ORDER BY min(c.rotten_since) LIMIT ?`, limit)
+}
+
+func countRotten(tx store.Reader) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
+		WHERE c.rotten_since IS NOT NULL AND r.absent = 0`).Scan(&n)
+	return n, err
+}
+
+func exec(tx *store.Tx, query string, args ...any) error {
+	_, err := tx.Exec(query, args...)
+	return err
+}
+
+// putReport stores a report; outdated has the inventory asked about the copy.
+func putReport(tx *store.Tx, daemonNo int64, r *pb.CopyReport, scrubbedAt time.Time, outdated bool) error {
+	b, err := archive.Stored(r)
+	if err != nil {
+		return err
+	}
+	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, report, report_key, scrubbed_at, rotten_since, outdated)
+		VALUES (?1, ?2, ?3, ?4, ?5, iif(?6, ?7, NULL), ?8)
+		ON CONFLICT DO UPDATE SET report = ?3, report_key = ?4, scrubbed_at = ?5, rotten_since = iif(?6, coalesce(rotten_since, ?7), NULL),
+			outdated = outdated + ?8`,
+		daemonNo, r.GetResource().GetResourceId(), b, KeyOf(r.GetResource().GetIdentity()), scrubbedAt, r.GetRottenCount() > 0, tx.Now(), outdated)
+}
+
+func putHardware(tx *store.Tx, daemonNo int64, h *pb.Hardware) error {
+	b, err := archive.Stored(h)
+	if err != nil {
+		return err
+	}
+	return exec(tx, `INSERT INTO daemon_hardware (daemon_no, hardware) VALUES (?, ?)
+		ON CONFLICT DO UPDATE SET hardware = excluded.hardware WHERE hardware <> excluded.hardware`, daemonNo, b)
+}
+
+// reading is what the VERIFY of a job has read.
+type reading struct {
+	key          string
+	at           time.Time
+	jobNo        int64
+	files, bytes int64
+}
+
+// putReading stores a reading. One of a part does not replace one of more of the same content.
+func putReading(tx *store.Tx, p place, r reading) error {
+	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, verified_key, verified_at, verified_job_no, verified_files, verified_bytes)
+		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
+		ON CONFLICT DO UPDATE SET verified_key = ?3, verified_at = ?4, verified_job_no = ?5, verified_files = ?6, verified_bytes = ?7
+			WHERE verified_key <> ?3 OR verified_bytes <= ?7`, p.daemonNo, p.resource, r.key, r.at, r.jobNo, r.files, r.bytes)
+}
+
+// putOrigin notes where files of a copy came from. A link stays known until a job has made the whole copy anew.
+func putOrigin(tx *store.Tx, p, origin place, linked, whole bool) error {
+	return exec(tx, `UPDATE archive_copies SET origin_daemon_no = ?1, origin_resource = ?2, linked = ?3
+		WHERE daemon_no = ?4 AND resource_id = ?5 AND (?3 OR ?6)`, origin.daemonNo, origin.resource, linked, p.daemonNo, p.resource, whole)
+}
+
+func markOutdated(tx *store.Tx, p place) error {
+	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, outdated) VALUES (?, ?, 1) ON CONFLICT DO UPDATE SET outdated = outdated + 1`,
+		p.daemonNo, p.resource)
+}
+
+// markGone has a copy not count from now on, unless its daemon lists it again. What was read of it is forgotten; its rot is not.
+func markGone(tx *store.Tx, p place) error {
+	if err := exec(tx, `UPDATE daemon_resources SET absent = 1 WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource); err != nil {
+		return err
+	}
+	return exec(tx, `UPDATE archive_copies SET verified_key = '', verified_at = NULL, scrubbed_at = NULL WHERE daemon_no = ? AND resource_id = ?`,
+		p.daemonNo, p.resource)
+}
+
+func dropReport(tx *store.Tx, p place) error {
+	return exec(tx, `UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL WHERE daemon_no = ? AND resource_id = ?`,
+		p.daemonNo, p.resource)
+}
+
+// change is a copy whose row of the inventory is to be asked for, and how often that was noted.
+type change struct {
+	resource string
+	times    int64
+}
+
+func selectOutdated(tx store.Reader, daemonNo int64, limit int) ([]change, error) {
+	return store.All(tx, func(row *store.Row) (c change, err error) {
+		err = row.Scan(&c.resource, &c.times)
+		return c, err
+	}, `SELECT resource_id, outdated FROM archive_copies WHERE daemon_no = ? AND outdated > 0 LIMIT ?`, daemonNo, limit)
+}
+
+// selectBehind returns the daemons that are online and have something outdated.
+func selectBehind(tx store.Reader) ([]archive.DaemonRef, error) {
+	return store.All(tx, func(row *store.Row) (d archive.DaemonRef, err error) {
+		err = row.Scan(&d.No, &d.ID)
+		return d, err
+	}, `SELECT daemon_no, id FROM daemons d WHERE online = 1 AND forgotten_at IS NULL
+		AND EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = d.daemon_no AND c.outdated > 0)`)
+}
+
+// markCurrent notes that the inventory has answered for a change, unless the answer is that the daemon is still hashing.
+func markCurrent(tx *store.Tx, daemonNo int64, c change) (current bool, err error) {
+	var b []byte
+	s := &pb.ResourceSummary{}
+	if _, err := store.Found(tx.QueryRow(`SELECT summary FROM daemon_resources WHERE daemon_no = ? AND resource_id = ? AND absent = 0`,
+		daemonNo, c.resource).Scan(&b)); err != nil {
+		return false, err
+	}
+	if _, err := archive.ReadStored(b, s); err != nil || unhashed(s) {
+		return false, err
+	}
+	return true, exec(tx, `UPDATE archive_copies SET outdated = 0 WHERE daemon_no = ? AND resource_id = ? AND outdated = ?`, daemonNo, c.resource, c.times)
+}
+
+// takeOverdue returns committed copies of a daemon that still are what was committed, and that were neither read nor ordered
+// to be since the time. It notes them as ordered.
+func takeOverdue(tx *store.Tx, daemonNo int64, before time.Time, limit int) ([]string, error) {
+	ids, err := store.Column[string](tx, `SELECT c.resource_id FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
+		WHERE c.daemon_no = ? AND max(c.verified_at, coalesce(c.scrubbed_at, 0), coalesce(c.ordered_at, 0)) < ? AND c.rotten_since IS NULL
+			AND r.absent = 0 AND substr(c.verified_key, 6) = `+digestOf+` LIMIT ?`, daemonNo, before, limit)
+	for _, id := range ids {
+		if err == nil {
+			err = exec(tx, `UPDATE archive_copies SET ordered_at = ? WHERE daemon_no = ? AND resource_id = ?`, tx.Now(), daemonNo, id)
+		}
+	}
+	return ids, err
+}
+
+func forgetDaemon(tx *store.Tx, daemonNo int64) error {
+	if err := exec(tx, `DELETE FROM archive_copies WHERE daemon_no = ?`, daemonNo); err != nil {
+		return err
+	}
+	return exec(tx, `DELETE FROM daemon_hardware WHERE daemon_no = ?`, daemonNo)
+}
+
+// proven is a job with all its evidence.
+type proven struct {
+	no, sourceNo, targetNo int64
+	def                    *pb.JobDefinition
+	steps                  map[pb.JobStep]*pb.StepEvidence
+	verifiedAt             time.Time
+}
+
+func selectProven(tx store.Reader, jobNo int64) (*proven, error) {
+	j := &proven{no: jobNo, def: &pb.JobDefinition{}, steps: map[pb.JobStep]*pb.StepEvidence{}}
+	var def []byte
+	if err := tx.QueryRow(`SELECT coalesce(source_daemon_no, 0), coalesce(target_daemon_no, 0), definition FROM archive_jobs WHERE job_no = ?`, jobNo).
+		Scan(&j.sourceNo, &j.targetNo, &def); err != nil {
+		return nil, err
+	}
+	if _, err := archive.ReadStored(def, j.def); err != nil {
+		return nil, err
+	}
+	_, err := store.All(tx, func(row *store.Row) (step pb.JobStep, err error) {
+		var evidence []byte
+		var at time.Time
+		if err := row.Scan(&step, &evidence, &at); err != nil {
+			return step, err
+		}
+		if j.steps[step] = new(pb.StepEvidence); step == pb.JobStep_JOB_STEP_VERIFY {
+			j.verifiedAt = at
+		}
+		_, err = archive.ReadStored(evidence, j.steps[step])
+		return step, err
+	}, `SELECT step, evidence, stored_at FROM archive_evidence WHERE job_no = ?`, jobNo)
+	return j, err
+}
+
+// done is a completed step.
+type done struct {
+	jobNo int64
+	step  pb.JobStep
+}
+
+// selectUnlearnt returns the steps from VERIFY on, in order, if nothing was ever learnt from one.
+func selectUnlearnt(tx store.Reader) ([]done, error) {
+	return store.All(tx, func(row *store.Row) (d done, err error) {
+		err = row.Scan(&d.jobNo, &d.step)
+		return d, err
+	}, `SELECT e.job_no, e.step FROM archive_evidence e JOIN archive_jobs j ON j.job_no = e.job_no JOIN daemons d ON d.daemon_no = j.target_daemon_no
+		WHERE e.step >= ? AND d.forgotten_at IS NULL AND NOT EXISTS (SELECT 1 FROM archive_copies) ORDER BY e.stored_at, e.job_no, e.step`,
+		int32(pb.JobStep_JOB_STEP_VERIFY))
+}

@@ -1,0 +1,155 @@
+package copies
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+// Filter chooses content. Empty fields choose all.
+type Filter struct {
+	Text     string    // a part of the name in any case, or the beginning of the key or its digest
+	Daemon   uuid.UUID // has a copy
+	Verdicts []Verdict
+	MaxAge   time.Duration // of a reading that counts; 0: the age of scrubs
+}
+
+// Page is a part of the list.
+type Page struct {
+	Items []*Content
+	Next  string // "": the last page
+	// Counts are over all pages, and whatever verdicts were asked for.
+	Counts   map[Verdict]int
+	Machines []*Machine
+	MaxAge   time.Duration
+}
+
+// snapshot is all content at one time. Nobody changes it.
+type snapshot struct {
+	at       time.Time
+	maxAge   time.Duration
+	all      []*Content
+	machines []*Machine
+}
+
+// keepSnapshot is how long further pages are cut from what was read for a first one.
+const keepSnapshot = 30 * time.Second
+
+// List returns up to limit pieces of content behind the cursor, by name. Invalid: the cursor is none of a page.
+func (s *Service) List(ctx context.Context, f Filter, cursor string, limit int) (Page, error) {
+	raw, err := base64.RawURLEncoding.DecodeString(cursor)
+	key, name, ok := strings.Cut(string(raw), " ")
+	if cursor != "" && (err != nil || !ok) {
+		return Page{}, fault.Field("cursor", "must be one that a page gave")
+	}
+	snap, err := s.snapshot(ctx, s.maxAge(f.MaxAge), cursor != "")
+	if err != nil {
+		return Page{}, err
+	}
+	p := Page{Counts: map[Verdict]int{}, Machines: snap.machines, MaxAge: snap.maxAge}
+	text := strings.ToLower(f.Text)
+	for _, c := range snap.all {
+		if !c.named(text) || f.Daemon != uuid.Nil && !slices.ContainsFunc(c.Copies, func(x *Copy) bool { return x.DaemonID == f.Daemon }) {
+			continue
+		}
+		p.Counts[c.Verdict]++
+		switch {
+		case p.Next != "", len(f.Verdicts) > 0 && !slices.Contains(f.Verdicts, c.Verdict), cursor != "" && c.compare(name, key) <= 0:
+		case len(p.Items) < max(limit, 1):
+			p.Items = append(p.Items, c)
+		default:
+			last := p.Items[len(p.Items)-1]
+			p.Next = base64.RawURLEncoding.EncodeToString([]byte(last.Key + " " + last.Name))
+		}
+	}
+	if p.Next != "" {
+		s.mu.Lock()
+		s.recent = snap
+		s.mu.Unlock()
+	}
+	return p, nil
+}
+
+// shortestDigest is the fewest digits that are taken for the beginning of a digest.
+const shortestDigest = 6
+
+func (c *Content) named(text string) bool {
+	_, digest, _ := strings.Cut(c.Key, ":")
+	return text == "" || strings.Contains(strings.ToLower(c.Name), text) ||
+		len(text) >= shortestDigest && (strings.HasPrefix(c.Key, text) || strings.HasPrefix(digest, text))
+}
+
+func (s *Service) maxAge(asked time.Duration) time.Duration {
+	return cmp.Or(asked, s.o.Settings.Age, DefaultMaxAge)
+}
+
+func (s *Service) snapshot(ctx context.Context, maxAge time.Duration, further bool) (*snapshot, error) {
+	now := s.o.Clock.Now()
+	s.mu.Lock()
+	snap := s.recent
+	s.recent = nil
+	s.mu.Unlock()
+	if further && snap != nil && snap.maxAge == maxAge && now.Sub(snap.at).Abs() < keepSnapshot {
+		return snap, nil
+	}
+	snap = &snapshot{at: now, maxAge: maxAge}
+	return snap, s.store.View(ctx, func(tx store.Reader) (err error) {
+		if snap.machines, err = selectMachines(tx); err == nil {
+			snap.all, err = Load(tx, now, maxAge)
+		}
+		return err
+	})
+}
+
+// Show returns the content of a key. NotFound: no daemon has it.
+func (s *Service) Show(ctx context.Context, key string, maxAge time.Duration) (c *Content, err error) {
+	err = s.store.View(ctx, func(tx store.Reader) (err error) {
+		c, err = s.find(tx, key, maxAge)
+		return err
+	})
+	return c, err
+}
+
+func (s *Service) find(tx store.Reader, key string, maxAge time.Duration) (*Content, error) {
+	c, err := byKey(tx, key, s.o.Clock.Now(), s.maxAge(maxAge))
+	if err == nil && c == nil {
+		err = fault.New(fault.NotFound, "no daemon is known to have content with this key")
+	}
+	return c, err
+}
+
+// Rotten returns up to limit pieces of content with a rotten copy, the one found first at the beginning.
+func (s *Service) Rotten(ctx context.Context, limit int) (list []*Content, err error) {
+	err = s.store.View(ctx, func(tx store.Reader) error {
+		list = nil
+		keys, err := selectRotten(tx, limit)
+		for _, key := range keys {
+			c, err := byKey(tx, key, s.o.Clock.Now(), s.maxAge(0))
+			if err != nil {
+				return err
+			}
+			if c != nil {
+				list = append(list, c)
+			}
+		}
+		return err
+	})
+	return list, err
+}
+
+// CountRotten counts the copies with rotten files.
+func (s *Service) CountRotten(ctx context.Context) (n int, err error) {
+	err = s.store.View(ctx, func(tx store.Reader) (err error) {
+		n, err = countRotten(tx)
+		return err
+	})
+	return n, err
+}

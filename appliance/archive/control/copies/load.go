@@ -1,0 +1,148 @@
+package copies
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/store"
+)
+
+// Machine is a daemon as far as its copies are concerned.
+type Machine struct {
+	No       int64
+	ID       uuid.UUID
+	Name     string
+	Online   bool
+	CanScrub bool
+	ListedAt time.Time // when it last told all its resources; zero: never
+
+	hardware *pb.Hardware
+	free     map[string]*uint64 // by root
+}
+
+// known is a row of archive_copies.
+type known struct {
+	verifiedKey                  string
+	verifiedAt                   time.Time
+	verifiedBy                   uuid.NullUUID
+	verifiedFiles, verifiedBytes int64
+	origin                       place
+	linked, outdated             bool
+	report                       *pb.CopyReport
+	scrubbedAt, rottenSince      time.Time
+}
+
+// Load returns all content, by name and key. A reading counts for maxAge; 0 is DefaultMaxAge.
+func Load(tx store.Reader, now time.Time, maxAge time.Duration) ([]*Content, error) {
+	return load(tx, "", now, maxAge)
+}
+
+// Of returns one piece of content, nil if no daemon has it.
+func Of(tx store.Reader, id *pb.ResourceIdentity, now time.Time, maxAge time.Duration) (*Content, error) {
+	return byKey(tx, KeyOf(id), now, maxAge)
+}
+
+func byKey(tx store.Reader, key string, now time.Time, maxAge time.Duration) (*Content, error) {
+	if key == "" {
+		return nil, nil
+	}
+	list, err := load(tx, key, now, maxAge)
+	if err != nil || len(list) == 0 {
+		return nil, err
+	}
+	return list[0], nil
+}
+
+// load reads the content of one key, or of all for "".
+func load(tx store.Reader, only string, now time.Time, maxAge time.Duration) ([]*Content, error) {
+	machines, err := selectMachines(tx)
+	if err != nil {
+		return nil, err
+	}
+	byNo := make(map[int64]*Machine, len(machines))
+	for _, m := range machines {
+		byNo[m.No] = m
+	}
+	rows, err := selectCopies(tx, only)
+	if err != nil {
+		return nil, err
+	}
+	var list []*Content
+	byKey := make(map[string]*Content, len(rows))
+	for i := range rows {
+		m := byNo[rows[i].daemonNo]
+		if m == nil {
+			continue
+		}
+		x := rows[i].copyAt(m)
+		key := KeyOf(x.identity)
+		if only != "" && key != only {
+			continue
+		}
+		c := byKey[key]
+		if c == nil {
+			c = &Content{Key: key}
+			byKey[key], list = c, append(list, c)
+		}
+		c.Copies = append(c.Copies, x)
+	}
+	for _, c := range list {
+		slices.SortFunc(c.Copies, func(a, b *Copy) int {
+			return cmp.Or(cmp.Compare(a.Daemon, b.Daemon), cmp.Compare(a.DaemonNo, b.DaemonNo), cmp.Compare(a.ResourceID, b.ResourceID))
+		})
+		c.Identity, c.Name = c.Copies[0].identity, inventory.NameOf(c.Copies[0].Summary)
+		for _, x := range c.Copies {
+			c.Bytes, c.Files = max(c.Bytes, x.Summary.GetLogicalBytes()), max(c.Files, x.Summary.GetFileCount())
+		}
+		c.judge(now, cmp.Or(maxAge, DefaultMaxAge))
+	}
+	slices.SortFunc(list, func(a, b *Content) int { return a.compare(b.Name, b.Key) })
+	return list, nil
+}
+
+func (c *Content) compare(name, key string) int {
+	return cmp.Or(cmp.Compare(c.Name, name), cmp.Compare(c.Key, key))
+}
+
+// row is a resource with what else is known of it.
+type row struct {
+	daemonNo int64
+	summary  *pb.ResourceSummary
+	seenAt   time.Time
+	known
+}
+
+func (r *row) copyAt(m *Machine) *Copy {
+	s := r.summary
+	x := &Copy{DaemonNo: m.No, DaemonID: m.ID, Daemon: m.Name, Online: m.Online, CanScrub: m.CanScrub, ResourceID: s.GetResource().GetResourceId(),
+		Summary: s, SeenAt: r.seenAt, FreeBytes: m.free[s.GetContentRootId()], Damaged: int(r.report.GetRottenCount()), DamagedSince: r.rottenSince,
+		Report: r.report, identity: s.GetResource().GetIdentity(), hardware: m.hardware, origin: r.origin, linked: r.linked}
+	if x.Damaged > 0 {
+		// A daemon that has hashed the rotten bytes takes a plain tree for other content.
+		x.identity = r.report.GetResource().GetIdentity()
+	}
+	key, tree := KeyOf(x.identity), plain(x.identity)
+	whole := r.verifiedBytes >= int64(s.GetLogicalBytes()) || tree && r.verifiedFiles >= int64(s.GetFileCount())
+	if r.verifiedKey == key && whole {
+		x.ReadAt, x.ReadBy = r.verifiedAt, r.verifiedBy.UUID
+	}
+	if KeyOf(r.report.GetResource().GetIdentity()) == key && r.scrubbedAt.After(x.ReadAt) {
+		x.ReadAt, x.ReadBy = r.scrubbedAt, uuid.Nil
+	}
+	// What a job has just proven stands until its daemon has hashed the torrent anew, as it does when the job's links go.
+	there := s.GetCompletedSelectedBytes() >= s.GetLogicalBytes() || unhashed(s) && r.outdated && !x.ReadAt.IsZero()
+	// An edit makes other content of a plain tree. A torrent stays the same, and lacks the file.
+	x.Complete = there && s.GetContentRootId() != "" && s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && !s.GetPartialSelection() &&
+		(tree || r.report.GetEditedCount() == 0)
+	return x
+}
+
+// unhashed reports a torrent of which its daemon does not know yet how much is there.
+func unhashed(s *pb.ResourceSummary) bool {
+	return s.GetContentRevision() == "" && s.GetBackendState() == pb.BackendState_BACKEND_STATE_STOPPED_INCOMPLETE
+}

@@ -1,0 +1,99 @@
+package copies
+
+import (
+	"context"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+// Mend is a rotten copy and another one to take its files from.
+type Mend struct{ Rotten, Good *Copy }
+
+// Mends lists the ways to mend the rotten copy of some content at a daemon, the most recently read source first; uuid.Nil
+// stands for the only rotten copy. Whether the source's files are good is for the job to prove. Conflict: there is nothing
+// to mend, or nothing to mend it from.
+func (s *Service) Mends(ctx context.Context, key string, daemon, from uuid.UUID) (list []Mend, err error) {
+	err = s.store.View(ctx, func(tx store.Reader) error {
+		c, err := s.find(tx, key, 0)
+		if err != nil {
+			return err
+		}
+		rotten, err := c.toMend(daemon)
+		if err != nil {
+			return err
+		}
+		others := c.Copies
+		if plain(c.Identity) { // other files of the two may have been edited since
+			all, err := Load(tx, s.o.Clock.Now(), 0)
+			if err != nil {
+				return err
+			}
+			for _, o := range all {
+				if o.Name == c.Name && o.Key != c.Key && plain(o.Identity) {
+					others = slices.Concat(others, o.Copies)
+				}
+			}
+		}
+		list, err = sources(rotten, others, from)
+		return err
+	})
+	return list, err
+}
+
+func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {
+	for _, x := range c.Copies {
+		switch {
+		case x.Damaged == 0 || daemon != uuid.Nil && x.DaemonID != daemon:
+		case rotten == nil:
+			rotten = x
+		case rotten.DaemonNo != x.DaemonNo:
+			return nil, fault.Field("daemon", "is required: the copies at %s and %s are both rotten", rotten.Daemon, x.Daemon)
+		}
+	}
+	switch {
+	case rotten == nil:
+		return nil, fault.New(fault.Conflict, "no rotten file is known there, so there is nothing to mend")
+	case !rotten.CanScrub:
+		return nil, Unable(rotten.Daemon)
+	}
+	return rotten, nil
+}
+
+func sources(rotten *Copy, others []*Copy, from uuid.UUID) (list []Mend, err error) {
+	err = fault.New(fault.Conflict, "no other daemon is known to have a copy to mend from")
+	if from != uuid.Nil {
+		err = fault.New(fault.Conflict, "from: must be another daemon that has a copy")
+	}
+	for _, x := range others {
+		switch {
+		case x.DaemonNo == rotten.DaemonNo || from != uuid.Nil && x.DaemonID != from:
+		case !x.CanScrub:
+			err = Unable(x.Daemon)
+		default:
+			list = append(list, Mend{rotten, x})
+		}
+	}
+	if len(list) == 0 {
+		return nil, err
+	}
+	// A copy that has rot of its own may still have these files right.
+	rank := func(x *Copy) (n int) {
+		for _, flaw := range []bool{!x.Online, KeyOf(x.identity) != KeyOf(rotten.identity), !x.Sound()} {
+			if n *= 2; flaw {
+				n++
+			}
+		}
+		return n
+	}
+	slices.SortStableFunc(list, func(a, b Mend) int {
+		if d := rank(a.Good) - rank(b.Good); d != 0 {
+			return d
+		}
+		return b.Good.ReadAt.Compare(a.Good.ReadAt)
+	})
+	return list, nil
+}

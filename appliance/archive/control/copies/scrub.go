@@ -1,0 +1,189 @@
+package copies
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+// perCommand is how many resource IDs fit the smallest envelope that a daemon may take.
+const perCommand = 300
+
+// Reports stores what a daemon tells of its copies, and returns the acknowledgement. Stale: the link lost its generation.
+func (s *Service) Reports(ctx context.Context, link archive.Link, m *pb.CopyReports) (*pb.CopyReportsAck, error) {
+	for _, r := range m.GetCopies() {
+		if r.GetResource().GetClientId() != link.Daemon.ID.String() {
+			return nil, fault.Field("copy_reports.copies.resource.client_id", "must be the client of the envelope")
+		}
+	}
+	err := s.store.Update(ctx, "copy reports", func(tx *store.Tx) error {
+		if err := s.o.Fence(tx, link); err != nil {
+			return err
+		}
+		if h := m.GetHardware(); h != nil {
+			if err := putHardware(tx, link.Daemon.No, h); err != nil {
+				return err
+			}
+		}
+		for _, r := range m.GetCopies() {
+			if err := s.take(tx, link.Daemon, r); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	set := s.o.Settings
+	ack := &pb.CopyReportsAck{Sequence: m.GetSequence(), ScrubRate: uint64(set.Rate), ScrubHours: set.Hours}
+	if set.Age > 0 {
+		ack.ScrubAge = durationpb.New(set.Age)
+	}
+	return ack, nil
+}
+
+func (s *Service) take(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) error {
+	at := place{d.No, r.GetResource().GetResourceId()}
+	before, err := Report(tx, at.daemonNo, at.resource)
+	if err != nil || proto.Equal(before, r) {
+		return err
+	}
+	if r.GetGone() {
+		if err := dropReport(tx, at); err != nil {
+			return err
+		}
+		return s.outdate(tx, at)
+	}
+	var readAt time.Time
+	if r.GetReadAt() != nil {
+		// A clock that is ahead must not make a reading count for longer.
+		if readAt = r.GetReadAt().AsTime(); readAt.After(tx.Now()) {
+			readAt = tx.Now()
+		}
+	}
+	worse := r.GetRottenCount() > before.GetRottenCount()
+	ended := r.GetEndedAt() != nil && !proto.Equal(r.GetEndedAt(), before.GetEndedAt())
+	changed := worse || ended && (r.GetEditedCount()+before.GetEditedCount()+before.GetRottenCount() > 0)
+	if err := putReport(tx, d.No, r, readAt, changed); err != nil {
+		return err
+	}
+	if changed {
+		s.changed(tx)
+	}
+	if ended {
+		tx.AfterCommit(func() { s.o.Scrubbed(r) })
+	}
+	if worse {
+		return s.o.OnRot(tx, d, r)
+	}
+	return nil
+}
+
+// Unable is the refusal of a daemon without archive.CapScrub.
+func Unable(daemon string) error {
+	return fault.New(fault.Conflict, "daemon %s is unable to scrub and mend: it does not announce %s; upgrade it", daemon, archive.CapScrub)
+}
+
+// Scrub has the copies of some content read back at once: those of one daemon, or for uuid.Nil of all that are able and
+// online. It returns those copies as they were before. NotFound: no such content or copy;
+// Conflict: none is able; Unavailable: none is online.
+func (s *Service) Scrub(ctx context.Context, key string, daemon uuid.UUID) (ordered []*Copy, err error) {
+	err = s.store.Update(ctx, "scrub", func(tx *store.Tx) error {
+		c, err := s.find(tx, key, 0)
+		if err != nil {
+			return err
+		}
+		ordered = nil
+		var refusal error = fault.New(fault.NotFound, "daemon: %s has no copy of this content", daemon)
+		for _, x := range c.Copies {
+			switch {
+			case daemon != uuid.Nil && x.DaemonID != daemon:
+			case !x.CanScrub:
+				refusal = Unable(x.Daemon)
+			case !x.Online:
+				refusal = fault.New(fault.Unavailable, "daemon %s is offline", x.Daemon)
+			case x.Summary.GetContentRootId() == "":
+				refusal = fault.New(fault.Conflict, "daemon %s has the torrent file, and none of its content", x.Daemon)
+			default:
+				if err := s.order(tx, archive.DaemonRef{No: x.DaemonNo, ID: x.DaemonID}, []string{x.ResourceID}, true); err != nil {
+					return err
+				}
+				ordered = append(ordered, x)
+			}
+		}
+		if len(ordered) == 0 {
+			return refusal
+		}
+		return audit.RecordAct(ctx, tx, key)
+	})
+	return ordered, err
+}
+
+func (s *Service) order(tx *store.Tx, d archive.DaemonRef, ids []string, atOnce bool) error {
+	_, err := s.o.Commands.Enqueue(tx, command.New{Daemon: d, Command: &pb.Command{Operation: &pb.Command_ScrubCopies{
+		ScrubCopies: &pb.ScrubCopies{ResourceIds: ids, AtOnce: atOnce}}}})
+	return err
+}
+
+// grace is left to a daemon to scrub by its own record.
+const grace = 24 * time.Hour
+
+// OrderOverdue has committed copies scrubbed that their daemons keep no record of, because they were older or lost their
+// database. It returns how many.
+func (s *Service) OrderOverdue(ctx context.Context) (n int, err error) {
+	var machines []*Machine
+	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
+		machines, err = selectMachines(tx)
+		return err
+	}); err != nil || s.o.Settings.Age == 0 {
+		return 0, err
+	}
+	for _, m := range slices.DeleteFunc(machines, func(m *Machine) bool { return !m.Online || !m.CanScrub }) {
+		var ids []string
+		err := s.store.Update(ctx, "scrub overdue copies", func(tx *store.Tx) (err error) {
+			if ids, err = takeOverdue(tx, m.No, tx.Now().Add(-s.o.Settings.Age-grace), 10*perCommand); err != nil {
+				return err
+			}
+			for some := range slices.Chunk(ids, perCommand) {
+				if err := s.order(tx, archive.DaemonRef{No: m.No, ID: m.ID}, some, false); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return n, err
+		}
+		n += len(ids)
+	}
+	return n, nil
+}
+
+var _ command.Handler = (*Service)(nil)
+
+// CommandAcked implements command.Handler. Reports tell what comes of the command.
+func (s *Service) CommandAcked(tx *store.Tx, _ archive.Link, row command.Row, _ *pb.CommandAck) error {
+	return s.o.Commands.Close(tx, row.No)
+}
+
+// CommandExhausted implements command.Handler.
+func (s *Service) CommandExhausted(tx *store.Tx, row command.Row) error {
+	return s.o.Commands.Close(tx, row.No)
+}
+
+// MaySend implements command.Handler.
+func (s *Service) MaySend(_ store.Reader, link archive.Link, _ command.Row) (bool, error) {
+	return link.Has(archive.CapScrub), nil
+}

@@ -1,0 +1,174 @@
+package copies
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/clock"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
+	"signalbox/appliance/wake"
+	"signalbox/store"
+)
+
+// Settings are what daemons are told about scrubs.
+type Settings struct {
+	Age   time.Duration // 0: only when asked
+	Rate  int64         // bytes per second; 0: no bound
+	Hours string
+}
+
+// Options of a Service.
+type Options struct {
+	Settings  Settings
+	Inventory *inventory.Inventory
+	Commands  *command.Queue
+	// Fence refuses the write of a link that no longer owns its generation.
+	Fence func(tx *store.Tx, link archive.Link) error
+	Clock clock.Clock
+	Hub   *wake.Hub
+	// OnRot is told of a copy with more rotten files than before, in the transaction that stores that.
+	OnRot func(tx *store.Tx, daemon archive.DaemonRef, r *pb.CopyReport) error
+	// Scrubbed is told of each scrub that has ended, after the commit.
+	Scrubbed func(r *pb.CopyReport)
+	// Trouble is told of background work that is tried again.
+	Trouble func(error)
+}
+
+// Service keeps what is known of copies. Safe for concurrent use.
+type Service struct {
+	store store.Lane
+	o     Options
+
+	retries int // of Run, since it was last hinted
+
+	mu     sync.Mutex
+	recent *snapshot
+}
+
+// outdatedKey is woken when the inventory is to be asked about a copy.
+type outdatedKey struct{}
+
+// New makes a Service. Start must be called before daemons may register, and Run runs beside it.
+func New(store store.Lane, o Options) *Service { return &Service{store: store, o: o} }
+
+// Start learns from the jobs of a database that kept nothing about copies.
+func (s *Service) Start(ctx context.Context) error {
+	var steps []done
+	err := s.store.View(ctx, func(tx store.Reader) (err error) {
+		steps, err = selectUnlearnt(tx)
+		return err
+	})
+	if err != nil || len(steps) == 0 {
+		return err
+	}
+	return s.store.Update(ctx, "copies of earlier jobs", func(tx *store.Tx) error {
+		for _, d := range steps {
+			if err := s.learn(tx, d, false); err != nil && !fault.Is(err, fault.Corrupt) {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// OnForget deletes what is kept of a daemon that is forgotten.
+func (s *Service) OnForget(tx *store.Tx, daemonNo int64) error { return forgetDaemon(tx, daemonNo) }
+
+// outdate has the inventory asked about a copy that has come, gone or changed.
+func (s *Service) outdate(tx *store.Tx, p place) error {
+	s.changed(tx)
+	return markOutdated(tx, p)
+}
+
+func (s *Service) changed(tx *store.Tx) { tx.Hint(func() { s.o.Hub.Wake(outdatedKey{}) }) }
+
+// Run keeps the inventory of changed copies current until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	copies, daemons := s.o.Hub.Watch(outdatedKey{}), s.o.Hub.Watch(archive.DaemonsKey{})
+	defer copies.Stop()
+	defer daemons.Stop()
+	loop.Loop{Clock: s.o.Clock, Hint: copies.C(), OtherHint: daemons.C(), Turn: s.catchUp, Trouble: s.o.Trouble, Pause: time.Second,
+		MaxPause: time.Minute}.Run(ctx)
+	return nil
+}
+
+// askAgain is the pause after a daemon could not answer. Each question has it list all its content.
+var askAgain = archive.Backoff{Initial: time.Second, Cap: 5 * time.Minute}
+
+// catchUp asks each daemon one question at a time, so that previews keep their places in its queue.
+func (s *Service) catchUp(ctx context.Context, hinted bool) (next time.Time, err error) {
+	if s.retries++; hinted {
+		s.retries = 0
+	}
+	var behind []archive.DaemonRef
+	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
+		behind, err = selectBehind(tx)
+		return err
+	}); err != nil {
+		return next, err
+	}
+	failures := make([]error, len(behind))
+	var wg sync.WaitGroup
+	for i, d := range behind {
+		wg.Go(func() { failures[i] = s.ask(ctx, d) })
+	}
+	wg.Wait()
+	for _, failure := range failures {
+		if errors.As(failure, new(*inventory.QueryError)) || fault.Is(failure, fault.Unavailable) {
+			next = s.o.Clock.Now().Add(askAgain.Delay(s.retries, 0.99))
+		} else if failure != nil {
+			err = failure
+		}
+	}
+	return next, err
+}
+
+func (s *Service) ask(ctx context.Context, d archive.DaemonRef) error {
+	var list []change
+	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
+		list, err = selectOutdated(tx, d.No, perCommand)
+		return err
+	}); err != nil || len(list) == 0 {
+		return err
+	}
+	q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES}
+	for _, c := range list {
+		q.ResourceIds = append(q.ResourceIds, c.resource)
+	}
+	// For this purpose a daemon does not pass over content that it has still to read, which would then count as gone.
+	_, wait, err := s.o.Inventory.Query(ctx, d.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
+	if err == nil {
+		_, err = wait(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	var current int
+	err = s.store.Update(ctx, "copies are current", func(tx *store.Tx) error {
+		current = 0
+		for _, c := range list {
+			if ok, err := markCurrent(tx, d.No, c); err != nil {
+				return err
+			} else if ok {
+				current++
+			}
+		}
+		if current > 0 && len(list) == perCommand {
+			s.changed(tx) // there may be more
+		}
+		return nil
+	})
+	if err == nil && current < len(list) {
+		return errHashing
+	}
+	return err
+}
+
+var errHashing = fault.New(fault.Unavailable, "the daemon is still hashing")

@@ -1,0 +1,146 @@
+package copies
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+// judge fills in the pairs, the verdict and its reason.
+func (c *Content) judge(now time.Time, maxAge time.Duration) {
+	for a := range c.Copies {
+		for b := a + 1; b < len(c.Copies); b++ {
+			c.Pairs = append(c.Pairs, pair(c.Copies, a, b))
+		}
+	}
+	c.Verdict, c.Reason = c.verdict(now, maxAge)
+}
+
+func (c *Content) verdict(now time.Time, maxAge time.Duration) (Verdict, string) {
+	var youngest *Copy // of the sound ones
+	for _, x := range c.Copies {
+		if x.Damaged > 0 {
+			return Rotten, x.RotText()
+		}
+		if x.Sound() && (youngest == nil || x.ReadAt.After(youngest.ReadAt)) {
+			youngest = x
+		}
+	}
+	if youngest == nil {
+		return Incomplete, "no copy is complete"
+	}
+	n := c.Independent()
+	if n < 2 {
+		return c.alone(youngest)
+	}
+	if youngest.ReadAt.IsZero() {
+		return Unread, fmt.Sprintf("%d copies, but none was ever read back", n)
+	}
+	read := fmt.Sprintf("every byte at %s was read back %s", youngest.Daemon, ago(now.Sub(youngest.ReadAt)))
+	if now.Sub(youngest.ReadAt) > maxAge {
+		return Unread, fmt.Sprintf("%d copies, but the last reading is too old: %s", n, read)
+	}
+	if !slices.ContainsFunc(c.Pairs, func(p Pair) bool { return c.sound(p) && !c.together(p) && p.Disk == No }) {
+		read += "; whether they share a disk is unknown"
+	}
+	return Safe, fmt.Sprintf("%d copies; %s", n, read)
+}
+
+func (c *Content) sound(p Pair) bool { return c.Copies[p.A].Sound() && c.Copies[p.B].Sound() }
+
+// alone tells why the sound copies count as one.
+func (c *Content) alone(one *Copy) (Verdict, string) {
+	for _, p := range c.Pairs {
+		a, b := c.Copies[p.A], c.Copies[p.B]
+		switch {
+		case !c.sound(p) || a.DaemonNo == b.DaemonNo:
+		case p.Bytes == Yes:
+			return Shared, fmt.Sprintf("the copies at %s and %s share their bytes (hard links or clones)", a.Daemon, b.Daemon)
+		case p.Disk == Yes:
+			return Shared, fmt.Sprintf("the copies at %s and %s are on one disk", a.Daemon, b.Daemon)
+		}
+	}
+	for _, x := range c.Copies {
+		if x.DaemonNo != one.DaemonNo && !x.Sound() {
+			return Single, fmt.Sprintf("only %s has a complete copy; the one at %s is not", one.Daemon, x.Daemon)
+		}
+	}
+	return Single, fmt.Sprintf("only %s has a copy", one.Daemon)
+}
+
+// RotText names the first rotten file of a damaged copy, and counts the others.
+func (x *Copy) RotText() string {
+	switch rotten := archive.RottenFiles(x.Report); {
+	case len(rotten) == 0:
+		return fmt.Sprintf("the copy at %s has rotten files", x.Daemon)
+	case x.Damaged == 1:
+		return fmt.Sprintf("%s is rotten at %s", rotten[0].GetPath(), x.Daemon)
+	default:
+		return fmt.Sprintf("%s and %d more are rotten at %s", rotten[0].GetPath(), x.Damaged-1, x.Daemon)
+	}
+}
+
+func ago(d time.Duration) string {
+	switch days := int(d / (24 * time.Hour)); {
+	case days < 1:
+		return "within the last day"
+	case days == 1:
+		return "1 day ago"
+	default:
+		return fmt.Sprintf("%d days ago", days)
+	}
+}
+
+func pair(copies []*Copy, i, j int) Pair {
+	a, b := copies[i], copies[j]
+	p := Pair{A: i, B: j, Bytes: Unknown, Disk: sameDisk(a, b)}
+	switch {
+	case a.madeFrom(b) && a.linked, b.madeFrom(a) && b.linked:
+		p.Bytes, p.Disk = Yes, Yes
+	case a.madeFrom(b), b.madeFrom(a), p.Disk == No:
+		p.Bytes = No
+	}
+	return p
+}
+
+func (x *Copy) madeFrom(other *Copy) bool { return x.origin == place{other.DaemonNo, other.ResourceID} }
+
+// sameDisk compares what the roots of two copies lie on. A remote file system may be the other machine's own disk, and two
+// starts of one installation may be one machine or two that were cloned.
+func sameDisk(a, b *Copy) Sharing {
+	rootA, rootB := a.Summary.GetContentRootId(), b.Summary.GetContentRootId()
+	if a.DaemonNo == b.DaemonNo && rootA == rootB && rootA != "" {
+		return Yes
+	}
+	x, y := diskOf(a.hardware, rootA), diskOf(b.hardware, rootB)
+	bootA, bootB := a.hardware.GetBootSha256(), b.hardware.GetBootSha256()
+	machineA, machineB := a.hardware.GetMachineSha256(), b.hardware.GetMachineSha256()
+	switch {
+	case x == nil || y == nil || bootA == "" || bootB == "":
+	case bootA == bootB:
+		if x.GetDevice() == y.GetDevice() || slices.ContainsFunc(x.GetDrives(), func(d string) bool { return slices.Contains(y.GetDrives(), d) }) {
+			return Yes
+		}
+		if len(x.GetDrives()) > 0 && len(y.GetDrives()) > 0 {
+			return No
+		}
+	case x.GetRemote() || y.GetRemote():
+	case a.Online && b.Online: // two kernels that run at the same time
+		return No
+	case machineA != "" && machineB != "" && machineA != machineB:
+		return No
+	}
+	return Unknown
+}
+
+func diskOf(h *pb.Hardware, root string) *pb.RootDisk {
+	for _, d := range h.GetRoots() {
+		if d.GetRootId() == root {
+			return d
+		}
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+package preflight
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	known "signalbox/appliance/archive/control/copies"
+	"signalbox/store"
+)
+
+// reports reads what scrubs have found of the source's resource and of what stands for it at the target.
+func (p *collector) reports(ctx context.Context, f *Facts) error {
+	return p.store.View(ctx, func(tx store.Reader) (err error) {
+		if f.SourceReport, err = known.Report(tx, f.Source.Ref.No, f.Resource.GetResource().GetResourceId()); err != nil || f.Mend != "" {
+			return err
+		}
+		f.TargetReport, err = known.Report(tx, f.Target.Ref.No, f.TargetResource.GetResource().GetResourceId())
+		return err
+	})
+}
+
+// rottenAt refuses a copy with rotten files as the proof for a purge.
+func (p *Preflight) rottenAt(ctx context.Context, peer *Peer, resourceID string) (d *pb.ErrorDetail, err error) {
+	err = p.store.View(ctx, func(tx store.Reader) error {
+		r, err := known.Report(tx, peer.Ref.No, resourceID)
+		d = rotten(peer, r, "")
+		return err
+	})
+	return d, err
+}
+
+func rotten(p *Peer, r *pb.CopyReport, next string) *pb.ErrorDetail {
+	if r.GetRottenCount() == 0 {
+		return nil
+	}
+	if list := archive.RottenFiles(r); len(list) > 0 {
+		return rottenFile(p, list[0].GetPath(), next)
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, next, fmt.Sprintf("a scrub found rotten files at daemon %s", p.Name), "daemon", p.Name)
+}
+
+func rottenFile(p *Peer, path, next string) *pb.ErrorDetail {
+	return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, next, fmt.Sprintf("a scrub found file %s rotten at daemon %s", quote(path), p.Name),
+		"path", path, "daemon", p.Name)
+}
+
+// checkRot keeps a rotten copy from being the one that stays, and rotten bytes from spreading.
+func checkRot(f *Facts) *pb.ErrorDetail {
+	const next = "mend it first (signalbox copies mend)"
+	if f.Operation == evict {
+		return rotten(&f.Target, f.TargetReport, next)
+	}
+	if f.Operation != transfer || f.SourceReport.GetRottenCount() == 0 {
+		return nil
+	}
+	named := archive.RottenFiles(f.SourceReport)
+	if len(named) < int(f.SourceReport.GetRottenCount()) {
+		return rotten(&f.Source, f.SourceReport, next)
+	}
+	at := f.SourceTree.byPath()
+	for _, r := range named {
+		if s := at[r.GetPath()]; s != nil && f.Requested.Contains(s.Index) {
+			return rottenFile(&f.Source, s.Path, next+", or leave the file out")
+		}
+	}
+	return nil
+}
+
+// mends are the rotten files that the job replaces; none for a job that is no mend.
+func (f *Facts) mends() []*pb.FileFinding {
+	if f.Mend == "" {
+		return nil
+	}
+	return archive.RottenFiles(f.TargetReport)
+}
+
+// toMend fetches the rotten copy, which decides the files and the destination. Of a plain tree only the rotten files are
+// requested, so that what its owner has changed stays. A torrent is requested as it is selected: pieces span its files.
+func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorDetail, err error) {
+	if f.TargetResource, f.TargetTree, d, err = p.resource(ctx, &f.Target, f.Mend); d != nil || err != nil {
+		return d, err
+	}
+	if f.TargetTree == nil {
+		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "copy it anew", fmt.Sprintf("daemon %s no longer has the copy", f.Target.Name)), nil
+	}
+	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
+		f.TargetReport, err = known.Report(tx, f.Target.Ref.No, f.Mend)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	if len(f.mends()) == 0 {
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "", fmt.Sprintf("no file is known to be rotten at daemon %s", f.Target.Name)), nil
+	}
+	var indices []uint32
+	source := f.SourceTree.byPath()
+	for _, r := range f.mends() {
+		s := source[r.GetPath()]
+		if s == nil || s.Kind != kindRegular || f.SourceTree.plain() != f.TargetTree.plain() ||
+			f.SourceTree.plain() && hex.EncodeToString(s.SHA256[:]) != r.GetSha256() {
+			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, "mend from another copy",
+				fmt.Sprintf("daemon %s does not have %s as it was at daemon %s", f.Source.Name, quote(r.GetPath()), f.Target.Name), "path", r.GetPath()), nil
+		}
+		indices = append(indices, s.Index)
+	}
+	for i := 0; !f.TargetTree.plain() && i < len(f.TargetTree.Files); i++ {
+		if t := &f.TargetTree.Files[i]; t.Selected {
+			indices = append(indices, t.Index)
+		}
+	}
+	f.Choice, f.Requested = Choice{ByIndex: true}, archive.Indices(indices...)
+	r := f.TargetResource
+	o.request.Destination = &pb.Destination{ContentRootId: r.GetContentRootId(), RelativeDir: r.GetRelativeDir(), Category: r.GetCategory(),
+		Labels: r.GetLabels(), ShareLimits: r.GetShareLimits(), Stopped: r.GetStopped(), PreserveLayout: true}
+	return p.storage(ctx, f, o)
+}
+
+// mendComparison retires the rotten files, whatever digests the target remembers of them.
+func (f *Facts) mendComparison() *comparison {
+	c := &comparison{tree: f.TargetTree, at: f.TargetTree.byPath(), again: map[uint32]string{}}
+	bad := map[string]bool{}
+	var present, retired []uint32
+	for _, r := range f.mends() {
+		bad[r.GetPath()] = true
+	}
+	for s := range f.requestedFiles {
+		switch t := c.at[s.Path]; {
+		case t == nil:
+		case bad[s.Path] && (t.Kind == kindUncarried || t.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME):
+			retired, c.again[s.Index] = append(retired, t.Index), "it is rotten"
+		case t.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME && t.Disk == s.Disk:
+			present = append(present, s.Index) // also one that only shares a piece with a rotten file; MATERIALIZE compares it
+		}
+	}
+	c.present, c.retired = archive.Indices(present...), archive.Indices(retired...)
+	return c
+}
+
+func checkMend(f *Facts) *pb.ErrorDetail {
+	if !f.SourceTree.plain() && !archive.IdentityMatch(f.SourceTree.Header.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()) {
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "mend from a copy of the same torrent",
+			fmt.Sprintf("daemons %s and %s have different torrents", f.Source.Name, f.Target.Name))
+	}
+	for t := range f.compared.tree.entries {
+		if f.compared.retired.Contains(t.Index) {
+			if d := checkTrashName(&f.Target, f.Destination.GetRelativeDir(), t); d != nil {
+				return d
+			}
+		}
+	}
+	return nil
+}

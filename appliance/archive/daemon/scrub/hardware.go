@@ -1,0 +1,75 @@
+package scrub
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/input"
+)
+
+// hardware tells what the content roots lie on, as far as this process can see it.
+func hardware(roots Roots) *pb.Hardware {
+	h := &pb.Hardware{BootSha256: digestOf("/proc/sys/kernel/random/boot_id"), MachineSha256: digestOf("/etc/machine-id")}
+	for _, id := range roots.ContentRoots() {
+		root, err := roots.Root(id)
+		var fs unix.Statfs_t
+		if err != nil || unix.Statfs(root.Dir(), &fs) != nil || len(h.Roots) == valid.MaxReports {
+			continue
+		}
+		d := &pb.RootDisk{RootId: id, Remote: slices.Contains(remote, uint32(fs.Type))}
+		d.Device, _ = root.Identity()
+		names, known := drives(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(d.Device), unix.Minor(d.Device)))
+		if slices.Sort(names); known && len(names) <= valid.MaxDrives {
+			d.Drives = slices.Compact(names)
+		}
+		h.Roots = append(h.Roots, d)
+	}
+	return h
+}
+
+// remote are the file systems whose disks belong to another machine or program.
+var remote = []uint32{unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC,
+	unix.CEPH_SUPER_MAGIC, unix.V9FS_MAGIC, unix.AFS_FS_MAGIC}
+
+// digestOf hides an identifier that is not to leave the machine; "" if there is none.
+func digestOf(file string) string {
+	b, err := input.ReadBytes(file, 256)
+	if b = bytes.TrimSpace(b); err != nil || len(b) < 32 {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(append([]byte("signalbox hardware "), b...)))
+}
+
+// drives follows a block device in sysfs through partitions, RAID, LVM and encryption to the drives at the bottom.
+func drives(device string) (names []string, known bool) {
+	dir, err := filepath.EvalSymlinks(device)
+	if err != nil {
+		return nil, false
+	}
+	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
+		dir = filepath.Dir(dir)
+	}
+	below, _ := os.ReadDir(filepath.Join(dir, "slaves")) // a drive has none
+	if len(below) == 0 {
+		// A loop device or a volume of a pool lies on drives that sysfs does not name.
+		name := filepath.Base(dir)
+		return []string{name}, !strings.Contains(dir, "/virtual/block/") && len(name) <= 64
+	}
+	for _, e := range below {
+		more, known := drives(filepath.Join(dir, "slaves", e.Name()))
+		if !known {
+			return nil, false
+		}
+		names = append(names, more...)
+	}
+	return names, true
+}

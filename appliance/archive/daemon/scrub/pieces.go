@@ -1,0 +1,133 @@
+package scrub
+
+import (
+	"context"
+	"slices"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/torrent"
+)
+
+// pieces reads a torrent of whose files not all digests are known.
+type pieces struct {
+	*pass
+	m       *torrent.Metainfo
+	byPath  map[string]*file
+	states  []torrent.PieceState
+	v2      *torrent.V2Pieces
+	v2File  int // that v2 is at
+	current *opened
+	given   map[*file]bool // up, with a finding
+}
+
+// checker takes the bytes of a piece.
+type checker interface {
+	Write([]byte)
+	Gap(int64, torrent.PieceState)
+}
+
+func (p *pass) byPieces(ctx context.Context) error {
+	raw, err := p.o.Content.Metainfo(ctx, p.id)
+	if err != nil {
+		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
+			p.Place = nil // the next try finds out whether the resource is gone
+		}
+		return err
+	}
+	m, err := torrent.Parse(raw)
+	if err != nil {
+		return err
+	}
+	r := &pieces{pass: p, m: m, byPath: map[string]*file{}, states: make([]torrent.PieceState, m.Pieces), v2File: -1, given: map[*file]bool{}}
+	defer func() { r.current.close() }()
+	r.v2 = m.NewV2Pieces(r.states)
+	for i := range p.files {
+		r.byPath[p.files[i].Path] = &p.files[i]
+	}
+	first := 0 // file that may have bytes in the piece
+	for at := p.Place; at.Piece < m.Pieces; {
+		for first < len(m.Files) && m.Files[first].Offset+m.Files[first].Bytes <= int64(at.Piece)*m.PieceBytes {
+			first++
+		}
+		n, err := r.piece(ctx, at.Piece, first)
+		if err != nil {
+			return err
+		}
+		at.Piece, at.Done = at.Piece+1, at.Done+n
+		if err := p.progressed(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// piece checks one piece, and returns how many of its bytes belong to recorded files.
+func (r *pieces) piece(ctx context.Context, no, first int) (recorded int64, err error) {
+	start, v1 := int64(no)*r.m.PieceBytes, r.m.NewV1Pieces(r.states, no)
+	var members []*file
+	for i := first; i < len(r.m.Files) && r.m.Files[i].Offset < start+r.m.PieceBytes; i++ {
+		t := &r.m.Files[i]
+		from, to := max(start-t.Offset, 0), min(start+r.m.PieceBytes-t.Offset, t.Bytes)
+		var into checker = v1
+		switch {
+		case from >= to:
+			continue
+		case t.Kind == torrent.Padding:
+			if r.m.HasV1 {
+				v1.Zeros(to - from)
+			}
+			continue
+		case !r.m.HasV1:
+			if into = r.v2; r.v2File != i {
+				r.v2File = i
+				r.v2.Begin(i)
+				r.v2.Gap(from, torrent.Skipped) // read before the interruption
+			}
+		}
+		if f := r.byPath[t.Path]; f != nil {
+			members, recorded = append(members, f), recorded+to-from
+			if from, err = r.feed(ctx, f, from, to, into); err != nil {
+				return 0, err
+			}
+		}
+		into.Gap(to-from, torrent.Skipped)
+	}
+	v1.Close()
+	if r.states[no] == torrent.Bad {
+		r.accuse(members)
+	}
+	return recorded, nil
+}
+
+// feed reads a part of a file, and returns how far it came.
+func (r *pieces) feed(ctx context.Context, f *file, from, to int64, into checker) (_ int64, err error) {
+	if r.given[f] {
+		return from, nil
+	}
+	if r.current == nil || r.current.file != f {
+		r.current.close()
+		r.current, err = r.open(ctx, f)
+	}
+	for err == nil && from < to {
+		var b []byte
+		b, err = r.read(ctx, r.current, from, to-from)
+		into.Write(b)
+		from += int64(len(b))
+	}
+	if err == errNoted {
+		r.given[f], err = true, nil
+	}
+	return from, err
+}
+
+// accuse names the files of a bad piece. An edited one explains it; otherwise any of them may be the rotten one.
+func (r *pieces) accuse(members []*file) {
+	edited := slices.ContainsFunc(members, func(f *file) bool { return !archive.IsRot(r.blame(f)) })
+	for _, f := range members {
+		if kind := r.blame(f); !edited || !archive.IsRot(kind) {
+			r.found(f, kind)
+		}
+	}
+}

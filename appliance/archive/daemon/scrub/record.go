@@ -1,0 +1,251 @@
+package scrub
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/torrent"
+	"signalbox/store"
+)
+
+// record is what is kept of one copy.
+type record struct {
+	id      string
+	version int64 // raised by each commit: a scrub of an earlier one stores nothing
+	wanted  urgency
+	state
+	files []file
+}
+
+// state is the part of a record that a scrub changes as it goes. It is stored as JSON.
+type state struct {
+	V1       string             `json:"v1,omitempty"`
+	V2       string             `json:"v2,omitempty"`
+	Tree     string             `json:"tree,omitempty"`
+	Name     string             `json:"name,omitempty"`
+	Root     string             `json:"root,omitempty"`
+	Bytes    int64              `json:"bytes,omitempty"`
+	Partial  bool               `json:"partial,omitempty"` // the files are not all of the torrent's
+	ReadAt   time.Time          `json:"read_at,omitzero"`
+	EndedAt  time.Time          `json:"ended_at,omitzero"`
+	Findings map[string]finding `json:"findings,omitempty"` // by path
+	Problem  string             `json:"problem,omitempty"`
+	Gone     bool               `json:"gone,omitempty"`
+	Place    *place             `json:"place,omitempty"` // of the scrub that has begun
+}
+
+type finding struct {
+	Kind   pb.FindingKind `json:"kind"`
+	SHA256 string         `json:"sha256,omitempty"`
+	// Earlier: the scrub that has begun has not found it again so far.
+	Earlier bool `json:"earlier,omitempty"`
+}
+
+// place is how far a scrub is: by digests in a file, or by pieces.
+type place struct {
+	Began  time.Time `json:"began"`
+	Done   int64     `json:"done"`
+	Spoilt bool      `json:"spoilt,omitempty"` // a file was not as recorded
+	File   int       `json:"file,omitempty"`
+	Offset int64     `json:"offset,omitempty"`
+	Hash   []byte    `json:"hash,omitempty"` // of the bytes before Offset, unfinished
+	Piece  int       `json:"piece,omitempty"`
+}
+
+// file is a regular file as it was when its bytes were proven.
+type file struct {
+	Path   string `json:"p"`
+	Disk   string `json:"d"` // below the root
+	Size   int64  `json:"s"`
+	Mtime  int64  `json:"t"`
+	SHA256 string `json:"h,omitempty"` // empty: only the torrent's pieces tell
+}
+
+func (f *file) as(st beneath.Stat) bool {
+	return st.Mode.IsRegular() && st.Size == f.Size && st.MtimeNS == f.Mtime
+}
+
+func (c *record) plain() bool { return c.V1 == "" && c.V2 == "" }
+
+func (c *record) rotten() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(c.Findings)), func(f finding) bool { return archive.IsRot(f.Kind) })
+}
+
+func (c *record) note(f *file, kind pb.FindingKind) {
+	if c.Findings == nil {
+		c.Findings = map[string]finding{}
+	}
+	c.Findings[f.Path] = finding{Kind: kind, SHA256: f.SHA256}
+}
+
+// Committed records a copy that a job has committed. proven tells which files of the tree the job has read back, with the
+// digest if it knows one. Repeating it is harmless.
+func (s *Scrubber) Committed(ctx context.Context, tree *backend.Tree, proven func(i int) (digest string, read bool)) error {
+	id := tree.Header.GetResource().GetResourceId()
+	root, err := s.o.Roots.Root(tree.Location.RootID)
+	if err != nil {
+		return err
+	}
+	c := &record{id: id}
+	err = s.o.Store.View(ctx, func(tx store.Reader) error {
+		before, err := selectRecord(tx, id)
+		if before == nil || before.Gone {
+			return err
+		}
+		c = before
+		c.files, err = selectFiles(tx, id)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	mended := c.rotten()
+	unread, err := c.follow(root, tree, proven)
+	if err != nil {
+		return err
+	}
+	// What a job has removed or replaced is no news to anybody.
+	maps.DeleteFunc(c.Findings, func(_ string, f finding) bool { return c.plain() && !archive.IsRot(f.Kind) })
+	c.Place, c.Problem = nil, ""
+	return s.o.Store.Update(ctx, "scrub.committed", func(tx *store.Tx) error {
+		if err := putCommitted(tx, c, unread == 0); err != nil {
+			return err
+		}
+		s.changed(tx, id)
+		tx.Hint(func() { s.reconsider(func() {}) })
+		if mended && unread > 0 {
+			return want(tx, id, atOnce)
+		}
+		return nil
+	})
+}
+
+// follow brings the record up to the tree as it is now, and counts the files that are not proven. A file with its recorded
+// size and time keeps its recorded digest, whatever the backend has read since.
+func (c *record) follow(root *beneath.Root, tree *backend.Tree, proven func(i int) (string, bool)) (unread int, err error) {
+	id := tree.Header.GetResource().GetIdentity()
+	c.V1, c.V2, c.Name, c.Root, c.Partial = id.GetInfohashV1(), id.GetInfohashV2(), id.GetDisplayName(), tree.Location.RootID, false
+	before := make(map[string]file, len(c.files))
+	for _, f := range c.files {
+		before[f.Path] = f
+	}
+	c.files = nil
+	sum := torrent.NewTreeFingerprint()
+	for i := range tree.Files.Len() {
+		e := tree.Files.Entry(i)
+		if e.GetKind() == pb.FileKind_FILE_KIND_SYMLINK {
+			sum.Symlink(e.GetPath(), archive.LinkIdentity(e.GetSymlinkTarget(), e.GetLinkText()))
+		}
+		if e.GetKind() != pb.FileKind_FILE_KIND_REGULAR {
+			continue
+		}
+		was, recorded := before[e.GetPath()]
+		delete(before, e.GetPath())
+		digest, read := proven(i)
+		f, whole, err := describe(root, tree, i, e)
+		switch {
+		case err != nil:
+			return 0, err
+		case read && f.Disk != "":
+			if digest != "" {
+				f.SHA256 = digest
+			}
+			delete(c.Findings, f.Path)
+		case recorded && (c.plain() || e.GetSelected()) && !c.edited(&was, &f, whole):
+			f = was
+			f.Disk = tree.Files.DiskPath(i)
+		case !whole:
+			c.Partial = true
+			delete(c.Findings, e.GetPath())
+			continue
+		}
+		if !read {
+			unread++
+		}
+		c.files = append(c.files, f)
+		if b, _ := hex.DecodeString(f.SHA256); len(b) == 32 {
+			sum.File(f.Path, uint64(f.Size), [32]byte(b))
+		}
+	}
+	unlisted := c.keepUnlisted(root, before)
+	c.Bytes = 0
+	for _, f := range c.files {
+		c.Bytes += f.Size
+	}
+	if !c.plain() || unlisted > 0 && c.Tree != "" {
+		return unread + unlisted, nil
+	}
+	was := c.Tree
+	if c.Tree = id.GetTreeFingerprint(); len(c.files) > 0 {
+		c.Tree, err = sum.Sum()
+	}
+	if c.Tree != was {
+		c.ReadAt = time.Time{}
+	}
+	return unread, err
+}
+
+// describe makes the record of a file as it is now; it has no Disk if it is not there. whole: the backend holds it as complete.
+func describe(root *beneath.Root, tree *backend.Tree, i int, e *pb.FileEntry) (f file, whole bool, err error) {
+	f = file{Path: e.GetPath()}
+	if e.GetPresent() != pb.DiskPresence_DISK_PRESENCE_FINAL_NAME {
+		return f, false, nil
+	}
+	st, err := root.Lstat(tree.Files.DiskPath(i))
+	if err != nil {
+		if beneath.IsNotFound(err) {
+			err = nil
+		}
+		return f, false, err
+	}
+	f.Disk, f.Size, f.Mtime = tree.Files.DiskPath(i), st.Size, st.MtimeNS
+	whole = e.GetCompletedBytes() == e.GetLogicalBytes() && uint64(st.Size) == e.GetLogicalBytes()
+	if whole && st.Size == 0 {
+		f.SHA256 = fmt.Sprintf("%x", sha256.Sum256(nil))
+	} else if whole && tree.Digest != nil {
+		if digest, known := tree.Digest(i); known && digest != [32]byte{} {
+			f.SHA256 = hex.EncodeToString(digest[:])
+		}
+	}
+	return f, whole, nil
+}
+
+// edited reports whether a recorded file is to be recorded anew. A plain tree is what its owner makes of it. The bytes of a
+// torrent's file are right or wrong for good, so it takes a new time only together with its old digest.
+func (c *record) edited(was, now *file, whole bool) bool {
+	switch {
+	case now.Disk == "" || now.Size == was.Size && now.Mtime == was.Mtime || !whole:
+		return false
+	case now.SHA256 != "" && now.SHA256 == was.SHA256:
+		delete(c.Findings, was.Path)
+		return true
+	case c.plain():
+		c.note(was, pb.FindingKind_FINDING_KIND_EDITED)
+		return true
+	}
+	return false
+}
+
+// keepUnlisted goes through the recorded files that the tree lacks. A backend leaves out a file that it cannot read, which
+// is just the one to look at.
+func (c *record) keepUnlisted(root *beneath.Root, missing map[string]file) (kept int) {
+	for _, path := range slices.Sorted(maps.Keys(missing)) {
+		f := missing[path]
+		if st, err := root.Lstat(f.Disk); err == nil && f.as(st) || beneath.CodeOf(err) == beneath.ReadError {
+			c.files = append(c.files, f)
+			kept++
+		} else {
+			c.note(&f, pb.FindingKind_FINDING_KIND_REMOVED)
+		}
+	}
+	return kept
+}

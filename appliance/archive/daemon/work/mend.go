@@ -1,0 +1,71 @@
+package work
+
+import (
+	"context"
+	"fmt"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/daemon"
+)
+
+// mends reports a refresh that replaces rotten files and changes nothing else (archive 11.3).
+func mends(job *daemon.Job) bool { return len(refreshOf(job).GetMends()) > 0 }
+
+// provenGood holds what the source has just read against the digests that the rotten files had: its copy may be rotten too.
+// A file of a torrent that has no digest is proven by VERIFY, and the rollback puts the old one back.
+func (m *build) provenGood() error {
+	if !mends(m.job) {
+		return nil
+	}
+	read := make(map[string]string, len(m.files))
+	for _, f := range m.files {
+		read[f.file.GetPath()] = f.file.GetSha256()
+	}
+	for _, f := range refreshOf(m.job).GetMends() {
+		got, carried := read[f.GetPath()]
+		if !carried || got != f.GetSha256() && (f.GetSha256() != "" || m.manifest.GetTorrent() == nil) {
+			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, fmt.Sprintf("the source's %s is not what this copy had either, so nothing was "+
+				"replaced; scrub the source, and mend from another copy", f.GetPath()), "path", f.GetPath(), "expected", f.GetSha256(), "found", got)
+		}
+	}
+	return nil
+}
+
+// stopSeeding has a torrent client let go of the rotten files. COMMIT starts it again; after a failure it stays stopped.
+func (m *build) stopSeeding(ctx context.Context, tree *backend.Tree) error {
+	if !mends(m.job) || tree.Header.GetBackendState() != pb.BackendState_BACKEND_STATE_SEEDING {
+		return nil
+	}
+	return m.w.o.Backend.Quiesce(ctx, refreshOf(m.job).GetResourceId())
+}
+
+// committed tells what the job has proven of the content, for the scrubs to come.
+func (w *Worker) committed(ctx context.Context, job *daemon.Job, tree *backend.Tree) error {
+	if w.o.Committed == nil {
+		return nil
+	}
+	if job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT {
+		want, err := requestedSet(job)
+		if err != nil {
+			return err
+		}
+		return w.o.Committed(ctx, tree, func(i int) (string, bool) {
+			return "", !tree.Header.GetMetainfoAvailable() || want.Contains(tree.Files.Entry(i).GetIndex())
+		})
+	}
+	digests := map[string]string{}
+	err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
+		if e.Index != thing && e.State == daemon.Published {
+			digests[e.Name] = e.SHA256
+		}
+		return true
+	}, pb.JobStep_JOB_STEP_MATERIALIZE)
+	if err != nil {
+		return err
+	}
+	return w.o.Committed(ctx, tree, func(i int) (string, bool) {
+		digest, read := digests[tree.Files.DiskPath(i)]
+		return digest, read
+	})
+}

@@ -1,0 +1,265 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/transport/api/shape"
+)
+
+// copiesView is how content is judged, and how fresh the facts are to be.
+type copiesView struct {
+	fresh  freshness
+	maxAge time.Duration
+	check  bool
+}
+
+func (v *copiesView) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&v.fresh.refresh, "refresh", false, "ask the daemons that are online now")
+	durationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "longest wait for each daemon's answer, up to 2m")
+	durationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a reading counts; default archive.scrub_days")
+	cmd.Flags().BoolVar(&v.check, "check", false, "exit with 1 unless all that is chosen is safe")
+}
+
+func (v *copiesView) query() (url.Values, error) {
+	if v.maxAge == 0 {
+		return url.Values{}, nil
+	}
+	if v.maxAge < time.Second {
+		return nil, usagef("--max-age: must be at least 1s, got %s", v.maxAge)
+	}
+	return url.Values{"max_age_seconds": {itoa(int64(v.maxAge / time.Second))}}, nil
+}
+
+func newCopiesCommand(opts *options) *cobra.Command {
+	cmd := newCopiesListCommand(opts)
+	cmd.Use, cmd.Args = "copies", cobra.NoArgs
+	cmd.Short = "Is it safe? Where content has copies and when they were read back; scrub and mend them"
+	cmd.Example = `  signalbox copies
+  signalbox copies show holiday
+  signalbox copies scrub holiday --watch
+  signalbox copies mend holiday`
+	cmd.AddCommand(newCopiesListCommand(opts), newCopiesShowCommand(opts), newCopiesScrubCommand(opts), newCopiesMendCommand(opts))
+	return cmd
+}
+
+func newCopiesListCommand(opts *options) *cobra.Command {
+	var (
+		view     copiesView
+		f        filters
+		daemon   string
+		verdicts []string
+		unsafe   bool
+	)
+	cmd := &cobra.Command{
+		Use:   "list [TEXT]",
+		Short: "List all content, or that with a text in its name, with a verdict and its reason",
+		Long: `List content over all daemons, with a verdict and its reason. Content is safe with two complete copies on two daemons that share
+neither bytes nor a disk, none rotten, and one read back lately.
+
+The server shows what daemons told last; --refresh asks them now. A daemon that was never asked is asked by itself.`,
+		Example: `  signalbox copies list --unsafe
+  signalbox copies list holiday --refresh --json
+  signalbox copies list --daemon attic --max-age 30d --check`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.checkLimit(); err != nil {
+				return err
+			}
+			query, err := view.query()
+			if err != nil {
+				return err
+			}
+			if verdicts, err = chosenVerdicts(verdicts, unsafe); err != nil {
+				return err
+			}
+			setNonEmpty(query, "verdict", strings.Join(verdicts, ","))
+			if len(args) == 1 {
+				setNonEmpty(query, "text", args[0])
+			}
+			ctx := cmd.Context()
+			c, err := opts.newClient()
+			if err != nil {
+				return err
+			}
+			if daemon != "" {
+				d, err := c.named(ctx, kindDaemon, daemon, nil)
+				if err != nil {
+					return err
+				}
+				query.Set("daemon", d.ID)
+			}
+			if err := opts.askHolders(ctx, c, view.fresh); err != nil {
+				return err
+			}
+			pages := &contentPages{client: c}
+			p, err := fetchPages[shape.Content](ctx, pages, "/copies", query, &f)
+			if err != nil {
+				return err
+			}
+			if err := opts.printContents(p, &pages.totals); err != nil || !view.check {
+				return err
+			}
+			return checkCounts(pages.totals.Counts, verdicts, unsafe)
+		},
+	}
+	view.add(cmd)
+	f.addLimit(cmd)
+	f.addCursor(cmd, "go on after this cursor of an earlier list")
+	cmd.Flags().StringVar(&daemon, "daemon", "", "only content with a copy at this daemon")
+	cmd.Flags().StringSliceVar(&verdicts, "verdict", nil, "only these: "+strings.Join(verdictWords(), ", "))
+	cmd.Flags().BoolVar(&unsafe, "unsafe", false, "only what is not safe")
+	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
+	_ = cmd.RegisterFlagCompletionFunc("verdict", cobra.FixedCompletions(verdictWords(), cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+func verdictWords() (words []string) {
+	for _, v := range copies.Verdicts() {
+		words = append(words, string(v))
+	}
+	return words
+}
+
+const verdictSafe = string(copies.Safe)
+
+func chosenVerdicts(named []string, unsafe bool) ([]string, error) {
+	for _, v := range named {
+		if !slices.Contains(verdictWords(), v) {
+			return nil, usagef("--verdict: must be one of %s, got %q", strings.Join(verdictWords(), ", "), v)
+		}
+	}
+	switch {
+	case !unsafe:
+		return named, nil
+	case len(named) > 0:
+		return nil, usagef("--unsafe: is not for use beside --verdict")
+	}
+	return slices.DeleteFunc(verdictWords(), func(v string) bool { return v == verdictSafe }), nil
+}
+
+// checkCounts is the exit of --check. Finding nothing at all is no proof of safety.
+func checkCounts(counts map[string]int, verdicts []string, unsafe bool) error {
+	all, bad := 0, 0
+	for v, n := range counts {
+		if all += n; v != verdictSafe && (len(verdicts) == 0 || unsafe || slices.Contains(verdicts, v)) {
+			bad += n
+		}
+	}
+	switch {
+	case all == 0:
+		return notFound("no such content is known")
+	case bad > 0:
+		return exitf(ExitFailed, "%d of %d not safe", bad, all)
+	}
+	return nil
+}
+
+// contentPages reads pages of content, and keeps what holds for all of them.
+type contentPages struct {
+	client *client
+	totals shape.ContentTotals
+}
+
+func (p *contentPages) get(ctx context.Context, path string, query url.Values, out any) error {
+	var all struct {
+		page[shape.Content]
+		shape.ContentTotals
+	}
+	err := p.client.get(ctx, path, query, &all)
+	*out.(*page[shape.Content]), p.totals = all.page, all.ContentTotals
+	return err
+}
+
+// askHolders has the daemons that are online tell their resources: all of them for --refresh, else those that never did.
+func (o *options) askHolders(ctx context.Context, c *client, fresh freshness) error {
+	var daemons []shape.Daemon
+	if err := c.get(ctx, "/daemons", nil, &daemons); err != nil {
+		return err
+	}
+	for _, d := range daemons {
+		if d.State != "online" {
+			continue
+		}
+		if !fresh.refresh {
+			if view, err := resourceView(ctx, c, apiPath("daemons", d.ID, "resources")); err != nil {
+				return err
+			} else if view != nil {
+				continue
+			}
+		}
+		for _, scope := range []string{"resources", "storage"} {
+			_, err := o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, map[string]any{"scope": scope}, fresh.wait)
+			if err != nil && fresh.refresh {
+				return err
+			}
+			if err != nil { // a viewer may not ask, and is told below what is missing
+				break
+			}
+		}
+	}
+	return nil
+}
+
+func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) error {
+	if o.json {
+		return printPage(o, p, field{"counts", t.Counts}, field{"max_age_seconds", t.MaxAgeSeconds}, field{"daemons", t.Daemons})
+	}
+	var rows [][]string
+	for _, c := range values(p.Items) {
+		rows = append(rows, []string{c.Name, sizeText(c.Bytes), holders(&c), c.Verdict, c.Reason, shortKey(c.Key)})
+	}
+	if err := o.out.table([]string{"NAME", "SIZE", "WHERE", "VERDICT", "WHY", "KEY"}, rows); err != nil {
+		return err
+	}
+	if p.NextCursor != nil {
+		o.out.say("there are more; --limit shows more at once")
+	}
+	var sums []string
+	for _, v := range verdictWords() {
+		if n := t.Counts[v]; n > 0 {
+			sums = append(sums, fmt.Sprintf("%d %s", n, v))
+		}
+	}
+	if len(sums) == 0 {
+		o.out.say("hint: %s; then ask again with --refresh", hintReading)
+	} else {
+		o.out.say("%s", strings.Join(sums, ", "))
+	}
+	for _, d := range t.Daemons {
+		o.out.say("%s %s", oneLine(d.Name), o.holderText(&d))
+	}
+	return nil
+}
+
+func holders(c *shape.Content) string {
+	var names []string
+	for _, x := range c.Copies {
+		names = append(names, x.Daemon)
+	}
+	return strings.Join(names, ", ")
+}
+
+// holderText tells how old the knowledge of a daemon is.
+func (o *options) holderText(d *shape.Holder) string {
+	text := "never listed all its content"
+	if d.ListedAt != nil {
+		text = "listed its content " + o.out.when(d.ListedAt)
+	}
+	if !d.Online {
+		text += "; it is offline"
+	}
+	if !d.CanScrub {
+		text += "; it is unable to scrub and mend until it is upgraded"
+	}
+	return text
+}
+
+func shortKey(key string) string { return (&copies.Content{Key: key}).ShortKey() }

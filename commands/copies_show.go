@@ -1,0 +1,179 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"path"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
+)
+
+func newCopiesShowCommand(opts *options) *cobra.Command {
+	var view copiesView
+	cmd := &cobra.Command{
+		Use:   "show CONTENT",
+		Short: "Show the copies of one piece of content, what they share, and the files that scrubs found changed",
+		Example: `  signalbox copies show holiday
+  signalbox copies show tree:4685f626aff9 --check --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: opts.then(opts.completeContent),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			query, err := view.query()
+			if err != nil {
+				return err
+			}
+			c, err := opts.newClient()
+			if err != nil {
+				return err
+			}
+			if err := opts.askHolders(cmd.Context(), c, view.fresh); err != nil {
+				return err
+			}
+			content, err := theContent(cmd.Context(), c, args[0], query, "")
+			if err != nil {
+				return err
+			}
+			if err := opts.showCopies(content); err != nil || !view.check || content.V.Verdict == verdictSafe {
+				return err
+			}
+			return exitf(ExitFailed, "not safe: %s", content.V.Reason)
+		},
+	}
+	view.add(cmd)
+	return cmd
+}
+
+// theContent finds the one piece of content that a name, a part of one or the beginning of a key stands for, among those that
+// the query chooses. Of several, those with the verdict go first.
+func theContent(ctx context.Context, c *client, arg string, query url.Values, verdict string) (none record[shape.Content], err error) {
+	if arg = resourceName(arg); arg == "" {
+		return none, usagef("content: name or key is empty")
+	}
+	query.Set("text", arg)
+	found, _, err := list[shape.Content](ctx, c, "/copies", query, 5000)
+	if err != nil {
+		return none, err
+	}
+	if exact := keep(found, len(found), func(c shape.Content) bool { return c.Name == arg }); len(exact) > 0 {
+		found = exact
+	}
+	if meant := keep(found, len(found), func(c shape.Content) bool { return c.Verdict == verdict }); len(meant) > 0 {
+		found = meant
+	}
+	switch len(found) {
+	case 0:
+		return none, notFound("no content %q is known; `signalbox copies --refresh` asks the daemons", arg)
+	case 1:
+		return found[0], nil
+	}
+	var candidates []string
+	for _, f := range found[:min(len(found), 10)] {
+		candidates = append(candidates, fmt.Sprintf("%s %s at %s", shortKey(f.V.Key), oneLine(f.V.Name), oneLine(holders(&f.V))))
+	}
+	return none, ambiguous("content", arg, candidates)
+}
+
+func (o *options) completeContent(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+	defer cancel()
+	var names []string
+	if c, err := o.newClient(); err == nil {
+		query := url.Values{}
+		setNonEmpty(query, "text", prefix)
+		rows, _, _ := list[shape.Content](ctx, c, "/copies", query, 100) // nothing to offer is the answer to an error
+		for _, r := range rows {
+			names = append(names, oneLine(r.V.Name)+"\t"+r.V.Verdict)
+		}
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+func (o *options) showCopies(r record[shape.Content]) error {
+	if o.json {
+		return o.out.object("content", r)
+	}
+	c := &r.V
+	if err := o.out.facts([2]string{"name", c.Name}, [2]string{"key", c.Key}, [2]string{"size", sizeText(c.Bytes) + ", " + countOf(uint64(c.Files), "file")},
+		[2]string{"verdict", c.Verdict + ": " + c.Reason}); err != nil {
+		return err
+	}
+	var rows, findings [][]string
+	for i := range c.Copies {
+		x, free := &c.Copies[i], "-"
+		if x.FreeBytes != nil {
+			free = sizeText(*x.FreeBytes)
+		}
+		rows = append(rows, []string{x.Daemon, dash(path.Join(x.Root, x.RelativeDir)), copyState(x), o.readBackText(x), scrubText(x), free, o.out.when(&x.SeenAt)})
+		if x.Scrub != nil {
+			for _, f := range x.Scrub.Findings {
+				findings = append(findings, []string{x.Daemon, f.Kind, f.Path})
+			}
+			if more := x.RottenFiles + int(x.Scrub.EditedFiles) - len(x.Scrub.Findings); more > 0 {
+				findings = append(findings, []string{x.Daemon, "-", fmt.Sprintf("and %d more", more)})
+			}
+		}
+	}
+	var pairs [][]string
+	for _, p := range c.Pairs {
+		pairs = append(pairs, []string{c.Copies[p.A].Daemon + " and " + c.Copies[p.B].Daemon, p.SharesBytes, p.SharesDisk})
+	}
+	for _, t := range []struct {
+		header []string
+		rows   [][]string
+	}{{[]string{"DAEMON", "WHERE", "COMPLETE", "READ BACK", "SCRUB", "FREE THERE", "AS OF"}, rows}, {[]string{"COPIES", "SHARE BYTES", "SHARE A DISK"}, pairs},
+		{[]string{"DAEMON", "FOUND", "FILE"}, findings}} {
+		if len(t.rows) == 0 {
+			continue
+		}
+		o.out.text("")
+		if err := o.out.table(t.header, t.rows); err != nil {
+			return err
+		}
+	}
+	if c.Verdict == "rotten" {
+		o.out.say("`signalbox copies mend %s` replaces the rotten files from another copy", shortKey(c.Key))
+	}
+	return nil
+}
+
+func copyState(x *shape.Copy) string {
+	switch {
+	case x.RottenFiles > 0:
+		return "rotten"
+	case x.Complete:
+		return "yes"
+	}
+	return "no"
+}
+
+func (o *options) readBackText(x *shape.Copy) string {
+	switch {
+	case x.ReadAt == nil:
+		return "never"
+	case x.ReadByJob != nil:
+		return o.out.when(x.ReadAt) + ", job " + shortID(*x.ReadByJob)
+	}
+	return o.out.when(x.ReadAt) + ", scrub"
+}
+
+func scrubText(x *shape.Copy) string {
+	switch s := x.Scrub; {
+	case !x.CanScrub:
+		return "unable: upgrade the daemon"
+	case !x.Online:
+		return "offline"
+	case s == nil:
+		return "when asked"
+	case s.Problem != nil:
+		return "stuck: " + *s.Problem
+	case !s.Running:
+		return "by age"
+	case s.TotalBytes == 0:
+		return "asked for"
+	default:
+		return percent(float64(s.DoneBytes) / float64(s.TotalBytes))
+	}
+}

@@ -1,0 +1,94 @@
+package shape
+
+// Content is one piece of content over all daemons, and whether it is safe.
+type Content struct {
+	Key      string          `json:"key"`
+	Name     string          `json:"name"`
+	Identity ContentIdentity `json:"identity"`
+	Bytes    uint64          `json:"bytes"`
+	Files    uint32          `json:"files"`
+	Verdict  string          `json:"verdict"`
+	Reason   string          `json:"reason"`
+	// Independent counts the sound copies that would not be lost together.
+	Independent int        `json:"independent"`
+	Copies      []Copy     `json:"copies"`
+	Pairs       []CopyPair `json:"pairs"`
+}
+
+// Copy is one copy of some content.
+type Copy struct {
+	DaemonID    string  `json:"daemon_id"`
+	Daemon      string  `json:"daemon"`
+	Online      bool    `json:"online"`
+	CanScrub    bool    `json:"can_scrub"`
+	ResourceID  string  `json:"resource_id"`
+	Root        string  `json:"root"`
+	RelativeDir string  `json:"relative_dir"`
+	FreeBytes   *uint64 `json:"free_bytes"`
+	SeenAt      Time    `json:"seen_at"`
+	Complete    bool    `json:"complete"`
+	ReadAt      *Time   `json:"read_at"`
+	ReadByJob   *string `json:"read_by_job"` // null: by a scrub, or never
+	RottenFiles int     `json:"rotten_files"`
+	RottenSince *Time   `json:"rotten_since"`
+	Scrub       *Scrub  `json:"scrub"`
+}
+
+// Scrub is what a daemon tells of reading one copy back.
+type Scrub struct {
+	Running     bool      `json:"running"` // asked for or begun, also while it rests
+	DoneBytes   uint64    `json:"done_bytes"`
+	TotalBytes  uint64    `json:"total_bytes"`
+	EndedAt     *Time     `json:"ended_at"`
+	EditedFiles uint32    `json:"edited_files"`
+	Findings    []Finding `json:"findings"`
+	Problem     *string   `json:"problem"`
+}
+
+// Finding is a file that is not as it was.
+type Finding struct {
+	Path string `json:"path"`
+	Kind string `json:"kind"`
+}
+
+// CopyPair tells what two copies share: yes, no or unknown. A and B are their places in the list.
+type CopyPair struct {
+	A           int    `json:"a"`
+	B           int    `json:"b"`
+	SharesBytes string `json:"shares_bytes"`
+	SharesDisk  string `json:"shares_disk"`
+}
+
+// ContentPage is a page of content, with what holds for all pages.
+type ContentPage struct {
+	Page[Content]
+	ContentTotals
+}
+
+// ContentTotals tell how the content that a filter chooses stands, and how old that knowledge is.
+type ContentTotals struct {
+	Counts        map[string]int `json:"counts"` // by verdict
+	MaxAgeSeconds int64          `json:"max_age_seconds"`
+	Daemons       []Holder       `json:"daemons"`
+}
+
+// Holder is a daemon as far as its copies are concerned.
+type Holder struct {
+	ID       string `json:"id"`
+	Name     string `json:"name"`
+	Online   bool   `json:"online"`
+	CanScrub bool   `json:"can_scrub"`
+	ListedAt *Time  `json:"listed_at"` // when it last told all its resources
+}
+
+// ScrubOrder names the copies that are being read back, as they were before.
+type ScrubOrder struct {
+	Copies []Copy `json:"copies"`
+}
+
+// MendPreview is the preview of the job that mends a copy.
+type MendPreview struct {
+	Preview
+	Rotten Copy `json:"rotten"`
+	From   Copy `json:"from"`
+}
