@@ -183,7 +183,7 @@ func TestRouteOutlivesRestartsAndKeys(t *testing.T) {
 					t.Fatal(err)
 				}
 				m.Start()
-				r.goesOn(j.ID, "the new key of " + m.Name)
+				r.goesOn(j.ID, "the new key of "+m.Name)
 			}
 			r.restartWith(func() {})
 			r.goesOn(j.ID, "the restart of control")
