@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/daemonconfig"
+	"signalbox/transport/rsync"
 )
 
 // daemonInit are the flags of daemon init.
@@ -22,6 +23,7 @@ type daemonInit struct {
 	content, receive, outbox, shared             []string
 	listen                                       daemonconfig.Listen
 	client                                       clientInit
+	ssh                                          sshKeyFlags
 }
 
 func newDaemonInitCommand(opts *options, file *string) *cobra.Command {
@@ -67,6 +69,7 @@ missing, and a password that you type goes into a file beside the configuration.
 	f.StringVar(&in.listen.Address, "listen", daemonconfig.ListenAuto, "where other daemons reach this one: auto (port 7701, or a free one), off, or [HOST]:PORT")
 	f.StringArrayVar(&in.listen.Advertise, "advertise", nil, "HOST:PORT that other daemons are told to dial; may be repeated; default: this machine's addresses")
 	in.client.add(cmd)
+	in.ssh.add(cmd)
 	return cmd
 }
 
@@ -131,6 +134,9 @@ func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) er
 		}
 		e.Shared = append(e.Shared, daemonconfig.Share{Marker: marker, Path: path})
 	}
+	if e.SSHKeys, err = in.ssh.entries(ctx, e.DataDir); err != nil {
+		return err
+	}
 	if e.Client = held; held.IsClient() {
 		if err := setup.complete(ctx, &e, file); err != nil {
 			return err
@@ -150,6 +156,10 @@ func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) er
 	if err != nil {
 		return err
 	}
+	made, authorized, err := makeSSHKeys(ctx, c.SSHKeys, made)
+	if err != nil {
+		return err
+	}
 	if !setup.typed.IsZero() {
 		if err := writeNew(c.Backend.PasswordFile, []byte(setup.typed.Reveal()+"\n")); err != nil {
 			return err
@@ -160,10 +170,13 @@ func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) er
 		return err
 	}
 	if o.json {
-		return o.out.document(field{"config", file}, field{"client_id", e.ClientID}, field{"made", append(made, file)})
+		return o.out.document(field{"config", file}, field{"client_id", e.ClientID}, field{"made", append(made, file)}, field{"authorized_keys", authorized})
 	}
 	for _, path := range append(made, file) {
 		o.out.say("made %s", path)
+	}
+	for _, k := range c.SSHKeys {
+		o.out.say("ssh key %s: %s", k.Name, rsync.Key(k).Instruction(authorized[k.Name]))
 	}
 	if _, err := os.Stat(c.TokenFile); err != nil {
 		o.out.say("Put control's token into %s (mode 0600), then: signalbox daemon check --config %s", c.TokenFile, file)

@@ -57,6 +57,7 @@ func (o *options) learnRoots(ctx context.Context, c *client, daemon shape.Named,
 func newRoutesCreateCommand(opts *options) *cobra.Command {
 	var (
 		from, to, sourceRoot, targetRoot, marker, kind string
+		ssh                                            sshFlags
 		limits                                         routeLimits
 		wait                                           time.Duration
 	)
@@ -64,13 +65,14 @@ func newRoutesCreateCommand(opts *options) *cobra.Command {
 		Use:   "create NAME",
 		Short: "Make a route from one daemon to another, and find out how files can travel",
 		Long: `Make a route from one daemon to another. Every way is tried with a probe file: a directory that both reach, a direct connection
-in either direction, and the server as a relay. Jobs take the best that works, and the next when that breaks. --kind keeps a
-route to one kind.
+in either direction, rsync over ssh if --ssh is given, and the server as a relay. Jobs take the best that works, and the next
+when that breaks. --kind keeps a route to one kind.
 
 The source writes into one of its outbox roots, and the target fetches the files into one of its receive roots. Where a
 daemon has only one, it need not be named. The route is made in any case; the exit code is 8 while it is not ready.`,
 		Example: `  signalbox routes create nas-to-attic --from nas --to attic
   signalbox routes create box-to-nas --from box --to nas --kind direct --bandwidth 20MB --hours 22:00-06:00
+  signalbox routes create box-to-nas --from box --to nas --ssh me@box.example.org --ssh-host-key box-host.pub
   signalbox routes create nas-to-attic --from nas --to attic --source-root outbox --target-root incoming --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -80,6 +82,11 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 			body, err := limits.body(cmd)
 			if err != nil {
 				return err
+			}
+			if login, err := ssh.login(); err != nil {
+				return err
+			} else if login != nil {
+				body["ssh"] = login
 			}
 			ctx := cmd.Context()
 			c, source, err := opts.archiveClient(ctx, kindDaemon, from)
@@ -123,10 +130,11 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 	cmd.Flags().StringVar(&sourceRoot, "source-root", "", "outbox root of the source (default: its only one)")
 	cmd.Flags().StringVar(&targetRoot, "target-root", "", "receive root of the target (default: its only one)")
 	cmd.Flags().StringVar(&marker, "marker", "", "name under which the target knows the source's directory (default: the outbox root's)")
-	cmd.Flags().StringVar(&kind, "kind", "", "automatic, shared_directory, direct or relayed (default: automatic; with --marker, shared_directory)")
+	cmd.Flags().StringVar(&kind, "kind", "", "automatic, shared_directory, direct, rsync_ssh or relayed (default: automatic; with --marker, shared_directory)")
 	limits.add(cmd)
+	ssh.add(cmd)
 	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "longest wait for the verdict, up to 2m; 0: do not wait")
-	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions([]string{"automatic", "shared_directory", "direct", "relayed"},
+	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions([]string{"automatic", "shared_directory", "direct", "rsync_ssh", "relayed"},
 		cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("from", opts.completeDaemons())
 	_ = cmd.RegisterFlagCompletionFunc("to", opts.completeDaemons())
@@ -204,6 +212,7 @@ func (o *options) showRoute(r record[shape.RouteDetail]) error {
 		return o.out.object("route", r)
 	}
 	err := o.out.facts([2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"kind", routeKindText(r.V.Route)}, [2]string{"state", r.V.State},
+		[2]string{"ssh", sshText(r.V.SSH)},
 		[2]string{"bandwidth", bandwidthText(r.V.Bandwidth)}, [2]string{"hours", o.hoursText(r.V.Route)},
 		[2]string{"source listens at", strings.Join(r.V.Source.Addresses, ", ")}, [2]string{"target listens at", strings.Join(r.V.Target.Addresses, ", ")},
 		[2]string{"marker", text(r.V.SharedMarker)}, [2]string{"created", o.out.when(&r.V.CreatedAt)}, [2]string{"removed", o.out.when(r.V.RemovedAt)})

@@ -66,7 +66,7 @@ func TestPlans(t *testing.T) {
 	if _, ok := archive.Position(adopt, pb.JobStep_JOB_STEP_STAGE); ok {
 		t.Error("ADOPT has no STAGE")
 	}
-	if archive.Executor(pb.JobStep_JOB_STEP_TRANSFER, rsync) != source || archive.Executor(pb.JobStep_JOB_STEP_TRANSFER, pb.RouteKind_ROUTE_KIND_SYNCTHING) != target ||
+	if archive.Executor(pb.JobStep_JOB_STEP_TRANSFER, rsync) != target || archive.Executor(pb.JobStep_JOB_STEP_TRANSFER, pb.RouteKind_ROUTE_KIND_SYNCTHING) != target ||
 		archive.Executor(pb.JobStep_JOB_STEP_TRANSFER, 0) != nobody {
 		t.Error("the carrier does not follow the route's kind")
 	}

@@ -50,10 +50,8 @@ func Position(op pb.JobOperation, step pb.JobStep) (int, bool) {
 func Carrier(kind pb.RouteKind) pb.ParticipantRole {
 	switch kind {
 	case pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY, pb.RouteKind_ROUTE_KIND_SYNCTHING, pb.RouteKind_ROUTE_KIND_DIRECT,
-		pb.RouteKind_ROUTE_KIND_RELAYED, pb.RouteKind_ROUTE_KIND_AUTOMATIC:
+		pb.RouteKind_ROUTE_KIND_RELAYED, pb.RouteKind_ROUTE_KIND_AUTOMATIC, pb.RouteKind_ROUTE_KIND_RSYNC_SSH:
 		return pb.ParticipantRole_PARTICIPANT_ROLE_TARGET
-	case pb.RouteKind_ROUTE_KIND_RSYNC_SSH:
-		return pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE
 	}
 	return pb.ParticipantRole_PARTICIPANT_ROLE_UNSPECIFIED
 }

@@ -34,6 +34,11 @@ func SharedMarker(r *pb.Route) string {
 	return cmp.Or(r.GetTarget().GetShared().GetSharedMarker(), r.GetTarget().GetPeer().GetSharedMarker())
 }
 
+// RsyncLogin returns where the target reaches the source by ssh; nil for a route without that way.
+func RsyncLogin(r *pb.Route) *pb.RsyncEndpoint {
+	return cmp.Or(r.GetSource().GetRsync(), r.GetSource().GetPeer().GetRsync())
+}
+
 // Revisable reports whether control changes the route by itself or for a person, while its daemons may be reporting on it
 // (archive 6.7).
 func Revisable(r *pb.Route) bool { return len(r.GetWays()) > 0 || r.GetOptions() != nil }

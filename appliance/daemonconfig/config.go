@@ -49,6 +49,8 @@ type Config struct {
 	Publish Publish `toml:"publish"`
 	Roots   []Root  `toml:"root"`
 	Shared  []Share `toml:"shared"`
+
+	SSHKeys []SSHKey `toml:"ssh_key"`
 }
 
 // TLS is the [tls] section. Without either key the system's roots decide.
@@ -258,6 +260,9 @@ func (c *Config) resolve(dir string) []config.Problem {
 	}
 	for i, s := range c.Shared {
 		resolve(fmt.Sprintf("shared %d (%s) path", i+1, s.Marker), &c.Shared[i].Path)
+	}
+	for i, k := range c.SSHKeys {
+		resolve(fmt.Sprintf("ssh_key %d (%s) file", i+1, k.Name), &c.SSHKeys[i].File)
 	}
 	return v.all
 }

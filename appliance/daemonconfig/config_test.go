@@ -16,7 +16,8 @@ func full() daemonconfig.Example {
 	return daemonconfig.Example{Control: "wss://box.example/daemon/v2", ClientID: "0b5e7a4e-3c0f-4d8e-9a51-6f0c2d1e8b77", Name: "nas", DataDir: "state", TokenFile: "daemon.token",
 		Roots: []daemonconfig.Root{{ID: "media", Kind: daemonconfig.Content, Path: "/srv/media"},
 			{ID: "in", Kind: daemonconfig.Receive, Path: "/srv/in"}, {ID: "out", Kind: daemonconfig.Outbox, Path: "/srv/out"}},
-		Shared: []daemonconfig.Share{{Marker: "other", Path: "/mnt/other"}}}
+		Shared:  []daemonconfig.Share{{Marker: "other", Path: "/mnt/other"}},
+		SSHKeys: []daemonconfig.SSHKey{{Name: "box", File: "/etc/box.key"}}}
 }
 
 func TestRenderedFileLoads(t *testing.T) {
@@ -32,6 +33,7 @@ func TestRenderedFileLoads(t *testing.T) {
 	want := daemonconfig.Default()
 	e := full()
 	want.Control, want.ClientID, want.Name, want.Roots, want.Shared = e.Control, e.ClientID, e.Name, e.Roots, e.Shared
+	want.SSHKeys = e.SSHKeys
 	want.DataDir, want.TokenFile = filepath.Join(dir, "state"), filepath.Join(dir, "daemon.token")
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)

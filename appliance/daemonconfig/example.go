@@ -15,6 +15,7 @@ type Example struct {
 	Roots                                             []Root
 	Shared                                            []Share
 	Listen                                            Listen
+	SSHKeys                                           []SSHKey
 }
 
 // Render writes a configuration file with every key, its meaning and its default or the given value.
@@ -110,5 +111,6 @@ func Render(e Example) []byte {
 		line("marker = %q", s.Marker)
 		line("path = %q", s.Path)
 	}
+	renderSSHKeys(line, e.SSHKeys)
 	return []byte(b.String())
 }

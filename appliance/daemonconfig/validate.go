@@ -62,6 +62,7 @@ func (c *Config) problems() []config.Problem {
 	}
 	v.listen(c.Listen)
 	v.roots(c)
+	v.sshKeys(c.SSHKeys)
 	return v.all
 }
 

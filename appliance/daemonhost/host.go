@@ -30,6 +30,7 @@ import (
 	"signalbox/appliance/daemonconfig"
 	"signalbox/store"
 	"signalbox/transport/archiveclient"
+	"signalbox/transport/rsync"
 )
 
 // DatabaseFile is the daemon's database, in its data directory.
@@ -67,6 +68,7 @@ type Host struct {
 	content *content
 	scrubs  *scrub.Scrubber
 	driver  driver // nil without a torrent client
+	rsync   *rsync.Client
 	status  *statusServer
 	streams *streams
 	fatal   chan error
@@ -77,7 +79,7 @@ func New(ctx context.Context, o Options) (*Host, error) {
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}
-	h := &Host{o: o, log: o.Log, fatal: make(chan error, 1)}
+	h := &Host{o: o, log: o.Log, rsync: newRsync(o.Config), fatal: make(chan error, 1)}
 	if err := h.open(ctx); err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
@@ -313,6 +315,7 @@ func (h *Host) Close() error {
 		_ = r.Close()
 	}
 	h.others = nil
+	h.rsync.Close()
 	return err
 }
 

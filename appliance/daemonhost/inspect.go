@@ -73,6 +73,10 @@ func Inspect(ctx context.Context, c *daemonconfig.Config, call bool) []Finding {
 	if c.Backend.IsClient() {
 		out = append(out, inspectClient(ctx, c, call)...)
 	}
+	for _, k := range c.SSHKeys {
+		text, err := inspectSSHKey(ctx, k)
+		add("ssh_key "+k.Name, err, "%s", text)
+	}
 	if c.Publish.Group != "" {
 		_, err := groupID(c.Publish.Group)
 		add("publish.group", err, "%s", c.Publish.Group)

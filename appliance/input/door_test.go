@@ -26,6 +26,7 @@ var ownReaders = map[string][]string{
 	"hands the bytes to this package": {"appliance/input", "appliance:readSecret", "transport/api:readBody", "transport/roomhttp:ReadJSON",
 		"transport/roomhttp:text", "transport/roommcp:decodeBody"},
 	"keeps what older versions stored working": {"appliance/agent/schedule:zone"},
+	"hands PATH on to the programs it starts":  {"transport/rsync:environment"},
 	"copies a binary into an image":            {"commands/release/image:newImage"},
 	"a protocol fixes the bytes": {"transport/agentconn", "transport/agentwire", "transport/roomclient",
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink"},

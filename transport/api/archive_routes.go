@@ -59,7 +59,7 @@ func archiveRouteRoutes() []route {
 	const detail = "Route and `updates` of both sides, newest first: [{side, sequence, state, error, at}]"
 	return []route{
 		read("/routes", (*API).listRoutes, doc{query: "`include_removed=true`", answer: "200 array of Route, oldest first"}),
-		write("POST", "/routes", (*API).createRoute, doc{body: "`name`, `source` and `target` daemon ids; optional `kind` (automatic, shared_directory, direct, relayed), `source_root` (outbox), `target_root` (receive): " +
+		write("POST", "/routes", (*API).createRoute, doc{body: "`name`, `source` and `target` daemon ids; optional `kind` (automatic, shared_directory, direct, rsync_ssh, relayed), `ssh` {host, port (22), user, host_key, key}: where the target pulls by rsync, `source_root` (outbox), `target_root` (receive): " +
 			"default the only one; `shared_marker`, `bandwidth` in bytes per second, `hours` such as 22:00-06:00", answer: "201 " + detail + ". The sides are probed then; 409 for a taken name, or a daemon that cannot"}),
 		read("/routes/{id}", (*API).getRoute, doc{query: "`wait` 0..120 seconds (0) for the verdict of a probe under way. The path takes a name, too", answer: "200 " + detail}),
 		write("PATCH", "/routes/{id}", (*API).setRoute, doc{query: "`wait` 0..120 seconds (0) until both daemons have the change", body: "`bandwidth`, `hours` or both; null takes the limit away",

@@ -162,6 +162,7 @@ func (a *API) showRoute(v *ways.View) shape.Route {
 	r := shape.Route{ID: v.ID.String(), Name: v.Name, Kind: enumText(v.Message.GetKind()), State: enumText(v.Verdict.State), Ready: v.Verdict.Ready,
 		NotReadyBecause: texts(v.Verdict.Why), SharedMarker: optional.Of(archive.SharedMarker(v.Message)),
 		Ways: []shape.RouteWay{}, FallenBack: optional.Of(v.FallenBack()), Hours: optional.Of(v.Message.GetOptions().GetSchedule()),
+		SSH:       showSSHLogin(archive.RsyncLogin(v.Message)),
 		Bandwidth: optional.Of(v.Message.GetOptions().GetBandwidthBytesPerSecond()),
 		Source:    showRouteSide(&v.Source, v.Message.GetSource(), v.SourceSide),
 		Target:    showRouteSide(&v.Target, v.Message.GetTarget(), v.TargetSide), Error: showArchiveError(v.Verdict.Error),

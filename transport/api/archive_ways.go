@@ -95,8 +95,8 @@ func (a *API) createRoute(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	b.only("name", "kind", "source", "target", "source_root", "target_root", "shared_marker", "bandwidth", "hours")
-	n := ways.New{Name: b.required("name"), SourceRoot: optional.Value(b.text("source_root")),
+	b.only("name", "kind", "source", "target", "source_root", "target_root", "shared_marker", "ssh", "bandwidth", "hours")
+	n := ways.New{Name: b.required("name"), Rsync: b.sshLogin(), SourceRoot: optional.Value(b.text("source_root")),
 		TargetRoot: optional.Value(b.text("target_root")), SharedMarker: optional.Value(b.text("shared_marker"))}
 	if word := b.text("kind"); word != nil {
 		if n.Kind = pb.RouteKind(enumValue(n.Kind.Descriptor(), *word)); n.Kind == 0 {

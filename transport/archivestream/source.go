@@ -125,7 +125,7 @@ func (o *outbox) path(name string) (string, error) {
 	dir, base, _ := strings.Cut(name, "/")
 	switch {
 	case o.dir == "" && name == probeFile:
-		return beneath.ControlDir + "/route-" + o.routeID + ".probe", nil
+		return layout.ProbeName(o.routeID), nil
 	case o.dir == "":
 	case name == layout.MarkerFile, name == layout.ManifestFile, (dir == layout.Payload || dir == layout.Aux) && !strings.Contains(base, "/"):
 		return o.dir + "/" + name, nil // the root refuses "..", and follows no link

@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/wire/valid"
 )
 
@@ -91,9 +92,7 @@ func (k *sharedDirectory) checkShare(r *pb.Route) *pb.ErrorDetail {
 }
 
 // Probe files stand beside the owner file of the source's outbox root.
-func probeName(r *pb.Route) string { return beneath.ControlDir + "/route-" + r.GetRouteId() + ".probe" }
-
-const maxProbe = 1 << 10
+func probeName(r *pb.Route) string { return layout.ProbeName(r.GetRouteId()) }
 
 // probeText is the content of a probe file.
 func probeText(r *pb.Route, nonce string) []byte {
@@ -167,7 +166,7 @@ func (k *sharedDirectory) leave(dir *beneath.Root, p RouteProbe, result *pb.Prob
 	name, text := probeName(p.Route), probeText(p.Route, p.Nonce)
 	sum := sha256.Sum256(text)
 	result.NonceSeen, result.Sha256 = p.Nonce, hex.EncodeToString(sum[:])
-	found, err := dir.ReadFile(name, maxProbe)
+	found, err := dir.ReadFile(name, layout.MaxProbe)
 	if err == nil && bytes.Equal(found, text) {
 		return nil
 	}
@@ -227,7 +226,7 @@ func (k *sharedDirectory) Fetch(_ context.Context, r *pb.Route) ([]byte, error) 
 		return nil, backend.Fail("UNAVAILABLE", "the shared outbox %q is root %q of daemon %s instead of daemon %s; is the right one mounted?", share.Marker,
 			owner.Root, owner.Daemon, want)
 	}
-	text, err := dir.ReadFile(probeName(r), maxProbe)
+	text, err := dir.ReadFile(probeName(r), layout.MaxProbe)
 	if beneath.IsNotFound(err) {
 		return nil, backend.Fail("UNAVAILABLE", "the source's probe file is not in the shared outbox %q", share.Marker)
 	}

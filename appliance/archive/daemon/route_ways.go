@@ -42,6 +42,7 @@ type withWays struct {
 	*sharedDirectory
 	ways    map[pb.RouteWay]Way
 	streams Streams
+	refused sync.Map // by route ID: the refusal of its ssh login
 	stuck   sync.Map // by route ID: closed when the reading of its share comes back
 }
 
@@ -137,6 +138,8 @@ func (k *withWays) fetch(ctx context.Context, p RouteProbe, way pb.RouteWay, wor
 		err = backend.Fail("UNAVAILABLE", "the target listens at no address") // so there is no call to wait for
 	case w == nil:
 		err = backend.Fail("UNSUPPORTED", "this daemon does not have this way")
+	case way == pb.RouteWay_ROUTE_WAY_RSYNC_SSH:
+		text, err = k.fetchByLogin(ctx, p, w)
 	default:
 		text, err = w.Fetch(ctx, p.Route)
 	}
@@ -179,6 +182,7 @@ func (k *withWays) fetchShared(ctx context.Context, r *pb.Route) ([]byte, error)
 // Remove also ends the route's streams.
 func (k *withWays) Remove(ctx context.Context, p RouteProbe, provisioned bool) error {
 	k.streams.Drop(p.Route)
+	k.refused.Delete(p.Route.GetRouteId())
 	return k.sharedDirectory.Remove(ctx, p, provisioned)
 }
 

@@ -192,6 +192,7 @@ type Route struct {
 	Ready           bool          `json:"ready"`
 	NotReadyBecause []string      `json:"not_ready_because"`
 	SharedMarker    *string       `json:"shared_marker"`
+	SSH             *SSHLogin     `json:"ssh"`
 	Way             *string       `json:"way"`         // how a job would travel now; null while the route is not ready
 	Ways            []RouteWay    `json:"ways"`        // what the latest probe found, best first
 	FallenBack      *string       `json:"fallen_back"` // which better way is lost, and why
@@ -203,6 +204,15 @@ type Route struct {
 	Error           *ArchiveError `json:"error"`
 	CreatedAt       Time          `json:"created_at"`
 	RemovedAt       *Time         `json:"removed_at"`
+}
+
+// SSHLogin is where the target of a route pulls from its source by rsync.
+type SSHLogin struct {
+	Host    string `json:"host"`
+	Port    int    `json:"port"`
+	User    string `json:"user"`
+	HostKey string `json:"host_key"`
+	Key     string `json:"key"` // the name of an [[ssh_key]] of the target; empty: its only one
 }
 
 // RouteWay is what a probe found of one way of a route.

@@ -23,6 +23,7 @@ var kinds = map[pb.RouteKind]kind{
 	pb.RouteKind_ROUTE_KIND_DIRECT:           {capability: archive.CapRouteDirect, endpoints: peerEndpoints, cross: waysCross},
 	pb.RouteKind_ROUTE_KIND_RELAYED:          {capability: archive.CapRouteRelayed, endpoints: peerEndpoints, cross: waysCross},
 	pb.RouteKind_ROUTE_KIND_AUTOMATIC:        {capability: archive.CapRouteAutomatic, endpoints: peerEndpoints, cross: waysCross},
+	pb.RouteKind_ROUTE_KIND_RSYNC_SSH:        {capability: archive.CapRouteRsyncSSH, endpoints: rsyncEndpoints, cross: sharedCross},
 }
 
 // sharedEndpoints marks both ends with the name under which the target finds the source's outbox: the ID of the outbox

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -148,7 +149,7 @@ func validNew(n New) error {
 	case len(n.SharedMarker) > 160 || strings.ContainsFunc(n.SharedMarker, unicode.IsControl):
 		return fault.Field("shared_marker", "at most 160 bytes without control characters")
 	}
-	return validLimits(n.Options)
+	return cmp.Or(validLogin(n), validLimits(n.Options))
 }
 
 // daemonFor reads a daemon and checks that it can hold the side; wrong is the role that rules it out.

@@ -252,7 +252,7 @@ func TestCreateIsChecked(t *testing.T) {
 		code fault.Code
 		text string
 	}{
-		{"kind", func(n *route.New) { n.Kind = pb.RouteKind_ROUTE_KIND_RSYNC_SSH }, fault.Invalid, "RSYNC_SSH is not offered"},
+		{"kind", func(n *route.New) { n.Kind = pb.RouteKind_ROUTE_KIND_SYNCTHING }, fault.Invalid, "SYNCTHING is not offered"},
 		{"no name", func(n *route.New) { n.Name = "" }, fault.Invalid, "name"},
 		{"control characters", func(n *route.New) { n.Name = "a\nb" }, fault.Invalid, "name"},
 		{"one daemon", func(n *route.New) { n.Target = n.Source }, fault.Invalid, "target"},

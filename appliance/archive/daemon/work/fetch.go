@@ -170,19 +170,19 @@ func (f *fetching) begin(ctx context.Context, read ReadFunc) (err error) {
 func (f *fetching) list() ([]arrival.File, *meter) {
 	var files []arrival.File
 	m := counting(f.t)
-	add := func(name string, bytes, data uint64) {
-		files = append(files, arrival.File{Name: name, Bytes: int64(bytes), Data: int64(data)})
+	add := func(name, sum string, bytes, data uint64) {
+		files = append(files, arrival.File{Name: name, Bytes: int64(bytes), Data: int64(data), SHA256: sum})
 		m.files++
 		m.logical.total += bytes
 		m.data.total += data
 	}
 	for _, file := range f.got.Manifest.GetFiles() {
 		if file.GetPayload() != "" {
-			add(file.GetPayload(), file.GetLogicalBytes(), file.GetAllocatedBytes())
+			add(file.GetPayload(), file.GetSha256(), file.GetLogicalBytes(), file.GetAllocatedBytes())
 		}
 	}
 	for _, a := range f.got.Manifest.GetArtifacts() {
-		add(a.GetPayload(), a.GetBytes(), a.GetBytes())
+		add(a.GetPayload(), a.GetSha256(), a.GetBytes(), a.GetBytes())
 	}
 	return files, m
 }

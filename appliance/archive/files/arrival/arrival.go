@@ -18,9 +18,10 @@ import (
 
 // File is one file that the manifest lists.
 type File struct {
-	Name  string // relative to the job directory
-	Bytes int64
-	Data  int64 // without holes
+	Name   string // relative to the job directory
+	Bytes  int64
+	Data   int64 // without holes
+	SHA256 string
 }
 
 // Options describe a job directory that exists and is the job's own.

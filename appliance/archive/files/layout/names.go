@@ -37,6 +37,12 @@ func JobDir(jobID string, attempt uint32) string {
 	return fmt.Sprintf("%s/%s-%d", Jobs, jobID, attempt)
 }
 
+// ProbeName returns the path of a route's probe file in the source's outbox root.
+func ProbeName(routeID string) string { return beneath.ControlDir + "/route-" + routeID + ".probe" }
+
+// MaxProbe is the most bytes of a probe file.
+const MaxProbe = 1 << 10
+
 // WorkDir returns the path of a job's work area in a content root.
 func WorkDir(jobID string) string { return work + "/" + jobID }
 

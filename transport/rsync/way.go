@@ -1,0 +1,174 @@
+package rsync
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/daemon/work"
+	"signalbox/appliance/archive/files/arrival"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
+)
+
+var (
+	_ daemon.Way   = (*Client)(nil)
+	_ work.Carrier = (*Client)(nil)
+)
+
+// Fetch implements daemon.Way: the probe file comes by rsync as payload would.
+func (c *Client) Fetch(ctx context.Context, r *pb.Route) ([]byte, error) {
+	dir, name := path.Split(layout.ProbeName(r.GetRouteId()))
+	text, err := c.read(ctx, archive.RsyncLogin(r), dir, name, layout.MaxProbe)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return nil, backend.Fail("UNAVAILABLE", "the login at %s takes too long", address(archive.RsyncLogin(r)))
+	}
+	return text, err
+}
+
+// read returns a file that is small enough for memory.
+func (c *Client) read(ctx context.Context, login *pb.RsyncEndpoint, from, name string, limit int64) ([]byte, error) {
+	dir, err := c.scratch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	if err := c.Pull(ctx, Pull{Login: login, From: from, To: dir, Names: []string{name}, MaxBytes: uint64(limit)}); err != nil {
+		return nil, err
+	}
+	root, err := beneath.Open(dir, beneath.Options{})
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	text, err := root.ReadFile(name, limit)
+	if beneath.IsNotFound(err) {
+		return nil, backend.Fail("UNAVAILABLE", "%s at %s is no regular file of at most %d bytes", path.Join(from, name), address(login), limit)
+	}
+	return text, err
+}
+
+// Carry implements work.Carrier. It logs in again for as long as that brings bytes.
+func (c *Client) Carry(ctx context.Context, d *work.Delivery) (string, error) {
+	p := Pull{Login: archive.RsyncLogin(d.Route), From: path.Join(layout.Jobs, d.JobDir)}
+	dir, err := d.Begin(func(name string, limit int64) ([]byte, error) {
+		text, err := c.read(ctx, p.Login, p.From, name, limit)
+		return text, broken(err)
+	})
+	if err == nil {
+		err = settle(ctx, dir)
+	}
+	if err != nil {
+		return "", err
+	}
+	p.To = dir.Path()
+	for _, limit := range d.Limits {
+		if rate := limit.Rate(); rate > 0 {
+			p.Rate = min(rate, cmp.Or(p.Rate, rate))
+		}
+	}
+	for _, p.Sparse = range []bool{false, true} {
+		for {
+			grown, err := c.bring(ctx, dir, p)
+			if err == nil {
+				break
+			}
+			if !grown || backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_TRANSFER_INTERRUPTED {
+				return "", err
+			}
+		}
+	}
+	return fmt.Sprintf("rsync over ssh from %s@%s", p.Login.GetUser(), address(p.Login)), nil
+}
+
+// settle leaves of each file only what is known to be right, because rsync takes that on trust. A whole file that is not on
+// record is known by its digest.
+func settle(ctx context.Context, dir *arrival.Dir) error {
+	for i, f := range dir.Files() {
+		if dir.Whole(i) {
+			continue
+		}
+		want, err := dir.Want(i)
+		if err != nil {
+			return err
+		}
+		if want.From == want.Until {
+			continue
+		}
+		keep := want.From
+		if want.From == 0 && want.Until == f.Bytes {
+			sum, err := dir.Digest(ctx, i, want)
+			if err != nil {
+				return err
+			}
+			if hex.EncodeToString(sum[:]) == f.SHA256 {
+				keep = f.Bytes
+			}
+		}
+		w, err := dir.Begin(i, keep)
+		if err != nil {
+			return err
+		}
+		end := w.Close
+		if keep == f.Bytes {
+			end = w.End
+		}
+		if err := end(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bring runs rsync once for the files that lack something and are sparse, or not, as p says. What counts is what the disk shows;
+// rsync's output only says where to look.
+func (c *Client) bring(ctx context.Context, dir *arrival.Dir, p Pull) (grown bool, err error) {
+	index := map[string]int{}
+	for i, f := range dir.Files() {
+		if !dir.Whole(i) && f.Data < f.Bytes == p.Sparse {
+			index[f.Name], p.Names, p.MaxBytes = i, append(p.Names, f.Name), max(p.MaxBytes, uint64(f.Bytes))
+		}
+	}
+	if len(index) == 0 {
+		return false, nil
+	}
+	var failed error
+	look := func(name string) {
+		if i, ok := index[name]; ok {
+			more, err := dir.Grown(i)
+			grown, failed = grown || more, cmp.Or(failed, err)
+		}
+	}
+	var last string
+	p.Progress = func(name string) {
+		if name != last {
+			look(last)
+		}
+		last = name
+		look(name)
+	}
+	err = c.Pull(ctx, p)
+	for _, name := range p.Names {
+		look(name)
+	}
+	return grown, cmp.Or(failed, broken(err))
+}
+
+// broken gives a failure of the way the code after which a job waits for its route, or takes another way. The probe tells
+// the route's own code.
+func broken(err error) error {
+	switch backend.CodeOf(err) {
+	case pb.ErrorCode_ERROR_CODE_UNAVAILABLE, pb.ErrorCode_ERROR_CODE_HOST_KEY_MISMATCH, pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED,
+		pb.ErrorCode_ERROR_CODE_UNSUPPORTED, pb.ErrorCode_ERROR_CODE_NOT_FOUND:
+		return backend.Fail("TRANSFER_INTERRUPTED", "%s", backend.Detail(err).GetMessage())
+	}
+	return err
+}
