@@ -54,7 +54,7 @@ type daemonProcess struct {
 }
 
 // newDaemonProcess sets a machine up with "signalbox daemon init"; it sees the outbox of other, if there is one.
-func newDaemonProcess(t testing.TB, control *process, name string, other *daemonProcess) *daemonProcess {
+func newDaemonProcess(t testing.TB, control *process, name string, other *daemonProcess, flags ...string) *daemonProcess {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "sbm")
 	if err != nil {
@@ -84,7 +84,7 @@ func newDaemonProcess(t testing.TB, control *process, name string, other *daemon
 	if other != nil {
 		args = append(args, "--shared", other.name+"-outbox="+other.path("outbox", ""))
 	}
-	if out, err := exec.Command(d.binary, args...).CombinedOutput(); err != nil {
+	if out, err := exec.Command(d.binary, append(args, flags...)...).CombinedOutput(); err != nil {
 		t.Fatalf("daemon init: %v\n%s", err, out)
 	}
 	// Two scans at once are enough for content that nobody writes.
