@@ -477,6 +477,7 @@ CREATE TABLE room_people (
   manager         INTEGER NOT NULL CHECK (manager IN (0, 1)),
   joined_position INTEGER NOT NULL,
   joined_at       INTEGER NOT NULL,
+  read_position   INTEGER NOT NULL DEFAULT 0, -- how far the person has read
   PRIMARY KEY (room_no, person_no)
 ) STRICT, WITHOUT ROWID;
 
@@ -1473,7 +1474,8 @@ CREATE TABLE sign_in_links (
   project_no   INTEGER REFERENCES projects (project_no), -- of the role; NULL: every project
   made_by      TEXT    NOT NULL,            -- the principal on whose rights the link depends
   created_at   INTEGER NOT NULL,
-  expires_at   INTEGER NOT NULL
+  expires_at   INTEGER NOT NULL,
+  room_id      BLOB    CHECK (length(room_id) = 16) -- that an invitation leads into
 ) STRICT;
 
 CREATE TABLE second_factors (

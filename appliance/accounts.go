@@ -18,6 +18,7 @@ func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
 		Store:           b.db,
 		Upkeep:          b.db.Upkeep(),
 		People:          s.rooms.identity,
+		Rooms:           s.rooms.directory,
 		Directory:       s.agents.directory,
 		Audit:           b.auditLog,
 		Hub:             b.hub,

@@ -69,6 +69,7 @@ func apiServices(b *base, s *services) api.Services {
 			Timeline:    s.rooms.timeline,
 			Feed:        s.rooms.feed,
 			Connections: s.rooms.connections,
+			Media:       s.rooms.media,
 		},
 	}
 	if b.cfg.Archive.Enabled {

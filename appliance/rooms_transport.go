@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"signalbox/appliance/room/directory"
@@ -82,7 +83,11 @@ func (p *rooms) bodyLimits() func(*http.Request) (transport.BodyLimit, bool) {
 }
 
 // isUpload reports whether a request brings files.
-func isUpload(r *http.Request) bool { return roomapi.IsUpload(r) || gateway.IsUpload(r) }
+func isUpload(r *http.Request) bool {
+	return roomapi.IsUpload(r) || gateway.IsUpload(r) || r.Method == http.MethodPost && mediaOfPeople.MatchString(r.URL.Path)
+}
+
+var mediaOfPeople = regexp.MustCompile(`^/(api/v1|console)/rooms/[^/]+/media$`)
 
 // takesRoomTexts reports whether a request may bring what rooms keep: messages, documents, instructions, profiles. Signing in
 // is not among them, since it is open to everybody.
@@ -92,7 +97,7 @@ func takesRoomTexts(r *http.Request) bool {
 	case "/agents", "/mcp", "/api/v1/rooms", "/api/v1/room-agents":
 		return true
 	}
-	for _, prefix := range []string{"/agents/", "/gateway/", "/api/v1/rooms/", "/api/v1/room-agents/"} {
+	for _, prefix := range []string{"/agents/", "/gateway/", "/api/v1/rooms/", "/api/v1/room-agents/", "/console/rooms/"} {
 		if strings.HasPrefix(path, prefix) {
 			return !strings.HasPrefix(path, "/gateway/auth/")
 		}

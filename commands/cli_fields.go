@@ -63,6 +63,7 @@ var typedFields = map[string][]string{
 	"source":           {"--from"},
 	"status":           {"--state"},
 	"target":           {"--to"},
+	"room_id":          {"--room", "ROOM"},
 	"target_room_id":   {"TARGET"},
 	"task_id":          {"TASK"},
 	"timeout_seconds":  {"--deadline"},

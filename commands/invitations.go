@@ -33,17 +33,22 @@ func newInvitationsCommand(opts *options) *cobra.Command {
 func newInvitationsCreateCommand(opts *options) *cobra.Command {
 	role, roles := "viewer", []string{"viewer", "operator", "admin", "auditor", "none"}
 	var everywhere bool
+	var into string
 	cmd := &cobra.Command{
 		Use:   "create EMAIL",
 		Short: "Print a link that gives an account and a role",
 		Long: `Print a link that gives a role in the project. It works once, within 7 days; pass it on yourself. A newcomer chooses a name and
 a password, and somebody who has an account enters its password.`,
 		Example: `  signalbox invitations create ben@example.com --role operator
-  signalbox invitations create ada@example.com --role admin --all-projects`,
+  signalbox invitations create ada@example.com --role admin --all-projects
+  signalbox invitations create mia@example.com --room plaza`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if everywhere && cmd.Flags().Changed("project") {
 				return usagef("--all-projects excludes --project")
+			}
+			if into != "" && !cmd.Flags().Changed("role") && !everywhere && !cmd.Flags().Changed("project") {
+				role = "none"
 			}
 			if role == "none" && (everywhere || cmd.Flags().Changed("project")) {
 				return usagef("--role none gives access to no project, so it excludes --project and --all-projects")
@@ -53,6 +58,11 @@ a password, and somebody who has an account enters its password.`,
 				return err
 			}
 			body := map[string]any{"email": args[0]}
+			if into != "" {
+				if body["room_id"], err = c.find(cmd.Context(), kindRoom, into); err != nil {
+					return err
+				}
+			}
 			if role != "none" {
 				body["role"] = role
 			}
@@ -79,7 +89,9 @@ a password, and somebody who has an account enters its password.`,
 		},
 	}
 	cmd.Flags().Var(&oneOf{into: &role, words: roles}, "role", "viewer, operator, admin, auditor, or none for rooms only")
+	cmd.Flags().StringVar(&into, "room", "", "room that the link leads into; without --role it gives rooms only")
 	cmd.Flags().BoolVar(&everywhere, "all-projects", false, "give the role in all projects, future ones too")
+	_ = cmd.RegisterFlagCompletionFunc("room", opts.completeRooms())
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }

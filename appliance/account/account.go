@@ -18,6 +18,7 @@ import (
 	"signalbox/appliance/fault"
 	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/sliced"
@@ -29,6 +30,7 @@ import (
 type Parts struct {
 	Store, Upkeep store.Lane
 	People        *identity.Identity
+	Rooms         *directory.Directory
 	Directory     *agent.Directory
 	Audit         *audit.Log
 	Hub           *wake.Hub

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/secret"
 	"signalbox/store"
@@ -18,12 +19,13 @@ type NewInvitation struct {
 	Email     string
 	Role      agent.Role // "": an account for rooms alone
 	ProjectID *uuid.UUID // nil: all projects
+	RoomID    uuid.UUID  // a room that it leads into, or uuid.Nil
 }
 
-// Invite makes an invitation, in place of an earlier one to the same address and project. Forbidden when it would give more
+// Invite makes an invitation, in place of an earlier one to the same address, project and room. Forbidden when it would give more
 // than its maker has.
 func (s *Service) Invite(ctx context.Context, who agent.Principal, n NewInvitation) (l Link, err error) {
-	l = Link{Purpose: ForInvitation, Role: n.Role, ProjectID: n.ProjectID, MadeBy: who.ID, maker: who}
+	l = Link{Purpose: ForInvitation, Role: n.Role, ProjectID: n.ProjectID, RoomID: n.RoomID, MadeBy: who.ID, maker: who}
 	if l.Email, err = identity.CleanEmail(n.Email); err != nil {
 		return Link{}, err
 	}
@@ -110,6 +112,9 @@ func (s *Service) Accept(ctx context.Context, code secret.Text, name string, pas
 		if err == nil && l.Role != "" {
 			err = s.grant(tx, l.maker, p, l.Role, l.ProjectID)
 		}
+		if err == nil && l.RoomID != uuid.Nil {
+			_, err = s.p.Rooms.Introduce(actingAs(ctx, l.maker), tx, l.host, l.RoomID, []directory.Introduction{{PersonID: p.ID}})
+		}
 		if err == nil {
 			err = s.recordInvitation(ctx, tx, p.ID.String(), "invitation.accepted", l)
 		}
@@ -120,8 +125,38 @@ func (s *Service) Accept(ctx context.Context, code secret.Text, name string, pas
 	})
 }
 
+// checkRoom reads the room that an invitation leads into, and refuses it unless its maker could add people there now.
+func (l *Link) checkRoom(tx store.Reader) error {
+	if l.RoomID == uuid.Nil {
+		return nil
+	}
+	if l.maker.Kind != agent.KindPerson {
+		if err := agent.Authorize(l.maker, "rooms", true, agent.Operator, nil); err != nil {
+			return err
+		}
+	}
+	l.host = room.Platform()
+	if l.maker.Personal() {
+		p, err := identity.PersonByID(tx, l.maker.PersonID)
+		if err != nil {
+			return err
+		}
+		l.host = p.Actor()
+	}
+	r, err := directory.Managed(tx, l.host, l.RoomID)
+	if fault.Is(err, fault.Conflict) { // archived
+		return fault.New(fault.Forbidden, "%s", fault.Message(err))
+	}
+	l.Room = r.Name
+	return err
+}
+
 func (s *Service) recordInvitation(ctx context.Context, tx *store.Tx, by, action string, l Link) error {
 	e := entry(action, "invitation", l.ID)
 	e.ProjectNo = l.projectNo
-	return s.record(ctx, tx, by, e, map[string]any{"email": l.Email, "role": l.Role})
+	facts := map[string]any{"email": l.Email, "role": l.Role}
+	if l.RoomID != uuid.Nil {
+		facts["room_id"] = l.RoomID.String()
+	}
+	return s.record(ctx, tx, by, e, facts)
 }

@@ -49,6 +49,8 @@ type Link struct {
 	Role        agent.Role // that an invitation gives; "": none
 	ProjectID   *uuid.UUID // where; nil: in all projects
 	Project     string     // its slug
+	RoomID      uuid.UUID  // that an invitation leads into, or uuid.Nil
+	Room        string     // its name
 	MadeBy      string     // id of a principal
 	CreatedAt   time.Time
 	ExpiresAt   time.Time
@@ -56,6 +58,7 @@ type Link struct {
 	projectNo int64
 	since     time.Time // as of identity.Proof
 	maker     agent.Principal
+	host      room.Actor // the maker in rooms
 }
 
 // Path is the link below the console's address. The code stands behind #, so it reaches no log and no Referer.
@@ -99,7 +102,10 @@ func (l *Link) check(tx store.Reader) (err error) {
 		return err
 	}
 	if l.Purpose == ForInvitation {
-		return mayInvite(l.maker, *l)
+		if err := mayInvite(l.maker, *l); err != nil {
+			return err
+		}
+		return l.checkRoom(tx)
 	}
 	if _, err := identity.StillProved(tx, l.Person.ID, l.since); err != nil || l.Purpose == forSecondStep {
 		return err

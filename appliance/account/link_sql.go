@@ -11,15 +11,16 @@ import (
 // queryLinks finds links that have not expired and lead to no archived project.
 func queryLinks(tx store.Reader, where string, args ...any) ([]Link, error) {
 	return store.List(tx, func(row *store.Row) (l Link, err error) {
-		var project uuid.NullUUID
+		var project, into uuid.NullUUID
 		err = row.Scan(&l.ID, &l.Purpose, &l.Email, &l.since, &l.DropsFactor, &l.Role, &l.projectNo, &project, &l.Project, &l.MadeBy,
-			&l.CreatedAt, &l.ExpiresAt)
+			&l.CreatedAt, &l.ExpiresAt, &into)
+		l.RoomID = into.UUID
 		if project.Valid {
 			l.ProjectID = &project.UUID
 		}
 		return l, err
 	}, `SELECT l.id, l.purpose, l.email, l.since, l.drops_factor, l.role, coalesce(l.project_no, 0), p.id, coalesce(p.slug, ''), l.made_by,
-		l.created_at, l.expires_at FROM sign_in_links l LEFT JOIN projects p ON p.project_no = l.project_no
+		l.created_at, l.expires_at, l.room_id FROM sign_in_links l LEFT JOIN projects p ON p.project_no = l.project_no
 		WHERE l.expires_at > ? AND coalesce(p.is_active, 1) AND `+where, append([]any{tx.Now()}, args...)...)
 }
 
@@ -52,8 +53,9 @@ func countPasswordLinks(tx store.Reader, email string) (int, error) {
 
 func insertLink(tx *store.Tx, l Link, hash []byte) error {
 	_, err := tx.Exec(`INSERT INTO sign_in_links (id, purpose, code_hash, email, since, drops_factor, role, project_no, made_by, created_at,
-		expires_at) VALUES (?1, ?2, ?3, ?4, (SELECT sessions_after FROM people WHERE email = ?4), ?5, ?6, ?7, ?8, ?9, ?10)`,
-		l.ID, string(l.Purpose), hash, l.Email, l.DropsFactor, string(l.Role), store.OrNull(l.projectNo), l.MadeBy, l.CreatedAt, l.ExpiresAt)
+		expires_at, room_id) VALUES (?1, ?2, ?3, ?4, (SELECT sessions_after FROM people WHERE email = ?4), ?5, ?6, ?7, ?8, ?9, ?10, ?11)`,
+		l.ID, string(l.Purpose), hash, l.Email, l.DropsFactor, string(l.Role), store.OrNull(l.projectNo), l.MadeBy, l.CreatedAt, l.ExpiresAt,
+		store.IDOrNull(l.RoomID))
 	return err
 }
 
@@ -75,10 +77,10 @@ func EndLinksOf(tx *store.Tx, p room.Person) error {
 	return err
 }
 
-// deleteLinksLike removes the links of the same purpose, address and project.
+// deleteLinksLike removes the links of the same purpose, address, project and room.
 func deleteLinksLike(tx *store.Tx, l Link) error {
-	_, err := tx.Exec(`DELETE FROM sign_in_links WHERE purpose = ? AND email = ? AND project_no IS ?`,
-		string(l.Purpose), l.Email, store.OrNull(l.projectNo))
+	_, err := tx.Exec(`DELETE FROM sign_in_links WHERE purpose = ? AND email = ? AND project_no IS ? AND room_id IS ?`,
+		string(l.Purpose), l.Email, store.OrNull(l.projectNo), store.IDOrNull(l.RoomID))
 	return err
 }
 

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -70,6 +71,15 @@ func (m Mentioned) Nobody() bool { return m.raw.body == "" }
 // Name reports whether an agent's or a role's name is mentioned; the marks * and ~ in the body do not count. Whatever is
 // called everyone is not mentioned by that.
 func (m Mentioned) Name(name string) bool { return m.bare.mentions(name) }
+
+// Person reports whether a person is mentioned: by the whole name, by its first word, or as everyone. A full stop may follow,
+// since people write sentences and nothing but a notification depends on it.
+func (m Mentioned) Person(name string) bool {
+	first, _, _ := strings.Cut(name, " ")
+	_, everyone := m.bare.runs[EveryoneName]
+	_, ending := m.bare.runs[EveryoneName+"."]
+	return everyone || ending || slices.ContainsFunc([]string{name, name + ".", first, first + "."}, m.Name)
+}
 
 // Alias reports whether an alias is mentioned; it is sought in the body as written.
 func (m Mentioned) Alias(alias string) bool { return m.raw.mentions(alias) }

@@ -98,3 +98,15 @@ func FuzzMentions(f *testing.F) {
 		}
 	})
 }
+
+func TestMentionsOfAPerson(t *testing.T) {
+	t.Parallel()
+	for body, want := range map[string]bool{
+		"@Ben Okafor look": true, "thanks, @ben.": true, "**@BEN**?": true, "@everyone lunch": true, "bye @everyone.": true,
+		"Ben": false, "@Benno": false, "@ben.smith": false, "@Okafor": false, "@everyone-else": false,
+	} {
+		if got := ReadMentions(body).Person("Ben Okafor"); got != want {
+			t.Errorf("%q: %v", body, got)
+		}
+	}
+}

@@ -19,6 +19,24 @@ func ParseTyped(text string) (name, args string, ok bool) {
 	return strings.ToLower(text[:end]), strings.TrimSpace(text[end:]), true
 }
 
+// TypedCommand is a command that a person can type, for completion.
+type TypedCommand struct{ Name, Arguments, Help string }
+
+// TypedCommands are those that !help names.
+var TypedCommands = []TypedCommand{
+	{CommandReset, "@agent", "Start its session anew"},
+	{CommandCompact, "@agent", "Have it shorten its context"},
+	{CommandInterrupt, "@agent", "Stop what it is doing"},
+	{CommandReset + allAgents, "", "Reset every agent here"},
+	{CommandCompact + allAgents, "", "Compact every agent here"},
+	{CommandInterrupt + allAgents, "", "Interrupt every agent here"},
+	{"list-agents", "", "The agents here, and how they are"},
+	{"roles", "", "The roles, and who holds them"},
+	{"set-alias", "@agent alias", "Another name for it in this room"},
+	{"invite-agent", "name", "Add an agent to this room"},
+	{"help", "", "List the commands"},
+}
+
 // The commands that reach agents (rooms D.7).
 const (
 	CommandReset     = "reset"

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -18,13 +19,16 @@ import (
 type Proof func(context.Context) (agent.Principal, error)
 
 // Client calls the routes from inside the process, with the same checks of rights and input and the same audit rows as over
-// HTTP. Answers are held in memory, so it is not for streams or exports. Safe for concurrent use.
+// HTTP. Call holds answers in memory, so it is not for streams or exports. Safe for concurrent use.
 type Client struct {
 	mux    *http.ServeMux
 	routes map[string]route // by pattern
 }
 
-type proofKey struct{}
+type (
+	proofKey   struct{}
+	outcomeKey struct{} // where a handler's error goes
+)
 
 // Client returns a client of these routes.
 func (a *API) Client() *Client {
@@ -32,7 +36,9 @@ func (a *API) Client() *Client {
 	for _, rt := range routes() {
 		pattern := rt.method + " " + Prefix + rt.path
 		c.routes[pattern] = rt
-		c.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { w.(*kept).err = a.answer(rt, w, r) })
+		c.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			*r.Context().Value(outcomeKey{}).(*error) = a.answer(rt, w, r)
+		})
 	}
 	return c
 }
@@ -45,16 +51,37 @@ func (c *Client) Call(ctx context.Context, prove Proof, method, path string, bod
 			return err
 		}
 	}
-	r, err := http.NewRequestWithContext(context.WithValue(ctx, proofKey{}, prove), method, Prefix+path, bytes.NewReader(text))
+	r, err := http.NewRequestWithContext(ctx, method, Prefix+path, bytes.NewReader(text))
 	if err != nil {
 		return errNoRoute
 	}
-	w := &kept{header: http.Header{}, err: errNoRoute}
-	c.mux.ServeHTTP(w, r)
-	if w.err != nil || out == nil || w.Len() == 0 {
-		return w.err
+	answer := &kept{header: http.Header{}}
+	return answer.decode(c.serve(answer, r, prove), out)
+}
+
+// Upload is Call with the body of a request that is still arriving, over the connection of w. Nothing is written to w.
+func (c *Client) Upload(w http.ResponseWriter, r *http.Request, prove Proof, path string, out any) error {
+	answer := &kept{header: http.Header{}, over: w}
+	return answer.decode(c.Pass(answer, r, prove, path), out)
+}
+
+// Pass hands a request with its query and body to the route at a path below Prefix, which must exist, and lets that answer. It is for
+// files, which are not held in memory. After an error nothing has been written.
+func (c *Client) Pass(w http.ResponseWriter, r *http.Request, prove Proof, path string) error {
+	target, err := url.ParseRequestURI(Prefix + path)
+	if err != nil {
+		return errNoRoute
 	}
-	return json.Unmarshal(w.Bytes(), out)
+	target.RawQuery = r.URL.RawQuery
+	r = r.Clone(r.Context())
+	r.URL = target
+	return c.serve(w, r, prove)
+}
+
+func (c *Client) serve(w http.ResponseWriter, r *http.Request, prove Proof) error {
+	var outcome error = errNoRoute
+	c.mux.ServeHTTP(w, r.WithContext(context.WithValue(context.WithValue(r.Context(), proofKey{}, prove), outcomeKey{}, &outcome)))
+	return outcome
 }
 
 var errNoRoute = fault.New(fault.NotFound, "no such path")
@@ -75,7 +102,22 @@ func (c *Client) Admits(who agent.Principal, method, path string, project uuid.U
 type kept struct {
 	bytes.Buffer
 	header http.Header
-	err    error
+	over   http.ResponseWriter // whose deadlines an upload moves; may be nil
+}
+
+func (k *kept) decode(err error, out any) error {
+	if err != nil || out == nil || k.Len() == 0 {
+		return err
+	}
+	return json.Unmarshal(k.Bytes(), out)
+}
+
+// SetReadDeadline is for http.ResponseController.
+func (k *kept) SetReadDeadline(t time.Time) error {
+	if k.over == nil {
+		return http.ErrNotSupported
+	}
+	return http.NewResponseController(k.over).SetReadDeadline(t)
 }
 
 func (k *kept) Header() http.Header { return k.header }

@@ -152,8 +152,8 @@ const docsShapes = `
 | transition record | type, cursor, seq, at, event, status, detail, command |
 | event record | type, cursor, event |
 | Room | id, name, description, instructions, channel_type, chat, owner, group, read_visibility, write_visibility, internal_only, head, archived_at, created_at, updated_at |
-| RoomDetail | Room and members, people, roles, links. A member: agent_id, name, alias, listening, role, status, addressable, owner_only, open_command, reacts_to, deaf, joined_position, joined_at. A person: person_id, name, email, manager, joined_at |
-| RoomItem | id, room_id, position, kind (message, command, room_join), sender (kind, id, name), on_behalf_of, body, thread_id, attachments, automatic, at |
+| RoomDetail | Room and members, people, roles, links, you (person_id, name, member, may_change, manages, may_delete), limits (files, file_bytes). A member: agent_id, name, alias, listening, role, status, addressable, owner_only, open_command, reacts_to, deaf, joined_position, joined_at. A person: person_id, name, email, manager, joined_at |
+| RoomItem | id, room_id, position, kind (message, command, room_join), sender (kind, id, name), on_behalf_of, body, thread_id, attachments, automatic, at; in a page, request_id of the caller's own |
 | item record | type, cursor, item |
 | RoomAgent | id, name, display_name, icon_url, description, owner, type, connector_type, connection_model, command_capabilities, status, connections, addressable (everybody, owner, some), owner_only, open_command, reacts_to, deaf (array of code, text: why it would not react), policy, key_set_at, created_at, updated_at |
 | Connection | id, connection_id (the same), agent, scope, filter, spawn_capable, cursor, processed, head, lag, generation, claims, placements, transport, attached, held, last_beat_at, last_beat_age_ms, beats, protocol, declared, client, client_version, opened_at, attached_at, role_lease |

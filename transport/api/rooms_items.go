@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"net/http"
@@ -41,35 +42,45 @@ const maxItemPage = 200
 
 func (a *API) listItems(w http.ResponseWriter, c *call) error {
 	q := c.query()
-	after, before := q.count("after", 0, -1), q.count("before", 1, -1)
-	limit := q.count("limit", 1, int64(a.opts.DefaultPage))
-	if q.values.Has("after") && q.values.Has("before") {
+	want := timeline.Range{Thread: q.id("thread"), Forward: q.values.Has("after"), From: max(q.count("after", 0, 0), q.count("before", 1, 0)),
+		Limit: int(min(q.count("limit", 1, int64(a.opts.DefaultPage)), maxItemPage))}
+	wait := q.wait()
+	if want.Forward && q.values.Has("before") {
 		q.bad("before", "excludes after")
+	}
+	if wait > 0 && !want.Forward {
+		q.bad("wait", "needs after")
 	}
 	if err := q.err(); err != nil {
 		return err
 	}
-	ctx, _, r, err := a.inRoom(c)
+	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
 		return err
 	}
-	n := int(min(limit, maxItemPage))
-	var items []room.Item
-	head, more := r.LastPosition, false
-	if q.values.Has("after") {
-		items, head, err = a.Rooms.Timeline.Since(ctx, r.No, after, n)
-		more = len(items) > 0 && items[len(items)-1].Position < head
-	} else {
-		items, more, err = a.Rooms.Timeline.Before(ctx, r.No, max(before, 0), n)
-	}
+	var p timeline.Page
+	err = a.awaitNews(c, wait, func(watch func(any)) (news bool, err error) {
+		watch(timeline.RoomKey{RoomNo: r.No})
+		if p, err = a.Rooms.Timeline.Page(ctx, r.No, want); err != nil && !fault.Is(err, fault.NotFound) {
+			return false, err
+		}
+		_, refused := a.hearing(c) // first, so that an outsider learns nothing of the room's threads
+		return len(p.Items) > 0 || p.Head < want.From, cmp.Or(refused, err)
+	})
 	if err != nil {
 		return err
 	}
-	if _, err := a.hearing(c); err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.ItemPage{Items: each(items, func(i *room.Item) shape.Item { return showItem(r.ID, i) }),
-		Head: max(head, r.LastPosition), More: more})
+	return reply(w, c, http.StatusOK, shape.ItemPage{Head: p.Head, More: p.More, Epoch: a.epoch,
+		Items: each(p.Items, func(i *room.Item) shape.Item {
+			out := showItem(r.ID, i)
+			if i.SenderKind == room.KindPerson && i.SenderNo == by.No {
+				out.RequestID = i.RequestID
+			}
+			return out
+		}),
+		Threads: each(p.Threads, func(t *timeline.Thread) shape.Thread {
+			return shape.Thread{ID: t.ID.String(), Position: t.Position, SenderName: t.SenderName, Excerpt: t.Excerpt, Replies: t.Replies}
+		})})
 }
 
 // say posts as the caller, or for an admin key as somebody else.
@@ -83,6 +94,7 @@ func (a *API) say(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
+	uploads := b.texts("upload_ids", a.Rooms.Media.MaxFiles())
 	d := timeline.Draft{RoomID: id, Body: b.required("body"), ThreadID: optional.Value(b.text("thread_id")), RequestID: b.required("request_id")}
 	as := optional.Value(b.text("as"))
 	if err := b.err(); err != nil {
@@ -92,7 +104,12 @@ func (a *API) say(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	d.Actor = by
+	if d.Actor = by; len(uploads) > 0 {
+		if d.Attachments, d.RefuseNew, err = a.Rooms.Media.Attachments(ctx, by, id, uploads); err != nil {
+			return inOurWords(err, "uploadIds", "upload_ids")
+		}
+		d.RefuseNew = inOurWords(d.RefuseNew, "uploadIds", "upload_ids")
+	}
 	if as != "" { // the item itself does not say who spoke for its sender
 		ctx = a.opts.Acts.WithAct(ctx, func(item string) (audit.Entry, error) {
 			return c.auditEntry("room_message.said_for", "person", by.ID.String(), map[string]any{"room_id": id.String(), "item_id": item})

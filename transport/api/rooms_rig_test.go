@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
 	"signalbox/appliance/room/identity"
+	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/timeline"
 	"signalbox/appliance/secret"
 	"signalbox/store"
@@ -49,7 +50,9 @@ func (g *rig) buildRooms(log *audit.Log) RoomServices {
 	r.timeline.UseDirectory(r.dir)
 	_, err := r.identity.Operator(context.Background()) // so that a refusal finds it there
 	g.must(err)
-	return RoomServices{Identity: r.identity, Directory: r.dir, Timeline: r.timeline, Feed: r.feed, Connections: r.conns}
+	files, err := media.New(context.Background(), g.db, media.Options{Dir: g.t.TempDir(), Clock: g.clock, Reserve: -1})
+	g.must(err)
+	return RoomServices{Identity: r.identity, Directory: r.dir, Timeline: r.timeline, Feed: r.feed, Connections: r.conns, Media: files}
 }
 
 // idOf is what these tests read of most rows.

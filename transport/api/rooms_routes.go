@@ -55,10 +55,21 @@ func roomsRoutes() []route {
 func saidRoutes() []route {
 	return []route{
 		{method: "GET", path: "/rooms/{id}/messages", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).listItems,
-			doc: doc{group: groupSaid, query: "`after` or `before` a position, `limit` clamped to 200; neither: the newest",
-				answer: "200 `{items: [RoomItem], head, more}`, oldest first"}},
+			doc: doc{group: groupSaid, query: "`after` or `before` a position, `limit` clamped to 200; neither: the newest. " +
+				"`thread`: any message of a thread, for only that thread. `wait`, with `after`: up to 120 seconds for an item to come",
+				answer: "200 `{items: [RoomItem], head, more, threads: [{id, position, sender_name, excerpt, replies}], epoch}`, oldest first; " +
+					"`threads` are those that the items begin or belong to"}},
+		{method: "POST", path: "/rooms/{id}/media", where: everywhere, resource: roomsResource, write: true, role: agent.Operator, handle: (*API).uploadMedia,
+			doc: doc{group: groupSaid, body: "multipart/form-data with parts named `files`", answer: "201 `{upload_ids}`, for a message; 403 when the caller is not in the room"}},
+		{method: "GET", path: "/rooms/{id}/media", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).downloadMedia,
+			doc: doc{group: groupSaid, query: "`mxc` of an attachment", answer: "200 the file; 403 when the caller is not in the room"}},
+		{method: "GET", path: "/unread", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).listUnread,
+			doc: doc{group: groupSaid, query: "`wait`: up to 120 seconds for another answer than the one with this `mark`",
+				answer: "200 `{rooms: [{room_id, name, head, read, unread, mentions, last_mention}], mark}` of the caller's rooms; counts end at 100"}},
+		{method: "PUT", path: "/rooms/{id}/read", where: everywhere, resource: roomsResource, write: true, role: agent.Operator, handle: (*API).markRead,
+			doc: doc{group: groupSaid, body: "`position`", answer: "204; the caller's read mark never goes back"}},
 		{method: "POST", path: "/rooms/{id}/messages", where: everywhere, resource: roomsResource, write: true, role: agent.Operator, handle: (*API).say,
-			doc: doc{group: groupSaid, body: "`body`, `request_id` (idempotency key); optional `thread_id` (any message of the thread), `as` (a person's email, name or id; admin): who speaks, " +
+			doc: doc{group: groupSaid, body: "`body`, `request_id` (idempotency key); optional `thread_id` (any message of the thread), `upload_ids` (`body` may then be empty), `as` (a person's email, name or id; admin): who speaks, " +
 				"otherwise the operator person. A body that begins with ! is a command",
 				answer: "201 `{item, repeated, statuses: [{agent_id, name, status, covering}], answers: [RoomItem]}`, `covering` counts the attached connections that cover the room; 200 when the request was known; 403 when the speaker is not in " +
 					"the room; 409 in an archived room, and for another body under the request id"}},

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
 	"signalbox/appliance/room/identity"
+	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/timeline"
 )
 
@@ -21,6 +22,7 @@ type RoomServices struct {
 	Timeline    *timeline.Timeline // wakes timeline.RoomKey on the hub of the Services
 	Feed        *feed.Feed
 	Connections *connection.Registry
+	Media       *media.Media
 }
 
 // inRoom finds the room of the path.

@@ -138,7 +138,8 @@ func (a *API) detail(ctx context.Context, by room.Actor, r *room.Room) (shape.Ro
 	}
 	holders := a.Rooms.Connections.RoleHolders(r.No)
 	out.Members = each(members, func(m *room.Member) shape.Member { return a.showMember(r, m, holders) })
-	out.People = each(people, showPersonMember)
+	out.People, out.You = each(people, showPersonMember), standing(by, r, people)
+	out.Limits = shape.MediaLimits{Files: a.Rooms.Media.MaxFiles(), FileBytes: a.Rooms.Media.MaxFile()}
 	if out.Roles, err = a.roles(ctx, r); err != nil {
 		return out, err
 	}

@@ -33,7 +33,7 @@ func TestRoomShapes(t *testing.T) {
 	item := g.said(p, "hello", "r-1")
 	for path, want := range map[string]string{
 		"/rooms":                                 roomKeys,
-		"/rooms/" + p.room.ID:                    roomKeys + " members people roles links",
+		"/rooms/" + p.room.ID:                    roomKeys + " members people roles links you limits",
 		"/room-agents":                           roomAgentKeys,
 		"/people":                                personKeys,
 		"/people/" + p.ben.ID:                    personKeys,
@@ -41,7 +41,7 @@ func TestRoomShapes(t *testing.T) {
 		"/connections/5d0c1c3e":                  connectionKeys,
 		"/room-agents/" + p.agent.ID:             roomAgentKeys + " rooms",
 		"/room-agents?room=" + p.room.ID:         roomAgentKeys,
-		"/rooms/" + p.room.ID + "/messages":      itemKeys,
+		"/rooms/" + p.room.ID + "/messages":      strings.Replace(itemKeys, "automatic at", "automatic request_id at", 1),
 		"/rooms/" + p.room.ID + "/policy":        "room_id agents",
 		"/room-agents/" + p.agent.ID + "/policy": "agent_id addressable owner_only open_command policy",
 		"/rooms/messages/" + item.ID + "/explain?agent=" + p.agent.ID:    "item agent code summary sentences queued dropped_through addressed deliveries connections",

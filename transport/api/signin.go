@@ -29,11 +29,11 @@ func signInRoutes() []route {
 		{method: "DELETE", path: "/sessions/{id}", where: everywhere, resource: "auth", write: true, role: agent.Admin,
 			handle: (*API).endSignIn, doc: doc{group: groupSignIn, answer: "204; 404 when it has ended"}},
 		{method: "GET", path: "/invitations", where: own, resource: "memberships", role: agent.Admin, handle: (*API).listInvitations,
-			doc: doc{group: groupSignIn, answer: "200 array of the open `{id, email, role, project_id, project_slug, created_by, " +
+			doc: doc{group: groupSignIn, answer: "200 array of the open `{id, email, role, project_id, project_slug, room, created_by, " +
 				"created_by_name, created_at, expires_at}`"}},
 		{method: "POST", path: "/invitations", where: own, resource: "memberships", write: true, role: agent.Admin,
 			handle: (*API).createInvitation,
-			doc: doc{group: groupSignIn, body: "`email`; optional `role` (absent: rooms only) and `project_id` (absent: all projects)",
+			doc: doc{group: groupSignIn, body: "`email`; optional `role` (absent: rooms only), `project_id` (absent: all projects) and `room_id` (a room that the caller manages)",
 				answer: "201 the same and `url`, which works once within 7 days. A key also needs `users:write` in all projects, and " +
 					"the scopes of the role"}},
 		{method: "DELETE", path: "/invitations/{id}", where: own, resource: "memberships", write: true, role: agent.Admin,
@@ -128,6 +128,9 @@ func showInvitation(l *account.Link) shape.Invitation {
 	if l.ProjectID != nil {
 		out.ProjectID = optional.Of(l.ProjectID.String())
 	}
+	if l.RoomID != uuid.Nil {
+		out.Room = &shape.Named{ID: l.RoomID.String(), Name: l.Room}
+	}
 	return out
 }
 
@@ -145,8 +148,9 @@ func (a *API) createInvitation(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	b.only("email", "role", "project_id") // a misspelt project would mean all of them
-	n := account.NewInvitation{Email: b.required("email"), Role: agent.Role(optional.Value(b.text("role"))), ProjectID: b.id("project_id")}
+	b.only("email", "role", "project_id", "room_id") // a misspelt project would mean all of them
+	n := account.NewInvitation{Email: b.required("email"), Role: agent.Role(optional.Value(b.text("role"))), ProjectID: b.id("project_id"),
+		RoomID: optional.Value(b.id("room_id"))}
 	if err := b.err(); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -79,55 +80,74 @@ func (d *Directory) AddPeople(ctx context.Context, by room.Actor, id uuid.UUID,
 		return nil, fault.Field("people", "must name 1 to %d people", maxInvited)
 	}
 	var added []room.PersonMember
-	err := d.st.Update(ctx, "add people to room", func(tx *store.Tx) error {
-		added = nil
-		r, err := writable(tx, by, id)
-		if err != nil {
-			return err
-		}
-		if err := notArchived(r); err != nil {
-			return err
-		}
-		managing, err := manages(tx, by, r)
-		if err != nil {
-			return err
-		}
-		found, err := people(tx, list, "people")
-		if err != nil {
-			return err
-		}
-		var names []string
-		var actors []room.Actor
-		for _, m := range found {
-			if m.Manager && !managing {
-				return fault.New(fault.Forbidden, "only the owner of room %q, its managers or an admin may make managers", r.Name)
-			}
-			joined, changed, err := addPerson(tx, r, m)
-			if err != nil {
-				return err
-			}
-			if joined {
-				added, actors = append(added, m), append(actors, m.Person.Actor())
-			}
-			if changed {
-				names = append(names, m.Person.Email)
-			}
-		}
-		if len(names) == 0 {
-			return nil
-		}
-		if err := d.log.Joined(tx, r.No, actors...); err != nil {
-			return err
-		}
-		if err := d.changed(tx, r.No); err != nil {
-			return err
-		}
-		return d.record(ctx, tx, by, "room.people_added", "room", id, map[string]any{"people": some(names)})
+	err := d.st.Update(ctx, "add people to room", func(tx *store.Tx) (err error) {
+		added, err = d.Introduce(ctx, tx, by, id, list)
+		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	return added, nil
+}
+
+// Introduce is AddPeople within a transaction.
+func (d *Directory) Introduce(ctx context.Context, tx *store.Tx, by room.Actor, id uuid.UUID,
+	list []Introduction) (added []room.PersonMember, err error) {
+	r, err := writable(tx, by, id)
+	if err != nil {
+		return nil, err
+	}
+	if err := notArchived(r); err != nil {
+		return nil, err
+	}
+	managing, err := manages(tx, by, r)
+	if err != nil {
+		return nil, err
+	}
+	found, err := people(tx, list, "people")
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	var actors []room.Actor
+	for _, m := range found {
+		if m.Manager && !managing {
+			return nil, fault.New(fault.Forbidden, "only the owner of room %q, its managers or an admin may make managers", r.Name)
+		}
+		joined, changed, err := addPerson(tx, r, m)
+		if err != nil {
+			return nil, err
+		}
+		if joined {
+			added, actors = append(added, m), append(actors, m.Person.Actor())
+		}
+		if changed {
+			names = append(names, m.Person.Email)
+		}
+	}
+	if len(names) == 0 {
+		return nil, nil
+	}
+	if err := d.log.Joined(tx, r.No, actors...); err != nil {
+		return nil, err
+	}
+	if err := d.changed(tx, r.No); err != nil {
+		return nil, err
+	}
+	return added, d.record(ctx, tx, by, "room.people_added", "room", id, map[string]any{"people": some(names)})
+}
+
+// Managed finds a room that takes people, and whose people the actor decides about.
+func Managed(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
+	r, err := readable(tx, by, id)
+	if err != nil {
+		return r, err
+	}
+	managing, err := manages(tx, by, r)
+	if err == nil && !managing {
+		return r, fault.New(fault.Forbidden, "only the owner of room %q, its managers or an admin may invite into it", r.Name)
+	}
+	return r, cmp.Or(err, notArchived(r))
 }
 
 func addPerson(tx *store.Tx, r room.Room, m room.PersonMember) (joined, changed bool, err error) {

@@ -52,7 +52,7 @@ func newRig(t *testing.T, change func(*media.Options)) *rig {
 	r.exec(`INSERT INTO rooms (room_no, id, name, description, instructions, channel_type, chat, read_visibility, write_visibility,
 		internal_only, created_at, updated_at) VALUES (1, ?, 'ops', '', '', 'channel_public', 0, 'public', 'public', 0, 0, 0)`, r.room)
 	r.exec(`INSERT INTO room_members VALUES (1, 1, NULL, 0, 0, 0)`)
-	r.exec(`INSERT INTO room_people VALUES (1, 1, 0, 0, 0)`)
+	r.exec(`INSERT INTO room_people VALUES (1, 1, 0, 0, 0, 0)`)
 	r.o = media.Options{Dir: filepath.Join(t.TempDir(), "media"), MaxFile: 1 << 20, MaxFiles: 3, Clock: r.clock, Reserve: -1}
 	if change != nil {
 		change(&r.o)

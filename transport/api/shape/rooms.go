@@ -88,9 +88,41 @@ type ItemRecord struct {
 
 // ItemPage is a part of a room's log.
 type ItemPage struct {
-	Items []Item `json:"items"`
-	Head  int64  `json:"head"`
-	More  bool   `json:"more"`
+	Items   []Item   `json:"items"`
+	Head    int64    `json:"head"`
+	More    bool     `json:"more"`
+	Threads []Thread `json:"threads"` // that the items begin or belong to
+	Epoch   string   `json:"epoch"`   // positions of another epoch are those of another database
+}
+
+// Thread is a message that has replies.
+type Thread struct {
+	ID         string `json:"id"`
+	Position   int64  `json:"position"`
+	SenderName string `json:"sender_name"`
+	Excerpt    string `json:"excerpt"`
+	Replies    int    `json:"replies"`
+}
+
+// Uploads are files that wait for a message.
+type Uploads struct {
+	IDs []string `json:"upload_ids"`
+}
+
+// Standing is what the caller is to a room. A key needs its scope besides.
+type Standing struct {
+	PersonID  string `json:"person_id"`
+	Name      string `json:"name"`
+	Member    bool   `json:"member"`
+	MayChange bool   `json:"may_change"`
+	Manages   bool   `json:"manages"` // decides about its people
+	MayDelete bool   `json:"may_delete"`
+}
+
+// MediaLimits bound the files of one message.
+type MediaLimits struct {
+	Files     int   `json:"files"`
+	FileBytes int64 `json:"file_bytes"`
 }
 
 // Room is a room.
@@ -119,6 +151,8 @@ type RoomDetail struct {
 	People  []PersonMember `json:"people"`
 	Roles   []Role         `json:"roles"`
 	Links   []Link         `json:"links"`
+	You     Standing       `json:"you"`
+	Limits  MediaLimits    `json:"limits"`
 }
 
 // DeafReason is one reason why an agent would not hear a message.
@@ -188,6 +222,7 @@ type Item struct {
 	ThreadID    *string         `json:"thread_id"`
 	Attachments json.RawMessage `json:"attachments"`
 	Automatic   bool            `json:"automatic"`
+	RequestID   string          `json:"request_id,omitempty"` // in a page, of the caller's own messages
 	At          Time            `json:"at"`
 }
 

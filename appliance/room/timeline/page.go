@@ -1,0 +1,77 @@
+package timeline
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// Range selects items of a room's log for a person to read.
+type Range struct {
+	Thread  uuid.UUID // any message of a thread: only that thread's
+	Forward bool      // those above From; otherwise the newest below it, where 0 is the end of the log
+	From    int64
+	Limit   int // as in Since
+}
+
+// Page is a piece of a room's log, from one snapshot.
+type Page struct {
+	Items   []room.Item // oldest first
+	Head    int64       // position of the room's newest item
+	More    bool        // in the direction of the Range
+	Threads []Thread    // that the items begin or belong to
+}
+
+// Thread is a message that has replies.
+type Thread struct {
+	ID         uuid.UUID
+	Position   int64
+	SenderName string
+	Excerpt    string // the beginning of its body
+	Replies    int
+}
+
+// Page reads a range. Rights as in Since.
+func (t *Timeline) Page(ctx context.Context, roomNo int64, r Range) (p Page, err error) {
+	r.Limit = min(max(r.Limit, 1), maxRead)
+	err = t.store.View(ctx, func(tx store.Reader) error {
+		spot, err := spotOf(tx, roomNo)
+		if err != nil {
+			return err
+		}
+		if p.Head = spot.Position; !r.Forward && r.From <= 0 {
+			r.From = p.Head + 1
+		}
+		root, err := threadOf(tx, roomNo, r.Thread)
+		if err != nil {
+			return err
+		}
+		if p.Items, p.More, err = selectRange(tx, roomNo, root, r); err != nil {
+			return err
+		}
+		p.Threads, err = selectThreads(tx, p.Items)
+		return err
+	})
+	if !r.Forward {
+		slices.Reverse(p.Items)
+	}
+	return p, err
+}
+
+// threadOf is the number of the first message of the thread that a message begins or belongs to; 0 for uuid.Nil.
+func threadOf(tx store.Reader, roomNo int64, id uuid.UUID) (int64, error) {
+	if id == uuid.Nil {
+		return 0, nil
+	}
+	item, err := selectItem(tx, id)
+	if fault.Is(err, fault.NotFound) || err == nil && item.RoomNo != roomNo {
+		return 0, fault.New(fault.NotFound, "thread: this room has no message %s", id)
+	}
+	return cmp.Or(item.ThreadNo, item.No), err
+}

@@ -1,0 +1,79 @@
+package timeline
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// MaxUnread is how many of a room's newest unread messages are counted, and searched for mentions.
+const MaxUnread = 100
+
+// ReadKey is the wake.Hub key of a person's read marks.
+type ReadKey struct{ PersonNo int64 }
+
+// Unread is what a person has not read in one room. Joins and their own messages do not count.
+type Unread struct {
+	RoomNo   int64
+	RoomID   uuid.UUID
+	RoomName string
+	Head     int64 // position of the newest item
+	Read     int64 // up to here it is read, or was said before they joined
+	Count    int
+	Mentions int
+	Mention  *room.Item // the newest that mentions them
+}
+
+// Unread lists the rooms that the person is in and that are not archived, by name.
+func (t *Timeline) Unread(ctx context.Context, p room.Actor) (all []Unread, err error) {
+	err = t.store.View(ctx, func(tx store.Reader) error {
+		if all, err = selectMarks(tx, p.No); err != nil {
+			return err
+		}
+		for i := range all {
+			if err := all[i].count(tx, p); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return all, err
+}
+
+func (u *Unread) count(tx store.Reader, p room.Actor) error {
+	if u.Read >= u.Head {
+		return nil
+	}
+	var newest int64
+	err := eachUnread(tx, u.RoomNo, u.Read, p.No, func(itemNo int64, body string) {
+		u.Count++
+		if room.ReadMentions(body).Person(p.Name) {
+			u.Mentions, newest = u.Mentions+1, max(newest, itemNo)
+		}
+	})
+	if err != nil || newest == 0 {
+		return err
+	}
+	items, err := itemsByNo(tx, []int64{newest})
+	if len(items) == 1 {
+		u.Mention = &items[0]
+	}
+	return err
+}
+
+// MarkRead notes that the person has read the room up to a position. The mark never goes back, nor beyond the newest item.
+// Forbidden when they are not in the room.
+func (t *Timeline) MarkRead(ctx context.Context, personNo, roomNo, position int64) error {
+	return t.store.Update(ctx, "mark room read", func(tx *store.Tx) error {
+		err := raiseMark(tx, roomNo, personNo, position)
+		if fault.Is(err, fault.NotFound) {
+			return fault.New(fault.Forbidden, "only people in a room have a read mark there")
+		}
+		tx.Hint(func() { t.hub.Wake(ReadKey{PersonNo: personNo}) })
+		return err
+	})
+}

@@ -1,0 +1,33 @@
+package timeline
+
+import "signalbox/store"
+
+func selectMarks(tx store.Reader, personNo int64) ([]Unread, error) {
+	return store.List(tx, func(row *store.Row) (u Unread, err error) {
+		err = row.Scan(&u.RoomNo, &u.RoomID, &u.RoomName, &u.Head, &u.Read)
+		return u, err
+	}, `SELECT r.room_no, r.id, r.name, r.last_position, max(m.read_position, m.joined_position)
+		FROM room_people m JOIN rooms r ON r.room_no = m.room_no
+		WHERE m.person_no = ? AND r.archived_at IS NULL ORDER BY r.name COLLATE NOCASE, r.room_no`, personNo)
+}
+
+// eachUnread gives the newest messages of others above a position. A body that can mention nobody is given as "".
+func eachUnread(tx store.Reader, roomNo, read, personNo int64, fn func(itemNo int64, body string)) error {
+	return store.Each(tx, func(row *store.Row) error {
+		var no int64
+		var body string
+		if err := row.Scan(&no, &body); err != nil {
+			return err
+		}
+		fn(no, body)
+		return nil
+	}, `SELECT item_no, iif(instr(body, '@'), body, '') FROM room_items
+		WHERE room_no = ? AND position > ? AND kind <> 'room_join' AND NOT (sender_kind = 'person' AND sender_no = ?)
+		ORDER BY position DESC LIMIT ?`, roomNo, read, personNo, MaxUnread)
+}
+
+// raiseMark is NotFound when the person is not in the room.
+func raiseMark(tx *store.Tx, roomNo, personNo, position int64) error {
+	return tx.QueryRow(`UPDATE room_people SET read_position = max(read_position, min(?3, (SELECT last_position FROM rooms WHERE room_no = ?1)))
+		WHERE room_no = ?1 AND person_no = ?2 RETURNING read_position`, roomNo, personNo, position).Scan(&position)
+}

@@ -1,0 +1,132 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"net/http"
+	"strconv"
+	"time"
+
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/timeline"
+	"signalbox/appliance/wake"
+	"signalbox/transport"
+	"signalbox/transport/api/shape"
+)
+
+// awaitNews calls look until it reports news, the time is over or the server drains; in between it sleeps until a key is woken
+// that look has named to watch. look runs again when it has named a new key, so that no commit falls between reading and watching.
+func (a *API) awaitNews(c *call, wait time.Duration, look func(watch func(key any)) (news bool, err error)) error {
+	if wait == 0 {
+		_, err := look(func(any) {})
+		return err
+	}
+	ctx, cancel := transport.Parked(c.Context())
+	defer cancel()
+	timer := a.opts.Clock.NewTimer(wait)
+	defer timer.Stop()
+	woken, watches := make(chan struct{}, 1), map[any]*wake.Watch{}
+	hint := func() {
+		select {
+		case woken <- struct{}{}:
+		default:
+		}
+	}
+	defer func() {
+		for _, w := range watches {
+			w.Stop()
+		}
+	}()
+	for {
+		news, err := look(func(key any) {
+			if watches[key] == nil {
+				watches[key] = a.Hub.Notify(key, hint)
+				hint()
+			}
+		})
+		if news || err != nil {
+			return err
+		}
+		select {
+		case <-woken:
+		case <-timer.C():
+			return nil
+		case <-ctx.Done():
+			return context.Cause(c.Context())
+		}
+	}
+}
+
+func (a *API) listUnread(w http.ResponseWriter, c *call) error {
+	q := c.query()
+	seen, wait := q.text("mark", 16), q.wait()
+	if err := q.err(); err != nil {
+		return err
+	}
+	ctx, by, err := a.actor(c)
+	if err != nil {
+		return err
+	}
+	var out shape.UnreadRooms
+	err = a.awaitNews(c, wait, func(watch func(any)) (bool, error) {
+		watch(timeline.PersonKey{PersonNo: by.No})
+		watch(timeline.ReadKey{PersonNo: by.No})
+		rooms, err := a.Rooms.Timeline.Unread(ctx, by)
+		mark := fnv.New64a()
+		for _, u := range rooms {
+			watch(timeline.RoomKey{RoomNo: u.RoomNo})
+			fmt.Fprintln(mark, u.RoomID, u.Head, u.Read)
+		}
+		out = shape.UnreadRooms{Rooms: each(rooms, showUnread), Mark: strconv.FormatUint(mark.Sum64(), 16)}
+		return out.Mark != seen, err
+	})
+	if err != nil {
+		return err
+	}
+	return reply(w, c, http.StatusOK, out)
+}
+
+func showUnread(u *timeline.Unread) shape.UnreadRoom {
+	out := shape.UnreadRoom{RoomID: u.RoomID.String(), Name: u.RoomName, Head: u.Head, Read: u.Read, Unread: u.Count, Mentions: u.Mentions}
+	if u.Mention != nil {
+		out.LastMention = new(showItem(u.RoomID, u.Mention))
+	}
+	return out
+}
+
+func (a *API) markRead(w http.ResponseWriter, c *call) error {
+	ctx, by, r, err := a.inRoom(c)
+	if err != nil {
+		return err
+	}
+	b, err := c.body()
+	if err != nil {
+		return err
+	}
+	defer b.release()
+	position := b.long("position", 0)
+	if b.root.Get("position").IsAbsent() {
+		b.bad("position", "is required")
+	}
+	if err := b.err(); err != nil {
+		return err
+	}
+	if err := a.Rooms.Timeline.MarkRead(ctx, by.No, r.No, *position); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// standing is what the caller is to a room.
+func standing(by room.Actor, r *room.Room, people []room.PersonMember) shape.Standing {
+	s := shape.Standing{PersonID: by.ID.String(), Name: by.Name, MayDelete: r.MayDelete(by), Manages: r.MayDelete(by)}
+	for i := range people {
+		if m := &people[i]; m.Person.No == by.No {
+			s.Member, s.Manages = true, s.Manages || m.Manager
+		}
+	}
+	s.MayChange = s.Manages || r.MayWrite(by)
+	return s
+}
