@@ -112,6 +112,10 @@ func TestInteropConsoleScenes(t *testing.T) {
 					"live.js#sevenTabs", "live.js#updatesDisturbNothing", "live.js#backAndForward", "live.js#silent", "live.js#restored")
 			}
 			if whole || way == prefixKept { // nginx answers for the dead server
+				if !whole {
+					s.shop.FillRooms()
+				}
+				s.playRooms(t, whole)
 				play("live.js#killed")
 			}
 			play("retry.js#doubleClick")

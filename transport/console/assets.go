@@ -21,6 +21,7 @@ var files embed.FS
 var bundles = map[string][]string{
 	"console.css": {"asset/style/*.css"},
 	"console.js":  {"asset/vendor/htmx.min.js", "asset/vendor/hx-sse.min.js", "asset/shell/*.js"},
+	"room.js":     {"asset/room/*.js"},
 }
 
 var assetTypes = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
@@ -69,9 +70,9 @@ func contentOf(name string) []byte {
 
 var scriptComment = regexp.MustCompile(`(?m)^ *//.*$`)
 
-// withoutComments empties the comment lines of the shell's scripts, so that explaining them costs visitors nothing.
+// withoutComments empties the comment lines of our own bundled scripts, so that explaining them costs visitors nothing.
 func withoutComments(name string) []byte {
-	if strings.HasPrefix(name, "asset/shell/") {
+	if strings.HasPrefix(name, "asset/shell/") || strings.HasPrefix(name, "asset/room/") {
 		return scriptComment.ReplaceAll(contentOf(name), nil)
 	}
 	return contentOf(name)

@@ -60,6 +60,14 @@ func options(values ...string) []option {
 	return out
 }
 
+// tickedIf is the Value of a checkbox.
+func tickedIf(on bool) string {
+	if on {
+		return "true"
+	}
+	return ""
+}
+
 // Has reports whether an option is chosen.
 func (f field) Has(value string) bool { return f.Value == value || slices.Contains(f.Values, value) }
 

@@ -25,12 +25,19 @@ func messagePage(v *visit) (*page, error) {
 		Unasked   []shape.Member
 		Why       *why
 		Invite    string
+		Text      string
+		Whole     string // URL, if Text is cut
 	}
 	if err := v.get(path("room-messages", v.PathValue("id")), &data.Item); err != nil {
 		return nil, err
 	}
 	if err := v.get(path("rooms", data.Item.RoomID), &data.Room); err != nil {
 		return nil, err
+	}
+	if data.Text = data.Item.Body; v.value("whole") == "" {
+		if data.Text = clip(4000, data.Text); data.Text != data.Item.Body {
+			data.Whole = query(v.here(), "whole", true)
+		}
 	}
 	members := byInterest(data.Room.Members, data.Item, v.value("agent"))
 	asked := min(len(members), messageListeners)

@@ -57,6 +57,10 @@ func roomAgentPage(v *visit) (*page, error) {
 	}
 	a.Invite = cli("rooms", "invite", "plaza", a.Name)
 	h := hearingOf(a.RoomAgent)
-	return &page{View: "room-agent", Data: a, Title: a.Name, State: h.State(), Lead: whoListens([]hearing{h}), Live: true,
-		Crumbs: []link{{Label: "Room agents", URL: v.url("room-agents")}}, CLI: cli("roomagents", "show", a.Name)}, nil
+	p := &page{View: "room-agent", Data: a, Title: a.Name, State: h.State(), Lead: whoListens([]hearing{h}), Live: true,
+		Crumbs: []link{{Label: "Room agents", URL: v.url("room-agents")}}, CLI: cli("roomagents", "show", a.Name)}
+	if v.maySetPolicy(a.RoomAgent) {
+		p.Actions = []action{{Label: "Who may address it…", URL: v.url("room-agents", id, "policy")}}
+	}
+	return p, nil
 }

@@ -75,6 +75,14 @@ func formOfLink(v *visit, l account.Link) *form {
 	if l.Role != "" {
 		f.Text = []string{fmt.Sprintf("This invitation gives %s the %s role in %s.", l.Email, l.Role, cmp.Or(l.Project, "all projects"))}
 	}
+	if l.Room != "" {
+		f.Title, f.Verb = "Join "+l.Room, "Join the room"
+		if l.Role == "" {
+			f.Text = nil
+		}
+		f.Text = append([]string{actor(l.Maker()) + " invites you to this room, as " + l.Email + "."}, f.Text...)
+		v.Form.Set("next", v.url("rooms", l.RoomID))
+	}
 	switch {
 	case l.Person.HasPassword:
 		f.Fields = append(f.Fields, field{Name: "password", Label: "Your password", Kind: "password", Autocomplete: "current-password",

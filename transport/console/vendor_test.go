@@ -18,7 +18,7 @@ func TestVendoredFiles(t *testing.T) {
 		{"uplot", "asset/vendor/uPlot.*min.*", "(v1.6.32)", "asset/vendor/uPlot.LICENSE", "MIT License",
 			"3c193a43b36c48095cacacbf6beac6ab33ea0d3474cc3ec5f3c6885d8f74b00d"},
 		{"lucide-static", "icon/*.svg", "lucide-static v1.94.0", "icon/LICENSE", "ISC License",
-			"3f68e5fc72be90557c6b9e917e99cbc7c43c91def5d812d48a141b0f54ed94c3"},
+			"b06cedb10f2254c7bb937cfdc342fabdfd37a529c9c322f7e8467f1218462415"},
 	} {
 		var text []byte
 		for _, file := range embedded(library.files) {

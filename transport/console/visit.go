@@ -113,10 +113,17 @@ func (v *visit) projectNamed(slug string) (shape.Project, bool) {
 
 // call calls a route of the REST API as the visitor. body and out may be nil.
 func (v *visit) call(method, path string, body, out any) error {
-	return v.c.client().Call(v.Context(), func(ctx context.Context) (agent.Principal, error) {
-		who, _, err := v.c.identify(ctx, v.Request)
-		return who, err
-	}, method, path, body, out)
+	return v.c.client().Call(v.Context(), v.prove, method, path, body, out)
+}
+
+// pass lets a route of the REST API answer the visit itself.
+func (v *visit) pass(path string) (*page, error) {
+	return nil, v.c.client().Pass(v.w, v.Request, v.prove, path)
+}
+
+func (v *visit) prove(ctx context.Context) (agent.Principal, error) {
+	who, _, err := v.c.identify(ctx, v.Request)
+	return who, err
 }
 
 func (v *visit) get(path string, out any) error { return v.call(http.MethodGet, path, nil, out) }
@@ -186,6 +193,7 @@ func (v *visit) wholeIDInProject(kind string) (id string, redirect *page, err er
 }
 
 // value is a field of the form or the query, without spaces around it and with a browser's CRLF as LF.
-func (v *visit) value(name string) string {
-	return strings.TrimSpace(strings.ReplaceAll(v.Form.Get(name), "\r\n", "\n"))
-}
+func (v *visit) value(name string) string { return strings.TrimSpace(v.lines(name)) }
+
+// lines is value with its spaces, which may be the indentation of code.
+func (v *visit) lines(name string) string { return strings.ReplaceAll(v.Form.Get(name), "\r\n", "\n") }

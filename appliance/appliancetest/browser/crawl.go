@@ -196,7 +196,7 @@ func (t *routeTable) match(method, path string) string {
 }
 
 // noPages are the GET routes that only scripts call, and the one for unknown paths. Chromium visits them.
-var noPages = []string{"/live", "/signed-in", "/"}
+var noPages = []string{"/live", "/signed-in", "/unread", "/rooms/{id}/log", "/"}
 
 // Unvisited returns the console's GET routes that made none of the pages.
 func Unvisited(pages []*Page) []string {

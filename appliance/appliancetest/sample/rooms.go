@@ -1,7 +1,14 @@
 package sample
 
 import (
+	"bytes"
 	"context"
+	"image"
+	"image/color"
+	"image/draw"
+	"image/png"
+	"io"
+	"mime/multipart"
 	"net/http"
 
 	"github.com/google/uuid"
@@ -31,6 +38,7 @@ func (s *Shop) FillRooms() {
 	releases := room("releases", "What ships today, and what holds it up", build.AgentID, review.AgentID)
 	support := room("support", "Questions from customers")
 	s.Call("POST", "/rooms/"+room("summer-sale", "Planning for July")+"/archive", nil, nil)
+	s.Call("POST", "/rooms/"+releases+"/roles", object{"name": "shipper", "instructions": s.text("Tag the release once main is green."), "exclusive": true}, nil)
 	s.Call("POST", "/rooms/"+releases+"/links", object{"target_room_id": support, "label": s.name("Known issues")}, nil)
 
 	client := &roomclient.Client{Config: build, Open: roomclient.Current(uuid.NewString())}
@@ -51,9 +59,30 @@ func (s *Shop) FillRooms() {
 	}
 	say(support, mia, "Two customers say their card was not charged. Is billing down?")
 	say(releases, ben, "@build-bot how does main look?")
-	answer("3 builds since this morning, 1 red:\napi-tests failed in test_capture_retries after 4 min", nil)
+	answer("3 builds since this morning, **1 red**:\n- `api-tests` failed in `test_capture_retries` after 4 min\n- `web` and `docs` are green", nil)
 	answer("Started build 1842 on fix/gateway-timeout.", say(releases, mia, "That's the payment timeout. I pushed a fix, @build-bot run it again"))
 	say(releases, ben, "@review-bot can you look at Mia's change before we ship?")
+	s.Call("POST", "/rooms/"+releases+"/messages", object{"body": s.text("@Ada failed payments by the hour, for the notes"), "request_id": uuid.NewString(),
+		"upload_ids": s.uploadChart(releases)}, nil)
+}
+
+// uploadChart gives the room a picture and a text file, as the operator person.
+func (s *Shop) uploadChart(room string) []string {
+	s.t.Helper()
+	chart := image.NewPaletted(image.Rect(0, 0, 360, 176), color.Palette{color.White, color.RGBA{0xb0, 0x2a, 0x37, 0xff}})
+	for hour, failed := range []int{4, 6, 3, 5, 48, 150, 132, 20, 5} {
+		draw.Draw(chart, image.Rect(12+38*hour, 166-failed, 42+38*hour, 168), image.NewUniform(chart.Palette[1]), image.Point{}, draw.Src)
+	}
+	var body bytes.Buffer
+	form := multipart.NewWriter(&body)
+	picture, _ := form.CreateFormFile("files", s.name("payments")+".png") // into memory
+	_ = png.Encode(picture, chart)
+	table, _ := form.CreateFormFile("files", s.name("payments")+".csv")
+	_, _ = io.WriteString(table, "hour,failed\n13,48\n14,150\n")
+	_ = form.Close()
+	var kept shape.Uploads
+	s.Call("POST", "/rooms/"+room+"/media", typedBody{form.FormDataContentType(), body.Bytes()}, &kept)
+	return kept.IDs
 }
 
 func (s *Shop) roomAgent(name, description string) roomclient.Config {

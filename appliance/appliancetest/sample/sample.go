@@ -115,17 +115,25 @@ func (s *Shop) Call(method, path string, body, out any) {
 	}
 }
 
+// typedBody is a body that is not JSON.
+type typedBody struct {
+	kind  string
+	bytes []byte
+}
+
 func (s *Shop) request(method, path string, body any) (int, []byte) {
 	s.t.Helper()
-	var content bytes.Buffer
-	if body != nil {
-		content.WriteString(encode(body))
+	content, typed := body.(typedBody)
+	if !typed {
+		if content.kind = "application/json"; body != nil {
+			content.bytes = []byte(encode(body))
+		}
 	}
-	req, err := http.NewRequest(method, "http://localhost/api/v1"+path, &content)
+	req, err := http.NewRequest(method, "http://localhost/api/v1"+path, bytes.NewReader(content.bytes))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Content-Type", content.kind)
 	resp, err := s.admin.Do(req)
 	if err != nil {
 		s.t.Fatal(err)

@@ -10,7 +10,9 @@ function useZone(timeZone) {
   const format = options => new Intl.DateTimeFormat('en-GB', {timeZone, ...options});
   const clock = {hour: '2-digit', minute: '2-digit', second: '2-digit'};
   const day = {day: 'numeric', month: 'short', ...clock};
-  formats = {clock: format(clock), day: format(day), full: format({...day, year: 'numeric', timeZoneName: 'short'})};
+  const minute = {second: undefined};
+  formats = {today: format({...clock, ...minute}), earlier: format({...day, ...minute}), date: format({dateStyle: 'short'}),
+    clock: format(clock), day: format(day), full: format({...day, year: 'numeric', timeZoneName: 'short'})};
   const zone = document.documentElement.dataset.zone = formats.clock.resolvedOptions().timeZone;
   $('#zone')?.replaceChildren(zone.replaceAll('_', ' '));
   $$('time[title]').forEach(time => time.removeAttribute('title'));
@@ -31,13 +33,15 @@ function showTimes(root = document) {
     const at = Date.parse(time.dateTime);
     if (isNaN(at)) continue;
     time.title ||= formats.full.format(at);
-    const text = 'ago' in time.dataset ? age(now - at) : Math.abs(now - at) > 180 * 86400e3 ? time.title : formats.day.format(at);
+    const format = !('said' in time.dataset) ? formats.day : formats.date.format(at) === formats.date.format(now) ? formats.today : formats.earlier;
+    const text = 'ago' in time.dataset ? age(now - at) : Math.abs(now - at) > 180 * 86400e3 ? time.title : format.format(at);
     if (time.textContent !== text) time.textContent = text;
   }
 }
 
 try { useZone(preferences.signalboxZone || undefined); } catch { useZone(); } // a zone that this browser no longer knows
 setInterval(() => document.hidden || showTimes(), 1000);
+document.addEventListener('console:adding', ({detail}) => showTimes(detail)); // a page's own script is about to insert this
 
 on('change', '#use-zone', select => {
   preferences.signalboxZone = select.value;

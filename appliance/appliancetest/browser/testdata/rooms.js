@@ -1,0 +1,208 @@
+// People and an agent talk.
+const assert = require('node:assert/strict');
+const { examine } = require('./axe');
+const { ask, click, liveState, openTab, see, submit, visit } = require('./harness');
+
+const down = /net::ERR_|status of 50\d|network error|Failed to fetch/;
+const box = (page) => page.getByRole('textbox', { name: 'Message' });
+const said = (page, text) => page.locator('#messages > li', { has: page.locator('.said', { hasText: text }) });
+const settled = (page) => page.locator('#outbox:empty').waitFor({ state: 'attached' });
+
+async function say(page, text) {
+  await box(page).fill(text);
+  await box(page).press('Enter');
+}
+
+// The server is killed between two people and an agent. What is typed meanwhile waits, also in a tab that is closed, and
+// everybody gets everything once.
+exports.restart = async (browser, { base, room }) => {
+  const ada = await visit(browser, base, 'ada', `/rooms/${room}`, { failures: down });
+  let ben = await visit(browser, base, 'ben', `/rooms/${room}`, { failures: down });
+  await say(ada, '@echo-bot ping 1');
+  await said(ben, 'pong 1').waitFor();
+
+  await ask('kill');
+  await say(ada, '@echo-bot ping 2');
+  await say(ada, 'second, while down');
+  await say(ben, 'from a tab that goes');
+  await box(ben).fill('half a thought');
+  await see(ada, 'Waits for the connection');
+  await see(ben, 'Waits for the connection');
+  const profile = ben.context();
+  await ben.close();
+  await ask('start');
+  ben = await profile.newPage();
+  await ben.goto(`${base}/rooms/${room}`);
+  assert.equal(await box(ben).inputValue(), 'half a thought');
+
+  // A post arrives, and neither its answer nor the log comes back, until it has been sent again.
+  await said(ada, 'pong 2').waitFor();
+  await settled(ada);
+  let posts = 0, twice;
+  const repeated = new Promise((resolve) => twice = resolve);
+  await ada.route(/\/log\?/, async (route) => { await repeated; await route.continue().catch(() => {}); });
+  await say(ben, 'ends the open wait');
+  await said(ada, 'ends the open wait').waitFor();
+  await ada.route(/\/say$/, async (route) => {
+    const response = await route.fetch();
+    if (++posts === 1) return route.abort();
+    await route.fulfill({ response });
+    twice();
+  });
+  await say(ada, 'answer lost');
+  await repeated;
+
+  const once = ['ping 1', 'pong 1', 'ping 2', 'pong 2', 'second, while down', 'from a tab that goes', 'answer lost'];
+  const stored = (await ask('call', 'GET', `/rooms/${room}/messages`)).items.filter((item) => item.kind === 'message').map((item) => item.body);
+  for (const text of once) assert.equal(stored.filter((body) => body.endsWith(text)).length, 1, text);
+  assert.ok(stored.indexOf('@echo-bot ping 2') < stored.indexOf('second, while down'));
+  for (const page of [ada, ben]) {
+    await said(page, 'answer lost').waitFor();
+    await settled(page);
+    assert.deepEqual((await page.locator('#messages .said').allTextContents()).map((text) => text.trim()), stored);
+  }
+};
+
+// A picture is pasted and a file dropped.
+exports.files = async (browser, { base, room }) => {
+  const page = await visit(browser, base, 'mia', `/rooms/${room}`);
+  await box(page).evaluate(async (input) => {
+    const canvas = new OffscreenCanvas(300, 200);
+    canvas.getContext('2d').fillRect(20, 20, 100, 100);
+    const carrying = (file) => { const data = new DataTransfer(); data.items.add(file); return data; };
+    input.dispatchEvent(new ClipboardEvent('paste', { clipboardData: carrying(new File([await canvas.convertToBlob()], 'shot.png', { type: 'image/png' })) }));
+    for (const file of [new File(['a,b'], 'notes.csv'), new File([new Uint8Array(Number(input.form.dataset.fileBytes) + 1)], 'huge.bin')]) {
+      input.dispatchEvent(new DragEvent('drop', { bubbles: true, dataTransfer: carrying(file) }));
+    }
+  });
+  await page.locator('#attached canvas').waitFor();
+  await see(page, 'huge.bin is too large');
+  await say(page, 'look at these');
+  const message = said(page, 'look at these');
+  await message.locator('img').click();
+  await page.waitForFunction(() => document.querySelector('#picture[open] img')?.naturalWidth === 300);
+  await page.keyboard.press('Escape');
+  const file = await page.request.get(new URL(await message.locator('a', { hasText: 'notes.csv' }).getAttribute('href'), base).href);
+  assert.equal(await file.text(), 'a,b');
+};
+
+// Completion, commands, threads, and a message that is refused.
+exports.typing = async (browser, { base, room }) => {
+  const page = await visit(browser, base, 'ada', `/rooms/${room}`, { failures: /status of 409/ });
+  await liveState(page, 'live');
+  await page.keyboard.type('hi @oka');
+  await see(page.locator('#completions'), '@Ben Okafor');
+  await examine(page, { checked: '.top, #side' });
+  await page.keyboard.press('Enter');
+  await page.keyboard.type('and @ec');
+  await page.keyboard.press('Tab');
+  await page.keyboard.type('ping 3');
+  await page.keyboard.press('Enter');
+  await said(page, 'hi @Ben Okafor and @echo-bot ping 3').waitFor();
+
+  await said(page, 'pong 3').hover();
+  await click(said(page, 'pong 3'), 'Reply');
+  await page.keyboard.type('thank you');
+  await page.keyboard.press('Enter');
+  await see(said(page, '@echo-bot thank you'), 'echo-bot: pong 3');
+  await click(said(page, 'pong 3'), '1 reply');
+  await page.getByRole('heading', { name: 'Thread' }).waitFor();
+  await say(page, 'and again');
+  await said(page, 'and again').waitFor();
+  assert.equal(await page.locator('#messages > li').count(), 3);
+  await click(page, 'Back to the room');
+  await see(said(page, 'pong 3'), '2 replies');
+
+  await box(page).pressSequentially('!list');
+  await page.keyboard.press('Enter');
+  await page.keyboard.press('Enter');
+  await page.locator('#messages > li:has(.badge)', { hasText: 'echo-bot' }).waitFor();
+
+  await ask('call', 'POST', `/rooms/${room}/archive`);
+  await say(page, 'too late');
+  await see(page, 'Not sent.');
+  await ask('call', 'POST', `/rooms/${room}/unarchive`);
+  await click(page.locator('#outbox'), 'Edit');
+  assert.equal(await box(page).inputValue(), 'too late');
+
+  await page.goto(`${base}/rooms/releases`);
+  await say(page, '@review-bot are you there?');
+  await see(said(page, 'are you there?'), 'review-bot was not listening');
+};
+
+// Ben is in the list of rooms while he is mentioned. He is notified once, and the room opens at what he has not read.
+exports.mentions = async (browser, { base, room }) => {
+  const post = (body) => ask('call', 'POST', `/rooms/${room}/messages`, JSON.stringify({ body, request_id: body, as: 'mia@shop.example' }));
+  const page = await visit(browser, base, 'ben', null);
+  await page.addInitScript(() => {
+    window.notified = [];
+    window.Notification = class { // a browser without a screen shows none
+      static permission = 'granted';
+      constructor(title, { body }) { notified.push(`${title}: ${body}`); }
+    };
+  });
+  await page.goto(`${base}/rooms`);
+  await page.waitForFunction(() => /^\(\d+\)/.test(document.title));
+  await post('nothing for him');
+  await post('lunch, @Ben?');
+  await page.waitForFunction(() => notified.length);
+  assert.deepEqual(await page.evaluate(() => notified), ['Mia Lindqvist in yard: lunch, @Ben?']);
+  await page.locator(`#room-${room} .mentioned`).waitFor();
+  await click(page.locator(`#room-${room}`), 'yard');
+  await page.locator('.first-unread').waitFor();
+  await page.locator('.for-me', { hasText: 'lunch' }).scrollIntoViewIfNeeded();
+  await page.locator('.log').evaluate((log) => log.scrollTop = log.scrollHeight);
+  await page.locator(`#other-rooms #room-${room}:not(:has(.unread))`).waitFor();
+};
+
+exports.invitedPhone = async (browser, { base, room }) => {
+  const ada = await visit(browser, base, 'ada', `/rooms/${room}`);
+  await click(ada.locator('#heading'), 'Invite');
+  await submit(ada, { email: 'kim@example.org' });
+  const link = await ada.locator('#dialog .copy pre').first().textContent();
+
+  const kim = await openTab(browser, base, { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true });
+  await kim.goto(link);
+  await see(kim, 'Join yard');
+  await submit(kim, { name: 'Kim', password: 'a long password' });
+  await box(kim).fill('@echo-bot ping 4');
+  const send = await kim.getByRole('button', { name: 'Send' }).boundingBox();
+  assert.ok(send.y + send.height <= 844 && await kim.evaluate(() => scrollY) === 0, 'the composer is on the first screen');
+  await kim.getByRole('button', { name: 'Send' }).tap();
+  await said(kim, 'pong 4').waitFor();
+};
+
+// Through ten thousand messages, both ways: none is skipped, nothing jumps, and the page stays small. Without `all` it scrolls
+// only some hundreds at both ends.
+exports.tenThousand = async (browser, { base, room, all }) => {
+  const page = await visit(browser, base, 'ben', `/rooms/${room}`);
+  await page.locator('.first-unread').waitFor();
+  const scroll = (direction, goal) => page.locator('.log').evaluate(async (log, { direction, goal }) => {
+    const list = document.getElementById('messages');
+    const end = () => direction > 0 ? list.lastElementChild : list.firstElementChild;
+    const faults = [];
+    let most = 0;
+    while ((goal - end().id) * direction > 0) {
+      const edge = end(), id = edge.id;
+      log.scrollTop = direction > 0 ? log.scrollHeight : 0;
+      const at = edge.getBoundingClientRect().bottom;
+      while (end().id === id) await new Promise(requestAnimationFrame);
+      if (Math.abs(edge.getBoundingClientRect().bottom - at) > 2) faults.push(`${id} jumped`);
+      if (list.lastElementChild.id - list.firstElementChild.id + 1 !== list.children.length) faults.push(`a gap near ${id}`);
+      most = Math.max(most, list.children.length);
+    }
+    return { faults, most };
+  }, { direction, goal });
+  const { head } = await ask('call', 'GET', `/rooms/${room}`);
+  assert.ok(head >= 10000);
+  assert.deepEqual(await scroll(1, all ? head : 600), { faults: [], most: 300 });
+  if (!all) await click(page, 'Newest');
+  await page.locator(`[id="${head}"]`).waitFor();
+  assert.deepEqual(await scroll(-1, all ? 1 : head - 600), { faults: [], most: 300 });
+
+  await ask('call', 'POST', `/rooms/${room}/messages`, JSON.stringify({ body: 'meanwhile', request_id: 'meanwhile' }));
+  await click(page, '1 new');
+  await said(page, 'meanwhile').waitFor();
+  await page.evaluate(() => location.hash = '#5000');
+  await page.locator('.sought[id="5000"]').waitFor();
+};

@@ -1,0 +1,230 @@
+// The log is a window of at most a few hundred messages that slides over the room's history, so its length costs nothing.
+
+const scroller = chat && $('.log', chat);
+const messages = $('#messages');
+const mostInWindow = 300;
+const loadWithin = 2000; // pixels from an end of the window
+const sameBreath = 5 * 60000; // a sender's messages within this time stand under one name
+const log = messages && {
+  through: Number(messages.dataset.through), // the window lacks nothing up to here
+  head: Number(messages.dataset.head),
+  earlier: 'earlier' in messages.dataset,
+  read: Number(chat.dataset.read),
+  unreadFrom: Infinity, // where the line "New" stands
+  unseen: 0, // messages that came while the reader was elsewhere
+  pinned: true, // the reader is at the newest, and stays there
+  loading: false,
+  version: 0, // of the window: an answer for another one is dropped
+};
+
+const positionOf = item => Number(item?.id ?? 0);
+const belowView = () => scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight;
+
+// load fetches a piece of the log. It returns {status, reason} and, if that worked, the piece.
+async function load(query, signal) {
+  const {status, page, reason} = await call('GET', roomURL(chat.dataset.room, `/log?${new URLSearchParams({...query, thread: chat.dataset.thread})}`), {signal});
+  const list = status === 200 && page?.getElementById('messages');
+  if (!list) return {status: status === 200 ? 0 : status, reason};
+  // Positions of a restored database may name other messages. What was typed is kept, and survives the reload.
+  if (list.dataset.epoch !== messages.dataset.epoch) await new Promise(() => location.reload());
+  document.dispatchEvent(new CustomEvent('console:adding', {detail: list}));
+  return {status, items: [...list.children], through: Number(list.dataset.through), head: Number(list.dataset.head), earlier: 'earlier' in list.dataset};
+}
+
+// steadily changes the window without moving what the reader looks at.
+function steadily(change) {
+  const top = scroller.getBoundingClientRect().top;
+  const anchor = [...messages.children].find(item => item.getBoundingClientRect().bottom > top);
+  const before = anchor?.getBoundingClientRect().top;
+  change();
+  const items = [...messages.children];
+  const surplus = items.length - mostInWindow;
+  if (surplus > 0 && (log.pinned || items.indexOf(anchor) > items.length / 2)) {
+    items.slice(0, surplus).forEach(item => item.remove());
+    log.earlier = true;
+    log.version++;
+  } else if (surplus > 0) {
+    items.slice(-surplus).forEach(item => item.remove());
+    log.through = positionOf(messages.lastElementChild);
+  }
+  arrange();
+  if (log.pinned) scroller.scrollTop = scroller.scrollHeight;
+  else if (anchor?.isConnected) scroller.scrollTop += anchor.getBoundingClientRect().top - before;
+  look();
+}
+
+// arrange draws what depends on a message's neighbours.
+function arrange() {
+  let previous, divided;
+  for (const item of messages.children) {
+    item.at ??= Date.parse($('time', item).dateTime);
+    const first = !divided && item.dataset.sender && !('own' in item.dataset) && positionOf(item) >= log.unreadFrom;
+    divided ||= first;
+    item.classList.toggle('first-unread', Boolean(first && (previous || !log.earlier || positionOf(item) === log.unreadFrom)));
+    item.classList.toggle('follows', Boolean(!first && item.dataset.sender && item.dataset.sender === previous?.dataset.sender &&
+      item.at - previous.at < sameBreath && !$('.root, .badge', item)));
+    previous = item;
+  }
+  dispatchEvent(new Event('room:arranged'));
+}
+
+// countReplies updates the first messages of the threads that new ones belong to.
+function countReplies(items) {
+  for (const {dataset: {root, replies}} of items.flatMap(item => $$('[data-root]', item))) {
+    const link = document.getElementById(root)?.querySelector('.replies');
+    if (link) Object.assign(link, {hidden: false, textContent: replies === '1' ? '1 reply' : `${replies} replies`});
+  }
+}
+
+// extend appends a piece that was asked for after a position, if it joins the window.
+function extend(after, piece) {
+  steadily(() => {
+    if (after <= log.through) {
+      messages.append(...piece.items.filter(item => positionOf(item) > log.through));
+      log.through = Math.max(log.through, piece.through);
+    }
+    countReplies(piece.items);
+  });
+}
+
+// show brings a message into view, or without a position the newest.
+async function show(position, {block = 'center', mark = false} = {}) {
+  const near = () => [...messages.children].find(item => positionOf(item) >= position);
+  const inWindow = position ? position <= log.through && (!log.earlier || position >= positionOf(messages.firstElementChild)) : log.through >= log.head;
+  if (!inWindow) {
+    const version = ++log.version;
+    const piece = await load(position ? {before: position + 50} : {});
+    if (!piece.items || version !== log.version) return;
+    messages.replaceChildren(...piece.items);
+    Object.assign(log, {through: piece.through, earlier: piece.earlier, version: version + 1});
+    arrange();
+  }
+  const item = position && near();
+  $('.sought')?.classList.remove('sought');
+  if (item && mark) item.classList.add('sought');
+  scroller.scrollTop = item ? scroller.scrollTop + item.getBoundingClientRect().top - scroller.getBoundingClientRect().top -
+    (block === 'center' ? scroller.clientHeight / 3 : 48) : scroller.scrollHeight;
+  scrolled();
+}
+
+function scrolled() {
+  log.pinned = log.through >= log.head && belowView() < 24;
+  look();
+}
+
+// look does what follows from the reader's place.
+function look() {
+  if (log.pinned && log.through >= log.head) log.unseen = 0;
+  $('#to-newest').hidden = log.pinned || !log.unseen && log.through >= log.head && belowView() < scroller.clientHeight / 2;
+  $('#to-newest span').textContent = log.unseen ? `${log.unseen} new` : 'Newest';
+  markRead.timer ||= setTimeout(markRead, 500);
+  fill();
+}
+
+// fill loads more when the reader nears an end of the window.
+async function fill(failures = 0) {
+  const older = log.earlier && messages.firstElementChild && scroller.scrollTop < loadWithin;
+  if (log.loading || !older && !(log.through < log.head && belowView() < loadWithin)) return;
+  log.loading = true;
+  const {version, through} = log;
+  const piece = await load(older ? {before: positionOf(messages.firstElementChild)} : {after: through});
+  if (!piece.items && !passing(piece.status)) return;
+  if (!piece.items) await pause(failures);
+  log.loading = false;
+  if (!piece.items || version !== log.version) return fill(failures + !piece.items);
+  if (!older) return extend(through, piece);
+  steadily(() => {
+    messages.prepend(...piece.items);
+    log.earlier = piece.earlier;
+  });
+}
+
+async function markRead() {
+  const bottom = scroller.getBoundingClientRect().bottom;
+  const position = log.pinned ? log.through : positionOf([...messages.children].findLast(item => item.getBoundingClientRect().top < bottom - 24));
+  const due = 'marks' in chat.dataset && !document.hidden && position > log.read;
+  const marked = due && (await call('POST', roomURL(chat.dataset.room, '/read'), {body: new URLSearchParams({position})})).status === 204;
+  if (marked) log.read = position;
+  markRead.timer = marked && setTimeout(markRead, 500); // the reader may have gone on meanwhile
+}
+
+// follow waits for what is said next, for as long as the page is looked at. Every request names the position that it has, so a
+// break of any length leaves no gap.
+async function follow() {
+  for (let failures = 0; ;) {
+    if (document.hidden) {
+      await whenVisible();
+      log.unreadFrom = 'marks' in chat.dataset ? log.read + 1 : Infinity;
+    }
+    const hidden = new AbortController();
+    document.addEventListener('visibilitychange', () => hidden.abort(), {signal: hidden.signal});
+    const after = log.head;
+    const piece = await load({after, wait: failures ? 0 : 20}, hidden.signal);
+    hidden.abort();
+    if (!piece.items && !passing(piece.status)) return shutOut(piece.reason);
+    if (!piece.items) {
+      await pause(failures++);
+      continue;
+    }
+    if (failures) dispatchEvent(new Event('room:back'));
+    failures = 0;
+    const news = piece.items.filter(item => item.dataset.sender && !('own' in item.dataset));
+    log.unseen += news.length;
+    log.head = Math.max(log.head, piece.through);
+    if (news.length) $('#announce').textContent = `${$('.from b', news.at(-1)).textContent}: ${$('.said', news.at(-1)).textContent.slice(0, 300)}`;
+    dispatchEvent(new CustomEvent('room:heard', {detail: piece.items}));
+    extend(after, piece);
+  }
+}
+
+function shutOut(reason) {
+  chat.append(Object.assign(document.createElement('p'), {className: 'note bad', role: 'alert', textContent: reason ?? 'This room can no longer be read.'}));
+}
+
+// fit gives the room the rest of the screen, also above a phone's keyboard.
+function fit() {
+  const margin = innerWidth > 640 ? 16 : 0;
+  chat.style.height = `${visualViewport.height * visualViewport.scale - chat.getBoundingClientRect().top - scrollY - margin}px`;
+}
+
+function showSought() {
+  const position = Number(/^#([1-9]\d{0,14})$/.exec(location.hash)?.[1]);
+  if (position) show(position, {mark: true});
+  return position;
+}
+
+function showPicture(link) {
+  const dialog = $('#picture');
+  $('img', dialog)?.remove();
+  dialog.append($('img', link).cloneNode());
+  $('a', dialog).href = link.href;
+  dialog.showModal();
+}
+
+if (log) {
+  const paged = /[?&](before|after)=/.test(location.search);
+  if ('marks' in chat.dataset && log.read < log.head) log.unreadFrom = log.read + 1;
+  scroller.classList.add('managed');
+  fit();
+  arrange();
+  scroller.scrollTop = /[?&]after=/.test(location.search) ? 0 : scroller.scrollHeight;
+  // Nothing counts as read before the first unread message has been shown.
+  markRead.timer = true;
+  const opened = showSought() || paged || log.unreadFrom === Infinity ? scrolled() : show(log.unreadFrom, {block: 'start'});
+  Promise.resolve(opened).then(() => markRead.timer = setTimeout(markRead, 500));
+  follow();
+
+  scroller.addEventListener('scroll', scrolled, {passive: true});
+  const resized = new ResizeObserver(() => log.pinned && (scroller.scrollTop = scroller.scrollHeight));
+  [scroller, scroller.firstElementChild].forEach(element => resized.observe(element));
+  visualViewport.addEventListener('resize', fit);
+  document.addEventListener('console:updated', fit);
+  addEventListener('hashchange', showSought);
+  $('#to-newest').addEventListener('click', () => show());
+  messages.addEventListener('click', event => {
+    const link = event.target.closest('.picture');
+    if (!link || event.ctrlKey || event.metaKey) return;
+    event.preventDefault();
+    showPicture(link);
+  });
+}

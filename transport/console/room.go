@@ -1,0 +1,188 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
+	"signalbox/transport/api/shape"
+)
+
+// roomsBeside is how many of the visitor's rooms the page of one lists.
+const roomsBeside = 30
+
+func chatRoutes() []route {
+	return []route{
+		show("/rooms/{id}", roomPage),
+		show("/rooms/{id}/log", logPiece),
+		show("/unread", func(v *visit) (*page, error) { return v.pass("/unread") }),
+		{path: "/rooms/{id}/media", get: func(v *visit) (*page, error) { return v.pass(v.roomAPI("media")) }, post: upload},
+		// Both are safe to repeat by themselves, also after a restart.
+		{path: "/rooms/{id}/say", post: say},
+		{path: "/rooms/{id}/read", post: markRead},
+	}
+}
+
+// roomAPI is the path of a route of the API for the room of the visit's path.
+func (v *visit) roomAPI(segments ...any) string {
+	return path("rooms", v.PathValue("id")) + path(segments...)
+}
+
+// roomURL is the address of a page of that room.
+func (v *visit) roomURL(segments ...any) string {
+	return v.url("rooms", v.PathValue("id")) + path(segments...)
+}
+
+func (v *visit) room() (r shape.RoomDetail, err error) {
+	err = v.get(v.roomAPI(), &r)
+	return r, err
+}
+
+type roomView struct {
+	shape.RoomDetail
+	Agents []hearing
+	Others []shape.UnreadRoom // the visitor's rooms
+	Add    []action           // ways to bring an agent in
+
+	// The rest is not made for updates of an open page: its script keeps the log and what is typed.
+	Kept          bool
+	Log           roomLog
+	MembersOnly   bool   // and the visitor is none
+	Thread        string // id of the one that is shown
+	Read          int64
+	Older, Newer  string // URLs
+	Visitor       string
+	RequestID     string
+	MaySay, Marks bool
+	Join          []action
+	Commands      []room.TypedCommand
+}
+
+func roomPage(v *visit) (*page, error) {
+	id, redirect, err := v.wholeID(query("/resolve", "kind", "room", "text", v.PathValue("id")))
+	if id == "" {
+		return redirect, err
+	}
+	r := roomView{Kept: v.scripted, Thread: v.value("thread")}
+	if r.RoomDetail, err = v.room(); err != nil {
+		return nil, err
+	}
+	var unread shape.UnreadRooms
+	if err := v.get("/unread", &unread); err != nil {
+		return nil, err
+	}
+	r.Read, r.Others = unreadIn(unread, id).Read, nearest(unread.Rooms)
+	for _, m := range r.Members {
+		r.Agents = append(r.Agents, hearing{ID: m.AgentID, Name: m.Name, URL: v.url("room-agents", m.AgentID), Alias: m.Alias, Role: m.Role,
+			ReactsTo: m.ReactsTo, Reasons: m.Deaf})
+	}
+	if v.mayChange(r.RoomDetail) {
+		r.Add = []action{{Label: "Add", URL: v.roomURL("agents", "new"), Icon: "plus"}}
+	}
+	if !r.Kept {
+		if err := r.readLog(v); err != nil {
+			return nil, err
+		}
+	}
+	p := &page{View: "room", Data: r, Title: r.Name, State: roomState(r.Room), Live: true, Assets: []string{"room.js", "room.css"},
+		Lead:   cmp.Or(whoListens(r.Agents), "No agent is in this room."),
+		Crumbs: []link{{Label: "Rooms", URL: v.url("rooms")}}, CLI: cli("rooms", "chat", id)}
+	if r.ArchivedAt != nil {
+		p.Lead, p.CLI = "This room is archived. Nobody can post in it.", cli("rooms", "tail", id)
+	}
+	if v.mayChange(r.RoomDetail) {
+		p.Actions = []action{{Label: "Invite", URL: v.roomURL("people", "new"), Icon: "users"}}
+	}
+	p.Actions = append(p.Actions, action{Label: "Settings", URL: v.roomURL("settings"), Icon: "settings", Link: true})
+	return p, nil
+}
+
+// nearest cuts a long list of rooms to those that fit beside one, and keeps first those with something unread.
+func nearest(rooms []shape.UnreadRoom) (out []shape.UnreadRoom) {
+	quiet := roomsBeside
+	for _, r := range rooms {
+		quiet -= min(r.Unread, 1)
+	}
+	for _, r := range rooms {
+		if r.Unread == 0 {
+			quiet--
+		}
+		if len(out) < roomsBeside && (r.Unread > 0 || quiet >= 0) {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+func (r *roomView) readLog(v *visit) (err error) {
+	r.Log, err = v.roomLog(r.RoomDetail, messagesShown, "")
+	if r.MembersOnly = fault.Is(err, fault.Forbidden); err != nil && !r.MembersOnly {
+		return err
+	}
+	if n := len(r.Log.Messages); n > 0 {
+		if r.Log.Earlier {
+			r.Older = query(v.here(), "thread", r.Thread, "before", r.Log.Messages[0].Position)
+		}
+		if r.Log.Through < r.Log.Head {
+			r.Newer = query(v.here(), "thread", r.Thread, "after", r.Log.Through)
+		}
+	}
+	r.Visitor, r.RequestID, r.Commands = v.who.ID, uuid.NewString(), room.TypedCommands
+	r.MaySay = v.maySay(r.RoomDetail)
+	r.Marks = r.MaySay && r.Thread == ""
+	if !r.You.Member && v.mayChange(r.RoomDetail) {
+		r.Join = []action{{Label: "Join this room", URL: v.roomURL("join"), Post: true, Tone: "primary"}}
+	}
+	return nil
+}
+
+func (v *visit) maySay(r shape.RoomDetail) bool {
+	return r.You.Member && r.ArchivedAt == nil && v.may(http.MethodPost, v.roomAPI("messages"))
+}
+
+// mayChange reports whether the visitor may change the room's members and roles now.
+func (v *visit) mayChange(r shape.RoomDetail) bool {
+	return r.You.MayChange && r.ArchivedAt == nil && v.may(http.MethodPatch, v.roomAPI())
+}
+
+// say posts a message. A script is told its position, and who of those whom it addresses does not hear it.
+func say(v *visit) (*page, error) {
+	if typedBy := v.value("visitor"); typedBy != "" && typedBy != v.who.ID {
+		return nil, fault.New(fault.Forbidden, "somebody else has signed in since this was typed")
+	}
+	body := map[string]any{"body": v.lines("body"), "request_id": v.requestID(), "upload_ids": append([]string{}, v.PostForm["upload_ids"]...)}
+	if thread := v.value("thread_id"); thread != "" {
+		body["thread_id"] = thread
+	}
+	var posted shape.Posted
+	if err := v.call(http.MethodPost, v.roomAPI("messages"), body, &posted); err != nil {
+		return nil, err
+	}
+	if v.scripted {
+		return &page{View: "room-said", Data: posted}, nil
+	}
+	return goTo(query(v.roomURL(), "thread", v.value("thread_id"))), nil
+}
+
+// upload keeps files for a message, and tells the page's script their ids.
+func upload(v *visit) (*page, error) {
+	var kept shape.Uploads
+	err := v.c.client().Upload(v.w, v.Request, v.prove, v.roomAPI("media"), &kept)
+	return &page{View: "room-uploads", Data: kept, Status: http.StatusCreated}, err
+}
+
+func markRead(v *visit) (*page, error) {
+	position, err := strconv.ParseInt(v.value("position"), 10, 64)
+	if err != nil {
+		return nil, fault.Field("position", "must be a whole number")
+	}
+	if err := v.call(http.MethodPut, v.roomAPI("read"), map[string]any{"position": position}, nil); err != nil || !v.scripted {
+		return goTo(v.roomURL()), err
+	}
+	v.w.WriteHeader(http.StatusNoContent)
+	return nil, nil
+}

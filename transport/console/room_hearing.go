@@ -1,0 +1,45 @@
+package console
+
+import (
+	"slices"
+
+	"signalbox/appliance/room/explain"
+	"signalbox/transport/api/shape"
+)
+
+// hearing is a row that says whether an agent hears a room. It names the one of the two that the page is not about.
+type hearing struct {
+	ID, Name, URL string
+	Alias, Role   *string
+	ReactsTo      string
+	Reasons       []shape.DeafReason
+}
+
+// State tells an agent that is gone from one that is connected and still hears nothing.
+func (h hearing) State() string {
+	switch {
+	case h.ReactsTo != explain.ByNobody:
+		return "listening"
+	case slices.ContainsFunc(h.Reasons, func(r shape.DeafReason) bool {
+		return r.Code == explain.DeafNotConnected || r.Code == explain.DeafDetached
+	}):
+		return "away"
+	}
+	return "not listening"
+}
+
+// whoListens sums agents up in a sentence; "" for none.
+func whoListens(agents []hearing) string {
+	deaf := slices.DeleteFunc(slices.Clone(agents), func(h hearing) bool { return h.ReactsTo != explain.ByNobody })
+	switch {
+	case len(agents) == 0:
+		return ""
+	case len(deaf) == 1:
+		return deaf[0].Name + " is " + deaf[0].State() + " and will not answer."
+	case len(deaf) > 1:
+		return number(len(deaf)) + " of " + count(len(agents), "agent") + " are not listening."
+	case len(agents) == 1:
+		return agents[0].Name + " is listening."
+	}
+	return "All " + count(len(agents), "agent") + " are listening."
+}

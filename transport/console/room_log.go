@@ -1,0 +1,102 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"html/template"
+	"strings"
+
+	"signalbox/appliance/room"
+	"signalbox/transport/api/shape"
+)
+
+// How many messages a page has, a piece that its script asks for, and how many characters of one are shown.
+const (
+	messagesShown  = 50
+	messagesInLoad = 100
+	messageLength  = 6000
+)
+
+// roomLog is a piece of a room's log, or of one thread.
+type roomLog struct {
+	Messages []roomMessage
+	Earlier  bool  // there may be messages before these
+	Through  int64 // nothing is missing from the first of them up to this position
+	Head     int64
+	Epoch    string
+}
+
+type roomMessage struct {
+	shape.Item
+	Initial  string
+	Text     template.HTML
+	Cut      bool
+	Files    []roomFile
+	Root     *shape.Thread // of a reply that is shown outside its thread
+	Replies  int
+	Own      bool
+	ForMe    bool
+	MayReply bool
+}
+
+type roomFile struct {
+	room.Attachment
+	URL     string `json:"-"` // "" for a visitor who is not in the room
+	Picture bool   `json:"-"`
+}
+
+// logPiece answers the page's script; with "wait" only once there is something new.
+func logPiece(v *visit) (*page, error) {
+	r, err := v.room()
+	if err != nil {
+		return nil, err
+	}
+	log, err := v.roomLog(r, messagesInLoad, v.value("wait"))
+	return &page{View: "room-log", Data: log, Title: r.Name}, err
+}
+
+// roomLog reads what the query's "thread", "before" and "after" ask for.
+func (v *visit) roomLog(r shape.RoomDetail, limit int, wait string) (roomLog, error) {
+	var p shape.ItemPage
+	thread, forward := v.value("thread"), v.value("after") != ""
+	if err := v.get(query(v.roomAPI("messages"), "limit", limit, "thread", thread, "before", v.value("before"), "after", v.value("after"),
+		"wait", wait), &p); err != nil {
+		return roomLog{}, err
+	}
+	log := roomLog{Earlier: p.More || forward && v.value("after") != "0", Through: p.Head, Head: p.Head, Epoch: p.Epoch}
+	if n := len(p.Items); n > 0 && (forward && p.More || v.value("before") != "") {
+		log.Through = p.Items[n-1].Position
+	}
+	threads := map[string]*shape.Thread{}
+	for i := range p.Threads {
+		threads[p.Threads[i].ID] = &p.Threads[i]
+	}
+	mayReply := v.maySay(r)
+	for _, item := range p.Items {
+		text := clip(messageLength, item.Body)
+		m := roomMessage{Item: item, Initial: strings.ToUpper(strings.TrimSuffix(clip(1, item.Sender.Name), "…")), Text: asTyped(text),
+			Cut: text != item.Body, Own: item.Sender.ID == r.You.PersonID, MayReply: mayReply && thread == ""}
+		if item.Kind == string(room.ItemMessage) && !item.Automatic {
+			m.Text = markdown(text)
+		}
+		m.ForMe = !m.Own && room.ReadMentions(item.Body).Person(r.You.Name)
+		if t := threads[cmp.Or(plain(item.ThreadID), item.ID)]; t != nil && thread == "" {
+			if m.Root = t; item.ThreadID == nil {
+				m.Root, m.Replies = nil, t.Replies
+			}
+		}
+		if err := json.Unmarshal(item.Attachments, &m.Files); err != nil {
+			return log, err
+		}
+		for i := range m.Files {
+			if f := &m.Files[i]; r.You.Member {
+				f.URL, f.Picture = query(v.roomURL("media"), "mxc", f.Media), browserPictures[f.Mimetype]
+			}
+		}
+		log.Messages = append(log.Messages, m)
+	}
+	return log, nil
+}
+
+// browserPictures are the kinds of file that every browser draws, and that hold no script.
+var browserPictures = map[string]bool{"image/png": true, "image/jpeg": true, "image/gif": true, "image/webp": true, "image/avif": true}

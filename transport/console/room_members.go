@@ -1,0 +1,169 @@
+package console
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+func roomMemberRoutes() []route {
+	return []route{
+		act("/rooms/{id}/join", joinRoom),
+		dialog("/rooms/{id}/people/new", addPeopleForm),
+		dialog("/rooms/{id}/people/{person}/remove", removePersonForm),
+		dialog("/rooms/{id}/agents/new", addAgentsForm),
+		dialog("/rooms/{id}/agents/{agent}", memberAgentForm),
+		dialog("/rooms/{id}/agents/{agent}/remove", removeAgentForm),
+	}
+}
+
+func joinRoom(v *visit) (*page, error) {
+	r, err := v.room()
+	if err != nil {
+		return nil, err
+	}
+	return goTo(v.roomURL()), v.call(http.MethodPost, v.roomAPI("people"), map[string]any{"person_ids": []string{r.You.PersonID}}, nil)
+}
+
+// addPeopleForm adds somebody who has an account at once, and makes a link for anybody else.
+func addPeopleForm(v *visit) (*form, error) {
+	r, err := v.roomToChange()
+	if err != nil {
+		return nil, err
+	}
+	who := field{Name: "email", Label: "Email or name", Required: true, Help: "They need an account here. An admin can invite somebody new."}
+	mayInvite := r.You.Manages && v.may(http.MethodPost, "/people")
+	if mayInvite {
+		who.Help = "Somebody who has an account is added at once. For anybody else you get a link to pass on."
+	}
+	var people []shape.Person
+	if err := v.getIfAllowed("/people", &people); err != nil {
+		return nil, err
+	}
+	for _, p := range people {
+		if p.HasPassword && p.DisabledAt == nil && len(who.Options) < 200 &&
+			!slices.ContainsFunc(r.People, func(m shape.PersonMember) bool { return m.PersonID == p.ID }) {
+			who.Options = append(who.Options, option{Value: p.Email})
+		}
+	}
+	f := &form{Title: "Invite to " + r.Name, Verb: "Invite", Cancel: v.roomURL(), Fields: []field{who}, Text: []string{"They can read all that was said here."},
+		CLI: cli("invitations", "create", "ben@example.com", "--room", r.ID)}
+	f.Do = func() (*page, error) {
+		var found shape.Matches
+		if err := v.get(query("/resolve", "kind", "person", "text", v.value("email")), &found); err != nil {
+			return nil, err
+		}
+		found.Matches = slices.DeleteFunc(found.Matches, func(m shape.Named) bool { // the beginning of an id is no name
+			return strings.HasPrefix(m.ID, strings.ToLower(v.value("email")))
+		})
+		cannotSignIn := len(found.Matches) == 1 && slices.ContainsFunc(people, func(p shape.Person) bool {
+			return p.ID == found.Matches[0].ID && !p.HasPassword && strings.EqualFold(p.Email, v.value("email"))
+		})
+		switch {
+		case mayInvite && (len(found.Matches) == 0 || cannotSignIn):
+			var made shape.Invitation
+			err := v.call(http.MethodPost, "/invitations", map[string]any{"email": v.value("email"), "room_id": r.ID}, &made)
+			return v.handOutLink("Invitation ready", made.Email, made.URL, "7 days", v.roomURL()), err
+		case len(found.Matches) == 0:
+			return nil, fault.Field("email", "nobody here has this email or name")
+		case len(found.Matches) > 1:
+			return nil, fault.Field("email", "several people have this name: use the email")
+		}
+		return done(v.roomURL(), found.Matches[0].Name+" is in the room."), v.call(http.MethodPost, v.roomAPI("people"),
+			map[string]any{"person_ids": []string{found.Matches[0].ID}, "manager": v.value("manager") != ""}, nil)
+	}
+	if r.You.Manages {
+		f.Fields = append(f.Fields, field{Name: "manager", Kind: "checkbox", Label: "Make them a manager", Advanced: true,
+			Help: "Managers change the room and decide who is in it. This works for people who have an account, members too."})
+	}
+	return f, nil
+}
+
+func removePersonForm(v *visit) (*form, error) {
+	r, err := v.room()
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(r.People, func(m shape.PersonMember) bool { return m.PersonID == v.PathValue("person") })
+	if i < 0 {
+		return nil, fault.New(fault.NotFound, "this person is not in the room")
+	}
+	m, target := r.People[i], v.roomAPI("people", r.People[i].PersonID)
+	f := &form{Title: "Remove " + m.Name, Verb: "Remove from " + r.Name, Danger: true, Cancel: v.roomURL("settings"),
+		Text: []string{"They can no longer read or write here. What they said stays."}}
+	then := done(v.roomURL("settings"), m.Name+" was removed.")
+	if m.PersonID == r.You.PersonID {
+		f.Title, f.Verb, f.Text = "Leave "+r.Name, "Leave the room", []string{"What you said stays. To come back you may need somebody to add you."}
+		then = done(v.url("rooms"), "You left "+r.Name+".")
+	}
+	f.Do = func() (*page, error) { return then, v.call(http.MethodDelete, target, nil, nil) }
+	return f, v.need(http.MethodDelete, target)
+}
+
+func addAgentsForm(v *visit) (*form, error) {
+	r, err := v.roomToChange()
+	if err != nil {
+		return nil, err
+	}
+	var all []shape.RoomAgent
+	if err := v.get("/room-agents", &all); err != nil {
+		return nil, err
+	}
+	choice := field{Name: "agent_ids", Label: "Agent", Kind: "select", Required: true}
+	for _, a := range all {
+		if !slices.ContainsFunc(r.Members, func(m shape.Member) bool { return m.AgentID == a.ID }) {
+			choice.Options = append(choice.Options, option{Value: a.ID, Label: a.Name})
+		}
+	}
+	f := &form{Title: "Add an agent to " + r.Name, Cancel: v.roomURL()}
+	if len(choice.Options) == 0 {
+		f.Text, f.CLI = []string{"No other agent is registered. Register one first."}, cli("roomagents", "register", "build-bot", "--out", "build-bot.env")
+		return f, nil
+	}
+	f.Verb, f.Fields, f.CLI = "Add agent", []field{choice}, cli("rooms", "invite", r.ID, choice.Options[0].Label)
+	f.Text = []string{"It gets every message from now on, and can read the room's history."}
+	f.Do = func() (*page, error) {
+		return goTo(v.roomURL()), v.call(http.MethodPost, v.roomAPI("agents"), map[string]any{"agent_ids": v.PostForm["agent_ids"]}, nil)
+	}
+	return f, nil
+}
+
+// memberToChange is the agent of the path, for a dialog.
+func (v *visit) memberToChange() (shape.Member, error) {
+	r, err := v.roomToChange()
+	for _, m := range r.Members {
+		if m.AgentID == v.PathValue("agent") {
+			return m, err
+		}
+	}
+	if err == nil {
+		err = fault.New(fault.NotFound, "this agent is not in the room")
+	}
+	return shape.Member{}, err
+}
+
+func memberAgentForm(v *visit) (*form, error) {
+	m, err := v.memberToChange()
+	return &form{Title: m.Name + " in this room", Verb: "Save", Cancel: v.roomURL("settings"),
+		Fields: []field{{Name: "alias", Label: "Alias", Value: plain(m.Alias), Help: "Another name to mention it by, here."},
+			{Name: "listening", Label: "Tell it when somebody joins", Kind: "checkbox", Value: tickedIf(m.Listening)}},
+		Do: func() (*page, error) {
+			body := map[string]any{"alias": nil, "listening": v.value("listening") != ""}
+			if alias := strings.TrimPrefix(v.value("alias"), "@"); alias != "" {
+				body["alias"] = alias
+			}
+			return done(v.roomURL("settings"), "Saved."), v.call(http.MethodPatch, v.roomAPI("agents", m.AgentID), body, nil)
+		}}, err
+}
+
+func removeAgentForm(v *visit) (*form, error) {
+	m, err := v.memberToChange()
+	return &form{Title: "Remove " + m.Name, Verb: "Remove from the room", Danger: true, Cancel: v.roomURL("settings"),
+		Text: []string{"It no longer gets this room's messages, also those that wait for it. What it said stays."},
+		Do: func() (*page, error) {
+			return done(v.roomURL("settings"), m.Name+" was removed."), v.call(http.MethodDelete, v.roomAPI("agents", m.AgentID), nil, nil)
+		}}, err
+}

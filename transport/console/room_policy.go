@@ -1,0 +1,122 @@
+package console
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
+	"signalbox/transport/api/shape"
+)
+
+// policyRooms is of how many of an agent's rooms the dialog offers the members: each is a call.
+const policyRooms = 10
+
+func (v *visit) maySetPolicy(a shape.RoomAgent) bool {
+	mine := a.Owner != nil && a.Owner.ID == v.who.PersonID.String()
+	return v.may(http.MethodPut, path("room-agents", a.ID, "policy")) && (mine || v.who.RoomAdmin || v.who.Kind != agent.KindPerson && !v.who.Personal())
+}
+
+// chosenPolicy admits the owner and those with these ids, in every room.
+func chosenPolicy(people, agents []string) *room.Policy {
+	p := room.OwnerOnly()
+	p.Rules[0].Users.IDs, p.Rules[0].Agents.IDs = people, agents
+	return p
+}
+
+// policyChoice says which choice of the dialog gives a policy, and for "chosen" whom it names.
+func policyChoice(p *room.Policy) (choice string, people, agents []string) {
+	if p == nil || len(p.Rules) == 0 {
+		return "everybody", nil, nil
+	}
+	r := p.Rules[0]
+	switch {
+	case len(p.Rules) > 1 || !r.Rooms.All || !r.RoomGroups.All || r.Users.All || r.Agents.All || !r.Owner || r.OwnerAgents:
+		return "rules", nil, nil
+	case p.OwnerOnly():
+		return "owner", nil, nil
+	}
+	return "chosen", r.Users.IDs, r.Agents.IDs
+}
+
+func policyForm(v *visit) (*form, error) {
+	var a shape.RoomAgentDetail
+	if err := v.get(path("room-agents", v.PathValue("id")), &a); err != nil {
+		return nil, err
+	}
+	if !v.maySetPolicy(a.RoomAgent) {
+		return nil, fault.New(fault.Forbidden, "only the agent's owner or an admin decides who may address it")
+	}
+	var now *room.Policy
+	rules := ""
+	if a.Addressable != "everybody" {
+		var err error
+		if now, err = room.ParsePolicy(a.Policy.Raw); err != nil {
+			return nil, err
+		}
+		if rules, err = indentJSON(a.Policy); err != nil {
+			return nil, err
+		}
+	}
+	who := field{Name: "who", Label: "It acts on what is said to it by", Kind: "radio", Required: true, Options: []option{
+		{"everybody", "Everybody in its rooms", ""}, {"owner", "Its owner only", ""}, {"chosen", "Its owner, and those ticked below", ""},
+		{"rules", "Whom the rules admit", "They are under More options, and can name rooms and groups."}}}
+	people, agents := field{Name: "people", Label: "People", Kind: "checkboxes"}, field{Name: "agents", Label: "Agents", Kind: "checkboxes"}
+	who.Value, people.Values, agents.Values = policyChoice(now)
+	for _, in := range a.Rooms[:min(len(a.Rooms), policyRooms)] {
+		var r shape.RoomDetail
+		if err := v.getIfAllowed(path("rooms", in.ID), &r); err != nil {
+			return nil, err
+		}
+		for _, m := range r.People {
+			if a.Owner == nil || m.PersonID != a.Owner.ID {
+				people.offerAs(m.PersonID, m.Name)
+			}
+		}
+		for _, m := range r.Members {
+			if m.AgentID != a.ID {
+				agents.offerAs(m.AgentID, m.Name)
+			}
+		}
+	}
+	f := &form{Title: "Who may address " + a.Name, Verb: "Save", Cancel: v.url("room-agents", a.ID), CLI: cli("roomagents", "policy", a.Name),
+		Fields: []field{who}}
+	for _, list := range []field{people, agents} {
+		for _, id := range list.Values { // saving must not drop whom the dialog has no name for
+			list.offerAs(id, "Somebody outside these rooms, "+short(id))
+		}
+		if len(list.Options) > 0 {
+			f.Fields = append(f.Fields, list)
+		}
+	}
+	f.Fields = append(f.Fields, field{Name: "policy", Label: "Rules, as JSON", Kind: "textarea", Value: rules, Advanced: true})
+	if r := v.URL.Query().Get("room"); r != "" {
+		f.Cancel = v.url("rooms", r, "settings")
+	}
+	f.Do = func() (*page, error) {
+		var policy any
+		switch v.value("who") {
+		case "everybody":
+		case "owner":
+			policy = room.OwnerOnly()
+		case "chosen":
+			policy = chosenPolicy(v.PostForm["people"], v.PostForm["agents"])
+		default:
+			text := json.RawMessage(v.value("policy"))
+			if policy = text; !json.Valid(text) {
+				return nil, fault.Field("policy", `must be JSON such as {"rules": [{"owner": true, "users": [], "agents": []}]}`)
+			}
+		}
+		return done(f.Cancel, "Saved."), v.call(http.MethodPut, path("room-agents", a.ID, "policy"), map[string]any{"policy": policy}, nil)
+	}
+	return f, nil
+}
+
+// offerAs adds a labelled choice unless it is there.
+func (f *field) offerAs(value, label string) {
+	if !slices.ContainsFunc(f.Options, func(o option) bool { return o.Value == value }) {
+		f.Options = append(f.Options, option{Value: value, Label: label})
+	}
+}

@@ -1,0 +1,192 @@
+package console
+
+import (
+	"net/http"
+	"slices"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+func roomSettingRoutes() []route {
+	return []route{
+		dialog("/rooms/new", newRoomForm),
+		show("/rooms/{id}/settings", roomSettingsPage),
+		dialog("/rooms/{id}/edit", editRoomForm),
+		dialog("/rooms/{id}/delete", deleteRoomForm),
+		act("/rooms/{id}/archive", func(v *visit) (*page, error) {
+			return done(v.roomURL("settings"), "Room archived.").withUndo(v.roomURL("unarchive")), v.call(http.MethodPost, v.roomAPI("archive"), nil, nil)
+		}),
+		act("/rooms/{id}/unarchive", func(v *visit) (*page, error) {
+			return done(v.roomURL("settings"), "The room is open again."), v.call(http.MethodPost, v.roomAPI("unarchive"), nil, nil)
+		}),
+		dialog("/rooms/{id}/role", roleForm),
+		dialog("/rooms/{id}/role/delete", deleteRoleForm),
+	}
+}
+
+// agentSetting is an agent of the room, and whom of the room it listens to.
+type agentSetting struct {
+	shape.Member
+	Refused   []string // names
+	MayPolicy bool
+}
+
+func roomSettingsPage(v *visit) (*page, error) {
+	r, err := v.room()
+	if err != nil {
+		return nil, err
+	}
+	data := struct {
+		shape.RoomDetail
+		Agents              []agentSetting
+		MayChange, MayLeave bool
+	}{RoomDetail: r, MayChange: v.mayChange(r), MayLeave: v.may(http.MethodPatch, v.roomAPI())}
+	var policies shape.RoomPolicies
+	var agents []shape.RoomAgent
+	if err := v.getIfAllowed(v.roomAPI("policy"), &policies); err != nil {
+		return nil, err
+	}
+	if err := v.get(query("/room-agents", "room", r.ID), &agents); err != nil {
+		return nil, err
+	}
+	for _, m := range r.Members {
+		row := agentSetting{Member: m, MayPolicy: slices.ContainsFunc(agents, func(a shape.RoomAgent) bool { return a.ID == m.AgentID && v.maySetPolicy(a) })}
+		for _, p := range policies.Agents {
+			for _, s := range p.Senders {
+				if p.AgentID == m.AgentID && !s.Admitted {
+					row.Refused = append(row.Refused, s.Name)
+				}
+			}
+		}
+		data.Agents = append(data.Agents, row)
+	}
+	p := &page{View: "room-settings", Data: data, Title: "Settings", Live: true, CLI: cli("rooms", "show", r.ID),
+		Lead:   count(len(r.People), "person", "people") + " and " + count(len(r.Members), "agent") + " are in " + r.Name + ".",
+		Crumbs: []link{{Label: "Rooms", URL: v.url("rooms")}, {Label: r.Name, URL: v.roomURL()}}}
+	switch {
+	case data.MayChange:
+		p.Actions = []action{{Label: "Edit", URL: v.roomURL("edit"), Icon: "pencil"}, {Label: "Archive", URL: v.roomURL("archive"), Post: true}}
+	case r.You.MayChange && data.MayLeave:
+		p.Actions = []action{{Label: "Unarchive", URL: v.roomURL("unarchive"), Post: true}}
+	}
+	if r.You.MayDelete && data.MayLeave {
+		p.Actions = append(p.Actions, action{Label: "Delete…", URL: v.roomURL("delete"), Tone: "danger"})
+	}
+	return p, nil
+}
+
+func roomFields(r shape.Room) []field {
+	return []field{
+		{Name: "name", Label: "Name", Value: r.Name, Required: true},
+		{Name: "description", Label: "What it is for", Value: r.Description},
+		{Name: "read_visibility", Label: "Who knows of it", Kind: "radio", Value: r.ReadVisibility, Options: []option{
+			{"public", "Everybody with an account", "They see its name and members, and may join it unless you say otherwise under More options."},
+			{"private", "Only its members and admins", ""}}},
+		{Name: "write_visibility", Label: "Who may join it and change it", Kind: "radio", Value: r.WriteVisibility, Advanced: true,
+			Options: []option{{"public", "Everybody who knows of it", ""}, {"private", "Its owner, its managers and admins", ""}}},
+		{Name: "instructions", Label: "Instructions for agents", Kind: "textarea", Value: r.Instructions, Advanced: true,
+			Help: "An agent reads them when it connects to the room."},
+	}
+}
+
+func (v *visit) roomBody() map[string]any {
+	body := map[string]any{}
+	for _, f := range roomFields(shape.Room{}) {
+		if value := v.value(f.Name); value != "" || f.Kind != "radio" {
+			body[f.Name] = value
+		}
+	}
+	if body["read_visibility"] == "private" { // who may change a room can read it
+		body["write_visibility"] = "private"
+	}
+	return body
+}
+
+func newRoomForm(v *visit) (*form, error) {
+	return &form{Title: "New room", Verb: "Create room", Cancel: v.url("rooms"), CLI: cli("rooms", "create", "plaza"),
+		Fields: roomFields(shape.Room{ReadVisibility: "public", WriteVisibility: "public"}),
+		Do: func() (*page, error) {
+			body := v.roomBody()
+			body["request_id"] = v.requestID()
+			var made shape.RoomDetail
+			err := v.call(http.MethodPost, "/rooms", body, &made)
+			return goTo(v.url("rooms", made.ID)), err
+		}}, v.need(http.MethodPost, "/rooms")
+}
+
+// roomToChange is the room of the path, for a dialog that changes it.
+func (v *visit) roomToChange() (shape.RoomDetail, error) {
+	r, err := v.room()
+	switch {
+	case err != nil:
+	case r.ArchivedAt != nil:
+		err = fault.New(fault.Conflict, "this room is archived")
+	case !v.mayChange(r):
+		err = fault.New(fault.Forbidden, "only the room's owner, its managers or an admin may change it")
+	}
+	return r, err
+}
+
+func editRoomForm(v *visit) (*form, error) {
+	r, err := v.roomToChange()
+	return &form{Title: "Edit " + r.Name, Verb: "Save", Cancel: v.roomURL("settings"), Fields: roomFields(r.Room),
+		Do: func() (*page, error) {
+			return done(v.roomURL("settings"), "Saved."), v.call(http.MethodPatch, v.roomAPI(), v.roomBody(), nil)
+		}}, err
+}
+
+func deleteRoomForm(v *visit) (*form, error) {
+	r, err := v.room()
+	if err != nil {
+		return nil, err
+	}
+	return &form{Title: "Delete " + r.Name, Verb: "Delete room", Danger: true, Confirm: r.Name, Cancel: v.roomURL("settings"),
+		Text: []string{"All its messages and files are deleted for good. To keep them, archive the room instead."}, CLI: cli("rooms", "delete", r.ID),
+		Do: func() (*page, error) {
+			return done(v.url("rooms"), "Room deleted."), v.call(http.MethodDelete, v.roomAPI(), nil, nil)
+		}}, v.need(http.MethodDelete, v.roomAPI())
+}
+
+// namedRole finds the role that the query names. Names may hold what a proxy would decode in a path.
+func (v *visit) namedRole(r shape.RoomDetail) (shape.Role, error) {
+	for _, role := range r.Roles {
+		if role.Name == v.URL.Query().Get("of") {
+			return role, nil
+		}
+	}
+	return shape.Role{}, fault.New(fault.NotFound, "this room has no such role")
+}
+
+func roleForm(v *visit) (*form, error) {
+	r, err := v.roomToChange()
+	f := &form{Title: "New role", Verb: "Add role", Cancel: v.roomURL("settings"),
+		Text: []string{"An agent takes a role by itself, and holds it while it is connected. Mention the role to address whoever holds it."}}
+	var role shape.Role
+	method, target := http.MethodPost, v.roomAPI("roles")
+	if err == nil && v.URL.Query().Has("of") {
+		role, err = v.namedRole(r)
+		f.Title, f.Verb, method, target = "Role "+role.Name, "Save", http.MethodPatch, v.roomAPI("roles", role.Name)
+	}
+	f.Fields = []field{{Name: "name", Label: "Name", Value: role.Name, Required: true},
+		{Name: "instructions", Label: "Instructions for its holder", Kind: "textarea", Value: role.Instructions},
+		{Name: "exclusive", Label: "Only one agent at a time", Kind: "checkbox", Value: tickedIf(role.Exclusive)}}
+	f.Do = func() (*page, error) {
+		return done(v.roomURL("settings"), "Role saved."), v.call(method, target,
+			map[string]any{"name": v.value("name"), "instructions": v.value("instructions"), "exclusive": v.value("exclusive") != ""}, nil)
+	}
+	return f, err
+}
+
+func deleteRoleForm(v *visit) (*form, error) {
+	r, err := v.roomToChange()
+	if err != nil {
+		return nil, err
+	}
+	role, err := v.namedRole(r)
+	return &form{Title: "Delete the role " + role.Name, Verb: "Delete role", Danger: true, Cancel: v.roomURL("settings"),
+		Text: []string{"Its instructions go, and whoever holds it loses it."},
+		Do: func() (*page, error) {
+			return done(v.roomURL("settings"), "Role deleted."), v.call(http.MethodDelete, v.roomAPI("roles", role.Name), nil, nil)
+		}}, err
+}
