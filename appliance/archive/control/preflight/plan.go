@@ -253,12 +253,12 @@ func warnings(f *Facts) []string {
 		add("%s", text)
 	}
 	unasked := func(s *File) bool { return !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} }
-	if n := countFiles(f.SourceTree, func(s *File) bool { return s.Kind == kindSymlink && unasked(s) }); n > 0 && f.Operation != evict {
+	if n := countFiles(f.SourceTree, func(s *File) bool { return s.Kind == kindSymlink && unasked(s) }); n > 0 && f.Operation != evict && f.Mend == "" {
 		add("%d symbolic links are left out", n)
 	}
 	if n := countFiles(f.SourceTree, func(s *File) bool {
 		return s.Kind == kindRegular && s.Selected && unasked(s)
-	}); n > 0 && (f.Operation != evict || !f.byDigest()) {
+	}); n > 0 && f.Mend == "" && (f.Operation != evict || !f.byDigest()) {
 		add("%d files that are selected at daemon %s are not requested", n, f.Source.Name)
 	}
 	if h := f.SourceTree.Header; h.GetFilesBesideCount() > 0 {
