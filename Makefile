@@ -43,6 +43,7 @@ PLAIN := $(PLAIN)|DecideEveryClass|Simulation|EveryHourAndEveryDay|HostileObject
 PLAIN := $(PLAIN)|.*Of200000Files|ScatteredChanges|HistoriesAreBounded|CacheIsBounded|UploadInParts|RandomTrees|DeathAroundEveryWrite
 PLAIN := $(PLAIN)|ConformanceFindsViolations|RoomVectorsWith|VectorsFailWhenChanged|TwoHundredThousandFiles|TenThousandResources
 PLAIN := $(PLAIN)|EveryPageForEveryRole|EveryLinkLeadsToAPage|EveryRouteAndCaller|WhatIsPrivateIsNotThere|OneBlockInAGibibyte
+PLAIN := $(PLAIN)|TorrentGoesThroughEveryPair|TorrentsOfEveryVersion
 
 # The detector has nothing to find in a package that neither starts a goroutine, nor locks, nor uses the store.
 CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |"sync|"signalbox/store' .)))

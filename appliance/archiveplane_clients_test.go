@@ -1,6 +1,7 @@
 package appliance_test
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -104,6 +105,39 @@ func TestTorrentsOfEveryVersionTowardsClients(t *testing.T) {
 	r.between(q, t3)
 	r.await(r.startJob(r.copying("resting", map[string]any{"activation": "start"})).ID, "completed")
 	r.holds(t3, torrentState{Name: "resting", Labels: []string{}})
+}
+
+// TestEmptyFileThatAClientNeverMade moves a torrent from Transmission 3.00, which has it complete without that file.
+func TestEmptyFileThatAClientNeverMade(t *testing.T) {
+	t.Parallel()
+	r := newClientRig(t)
+	from, to := r.mocked("from", "transmission 3.00"), r.mocked("to", "qbittorrent 4.4.5")
+	r.startAll()
+	r.between(from, to)
+	entries := []torrenttest.Entry{{Path: "a", Data: torrenttest.Bytes(1, 20_000)}, {Path: "b/empty"}}
+	torrenttest.Lay(t, from.Path("content", "pack"), entries[:1])
+	from.program.Seed(t, clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: "pack"}, entries), clienttest.Torrent{})
+
+	// First a cancel that comes when the target's client has the torrent and the journal does not say so yet.
+	var added atomic.Bool
+	to.on("register: effect", func() { added.Store(true) })
+	to.crashAt(daemon.EffectDone, added.Load)
+	j := r.startJob(r.copying("pack", nil))
+	if err := to.Ended(); !errors.Is(err, errCrash) {
+		t.Fatal(err)
+	}
+	to.reset()
+	g := to.hold("verify: read")
+	to.Start()
+	g.await()
+	r.cancel(j.ID, g)
+	if s, there := r.state(to, "pack"); there {
+		t.Errorf("the cancelled job has left %+v", s)
+	}
+
+	state := torrentState{Name: "pack", Labels: []string{}}
+	r.move(from, to, r.copying("pack", nil), state, state, false)
+	sameListing(t, listing(t, to.Path("content", "pack")), map[string]string{"a": string(entries[0].Data), "b/empty": ""})
 }
 
 // cancel cancels a job whose work is at the gate.

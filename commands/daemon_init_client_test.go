@@ -144,8 +144,8 @@ func TestDaemonInitInAScript(t *testing.T) {
 	h.daemon(nil, []string{"check"}, ExitFailed, "ok +client path map", "ok +client torrent files", "1 finding to put right")
 
 	// Without a container nothing need be said.
-	h = newClientHome(t, "qbittorrent 4.6.7", clienttest.Options{})
-	h.daemon(nil, signed(), ExitOK, "content root my-torrents is")
+	h = newClientHome(t, "qbittorrent 5.3.0", clienttest.Options{})
+	h.daemon(nil, h.init("--client-api-key-file", h.write("key", clienttest.APIKey+"\n")), ExitOK, "content root my-torrents is")
 	if c := h.load(); len(c.Backend.Paths) > 0 || c.Roots[0].Path != h.content {
 		t.Errorf("%+v", c)
 	}

@@ -28,7 +28,11 @@ func checkDates(f *Facts) *pb.ErrorDetail {
 }
 
 // checkEmptyFiles refuses an empty file that a torrent's client has not created: it counts as complete, but no step finds it.
+// Only the daemon of a client makes up for it, when it stages.
 func checkEmptyFiles(f *Facts) *pb.ErrorDetail {
+	if f.Operation == transfer && f.sourceClient() != nil {
+		return nil
+	}
 	for s := range f.requestedFiles {
 		if s.Kind == kindRegular && s.Logical == 0 && s.Present == pb.DiskPresence_DISK_PRESENCE_ABSENT {
 			return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "create it there (touch), or leave it out",

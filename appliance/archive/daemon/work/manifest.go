@@ -45,6 +45,9 @@ func (s *staging) describe(ctx context.Context) error {
 		}
 		m := &pb.ManifestFile{Index: f.GetIndex(), Path: f.GetPath(), Kind: f.GetKind(), LogicalBytes: f.GetLogicalBytes(), Mtime: f.GetMtime(),
 			Executable: f.GetExecutable(), SymlinkTarget: f.GetSymlinkTarget(), Action: pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET}
+		if neverMade(f) {
+			m.Mtime = s.oldest()
+		}
 		if def.GetTree() != nil {
 			m.Ownership = f.GetOwnership()
 			if s.manifest.Torrent == nil {
@@ -65,6 +68,19 @@ func (s *staging) describe(ctx context.Context) error {
 	s.manifest.Directories = s.directories()
 	s.meter = newMeter(s.t, len(s.manifest.Files), total, data)
 	return nil
+}
+
+// oldest is the date for a file that has none: a new one would make Transmission 4 read all of the torrent.
+func (s *staging) oldest() *timestamppb.Timestamp {
+	if s.date == nil {
+		s.date = s.manifest.GetCreatedAt()
+		for i := range s.tree.Files.Len() {
+			if t := s.tree.Files.Entry(i).GetMtime(); t != nil && t.AsTime().Before(s.date.AsTime()) {
+				s.date = t
+			}
+		}
+	}
+	return s.date
 }
 
 // groupLinks leaves one payload to each link group, and none to a group of which the target has a member.

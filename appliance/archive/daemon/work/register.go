@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
@@ -127,9 +128,31 @@ func (w *Worker) unregister(ctx context.Context, job *daemon.Job) error {
 	return job.Journal.Put(ctx, e)
 }
 
+// inClient finds the job's torrent at the job's destination; "" if the client does not have it there.
+func (w *Worker) inClient(ctx context.Context, job *daemon.Job) (string, error) {
+	list, err := w.o.Backend.ListResources(ctx)
+	if err != nil {
+		return "", err
+	}
+	d := job.Definition.GetDestination()
+	for _, r := range list.Resources {
+		if archive.IdentityMatch(r.GetResource().GetIdentity(), job.Definition.GetSource().GetIdentity()) &&
+			r.GetContentRootId() == d.GetContentRootId() && r.GetRelativeDir() == d.GetRelativeDir() {
+			return r.GetResource().GetResourceId(), nil
+		}
+	}
+	return "", nil
+}
+
 // halfRegistered finds the ID of content that was registered, or not, right before the process ended: registering it once
-// more tells, and changes nothing if it was. It is "" when the content cannot be registered, and so was not.
+// more tells, and changes nothing if it was. It is "" when the content cannot be registered, and so was not. A torrent client
+// is only asked: it might read everything again, or refuse as it did before.
 func (w *Worker) halfRegistered(ctx context.Context, job *daemon.Job) (string, error) {
+	if about, err := w.o.Backend.Describe(ctx); err != nil {
+		return "", err
+	} else if about.Client {
+		return w.inClient(ctx, job)
+	}
 	receive, err := w.receivedFrom(ctx, job)
 	if err != nil {
 		return "", err

@@ -223,7 +223,7 @@ func (w *Worker) toRelease(job *daemon.Job, tree *backend.Tree) ([]daemon.Journa
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)
 		name := tree.Files.DiskPath(i)
-		if !want.Contains(f.GetIndex()) || f.GetKind() == pb.FileKind_FILE_KIND_PADDING || name == "" {
+		if !want.Contains(f.GetIndex()) || f.GetKind() == pb.FileKind_FILE_KIND_PADDING || name == "" || neverMade(f) {
 			continue
 		}
 		st, there, err := found(r, name)

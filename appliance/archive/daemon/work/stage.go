@@ -8,6 +8,8 @@ import (
 	"path"
 	"strconv"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
@@ -53,6 +55,7 @@ type staging struct {
 	meter    *meter
 	linked   inodes
 	firsts   map[uint32]*pb.ManifestFile // of each link group: the one member that is read
+	date     *timestamppb.Timestamp      // see oldest
 }
 
 func (s *staging) run(ctx context.Context) error {
@@ -248,7 +251,7 @@ func (s *staging) stageBatch(ctx context.Context, files []*pb.ManifestFile, plac
 			s.fill(f, first.GetSha256(), 0, first.GetAllocatedBytes(), first.GetDataExtents())
 		}
 		if f.GetSha256() == "" && f.GetKind() == pb.FileKind_FILE_KIND_REGULAR {
-			e, err := s.one(ctx, f, s.tree.Files.DiskPath(place[f.GetIndex()]), methods)
+			e, err := s.one(ctx, f, place[f.GetIndex()], methods)
 			if err != nil {
 				return err
 			}
@@ -289,7 +292,8 @@ func (s *staging) fill(f *pb.ManifestFile, digest string, method pb.MaterializeM
 	f.Sparse = data < f.GetLogicalBytes()
 }
 
-func (s *staging) one(ctx context.Context, f *pb.ManifestFile, disk string, methods []pb.MaterializeMethod) (daemon.JournalEntry, error) {
+func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, methods []pb.MaterializeMethod) (daemon.JournalEntry, error) {
+	disk := s.tree.Files.DiskPath(place)
 	o := copyfile.Options{Limit: s.w.o.Read, Progress: s.meter.within, Check: func(st beneath.Stat) error {
 		if uint64(st.Size) != f.GetLogicalBytes() {
 			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s has %d bytes, the preview says %d", f.GetPath(), st.Size, f.GetLogicalBytes()),
@@ -309,9 +313,12 @@ func (s *staging) one(ctx context.Context, f *pb.ManifestFile, disk string, meth
 	var r copyfile.Result
 	var err error
 	name := path.Join(s.dir, f.GetPayload())
-	if f.GetPayload() == "" {
+	switch {
+	case f.GetLogicalBytes() == 0 && neverMade(s.tree.Files.Entry(place)):
+		r, err = s.empty(f)
+	case f.GetPayload() == "":
 		r, err = copyfile.Digest(ctx, s.content, disk, o)
-	} else {
+	default:
 		r, err = copyfile.Place(ctx, s.content, disk, s.root, name, methods, o)
 	}
 	if err != nil {

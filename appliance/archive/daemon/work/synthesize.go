@@ -3,6 +3,7 @@ package work
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"path"
@@ -14,6 +15,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/torrent"
 )
@@ -127,6 +129,22 @@ func (m *build) pour(f *target, to *beneath.File) error {
 		}
 	}
 	return nil
+}
+
+// empty stages a file that was never made.
+func (s *staging) empty(f *pb.ManifestFile) (r copyfile.Result, err error) {
+	r = copyfile.Result{Method: pb.MaterializeMethod_MATERIALIZE_METHOD_SYNTHESIZED, SHA256: sha256.Sum256(nil)}
+	if f.GetPayload() == "" {
+		return r, nil
+	}
+	file, err := s.root.Create(path.Join(s.dir, f.GetPayload()), 0o644)
+	if err != nil {
+		return r, err
+	}
+	if err = file.SetMtime(f.GetMtime().AsTime()); err == nil {
+		r.Target, err = file.Stat()
+	}
+	return r, cmp.Or(err, file.Close())
 }
 
 // paddingToRelease lists the padding that a client has as files: it goes with the torrent. What has other names or another size

@@ -24,6 +24,11 @@ func (w *Worker) treeOf(ctx context.Context, t *daemon.Task, resource string) (*
 	}})
 }
 
+// neverMade reports an empty file that is complete without being there: Transmission 3.00 makes none.
+func neverMade(f *pb.FileEntry) bool {
+	return f.GetKind() == pb.FileKind_FILE_KIND_REGULAR && f.GetLogicalBytes() == 0 && f.GetPresent() == pb.DiskPresence_DISK_PRESENCE_ABSENT
+}
+
 // requestedSet is what the job asks for.
 func requestedSet(job *daemon.Job) (archive.IndexSet, error) {
 	return archive.ReadIndexSet("requested", job.Definition.GetRequested())

@@ -1,0 +1,78 @@
+package preflight
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+// towardsClient are the facts of a transfer of a torrent with a state to a client that reads all again.
+func towardsClient() *Facts {
+	f := good()
+	f.Source.Capabilities = append(f.Source.Capabilities, archive.CapTorrentState)
+	f.Target.Capabilities = append(f.Target.Capabilities, archive.CapTorrentState)
+	f.TargetStorage[0].Backend = &pb.BackendTraits{Kind: "qbittorrent", Version: "4.5.2", Rereads: pb.Reread_REREAD_ALL, NoIdleLimit: true}
+	f.Resource.Category, f.Resource.Labels = "tv/", []string{"keep", "a,b"}
+	f.Resource.ShareLimits = &pb.ShareLimits{Ratio: &pb.ShareLimit{Unlimited: true}, IdleMinutes: &pb.ShareLimit{Value: 30}}
+	f.Resource.Seeding = &pb.SeedingFacts{Ratio: 1.5}
+	return f
+}
+
+func TestWhatAClientCannotHoldIsSaid(t *testing.T) {
+	t.Parallel()
+	f := towardsClient()
+	f.SourceTree.Files[0].Logical = 500 << 30
+	f.carryState(nil)
+	if d := f.Destination; d.Category != "" || !slices.Equal(d.Labels, []string{"keep"}) || !d.ShareLimits.Ratio.Unlimited || d.ShareLimits.IdleMinutes != nil {
+		t.Errorf("destination %v", d)
+	}
+	text := strings.Join(f.stateWarnings(), "\n")
+	for _, words := range []string{`qBittorrent 4.5.2 at daemon nas cannot hold the category "tv/"`, `the label "a,b"`, "idle time (30 minutes)",
+		"not from ratio 1.50", "about 1h25m at 100 MiB/s"} {
+		if !strings.Contains(text, words) {
+			t.Errorf("no warning says %q:\n%s", words, text)
+		}
+	}
+	if a := f.arrival(); a.RereadSeconds != 5120 || !a.Started {
+		t.Errorf("arrival %+v", a)
+	}
+}
+
+func TestWhatIsAskedForReplacesTheSourcesState(t *testing.T) {
+	t.Parallel()
+	f := towardsClient()
+	f.Resource.Stopped = true
+	f.Destination.Category, f.Destination.Labels = "old", []string{"mine"}
+	f.carryState(&pb.JobPolicies{Activation: pb.ActivationPolicy_ACTIVATION_POLICY_START})
+	if d := f.Destination; d.Category != "old" || !slices.Equal(d.Labels, []string{"mine"}) || !f.starts() {
+		t.Errorf("destination %v, policies %v", d, f.Policies)
+	}
+}
+
+// An older daemon would refuse a definition with fields that it does not know.
+func TestOlderTargetIsSentNoNewState(t *testing.T) {
+	t.Parallel()
+	f := towardsClient()
+	f.Resource.Stopped, f.Target.Capabilities, f.TargetStorage[0].Backend = true, good().Target.Capabilities, nil
+	f.carryState(nil)
+	if d := f.Destination; d.ShareLimits != nil || d.Stopped || d.Category != "tv/" || f.starts() || !strings.Contains(f.stateWarnings()[0], "too old") {
+		t.Errorf("destination %v, warnings %q", d, f.stateWarnings())
+	}
+}
+
+// A small file that nobody selected is complete by the pieces of its neighbours, and must not keep them from being given up.
+func TestFileOfFragmentsAloneIsNoLoss(t *testing.T) {
+	t.Parallel()
+	for last, refused := range map[uint32]bool{2: false, 3: true} {
+		f := goodEviction()
+		f.Requested = archive.Indices(0, 2)
+		files := f.SourceTree.Files
+		files[1].Selected, files[1].Last, files[2].First = false, last, last
+		if d := checkKept(f); (d != nil) != refused {
+			t.Errorf("a file up to piece %d: %v", last, d)
+		}
+	}
+}
