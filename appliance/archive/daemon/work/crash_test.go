@@ -18,6 +18,8 @@ type scene struct {
 	job   func(r *rig) // writes the definition
 	// check looks at the end of a job that went through; source and target are the listings from before.
 	check func(t *testing.T, r *rig, source, target map[string]line)
+	// sampled: most of its points are those of other scenes.
+	sampled bool
 }
 
 func wholeCopy(t *testing.T, r *rig, source, target map[string]line) {
@@ -74,7 +76,7 @@ var scenes = []scene{
 		r.transfer("shows")
 		r.def.Policies.StageMethods = methods{bySparse}
 	}, check: wholeCopy},
-	{name: "fragments", setup: layNeighbours, job: explodeMiddle, check: hasFragments},
+	{name: "fragments", setup: layNeighbours, job: explodeMiddle, check: hasFragments, sampled: true},
 }
 
 func (c scene) prepare(t *testing.T) (r *rig, source, target map[string]line) {
@@ -127,13 +129,20 @@ func (r *rig) registered() (names []string) {
 // stride is 1: every point. A sample takes every seventeenth.
 func stride() int { return sweep.Size(17, 1) }
 
+func (c scene) stride() int {
+	if c.sampled {
+		return max(stride(), 13)
+	}
+	return stride()
+}
+
 // TestKillAtEveryPoint kills the machine at every change of a file system and every write of the journal of every step, and
 // starts it again: the copy is equal, the source and what others have is untouched, and nothing is left.
 func TestKillAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride() {
+			for n := 1; ; n += c.stride() {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n}
 				killed := stop
@@ -178,7 +187,7 @@ func TestFailAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride() {
+			for n := 1; ; n += c.stride() {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n, once: true}
 				r.restart(stop)
@@ -226,7 +235,7 @@ func TestCancelAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride() {
+			for n := 1; ; n += c.stride() {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n}
 				list := plan(r.def)
@@ -261,7 +270,7 @@ func TestKilledWhileCancelling(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += stride() {
+			for n := 1; ; n += c.stride() {
 				r, source, target := c.prepare(t)
 				list := plan(r.def)
 				r.steps(list[:len(list)-1]...)
