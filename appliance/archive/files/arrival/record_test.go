@@ -55,7 +55,7 @@ func TestOnlyFlushedBytesGoOnRecord(t *testing.T) {
 	defer root.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	var kept []int64
-	d, err := Open(ctx, Options{Root: root, Dir: "job", Files: []File{{"payload/0", 100, 100}}, Progress: func(int, int64, int64) {},
+	d, err := Open(ctx, Options{Root: root, Dir: "job", Files: []File{{Name: "payload/0", Bytes: 100, Data: 100}}, Progress: func(int, int64, int64) {},
 		Keep: func(_ context.Context, record []byte) error {
 			kept = append(kept, decode(record, 1)[0], int64(len(flushes)))
 			cancel()
