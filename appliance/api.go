@@ -81,6 +81,8 @@ func apiServices(b *base, s *services) api.Services {
 			Routes:    s.archive.routes,
 			Jobs:      s.archive.jobs,
 			Previews:  s.archive.preflight,
+			Batches:   s.archive.batches,
+			Policies:  s.archive.policies,
 		}
 	}
 	return all
@@ -98,7 +100,8 @@ func newAttention(b *base, s *services) *attention.Service {
 		Connections:   s.rooms.connections,
 	}
 	if b.cfg.Archive.Enabled {
-		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs, Copies: s.archive.copies}
+		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs, Copies: s.archive.copies,
+			Batches: s.archive.batches, Policies: s.archive.policies}
 	}
 	return attention.New(src)
 }

@@ -10,10 +10,12 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
@@ -43,6 +45,8 @@ type archiveControl struct {
 	routes    *route.Routes
 	preflight *preflight.Preflight
 	jobs      *job.Engine
+	batches   *batch.Queue
+	policies  *policy.Service
 }
 
 func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
@@ -61,6 +65,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 		return plane{}, err
 	}
 	p.buildServices(log)
+	p.buildQueue()
 	p.handleCommands()
 	p.daemons.SetHooks(registry.Hooks{
 		OnRegister: p.onRegister,
@@ -98,7 +103,8 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			conn.Routes(daemons)
 			relay.Routes(daemons)
 		},
-		metrics: p.metrics.collectors(),
+		metrics:   p.metrics.collectors(),
+		bodyLimit: p.bodyLimit,
 		runners: []runner{
 			{"daemon liveness", p.daemons.Run},
 			{"daemon commands", p.commands.Run},
@@ -106,11 +112,15 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"copies", p.copies.Run},
 			{"preflights", p.preflight.Run},
 			{"archive jobs", p.jobs.Run},
+			{"archive queue", p.batches.Run},
+			{"archive policies", p.policies.Run},
 		},
 		workers: []worker{
 			{"inventory retention", retentionEvery, p.inventory.Prune},
 			{"overdue scrubs", retentionEvery, p.copies.OrderOverdue},
 			{"preview retention", retentionEvery, p.preflight.Prune},
+			{"batch retention", retentionEvery, p.batches.Prune},
+			{"policy item retention", retentionEvery, p.policies.Prune},
 			{"daemon command retention", retentionEvery, p.pruneCommands},
 		},
 	}, nil
@@ -176,11 +186,14 @@ func (p *archiveControl) buildServices(log zerolog.Logger) {
 	})
 	p.buildCopies(log)
 	p.routes = route.NewRoutes(p.db, route.Options{
-		Commands:     p.commands,
-		Hub:          p.hub,
-		Fence:        p.daemons.Fence,
-		Ask:          p.askForRoutes,
-		OnChange:     func(tx *store.Tx, routeNo int64, _ bool) error { return p.jobs.OnRoute(tx, routeNo) },
+		Commands: p.commands,
+		Hub:      p.hub,
+		Fence:    p.daemons.Fence,
+		Ask:      p.askForRoutes,
+		OnChange: func(tx *store.Tx, routeNo int64, _ bool) error {
+			p.batches.Changed(tx)
+			return p.jobs.OnRoute(tx, routeNo)
+		},
 		OnOutOfOrder: p.routeBroke,
 		OnFallBack:   p.routeFellBack,
 		Alert:        p.alertQuarantine,

@@ -63,6 +63,8 @@ var arrows = []arrow{
 	within("archive", "control/...", "daemon/..."),
 	within("archive/control", "registry", "command inventory route job preflight"),
 	within("archive/control", "command", "inventory route job preflight"),
+	within("archive/control", "registry command inventory route job preflight", "batch policy"),
+	within("archive/control", "batch", "policy"),
 	within("archive/control", "job", "inventory route preflight"),
 }
 

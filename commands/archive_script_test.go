@@ -3,6 +3,7 @@ package commands
 import (
 	"bytes"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +16,7 @@ import (
 
 // TestArchiveScripts runs testdata/archive against a real server with two real daemons, nas and attic, which are started by
 // `machine start NAME`. Each sees the other's outbox. `put NAME PATH TEXT` makes a file of content, and `eventually ARG…`
-// repeats a command until it succeeds. $NAS and $ATTIC are the directories of the machines.
+// repeats a command until it succeeds, `until PATTERN ARG…` until it prints that. $NAS and $ATTIC are the directories of the machines.
 func TestArchiveScripts(t *testing.T) {
 	t.Parallel()
 	runArchiveScripts(t, "testdata/archive", scriptCommands(), func(_, _ *appliancetest.Machine) {})
@@ -52,6 +53,13 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 	}
 	commands["eventually"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		of(ts).Eventually("signalbox "+args[0], func() bool { return scriptRun(ts, args) == ExitOK })
+	}
+	commands["until"] = func(ts *testscript.TestScript, _ bool, args []string) {
+		want := regexp.MustCompile(args[0])
+		of(ts).Eventually(args[0], func() bool {
+			var out bytes.Buffer
+			return scriptRunTo(ts, args[1:], &out, &out) == ExitOK && want.Match(out.Bytes())
+		})
 	}
 	testscript.Run(t, testscript.Params{
 		Dir:  dir,

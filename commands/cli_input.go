@@ -46,7 +46,7 @@ func checkTyped(cmd *cobra.Command, args []string) (err error) {
 
 func namesLocalPath(cmd *cobra.Command, flag string) bool {
 	if flag == "dir" {
-		return cmd.Parent().Name() != "jobs" // a job's directory is on a daemon's machine
+		return cmd.Parent().Name() != "jobs" && cmd.Parent().Name() != "batches" // a job's directory is on a daemon's machine
 	}
 	return slices.Contains([]string{"config", "dir", "file", "out"}, flag[strings.LastIndexByte(flag, '-')+1:])
 }

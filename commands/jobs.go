@@ -149,7 +149,7 @@ func (o *options) showJob(j *shape.JobDetail) error {
 		[2]string{"state", jobState(&j.Job)}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", yesNo(j.Committed)},
 		[2]string{"resource", j.ResourceID}, [2]string{"route", text(j.RouteID)}, [2]string{"parent", text(j.ParentID)},
 		[2]string{"preview", text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", kept},
-		[2]string{"old versions", oldVersionsText(j.OldVersions)},
+		[2]string{"old versions", oldVersionsText(j.OldVersions)}, [2]string{"reason", text(j.Reason)},
 		[2]string{"last movement", moved}, [2]string{"created", o.out.when(&j.CreatedAt)}, [2]string{"by", principalText(j.CreatedBy, j.CreatedByName)},
 		[2]string{"started", o.out.when(j.StartedAt)}, [2]string{"ended", o.out.when(j.EndedAt)})
 	if err != nil {

@@ -141,6 +141,8 @@ or to a remote one with --server and an API key.
 		newCopiesCommand(opts),
 		newRoutesCommand(opts),
 		newJobsCommand(opts),
+		newBatchesCommand(opts),
+		newPoliciesCommand(opts),
 		newManifestCommand(opts),
 		newBackupCommand(opts),
 		newRestoreCommand(opts),

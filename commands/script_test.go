@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -127,6 +128,11 @@ func scriptExit(ts *testscript.TestScript, want int, args []string) {
 
 // scriptRun runs a command line and returns its exit code.
 func scriptRun(ts *testscript.TestScript, args []string) int {
+	return scriptRunTo(ts, args, ts.Stdout(), ts.Stderr())
+}
+
+// scriptRunTo is scriptRun with other places for what the command prints.
+func scriptRunTo(ts *testscript.TestScript, args []string, stdout, stderr io.Writer) int {
 	var out, talk bytes.Buffer
 	env := []string{}
 	for _, name := range []string{"SIGNALBOX_DATA_DIR", "SIGNALBOX_SERVER", "SIGNALBOX_API_KEY", "SIGNALBOX_API_KEY_FILE",
@@ -151,8 +157,8 @@ func scriptRun(ts *testscript.TestScript, args []string) int {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	got := opts.execute(ctx, args)
-	_, _ = ts.Stdout().Write(out.Bytes())
-	_, _ = ts.Stderr().Write(talk.Bytes())
+	_, _ = stdout.Write(out.Bytes())
+	_, _ = stderr.Write(talk.Bytes())
 	return got
 }
 

@@ -49,6 +49,8 @@ type (
 	DaemonsKey struct{}
 	// JobsKey is woken when any job changed.
 	JobsKey struct{}
+	// JobStatesKey is woken when a job's state changed, or what it waits for: not for progress.
+	JobStatesKey struct{}
 )
 
 // CommandKind is the field number of an operation in Command (archive 2.6).

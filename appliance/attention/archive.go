@@ -2,12 +2,15 @@ package attention
 
 import (
 	"context"
+	"time"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/notify"
@@ -15,10 +18,12 @@ import (
 
 // Archive are the services of the archive plane.
 type Archive struct {
-	Daemons *registry.Registry
-	Routes  *route.Routes
-	Jobs    *job.Engine
-	Copies  *copies.Service
+	Daemons  *registry.Registry
+	Routes   *route.Routes
+	Jobs     *job.Engine
+	Copies   *copies.Service
+	Batches  *batch.Queue
+	Policies *policy.Service
 }
 
 // ofArchive tells a caller who may read the status but not the archive no more than a notification would.
@@ -53,12 +58,35 @@ func (s *Service) ofArchive(ctx context.Context, q Query, l *List) error {
 	if err := a.machines(ctx, add); err != nil {
 		return err
 	}
+	if err := a.queue(ctx, s.src.Clock.Now().Add(-overFor), add); err != nil {
+		return err
+	}
 	stops, err := a.Jobs.Stops(ctx, s.src.Clock.Now().Add(-overFor), maxConcerns+1)
 	for _, stop := range stops {
 		c := told(notify.JobConcern(stop.ID, stop.Title, stop.Operation, stop.Held), Failing, stop.Since, stop.Why)
 		if stop.Held {
 			c.Level = Held
 		}
+		add(c)
+	}
+	return err
+}
+
+// queue finds the policies that cannot be met, and the batches that have finished with failures since the time.
+func (a *Archive) queue(ctx context.Context, since time.Time, add func(Concern)) error {
+	unmet, err := a.Policies.Unmet(ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range unmet {
+		c := told(notify.PolicyConcern(p.ID, p.Name), Held, p.UnmetSince, p.UnmetWhy)
+		c.Count = int64(p.Unmet)
+		add(c)
+	}
+	setbacks, err := a.Batches.Setbacks(ctx, since, maxConcerns+1)
+	for _, s := range setbacks {
+		c := told(notify.BatchConcern(s.ID, s.Title), Failing, s.At, counted(int64(s.Failed), "item has failed", "items have failed"))
+		c.Count = int64(s.Failed)
 		add(c)
 	}
 	return err

@@ -47,6 +47,18 @@ func FallBackConcern(id uuid.UUID, label string) Concern {
 	return c
 }
 
+// BatchConcern is a batch that has finished with failed items.
+func BatchConcern(id uuid.UUID, label string) Concern {
+	return Concern{Trigger: SystemTrouble, Name: TroubleArchive, Of: "batch", ID: id, Label: label,
+		Title: "archive batch " + short(id) + " has failed items", Next: "signalbox batches items " + id.String() + " --state failed"}
+}
+
+// PolicyConcern is a policy that cannot be met.
+func PolicyConcern(id uuid.UUID, label string) Concern {
+	return Concern{Trigger: SystemTrouble, Name: TroubleArchive, Of: "policy", ID: id, Label: label,
+		Title: "archive policy " + short(id) + " cannot be met", Next: "signalbox policies show " + id.String()}
+}
+
 // AlertConcern is what ArchiveTrouble has told of, for the status.
 func AlertConcern(job uuid.UUID, label, title string) Concern {
 	c := JobConcern(job, label, TroubleArchive, false)

@@ -6,10 +6,12 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/control/registry"
 	ways "signalbox/appliance/archive/control/route"
@@ -84,6 +86,8 @@ type Archive struct {
 	Routes    ArchiveRoutes
 	Jobs      ArchiveJobs
 	Previews  ArchivePreviews
+	Batches   *batch.Queue
+	Policies  *policy.Service
 }
 
 // archive refuses routes of the archive plane where it is turned off.

@@ -62,14 +62,14 @@ func routes() []route {
 		agentRoutes(), commandRoutes(), issueRoutes(),
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(), notificationRoutes(),
 		auditRoutes(), roomsRoutes(), saidRoutes(), roomAgentRoutes(), connectionRoutes(), peopleRoutes(), daemonRoutes(),
-		copyRoutes(), archiveRouteRoutes(), jobRoutes())
+		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes())
 }
 
 // docGroups are the groups of docs/api.md, in its order.
 func docGroups() []string {
 	return []string{groupSystem, groupKeys, groupSignIn, groupProjects, groupMemberships, groupAgents, groupCommands, groupSchedules, groupFires,
 		groupRecords, groupFailures, groupTrends, groupNotifications, groupAudit, groupRooms, groupSaid,
-		groupRoomAgents, groupConnections, groupPeople, groupDaemons, groupCopies, groupRoutes, groupJobs}
+		groupRoomAgents, groupConnections, groupPeople, groupDaemons, groupCopies, groupRoutes, groupJobs, groupBatches, groupPolicies}
 }
 
 func systemRoutes() []route {

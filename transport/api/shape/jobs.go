@@ -57,6 +57,9 @@ type Job struct {
 	ParentID   *string       `json:"parent_id"`
 	EvictAfter bool          `json:"evict_after"`
 	Refresh    bool          `json:"refresh"`
+	Reason     *string       `json:"reason"` // why it was made, unless a person asked for this very job
+	BatchID    *string       `json:"batch_id"`
+	PolicyID   *string       `json:"policy_id"`
 	Step       *string       `json:"step"` // the active one
 	StepNumber int           `json:"step_number"`
 	Steps      int           `json:"steps"`

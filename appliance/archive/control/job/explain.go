@@ -87,6 +87,9 @@ func (jt *jobTx) explain(d Detail) (x Explanation, err error) {
 			say("Daemon %s is offline, last seen %s.", s.Peer.Name, archive.TimeText(s.Peer.LastSeenAt, now))
 		}
 	}
+	if why := j.Asked().Origin.Reason; why != "" {
+		say("Why it was made: %s.", why)
+	}
 	return x, nil
 }
 

@@ -75,6 +75,9 @@ func (r Request) validate() error {
 // StartOptions change what a preview asked for.
 type StartOptions struct {
 	EvictAfter bool // make the TRANSFER a move
+	// Within runs in the transaction that makes the job, before the job has reserved anything. Its error undoes the start.
+	// May be nil.
+	Within func(tx *store.Tx, jobNo int64) error
 }
 
 // Start makes a job of a preview that passed and begins it. Conflict: the preview is not done, did not pass, or was
@@ -124,6 +127,11 @@ func (e *Engine) Start(ctx context.Context, previewID uuid.UUID, o StartOptions,
 		}
 		if err := takePreview(tx, p.No, jt.row.No); err != nil {
 			return err
+		}
+		if o.Within != nil {
+			if err := o.Within(tx, jt.row.No); err != nil {
+				return err
+			}
 		}
 		id = jt.row.ID
 		if err := jt.advance(decide.OperatorStart{}, cause{what: "started", by: by}); err != nil {

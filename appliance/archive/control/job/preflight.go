@@ -96,6 +96,15 @@ type Request struct {
 	Refresh bool
 	// Mend names the resource at the target whose rotten files a refresh is to replace, and nothing else.
 	Mend string
+
+	Origin Origin
+}
+
+// Origin says why a job was made that no person asked for one by one. The eviction of a move has that of its transfer.
+type Origin struct {
+	Batch  uuid.UUID `json:"batch,omitzero"`
+	Policy uuid.UUID `json:"policy,omitzero"`
+	Reason string    `json:"reason,omitempty"` // a sentence without its full stop
 }
 
 // requestJSON is the stored form of a Request.
@@ -116,6 +125,7 @@ type requestJSON struct {
 	LeaveOut          bool            `json:"leave_out,omitempty"`
 	Refresh           bool            `json:"refresh,omitempty"`
 	Mend              string          `json:"mend,omitempty"`
+	Origin            Origin          `json:"origin,omitzero"`
 }
 
 // MarshalJSON makes the stored form: snake case keys, enums by name, messages in the protobuf mapping.
@@ -123,7 +133,7 @@ func (r Request) MarshalJSON() ([]byte, error) {
 	out := requestJSON{Operation: r.Operation.String(), Source: r.Source, Target: r.Target, ResourceID: r.ResourceID,
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
-		Mend: r.Mend}
+		Mend: r.Mend, Origin: r.Origin}
 	var err error
 	if r.Requested != nil {
 		if out.Requested, err = protojson.Marshal(r.Requested); err != nil {
@@ -155,7 +165,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	}
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks,
-		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, Mend: in.Mend}
+		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, Mend: in.Mend, Origin: in.Origin}
 	if in.Route != nil {
 		r.Route = *in.Route
 	}

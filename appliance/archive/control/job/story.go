@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
@@ -22,6 +23,7 @@ func (jt *jobTx) tell(was Job, out decide.Outcome, c cause) error {
 		return nil
 	}
 	e, from, to := jt.e, was.State, j.State
+	jt.tx.Hint(func() { e.hub.Wake(archive.JobStatesKey{}) })
 	if from != to {
 		jt.tx.AfterCommit(func() { e.observer.Moved(from, to) })
 	}
@@ -138,6 +140,9 @@ func (jt *jobTx) record(action string, c cause) error {
 	}
 	if c.what != "" {
 		meta["because"] = c.what
+	}
+	if o := jt.row.Asked().Origin; o != (Origin{}) {
+		meta["origin"] = o
 	}
 	raw, err := json.Marshal(meta)
 	if err != nil {

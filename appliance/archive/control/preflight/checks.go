@@ -306,7 +306,7 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 			}
 		}
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, next,
-			fmt.Sprintf("daemon %s has every requested file already", f.Target.Name), "resource_id", r.GetResource().GetResourceId())
+			fmt.Sprintf("daemon %s has every requested file already", f.Target.Name), "resource_id", r.GetResource().GetResourceId(), presentKey, "true")
 	}
 	return nil
 }

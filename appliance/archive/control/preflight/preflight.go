@@ -175,7 +175,7 @@ func (p *Preflight) pop() (task, bool) {
 }
 
 // known checks that everything the request names is there, and reads the job that an eviction rests on.
-func (p *Preflight) known(tx *store.Tx, o *order) error {
+func (p *Preflight) known(tx store.Reader, o *order) error {
 	for _, d := range []struct {
 		field string
 		id    uuid.UUID

@@ -1,0 +1,134 @@
+package batch
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/route"
+	"signalbox/store"
+)
+
+// pausedKey is in the table meta: 1 while the whole queue is paused.
+const pausedKey = "archive_queue_paused"
+
+// Machines reads the daemons that are not forgotten, without their jobs.
+func Machines(tx store.Reader) (map[int64]*Machine, error) {
+	all := map[int64]*Machine{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var raw []byte
+		m, limits := &Machine{}, &pb.Limits{}
+		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Online, &m.Barred, &raw, &m.Limit); err != nil {
+			return err
+		}
+		_, err := archive.ReadStored(raw, limits)
+		m.Most, all[m.No] = int(limits.GetMaxActiveCursors()), m
+		return err
+	}, `SELECT d.daemon_no, d.id, d.name, d.online, d.paused, d.limits, coalesce(l.jobs, ?)
+		FROM daemons d LEFT JOIN archive_limits l USING (daemon_no) WHERE d.forgotten_at IS NULL`, DefaultLimit)
+}
+
+// selectBoard leaves out the job exceptNo, which is being made.
+func selectBoard(tx store.Reader, routes []route.View, exceptNo int64) (*board, error) {
+	paused, _, err := store.MetaNumber(tx, pausedKey)
+	if err != nil {
+		return nil, err
+	}
+	b := &board{now: tx.Now(), paused: paused != 0, routes: routes}
+	if b.machines, err = Machines(tx); err != nil {
+		return nil, err
+	}
+	return b, store.Each(tx, func(row *store.Row) error {
+		var (
+			sourceNo, targetNo int64
+			state              pb.JobState
+			wait               pb.WaitReason
+		)
+		err := row.Scan(&sourceNo, &targetNo, &state, &wait)
+		b.count(sourceNo, targetNo, atWork(state, wait))
+		return err
+	}, `SELECT coalesce(source_daemon_no, 0), coalesce(target_daemon_no, 0), state, wait_reason FROM archive_jobs
+		WHERE state < 90 AND job_no <> ?`, exceptNo)
+}
+
+func putLimit(tx *store.Tx, daemon uuid.UUID, jobs int) (found bool, err error) {
+	res, err := tx.Exec(`INSERT INTO archive_limits (daemon_no, jobs) SELECT daemon_no, ? FROM daemons WHERE id = ? AND forgotten_at IS NULL
+		ON CONFLICT DO UPDATE SET jobs = excluded.jobs`, jobs, daemon)
+	return res.RowsAffected() > 0, err
+}
+
+// jobFacts are what an item shows of its job.
+type jobFacts struct {
+	id        uuid.UUID
+	operation pb.JobOperation
+	state     pb.JobState
+	wait      pb.WaitReason
+	detail    string // of its wait or its error
+	committed bool
+	followUp  int64 // the eviction that it went on with
+}
+
+func selectJob(tx store.Reader, no int64) (j jobFacts, err error) {
+	var raw []byte
+	err = tx.QueryRow(`SELECT id, operation, state, wait_reason, wait_detail, error, committed,
+			coalesce((SELECT min(c.job_no) FROM archive_jobs c WHERE c.parent_job_no = j.job_no), 0)
+		FROM archive_jobs j WHERE job_no = ?`, no).Scan(&j.id, &j.operation, &j.state, &j.wait, &j.detail, &raw, &j.committed, &j.followUp)
+	if err == nil && j.detail == "" {
+		failure := &pb.ErrorDetail{}
+		_, err = archive.ReadStored(raw, failure)
+		j.detail = failure.GetMessage()
+	}
+	return j, err
+}
+
+// SelectCommits reads the commits whose copies were not given up since.
+func SelectCommits(tx store.Reader) (Commits, error) {
+	type place struct {
+		daemonNo int64
+		resource string
+	}
+	var list []*Commit
+	givenUp := map[place]bool{}
+	err := store.Each(tx, func(row *store.Row) error {
+		var (
+			c         Commit
+			operation pb.JobOperation
+			raw       []byte
+			step      pb.StepEvidence
+		)
+		if err := row.Scan(&c.JobNo, &c.Job, &operation, &c.SourceNo, &c.TargetNo, &c.From, &raw); err != nil {
+			return err
+		}
+		if operation == evictJob {
+			givenUp[place{c.SourceNo, c.From}] = true
+			return nil
+		}
+		_, err := archive.ReadStored(raw, &step)
+		if c.Copy = step.GetCommit().GetResource(); c.Copy != nil && !givenUp[place{c.TargetNo, c.Copy.GetResourceId()}] {
+			list = append(list, &c)
+		}
+		return err
+	}, `SELECT j.job_no, j.id, j.operation, j.source_daemon_no, j.target_daemon_no, coalesce(j.request ->> 'resource_id', ''), e.evidence
+		FROM archive_jobs j LEFT JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
+		WHERE j.placeholder = 0 AND (j.operation IN (1, 2) AND j.state = 90 OR j.operation = 3 AND j.committed = 1 AND j.state <= 90)
+		ORDER BY j.job_no DESC`, int32(pb.JobStep_JOB_STEP_COMMIT))
+	return NewCommits(list), err
+}
+
+// laneRow is a lane of a batch that has queued items.
+type laneRow struct {
+	lane
+	retryAt time.Time // the next time at which one that was put off is due
+}
+
+func selectLanes(tx store.Reader, batchNo int64) ([]laneRow, error) {
+	return store.All(tx, func(row *store.Row) (l laneRow, err error) {
+		err = row.Scan(&l.sourceNo, &l.targetNo, &l.operation, &l.retryAt)
+		return l, err
+	}, sqlLanes, tx.Now(), batchNo)
+}
+
+const sqlLanes = `SELECT source_daemon_no, target_daemon_no, operation, min(retry_at) FILTER (WHERE retry_at > ?)
+	FROM archive_batch_items WHERE state = 'queued' AND batch_no = ? GROUP BY 1, 2, 3`

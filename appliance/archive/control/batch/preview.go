@@ -1,0 +1,360 @@
+package batch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
+	"signalbox/store"
+)
+
+const (
+	// patience is how long a preview waits in all for content that is named and still being read.
+	patience = 10 * time.Minute
+	// maxMisses is after how many names that it does not know a daemon is asked for no more.
+	maxMisses = 50
+	// front is before every position.
+	front = math.MinInt64
+
+	atTarget = "the target has it already"
+)
+
+// previewer makes the preview of one batch. After a restart it goes on with the items that are not checked.
+type previewer struct {
+	*Queue
+	batch          Batch
+	wish           Wish
+	source, target *Machine // target is nil for an eviction that names none
+	board          *board
+	commits        Commits
+}
+
+func (q *Queue) beginPreview(ctx context.Context, b Batch) {
+	ctx, cancel := context.WithCancel(ctx)
+	q.mu.Lock()
+	q.previewing[b.No] = cancel
+	q.mu.Unlock()
+	q.background(ctx, func() error {
+		p := &previewer{Queue: q, batch: b}
+		err := p.run(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		return p.conclude(ctx, err)
+	}, func() { cancel(); delete(q.previewing, b.No) })
+}
+
+func (p *previewer) run(ctx context.Context) error {
+	routes, err := p.o.Routes.List(ctx, false)
+	if err != nil {
+		return err
+	}
+	var items []Item
+	if err := p.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		if p.wish, err = selectWish(tx, p.batch.No); err != nil {
+			return err
+		}
+		if p.board, err = selectBoard(tx, routes, 0); err != nil {
+			return err
+		}
+		if p.wish.Operation == Evict || p.wish.Operation == Move {
+			if p.commits, err = SelectCommits(tx); err != nil {
+				return err
+			}
+		}
+		items, err = selectItems(tx, p.batch.No, "", front, -1)
+		return err
+	}); err != nil {
+		return err
+	}
+	if p.source, p.target, err = p.wish.machines(p.board.machines); err != nil {
+		return err
+	}
+	if len(items) == 0 {
+		if items, err = p.choose(ctx); err != nil {
+			return err
+		}
+	}
+	for i := range items {
+		if it := &items[i]; it.State == Unchecked {
+			if err := p.check(ctx, it); err != nil {
+				return err
+			}
+			if err := p.update(ctx, "check", func(tx *store.Tx) error { _, err := updateItem(tx, it, Unchecked); return err }); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// choose asks the source what it has now, and stores the items.
+func (p *previewer) choose(ctx context.Context) ([]Item, error) {
+	if err := p.ask(ctx, nil, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW); err != nil {
+		return nil, err
+	}
+	chosen, err := p.chosen(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if names := unlisted(p.wish.Selection, chosen); len(names) > 0 {
+		if err := p.awaitReading(ctx, names); err != nil {
+			return nil, err
+		}
+		if chosen, err = p.chosen(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if len(chosen) > MaxItems {
+		return nil, fault.New(fault.Invalid, "%d resources are chosen, and a batch has at most %d", len(chosen), MaxItems)
+	}
+	items, claims := make([]Item, len(chosen)), map[string]string{}
+	for i, c := range chosen {
+		items[i] = p.item(c, claims)
+	}
+	return items, p.update(ctx, "choose", func(tx *store.Tx) error {
+		if b, err := ByNo(tx, p.batch.No); err != nil || b.State != Previewing {
+			return cmp.Or(err, error(errNotNow))
+		}
+		for i := range items {
+			if err := insertItem(tx, &items[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (p *previewer) ask(ctx context.Context, filter *pb.ResourceFilter, purpose pb.InventoryPurpose) error {
+	_, wait, err := p.o.Inventory.Query(ctx, p.source.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, Filter: filter}, purpose)
+	if err == nil {
+		_, err = wait(ctx)
+	}
+	return err
+}
+
+func (p *previewer) chosen(ctx context.Context) ([]choice, error) {
+	var all []*pb.ResourceSummary
+	for token := ""; ; {
+		page, err := p.o.Inventory.Resources(ctx, inventory.Filter{DaemonNo: p.source.No}, token, inventory.MaxPage)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range page.Resources {
+			all = append(all, r.Summary)
+		}
+		if token = page.Next; token == "" {
+			return p.wish.Selection.choose(all), nil
+		}
+	}
+}
+
+// unlisted are the names that the selection spells out and the inventory may lack only because they are not read yet.
+func unlisted(s Selection, chosen []choice) (names []string) {
+	for _, c := range chosen {
+		if c.resource == nil && c.several == "" {
+			names = append(names, path.Base(strings.ReplaceAll(bareName(c.line), `\`, "/")))
+		}
+	}
+	for _, p := range s.Paths {
+		found := slices.ContainsFunc(chosen, func(c choice) bool { return c.resource != nil && below(PathOf(c.resource), p) })
+		if !found && strings.Contains(p, "/") {
+			names = append(names, path.Base(p))
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return len(name) > 255 })
+}
+
+// awaitReading asks for each name, which a daemon answers with BUSY for as long as it reads content of that name.
+func (p *previewer) awaitReading(ctx context.Context, names []string) error {
+	until, delay := p.o.Clock.Now().Add(patience), 50*time.Millisecond
+	for misses := 0; len(names) > 0 && misses < maxMisses && p.o.Clock.Now().Before(until); {
+		var failed *inventory.QueryError
+		err := p.ask(ctx, &pb.ResourceFilter{Text: names[0]}, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
+		switch {
+		case err == nil:
+			names, misses = names[1:], misses+1
+		case errors.As(err, &failed) && failed.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_BUSY:
+			loop.Sleep(ctx, p.o.Clock, delay)
+			delay, misses = min(2*delay, 15*time.Second), 0
+		default:
+			return err
+		}
+	}
+	return p.ask(ctx, nil, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)
+}
+
+// item makes an item of a choice. claims has what earlier items take: no preflight sees the others.
+func (p *previewer) item(c choice, claims map[string]string) Item {
+	it := Item{BatchNo: p.batch.No, State: Unchecked, SourceNo: p.source.No, Name: archive.Clip(c.line, 512), Request: p.wish.Job}
+	refuse := func(code, format string, args ...any) Item {
+		it.end(Refused, fmt.Sprintf(format, args...), p.board.now)
+		it.Agreed.Code = code
+		return it
+	}
+	r, req := c.resource, &it.Request
+	switch {
+	case c.several != "":
+		return refuse("ambiguous", "several resources have that name; give the path of one: %s", c.several)
+	case r == nil:
+		return refuse("not_found", "daemon %s lists no such resource", p.source.Name)
+	}
+	it.Name, it.Bytes, req.ResourceID = inventory.NameOf(r), r.GetSelectedBytes(), r.GetResource().GetResourceId()
+	req.Origin = job.Origin{Batch: p.batch.ID, Reason: fmt.Sprintf("batch %s: %s", p.batch.ID.String()[:8], p.batch.Title)}
+	if p.target != nil {
+		it.TargetNo = p.target.No
+	}
+	keys := IdentityNames(r.GetResource().GetIdentity())
+	switch p.wish.Operation {
+	case Adopt:
+		keys = nil
+	case Evict, Move:
+		basis := p.commits.Basis(p.source.No, r.GetResource(), it.TargetNo)
+		if basis != nil && p.board.machines[basis.TargetNo] != nil {
+			it.TargetNo, req.Target, req.Parent = basis.TargetNo, p.board.machines[basis.TargetNo].ID, basis.Job
+		} else if p.wish.Operation == Evict {
+			return refuse("unsafe_state", "no job has verified a copy that would stay; copy it first, or adopt the copy")
+		}
+	}
+	if req.Operation == transferJob {
+		req.Destination = Destination(r, req.Destination, p.wish.Dir)
+		place := "/" + path.Join(req.Destination.GetRelativeDir(), it.Name)
+		if other, taken := claims[place]; taken {
+			return refuse("path_conflict", "another item of this batch goes to the same place: %s", other)
+		}
+		keys = append(keys, place)
+	}
+	for _, key := range keys {
+		if other, taken := claims[key]; taken && req.Operation == transferJob {
+			return refuse("resource_conflict", "another item of this batch is the same content: %s", other)
+		}
+	}
+	for _, key := range keys {
+		claims[key] = PathOf(r)
+	}
+	return it
+}
+
+// Destination completes what was asked with what the resource has at its source.
+func Destination(r *pb.ResourceSummary, asked *pb.Destination, dir *string) *pb.Destination {
+	d := &pb.Destination{RelativeDir: r.GetRelativeDir(), PreserveLayout: true}
+	proto.Merge(d, asked)
+	if dir != nil {
+		d.RelativeDir = *dir
+	}
+	return d
+}
+
+// check runs the preflight of an item. Its error ends the whole preview: with a daemon gone, the sums would be no sums.
+func (p *previewer) check(ctx context.Context, it *Item) error {
+	req := &it.Request
+	basis := req.Parent
+	if req.Operation == transferJob {
+		req.Parent = uuid.Nil
+	}
+	v, err := p.try(ctx, it)
+	if err == nil && req.EvictAfter && preflight.NothingToCarry(v.Error) && basis != uuid.Nil { // the second half of a move is left
+		*req = job.Request{Operation: evictJob, Source: req.Source, Target: req.Target, ResourceID: req.ResourceID, Policies: req.Policies,
+			Parent: basis, MaxVerifyAge: req.MaxVerifyAge, AllowLibraryLinks: req.AllowLibraryLinks, LeaveOut: req.LeaveOut, Origin: req.Origin}
+		v, err = p.try(ctx, it)
+	}
+	now, changes := p.o.Clock.Now(), v.Summary.Refresh
+	switch {
+	case err != nil:
+		return err
+	case v.Error.GetDetails()["check"] == "1" && p.target != nil:
+		return fault.New(fault.Unavailable, "%s", v.Error.GetMessage())
+	case preflight.NothingToCarry(v.Error) && !req.EvictAfter:
+		it.end(Skipped, atTarget, now)
+	case v.Error != nil:
+		it.end(Refused, v.Error.GetMessage(), now)
+		it.Agreed.Code = archive.Word(v.Error.GetCode())
+	case changes != nil && *changes == preflight.RefreshSummary{} && v.Summary.LeftOut == 0 && !req.EvictAfter:
+		it.end(Skipped, "the copy is up to date", now)
+	default:
+		it.State, it.Agreed, it.Bytes = Queued, agreedOf(&v), v.Summary.RequestedBytes
+		for _, n := range v.Summary.Needs {
+			if root, stays, _ := lasting(n, it.Agreed.Carried); stays > 0 {
+				it.Root, it.RootBytes = root, stays
+			}
+		}
+	}
+	return nil
+}
+
+func (p *previewer) try(ctx context.Context, it *Item) (preflight.Preview, error) {
+	req := it.Request
+	if req.Operation == transferJob {
+		var why string
+		if req.Route, why = p.board.route(it.lane(), req.Route); req.Route == uuid.Nil {
+			return preflight.Preview{}, fault.New(fault.NotFound, "%s", why)
+		}
+	}
+	v, err := p.o.Previews.Try(ctx, req)
+	if err != nil && !detailOf(err).GetRetryable() {
+		return preflight.Preview{Error: detailOf(err)}, nil
+	}
+	return v, err
+}
+
+// conclude stores the sums, or why there are none.
+func (p *previewer) conclude(ctx context.Context, failure error) error {
+	var sums Sums
+	if failure == nil {
+		failure = p.o.Store.View(ctx, func(tx store.Reader) (err error) {
+			sums, err = p.sums(tx)
+			return err
+		})
+	}
+	return p.update(ctx, "previewed", func(tx *store.Tx) error {
+		b, err := ByNo(tx, p.batch.No)
+		switch {
+		case err != nil || b.State != Previewing:
+			return err
+		case failure != nil:
+			b.State, b.Error, b.EndedAt = NoPreview, fault.Message(failure), tx.Now()
+		default:
+			b.State, b.Sums = Previewed, sums
+		}
+		return updateBatch(tx, &b)
+	})
+}
+
+func (p *previewer) sums(tx store.Reader) (Sums, error) {
+	items, err := selectItems(tx, p.batch.No, "", front, -1)
+	if err != nil {
+		return Sums{}, err
+	}
+	var promised map[string]uint64
+	if p.target != nil {
+		if promised, err = selectPromised(tx, p.target.No); err != nil {
+			return Sums{}, err
+		}
+	}
+	s := sum(items, promised)
+	items = slices.DeleteFunc(items, func(it Item) bool { return it.State != Queued })
+	retention := p.wish.Job.Policies.GetTrashRetention()
+	if room := max(p.source.roomForTrash()-p.source.Open, 0); (p.wish.Operation == Evict || p.wish.Operation == Move) && p.source.Most > 0 &&
+		len(items) > room && (retention == nil || retention.AsDuration() > 0) {
+		s.Warnings = append(s.Warnings, Remark{Items: len(items) - room, First: items[room].Name, Text: fmt.Sprintf("an eviction stays open until its "+
+			"trash is emptied, and daemon %s has room for %d more: the others wait that long. Shorten the retention, or raise archive.max_active_jobs",
+			p.source.Name, room)})
+	}
+	return s, nil
+}

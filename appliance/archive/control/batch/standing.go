@@ -1,0 +1,44 @@
+package batch
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+// NewStanding makes the batch of a policy, at the end of the queue.
+func NewStanding(tx *store.Tx, by string) (Batch, error) {
+	b := Batch{ID: uuid.New(), Operation: OfPolicy, State: Started, CreatedBy: by, CreatedAt: tx.Now()}
+	if err := insertBatch(tx, &b, Wish{Operation: OfPolicy}); err != nil {
+		return b, err
+	}
+	return b, place(tx, &b, Place{})
+}
+
+// ResetStanding empties the queue of a policy whose rule is new.
+func ResetStanding(tx *store.Tx, batchNo int64, title, hours string) error {
+	return changeStanding(tx, batchNo, func(b *Batch) { b.Title, b.Hours = title, hours })
+}
+
+// EndStanding ends the batch of a policy that is removed.
+func EndStanding(tx *store.Tx, batchNo int64) error {
+	return changeStanding(tx, batchNo, func(b *Batch) { b.State, b.EndedAt = Withdrawn, tx.Now() })
+}
+
+func changeStanding(tx *store.Tx, batchNo int64, change func(*Batch)) error {
+	b, err := ByNo(tx, batchNo)
+	if err != nil {
+		return err
+	}
+	change(&b)
+	if err := updateBatch(tx, &b); err != nil {
+		return err
+	}
+	return Drop(tx, batchNo, 0)
+}
+
+// Add queues an item of a policy.
+func Add(tx *store.Tx, it Item) error {
+	it.State = Queued
+	return insertItem(tx, &it)
+}

@@ -1,0 +1,133 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/job"
+)
+
+// needs is a policy that wants a copy at the daemon of this one; nil when there is none.
+func (w *world) needs(c *copies.Content, x *copies.Copy) *Policy {
+	for _, q := range w.policies {
+		if slices.ContainsFunc(q.Rule.On, func(p Place) bool { return p.Daemon == x.DaemonID }) && w.covers(q, c) {
+			return q
+		}
+	}
+	return nil
+}
+
+// spare finds out whether every policy that covers the content, enabled or not, stays met without the source. Only copies count
+// whose daemons are online and that were read back. unread is a copy that would count if it were.
+func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outcome, unread *copies.Copy) {
+	if q := pl.needs(c, source); q != nil {
+		return problemf("the source cannot be given up: policy %s wants a copy at %s", q.Name, source.Daemon), nil
+	}
+	stays := func(x *copies.Copy) bool { return x.DaemonNo != source.DaemonNo && x.Sound() }
+	online := func(x *copies.Copy) bool { return stays(x) && x.Online }
+	proven := func(x *copies.Copy) bool { return online(x) && !x.ReadAt.IsZero() }
+	first := func(is, isNot func(*copies.Copy) bool) *copies.Copy {
+		return c.Copies[slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return is(x) && !isNot(x) })]
+	}
+	for _, q := range pl.policies {
+		if !pl.covers(q, c) {
+			continue
+		}
+		want := q.Rule.Copies
+		if missing := pl.missing(&q.Rule, c); len(missing) > 0 {
+			o := waitf("the source stays until %s has the copy that policy %s wants", pl.nameOf(missing[0].Daemon), q.Name)
+			if !q.Enabled {
+				o = problemf("%s, which is not enabled", o.why)
+			}
+			return o, nil
+		}
+		switch n := c.IndependentAmong(stays); {
+		case n < want:
+			return problemf("the source cannot be given up: policy %s keeps %s, and %d would stay", q.Name, copiesText(want), n), nil
+		case c.IndependentAmong(online) < want:
+			return waitf("the source stays while daemon %s is offline", first(stays, online).Daemon), nil
+		case c.IndependentAmong(proven) < want:
+			unread = first(online, proven)
+		}
+		for _, p := range q.Rule.On {
+			if x := c.At(pl.machine(p.Daemon).No); !x.Online {
+				return waitf("the source stays while daemon %s is offline", x.Daemon), nil
+			} else if !proven(x) {
+				unread = x
+			}
+		}
+	}
+	return outcome{}, unread
+}
+
+// giveUp is the eviction of a source that is due, or the adoption that must come before it.
+func (pl *planner) giveUp(c *copies.Content) outcome {
+	source, g := pl.p.source(c), pl.p.Rule.GiveUp
+	obstacle, unread := pl.spare(c, source)
+	if obstacle != (outcome{}) {
+		return obstacle
+	}
+	if o, held := pl.held(c, evict, 0); held {
+		return o
+	}
+	var (
+		basis  *batch.Commit
+		keeper *copies.Copy
+	)
+	for _, x := range c.Copies {
+		if x.DaemonNo == source.DaemonNo || !x.Sound() || !x.Online {
+			continue
+		}
+		if b := pl.commits.Basis(source.DaemonNo, source.Summary.GetResource(), x.DaemonNo); keeper == nil || b != nil && (basis == nil || b.JobNo > basis.JobNo) {
+			basis, keeper = b, x
+		}
+	}
+	if unread == nil && basis == nil {
+		unread = keeper
+	}
+	_, why := pl.due(c)
+	if unread != nil {
+		if o, held := pl.held(c, adopt, unread.DaemonNo); held {
+			return o
+		}
+		m := pl.machines[unread.DaemonNo]
+		return outcome{why: fmt.Sprintf("%s, and the copy at %s must be verified first", why, m.Name), step: &Step{Source: m, Target: m,
+			Request: job.Request{Operation: adopt, Source: m.ID, Target: m.ID, ResourceID: unread.ResourceID}}}
+	}
+	req := job.Request{Operation: evict, Source: source.DaemonID, Target: keeper.DaemonID, ResourceID: source.ResourceID, Parent: basis.Job,
+		AllowLibraryLinks: g.AllowLibraryLinks}
+	if g.Retention != nil {
+		req.Policies = &pb.JobPolicies{TrashRetention: durationpb.New(*g.Retention)}
+	}
+	stay := c.IndependentAmong(func(x *copies.Copy) bool { return x.DaemonNo != source.DaemonNo })
+	return outcome{why: fmt.Sprintf("%s; %s will stay", why, copiesText(stay)),
+		step: &Step{Source: pl.machines[source.DaemonNo], Target: pl.machines[keeper.DaemonNo], Request: req}}
+}
+
+// admits reports whether a step that was planned earlier is still wanted and safe.
+func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
+	if _, busy := pl.underWay(c); busy || !pl.p.Enabled || !pl.covers(pl.p, c) {
+		return false
+	}
+	switch it.Request.Operation {
+	case transfer:
+		from, there := c.At(it.SourceNo), c.At(it.TargetNo)
+		if from == nil || !from.Sound() || there != nil && (there.Complete || there.Damaged > 0) {
+			return false
+		}
+		have, _ := pl.counted(c)
+		return have < pl.p.Rule.Copies || slices.ContainsFunc(pl.p.Rule.On, func(p Place) bool { return p.Daemon == it.Request.Target })
+	case evict:
+		if due, _ := pl.due(c); !due || pl.p.source(c).ResourceID != it.Request.ResourceID {
+			return false
+		}
+		obstacle, unread := pl.spare(c, pl.p.source(c))
+		return obstacle == outcome{} && unread == nil
+	}
+	return true
+}

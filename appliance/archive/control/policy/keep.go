@@ -1,0 +1,203 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/job"
+)
+
+// missing are the places of On that have no sound copy.
+func (w *world) missing(r *Rule, c *copies.Content) (list []Place) {
+	for _, p := range r.On {
+		if x := c.At(w.machine(p.Daemon).No); x == nil || !x.Sound() {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// counted is how many copies the policy has, and that in words. A source that is about to go is not one of them.
+func (pl *planner) counted(c *copies.Content) (int, string) {
+	want := pl.p.Rule.Copies
+	if n := c.Independent(); n < want {
+		why := fmt.Sprintf("%d of %s", n, copiesText(want))
+		if n < len(soundDaemons(c)) {
+			why += " (those at " + strings.Join(soundDaemons(c), " and ") + " share bytes or a disk)"
+		}
+		return n, why
+	}
+	if due, why := pl.due(c); due && pl.needs(c, pl.p.source(c)) == nil {
+		source := pl.p.source(c)
+		n := c.IndependentAmong(func(x *copies.Copy) bool { return x.DaemonNo != source.DaemonNo })
+		return n, fmt.Sprintf("%s, and without %s there would be %d of %s", why, source.Daemon, n, copiesText(want))
+	}
+	return want, ""
+}
+
+func soundDaemons(c *copies.Content) (names []string) {
+	for _, x := range c.Copies {
+		if x.Sound() && !slices.Contains(names, x.Daemon) {
+			names = append(names, x.Daemon)
+		}
+	}
+	return names
+}
+
+// keep finds the next copy to make; it comes to nothing when none is lacking. A place that must have one and cannot get it
+// does not keep the content from another.
+func (pl *planner) keep(c *copies.Content) (out outcome) {
+	note := func(o outcome) {
+		out.problem, out.retryAt = cmp.Or(out.problem, o.problem), batch.Earlier(out.retryAt, o.retryAt)
+	}
+	for _, p := range pl.missing(&pl.p.Rule, c) {
+		o := pl.copyTo(c, p)
+		switch {
+		case o.step != nil:
+			out.step, out.why = o.step, fmt.Sprintf("%s must have a copy", o.step.Target.Name)
+			return out
+		case o.why != "":
+			return o
+		}
+		note(o)
+	}
+	have, why := pl.counted(c)
+	if have >= pl.p.Rule.Copies {
+		return out
+	}
+	var (
+		best    *Step
+		refusal string
+	)
+	for _, p := range pl.others {
+		m := pl.machine(p.Daemon)
+		if x := c.At(m.No); x != nil && x.Sound() || pl.wasGivenUp(c, m.No) {
+			continue
+		}
+		o := pl.copyTo(c, p)
+		if o.step == nil && o.why != "" {
+			return o
+		}
+		refusal, out.retryAt = cmp.Or(refusal, o.problem), batch.Earlier(out.retryAt, o.retryAt)
+		if o.step != nil && (best == nil || pl.better(c, o.step, best)) {
+			best = o.step
+		}
+	}
+	if best == nil {
+		note(problemf("%s; %s", why, cmp.Or(refusal, "no other daemon may take one")))
+		return out
+	}
+	out.step, out.why = best, why
+	return out
+}
+
+// better prefers a daemon that is online; then the one that is queued already, so that a plan holds still; then the order of To,
+// or without that the most room.
+func (pl *planner) better(c *copies.Content, a, b *Step) bool {
+	queued := func(s *Step) bool {
+		return slices.ContainsFunc(pl.attempts[c.Key], func(t attempt) bool {
+			return t.policyNo == pl.p.No && t.state == batch.Queued && t.targetNo == s.Target.No
+		})
+	}
+	switch {
+	case a.Target.Online != b.Target.Online:
+		return a.Target.Online
+	case queued(a) != queued(b):
+		return queued(a)
+	}
+	roomA, _ := pl.room(a.Target.No, a.Root)
+	roomB, _ := pl.room(b.Target.No, b.Root)
+	return len(pl.p.Rule.To) == 0 && roomA > roomB
+}
+
+// room is what the steps so far leave below a root.
+func (pl *planner) room(daemonNo int64, root string) (bytes uint64, known bool) {
+	for _, e := range pl.roots[daemonNo] {
+		if e.GetRootId() == root && e.GetError() == nil {
+			taken := cmp.Or(pl.p.Rule.KeepFree, archive.DefaultKeepFreeBytes) + pl.promised[spot{daemonNo, root}]
+			return e.GetFreeBytes() - min(taken, e.GetFreeBytes()), true
+		}
+	}
+	return 0, false
+}
+
+// sender is the best sound copy from which a route leads to the daemon.
+func (pl *planner) sender(c *copies.Content, targetNo int64) (best *copies.Copy) {
+	source, top := pl.p.source(c), -1
+	for _, x := range c.Copies {
+		ready, routed := pl.routes[way{x.DaemonNo, targetNo}]
+		rank := 0
+		for _, good := range []bool{x.Online, ready, x == source} {
+			if rank *= 2; good {
+				rank++
+			}
+		}
+		if routed && x.Sound() && rank > top {
+			best, top = x, rank
+		}
+	}
+	return best
+}
+
+// copyTo is the transfer to a place, or what stands in its way.
+func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
+	target := pl.machine(p.Daemon)
+	there, from := c.At(target.No), pl.sender(c, target.No)
+	switch {
+	case target.No == 0:
+		return problemf("a daemon that the policy names is forgotten")
+	case there != nil && there.Damaged > 0:
+		return problemf("the copy at %s is rotten; `signalbox copies mend` puts that right", target.Name)
+	case pl.p.Enabled && slices.ContainsFunc(pl.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == target.No && g.at.After(pl.p.UpdatedAt) }):
+		// It covers the content only since then. Given up before it was enabled, the copy back was in its dry run.
+		return problemf("another policy has given it up at %s; `signalbox policies retry` copies it back", target.Name)
+	case from == nil:
+		return problemf("no route leads from %s to %s", strings.Join(soundDaemons(c), " or "), target.Name)
+	}
+	if o, held := pl.held(c, transfer, target.No); held {
+		return o
+	}
+	d := batch.Destination(from.Summary, &pb.Destination{ContentRootId: p.Root}, nil)
+	if there != nil && there.Summary.GetContentRootId() != "" { // a part that is there is completed where it lies
+		d.ContentRootId, d.RelativeDir = there.Summary.GetContentRootId(), there.Summary.GetRelativeDir()
+	} else if roots := pl.roots[target.No]; len(roots) > 0 {
+		want := cmp.Or(p.Root, from.Summary.GetContentRootId())
+		switch {
+		case slices.ContainsFunc(roots, func(e *pb.StorageEntry) bool { return e.GetRootId() == want }):
+			d.ContentRootId = want
+		case p.Root != "":
+			return problemf("daemon %s has no content root %s", target.Name, p.Root)
+		case len(roots) > 1:
+			return problemf("daemon %s has %d content roots; name one in the policy, as %s:%s", target.Name, len(roots), target.Name, roots[0].GetRootId())
+		default:
+			d.ContentRootId = roots[0].GetRootId()
+		}
+	}
+	s := &Step{Source: pl.machines[from.DaemonNo], Target: target, Root: d.ContentRootId, Bytes: c.Bytes,
+		Request: job.Request{Operation: transfer, Source: from.DaemonID, Target: target.ID, ResourceID: from.ResourceID, Destination: d,
+			Policies: &pb.JobPolicies{KeepFreeBytes: pl.p.Rule.KeepFree}}}
+	place := path.Join(d.ContentRootId, d.RelativeDir, inventory.NameOf(from.Summary))
+	if old := pl.occupant(target.No, place); old == c {
+		s.Bytes -= min(s.Bytes, there.Summary.GetCompletedSelectedBytes())
+	} else if old != nil {
+		// Only an earlier copy of this very resource is built on, and not one that a policy keeps for its own sake.
+		kept := slices.ContainsFunc(pl.policies, func(q *Policy) bool { return pl.covers(q, old) })
+		if kept || pl.commits.Basis(from.DaemonNo, from.Summary.GetResource(), target.No) == nil {
+			return problemf("other content lies at %s of daemon %s", place, target.Name)
+		}
+		s.Bytes -= min(s.Bytes, old.Bytes)
+		s.Request.Refresh = pl.p.Rule.Refresh && from == pl.p.source(c) && c.Identity.GetInfohashV1()+c.Identity.GetInfohashV2() == ""
+	}
+	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
+		return problemf("daemon %s has no room for %s below root %s", target.Name, archive.SizeText(s.Bytes), s.Root)
+	}
+	return outcome{step: s}
+}

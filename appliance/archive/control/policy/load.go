@@ -1,0 +1,90 @@
+package policy
+
+import (
+	"context"
+	"strings"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/store"
+)
+
+// loadPolicies reads the part of the world that does not grow with the content.
+func loadPolicies(tx store.Reader) (w *world, err error) {
+	w = &world{now: tx.Now()}
+	if w.policies, err = selectPolicies(tx); err != nil {
+		return w, err
+	}
+	if w.listed, err = selectListed(tx); err != nil {
+		return w, err
+	}
+	w.machines, err = batch.Machines(tx)
+	return w, err
+}
+
+// loadHistory reads what was and is being done, to all content or to that of the key.
+func (w *world) loadHistory(tx store.Reader, key string) (err error) {
+	if w.attempts, err = selectAttempts(tx, key); err != nil {
+		return err
+	}
+	if w.givenUp, err = selectGivenUp(tx, key); err != nil {
+		return err
+	}
+	w.open, err = selectOpenJobs(tx)
+	return err
+}
+
+// load reads the whole world as of one moment. first sees its policies before the rest is read, and may refuse.
+func (s *Service) load(ctx context.Context, first func(store.Reader, *world) error) (w *world, err error) {
+	routes, err := s.o.Routes.List(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		if w, err = loadPolicies(tx); err != nil {
+			return err
+		}
+		if err := first(tx, w); err != nil {
+			return err
+		}
+		w.routes, w.roots = map[way]bool{}, map[int64][]*pb.StorageEntry{}
+		for _, r := range routes {
+			k := way{r.Source.Ref.No, r.Target.Ref.No}
+			w.routes[k] = w.routes[k] || r.Verdict.Ready
+		}
+		for no := range w.machines {
+			list, err := inventory.SelectStorage(tx, no)
+			if err != nil {
+				return err
+			}
+			for _, e := range list {
+				if e.Entry.GetRootKind() == pb.RootKind_ROOT_KIND_CONTENT {
+					w.roots[no] = append(w.roots[no], e.Entry)
+				}
+			}
+		}
+		if w.contents, err = copies.Load(tx, w.now, 0); err != nil {
+			return err
+		}
+		if w.commits, err = batch.SelectCommits(tx); err != nil {
+			return err
+		}
+		return w.loadHistory(tx, "")
+	})
+	return w, err
+}
+
+// contentOf reads the content of a key; nil when nobody holds it.
+func contentOf(tx store.Reader, key string) (*copies.Content, error) {
+	kind, name, _ := strings.Cut(key, ":")
+	id := &pb.ResourceIdentity{TreeFingerprint: name}
+	switch kind {
+	case "btih":
+		id = &pb.ResourceIdentity{InfohashV1: name}
+	case "btmh":
+		id = &pb.ResourceIdentity{InfohashV2: name}
+	}
+	return copies.Of(tx, id, tx.Now(), 0)
+}

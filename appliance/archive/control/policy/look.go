@@ -1,0 +1,182 @@
+package policy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+const (
+	// lookPatience is how long an answer is waited for. One that comes later is stored all the same.
+	lookPatience = 90 * time.Second
+	// afterFailedLook is the pause before a daemon is asked again that could not answer.
+	afterFailedLook = 5 * time.Minute
+	// firstLook and firstGlance are the shortest pauses between two questions for everything, and for single resources.
+	firstLook   = 10 * time.Second
+	firstGlance = 500 * time.Millisecond
+	// maxGlance is the most resources of one question.
+	maxGlance = 1000
+)
+
+// lookAt is when a policy needs a new inventory of a daemon. A daemon lists content without a torrent only after a question has
+// made it read that, so a policy that was just enabled asks a few more times, at growing intervals.
+func lookAt(p *Policy, listed time.Time) time.Time {
+	return listed.Add(min(max(3*listed.Sub(p.UpdatedAt), firstLook), p.Rule.Every))
+}
+
+func (s *Service) ask(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery) error {
+	ctx, cancel := context.WithTimeout(ctx, lookPatience)
+	defer cancel()
+	_, wait, err := s.o.Inventory.Query(ctx, daemon, q, pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING)
+	if err == nil {
+		_, err = wait(ctx)
+	}
+	return err
+}
+
+func resources(ids ...string) *pb.InventoryQuery {
+	return &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: ids}
+}
+
+// look asks the daemons for their roots and resources, all at once; the errors are in their order.
+func (s *Service) look(ctx context.Context, daemons []*batch.Machine) []error {
+	var wg sync.WaitGroup
+	errs := make([]error, len(daemons))
+	for i, m := range daemons {
+		wg.Go(func() {
+			if errs[i] = s.ask(ctx, m.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE}); errs[i] == nil {
+				errs[i] = s.ask(ctx, m.ID, resources())
+			}
+		})
+	}
+	wg.Wait()
+	return errs
+}
+
+// lookFor asks the daemons of a policy that are online, and tells of those that did not answer.
+func (s *Service) lookFor(ctx context.Context, ref string) (failures []string, err error) {
+	var daemons []*batch.Machine
+	if err := s.o.Store.View(ctx, func(tx store.Reader) error {
+		w, err := loadPolicies(tx)
+		if err != nil {
+			return err
+		}
+		p, err := w.find(ref)
+		if err == nil {
+			daemons = slices.DeleteFunc(w.daemonsOf(&p.Rule), func(m *batch.Machine) bool { return !m.Online })
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	for i, err := range s.look(ctx, daemons) {
+		if err != nil {
+			failures = append(failures, fmt.Sprintf("daemon %s did not answer, so what it told last counts: %s", daemons[i].Name, fault.Message(err)))
+		}
+	}
+	return failures, nil
+}
+
+// stale are the daemons whose inventory an enabled policy needs now, and when the next one does.
+func (s *Service) stale(w *world) (daemons []*batch.Machine, next time.Time) {
+	for _, p := range w.policies {
+		for _, m := range w.daemonsOf(&p.Rule) {
+			if !p.Enabled || !m.Online || slices.Contains(daemons, m) {
+				continue
+			}
+			at := lookAt(p, w.listed[m.No])
+			if retry := s.failedLook[m.No].Add(min(afterFailedLook, p.Rule.Every)); retry.After(at) {
+				at = retry
+			}
+			if at.After(w.now) {
+				next = batch.Earlier(next, at)
+			} else {
+				daemons = append(daemons, m)
+			}
+		}
+	}
+	return daemons, next
+}
+
+// glance is a question for the resources that jobs have touched lately and that a daemon does not list yet.
+type glance struct {
+	ids   []string
+	since time.Time // the end of the last of those jobs
+}
+
+func (w *world) glances() map[int64]*glance {
+	all, byKey := map[int64]*glance{}, make(map[string]*copies.Content, len(w.contents))
+	for _, c := range w.contents {
+		byKey[c.Key] = c
+	}
+	add := func(no int64, id string, since time.Time) {
+		if m := w.machines[no]; m == nil || !m.Online {
+			return
+		}
+		if all[no] == nil {
+			all[no] = &glance{}
+		}
+		g := all[no]
+		if len(g.ids) < maxGlance && !slices.Contains(g.ids, id) {
+			g.ids = append(g.ids, id)
+		}
+		if since.After(g.since) {
+			g.since = since
+		}
+	}
+	for key, list := range w.attempts {
+		for _, a := range list {
+			c := byKey[key]
+			no := w.unlisted(a, c)
+			if commit := w.commits.OfJob(a.jobNo); no == a.targetNo && commit != nil {
+				add(no, commit.Copy.GetResourceId(), a.endedAt)
+			} else if no == a.sourceNo {
+				add(no, a.resourceID, a.endedAt)
+			}
+		}
+	}
+	return all
+}
+
+// glanceAt asks for what jobs have touched: at once, and then at doubling intervals. It returns when it is due again.
+func (s *Service) glanceAt(ctx context.Context, w *world) (next time.Time) {
+	for no, g := range w.glances() {
+		last := s.lastGlance[no]
+		if !last.Add(max(last.Sub(g.since), firstGlance)).After(w.now) {
+			last, s.lastGlance[no] = w.now, w.now
+			_ = s.ask(ctx, w.machines[no].ID, resources(g.ids...)) // an answer wakes the next turn; without one it is asked again
+		}
+		next = batch.Earlier(next, last.Add(max(last.Sub(g.since), firstGlance)))
+	}
+	return next
+}
+
+// Prepare implements batch.Warden: before a source is given up, every daemon that is thought to have a copy is asked for it.
+func (s *Service) Prepare(ctx context.Context, it *batch.Item) error {
+	if it.Request.Operation != evict {
+		return nil
+	}
+	var c *copies.Content
+	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { c, err = contentOf(tx, it.Content); return err }); err != nil || c == nil {
+		return err
+	}
+	for _, x := range c.Copies {
+		if !x.Online {
+			continue // and does not count
+		}
+		if err := s.ask(ctx, x.DaemonID, resources(x.ResourceID)); err != nil {
+			return fault.New(fault.Unavailable, "daemon %s could not tell of its copy: %s", x.Daemon, fault.Message(err))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,320 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/job"
+)
+
+// Verdict is how a piece of content stands with a policy.
+type Verdict string
+
+// The verdicts.
+const (
+	Unmet   Verdict = "unmet" // a person must look; there may be a step all the same
+	Due     Verdict = "due"   // there is a step
+	Waiting Verdict = "waiting"
+	Met     Verdict = "met"
+)
+
+// Verdicts lists them in the order of a plan.
+var Verdicts = []Verdict{Unmet, Due, Waiting, Met}
+
+// Step is a job that a policy wants.
+type Step struct {
+	Source, Target *batch.Machine
+	Request        job.Request
+	Root           string // that it fills at the target; may be empty
+	Bytes          uint64 // by so much
+}
+
+// Decision is what a policy makes of one piece of content.
+type Decision struct {
+	Key, Name string
+	Bytes     uint64
+	Copies    int      // that count
+	At        []string // daemons with a sound copy
+	Verdict   Verdict
+	Why       string
+	Step      *Step
+	RetryAt   time.Time // when time alone changes it; may be zero
+}
+
+// Plan is what a policy would do now.
+type Plan struct {
+	Decisions []Decision // by verdict, then those with the fewest copies first
+	Notes     []string   // about the policy as a whole
+}
+
+const (
+	// settling is how long a daemon may take to list content that a job has touched: it may have to read it again first.
+	settling = time.Hour
+	// patientTries is how often a step may be put off before a person is told.
+	patientTries = 5
+)
+
+var (
+	afterFailure = archive.Backoff{Initial: 15 * time.Minute, Cap: day}
+	// afterSuccess keeps a policy from carrying the same bytes over and over to where something removes them.
+	afterSuccess = archive.Backoff{Initial: settling, Cap: 7 * day}
+)
+
+// planner plans for one policy.
+type planner struct {
+	*world
+	p        *Policy
+	others   []Place
+	promised map[spot]uint64 // by the steps so far; the path is the id of a root
+}
+
+func (w *world) planner(p *Policy) *planner {
+	return &planner{world: w, p: p, others: w.others(&p.Rule), promised: map[spot]uint64{}}
+}
+
+func (w *world) plan(p *Policy) Plan {
+	pl, seen := w.planner(p), map[string]bool{}
+	plan := Plan{Decisions: []Decision{}}
+	for _, c := range w.contents {
+		if w.covers(p, c) {
+			plan.Decisions, seen[c.Key] = append(plan.Decisions, pl.decide(c)), true
+		}
+	}
+	for key, list := range w.givenUp {
+		if i := slices.IndexFunc(list, func(g givenUp) bool { return g.policyNo == p.No }); i >= 0 && !seen[key] {
+			plan.Decisions = append(plan.Decisions, w.missed(key, list[i].name))
+		}
+	}
+	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
+		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))
+	})
+	plan.Notes = pl.notes(len(plan.Decisions))
+	return plan
+}
+
+// missed is the decision about content whose source was given up, and that no daemon lists.
+func (w *world) missed(key, name string) Decision {
+	for _, a := range w.attempts[key] {
+		if a.state == batch.Running || w.unlisted(a, nil) != 0 {
+			return Decision{Key: key, Name: name, Verdict: Waiting, Why: "no daemon has listed it since the last job", RetryAt: w.now.Add(settling)}
+		}
+	}
+	return Decision{Key: key, Name: name, Verdict: Unmet,
+		Why: "its source was given up, and no daemon lists it any more: it was changed or removed, or a disk is away"}
+}
+
+// notes tell now what would otherwise show only when seeding is over, or never.
+func (pl *planner) notes(covered int) []string {
+	r, notes := &pl.p.Rule, []string{}
+	for _, m := range pl.daemonsOf(r) {
+		if at := pl.listed[m.No]; at.IsZero() {
+			notes = append(notes, fmt.Sprintf("daemon %s has not told yet what it has", m.Name))
+		} else if !m.Online {
+			notes = append(notes, fmt.Sprintf("daemon %s is offline; what it has is as of %s", m.Name, archive.TimeText(at, pl.now)))
+		}
+	}
+	if covered == 0 {
+		notes = append(notes, fmt.Sprintf("daemon %s lists nothing that fits; content without a torrent is listed once it was read", pl.nameOf(r.Source)))
+	}
+	if n := len(r.On) + len(pl.others); r.GiveUp != nil && n < r.Copies {
+		notes = append(notes, fmt.Sprintf("no source can be given up: %s must stay, and the other daemons can hold %d", copiesText(r.Copies), n))
+	}
+	return notes
+}
+
+// outcome is what one question of the planner comes to.
+type outcome struct {
+	step    *Step
+	why     string // of the step, or of the wait
+	problem string // for a person
+	retryAt time.Time
+}
+
+func problemf(format string, args ...any) outcome {
+	return outcome{problem: fmt.Sprintf(format, args...)}
+}
+
+func waitf(format string, args ...any) outcome { return outcome{why: fmt.Sprintf(format, args...)} }
+
+func (pl *planner) decide(c *copies.Content) Decision {
+	d := Decision{Key: c.Key, Name: c.Name, Bytes: c.Bytes, Copies: c.Independent()}
+	for _, x := range c.Copies {
+		if x.Sound() && !slices.Contains(d.At, x.Daemon) {
+			d.At = append(d.At, x.Daemon)
+		}
+	}
+	o := pl.next(c)
+	d.Step, d.RetryAt = o.step, o.retryAt
+	if d.Step != nil {
+		d.Step.Request.Origin = job.Origin{Batch: pl.p.ID, Policy: pl.p.ID, Reason: "policy " + pl.p.Name + ": " + o.why}
+		pl.promised[spot{d.Step.Target.No, d.Step.Root}] += d.Step.Bytes
+	}
+	if o.step != nil || o.why != "" {
+		o.problem = cmp.Or(o.problem, pl.trouble(c))
+	}
+	switch {
+	case o.problem != "":
+		d.Verdict, d.Why = Unmet, o.problem
+	case o.step != nil:
+		d.Verdict, d.Why = Due, o.why
+	case o.why != "":
+		d.Verdict, d.Why = Waiting, o.why
+	default:
+		d.Verdict, d.Why = Met, copiesText(d.Copies)
+		if _, why := pl.due(c); why != "" {
+			d.Why += "; the source stays: " + why
+		}
+	}
+	return d
+}
+
+// next finds the one next step: copies first, and only then the source.
+func (pl *planner) next(c *copies.Content) outcome {
+	if o, ok := pl.underWay(c); ok {
+		return o
+	}
+	if c.Independent() == 0 {
+		return pl.nothingSound(c)
+	}
+	if o := pl.keep(c); o != (outcome{}) {
+		return o
+	}
+	if due, _ := pl.due(c); due {
+		return pl.giveUp(c)
+	}
+	return outcome{}
+}
+
+// underWay holds everything back while a job has the content, or what the last one did is not in the inventories yet.
+func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
+	switch j, ok := pl.jobOn(c); {
+	case ok && !j.trash:
+		return waitf("job %s is at work on it", j.id), true
+	case ok && (c.Independent() < pl.p.Rule.Copies || len(pl.missing(&pl.p.Rule, c)) > 0):
+		return problemf("a copy is missing, and no job can begin while job %s has the source's in its trash; `signalbox jobs restore` brings that back", j.id), true
+	case ok:
+		if due, _ := pl.due(c); due {
+			return waitf("job %s has another copy in its trash", j.id), true
+		}
+		return outcome{}, true
+	}
+	for _, a := range pl.attempts[c.Key] {
+		if a.state == batch.Running {
+			return waitf("its job is ending"), true
+		}
+		if no := pl.unlisted(a, c); no != 0 && pl.machines[no] != nil {
+			o := waitf("daemon %s has yet to list it after the last job", pl.machines[no].Name)
+			o.retryAt = a.endedAt.Add(settling)
+			return o, true
+		}
+	}
+	return outcome{}, false
+}
+
+// unlisted is the daemon that should have the content after a recent transfer and does not list it; 0: none.
+func (w *world) unlisted(a attempt, c *copies.Content) int64 {
+	if a.operation != transfer || a.state != batch.Done && a.state != batch.Skipped || !w.now.Before(a.endedAt.Add(settling)) {
+		return 0
+	}
+	for _, no := range []int64{a.targetNo, a.sourceNo} {
+		if c == nil {
+			return no
+		}
+		if x := c.At(no); (x == nil || !x.Complete) && !w.wasGivenUp(c, no) {
+			return no
+		}
+	}
+	return 0
+}
+
+func (pl *planner) nothingSound(c *copies.Content) outcome {
+	for _, x := range c.Copies {
+		s := x.Summary
+		switch {
+		case x.Damaged > 0:
+			return problemf("no copy is sound: the one at %s is rotten", x.Daemon)
+		case s.GetProblem() != "":
+			return problemf("no copy is sound: at %s, %s", x.Daemon, s.GetProblem())
+		case s.GetPartialSelection() && s.GetCompletedSelectedBytes() == s.GetSelectedBytes():
+			return problemf("only some files are selected at %s, and a part counts as no copy; `signalbox jobs transfer` copies it", x.Daemon)
+		}
+	}
+	if len(pl.givenUp[c.Key]) > 0 {
+		return problemf("its source was given up, and no copy is complete any more")
+	}
+	return waitf("it is not complete yet")
+}
+
+// due reports whether the source has done what it should before it is given up, and why or why not.
+func (pl *planner) due(c *copies.Content) (bool, string) {
+	g, source := pl.p.Rule.GiveUp, pl.p.source(c)
+	if g == nil || source == nil {
+		return false, ""
+	}
+	facts := source.Summary.GetSeeding()
+	switch {
+	case !source.Sound():
+		return false, "it is not sound, so nobody can tell that the copies hold all it has"
+	case g.Seeded == 0 && g.Ratio == 0:
+		return true, "the source is to be given up"
+	case facts == nil:
+		return false, "no torrent client tells of its seeding"
+	}
+	var parts []string
+	seeded := time.Duration(min(facts.GetSeconds(), uint64(36500*day/time.Second))) * time.Second
+	if g.Seeded > 0 {
+		parts = append(parts, fmt.Sprintf("seeded %s of %s", spanText(seeded), spanText(g.Seeded)))
+	}
+	if g.Ratio > 0 {
+		parts = append(parts, fmt.Sprintf("ratio %s of %s", ratioText(facts.GetRatio()), ratioText(g.Ratio)))
+	}
+	return seeded >= g.Seeded && facts.GetRatio() >= g.Ratio, strings.Join(parts, ", ")
+}
+
+// trouble is what went wrong last, for as long as nothing has gone right since: a new try does not end the alarm.
+func (pl *planner) trouble(c *copies.Content) (why string) {
+	for _, a := range pl.attempts[c.Key] {
+		switch {
+		case a.policyNo != pl.p.No:
+		case a.state == batch.Failed:
+			why = fmt.Sprintf("its last %s failed: %s", archive.Word(a.operation), a.detail)
+		case a.state == batch.Queued && a.tries >= patientTries:
+			why = fmt.Sprintf("its %s cannot start: %s", archive.Word(a.operation), a.detail)
+		case a.state != batch.Queued && a.state != batch.Running:
+			why = ""
+		}
+	}
+	return why
+}
+
+// held says what earlier attempts have against another; targetNo 0 stands for any.
+func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo int64) (outcome, bool) {
+	var last attempt
+	n := 0
+	for _, a := range pl.attempts[c.Key] {
+		switch {
+		case a.operation != operation || a.endedAt.IsZero():
+		case a.state == batch.Cancelled: // also that of another policy: it is the deed that was not wanted
+			return waitf("a person has cancelled or taken back its %s; `signalbox policies retry` allows it again", archive.Word(operation)), true
+		case a.policyNo == pl.p.No && (targetNo == 0 || a.targetNo == targetNo):
+			last, n = a, n+1
+		}
+	}
+	if n == 0 {
+		return outcome{}, false
+	}
+	o := problemf("its last %s failed: %s", archive.Word(operation), last.detail)
+	o.retryAt = last.endedAt.Add(afterFailure.Delay(n-1, 1))
+	if last.state != batch.Failed {
+		o = problemf("its last %s went well, and the inventories do not show it", archive.Word(operation))
+		o.retryAt = last.endedAt.Add(afterSuccess.Delay(n-1, 1))
+	}
+	return o, pl.now.Before(o.retryAt)
+}

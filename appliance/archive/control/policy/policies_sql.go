@@ -1,0 +1,134 @@
+package policy
+
+import (
+	"time"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/store"
+)
+
+// selectPolicies reads all of them, oldest first.
+func selectPolicies(tx store.Reader) ([]*Policy, error) {
+	return store.All(tx, func(row *store.Row) (*Policy, error) {
+		p, rule := &Policy{}, ""
+		if err := row.Scan(&p.No, &p.ID, &p.Name, &rule, &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.ToldAt, &p.CreatedAt,
+			&p.UpdatedAt); err != nil {
+			return nil, err
+		}
+		return p, store.FromJSON(rule, &p.Rule)
+	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, p.told_at, b.created_at, p.updated_at
+		FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
+}
+
+func putPolicy(tx *store.Tx, p *Policy) error {
+	rule, err := store.JSONText(p.Rule)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, told_at, updated_at)
+		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
+		unmet_why = ?7, unmet_since = ?8, told_at = ?9, updated_at = ?10`,
+		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.ToldAt, p.UpdatedAt)
+	return err
+}
+
+func deletePolicy(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`DELETE FROM archive_policies WHERE batch_no = ?`, no)
+	return err
+}
+
+// forgive has the items that have ended so far hold nothing back.
+func forgive(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`UPDATE archive_policies SET forgiven_at = ? WHERE batch_no = ?`, tx.Now(), no)
+	return err
+}
+
+// ofContent narrows a statement to one piece of content, unless the key is empty.
+func ofContent(column, key string) (condition string, args []any) {
+	if key == "" {
+		return "", nil
+	}
+	return " AND " + column + " = ?", []any{key}
+}
+
+func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
+	all := map[string][]attempt{}
+	only, args := ofContent("i.content", key)
+	return all, store.Each(tx, func(row *store.Row) error {
+		var (
+			a   attempt
+			key string
+		)
+		err := row.Scan(&key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt)
+		all[key] = append(all[key], a)
+		return err
+	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
+			iif(i.state = 'done' AND j.state = 92, 'cancelled', i.state), i.detail, i.tries, coalesce(i.job_no, 0), i.ended_at
+		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
+		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at)`+only+`
+		ORDER BY i.item_no`, args...)
+}
+
+func selectGivenUp(tx store.Reader, key string) (map[string][]givenUp, error) {
+	all := map[string][]givenUp{}
+	only, args := ofContent("g.content", key)
+	return all, store.Each(tx, func(row *store.Row) error {
+		var (
+			g   givenUp
+			key string
+		)
+		err := row.Scan(&key, &g.policyNo, &g.daemonNo, &g.name, &g.at)
+		all[key] = append(all[key], g)
+		return err
+	}, `SELECT g.content, g.batch_no, j.source_daemon_no, j.title, j.created_at FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no)
+		WHERE j.committed = 1 AND j.state <> 92`+only, args...)
+}
+
+func insertGivenUp(tx *store.Tx, policyNo int64, key string, jobNo int64) error {
+	_, err := tx.Exec(`INSERT INTO archive_given_up (batch_no, content, job_no) VALUES (?, ?, ?)`, policyNo, key, jobNo)
+	return err
+}
+
+func deleteGivenUp(tx *store.Tx, policyNo int64, key string) error {
+	_, err := tx.Exec(`DELETE FROM archive_given_up WHERE content = ? AND batch_no = ?`, key, policyNo)
+	return err
+}
+
+// selectOpenJobs reads the identities that jobs have reserved.
+func selectOpenJobs(tx store.Reader) (map[string]openJob, error) {
+	all := map[string]openJob{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var (
+			j    openJob
+			name string
+		)
+		err := row.Scan(&name, &j.id, &j.trash)
+		all[name] = j
+		return err
+	}, `SELECT r.name, j.id, j.operation = 3 AND j.committed = 1 FROM archive_reservations r JOIN archive_jobs j USING (job_no)
+		WHERE r.released_at IS NULL AND r.kind IN ('infohash_v1', 'infohash_v2', 'tree')`)
+}
+
+func selectListed(tx store.Reader) (map[int64]time.Time, error) {
+	all := map[int64]time.Time{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var (
+			no int64
+			at time.Time
+		)
+		err := row.Scan(&no, &at)
+		all[no] = at
+		return err
+	}, `SELECT daemon_no, committed_at FROM daemon_views WHERE scope = ?`, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES))
+}
+
+// pruneItems deletes old items of policies. What a person has cancelled or may still take back stays, for it holds the policy back.
+func pruneItems(tx *store.Tx, limit int) (int64, error) {
+	res, err := tx.Exec(`DELETE FROM archive_batch_items WHERE item_no IN (SELECT i.item_no FROM archive_policies p
+		CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
+		WHERE i.ended_at < ? AND (i.state <> 'cancelled' AND coalesce(j.state, 90) IN (90, 91)
+			OR iif(i.job_no IS NULL, i.ended_at, j.ended_at) <= p.forgiven_at) LIMIT ?)`,
+		tx.Now().Add(-batch.Kept), limit)
+	return res.RowsAffected(), err
+}

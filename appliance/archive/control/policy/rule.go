@@ -1,0 +1,192 @@
+// Package policy keeps copies of content by itself.
+//
+// The planner is pure: from a World it says, for each piece of content, the one next step and why. A dry run is that plan and no
+// more. For a policy that is enabled, the service makes the policy's batch equal to the plan. Each step is judged once more, on
+// fresh answers of the daemons, in the transaction that makes its job.
+//
+// Two rules keep policies from undoing each other's work: a source is given up only if every policy that covers the content
+// stays met, and no policy chooses a daemon at which that content was given up.
+package policy
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/hours"
+	"signalbox/appliance/fault"
+)
+
+const (
+	// MaxCopies is the most copies that a policy keeps.
+	MaxCopies = 8
+	// MaxPlaces is the most daemons of On, and of To.
+	MaxPlaces = 32
+	// DefaultEvery is how old an inventory may get before a policy asks for a new one.
+	DefaultEvery = time.Hour
+
+	day = 24 * time.Hour
+)
+
+// Place is a daemon that gets copies.
+type Place struct {
+	Daemon uuid.UUID `json:"daemon"`
+	Root   string    `json:"root,omitempty"` // "": its only content root, or the one that is called as the source's
+}
+
+// GiveUp says when the source's copy is given up: when all conditions hold.
+type GiveUp struct {
+	Seeded            time.Duration  `json:"seeded,omitempty"`
+	Ratio             float64        `json:"ratio,omitempty"`
+	Retention         *time.Duration `json:"retention,omitempty"` // nil: as for any job
+	AllowLibraryLinks bool           `json:"allow_library_links,omitempty"`
+}
+
+// Rule is what a policy says.
+type Rule struct {
+	Source    uuid.UUID       `json:"source"`
+	Selection batch.Selection `json:"selection"`
+	Copies    int             `json:"copies"`            // the source's included, while it is there
+	On        []Place         `json:"on,omitempty"`      // each must have one
+	To        []Place         `json:"to,omitempty"`      // where further ones may go; empty: wherever a route leads
+	GiveUp    *GiveUp         `json:"give_up,omitempty"` // nil: never
+	Refresh   bool            `json:"refresh,omitempty"` // copies follow a source that changes
+	KeepFree  uint64          `json:"keep_free,omitempty"`
+	Hours     string          `json:"hours,omitempty"`
+	Every     time.Duration   `json:"every"`
+}
+
+// Policy is one row of policies.
+type Policy struct {
+	No         int64 // and ID: those of its batch
+	ID         uuid.UUID
+	Name       string
+	Rule       Rule
+	Revision   int64
+	Enabled    bool
+	Unmet      int // pieces of content, as of the last plan of an enabled policy
+	UnmetWhy   string
+	UnmetSince time.Time
+	ToldAt     time.Time
+	CreatedAt  time.Time
+	UpdatedAt  time.Time
+}
+
+var nameRule = regexp.MustCompile(`^[\p{L}\p{N}][\p{L}\p{N}._-]{0,63}$`)
+
+func validName(name string) error {
+	if _, err := uuid.Parse(name); err == nil || !nameRule.MatchString(name) {
+		return fault.Field("name", "must be 1 to 64 letters, digits, dots, hyphens or underscores, begin with a letter or digit, and be no UUID")
+	}
+	return nil
+}
+
+// complete sets the defaults, and checks what needs no look at anything else.
+func (r *Rule) complete() error {
+	if r.Every == 0 {
+		r.Every = DefaultEvery
+	}
+	if err := r.Selection.Validate(); err != nil {
+		return err
+	}
+	if _, err := hours.Parse(r.Hours); err != nil {
+		return fault.Field("hours", "%v", err)
+	}
+	switch g := r.GiveUp; {
+	case len(r.Selection.Names) > 0:
+		return fault.Field("select.names", "is for batches; a policy chooses by label, category or path")
+	case r.Copies < 1 || r.Copies > MaxCopies:
+		return fault.Field("copies", "must be 1 to %d", MaxCopies)
+	case r.Every < time.Minute || r.Every > 7*day:
+		return fault.Field("every_seconds", "must be from a minute to 7 days")
+	case g == nil:
+	case g.Seeded < 0 || g.Seeded > 3650*day:
+		return fault.Field("give_up.seeded_seconds", "must be from 0 to 10 years")
+	case !(g.Ratio >= 0 && g.Ratio <= 10_000):
+		return fault.Field("give_up.ratio", "must be from 0 to 10000")
+	case g.Retention != nil && (*g.Retention < 0 || *g.Retention > archive.MaxTrashRetention):
+		return fault.Field("give_up.retention_seconds", "must be from 0 to 90 days")
+	}
+	seen := map[uuid.UUID]bool{}
+	for i, p := range slices.Concat(r.On, r.To) {
+		field := r.fieldOf(i)
+		switch {
+		case p.Daemon == r.Source:
+			return fault.Field(field, "must be another daemon than the source")
+		case seen[p.Daemon]:
+			return fault.Field(field, "names a daemon that is named already")
+		case len(p.Root) > 128:
+			return fault.Field(field, "the id of a root has at most 128 bytes")
+		}
+		seen[p.Daemon] = true
+	}
+	return nil
+}
+
+// fieldOf names the list of an entry of On followed by To.
+func (r *Rule) fieldOf(i int) string {
+	if i < len(r.On) {
+		return "on"
+	}
+	return "to"
+}
+
+// Text says the rule in a sentence; name tells what a daemon is called.
+func (r *Rule) Text(name func(uuid.UUID) string) string {
+	list := func(places []Place, join string) string {
+		names := make([]string, len(places))
+		for i, p := range places {
+			names[i] = strings.TrimSuffix(name(p.Daemon)+":"+p.Root, ":")
+		}
+		return strings.Join(names, join)
+	}
+	text := fmt.Sprintf("keep %s of what %s has (%s)", copiesText(r.Copies), name(r.Source), r.Selection)
+	if len(r.On) > 0 {
+		text += ", one on " + list(r.On, ", one on ")
+	}
+	if len(r.To) > 0 {
+		text += ", others on " + list(r.To, " or ")
+	}
+	if r.Refresh {
+		text += "; refresh them when the source changes"
+	}
+	if g := r.GiveUp; g != nil {
+		text += "; give up the source"
+		if g.Seeded > 0 {
+			text += " after " + spanText(g.Seeded) + " of seeding"
+		}
+		if g.Ratio > 0 {
+			text += " at ratio " + ratioText(g.Ratio)
+		}
+	}
+	return text
+}
+
+func copiesText(n int) string {
+	if n == 1 {
+		return "1 copy"
+	}
+	return fmt.Sprintf("%d copies", n)
+}
+
+// spanText and ratioText round down, so that what is not reached never looks as if it were.
+func spanText(d time.Duration) string {
+	switch {
+	case d >= 2*day:
+		return fmt.Sprintf("%d days", d/day)
+	case d >= 2*time.Hour:
+		return fmt.Sprintf("%d hours", d/time.Hour)
+	}
+	return d.Truncate(time.Second).String()
+}
+
+func ratioText(ratio float64) string {
+	return strconv.FormatFloat(float64(int64(ratio*100+1e-9))/100, 'f', -1, 64)
+}

@@ -1,0 +1,191 @@
+package policy
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/loop"
+	"signalbox/store"
+)
+
+const (
+	// restEach is the pause after a plan, for each piece of content: planning stays a small share of one processor while jobs
+	// end all the time.
+	restEach = 250 * time.Microsecond
+	// slice is how many items one transaction adds or drops.
+	slice = 250
+	// tellEvery is the least time between two messages about one policy.
+	tellEvery = day
+)
+
+// Run carries out the enabled policies until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	hint := make(chan struct{}, 1)
+	wake := func() {
+		select {
+		case hint <- struct{}{}:
+		default:
+		}
+	}
+	for _, key := range []any{batch.Key{}, archive.JobStatesKey{}, archive.DaemonsKey{}} {
+		defer s.o.Hub.Notify(key, wake).Stop()
+	}
+	loop.Loop{Clock: s.o.Clock, Hint: hint, Trouble: s.o.Trouble, Pause: 5 * time.Second, MaxPause: 5 * time.Minute,
+		Turn: func(ctx context.Context, _ bool) (time.Time, error) { return s.turn(ctx, wake) }}.Run(ctx)
+	for _, w := range s.watches {
+		w.Stop()
+	}
+	return nil
+}
+
+func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err error) {
+	var w *world
+	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { w, err = loadPolicies(tx); return err }); err != nil ||
+		!slices.ContainsFunc(w.policies, func(p *Policy) bool { return p.Enabled }) {
+		return next, err
+	}
+	for no := range w.machines {
+		if s.watches[no] == nil {
+			s.watches[no] = s.o.Hub.Notify(inventory.ViewKey{DaemonNo: no}, wake)
+		}
+	}
+	daemons, _ := s.stale(w)
+	for i, err := range s.look(ctx, daemons) {
+		if err != nil {
+			s.failedLook[daemons[i].No] = s.o.Clock.Now()
+		}
+	}
+	if w, err = s.load(ctx, func(store.Reader, *world) error { return nil }); err != nil {
+		return next, err
+	}
+	if daemons, next = s.stale(w); len(daemons) > 0 {
+		next = w.now.Add(firstLook)
+	}
+	for _, p := range w.policies {
+		if !p.Enabled {
+			continue
+		}
+		plan := w.plan(p)
+		for i := range plan.Decisions {
+			next = batch.Earlier(next, plan.Decisions[i].RetryAt)
+		}
+		if err := s.carryOut(ctx, w, p, plan); err != nil {
+			return next, err
+		}
+	}
+	next = batch.Earlier(next, s.glanceAt(ctx, w))
+	loop.Sleep(ctx, s.o.Clock, time.Duration(len(w.contents))*restEach)
+	return next, nil
+}
+
+// difference is what makes the policy's queued items equal to the steps of its plan.
+func (w *world) difference(p *Policy, plan Plan) (drop []int64, add []batch.Item) {
+	keep := map[int64]bool{}
+	for _, d := range plan.Decisions {
+		s := d.Step
+		if s == nil {
+			continue
+		}
+		list := w.attempts[d.Key]
+		if i := slices.IndexFunc(list, func(a attempt) bool {
+			return a.policyNo == p.No && a.state == batch.Queued && a.operation == s.Request.Operation && a.sourceNo == s.Source.No &&
+				a.targetNo == s.Target.No && a.resourceID == s.Request.ResourceID
+		}); i >= 0 {
+			keep[list[i].itemNo] = true
+			continue
+		}
+		add = append(add, batch.Item{BatchNo: p.No, Name: d.Name, SourceNo: s.Source.No, TargetNo: s.Target.No, Request: s.Request, Content: d.Key,
+			Bytes: d.Bytes, Root: s.Root, RootBytes: s.Bytes})
+	}
+	for _, list := range w.attempts {
+		for _, a := range list {
+			if a.policyNo == p.No && a.state == batch.Queued && !keep[a.itemNo] {
+				drop = append(drop, a.itemNo)
+			}
+		}
+	}
+	return drop, add
+}
+
+// carryOut writes only what differs, since each write wakes the next plan.
+func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) error {
+	write := func(fn func(*store.Tx, *Policy) error) error {
+		return s.update(ctx, func(tx *store.Tx, now *world) error {
+			if current, err := now.find(p.ID.String()); err == nil && current.Enabled && current.Revision == p.Revision {
+				return fn(tx, current)
+			}
+			return nil // a person has changed it meanwhile
+		})
+	}
+	drop, add := w.difference(p, plan)
+	for len(drop)+len(add) > 0 {
+		d := min(len(drop), slice)
+		a := min(len(add), slice-d)
+		if err := write(func(tx *store.Tx, _ *Policy) (err error) {
+			for _, no := range drop[:d] {
+				err = cmp.Or(err, batch.Drop(tx, p.No, no))
+			}
+			for _, it := range add[:a] {
+				err = cmp.Or(err, batch.Add(tx, it))
+			}
+			return err
+		}); err != nil {
+			return err
+		}
+		drop, add = drop[d:], add[a:]
+	}
+	unmet, why := 0, ""
+	for _, d := range plan.Decisions {
+		if d.Verdict == Unmet {
+			unmet, why = unmet+1, cmp.Or(why, archive.Clip(d.Name+": "+d.Why, 2048))
+		}
+	}
+	if w.machine(p.Rule.Source).No == 0 && unmet == 0 {
+		unmet, why = 1, "its source is forgotten"
+	}
+	tell := unmet > 0 && (p.UnmetSince.IsZero() || p.ToldAt.Before(p.UnmetSince)) && !w.now.Before(p.ToldAt.Add(tellEvery))
+	if unmet == p.Unmet && why == p.UnmetWhy && !tell {
+		return nil
+	}
+	return write(func(tx *store.Tx, p *Policy) error {
+		if p.Unmet, p.UnmetWhy = unmet, why; unmet == 0 {
+			p.UnmetSince = time.Time{}
+		} else if p.UnmetSince.IsZero() {
+			p.UnmetSince = tx.Now()
+		}
+		if tell {
+			p.ToldAt = tx.Now()
+			if err := s.o.Tell(tx, p); err != nil {
+				return err
+			}
+		}
+		return putPolicy(tx, p)
+	})
+}
+
+// Admit implements batch.Warden. With an eviction it notes which policies go on keeping the content without that copy.
+func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error) {
+	w, err := loadPolicies(tx)
+	if err != nil {
+		return false, err
+	}
+	c, err := contentOf(tx, it.Content)
+	at := slices.IndexFunc(w.policies, func(p *Policy) bool { return p.No == it.BatchNo })
+	if err != nil || c == nil || at < 0 {
+		return false, err
+	}
+	if err := w.loadHistory(tx, c.Key); err != nil || !w.planner(w.policies[at]).admits(c, it) {
+		return false, err
+	}
+	for _, q := range w.policies {
+		if it.Request.Operation == evict && w.covers(q, c) {
+			err = cmp.Or(err, insertGivenUp(tx, q.No, c.Key, jobNo))
+		}
+	}
+	return err == nil, err
+}

@@ -1,0 +1,295 @@
+package policy
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/clock"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/sliced"
+	"signalbox/appliance/wake"
+	"signalbox/store"
+)
+
+// maxPolicies bounds the work of one plan, which asks every policy about every source that is due.
+const maxPolicies = 100
+
+// Options of a Service; all are needed.
+type Options struct {
+	Store, Upkeep store.Lane
+	Clock         clock.Clock
+	Hub           *wake.Hub
+	Queue         *batch.Queue
+	Inventory     batch.Inventory
+	Routes        batch.Routes
+	// Tell has people told of a policy that cannot be met, once the transaction has committed.
+	Tell    func(tx *store.Tx, p *Policy) error
+	Trouble func(error)
+}
+
+// Service keeps policies and carries them out. Safe for concurrent use.
+type Service struct {
+	o Options
+
+	// Of Run's goroutine, by daemon.
+	failedLook map[int64]time.Time
+	lastGlance map[int64]time.Time
+	watches    map[int64]*wake.Watch
+}
+
+// New makes a Service, which becomes the warden of the queue. Run does its work.
+func New(o Options) *Service {
+	s := &Service{o: o, failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{}}
+	o.Queue.SetWarden(s)
+	return s
+}
+
+// View is a policy as people see it.
+type View struct {
+	Policy
+	Text   string               // its rule in a sentence
+	Names  map[uuid.UUID]string // of the daemons that it names
+	Paused bool                 // its batch is
+}
+
+func viewOf(tx store.Reader, w *world, p *Policy) (View, error) {
+	v := View{Policy: *p, Text: p.Rule.Text(w.nameOf), Names: map[uuid.UUID]string{p.Rule.Source: w.nameOf(p.Rule.Source)}}
+	for _, place := range slices.Concat(p.Rule.On, p.Rule.To) {
+		v.Names[place.Daemon] = w.nameOf(place.Daemon)
+	}
+	b, err := batch.ByNo(tx, p.No)
+	v.Paused = b.Paused
+	return v, err
+}
+
+// find takes a name or an id.
+func (w *world) find(ref string) (*Policy, error) {
+	for _, p := range w.policies {
+		if p.Name == ref || p.ID.String() == ref {
+			return p, nil
+		}
+	}
+	return nil, fault.New(fault.NotFound, "there is no policy %q", archive.Clip(ref, 64))
+}
+
+// List reads all policies, oldest first.
+func (s *Service) List(ctx context.Context) (list []View, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) error {
+		w, err := loadPolicies(tx)
+		list = make([]View, len(w.policies))
+		for i := 0; i < len(list) && err == nil; i++ {
+			list[i], err = viewOf(tx, w, w.policies[i])
+		}
+		return err
+	})
+	return list, err
+}
+
+// Show reads a policy by its name or id.
+func (s *Service) Show(ctx context.Context, ref string) (v View, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) error {
+		w, err := loadPolicies(tx)
+		if err != nil {
+			return err
+		}
+		p, err := w.find(ref)
+		if err == nil {
+			v, err = viewOf(tx, w, p)
+		}
+		return err
+	})
+	return v, err
+}
+
+// Unmet lists the enabled policies that cannot be met.
+func (s *Service) Unmet(ctx context.Context) (list []*Policy, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		list, err = selectPolicies(tx)
+		return err
+	})
+	return slices.DeleteFunc(list, func(p *Policy) bool { return p.Unmet == 0 }), err
+}
+
+// Plan says what the policy would do now, by what the daemons told last, and changes nothing. With fresh they are asked first.
+func (s *Service) Plan(ctx context.Context, ref string, fresh bool) (v View, plan Plan, err error) {
+	var failures []string
+	if fresh {
+		if failures, err = s.lookFor(ctx, ref); err != nil {
+			return v, plan, err
+		}
+	}
+	var p *Policy
+	w, err := s.load(ctx, func(tx store.Reader, w *world) (err error) {
+		if p, err = w.find(ref); err == nil {
+			v, err = viewOf(tx, w, p)
+		}
+		return err
+	})
+	if err != nil {
+		return v, plan, err
+	}
+	plan = w.plan(p)
+	plan.Notes = append(plan.Notes, failures...)
+	return v, plan, nil
+}
+
+// Create stores a policy, which does nothing until it is enabled. Conflict: the name is taken.
+func (s *Service) Create(ctx context.Context, name string, r Rule, by string) error {
+	if err := validName(name); err != nil {
+		return err
+	}
+	return s.update(ctx, func(tx *store.Tx, w *world) error {
+		if _, err := w.find(name); err == nil {
+			return fault.New(fault.Conflict, "there is a policy %s already", name)
+		}
+		if len(w.policies) >= maxPolicies {
+			return fault.New(fault.Conflict, "there are %d policies, which is the most", maxPolicies)
+		}
+		b, err := batch.NewStanding(tx, by)
+		if err != nil {
+			return err
+		}
+		p := &Policy{No: b.No, ID: b.ID, Name: name}
+		if err := setRule(tx, w, p, r); err != nil {
+			return err
+		}
+		return save(ctx, tx, p)
+	})
+}
+
+// setRule makes the policy a dry run of the rule.
+func setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
+	if err := r.complete(); err != nil {
+		return err
+	}
+	if w.machine(r.Source).No == 0 {
+		return fault.Field("source", "there is no daemon %s", r.Source)
+	}
+	for i, place := range slices.Concat(r.On, r.To) {
+		if w.machine(place.Daemon).No == 0 {
+			return fault.Field(r.fieldOf(i), "there is no daemon %s", place.Daemon)
+		}
+	}
+	p.Rule, p.Enabled = r, false
+	p.Revision++
+	return batch.ResetStanding(tx, p.No, "policy "+p.Name, r.Hours)
+}
+
+func save(ctx context.Context, tx *store.Tx, p *Policy) error {
+	if p.UpdatedAt = tx.Now(); !p.Enabled {
+		p.Unmet, p.UnmetWhy, p.UnmetSince = 0, "", time.Time{}
+	}
+	if err := putPolicy(tx, p); err != nil {
+		return err
+	}
+	return audit.RecordAct(ctx, tx, p.ID.String())
+}
+
+func (s *Service) update(ctx context.Context, fn func(*store.Tx, *world) error) error {
+	return s.o.Store.Update(ctx, "archive.policy", func(tx *store.Tx) error {
+		w, err := loadPolicies(tx)
+		if err != nil {
+			return err
+		}
+		s.o.Queue.Changed(tx)
+		return fn(tx, w)
+	})
+}
+
+// change carries out a person's decision about a policy.
+func (s *Service) change(ctx context.Context, ref string, fn func(*store.Tx, *world, *Policy) error) error {
+	return s.update(ctx, func(tx *store.Tx, w *world) error {
+		p, err := w.find(ref)
+		if err == nil {
+			err = fn(tx, w, p)
+		}
+		if err != nil {
+			return err
+		}
+		return save(ctx, tx, p)
+	})
+}
+
+// Replace gives a policy another rule, and makes it a dry run again. Jobs that run go on.
+func (s *Service) Replace(ctx context.Context, ref string, r Rule) error {
+	return s.change(ctx, ref, func(tx *store.Tx, w *world, p *Policy) error { return setRule(tx, w, p, r) })
+}
+
+// Enable has the policy queue jobs. revision is that of the dry run which the person has seen; Conflict: the rule is another by now.
+func (s *Service) Enable(ctx context.Context, ref string, revision int64) error {
+	return s.change(ctx, ref, func(_ *store.Tx, _ *world, p *Policy) error {
+		if revision != p.Revision {
+			return fault.New(fault.Conflict, "the policy is at revision %d, not %d: look at its dry run again", p.Revision, revision)
+		}
+		p.Enabled = true
+		return nil
+	})
+}
+
+// Disable takes the policy's items out of the queue. Jobs that run go on, and other policies still give up nothing that it needs.
+func (s *Service) Disable(ctx context.Context, ref string) error {
+	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
+		p.Enabled = false
+		return batch.Drop(tx, p.No, 0)
+	})
+}
+
+// Retry ends every wait that earlier failures and cancellations have caused.
+func (s *Service) Retry(ctx context.Context, ref string) error {
+	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
+		if err := forgive(tx, p.No); err != nil {
+			return err
+		}
+		return batch.Hurry(tx, p.No)
+	})
+}
+
+// Forget has the policy no longer keep content whose source was given up, and of which no sound copy is listed.
+func (s *Service) Forget(ctx context.Context, ref string) error {
+	_, plan, err := s.Plan(ctx, ref, false)
+	if err != nil {
+		return err
+	}
+	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
+		for _, d := range plan.Decisions {
+			if d.Copies > 0 {
+				continue
+			}
+			if err := deleteGivenUp(tx, p.No, d.Key); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Remove deletes a policy. Copies stay, and jobs that run go on.
+func (s *Service) Remove(ctx context.Context, ref string) error {
+	return s.update(ctx, func(tx *store.Tx, w *world) error {
+		p, err := w.find(ref)
+		if err != nil {
+			return err
+		}
+		if err := deletePolicy(tx, p.No); err != nil {
+			return err
+		}
+		if err := batch.EndStanding(tx, p.No); err != nil {
+			return err
+		}
+		return audit.RecordAct(ctx, tx, p.ID.String())
+	})
+}
+
+// Prune deletes old items of policies, and returns how many.
+func (s *Service) Prune(ctx context.Context) (int, error) {
+	return sliced.Update(ctx, s.o.Upkeep, "prune policy items", 1, func(tx *store.Tx) (int, error) {
+		n, err := pruneItems(tx, 500)
+		return int(n), err
+	})
+}

@@ -1,0 +1,150 @@
+package policy
+
+import (
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+)
+
+const (
+	transfer = pb.JobOperation_JOB_OPERATION_TRANSFER
+	adopt    = pb.JobOperation_JOB_OPERATION_ADOPT
+	evict    = pb.JobOperation_JOB_OPERATION_EVICT
+)
+
+// world is all that the planner looks at.
+type world struct {
+	now      time.Time
+	machines map[int64]*batch.Machine
+	roots    map[int64][]*pb.StorageEntry // content roots, by daemon
+	listed   map[int64]time.Time          // when each daemon told all its resources
+	routes   map[way]bool                 // true: one of them is ready
+	policies []*Policy
+	contents []*copies.Content
+	commits  batch.Commits
+	givenUp  map[string][]givenUp // by the key of the content
+	attempts map[string][]attempt // by that key, oldest first
+	open     map[string]openJob   // by each identity of the content
+
+	places map[spot]*copies.Content // made by the first look
+}
+
+type way struct{ from, to int64 }
+
+// spot is a path at a daemon, with its root in front.
+type spot struct {
+	daemonNo int64
+	path     string
+}
+
+// givenUp says that a policy covered content when its copy at a daemon was given up.
+type givenUp struct {
+	policyNo, daemonNo int64
+	name               string
+	at                 time.Time
+}
+
+// attempt is an item of a policy.
+type attempt struct {
+	policyNo, itemNo   int64
+	operation          pb.JobOperation
+	sourceNo, targetNo int64
+	resourceID         string
+	state              batch.ItemState // Cancelled also for an eviction that a person took back
+	detail             string
+	tries              int
+	jobNo              int64
+	endedAt            time.Time
+}
+
+// openJob is a job that has reserved content.
+type openJob struct {
+	id    uuid.UUID
+	trash bool // an eviction whose content lies in the trash
+}
+
+// machine never returns nil: a daemon that is forgotten has the number 0.
+func (w *world) machine(id uuid.UUID) *batch.Machine {
+	for _, m := range w.machines {
+		if m.ID == id {
+			return m
+		}
+	}
+	return &batch.Machine{ID: id, Name: "a forgotten daemon"}
+}
+
+func (w *world) nameOf(id uuid.UUID) string { return w.machine(id).Name }
+
+// source is the copy that makes the policy cover the content; nil when there is none.
+func (p *Policy) source(c *copies.Content) (best *copies.Copy) {
+	for _, x := range c.Copies {
+		if x.DaemonID == p.Rule.Source && p.Rule.Selection.Fits(x.Summary) && (best == nil || x.Sound() && !best.Sound()) {
+			best = x
+		}
+	}
+	return best
+}
+
+func (w *world) covers(p *Policy, c *copies.Content) bool {
+	return p.source(c) != nil || slices.ContainsFunc(w.givenUp[c.Key], func(g givenUp) bool { return g.policyNo == p.No })
+}
+
+func (w *world) wasGivenUp(c *copies.Content, daemonNo int64) bool {
+	return slices.ContainsFunc(w.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == daemonNo })
+}
+
+func (w *world) jobOn(c *copies.Content) (openJob, bool) {
+	for _, name := range batch.IdentityNames(c.Identity) {
+		if j, ok := w.open[name]; ok {
+			return j, true
+		}
+	}
+	return openJob{}, false
+}
+
+// occupant is the content at a place; nil when it is free as far as the inventory tells.
+func (w *world) occupant(daemonNo int64, path string) *copies.Content {
+	if w.places == nil {
+		w.places = map[spot]*copies.Content{}
+		for _, c := range w.contents {
+			for _, x := range c.Copies {
+				w.places[spot{x.DaemonNo, batch.PathOf(x.Summary)}] = c
+			}
+		}
+	}
+	return w.places[spot{daemonNo, path}]
+}
+
+// others are the daemons that may get copies beside those of On, best first.
+func (w *world) others(r *Rule) []Place {
+	if len(r.To) > 0 {
+		return r.To
+	}
+	var all []*batch.Machine
+	for _, m := range w.machines {
+		if m.ID != r.Source && !slices.ContainsFunc(r.On, func(p Place) bool { return p.Daemon == m.ID }) {
+			all = append(all, m)
+		}
+	}
+	slices.SortFunc(all, func(a, b *batch.Machine) int { return int(a.No - b.No) })
+	places := make([]Place, len(all))
+	for i, m := range all {
+		places[i].Daemon = m.ID
+	}
+	return places
+}
+
+// daemonsOf are those whose inventories the policy plans by.
+func (w *world) daemonsOf(r *Rule) (list []*batch.Machine) {
+	for _, p := range slices.Concat([]Place{{Daemon: r.Source}}, r.On, w.others(r)) {
+		if m := w.machine(p.Daemon); m.No != 0 {
+			list = append(list, m)
+		}
+	}
+	return list
+}

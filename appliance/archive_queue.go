@@ -1,0 +1,52 @@
+package appliance
+
+import (
+	"net/http"
+
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+	"signalbox/transport"
+)
+
+// buildQueue makes the parts that start jobs by themselves.
+func (p *archiveControl) buildQueue() {
+	p.batches = batch.New(batch.Options{
+		Store:     p.db,
+		Upkeep:    p.db.Upkeep(),
+		Clock:     p.clock,
+		Hub:       p.hub,
+		Inventory: p.inventory,
+		Previews:  p.preflight,
+		Jobs:      p.jobs,
+		Routes:    p.routes,
+		Tell: func(tx *store.Tx, s batch.Setback) error {
+			return p.notify.Began(tx, notify.BatchConcern(s.ID, s.Title))
+		},
+		Trouble: func(err error) { p.metrics.Trouble("queue", err) },
+	})
+	p.policies = policy.New(policy.Options{
+		Store:     p.db,
+		Upkeep:    p.db.Upkeep(),
+		Clock:     p.clock,
+		Hub:       p.hub,
+		Queue:     p.batches,
+		Inventory: p.inventory,
+		Routes:    p.routes,
+		Tell: func(tx *store.Tx, unmet *policy.Policy) error {
+			return p.notify.Began(tx, notify.PolicyConcern(unmet.ID, unmet.Name))
+		},
+		Trouble: func(err error) { p.metrics.Trouble("policies", err) },
+	})
+}
+
+// batchBody is the largest request for a batch: 10,000 paths of 400 bytes.
+const batchBody = 4 << 20
+
+func (p *archiveControl) bodyLimit(r *http.Request) (transport.BodyLimit, bool) {
+	if r.URL.Path != "/api/v1/batches" {
+		return transport.BodyLimit{}, false
+	}
+	return p.bodyOfAtLeast(batchBody, "set server.max_payload_size above that to allow more"), true
+}

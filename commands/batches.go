@@ -1,0 +1,314 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/transport/api/shape"
+)
+
+func newBatchesCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "batches",
+		Short: "Copy, move, refresh, adopt or evict many resources in one go, and order their queue",
+		Long: `Copy, move, refresh, adopt or evict many resources in one go, and order their queue.
+
+A batch begins with one preview of all its items. Started batches, and those of policies, are the queue: it starts a job for
+each item, a few at a time for each daemon. A batch is named by its id or a unique beginning of it, an item by its number.`,
+		Example: `  signalbox batches transfer nas attic --path media/finished
+  signalbox batches move seedbox nas --names-file done.txt --yes
+  signalbox batches queue
+  signalbox batches items 5f1c09aa --state failed`,
+	}
+	for _, kind := range batchKinds {
+		cmd.AddCommand(newBatchesMakeCommand(opts, kind))
+	}
+	cmd.AddCommand(newBatchesListCommand(opts), newBatchesShowCommand(opts), newBatchesItemsCommand(opts), newBatchesStartCommand(opts),
+		newBatchesWatchCommand(opts), newBatchesRetryCommand(opts), newBatchesQueueCommand(opts), newBatchesPauseCommand(opts, true),
+		newBatchesPauseCommand(opts, false), newBatchesOrderCommand(opts), newBatchesCancelCommand(opts), newBatchesLimitCommand(opts))
+	return cmd
+}
+
+// batchCommand is a command about the batch of its first argument. flags are those of its example.
+func (o *options) batchCommand(use, short, flags string, run func(context.Context, *client, record[shape.Batch], []string) error) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: o.then(o.completeBatches),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[0] == "" {
+				return usagef("BATCH: is empty")
+			}
+			c, err := o.newClient()
+			if err != nil {
+				return err
+			}
+			var b record[shape.Batch]
+			if err := c.get(cmd.Context(), apiPath("batches", args[0]), nil, &b); err != nil {
+				return err
+			}
+			return run(cmd.Context(), c, b, args[1:])
+		}}
+	cmd.Example = fmt.Sprintf("  signalbox batches %[1]s 5f1c09aa%[2]s\n  signalbox batches %[1]s 5f1c09aa%[2]s --json", cmd.Name(), flags)
+	return cmd
+}
+
+func (o *options) completeBatches(cmd *cobra.Command, _ []string, _ string) (ids []string, _ cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+	defer cancel()
+	if c, err := o.newClient(); err == nil {
+		rows, _, _ := list[shape.Batch](ctx, c, "/batches", url.Values{}, 50) // nothing is offered then
+		for _, b := range values(rows) {
+			ids = append(ids, b.ID+"\t"+oneLine(b.Title+", "+b.State))
+		}
+	}
+	return ids, cobra.ShellCompDirectiveNoFileComp
+}
+
+// changeBatch sends a decision and tells where the batch stands then.
+func (o *options) changeBatch(ctx context.Context, c *client, b record[shape.Batch], verb string, body map[string]any) error {
+	if err := c.post(ctx, apiPath("batches", b.V.ID, verb), body, &b); err != nil {
+		return err
+	}
+	if o.json {
+		return o.out.object("batch", b)
+	}
+	place := ""
+	if b.V.Place != nil {
+		place = fmt.Sprintf(", at place %d", *b.V.Place)
+	}
+	o.out.text("batch %s is %s%s: %s", shortID(b.V.ID), batchState(&b.V), place, batchCounts(&b.V))
+	return nil
+}
+
+func newBatchesListCommand(opts *options) *cobra.Command {
+	var f filters
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List batches, newest first",
+		Example: "  signalbox batches list\n  signalbox batches list --limit 5 --json",
+		RunE: runList(opts, listing[shape.Batch]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Batch], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				return fetchPages[shape.Batch](cmd.Context(), c, "/batches", url.Values{}, &f)
+			},
+			header: []string{"ID", "TITLE", "STATE", "ITEMS", "CREATED"},
+			row: func(b shape.Batch) []string {
+				return []string{b.ID, cut(b.Title, 60), batchState(&b), batchCounts(&b), opts.out.when(&b.CreatedAt)}
+			},
+		}),
+	}
+	f.addLimit(cmd)
+	f.addCursor(cmd, "go on after this cursor of an earlier list")
+	return cmd
+}
+
+func newBatchesShowCommand(opts *options) *cobra.Command {
+	return opts.batchCommand("show BATCH", "Show where a batch stands, or its preview", "", func(_ context.Context, _ *client, b record[shape.Batch], _ []string) error {
+		if opts.json {
+			return opts.out.object("batch", b)
+		}
+		return opts.showBatch(&b.V)
+	})
+}
+
+func newBatchesItemsCommand(opts *options) *cobra.Command {
+	var f filters
+	cmd := opts.batchCommand("items BATCH", "List the items of a batch in their order, each with why it waits or how it ended", " --state queued",
+		func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
+			return runList(opts, listing[shape.BatchItem]{
+				filters: &f,
+				fetch: func(*cobra.Command, []string) (*page[shape.BatchItem], error) {
+					query := url.Values{}
+					setNonEmpty(query, "state", f.state)
+					return fetchPages[shape.BatchItem](ctx, c, apiPath("batches", b.V.ID, "items"), query, &f)
+				},
+				header: []string{"ITEM", "NAME", "OPERATION", "SIZE", "STATE", "JOB", "WHY"},
+				row: func(it shape.BatchItem) []string {
+					return []string{itoa(it.Number), cut(it.Name, 60), it.Operation, sizeText(it.Bytes), it.State, dash(text(it.JobID)), dash(text(it.Why))}
+				},
+			})(nil, nil)
+		})
+	var states []string
+	for _, s := range batch.ItemStates {
+		states = append(states, string(s))
+	}
+	f.addState(cmd, states...)
+	f.addLimit(cmd)
+	f.addCursor(cmd, "go on after this cursor of an earlier list")
+	return cmd
+}
+
+func newBatchesStartCommand(opts *options) *cobra.Command {
+	var run batchRun
+	cmd := opts.batchCommand("start BATCH", "Queue a batch that was previewed", " --yes", func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
+		if b.V.State != "previewed" { // the server says why not
+			return opts.changeBatch(ctx, c, b, "start", map[string]any{})
+		}
+		return opts.startBatch(ctx, c, &run, nil, b)
+	})
+	run.confirm.add(cmd)
+	cmd.Flags().BoolVar(&run.watch, "watch", false, "wait until the batch is through; the exit code tells whether all of it was done")
+	return cmd
+}
+
+func newBatchesWatchCommand(opts *options) *cobra.Command {
+	return opts.batchCommand("watch BATCH", "Wait until a batch is through; the exit code tells whether all of it was done", "",
+		func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
+			return opts.watchBatch(ctx, c, b)
+		})
+}
+
+func newBatchesRetryCommand(opts *options) *cobra.Command {
+	var run batchRun
+	cmd := opts.batchCommand("retry BATCH", "Preview, as a new batch, the items that were refused, failed or cancelled", " --yes",
+		func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
+			return opts.runBatch(ctx, c, &run, nil, apiPath("batches", b.V.ID, "retry"), map[string]any{})
+		})
+	run.add(cmd)
+	return cmd
+}
+
+// onQueue sends a request that is answered with the queue, and shows that.
+func (o *options) onQueue(ctx context.Context, c *client, method, path string, body any) error {
+	var q record[shape.ArchiveQueue]
+	if err := c.do(ctx, method, path, nil, body, &q); err != nil {
+		return err
+	}
+	return o.showQueue(q)
+}
+
+func newBatchesQueueCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "queue",
+		Short:   "Show the limits of the daemons, and the started batches in their order",
+		Example: "  signalbox batches queue\n  signalbox batches queue --json",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := opts.newClient()
+			if err != nil {
+				return err
+			}
+			return opts.onQueue(cmd.Context(), c, http.MethodGet, "/archive/queue", nil)
+		},
+	}
+}
+
+func newBatchesPauseCommand(opts *options, paused bool) *cobra.Command {
+	verb, short, all := "resume", "Let a batch or the whole queue go on; a batch's items that were put off are tried at once", false
+	if paused {
+		verb, short = "pause", "Start no more jobs of a batch, or of the whole queue; those that run go on"
+	}
+	cmd := opts.batchCommand(verb+" [BATCH]", short, "", func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
+		return opts.changeBatch(ctx, c, b, verb, map[string]any{})
+	})
+	ofBatch := cmd.RunE
+	cmd.Args, cmd.Example = cobra.MaximumNArgs(1), cmd.Example+"\n  signalbox batches "+verb+" --all"
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if all == (len(args) == 1) {
+			return usagef("name a batch, or say --all")
+		}
+		if !all {
+			return ofBatch(cmd, args)
+		}
+		c, err := opts.newClient()
+		if err != nil {
+			return err
+		}
+		return opts.onQueue(cmd.Context(), c, http.MethodPatch, "/archive/queue", map[string]any{"paused": paused})
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "the whole queue, policies included; batches that are paused by themselves stay so")
+	return cmd
+}
+
+// withItems adds the numbers of items to a body, if there are any.
+func withItems(body map[string]any, args []string) error {
+	var numbers []int64
+	for _, arg := range args {
+		n, err := strconv.ParseInt(arg, 10, 64)
+		if err != nil || n < 1 {
+			return usagef("ITEM: must be the number that `signalbox batches items` shows, got %q", arg)
+		}
+		numbers = append(numbers, n)
+		body["items"] = numbers
+	}
+	return nil
+}
+
+func newBatchesOrderCommand(opts *options) *cobra.Command {
+	var (
+		first, last bool
+		before      string
+	)
+	cmd := opts.batchCommand("order BATCH [ITEM...]", "Give a batch another place in the queue, or items another place in their batch", " --first",
+		func(ctx context.Context, c *client, b record[shape.Batch], items []string) error {
+			body := map[string]any{"before": before}
+			if first {
+				body = map[string]any{"place": "first"}
+			} else if last {
+				body = map[string]any{"place": "last"}
+			}
+			if err := withItems(body, items); err != nil {
+				return err
+			}
+			return opts.changeBatch(ctx, c, b, "move", body)
+		})
+	cmd.Args, cmd.Example = cobra.MinimumNArgs(1), cmd.Example+"\n  signalbox batches order 5f1c09aa 17 12 --first"
+	cmd.Flags().BoolVar(&first, "first", false, "before all others")
+	cmd.Flags().BoolVar(&last, "last", false, "behind all others")
+	cmd.Flags().StringVar(&before, "before", "", "before this batch")
+	cmd.MarkFlagsOneRequired("first", "last", "before")
+	cmd.MarkFlagsMutuallyExclusive("first", "last", "before")
+	return cmd
+}
+
+func newBatchesCancelCommand(opts *options) *cobra.Command {
+	var confirm confirmation
+	cmd := opts.batchCommand("cancel BATCH [ITEM...]", "Take a batch, or items of it, out of the queue; jobs that run go on", " --yes",
+		func(ctx context.Context, c *client, b record[shape.Batch], items []string) error {
+			body, n := map[string]any{}, len(items)
+			if err := withItems(body, items); err != nil {
+				return err
+			}
+			if n == 0 {
+				n = b.V.Counts["queued"].Items + b.V.Counts["new"].Items
+			}
+			if err := confirm.ask(opts, fmt.Sprintf("Cancel %s of %s?", countOf(uint64(n), "item"), b.V.Title)); err != nil {
+				return err
+			}
+			return opts.changeBatch(ctx, c, b, "cancel", body)
+		})
+	cmd.Args = cobra.MinimumNArgs(1)
+	confirm.add(cmd)
+	return cmd
+}
+
+func newBatchesLimitCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "limit DAEMON JOBS",
+		Short: "Say how many jobs a daemon may be at work on before the queue waits",
+		Long: `Say how many jobs a daemon may be at work on before the queue waits: 0 to 32, at first 2. Jobs that were started one by one count,
+but are never held back. With 0 the queue starts nothing that needs this daemon.`,
+		Example:           "  signalbox batches limit attic 1\n  signalbox batches limit nas 4 --json",
+		Args:              cobra.ExactArgs(2),
+		ValidArgsFunction: opts.then(opts.completeDaemons()),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			jobs, err := strconv.Atoi(args[1])
+			if err != nil {
+				return usagef("JOBS: must be a number from 0 to %d, got %q", batch.MaxLimit, args[1])
+			}
+			c, daemon, err := opts.archiveClient(cmd.Context(), kindDaemon, args[0])
+			if err != nil {
+				return err
+			}
+			return opts.onQueue(cmd.Context(), c, http.MethodPut, apiPath("daemons", daemon.ID, "limit"), map[string]any{"jobs": jobs})
+		},
+	}
+}

@@ -1,0 +1,246 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/transport/api/shape"
+)
+
+// addSelection adds the flags that choose resources.
+func addSelection(cmd *cobra.Command, s *batch.Selection) {
+	f := cmd.Flags()
+	f.StringArrayVar(&s.Labels, "label", nil, "choose what has this label or tag in its torrent client; repeatable")
+	f.StringArrayVar(&s.Categories, "category", nil, "choose what has this category; repeatable")
+	f.StringArrayVar(&s.Paths, "path", nil, "choose what lies at or below ROOT/DIR, where * stands for any part of a name; repeatable")
+	f.BoolVar(&s.All, "all", false, "choose everything that the daemon has")
+}
+
+func checkSelection(s *batch.Selection, ways string) error {
+	switch some := len(s.Labels)+len(s.Categories)+len(s.Paths)+len(s.Names) > 0; {
+	case !some && !s.All:
+		return usagef("say which resources are meant: %s or --all", ways)
+	case some && s.All:
+		return usagef("--all excludes %s", ways)
+	}
+	return nil
+}
+
+// batchRun says what follows a batch's preview.
+type batchRun struct {
+	dryRun, watch bool
+	confirm       confirmation
+}
+
+func (r *batchRun) add(cmd *cobra.Command) {
+	r.confirm.add(cmd)
+	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "stop after the preview; batches start takes it from there")
+	cmd.Flags().BoolVar(&r.watch, "watch", false, "wait until the batch is through; the exit code tells whether all of it was done")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "watch")
+}
+
+// batchKind is one of the commands that make a batch.
+type batchKind struct{ use, short, example string }
+
+var batchKinds = []batchKind{
+	{"transfer SOURCE TARGET", "Copy many resources; the source stays as it is", "nas attic --path media/finished"},
+	{"move SOURCE TARGET", "Copy many resources, and give up each at the source once its copy is verified", "seedbox nas --label done --retention 2d"},
+	{"refresh SOURCE TARGET", "Make many earlier copies equal to their sources again", "nas attic --path photos"},
+	{"adopt DAEMON", "Verify and take over many resources that a daemon has already", "attic --path archive/films"},
+	{"evict SOURCE [TARGET]", "Give up many resources of which a job has verified a copy, at TARGET if that is named", "seedbox --category films"},
+}
+
+func newBatchesMakeCommand(opts *options, kind batchKind) *cobra.Command {
+	var (
+		p                jobPlan
+		run              batchRun
+		selection        batch.Selection
+		namesFile, hours string
+	)
+	operation, words := strings.Fields(kind.use)[0], len(strings.Fields(kind.use))-1
+	cmd := &cobra.Command{
+		Use:   kind.use,
+		Short: kind.short,
+		Long: kind.short + `.
+
+Every resource is checked as for a job of its own, and one preview sums up space and conflicts. Then the batch is queued, after
+a question on a terminal, with --yes elsewhere. What has a conflict is left out. Flags that choose must all fit; of one that
+is repeated, any value.`,
+		Example:           fmt.Sprintf("  signalbox batches %[1]s %[2]s --dry-run\n  signalbox batches %[1]s %[2]s --yes --watch --json", operation, kind.example),
+		Args:              cobra.RangeArgs(words-strings.Count(kind.use, "["), words),
+		ValidArgsFunction: opts.then(slices.Repeat([]cobra.CompletionFunc{opts.completeDaemons()}, words)...),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if cmd.Flags().Changed("names-file") {
+				if selection.Names, err = opts.readNames(namesFile); err != nil {
+					return err
+				}
+			}
+			if err := checkSelection(&selection, "--label, --category, --path, --names-file"); err != nil {
+				return err
+			}
+			if err := p.checkEviction(true); err != nil {
+				return err
+			}
+			c, err := opts.newClient()
+			if err != nil {
+				return err
+			}
+			body := map[string]any{"operation": operation, "select": selection}
+			if hours != "" {
+				body["hours"] = hours
+			}
+			if err := p.fillBatch(cmd.Context(), c, body, args); err != nil {
+				return err
+			}
+			return opts.runBatch(cmd.Context(), c, &run, &p, "/batches", body)
+		},
+	}
+	f := cmd.Flags()
+	p.given = f.Changed
+	addSelection(cmd, &selection)
+	f.StringVar(&namesFile, "names-file", "", "choose what this file lists, one name, path or infohash a line, in its order; - is stdin")
+	f.StringVar(&hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
+	if strings.HasSuffix(kind.use, " TARGET") {
+		p.addBatchCarrying(cmd, opts)
+	}
+	if operation == "move" || operation == "evict" {
+		p.addEviction(cmd)
+	}
+	if operation != "adopt" {
+		f.BoolVar(&p.leaveOut, "leave-out", false, "go on without files that cannot be carried, or that the target does not hold; they stay at the source")
+	}
+	if operation != "evict" && operation != "refresh" {
+		f.BoolVar(&p.stopped, "leave-stopped", false, "do not start them in the target's torrent client")
+		p.word(cmd, &p.verify, "verify", "how much a verification reads", "quick", "standard", "strict")
+	}
+	run.add(cmd)
+	return cmd
+}
+
+func (p *jobPlan) addBatchCarrying(cmd *cobra.Command, opts *options) {
+	f := cmd.Flags()
+	f.StringVar(&p.route, "route", "", "route: name, id or unique id prefix (default: the oldest that is ready when a job starts)")
+	f.StringVar(&p.root, "root", "", "content root at the target (default: its only one)")
+	f.StringVar(&p.dir, "dir", "", "directory below the target's content root (default: the one that each has at the source)")
+	f.StringVar(&p.category, "set-category", "", "category in the target's torrent client (default: as at the source)")
+	f.StringArrayVar(&p.labels, "set-label", nil, "label in the target's torrent client (default: as at the source); repeatable")
+	f.BoolVar(&p.copies, "copy", false, "copy the bytes also where source and target share a file system and links would do")
+	f.StringVar(&p.keepFree, "keep-free", "", "space to leave free at the target, such as 10GiB (default 1GiB)")
+	_ = cmd.RegisterFlagCompletionFunc("route", opts.completeRoutes())
+}
+
+// fillBatch adds the daemons, and what all jobs share.
+func (p *jobPlan) fillBatch(ctx context.Context, c *client, body map[string]any, daemons []string) error {
+	for i, arg := range daemons {
+		d, err := c.named(ctx, kindDaemon, arg, nil)
+		if err != nil {
+			return err
+		}
+		body[[]string{"source", "target"}[i]] = d.ID
+	}
+	if p.route != "" {
+		route, err := c.named(ctx, kindRoute, p.route, nil)
+		if err != nil {
+			return err
+		}
+		body["route"] = route.ID
+	}
+	if p.given("root") || p.given("dir") || p.given("set-category") || p.given("set-label") {
+		d := p.destination(p.root, p.dir)
+		if p.given("dir") {
+			d["dir"] = p.dir // also the empty one: the top of the root
+		}
+		body["destination"] = d
+	}
+	return p.fill(body)
+}
+
+// readNames leaves the lines as they are: only the server can tell whether spaces or quotes are part of a name.
+func (o *options) readNames(path string) ([]string, error) {
+	text, err := o.readText("--names-file", path, 3<<20)
+	if err != nil {
+		return nil, err
+	}
+	// A mark in the middle is that of a second file which was joined to the first.
+	lines := strings.FieldsFunc(strings.ReplaceAll(text, "\n\ufeff", "\n"), func(r rune) bool { return r == '\n' || r == '\r' })
+	switch lines = slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" }); {
+	case len(lines) == 0:
+		return nil, usagef("--names-file: lists nothing")
+	case len(lines) > batch.MaxItems:
+		return nil, usagef("--names-file: has %d lines, and a batch takes at most %d", len(lines), batch.MaxItems)
+	}
+	return lines, nil
+}
+
+// runBatch has a preview made by a POST to the path, shows it, and starts the batch unless only the preview is wanted. p may be nil.
+func (o *options) runBatch(ctx context.Context, c *client, run *batchRun, p *jobPlan, path string, body map[string]any) error {
+	var b record[shape.Batch]
+	if err := c.post(ctx, path, body, &b); err != nil {
+		return err
+	}
+	if err := o.awaitBatch(ctx, c, &b, "previewing"); err != nil {
+		return err
+	}
+	if !o.json && b.V.State == "previewed" {
+		if err := o.showBatch(&b.V); err != nil {
+			return err
+		}
+	}
+	var stop error
+	switch queued, refused := b.V.Counts["queued"].Items, b.V.Counts["refused"].Items; {
+	case b.V.State != "previewed":
+		stop = exitf(ExitFailed, "there is no preview: %s", dash(text(b.V.Error)))
+	case b.V.Items == 0:
+		exit := exitf(ExitFailed, "no resource fits")
+		exit.hint = "a path begins with the id of a root, as `signalbox inventory resources` shows it; " + hintReading
+		stop = exit
+	case queued == 0 && refused > 0:
+		stop = exitf(ExitFailed, "nothing of the batch can be done")
+	case queued == 0:
+		o.out.say("there is nothing to do")
+	case run.dryRun:
+		o.out.say("`signalbox batches start %s` queues it", shortID(b.V.ID))
+	default:
+		return o.startBatch(ctx, c, run, p, b)
+	}
+	if o.json {
+		if err := o.out.object("batch", b); err != nil {
+			return err
+		}
+	}
+	return stop
+}
+
+func (o *options) startBatch(ctx context.Context, c *client, run *batchRun, p *jobPlan, b record[shape.Batch]) error {
+	queued := b.V.Counts["queued"]
+	question := fmt.Sprintf("Queue %s, %s: %s?", countOf(uint64(queued.Items), "resource"), sizeText(queued.Bytes), b.V.Title)
+	if b.V.Operation == "move" || b.V.Operation == "evict" {
+		when := "when the retention is over"
+		if p != nil {
+			when = p.deleted()
+		}
+		question += " Each is given up at the source once its copy is verified, and deleted " + when + "."
+	}
+	if err := run.confirm.ask(o, question); err != nil {
+		return err
+	}
+	if err := c.post(ctx, apiPath("batches", b.V.ID, "start"), map[string]any{}, &b); err != nil {
+		return err
+	}
+	if !o.json {
+		o.out.text("batch %s is queued", b.V.ID)
+	}
+	if run.watch {
+		return o.watchBatch(ctx, c, b)
+	}
+	if o.json {
+		return o.out.object("batch", b)
+	}
+	o.out.say("follow it with `signalbox batches watch %s`", shortID(b.V.ID))
+	return nil
+}

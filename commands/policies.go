@@ -1,0 +1,269 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
+)
+
+const policiesPath = "/archive/policies"
+
+func policyPath(name string, more ...string) string {
+	return apiPath(append([]string{"archive", "policies", name}, more...)...)
+}
+
+func newPoliciesCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "policies",
+		Short: "Keep copies of archived content, and give up sources, by rules that run by themselves",
+		Long: `Keep copies of archived content, and give up sources, by rules that run by themselves.
+
+A policy that is new or changed is a dry run: it shows what it would do, and why. Once it is enabled it queues jobs by itself.
+Its items are a batch with the policy's id, so batches pause, order and items work on them.`,
+		Example: `  signalbox policies create finished --from seedbox --path media/finished --copies 2 --on attic --give-up-after 30d --give-up-ratio 2
+  signalbox policies enable finished
+  signalbox policies show finished --verdict unmet`,
+	}
+	cmd.AddCommand(newPoliciesWriteCommand(opts, true), newPoliciesWriteCommand(opts, false), newPoliciesListCommand(opts), newPoliciesShowCommand(opts),
+		newPoliciesEnableCommand(opts),
+		opts.policyVerb("disable", "Have a policy queue no more jobs; those that run go on", ""),
+		opts.policyVerb("retry", "Have a policy try at once what has failed, or what a person has cancelled or taken back", ""),
+		opts.policyVerb("forget", "Have a policy forget content whose source was given up and of which no sound copy is left",
+			"Have policy %s no longer miss what it has lost?"),
+		opts.policyVerb("remove", "Remove a policy; copies stay, and jobs that run go on", "Remove policy %s? Nothing keeps its copies any more."))
+	return cmd
+}
+
+// policyCommand is a command about the policy of its argument. flags are those of its example.
+func (o *options) policyCommand(verb, short, flags string, run func(ctx context.Context, c *client, name string) error) *cobra.Command {
+	return &cobra.Command{Use: verb + " NAME", Short: short, Args: cobra.ExactArgs(1),
+		Example:           fmt.Sprintf("  signalbox policies %[1]s finished%[2]s\n  signalbox policies %[1]s finished%[2]s --json", verb, flags),
+		ValidArgsFunction: o.then(o.completeFrom(policiesPath, func(r record[completable]) (string, string) { return r.V.Name, "" })),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[0] == "" {
+				return usagef("NAME: is empty")
+			}
+			c, err := o.newClient()
+			if err != nil {
+				return err
+			}
+			return run(cmd.Context(), c, args[0])
+		}}
+}
+
+// policyVerb is a command that sends its verb, after the question if there is one.
+func (o *options) policyVerb(verb, short, question string) *cobra.Command {
+	confirm, flags := confirmation{yes: question == ""}, ""
+	if question != "" {
+		flags = " --yes"
+	}
+	cmd := o.policyCommand(verb, short, flags, func(ctx context.Context, c *client, name string) error {
+		var p record[shape.ArchivePolicy]
+		if err := c.get(ctx, policyPath(name), nil, &p); err != nil {
+			return err
+		}
+		if err := confirm.ask(o, strings.Replace(question, "%s", p.V.Name, 1)); err != nil {
+			return err
+		}
+		if verb != "remove" {
+			return o.changePolicy(ctx, c, p.V.ID, verb, map[string]any{})
+		}
+		if err := c.do(ctx, http.MethodDelete, policyPath(p.V.ID), nil, nil, nil); err != nil {
+			return err
+		}
+		if o.json {
+			return o.out.object("removed", p)
+		}
+		o.out.text("policy %s is removed", p.V.Name)
+		return nil
+	})
+	if question != "" {
+		confirm.add(cmd)
+	}
+	return cmd
+}
+
+func (o *options) changePolicy(ctx context.Context, c *client, id, verb string, body map[string]any) error {
+	var p record[shape.ArchivePolicy]
+	if err := c.post(ctx, policyPath(id, verb), body, &p); err != nil {
+		return err
+	}
+	if o.json {
+		return o.out.object("policy", p)
+	}
+	o.out.text("policy %s is %s", p.V.Name, policyState(&p.V))
+	return nil
+}
+
+func policyState(p *shape.ArchivePolicy) string {
+	switch {
+	case !p.Enabled:
+		return "a dry run"
+	case p.Paused:
+		return "enabled, and its batch paused"
+	}
+	return "enabled"
+}
+
+func newPoliciesWriteCommand(opts *options, create bool) *cobra.Command {
+	var flags policyFlags
+	verb, short, example := "update", "Change what the flags name, and show the dry run; the policy must be enabled again", " --copies 3"
+	if create {
+		verb, short, example = "create", "Make a policy and show its dry run", " --from seedbox --path media/finished --copies 2 --on attic"
+	}
+	cmd := opts.policyCommand(verb, short, example, func(ctx context.Context, c *client, name string) error {
+		var p shape.ArchivePolicy
+		method, path, body := http.MethodPost, policiesPath, map[string]any{"name": name, "rule": &p.Rule}
+		if !create {
+			if err := c.get(ctx, policyPath(name), nil, &p); err != nil {
+				return err
+			}
+			method, path, body = http.MethodPut, policyPath(p.ID), map[string]any{"rule": &p.Rule}
+		}
+		if err := flags.apply(ctx, c, &p.Rule); err != nil {
+			return err
+		}
+		if err := c.do(ctx, method, path, nil, body, &p); err != nil {
+			return err
+		}
+		if _, err := opts.policyPlan(ctx, c, p.ID, true, url.Values{}, true); err != nil {
+			return err
+		}
+		opts.out.say("nothing happens until `signalbox policies enable %s`", p.Name)
+		return nil
+	})
+	flags.add(cmd, opts)
+	if create {
+		cmd.ValidArgsFunction = cobra.NoFileCompletions
+		_ = cmd.MarkFlagRequired("from")
+	}
+	return cmd
+}
+
+func newPoliciesListCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List policies",
+		Example: "  signalbox policies list\n  signalbox policies list --json",
+		RunE: runList(opts, listing[shape.ArchivePolicy]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.ArchivePolicy], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				return fetchAll[shape.ArchivePolicy](cmd.Context(), c, policiesPath, nil)
+			},
+			header: []string{"NAME", "IS", "UNMET", "BATCH", "RULE"},
+			row: func(p shape.ArchivePolicy) []string {
+				return []string{p.Name, policyState(&p), itoa(p.Unmet), shortID(p.ID), p.Text}
+			},
+		}),
+	}
+}
+
+func newPoliciesShowCommand(opts *options) *cobra.Command {
+	var (
+		f       filters
+		verdict string
+		refresh bool
+	)
+	cmd := opts.policyCommand("show", "Show what a policy does, or would do, with each piece of content, and why", " --refresh",
+		func(ctx context.Context, c *client, name string) error {
+			if err := f.checkLimit(); err != nil {
+				return err
+			}
+			query := url.Values{"limit": {itoa(f.limit)}}
+			setNonEmpty(query, "verdict", verdict)
+			setNonEmpty(query, "cursor", f.cursor)
+			_, err := opts.policyPlan(ctx, c, name, refresh, query, true)
+			return err
+		})
+	cmd.Flags().Var(&oneOf{into: &verdict, words: []string{"unmet", "due", "waiting", "met"}}, "verdict", "only unmet, due, waiting or met")
+	cmd.Flags().BoolVar(&refresh, "refresh", false, "ask the daemons first")
+	f.addLimit(cmd)
+	f.addCursor(cmd, "go on after this cursor of an earlier list")
+	return cmd
+}
+
+func newPoliciesEnableCommand(opts *options) *cobra.Command {
+	var confirm confirmation
+	cmd := opts.policyCommand("enable", "Show a fresh dry run, and then have the policy queue jobs by itself", " --yes", func(ctx context.Context, c *client, name string) error {
+		plan, err := opts.policyPlan(ctx, c, name, true, url.Values{}, !opts.json)
+		if err != nil {
+			return err
+		}
+		if err := confirm.ask(opts, fmt.Sprintf("From now on, and without asking again: %s?", plan.Policy.Text)); err != nil {
+			return err
+		}
+		return opts.changePolicy(ctx, c, plan.Policy.ID, "enable", map[string]any{"revision": plan.Policy.Revision})
+	})
+	confirm.add(cmd)
+	return cmd
+}
+
+// dryRunPatience is how long the server may wait for daemons.
+const dryRunPatience = 3 * time.Minute
+
+// policyPlan reads a page of a policy's plan, after the daemons were asked if fresh, and prints it if that is wanted.
+func (o *options) policyPlan(ctx context.Context, c *client, name string, fresh bool, query url.Values, shown bool) (*shape.PolicyPlan, error) {
+	var plan record[shape.PolicyPlan]
+	patient, method, path := *c, http.MethodGet, policyPath(name, "plan")
+	if fresh {
+		patient.timeout, method, path = c.timeout+dryRunPatience, http.MethodPost, policyPath(name, "dry-run")
+	}
+	switch err := patient.do(ctx, method, path, query, nil, &plan); {
+	case err != nil || !shown:
+		return &plan.V, err
+	case o.json:
+		return &plan.V, o.out.object("plan", plan)
+	}
+	return &plan.V, o.showPolicyPlan(&plan.V)
+}
+
+func (o *options) showPolicyPlan(v *shape.PolicyPlan) error {
+	p := &v.Policy
+	facts := [][2]string{{"policy", p.Name}, {"is", policyState(p)}, {"rule", p.Text}, {"hours", p.Rule.Hours},
+		{"content", fmt.Sprintf("%d unmet, %d due, %d waiting, %d met", v.Counts["unmet"], v.Counts["due"], v.Counts["waiting"], v.Counts["met"])}}
+	for _, w := range v.Work {
+		facts = append(facts, [2]string{"to " + w.Operation, fmt.Sprintf("%s, %s, at %s", countOf(uint64(w.Items), "resource"), sizeText(w.Bytes),
+			strings.TrimSuffix(w.Daemon+":"+text(w.Root), ":"))})
+	}
+	if err := o.out.facts(facts...); err != nil {
+		return err
+	}
+	var rows [][]string
+	for _, d := range v.Items {
+		step, why := "-", d.Why
+		switch s := d.Step; {
+		case s == nil:
+		case s.Operation == "adopt" || s.Operation == "evict":
+			step = s.Operation + " at " + s.Source.Name
+		default:
+			step = s.Operation + " " + s.Source.Name + " → " + s.Target.Name
+		}
+		if d.RetryAt != nil && d.Verdict == "unmet" {
+			why += "; next try " + o.out.when(d.RetryAt)
+		}
+		rows = append(rows, []string{cut(d.Name, 50), sizeText(d.Bytes), dash(strings.Join(d.At, ", ")), d.Verdict, step, why})
+	}
+	if len(rows) > 0 {
+		o.out.text("")
+		if err := o.out.table([]string{"NAME", "SIZE", "AT", "VERDICT", "NEXT STEP", "WHY"}, rows); err != nil {
+			return err
+		}
+	}
+	for _, note := range v.Notes {
+		o.out.text("note: %s", oneLine(note))
+	}
+	if v.NextCursor != nil {
+		o.out.say("there is more: `signalbox policies show %s --cursor %s`", p.Name, *v.NextCursor)
+	}
+	return nil
+}

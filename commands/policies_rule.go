@@ -1,0 +1,155 @@
+package commands
+
+import (
+	"context"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+// policyFlags are the flags that say a policy's rule.
+type policyFlags struct {
+	from, keepFree, hours         string
+	selection                     batch.Selection
+	copies                        int
+	on, to                        []string
+	giveUp, libraryLinks, refresh bool
+	seeded, retention, every      time.Duration
+	ratio                         float64
+	given                         func(flag string) bool
+}
+
+func (r *policyFlags) add(cmd *cobra.Command, opts *options) {
+	f := cmd.Flags()
+	r.given = f.Changed
+	f.StringVar(&r.from, "from", "", "the daemon whose content is meant: the source")
+	addSelection(cmd, &r.selection)
+	f.IntVar(&r.copies, "copies", 2, "how many copies to keep, the source's included while it is there")
+	f.StringArrayVar(&r.on, "on", nil, "DAEMON or DAEMON:ROOT that must have a copy; repeatable")
+	f.StringArrayVar(&r.to, "to", nil, "DAEMON or DAEMON:ROOT where further copies may go, best first (default: wherever a route leads); repeatable")
+	f.BoolVar(&r.giveUp, "give-up", false, "give up the source as soon as the copies are kept without it")
+	durationVar(f, &r.seeded, "give-up-after", 0, "give it up only after so much seeding, such as 30d")
+	f.Float64Var(&r.ratio, "give-up-ratio", 0, "give it up only at this ratio or above; with --give-up-after both must hold")
+	durationVar(f, &r.retention, "retention", 0, "how long what is given up stays in the source's trash, from 0s to 90d (default 7d)")
+	f.BoolVar(&r.libraryLinks, "allow-library-links", false, "also give up files that have further names elsewhere; those names stay")
+	f.BoolVar(&r.refresh, "refresh", false, "make copies follow a source that changes; old versions stay in the target's trash")
+	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at targets, such as 10GiB (default 1GiB)")
+	f.StringVar(&r.hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
+	durationVar(f, &r.every, "every", time.Hour, "how old the daemons' inventories may get, from 1m to 7d")
+	for _, flag := range []string{"from", "on", "to"} {
+		_ = cmd.RegisterFlagCompletionFunc(flag, opts.completeDaemons())
+	}
+}
+
+// apply changes the rule by the flags that were given.
+func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRule) (err error) {
+	if r.given("label") || r.given("category") || r.given("path") || r.given("all") {
+		rule.Select = r.selection
+	}
+	if err := checkSelection(&rule.Select, "--label, --category, --path"); err != nil {
+		return err
+	}
+	if r.given("copies") || rule.Copies == 0 {
+		rule.Copies = r.copies
+	}
+	if r.given("refresh") {
+		rule.Refresh = r.refresh
+	}
+	if r.given("hours") {
+		rule.Hours = r.hours
+	}
+	if r.given("every") {
+		if rule.EverySeconds = int64(r.every / time.Second); r.every < time.Minute {
+			return usagef("--every: must be from 1m to 7d, got %s", shortDuration(r.every))
+		}
+	}
+	if r.given("keep-free") {
+		n, err := parseSize(r.keepFree)
+		if err != nil {
+			return usagef("--keep-free: %w", err)
+		}
+		rule.KeepFreeBytes = uint64(n)
+	}
+	if err := r.applyGiveUp(rule); err != nil {
+		return err
+	}
+	if r.given("from") {
+		source, err := c.named(ctx, kindDaemon, r.from, nil)
+		if err != nil {
+			return err
+		}
+		rule.Source = source.ID
+	}
+	if r.given("on") {
+		rule.On, err = c.policyPlaces(ctx, r.on)
+	}
+	if r.given("to") && err == nil {
+		rule.To, err = c.policyPlaces(ctx, r.to)
+	}
+	return err
+}
+
+func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {
+	conditions := r.given("give-up-after") || r.given("give-up-ratio")
+	switch {
+	case r.given("give-up") && !r.giveUp && conditions:
+		return usagef("--give-up=false excludes --give-up-after and --give-up-ratio")
+	case math.IsNaN(r.ratio) || math.IsInf(r.ratio, 0):
+		return usagef("--give-up-ratio: must be a number")
+	case r.seeded != 0 && r.seeded < time.Second: // it would be sent as no condition at all
+		return usagef("--give-up-after: must be at least 1s, got %s", shortDuration(r.seeded))
+	case r.retention < 0:
+		return usagef("--retention: must be from 0s to 90d, got %s", shortDuration(r.retention))
+	case r.given("give-up") && !r.giveUp:
+		rule.GiveUp = nil
+	case rule.GiveUp == nil && (r.giveUp || conditions):
+		rule.GiveUp = &shape.PolicyGiveUp{}
+	}
+	g := rule.GiveUp
+	if g == nil {
+		if r.given("retention") || r.given("allow-library-links") {
+			return usagef("--retention and --allow-library-links are for a policy that gives up the source; add --give-up")
+		}
+		return nil
+	}
+	if r.given("give-up-after") {
+		g.SeededSeconds = int64(r.seeded / time.Second)
+	}
+	if r.given("give-up-ratio") {
+		g.Ratio = r.ratio
+	}
+	if r.given("retention") {
+		seconds := int64(r.retention / time.Second)
+		g.RetentionSeconds = &seconds
+	}
+	if r.given("allow-library-links") {
+		g.AllowLibraryLinks = r.libraryLinks
+	}
+	return nil
+}
+
+// policyPlaces reads DAEMON or DAEMON:ROOT, where a daemon's whole name wins. An empty text names none, so that it empties the list.
+func (c *client) policyPlaces(ctx context.Context, args []string) (places []shape.PolicyPlace, err error) {
+	for _, arg := range args {
+		if arg == "" {
+			continue
+		}
+		root := ""
+		d, err := c.named(ctx, kindDaemon, arg, nil)
+		if i := strings.LastIndexByte(arg, ':'); i > 0 && fault.Is(err, fault.NotFound) {
+			root = arg[i+1:]
+			d, err = c.named(ctx, kindDaemon, arg[:i], nil)
+		}
+		if err != nil {
+			return nil, err
+		}
+		places = append(places, shape.PolicyPlace{Daemon: d.ID, Root: root})
+	}
+	return places, nil
+}

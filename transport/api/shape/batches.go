@@ -1,0 +1,62 @@
+package shape
+
+import "signalbox/appliance/archive/control/batch"
+
+// BatchCount is how many items are in a state, and their size.
+type BatchCount struct {
+	Items int    `json:"items"`
+	Bytes uint64 `json:"bytes"`
+}
+
+// Batch is one operation on many resources, or all that one policy asks for.
+type Batch struct {
+	ID        string                `json:"id"` // a policy's batch has the policy's
+	Operation string                `json:"operation"`
+	Title     string                `json:"title"`
+	State     string                `json:"state"`
+	Paused    bool                  `json:"paused"`
+	Place     *int                  `json:"place"` // in the queue, from 1
+	Waits     *string               `json:"waits"` // why its first queued item does not start
+	Hours     *string               `json:"hours"`
+	Items     int                   `json:"items"`
+	Counts    map[string]BatchCount `json:"counts"` // by the state of items; all states are there
+	Preview   batch.Sums            `json:"preview"`
+	Error     *string               `json:"error"` // why there is no preview
+	CreatedBy string                `json:"created_by"`
+	StartedBy *string               `json:"started_by"`
+	CreatedAt Time                  `json:"created_at"`
+	StartedAt *Time                 `json:"started_at"`
+	EndedAt   *Time                 `json:"ended_at"`
+}
+
+// BatchItem is one resource of a batch.
+type BatchItem struct {
+	Number     int64    `json:"number"`
+	Name       string   `json:"name"`
+	ResourceID *string  `json:"resource_id"`
+	Operation  string   `json:"operation"`
+	Source     *JobPeer `json:"source"`
+	Target     *JobPeer `json:"target"`
+	State      string   `json:"state"`
+	Why        *string  `json:"why"`    // it waits, or has ended as it did
+	Reason     *string  `json:"reason"` // it is in the queue at all
+	Bytes      uint64   `json:"bytes"`
+	Warnings   []string `json:"warnings"`
+	JobID      *string  `json:"job_id"`
+	RetryAt    *Time    `json:"retry_at"`
+	EndedAt    *Time    `json:"ended_at"`
+}
+
+// QueueMachine is a daemon with its limit.
+type QueueMachine struct {
+	JobPeer
+	Limit   int `json:"limit"`
+	Working int `json:"working"`
+}
+
+// ArchiveQueue is the started batches in their order.
+type ArchiveQueue struct {
+	Paused   bool           `json:"paused"`
+	Machines []QueueMachine `json:"machines"`
+	Batches  []Batch        `json:"batches"`
+}
