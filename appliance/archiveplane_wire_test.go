@@ -338,7 +338,8 @@ func heartbeat(t *testing.T, response string) string {
 		t.Fatal(v)
 	}
 	e := f.Envelope
-	text, err := frame.Marshal(&pb.Envelope{EnvelopeId: uuid.NewString(), Version: e.GetVersion(), SentAt: timestamppb.Now(), ClientId: e.GetClientId(),
+	text, err := frame.Marshal(&pb.Envelope{EnvelopeId: uuid.NewString(), Version: e.GetRegisterResponse().GetNegotiatedVersion(), SentAt: timestamppb.Now(),
+		ClientId:             e.GetClientId(),
 		ConnectionGeneration: e.GetRegisterResponse().GetConnectionGeneration(), Payload: &pb.Envelope_Heartbeat{Heartbeat: &pb.Heartbeat{Sequence: 1,
 			SentAt: timestamppb.Now(), OutboxDepth: 1}}})
 	if err != nil {
