@@ -1,0 +1,68 @@
+package appliance_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	torrents "signalbox/appliance/archive/backend/client"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/transport/torrenthttp/clienttest"
+)
+
+// TestPolicyBetweenTorrentClients has a policy choose by label, keep a source that has not seeded enough, tell people of what it
+// cannot do, and give the source up once its rule allows it.
+func TestPolicyBetweenTorrentClients(t *testing.T) {
+	t.Parallel()
+	r, h := newClientRig(t), newHook(t)
+	var channel struct{ ID string }
+	r.Do("POST", "/projects/default/notifications/channels", map[string]any{"name": "ops", "kind": "webhook", "settings": map[string]any{"url": h.URL}}, 201, &channel)
+	r.Do("POST", "/projects/default/notifications/rules", map[string]any{"name": "trouble", "trigger": "system_trouble", "channels": []string{channel.ID}}, 201, nil)
+	from, to := r.mocked("from", "qbittorrent 5.0.4"), r.mocked("to", "transmission 4.0.6")
+	r.startAll()
+	r.between(from, to)
+	pack := r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{Settings: torrents.Settings{Labels: []string{"done"}}})
+	r.seed(from, "other", torrenttest.V1, clienttest.Torrent{})
+
+	const path = "/archive/policies/keep"
+	rule := func(copies int, giveUp map[string]any) map[string]any {
+		return map[string]any{"source": from.ID, "select": map[string]any{"labels": []string{"done"}}, "copies": copies,
+			"on": []any{map[string]any{"daemon": to.ID}}, "keep_free_bytes": 1, "give_up": giveUp}
+	}
+	plans := func(want string) {
+		t.Helper()
+		r.Eventually("a plan that says "+want, func() bool {
+			var plan struct {
+				Items []struct {
+					Name, Verdict, Why string
+					At                 []string
+				}
+			}
+			r.Do("GET", path+"/plan", nil, 200, &plan)
+			return len(plan.Items) == 1 && strings.Contains(fmt.Sprint(plan.Items[0]), want)
+		})
+	}
+	var p struct{ ID string }
+	r.Do("POST", "/archive/policies", map[string]any{"name": "keep", "rule": rule(1, map[string]any{"ratio": 2})}, 201, &p)
+	r.Do("POST", path+"/enable", map[string]any{"revision": 1}, 200, nil)
+	plans("pack met 1 copy; the source stays: ratio 0 of 2 [from to]")
+	r.intact(to, pack)
+
+	r.Do("PUT", path, map[string]any{"rule": rule(2, map[string]any{})}, 200, nil)
+	r.Do("POST", path+"/enable", map[string]any{"revision": 1}, 409, nil)
+	r.Do("POST", path+"/enable", map[string]any{"revision": 2}, 200, nil)
+	r.listed("system_trouble", p.ID, true)
+	r.Eventually("a message about the policy", func() bool {
+		return slices.ContainsFunc(h.accepted(), func(m map[string]any) bool { return strings.Contains(fmt.Sprint(m["data"]), p.ID) })
+	})
+
+	r.Do("PUT", path, map[string]any{"rule": rule(1, map[string]any{})}, 200, nil)
+	r.Do("POST", path+"/enable", map[string]any{"revision": 3}, 200, nil)
+	plans("pack met 1 copy [to]")
+	r.listed("system_trouble", p.ID, false)
+	r.holds(to, torrentState{Name: "pack", Labels: []string{"done"}})
+	if n := r.Count(`SELECT count(*) FROM archive_jobs`); n != 2 {
+		t.Errorf("%d jobs, want one transfer and one eviction", n)
+	}
+}
