@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/fire"
+	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
@@ -41,6 +42,7 @@ type agents struct {
 	fires       *fire.Fires
 	schedules   *schedule.Schedules
 	scheduler   *schedule.Scheduler
+	rules       *rule.Service
 
 	// upkeep are the parts that retention works through: the same rows, by the store's lane of maintenance.
 	upkeep struct {
@@ -73,6 +75,9 @@ func buildAgents(ctx context.Context, b *base, s *services) (plane, error) {
 	p.buildFires()
 	p.buildSchedules()
 	p.buildFailures()
+	if err := p.buildRules(ctx); err != nil {
+		return plane{}, err
+	}
 	if err := p.buildTransports(); err != nil {
 		return plane{}, err
 	}
@@ -113,6 +118,7 @@ func (p *agents) buildServices() (err error) {
 		Clock:         p.clock,
 		Observer:      p.metrics,
 		OnFailure:     p.onFailure,
+		OnDepths:      p.onDepths,
 		Trends:        true,
 	})
 	if err != nil {

@@ -32,7 +32,7 @@ func (p *agents) onFailure(tx *store.Tx, failed []task.FailedTask) error {
 			return err
 		}
 	}
-	return nil
+	return p.rules.OnFailures(tx, failed, groups)
 }
 
 // timedOutCommands collects commands that had no result in time.

@@ -16,6 +16,8 @@ func (p *agents) runners() []runner {
 		{"command deadlines", p.watchDeadlines},
 		{"bulk retries", p.bulkRetries.Run},
 		{"fires", func(ctx context.Context) error { p.fires.Run(ctx); return nil }},
+		{"automation", p.rules.Run},
+		{"automation of absent agents", p.rules.WatchAgents},
 		{"scheduler", p.scheduler.Run},
 		{"deleted schedules", p.upkeep.schedules.RunPurge},
 	}
@@ -91,7 +93,7 @@ func (p *agents) sweepStarted(ctx context.Context) (int, error) {
 func (p *agents) pruneRecords(ctx context.Context) (total int, err error) {
 	u := &p.upkeep
 	for _, prune := range []sliced.Slice[int]{u.records.PruneEvents, u.records.PruneTasks, u.records.PruneAgentStatus, u.failures.Prune,
-		u.trends.Prune} {
+		u.trends.Prune, p.pruneRuns} {
 		n, err := sliced.Paced(ctx, p.clock, prune)
 		total += n
 		if err != nil {

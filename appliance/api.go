@@ -47,6 +47,7 @@ func apiServices(b *base, s *services) api.Services {
 		Records:       s.agents.records,
 		Failures:      s.agents.failures,
 		Trends:        s.agents.trends,
+		Rules:         s.agents.rules,
 		Fires:         s.agents.fires,
 		Schedules:     s.agents.schedules,
 		Presence:      s.agents,

@@ -96,6 +96,8 @@ var ownOf = map[string][]string{
 	"people password":                     {"password"}, // asked for, or read from stdin
 	"notifications channels enable":       {"is_enabled"},
 	"notifications channels disable":      {"is_enabled"},
+	"rules enable":                        {"is_enabled"},
+	"rules disable":                       {"is_enabled"},
 	"notifications rules enable":          {"is_enabled"},
 	"notifications rules disable":         {"is_enabled"},
 	"commands issue raw":                  {"payload.task_name", "payload.rate"}, // it is the caller who writes --payload

@@ -2,6 +2,10 @@ package commands
 
 import (
 	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,7 +19,7 @@ import (
 
 // TestFailureScripts runs testdata/failures against a real server with a connected agent: `fail TASK_ID NAME EXCEPTION`
 // reports a failure and returns when it is stored, `group VAR` sets a variable to the beginning of the id of the one group that
-// the last command listed.
+// the last command listed, and `until PATTERN ARGS` repeats a command until it prints that. $HOOK takes webhooks.
 func TestFailureScripts(t *testing.T) {
 	t.Parallel()
 	type agentKey struct{}
@@ -47,6 +51,17 @@ func TestFailureScripts(t *testing.T) {
 		}
 		ts.Setenv(args[0], doc.Items[0].ID[:8])
 	}
+	commands["until"] = func(ts *testscript.TestScript, _ bool, args []string) {
+		want := regexp.MustCompile(args[0])
+		var out strings.Builder
+		if !appliancetest.Poll(func() bool {
+			out.Reset()
+			Execute(t.Context(), args[1:], Stdio{Out: &out, Err: &out, Env: []string{"SIGNALBOX_DATA_DIR=" + ts.Getenv("SIGNALBOX_DATA_DIR")}}, Assets{})
+			return want.MatchString(out.String())
+		}) {
+			ts.Fatalf("never printed %s, but:\n%s", want, &out)
+		}
+	}
 	testscript.Run(t, testscript.Params{
 		Dir:  "testdata/failures",
 		Cmds: commands,
@@ -59,6 +74,9 @@ func TestFailureScripts(t *testing.T) {
 			}
 			env.Defer(func() { _ = ws.Close() })
 			env.Values[agentKey{}] = ws
+			hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+			env.Defer(hook.Close)
+			env.Setenv("HOOK", hook.URL)
 			env.Setenv("SIGNALBOX_DATA_DIR", s.Config.DataDir)
 			return nil
 		},

@@ -39,7 +39,8 @@ func (r *rig) awaitReported(part, line string) {
 func TestInteropEffectsOnWorkers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, findTools(t), overWS, true)
-	r.startDaemon("second", filepath.Join(filepath.Dir(r.tools.python), "celery"), append(r.agentEnv(r.agent, "second"), "INTEROP_RESTARTS=1"),
+	r.startDaemon("second", filepath.Join(filepath.Dir(r.tools.python), "celery"), append(r.agentEnv(r.agent, "second"), "INTEROP_RESTARTS=1",
+		"INTEROP_DEPTHS=1"),
 		"-A", "app", "worker", "--concurrency", "2", "--hostname", "w2@%h", "--queues", "second")
 	// The error names the workers whose reports have come.
 	r.awaitReported(", w2@", "commands issue add-consumer --worker typo@host --queue extra --wait")
@@ -81,4 +82,18 @@ func TestInteropEffectsOnWorkers(t *testing.T) {
 	r.awaitWorker(stock, "has grown", func(w celeryWorker) bool { return len(w.Processes) == 3 })
 	r.says(ExitOK, "completed", "commands issue pool-resize --worker %s --shrink 1 --wait", stock)
 	r.awaitWorker(stock, "has shrunk", func(w celeryWorker) bool { return len(w.Processes) == 2 })
+	r.awaitOutput(`"pending_count":0`, "queues")
+	r.ruleRetries()
+}
+
+// ruleRetries: a rule follows a chain of real retries to its end, and sees one that helps.
+func (r *rig) ruleRetries() {
+	r.says(ExitOK, "enabled", "rules create again --trigger task_failed --queue interop --exception ValueError --action retry --times 2 --backoff 1s")
+	r.send(newTask("app.check", -7), newTask("app.once", "rule"))
+	r.awaitOutput("retry 1 of 2", "rules runs --state helped")
+	r.awaitOutput("rules have retried it 2 times already", "rules runs --state skipped")
+	var failed shape.Page[shape.Task]
+	if r.cli(&failed, "tasks", "list", "--name", "app.check", "--state", "failure"); len(failed.Items) != 3 {
+		r.t.Errorf("the task that always fails ran %d times, want 3", len(failed.Items))
+	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 var notificationTriggers = []string{"task_failed", "agent_offline", "fire_buffered", "fire_expired", "command_timeout", "circuit_breaker",
-	"system_trouble", "job_failed", "job_held", "daemon_offline", "route_broken"}
+	"system_trouble", "job_failed", "job_held", "daemon_offline", "route_broken", "automation_stopped"}
 
 func (s *scope) notificationRules(ctx context.Context) (rows []record[shape.Rule], err error) {
 	err = s.get(ctx, s.path("notifications", "rules"), nil, &rows)
@@ -36,7 +36,7 @@ func (o *options) theRule(ctx context.Context, arg string) (*scope, record[shape
 func newRulesCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "rules",
-		Short:   "Create, list, change and delete rules: what is told to which channels",
+		Short:   "Create, list, change and delete notification rules: what is told to which channels",
 		Example: "  signalbox notifications rules list",
 	}
 	cmd.AddCommand(newRulesCreateCommand(opts), newRulesListCommand(opts), newRulesUpdateCommand(opts),

@@ -115,6 +115,7 @@ or to a remote one with --server and an API key.
 		newAgentsCommand(opts),
 		newCommandsCommand(opts),
 		newSchedulesCommand(opts),
+		newAutomationCommand(opts),
 		newBulkRetriesCommand(opts),
 		newDeadLettersCommand(opts),
 		newEventsCommand(opts),

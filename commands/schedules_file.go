@@ -41,7 +41,7 @@ func (o *options) readSchedules(path string) (*scheduleFile, error) {
 		return nil, err
 	}
 	f := &scheduleFile{path: path}
-	data, err := schedulesAsJSON(path, text)
+	data, err := jsonOrTOML(path, text)
 	if err == nil {
 		err = f.unpack(data)
 	}
@@ -125,8 +125,8 @@ func (f *scheduleFile) request(flags *importFlags) (map[string]any, error) {
 // looksLikeJSON matches the beginnings that JSON, with or without comments, has and TOML has not.
 var looksLikeJSON = regexp.MustCompile(`^(?:\s|#.*\n)*(?:[{/]|\[\s*[{/\]])`)
 
-// schedulesAsJSON reads JSON or TOML. A text that is neither is told the mistake of the format that it was meant to be.
-func schedulesAsJSON(path, text string) ([]byte, error) {
+// jsonOrTOML reads JSON or TOML. A text that is neither is told the mistake of the format that it was meant to be.
+func jsonOrTOML(path, text string) ([]byte, error) {
 	data, notJSON := input.JSON([]byte(text))
 	if notJSON == nil {
 		return data, nil

@@ -21,7 +21,7 @@ var scopeResources = []string{"auth", "home", "projects", "tasks", "workers", "q
 
 // resourceAliases are resources whose access goes with another one's scope (agents H.1).
 var resourceAliases = map[string]string{"events": "tasks", "stats": "tasks", "dead-letters": "tasks",
-	"failures": "tasks"}
+	"failures": "tasks", "rules": "commands"}
 
 // AllScopes lists every scope that an API key can have.
 func AllScopes() []string {

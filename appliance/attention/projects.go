@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/notify"
 	"signalbox/store"
@@ -45,7 +46,7 @@ func (s *Service) ofProjects(ctx context.Context, q Query, l *List) error {
 				resource string
 				find     func() error
 			}{{"failures", v.failures}, {"agents", v.agents}, {"schedules", v.fires}, {"schedules", v.schedules},
-				{"queues", v.queues}, {"notifications", v.channels}} {
+				{"rules", v.rules}, {"queues", v.queues}, {"notifications", v.channels}} {
 				if !q.reads(part.resource, &p.ID) {
 					continue
 				}
@@ -155,6 +156,16 @@ func (v survey) schedules() error {
 		v.add(Concern{Kind: notify.CircuitBreaker, Level: Held, Of: "schedule", ID: s.id, Name: s.name,
 			Title: "schedule " + s.name + " was turned off", Detail: s.reason,
 			Next: "signalbox schedules explain " + s.id.String(), Count: 1, Since: s.since})
+	}
+	return err
+}
+
+func (v survey) rules() error {
+	stopped, err := rule.StoppedRules(v.tx, v.project.No)
+	for _, r := range stopped {
+		v.add(Concern{Kind: notify.AutomationStopped, Level: Held, Of: "rule", ID: r.ID, Name: r.Name,
+			Title: "automation rule " + r.Name + " was stopped", Detail: r.StoppedWhy,
+			Next: "signalbox rules show " + r.ID.String(), Count: 1, Since: r.StoppedAt})
 	}
 	return err
 }

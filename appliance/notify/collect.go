@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"signalbox/appliance/fault"
+	"signalbox/appliance/pattern"
 	"signalbox/store"
 )
 
@@ -166,7 +167,7 @@ func (s *Service) Collect(tx *store.Tx, o Occurrence) error {
 		return err
 	}
 	for _, r := range rules {
-		if !matches(r.Pattern, o.Name) {
+		if !pattern.Matches(r.Pattern, o.Name) {
 			continue
 		}
 		if err := collectInGroup(tx, Collected{RuleNo: r.RuleNo, Key: o.key(), Most: maxGroups, At: o.At, Sample: sample,

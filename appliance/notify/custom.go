@@ -51,24 +51,30 @@ func (s *Service) Send(ctx context.Context, who agent.Principal, p agent.Project
 		b.Text = title + "\n\n" + text
 	}
 	err = s.st.Update(ctx, "send notification", func(tx *store.Tx) error {
-		c, err := channelWithRoom(tx, &p, channel)
-		if err != nil {
-			return err
-		}
 		now := tx.Now().UTC()
 		b.Timestamp, b.FirstAt, b.LastAt = now, now, now
-		n = Notification{ID: id, ProjectNo: p.No, ChannelID: c.ID, ChannelName: c.Name, Trigger: Custom, Collected: 1, State: Pending,
-			CreatedAt: now, NextAttemptAt: &now, ExpiresAt: now.Add(maxWait)}
-		if n.Subject, n.Body, err = encodeBody(b.Subject, &b); err != nil {
+		if n, err = s.queue(tx, &p, channel, id, &b); err != nil {
 			return err
 		}
-		if err := insertNotification(tx, n, 0, c.No); err != nil {
-			return err
-		}
-		tx.Hint(s.wakeDue)
-		return s.record(tx, who, "notification.queued", p.No, "notification", id, map[string]any{"channel": c.Name})
+		return s.record(tx, who, "notification.queued", p.No, "notification", id, map[string]any{"channel": n.ChannelName})
 	})
 	return n, err
+}
+
+// queue stores a message that no notification rule has composed.
+func (s *Service) queue(tx *store.Tx, p *agent.Project, channel, id uuid.UUID, b *body) (n Notification, err error) {
+	c, err := channelWithRoom(tx, p, channel)
+	if err != nil {
+		return n, err
+	}
+	now := b.Timestamp
+	n = Notification{ID: id, ProjectNo: p.No, ChannelID: c.ID, ChannelName: c.Name, Trigger: Trigger(b.Type), Collected: 1, State: Pending,
+		CreatedAt: now, NextAttemptAt: &now, ExpiresAt: now.Add(maxWait)}
+	if n.Subject, n.Body, err = encodeBody(b.Subject, b); err != nil {
+		return n, err
+	}
+	tx.Hint(s.wakeDue)
+	return n, insertNotification(tx, n, 0, c.No)
 }
 
 // channelWithRoom finds a channel that would send one more message.

@@ -34,6 +34,8 @@ func Page(t Trigger, project string, data map[string]string) string {
 		return one(in+"/schedules", "schedule_id")
 	case CommandTimeout:
 		return one(in+"/commands", "command_id")
+	case Automation, AutomationStopped:
+		return one(in+"/automation", "automation_rule_id")
 	case JobFailed, JobHeld:
 		return one("/jobs", "job_id")
 	case DaemonOffline:

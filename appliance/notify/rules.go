@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/pattern"
 	"signalbox/store"
 )
 
@@ -100,7 +101,7 @@ func (r *Rule) checkPattern() error {
 			return fault.Field("pattern", "must fit an id, such as 3f2b8c1e*: projects are not told the names of the archive")
 		}
 	}
-	if names == nil || slices.ContainsFunc(names, func(name string) bool { return matches(r.Pattern, name) }) {
+	if names == nil || slices.ContainsFunc(names, func(name string) bool { return pattern.Matches(r.Pattern, name) }) {
 		return nil
 	}
 	return fault.Field("pattern", "must fit one of %s", strings.Join(names, ", "))

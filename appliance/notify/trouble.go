@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/loop"
+	"signalbox/appliance/pattern"
 	"signalbox/store"
 )
 
@@ -121,7 +122,7 @@ type directSends struct {
 func (s *Service) Direct(name, text string) {
 	at := s.opts.Clock.Now()
 	for _, r := range s.index.troubles() {
-		if !matches(r.Pattern, name) {
+		if !pattern.Matches(r.Pattern, name) {
 			continue
 		}
 		o := troubleOf(r.ProjectNo, name, text, at)

@@ -10,27 +10,29 @@ import (
 // Trigger is a kind of cause.
 type Trigger string
 
-// The triggers of rules. Test and Custom are none: they mark messages that were sent for trial, and by Send.
+// The triggers of rules. The last three are none: they mark messages of automation rules, for trial, and of Send.
 const (
-	TaskFailed     Trigger = "task_failed"     // a task failed; names are those of tasks
-	AgentOffline   Trigger = "agent_offline"   // an agent is offline for longer than the grace; names are those of agents
-	FireBuffered   Trigger = "fire_buffered"   // a fire waits for an agent; names are those of schedules
-	FireExpired    Trigger = "fire_expired"    // a fire waited too long and was given up; names are those of schedules
-	CommandTimeout Trigger = "command_timeout" // a command had no result in time; names are those of actions
-	CircuitBreaker Trigger = "circuit_breaker" // a schedule was turned off for its failures; names are those of schedules
-	SystemTrouble  Trigger = "system_trouble"  // of the appliance itself; its names are the constants Trouble…
-	JobFailed      Trigger = "job_failed"      // an archive job failed; names are those of operations
-	JobHeld        Trigger = "job_held"        // an archive job goes no further without a person; names are those of operations
-	DaemonOffline  Trigger = "daemon_offline"  // an archive daemon was silent for too long; names are ids
-	RouteBroken    Trigger = "route_broken"    // a route between daemons does not work; names are ids
-	Test           Trigger = "test"
-	Custom         Trigger = "custom"
+	TaskFailed        Trigger = "task_failed"        // a task failed; names are those of tasks
+	AgentOffline      Trigger = "agent_offline"      // an agent is offline for longer than the grace; names are those of agents
+	FireBuffered      Trigger = "fire_buffered"      // a fire waits for an agent; names are those of schedules
+	FireExpired       Trigger = "fire_expired"       // a fire waited too long and was given up; names are those of schedules
+	CommandTimeout    Trigger = "command_timeout"    // a command had no result in time; names are those of actions
+	CircuitBreaker    Trigger = "circuit_breaker"    // a schedule was turned off for its failures; names are those of schedules
+	SystemTrouble     Trigger = "system_trouble"     // of the appliance itself; its names are the constants Trouble…
+	JobFailed         Trigger = "job_failed"         // an archive job failed; names are those of operations
+	JobHeld           Trigger = "job_held"           // an archive job goes no further without a person; names are those of operations
+	DaemonOffline     Trigger = "daemon_offline"     // an archive daemon was silent for too long; names are ids
+	RouteBroken       Trigger = "route_broken"       // a route between daemons does not work; names are ids
+	AutomationStopped Trigger = "automation_stopped" // an automation rule was stopped by its circuit breaker; names are those of such rules
+	Automation        Trigger = "automation"
+	Test              Trigger = "test"
+	Custom            Trigger = "custom"
 )
 
 // Triggers lists what a rule can be about.
 func Triggers() []Trigger {
 	return []Trigger{TaskFailed, AgentOffline, FireBuffered, FireExpired, CommandTimeout, CircuitBreaker, SystemTrouble,
-		JobFailed, JobHeld, DaemonOffline, RouteBroken}
+		JobFailed, JobHeld, DaemonOffline, RouteBroken, AutomationStopped}
 }
 
 func (t Trigger) valid() bool { return slices.Contains(Triggers(), t) }

@@ -52,6 +52,7 @@ type Options struct {
 // API serves the operators' routes. Safe for concurrent use.
 type API struct {
 	Services
+	lane    lane
 	opts    Options
 	epoch   string     // as cursors carry it
 	streams *places    // of streams and exports
@@ -73,7 +74,8 @@ func New(s Services, o Options) *API {
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}
-	return &API{Services: s.inLane(newLane()), opts: o, epoch: o.Epoch[:min(len(o.Epoch), epochLen)], streams: newPlaces(o.MaxStreams)}
+	l := newLane()
+	return &API{Services: s.inLane(l), lane: l, opts: o, epoch: o.Epoch[:min(len(o.Epoch), epochLen)], streams: newPlaces(o.MaxStreams)}
 }
 
 // Routes adds every route to the mux.

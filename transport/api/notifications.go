@@ -21,7 +21,7 @@ func notificationRoutes() []route {
 	const settings = "`settings`, by kind: webhook `url`, `secret`? (`whsec_` and base64, or 16..256 characters; minted when absent), `ca`? (certificates in PEM that are trusted in place of the system's authorities); " +
 		"email `host`, `port`?, `security`? starttls, tls or none, `username`?, `password`?, `from`, `to` (≤20), `ehlo`? (a full host name), `ca`?; service `url`, `ca`?"
 	const rule = "`trigger` task_failed, agent_offline, fire_buffered, fire_expired, command_timeout, circuit_breaker, system_trouble, " +
-		"job_failed, job_held, daemon_offline or route_broken; " +
+		"job_failed, job_held, daemon_offline, route_broken or automation_stopped; " +
 		"`channels` (ids, 1..20); optional `pattern` of names with * and ?, `group_seconds` 10..86400 (300), `is_enabled` (true)"
 	return []route{
 		{method: "GET", path: base, resource: resource, role: agent.Viewer, handle: (*API).listNotifications,

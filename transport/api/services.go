@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/fire"
+	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
@@ -162,6 +163,7 @@ type Services struct {
 	Records       Records
 	Failures      *failure.Service
 	Trends        *trend.Service
+	Rules         *rule.Service
 	Schedules     Schedules
 	Fires         Fires
 	Audit         AuditLog

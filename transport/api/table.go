@@ -60,7 +60,8 @@ const pageQuery = "`cursor`, `limit` 1..5000"
 func routes() []route {
 	return slices.Concat(systemRoutes(), backupRoutes(), keyRoutes(), signInRoutes(), projectRoutes(), membershipRoutes(),
 		agentRoutes(), commandRoutes(), issueRoutes(),
-		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(), notificationRoutes(),
+		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(),
+		automationRoutes(), notificationRoutes(),
 		auditRoutes(), roomsRoutes(), saidRoutes(), roomAgentRoutes(), connectionRoutes(), peopleRoutes(), daemonRoutes(),
 		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes())
 }
@@ -68,7 +69,7 @@ func routes() []route {
 // docGroups are the groups of docs/api.md, in its order.
 func docGroups() []string {
 	return []string{groupSystem, groupKeys, groupSignIn, groupProjects, groupMemberships, groupAgents, groupCommands, groupSchedules, groupFires,
-		groupRecords, groupFailures, groupTrends, groupNotifications, groupAudit, groupRooms, groupSaid,
+		groupRecords, groupFailures, groupTrends, groupAutomation, groupNotifications, groupAudit, groupRooms, groupSaid,
 		groupRoomAgents, groupConnections, groupPeople, groupDaemons, groupCopies, groupRoutes, groupJobs, groupBatches, groupPolicies}
 }
 

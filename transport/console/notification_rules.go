@@ -18,6 +18,7 @@ var ruleTriggers = []option{
 	{Value: "fire_buffered", Label: "A scheduled run waits for an agent"},
 	{Value: "fire_expired", Label: "A scheduled run expires"},
 	{Value: "circuit_breaker", Label: "A schedule is disabled after repeated failures"},
+	{Value: "automation_stopped", Label: "An automation rule is stopped by its circuit breaker"},
 	{Value: "command_timeout", Label: "A command times out"},
 	{Value: "system_trouble", Label: "The disk, database, backups, archive or certificate is in trouble"},
 	{Value: "job_failed", Label: "An archive job fails"},

@@ -25,7 +25,7 @@ func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 }
 
 const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, t.finished_at, ` +
-	task.SQLRetriedInBulk + `, ` + task.SQLRetriedSingly + ` FROM tasks t`
+	task.SQLRetriedInBulk + ` OR ` + task.SQLRetriedByRule + `, ` + task.SQLRetriedSingly + ` FROM tasks t`
 
 func bulkCandidatesQuery(projectNo int64, f Filter, after uuid.UUID) (string, []any) {
 	q := bulkTasksQuery(projectNo, f)

@@ -27,16 +27,21 @@ type Standing struct {
 // Able judges every agent of a project for an action of an engine, the best target first: those that reported the engine
 // over a WebSocket, others that reported it, and last those that report nothing, as long-poll agents do
 // (agents E.5, F.8). Agents that cannot take it come behind, each with the reason.
-func (c *Commands) Able(ctx context.Context, projectNo int64, action, engine string) ([]Standing, error) {
+func (c *Commands) Able(ctx context.Context, projectNo int64, action, engine string) (list []Standing, err error) {
+	err = c.st.View(ctx, func(tx store.Reader) error {
+		list, err = c.AbleIn(tx, projectNo, action, engine)
+		return err
+	})
+	return list, err
+}
+
+// AbleIn is Able inside the caller's transaction.
+func (c *Commands) AbleIn(tx store.Reader, projectNo int64, action, engine string) ([]Standing, error) {
 	spec, ok := LookupAction(action)
 	if !ok {
 		return nil, fault.Field("action", "is unknown")
 	}
-	var agents []Agent
-	err := c.st.View(ctx, func(tx store.Reader) (err error) {
-		agents, err = selectAgents(tx, projectNo)
-		return err
-	})
+	agents, err := selectAgents(tx, projectNo)
 	if err != nil {
 		return nil, err
 	}

@@ -69,6 +69,9 @@ func (c *Commands) Explain(ctx context.Context, projectNo int64, id uuid.UUID) (
 		if in.bulk, err = bulkOfCommand(tx, cmd.No); err != nil {
 			return err
 		}
+		if in.rule, err = ruleOfCommand(tx, cmd.No); err != nil {
+			return err
+		}
 		in.agent, err = agentByNo(tx, cmd.AgentNo)
 		if fault.Is(err, fault.NotFound) { // a command without an agent
 			err = nil
@@ -89,6 +92,7 @@ type explainInput struct {
 	cmd                 Command
 	agent               Agent
 	bulk                BulkStanding
+	rule                ruleRun
 	sessions            []SessionInfo
 	refused             []string // why the agent was turned away lately
 	deliveries          []Delivery
@@ -145,7 +149,13 @@ func (e *explanation) issued() {
 		e.say("Bulk retry of %s was started by %s at %s.", countOf(e.bulk.Total, "task"), by, e.when(e.cmd.IssuedAt))
 		return
 	}
+	if e.rule.name != "" {
+		by = fmt.Sprintf("automation rule %s, with the rights of %s,", e.rule.name, by)
+	}
 	e.say("%s for agent %s was issued by %s at %s.", e.cmd.Action, e.agentName(), by, e.when(e.cmd.IssuedAt))
+	if e.rule.name != "" {
+		e.say("The rule fired because %s.", e.rule.reason)
+	}
 	earlier := e.deliveries
 	if e.cmd.Status != Pending && len(earlier) > 0 {
 		earlier = earlier[:len(earlier)-1]

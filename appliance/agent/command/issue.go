@@ -175,6 +175,9 @@ func (c *Commands) issue(tx *store.Tx, p agent.Principal, d *draft, target Agent
 			}
 		}
 	}
+	if err := d.refuseSecondRetry(tx, target.ProjectNo); err != nil {
+		return Issued{}, err
+	}
 	now := tx.Now()
 	cmd := Command{ID: uuid.New(), ProjectNo: target.ProjectNo, ProjectID: target.ProjectID, AgentNo: target.No,
 		AgentID: target.ID, IssuedBy: optional.Of(agent.CutRunes(p.ID, 64)), IssuedByName: issuerName(p),

@@ -91,7 +91,7 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 				return err
 			}
 		}
-		if rel.RetryOf, err = retryThatMade(tx, projectNo, t.Engine, t.TaskID); err != nil {
+		if rel.RetryOf, err = RetryThatMade(tx, projectNo, t.Engine, t.TaskID); err != nil {
 			return err
 		}
 		rel.Retries, err = retriesOf(tx, projectNo, t.Engine, t.TaskID, maxRetries)

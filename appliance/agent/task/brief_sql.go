@@ -64,7 +64,7 @@ func scanBrief(row *store.Row) (b Brief, err error) {
 	var class, message string
 	var received sql.NullInt64
 	err = row.Scan(&b.ID, &b.Engine, &b.TaskID, &b.Name, &b.Queue, &b.State, &b.Worker, &class, &message, &b.RuntimeMS, &received, &b.CreatedAt)
-	b.Exception, b.ReceivedAt = cutChars(Headline(withMessage(class, message)), briefChars), optionalTime(received)
+	b.Exception, b.ReceivedAt = cutChars(Headline(WithMessage(class, message)), briefChars), optionalTime(received)
 	return b, err
 }
 
@@ -89,7 +89,7 @@ func lastFailure(tx store.Reader, taskNo int64) (string, uuid.UUID, error) {
 	var class, message string
 	var group uuid.NullUUID
 	err := tx.QueryRow(sqlLastFailure, taskNo).Scan(&class, &message, &group)
-	return withMessage(class, message), group.UUID, err
+	return WithMessage(class, message), group.UUID, err
 }
 
 func taskNames(tx store.Reader, projectNo int64) ([]string, error) {

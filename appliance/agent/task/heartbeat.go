@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/rawjson"
+	"signalbox/store"
 )
 
 const (
@@ -59,6 +60,9 @@ type QueueDepth struct {
 	Queue  string
 	Depth  int64
 }
+
+// DepthHook is told of the depths in a heartbeat, inside the transaction that stores them. It returns none but the store's errors.
+type DepthHook func(tx *store.Tx, projectNo, agentNo int64, depths []QueueDepth) error
 
 // WorkerDetails is one entry of `<engine>.worker_details`.
 type WorkerDetails struct {

@@ -154,7 +154,7 @@ func (w *ingest) noteFailure(row *taskRow, ev *ingestEvent) {
 	name := firstTaskName(ev.TaskID, row.task.Name, ev.task.Name)
 	w.failed = append(w.failed, FailedTask{ProjectNo: ev.ProjectNo, ProjectID: w.g.peer.ProjectID, AgentNo: ev.AgentNo,
 		EventNo: ev.No, EventID: ev.ID, Engine: ev.Engine, TaskID: ev.TaskID, TaskName: name, Queue: ev.queue,
-		Exception: withMessage(optional.Value(ev.task.Exception), optional.Value(ev.task.Message)),
+		Exception: WithMessage(optional.Value(ev.task.Exception), optional.Value(ev.task.Message)),
 		Traceback: optional.Value(ev.task.Traceback), OccurredAt: ev.OccurredAt, ReceivedAt: w.now})
 }
 
@@ -174,8 +174,8 @@ func firstTaskName(taskID string, candidates ...string) string {
 	return ""
 }
 
-// withMessage joins class and message of an exception for agents that report them apart.
-func withMessage(exception, message string) string {
+// WithMessage joins class and message of an exception for agents that report them apart.
+func WithMessage(exception, message string) string {
 	switch {
 	case message == "" || message == exception:
 		return exception
@@ -291,6 +291,11 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 		d := &h.Depths[i]
 		w.countDepth(d.Queue, d.Depth)
 		if err := touchQueue(w.tx, project, uuid.New(), d.Engine, d.Queue, h.Brokers[d.Engine], &d.Depth); err != nil {
+			return err
+		}
+	}
+	if len(h.Depths) > 0 && w.r.depths != nil {
+		if err := w.r.depths(w.tx, project, w.g.peer.AgentNo, h.Depths); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,14 @@ const SQLRetriedSingly = `EXISTS (SELECT 1 FROM commands c WHERE c.project_no = 
 AND c.target_id = t.engine || ':' || t.task_id AND c.parent_no IS NULL AND c.status IN ('pending', 'dispatched', 'completed')
 AND (c.status <> 'completed' OR ` + sqlNewTaskID + ` <> t.task_id OR c.issued_at >= t.updated_at))`
 
+// SQLRetriedByRule holds when an automation rule has retried the latest failure of the task t, or is at it.
+const SQLRetriedByRule = `EXISTS (SELECT 1 ` + SQLRuleRetry + `)`
+
+// SQLRuleRetry finds that run as u.
+const SQLRuleRetry = `FROM automation_runs u CROSS JOIN automation_commands uc ON uc.run_no = u.run_no
+CROSS JOIN commands ur ON ur.command_no = uc.command_no WHERE u.project_no = t.project_no AND u.engine = t.engine
+AND u.target = t.task_id AND u.failed_at = t.finished_at AND ur.status IN ('pending', 'dispatched', 'completed')`
+
 // SQLNewTask is id and state of the task that the retry c made, each empty while it is not known.
 const SQLNewTask = `coalesce(CAST(` + sqlNewTaskID + ` AS TEXT), ''), coalesce((SELECT n.state FROM tasks n
 WHERE n.project_no = c.project_no AND n.engine = c.retry_engine AND n.task_id = ` + sqlNewTaskID + `), '')`
@@ -49,8 +57,8 @@ func LatestRetry(tx store.Reader, projectNo int64, engine, taskID string) (*Retr
 	return firstRetry(retriesOf(tx, projectNo, engine, taskID, 1))
 }
 
-// retryThatMade finds the retry of another task that made this one; nil when there is none.
-func retryThatMade(tx store.Reader, projectNo int64, engine, taskID string) (*RetryCommand, error) {
+// RetryThatMade finds the retry of another task that made this one; nil when there is none.
+func RetryThatMade(tx store.Reader, projectNo int64, engine, taskID string) (*RetryCommand, error) {
 	return firstRetry(store.All(tx, scanRetry, sqlRetryThatMade, projectNo, engine, taskID))
 }
 

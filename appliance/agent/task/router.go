@@ -115,6 +115,7 @@ type RouterOptions struct {
 	Clock         clock.Clock // nil: the system's
 	Observer      Observer    // nil: none
 	OnFailure     FailureHook // nil: none
+	OnDepths      DepthHook   // nil: none
 	Trends        bool        // writes the journal of package trend, which somebody must fold
 }
 
@@ -127,6 +128,7 @@ type Router struct {
 	clock  clock.Clock
 	obs    Observer
 	failed FailureHook
+	depths DepthHook
 	trends bool
 	redact *Redactor
 	status statusLimiter
@@ -143,7 +145,7 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 		return nil, err
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redact,
-		trends: opts.Trends,
+		depths: opts.OnDepths, trends: opts.Trends,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
 		notes:  touchNotes{at: map[touchKey]touchNote{}}, hints: taskHints{m: map[taskHintKey]Head{}}}
 	if r.clock == nil {

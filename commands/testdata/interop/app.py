@@ -12,6 +12,7 @@ import time
 import z4j_celery  # noqa: F401  starts the agent once a worker is ready
 from celery import Celery
 from celery.worker.control import control_command
+from z4j_celery.engine import CeleryEngineAdapter
 
 app = Celery("app", broker=os.environ["INTEROP_REDIS"], backend=os.environ["INTEROP_REDIS"])
 app.conf.update(
@@ -26,6 +27,17 @@ if os.environ.get("INTEROP_EXTENDED"):
     app.conf.result_extended = True  # keeps the arguments of a task, so that it can be run again without being told them
 # The agent tells of the first of equal failures only, unless it is asked for more.
 logging.getLogger("z4j").setLevel(logging.DEBUG)
+
+
+def get_health(self, get_health=CeleryEngineAdapter.get_health):
+    with self.celery_app.connection_for_read() as broker:
+        queues = self.celery_app.amqp.queues.items()
+        depths = {name: queue(broker.default_channel).queue_declare().message_count for name, queue in queues}
+    return get_health(self) | {"queue_depths": depths}
+
+
+if os.environ.get("INTEROP_DEPTHS"):  # as docs/automation.md advises
+    CeleryEngineAdapter.get_health = get_health
 
 
 @control_command()

@@ -1,9 +1,11 @@
-package notify
+// Package pattern matches names against what people type into rules.
+package pattern
 
 import "unicode/utf8"
 
-// matches reports whether the whole name fits the pattern, in which * stands for any text and ? for one character.
-func matches(pattern, name string) bool {
+// Matches reports whether the whole name fits the pattern, in which * stands for any text and ? for one character. The empty
+// pattern fits every name.
+func Matches(pattern, name string) bool {
 	if pattern == "" {
 		return true
 	}

@@ -1,0 +1,115 @@
+package rule
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/pattern"
+)
+
+// What makes a rule fire. Nothing here reads the database or the clock, so a dry run decides as the rule would.
+
+// failed is one failure of a task.
+type failed struct {
+	engine, taskID, name, queue, worker string
+	class, text                         string // of the exception
+	ignored                             bool   // its failure group is
+	at                                  time.Time
+}
+
+// fitsEngine keeps commands for workers to Celery. Only its agents pass one on; any other would act on its own process.
+func (d *Definition) fitsEngine(engine string) bool {
+	return pattern.Matches(d.Engine, engine) && (engine == "celery" || d.Action == Retry || d.Action == Tell)
+}
+
+// fitsKind is the part of fits that all failures of a group have in common.
+func (d *Definition) fitsKind(engine, name, class string) bool {
+	return d.fitsEngine(engine) && pattern.Matches(d.Task, name) &&
+		(pattern.Matches(d.Exception, class) || pattern.Matches(d.Exception, class[strings.LastIndexByte(class, '.')+1:]))
+}
+
+func (d *Definition) fits(f *failed) bool {
+	if !d.fitsKind(f.engine, f.name, f.class) || !pattern.Matches(d.Queue, f.queue) || f.ignored && d.Action == Tell {
+		return false
+	}
+	text := f.text
+	if strings.HasPrefix(text, "Traceback (") { // its lines of source code are no message
+		text = task.Headline(text)
+	}
+	return d.Message == "" || strings.Contains(strings.ToLower(text), strings.ToLower(d.Message))
+}
+
+// countedBy is what the failure is counted under.
+func (d *Definition) countedBy(f *failed) string {
+	if d.Action == RestartWorker {
+		return f.worker
+	}
+	return f.name
+}
+
+func (d *Definition) whyFailed(f *failed) string {
+	with := clause(" with ", f.class)
+	switch {
+	case d.Failures <= 1:
+		return fmt.Sprintf("task %s (%s) failed%s", agent.CutRunes(f.name, maxText), f.taskID, with)
+	case d.Action == RestartWorker:
+		return fmt.Sprintf("%d tasks failed on worker %s within %s, the last%s", d.Failures, f.worker, d.Within, cmp.Or(with, " now"))
+	}
+	return fmt.Sprintf("task %s failed %d times within %s, the last%s", agent.CutRunes(f.name, maxText), d.Failures, d.Within, cmp.Or(with, " now"))
+}
+
+func (d *Definition) fitsQueue(engine, queue string) bool {
+	return d.fitsEngine(engine) && pattern.Matches(d.Queue, queue)
+}
+
+func (d *Definition) whyDeep(queue string, depth int64) string {
+	return fmt.Sprintf("queue %s has been deeper than %d for %s, and holds %d", queue, d.Depth, d.For, depth)
+}
+
+func (d *Definition) whyAway(name string, since time.Time) string {
+	return fmt.Sprintf("agent %s has been away for %s, since %s", name, d.For, since.UTC().Format(time.RFC3339))
+}
+
+// watch is what a rule has seen so far of one subject. The zero watch has seen nothing.
+type watch struct {
+	since, lastAt time.Time
+	measure       int64
+	nextAt        time.Time
+}
+
+// failure counts one and reports whether the rule fires. The count starts anew when its time is over; firing starts that time
+// anew, so that two firings are never closer.
+func (w *watch) failure(d *Definition, at time.Time) bool {
+	if age := at.Sub(w.since); age < 0 || age >= d.period() {
+		*w = watch{since: at}
+	}
+	w.lastAt = at
+	if w.measure++; w.measure != int64(d.Failures) {
+		return false
+	}
+	w.since = at
+	return true
+}
+
+// silence is the longest gap between two reports over which a queue counts as having stayed deep.
+const silence = 5 * time.Minute
+
+// deep notes a report above the rule's depth and says whether the rule fires. open is whether its hours allow that. A pool is
+// grown again after each period; people are told once.
+func (w *watch) deep(d *Definition, at time.Time, depth int64, open bool) bool {
+	if gap := at.Sub(w.lastAt); gap < 0 || gap > silence {
+		*w = watch{since: at, nextAt: at.Add(d.period())}
+	}
+	w.lastAt, w.measure = at, depth
+	if w.nextAt.IsZero() || at.Before(w.nextAt) || !open {
+		return false
+	}
+	if w.nextAt = (time.Time{}); d.Action == GrowPool {
+		w.nextAt = at.Add(d.period())
+	}
+	return true
+}

@@ -1,0 +1,179 @@
+package rule
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
+	"signalbox/store"
+)
+
+const (
+	// maxLinks is how many retries by people a chain is followed through.
+	maxLinks = 100
+	// followFor is how long the task that a retry made is waited for.
+	followFor = 12 * time.Hour
+)
+
+// retry counts, waits and issues. All is decided anew each time, in the transaction that issues.
+func (t turn) retry() error {
+	run, now := t.run, t.tx.Now()
+	// A task can fail before the answer has come that names it as a retry. Counting before that would begin a new chain.
+	if open, err := retryUnanswered(t.tx, run); err != nil {
+		return err
+	} else if open {
+		return t.wait(now.Add(min(max(now.Sub(run.CreatedAt), time.Second), lookAgain)), "waits for the answer to an earlier retry")
+	}
+	if why, err := t.settled(); err != nil {
+		return err
+	} else if why != "" {
+		return t.end(Skipped, why)
+	}
+	before, err := retriesBefore(t.tx, run)
+	if err != nil {
+		return err
+	}
+	if before >= t.rule.Times {
+		return t.end(Skipped, "rules have retried it "+counted(before, "time", "times")+" already")
+	}
+	run.step = before + 1
+	what, due := fmt.Sprintf("retry %d of %d", run.step, t.rule.Times), run.CreatedAt.Add(t.rule.wait(run.step))
+	if now.Before(due) {
+		return t.wait(due, "waits "+spell(t.rule.wait(run.step))+" before "+what)
+	}
+	payload, err := json.Marshal(map[string]string{"engine": run.Engine, "task_id": run.Target})
+	if err != nil {
+		return fault.Wrap(fault.Internal, err, "encode a retry")
+	}
+	// Only the agents of Celery and RQ look for the original arguments.
+	recorded := t.rule.RecordedArguments && run.Engine != "celery" && run.Engine != "rq"
+	if recorded {
+		if payload, err = command.WithRecordedArguments(t.tx, run.ProjectNo, payload); err != nil {
+			return err
+		} else if payload == nil {
+			return t.fail("the task's arguments were not recorded whole")
+		}
+	}
+	return t.issue("retry_task", payload, recorded, due, "issued "+what)
+}
+
+// settled says why the failure needs no retry any more; "" while it does.
+func (t turn) settled() (string, error) {
+	now, err := selectTask(t.tx, t.run.ProjectNo, t.run.Engine, t.run.Target)
+	switch {
+	case fault.Is(err, fault.NotFound):
+		return "the task was deleted", nil
+	case err != nil:
+		return "", err
+	case now.state != task.Failure:
+		return "the task's state is " + now.state + " by now", nil
+	case !now.finishedAt.Equal(t.run.failedAt):
+		return "the task has failed again since", nil
+	}
+	byOthers, byEngine, err := retriedSince(t.tx, t.run, now.no)
+	switch {
+	case byOthers:
+		return "somebody else has retried it", err
+	case byEngine:
+		return "its engine is running it again", err
+	}
+	return "", err
+}
+
+// retriesBefore is how often rules have retried the task and those that it is a retry of. Retries by people are followed through,
+// and neither count nor start the count anew.
+func retriesBefore(tx store.Reader, run *Run) (int, error) {
+	id := run.Target
+	for range maxLinks {
+		if n, err := lastStep(tx, run.ProjectNo, run.Engine, id); err != nil || n > 0 {
+			return n, err
+		}
+		made, err := task.RetryThatMade(tx, run.ProjectNo, run.Engine, id)
+		if err != nil {
+			return 0, err
+		}
+		if made == nil {
+			break
+		}
+		id = made.TaskID
+	}
+	// A retry whose answer never came may have made this task, and is taken to have: too few retries are better than a loop.
+	return stepOfUnanswered(tx, run)
+}
+
+// retryRefused tries once more with the recorded arguments if the agent lacked the original ones. It asks the same agent: with
+// arguments any would queue the task, also one on the broker of another application.
+func (t turn) retryRefused(cmd command.Command) error {
+	text := optional.Value(cmd.Error)
+	if !command.LacksArguments(text) {
+		return t.fail("the agent could not retry it" + clause(": ", text))
+	}
+	const lacks = "Celery has not kept the task's arguments"
+	if !t.rule.RecordedArguments {
+		return t.fail(lacks + ": set result_extended, or let the rule use recorded_arguments")
+	}
+	if why, err := t.settled(); err != nil {
+		return err
+	} else if why != "" || !t.rule.IsEnabled || !t.rule.StoppedAt.IsZero() {
+		return t.end(Skipped, cmp.Or(why, "the rule is no longer on"))
+	}
+	payload, err := command.WithRecordedArguments(t.tx, t.run.ProjectNo, cmd.Payload)
+	if err != nil {
+		return err
+	}
+	if n, err := commandsOf(t.tx, t.run.No); err != nil {
+		return err
+	} else if n > 1 || payload == nil {
+		return t.fail(lacks + ", and they were not recorded whole")
+	}
+	who, err := maker(t.tx, t.rule)
+	if err != nil {
+		if refused(err) {
+			return t.fail(fault.Message(err))
+		}
+		return err
+	}
+	return t.issueTo(who, cmd.AgentID, cmd.Action, payload, t.run.Outcome+", with the recorded arguments")
+}
+
+// judgeRetry waits for the end of the task that the retry made, at growing intervals: a hint would cost every event something.
+func (t turn) judgeRetry(cmd command.Command) error {
+	run := t.run
+	var result struct {
+		NewTaskID string `json:"new_task_id"`
+	}
+	_ = json.Unmarshal(cmd.Result, &result) // an agent that names no new task has kept the id
+	id := cmp.Or(result.NewTaskID, run.Target)
+	made, err := selectTask(t.tx, run.ProjectNo, run.Engine, id)
+	if store.NoRowIsZero(err) != nil {
+		return err
+	}
+	what := fmt.Sprintf("retry %d of %d", run.step, t.rule.Times)
+	if id != run.Target {
+		what += ", task " + id + ","
+	} else if made.finishedAt.Equal(run.failedAt) {
+		made.state = task.Pending
+	}
+	switch age := t.tx.Now().Sub(run.ActedAt); {
+	case made.state == task.Success:
+		return t.succeed(Helped, what+" succeeded")
+	case made.state == task.Failure && run.step < t.rule.Times: // the chain is judged by its end
+		return t.end(NoHelp, what+" failed")
+	case made.state == task.Failure:
+		if err := t.giveUp(what + " failed too"); err != nil {
+			return err
+		}
+		return t.strike(NoHelp, what+" failed")
+	case made.state == task.Revoked:
+		return t.end(Done, what+" was cancelled")
+	case age >= followFor:
+		return t.end(Done, what+" was queued, and no end of it was reported")
+	default:
+		return t.wait(t.tx.Now().Add(min(max(age/2, time.Second), 5*time.Minute)), what+" is queued")
+	}
+}

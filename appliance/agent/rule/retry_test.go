@@ -1,0 +1,189 @@
+package rule
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/fault"
+	"signalbox/store/storetest"
+)
+
+func TestChainOfRetriesBacksOffAndEnds(t *testing.T) {
+	t.Parallel()
+	for _, answerLast := range []bool{false, true} { // a retry may fail before its agent has said that it is one
+		r := newRig(t)
+		r.rule("backoff", "10s", "channels", []string{"ops"})
+		r.rule("name", "twin")
+		r.fail("t0")
+		for i, wait := range []time.Duration{10 * time.Second, 20 * time.Second, 40 * time.Second} {
+			r.pass(wait - time.Second)
+			r.claim(0)
+			r.restart()
+			r.pass(time.Second)
+			c, next := r.claim(1)[0], fmt.Sprint("t", i+1)
+			if *c.TargetID != fmt.Sprint("celery:t", i) {
+				t.Fatalf("retry %d is of %s", i+1, *c.TargetID)
+			}
+			if answerLast {
+				r.fail(next)
+				r.pass(0)
+				r.answer(c, next)
+			} else {
+				r.answer(c, next)
+				r.fail(next)
+			}
+		}
+		r.pass(10 * time.Minute)
+		r.claim(0)
+		r.expect("no_help: retry 1 of 3, task t1, failed", "no_help: retry 2 of 3, task t2, failed", "no_help: retry 3 of 3, task t3, failed",
+			"skipped: rules have retried it 3 times already")
+		r.expectTold("automation rule r gives up on mail.send")
+
+		// A person's retry of the last does not start the count anew.
+		if err := r.retryByHand("t3"); err != nil {
+			t.Fatal(err)
+		}
+		r.answer(r.claim(1)[0], "t4")
+		r.fail("t4")
+		r.pass(10 * time.Minute)
+		r.claim(0)
+	}
+}
+
+func TestRetryThatKeepsTheID(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("times", 2)
+	for range 2 {
+		r.fail("rq:j")
+		r.pass(time.Minute)
+		r.answer(r.claim(1)[0], "j")
+		r.pass(2 * time.Second)
+	}
+	r.fail("rq:j")
+	r.pass(time.Minute)
+	r.claim(0)
+	r.expect("no_help: retry 1 of 2 failed", "no_help: retry 2 of 2 failed", "skipped: rules have retried it 2 times already")
+}
+
+func TestRetryWithoutAnAnswerStillCounts(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("times", 1, "backoff", "1s")
+	r.fail("t0")
+	r.pass(time.Second)
+	r.claim(1)
+	r.fail("t1")
+	r.pass(2 * time.Minute)
+	r.claim(0)
+	must(r.o.Commands.SweepTimeouts(t.Context()))
+	r.pass(time.Minute)
+	r.expect("failed: the agent did not answer its command in time", "skipped: rules have retried it 1 time already")
+}
+
+func TestRetryThatHelpsIsExplainedAndAudited(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("recorded_arguments", true)
+	r.away = true
+	r.fail("t0")
+	r.pass(time.Minute)
+	r.expect("waiting: waits for an agent: agent web-1 has no session")
+	r.away = false
+	r.pass(lookAgain)
+	r.refuse(r.claim(1)[0], "the Celery result backend did not store the original arguments")
+	r.pass(0)
+	c := r.claim(1)[0]
+	if !strings.Contains(string(c.Payload), `"override_args":[1]`) {
+		t.Errorf("the second command is %s", c.Payload)
+	}
+	r.answer(c, "t1")
+	r.pass(time.Second)
+	r.report(r.event("task.succeeded", "t1", object{}))
+	r.pass(time.Second)
+	r.expect("helped: retry 1 of 3, task t1, succeeded")
+
+	const reason = "task mail.send (t0) failed with smtplib.SMTPError"
+	said := strings.Join(must(r.o.Commands.Explain(t.Context(), r.project.No, c.ID)).Sentences, " ")
+	if !strings.Contains(said, "issued by automation rule r, with the rights of local,") || !strings.Contains(said, reason) {
+		t.Errorf("explain says: %s", said)
+	}
+	if n := r.count(`SELECT count(*) FROM audit_log WHERE action IN ('rule.run.acted', 'rule.run.helped') AND metadata ->> 'reason' = ?`, reason); n != 3 {
+		t.Errorf("%d audit rows with the reason, want one for each command and one for the end", n)
+	}
+	r.clock.Advance(time.Hour)
+	if n, _, err := Prune(t.Context(), r.db, r.clock.Now()); n != 1 || err != nil || r.count(`SELECT count(*) FROM automation_commands`) != 0 {
+		t.Errorf("retention removed %d runs: %v", n, err)
+	}
+}
+
+func TestOneFailureIsRetriedOnce(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule()
+	bulk := func(ids ...string) (bulkretry.Started, error) {
+		return r.bulk.Start(t.Context(), admin, bulkretry.Request{ProjectNo: r.project.No, ProjectID: r.project.ID, Max: 10,
+			Filter: bulkretry.Filter{Engine: "celery", State: task.Failure, TaskIDs: ids}})
+	}
+	r.fail("person", "bulk", "rq:engine", "recovered", "rule")
+	r.pass(time.Second)
+	if err := r.retryByHand("person"); err != nil {
+		t.Fatal(err)
+	}
+	r.answer(r.claim(1)[0], "p2")
+	must(bulk("bulk"))
+	r.report(r.event("task.started", "rq:engine", object{}), r.event("task.succeeded", "recovered", object{}))
+	r.pass(time.Minute)
+	r.expect("skipped: somebody else has retried it", "skipped: somebody else has retried it", "skipped: its engine is running it again",
+		"skipped: the task's state is success by now", "acting: issued retry 1 of 3")
+
+	// Nor does anybody follow the rule.
+	if err := r.retryByHand("rule"); !fault.Is(err, fault.Conflict) {
+		t.Errorf("a person's retry after the rule's: %v", err)
+	}
+	r.fail("new")
+	if b := must(bulk("rule", "new")).BulkRetry; b.Total != 1 {
+		t.Errorf("a bulk retry takes %d tasks, want the new one alone", b.Total)
+	}
+
+	// A second report of one failure, with another time, is no new failure.
+	r.answer(r.claim(1)[0], "r2")
+	r.clock.Advance(time.Second)
+	r.report(r.event("task.failed", "rule", object{"exception": "smtplib.SMTPError"}))
+	r.pass(10 * time.Minute)
+	r.claim(0)
+}
+
+// TestDeathAtEveryCommit lets each commit of a retry fail, before and after it is durable, and starts the server anew.
+func TestDeathAtEveryCommit(t *testing.T) {
+	t.Parallel()
+	for _, option := range []func(*storetest.Failpoint) storetest.Option{storetest.WithBeforeCommit, storetest.WithAfterCommit} {
+		var point storetest.Failpoint
+		r := newRig(t, option(&point))
+		r.rule()
+		r.fail("t0")
+		die := func() {
+			point.Arm(errors.New("killed"), 1)
+			if _, err := r.carryOn(t.Context()); err == nil {
+				t.Fatal("nothing was written")
+			}
+			r.restart()
+			r.pass(0)
+		}
+		die() // the count
+		r.clock.Advance(time.Minute)
+		die() // the command
+		r.answer(r.claim(1)[0], "t1")
+		r.report(r.event("task.succeeded", "t1", object{}))
+		die() // the end
+		r.expect("helped: retry 1 of 3, task t1, succeeded")
+		if n := r.count(`SELECT count(*) FROM audit_log WHERE action LIKE 'rule.run.%'`); n != 2 {
+			t.Errorf("%d audit rows, want 2", n)
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package rule
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+const (
+	sqlRules = `SELECT r.rule_no, r.id, r.definition, r.made_by, r.strikes, r.stopped_at, r.stopped_why, r.created_at, r.updated_at,
+p.project_no, p.id, p.slug, p.timezone, p.is_active FROM automation_rules r JOIN projects p ON p.project_no = r.project_no WHERE `
+	sqlInForce = `r.is_enabled AND r.stopped_at IS NULL`
+)
+
+func scanRule(row *store.Row) (r Rule, err error) {
+	var definition string
+	p := &r.project
+	if err := row.Scan(&r.No, &r.ID, &definition, &r.MadeBy, &r.Strikes, &r.StoppedAt, &r.StoppedWhy, &r.CreatedAt, &r.UpdatedAt,
+		&p.No, &p.ID, &p.Slug, &p.Timezone, &p.IsActive); err != nil {
+		return r, err
+	}
+	err = store.FromJSON(definition, &r.Definition)
+	return r, err
+}
+
+func rulesOf(tx store.Reader, projectNo int64) ([]Rule, error) {
+	return store.All(tx, scanRule, sqlRules+`r.project_no = ? ORDER BY r.name`, projectNo)
+}
+
+// rulesInForce lists the rules that watch for a trigger, the oldest first.
+func rulesInForce(tx store.Reader, projectNo int64, trigger string) ([]Rule, error) {
+	return store.All(tx, scanRule, sqlRules+`r.project_no = ? AND r.trigger = ? AND p.is_active AND `+sqlInForce+` ORDER BY r.rule_no`,
+		projectNo, trigger)
+}
+
+// StoppedRules lists the rules that are turned on, and that their circuit breaker has stopped.
+func StoppedRules(tx store.Reader, projectNo int64) ([]Rule, error) {
+	return store.All(tx, scanRule, sqlRules+`r.project_no = ? AND r.is_enabled AND r.stopped_at IS NOT NULL`, projectNo)
+}
+
+func ruleByNo(tx store.Reader, no int64) (Rule, error) {
+	return scanRule(tx.QueryRow(sqlRules+`r.rule_no = ?`, no))
+}
+
+func ruleByID(tx store.Reader, projectNo int64, id uuid.UUID) (Rule, error) {
+	r, err := scanRule(tx.QueryRow(sqlRules+`r.id = ? AND r.project_no = ?`, id, projectNo))
+	if fault.Is(err, fault.NotFound) {
+		err = fault.New(fault.NotFound, "automation rule not found")
+	}
+	return r, err
+}
+
+func selectWatched(tx store.Reader) (map[watched]bool, error) {
+	all := map[watched]bool{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var w watched
+		err := row.Scan(&w.projectNo, &w.trigger)
+		all[w] = true
+		return err
+	}, `SELECT r.project_no, r.trigger FROM automation_rules r WHERE `+sqlInForce)
+}
+
+func insertRule(tx *store.Tx, r *Rule) error {
+	definition, err := store.JSONText(r.Definition)
+	if err != nil {
+		return err
+	}
+	res, err := tx.Exec(`INSERT INTO automation_rules (id, project_no, name, trigger, definition, is_enabled, made_by, strikes, stopped_why,
+created_at, updated_at) VALUES (?, ?, ?, ?, ?, ?, ?, 0, '', ?, ?)`, r.ID, r.project.No, r.Name, r.Trigger, definition, r.IsEnabled, r.MadeBy,
+		r.CreatedAt, r.UpdatedAt)
+	r.No = res.LastInsertID()
+	return err
+}
+
+func updateRule(tx *store.Tx, r *Rule) error {
+	definition, err := store.JSONText(r.Definition)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE automation_rules SET name = ?, trigger = ?, definition = ?, is_enabled = ?, made_by = ?, strikes = ?,
+stopped_at = ?, stopped_why = ?, updated_at = ? WHERE rule_no = ?`, r.Name, r.Trigger, definition, r.IsEnabled, r.MadeBy, r.Strikes,
+		r.StoppedAt, r.StoppedWhy, r.UpdatedAt, r.No)
+	return err
+}
+
+func deleteRule(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`DELETE FROM automation_rules WHERE rule_no = ?`, no)
+	return err
+}
+
+const sqlOneWatch = ` FROM automation_watches WHERE rule_no = ? AND engine = ? AND subject = ?`
+
+// selectWatch returns the zero watch when there is none.
+func selectWatch(tx store.Reader, ruleNo int64, engine, subject string) (w watch, err error) {
+	err = tx.QueryRow(`SELECT since, last_at, measure, next_at`+sqlOneWatch, ruleNo, engine, subject).Scan(&w.since, &w.lastAt, &w.measure, &w.nextAt)
+	return w, store.NoRowIsZero(err)
+}
+
+func putWatch(tx *store.Tx, ruleNo int64, engine, subject string, w watch) error {
+	_, err := tx.Exec(`REPLACE INTO automation_watches (rule_no, engine, subject, since, last_at, measure, next_at) VALUES (?, ?, ?, ?, ?, ?, ?)`,
+		ruleNo, engine, subject, w.since, w.lastAt, w.measure, w.nextAt)
+	return err
+}
+
+func deleteWatch(tx *store.Tx, ruleNo int64, engine, subject string) error {
+	_, err := tx.Exec(`DELETE`+sqlOneWatch, ruleNo, engine, subject)
+	return err
+}
+
+func deleteWatches(tx *store.Tx, ruleNo int64) error {
+	_, err := tx.Exec(`DELETE FROM automation_watches WHERE rule_no = ?`, ruleNo)
+	return err
+}
+
+type offlineAgent struct {
+	id    uuid.UUID
+	name  string
+	since time.Time
+}
+
+// offlineAgents lists those for whose present absence the rule has not fired.
+func offlineAgents(tx store.Reader, projectNo, ruleNo int64) ([]offlineAgent, error) {
+	return store.All(tx, func(row *store.Row) (a offlineAgent, err error) {
+		err = row.Scan(&a.id, &a.name, &a.since)
+		return a, err
+	}, `SELECT a.id, a.name, a.offline_since FROM agents a WHERE a.project_no = ? AND a.revoked_at IS NULL AND a.state = 'offline'
+AND NOT EXISTS (SELECT 1 FROM automation_watches w WHERE w.rule_no = ? AND w.since = a.offline_since AND unhex(w.subject, '-') = a.id)`,
+		projectNo, ruleNo)
+}
+
+// queuesWithDepth lists engine and name of the queues whose depth was ever reported.
+func queuesWithDepth(tx store.Reader, projectNo int64) ([][2]string, error) {
+	return store.All(tx, func(row *store.Row) (q [2]string, err error) {
+		err = row.Scan(&q[0], &q[1])
+		return q, err
+	}, `SELECT engine, name FROM queues WHERE project_no = ? AND pending_count IS NOT NULL`, projectNo)
+}

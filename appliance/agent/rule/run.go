@@ -1,0 +1,384 @@
+package rule
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
+	"signalbox/appliance/optional"
+	"signalbox/store"
+)
+
+const (
+	// runBatch is how many runs one transaction carries on.
+	runBatch = 25
+	// patience is how long a run waits for an agent, and how late it may act at all.
+	patience = time.Hour
+	// lookAgain is the pause of a run that waits for an agent or a command, in case that no hint comes.
+	lookAgain = 15 * time.Second
+	// pruneBatch is how many runs one transaction of retention removes.
+	pruneBatch = 500
+)
+
+// Run carries runs on until ctx ends. It sleeps until the next is due, and for good while none is open.
+func (s *Service) Run(ctx context.Context) error {
+	due := s.o.Hub.Watch(runsDue{})
+	defer due.Stop()
+	loop.Loop{Clock: s.o.Clock, Hint: due.C(), Pause: time.Second, MaxPause: time.Minute,
+		Turn:    func(ctx context.Context, _ bool) (time.Time, error) { return s.carryOn(ctx) },
+		Trouble: func(err error) { s.o.Trouble("carry on automation runs", err) },
+	}.Run(ctx)
+	return nil
+}
+
+// carryOn takes a step of every run that is due, and returns when the next one is.
+func (s *Service) carryOn(ctx context.Context) (next time.Time, err error) {
+	for {
+		err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+			next, err = nextDue(tx)
+			return err
+		})
+		if err != nil || next.IsZero() || next.After(s.o.Clock.Now()) {
+			return next, err
+		}
+		err = s.o.Store.Update(ctx, "carry on automation runs", func(tx *store.Tx) error {
+			for range runBatch { // one at a time, because a step may end other runs
+				run, found, err := dueRun(tx)
+				if !found {
+					return err
+				}
+				r, err := ruleByNo(tx, run.RuleNo)
+				if err != nil {
+					return err
+				}
+				if err := (turn{s, tx, &r, &run}).take(); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return next, err
+		}
+	}
+}
+
+// CommandEnded implements command.Hook: the run that issued the command is due.
+func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
+	if !slices.Contains([]string{"retry_task", "pool_grow", "restart_worker"}, cmd.Action) || len(*s.armed.Load()) == 0 {
+		return nil
+	}
+	due, err := makeDue(tx, cmd.No)
+	if due {
+		tx.Hint(s.wakeRuns)
+	}
+	return err
+}
+
+// CommandAnswered implements command.Hook.
+func (*Service) CommandAnswered(*store.Tx, command.Command, bool, *string) error { return nil }
+
+// Prune removes one slice of the runs that ended before the time, and of what rules saw before it.
+func Prune(ctx context.Context, st store.Lane, before time.Time) (n int, more bool, err error) {
+	var old bool
+	if err := st.View(ctx, func(tx store.Reader) (err error) {
+		old, err = anythingBefore(tx, before)
+		return err
+	}); err != nil || !old {
+		return 0, false, err
+	}
+	err = st.Update(ctx, "prune automation runs", func(tx *store.Tx) error {
+		n, err = deleteBefore(tx, before, pruneBatch)
+		return err
+	})
+	return n, n >= pruneBatch, err
+}
+
+// maker returns the principal of a rule with the rights that it has now, if these are enough.
+func maker(tx store.Reader, r *Rule) (agent.Principal, error) {
+	who, err := agent.PrincipalByID(tx, r.MadeBy)
+	if err == nil {
+		err = mayAct(who, r)
+	}
+	if !refused(err) {
+		return who, err
+	}
+	name, unread := agent.NameOf(tx, r.MadeBy)
+	if unread != nil {
+		return who, unread
+	}
+	return who, fault.New(fault.Forbidden, "its maker %s may no longer do this (%s)", name, fault.Message(err))
+}
+
+// turn is one step of one run. Each leaves the run ended, or due later than now.
+type turn struct {
+	*Service
+	tx   *store.Tx
+	rule *Rule
+	run  *Run
+}
+
+func (t turn) take() error {
+	if t.run.State == Acting {
+		return t.follow()
+	}
+	if !t.rule.project.IsActive {
+		return t.end(Skipped, "the project is archived")
+	}
+	if t.tx.Now().Sub(t.run.DueAt) > patience { // also in a restored database, whose runs may have acted since the backup
+		return t.end(Skipped, "it is more than "+spell(patience)+" late: the server was not running")
+	}
+	switch t.run.Action {
+	case Retry:
+		return t.retry()
+	case GrowPool:
+		return t.grow()
+	case RestartWorker:
+		return t.restart()
+	}
+	return t.act(func(agent.Principal) error {
+		told, refusal, err := t.tell(t.run.Reason, "")
+		switch {
+		case err != nil:
+			return err
+		case len(told) == 0:
+			return t.fail(refusal)
+		}
+		if err := t.acted("told " + strings.Join(told, " and ")); err != nil {
+			return err
+		}
+		return t.succeed(Done, t.run.Outcome+clause("; ", refusal))
+	})
+}
+
+// act calls do once the maker's rights and the budget allow it. Runs were admitted within the budget, but their waits differ.
+func (t turn) act(do func(who agent.Principal) error) error {
+	who, err := maker(t.tx, t.rule)
+	if refused(err) {
+		if err := t.end(Failed, fault.Message(err)); err != nil {
+			return err
+		}
+		return t.stop(fault.Message(err))
+	}
+	if err != nil {
+		return err
+	}
+	n, first, err := actedSince(t.tx, t.rule.No, t.tx.Now().Add(-time.Hour))
+	if err != nil {
+		return err
+	}
+	if n >= t.rule.BudgetPerHour {
+		return t.wait(first.Add(time.Hour), fmt.Sprintf("waits for the budget of %d an hour", t.rule.BudgetPerHour))
+	}
+	return do(who)
+}
+
+// wait puts the run off.
+func (t turn) wait(until time.Time, why string) error {
+	t.run.DueAt, t.run.Outcome = until, why
+	return updateRun(t.tx, t.run)
+}
+
+// acted notes that the run has done what it is for.
+func (t turn) acted(what string) error {
+	if t.run.ActedAt.IsZero() {
+		t.run.ActedAt = t.tx.Now()
+	}
+	t.run.State = Acting
+	if err := t.wait(t.tx.Now().Add(lookAgain), what); err != nil {
+		return err
+	}
+	return t.record("rule.run.acted")
+}
+
+func (t turn) end(state, outcome string) error {
+	told := t.run.Action == Tell && state == Done // its audit row has just been written
+	t.run.State, t.run.Outcome, t.run.DueAt, t.run.EndedAt = state, agent.CutRunes(outcome, 1000), time.Time{}, t.tx.Now()
+	if err := updateRun(t.tx, t.run); err != nil || told {
+		return err
+	}
+	return t.record("rule.run." + state)
+}
+
+func (t turn) record(action string) error {
+	e := agent.Principal{ID: t.rule.MadeBy}.Did(audit.Entry{Action: action})
+	if t.run.State == Failed {
+		e.Result, e.Outcome = audit.Failed, audit.Failure
+	}
+	meta := map[string]any{"name": t.rule.Name, "run_id": t.run.ID, "action": t.run.Action, "reason": t.run.Reason, "outcome": t.run.Outcome}
+	if t.run.CommandID != uuid.Nil {
+		meta["command_id"] = t.run.CommandID
+	}
+	return t.audit(t.tx, e, t.run.ProjectNo, t.rule.ID, meta)
+}
+
+// succeed ends a run that clears the rule's record.
+func (t turn) succeed(state, outcome string) error {
+	if err := t.end(state, outcome); err != nil || t.rule.Strikes == 0 || !t.rule.StoppedAt.IsZero() {
+		return err
+	}
+	t.rule.Strikes = 0
+	return updateRule(t.tx, t.rule)
+}
+
+func (t turn) fail(why string) error { return t.strike(Failed, why) }
+
+// strike ends a run that counts against the rule.
+func (t turn) strike(state, outcome string) error {
+	r := t.rule
+	if err := t.end(state, outcome); err != nil || !r.StoppedAt.IsZero() {
+		return err
+	}
+	if r.Strikes++; r.Strikes < r.StopAfter {
+		return updateRule(t.tx, r)
+	}
+	return t.stop(fmt.Sprintf("%s in a row failed or did not help; the last: %s", counted(r.Strikes, "run", "runs"), t.run.Outcome))
+}
+
+// stop is the circuit breaker.
+func (t turn) stop(why string) error {
+	r := t.rule
+	r.StoppedAt, r.StoppedWhy = t.tx.Now(), why
+	if err := updateRule(t.tx, r); err != nil {
+		return err
+	}
+	if err := t.endOpenRuns(t.tx, r, "the rule was stopped", false); err != nil {
+		return err
+	}
+	e := audit.Entry{Action: "rule.stopped", Result: audit.Success, Outcome: audit.Allow}
+	if err := t.audit(t.tx, e, r.project.No, r.ID, map[string]any{"name": r.Name, "reason": why}); err != nil {
+		return err
+	}
+	title, detail := "automation rule "+r.Name+" was stopped", why+". It does nothing until somebody resets it."
+	if _, _, err := t.tell(title, detail); err != nil {
+		return err
+	}
+	if err := t.o.Teller.Stopped(t.tx, t.message(title, detail)); err != nil {
+		return err
+	}
+	return t.rearm(t.tx)
+}
+
+// endOpenRuns drops what a rule has seen and was about to do. With acting, it also stops following what it has done.
+func (s *Service) endOpenRuns(tx *store.Tx, r *Rule, why string, acting bool) error {
+	runs, err := openRuns(tx, r.No)
+	for i := 0; err == nil && i < len(runs); i++ {
+		if t := (turn{s, tx, r, &runs[i]}); t.run.State == Waiting {
+			err = t.end(Skipped, why)
+		} else if acting {
+			err = t.end(Done, t.run.Outcome+"; then "+why)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return deleteWatches(tx, r.No)
+}
+
+func (t turn) message(title, detail string) Message {
+	return Message{Project: t.rule.project, RuleID: t.rule.ID, RuleName: t.rule.Name, Title: title, Detail: detail}
+}
+
+// tell gives a message to the rule's channels. It returns those that took it, and why one did not.
+func (t turn) tell(title, detail string) (told []string, refusal string, err error) {
+	names, err := t.o.Teller.ChannelNames(t.tx, t.run.ProjectNo)
+	if err != nil {
+		return nil, "", err
+	}
+	for _, text := range t.rule.Channels {
+		id, _ := uuid.Parse(text)
+		switch err := t.o.Teller.Tell(t.tx, id, t.message(title, detail)); {
+		case err == nil:
+			told = append(told, names[text])
+		case fault.Is(err, fault.NotFound):
+			refusal = "a channel of the rule was deleted"
+		case refused(err):
+			refusal = fault.Message(err)
+		default:
+			return nil, "", err
+		}
+	}
+	slices.Sort(told)
+	return told, refusal, nil
+}
+
+// giveUp tells the rule's channels that it can do no more about the cause.
+func (t turn) giveUp(why string) error {
+	if _, err := maker(t.tx, t.rule); refused(err) || !t.rule.IsEnabled || !t.rule.StoppedAt.IsZero() {
+		return nil
+	}
+	_, _, err := t.tell("automation rule "+t.rule.Name+" gives up on "+t.run.Subject, "It fired because "+t.run.Reason+", but "+why+".")
+	return err
+}
+
+// issue gives a command to the agent that reported the cause, or else, unless only that one will do, to any that can take it.
+// since is from when the run could have acted.
+func (t turn) issue(action string, payload []byte, onlyWitness bool, since time.Time, what string) error {
+	return t.act(func(who agent.Principal) error {
+		agents, err := t.o.Commands.AbleIn(t.tx, t.run.ProjectNo, action, t.run.Engine)
+		if err != nil {
+			return err
+		}
+		at := slices.IndexFunc(agents, func(a command.Standing) bool { return a.No == t.run.agentNo })
+		if at < 0 || !agents[at].Able && !onlyWitness && agents[0].Able {
+			at = 0
+		}
+		switch {
+		case len(agents) == 0:
+			return t.fail("the project has no agent")
+		case !agents[at].Able && t.tx.Now().Sub(since) >= patience:
+			return t.fail("no agent could take it: " + agents[at].Reason)
+		case !agents[at].Able:
+			return t.wait(t.tx.Now().Add(lookAgain), "waits for an agent: "+agents[at].Reason)
+		}
+		return t.issueTo(who, agents[at].ID, action, payload, what)
+	})
+}
+
+func (t turn) issueTo(who agent.Principal, agentID uuid.UUID, action string, payload []byte, what string) error {
+	issued, err := t.o.Commands.IssueIn(t.tx, who, command.IssueRequest{ProjectNo: t.run.ProjectNo, AgentID: agentID, Action: action, Payload: payload})
+	if refused(err) {
+		return t.fail(fault.Message(err))
+	}
+	if err != nil {
+		return err
+	}
+	if err := linkCommand(t.tx, t.run.No, issued.Command.No); err != nil {
+		return err
+	}
+	t.run.CommandID = issued.Command.ID
+	return t.acted(what)
+}
+
+// follow looks at the run's command, and once that has succeeded, at what came of it.
+func (t turn) follow() error {
+	cmd, err := command.ByID(t.tx, t.run.ProjectNo, t.run.CommandID)
+	switch {
+	case fault.Is(err, fault.NotFound):
+		return t.end(Done, "its command is no longer kept")
+	case err != nil:
+		return err
+	case !cmd.Status.Terminal():
+		return t.wait(t.tx.Now().Add(lookAgain), t.run.Outcome)
+	case cmd.Status == command.Cancelled:
+		return t.end(Skipped, "somebody cancelled its command")
+	case cmd.Status == command.TimedOut:
+		return t.fail("the agent did not answer its command in time")
+	case cmd.Status == command.Failed && t.run.Action == Retry:
+		return t.retryRefused(cmd)
+	case cmd.Status == command.Failed:
+		return t.fail("its command failed" + clause(": ", optional.Value(cmd.Error)))
+	case t.run.Action == Retry:
+		return t.judgeRetry(cmd)
+	}
+	return t.judgeWorker(cmd)
+}

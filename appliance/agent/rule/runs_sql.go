@@ -1,0 +1,136 @@
+package rule
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+const (
+	sqlRuns = `SELECT u.run_no, u.id, u.project_no, coalesce(u.rule_no, 0), (SELECT id FROM automation_rules WHERE rule_no = u.rule_no),
+u.rule_name, u.action, u.engine, u.subject, u.target, coalesce(u.agent_no, 0), u.failed_at, u.depth, u.step, u.repeats, u.reason, u.state,
+u.outcome, u.created_at, u.due_at, u.acted_at, u.ended_at,
+(SELECT id FROM commands WHERE command_no = (SELECT max(command_no) FROM automation_commands WHERE run_no = u.run_no))
+FROM automation_runs u`
+	sqlDueRun   = sqlRuns + ` WHERE u.due_at <= ? ORDER BY u.due_at, u.run_no LIMIT 1`
+	sqlOpenRuns = sqlRuns + ` INDEXED BY automation_runs_due WHERE u.due_at IS NOT NULL AND u.rule_no = ?`
+	sqlBeyond   = sqlRuns + ` WHERE u.rule_no = ? AND u.created_at > ? AND u.repeats > 0 LIMIT 1`
+	sqlAdmitted = `SELECT count(*) FROM automation_runs WHERE rule_no = ? AND created_at > ? AND state <> 'skipped'`
+	sqlActed    = `SELECT count(*), min(acted_at) FROM automation_runs WHERE rule_no = ? AND acted_at > ?`
+)
+
+func scanRun(row *store.Row) (u Run, err error) {
+	var ruleID, commandID uuid.NullUUID
+	err = row.Scan(&u.No, &u.ID, &u.ProjectNo, &u.RuleNo, &ruleID, &u.RuleName, &u.Action, &u.Engine, &u.Subject, &u.Target, &u.agentNo,
+		&u.failedAt, &u.depth, &u.step, &u.repeats, &u.Reason, &u.State, &u.Outcome, &u.CreatedAt, &u.DueAt, &u.ActedAt, &u.EndedAt, &commandID)
+	u.RuleID, u.CommandID = ruleID.UUID, commandID.UUID
+	return u, err
+}
+
+func oneRun(tx store.Reader, query string, args ...any) (u Run, found bool, err error) {
+	u, err = scanRun(tx.QueryRow(query, args...))
+	found, err = store.Found(err)
+	return u, found, err
+}
+
+func dueRun(tx store.Reader) (Run, bool, error) { return oneRun(tx, sqlDueRun, tx.Now()) }
+
+func runBeyondBudget(tx store.Reader, ruleNo int64, since time.Time) (Run, bool, error) {
+	return oneRun(tx, sqlBeyond, ruleNo, since)
+}
+
+func openRuns(tx store.Reader, ruleNo int64) ([]Run, error) {
+	return store.All(tx, scanRun, sqlOpenRuns, ruleNo)
+}
+
+// listRuns lists the runs of a rule, or with 0 of the project.
+func listRuns(tx store.Reader, projectNo, ruleNo int64, state string, page agent.Page) ([]Run, error) {
+	where, args := ` WHERE u.project_no = ?`, []any{projectNo}
+	if ruleNo != 0 {
+		where, args = ` WHERE u.rule_no = ?`, []any{ruleNo}
+	}
+	if state != "" {
+		where, args = where+` AND u.state = ?`, append(args, state)
+	}
+	if !page.After.IsZero() {
+		where, args = where+` AND (u.created_at, u.id) `+page.Below()+` (?, ?)`, append(args, page.After.At, page.After.ID)
+	}
+	return store.List(tx, scanRun, sqlRuns+where+` ORDER BY u.created_at DESC, u.id DESC LIMIT ?`, append(args, page.Limit)...)
+}
+
+func nextDue(tx store.Reader) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT min(due_at) FROM automation_runs WHERE due_at IS NOT NULL`).Scan(&at)
+	return at, err
+}
+
+func lastRunAt(tx store.Reader, ruleNo int64) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT max(created_at) FROM automation_runs WHERE rule_no = ?`, ruleNo).Scan(&at)
+	return at, err
+}
+
+// admittedSince counts the runs that have acted or still may.
+func admittedSince(tx store.Reader, ruleNo int64, since time.Time) (n int, err error) {
+	err = tx.QueryRow(sqlAdmitted, ruleNo, since).Scan(&n)
+	return n, err
+}
+
+func actedSince(tx store.Reader, ruleNo int64, since time.Time) (n int, first time.Time, err error) {
+	err = tx.QueryRow(sqlActed, ruleNo, since).Scan(&n, &first)
+	return n, first, err
+}
+
+// insertRun adds nothing for a failure that has a retry run.
+func insertRun(tx *store.Tx, u *Run) (added bool, err error) {
+	res, err := tx.Exec(`INSERT INTO automation_runs (id, project_no, rule_no, rule_name, action, engine, subject, target, agent_no, failed_at,
+depth, step, repeats, reason, state, outcome, created_at, due_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, ?, ?, '', ?, ?)
+ON CONFLICT DO NOTHING`, u.ID, u.ProjectNo, u.RuleNo, u.RuleName, u.Action, u.Engine, u.Subject, u.Target, store.OrNull(u.agentNo),
+		u.failedAt, u.depth, u.Reason, u.State, u.CreatedAt, u.DueAt)
+	u.No = res.LastInsertID()
+	return err == nil && res.RowsAffected() > 0, err
+}
+
+func updateRun(tx *store.Tx, u *Run) error {
+	_, err := tx.Exec(`UPDATE automation_runs SET target = ?, step = ?, repeats = ?, state = ?, outcome = ?, due_at = ?, acted_at = ?,
+ended_at = ? WHERE run_no = ?`, u.Target, u.step, u.repeats, u.State, u.Outcome, u.DueAt, u.ActedAt, u.EndedAt, u.No)
+	return err
+}
+
+func linkCommand(tx *store.Tx, runNo, commandNo int64) error {
+	_, err := tx.Exec(`INSERT INTO automation_commands (command_no, run_no) VALUES (?, ?)`, commandNo, runNo)
+	return err
+}
+
+func commandsOf(tx store.Reader, runNo int64) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM automation_commands WHERE run_no = ?`, runNo).Scan(&n)
+	return n, err
+}
+
+// makeDue brings the open run of a command forward.
+func makeDue(tx *store.Tx, commandNo int64) (bool, error) {
+	res, err := tx.Exec(`UPDATE automation_runs SET due_at = ? WHERE due_at IS NOT NULL
+AND run_no = (SELECT run_no FROM automation_commands WHERE command_no = ?)`, tx.Now(), commandNo)
+	return err == nil && res.RowsAffected() > 0, err
+}
+
+const (
+	// Runs are numbered in the order of their times, so the old ones are among the first.
+	sqlOldRuns = `SELECT run_no FROM (SELECT run_no, ended_at FROM automation_runs ORDER BY run_no LIMIT ?2) WHERE ended_at < ?1`
+	// The watch of an agent stays, or the rule would fire again for one absence.
+	sqlOldWatches = ` FROM automation_watches WHERE last_at < ?1 AND engine <> ''`
+)
+
+func anythingBefore(tx store.Reader, before time.Time) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (`+sqlOldRuns+`) OR EXISTS (SELECT 1`+sqlOldWatches+`)`, before, pruneBatch).Scan(&found)
+	return found, err
+}
+
+func deleteBefore(tx *store.Tx, before time.Time, limit int) (int, error) {
+	if _, err := tx.Exec(`DELETE`+sqlOldWatches, before); err != nil {
+		return 0, err
+	}
+	res, err := tx.Exec(`DELETE FROM automation_runs WHERE run_no IN (`+sqlOldRuns+`)`, before, limit)
+	return int(res.RowsAffected()), err
+}

@@ -1,0 +1,74 @@
+package rule
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Sentence says what the rule does.
+func (d *Definition) Sentence() string {
+	return "When " + d.when() + clause(", during ", d.Hours) + ", " + d.then() + "."
+}
+
+func (d *Definition) when() string {
+	switch d.Trigger {
+	case QueueDeep:
+		return fmt.Sprintf("%s%s is deeper than %d for %s", named("a queue", "queue", d.Queue), clause(" of ", d.Engine), d.Depth, d.For)
+	case AgentAway:
+		return named("an agent", "agent", d.Agent) + " stays away for " + d.For
+	}
+	text := named("a task", "task", d.Task) + clause(" of ", d.Engine) + clause(" in queue ", d.Queue) + " fails" + clause(" with ", d.Exception)
+	if d.Message != "" {
+		text += " saying “" + d.Message + "”"
+	}
+	if d.Failures > 1 {
+		text += fmt.Sprintf(" %d times within %s", d.Failures, d.Within)
+	}
+	return text
+}
+
+func (d *Definition) then() string {
+	channels, text := strings.Join(d.Channels, " and "), ""
+	switch d.Action {
+	case Tell:
+		if channels == "" {
+			return "tell nobody: its channels were deleted"
+		}
+		return "tell " + channels + clause(", at most once in ", d.Within)
+	case Retry:
+		text = "retry it once after " + d.Backoff
+		if d.Times > 1 {
+			text = fmt.Sprintf("retry it up to %d times, after %s and then twice as long each time", d.Times, d.Backoff)
+		}
+	case GrowPool:
+		text = fmt.Sprintf("grow the smallest pool that takes from it by %d, up to %d processes", d.GrowBy, d.Ceiling)
+	case RestartWorker:
+		text = "restart its worker, at most once in " + d.Within
+	}
+	return text + clause("; if that does not help, tell ", channels)
+}
+
+func named(anyOne, noun, pattern string) string {
+	switch {
+	case pattern == "":
+		return anyOne
+	case strings.ContainsAny(pattern, "*?"):
+		return anyOne + " like " + pattern
+	}
+	return noun + " " + pattern
+}
+
+func clause(before, text string) string {
+	if text == "" {
+		return ""
+	}
+	return before + text
+}
+
+func counted(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return strconv.Itoa(n) + " " + many
+}

@@ -1,0 +1,129 @@
+package rule
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/clock"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/wake"
+	"signalbox/store"
+)
+
+// Message is what a rule has to say.
+type Message struct {
+	Project       agent.Project // number, id and slug
+	RuleID        uuid.UUID
+	RuleName      string
+	Title, Detail string
+}
+
+// Teller is the way to people. Its methods run in the caller's transaction.
+type Teller interface {
+	// ChannelNames returns the names of a project's channels by their ids.
+	ChannelNames(tx store.Reader, projectNo int64) (map[string]string, error)
+	// Tell queues a message for one channel. NotFound or Conflict when the channel takes none.
+	Tell(tx *store.Tx, channel uuid.UUID, m Message) error
+	// Stopped makes it known that a circuit breaker has stopped a rule.
+	Stopped(tx *store.Tx, m Message) error
+}
+
+// Options are what a Service works with.
+type Options struct {
+	Store    store.Lane
+	Commands *command.Commands
+	Trends   *trend.Service
+	Teller   Teller
+	Audit    *audit.Log
+	Hub      *wake.Hub
+	Clock    clock.Clock
+	Trouble  func(op string, err error) // takes failures of the background work
+}
+
+// Service keeps the rules of all projects and carries out their runs. Safe for concurrent use.
+type Service struct {
+	o     Options
+	start time.Time
+	// armed has at least the triggers that rules in force watch for. Only the store's writer changes it.
+	armed atomic.Pointer[map[watched]bool]
+}
+
+type watched struct {
+	projectNo int64
+	trigger   string
+}
+
+// runsDue is woken when a run may be due before Run would look; rulesChanged, after a change of a rule.
+type (
+	runsDue      struct{}
+	rulesChanged struct{}
+)
+
+// New reads what the rules watch for, and has the commands tell it of their ends. Run and WatchAgents do the work.
+func New(ctx context.Context, o Options) (*Service, error) {
+	s := &Service{o: o, start: o.Clock.Now()}
+	o.Commands.AddHook(s)
+	return s, o.Store.View(ctx, func(tx store.Reader) error {
+		all, err := selectWatched(tx)
+		s.armed.Store(&all)
+		return err
+	})
+}
+
+func (s *Service) watches(projectNo int64, trigger string) bool {
+	return (*s.armed.Load())[watched{projectNo, trigger}]
+}
+
+// rearm follows a change of rules. What is new is watched for at once and what is gone only after the commit, so that no
+// outcome of the COMMIT leaves a rule blind.
+func (s *Service) rearm(tx *store.Tx) error {
+	all, err := selectWatched(tx)
+	if err != nil {
+		return err
+	}
+	both := maps.Clone(*s.armed.Load())
+	maps.Copy(both, all)
+	s.armed.Store(&both)
+	tx.AfterCommit(func() { s.armed.Store(&all) })
+	tx.Hint(func() { s.o.Hub.Wake(rulesChanged{}) })
+	return nil
+}
+
+func (s *Service) wakeRuns() { s.o.Hub.Wake(runsDue{}) }
+
+// mayAct decides whether somebody may do by hand all that the rule does.
+func mayAct(who agent.Principal, r *Rule) error {
+	project := &r.project.ID
+	err := agent.Authorize(who, r.resource(), false, agent.Viewer, project)
+	if err == nil {
+		err = agent.Authorize(who, "commands", true, agent.Operator, project)
+	}
+	if err == nil && len(r.Channels) > 0 {
+		err = agent.Authorize(who, "notifications", true, agent.Operator, project)
+	}
+	return err
+}
+
+// audit writes a row about a rule.
+func (s *Service) audit(tx *store.Tx, e audit.Entry, projectNo int64, id uuid.UUID, metadata map[string]any) (err error) {
+	e.ProjectNo, e.TargetType, e.TargetID = projectNo, "automation_rule", new(id.String())
+	if e.Metadata, err = json.Marshal(metadata); err != nil {
+		return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", e.Action)
+	}
+	return s.o.Audit.Append(tx, e)
+}
+
+// refused tells what somebody could have foreseen from trouble of the store.
+func refused(err error) bool {
+	return fault.Is(err, fault.Invalid) || fault.Is(err, fault.Conflict) || fault.Is(err, fault.NotFound) ||
+		fault.Is(err, fault.Forbidden) || fault.Is(err, fault.Unauthenticated)
+}

@@ -1,0 +1,121 @@
+package rule
+
+import (
+	"time"
+
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/task"
+	"signalbox/store"
+)
+
+// taskNow is what rules read of a task.
+type taskNow struct {
+	no                   int64
+	state, queue, worker string
+	finishedAt           time.Time
+}
+
+func selectTask(tx store.Reader, projectNo int64, engine, taskID string) (t taskNow, err error) {
+	err = tx.QueryRow(`SELECT task_no, state, coalesce(queue, ''), coalesce(worker_name, ''), finished_at FROM tasks
+WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).Scan(&t.no, &t.state, &t.queue, &t.worker, &t.finishedAt)
+	return t, err
+}
+
+const sqlRetryUnanswered = `SELECT EXISTS (SELECT 1 FROM commands c INDEXED BY commands_deadline WHERE ` + command.OpenCommands + `
+AND project_no = ?1 AND action = 'retry_task' AND retry_engine = ?2
+AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = c.command_no AND d.claimed_at <= ?3)
+AND (target_id = ?2 || ':' || ?4 OR ?5 IN ('', payload ->> 'task_name')))`
+
+// retryUnanswered reports whether a retry is still open that an agent took before the run's failure, and so may have led to it.
+func retryUnanswered(tx store.Reader, u *Run) (open bool, err error) {
+	err = tx.QueryRow(sqlRetryUnanswered, u.ProjectNo, u.Engine, u.CreatedAt, u.Target, u.Subject).Scan(&open)
+	return open, err
+}
+
+// A retry that an agent has taken and not answered may have been carried out. One from before the failure counts if it made a
+// task of its own, as Celery's always do.
+const sqlRetriedSince = `SELECT ` + task.SQLRetriedInBulk + ` OR EXISTS (SELECT 1 FROM commands c WHERE c.project_no = t.project_no
+AND c.action = 'retry_task' AND c.target_id = t.engine || ':' || t.task_id
+AND (c.` + command.OpenCommands + ` OR c.status <> 'failed' AND c.dispatched_at IS NOT NULL AND (c.issued_at > ?2 OR t.engine = 'celery'
+OR iif(json_valid(c.result), c.result ->> 'new_task_id', NULL) <> t.task_id))),
+EXISTS (SELECT 1 FROM events e WHERE e.task_no = t.task_no AND e.occurred_at > t.finished_at AND e.time_replaced = 0
+AND e.kind IN ('task.retried', 'task.started', iif(t.engine = 'celery', '', 'task.received'))) FROM tasks t WHERE t.task_no = ?1`
+
+// retriedSince reports whether a command, a bulk retry or the engine has taken up the run's failure.
+func retriedSince(tx store.Reader, u *Run, taskNo int64) (byOthers, byEngine bool, err error) {
+	err = tx.QueryRow(sqlRetriedSince, taskNo, u.CreatedAt).Scan(&byOthers, &byEngine)
+	return byOthers, byEngine, err
+}
+
+const sqlLastStep = `SELECT coalesce(max(step), 0) FROM automation_runs WHERE project_no = ? AND engine = ? AND target = ?
+AND action = 'retry' AND acted_at IS NOT NULL`
+
+// lastStep is the number of the latest retry of a task by a rule; 0 without one.
+func lastStep(tx store.Reader, projectNo int64, engine, taskID string) (n int, err error) {
+	err = tx.QueryRow(sqlLastStep, projectNo, engine, taskID).Scan(&n)
+	return n, err
+}
+
+const sqlStepOfUnanswered = `SELECT coalesce(max(u.step), 0) FROM automation_rules r CROSS JOIN automation_runs u ON u.rule_no = r.rule_no
+CROSS JOIN automation_commands uc ON uc.run_no = u.run_no CROSS JOIN commands c ON c.command_no = uc.command_no
+WHERE r.project_no = ? AND u.acted_at BETWEEN ? AND ? AND u.action = 'retry' AND u.engine = ? AND u.subject = ?
+AND c.status IN ('timeout', 'cancelled') AND c.dispatched_at IS NOT NULL`
+
+// stepOfUnanswered is the highest number of a retry of such a task, in the hour before the run, that an agent took and never answered.
+func stepOfUnanswered(tx store.Reader, u *Run) (n int, err error) {
+	err = tx.QueryRow(sqlStepOfUnanswered, u.ProjectNo, u.CreatedAt.Add(-time.Hour), u.CreatedAt, u.Engine, u.Subject).Scan(&n)
+	return n, err
+}
+
+// poolsOf lists the pools that take from the run's queue, the smallest first. What rules have asked for since the time counts as
+// there, unless the agent has refused it.
+func poolsOf(tx store.Reader, u *Run, since time.Time) ([]pool, error) {
+	return store.All(tx, func(row *store.Row) (p pool, err error) {
+		err = row.Scan(&p.worker, &p.size)
+		return p, err
+	}, `SELECT w.name, max(json_array_length(w.report, '$.processes'), (SELECT coalesce(max(u.step), 0) FROM automation_runs u
+CROSS JOIN automation_commands uc ON uc.run_no = u.run_no CROSS JOIN commands c ON c.command_no = uc.command_no
+WHERE u.project_no = w.project_no AND u.engine = w.engine AND u.target = w.name AND u.action = 'grow_pool' AND c.status <> 'failed'
+AND coalesce(c.completed_at, ?4) >= ?4))
+FROM workers w WHERE w.project_no = ?1 AND w.engine = ?2 AND w.state = 'online' AND w.report ->> 'pool' = 'prefork'
+AND NOT w.report ->> 'autoscales' AND json_array_length(w.report, '$.processes') > 0
+AND EXISTS (SELECT 1 FROM json_each(w.queues) WHERE value = ?3) ORDER BY 2, 1`, u.ProjectNo, u.Engine, u.Subject, since)
+}
+
+// group is what a dry run reads of a failure group.
+type group struct {
+	no                  int64
+	engine, name, class string
+	ignored, catchAll   bool
+}
+
+// groupsSince lists the groups that have had a failure since the time, the latest first.
+func groupsSince(tx store.Reader, projectNo int64, since time.Time) ([]group, error) {
+	return store.All(tx, func(row *store.Row) (g group, err error) {
+		err = row.Scan(&g.no, &g.engine, &g.name, &g.class, &g.ignored, &g.catchAll)
+		return g, err
+	}, `SELECT failure_group_no, engine, task_name, exception_class, state = 'ignored', fingerprint = ? FROM failure_groups
+WHERE project_no = ? AND last_seen_at >= ? ORDER BY last_seen_at DESC`, failure.CatchAll, projectNo, since)
+}
+
+const sqlFailuresOf = `SELECT f.occurred_at, e.engine, e.task_id, coalesce(t.name, ''), coalesce(t.queue, ''), coalesce(t.worker_name, ''),
+coalesce(iif(?4 AND json_valid(e.payload), CAST(e.payload ->> 'exception' AS TEXT), NULL), ''),
+coalesce(iif(?4 AND json_valid(e.payload), CAST(e.payload ->> 'exception_message' AS TEXT), NULL), '')
+FROM failures f CROSS JOIN events e ON e.event_no = f.event_no LEFT JOIN tasks t ON t.task_no = e.task_no
+WHERE f.failure_group_no = ?1 AND f.occurred_at >= ?2 ORDER BY f.occurred_at DESC LIMIT ?3`
+
+// failuresOf lists the latest failures of a group. Their texts are read only on request, because that parses each event.
+func failuresOf(tx store.Reader, groupNo int64, since time.Time, limit int, texts bool) ([]failed, error) {
+	return store.All(tx, func(row *store.Row) (f failed, err error) {
+		var exception, message string
+		err = row.Scan(&f.at, &f.engine, &f.taskID, &f.name, &f.queue, &f.worker, &exception, &message)
+		f.text = task.WithMessage(exception, message)
+		return f, err
+	}, sqlFailuresOf, groupNo, since, limit, texts)
+}
+
+func firstEventAt(tx store.Reader, projectNo int64) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT min(occurred_at) FROM events WHERE project_no = ?`, projectNo).Scan(&at)
+	return at, err
+}

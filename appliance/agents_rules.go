@@ -1,0 +1,45 @@
+package appliance
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/rule"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+// buildRules makes the automation rules.
+func (p *agents) buildRules(ctx context.Context) (err error) {
+	p.rules, err = rule.New(ctx, rule.Options{Store: p.db, Commands: p.commands, Trends: p.trends, Teller: ruleNews{p.notify},
+		Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Trouble: p.trouble})
+	if err != nil {
+		return fmt.Errorf("read automation rules: %w", err)
+	}
+	return nil
+}
+
+// onDepths is there because the router is built before the rules.
+func (p *agents) onDepths(tx *store.Tx, projectNo, agentNo int64, depths []task.QueueDepth) error {
+	return p.rules.OnDepths(tx, projectNo, agentNo, depths)
+}
+
+func (p *agents) pruneRuns(ctx context.Context) (int, bool, error) {
+	return rule.Prune(ctx, p.db.Upkeep(), p.daysAgo(p.cfg.Agent.EventRetentionDays))
+}
+
+// ruleNews takes what automation rules say to the notifications.
+type ruleNews struct{ *notify.Service }
+
+// Tell implements rule.Teller.
+func (x ruleNews) Tell(tx *store.Tx, channel uuid.UUID, m rule.Message) error {
+	return x.Service.Tell(tx, channel, notify.Said(m))
+}
+
+// Stopped implements rule.Teller.
+func (x ruleNews) Stopped(tx *store.Tx, m rule.Message) error {
+	return x.AutomationStopped(tx, notify.Said(m))
+}

@@ -1,0 +1,52 @@
+package notify
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// Said is what an automation rule has to say.
+type Said struct {
+	Project       agent.Project // number, id, slug and whether it is active
+	RuleID        uuid.UUID
+	RuleName      string
+	Title, Detail string
+}
+
+func (m *Said) links() map[string]string {
+	return map[string]string{"automation_rule_id": m.RuleID.String(), "automation_rule": m.RuleName}
+}
+
+// ChannelNames returns the names of a project's channels by their ids.
+func (s *Service) ChannelNames(tx store.Reader, projectNo int64) (map[string]string, error) {
+	channels, err := listChannels(tx, projectNo)
+	names := make(map[string]string, len(channels))
+	for _, c := range channels {
+		names[c.ID.String()] = c.Name
+	}
+	return names, err
+}
+
+// Tell puts a message of an automation rule into the outbox of a channel, inside the caller's transaction. NotFound when the
+// channel is gone; Conflict when it is off or full.
+func (s *Service) Tell(tx *store.Tx, channel uuid.UUID, m Said) error {
+	id, err := newID()
+	if err != nil {
+		return err
+	}
+	p, now, title := m.Project, tx.Now().UTC(), oneLine(cut(m.Title, maxTitle))
+	b := body{SchemaVersion: 1, ID: id.String(), Type: string(Automation), Project: bodyRef{p.ID.String(), p.Slug}, Collected: 1,
+		Subject: cut("["+p.Slug+"] "+title, maxSubject), Name: m.RuleName, Detail: cut(m.Detail, maxDetail), Data: m.links(),
+		Timestamp: now, FirstAt: now, LastAt: now, URL: s.link(Page(Automation, p.Slug, m.links()))}
+	b.Text = words(title, &b)
+	_, err = s.queue(tx, &p, channel, id, &b)
+	return err
+}
+
+// AutomationStopped collects an automation rule that its circuit breaker has stopped.
+func (s *Service) AutomationStopped(tx *store.Tx, m Said) error {
+	return s.Collect(tx, Occurrence{ProjectNo: m.Project.No, Trigger: AutomationStopped, Name: m.RuleName, GroupKey: m.RuleID.String(),
+		Title: m.Title, Detail: m.Detail, At: tx.Now(), Links: m.links()})
+}

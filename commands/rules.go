@@ -1,0 +1,186 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/agent/rule"
+	"signalbox/transport/api/shape"
+)
+
+func newAutomationCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "rules",
+		Short: "Automation: rules that retry tasks, grow pools, restart workers and tell people",
+		Long: `Automation rules act when a task fails, a queue stays deep or an agent stays away. Each has a budget per hour and a circuit
+breaker, and acts with the rights of whoever saved it last. To be told of things without acting, see ` + "`signalbox notifications rules`.",
+		Example: `  signalbox rules create smtp --trigger task_failed --task 'mail.*' --exception 'SMTP*' --action retry --dry-run
+  signalbox rules list
+  signalbox rules runs`,
+	}
+	cmd.AddCommand(newAutomationCreateCommand(opts), newAutomationUpdateCommand(opts), newAutomationListCommand(opts),
+		newAutomationShowCommand(opts), newAutomationRunsCommand(opts), newAutomationDryRunCommand(opts),
+		newAutomationSwitchCommand(opts, "enable", "Turn an automation rule on", "turned on", map[string]any{"is_enabled": true}),
+		newAutomationSwitchCommand(opts, "disable", "Turn an automation rule off; runs that wait are skipped", "turned off",
+			map[string]any{"is_enabled": false}),
+		newAutomationSwitchCommand(opts, "reset", "Let a rule act again that its circuit breaker has stopped", "reset", nil),
+		newAutomationDeleteCommand(opts), newAutomationImportCommand(opts), newAutomationExportCommand(opts))
+	return cmd
+}
+
+func (o *options) automationRules(ctx context.Context) (s *scope, rules []record[shape.AutomationRule], err error) {
+	if s, err = o.newScope(ctx); err == nil {
+		err = s.get(ctx, s.path("rules"), nil, &rules)
+	}
+	return s, rules, err
+}
+
+func (o *options) automationRule(ctx context.Context, arg string) (s *scope, r record[shape.AutomationRule], err error) {
+	s, rules, err := o.automationRules(ctx)
+	if err == nil {
+		r, err = pick("automation rule", arg, rules, func(r shape.AutomationRule) (string, string) { return r.ID, r.Definition.Name })
+	}
+	return s, r, err
+}
+
+func newAutomationListCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List automation rules",
+		Example: "  signalbox rules list\n  signalbox rules list --json",
+		RunE: runList(opts, listing[shape.AutomationRule]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.AutomationRule], error) {
+				_, rules, err := opts.automationRules(cmd.Context())
+				return onePage(rules, err)
+			},
+			header: []string{"NAME", "STATE", "LAST HOUR", "LAST RUN", "RULE"},
+			row: func(r shape.AutomationRule) []string {
+				return []string{r.Definition.Name, r.State, fmt.Sprintf("%d of %d", r.ActedLastHour, r.Definition.BudgetPerHour),
+					opts.out.when(r.LastRunAt), r.Sentence}
+			},
+		}),
+	}
+}
+
+func newAutomationShowCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "show RULE",
+		Short:   "Show an automation rule, its budget and its circuit breaker",
+		Example: "  signalbox rules show smtp\n  signalbox rules show smtp --json",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, found, err := opts.automationRule(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			r, d := &found.V, &found.V.Definition
+			opts.warn(r.Warnings)
+			if opts.json {
+				return opts.out.object("rule", found)
+			}
+			breaker := fmt.Sprintf("%d of %d runs in a row have failed or not helped", r.Strikes, d.StopAfter)
+			if r.StoppedAt != nil {
+				breaker = fmt.Sprintf("stopped it %s: %s", opts.out.when(r.StoppedAt), text(r.StoppedReason))
+			}
+			err = opts.out.facts([2]string{"name", d.Name}, [2]string{"id", r.ID}, [2]string{"rule", r.Sentence}, [2]string{"state", r.State},
+				[2]string{"budget", fmt.Sprintf("%d of %d used in the last hour", r.ActedLastHour, d.BudgetPerHour)},
+				[2]string{"circuit breaker", breaker}, [2]string{"acts as", r.MadeByName}, [2]string{"last run", opts.out.when(r.LastRunAt)})
+			if err == nil && r.StoppedAt != nil {
+				opts.out.text("\nSee what happened with `signalbox rules runs %[1]s`; then `signalbox rules reset %[1]s`.", shortID(r.ID))
+			}
+			return err
+		},
+	}
+}
+
+func newAutomationRunsCommand(opts *options) *cobra.Command {
+	var f filters
+	cmd := &cobra.Command{
+		Use:     "runs [RULE]",
+		Short:   "List what automation rules did and why, newest first",
+		Example: "  signalbox rules runs\n  signalbox rules runs smtp --state failed --json",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: runList(opts, listing[shape.RuleRun]{
+			filters: &f,
+			fetch: func(cmd *cobra.Command, args []string) (*page[shape.RuleRun], error) {
+				query := url.Values{}
+				setNonEmpty(query, "state", f.state)
+				if len(args) > 0 {
+					_, r, err := opts.automationRule(cmd.Context(), args[0])
+					if err != nil {
+						return nil, err
+					}
+					query.Set("rule_id", r.V.ID)
+				}
+				s, err := opts.newScope(cmd.Context())
+				if err != nil {
+					return nil, err
+				}
+				return fetchPages[shape.RuleRun](cmd.Context(), s, s.path("rules", "runs"), query, &f)
+			},
+			header: []string{"FIRED", "RULE", "STATE", "COMMAND", "BECAUSE", "OUTCOME"},
+			row: func(u shape.RuleRun) []string {
+				return []string{opts.out.when(&u.CreatedAt), u.RuleName, u.State, dash(shortID(text(u.CommandID))), cut(u.Reason, 120),
+					dash(cut(u.Outcome, 160))}
+			},
+		}),
+	}
+	f.addState(cmd, rule.States()...)
+	f.addLimit(cmd)
+	f.addCursor(cmd, "continue after a next_cursor of an earlier answer")
+	return cmd
+}
+
+// newAutomationSwitchCommand sends the change; without one it posts to the route of the verb.
+func newAutomationSwitchCommand(opts *options, verb, short, did string, change map[string]any) *cobra.Command {
+	return &cobra.Command{
+		Use:     verb + " RULE",
+		Short:   short,
+		Example: fmt.Sprintf("  signalbox rules %[1]s smtp\n  signalbox rules %[1]s smtp --json", verb),
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, r, err := opts.automationRule(cmd.Context(), args[0])
+			switch {
+			case err != nil:
+				return err
+			case change == nil:
+				return opts.saveAutomation(cmd.Context(), s, http.MethodPost, s.path("rules", r.V.ID, verb), nil, did)
+			}
+			return opts.saveAutomation(cmd.Context(), s, http.MethodPatch, s.path("rules", r.V.ID), change, did)
+		},
+	}
+}
+
+func newAutomationDeleteCommand(opts *options) *cobra.Command {
+	var confirm confirmation
+	cmd := &cobra.Command{
+		Use:     "delete RULE",
+		Short:   "Delete an automation rule; its runs stay listed",
+		Example: "  signalbox rules delete smtp --yes",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, r, err := opts.automationRule(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			name := oneLine(r.V.Definition.Name)
+			if err := confirm.ask(opts, "Delete automation rule "+name+"?"); err != nil {
+				return err
+			}
+			if err := s.do(cmd.Context(), http.MethodDelete, s.path("rules", r.V.ID), nil, nil, nil); err != nil {
+				return err
+			}
+			if opts.json {
+				return opts.out.document(field{"rule_id", r.V.ID}, field{"deleted", true})
+			}
+			opts.out.text("automation rule %s deleted", name)
+			return nil
+		},
+	}
+	confirm.add(cmd)
+	return cmd
+}

@@ -1,0 +1,143 @@
+package commands
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
+)
+
+// maxRulesFile bounds what is read of a file of rules.
+const maxRulesFile = 1 << 20
+
+func newAutomationExportCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "export",
+		Short:   "Write the project's automation rules as TOML, for `rules import`",
+		Example: "  signalbox rules export > rules.toml\n  signalbox rules export --json",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, rules, err := opts.automationRules(cmd.Context())
+			if err != nil {
+				return err
+			}
+			definitions := []shape.RuleDefinition{}
+			for _, r := range rules {
+				definitions = append(definitions, r.V.Definition)
+			}
+			if opts.json {
+				return opts.out.object("rules", definitions)
+			}
+			return toml.NewEncoder(opts.stdio.Out).Encode(map[string]any{"rules": definitions})
+		},
+	}
+}
+
+// readRules reads the list of a file of rules, or of stdin for "-".
+func (o *options) readRules(path string) (json.RawMessage, error) {
+	text, err := o.readText("FILE", path, maxRulesFile)
+	if err != nil {
+		return nil, err
+	}
+	data, err := jsonOrTOML(path, text)
+	if err != nil {
+		return nil, usagef("%s: %w", path, err)
+	}
+	var top map[string]json.RawMessage
+	if json.Unmarshal(data, &top) == nil {
+		for _, key := range slices.Sorted(maps.Keys(top)) {
+			if key != "rules" && key != "schema_version" {
+				return nil, usagef("%s: %q is unknown: each rule begins with [[rules]]", path, key)
+			}
+		}
+	}
+	if top["rules"] == nil { // an empty file is more often a failed export than the wish to have no rules
+		return nil, usagef("%s: must have the list rules; rules = [] is none", path)
+	}
+	return top["rules"], nil
+}
+
+func newAutomationImportCommand(opts *options) *cobra.Command {
+	var (
+		prune, dry bool
+		confirm    confirmation
+	)
+	cmd := &cobra.Command{
+		Use:   "import FILE",
+		Short: "Make automation rules what a file says",
+		Long: `Make automation rules what a TOML or JSON file says, all or nothing; - is stdin. Rules are known by their names, and a field
+that the file leaves out gets its default. Doing it again changes nothing. ` + "`rules export`" + ` writes such a file.`,
+		Example: "  signalbox rules import rules.toml --dry-run\n  signalbox rules import rules.toml --prune --yes",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			rules, err := opts.readRules(args[0])
+			if err != nil {
+				return err
+			}
+			s, err := opts.newScope(cmd.Context())
+			if err != nil {
+				return err
+			}
+			var done shape.RulesImported
+			send := func(dry bool) error {
+				return s.post(cmd.Context(), s.path("rules")+":import", map[string]any{"rules": rules, "prune": prune, "dry_run": dry}, &done)
+			}
+			if prune && !dry {
+				if err := send(true); err != nil {
+					return err
+				}
+				if err := confirmPruning(opts, &confirm, done.Changes); err != nil {
+					return err
+				}
+			}
+			if err := send(dry); err != nil {
+				return err
+			}
+			return opts.showRuleChanges(done.Changes, dry)
+		},
+	}
+	cmd.Flags().BoolVar(&prune, "prune", false, "delete the project's automation rules that the file does not have")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "change nothing: tell what would change")
+	confirm.add(cmd)
+	return cmd
+}
+
+func confirmPruning(o *options, confirm *confirmation, changes []shape.RuleChange) error {
+	var names []string
+	for _, c := range changes {
+		if c.Action == "delete" {
+			names = append(names, oneLine(c.Name))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return confirm.ask(o, fmt.Sprintf("Delete %s: %s?", count(len(names), "automation rule", "automation rules"), strings.Join(names, ", ")))
+}
+
+func (o *options) showRuleChanges(changes []shape.RuleChange, dry bool) error {
+	if o.json {
+		return o.out.document(field{"changes", nonNil(changes)}, field{"dry_run", dry})
+	}
+	var rows [][]string
+	for _, c := range changes {
+		if c.Action != "unchanged" {
+			rows = append(rows, []string{c.Action, c.Name, c.Sentence})
+		}
+	}
+	if len(rows) > 0 {
+		if err := o.out.table([]string{"CHANGE", "NAME", "RULE"}, rows); err != nil {
+			return err
+		}
+	}
+	o.out.text("%d different, %d unchanged", len(rows), len(changes)-len(rows))
+	if dry {
+		o.out.text("nothing was changed")
+	}
+	return nil
+}

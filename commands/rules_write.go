@@ -1,0 +1,179 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/agent/rule"
+	"signalbox/transport/api/shape"
+)
+
+// definitionFlags are the fields of an automation rule, with a way to each flag's value.
+type definitionFlags map[string]func() any
+
+func flagOfRuleField(name string) string {
+	if name == "channels" {
+		return "channel"
+	}
+	return strings.ReplaceAll(name, "_", "-")
+}
+
+func addDefinitionFlags(cmd *cobra.Command, without ...string) definitionFlags {
+	flags, fs := definitionFlags{}, cmd.Flags()
+	for _, f := range rule.Fields() {
+		name, help := flagOfRuleField(f.Name), f.Help
+		if f.Default != nil {
+			help += fmt.Sprintf(" (a new rule has %v)", f.Default)
+		}
+		switch {
+		case f.Name == "is_enabled" || slices.Contains(without, f.Name):
+		case f.Name == "trigger" || f.Name == "action":
+			words, value := rule.Actions(""), new(string)
+			if f.Name == "trigger" {
+				words = rule.Triggers()
+			}
+			fs.Var(&oneOf{into: value, words: words}, name, help)
+			_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+			flags[f.Name] = valueAt(value)
+		case f.Kind == rule.Number:
+			flags[f.Name] = valueAt(fs.Int(name, 0, help))
+		case f.Kind == rule.Flag:
+			flags[f.Name] = valueAt(fs.Bool(name, false, help))
+		case f.Kind == rule.List:
+			list := fs.StringArray(name, nil, help+"; repeatable, '' for none")
+			flags[f.Name] = func() any { return slices.DeleteFunc(*list, func(s string) bool { return s == "" }) }
+		default:
+			flags[f.Name] = valueAt(fs.String(name, "", help))
+		}
+	}
+	return flags
+}
+
+func valueAt[T any](p *T) func() any { return func() any { return *p } }
+
+// given are the fields whose flags were typed.
+func (flags definitionFlags) given(cmd *cobra.Command) map[string]any {
+	body := map[string]any{}
+	for name, value := range flags {
+		if cmd.Flags().Changed(flagOfRuleField(name)) {
+			body[name] = value()
+		}
+	}
+	return body
+}
+
+func (o *options) saveAutomation(ctx context.Context, s *scope, method, path string, body any, did string) error {
+	var r record[shape.AutomationRule]
+	if err := s.do(ctx, method, path, nil, body, &r); err != nil {
+		return err
+	}
+	o.warn(r.V.Warnings)
+	if r.V.State == "stopped" {
+		o.warn([]string{"its circuit breaker has stopped it: `signalbox rules reset " + shortID(r.V.ID) + "` lets it act again"})
+	}
+	if o.json {
+		return o.out.object("rule", r)
+	}
+	o.out.text("automation rule %s %s\n%s", oneLine(r.V.Definition.Name), did, oneLine(r.V.Sentence))
+	return nil
+}
+
+func newAutomationCreateCommand(opts *options) *cobra.Command {
+	var dry, off bool
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create an automation rule",
+		Long: `Create an automation rule. --trigger and --action are required:
+
+  task_failed   retry, tell or restart_worker
+  queue_deep    tell or grow_pool
+  agent_away    tell`,
+		Example: `  signalbox rules create smtp --trigger task_failed --task 'mail.*' --exception 'SMTP*' --action retry --times 3 --backoff 30s
+  signalbox rules create backlog --trigger queue_deep --queue mail --depth 1000 --for 5m --action grow_pool --ceiling 16 --dry-run
+  signalbox rules create away --trigger agent_away --for 15m --action tell --channel ops`,
+		Args: cobra.ExactArgs(1),
+	}
+	flags := addDefinitionFlags(cmd, "name")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "create nothing: tell what it would have done in the last week")
+	cmd.Flags().BoolVar(&off, "disabled", false, "create it turned off")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		s, err := opts.newScope(cmd.Context())
+		if err != nil {
+			return err
+		}
+		body := flags.given(cmd)
+		if body["name"], body["is_enabled"] = args[0], !off; dry {
+			return opts.dryRunAutomation(cmd.Context(), s, body)
+		}
+		return opts.saveAutomation(cmd.Context(), s, http.MethodPost, s.path("rules"), body, "created")
+	}
+	return cmd
+}
+
+func newAutomationUpdateCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "update RULE",
+		Short:   "Change some fields of an automation rule",
+		Long:    "Change some fields of an automation rule; '' takes a condition away. From then on it acts with your rights.",
+		Example: "  signalbox rules update smtp --times 5 --budget-per-hour 200\n  signalbox rules update smtp --exception ''",
+		Args:    cobra.ExactArgs(1),
+	}
+	flags := addDefinitionFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		body := flags.given(cmd)
+		if len(body) == 0 {
+			return usagef("nothing to change: give at least one flag")
+		}
+		s, r, err := opts.automationRule(cmd.Context(), args[0])
+		if err != nil {
+			return err
+		}
+		return opts.saveAutomation(cmd.Context(), s, http.MethodPatch, s.path("rules", r.V.ID), body, "changed")
+	}
+	return cmd
+}
+
+func newAutomationDryRunCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "dry-run RULE",
+		Short:   "Tell what an automation rule would have done in the last week",
+		Long:    "Tell what an automation rule would have done in the last week. For one that is not there yet, use `rules create --dry-run`.",
+		Example: "  signalbox rules dry-run smtp\n  signalbox rules dry-run smtp --json",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, r, err := opts.automationRule(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			return opts.dryRunAutomation(cmd.Context(), s, r.V.Definition)
+		},
+	}
+}
+
+func (o *options) dryRunAutomation(ctx context.Context, s *scope, definition any) error {
+	var d record[shape.RuleDryRun]
+	if err := s.post(ctx, s.path("rules")+":dry-run", definition, &d); err != nil {
+		return err
+	}
+	if o.json {
+		return o.out.object("dry_run", d)
+	}
+	o.out.text("%s\n%s", oneLine(d.V.Sentence), d.V.Summary)
+	if len(d.V.Examples) > 0 {
+		var rows [][]string
+		for _, e := range d.V.Examples {
+			rows = append(rows, []string{o.out.when(&e.At), e.Reason})
+		}
+		o.out.text("")
+		if err := o.out.table([]string{"WHEN", "BECAUSE"}, rows); err != nil {
+			return err
+		}
+	}
+	o.showNotes(d.V.Notes)
+	return nil
+}
