@@ -44,6 +44,9 @@ func webPages() []webPage {
 		{"bulk-retries show, bulk-retries watch", "bulk-retries", webBulkRetry, []webFilter{status}},
 		{"schedules list", "schedules", nil, []webFilter{same("engine"), same("scheduler"), same("source"), {"state", "enabled", webEnabled}}},
 		{"schedules show, schedules explain", "schedules", idInProject("schedule"), nil},
+		{"rules list", "automation", nil, nil},
+		{"rules show", "automation", webAutomation, nil},
+		{"rules runs", "automation", webAutomation, []webFilter{state}},
 		{"fires list", "fires", nil, []webFilter{status, since, {"schedule", "schedule_id", idInProject("schedule")}}},
 		{"fires show, fires explain", "fires", idInProject("fire"), nil},
 		{"trends", "trends", nil, []webFilter{since, webTime("until"), same("step"), same("by"), same("name"), same("sort"), same("limit"),
@@ -179,6 +182,11 @@ func webBulkRetry(o *options, cmd *cobra.Command, text string) (string, error) {
 func webChannel(o *options, cmd *cobra.Command, text string) (string, error) {
 	_, channel, err := o.theChannel(cmd.Context(), text)
 	return channel.V.ID, err
+}
+
+func webAutomation(o *options, cmd *cobra.Command, text string) (string, error) {
+	_, r, err := o.automationRule(cmd.Context(), text)
+	return r.V.ID, err
 }
 
 func webNotification(o *options, cmd *cobra.Command, text string) (string, error) {

@@ -88,7 +88,8 @@ func TestInteropEffectsOnWorkers(t *testing.T) {
 
 // ruleRetries: a rule follows a chain of real retries to its end, and sees one that helps.
 func (r *rig) ruleRetries() {
-	r.says(ExitOK, "enabled", "rules create again --trigger task_failed --queue interop --exception ValueError --action retry --times 2 --backoff 1s")
+	r.says(ExitOK, "enabled", "rules create again --trigger task_failed --queue interop --exception ValueError --action retry "+
+		"--times 2 --backoff 1s --recorded-arguments")
 	r.send(newTask("app.check", -7), newTask("app.once", "rule"))
 	r.awaitOutput("retry 1 of 2", "rules runs --state helped")
 	r.awaitOutput("rules have retried it 2 times already", "rules runs --state skipped")

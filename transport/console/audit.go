@@ -20,12 +20,13 @@ func auditRoutes() []route {
 
 // auditAreas are beginnings of actions to suggest.
 var auditAreas = []string{"agent.", "api_key.", "archive.", "backup.", "command.", "failure.", "membership.", "notification", "person.",
-	"person.login", "project.", "room.", "room_agent.", "schedule."}
+	"person.login", "project.", "room.", "room_agent.", "rule.", "schedule."}
 
 // The pages of targets, by their type.
 var (
 	auditTargets        = map[string]string{"person": "people", "room": "rooms", "room_agent": "room-agents", "archive_job": "jobs"}
-	auditProjectTargets = map[string]string{"agent": "agents", "command": "commands", "failure": "failures", "schedule": "schedules"}
+	auditProjectTargets = map[string]string{"agent": "agents", "command": "commands", "failure": "failures", "schedule": "schedules",
+		"automation_rule": "automation"}
 )
 
 type auditRow struct {

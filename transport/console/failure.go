@@ -130,5 +130,9 @@ func (view *failureView) actions(v *visit) (actions []action) {
 		actions = append(actions, action{Label: "Tell me when it happens again…", Icon: "bell",
 			URL: query(v.projectURL("notifications", "rules", "new"), "trigger", "task_failed", "task", view.TaskName)})
 	}
+	if !view.CatchAll && v.may(http.MethodPost, v.api("rules")) {
+		actions = append(actions, action{Label: "Retry automatically…", Icon: "play", Link: true,
+			URL: query(v.projectURL("automation", "new"), "task", view.TaskName, "exception", view.ExceptionClass)})
+	}
 	return actions
 }

@@ -26,9 +26,10 @@ type form struct {
 	Do func() (*page, error)
 
 	// A form with more than fields has a view of its own, which gets the form and uses "form-fields" and "form-buttons".
-	View string
-	Data any
-	Bare bool
+	View   string
+	Data   any
+	Bare   bool
+	Assets []string
 
 	// Filled in by dialog.
 	Action, RequestID, Error string
@@ -179,5 +180,5 @@ func (f *form) blame(err error) {
 }
 
 func (f *form) page() *page {
-	return &page{View: cmp.Or(f.View, "form"), Data: f, Title: f.Title, CLI: f.CLI, Bare: f.Bare}
+	return &page{View: cmp.Or(f.View, "form"), Data: f, Title: f.Title, CLI: f.CLI, Bare: f.Bare, Assets: f.Assets}
 }

@@ -33,6 +33,7 @@ var (
 		{"Tasks", "list-checks", "tasks", "tasks"},
 		{"Waiting", "hourglass", "waiting", "commands"},
 		{"Schedules", "calendar-clock", "schedules", "schedules"},
+		{"Automation", "play", "automation", "rules"},
 		{"Trends", "chart-line", "trends", "tasks"},
 		{"Workers", "cpu", "workers", "workers"},
 		{"Queues", "layers", "queues", "queues"},

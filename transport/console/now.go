@@ -162,6 +162,8 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 	case "schedule":
 		l.leadTo("See why", url("schedules", l.ID))
 		offer(action{Label: "Enable", URL: l.URL + "/enable", Post: true}, "schedules", l.ID, "enable")
+	case "rule":
+		l.leadTo("See why", url("automation", l.ID))
 	case "queue":
 		l.leadTo("View workers", url("workers"))
 		l.URL = query(url("tasks"), "queue", l.Name)

@@ -26,6 +26,7 @@ func routes() []route {
 		roomRoutes(),
 		archiveRoutes(),
 		scheduleRoutes(),
+		automationRoutes(),
 		notificationRoutes(),
 		projectRoutes(),
 		memberRoutes(),

@@ -28,6 +28,7 @@ func (c *Console) parseViews() *template.Template {
 		"seconds":   seconds,
 		"sentence":  sentence,
 		"short":     short,
+		"shortIDs":  shortIDs,
 		"size":      size,
 		"tone":      tone,
 		"url":       c.url,
@@ -58,14 +59,15 @@ func icon(name string) (template.HTML, error) {
 func tone(state any) string {
 	switch strings.ToLower(words(state)) {
 	case "success", "succeeded", "completed", "done", "online", "connected", "resolved", "delivered", "sent", "enabled", "active", "ready",
-		"healthy", "ok", "allow", "heard", "listening", "submitted":
+		"healthy", "ok", "allow", "heard", "listening", "submitted", "helped":
 		return "good"
 	case "failure", "failed", "failing", "open", "timeout", "expired", "offline", "lost", "rejected", "deny", "denied", "error", "degraded",
-		"at risk", "held", "manual", "missed", "not sent":
+		"at risk", "held", "manual", "missed", "not sent", "stopped":
 		return "bad"
-	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "away", "deaf", "stale", "draining", "stalled", "not listening":
+	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "away", "deaf", "stale", "draining", "stalled", "not listening",
+		"no help":
 		return "waits"
-	case "started", "running", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent":
+	case "started", "running", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting":
 		return "runs"
 	}
 	return ""

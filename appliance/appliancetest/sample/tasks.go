@@ -22,6 +22,7 @@ func (s *Shop) FillTasks() {
 	s.create("/projects", object{"slug": "staging", "name": s.name("Staging"), "environment": "staging"})
 	s.create("/api-keys", object{"name": s.name("Wall display"), "role": "viewer"})
 	s.notifications()
+	s.automation()
 
 	end := time.Now().UTC()
 	s.web = s.connect("web-1", "celery", s.health)
@@ -226,4 +227,16 @@ func (s *Shop) notifications() {
 		s.create(project+"/notifications/rules", object{"name": s.name(c.rule), "trigger": c.trigger, "channels": []string{id}, "group_seconds": 3600})
 		s.Call("POST", channels+"/"+id+"/test", nil, nil)
 	}
+}
+
+// automation makes three rules. The retries wait for hours, so that no command is issued while a test looks.
+func (s *Shop) automation() {
+	s.t.Helper()
+	chat := []string{s.name("team-chat")}
+	s.create(project+"/rules", object{"name": s.name("Deadlocks"), "trigger": "task_failed", "exception": "*Operational*", "action": "retry",
+		"backoff": "6h", "channels": chat})
+	s.create(project+"/rules", object{"name": s.name("Mail backlog"), "trigger": "queue_deep", "queue": "*mail*", "depth": 500,
+		"action": "grow_pool", "ceiling": 12, "is_enabled": false})
+	s.create(project+"/rules", object{"name": s.name("Missing addresses"), "trigger": "task_failed", "exception": "*KeyError*", "action": "tell",
+		"channels": chat})
 }
