@@ -22,6 +22,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/fire"
+	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
@@ -121,7 +122,11 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.api = New(Services{Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
+	rules, err := rule.New(t.Context(), rule.Options{Store: g.db, Commands: g.commands, Trends: trend.New(g.db), Audit: log, Hub: g.hub, Clock: g.clock})
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.api = New(Services{Rules: rules, Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
 		Trends:   trend.New(g.db),
 		Audit:    log.Bind(g.db),
 		Presence: &g.sessions, System: fixedStatus{}, Attention: allIsWell{}, Upkeep: g.db, Backups: backup.Directory{DB: g.db}, Hub: g.hub, Rooms: g.buildRooms(log),

@@ -90,6 +90,8 @@ func mayCall(rt route, role agent.Role, scopes []string, bound bool) bool {
 	resource := rt.resource
 	if resource == "events" || resource == "failures" || resource == "stats" {
 		resource = "tasks"
+	} else if resource == "rules" {
+		resource = "commands"
 	}
 	scoped := slices.Contains(scopes, "admin:*") || slices.Contains(scopes, resource+":write") ||
 		!rt.write && slices.Contains(scopes, resource+":read")
