@@ -74,6 +74,10 @@ func (f *file) as(st beneath.Stat) bool {
 	return st.Mode.IsRegular() && st.Size == f.Size && st.MtimeNS == f.Mtime
 }
 
+func (f *file) rottedInto(now *file) bool {
+	return now.Size == f.Size && now.Mtime == f.Mtime && f.SHA256 != "" && now.SHA256 != "" && now.SHA256 != f.SHA256
+}
+
 func (c *record) plain() bool { return c.V1 == "" && c.V2 == "" }
 
 func (c *record) rotten() bool {
@@ -155,6 +159,10 @@ func (c *record) follow(root *beneath.Root, tree *backend.Tree, proven func(i in
 		switch {
 		case err != nil:
 			return 0, err
+		case read && digest == "" && recorded && c.plain() && was.rottedInto(&f):
+			// An adoption holds the bytes against what the backend has hashed, and that may be the rot itself.
+			f.SHA256, read = was.SHA256, false
+			c.note(&f, pb.FindingKind_FINDING_KIND_ROTTEN)
 		case read && f.Disk != "":
 			if digest != "" {
 				f.SHA256 = digest
@@ -164,7 +172,7 @@ func (c *record) follow(root *beneath.Root, tree *backend.Tree, proven func(i in
 			f = was
 			f.Disk = tree.Files.DiskPath(i)
 		case !whole:
-			c.Partial = true
+			c.Partial = c.Partial || e.GetLogicalBytes() > 0 // Transmission never makes an empty file
 			delete(c.Findings, e.GetPath())
 			continue
 		}

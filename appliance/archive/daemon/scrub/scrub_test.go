@@ -75,6 +75,31 @@ func TestRotIsToldFromEdits(t *testing.T) {
 	})
 }
 
+func TestAnAdoptionDoesNotMakeRotRight(t *testing.T) {
+	bubble(t, func(r *rig) {
+		id := r.films()
+		r.flip("films/a", 0, 0)
+		r.scrubbed(id, "films/a ROTTEN")
+		r.commit()
+		r.scrubbed(id, "films/a ROTTEN")
+		r.flip("films/a", 0, 0)
+		r.commit()
+		r.scrubbed(id)
+	})
+}
+
+func TestAnEmptyFileThatWasNeverMadeIsNoGap(t *testing.T) {
+	bubble(t, func(r *rig) {
+		entries := []torrenttest.Entry{{Path: "a", Data: torrenttest.Bytes(1, 40_000)}, {Path: "empty"}}
+		torrenttest.Lay(r.t, filepath.Join(r.dir, "pack"), entries[:1])
+		r.torrent(torrenttest.Options{Version: torrenttest.V1, Name: "pack", PieceBytes: 16 << 10}, entries)
+		r.start()
+		if got := r.scrubbed(r.commit()); got.ReadAt == nil {
+			r.t.Errorf("%v", got)
+		}
+	})
+}
+
 func TestFailedReads(t *testing.T) {
 	bubble(t, func(r *rig) {
 		id := r.films()
