@@ -171,9 +171,10 @@ func markGone(tx *store.Tx, p place) error {
 		p.daemonNo, p.resource)
 }
 
+// dropReport forgets a copy that a scrub did not find. Should it come back, a job's reading must not outlive the rot found since.
 func dropReport(tx *store.Tx, p place) error {
-	return exec(tx, `UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL WHERE daemon_no = ? AND resource_id = ?`,
-		p.daemonNo, p.resource)
+	return exec(tx, `UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL, verified_files = 0,
+		verified_bytes = 0 WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
 }
 
 // change is a copy whose row of the inventory is to be asked for, and how often that was noted.

@@ -50,24 +50,25 @@ func TestVerdicts(t *testing.T) {
 	const good = "safe: 2 copies; every byte at b was read back 24 days ago"
 	const unsure = good + "; whether they share a disk is unknown"
 	for copies, want := range map[string]string{
-		"a, b read":                  good,
-		"a sda, b sdb read":          good,
-		"a, b read, c linked":        good,
-		"a, b nfs read":              unsure,
-		"a, b old read":              unsure,
-		"a offline, b read":          unsure,
-		"a zfs, b zfs read":          unsure,
-		"a, b":                       "unread: 2 copies, but none was ever read back",
-		"a, b long":                  "unread: 2 copies, but the last reading is too old: every byte at b was read back 91 days ago",
-		"a, b, c partial read":       "unread: 2 copies, but none was ever read back",
-		"a sda, b sda read":          "shared: the copies at a and b are on one disk",
-		"a, b linked read":           "shared: the copies at a and b share their bytes (hard links or clones)",
-		"a, b linked, c linked read": "shared: the copies at a and b share their bytes (hard links or clones)",
-		"a read":                     "single: only a has a copy",
-		"a, a read":                  "single: only a has a copy",
-		"a read, b partial":          "single: only a has a complete copy; the one at b is not",
-		"a partial, b partial":       "incomplete: no copy is complete",
-		"a read, b read, c rotten":   "rotten: f and 1 more are rotten at c",
+		"a, b read":                       good,
+		"a sda, b sdb read":               good,
+		"a, b read, c linked":             good,
+		"a, b nfs read":                   unsure,
+		"a, b old read":                   unsure,
+		"a offline, b read":               unsure,
+		"a zfs, b zfs read":               unsure,
+		"a, b":                            "unread: 2 copies, but none was ever read back",
+		"a, b long":                       "unread: 2 copies, but the last reading is too old: every byte at b was read back 91 days ago",
+		"a, b, c partial read":            "unread: 2 copies, but none was ever read back",
+		"a sda, b sda read":               "shared: the copies at a and b are on one disk",
+		"a, b linked read":                "shared: the copies at a and b share their bytes (hard links or clones)",
+		"a, b linked, c linked read":      "shared: the copies at a and b share their bytes (hard links or clones)",
+		"b nfs linked read, c nfs linked": "shared: the copies at b and c share their bytes (hard links or clones)",
+		"a read":                          "single: only a has a copy",
+		"a, a read":                       "single: only a has a copy",
+		"a read, b partial":               "single: only a has a complete copy; the one at b is not",
+		"a partial, b partial":            "incomplete: no copy is complete",
+		"a read, b read, c rotten":        "rotten: f and 1 more are rotten at c",
 	} {
 		c := &Content{}
 		for text := range strings.SplitSeq(copies, ", ") {
@@ -182,6 +183,34 @@ func TestWhatCountsAsAReading(t *testing.T) {
 	}
 	if _, err := r.Reports(t.Context(), r.links[1], &pb.CopyReports{Copies: []*pb.CopyReport{{Resource: r.ref(0, 0)}}}); !fault.Is(err, fault.Invalid) {
 		t.Errorf("a report of another daemon's copy: %v", err)
+	}
+}
+
+func TestACopyThatComesBackIsUnread(t *testing.T) {
+	r := newRig(t)
+	r.hold(1)
+	r.read(0, KeyOf(r.ref(0, 0).Identity), time.Now(), 2, 100)
+	r.report(&pb.CopyReport{Resource: r.ref(0, 0), RottenCount: 1})
+	r.report(&pb.CopyReport{Resource: r.ref(0, 0), Gone: true})
+	r.is(0, Unread)
+}
+
+func TestWhatAClientSaysOfATorrent(t *testing.T) {
+	read := time.Unix(2e9, 0)
+	of := func(bytes uint64, added time.Time) *Copy {
+		r := row{known: known{verifiedKey: "btih:aa", verifiedAt: read, verifiedBytes: 100}, summary: &pb.ResourceSummary{ContentRootId: "r",
+			Resource: &pb.ResourceRef{Identity: &pb.ResourceIdentity{InfohashV1: "aa"}}, LogicalBytes: bytes, CompletedSelectedBytes: bytes,
+			AddedAt: timestamppb.New(added)}}
+		return r.copyAt(&Machine{})
+	}
+	if x := of(100, read.Add(time.Hour)); !x.Complete || !x.ReadAt.Equal(read) {
+		t.Errorf("added by a clock that is ahead: %+v", x)
+	}
+	if x := of(100, read.Add(2*day)); !x.Complete || !x.ReadAt.IsZero() {
+		t.Errorf("added again after its reading: %+v", x)
+	}
+	if x := of(0, read); x.Complete {
+		t.Errorf("a magnet link: %+v", x)
 	}
 }
 

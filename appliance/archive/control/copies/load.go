@@ -117,6 +117,9 @@ type row struct {
 	known
 }
 
+// clockSlack is how far the clock of a torrent client may be ahead of control's.
+const clockSlack = 24 * time.Hour
+
 func (r *row) copyAt(m *Machine) *Copy {
 	s := r.summary
 	x := &Copy{DaemonNo: m.No, DaemonID: m.ID, Daemon: m.Name, Online: m.Online, CanScrub: m.CanScrub, ResourceID: s.GetResource().GetResourceId(),
@@ -134,11 +137,14 @@ func (r *row) copyAt(m *Machine) *Copy {
 	if KeyOf(r.report.GetResource().GetIdentity()) == key && r.scrubbedAt.After(x.ReadAt) {
 		x.ReadAt, x.ReadBy = r.scrubbedAt, uuid.Nil
 	}
+	if added := s.GetAddedAt(); !tree && added != nil && added.AsTime().Sub(x.ReadAt) > clockSlack {
+		x.ReadAt, x.ReadBy = time.Time{}, uuid.Nil // the torrent was removed and added again: other files were read
+	}
 	// What a job has just proven stands until its daemon has hashed the torrent anew, as it does when the job's links go.
 	there := s.GetCompletedSelectedBytes() >= s.GetLogicalBytes() || unhashed(s) && r.outdated && !x.ReadAt.IsZero()
 	// An edit makes other content of a plain tree. A torrent stays the same, and lacks the file.
 	x.Complete = there && s.GetContentRootId() != "" && s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && !s.GetPartialSelection() &&
-		(tree || r.report.GetEditedCount() == 0)
+		(tree || r.report.GetEditedCount() == 0 && s.GetLogicalBytes() > 0) // a magnet link has all of its no bytes
 	return x
 }
 

@@ -98,7 +98,7 @@ func pair(copies []*Copy, i, j int) Pair {
 	a, b := copies[i], copies[j]
 	p := Pair{A: i, B: j, Bytes: Unknown, Disk: sameDisk(a, b)}
 	switch {
-	case a.madeFrom(b) && a.linked, b.madeFrom(a) && b.linked:
+	case a.madeFrom(b) && a.linked, b.madeFrom(a) && b.linked, a.linked && b.linked && a.origin == b.origin:
 		p.Bytes, p.Disk = Yes, Yes
 	case a.madeFrom(b), b.madeFrom(a), p.Disk == No:
 		p.Bytes = No
