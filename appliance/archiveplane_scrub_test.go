@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/torrenthttp/clienttest"
 )
 
 // content waits until the one piece of content of that name is as it should be.
@@ -95,6 +96,9 @@ func TestArchiveRotIsToldAndMended(t *testing.T) {
 		if _, status := r.Admin("GET", "/status", nil); !strings.Contains(string(status), name+"/b/c is rotten") {
 			t.Errorf("the status does not name the file: %s", status)
 		}
+		if n := r.Metric("signalbox_archive_rotten_copies"); n != 1 {
+			t.Errorf("%v rotten copies are counted", n)
+		}
 		r.refused(r.preview(r.evict(job, name, nil)), "integrity_failure", name+"/b/c", "copies mend")
 
 		p := r.mendPreview(c)
@@ -116,6 +120,42 @@ func TestArchiveRotIsToldAndMended(t *testing.T) {
 		if kept, err := os.ReadFile(r.vault.Path("content", ".archive-control/trash/"+mend.ID+"/"+name+"/b/c")); err != nil || string(kept) != rotten {
 			t.Errorf("%s: the rotten file is not in the trash: %v", name, err)
 		}
+		r.explained(mend.ID, "a scrub found rotten at vault")
+	}
+	r.Eventually("the metrics", func() bool {
+		return r.Metric(`signalbox_archive_scrubs_total{result="rotten"}`) == 3 && r.Metric("signalbox_archive_rotten_copies") == 0
+	})
+}
+
+// TestRotIsMendedInTorrentClients mends a whole torrent and one with a selection in each client, while they seed.
+func TestRotIsMendedInTorrentClients(t *testing.T) {
+	t.Parallel()
+	r := newClientRig(t)
+	q, tr := r.mocked("q", "qbittorrent 5.0.4"), r.mocked("t", "transmission 4.0.6")
+	r.startAll()
+	for i, unwanted := range [][]int{nil, nil, {1}, {1}} {
+		from, to, name := q, tr, fmt.Sprint("pack", i)
+		if i%2 == 1 {
+			from, to = tr, q
+		}
+		r.between(from, to)
+		p := r.seed(from, name, torrenttest.V1, clienttest.Torrent{Unwanted: unwanted})
+		r.await(r.startJob(r.copying(name, nil)).ID, "completed")
+		r.rest()
+		c := r.content(name, "twice", func(c shape.Content) bool { return len(c.Copies) == 2 })
+		resting := func(c shape.Content) bool {
+			return !slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Scrub != nil && x.Scrub.Running })
+		}
+		r.rot(to.machine, name+"/"+p.entries[0].Path)
+		r.Do("POST", "/copies/"+c.Key+"/scrub", map[string]any{"daemon": to.ID}, 202, nil)
+		r.content(name, "rotten", func(c shape.Content) bool { return c.Verdict == "rotten" && resting(c) })
+		preview := r.mendPreview(c)
+		r.warns(preview, "would be lost", false)
+		r.await(r.startJob(preview).ID, "completed")
+		r.content(name, "mended", func(c shape.Content) bool { return c.Verdict != "rotten" && resting(c) })
+		r.rest()
+		r.intact(to, p)
+		r.holds(to, torrentState{Name: name, Labels: []string{}, PartialSelection: unwanted != nil})
 	}
 }
 

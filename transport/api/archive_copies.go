@@ -195,7 +195,8 @@ func mendRequest(m copies.Mend, over uuid.UUID) job.Request {
 		p.Activation = pb.ActivationPolicy_ACTIVATION_POLICY_START
 	}
 	return job.Request{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Source: m.Good.DaemonID, ResourceID: m.Good.ResourceID,
-		Target: m.Rotten.DaemonID, Mend: m.Rotten.ResourceID, Refresh: true, Route: over, Policies: p}
+		Target: m.Rotten.DaemonID, Mend: m.Rotten.ResourceID, Refresh: true, Route: over, Policies: p,
+		Origin: job.Origin{Reason: "it mends the files that a scrub found rotten at " + m.Rotten.Daemon}}
 }
 
 func showContent(c *copies.Content) shape.Content {
