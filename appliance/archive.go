@@ -217,6 +217,9 @@ func (p *archiveControl) buildServices(log zerolog.Logger) {
 		People:    jobPeople{p.notify, log},
 
 		OnEvidence: p.copies.OnEvidence,
+		MayPurge: func(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error) {
+			return p.policies.MayPurge(ctx, jobNo)
+		},
 	}, job.Options{
 		Clock:        p.clock,
 		Observer:     p.metrics,

@@ -2,9 +2,11 @@ package appliance_test
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -65,4 +67,58 @@ func TestPolicyBetweenTorrentClients(t *testing.T) {
 	if n := r.Count(`SELECT count(*) FROM archive_jobs`); n != 2 {
 		t.Errorf("%d jobs, want one transfer and one eviction", n)
 	}
+}
+
+// TestPolicyDoesNotBelieveAClient takes a file from a copy that the eviction does not rest on, and whose client goes on saying
+// 100 %: before the source is given up, and again before its trash is emptied.
+func TestPolicyDoesNotBelieveAClient(t *testing.T) {
+	t.Parallel()
+	r := newClientRig(t)
+	from, to, third := r.mocked("from", "qbittorrent 5.0.4"), r.mocked("to", "qbittorrent 5.0.4"), r.mocked("third", "qbittorrent 5.0.4")
+	r.startAll()
+	r.between(from, to)
+	r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{})
+	r.seed(third, "pack", torrenttest.V1, clienttest.Torrent{})
+	r.adopt(third, torrentState{Name: "pack"})
+	r.await(r.startJob(r.copying("pack", nil)).ID, "completed")
+	r.rest()
+	file, away := third.Path("content", "pack/c"), third.Path("content", "away")
+	noError(t, os.Rename(file, away))
+
+	const path = "/archive/policies/keep"
+	r.Do("POST", "/archive/policies", map[string]any{"name": "keep", "rule": map[string]any{"source": from.ID, "select": map[string]any{"all": true}, "copies": 1,
+		"on": []any{map[string]any{"daemon": to.ID}, map[string]any{"daemon": third.ID}}, "give_up": map[string]any{"retention_seconds": 60}}}, 201, nil)
+	r.Do("POST", path+"/enable", map[string]any{"revision": 1}, 200, nil)
+	const evictions = `SELECT count(*) FROM archive_jobs WHERE operation = 3`
+	r.Eventually("the policy to miss the copy", func() bool {
+		_, plan := r.Admin("GET", path+"/plan", nil)
+		return strings.Contains(string(plan), "no route leads") || r.Count(evictions) > 0
+	})
+	if r.Count(evictions) > 0 {
+		t.Fatal("the source is given up")
+	}
+
+	noError(t, os.Rename(away, file))
+	r.state(third, "pack")
+	var jobs struct{ Items []archiveJob }
+	r.Eventually("the eviction", func() bool {
+		r.Do("POST", path+"/retry", map[string]any{}, 200, nil)
+		r.Do("GET", "/jobs", nil, 200, &jobs)
+		return jobs.Items[0].Operation == "evict"
+	})
+	id := r.awaitWait(jobs.Items[0].ID, "retention").ID
+
+	noError(t, os.Rename(file, away))
+	from.clock.By(2 * time.Minute)
+	r.clock.By(2 * time.Minute)
+	r.awaitWait(id, "retry_backoff")
+	r.Eventually("the reason", func() bool {
+		j := r.job(id)
+		return j.Waiting != nil && strings.Contains(j.Waiting.Detail, "policy keep wants a copy at third")
+	})
+	if len(trash(t, from.machine)) == 0 {
+		t.Fatal("the trash is empty")
+	}
+	noError(t, os.Rename(away, file))
+	r.hurry(id, "completed")
 }

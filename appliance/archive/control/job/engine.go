@@ -98,6 +98,8 @@ type Parts struct {
 	People    People
 	// OnEvidence is told of each completed step, in the transaction that stores its evidence. May be nil.
 	OnEvidence func(tx *store.Tx, jobNo int64, step pb.JobStep) error
+	// MayPurge is asked before each PURGE, and may block as Preflight does. A retryable detail has the purge wait. May be nil.
+	MayPurge func(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error)
 }
 
 // Options of an Engine. Zero fields take the defaults.
@@ -158,6 +160,7 @@ type Engine struct {
 	routes     Routes
 	people     People
 	onEvidence func(tx *store.Tx, jobNo int64, step pb.JobStep) error
+	mayPurge   func(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error)
 	clock      clock.Clock
 	observer   Observer
 	o          Options
@@ -178,7 +181,7 @@ func New(p Parts, o Options) *Engine {
 	o.setDefaults()
 	e := &Engine{st: p.Store, commands: p.Commands, daemons: p.Daemons, audit: p.Audit, hub: p.Hub, preflight: p.Preflight,
 		storage: p.Storage, routes: p.Routes, people: p.People, clock: o.Clock, observer: o.Observer, o: o, started: o.Clock.Now(),
-		onEvidence: p.OnEvidence}
+		onEvidence: p.OnEvidence, mayPurge: p.MayPurge}
 	e.acks.init()
 	e.parts.init()
 	e.timer.init()

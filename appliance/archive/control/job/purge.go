@@ -47,10 +47,19 @@ func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 	if err != nil || !asked.view.AwaitsTargetCheck() {
 		return err
 	}
+	var objection *pb.ErrorDetail
+	if e.mayPurge != nil { // first, so that the proof of the last copy is the freshest
+		if objection, err = e.mayPurge(ctx, jobNo); err != nil {
+			return err
+		}
+	}
 	target := asked.peers[asked.row.TargetNo]
 	found, err := e.preflight.CheckKept(ctx, target, asked.def, revision)
 	if err != nil {
 		return err
+	}
+	if found == nil {
+		found = objection
 	}
 	return e.update(ctx, "job_target_checked", func(tx *store.Tx) error {
 		row, err := jobByNo(tx, jobNo)

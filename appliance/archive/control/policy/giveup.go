@@ -23,14 +23,14 @@ func (w *world) needs(c *copies.Content, x *copies.Copy) *Policy {
 }
 
 // spare finds out whether every policy that covers the content, enabled or not, stays met without the source. Only copies count
-// whose daemons are online and that were read back. unread is a copy that would count if it were.
+// whose daemons are online and that were read back lately. unread is a copy that would count if it were.
 func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outcome, unread *copies.Copy) {
 	if q := pl.needs(c, source); q != nil {
 		return problemf("the source cannot be given up: policy %s wants a copy at %s", q.Name, source.Daemon), nil
 	}
 	stays := func(x *copies.Copy) bool { return x.DaemonNo != source.DaemonNo && x.Sound() }
 	online := func(x *copies.Copy) bool { return stays(x) && x.Online }
-	proven := func(x *copies.Copy) bool { return online(x) && !x.ReadAt.IsZero() }
+	proven := func(x *copies.Copy) bool { return online(x) && pl.now.Sub(x.ReadAt) <= copies.DefaultMaxAge }
 	first := func(is, isNot func(*copies.Copy) bool) *copies.Copy {
 		return c.Copies[slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return is(x) && !isNot(x) })]
 	}

@@ -35,9 +35,13 @@ func lookAt(p *Policy, listed time.Time) time.Time {
 }
 
 func (s *Service) ask(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery) error {
+	return s.askFor(ctx, daemon, q, pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING)
+}
+
+func (s *Service) askFor(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) error {
 	ctx, cancel := context.WithTimeout(ctx, lookPatience)
 	defer cancel()
-	_, wait, err := s.o.Inventory.Query(ctx, daemon, q, pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING)
+	_, wait, err := s.o.Inventory.Query(ctx, daemon, q, purpose)
 	if err == nil {
 		_, err = wait(ctx)
 	}
@@ -159,24 +163,4 @@ func (s *Service) glanceAt(ctx context.Context, w *world) (next time.Time) {
 		next = batch.Earlier(next, last.Add(max(last.Sub(g.since), firstGlance)))
 	}
 	return next
-}
-
-// Prepare implements batch.Warden: before a source is given up, every daemon that is thought to have a copy is asked for it.
-func (s *Service) Prepare(ctx context.Context, it *batch.Item) error {
-	if it.Request.Operation != evict {
-		return nil
-	}
-	var c *copies.Content
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { c, err = contentOf(tx, it.Content); return err }); err != nil || c == nil {
-		return err
-	}
-	for _, x := range c.Copies {
-		if !x.Online {
-			continue // and does not count
-		}
-		if err := s.ask(ctx, x.DaemonID, resources(x.ResourceID)); err != nil {
-			return fault.New(fault.Unavailable, "daemon %s could not tell of its copy: %s", x.Daemon, fault.Message(err))
-		}
-	}
-	return nil
 }

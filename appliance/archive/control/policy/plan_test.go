@@ -158,6 +158,7 @@ func TestPlan(t *testing.T) {
 		{"a rotten source is not copied", func(s *scene) { s.film.At(box).Damaged = 1; s.copied(cellar) }, Due, "transfer cellar>attic", ""},
 		{"downloading", func(s *scene) { s.film.At(box).Complete = false }, Waiting, "-", "not complete"},
 		{"a copy that nobody read", func(s *scene) { s.seeded(); s.copied(attic); s.put(s.film, cellar) }, Due, "adopt cellar>cellar", "verified first"},
+		{"or not for long", func(s *scene) { s.ripe(); s.film.At(attic).ReadAt = s.now.Add(-91 * day) }, Due, "adopt attic>attic", "verified first"},
 		{"an offline copy keeps", func(s *scene) { s.copied(attic); s.offline(attic) }, Met, "-", ""},
 		{"an offline copy frees nothing", func(s *scene) { s.ripe(); s.offline(cellar) }, Waiting, "-", "cellar is offline"},
 
@@ -243,6 +244,30 @@ func TestAQueuedEvictionIsJudgedAgain(t *testing.T) {
 		it := itemOf(s.plan(s.policies[0]).Decisions[0])
 		if change(s); s.planner(s.policies[0]).admits(s.film, it) {
 			t.Errorf("%s: admitted", name)
+		}
+	}
+}
+
+func TestAPurgeIsJudgedAgain(t *testing.T) {
+	for _, c := range []struct {
+		change func(*scene)
+		want   string
+	}{
+		{func(*scene) {}, ""},
+		{func(s *scene) { s.policy(Rule{Source: idOf(attic), Copies: 3}) }, ""}, // it came later, and has promised nothing
+		{func(s *scene) { s.lose(cellar) }, "p1 keeps 2 copies, and 1 would stay"},
+		{func(s *scene) { s.film.At(cellar).Damaged = 1 }, "1 would stay"},
+		{func(s *scene) { s.offline(cellar) }, "1 would stay"},
+		{func(s *scene) { s.lose(cellar); s.put(s.film, shed) }, "1 would stay"},
+		{func(s *scene) { s.lose(attic); s.copied(shed) }, "p1 wants a copy at attic"},
+		{func(s *scene) { s.film = nil }, "p1 wants a copy at attic"},
+	} {
+		s := newScene()
+		s.ripe()
+		s.giveUp(box)
+		c.change(s)
+		if got := s.lacking(s.film, eviction{sourceNo: box, policies: []int64{1}}); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%q, want %q", got, c.want)
 		}
 	}
 }

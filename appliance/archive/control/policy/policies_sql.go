@@ -90,6 +90,17 @@ func insertGivenUp(tx *store.Tx, policyNo int64, key string, jobNo int64) error 
 	return err
 }
 
+// selectEviction finds no key for a job that no policy has made.
+func selectEviction(tx store.Reader, jobNo int64) (e eviction, err error) {
+	err = store.Each(tx, func(row *store.Row) error {
+		var no int64
+		err := row.Scan(&e.key, &e.sourceNo, &no)
+		e.policies = append(e.policies, no)
+		return err
+	}, `SELECT g.content, j.source_daemon_no, g.batch_no FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no) WHERE g.job_no = ?`, jobNo)
+	return e, err
+}
+
 func deleteGivenUp(tx *store.Tx, policyNo int64, key string) error {
 	_, err := tx.Exec(`DELETE FROM archive_given_up WHERE content = ? AND batch_no = ?`, key, policyNo)
 	return err

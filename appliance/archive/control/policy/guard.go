@@ -1,0 +1,115 @@
+package policy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/fault"
+	"signalbox/store"
+)
+
+// Prepare implements batch.Warden: before a source is given up, every daemon that is thought to have a copy is asked for it.
+func (s *Service) Prepare(ctx context.Context, it *batch.Item) error {
+	if it.Request.Operation != evict {
+		return nil
+	}
+	return s.askCopies(ctx, it.Content, it.SourceNo)
+}
+
+// askCopies brings the inventory of one piece of content up to date.
+func (s *Service) askCopies(ctx context.Context, key string, sourceNo int64) error {
+	var c *copies.Content
+	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { c, err = contentOf(tx, key); return err }); err != nil || c == nil {
+		return err
+	}
+	for _, x := range c.Copies {
+		if !x.Online {
+			continue // and does not count
+		}
+		if err := s.askCopy(ctx, x, x.DaemonNo != sourceNo); err != nil {
+			return fault.New(fault.Unavailable, "daemon %s could not tell of its copy: %s", x.Daemon, fault.Message(err))
+		}
+	}
+	return nil
+}
+
+// askCopy asks as a preflight does, so that content which is still to be read is not taken for gone. A list of torrents repeats
+// what their client says, also of files that were deleted: only the question for a tree has the daemon look at the disk.
+func (s *Service) askCopy(ctx context.Context, x *copies.Copy, stays bool) error {
+	const purpose = pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT
+	// One that was never read back does not count whatever it has, and may have no tree at all.
+	if id := x.Summary.GetResource().GetIdentity(); stays && !x.ReadAt.IsZero() && id.GetInfohashV1()+id.GetInfohashV2() != "" {
+		var failed *inventory.QueryError
+		err := s.askFor(ctx, x.DaemonID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{x.ResourceID}}, purpose)
+		if err != nil && (!errors.As(err, &failed) || failed.Detail.GetCode() != pb.ErrorCode_ERROR_CODE_NOT_FOUND) {
+			return err
+		}
+	}
+	return s.askFor(ctx, x.DaemonID, resources(x.ResourceID), purpose)
+}
+
+// MayPurge has the purge of a policy's eviction wait while a policy that goes on keeping the content is no longer met: days have
+// passed since the source was given up, and the trash holds the copy that would make up for a lost one.
+func (s *Service) MayPurge(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error) {
+	var e eviction
+	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { e, err = selectEviction(tx, jobNo); return err }); err != nil || e.key == "" {
+		return nil, err
+	}
+	var why string
+	err := s.askCopies(ctx, e.key, e.sourceNo)
+	if fault.Is(err, fault.Unavailable) {
+		why, err = fault.Message(err), ctx.Err()
+	} else if err == nil {
+		err = s.o.Store.View(ctx, func(tx store.Reader) error {
+			w, err := loadPolicies(tx)
+			if err != nil {
+				return err
+			}
+			c, err := contentOf(tx, e.key)
+			why = w.lacking(c, e)
+			return err
+		})
+	}
+	if err != nil || why == "" {
+		return nil, err
+	}
+	return &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: archive.Clip(why, 1024)}, nil
+}
+
+// eviction is what a policy has given up, with the policies that go on keeping it.
+type eviction struct {
+	key      string
+	sourceNo int64
+	policies []int64
+}
+
+// lacking says which of the policies is not met by the copies that stay; "" if all are. c is nil when nobody lists the content.
+func (w *world) lacking(c *copies.Content, e eviction) string {
+	if c == nil {
+		c = &copies.Content{}
+	}
+	counts := func(x *copies.Copy) bool {
+		return x != nil && x.DaemonNo != e.sourceNo && x.Sound() && x.Online && !x.ReadAt.IsZero()
+	}
+	for _, q := range w.policies {
+		if !slices.Contains(e.policies, q.No) {
+			continue
+		}
+		for _, p := range q.Rule.On {
+			if m := w.machine(p.Daemon); !counts(c.At(m.No)) {
+				return fmt.Sprintf("policy %s wants a copy at %s, and none there is sound, read back and online", q.Name, m.Name)
+			}
+		}
+		if n := c.IndependentAmong(counts); n < q.Rule.Copies {
+			return fmt.Sprintf("policy %s keeps %s, and %d would stay sound, read back and online", q.Name, copiesText(q.Rule.Copies), n)
+		}
+	}
+	return ""
+}
