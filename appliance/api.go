@@ -84,6 +84,7 @@ func apiServices(b *base, s *services) api.Services {
 			Previews:  s.archive.preflight,
 			Batches:   s.archive.batches,
 			Policies:  s.archive.policies,
+			Token:     s.archive.token,
 		}
 	}
 	return all

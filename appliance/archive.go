@@ -37,6 +37,7 @@ type archiveControl struct {
 	notify  *notify.Service
 	metrics *archiveMetrics
 	refused *refusal.Book
+	token   secret.Text // of daemons
 
 	daemons   *registry.Registry
 	commands  *command.Queue
@@ -256,6 +257,7 @@ func (p *archiveControl) daemonTokens() ([]registry.Digest, error) {
 		}
 		token = text.Reveal()
 	}
+	p.token = secret.NewText(token)
 	tokens := []registry.Digest{registry.DigestOf([]byte(token))}
 	for _, t := range c.PreviousTokens {
 		tokens = append(tokens, registry.DigestOf([]byte(t.Reveal())))

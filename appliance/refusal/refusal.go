@@ -97,8 +97,7 @@ func (b *Book) Explain(peer uuid.UUID, name string) (sentences []string) {
 		if r.Name != "" {
 			who = "Agent " + name
 		}
-		sentences = append(sentences, fmt.Sprintf("%s was refused %s ago (%s, from %s): %s. %s", who, b.age(r), r.Transport, r.Remote,
-			r.Why, r.Remedy))
+		sentences = append(sentences, b.sentence(who, r))
 	}
 	return sentences
 }
@@ -116,6 +115,30 @@ func (b *Book) ExplainUnknown(name string, lastSeen *time.Time) (sentences []str
 			b.age(r), r.Transport, r.Why, name, r.Remedy))
 	}
 	return sentences
+}
+
+// ExplainStrangers describes the latest refusals of peers that are not known, newest first, and calls each of them who.
+func (b *Book) ExplainStrangers(who string, known func(uuid.UUID) bool) (sentences []string) {
+	if b == nil {
+		return nil
+	}
+	var latest []Refusal
+	b.mu.Lock()
+	for peer, list := range b.peers {
+		if len(list) > 0 && b.age(list[0]) <= unknownKeptFor && !known(peer) {
+			latest = append(latest, list[0])
+		}
+	}
+	b.mu.Unlock()
+	slices.SortFunc(latest, func(x, y Refusal) int { return y.at.Compare(x.at) })
+	for _, r := range latest[:min(len(latest), maxOfPeer)] {
+		sentences = append(sentences, b.sentence(who, r))
+	}
+	return sentences
+}
+
+func (b *Book) sentence(who string, r Refusal) string {
+	return fmt.Sprintf("%s was refused %s ago (%s, from %s): %s. %s", who, b.age(r), r.Transport, r.Remote, r.Why, r.Remedy)
 }
 
 // Latest returns the newest refusal for a cause of any peer whose credential was recognized, and its time.

@@ -32,6 +32,8 @@ func daemonRoutes() []route {
 	read, write := archiveRead(groupDaemons), archiveWrite(groupDaemons)
 	forget := write("DELETE", "/daemons/{id}", (*API).forgetDaemon, doc{answer: "204; 409 while it is online, or an active job or a route names it. When it registers again it is known again"})
 	forget.role = agent.Admin
+	token := write("POST", "/daemon-token", (*API).showDaemonToken, doc{answer: "200 `{token}`, which all daemons show to control; audited"})
+	token.role = agent.Admin
 	return []route{
 		read("/archive/resolve", (*API).resolveArchive, doc{query: "`kind` daemon, route, job, command (to a daemon) or resource; `text`: a whole name or id, or at least 4 hex digits of the beginning " +
 			"of an id; of a resource also a part of its name in any case, or of its infohash. `daemon` id: whose resource",
@@ -39,6 +41,8 @@ func daemonRoutes() []route {
 		read("/daemons", (*API).listDaemons, doc{answer: "200 array of Daemon, by name"}),
 		read("/daemons/{id}", (*API).getDaemon, doc{answer: "200 Daemon and `alerts`: [Alert], `views`: [{scope, revision, entries, committed_at}], `storage`: [Storage]; `notes` when it was refused lately"}),
 		forget,
+		token,
+		read("/daemon-refusals", (*API).listDaemonRefusals, doc{answer: "200 `{notes}`: why daemons that have never registered were refused in the last 15 minutes, newest first"}),
 		write("POST", "/daemons/{id}/inventory", (*API).queryInventory, doc{body: "`scope` resources, content_tree, storage, routes or active_jobs; `resource` id (content_tree); optional " +
 			"`text` (resources) or `name` (the same, but fails as `busy` while content of exactly that name is being read), `wait` 0..120 seconds (30)", answer: "200 `{query_id, state: open|complete|failed, revision, entries, error: null | ArchiveError}`. An open query goes on; 503 when the " +
 			"daemon is offline or has too many open"}),

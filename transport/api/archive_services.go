@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/archive/control/registry"
 	ways "signalbox/appliance/archive/control/route"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/secret"
 )
 
 // ArchiveDaemons knows the daemons; *registry.Registry is one.
@@ -88,6 +89,7 @@ type Archive struct {
 	Previews  ArchivePreviews
 	Batches   *batch.Queue
 	Policies  *policy.Service
+	Token     secret.Text // of daemons
 }
 
 // archive refuses routes of the archive plane where it is turned off.

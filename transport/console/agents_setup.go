@@ -3,10 +3,7 @@ package console
 import (
 	_ "embed"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"signalbox/appliance/fault"
@@ -35,47 +32,45 @@ type agentSetup struct {
 	shape.AgentDetail
 	Slug         string
 	Trust        string       // lines that make a worker trust the server's own authority, if it has to
+	ComposeTrust string       // the same for a container
 	Task, Failed *shape.Event // the latest that it reported
 
 	// Only in the answer that minted it.
 	Environment, EnvFile, Example string
 	First                         bool // no agent of the project has ever connected
-	Loopback, Insecure            bool // of the address
+	Reach                         reach
 }
 
 func newAgentForm(v *visit) (*form, error) {
 	if err := v.need(http.MethodPost, v.api("agents")); err != nil {
 		return nil, err
 	}
-	var address shape.Address
-	if err := v.get("/address", &address); err != nil {
+	address, err := v.address()
+	if err != nil {
 		return nil, err
 	}
 	var agents []shape.Agent
 	if err := v.getIfAllowed(v.api("agents"), &agents); err != nil {
 		return nil, err
 	}
-	name := "web-1"
-	for n := 2; slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.Name == name }); n++ {
-		name = "web-" + strconv.Itoa(n)
-	}
+	name := freeName("web-1", "web", func(name string) bool {
+		return slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.Name == name })
+	})
 	return &form{Title: "New agent", Verb: "Create agent", Cancel: v.projectURL("agents"), CLI: v.cli("agents", "mint", name, "--out", name+".env"),
 		Text: []string{"An agent is the name and token that your workers connect with. Next you get the lines to copy, and an " +
 			"example to try."},
 		Fields: []field{
 			{Name: "name", Label: "Name", Value: name, Required: true, Help: "All workers of one deployment can share an agent."},
-			{Name: "address", Label: "Address of Signalbox", Kind: "url", Value: address.URL, Required: true, Advanced: true,
-				Help: "As the workers reach it. From another machine it must be https."}},
+			addressField(address, "the worker")},
 		Do: func() (*page, error) {
 			return v.mintAgent(address.Authority, !slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.LastSeenAt != nil }))
 		}}, nil
 }
 
 func (v *visit) mintAgent(authority *shape.Authority, first bool) (*page, error) {
-	address := strings.TrimRight(v.value("address"), "/")
-	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.ContainsAny(address, "?#@ ") {
-		return nil, fault.Field("address", "must look like https://signalbox.example.com")
+	r, err := reachOf(v.value("address"), authority)
+	if err != nil {
+		return nil, err
 	}
 	if strings.ContainsAny(v.value("name"), "\r\n") { // it could end the example's here-document
 		return nil, fault.Field("name", "must be one line")
@@ -84,13 +79,11 @@ func (v *visit) mintAgent(authority *shape.Authority, first bool) (*page, error)
 	if err := v.call(http.MethodPost, v.api("agents"), map[string]any{"name": v.value("name")}, &m); err != nil {
 		return nil, err
 	}
-	env := agentenv.Of(address, v.project.Slug, m)
-	ip, _ := netip.ParseAddr(u.Hostname())
+	env := agentenv.Of(r.URL, v.project.Slug, m)
 	d := agentSetup{AgentDetail: shape.AgentDetail{Agent: m.Agent}, Slug: v.project.Slug, First: first,
 		Environment: env.Shell(), EnvFile: env.File(), Example: strings.Replace(celeryExample, "ENVIRONMENT\n", env.Shell(), 1),
-		Loopback: ip.IsLoopback() || u.Hostname() == "localhost"}
-	d.trust(authority, address)
-	d.Insecure = !d.Loopback && u.Scheme == "http"
+		Reach: r}
+	d.trust(authority, r.URL)
 	return &page{View: "agent-setup", Data: d, Title: "Connect " + m.Agent.Name,
 		Lead: "Copy what you need before you leave: the token is shown only once."}, nil
 }
@@ -104,11 +97,12 @@ func agentSetupPage(v *visit) (*page, error) {
 	if d.RevokedAt != nil {
 		return goTo(v.projectURL("agents", d.ID)), nil
 	}
-	var address shape.Address
-	if err := v.get("/address", &address); err != nil {
+	address, err := v.address()
+	if err != nil {
 		return nil, err
 	}
 	d.trust(address.Authority, address.URL)
+	d.Notes = slices.DeleteFunc(d.Notes, func(note string) bool { return !strings.Contains(note, " was refused ") }) // others are about schedules
 	// The project's latest events, not the agent's: looking for those of an agent without any reads them all.
 	var events shape.Page[shape.Event]
 	if err := v.getIfAllowed(query(v.api("events"), "limit", pageRows), &events); err != nil {
@@ -122,6 +116,6 @@ func agentSetupPage(v *visit) (*page, error) {
 		}
 	}
 	return &page{View: "agent-setup", Data: d, Title: "Connect " + d.Name, Live: true, CLI: v.cli("agents", "show", short(d.ID)),
-		Lead:   "Three steps connect a Celery worker as this agent.",
+		Lead:   "Three steps connect a worker as this agent.",
 		Crumbs: []link{{Label: "Agents", URL: v.projectURL("agents")}, {Label: d.Name, URL: v.projectURL("agents", d.ID)}}}, nil
 }

@@ -19,6 +19,8 @@ func (d *agentSetup) trust(a *shape.Authority, address string) {
 		return
 	}
 	d.Trust = trustScript(a, "python3")
+	d.ComposeTrust = "{ docker compose run --rm --no-deps -T --entrypoint python worker -m certifi --contents </dev/null; cat <<'END'\n" + a.PEM +
+		"END\n} > signalbox-bundle.pem"
 	const start = ".venv/bin/celery "
 	if at := strings.LastIndex(d.Example, start); at >= 0 {
 		d.Example = d.Example[:at] + trustScript(a, ".venv/bin/python") + d.Example[at:]

@@ -15,7 +15,7 @@ func TestSetupFitsTheOwnAuthority(t *testing.T) {
 	admin := signedIn(t, s, "admin")
 	const form = "/p/default/agents/new"
 	minted := admin.post(form, "name", "web", "address", s.URL()).is(http.StatusOK).shows("trust its authority")
-	if n := strings.Count(minted.text(), strings.Fields(s.Appliance().Authority().PEM)[2]); n != 2 {
+	if n := strings.Count(minted.text(), strings.Fields(s.Appliance().Authority().PEM)[2]); n != 5 { // the example, and four ways to run a worker
 		t.Errorf("the authority is in %d of steps and example", n)
 	}
 	admin.post(form, "name", "far", "address", "https://proxy.example").shows("Waiting for far").lacks("SSL_CERT_FILE")

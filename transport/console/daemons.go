@@ -34,6 +34,7 @@ func daemonsPage(v *visit) (*page, error) {
 	if len(rows) > 0 {
 		p.Lead = number(online) + " of " + count(len(rows), "daemon") + " online."
 	}
+	p.Actions = v.connectDaemon()
 	return p, nil
 }
 

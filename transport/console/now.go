@@ -51,6 +51,9 @@ func nowPage(v *visit) (*page, error) {
 	case len(a.Items) == 0:
 		p.Lead = "Nothing needs you."
 	}
+	if len(data.Doors) == 0 && slices.ContainsFunc(v.doors(), func(d door) bool { return !d.Action.Link }) {
+		p.Actions = []action{{Label: "Connect more", URL: v.url("connect"), Icon: "plug", Link: true}}
+	}
 	if v.may(http.MethodGet, "/status") {
 		p.CLI = cli("status")
 	}

@@ -13,7 +13,7 @@ type goingOn struct {
 	Project   shape.Project // whose figures these are; zero for a visitor without any
 	Several   bool          // projects
 	Cards     []nowCard
-	Doors     []nowDoor
+	Doors     []door
 	Unstarted *shape.Agent // was minted, and no agent of the project has connected yet
 }
 
@@ -21,11 +21,6 @@ type nowCard struct {
 	ID, Label, URL, Value, Meaning, Tone string
 	At                                   *shape.Time // in place of Value
 	Spark                                *spark
-}
-
-type nowDoor struct {
-	Icon, Title, Text, Command string
-	Action                     action
 }
 
 func (g *goingOn) read(v *visit) error {
@@ -36,7 +31,7 @@ func (g *goingOn) read(v *visit) error {
 		}
 	}
 	if len(g.Cards) == 0 && v.project.Slug != "" {
-		g.doors(v)
+		g.Doors = v.doors()
 	}
 	return nil
 }
@@ -161,23 +156,4 @@ func (g *goingOn) rooms(v *visit) error {
 	}
 	g.Cards = append(g.Cards, card)
 	return nil
-}
-
-func (g *goingOn) doors(v *visit) {
-	tasks := nowDoor{"list-checks", "Watch a task queue", "See what your Celery, RQ or Dramatiq workers do, and retry what fails.",
-		v.cli("agents", "mint", "web-1", "--out", "web-1.env"), action{Label: "View agents", URL: v.projectURL("agents"), Link: true}}
-	if v.may(http.MethodPost, v.api("agents")) {
-		tasks.Action = action{Label: "Connect a worker…", URL: v.projectURL("agents", "new"), Tone: "primary"}
-	}
-	if v.may(http.MethodGet, v.api("agents")) {
-		g.Doors = append(g.Doors, tasks)
-	}
-	if v.may(http.MethodGet, "/rooms") {
-		g.Doors = append(g.Doors, nowDoor{"messages-square", "Open a room", "Give people and AI agents a place to talk, and see who heard what.",
-			cli("rooms", "create", "plaza"), action{Label: "Go to rooms", URL: v.url("rooms"), Link: true}})
-	}
-	if v.c.Archive && v.may(http.MethodGet, "/daemons") {
-		g.Doors = append(g.Doors, nowDoor{"hard-drive", "Archive your files", "Run a daemon on each machine, and make verified copies between them.",
-			cli("daemon", "run"), action{Label: "Go to daemons", URL: v.url("daemons"), Link: true}})
-	}
 }

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"net/http"
+
 	"signalbox/transport/api/shape"
 )
 
@@ -24,6 +26,9 @@ func roomAgentsPage(v *visit) (*page, error) {
 		rows[i].State = all[i].State()
 	}
 	p := &page{View: "room-agents", Data: pageOfAll(v, rows), Title: "Room agents", Lead: whoListens(all), Live: true, CLI: cli("roomagents", "list")}
+	if v.may(http.MethodPost, "/room-agents") {
+		p.Actions = []action{{Label: "New room agent", URL: v.url("room-agents", "new"), Icon: "plus", Tone: "primary"}}
+	}
 	if id := v.value("room"); id != "" {
 		var r shape.Room
 		if err := v.get(path("rooms", id), &r); err != nil {

@@ -16,7 +16,7 @@ func routes() []route {
 		accountRoutes(),
 		sessionRoutes(),
 		invitationRoutes(),
-		nowRoutes(),
+		nowRoutes(), doorRoutes(),
 		trendRoutes(), workerRoutes(), queueRoutes(), agentRoutes(),
 		failureRoutes(),
 		taskRoutes(),

@@ -38,6 +38,16 @@ type Daemon struct {
 	FirstSeenAt  Time     `json:"first_seen_at"`
 }
 
+// DaemonToken is what every daemon shows to control.
+type DaemonToken struct {
+	Token string `json:"token"`
+}
+
+// DaemonRefusals says why daemons were turned away.
+type DaemonRefusals struct {
+	Notes []string `json:"notes"`
+}
+
 // Alert is something about a daemon or a job that wants a person.
 type Alert struct {
 	ID        int64   `json:"id"`

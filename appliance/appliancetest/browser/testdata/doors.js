@@ -1,0 +1,60 @@
+// From the first link through the doors of rooms and of the archive, with nothing but the lines that they offer.
+const assert = require('node:assert/strict');
+const { examine } = require('./axe');
+const { ask, click, openTab, see } = require('./harness');
+
+module.exports = async (browser, { link, media, pictures }) => {
+  const page = await openTab(browser, link.url);
+  const dialog = page.locator('#dialog');
+  const lines = (within) => page.locator(`${within} pre`).last().textContent();
+
+  // Pages with a secret are answers to forms, so no sweep of links sees them.
+  async function look(name) {
+    await examine(page, { axe: name === 'rooms' || name === 'archive' });
+    for (const width of pictures ? [390, 1280] : []) {
+      await page.setViewportSize({ width, height: 1500 });
+      await page.screenshot({ path: `${pictures}/door-${name}-${width}.png` });
+    }
+    await page.setViewportSize({ width: 1280, height: 800 });
+  }
+
+  await page.goto(link.url);
+  await click(page, 'Skip:');
+  await click(page, 'Connect an AI agent');
+  await click(dialog, 'Register agent');
+  await see(dialog, 'Waiting for assistant');
+  await click(dialog, 'Try the way with curl');
+  assert.match(await ask('paste', await lines('#for-curl'), ''), /serverInfo/);
+  await see(dialog, 'is connected from curl');
+  await click(dialog, 'An MCP host');
+  await look('rooms');
+  await click(dialog, 'Go to the room');
+  await page.waitForURL(/\/rooms\//);
+
+  await click(page.locator('#side'), 'Now');
+  await click(page, 'Connect more');
+  await click(page, 'Connect a NAS');
+  await dialog.locator('[name=directory]').fill(media);
+  await look('archive-form');
+  await click(dialog, 'Show the steps');
+  await see(dialog, 'Waiting for nas');
+  const saveToken = await lines('#save-token');
+  await ask('paste', saveToken, 'a-token-that-is-long-enough-but-wrong');
+  assert.match(await ask('paste', await lines('#init'), ''), /ok +control +wss:/);
+  await ask('start', await lines('#run'));
+  await see(dialog, 'its token is not one that control accepts');
+  await look('archive-refused');
+  await ask('paste', saveToken, await lines('#token'));
+  await see(dialog, 'holiday.mkv');
+  await click(dialog, 'As a service');
+  await look('archive');
+  await click(dialog, 'See its content');
+  await see(page.locator('main'), 'holiday.mkv');
+
+  await page.goto(new URL('../connect', page.url()).href);
+  await look('all');
+  await click(page, 'Connect a worker');
+  await click(dialog, 'Create agent');
+  await click(dialog, 'Docker Compose');
+  await look('queues');
+};

@@ -1,0 +1,53 @@
+package console
+
+import "net/http"
+
+// doorRoutes lead a newcomer through connecting the first thing of a plane. Those of workers are with agentRoutes.
+func doorRoutes() []route {
+	return []route{
+		show("/connect", doorsPage),
+		dialog("/room-agents/new", newRoomAgentForm),
+		show("/room-agents/{id}/setup", roomAgentSetupPage),
+		dialog("/connect/daemon", newDaemonForm),
+		{path: "/connect/daemon/progress", get: withArchive(daemonProgressPage), post: withArchive(daemonProgressPage)},
+	}
+}
+
+type door struct {
+	Icon, Title, Text, Command string
+	Action                     action
+}
+
+// doors are those that the visitor may look through. Who may not connect anything is led to the list of what is connected.
+func (v *visit) doors() (all []door) {
+	add := func(d door, list, connect string, enter action) {
+		if enter.Tone = "primary"; v.may(http.MethodPost, connect) {
+			d.Action = enter
+		}
+		if v.may(http.MethodGet, list) {
+			all = append(all, d)
+		}
+	}
+	if v.project.Slug != "" {
+		add(door{"list-checks", "Watch a task queue", "See what your Celery, RQ or Django workers do, and retry what fails.",
+			v.cli("agents", "mint", "web-1", "--out", "web-1.env"), action{Label: "View agents", URL: v.projectURL("agents"), Link: true}},
+			v.api("agents"), v.api("agents"), action{Label: "Connect a worker…", URL: v.projectURL("agents", "new")})
+	}
+	add(door{"messages-square", "Open a room", "Give people and AI agents a place to talk, and see who heard what.",
+		cli("rooms", "create", "plaza"), action{Label: "Go to rooms", URL: v.url("rooms"), Link: true}},
+		"/rooms", "/room-agents", action{Label: "Connect an AI agent…", URL: v.url("room-agents", "new")})
+	if v.c.Archive {
+		add(door{"hard-drive", "Archive your files", "Run a daemon on each machine, and make verified copies between them.",
+			cli("daemon", "init", "--help"), action{Label: "Go to daemons", URL: v.url("daemons"), Link: true}},
+			"/daemons", daemonTokenRoute, action{Label: "Connect a NAS…", URL: v.url("connect", "daemon")})
+	}
+	return all
+}
+
+func doorsPage(v *visit) (*page, error) {
+	p := &page{View: "doors", Data: v.doors(), Title: "Connect", Lead: "Choose what to connect next.", Crumbs: []link{{Label: "Now", URL: v.url()}}}
+	if v.c.Archive && v.may(http.MethodGet, "/daemon-refusals") {
+		p.Actions = []action{{Label: "A daemon does not come?", URL: v.url("connect", "daemon", "progress"), Link: true, Tone: "quiet"}}
+	}
+	return p, nil
+}

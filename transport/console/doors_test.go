@@ -1,0 +1,182 @@
+package console_test
+
+import (
+	"encoding/json"
+	"html"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/config"
+)
+
+// copied is the first text to copy that contains a piece.
+func (p seen) copied(piece string) string {
+	p.t.Helper()
+	for _, m := range regexp.MustCompile(`(?s)<pre[^>]*>(.*?)</pre>`).FindAllStringSubmatch(p.html, -1) {
+		if text := html.UnescapeString(m[1]); strings.Contains(text, piece) {
+			return text
+		}
+	}
+	p.t.Fatalf("%s has nothing to copy with %q: %.2000s", p.path, piece, p.text())
+	return ""
+}
+
+func TestDoorsStayOpen(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	admin, operator := signedIn(t, s, "admin"), signedIn(t, s, "operator")
+	all := []string{"Connect a worker", "Connect an AI agent", "Connect a NAS"}
+	admin.get("/").shows(all...)
+	s.Room("plaza")
+	admin.get("/").shows("Connect more").lacks(all...)
+	admin.get("/connect").shows(all...)
+	operator.get("/").lacks("Connect more")
+	operator.get("/connect").shows("Go to daemons").lacks(all...)
+	operator.get("/room-agents/new").is(http.StatusForbidden)
+	operator.post("/connect/daemon", "name", "nas", "holder", "directory", "directory", "/srv", "address", s.URL()).is(http.StatusForbidden)
+}
+
+func TestDoorsOfferTheAddressThatTheBrowserUsed(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) {
+		c.Server.TLSMode, c.Server.TLSNames = config.TLSInternal, []string{"nas.lan"}
+	}))
+	admin := signedIn(t, s, "admin")
+	for host, want := range map[string]string{"nas.lan:7700": "https://nas.lan:7700", "uncertified.lan": s.URL(), "localhost:9": s.URL()} {
+		r, _ := http.NewRequestWithContext(t.Context(), "GET", s.URL()+"/console/connect/daemon", nil)
+		for _, c := range admin.client.Jar.Cookies(r.URL) {
+			r.AddCookie(c)
+		}
+		r.Host = host // only said: the connection goes to the server's own address
+		answer, err := s.Client().Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var page strings.Builder
+		if err := answer.Write(&page); err != nil || !strings.Contains(page.String(), `value="`+want+`"`) {
+			t.Errorf("as %s the form does not offer %s: status %d, %v", host, want, answer.StatusCode, err)
+		}
+	}
+	worker := admin.post("/p/default/agents/new", "name", "web", "address", "https://nas.lan:7700").lacks("loopback")
+	daemon := admin.post("/connect/daemon", "name", "nas", "holder", "transmission", "directory", "/srv/my films", "address", "https://nas.lan:7700")
+	agent := admin.post("/room-agents/new", "name", "ada", "room", "plaza", "address", "https://nas.lan:7700")
+	for _, lines := range []string{worker.copied("rq worker"), worker.copied("-A mysite"), worker.copied("docker compose run"),
+		daemon.copied("--control wss://nas.lan:7700/daemon/v2 --content 'media=/srv/my films' --ca-file signalbox-ca.pem --transmission http://127.0.0.1:9091"),
+		agent.copied("NODE_EXTRA_CA_CERTS"), agent.copied("https://nas.lan:7700/mcp --cacert")} {
+		if !strings.Contains(lines, s.Appliance().Authority().PEM) {
+			t.Errorf("the authority is not in\n%s", lines)
+		}
+	}
+}
+
+func TestDoorOfRooms(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	admin := signedIn(t, s, "admin")
+	admin.post("/room-agents/new", "name", "ada", "room", "plaza", "address", "https://x/$(id)").is(http.StatusUnprocessableEntity, "Must look like")
+	admin.post("/room-agents/new", "name", "ada", "room", strings.Repeat("x", 5000), "address", s.URL()).is(http.StatusUnprocessableEntity)
+	made := admin.post("/room-agents/new", "name", "ada", "room", "plaza", "address", s.URL()).
+		shows("Waiting for ada to connect", "work only on the machine that runs Signalbox")
+	admin.post("/room-agents/new", "name", "ada", "room", "other", "address", s.URL()).is(http.StatusConflict)
+	admin.post("/room-agents/new", "name", "bob", "room", "Plaza", "open", "true", "address", "http://vm.example").shows("in clear")
+	var rooms []struct{ ID string }
+	var agents []struct{ ID, Addressable string }
+	s.Do("GET", "/rooms", nil, http.StatusOK, &rooms)
+	s.Do("GET", "/room-agents?room="+rooms[0].ID, nil, http.StatusOK, &agents)
+	if len(rooms) != 1 || len(agents) != 2 || agents[0].Addressable != "owner" || agents[1].Addressable != "everybody" {
+		t.Fatalf("rooms %v, agents %v", rooms, agents)
+	}
+
+	var settings struct {
+		MCPServers map[string]struct {
+			URL     string
+			Headers map[string]string
+		}
+	}
+	if err := json.Unmarshal([]byte(made.copied("mcpServers")), &settings); err != nil {
+		t.Fatal(err)
+	}
+	host, session := settings.MCPServers["rooms"], ""
+	call := func(authorization, method, params string) {
+		t.Helper()
+		r, _ := http.NewRequestWithContext(t.Context(), "POST", host.URL, strings.NewReader(`{"jsonrpc":"2.0","id":1,"method":"`+method+`","params":`+params+`}`))
+		r.Header = http.Header{"Authorization": {authorization}, "Content-Type": {"application/json"}, "Accept": {"application/json, text/event-stream"}}
+		if session != "" {
+			r.Header.Set("Mcp-Session-Id", session)
+		}
+		answer, err := s.Client().Do(r)
+		if err == nil {
+			err = answer.Write(new(strings.Builder))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if session == "" {
+			session = answer.Header.Get("Mcp-Session-Id")
+		}
+	}
+	const hello = `{"protocolVersion":"2025-06-18","capabilities":{},"clientInfo":{"name":"editor","version":"1"}}`
+	key, setup := host.Headers["Authorization"], "/room-agents/"+agents[0].ID+"/setup"
+	admin.get(setup).shows("No wrong credential has arrived").lacks(strings.TrimPrefix(key, "Bearer "))
+	call(key+"x", "initialize", hello)
+	s.Eventually("the refusal is told", func() bool { return strings.Contains(admin.get(setup).text(), "its key is missing, wrong") })
+	call(key, "initialize", hello)
+	admin.get(setup).shows("ada is connected from editor", "Connect to the room "+rooms[0].ID).lacks("refused", "Open the room")
+	call(key, "tools/call", `{"name":"connect_to_room","arguments":{"room_id":"`+rooms[0].ID+`"}}`)
+	admin.get(setup).shows("It listens in plaza", "Open the room")
+	body, _ := json.Marshal(hostile)
+	call(key, "tools/call", `{"name":"post_message","arguments":{"body":`+string(body)+`}}`)
+	admin.get(setup).shows("It has spoken in plaza", hostile)
+}
+
+func TestDoorOfTheArchive(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	admin := signedIn(t, s, "admin")
+	form := func(pairs ...string) seen { // of two values the first counts
+		return admin.post("/connect/daemon", append(pairs, "name", "nas", "holder", "qbittorrent", "directory", "/srv/media", "address", s.URL())...)
+	}
+	for _, c := range [][3]string{{"name", "a b", "Must be up to 63"}, {"holder", "ftp", "Must be directory"}, {"directory", "media", "whole path"},
+		{"directory", "/a\nEND\nb", "one line"}, {"directory", "/$(id)", "one line"}, {"client", "http://a:b@127.0.0.1", "without a password"},
+		{"address", "http://vm.example", "in clear"}} {
+		form(c[0], c[1]).is(http.StatusUnprocessableEntity, c[2])
+	}
+	m := s.NewMachine("nas")
+	file, err := os.ReadFile(m.Config.TokenFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	token := strings.TrimSpace(string(file))
+	steps := form().shows("Waiting for nas to connect", "--qbittorrent http://127.0.0.1:8080")
+	if steps.copied(token) != token || strings.Count(steps.html, token) != 1 {
+		t.Error("the token is not shown once, and by itself")
+	}
+	if n := s.Count("SELECT count(*) FROM audit_log WHERE action = 'daemon.token.shown'"); n != 1 {
+		t.Errorf("%d audit rows for one showing of the token", n)
+	}
+
+	const progress = "/connect/daemon/progress?name=nas"
+	admin.get(progress).shows("No wrong credential has arrived").lacks(token)
+	right := m.Config.TokenFile
+	m.Config.TokenFile = filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(m.Config.TokenFile, []byte(strings.Repeat("x", 43)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m.Put(appliancetest.ContentRoot, "holiday/notes.txt", []byte("two weeks at the sea"))
+	m.Start()
+	s.Eventually("the refusal is told", func() bool {
+		return strings.Contains(admin.get(progress).text(), "its token is not one that control accepts")
+	})
+	m.Stop()
+	m.Config.TokenFile = right
+	m.Start()
+	s.Eventually("the content is listed", func() bool { return strings.Contains(admin.post(progress).text(), "Its content is listed: holiday") })
+	signedIn(t, s, "viewer").get(progress).shows("nas is online", "a second machine").lacks("refused", "Connect another")
+	admin.get("/connect/daemon/progress").lacks("was refused")
+	form().is(http.StatusUnprocessableEntity, "has this name already")
+}
