@@ -42,6 +42,7 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 	case s.RPC < rpc3:
 		return client.About{}, client.Unavailable(client.TopicVersion, "Transmission %s is too old: 3.00 or later is needed", version)
 	}
+	d.version4.Store(s.RPC >= rpc4)
 	a := client.About{Name: d.peer.Name, Untried: s.RPC > rpcNewest, Suffix: ".part", DownloadDir: s.DownloadDir,
 		Description: backend.Description{Kind: "transmission", Version: version, SparseUnselected: true, NeedsPadding: true, IncompleteSuffix: ".part",
 			Rereads: archivepb.Reread_REREAD_ONE_PIECE, RereadsPartial: archivepb.Reread_REREAD_ALL,

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
@@ -28,6 +29,8 @@ type Options struct {
 type Driver struct {
 	o    Options
 	peer *torrenthttp.Peer
+
+	version4 atomic.Bool // or later, by the latest About
 
 	greeting sync.Mutex // held until the password is known to be right, so that a wrong one is sent once
 	mu       sync.Mutex
@@ -104,10 +107,10 @@ func (d *Driver) send(ctx context.Context, method string, body []byte, limit int
 		if status = resp.StatusCode; status != http.StatusOK {
 			return d.turnedAway(method, resp)
 		}
-		answer := struct {
+		var answer struct {
 			Result    string
-			Arguments any
-		}{Arguments: into}
+			Arguments json.RawMessage
+		}
 		switch err := json.NewDecoder(resp.Body).Decode(&answer); {
 		case err != nil:
 			return err
@@ -119,8 +122,12 @@ func (d *Driver) send(ctx context.Context, method string, body []byte, limit int
 				why = "see its log"
 			}
 			return declined{backend.Fail("UNSAFE_STATE", "Transmission declines %s: %s", method, why)}
+		case into == nil || answer.Arguments == nil:
+			return nil
+		case !d.version4.Load():
+			answer.Arguments = mendEmoji(answer.Arguments)
 		}
-		return nil
+		return json.Unmarshal(answer.Arguments, into)
 	})
 	return status, err
 }
