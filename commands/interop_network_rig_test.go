@@ -57,6 +57,8 @@ type host struct {
 	arrived    uint64     // the youngest packet that arrived anywhere
 	payload    time.Time  // when the last packet of it with TCP payload was delivered
 	hasPayload chan struct{}
+	refuses    func(port uint16) bool // drops attempts to connect to the port; nil: none
+	flows      map[flow]*flowed       // what it has sent
 }
 
 var networks atomic.Int64
@@ -242,7 +244,8 @@ func (h *host) read() {
 type packet struct {
 	bytes    []byte
 	src, dst netip.Addr
-	payload  bool // of TCP
+	payload  bool   // of TCP
+	tcp      []byte // header and payload; nil for other protocols
 	number   uint64
 }
 
@@ -254,6 +257,7 @@ func parsePacket(b []byte) (p packet, ok bool) {
 	p.src, p.dst = netip.AddrFrom4([4]byte(b[12:16])), netip.AddrFrom4([4]byte(b[16:20]))
 	header, total := int(b[0]&15)*4, int(binary.BigEndian.Uint16(b[2:4]))
 	if b[9] == unix.IPPROTO_TCP && total <= len(b) && total >= header+20 {
+		p.tcp = p.bytes[header:total]
 		p.payload = total > header+int(b[header+12]>>4)*4
 	}
 	return p, true
@@ -265,6 +269,7 @@ func (n *network) forward(from *host, p packet) {
 	w := n.weather
 	from.sent++
 	p.number = from.sent
+	from.count(p)
 	copies := 1
 	if n.rand.Float64() < w.loss {
 		copies = 0
@@ -303,7 +308,7 @@ func (n *network) deliver(from *host, p packet) {
 		n.stray.Add(1)
 		return
 	}
-	if from.hole || to.hole {
+	if from.hole || to.hole || to.shuts(p) {
 		n.lost.Add(1)
 		return
 	}

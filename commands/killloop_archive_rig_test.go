@@ -56,6 +56,14 @@ type daemonProcess struct {
 // newDaemonProcess sets a machine up with "signalbox daemon init"; it sees the outbox of other, if there is one.
 func newDaemonProcess(t testing.TB, control *process, name string, other *daemonProcess, flags ...string) *daemonProcess {
 	t.Helper()
+	d := bareMachine(t, control, name)
+	d.setUp(control, other, flags...)
+	return d
+}
+
+// bareMachine has a content root and control's token.
+func bareMachine(t testing.TB, control *process, name string) *daemonProcess {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "sbm")
 	if err != nil {
 		t.Fatal(err)
@@ -78,6 +86,12 @@ func newDaemonProcess(t testing.TB, control *process, name string, other *daemon
 	if err := os.WriteFile(filepath.Join(dir, "daemon.token"), token, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	return d
+}
+
+func (d *daemonProcess) setUp(control *process, other *daemonProcess, flags ...string) {
+	d.t.Helper()
+	t, name, dir := d.t, d.name, d.dir
 	args := []string{"daemon", "init", "--config", d.config, "--control", "ws" + strings.TrimPrefix(control.baseURL(), "http") + "/daemon/v2", "--name", name,
 		"--state-dir", filepath.Join(dir, "state"), "--content", name + "-content=" + d.path("content", ""), "--receive", name + "-receive=" + d.path("receive", ""),
 		"--outbox", name + "-outbox=" + d.path("outbox", "")}
@@ -110,7 +124,6 @@ func newDaemonProcess(t testing.TB, control *process, name string, other *daemon
 		d.notify.Close()
 		d.log.Close()
 	})
-	return d
 }
 
 func (d *daemonProcess) path(root, name string) string {

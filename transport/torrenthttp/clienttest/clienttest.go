@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"io"
 	"mime/multipart"
+	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
@@ -41,8 +42,9 @@ type Options struct {
 	Container client.Mapping
 	// Prefix is a command that the real program is run under, such as "ip netns exec X".
 	Prefix []string
-	// Host is the address that the real program listens on, which the test must be able to reach; "": 127.0.0.1.
-	Host string
+	// Forward is for a real program in another network namespace: it is to pass the listener's connections on to the same
+	// address over there.
+	Forward func(net.Listener)
 }
 
 // Program is a client that runs until the test ends.

@@ -1,7 +1,6 @@
 package clienttest
 
 import (
-	"cmp"
 	"crypto/pbkdf2"
 	"crypto/sha512"
 	"encoding/base64"
@@ -17,15 +16,22 @@ import (
 	"testing"
 )
 
+const host = "127.0.0.1"
+
 // Real starts qbittorrent-nox or transmission-daemon in a scratch profile. Give it no torrent with a tracker: see Untracked.
 func Real(t testing.TB, kind string, o Options) *Program {
 	t.Helper()
 	if o.Downloads == "" {
 		o.Downloads = t.TempDir()
 	}
-	o.Host = cmp.Or(o.Host, "127.0.0.1")
 	profile, port := t.TempDir(), freePort(t)
-	p := &Program{Kind: kind, URL: "http://" + net.JoinHostPort(o.Host, strconv.Itoa(port)), Username: username, Password: password, Downloads: o.Downloads}
+	if o.Forward != nil {
+		l, err := net.Listen("tcp", host+":0")
+		must(t, err)
+		port = l.Addr().(*net.TCPAddr).Port
+		o.Forward(l)
+	}
+	p := &Program{Kind: kind, URL: "http://" + net.JoinHostPort(host, strconv.Itoa(port)), Username: username, Password: password, Downloads: o.Downloads}
 	var args []string
 	if kind == QBittorrent {
 		p.TorrentsDir = filepath.Join(profile, "qBittorrent/data/BT_backup")
@@ -106,7 +112,7 @@ WebUI\Address=%s
 WebUI\Port=%d
 WebUI\Username=%s
 WebUI\Password_PBKDF2="@ByteArray(%s)"
-`, freePort(t), o.Downloads, o.Incomplete, o.Incomplete != "", !o.AutoManage, o.Host, port, username, hashedPassword())
+`, freePort(t), o.Downloads, o.Incomplete, o.Incomplete != "", !o.AutoManage, host, port, username, hashedPassword())
 	must(t, os.MkdirAll(filepath.Join(dir, "qBittorrent/config"), 0o700))
 	must(t, os.WriteFile(filepath.Join(dir, "qBittorrent/config/qBittorrent.conf"), []byte(config), 0o600))
 	return []string{"qbittorrent-nox", "--profile=" + dir}
@@ -116,7 +122,7 @@ func transmissionProfile(t testing.TB, dir string, port int, o Options) []string
 	settings, err := json.Marshal(map[string]any{
 		"dht-enabled": false, "lpd-enabled": false, "pex-enabled": false, "utp-enabled": false, "port-forwarding-enabled": false,
 		"bind-address-ipv4": "127.0.0.1", "bind-address-ipv6": "::1", "peer-port": freePort(t), "scrape-paused-torrents-enabled": false,
-		"rpc-bind-address": o.Host, "rpc-port": port, "rpc-whitelist-enabled": false,
+		"rpc-bind-address": host, "rpc-port": port, "rpc-whitelist-enabled": false,
 		"rpc-authentication-required": true, "rpc-username": username, "rpc-password": password,
 		"download-dir": o.Downloads, "incomplete-dir": o.Incomplete, "incomplete-dir-enabled": o.Incomplete != "",
 	})
