@@ -5,6 +5,7 @@ package commands
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"regexp"
 	"sync"
 	"testing"
@@ -30,17 +31,20 @@ func (s *consoleSite) playRooms(t *testing.T, whole bool) {
 		}
 	}
 	s.shop.Call("POST", "/rooms", map[string]any{"name": "yard", "agent_ids": []string{made.Agent.ID}, "person_ids": ids}, &yard)
-	bot := roomclient.Config{Endpoint: s.server.baseURL(), Token: secret.NewText(made.APIKey), AgentID: uuid.MustParse(made.Agent.ID)}
+	bot := roomclient.Config{Endpoint: s.server.baseURL(), Token: secret.NewText(made.APIKey), AgentID: uuid.MustParse(made.Agent.ID),
+		HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
 	client := &roomclient.Client{Config: bot, Open: roomclient.Current(uuid.NewString())}
 	client.Open.Rooms = []string{yard.ID}
 	connected, ping := make(chan struct{}), regexp.MustCompile(`ping (\d+)`)
+	answered := map[string]bool{}
 	greet := sync.OnceFunc(func() { close(connected) })
 	client.Handler.Connected = func(roomclient.State) { greet() }
 	client.Handler.Event = func(ctx context.Context, f roomclient.Frame) error {
 		n := ping.FindSubmatch(f.Data)
-		if n == nil {
+		if n == nil || answered[string(n[1])] {
 			return nil
 		}
+		answered[string(n[1])] = true // the kill may come between an answer and its acknowledgement
 		return bot.Op(ctx, roomclient.Caller{ConnectionID: client.Open.ConnectionID}, "post_message", map[string]any{"body": "pong " + string(n[1])}, nil)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
