@@ -38,7 +38,7 @@ func (v *visit) doors() (all []door) {
 		"/rooms", "/room-agents", action{Label: "Connect an AI agent…", URL: v.url("room-agents", "new")})
 	if v.c.Archive {
 		add(door{"hard-drive", "Archive your files", "Run a daemon on each machine, and make verified copies between them.",
-			cli("daemon", "init", "--help"), action{Label: "Go to daemons", URL: v.url("daemons"), Link: true}},
+			cli("daemons", "list"), action{Label: "Go to daemons", URL: v.url("daemons"), Link: true}},
 			"/daemons", daemonTokenRoute, action{Label: "Connect a NAS…", URL: v.url("connect", "daemon")})
 	}
 	return all

@@ -64,7 +64,7 @@ func newDaemonForm(v *visit) (*form, error) {
 	taken := func(name string) bool {
 		return slices.ContainsFunc(daemons, func(d shape.Named) bool { return strings.EqualFold(d.Name, name) })
 	}
-	return &form{Title: "Connect a machine", Verb: "Show the steps", Cancel: v.url("daemons"), CLI: cli("daemon", "init", "--help"),
+	return &form{Title: "Connect a machine", Verb: "Show the steps", Cancel: v.url("daemons"),
 		Text: []string{"A daemon runs on each Linux machine that holds files, such as a NAS or a seedbox, and calls Signalbox from there."},
 		Fields: []field{
 			{Name: "name", Label: "Name of the machine", Value: freeName("nas", "nas", taken), Required: true},
