@@ -175,6 +175,16 @@ func TestArchiveMendChangesNothingElse(t *testing.T) {
 	r.refused(r.mendPreview(c), "integrity_failure", "nas does not have", "films/a")
 	r.rot(r.nas, "films/a")
 
+	file := r.vault.Path("content", "films/a")
+	was, err := os.Stat(file)
+	noError(t, err)
+	r.vault.Put("content", "films/a", noise(3, 1001))
+	r.refused(r.mendPreview(c), "stale_fingerprint", "films/a", "after it was found rotten")
+	r.vault.Put("content", "films/a", noise(3, 1000))
+	noError(t, os.Chtimes(file, time.Time{}, time.Now().Add(time.Hour)))
+	r.refused(r.mendPreview(c), "stale_fingerprint", "films/a", "after it was found rotten")
+	noError(t, os.Chtimes(file, time.Time{}, was.ModTime()))
+
 	r.await(r.startJob(r.mendPreview(c)).ID, "completed")
 	sameListing(t, listing(t, r.vault.Path("content", "films")), map[string]string{"a": string(noise(1, 1000)), "b": "edited", "new": "added"})
 }

@@ -96,13 +96,17 @@ func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorD
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "", fmt.Sprintf("no file is known to be rotten at daemon %s", f.Target.Name)), nil
 	}
 	var indices []uint32
-	source := f.SourceTree.byPath()
+	source, there := f.SourceTree.byPath(), f.TargetTree.byPath()
 	for _, r := range f.mends() {
 		s := source[r.GetPath()]
 		if s == nil || s.Kind != kindRegular || f.SourceTree.plain() != f.TargetTree.plain() ||
 			f.SourceTree.plain() && hex.EncodeToString(s.SHA256[:]) != r.GetSha256() {
 			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, "mend from another copy",
 				fmt.Sprintf("daemon %s does not have %s as it was at daemon %s", f.Source.Name, quote(r.GetPath()), f.Target.Name), "path", r.GetPath()), nil
+		}
+		if f.TargetTree.plain() && editedSince(f.TargetReport, s, there[r.GetPath()]) {
+			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "read the copy again first (signalbox copies scrub)",
+				fmt.Sprintf("%s was changed at daemon %s after it was found rotten", quote(r.GetPath()), f.Target.Name), "path", r.GetPath()), nil
 		}
 		indices = append(indices, s.Index)
 	}
@@ -116,6 +120,14 @@ func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorD
 	o.request.Destination = &pb.Destination{ContentRootId: r.GetContentRootId(), RelativeDir: r.GetRelativeDir(), Category: r.GetCategory(),
 		Labels: r.GetLabels(), ShareLimits: r.GetShareLimits(), Stopped: r.GetStopped(), PreserveLayout: true}
 	return p.storage(ctx, f, o)
+}
+
+// editedSince reports a rotten file in whose place its owner has put another. Rot changes neither size nor time.
+func editedSince(r *pb.CopyReport, good, rotten *File) bool {
+	if rotten == nil || rotten.Kind != kindRegular {
+		return false
+	}
+	return rotten.Logical != good.Logical || r.GetEndedAt() != nil && rotten.Mtime != good.Mtime && rotten.Mtime > r.GetEndedAt().AsTime().UnixMicro()
 }
 
 // mendComparison retires the rotten files, whatever digests the target remembers of them.
