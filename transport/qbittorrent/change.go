@@ -149,6 +149,12 @@ func (d *Driver) Start(ctx context.Context, handle string) error {
 	return d.either(ctx, handle, "torrents/start", "torrents/resume")
 }
 
+// Force implements client.Driver.
+func (d *Driver) Force(ctx context.Context, handle string) error {
+	_, err := d.act(ctx, "torrents/setForceStart", handle, url.Values{"value": {"true"}})
+	return err
+}
+
 // Stop implements client.Driver.
 func (d *Driver) Stop(ctx context.Context, handle string) error {
 	return d.either(ctx, handle, "torrents/stop", "torrents/pause")

@@ -66,6 +66,7 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 		TempOn      bool   `json:"temp_path_enabled"`
 		TempPath    string `json:"temp_path"`
 		SuffixOn    bool   `json:"incomplete_files_ext"`
+		PutsAside   bool   `json:"use_unwanted_folder"`
 		AutoTMM     bool   `json:"auto_tmm_enabled"`
 		LimitAction int    `json:"max_ratio_act"`
 	}
@@ -74,6 +75,7 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 	}
 	const removeWithFiles = 3
 	a := client.About{Name: d.peer.Name, Untried: slices.Compare(program, []int{5, 4, 0}) >= 0, Suffix: ".!qB", UnwantedDir: ".unwanted",
+		Renames: p.SuffixOn, PutsAside: p.PutsAside,
 		DownloadDir: p.SavePath, Diverts: true, Manages: p.AutoTMM, DeletesAtLimit: p.LimitAction == removeWithFiles,
 		Description: backend.Description{Kind: "qbittorrent", Version: version, PartfileFormat: "libtorrent",
 			Rereads: archivepb.Reread_REREAD_NOTHING, RereadsPartial: archivepb.Reread_REREAD_ALL,
@@ -140,7 +142,7 @@ func activity(state string) client.Activity {
 
 func (i *info) torrent() client.Torrent {
 	t := client.Torrent{Handle: i.Hash, V1: i.V1, V2: i.V2, Name: i.Name, Dir: path.Clean(i.SavePath), File: i.Hash + ".torrent",
-		Activity: activity(i.State), Diverted: i.DownloadPath != "", Managed: i.AutoTMM,
+		Activity: activity(i.State), Diverted: i.DownloadPath != "", Managed: i.AutoTMM, Forced: strings.HasPrefix(i.State, "forced"),
 		Bytes: max(i.TotalSize, 0), WantedBytes: max(i.Size, 0), LeftBytes: i.Left, Settings: client.Settings{Category: i.Category},
 		Added: time.Unix(i.AddedOn, 0), Ratio: i.Ratio, SeedingSeconds: i.SeedingTime, UploadedBytes: i.Uploaded}
 	t.Complete = i.State == "uploading" || strings.HasSuffix(i.State, "UP") && t.Activity != client.Checking

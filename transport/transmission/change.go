@@ -108,6 +108,9 @@ func (d *Driver) Start(ctx context.Context, handle string) error {
 	return d.act(ctx, "torrent-start", handle, arguments{})
 }
 
+// Force implements client.Driver. Transmission has no torrents that stay forced.
+func (d *Driver) Force(ctx context.Context, handle string) error { return d.Start(ctx, handle) }
+
 // Stop implements client.Driver.
 func (d *Driver) Stop(ctx context.Context, handle string) error {
 	return d.act(ctx, "torrent-stop", handle, arguments{})

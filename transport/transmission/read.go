@@ -31,6 +31,7 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 		ConfigDir     string `json:"config-dir"`
 		IncompleteOn  bool   `json:"incomplete-dir-enabled"`
 		IncompleteDir string `json:"incomplete-dir"`
+		Renames       *bool  `json:"rename-partial-files"`
 	}
 	if err := d.call(ctx, "session-get", arguments{}, torrenthttp.Small, &s); err != nil {
 		return client.About{}, err
@@ -50,6 +51,7 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 	if s.RPC < rpc4 {
 		a.Rereads = archivepb.Reread_REREAD_ALL
 	}
+	a.Renames = s.RPC >= rpc4 && (s.Renames == nil || *s.Renames)
 	if s.ConfigDir != "" {
 		a.TorrentsDir = path.Join(s.ConfigDir, "torrents")
 	}

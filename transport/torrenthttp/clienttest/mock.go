@@ -57,6 +57,7 @@ type held struct {
 	have          []bool // by piece
 
 	running, broken, managed bool
+	forced                   bool
 	category                 string
 	labels                   []string
 	settings                 map[string]any // told as they were given

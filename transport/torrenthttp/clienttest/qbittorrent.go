@@ -139,6 +139,8 @@ func (m *Mocked) state(h *held) string {
 		return h.busy
 	case h.broken:
 		return "missingFiles"
+	case h.running && h.forced:
+		return "forced" + side
 	case h.running:
 		return "stalled" + side
 	case m.from("5.0"):
@@ -298,8 +300,14 @@ func (m *Mocked) changeQBittorrent(r *http.Request, route string) int {
 	later := func(h *held, steps ...func()) { h.steps = append(append(h.steps, func() {}), steps...) }
 	var change func(h *held)
 	switch route {
-	case start:
-		change = func(h *held) { later(h, func() { m.start(h) }) }
+	case start, "torrents/setForceStart":
+		forced := r.FormValue("value") == "true"
+		change = func(h *held) {
+			later(h, func() {
+				h.forced = forced
+				m.start(h)
+			})
+		}
 	case stop:
 		change = func(h *held) { later(h, func() { h.running = false }) }
 	case "torrents/recheck":

@@ -27,6 +27,7 @@ type entry struct {
 	Settings
 	Managed bool `json:"managed,omitempty"`
 	Running bool `json:"running,omitempty"`
+	Forced  bool `json:"forced,omitempty"`
 }
 
 // AddStopped implements backend.Backend. What Proven does not cover is read first. It returns when the client has ended its own
@@ -101,6 +102,11 @@ func (b *Backend) add(ctx context.Context, raw []byte, m *torrent.Metainfo, e en
 		return nil, err
 	}
 	a := v.addition(dir, e.Settings)
+	if !found {
+		if err := b.sparesOthers(ctx, v, a); err != nil {
+			return nil, err
+		}
+	}
 	again := hasNote(v.root, v.id, addingNote)
 	if err := putNote(v.root, v.id, addingNote, raw); err != nil {
 		return nil, err

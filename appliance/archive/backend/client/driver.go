@@ -31,6 +31,8 @@ type Driver interface {
 	// Manage turns automatic management on, unless that would move the content.
 	Manage(ctx context.Context, t Torrent) error
 	Start(ctx context.Context, handle string) error
+	// Force is Start for a torrent that was Forced.
+	Force(ctx context.Context, handle string) error
 	Stop(ctx context.Context, handle string) error
 	// Recheck has the client read a stopped torrent, which stays stopped.
 	Recheck(ctx context.Context, handle string) error
@@ -49,6 +51,8 @@ type About struct {
 	Suffix string
 	// UnwantedDir is the name of the directory beside an unselected file that it may keep the file in.
 	UnwantedDir string
+	// Renames: a check gives Suffix to the files that it finds incomplete. PutsAside: it moves unselected ones into UnwantedDir.
+	Renames, PutsAside bool
 
 	DownloadDir string
 	// TorrentsDir is its folder of torrent files, if it tells.
@@ -101,6 +105,8 @@ type Torrent struct {
 	Diverted bool
 	// Managed: its place follows its category.
 	Managed bool
+	// Forced: it runs whatever the queue and its share limits say, until it is stopped.
+	Forced bool
 
 	// Bytes, WantedBytes and LeftBytes may count padding and whole pieces.
 	Bytes, WantedBytes, LeftBytes int64

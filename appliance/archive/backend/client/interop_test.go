@@ -22,6 +22,7 @@ func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starte
 		"renamed files keep their names":         renamedFilesKeepTheirNames,
 		"starts once the disk is back":           startsOnceTheDiskIsBack,
 		"refused password is not repeated":       refusedPasswordIsNotRepeated,
+		"files of others keep their names":       filesOfOthersKeepTheirNames,
 		"diagnosis":                              diagnosis,
 		"selection with shared pieces":           selectionWithSharedPieces,
 	}} {
@@ -38,6 +39,7 @@ func TestInteropQBittorrent(t *testing.T) {
 	interop(t, clienttest.QBittorrent, map[string]func(*testing.T, starter){
 		"incomplete folder is never used":    incompleteFolderIsNeverUsed,
 		"layout and management are restored": layoutAndManagementAreRestored,
+		"forced torrent stays forced":        forcedTorrentStaysForced,
 		"partfile proves shared pieces":      partfileProvesSharedPieces,
 	})
 }

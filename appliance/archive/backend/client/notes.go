@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"strings"
 
 	"signalbox/appliance/archive/backend/disk"
@@ -76,9 +77,9 @@ func (b *Backend) noteStopped(t Torrent) {
 }
 
 // heldStill reports a torrent that ran until Quiesce.
-func (b *Backend) heldStill(v *view) bool {
+func (b *Backend) heldStill(id string) bool {
 	b.mu.Lock()
-	stopped := b.stopped[v.id]
+	stopped := b.stopped[id]
 	b.mu.Unlock()
-	return stopped || hasNote(v.root, v.id, stoppedNote)
+	return stopped || slices.ContainsFunc(b.o.Roots, func(r Root) bool { return hasNote(r.Dir, id, stoppedNote) })
 }

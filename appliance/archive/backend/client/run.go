@@ -15,10 +15,10 @@ func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendSta
 		return 0, err
 	}
 	defer unlock()
-	return b.activate(ctx, id)
+	return b.activate(ctx, id, false)
 }
 
-func (b *Backend) activate(ctx context.Context, id string) (archivepb.BackendState, error) {
+func (b *Backend) activate(ctx context.Context, id string, forced bool) (archivepb.BackendState, error) {
 	proven, err := b.current(ctx, id)
 	if err != nil {
 		return 0, err
@@ -49,14 +49,15 @@ func (b *Backend) activate(ctx context.Context, id string) (archivepb.BackendSta
 		if err := b.convince(ctx, v); err != nil {
 			return 0, err
 		}
-		if v.t, err = b.start(ctx, v.t.Handle); err != nil {
+		if v.t, err = b.start(ctx, v.t.Handle, forced); err != nil {
 			return 0, err
 		}
 	}
 	return v.t.state(true), b.dropNotes(id, stoppedNote)
 }
 
-// Quiesce implements backend.Backend.
+// Quiesce implements backend.Backend. A torrent that is forced to seed runs on: it writes nothing, and once stopped it is under
+// its share limits again, for which the client may remove it with its files.
 func (b *Backend) Quiesce(ctx context.Context, id string) error {
 	unlock, err := b.changing.Lock(ctx, id)
 	if err != nil {
@@ -68,6 +69,9 @@ func (b *Backend) Quiesce(ctx context.Context, id string) error {
 		return err
 	}
 	if t.Activity == Running && t.Complete {
+		if t.Forced {
+			return nil
+		}
 		b.noteStopped(t)
 	}
 	return b.stop(ctx, t.Handle)
@@ -88,7 +92,13 @@ func (b *Backend) Unquiesce(ctx context.Context, id string, earlier archivepb.Ba
 	if earlier != archivepb.BackendState_BACKEND_STATE_SEEDING {
 		return nil // its note, if it has one, is that of another job
 	}
-	if t.Activity == Stopped && t.Complete {
+	if t.busy() { // as after a restart of the client: what it is will only show afterwards
+		if t, err = b.idle(ctx, t.Handle); err != nil {
+			return err
+		}
+	}
+	// After a Quiesce that was cut short, "running" may be the client's answer from before it was stopped.
+	if t.Complete && (t.Activity == Stopped || t.Activity == Running && !t.Forced && b.heldStill(id)) {
 		v, err := b.current(ctx, id)
 		if err != nil {
 			return err
@@ -97,7 +107,7 @@ func (b *Backend) Unquiesce(ctx context.Context, id string, earlier archivepb.Ba
 			return err
 		}
 		if !v.refuted() {
-			if _, err := b.start(ctx, t.Handle); err != nil {
+			if _, err := b.start(ctx, t.Handle, false); err != nil {
 				return err
 			}
 		}

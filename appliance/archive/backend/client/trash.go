@@ -67,7 +67,7 @@ func (b *Backend) record(ctx context.Context, t Torrent, job string) error {
 		return err
 	}
 	e := entry{RootID: v.at.RootID, Dir: v.at.Dir, Names: map[int]string{}, Settings: t.Settings, Managed: t.Managed,
-		Running: t.Activity == Running || b.heldStill(v)}
+		Running: t.Activity == Running || b.heldStill(v.id), Forced: t.Forced}
 	for i, f := range v.m.Files {
 		if f.Kind != torrent.Padding && !v.files[i].selected {
 			e.Unselected = append(e.Unselected, i)
@@ -212,7 +212,7 @@ func (b *Backend) restore(ctx context.Context, r Root, id, job string) error {
 		}
 	}
 	if e.Running {
-		if _, err := b.activate(ctx, id); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE {
+		if _, err := b.activate(ctx, id, e.Forced); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE {
 			return err
 		}
 	}

@@ -4,11 +4,9 @@ import (
 	"context"
 	"encoding/hex"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"strings"
-	"syscall"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -40,7 +38,7 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 		h.Partfile = &archivepb.PartfileFacts{Present: true, Bytes: uint64(v.partfile.Size), PieceBytes: uint64(v.m.PieceBytes),
 			PieceCount: uint32(v.m.Pieces), PiecesStored: uint32(v.stored)}
 	}
-	if h.SharedWith, err = b.sharedWith(ctx, v); err != nil {
+	if h.SharedWith, err = b.sharedWith(ctx, v, func(int) bool { return true }); err != nil {
 		return nil, err
 	}
 	own := map[string]bool{}
@@ -150,63 +148,4 @@ func (l dirList) Entry(i int) *archivepb.FileEntry {
 		Present: archivepb.DiskPresence_DISK_PRESENCE_FINAL_NAME, ContentRevision: l.revision}
 	dress(e, l.stats[l.names[i]])
 	return e
-}
-
-// maxLookalikes bounds the torrents at other places that are compared with one.
-const maxLookalikes = 50
-
-// sharedWith lists the other torrents that use a file of this one. It looks at all that lie at the same place, and at those of
-// the same name or size elsewhere, which is how one seeds the same files through links for another tracker.
-func (b *Backend) sharedWith(ctx context.Context, v *view) (ids []string, err error) {
-	all, err := b.recent(ctx)
-	if err != nil {
-		return nil, err
-	}
-	inodes := map[[2]uint64]bool{}
-	for i := range v.files {
-		if st := v.files[i].regular(); st.Nlink > 0 {
-			inodes[[2]uint64{st.Dev, st.Ino}] = true
-		}
-	}
-	dir, tops, lookalikes := path.Join(v.root.Dir(), v.at.Dir), v.tops(), 0
-	for _, t := range all {
-		if t.Handle == v.t.Handle {
-			continue
-		}
-		top := b.local(t.Top)
-		rest, below := disk.Below(top, dir)
-		first, _, _ := strings.Cut(rest, "/")
-		_, ours := slices.BinarySearch(tops, first)
-		switch {
-		case top == "":
-			continue
-		case below && ours || within(dir, top):
-		case lookalikes < maxLookalikes && (t.Name == v.t.Name || t.Bytes == v.t.Bytes):
-			lookalikes++
-		default:
-			continue
-		}
-		files, err := b.o.Driver.Files(ctx, t.Handle)
-		if err != nil && !isNotFound(err) {
-			return nil, err
-		}
-		if slices.ContainsFunc(files, func(f File) bool {
-			name := path.Join(b.local(t.Dir), f.Path)
-			return inodes[inodeAt(name)] || inodes[inodeAt(name+v.about.Suffix)]
-		}) {
-			ids = append(ids, t.id())
-		}
-	}
-	slices.Sort(ids)
-	return ids, nil
-}
-
-// inodeAt follows symbolic links, as the client does.
-func inodeAt(name string) [2]uint64 {
-	info, err := os.Stat(name)
-	if err != nil {
-		return [2]uint64{}
-	}
-	st := info.Sys().(*syscall.Stat_t)
-	return [2]uint64{uint64(st.Dev), st.Ino}
 }

@@ -117,8 +117,12 @@ func restless(t Torrent) error {
 
 // start starts a torrent that the client holds complete, and stops it at once if it then downloads. One that has reached its
 // share limit is stopped again by the client.
-func (b *Backend) start(ctx context.Context, handle string) (Torrent, error) {
-	if err := b.o.Driver.Start(ctx, handle); err != nil {
+func (b *Backend) start(ctx context.Context, handle string, forced bool) (Torrent, error) {
+	start := b.o.Driver.Start
+	if forced {
+		start = b.o.Driver.Force
+	}
+	if err := start(ctx, handle); err != nil {
 		return Torrent{}, err
 	}
 	var since time.Duration

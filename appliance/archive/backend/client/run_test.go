@@ -1,0 +1,73 @@
+package client_test
+
+import (
+	"testing"
+
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend/client"
+	"signalbox/transport/torrenthttp/clienttest"
+)
+
+const seeding = archivepb.BackendState_BACKEND_STATE_SEEDING
+
+func TestForcedTorrentStaysForced(t *testing.T) { eachMock(t, "qb", forcedTorrentStaysForced) }
+
+func forcedTorrentStaysForced(t *testing.T, start starter) {
+	r := newRig(t, start, clienttest.Options{})
+	s := r.lay("")
+	r.p.Seed(t, s.raw, clienttest.Torrent{})
+	r.p.Do(t, "torrents/setForceStart", map[string]any{"hashes": s.hash, "value": "true"})
+	r.p.Await(t, s.hash, func(t client.Torrent) bool { return t.Forced })
+	must(t, r.Quiesce(t.Context(), s.id))
+	if now := r.says(s); !now.Forced || now.Activity != client.Running {
+		t.Errorf("it is under its share limits: %+v", now)
+	}
+	must(t, r.Unquiesce(t.Context(), s.id, seeding))
+	r.removeAndRestore(s)
+	if !r.says(s).Forced {
+		t.Error("it is not forced after the restore")
+	}
+}
+
+// wantRunning asks until a mock has done all that it was told.
+func (r *rig) wantRunning(s show) {
+	r.t.Helper()
+	for range 5 {
+		r.says(s)
+	}
+	if now := r.says(s); now.Activity != client.Running {
+		r.t.Errorf("it does not run again: %+v", now)
+	}
+}
+
+func TestUnquiesceWaitsForACheck(t *testing.T) {
+	eachMock(t, "", func(t *testing.T, start starter) {
+		r := newRig(t, start, clienttest.Options{})
+		s := r.lay("")
+		r.p.Seed(t, s.raw, clienttest.Torrent{})
+		must(t, r.Quiesce(t.Context(), s.id), r.p.Driver.Recheck(t.Context(), s.hash))
+		if r.qbittorrent() {
+			r.says(s) // its answer from before
+		}
+		must(t, r.Unquiesce(t.Context(), s.id, seeding))
+		r.wantRunning(s)
+	})
+}
+
+func TestUnquiesceAfterAStopThatDoesNotShowYet(t *testing.T) {
+	eachMock(t, "qb", func(t *testing.T, start starter) {
+		r := newRig(t, start, clienttest.Options{})
+		s := r.lay("")
+		r.p.Seed(t, s.raw, clienttest.Torrent{})
+		told := false
+		r.p.Mock.Fail(func(call string) bool {
+			fails := told
+			told = told || call == "torrents/stop" || call == "torrents/pause"
+			return fails
+		})
+		wantError(t, r.Quiesce(t.Context(), s.id), "BACKEND_UNAVAILABLE", "500")
+		r.p.Mock.Fail(nil)
+		must(t, r.with(nil).Unquiesce(t.Context(), s.id, seeding))
+		r.wantRunning(s)
+	})
+}
