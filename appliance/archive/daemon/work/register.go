@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
@@ -128,20 +129,25 @@ func (w *Worker) unregister(ctx context.Context, job *daemon.Job) error {
 	return job.Journal.Put(ctx, e)
 }
 
-// inClient finds the job's torrent at the job's destination; "" if the client does not have it there.
+// inClient names the job's torrent; "" if the client has it at another place than the job's, and so from somebody else. It is
+// also named if the client does not list it: it may yet, and the backend has a note of the addition, by which it would later take
+// anybody's torrent for half added.
 func (w *Worker) inClient(ctx context.Context, job *daemon.Job) (string, error) {
 	list, err := w.o.Backend.ListResources(ctx)
 	if err != nil {
 		return "", err
 	}
-	d := job.Definition.GetDestination()
+	d, identity := job.Definition.GetDestination(), job.Definition.GetSource().GetIdentity()
 	for _, r := range list.Resources {
-		if archive.IdentityMatch(r.GetResource().GetIdentity(), job.Definition.GetSource().GetIdentity()) &&
-			r.GetContentRootId() == d.GetContentRootId() && r.GetRelativeDir() == d.GetRelativeDir() {
-			return r.GetResource().GetResourceId(), nil
+		if !archive.IdentityMatch(r.GetResource().GetIdentity(), identity) {
+			continue
 		}
+		if r.GetContentRootId() != d.GetContentRootId() || r.GetRelativeDir() != d.GetRelativeDir() {
+			return "", nil
+		}
+		return r.GetResource().GetResourceId(), nil
 	}
-	return "", nil
+	return disk.TorrentID(identity.GetInfohashV1(), identity.GetInfohashV2()), nil
 }
 
 // halfRegistered finds the ID of content that was registered, or not, right before the process ended: registering it once

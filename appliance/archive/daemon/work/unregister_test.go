@@ -1,11 +1,14 @@
 package work_test
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
@@ -37,4 +40,39 @@ func TestUndoKeepsTorrentFilesOfOthers(t *testing.T) {
 	}
 	must(t, r.src.worker.Undo(t.Context(), r.job(r.src), pb.CleanupPolicy_CLEANUP_POLICY_DISCARD_JOB_FILES))
 	r.noLeftovers()
+}
+
+// deaf is a torrent client that goes away when it is given a torrent.
+type deaf struct {
+	backend.Backend
+	removed *[]string
+}
+
+func (deaf) Describe(context.Context) (backend.Description, error) {
+	return backend.Description{Client: true}, nil
+}
+
+func (deaf) AddStopped(context.Context, backend.Addition) (string, error) {
+	return "", backend.Fail("BACKEND_UNAVAILABLE", "it does not answer")
+}
+
+func (d deaf) RemoveEntry(_ context.Context, id, _ string) ([]backend.Trashed, error) {
+	*d.removed = append(*d.removed, id)
+	return nil, nil
+}
+
+// TestUndoEndsAnAdditionThatAClientDoesNotList: the backend must hear of it, for it keeps a note of what it has begun.
+func TestUndoEndsAnAdditionThatAClientDoesNotList(t *testing.T) {
+	r := newRig(t)
+	r.torrent(torrenttest.Options{Version: torrenttest.V1, Name: "shows"}, entries())
+	r.start()
+	var removed []string
+	r.dst.useBackend(deaf{r.dst.backend, &removed})
+	r.transfer("shows")
+	r.steps(stage, transfer, materialize)
+	r.fails(verifying, pb.ErrorCode_ERROR_CODE_BACKEND_UNAVAILABLE)
+	must(t, r.dst.worker.Undo(t.Context(), r.job(r.dst), pb.CleanupPolicy_CLEANUP_POLICY_DISCARD_JOB_FILES))
+	if !slices.Equal(removed, []string{r.resource}) {
+		t.Errorf("removed: %v", removed)
+	}
 }
