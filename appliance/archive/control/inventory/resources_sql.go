@@ -92,6 +92,8 @@ func likeText(s string) string {
 	return strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`).Replace(s)
 }
 
+// putResource leaves a row that a later request has written: answers overtake each other, and that request would take the
+// resource for gone.
 func putResource(tx *store.Tx, v *Resource) error {
 	summary, err := archive.Stored(v.Summary)
 	if err != nil {
@@ -102,7 +104,8 @@ func putResource(tx *store.Tx, v *Resource) error {
 			first_query, seen_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT (daemon_no, resource_id) DO UPDATE SET name = excluded.name, infohash_v1 = excluded.infohash_v1,
 			infohash_v2 = excluded.infohash_v2, tree = excluded.tree, summary = excluded.summary, revision = excluded.revision,
-			first_query = excluded.first_query, absent = 0, seen_at = excluded.seen_at`,
+			first_query = excluded.first_query, absent = 0, seen_at = excluded.seen_at
+		WHERE excluded.first_query >= first_query`,
 		v.DaemonNo, ref.GetResourceId(), NameOf(v.Summary), ref.GetIdentity().GetInfohashV1(),
 		ref.GetIdentity().GetInfohashV2(), ref.GetIdentity().GetTreeFingerprint(), summary, int64(v.Revision), v.FirstQuery, v.SeenAt)
 	return err
