@@ -118,6 +118,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 		},
 		workers: []worker{
 			{"inventory retention", retentionEvery, p.inventory.Prune},
+			{"storage history", retentionEvery, p.inventory.AskForStorage},
 			{"overdue scrubs", retentionEvery, p.copies.OrderOverdue},
 			{"preview retention", retentionEvery, p.preflight.Prune},
 			{"batch retention", retentionEvery, p.batches.Prune},

@@ -29,6 +29,7 @@ type webFinder func(o *options, cmd *cobra.Command, text string) (string, error)
 func webPages() []webPage {
 	same := func(flag string) webFilter { return webFilter{flag, flag, nil} }
 	state, status, since := same("state"), webFilter{"state", "status", nil}, webTime("since")
+	contents := []webFilter{{"daemon", "daemon", idInArchive(kindDaemon)}, {"verdict", "verdict", webVerdicts}, same("unsafe")}
 	return []webPage{
 		{"status", "/", nil, nil},
 		{"failures list", "failures?state=any", nil, []webFilter{state, since, same("engine"), {"name", "task_name", nil}}},
@@ -75,6 +76,15 @@ func webPages() []webPage {
 		{"daemons list, daemons show, inventory resources, inventory storage", "/daemons", idInArchive(kindDaemon), nil},
 		{"routes list", "/routes", nil, []webFilter{{"removed", "include_removed", nil}}},
 		{"routes show", "/routes", idInArchive(kindRoute), nil},
+		{"jobs preview show", "/previews", webAsTyped, nil},
+		{"copies", "/copies", nil, contents},
+		{"copies list", "/copies", webContentsNamed, contents},
+		{"copies show", "/copies", webContent, nil},
+		{"batches list, batches queue", "/batches", nil, nil},
+		{"batches show, batches watch", "/batches", webIDAt("batches"), nil},
+		{"batches items", "/batches", webIDAt("batches"), []webFilter{state}},
+		{"policies list", "/policies", nil, nil},
+		{"policies show", "/policies", webIDAt("archive", "policies"), []webFilter{same("verdict")}},
 
 		{"projects list, projects show", "/projects", nil, nil},
 		{"people list, people show", "/people", idInRooms(kindPerson), nil},

@@ -97,6 +97,14 @@ func TestEveryLinkLeadsToAPage(t *testing.T) {
 				args = append(args, "--task-id", "celery:a/b c?#%")
 			} else if args[0] == "inventory" {
 				args = append(args, "nas")
+			} else if name == "copies show" {
+				args = append(args, "invoices")
+			} else if name == "jobs preview show" {
+				var j struct {
+					Preview string `json:"preview_id"`
+				}
+				s.Do("GET", "/jobs/"+l.ids("jobs")[0], nil, http.StatusOK, &j)
+				args = append(args, j.Preview)
 			} else if cmd.ValidateArgs(nil) != nil {
 				args = append(args, l.ids(args[0])[0])
 			}
@@ -136,7 +144,7 @@ func checkOfferedCommands(t *testing.T, pages []*browser.Page) {
 func (l *linked) checkFilters(p *webPage, cmd *cobra.Command, args []string) {
 	values := map[string]string{"since": "2h", "until": "1h", "priority": "low", "agent": "build-bot", "agent_id": "web-1", "room": "releases",
 		"schedule_id": "sync-stock", "channel_id": "pager", "daemon": "nas", "operation": "evict", "outcome": "deny", "action": "retry_task",
-		"step": "10m", "by": "task", "sort": "failed", "limit": "5", "person_id": sample.BenEmail, "failure": l.ids("failures")[0][:8]}
+		"verdict": "single", "step": "10m", "by": "task", "sort": "failed", "limit": "5", "person_id": sample.BenEmail, "failure": l.ids("failures")[0][:8]}
 	if p.path == "trends" {
 		args = append(args, "--by=task") // which --name needs
 	}

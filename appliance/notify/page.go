@@ -43,8 +43,15 @@ func Page(t Trigger, project string, data map[string]string) string {
 	case RouteBroken:
 		return one("/routes", "route_id")
 	case SystemTrouble:
-		if data["job_id"] != "" {
+		switch {
+		case data["job_id"] != "":
 			return one("/jobs", "job_id")
+		case data["batch_id"] != "":
+			return one("/batches", "batch_id")
+		case data["policy_id"] != "":
+			return one("/policies", "policy_id")
+		case data["daemon_id"] != "": // rot
+			return "/copies?verdict=rotten&daemon=" + url.QueryEscape(data["daemon_id"])
 		}
 		return "/system"
 	}

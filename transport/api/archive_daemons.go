@@ -299,6 +299,14 @@ func ofTorrent[T any](h *pb.ContentTree, v T) *T {
 }
 
 func (a *API) listStorage(w http.ResponseWriter, c *call) error {
+	q := c.query()
+	days := q.count("days", 1, 0)
+	if days > inventory.HistoryDays {
+		q.bad("days", "must be at most %d", inventory.HistoryDays)
+	}
+	if err := q.err(); err != nil {
+		return err
+	}
 	id, err := c.pathID("id")
 	if err != nil {
 		return err
@@ -311,5 +319,20 @@ func (a *API) listStorage(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, each(list, showStorage))
+	roots := each(list, showStorage)
+	if days == 0 {
+		return reply(w, c, http.StatusOK, roots)
+	}
+	history, err := s.Inventory.StorageHistory(c.Context(), id, int(days))
+	if err != nil {
+		return err
+	}
+	for i := range roots {
+		for _, d := range history {
+			if d.RootID == roots[i].RootID {
+				roots[i].History = append(roots[i].History, shape.StorageDay{Day: shape.Time(d.Day), TotalBytes: uint64(d.Total), FreeBytes: uint64(d.Free)})
+			}
+		}
+	}
+	return reply(w, c, http.StatusOK, roots)
 }

@@ -312,7 +312,21 @@ func (b *body) methods(name string) []pb.MaterializeMethod {
 func showPreview(p *preflight.Preview) shape.Preview {
 	return shape.Preview{ID: p.ID.String(), Operation: enumText(p.Operation), State: string(p.State), Summary: p.Summary, Warnings: texts(p.Warnings),
 		Error: showArchiveError(p.Error), Started: p.JobNo != 0, JobID: idOrNull(p.Job), CreatedAt: shape.Time(p.CreatedAt),
-		FinishedAt: instant(p.FinishedAt)}
+		FinishedAt: instant(p.FinishedAt), Request: showPreviewRequest(p.Request)}
+}
+
+func showPreviewRequest(stored string) *shape.PreviewRequest {
+	var r job.Request
+	if r.UnmarshalJSON([]byte(stored)) != nil {
+		return nil
+	}
+	retention := archive.DefaultTrashRetention
+	if d := r.Policies.GetTrashRetention(); d != nil {
+		retention = d.AsDuration()
+	}
+	return &shape.PreviewRequest{SourceID: r.Source.String(), TargetID: r.Target.String(), ResourceID: r.ResourceID,
+		Root: r.Destination.GetContentRootId(), Dir: r.Destination.GetRelativeDir(), EvictAfter: r.EvictAfter, Mend: r.Mend != "",
+		RetentionSeconds: int64(retention / time.Second)}
 }
 
 func showPlanned(f *preflight.PlannedFile) shape.PlannedFile {

@@ -52,7 +52,8 @@ func daemonRoutes() []route {
 			"what cannot be carried) or all (directories too); " + archivePage, answer: "200 `{resource_id, name, identity, content_revision, backend_state, logical_bytes, " +
 			"allocated_bytes, file_count, meta_version, piece_bytes, metainfo_available, shared_with, fetched_at, files: [File], next_cursor}`; 404 until the tree was asked for; 409 when it was " +
 			"replaced between two pages"}),
-		read("/daemons/{id}/storage", (*API).listStorage, doc{answer: "200 array of Storage"}),
+		read("/daemons/{id}/storage", (*API).listStorage, doc{query: "`days` 1..400 of history",
+			answer: "200 array of Storage; with `days` each has `history: [{day, total_bytes, free_bytes}]`, oldest first, of the days on which it was reported"}),
 		read("/alerts", (*API).listAlerts, doc{query: "`cleared=true` also closed ones; `limit`", answer: "200 array of Alert, newest first"}),
 		write("POST", "/alerts/{id}/dismiss", (*API).dismissAlert, doc{answer: "204; 404 when it is not open. Its cause may raise it again"}),
 	}

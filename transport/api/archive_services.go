@@ -35,6 +35,7 @@ type ArchiveInventory interface {
 	Resources(ctx context.Context, f inventory.Filter, token string, limit int) (inventory.Page, error)
 	Files(ctx context.Context, daemon uuid.UUID, resourceID, revision string, from int64, limit int, keep func(*pb.FileEntry) bool) (inventory.FilePage, error)
 	Storage(ctx context.Context, daemon uuid.UUID) ([]inventory.Storage, error)
+	StorageHistory(ctx context.Context, daemon uuid.UUID, days int) ([]inventory.StorageDay, error)
 	Views(ctx context.Context, daemon uuid.UUID) ([]inventory.View, error)
 }
 

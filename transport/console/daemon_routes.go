@@ -6,6 +6,17 @@ import (
 	"signalbox/transport/api/shape"
 )
 
+func daemonRouteRoutes() []route {
+	return []route{
+		show("/routes", daemonRoutesPage),
+		archiveDialog("/routes/new", newRouteForm),
+		show("/routes/{id}", daemonRoutePage),
+		act("/routes/{id}/test", testRoute),
+		archiveDialog("/routes/{id}/limits", routeLimitsForm),
+		archiveDialog("/routes/{id}/remove", removeRouteForm),
+	}
+}
+
 type daemonRouteRow struct{ shape.RouteDetail }
 
 // Status is "ready" only if a job could use the route now.
@@ -28,7 +39,8 @@ func daemonRoutesPage(v *visit) (*page, error) {
 		}
 	}
 	p := &page{View: "routes", Data: pageOfAll(v, rows), Title: "Routes", Live: true, Tabs: v.activeOrAll("include_removed"),
-		CLI: cli(withFlags("routes list", "removed?", v.value("include_removed"))...)}
+		Actions: v.ifOperates(action{Label: "New route…", Icon: "plus", URL: v.url("routes", "new"), Tone: "primary"}),
+		CLI:     cli(withFlags("routes list", "removed?", v.value("include_removed"))...)}
 	if len(rows) > 0 {
 		p.Lead = number(ready) + " of " + count(len(rows), "route") + " ready to carry files."
 	}
@@ -49,6 +61,11 @@ func daemonRoutePage(v *visit) (*page, error) {
 	if r.Ready {
 		lead = "Files can travel from "
 	}
-	return &page{View: "route", Data: r, Title: r.Name, State: r.Status(), Lead: lead + r.Source.Daemon + " to " + r.Target.Daemon + ".",
+	var actions []action
+	if here := v.url("routes", id); r.RemovedAt == nil {
+		actions = v.ifOperates(action{Label: "Test", Icon: "rotate-cw", URL: here + "/test", Post: true},
+			action{Label: "Change limits…", Icon: "pencil", URL: here + "/limits"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
+	}
+	return &page{View: "route", Data: r, Actions: actions, Title: r.Name, State: r.Status(), Lead: lead + r.Source.Daemon + " to " + r.Target.Daemon + ".",
 		Live: true, Crumbs: []link{{Label: "Routes", URL: v.url("routes")}}, CLI: cli("routes", "show", id)}, nil
 }

@@ -1,10 +1,42 @@
 package console
 
 import (
+	"cmp"
+	"net/http"
 	"slices"
 
+	"signalbox/appliance/fault"
 	"signalbox/transport/api/shape"
 )
+
+func daemonRoutes() []route {
+	return []route{show("/daemons", daemonsPage), show("/daemons/{id}", daemonPage), act("/inventory", askDaemons)}
+}
+
+// askDaemon has a daemon report anew. An answer that takes long goes on, and reaches the page when it is there.
+func (v *visit) askDaemon(id, scope string) error {
+	return v.call(http.MethodPost, path("daemons", id, "inventory"), members{"scope": scope, "wait": 5}, nil)
+}
+
+// askDaemons asks the daemon of the query, or all that are online, for their storage and content.
+func askDaemons(v *visit) (*page, error) {
+	var daemons []shape.Daemon
+	if err := v.get("/daemons", &daemons); err != nil {
+		return nil, err
+	}
+	daemons = slices.DeleteFunc(daemons, func(d shape.Daemon) bool {
+		return daemonState(d) != "online" || d.ID != cmp.Or(v.value("daemon"), d.ID)
+	})
+	if len(daemons) == 0 {
+		return nil, fault.New(fault.Conflict, "no daemon is online to be asked")
+	}
+	for _, d := range daemons {
+		if err := cmp.Or(v.askDaemon(d.ID, "storage"), v.askDaemon(d.ID, "resources")); err != nil {
+			return nil, err
+		}
+	}
+	return done(v.back(v.url("copies")), "Asked "+count(len(daemons), "daemon")+"."), nil
+}
 
 // daemonState does not call a daemon online while control only waits for it to come back.
 func daemonState(d shape.Daemon) string {
@@ -38,10 +70,6 @@ func daemonsPage(v *visit) (*page, error) {
 	return p, nil
 }
 
-type storageRow struct{ shape.Storage }
-
-func (s storageRow) Used() uint64 { return s.TotalBytes - min(s.FreeBytes, s.TotalBytes) }
-
 type resourceRow struct{ shape.Resource }
 
 // Status is what the daemon says of the content, which is no proof that it can be read back.
@@ -71,6 +99,7 @@ func daemonPage(v *visit) (*page, error) {
 		ListedAt  *shape.Time
 		Jobs      shape.Page[jobRow]
 		Refresh   string
+		Operates  bool
 	}
 	if err := v.get(path("daemons", id), &d.DaemonDetail); err != nil {
 		return nil, err
@@ -81,18 +110,20 @@ func daemonPage(v *visit) (*page, error) {
 	if err := v.get(query("/jobs", "daemon", id, "limit", 5), &d.Jobs); err != nil {
 		return nil, err
 	}
-	for _, s := range d.Storage {
-		d.Roots = append(d.Roots, storageRow{s})
+	if err := v.get(query(path("daemons", id, "storage"), "days", storageDays), &d.Roots); err != nil {
+		return nil, err
 	}
+	d.Operates = v.operates()
 	if i := slices.IndexFunc(d.Views, func(view shape.InventoryView) bool { return view.Scope == "resources" }); i >= 0 {
 		d.ListedAt = &d.Views[i].CommittedAt
 	}
 	d.Refresh = cli("inventory", "resources", d.Name, "--refresh")
-	p := &page{View: "daemon", Data: d, Title: d.Name, State: daemonState(d.Daemon), Live: true,
+	p := &page{View: "daemon", Data: d, Title: d.Name, State: daemonState(d.Daemon), Live: true, Assets: archiveStyle,
 		Crumbs: []link{{Label: "Daemons", URL: v.url("daemons")}}, CLI: cli("daemons", "show", id)}
 	switch p.State {
 	case "online":
 		p.Lead = "Connected from " + d.Remote + "."
+		p.Actions = v.ifOperates(action{Label: "Ask it now", Icon: "rotate-cw", URL: query(v.url("inventory"), "daemon", id), Post: true})
 	case "paused":
 		p.Lead = "Paused. Its jobs wait until it goes on."
 	default:

@@ -3,35 +3,21 @@ package console
 import (
 	"cmp"
 	"encoding/json"
-	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 
 	"signalbox/transport/api/shape"
 )
 
-func archiveRoutes() []route {
+func jobRoutes() []route {
 	return []route{
-		show("/jobs", withArchive(jobsPage)),
-		show("/jobs/{id}", withArchive(jobPage)),
-		show("/daemons", withArchive(daemonsPage)),
-		show("/daemons/{id}", withArchive(daemonPage)),
-		show("/routes", withArchive(daemonRoutesPage)),
-		show("/routes/{id}", withArchive(daemonRoutePage)),
+		show("/jobs", jobsPage),
+		archiveDialog("/jobs/new", newJobForm),
+		show("/jobs/{id}", jobPage),
+		act("/jobs/{id}/retry", retryJob),
+		archiveDialog("/jobs/{id}/{decision}", jobDecisionForm),
 	}
-}
-
-func withArchive(serve handler) handler {
-	return func(v *visit) (*page, error) {
-		if !v.c.Archive {
-			return &page{View: "archive-off", Title: "Archive", Status: http.StatusNotFound}, nil
-		}
-		return serve(v)
-	}
-}
-
-// wholeIDInArchive is wholeID for a job, daemon or route.
-func (v *visit) wholeIDInArchive(kind string) (id string, redirect *page, err error) {
-	return v.wholeID(query("/archive/resolve", "kind", kind, "text", v.PathValue("id")))
 }
 
 type jobRow struct{ shape.Job }
@@ -56,6 +42,15 @@ func (j jobRow) Name() string { return cmp.Or(j.Title, "Job "+short(j.ID)) }
 
 // Percent rounds down: 100 means done.
 func (j jobRow) Percent() int { return int(j.Progress.OverallFraction * 100) }
+
+// TimeLeft is of the active step at its present rate; "" when nobody can tell.
+func (j jobRow) TimeLeft() string {
+	p := j.Progress
+	if j.State != "running" || p.BytesPerSecond == 0 || p.BytesTotal == nil || p.BytesDone == nil || *p.BytesDone >= *p.BytesTotal {
+		return ""
+	}
+	return "about " + seconds(max(1, (*p.BytesTotal-*p.BytesDone)/p.BytesPerSecond)) + " left"
+}
 
 // Purpose says what goes where.
 func (j jobRow) Purpose() string {
@@ -99,7 +94,8 @@ func jobsPage(v *visit) (*page, error) {
 	}
 	line := withFlags("jobs list", "open?", f.Query.Get("open"), "state", f.Query.Get("state"), "operation", v.value("operation"), "daemon", v.value("daemon"))
 	return &page{View: "jobs", Title: "Jobs", Lead: jobsLead(open), Live: true, CLI: cli(line...),
-		Tabs: []link{{Label: "All", URL: v.here(), Current: !onlyOpen}, {Label: "In progress", URL: query(v.here(), "open", true), Current: onlyOpen}},
+		Actions: v.ifOperates(action{Label: "Start a job…", Icon: "plus", URL: v.url("jobs", "new"), Tone: "primary"}),
+		Tabs:    []link{{Label: "All", URL: v.here(), Current: !onlyOpen}, {Label: "In progress", URL: query(v.here(), "open", true), Current: onlyOpen}},
 		Data: struct {
 			Filters filters
 			Jobs    list[jobRow]
@@ -196,15 +192,30 @@ func jobPage(v *visit) (*page, error) {
 		explanation.Attempts = nil
 	}
 	lead := row.Purpose() + "."
-	if !j.Ended() {
+	if !j.Ended() && j.State != "manual" {
 		lead += " " + strconv.Itoa(row.Percent()) + "% done."
 	}
-	return &page{View: "job", Title: row.Name(), State: row.Status(), Lead: lead, Live: true,
+	if left := row.TimeLeft(); left != "" {
+		lead += " This step has " + left + "."
+	}
+	var sides []jobSide
+	var decisions []jobDecision
+	if j.State == "manual" { // the page has the decisions, where the advice names their commands
+		if sides, decisions = jobSides(j), jobDecisions(j); v.operates() {
+			explanation.Advice = ""
+		}
+		explanation.Attempts = nil
+		explanation.Story = slices.DeleteFunc(explanation.Story, func(s string) bool { return strings.Contains(s, "): control holds it as ") })
+	}
+	return &page{View: "job", Title: row.Name(), State: row.Status(), Lead: lead, Live: true, Actions: v.jobActions(j),
 		Crumbs: []link{{Label: "Jobs", URL: v.url("jobs")}}, CLI: cli("jobs", "show", id),
 		Data: struct {
 			shape.JobDetail
-			Why   *why
-			Rows  []jobStepRow
-			Route shape.Route
-		}{j, explanation, jobSteps(j), way}}, nil
+			Why       *why
+			Rows      []jobStepRow
+			Route     shape.Route
+			Sides     []jobSide
+			Decisions []jobDecision
+			Operates  bool
+		}{j, explanation, jobSteps(j), way, sides, decisions, v.operates()}}, nil
 }

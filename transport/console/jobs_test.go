@@ -19,7 +19,7 @@ func TestArchivePages(t *testing.T) {
 	v.get("/routes").shows("signalbox routes create")
 
 	sample.Open(t, s.URL(), s.Config.DataDir).FillArchive()
-	v.get("/jobs").shows("2 jobs are in progress", "invoices-2025 Copy from nas to attic completed")
+	v.get("/jobs").shows("3 jobs are in progress. 1 needs a decision", "invoices-2025 Copy from nas to attic completed")
 	v.get("/jobs?open=true").shows("product-photos", "step 4 of 5").lacks("invoices-2025")
 	v.get("/jobs?state=failed").shows("No jobs match", "--state failed")
 	job := func(state string) seen {
@@ -33,14 +33,27 @@ func TestArchivePages(t *testing.T) {
 	v.get("/daemons/nas").shows("Connected from", "database-dumps nas-content present 2", "free of")
 	v.get("/daemons/offsite").shows("Not connected", "Copy from nas to offsite").lacks("attic")
 	v.get("/routes").shows("nas-to-attic ready nas attic")
-	v.get("/routes/nas-to-attic").shows("Files can travel from nas to attic", "attic-receive")
+	v.get("/routes/nas-to-attic").shows("Files can travel from nas to attic", "attic-receive").lacks("Remove…")
+	v.get("/policies/two-copies").shows("dry run", "What it would do if enabled", "database-dumps").lacks("Enable…")
+
+	held := job("manual").shows("offsite target", "The server has The daemon says", "Committed yes no", "Every file stays where it is").lacks("Abandon…")
+	v.get(held.path + "/abandon").is(http.StatusForbidden)
+	v.post(held.path+"/abandon", "reason", "x", "confirm", "video-masters").is(http.StatusForbidden)
+	o := signedIn(t, s, "operator")
+	o.get("/").shows("Compare and decide")
+	o.get(held.path).shows("Resume…", "Take as completed…", "Abandon…").lacks("Cancel job")
+	o.get(held.path + "/cancel").is(http.StatusConflict)
+	o.post(held.path+"/abandon", "confirm", "video-masters").lacks("The job is now")
+	o.post(held.path+"/abandon", "reason", "disk lost", "confirm", "video").is(http.StatusUnprocessableEntity, "Does not match")
+	o.post(held.path+"/abandon", "reason", "disk lost", "confirm", "video-masters").shows("video-masters failed").lacks("Decide")
+	o.post(job("running").path+"/cancel", "reason", "wrong target").shows("cancel").lacks("Cancel job…")
 }
 
 func TestArchivePagesWhenItIsOff(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Archive.Enabled = false }))
 	v := signedIn(t, s, "admin")
-	for _, path := range []string{"/jobs", "/jobs/0123", "/daemons", "/daemons/nas", "/routes", "/routes/home"} {
+	for _, path := range []string{"/jobs", "/jobs/0123", "/daemons", "/daemons/nas", "/routes", "/routes/home", "/copies", "/batches", "/policies/new"} {
 		v.get(path).is(http.StatusNotFound, "The archive is turned off", "enabled = true")
 	}
 }

@@ -47,7 +47,11 @@ var (
 		{"Room agents", "bot", "room-agents", "room-agents"},
 	}
 	archivePlaces = []place{
+		{"Copies", "shield-check", "copies", "copies"},
 		{"Jobs", "arrow-left-right", "jobs", "jobs"},
+		{"Batches", "layers", "batches", "batches"},
+		{"Policies", "scroll-text", "policies", "jobs"},
+		{"Scrubs", "list-checks", "scrubs", "copies"},
 		{"Daemons", "hard-drive", "daemons", "daemons"},
 		{"Routes", "route", "routes", "routes"},
 	}

@@ -181,7 +181,15 @@ func (v *visit) leadElsewhere(l *concernLine) {
 		l.leadTo("View system", v.url("system"))
 	case of == "message":
 		l.leadTo("See why", query(v.url("messages", l.ID), "agent", l.Name))
-	case !v.may(http.MethodGet, path(of+"s", l.ID)): // knows of the archive only through the status
+	case !v.may(http.MethodGet, "/jobs"): // knows of the archive only through the status
+	case strings.HasPrefix(l.Key, "rot-"):
+		l.leadTo("View copies", query(v.url("copies"), "verdict", "rotten", "daemon", l.ID))
+	case of == "batch":
+		l.leadTo("See why", query(v.url("batches", l.ID), "state", "failed"))
+	case of == "policy":
+		l.leadTo("See why", query(v.url("policies", l.ID), "verdict", "unmet"))
+	case l.Trigger == "job_held" && v.operates():
+		l.leadTo("Compare and decide", v.url("jobs", l.ID))
 	case of == "job":
 		l.leadTo("See why", v.url("jobs", l.ID))
 	default:

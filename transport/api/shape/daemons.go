@@ -176,6 +176,14 @@ type Storage struct {
 	Profile          *StorageProfile `json:"profile"`
 	Error            *ArchiveError   `json:"error"`
 	SeenAt           Time            `json:"seen_at"`
+	History          []StorageDay    `json:"history,omitempty"` // when asked for
+}
+
+// StorageDay is what a root reported last on a day.
+type StorageDay struct {
+	Day        Time   `json:"day"`
+	TotalBytes uint64 `json:"total_bytes"`
+	FreeBytes  uint64 `json:"free_bytes"`
 }
 
 // RouteSide is one end of a route.

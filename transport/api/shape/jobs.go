@@ -232,6 +232,19 @@ type Preview struct {
 	JobID      *string           `json:"job_id"`  // that job; null: none
 	CreatedAt  Time              `json:"created_at"`
 	FinishedAt *Time             `json:"finished_at"`
+	Request    *PreviewRequest   `json:"request,omitempty"`
+}
+
+// PreviewRequest is what a preview is about.
+type PreviewRequest struct {
+	SourceID         string `json:"source_id"`
+	TargetID         string `json:"target_id"`
+	ResourceID       string `json:"resource_id"`
+	Root             string `json:"root"`
+	Dir              string `json:"dir"`
+	EvictAfter       bool   `json:"evict_after"`
+	Mend             bool   `json:"mend"`
+	RetentionSeconds int64  `json:"retention_seconds"` // of what is given up
 }
 
 // Planned reports whether the preview has its sums and files.

@@ -244,7 +244,7 @@ func pruneLooks(tx *store.Tx, before int64, limit int) (int64, error) {
 
 // forgetDaemon deletes everything of the daemon.
 func forgetDaemon(tx *store.Tx, daemonNo int64) error {
-	for _, table := range []string{"content_trees", "inventory_requests", "daemon_views", "daemon_resources", "daemon_storage"} {
+	for _, table := range []string{"content_trees", "inventory_requests", "daemon_views", "daemon_resources", "daemon_storage", "daemon_storage_days"} {
 		if _, err := tx.Exec(`DELETE FROM `+table+` WHERE daemon_no = ?`, daemonNo); err != nil {
 			return err
 		}

@@ -196,7 +196,7 @@ func replaceStorage(tx *store.Tx, daemonNo int64, entries []*pb.StorageEntry) er
 			return err
 		}
 	}
-	return nil
+	return recordStorage(tx, daemonNo, entries)
 }
 
 // absentFree selects the resources that may go: absent, and named by no active job.

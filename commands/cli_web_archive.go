@@ -1,0 +1,44 @@
+package commands
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+func webAsTyped(_ *options, _ *cobra.Command, text string) (string, error) {
+	return url.PathEscape(text), nil
+}
+
+// webIDAt finds the id of what a route takes by its name or the beginning of its id.
+func webIDAt(route ...string) webFinder {
+	return func(o *options, cmd *cobra.Command, text string) (string, error) {
+		c, err := o.newClient()
+		if err != nil {
+			return "", err
+		}
+		var found struct{ ID string }
+		err = c.get(cmd.Context(), apiPath(route...)+apiPath(text), nil, &found)
+		return found.ID, err
+	}
+}
+
+func webContent(o *options, cmd *cobra.Command, text string) (string, error) {
+	c, err := o.newClient()
+	if err != nil {
+		return "", err
+	}
+	found, err := theContent(cmd.Context(), c, text, url.Values{}, "")
+	return url.PathEscape(found.V.Key), err
+}
+
+func webContentsNamed(_ *options, _ *cobra.Command, text string) (string, error) {
+	return "/copies?text=" + url.QueryEscape(text), nil
+}
+
+func webVerdicts(_ *options, cmd *cobra.Command, _ string) (string, error) {
+	named, _ := cmd.Flags().GetStringSlice("verdict")
+	verdicts, err := chosenVerdicts(named, false)
+	return strings.Join(verdicts, ","), err
+}

@@ -1,0 +1,133 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+// selectionFields choose resources, for a batch or a policy. prefix is the API's for them.
+func selectionFields(prefix string, s batch.Selection) []field {
+	lines := func(name, label, placeholder, help string, values []string) field {
+		return field{Name: prefix + name, Label: label, Kind: "textarea", Placeholder: placeholder, Help: help, Value: strings.Join(values, "\n"),
+			Advanced: name != "paths" && len(values) == 0}
+	}
+	return []field{
+		lines("paths", "What lies below", "media/finished", "One ROOT/DIRECTORY a line; * stands for any part of a name. Labels and categories are under More options.", s.Paths),
+		{Name: prefix + "all", Label: "Or everything that it has", Kind: "checkbox", Value: ticked(s.All)},
+		lines("labels", "With one of these labels", "", "One a line.", s.Labels),
+		lines("categories", "In one of these categories", "", "One a line.", s.Categories),
+	}
+}
+
+func (v *visit) selection(prefix string) (batch.Selection, error) {
+	s := batch.Selection{All: v.value(prefix+"all") != "", Paths: v.lineValues(prefix + "paths"), Labels: v.lineValues(prefix + "labels"),
+		Categories: v.lineValues(prefix + "categories"), Names: v.lineValues(prefix + "names")}
+	if !s.All && len(s.Paths)+len(s.Labels)+len(s.Categories)+len(s.Names) == 0 {
+		return s, fault.Field(prefix+"paths", "say which content is meant, or tick everything")
+	}
+	return s, nil
+}
+
+func newBatchForm(v *visit) (*form, error) {
+	daemons, err := v.daemonChoices()
+	if err != nil {
+		return nil, err
+	}
+	f := &form{Title: "New batch", Cancel: v.url("batches"), CLI: cli("batches", "transfer", "nas", "attic", "--path", "media/finished", "--dry-run")}
+	if len(daemons) == 0 {
+		f.Text = []string{"A batch works on the content of a daemon. Connect one first."}
+		return f, nil
+	}
+	hours := hoursField("hours", "Jobs start only then.")
+	hours.Advanced = true
+	f.Verb, f.Text = "Preview", []string{"One preview sums up space and conflicts. It changes nothing."}
+	f.Fields = slices.Concat([]field{
+		{Name: "operation", Label: "What to do", Kind: "radio", Value: "transfer",
+			Options: append(slices.Clone(jobOperationChoices), option{"evict", "Give up", "Put into the trash what a job has verified elsewhere."})},
+		{Name: "source", Label: "From", Kind: "select", Options: daemons, Required: true},
+		{Name: "target", Label: "To", Kind: "select", Options: append([]option{{Label: "None"}}, daemons...), Help: "To give up: the daemon that keeps the copies, or none for any."},
+	}, selectionFields("select.", batch.Selection{}), []field{
+		{Name: "select.names", Label: "With one of these names", Kind: "textarea", Help: "One name, path or infohash a line, in the order wanted.", Advanced: true}, hours,
+	}, jobOptionFields())
+	f.Do = func() (*page, error) {
+		operation := v.value("operation")
+		body, destination, err := v.jobOptions(operation == "move" || operation == "evict")
+		if err != nil {
+			return nil, err
+		}
+		if body["select"], err = v.selection("select."); err != nil {
+			return nil, err
+		}
+		for _, name := range []string{"operation", "source", "target", "hours"} {
+			body.set(name, v.value(name))
+		}
+		body.set("destination", destination)
+		var b shape.Batch
+		err = v.call(http.MethodPost, "/batches", body, &b)
+		return goTo(v.url("batches", b.ID)), err
+	}
+	return f, nil
+}
+
+func startBatchForm(v *visit) (*form, error) {
+	var b batchRow
+	if err := v.get(path("batches", v.PathValue("id")), &b); err != nil {
+		return nil, err
+	}
+	ready := b.Counts["queued"]
+	f := &form{Title: "Start this batch?", Text: []string{sentence(b.Title), count(ready.Items, "item") + ", " + size(ready.Bytes) + ". What has a conflict is left out."},
+		Verb: "Queue " + count(ready.Items, "item"), Cancel: v.url("batches", b.ID), CLI: cli("batches", "start", b.ID),
+		Do: func() (*page, error) { return changeBatch("start", "The batch is queued.")(v) }}
+	if b.Operation == "move" || b.Operation == "evict" {
+		var first shape.Page[shape.BatchItem]
+		if err := v.get(query(path("batches", b.ID, "items"), "state", "queued", "limit", 1), &first); err != nil {
+			return nil, err
+		}
+		f.Danger, f.Confirm = true, short(b.ID)
+		for _, item := range first.Items {
+			f.Confirm = cmp.Or(nameToType(cmp.Or(item.Source, &shape.JobPeer{}).Name), f.Confirm)
+		}
+		f.Text = append(f.Text, "Each goes to the source's trash once its other copy is verified, and is deleted when the retention is over.")
+	}
+	return f, nil
+}
+
+func cancelBatchForm(v *visit) (*form, error) {
+	var b batchRow
+	err := v.get(path("batches", v.PathValue("id")), &b)
+	what, line := count(b.Left(), "item"), []any{"batches", "cancel", b.ID}
+	if item := v.value("item"); item != "" {
+		what, line = "item "+clip(10, item), append(line, item)
+	}
+	return &form{Title: "Cancel " + what + "?", Text: []string{sentence(b.Title), "Jobs that run go on."}, Verb: "Cancel " + what,
+		Cancel: v.url("batches", b.ID), CLI: cli(line...), Do: func() (*page, error) { return changeBatch("cancel", "Cancelled "+what+".")(v) }}, err
+}
+
+func daemonLimitForm(v *visit) (*form, error) {
+	var q shape.ArchiveQueue
+	if err := v.get("/archive/queue", &q); err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(q.Machines, func(m shape.QueueMachine) bool { return m.DaemonID == v.PathValue("id") })
+	if i < 0 {
+		return nil, fault.New(fault.NotFound, "there is no such daemon")
+	}
+	m := q.Machines[i]
+	return &form{Title: "Limit of " + m.Name, Verb: "Save", Cancel: v.url("batches"), CLI: cli("batches", "limit", m.DaemonID, m.Limit),
+		Fields: []field{{Name: "jobs", Label: "Jobs at a time", Kind: "number", Value: plain(m.Limit), Required: true,
+			Help: "0 to 32. Jobs that you start one by one count, but are never held back."}},
+		Do: func() (*page, error) {
+			a := amounts{v: v}
+			body := members{"jobs": a.whole("jobs")}
+			if a.err != nil {
+				return nil, a.err
+			}
+			return done(v.url("batches"), "The limit is saved."), v.call(http.MethodPut, path("daemons", m.DaemonID, "limit"), body, nil)
+		}}, nil
+}

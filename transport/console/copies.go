@@ -1,0 +1,220 @@
+package console
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+func copyRoutes() []route {
+	return []route{
+		show("/copies", copiesPage),
+		show("/scrubs", scrubsPage),
+		show("/copies/{key}", contentPage),
+		act("/copies/{key}/scrub", scrubContent),
+		act("/copies/{key}/mend", mendContent),
+		archiveDialog("/copies/{key}/give-up", giveUpForm),
+	}
+}
+
+// copyVerdicts are in the order of their danger.
+var copyVerdicts = []string{"rotten", "incomplete", "single", "shared", "unread", "safe"}
+
+type contentList struct {
+	Filters filters
+	Rows    list[shape.Content]
+	shape.ContentTotals
+	Operates bool
+}
+
+// contentListPage is what the lists of copies and of scrubs share.
+func (v *visit) contentListPage(rows int) (*page, *contentList, error) {
+	daemons, err := v.daemonChoices()
+	if err != nil {
+		return nil, nil, err
+	}
+	daemon := oneOf("daemon", "Daemon")
+	daemon.Options = append(daemon.Options, daemons...)
+	l := &contentList{Operates: v.operates(), Filters: v.filters(field{Name: "text", Label: "Name", Kind: "search"}, daemon,
+		field{Name: "verdict", Kind: "hidden"}, field{Name: "unsafe", Kind: "hidden"})}
+	verdicts := v.value("verdict")
+	if verdicts == "" && v.value("unsafe") == "true" {
+		verdicts = strings.Join(copyVerdicts[:len(copyVerdicts)-1], ",")
+	}
+	var found shape.ContentPage
+	err = v.get(query("/copies", "text", v.value("text"), "daemon", v.value("daemon"), "verdict", verdicts, "cursor", v.value("cursor"), "limit", rows), &found)
+	l.Rows, l.ContentTotals = pageUpTo(v, found.Items, found.NextCursor), found.ContentTotals
+	p := &page{Data: l, Live: true, CLI: cli(withFlags("copies list", "daemon", v.value("daemon"), "verdict", v.value("verdict"), "unsafe?", v.value("unsafe"))...)}
+	if len(daemons) > 0 {
+		p.Actions = v.ifOperates(action{Label: "Ask the daemons", Icon: "rotate-cw", URL: v.url("inventory"), Post: true})
+	}
+	return p, l, err
+}
+
+func copiesPage(v *visit) (*page, error) {
+	p, l, err := v.contentListPage(pageRows)
+	if err != nil {
+		return nil, err
+	}
+	p.View, p.Title = "copies", "Copies"
+	all := 0
+	for _, n := range l.Counts {
+		all += n
+	}
+	if all == 0 {
+		return p, nil
+	}
+	p.Tabs = v.countTabs("verdict", copyVerdicts, func(verdict string) int { return l.Counts[verdict] })
+	p.Lead = number(l.Counts["safe"]) + " of " + count(all, "piece") + " of content safe."
+	if n := l.Counts["rotten"]; n > 0 {
+		p.Lead += " " + count(n, "has", "have") + " rotten files."
+	}
+	p.Lead += " Safe means two sound copies that share neither bytes nor a disk, one read back within " + seconds(l.MaxAgeSeconds) + "."
+	return p, nil
+}
+
+func scrubsPage(v *visit) (*page, error) {
+	p, _, err := v.contentListPage(pageRows / 2) // each has a row for every copy
+	if err != nil {
+		return nil, err
+	}
+	p.View, p.Title, p.Lead = "scrubs", "Scrubs", "When every byte of each copy was last read back. Copies that a job made are read again by age; others once you ask."
+	return p, nil
+}
+
+func contentPage(v *visit) (*page, error) {
+	key := v.PathValue("key")
+	var c shape.Content
+	if err := v.get(path("copies", key), &c); fault.Is(err, fault.NotFound) || fault.Is(err, fault.Invalid) {
+		return v.findContent(key)
+	} else if err != nil {
+		return nil, err
+	}
+	machines := map[string]bool{}
+	for _, x := range c.Copies {
+		machines[x.DaemonID] = true
+	}
+	here := v.url("copies", c.Key)
+	var actions []action
+	if c.Verdict == "rotten" && len(c.Copies) > 1 && len(rottenCopies(c)) == 1 {
+		actions = append(actions, action{Label: "Preview mending", URL: here + "/mend", Post: true, Tone: "primary"})
+	}
+	if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Online && x.CanScrub }) {
+		actions = append(actions, action{Label: "Read back now", Icon: "shield-check", URL: here + "/scrub", Post: true})
+	}
+	actions = append(actions, action{Label: "Copy to another machine…", Icon: "copy", URL: query(v.url("jobs", "new"), "content", c.Key)})
+	if len(machines) > 1 {
+		actions = append(actions, action{Label: "Give up one copy…", Icon: "trash-2", URL: here + "/give-up"})
+	}
+	return &page{View: "content", Title: c.Name, State: c.Verdict, Live: true, Actions: v.ifOperates(actions...),
+		Lead:   count(len(c.Copies), "copy", "copies") + " on " + count(len(machines), "machine") + ". " + size(c.Bytes) + " in " + count(c.Files, "file") + ".",
+		Crumbs: []link{{Label: "Copies", URL: v.url("copies")}}, CLI: cli("copies", "show", c.Key),
+		Data: struct {
+			shape.Content
+			Operates bool
+		}{c, v.operates()}}, nil
+}
+
+func rottenCopies(c shape.Content) []shape.Copy {
+	return slices.DeleteFunc(slices.Clone(c.Copies), func(x shape.Copy) bool { return x.RottenFiles == 0 })
+}
+
+// findContent leads from a name or the beginning of a key to its page, or to the list of what it may mean.
+func (v *visit) findContent(text string) (*page, error) {
+	var found shape.ContentPage
+	switch err := v.get(query("/copies", "text", text, "limit", 2), &found); {
+	case err != nil:
+		return nil, err
+	case len(found.Items) == 0 || found.Items[0].Key == text:
+		return nil, fault.New(fault.NotFound, "no daemon has this content: it may have been changed or removed")
+	case len(found.Items) == 1:
+		return goTo(v.url("copies", found.Items[0].Key)), nil
+	}
+	return goTo(query(v.url("copies"), "text", text)), nil
+}
+
+func (v *visit) chosenDaemon() members {
+	body := members{}
+	body.set("daemon", v.value("daemon"))
+	return body
+}
+
+func scrubContent(v *visit) (*page, error) {
+	var order shape.ScrubOrder
+	err := v.call(http.MethodPost, path("copies", v.PathValue("key"), "scrub"), v.chosenDaemon(), &order)
+	var names []string
+	for _, x := range order.Copies {
+		names = append(names, x.Daemon)
+	}
+	return done(v.back(v.url("copies", v.PathValue("key"))), "Reading back on "+strings.Join(names, " and ")+"."), err
+}
+
+func mendContent(v *visit) (*page, error) {
+	var made shape.MendPreview
+	err := v.call(http.MethodPost, path("copies", v.PathValue("key"), "mend"), v.chosenDaemon(), &made)
+	return goTo(v.url("previews", made.ID)), err
+}
+
+// giveUpForm offers the copies that may go: those for which a job has verified another.
+func giveUpForm(v *visit) (*form, error) {
+	var c shape.Content
+	if err := v.get(path("copies", v.PathValue("key")), &c); err != nil {
+		return nil, err
+	}
+	what := field{Name: "what", Label: "Which copy", Kind: "radio", Required: true}
+	var unproven []action
+	for _, kept := range c.Copies {
+		if !kept.Complete || kept.RottenFiles > 0 {
+			continue
+		}
+		proofs, err := v.proofsFor(c, kept)
+		if err != nil {
+			return nil, err
+		}
+		if what.Options = append(what.Options, proofs...); len(proofs) == 0 {
+			unproven = append(unproven, action{Label: "Adopt on " + clip(30, kept.Daemon) + "…",
+				URL: query(v.url("jobs", "new"), "what", whatOf(kept.DaemonID, kept.ResourceID), "operation", "adopt")})
+		}
+	}
+	f := &form{Title: "Give up one copy of " + clip(80, c.Name), View: "give-up", Data: unproven, Cancel: v.url("copies", c.Key),
+		Text: []string{"A copy is given up only when a job has verified the one that stays."}}
+	if len(what.Options) == 0 {
+		return f, nil
+	}
+	f.Verb, f.Text = "Preview", append(f.Text, "The preview changes nothing.")
+	f.Fields = append([]field{what, {Name: "operation", Kind: "hidden", Value: "evict"}}, giveUpFields()...)
+	f.Fields[3].Advanced, f.Fields[4].Advanced = true, true
+	f.Do = func() (*page, error) { return previewJob(v) }
+	return f, nil
+}
+
+// proofsFor are the copies that may go for the one that is kept, each with the newest job that allows it.
+func (v *visit) proofsFor(c shape.Content, kept shape.Copy) (choices []option, err error) {
+	const mostPages = 20
+	others := slices.DeleteFunc(slices.Clone(c.Copies), func(x shape.Copy) bool { return x.DaemonID == kept.DaemonID })
+	for i, cursor := 0, ""; i < mostPages && len(others) > 0; i++ {
+		var jobs shape.Page[shape.Job]
+		if err := v.get(query("/jobs", "state", "completed", "daemon", kept.DaemonID, "limit", 500, "cursor", cursor), &jobs); err != nil {
+			return nil, err
+		}
+		for _, j := range jobs.Items {
+			others = slices.DeleteFunc(others, func(x shape.Copy) bool {
+				proves := j.Committed && j.Source != nil && j.Target != nil && j.Target.DaemonID == kept.DaemonID &&
+					(j.Operation == "adopt" && j.ResourceID == kept.ResourceID ||
+						j.Operation == "transfer" && j.Source.DaemonID == x.DaemonID && j.ResourceID == x.ResourceID)
+				if proves {
+					choices = append(choices, option{Value: j.ID + "/" + whatOf(x.DaemonID, x.ResourceID), Label: "Give up the copy on " + x.Daemon,
+						Help: "The one on " + kept.Daemon + " stays, and is verified again first."})
+				}
+				return proves
+			})
+		}
+		if cursor = plain(jobs.NextCursor); cursor == "" {
+			break
+		}
+	}
+	return choices, nil
+}

@@ -1,0 +1,100 @@
+package console
+
+import (
+	"net/http"
+
+	"signalbox/transport/api/shape"
+)
+
+func routeLimitFields(r shape.Route) []field {
+	bandwidth := field{Name: "bandwidth", Label: "Bandwidth", Placeholder: "20MB", Help: "Per second, over all jobs of the route. Empty means no limit."}
+	if r.Bandwidth != nil {
+		bandwidth.Value = typedSize(*r.Bandwidth)
+	}
+	hours := hoursField("hours", "When files travel, by the target's clock.")
+	hours.Value = plain(r.Hours)
+	return []field{bandwidth, hours}
+}
+
+func newRouteForm(v *visit) (*form, error) {
+	daemons, err := v.daemonChoices()
+	if err != nil {
+		return nil, err
+	}
+	f := &form{Title: "New route", Cancel: v.url("routes"), CLI: cli("routes", "create", "nas-to-attic", "--from", "nas", "--to", "attic")}
+	if len(daemons) < 2 {
+		f.Text = []string{"A route leads from one daemon to another. Connect two daemons first."}
+		return f, nil
+	}
+	f.Verb, f.Text = "Create and test", []string{"Every way is tried with a probe file. Jobs take the best that works, and the next when that breaks."}
+	f.Fields = append([]field{
+		{Name: "source", Label: "From", Kind: "select", Options: daemons, Value: daemons[0].Value, Required: true},
+		{Name: "target", Label: "To", Kind: "select", Options: daemons, Value: daemons[1].Value, Required: true},
+		{Name: "name", Label: "Name", Placeholder: "nas-to-attic", Required: true},
+		{Name: "kind", Label: "Kind", Kind: "select", Advanced: true, Options: []option{{Label: "Automatic"}, {Value: "shared_directory", Label: "Shared directory"},
+			{Value: "direct", Label: "Direct"}, {Value: "relayed", Label: "Relayed by this server"}}},
+		{Name: "source_root", Label: "Outbox root of the source", Help: "Needed only if it has several.", Advanced: true},
+		{Name: "target_root", Label: "Receive root of the target", Help: "Needed only if it has several.", Advanced: true},
+		{Name: "shared_marker", Label: "Name under which the target knows the source's directory", Advanced: true},
+	}, routeLimitFields(shape.Route{})...)
+	f.Do = func() (*page, error) {
+		body, a := members{}, amounts{v: v}
+		for _, field := range f.Fields {
+			body.set(field.Name, v.value(field.Name))
+		}
+		if body["bandwidth"] != nil {
+			body["bandwidth"] = a.bytes("bandwidth")
+		}
+		if a.err != nil {
+			return nil, a.err
+		}
+		for _, side := range []string{"source", "target"} {
+			_ = v.askDaemon(v.value(side), "storage") // its root may be new; if it does not answer, the last report must do
+		}
+		var r shape.Route
+		err := v.call(http.MethodPost, "/routes", body, &r)
+		return done(v.url("routes", r.ID), "The route is made, and is being tested."), err
+	}
+	return f, nil
+}
+
+func routeLimitsForm(v *visit) (*form, error) {
+	var r shape.Route
+	if err := v.get(path("routes", v.PathValue("id")), &r); err != nil {
+		return nil, err
+	}
+	f := &form{Title: "Limits of " + r.Name, Text: []string{"Running transfers follow as soon as both daemons are online, and keep what has arrived."},
+		Fields: routeLimitFields(r), Verb: "Save", Cancel: v.url("routes", r.ID), CLI: cli("routes", "set", r.ID, "--bandwidth", "20MB")}
+	edited := f.trackEdits(v)
+	f.Do = func() (*page, error) {
+		body, a := members{}, amounts{v: v}
+		for name, value := range (members{"bandwidth": a.bytes("bandwidth"), "hours": v.value("hours")}) {
+			if !edited(name) {
+				continue
+			}
+			if body[name] = value; v.value(name) == "" {
+				body[name] = nil
+			}
+		}
+		if a.err != nil || len(body) == 0 {
+			return goTo(f.Cancel), a.err
+		}
+		return done(f.Cancel, "The limits are saved."), v.call(http.MethodPatch, path("routes", r.ID), body, nil)
+	}
+	return f, nil
+}
+
+func testRoute(v *visit) (*page, error) {
+	id := v.PathValue("id")
+	return done(v.url("routes", id), "The route is being tested."), v.call(http.MethodPost, path("routes", id, "test"), nil, nil)
+}
+
+func removeRouteForm(v *visit) (*form, error) {
+	var r shape.Route
+	err := v.get(path("routes", v.PathValue("id")), &r)
+	return &form{Title: "Remove " + r.Name + "?", Verb: "Remove route", Danger: true, Cancel: v.url("routes", r.ID), CLI: cli("routes", "remove", r.ID),
+		Text: []string{"Both daemons remove what they set up for it. No content is touched."},
+		Do: func() (*page, error) {
+			return done(v.url("routes"), "The route is removed."), v.call(http.MethodDelete, path("routes", r.ID), nil, nil)
+		}}, err
+}

@@ -1,0 +1,125 @@
+package console
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+// jobDecision is something that a person can decide about a job.
+type jobDecision struct {
+	Name, Verb, Effect, Files string
+	Final                     bool // it cannot be called back
+}
+
+// heldDecisions are the ways out of a hold that the job's state allows.
+func heldDecisions(j shape.JobDetail) []jobDecision {
+	resume := jobDecision{Name: "resume", Verb: "Resume", Effect: "The daemons go on from where the server stands. If that contradicts what they find, the job is held again.",
+		Files: "The job goes on working with its files."}
+	complete := jobDecision{Name: "complete", Verb: "Take as completed", Final: true, Files: "Every file stays as it is.",
+		Effect: "The server believes, without further proof, that the content is whole at the target. The source can be given up only if the target had reported its commit."}
+	abandon := jobDecision{Name: "abandon", Verb: "Abandon", Final: true, Effect: "The job ends as failed, and the daemons forget it.",
+		Files: "Every file stays where it is, for you to look at and remove."}
+	if j.Operation == "evict" {
+		resume.Files = "What is in the trash is deleted once the retention is over and the other copy is proven."
+		if j.Restore != nil {
+			resume.Files = "What is still in the trash is put back."
+		}
+		complete.Effect = "The server believes, without further proof, that the source's copy is given up."
+		complete.Files = "What is in the trash stays there until you remove it. What is not there yet stays in its place."
+	}
+	return []jobDecision{resume, complete, abandon}
+}
+
+var (
+	cancelDecision = jobDecision{Name: "cancel", Verb: "Cancel job", Effect: "The daemons undo their parts, one after the other.",
+		Files: "The source stays as it was. Nothing that the job made at the target is left."}
+	restoreDecision = jobDecision{Name: "restore", Verb: "Restore", Effect: "The job deletes nothing from now on, and ends when every file is back.",
+		Files: "The files move from the trash to their places. Nothing is replaced: if a name is taken, the job is held."}
+)
+
+func jobDecisions(j shape.JobDetail) (all []jobDecision) {
+	manual := j.State == "manual"
+	if !j.Ended() && j.Operation == "evict" && (manual || j.Committed && j.Restore == nil) {
+		all = append(all, restoreDecision)
+	}
+	switch {
+	case manual:
+		all = append(all, heldDecisions(j)...)
+	case !j.Ended() && !j.Committed && j.Outcome == nil:
+		all = append(all, cancelDecision)
+	}
+	return all
+}
+
+// jobActions are the buttons of a job that is not held for one of the three decisions.
+func (v *visit) jobActions(j shape.JobDetail) (actions []action) {
+	if j.State == "manual" {
+		return nil
+	}
+	retried := []string{"operator_hold", "command_unacked", "no_space", "retry_backoff", "backend_unavailable"}
+	if j.Waiting != nil && slices.Contains(retried, j.Waiting.Reason) {
+		actions = append(actions, action{Label: "Try again", Icon: "rotate-cw", URL: v.url("jobs", j.ID, "retry"), Post: true, Tone: "primary"})
+	}
+	for _, d := range jobDecisions(j) {
+		actions = append(actions, action{Label: d.Verb + "…", URL: v.url("jobs", j.ID, d.Name)})
+	}
+	return v.ifOperates(actions...)
+}
+
+func retryJob(v *visit) (*page, error) {
+	id := v.PathValue("id")
+	return done(v.url("jobs", id), "The job is tried again."), v.call(http.MethodPost, path("jobs", id, "retry"), members{}, nil)
+}
+
+func jobDecisionForm(v *visit) (*form, error) {
+	var j shape.JobDetail
+	if err := v.get(path("jobs", v.PathValue("id")), &j); err != nil {
+		return nil, err
+	}
+	row, all := jobRow{j.Job}, jobDecisions(j)
+	i := slices.IndexFunc(all, func(d jobDecision) bool { return d.Name == v.PathValue("decision") })
+	if i < 0 {
+		return nil, fault.New(fault.Conflict, "the job is %s, which does not allow this", row.Status())
+	}
+	d, verb, body := all[i], all[i].Name, members{}
+	f := &form{Title: d.Verb + ": " + clip(80, row.Name()), Text: []string{row.Purpose() + ".", d.Effect, d.Files}, Verb: d.Verb, Danger: d.Final,
+		Fields: []field{{Name: "reason", Label: "Reason", Help: "Kept in the audit log."}}, Cancel: v.url("jobs", j.ID), CLI: cli("jobs", d.Name, j.ID)}
+	if d != cancelDecision && d != restoreDecision {
+		verb, body["decision"], f.Fields[0].Required = "resolve", d.Name, true
+		f.CLI = cli("jobs", "resolve", j.ID, "--"+d.Name, "--reason", "WHY")
+	}
+	if d.Final {
+		f.Confirm = nameToType(row.Name())
+	}
+	f.Do = func() (*page, error) {
+		body.set("reason", v.value("reason"))
+		err := v.call(http.MethodPost, path("jobs", j.ID, verb), body, &j)
+		return done(f.Cancel, "The job is now "+words(jobRow{j.Job}.Status())+"."), err
+	}
+	return f, nil
+}
+
+// jobSide is how far one daemon is with a job: by the server's record, and by its own last word.
+type jobSide struct {
+	shape.Participant
+	Says *struct {
+		State     string
+		Sequence  int64 `json:"last_event_sequence"`
+		Committed bool
+	}
+}
+
+func jobSides(j shape.JobDetail) (sides []jobSide) {
+	for _, p := range j.Participants {
+		side := jobSide{Participant: p}
+		if json.Unmarshal(p.Reported.Raw, &side.Says) != nil {
+			side.Says = nil
+		}
+		sides = append(sides, side)
+	}
+	return sides
+}

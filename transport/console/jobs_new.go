@@ -1,0 +1,259 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+var jobOperationChoices = []option{
+	{"transfer", "Copy", "The source stays as it is."},
+	{"move", "Move", "Copy, verify, then put the source into its trash."},
+	{"refresh", "Refresh", "Make an earlier copy equal to the source. Old versions go to the target's trash."},
+	{"adopt", "Adopt", "Verify it where it is, so that another copy may be given up. Nothing travels."},
+}
+
+// whatOf names a resource with its daemon in one value.
+func whatOf(daemon, resource string) string { return daemon + "/" + resource }
+
+// newJobForm asks what a job is to do, and once that has a preview, whether to start it.
+func newJobForm(v *visit) (*form, error) {
+	if id := v.value("preview"); id != "" {
+		return startJobForm(v, id)
+	}
+	contents, more, err := v.contentChoices()
+	if err != nil {
+		return nil, err
+	}
+	f := &form{Title: "Start a job", Cancel: v.url("jobs")}
+	if len(contents) == 0 {
+		f.Text = []string{"No daemon has reported any complete content yet. On the page Copies, choose “Ask the daemons”."}
+		return f, nil
+	}
+	var routes []shape.Route
+	if err := v.get("/routes", &routes); err != nil {
+		return nil, err
+	}
+	what := field{Name: "what", Label: "Content", Kind: "select", Options: contents, Required: true}
+	if more {
+		what.Help = "Not here? Find it on the page Copies, and start from there."
+	}
+	route := field{Name: "route", Label: "To", Kind: "select"}
+	for _, r := range routes {
+		if slices.ContainsFunc(contents, func(o option) bool { return strings.HasPrefix(o.Value, r.Source.DaemonID) }) {
+			route.Options = append(route.Options, option{Value: r.ID, Label: r.Target.Daemon + ", by route " + r.Name})
+		}
+	}
+	if len(route.Options) == 0 {
+		route.Options, route.Help = []option{{Label: "No route leads from there"}}, "Make one on the page Routes first."
+	}
+	f.Verb, f.Text = "Preview", []string{"The preview changes nothing. You start the job from there."}
+	f.Fields = slices.Concat([]field{what, {Name: "operation", Label: "What to do", Kind: "radio", Options: jobOperationChoices, Value: "transfer"}, route,
+		{Name: "files", Label: "Only these files", Kind: "textarea", Placeholder: "**/*.iso", Help: "One pattern a line. Empty means all.", Advanced: true}},
+		jobOptionFields(), []field{{Name: "policies.conflict", Label: "If a file's name is taken", Kind: "select", Advanced: true,
+			Options: []option{{Label: "As usual"}, {Value: "fail", Label: "Refuse"}, {Value: "adopt_identical", Label: "Keep it if it is identical"}}}})
+	for i := range f.Fields {
+		f.Fields[i].Value = cmp.Or(v.URL.Query().Get(f.Fields[i].Name), f.Fields[i].Value)
+	}
+	f.Do = func() (*page, error) { return previewJob(v) }
+	return f, nil
+}
+
+// contentChoices are the copies that a job may begin with: the one or those of the content in the query, else the first of all.
+func (v *visit) contentChoices() (choices []option, more bool, err error) {
+	asked := v.URL.Query()
+	if daemon, resource, ok := strings.Cut(asked.Get("what"), "/"); ok {
+		var d shape.Daemon
+		if err := v.get(path("daemons", daemon), &d); err != nil {
+			return nil, false, err
+		}
+		name, err := v.resourceName(daemon, resource)
+		return []option{{Value: asked.Get("what"), Label: name + " on " + d.Name}}, false, err
+	}
+	var found shape.ContentPage
+	err = v.get(query("/copies", "text", asked.Get("content"), "limit", pageRows), &found)
+	for _, c := range found.Items {
+		for _, x := range c.Copies {
+			if x.Complete && x.RottenFiles == 0 {
+				choices = append(choices, option{Value: whatOf(x.DaemonID, x.ResourceID), Label: clip(50, c.Name) + " on " + x.Daemon})
+			}
+		}
+	}
+	return choices, found.NextCursor != nil, err
+}
+
+// resourceName falls back on the id, for content that is no longer listed.
+func (v *visit) resourceName(daemon, resource string) (string, error) {
+	var found shape.Matches
+	err := v.getIfAllowed(query("/archive/resolve", "kind", "resource", "daemon", daemon, "text", resource), &found)
+	for _, m := range found.Matches {
+		if m.ID == resource {
+			return m.Name, nil
+		}
+	}
+	return clip(20, resource), err
+}
+
+// jobOptionFields are the options that jobs and batches share.
+func jobOptionFields() []field {
+	fields := slices.Concat([]field{
+		{Name: "destination.root", Label: "Root at the target", Help: "Needed only if it has several content roots."},
+		{Name: "destination.dir", Label: "Directory below that root"},
+		{Name: "destination.category", Label: "Category in the target's torrent client", Help: "Empty means as at the source."},
+		{Name: "stopped", Label: "Do not start torrents at the target", Kind: "checkbox"},
+		{Name: "copy", Label: "Copy the bytes even where hard links would do", Kind: "checkbox"},
+		{Name: "policies.verify_level", Label: "Verification", Kind: "select", Options: append([]option{{Label: "As usual"}}, options("quick", "standard", "strict")...)},
+		{Name: "policies.keep_free_bytes", Label: "Space to keep free at the target", Placeholder: "1GiB"},
+	}, giveUpFields())
+	for i := range fields {
+		fields[i].Advanced = true
+	}
+	return fields
+}
+
+func giveUpFields() []field {
+	return []field{
+		{Name: "policies.trash_retention_seconds", Label: "Keep what is given up in the trash for", Placeholder: "7d", Help: "From 0s to 90d."},
+		{Name: "allow_library_links", Label: "Also give up files that have other names elsewhere; those names stay", Kind: "checkbox"},
+		{Name: "leave_out", Label: "Go on without files that cannot be carried; they stay at the source", Kind: "checkbox"},
+	}
+}
+
+// jobOptions reads those fields. The destination is apart, since an eviction has none.
+func (v *visit) jobOptions(givesUp bool) (body, destination members, err error) {
+	body, destination = members{}, members{}
+	for _, name := range []string{"root", "dir", "category"} {
+		destination.set(name, v.value("destination."+name))
+	}
+	policies, a := members{}, amounts{v: v}
+	policies.set("verify_level", v.value("policies.verify_level"))
+	policies.set("conflict", v.value("policies.conflict"))
+	if v.value("stopped") != "" {
+		policies["activation"] = "leave_stopped"
+	}
+	if v.value("copy") != "" {
+		policies["stage_methods"] = []string{"copy_sparse"}
+	}
+	if name := "policies.keep_free_bytes"; v.value(name) != "" {
+		policies["keep_free_bytes"] = a.bytes(name)
+	}
+	if name := "policies.trash_retention_seconds"; givesUp && v.value(name) != "" {
+		policies["trash_retention_seconds"] = a.seconds(name)
+	}
+	body.set("policies", policies)
+	body.set("allow_library_links", givesUp && v.value("allow_library_links") != "")
+	body.set("leave_out", v.value("leave_out") != "")
+	return body, destination, a.err
+}
+
+// previewJob has the preview made that the form's values ask for. They stay in its address, so that it can be asked for again.
+func previewJob(v *visit) (*page, error) {
+	body, err := v.jobRequest()
+	if err != nil {
+		return nil, err
+	}
+	var made shape.Preview
+	if err := v.call(http.MethodPost, "/job-previews", body, &made); err != nil {
+		return nil, err
+	}
+	asked := url.Values{}
+	for name := range v.Form {
+		if value := v.value(name); value != "" && !slices.Contains([]string{"request_id", "from", "content"}, name) {
+			asked.Set(name, value)
+		}
+	}
+	return goTo(withQuery(v.url("previews", made.ID), asked)), nil
+}
+
+func (v *visit) jobRequest() (members, error) {
+	operation, what := v.value("operation"), v.value("what")
+	body, destination, err := v.jobOptions(operation == "move" || operation == "evict")
+	if err != nil {
+		return nil, err
+	}
+	var parent shape.Job
+	if operation == "evict" { // the job that it rests on comes first
+		parent.ID, what, _ = strings.Cut(what, "/")
+	}
+	source, resource, _ := strings.Cut(what, "/")
+	body["operation"], body["source"] = operation, members{"daemon": source, "resource": resource}
+	body.set("files", v.lineValues("files"))
+	target := source
+	switch operation {
+	case "evict":
+		if err := v.get(path("jobs", parent.ID), &parent); err != nil {
+			return nil, err
+		}
+		body["parent_job"], body["target"] = parent.ID, members{"daemon": cmp.Or(parent.Target, &shape.JobPeer{}).DaemonID}
+		return body, nil
+	case "adopt":
+		if err := v.whereItLies(source, resource, destination); err != nil {
+			return nil, err
+		}
+	case "transfer", "move", "refresh":
+		var r shape.Route
+		if v.value("route") != "" {
+			if err := v.get(path("routes", v.value("route")), &r); err != nil {
+				return nil, err
+			}
+		}
+		if r.Source.DaemonID != source {
+			return nil, fault.Field("route", "must be a route that begins at the daemon with the content")
+		}
+		target, body["operation"], body["route"] = r.Target.DaemonID, "transfer", r.ID
+		body.set("evict_after", operation == "move")
+		body.set("refresh", operation == "refresh")
+	default:
+		return nil, fault.Field("operation", "must be one of the choices")
+	}
+	if destination["root"] == nil {
+		if destination["root"], err = v.onlyContentRoot(target); err != nil {
+			return nil, err
+		}
+	}
+	body["target"], body["destination"] = members{"daemon": target}, destination
+	return body, nil
+}
+
+// whereItLies makes a resource's own place the destination, unless a root is named.
+func (v *visit) whereItLies(daemon, resource string, destination members) error {
+	name, err := v.resourceName(daemon, resource)
+	if err != nil || destination["root"] != nil {
+		return err
+	}
+	var found shape.ResourcePage
+	err = v.get(query(path("daemons", daemon, "resources"), "text", name, "limit", 1000), &found)
+	for _, r := range found.Items {
+		if r.ResourceID == resource {
+			destination.set("root", r.Root)
+			destination.set("dir", cmp.Or(plain(destination["dir"]), r.RelativeDir))
+		}
+	}
+	return err
+}
+
+func (v *visit) onlyContentRoot(daemon string) (string, error) {
+	_ = v.askDaemon(daemon, "storage") // of one that does not answer, the last report must do
+	var storage []shape.Storage
+	if err := v.get(path("daemons", daemon, "storage"), &storage); err != nil {
+		return "", err
+	}
+	var roots []string
+	for _, s := range storage {
+		if s.Kind == "content" {
+			roots = append(roots, s.RootID)
+		}
+	}
+	switch len(roots) {
+	case 0:
+		return "", fault.New(fault.Conflict, "the target has not reported a content root")
+	case 1:
+		return roots[0], nil
+	}
+	return "", fault.Field("destination.root", "must be one of %s", strings.Join(roots, ", "))
+}

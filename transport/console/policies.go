@@ -1,0 +1,156 @@
+package console
+
+import (
+	"net/http"
+
+	"signalbox/appliance/fault"
+	"signalbox/transport/api/shape"
+)
+
+func policyRoutes() []route {
+	return []route{
+		show("/policies", policiesPage),
+		archiveDialog("/policies/new", policyEditor),
+		show("/policies/{id}", policyPage),
+		archiveDialog("/policies/{id}/edit", policyEditor),
+		archiveDialog("/policies/{id}/enable", enablePolicyForm),
+		archiveDialog("/policies/{id}/{decision}", policyDecisionForm),
+		act("/policies/{id}/dry-run", changePolicy("dry-run", "The daemons were asked. This is the plan now.")),
+		act("/policies/{id}/disable", changePolicy("disable", "The policy queues no more jobs. Those that run go on.")),
+		act("/policies/{id}/retry", changePolicy("retry", "What had failed is tried again.")),
+	}
+}
+
+func (v *visit) policyPath(rest ...any) string {
+	return path("archive", "policies", v.PathValue("id")) + path(rest...)
+}
+
+type policyRow struct{ shape.ArchivePolicy }
+
+// Status is the state in the words of the page.
+func (p policyRow) Status() string {
+	switch {
+	case !p.Enabled:
+		return "dry run"
+	case p.Paused:
+		return "paused"
+	case p.Unmet > 0:
+		return "unmet"
+	}
+	return "enabled"
+}
+
+func policiesPage(v *visit) (*page, error) {
+	var rows []policyRow
+	if err := v.get("/archive/policies", &rows); err != nil {
+		return nil, err
+	}
+	p := &page{View: "policies", Data: pageOfAll(v, rows), Title: "Policies", Live: true, CLI: cli("policies", "list"),
+		Actions: v.ifOperates(action{Label: "New policy…", Icon: "plus", URL: v.url("policies", "new"), Tone: "primary"})}
+	enabled, unmet := 0, 0
+	for _, r := range rows {
+		if unmet += min(r.Unmet, 1); r.Enabled {
+			enabled++
+		}
+	}
+	if len(rows) > 0 {
+		p.Lead = number(enabled) + " of " + count(len(rows), "policy", "policies") + " enabled."
+	}
+	if unmet > 0 {
+		p.Lead += " " + number(unmet) + " cannot be met."
+	}
+	return p, nil
+}
+
+// policyWork says in sentences what a plan would start.
+func policyWork(plan shape.PolicyPlan) (lines []string) {
+	for _, w := range plan.Work {
+		what := count(w.Items, "piece") + " of content, " + size(w.Bytes) + ","
+		lines = append(lines, map[string]string{"transfer": "Copy " + what + " to ", "refresh": "Refresh " + what + " on ",
+			"adopt": "Verify " + what + " on ", "evict": "Give up " + what + " on "}[w.Operation]+w.Daemon+".")
+	}
+	if len(lines) == 0 {
+		return []string{"There is nothing to start now."}
+	}
+	return lines
+}
+
+func policyPage(v *visit) (*page, error) {
+	var plan shape.PolicyPlan
+	if err := v.get(query(v.policyPath("plan"), "verdict", v.value("verdict"), "cursor", v.value("cursor"), "limit", pageRows), &plan); err != nil {
+		return nil, err
+	}
+	p := policyRow{plan.Policy}
+	here := v.url("policies", p.ID)
+	if p.ID != v.PathValue("id") {
+		return goTo(withQuery(here, v.URL.Query())), nil
+	}
+	actions := []action{{Label: "Enable…", Icon: "play", URL: here + "/enable", Tone: "primary"}}
+	if p.Enabled {
+		actions[0] = action{Label: "Disable", Icon: "pause", URL: here + "/disable", Post: true}
+	}
+	actions = append(actions, action{Label: "Ask the daemons", Icon: "rotate-cw", URL: here + "/dry-run", Post: true},
+		action{Label: "Edit…", Icon: "pencil", URL: here + "/edit"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
+	var remedies []action
+	if p.Unmet > 0 {
+		remedies = v.ifOperates(action{Label: "Try again", URL: here + "/retry", Post: true}, action{Label: "Forget what is lost…", URL: here + "/forget"})
+	}
+	return &page{View: "policy", Title: p.Name, State: p.Status(), Lead: sentence(p.Text), Live: true, Actions: v.ifOperates(actions...),
+		Tabs:   v.countTabs("verdict", []string{"unmet", "due", "waiting", "met"}, func(verdict string) int { return plan.Counts[verdict] }),
+		Crumbs: []link{{Label: "Policies", URL: v.url("policies")}}, CLI: cli(withFlags("policies show "+p.ID, "verdict", v.value("verdict"))...),
+		Data: struct {
+			policyRow
+			Work, Notes []string
+			Remedies    []action
+			Rows        list[shape.PolicyDecision]
+		}{p, policyWork(plan), plan.Notes, remedies, pageUpTo(v, plan.Items, plan.NextCursor)}}, nil
+}
+
+func changePolicy(verb, said string) handler {
+	return func(v *visit) (*page, error) {
+		return done(v.url("policies", v.PathValue("id")), said), v.call(http.MethodPost, v.policyPath(verb), members{}, nil)
+	}
+}
+
+// enablePolicyForm sends the revision that it showed, so that nobody enables a rule that they have not read.
+func enablePolicyForm(v *visit) (*form, error) {
+	var plan shape.PolicyPlan
+	if err := v.get(query(v.policyPath("plan"), "limit", 1), &plan); err != nil {
+		return nil, err
+	}
+	p := plan.Policy
+	f := &form{Title: "Enable " + p.Name + "?", Text: append([]string{"From now on, and without asking again: " + p.Text + "."}, policyWork(plan)...),
+		Fields: []field{{Name: "revision", Kind: "hidden", Value: plain(p.Revision)}}, Verb: "Enable policy", Cancel: v.url("policies", p.ID),
+		CLI: cli("policies", "enable", p.Name)}
+	if p.Rule.GiveUp != nil {
+		f.Danger, f.Confirm = true, nameToType(p.Name)
+	}
+	f.Do = func() (*page, error) {
+		body := members{"revision": (&amounts{v: v}).whole("revision")}
+		return done(f.Cancel, "The policy is enabled."), v.call(http.MethodPost, v.policyPath("enable"), body, nil)
+	}
+	return f, nil
+}
+
+func policyDecisionForm(v *visit) (*form, error) {
+	var p shape.ArchivePolicy
+	if err := v.get(v.policyPath(), &p); err != nil {
+		return nil, err
+	}
+	decision := v.PathValue("decision")
+	f := &form{Danger: true, Cancel: v.url("policies", p.ID), CLI: cli("policies", decision, p.Name)}
+	switch decision {
+	case "remove":
+		f.Title, f.Verb, f.Text = "Remove "+p.Name+"?", "Remove policy", []string{"Copies stay, and jobs that run go on. Nothing keeps the copies any more."}
+		f.Do = func() (*page, error) {
+			return done(v.url("policies"), "The policy is removed."), v.call(http.MethodDelete, v.policyPath(), nil, nil)
+		}
+	case "forget":
+		f.Title, f.Verb = "Forget what "+p.Name+" has lost?", "Forget it"
+		f.Text = []string{"The policy no longer misses content whose source was given up and of which no sound copy is left."}
+		f.Do = func() (*page, error) { return changePolicy("forget", "What was lost is forgotten.")(v) }
+	default:
+		return nil, fault.New(fault.NotFound, "there is no such page")
+	}
+	return f, nil
+}

@@ -1,0 +1,125 @@
+package console
+
+import (
+	"cmp"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"signalbox/transport/api/shape"
+)
+
+// policyEditor makes a policy, or changes the one of the path.
+func policyEditor(v *visit) (*form, error) {
+	daemons, err := v.daemonChoices()
+	if err != nil {
+		return nil, err
+	}
+	p := shape.ArchivePolicy{Rule: shape.PolicyRule{Copies: 2}}
+	f := &form{Title: "New policy", Cancel: v.url("policies"), Fields: []field{{Name: "name", Label: "Name", Placeholder: "finished", Required: true}},
+		Text: []string{"You see its dry run first. Nothing happens until you enable it."}}
+	method, at := http.MethodPost, "/archive/policies"
+	if v.PathValue("id") != "" {
+		if err := v.get(v.policyPath(), &p); err != nil {
+			return nil, err
+		}
+		method, at = http.MethodPut, v.policyPath()
+		f = &form{Title: "Edit " + p.Name, Cancel: v.url("policies", p.ID), Text: []string{"A changed policy is a dry run until you enable it again."}}
+	} else if len(daemons) == 0 {
+		f.Fields, f.Text = nil, []string{"A policy keeps copies of what a daemon has. Connect one first."}
+		return f, nil
+	}
+	f.Verb, f.Fields = "Save and show the dry run", append(f.Fields, policyFields(p.Rule, daemons)...)
+	f.Do = func() (*page, error) {
+		rule, err := v.policyRule(p.Rule)
+		if err != nil {
+			return nil, err
+		}
+		body := members{"rule": rule}
+		if method == http.MethodPost {
+			body["name"] = v.value("name")
+		}
+		if err := v.call(method, at, body, &p); err != nil {
+			return nil, err
+		}
+		// The policy is saved in any case, and its page then shows the plan by what the daemons told last.
+		_ = v.call(http.MethodPost, query(path("archive", "policies", p.ID, "dry-run"), "limit", 1), nil, nil)
+		return done(v.url("policies", p.ID), "Saved as a dry run."), nil
+	}
+	return f, nil
+}
+
+func policyFields(r shape.PolicyRule, daemons []option) []field {
+	ids := func(places []shape.PolicyPlace) (out []string) {
+		for _, p := range places {
+			out = append(out, p.Daemon)
+		}
+		return out
+	}
+	span := func(seconds int64) string {
+		if seconds == 0 {
+			return ""
+		}
+		return typedSpan(seconds)
+	}
+	var g shape.PolicyGiveUp
+	if r.GiveUp != nil {
+		g = *r.GiveUp
+	}
+	ratio, retention, hours := "", "", hoursField("rule.hours", "Jobs start only then.")
+	if g.Ratio != 0 {
+		ratio = plain(g.Ratio)
+	}
+	if g.RetentionSeconds != nil {
+		retention = typedSpan(*g.RetentionSeconds)
+	}
+	hours.Value, hours.Advanced = r.Hours, true
+	return slices.Concat([]field{{Name: "rule.source", Label: "Content of", Kind: "select", Options: daemons, Value: r.Source, Required: true}},
+		selectionFields("rule.select.", r.Select), []field{
+			{Name: "rule.copies", Label: "Copies to keep", Kind: "number", Value: plain(r.Copies), Required: true, Help: "The source counts while it is there."},
+			{Name: "rule.on", Label: "Must have a copy", Kind: "checkboxes", Options: daemons, Values: ids(r.On)},
+			{Name: "rule.give_up", Label: "Give up the source once the copies are kept without it", Kind: "checkbox", Value: ticked(r.GiveUp != nil)},
+			{Name: "rule.give_up.seeded_seconds", Label: "Give it up only after seeding for", Placeholder: "30d", Value: span(g.SeededSeconds)},
+			{Name: "rule.give_up.ratio", Label: "And only from this ratio on", Placeholder: "2", Value: ratio},
+			{Name: "rule.give_up.retention_seconds", Label: "Keep what is given up in the trash for", Placeholder: "7d", Value: retention, Advanced: true},
+			{Name: "rule.give_up.allow_library_links", Label: "Also give up files that have other names elsewhere; those names stay", Kind: "checkbox",
+				Value: ticked(g.AllowLibraryLinks), Advanced: true},
+			{Name: "rule.to", Label: "Further copies may go to", Kind: "checkboxes", Options: daemons, Values: ids(r.To), Help: "None means wherever a route leads.", Advanced: true},
+			{Name: "rule.refresh", Label: "Make copies follow a source that changes", Kind: "checkbox", Value: ticked(r.Refresh), Advanced: true},
+			{Name: "rule.keep_free_bytes", Label: "Space to keep free at targets", Placeholder: "1GiB", Value: typedSize(r.KeepFreeBytes), Advanced: true},
+			{Name: "rule.every_seconds", Label: "Ask the daemons every", Placeholder: "1h", Value: span(r.EverySeconds), Advanced: true},
+			hours,
+		})
+}
+
+// policyRule reads the form. Places keep the root and the order that they have in the rule as it was.
+func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error) {
+	places := func(name string, before []shape.PolicyPlace) []shape.PolicyPlace {
+		kept := slices.DeleteFunc(slices.Clone(before), func(p shape.PolicyPlace) bool { return !slices.Contains(v.PostForm[name], p.Daemon) })
+		for _, id := range v.PostForm[name] {
+			if !slices.ContainsFunc(kept, func(p shape.PolicyPlace) bool { return p.Daemon == id }) {
+				kept = append(kept, shape.PolicyPlace{Daemon: id})
+			}
+		}
+		return kept
+	}
+	a := amounts{v: v}
+	r = shape.PolicyRule{Source: v.value("rule.source"), Copies: a.whole("rule.copies"), On: places("rule.on", was.On), To: places("rule.to", was.To),
+		Refresh: v.value("rule.refresh") != "", KeepFreeBytes: uint64(a.bytes("rule.keep_free_bytes")), Hours: v.value("rule.hours"),
+		EverySeconds: a.seconds("rule.every_seconds")}
+	if r.Select, err = v.selection("rule.select."); err != nil || v.value("rule.give_up") == "" {
+		return r, cmp.Or(err, a.err)
+	}
+	r.GiveUp = &shape.PolicyGiveUp{SeededSeconds: a.seconds("rule.give_up.seeded_seconds"), AllowLibraryLinks: v.value("rule.give_up.allow_library_links") != ""}
+	a.read("rule.give_up.ratio", "a number such as 1.5", func(text string) (err error) {
+		if r.GiveUp.Ratio, err = strconv.ParseFloat(text, 64); math.IsNaN(r.GiveUp.Ratio) || math.IsInf(r.GiveUp.Ratio, 0) {
+			return strconv.ErrRange
+		}
+		return err
+	})
+	if name := "rule.give_up.retention_seconds"; v.value(name) != "" {
+		r.GiveUp.RetentionSeconds = new(a.seconds(name))
+	}
+	return r, a.err
+}
