@@ -45,7 +45,7 @@ func linkFilesOf(uid uint32) func(from, to string) error {
 
 // takeAttachments gives the staged backup the server's attachments.
 func (d Directory) takeAttachments(ctx context.Context, staged, earlier string) error {
-	_, err := carry{from: d.Media, to: beside(staged, suffixAttachments), earlier: earlier, link: d.linker()}.run(ctx)
+	_, err := carry{from: d.Media, to: beside(staged, suffixAttachments), earlier: earlier, doubt: d.doubt, link: d.linker()}.run(ctx)
 	return err
 }
 
@@ -70,6 +70,7 @@ func (d Directory) linker() func(from, to string) error {
 type carry struct {
 	from, to string
 	earlier  string // has many of them, and is on the disk of to if from is not; may be ""
+	doubt    bool   // take from earlier only what is whole
 	mend     bool   // replace damaged files in to
 	link     func(from, to string) error
 	owner    *unix.Stat_t // who gets what root brings, because the server could not read it otherwise; may be nil
@@ -131,7 +132,7 @@ func (c carry) file(name string) (carried bool, err error) {
 	from, to := filepath.Join(c.from, name), filepath.Join(c.to, name)
 	switch {
 	case !exists(to):
-		if c.link(from, to) == nil || c.earlier != "" && c.link(filepath.Join(c.earlier, name), to) == nil {
+		if c.link(from, to) == nil || c.linkEarlier(name, to) {
 			return true, nil
 		}
 	case !c.mend || sameFile(from, to) || CheckAttachment(to) == nil || CheckAttachment(from) != nil:
@@ -146,6 +147,11 @@ func (c carry) file(name string) (carried bool, err error) {
 	}
 	defer func() { _ = in.Close() }()
 	return true, writeFile(to, in)
+}
+
+func (c carry) linkEarlier(name, to string) bool {
+	from := filepath.Join(c.earlier, name)
+	return c.earlier != "" && (!c.doubt || CheckAttachment(from) == nil) && c.link(from, to) == nil
 }
 
 func sameFile(a, b string) bool {

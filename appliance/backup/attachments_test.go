@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -124,5 +125,28 @@ func TestRootTakesNoAttachmentFromItsOwner(t *testing.T) {
 			t.Errorf("%s: the backup's is of user %d, the restored one of %d; linked: %t", c.name, ownerOf(kept), ownerOf(restored),
 				sameFile(kept, restored))
 		}
+	}
+}
+
+func TestBackupAfterAFailedDrillInheritsNoDamage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	media := r.o.Directory.Media
+	rots, stays := attach(t, media, "rots"), attach(t, media, "stays")
+	r.o.Directory.link = func(from, to string) error { // the backups are on another disk
+		if strings.HasPrefix(from, media) {
+			return syscall.EXDEV
+		}
+		return os.Link(from, to)
+	}
+	r.problem = "an attachment is damaged"
+	r.restart(settle)
+	first := beside(r.look().Path, suffixAttachments)
+	must(t, os.WriteFile(filepath.Join(first, rots), []byte("r0ts"), 0o600))
+	r.pass(day)
+	second := beside(r.look().Path, suffixAttachments)
+	must(t, CheckAttachment(filepath.Join(second, rots)))
+	if !sameFile(filepath.Join(first, stays), filepath.Join(second, stays)) {
+		t.Error("what was whole was copied again")
 	}
 }

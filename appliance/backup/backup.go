@@ -52,7 +52,8 @@ type Directory struct {
 	// Free returns the free bytes of a directory's disk; nil asks the system.
 	Free func(dir string) (int64, error)
 
-	link func(from, to string) error // nil: os.Link
+	link  func(from, to string) error // nil: os.Link
+	doubt bool                        // the newest backup's attachments may be damaged, and a link would pass that on to every later one
 }
 
 // File is a finished backup.

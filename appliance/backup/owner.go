@@ -3,6 +3,7 @@ package backup
 import (
 	"crypto/rand"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -42,11 +43,20 @@ func Owner(stateFile string) string { return readState(stateFile).Owner }
 // original, which may still run; so a new home takes a new name, unless the backups lie within it and came along.
 func takeOwner(saved state, dataDir, backups string) (owner, home string) {
 	home = homeOf(dataDir)
-	dataDir, _ = filepath.Abs(dataDir)
-	if saved.Owner != "" && (saved.Home == home || strings.HasPrefix(backups, dataDir+"/")) {
+	if saved.Owner != "" && (saved.Home == home || liesWithin(dataDir, backups)) {
 		return saved.Owner, home
 	}
 	return rand.Text(), home
+}
+
+// liesWithin reports whether a copy of dir has a sub of its own. A symbolic link or a mount may lead the copy to the original's.
+func liesWithin(dir, sub string) bool {
+	dir, _ = filepath.Abs(dir)
+	dir, err1 := filepath.EvalSymlinks(dir)
+	sub, err2 := filepath.EvalSymlinks(sub)
+	var outer, inner unix.Stat_t
+	return errors.Join(err1, err2, unix.Stat(dir, &outer), unix.Stat(sub, &inner)) == nil &&
+		strings.HasPrefix(sub, dir+"/") && outer.Dev == inner.Dev
 }
 
 // homeOf tells a directory from its copies, as far as that can be done. The host's name would not do: a container gets a

@@ -70,6 +70,9 @@ func NewSchedule(o ScheduleOptions) *Schedule {
 		now := o.Clock.Now()
 		s.state = state{Dir: o.Directory.Path(), Since: now, Backup: job{Wait: now.Add(min(settle, o.Every))}}
 	}
+	if j, first := &s.state.Backup, s.state.Since.Add(o.Every); j.At.IsZero() && first.Before(j.Wait) {
+		j.Wait = first // backup.every was lowered before the first try
+	}
 	s.state.Owner, s.state.Home = takeOwner(s.saved, filepath.Dir(o.StateFile), s.state.Dir)
 	if s.saved.Owner != "" && s.saved.Owner != s.state.Owner {
 		o.Log.Warn().Str("dir", s.state.Dir).
@@ -123,6 +126,7 @@ func (s *Schedule) backUp(ctx context.Context) error {
 	if s.look().Mounted && mayAwaitDisk(d.Path()) {
 		return fault.New(fault.Unavailable, "the disk that was mounted on %s is not there: mount it, or set backup.dir to another directory", d.Path())
 	}
+	d.doubt = s.look().Drill.Error != ""
 	spare, err := s.spare(ctx)
 	if err != nil {
 		return err

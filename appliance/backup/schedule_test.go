@@ -115,6 +115,16 @@ func TestRestartsNeitherSkipNorRepeatBackups(t *testing.T) {
 	r.want(3, 2, "")
 }
 
+func TestLoweredEveryBringsTheFirstBackupForward(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.o.Every = time.Minute
+	r.restart(time.Minute - time.Second)
+	r.want(0, 0, "")
+	r.pass(time.Second)
+	r.want(1, 1, "")
+}
+
 func TestBackupThatIsAlwaysCutShortWaitsLongerAndIsTold(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

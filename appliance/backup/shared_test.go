@@ -96,3 +96,13 @@ func TestSweepSparesADirectoryThatIsBeingClaimed(t *testing.T) {
 		t.Error("what a crash left stays")
 	}
 }
+
+func TestCopyWhoseBackupsAreALinkTakesAnotherName(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	backups := filepath.Join(data, "backups")
+	must(t, os.Symlink(t.TempDir(), backups))
+	if owner, _ := takeOwner(state{Owner: "original", Home: "another machine"}, data, backups); owner == "original" {
+		t.Error("it would thin out the backups of the original")
+	}
+}
