@@ -98,7 +98,8 @@ func newBackupCommand(opts *options) *cobra.Command {
 		Short: "Copy the database to a new file, while the server runs or when it is stopped",
 		Long: `Copy the database to a new file of mode 0600. The copy is one consistent state, on disk when the command ends, and
 holds everything acknowledged before it began. A running server writes the file itself, as its own user, and
-goes on serving meanwhile; of a stopped one the command copies the database under its lock.
+goes on serving meanwhile; of a stopped one the command copies the database under its lock. Under systemd the server
+writes only to its data directory and to what ReadWritePaths= of its unit allows, and its /tmp is not yours.
 
 An existing file is never overwritten. The master secret is not in the copy: keep secret.key (mode 0600) as well, but
 apart from the copy. Without it every credential in the copy is void. Files that people and agents attached to messages
@@ -106,7 +107,7 @@ are not in it either: copy the directory media of the data directory afterwards.
 
 The server also makes backups by itself, with those files: see backup.every and backup.dir.`,
 		Example: `  signalbox backup /var/backups/signalbox.db
-  signalbox backup "signalbox-$(date +%F).db" --data-dir /var/lib/signalbox --json`,
+  signalbox backup "/backup/signalbox-$(date +%F).db" --data-dir /var/lib/signalbox --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if word := args[0]; isNearVerify(cmd, word) {
@@ -129,6 +130,9 @@ The server also makes backups by itself, with those files: see backup.every and 
 			if err != nil {
 				return err
 			}
+			if err := opts.checkCopyIsHere(path); err != nil {
+				return err
+			}
 			if opts.json {
 				err = opts.out.object("backup", r)
 			} else {
@@ -142,6 +146,21 @@ The server also makes backups by itself, with those files: see backup.every and 
 	cmd.SuggestionsMinimumDistance = 2
 	cmd.AddCommand(newBackupVerifyCommand(opts))
 	return cmd
+}
+
+// checkCopyIsHere looks for the copy that a server has reported, whose file systems need not be the caller's. systemd gives it
+// a /tmp and a /var/tmp of its own and empties them when it stops. Anywhere else the copy may well be on a container's volume.
+func (o *options) checkCopyIsHere(path string) error {
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/var/tmp/") {
+		e := exitf(ExitFailed, "there is no backup at %s: the server wrote it to a temporary directory of its own, which goes when it stops", path)
+		e.hint = "name a file in the data directory, or in a directory that ReadWritePaths= of the server's unit allows"
+		return e
+	}
+	o.out.say("the copy is at %s as the server sees it; this command sees no such file", path)
+	return nil
 }
 
 // isNearVerify tells a mistyped verify, whose copy and exit code 0 would pass for a verified backup. Words with anything but

@@ -3,9 +3,12 @@ package commands
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -170,5 +173,41 @@ func TestRestoreBringsAttachmentsBack(t *testing.T) {
 	runJSON(t, r, ExitOK, &struct{}{}, "restore", file, "--yes")
 	if content, err := os.ReadFile(filepath.Join(r.dir, "media", name)); string(content) != "hello" {
 		t.Errorf("%q, %v", content, err)
+	}
+}
+
+// A server in a sandbox or a container has other files under the same names.
+func TestServerThatSeesOtherFilesIsNotTakenAtItsWord(t *testing.T) {
+	t.Parallel()
+	r := &run{dir: shortDir(t)}
+	socket, err := net.Listen("unix", filepath.Join(r.dir, "signalbox.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &httptest.Server{Listener: socket, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if strings.HasSuffix(req.URL.Path, "/verify") {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		_, _ = io.WriteString(w, "{}")
+	})}}
+	server.Start()
+	defer server.Close()
+	absent := "/" + rand.Text() + ".db"
+	for _, c := range []struct {
+		args []string
+		code int
+		says string
+	}{
+		{[]string{"/tmp" + absent}, ExitFailed, "goes when it stops"},
+		{[]string{"/var/tmp" + absent}, ExitFailed, "goes when it stops"},
+		{[]string{absent}, ExitOK, "this command sees no such file"},
+		{[]string{"verify", "backup_test.go"}, ExitNotFound, "the server does not see this file"},
+		{[]string{"verify"}, ExitNotFound, "Back up now"},
+	} {
+		opts, _, talk := r.options("", false)
+		if code := opts.execute(t.Context(), append([]string{"backup"}, c.args...)); code != c.code || !strings.Contains(talk.String(), c.says) {
+			t.Errorf("%v: exit code %d, want %d: %s", c.args, code, c.code, talk)
+		}
 	}
 }

@@ -2,12 +2,15 @@ package commands
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance"
+	"signalbox/appliance/fault"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
@@ -41,11 +44,25 @@ backup.dir as the backup has. A running server does the work itself, as its own 
 				r, err = opts.drillStopped(cmd.Context(), body["path"])
 			}
 			if err != nil {
-				return err
+				return hintNoBackup(err, body["path"])
 			}
 			return opts.showDrill(r)
 		},
 	}
+}
+
+// hintNoBackup adds the next step to a running server's answer that it finds no backup at path; "" stands for backup.dir.
+func hintNoBackup(err error, path string) error {
+	var api *apiError
+	if !errors.As(err, &api) || !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	if path == "" {
+		api.hint = "`signalbox status` says when the schedule makes the first; \"Back up now\" on the console's System page makes one at once"
+	} else if info, err := os.Stat(path); err == nil && !info.IsDir() {
+		api.hint = "the server does not see this file: under systemd it has its own /tmp and no /home, so move the file elsewhere"
+	}
+	return err
 }
 
 func (o *options) drillStopped(ctx context.Context, path string) (shape.Drill, error) {

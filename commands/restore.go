@@ -36,7 +36,8 @@ The present database is kept beside the new one as signalbox.db.before-restore-<
 it. A crash at any moment leaves the one or the other in place. Whatever was acknowledged after the backup is gone from
 the new one. That includes revocations: revoke again the keys and agents, and disable again the people, that you shut out since.
 
-Run it as the user of the server. The master secret is not in a backup: secret.key must be in the data directory.
+Run it as the user of the server. The master secret is not in a backup: it must be in /etc/signalbox/secret.key for
+the packaged service, and otherwise in secret.key in the data directory, unless it is configured.
 
 With --before-upgrade in the place of FILE, it goes back to the snapshot from before the last upgrade. It first says what
 that loses, also while the server runs. Start the old version afterwards.`,

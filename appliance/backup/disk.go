@@ -50,7 +50,18 @@ func isMounted(dir string) bool {
 }
 
 func unwritable(err error) error {
-	return fault.Wrap(fault.Unavailable, err, "the directory of backups cannot be written to: %v", err)
+	return fault.Wrap(fault.Unavailable, err, "the directory of backups cannot be written to: %v%s", err, WriteRemedy(err))
+}
+
+// WriteRemedy is what to add to the text of an error that says that the server may not write somewhere; "" for any other.
+func WriteRemedy(err error) string {
+	switch {
+	case errors.Is(err, unix.EROFS):
+		return "; under systemd, allow the directory with ReadWritePaths= in `systemctl edit signalbox`, and restart"
+	case errors.Is(err, fs.ErrPermission):
+		return "; the directory must be open to the server's user"
+	}
+	return ""
 }
 
 // checkRoom refuses a copy of need bytes that would leave less than the reserve and more bytes.

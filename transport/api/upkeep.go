@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"signalbox/appliance/backup"
 	"signalbox/appliance/fault"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
@@ -55,6 +56,9 @@ func (a *API) backup(w http.ResponseWriter, c *call) error {
 	out := shape.Backup{Path: path}
 	out.Seconds, err = a.doUpkeep(c, func(ctx context.Context) error {
 		if err := a.Upkeep.Backup(ctx, path); err != nil {
+			if remedy := backup.WriteRemedy(err); remedy != "" {
+				return fault.Wrap(fault.CodeOf(err), err, "%s%s", fault.Message(err), remedy)
+			}
 			return err
 		}
 		info, err := os.Stat(path)

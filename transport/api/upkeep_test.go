@@ -9,11 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
 	"signalbox/store"
 	"signalbox/store/storetest"
 	"signalbox/transport"
@@ -208,5 +210,27 @@ func TestBackupEndsWithItsClient(t *testing.T) {
 	defer g.api.upkeep.Unlock()
 	if rows := g.ok(http.StatusOK, "GET", "/audit?action_prefix=backup.", "", nil); strings.Contains(rows.body, `"action"`) {
 		t.Errorf("audit: %s", rows.body)
+	}
+}
+
+// barredBackup may not write where it is asked to.
+type barredBackup struct {
+	Upkeep
+	cause error
+}
+
+func (b barredBackup) Backup(context.Context, string) error {
+	return fault.Wrap(fault.Unavailable, b.cause, "no copy was made")
+}
+
+func TestBackupThatMayNotWriteSaysWhatToDo(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[error]string{syscall.EROFS: "ReadWritePaths=", syscall.EACCES: "the server's user", syscall.EIO: `made"`} {
+		g := newRig(t)
+		g.api.Upkeep = barredBackup{g.db, cause}
+		a := g.post(g.local(), "/backup", pathBody(filepath.Join(t.TempDir(), "copy.db")))
+		if a.status != http.StatusServiceUnavailable || !strings.Contains(a.body, "no copy was made") || !strings.Contains(a.body, want) {
+			t.Errorf("%v: %d %s", cause, a.status, a.body)
+		}
 	}
 }
