@@ -40,7 +40,7 @@ func (v *copiesView) query() (url.Values, error) {
 
 func newCopiesCommand(opts *options) *cobra.Command {
 	cmd := newCopiesListCommand(opts)
-	cmd.Use, cmd.Args = "copies", cobra.NoArgs
+	cmd.Use = "copies"
 	cmd.Short = "Is it safe? Where content has copies and when they were read back; scrub and mend them"
 	cmd.Example = `  signalbox copies
   signalbox copies show holiday

@@ -184,6 +184,7 @@ func checkUsage(cmd *cobra.Command) {
 	cmd.SuggestionsMinimumDistance = 2
 	if isGroup(cmd) && cmd.HasParent() {
 		own := cmd.RunE
+		cmd.Args = cobra.ArbitraryArgs // left to knownSubcommand
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if err := knownSubcommand(cmd, args); err != nil {
 				return err

@@ -183,7 +183,8 @@ func routeToMend(mends []copies.Mend, routes []ways.View) (copies.Mend, uuid.UUI
 			}
 		}
 	}
-	return copies.Mend{}, uuid.Nil, fault.New(fault.Conflict, "no route leads from %s to %s; make one with `signalbox routes create`",
+	return copies.Mend{}, uuid.Nil, fault.New(fault.Conflict,
+		"no route leads from %[1]s to %[2]s; make one: `signalbox routes create NAME --from %[1]s --to %[2]s`",
 		mends[0].Good.Daemon, mends[0].Rotten.Daemon)
 }
 

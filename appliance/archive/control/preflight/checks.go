@@ -299,6 +299,9 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 	}
 	if f.delta().Empty() && !f.Requested.Empty() && !f.lacksDirectory() {
 		next := "adopt it there instead of copying it"
+		if f.EvictAfter {
+			next = "give up the source's copy with signalbox jobs evict; if no job has verified the target's, adopt it there first"
+		}
 		if f.compared != nil {
 			next += ", or refresh it (signalbox jobs refresh) for modes, owners, times and hard links"
 			if f.EvictAfter {
