@@ -194,7 +194,9 @@ func (s *clientSetup) met(err error) error {
 	case daemonhost.WantsPassword(err):
 		return exitf(ExitAuth, "the client at %s refuses these credentials; nothing was written", s.e.Client.URL)
 	case err != nil:
-		return exitf(ExitUnreachable, "%s; nothing was written", fault.Message(err))
+		exit := exitf(ExitUnreachable, "%s; nothing was written", fault.Message(err))
+		exit.hint = "--" + s.e.Client.Kind + " takes the address at which a browser on this machine shows that client's web interface"
+		return exit
 	}
 	s.o.out.say("found %s %s at %s", s.facts.Name, printable(s.facts.Version), s.e.Client.URL)
 	return nil

@@ -139,6 +139,8 @@ func TestDaemonInitInAScript(t *testing.T) {
 	h.daemon(nil, signed("--path-map", h.content), ExitUsage, "must be CLIENT=LOCAL")
 	h.daemon(nil, signed(), ExitUsage, "it has /container-downloads", "--content PATH")
 	h.daemon(nil, signed("--path-map", inContainer.Client+"="+t.TempDir()), ExitFailed, "client path map", "nothing was written")
+	h.daemon(nil, []string{"init", "--qbittorrent", h.program.URL, "--control", h.control(), "--listen", "off"}, ExitUnreachable,
+		"hint: --qbittorrent takes the address")
 	h.nothingWritten()
 	h.daemon(nil, signed("--content", "films="+h.content, "--torrents-dir", h.program.TorrentsDir), ExitOK, "its /container-downloads is .*My Torrents here")
 	h.daemon(nil, []string{"check"}, ExitFailed, "ok +client path map", "ok +client torrent files", "1 finding to put right")

@@ -22,6 +22,13 @@ const (
 	kindResource = "resource"
 )
 
+// whereListed is the hint for a name that stands for nothing.
+var whereListed = map[string]string{
+	kindDaemon: "`signalbox daemons list` has the names; a daemon is there once it has run and connected",
+	kindRoute:  "`signalbox routes list` has the names",
+	kindJob:    "a job is named by its id: `signalbox jobs list` has them",
+}
+
 // named asks what a text stands for. An exact name wins over beginnings of ids and parts of names.
 func (c *client) named(ctx context.Context, kind, arg string, query url.Values) (shape.Named, error) {
 	if arg == "" {
@@ -33,7 +40,7 @@ func (c *client) named(ctx context.Context, kind, arg string, query url.Values) 
 	}
 	switch len(matches) {
 	case 0:
-		return shape.Named{}, notFound("no %s %q", kind, arg)
+		return shape.Named{}, &apiError{fault: fault.New(fault.NotFound, "no %s %q", kind, arg), wireCode: string(fault.NotFound), hint: whereListed[kind]}
 	case 1:
 		return matches[0], nil
 	}
@@ -90,7 +97,7 @@ func (o *options) resource(ctx context.Context, c *client, daemon shape.Named, a
 	}
 	if found, err = c.named(ctx, kindResource, arg, query); fault.Is(err, fault.NotFound) {
 		api := &apiError{fault: fault.New(fault.NotFound, "daemon %s has no resource %q", daemon.Name, arg), wireCode: string(fault.NotFound)}
-		api.hint = hintReading + "; then try again"
+		api.hint = "`signalbox inventory resources " + oneLine(daemon.Name) + "` lists what it has; " + hintReading
 		if strings.Contains(arg, "/") {
 			api.hint = "name a resource as the inventory lists it, without a path; a job takes a part of one with --files 'NAME/DIR/**'"
 		}

@@ -128,13 +128,14 @@ func newJobsTransferCommand(opts *options, preview bool) *cobra.Command {
 	p := &jobPlan{}
 	cmd := &cobra.Command{
 		Use:   "transfer SOURCE RESOURCE TARGET",
-		Short: "Copy a resource from one daemon to another; the source stays as it is",
+		Short: "Copy a resource from one daemon to another, or move it with --evict-after",
 		Long: `Copy a resource from one daemon to another: staged at the source, carried over the route, put in its place without ever replacing
 a file, read back and verified, and only then committed. The source stays as it is, unless --evict-after makes it a move: then
 the source's copy is given up once the target's is verified and committed.` + confirmLong,
 		Example: `  signalbox jobs transfer nas ubuntu-24.04 attic
   signalbox jobs transfer nas ubuntu-24.04 attic --files '*.iso' --dir linux --yes --watch
   signalbox jobs transfer nas 'holiday 2019' attic --root archive --evict-after --retention 30d --yes --json`,
+		SuggestFor:        []string{"copy", "move"},
 		Args:              cobra.ExactArgs(3),
 		ValidArgsFunction: opts.then(opts.completeResources, opts.completeResources, opts.completeDaemons()),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -170,5 +170,5 @@ func callControl(ctx context.Context, d *archiveclient.Dialer, url string) (stri
 		return "", err
 	}
 	conn.Close(1000, "")
-	return url + " answers", nil
+	return url + " answers; only `daemon run` tries the token", nil
 }
