@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/notify"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/console"
 )
@@ -136,6 +137,7 @@ func TestBatchesPoliciesAndRoutesAreChanged(t *testing.T) {
 	}
 
 	rule := []string{"rule.source", nas, "rule.select.all", "true", "rule.on", attic, "rule.hours", ""}
+	r.post("/policies/new", append(rule, "name", "keep", "rule.copies", "2", "rule.give_up.ratio", "2")...).is(http.StatusUnprocessableEntity, "Tick this")
 	policy := r.post("/policies/new", append(rule, "name", "keep", "rule.copies", "2")...).shows("dry run", "holiday")
 	read := r.get(policy.path + "/enable").offered("revision")
 	r.post(policy.path+"/edit", append(rule, "rule.copies", "1", "rule.give_up", "true", "rule.give_up.ratio", "NaN")...).is(http.StatusUnprocessableEntity, "Must be a number")
@@ -146,12 +148,17 @@ func TestBatchesPoliciesAndRoutesAreChanged(t *testing.T) {
 	r.post(policy.path+"/enable", "revision", read, "confirm", "keep").is(http.StatusConflict)
 	r.post(policy.path+"/enable", "revision", r.get(policy.path+"/enable").offered("revision"), "confirm", "keep").shows("What it does next")
 	r.post(policy.path + "/disable").shows("dry run")
-	r.post(policy.path + "/remove").shows("No policies yet")
 
 	at := "/routes/" + r.route
 	r.post(at+"/limits", "bandwidth", "", "hours", "22:00-06:00").shows("No limit", "22:00-06:00")
 	r.s.Eventually("a test to be taken", func() bool { return r.post(at+"/test").status == http.StatusOK })
 	r.post(at + "/remove").shows("No routes yet")
+
+	for _, c := range [][3]string{{"batch_id", strings.TrimPrefix(batch.path, "/batches/"), "1 cancelled"}, {"daemon_id", nas, "--verdict rotten"},
+		{"policy_id", strings.TrimPrefix(policy.path, "/policies/"), "keep dry run"}} {
+		r.get(notify.Page(notify.SystemTrouble, "default", map[string]string{c[0]: c[1]})).shows(c[2])
+	}
+	r.post(policy.path + "/remove").shows("No policies yet")
 
 	var roots []shape.Storage
 	r.s.Do("GET", "/daemons/"+nas+"/storage?days=7", nil, http.StatusOK, &roots)

@@ -1,12 +1,12 @@
 package console
 
 import (
-	"cmp"
 	"math"
 	"net/http"
 	"slices"
 	"strconv"
 
+	"signalbox/appliance/fault"
 	"signalbox/transport/api/shape"
 )
 
@@ -80,8 +80,8 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 			{Name: "rule.copies", Label: "Copies to keep", Kind: "number", Value: plain(r.Copies), Required: true, Help: "The source counts while it is there."},
 			{Name: "rule.on", Label: "Must have a copy", Kind: "checkboxes", Options: daemons, Values: ids(r.On)},
 			{Name: "rule.give_up", Label: "Give up the source once the copies are kept without it", Kind: "checkbox", Value: ticked(r.GiveUp != nil)},
-			{Name: "rule.give_up.seeded_seconds", Label: "Give it up only after seeding for", Placeholder: "30d", Value: span(g.SeededSeconds)},
-			{Name: "rule.give_up.ratio", Label: "And only from this ratio on", Placeholder: "2", Value: ratio},
+			{Name: "rule.give_up.seeded_seconds", Label: "Give it up only after seeding for", Help: "Such as 30d. Empty means at once.", Value: span(g.SeededSeconds)},
+			{Name: "rule.give_up.ratio", Label: "And only from this ratio on", Help: "Such as 2. Empty means any.", Value: ratio},
 			{Name: "rule.give_up.retention_seconds", Label: "Keep what is given up in the trash for", Placeholder: "7d", Value: retention, Advanced: true},
 			{Name: "rule.give_up.allow_library_links", Label: "Also give up files that have other names elsewhere; those names stay", Kind: "checkbox",
 				Value: ticked(g.AllowLibraryLinks), Advanced: true},
@@ -108,8 +108,14 @@ func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error)
 	r = shape.PolicyRule{Source: v.value("rule.source"), Copies: a.whole("rule.copies"), On: places("rule.on", was.On), To: places("rule.to", was.To),
 		Refresh: v.value("rule.refresh") != "", KeepFreeBytes: uint64(a.bytes("rule.keep_free_bytes")), Hours: v.value("rule.hours"),
 		EverySeconds: a.seconds("rule.every_seconds")}
-	if r.Select, err = v.selection("rule.select."); err != nil || v.value("rule.give_up") == "" {
-		return r, cmp.Or(err, a.err)
+	if r.Select, err = v.selection("rule.select."); err != nil {
+		return r, err
+	}
+	if v.value("rule.give_up") == "" {
+		if was.GiveUp == nil && v.value("rule.give_up.seeded_seconds")+v.value("rule.give_up.ratio") != "" {
+			return r, fault.Field("rule.give_up", "tick this, or empty the conditions below")
+		}
+		return r, a.err
 	}
 	r.GiveUp = &shape.PolicyGiveUp{SeededSeconds: a.seconds("rule.give_up.seeded_seconds"), AllowLibraryLinks: v.value("rule.give_up.allow_library_links") != ""}
 	a.read("rule.give_up.ratio", "a number such as 1.5", func(text string) (err error) {
