@@ -17,7 +17,6 @@ func (s storageRow) Used() uint64 { return s.TotalBytes - min(s.FreeBytes, s.Tot
 type storageCurve struct {
 	Days       int
 	Line, Text string
-	From       shape.Time
 }
 
 // Curve is nil until there are two days.
@@ -26,7 +25,7 @@ func (s storageRow) Curve() *storageCurve {
 		return nil
 	}
 	first, last := s.History[0], s.History[len(s.History)-1]
-	c := &storageCurve{From: first.Day}
+	c := &storageCurve{}
 	var points []string
 	for _, d := range s.History {
 		c.Days = int(d.Day.Std().Sub(first.Day.Std()).Hours() / 24)
