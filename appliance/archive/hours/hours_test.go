@@ -37,6 +37,7 @@ func TestSpellings(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"22-6": "such as", "UTC": "such as", ",": "such as", "night 1:00-2:00": "such as", "1:00-2:00 3:00": "such as",
+		"22:00-06:00 mon-fri": "before their hours", "mon 1:00-2:00 sat,sun UTC": "before their hours",
 		"24:00-01:00": "23:59", "1:60-2:00": "23:59", "1:00-24:01": "23:59", "5:00-05:00": "ends when it begins",
 		"1:00-2:00 Mars/Base": "time zone", strings.Repeat("1:00-2:00,", 15): "14 spans", strings.Repeat(" ", 257): "256 bytes",
 	} {

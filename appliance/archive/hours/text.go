@@ -21,6 +21,8 @@ var (
 	dayNames = []string{"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
 	dash     = regexp.MustCompile(`\s*[-–]\s*`)
 	times    = regexp.MustCompile(`^(\d\d?):(\d\d)-(\d\d?):(\d\d)$`)
+	// unparted is a word after the last span, with no comma between.
+	unparted = regexp.MustCompile(`:\d\d\s+[a-z][^:]*$`)
 
 	errForm = errors.New(`must be hours such as "22:00-06:00" or "mon-fri 01:00-05:00, sat,sun Europe/Berlin"`)
 )
@@ -65,6 +67,9 @@ func Parse(text string) (Hours, error) {
 		}
 	}
 	if waiting {
+		if unparted.MatchString(text) { // who writes "22:00-06:00 mon-fri" does not mean five whole days
+			return Hours{}, errors.New(`must have weekdays before their hours, as in "mon-fri 22:00-06:00", or after a comma if they are open all day`)
+		}
 		h.spans = append(h.spans, span{days: days, length: day})
 	}
 	switch {
