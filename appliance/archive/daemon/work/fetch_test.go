@@ -121,23 +121,29 @@ func TestFetchKilledAtEveryChange(t *testing.T) {
 	}
 }
 
-// partly runs TRANSFER until the disk is full, halfway through the large file, and returns where that lies.
-func (s *streams) partly(t *testing.T) string {
-	name := "payload/00000000"
+const largeFile = "payload/00000000"
+
+// onFifthWrite calls fn from halfway through the large file on.
+func (s *streams) onFifthWrite(fn func() error) {
 	var writes atomic.Int32
 	s.dst.hooks["receive"] = func(op beneath.Op, at string) error {
-		if op == beneath.OpWrite && strings.HasSuffix(at, name) && writes.Add(1) > 4 {
-			return syscall.ENOSPC
+		if op == beneath.OpWrite && strings.HasSuffix(at, largeFile) && writes.Add(1) > 4 {
+			return fn()
 		}
 		return nil
 	}
+}
+
+// partly runs TRANSFER until the disk is full, halfway through the large file, and returns where that lies.
+func (s *streams) partly(t *testing.T) string {
+	s.onFifthWrite(func() error { return syscall.ENOSPC })
 	if err := s.fetch(t.Context()); err == nil {
 		t.Fatal("a full disk went unnoticed")
 	}
 	delete(s.dst.hooks, "receive")
 	s.dst.start(nil)
 	s.came.Store(0)
-	return s.jobDir(s.dst, "receive", name)
+	return s.jobDir(s.dst, "receive", largeFile)
 }
 
 // noRecords is the journal of a machine that loses power before any flush.
@@ -153,13 +159,23 @@ func (j noRecords) Put(ctx context.Context, list ...daemon.JournalEntry) error {
 func TestFetchTrustsOnlyWhatWasFlushed(t *testing.T) {
 	t.Run("what is on record is neither sent nor read", func(t *testing.T) {
 		s := mixed(t).over(targetDials)
-		s.partly(t)
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		s.onFifthWrite(func() error { stop(); return nil })
+		_ = s.fetch(ctx) // the rest may have been on its way
+		s.came.Store(0)
 		s.dst.hooks["receive"] = func(op beneath.Op, name string) error {
 			if op == beneath.OpRead && strings.Contains(name, "payload/") {
 				t.Errorf("%s is read", name)
 			}
 			return nil
 		}
+		must(t, s.fetch(t.Context()))
+		s.whole(mixedData - 1<<20 + framing)
+	})
+	t.Run("what came before the disk was full is not sent again", func(t *testing.T) {
+		s := mixed(t).over(targetDials)
+		s.partly(t)
 		must(t, s.fetch(t.Context()))
 		s.whole(mixedData - 1<<20 + framing)
 	})

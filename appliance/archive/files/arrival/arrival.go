@@ -49,7 +49,7 @@ type Dir struct {
 	mu            sync.Mutex
 	have          []int64 // of each file: the offset up to which it is right, or whole
 	exists        []bool
-	dirty         map[int]struct{} // written since the last flush
+	dirty         map[int]int64 // written since the last flush: the offset before
 	dirtyBytes    int64
 	files         int
 	logical, data int64
@@ -57,7 +57,7 @@ type Dir struct {
 
 // Open compares the record with what is there.
 func Open(ctx context.Context, o Options) (*Dir, error) {
-	d := &Dir{o: o, due: make(chan struct{}, 1), have: make([]int64, len(o.Files)), exists: make([]bool, len(o.Files)), dirty: map[int]struct{}{}}
+	d := &Dir{o: o, due: make(chan struct{}, 1), have: make([]int64, len(o.Files)), exists: make([]bool, len(o.Files)), dirty: map[int]int64{}}
 	names := map[string]bool{}
 	for _, sub := range []string{layout.Payload, layout.Aux} {
 		// A process may have been killed while it made the job directory.
@@ -217,7 +217,7 @@ func (d *Dir) Begin(i int, offset int64) (_ *Writer, err error) {
 // WriteAt writes at or after the end of the last write. What lies between stays a hole.
 func (w *Writer) WriteAt(p []byte, offset int64) error {
 	if _, err := w.f.WriteAt(p, offset); err != nil {
-		return err
+		return w.doubt(err)
 	}
 	w.size = offset + int64(len(p))
 	w.d.wrote(w.index, w.size, len(p))
@@ -229,10 +229,10 @@ func (w *Writer) End() error {
 	if bytes := w.d.o.Files[w.index].Bytes; w.size < bytes {
 		if err := w.f.Truncate(bytes); err != nil {
 			w.f.Close()
-			return err
+			return w.doubt(err)
 		}
 	}
-	if err := w.f.Close(); err != nil {
+	if err := w.Close(); err != nil {
 		return err
 	}
 	w.d.wrote(w.index, whole, 0)
@@ -240,13 +240,29 @@ func (w *Writer) End() error {
 }
 
 // Close closes a file that is not whole.
-func (w *Writer) Close() error { return w.f.Close() }
+func (w *Writer) Close() error { return w.doubt(w.f.Close()) }
+
+// doubt takes back what the file has gained since the last flush, if there is an error. A network file system tells of a full
+// disk late and once: it may be earlier bytes that are lost, and the next flush succeeds.
+func (w *Writer) doubt(err error) error {
+	if err == nil {
+		return nil
+	}
+	w.d.mu.Lock()
+	defer w.d.mu.Unlock()
+	if before, ok := w.d.dirty[w.index]; ok {
+		w.d.advance(w.index, before)
+	}
+	return err
+}
 
 func (d *Dir) wrote(i int, offset int64, bytes int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if _, ok := d.dirty[i]; !ok {
+		d.dirty[i] = d.have[i]
+	}
 	d.advance(i, offset)
-	d.dirty[i] = struct{}{}
 	if d.dirtyBytes += int64(bytes); d.dirtyBytes >= flushBytes {
 		select {
 		case d.due <- struct{}{}:

@@ -59,7 +59,7 @@ func (d *Dir) flush(ctx context.Context) error {
 		return nil
 	}
 	record := encode(d.have) // before the flush: what is written during it is not covered
-	d.dirty, d.dirtyBytes = map[int]struct{}{}, 0
+	d.dirty, d.dirtyBytes = map[int]int64{}, 0
 	select {
 	case <-d.due:
 	default:
@@ -71,7 +71,7 @@ func (d *Dir) flush(ctx context.Context) error {
 	return d.o.Keep(ctx, record)
 }
 
-func (d *Dir) sync(files map[int]struct{}) error {
+func (d *Dir) sync(files map[int]int64) error {
 	if d.flusher != nil && len(files) >= manyFiles {
 		return d.flusher.Flush()
 	}
