@@ -134,7 +134,7 @@ func (d *Daemon) performTransfer(ctx context.Context, w *work) error {
 			x.await(trying, func(p passage, open bool) bool {
 				// Only a way that is back counts: one whose probes work and whose transfers fail would be tried for ever.
 				back := slices.ContainsFunc(p.works, func(w pb.RouteWay) bool { return x.better(w, way) && !slices.Contains(works, w) })
-				lost := len(x.route.GetWays()) > 0 && len(p.works) > 0 && !slices.Contains(p.works, way)
+				lost := len(p.works) > 0 && !slices.Contains(p.works, way)
 				works = p.works
 				return back || lost || !open
 			})
@@ -160,10 +160,15 @@ func (x *transfer) better(a, b pb.RouteWay) bool {
 	return slices.Index(x.route.GetWays(), a) < slices.Index(x.route.GetWays(), b)
 }
 
+// probesWays reports whether the route's probes tell which ways work. Those of a shared directory do not: control waits for it.
+func (x *transfer) probesWays() bool {
+	return x.route.GetKind() != pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY
+}
+
 // choose returns the best way that works and has not failed; UNSPECIFIED when there is none.
 func (x *transfer) choose(p passage) pb.RouteWay {
-	if len(x.route.GetWays()) == 0 {
-		p.works = archive.WaysOf(x.route) // there is no choice, and control waits for the route
+	if !x.probesWays() {
+		p.works = archive.WaysOf(x.route)
 	}
 	for _, way := range p.works {
 		if !slices.Contains(x.failed, way) {
@@ -176,7 +181,7 @@ func (x *transfer) choose(p passage) pb.RouteWay {
 // givesWay decides about a try that failed. The step fails only when the probe finds ways working and none of them brings a byte;
 // while no way works, the transfer waits.
 func (x *transfer) givesWay(ctx context.Context, way pb.RouteWay, last *pb.Progress, err error) bool {
-	if len(x.route.GetWays()) == 0 || !ofTheWay(err) {
+	if !x.probesWays() || !ofTheWay(err) {
 		return false
 	}
 	detail, _ := detailOf(err)

@@ -1,6 +1,7 @@
 package daemon_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -16,12 +17,14 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/wire/valid"
 )
 
 const (
 	dials   = pb.RouteWay_ROUTE_WAY_TARGET_DIALS
 	relayed = pb.RouteWay_ROUTE_WAY_RELAYED
+	login   = pb.RouteWay_ROUTE_WAY_RSYNC_SSH
 )
 
 var ownKey = strings.Repeat("a1", 32)
@@ -30,6 +33,8 @@ var ownKey = strings.Repeat("a1", 32)
 type network struct {
 	mu   sync.Mutex
 	down []pb.RouteWay
+	code string // of a way that is down; empty: UNAVAILABLE
+	kept int
 }
 
 func (n *network) set(down ...pb.RouteWay) {
@@ -38,8 +43,14 @@ func (n *network) set(down ...pb.RouteWay) {
 	n.down = down
 }
 
-func (*network) Keep(*pb.Route, pb.ParticipantRole) (string, []string) { return ownKey, nil }
-func (*network) Drop(*pb.Route)                                        {}
+func (n *network) Keep(*pb.Route, pb.ParticipantRole) (string, []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.kept++
+	return ownKey, nil
+}
+
+func (*network) Drop(*pb.Route) {}
 
 type netWay struct {
 	*network
@@ -50,7 +61,7 @@ func (n netWay) Fetch(_ context.Context, r *pb.Route) ([]byte, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if slices.Contains(n.down, n.way) {
-		return nil, backend.Fail("UNAVAILABLE", "nobody answers")
+		return nil, backend.Fail(cmp.Or(n.code, "UNAVAILABLE"), "nobody answers")
 	}
 	return fmt.Appendf(nil, "archive-control route probe\n%s\n%s\n", r.GetRouteId(), nonce), nil
 }
@@ -68,7 +79,8 @@ func newWaysRig(t *testing.T, side pb.ParticipantRole, o *pb.RouteOptions) *ways
 	r := &waysRig{rig: newRig(t), net: &network{}, side: side}
 	twoRoots(t, r.rig)
 	r.options.Routes[pb.RouteKind_ROUTE_KIND_AUTOMATIC] = daemon.NewWays(r.options.Roots, nil,
-		map[pb.RouteWay]daemon.Way{dials: netWay{r.net, dials}, relayed: netWay{r.net, relayed}}, r.net)
+		map[pb.RouteWay]daemon.Way{dials: netWay{r.net, dials}, relayed: netWay{r.net, relayed}, login: netWay{r.net, login}}, r.net)
+	r.options.Routes[pb.RouteKind_ROUTE_KIND_RSYNC_SSH] = r.options.Routes[pb.RouteKind_ROUTE_KIND_AUTOMATIC]
 	r.start()
 	r.w = r.accept()
 	r.route = r.newRoute(o)
@@ -172,6 +184,46 @@ func TestTransferChangesItsWay(t *testing.T) {
 		r.net.set(dials)
 		r.try(relayed)
 	})
+}
+
+func TestTransferWaitsForItsOnlyLogin(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newWaysRig(t, targetSide, nil)
+		x := route(self, targetSide)
+		x.Kind = pb.RouteKind_ROUTE_KIND_RSYNC_SSH
+		x.Source.Endpoint = &pb.RouteEndpoint_Rsync{Rsync: &pb.RsyncEndpoint{Host: "box", User: "me",
+			HostKey: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + strings.Repeat("A", 43)}}
+		x.Target.Endpoint = &pb.RouteEndpoint_Rsync{Rsync: &pb.RsyncEndpoint{}}
+		r.w.accepted(routeCommand(&pb.CreateRoute{Route: x, Side: targetSide, ProbeNonce: nonce}))
+		r.w.routeAck(r.w.update(pb.RouteState_ROUTE_STATE_READY))
+		r.transfer(x)
+		c := r.try(login)
+
+		r.net.set(login)
+		c.fails(interrupted)
+		r.idle(time.Minute)
+		r.net.set()
+		c = r.try(login)
+
+		// The route fails for good before the try does. The job then leaves its place to one of another route.
+		r.net.mu.Lock()
+		r.net.down, r.net.code = []pb.RouteWay{login}, "PERMISSION_DENIED"
+		r.net.mu.Unlock()
+		r.idle(61 * time.Second)
+		c.fails(interrupted)
+		r.transfer(r.route)
+		r.try(dials)
+	})
+}
+
+func TestSourceWithAFullDiskStaysReachable(t *testing.T) {
+	n, x := &network{}, route(self, sourceSide)
+	x.Target.Endpoint = &pb.RouteEndpoint_Peer{Peer: &pb.PeerEndpoint{}}
+	kind := daemon.NewWays([]daemon.Root{{ID: "out", Kind: pb.RootKind_ROOT_KIND_OUTBOX,
+		Open: func() (*beneath.Root, error) { return nil, backend.Fail("NO_SPACE", "full") }}}, nil, nil, n)
+	if _, err := kind.Probe(t.Context(), daemon.RouteProbe{Route: x, Side: sourceSide, Nonce: nonce}); err == nil || n.kept != 1 {
+		t.Errorf("%v; the streams were asked %d times", err, n.kept)
+	}
 }
 
 func TestTransferFails(t *testing.T) {

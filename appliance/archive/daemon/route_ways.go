@@ -61,14 +61,17 @@ func (k *withWays) Probe(ctx context.Context, p RouteProbe) (*pb.ProbeResult, er
 	if d := k.Check(p.Route, p.Side); d != nil {
 		return nil, backend.Fail("PATH_UNMAPPED", "%s", d.GetMessage())
 	}
+	var key string
+	var addresses []string
+	own := p.Route.GetTarget().GetPeer()
+	if own != nil { // first: a source whose disk is too full to be measured must go on serving the jobs that will empty it
+		key, addresses = k.streams.Keep(p.Route, p.Side)
+	}
 	result, err := k.measure(ctx, p)
 	if err != nil {
 		return result, err
 	}
-	own := p.Route.GetTarget().GetPeer()
-	if own != nil {
-		result.PublicKey, result.Addresses = k.streams.Keep(p.Route, p.Side)
-	}
+	result.PublicKey, result.Addresses = key, addresses
 	if p.Side == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE || own.GetPublicKey() != result.PublicKey {
 		return result, nil // a target that the source does not know yet is asked again when it does
 	}

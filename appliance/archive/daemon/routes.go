@@ -198,6 +198,7 @@ func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, by *prober, fail
 	p := RouteProbe{Route: row.Route, Side: row.Side, Nonce: row.ProbeNonce, Last: last}
 	switch {
 	case row.State == pb.RouteState_ROUTE_STATE_REMOVED, row.State == pb.RouteState_ROUTE_STATE_FAILED, row.Route == nil:
+		d.found(key, d.looking(key), nil) // a transfer may wait for this look, and holds its root's place meanwhile
 		return true, nil
 	case kind == nil:
 		return true, d.routeState(ctx, row, pb.RouteState_ROUTE_STATE_FAILED, nil,
