@@ -123,11 +123,28 @@ func (a *API) createRoute(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
+	s.learnRoots(c.Context(), n)
 	id, err := s.Routes.Create(a.audited(c, "route.create", "route", map[string]any{"name": n.Name}), n)
 	if err != nil {
 		return err
 	}
 	return a.replyRoute(w, c, http.StatusCreated, id.String(), 0)
+}
+
+// learnRoots asks for the storage of a daemon that has never told it, where the route leaves the choice of a root to control.
+// If no answer comes soon, Create says what is missing.
+func (s *Archive) learnRoots(ctx context.Context, n ways.New) {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	for daemon, root := range map[uuid.UUID]string{n.Source: n.SourceRoot, n.Target: n.TargetRoot} {
+		if known, err := s.Inventory.Storage(ctx, daemon); root != "" || err != nil || len(known) > 0 {
+			continue
+		}
+		q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE}
+		if _, wait, err := s.Inventory.Query(ctx, daemon, q, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW); err == nil {
+			_, _ = wait(ctx)
+		}
+	}
 }
 
 // routeLimits reads bandwidth and hours. null takes a limit away, as 0 and "always" do.
