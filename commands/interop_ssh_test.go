@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -18,7 +19,8 @@ import (
 )
 
 // TestInteropSSHRoute runs testdata/ssh: attic can reach nas by a real sshd, and by the relay. `sshd env` sets $SSH and
-// $HOST_KEY. `sshd authorize` takes the line that the last command printed, and `sshd cut BYTES` breaks a connection off.
+// $HOST_KEY. `sshd authorize` takes the line that the last command printed, and `sshd cut BYTES` breaks a connection off;
+// with `for-good` it takes the key away too.
 func TestInteropSSHRoute(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -26,6 +28,12 @@ func TestInteropSSHRoute(t *testing.T) {
 		t.Fatal(err)
 	}
 	server, commands := rsynctest.Serve(t, l), scriptCommands()
+	var forGood atomic.Bool
+	server.AtLimit = func() {
+		if forGood.Load() {
+			server.Authorize("")
+		}
+	}
 	commands["sshd"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		switch args[0] {
 		case "env":
@@ -38,6 +46,7 @@ func TestInteropSSHRoute(t *testing.T) {
 		case "cut":
 			n, err := strconv.ParseInt(args[1], 10, 64)
 			ts.Check(err)
+			forGood.Store(len(args) > 2)
 			server.Limit.Store(server.Sent.Load() + n)
 		case "was-cut":
 			if server.Limit.Load() != 0 {
@@ -50,6 +59,7 @@ func TestInteropSSHRoute(t *testing.T) {
 	}
 	runArchiveScripts(t, "testdata/ssh", commands, func(nas, attic *appliancetest.Machine) {
 		nas.Put(appliancetest.ContentRoot, "big/-e $(id).bin", torrenttest.Bytes(1, 3<<20))
+		nas.Put(appliancetest.ContentRoot, "both/film", torrenttest.Bytes(2, 6<<20))
 		attic.Config.Shared, attic.Config.SSHKeys = nil, []daemonconfig.SSHKey{{Name: "nas", File: attic.Path("key", "")}}
 		nas.Config.Listen.Address, attic.Config.Listen.Address = "off", "off"
 	})

@@ -136,6 +136,21 @@ func TestDeadPeersAreFound(t *testing.T) {
 	})
 }
 
+func TestARefusalComesAsTheTimeRunsOut(t *testing.T) {
+	bubble(t, "whichever is first", func(t *testing.T, r *rig) {
+		r.source.o.Route = func(context.Context, string) (*pb.Route, pb.ParticipantRole, error) {
+			<-time.After(time.Second)
+			return nil, 0, io.EOF
+		}
+		for range 20 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			_, err := r.direct().Fetch(ctx, r.route)
+			cancel()
+			failsWith(t, err, interrupted, "")
+		}
+	})
+}
+
 func TestJobsShareALimit(t *testing.T) {
 	bubble(t, "so low that only pings keep the streams", func(t *testing.T, r *rig) {
 		r.put("jobs/"+jobDir+"/payload/0", strings.Repeat("x", 1024))
