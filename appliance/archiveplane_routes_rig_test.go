@@ -181,3 +181,13 @@ func (r *archiveRig) goesOn(id, after string) {
 		return r.bytesThere(id) > had
 	})
 }
+
+// listedAsWaiting waits until the list of jobs tells why its only one stands still.
+func (r *archiveRig) listedAsWaiting(reason string) {
+	r.t.Helper()
+	r.Eventually("the job listed as waiting for "+reason, func() bool {
+		_, list := r.Admin("GET", "/jobs", nil)
+		r.vault.clock.By(time.Second)
+		return bytes.Contains(list, []byte(`"reason":"`+reason+`"`))
+	})
+}

@@ -65,7 +65,7 @@ func TestRouteFindsItsWay(t *testing.T) {
 func TestDirectRouteSaysWhyNoWayWorks(t *testing.T) {
 	t.Parallel()
 	r := newApartRig(t, false, false)
-	r.makeRoute(map[string]any{"kind": "direct"})
+	r.makeRoute(map[string]any{"kind": "direct", "source_root": nil, "target_root": nil}) // of daemons that were never asked for their roots
 	v := r.awaitRoute("to be degraded", func(v archiveRoute) bool { return v.State == "degraded" })
 	if why := strings.Join(v.NotReadyBecause, "\n"); !strings.Contains(why, "no way works") || v.whyNot("target_dials") == "" || v.whyNot("source_dials") == "" {
 		t.Errorf("%+v", v)
@@ -119,6 +119,23 @@ func TestRouteFallsBackInAJobAndReturns(t *testing.T) {
 	r.listed("route_broken", r.route, false)
 	r.Do("PATCH", "/routes/"+r.route, map[string]any{"bandwidth": nil}, 200, nil)
 	r.arrives(j.ID, "second", film)
+}
+
+func TestJobWaitsForAWay(t *testing.T) {
+	t.Parallel()
+	var direct forward
+	r := newApartRig(t, true, false, func(r *archiveRig) { direct = r.forward(r.nas) })
+	r.makeRoute(map[string]any{"kind": "direct", "bandwidth": 16 << 10})
+	r.awaitWay("target_dials")
+	film := r.putFilm("films", 4<<20)
+	j := r.run("films", nil)
+	r.goesOn(j.ID, "its start")
+	direct.shut()
+	r.listedAsWaiting("route_not_ready")
+	r.explained(j.ID, "no way works", "routes test "+r.route)
+	direct.Always(nil)
+	r.Do("PATCH", "/routes/"+r.route, map[string]any{"bandwidth": nil}, 200, nil)
+	r.arrives(j.ID, "films", film)
 }
 
 // TestShareAndStreamGoOnWithEachOthersFiles: a job loses its share in the middle of a file, and gets it back before the end.
@@ -242,6 +259,7 @@ func TestJobWaitsForTheHoursOfItsRoute(t *testing.T) {
 	j := r.run("films", nil)
 	r.awaitJob(j.ID, "waiting for its hours", func(j archiveJob) bool { return strings.Contains(j.Explanation.Summary, "hours of its route") })
 	r.explained(j.ID, opens.Format("15:04"), "routes set "+r.route+" --hours always")
+	r.listedAsWaiting("route_hours")
 	if n := r.vault.times("transfer: intent"); n > 0 {
 		t.Error("the transfer has begun outside its hours")
 	}

@@ -108,7 +108,7 @@ func (p *panel) lines(j *shape.Job, now time.Time) []string {
 		}
 	}
 	switch {
-	case j.State == "stalled":
+	case j.State == "stalled" && j.Waiting == nil:
 		line := "STALLED: no byte and no file has moved"
 		if j.Progress.MovedAt != nil {
 			line += " for " + roughly(max(now.Sub(j.Progress.MovedAt.Std()), 0))

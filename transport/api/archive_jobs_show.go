@@ -52,6 +52,10 @@ func showJob(l *job.Listed) shape.Job {
 	case pb.JobState_JOB_STATE_CANCELLING:
 		out.Outcome = optional.Of(enumText(j.Outcome))
 	}
+	if s := l.Standstill; s != nil {
+		out.Waiting = &shape.JobWait{Reason: s.Reason, Detail: s.Detail, ReturnsTo: out.State, RetryAt: instant(s.Until)}
+		out.Progress.BytesPerSecond = 0
+	}
 	req := j.Asked()
 	out.ResourceID, out.RouteID, out.EvictAfter, out.Refresh = req.ResourceID, idOrNull(req.Route), req.EvictAfter, req.Refresh
 	out.Reason, out.BatchID, out.PolicyID = optional.Of(req.Origin.Reason), idOrNull(req.Origin.Batch), idOrNull(req.Origin.Policy)

@@ -48,7 +48,7 @@ type Job struct {
 	Operation  string        `json:"operation"`
 	Title      string        `json:"title"`
 	State      string        `json:"state"`
-	Waiting    *JobWait      `json:"waiting"` // null: not waiting
+	Waiting    *JobWait      `json:"waiting"` // null: not waiting; also of a running transfer that its route holds
 	Outcome    *string       `json:"outcome"` // of one that is being wound down
 	Source     *JobPeer      `json:"source"`
 	Target     *JobPeer      `json:"target"`

@@ -47,8 +47,8 @@ type Routes interface {
 	Ready(tx store.Reader, routeNo int64) (ready bool, why string, err error)
 	// Reconciled reports whether both daemons have their side of the route and neither is in quarantine.
 	Reconciled(tx store.Reader, routeNo int64) (bool, error)
-	// Hours returns when the route carries.
-	Hours(tx store.Reader, routeNo int64) (hours.Hours, error)
+	// Carries returns when the route carries, and why no way of it works; noWay is empty while one does.
+	Carries(tx store.Reader, routeNo int64) (h hours.Hours, noWay string, err error)
 }
 
 // People are those who do not look at alerts. It is implemented above this package.

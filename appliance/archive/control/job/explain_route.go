@@ -1,28 +1,57 @@
 package job
 
 import (
+	"time"
+
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
-// explainRoute tells of a TRANSFER that its daemon has taken and holds: outside the route's hours, or while no way works. The step
-// stays open meanwhile, so the job's state does not show it.
+// Standstill is why a daemon holds a TRANSFER: outside the route's hours, or while no way works. The step stays open meanwhile,
+// so the job's state does not show it.
+type Standstill struct {
+	Reason string // "route_hours" or "route_not_ready"
+	Detail string
+	Until  time.Time // when the hours open; zero for the other reason
+	hours  string
+}
+
+func (l *Listed) transfers() bool {
+	return (l.State == stateRunning || l.State == stateStalled) && l.Step == pb.JobStep_JOB_STEP_TRANSFER && l.RouteNo != 0
+}
+
+func (e *Engine) standstill(tx store.Reader, l *Listed) (*Standstill, error) {
+	if !l.transfers() {
+		return nil, nil
+	}
+	h, noWay, err := e.routes.Carries(tx, l.RouteNo)
+	switch now := tx.Now(); {
+	case err != nil:
+		return nil, err
+	case !h.Open(now):
+		return &Standstill{Reason: "route_hours", Detail: "the route carries " + h.String(), Until: h.NextOpen(now), hours: h.String()}, nil
+	case noWay != "":
+		return &Standstill{Reason: "route_not_ready", Detail: noWay}, nil
+	}
+	return nil, nil
+}
+
+// explainRoute tells what the route of a TRANSFER keeps it from.
 func (jt *jobTx) explainRoute(x *Explanation, say func(string, ...any), d Detail) error {
-	j, now := &jt.row, jt.rtx.Now()
-	if j.State != stateRunning && j.State != stateStalled || d.Step != pb.JobStep_JOB_STEP_TRANSFER || j.RouteNo == 0 || heldBack(d) != nil {
+	if !d.transfers() || heldBack(d) != nil {
 		return nil
 	}
-	h, err := jt.e.routes.Hours(jt.rtx, j.RouteNo)
-	if err != nil {
-		return err
-	}
-	if !h.Open(now) {
+	if s := d.Standstill; s != nil && !s.Until.IsZero() {
 		x.Summary, x.WaitsFor = "The job waits for the hours of its route.", "time"
-		say("The route carries %s; it opens %s. What has arrived is kept.", h, archive.TimeText(h.NextOpen(now), now))
+		say("The route carries %s; it opens %s. What has arrived is kept.", s.hours, archive.TimeText(s.Until, jt.rtx.Now()))
 		x.NextAction = jt.does("Nothing: it goes on by itself. To have it go on now: %s.", "routes set", jt.routeID(d), "--hours always")
 		return nil
+	} else if s != nil {
+		x.Summary, x.WaitsFor = "The job waits until a way of its route works.", "the route"
+		x.NextAction = jt.does("Mend one of the ways; the job goes on by itself. To look at once: %s.", "routes test", jt.routeID(d))
 	}
-	ready, why, err := jt.e.routes.Ready(jt.rtx, j.RouteNo)
+	ready, why, err := jt.e.routes.Ready(jt.rtx, d.RouteNo)
 	if err == nil && !ready {
 		say("Its route is not ready: %s. What has arrived is kept.", why)
 	}

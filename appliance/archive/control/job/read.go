@@ -43,6 +43,7 @@ type Listed struct {
 	Parent         uuid.UUID // uuid.Nil: none
 	Step           pb.JobStep
 	Steps          int
+	Standstill     *Standstill // nil: none
 }
 
 // Page is one page of a list; Next is empty on the last.
@@ -82,7 +83,7 @@ func (e *Engine) List(ctx context.Context, f Filter, cursor string, limit int) (
 			p.Next = strconv.FormatInt(jobs[limit-1].No, 10)
 		}
 		for i := range jobs {
-			l, err := listed(tx, jobs[i])
+			l, err := e.listed(tx, jobs[i])
 			if err != nil {
 				return err
 			}
@@ -111,7 +112,7 @@ func parseCursor(s string, none int64) (int64, error) {
 	return n, nil
 }
 
-func listed(tx store.Reader, j Job) (l Listed, err error) {
+func (e *Engine) listed(tx store.Reader, j Job) (l Listed, err error) {
 	l.Job = j
 	if j.SourceNo != 0 {
 		if l.Source, err = peerByNo(tx, j.SourceNo); err != nil {
@@ -135,7 +136,8 @@ func listed(tx store.Reader, j Job) (l Listed, err error) {
 	if j.Position < len(plan) && j.Definition != nil {
 		l.Step = j.Restore.Step(plan[j.Position])
 	}
-	return l, nil
+	l.Standstill, err = e.standstill(tx, &l)
+	return l, err
 }
 
 // Counts returns how many jobs are in each state that any is in.
@@ -252,7 +254,7 @@ func (w *Watch) Next(ctx context.Context) (c Change, err error) {
 		if err != nil {
 			return err
 		}
-		c.Job, err = listed(tx, j)
+		c.Job, err = w.e.listed(tx, j)
 		return err
 	})
 	if err != nil {

@@ -148,7 +148,9 @@ func (r *routes) Ready(store.Reader, int64) (bool, string, error) {
 	return r.ready, "the test says so", nil
 }
 
-func (r *routes) Hours(store.Reader, int64) (hours.Hours, error) { return hours.Hours{}, nil }
+func (r *routes) Carries(store.Reader, int64) (hours.Hours, string, error) {
+	return hours.Hours{}, "", nil
+}
 
 func (r *routes) Reconciled(store.Reader, int64) (bool, error) {
 	r.mu.Lock()

@@ -87,7 +87,7 @@ func (e *Engine) Show(ctx context.Context, id uuid.UUID) (d Detail, err error) {
 }
 
 func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
-	if d.Listed, err = listed(tx, row); err != nil {
+	if d.Listed, err = e.listed(tx, row); err != nil {
 		return d, err
 	}
 	jt, err := e.read(tx, row)

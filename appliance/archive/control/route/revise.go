@@ -90,14 +90,17 @@ func (r *Routes) Set(ctx context.Context, id uuid.UUID, c Change) error {
 	})
 }
 
-// Hours returns when the route carries, within the caller's transaction.
-func (r *Routes) Hours(tx store.Reader, routeNo int64) (hours.Hours, error) {
+// Carries returns when the route carries, and what its target says while it finds no way, within the caller's transaction.
+func (r *Routes) Carries(tx store.Reader, routeNo int64) (h hours.Hours, noWay string, err error) {
 	row, ok, err := routeByNo(tx, routeNo)
 	if err != nil || !ok {
-		return hours.Hours{}, err
+		return h, "", err
 	}
 	v, err := view(tx, row)
-	return v.Hours(), err
+	if len(v.Ways()) > 0 && archive.WayInUse(v.targetProbe()) == pb.RouteWay_ROUTE_WAY_UNSPECIFIED {
+		noWay = orText(v.TargetSide.Error, "no way works")
+	}
+	return v.Hours(), noWay, err
 }
 
 // Hours are the route's. Without a time zone of their own they count in the target's, which keeps them.
