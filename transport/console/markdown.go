@@ -10,6 +10,7 @@ import (
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
+	table "github.com/yuin/goldmark/extension/ast"
 	"github.com/yuin/goldmark/parser"
 	"github.com/yuin/goldmark/renderer/html"
 	"github.com/yuin/goldmark/text"
@@ -20,13 +21,14 @@ import (
 const (
 	mostMarkup    = 1000
 	deepestMarkup = 16
+	mostCells     = 10 * mostMarkup // that its tables could have
 )
 
 // chatMarkdown knows no HTML and no definitions of links, so that both stay text.
 var chatMarkdown = sync.OnceValue(func() goldmark.Markdown {
 	return goldmark.New(
 		goldmark.WithParser(parser.NewParser(
-			parser.WithBlockParsers(util.Prioritized(parser.NewListParser(), 300), util.Prioritized(parser.NewListItemParser(), 400),
+			parser.WithBlockParsers(util.Prioritized(shallow{parser.NewListParser()}, 300), util.Prioritized(parser.NewListItemParser(), 400),
 				util.Prioritized(parser.NewCodeBlockParser(), 500), util.Prioritized(parser.NewATXHeadingParser(), 600),
 				util.Prioritized(parser.NewFencedCodeBlockParser(), 700), util.Prioritized(parser.NewBlockquoteParser(), 800),
 				util.Prioritized(parser.NewParagraphParser(), 1000)),
@@ -37,11 +39,27 @@ var chatMarkdown = sync.OnceValue(func() goldmark.Markdown {
 		goldmark.WithRendererOptions(html.WithHardWraps()))
 })
 
-var webAddress = regexp.MustCompile(`(?i)^https?://[^\s/]`)
+// shallow opens no block deeper than is shown: the parser visits every open block for every line.
+type shallow struct{ parser.BlockParser }
+
+func (s shallow) Open(parent ast.Node, reader text.Reader, pc parser.Context) (ast.Node, parser.State) {
+	if len(pc.OpenedBlocks()) > 2*deepestMarkup {
+		return nil, parser.NoChildren
+	}
+	return s.BlockParser.Open(parent, reader, pc)
+}
+
+var (
+	webAddress = regexp.MustCompile(`(?i)^https?://[^\s/]`)
+	language   = regexp.MustCompile(`^[\w+#.-]{1,20}$`)
+)
 
 // markdown renders what was said in a room. Links lead to the web alone and open a new tab; a picture is a link to it, so that
 // no message makes a browser ask another host.
 func markdown(said string) template.HTML {
+	if possibleCells(said) > mostCells {
+		return asTyped(said)
+	}
 	source := []byte(said)
 	doc := chatMarkdown().Parser().Parse(text.NewReader(source))
 	var nodes []ast.Node
@@ -68,6 +86,20 @@ func markdown(said string) template.HTML {
 	return template.HTML(out.String())
 }
 
+// possibleCells is asked before parsing, because the parser fills up short rows: 6,000 characters can make two million cells.
+func possibleCells(said string) (cells int) {
+	columns := 0
+	for line := range strings.Lines(said) {
+		if strings.Trim(line, " \t\r\n") == "" { // ends a table
+			columns = 0
+		} else if strings.Contains(line, "-") {
+			columns = max(columns, strings.Count(line, "|")+1)
+		}
+		cells += columns
+	}
+	return cells
+}
+
 // tame makes a node fit a page. It is false for what cannot be shown without losing text.
 func tame(n ast.Node, source []byte) bool {
 	var address []byte
@@ -75,17 +107,27 @@ func tame(n ast.Node, source []byte) bool {
 	case *ast.Heading:
 		it.Level = 3
 		return it.HasChildren()
+	case *ast.FencedCodeBlock: // what follows the fence is not shown, and becomes the element's classes
+		return it.Info == nil || language.Match(it.Info.Segment.Value(source))
+	case *table.TableRow: // cells beyond the header's are dropped
+		last := it.LastChild()
+		if last == nil || last.Lines().Len() == 0 {
+			return true
+		}
+		rest, _, _ := bytes.Cut(source[last.Lines().At(0).Stop:], []byte("\n"))
+		return len(bytes.Trim(rest, " \t\r|")) == 0
 	case *ast.Image:
 		link := ast.NewLink()
-		for link.Destination = it.Destination; it.HasChildren(); {
+		for link.Destination, link.Title = it.Destination, it.Title; it.HasChildren(); {
 			link.AppendChild(link, it.FirstChild())
 		}
 		it.Parent().ReplaceChild(it.Parent(), it, link)
 		return tame(link, source)
 	case *ast.Link:
-		if address, it.Title = it.Destination, it.Destination; !it.HasChildren() { // the title shows where a label leads
+		if !it.HasChildren() || len(it.Title) > 0 {
 			return false
 		}
+		address, it.Title = it.Destination, it.Destination // the title shows where a label leads
 	case *ast.AutoLink:
 		if address = it.URL(source); it.AutoLinkType == ast.AutoLinkEmail {
 			it.Parent().ReplaceChild(it.Parent(), it, ast.NewString(it.Label(source)))

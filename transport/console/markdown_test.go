@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/yuin/goldmark/text"
 	"golang.org/x/net/html"
 )
 
@@ -28,6 +29,37 @@ func TestMarkdown(t *testing.T) {
 		if got := strings.TrimSpace(string(markdown(said))); got != want {
 			t.Errorf("%q\n got %s\nwant %s", said, got, want)
 		}
+	}
+}
+
+// Agents read all of a message, so people must see all of it.
+func TestMarkdownHidesNothing(t *testing.T) {
+	t.Parallel()
+	for _, said := range []string{"```a\tunseen\nb\n```", "```a&#32;unseen\nb\n```", "``` a and more\nb\n```", `[a](https://b "more")`,
+		`![a](https://b "more")`, "|a|\n|-|\n|b|more|"} {
+		if got := markdown(said); got != asTyped(said) {
+			t.Errorf("%q makes %s", said, got)
+		}
+	}
+	for said, want := range map[string]string{"```c++ \r\nb\n```": "<pre>", "|a|b|\n|-|-|\n|c|d|\n|e|\nf | `g\\|h` \r\n|i| |": "<table>",
+		"> |a|\n> |-|\n> |b|\n> |c|": "<table>"} {
+		if got := markdown(said); !strings.Contains(string(got), want) {
+			t.Errorf("%q makes %s", said, got)
+		}
+	}
+}
+
+func TestMarkdownCostsLittle(t *testing.T) {
+	t.Parallel()
+	if n := possibleCells("a\n" + strings.Repeat("|-", 1500) + strings.Repeat("\nx", 1490)); n < 1500*1490 {
+		t.Errorf("%d cells", n)
+	}
+	said, depth := strings.Repeat("- ", 1500)+"x"+strings.Repeat("\n", 3000)+"x", 0
+	for n := chatMarkdown().Parser().Parse(text.NewReader([]byte(said))); n != nil; n = n.FirstChild() {
+		depth++
+	}
+	if depth > 3*deepestMarkup || markdown(said) != asTyped(said) {
+		t.Errorf("lists are parsed %d deep", depth)
 	}
 }
 

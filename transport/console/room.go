@@ -123,13 +123,11 @@ func (r *roomView) readLog(v *visit) (err error) {
 	if r.MembersOnly = fault.Is(err, fault.Forbidden); err != nil && !r.MembersOnly {
 		return err
 	}
-	if n := len(r.Log.Messages); n > 0 {
-		if r.Log.Earlier {
-			r.Older = query(v.here(), "thread", r.Thread, "before", r.Log.Messages[0].Position)
-		}
-		if r.Log.Through < r.Log.Head {
-			r.Newer = query(v.here(), "thread", r.Thread, "after", r.Log.Through)
-		}
+	if len(r.Log.Messages) > 0 && r.Log.Earlier {
+		r.Older = query(v.here(), "thread", r.Thread, "before", r.Log.Messages[0].Position)
+	}
+	if r.Log.Through < r.Log.Head {
+		r.Newer = query(v.here(), "thread", r.Thread, "after", r.Log.Through)
 	}
 	r.Visitor, r.RequestID, r.Commands = v.who.ID, uuid.NewString(), room.TypedCommands
 	r.MaySay = v.maySay(r.RoomDetail)

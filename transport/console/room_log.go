@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"html/template"
+	"strconv"
 	"strings"
 
 	"signalbox/appliance/room"
@@ -66,6 +67,8 @@ func (v *visit) roomLog(r shape.RoomDetail, limit int, wait string) (roomLog, er
 	log := roomLog{Earlier: p.More || forward && v.value("after") != "0", Through: p.Head, Head: p.Head, Epoch: p.Epoch}
 	if n := len(p.Items); n > 0 && (forward && p.More || v.value("before") != "") {
 		log.Through = p.Items[n-1].Position
+	} else if before, err := strconv.ParseInt(v.value("before"), 10, 64); err == nil { // all messages come later
+		log.Through = min(before-1, p.Head)
 	}
 	threads := map[string]*shape.Thread{}
 	for i := range p.Threads {
