@@ -1,11 +1,15 @@
 package command
 
 import (
+	"bytes"
+	"strings"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
@@ -114,17 +118,28 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 	if len(seen.restarting) > 0 {
 		return c.awaitRestart(tx, cmd, r.result, seen.restarting)
 	}
-	var body []byte
-	if !r.result.IsAbsent() {
-		body = append(body, r.result.Raw()...)
-	}
-	if err := c.end(tx, cmd, r.success, body, r.err); err != nil {
+	if err := c.end(tx, cmd, r.success, r.stored(cmd), r.err); err != nil {
 		return err
 	}
 	if !r.success {
 		return c.reconcile(tx, cmd, rawjson.Value{})
 	}
 	return c.reconcile(tx, cmd, r.result)
+}
+
+// stored is the result as it is kept. The agents of Dramatiq and RQ call the task that a retry made task_id. It is added as
+// new_task_id, by which chains of retries are followed: without it a rule would count every link as the first, and never end.
+func (r resultFrame) stored(cmd Command) []byte {
+	if r.result.IsAbsent() {
+		return nil
+	}
+	made := r.result.Get("task_id")
+	id, _ := made.Str()
+	_, retried, _ := strings.Cut(optional.Value(cmd.TargetID), ":")
+	if r.success && cmd.Action == "retry_task" && id != "" && id != retried && r.result.Get("new_task_id").IsAbsent() {
+		return rawjson.AppendCanonicalObject(nil, r.result, "", []rawjson.Member{{Key: "new_task_id", Value: made.Raw()}})
+	}
+	return bytes.Clone(r.result.Raw())
 }
 
 // end completes or fails an open command.

@@ -71,6 +71,36 @@ func TestRetryThatKeepsTheID(t *testing.T) {
 	r.expect("no_help: retry 1 of 2 failed", "no_help: retry 2 of 2 failed", "skipped: rules have retried it 2 times already")
 }
 
+// The answers are those of z4j-dramatiq.
+func TestChainEndsWhenTheAgentCallsTheNewTaskTaskID(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("times", 2)
+	for i := range 2 {
+		r.fail(fmt.Sprint("rq:j", i))
+		r.pass(time.Minute)
+		r.send(task.FrameCommandResult, r.claim(1)[0].ID.String(), object{"status": "success",
+			"result": object{"task_id": fmt.Sprint("j", i+1), "queue": "mail", "previous_task_id": fmt.Sprint("j", i)}})
+	}
+	r.fail("rq:j2")
+	r.pass(time.Minute)
+	r.claim(0)
+	r.expect("no_help: retry 1 of 2, task j1, failed", "no_help: retry 2 of 2, task j2, failed", "skipped: rules have retried it 2 times already")
+}
+
+func TestFloodOfSkippedRunsSpendsTheBudget(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	made := r.rule("budget_per_hour", 2)
+	r.exec(`WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < ?4)
+		INSERT INTO automation_runs (id, project_no, rule_no, rule_name, action, engine, subject, target, depth, step, repeats, reason, state,
+		outcome, created_at, ended_at) SELECT randomblob(16), ?1, ?2, 'r', 'retry', 'rq', '', i, 0, 0, 0, '', 'skipped', '', ?3, ?3 FROM n`,
+		r.project.No, made.No, start, freeSkips)
+	r.fail("t0", "t1", "t2")
+	r.pass(time.Minute)
+	r.claim(1)
+}
+
 func TestRetryWithoutAnAnswerStillCounts(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -84,6 +114,18 @@ func TestRetryWithoutAnAnswerStillCounts(t *testing.T) {
 	must(r.o.Commands.SweepTimeouts(t.Context()))
 	r.pass(time.Minute)
 	r.expect("failed: the agent did not answer its command in time", "skipped: rules have retried it 1 time already")
+}
+
+func TestIndeterminateRetryStillCounts(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("times", 1, "backoff", "1s")
+	r.fail("t0")
+	r.pass(time.Second)
+	r.send(task.FrameCommandResult, r.claim(1)[0].ID.String(), object{"status": "failed", "error": "slow", "result": object{"indeterminate": true}})
+	r.fail("t1")
+	r.pass(time.Minute)
+	r.expect("failed: the agent could not retry it: slow", "skipped: rules have retried it 1 time already")
 }
 
 func TestRetryThatHelpsIsExplainedAndAudited(t *testing.T) {

@@ -18,7 +18,7 @@ FROM automation_runs u`
 	sqlDueRun   = sqlRuns + ` WHERE u.due_at <= ? ORDER BY u.due_at, u.run_no LIMIT 1`
 	sqlOpenRuns = sqlRuns + ` INDEXED BY automation_runs_due WHERE u.due_at IS NOT NULL AND u.rule_no = ?`
 	sqlBeyond   = sqlRuns + ` WHERE u.rule_no = ? AND u.created_at > ? AND u.repeats > 0 LIMIT 1`
-	sqlAdmitted = `SELECT count(*) FROM automation_runs WHERE rule_no = ? AND created_at > ? AND state <> 'skipped'`
+	sqlAdmitted = `SELECT count(*), count(*) FILTER (WHERE state = 'skipped') FROM automation_runs WHERE rule_no = ? AND created_at > ?`
 	sqlActed    = `SELECT count(*), min(acted_at) FROM automation_runs WHERE rule_no = ? AND acted_at > ?`
 )
 
@@ -71,10 +71,15 @@ func lastRunAt(tx store.Reader, ruleNo int64) (at time.Time, err error) {
 	return at, err
 }
 
-// admittedSince counts the runs that have acted or still may.
+// freeSkips is how many skipped runs an hour cost no budget. Without a bound, a flood of failures that need no retry would make a run
+// and an audit row each, and every batch of events would count them all.
+const freeSkips = 1000
+
+// admittedSince counts the runs that have acted or still may, and the skipped ones beyond freeSkips.
 func admittedSince(tx store.Reader, ruleNo int64, since time.Time) (n int, err error) {
-	err = tx.QueryRow(sqlAdmitted, ruleNo, since).Scan(&n)
-	return n, err
+	var skipped int
+	err = tx.QueryRow(sqlAdmitted, ruleNo, since).Scan(&n, &skipped)
+	return n - min(skipped, freeSkips), err
 }
 
 func actedSince(tx store.Reader, ruleNo int64, since time.Time) (n int, first time.Time, err error) {

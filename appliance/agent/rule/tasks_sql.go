@@ -60,9 +60,10 @@ func lastStep(tx store.Reader, projectNo int64, engine, taskID string) (n int, e
 const sqlStepOfUnanswered = `SELECT coalesce(max(u.step), 0) FROM automation_rules r CROSS JOIN automation_runs u ON u.rule_no = r.rule_no
 CROSS JOIN automation_commands uc ON uc.run_no = u.run_no CROSS JOIN commands c ON c.command_no = uc.command_no
 WHERE r.project_no = ? AND u.acted_at BETWEEN ? AND ? AND u.action = 'retry' AND u.engine = ? AND u.subject = ?
-AND c.status IN ('timeout', 'cancelled') AND c.dispatched_at IS NOT NULL`
+AND (c.status IN ('timeout', 'cancelled') OR iif(json_valid(c.result), c.result ->> 'indeterminate', 0)) AND c.dispatched_at IS NOT NULL`
 
-// stepOfUnanswered is the highest number of a retry of such a task, in the hour before the run, that an agent took and never answered.
+// stepOfUnanswered is the highest number of a retry of such a task, in the hour before the run, that an agent took and never answered,
+// or of which it cannot tell whether its broker has it.
 func stepOfUnanswered(tx store.Reader, u *Run) (n int, err error) {
 	err = tx.QueryRow(sqlStepOfUnanswered, u.ProjectNo, u.CreatedAt.Add(-time.Hour), u.CreatedAt, u.Engine, u.Subject).Scan(&n)
 	return n, err
