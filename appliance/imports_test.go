@@ -40,7 +40,7 @@ var arrows = []arrow{
 	{from: "./appliance/config", not: "./appliance/agent/... ./store/..."},
 	{from: "./appliance/secret", not: "./store/... ./transport/... ./commands/..."},
 
-	{from: "./appliance/agent/...", not: "./appliance/room/... ./appliance/archive/... ./appliance/notify/...", except: "./appliance/archive/hours"},
+	{from: "./appliance/agent/...", not: "./appliance/room/... ./appliance/archive/... ./appliance/notify/..."},
 	{from: "./appliance/room/...", not: "./appliance/agent/... ./appliance/archive/..."},
 	{from: "./appliance/archive/...", not: "./appliance/agent/... ./appliance/room/... ./appliance/config"},
 	{from: "./appliance/notify/...", not: "./appliance/room/... ./appliance/archive/... ./appliance/config"},

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/archive/hours"
 	"signalbox/appliance/config"
+	"signalbox/appliance/hours"
 	"signalbox/transport/api/shape"
 )
 

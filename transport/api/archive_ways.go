@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	ways "signalbox/appliance/archive/control/route"
-	"signalbox/appliance/archive/hours"
+	"signalbox/appliance/hours"
 	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )

@@ -8,8 +8,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"signalbox/appliance/archive/hours"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/hours"
 	"signalbox/appliance/input"
 )
 

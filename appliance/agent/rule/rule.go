@@ -6,7 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/archive/hours"
+	"signalbox/appliance/hours"
 	"signalbox/appliance/input"
 )
 

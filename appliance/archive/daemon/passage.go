@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/copyfile"
-	"signalbox/appliance/archive/hours"
+	"signalbox/appliance/hours"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )

@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/route"
-	"signalbox/appliance/archive/hours"
+	"signalbox/appliance/hours"
 )
 
 // Machine is a daemon as the queue sees it.

@@ -12,9 +12,9 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/archive/hours"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/hours"
 	"signalbox/store"
 )
 

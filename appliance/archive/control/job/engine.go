@@ -12,9 +12,9 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/archive/hours"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/clock"
+	"signalbox/appliance/hours"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )

@@ -20,8 +20,8 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
-	"signalbox/appliance/archive/hours"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/hours"
 )
 
 const (

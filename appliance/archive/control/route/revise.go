@@ -12,9 +12,9 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/hours"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/hours"
 	"signalbox/store"
 )
 

@@ -17,8 +17,8 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
-	"signalbox/appliance/archive/hours"
 	"signalbox/appliance/clock"
+	"signalbox/appliance/hours"
 	"signalbox/appliance/loop"
 	"signalbox/store"
 )
