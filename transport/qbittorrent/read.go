@@ -76,10 +76,11 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 	const removeWithFiles = 3
 	a := client.About{Name: d.peer.Name, Untried: slices.Compare(program, []int{5, 4, 0}) >= 0, Suffix: ".!qB", UnwantedDir: ".unwanted",
 		Renames: p.SuffixOn, PutsAside: p.PutsAside,
-		DownloadDir: p.SavePath, Diverts: true, Manages: p.AutoTMM, DeletesAtLimit: p.LimitAction == removeWithFiles,
+		DownloadDir: p.SavePath, Diverts: true, Manages: p.AutoTMM,
 		Description: backend.Description{Kind: "qbittorrent", Version: version, PartfileFormat: "libtorrent",
 			Rereads: archivepb.Reread_REREAD_NOTHING, RereadsPartial: archivepb.Reread_REREAD_ALL,
-			NoV2Only: strings.HasPrefix(build.Libtorrent, "1."), NoIdleLimit: before(2, 9, 2)}}
+			NoV2Only: strings.HasPrefix(build.Libtorrent, "1."), NoIdleLimit: before(2, 9, 2),
+			DeletesAtLimit: p.LimitAction == removeWithFiles}}
 	if p.SuffixOn { // it would rename a file that is laid without
 		a.IncompleteSuffix = a.Suffix
 	}

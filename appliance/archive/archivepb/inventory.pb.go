@@ -1020,8 +1020,10 @@ type BackendTraits struct {
 	NoIdleLimit bool `protobuf:"varint,9,opt,name=no_idle_limit,json=noIdleLimit,proto3" json:"no_idle_limit,omitempty"`
 	// It has no categories, and keeps one as a label.
 	CategoryAsLabel bool `protobuf:"varint,10,opt,name=category_as_label,json=categoryAsLabel,proto3" json:"category_as_label,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// It is set to delete the files of a torrent that reaches a share limit, so a copy gets none there.
+	DeletesAtLimit bool `protobuf:"varint,11,opt,name=deletes_at_limit,json=deletesAtLimit,proto3" json:"deletes_at_limit,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BackendTraits) Reset() {
@@ -1120,6 +1122,13 @@ func (x *BackendTraits) GetNoIdleLimit() bool {
 func (x *BackendTraits) GetCategoryAsLabel() bool {
 	if x != nil {
 		return x.CategoryAsLabel
+	}
+	return false
+}
+
+func (x *BackendTraits) GetDeletesAtLimit() bool {
+	if x != nil {
+		return x.DeletesAtLimit
 	}
 	return false
 }
@@ -2147,7 +2156,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\fSeedingFacts\x12\x14\n" +
 	"\x05ratio\x18\x01 \x01(\x01R\x05ratio\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12%\n" +
-	"\x0euploaded_bytes\x18\x03 \x01(\x04R\ruploadedBytesJ\x06\b\x84\a\x10\xe8\a\"\xa3\x03\n" +
+	"\x0euploaded_bytes\x18\x03 \x01(\x04R\ruploadedBytesJ\x06\b\x84\a\x10\xe8\a\"\xcd\x03\n" +
 	"\rBackendTraits\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
@@ -2160,7 +2169,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x15no_seeding_time_limit\x18\b \x01(\bR\x12noSeedingTimeLimit\x12\"\n" +
 	"\rno_idle_limit\x18\t \x01(\bR\vnoIdleLimit\x12*\n" +
 	"\x11category_as_label\x18\n" +
-	" \x01(\bR\x0fcategoryAsLabelJ\x06\b\x84\a\x10\xe8\a\"\x8c\x04\n" +
+	" \x01(\bR\x0fcategoryAsLabel\x12(\n" +
+	"\x10deletes_at_limit\x18\v \x01(\bR\x0edeletesAtLimitJ\x06\b\x84\a\x10\xe8\a\"\x8c\x04\n" +
 	"\fStorageEntry\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x129\n" +
 	"\troot_kind\x18\x02 \x01(\x0e2\x1c.archive_control.v1.RootKindR\brootKind\x12\x1f\n" +

@@ -96,6 +96,8 @@ type Description struct {
 	NoHybrid, NoV2Only bool
 	// NoSeedingTimeLimit and NoIdleLimit name the share limits that it cannot hold.
 	NoSeedingTimeLimit, NoIdleLimit bool
+	// DeletesAtLimit: it deletes the files of a torrent that reaches its share limit, so AddStopped gives a torrent none.
+	DeletesAtLimit bool
 	// CategoryAsLabel: it has no categories, and keeps one as JoinCategory does.
 	CategoryAsLabel bool
 }

@@ -44,7 +44,8 @@ func (d Description) Traits() *archivepb.BackendTraits {
 	rereads := cmp.Or(d.Rereads, archivepb.Reread_REREAD_ALL)
 	return &archivepb.BackendTraits{Kind: d.Kind, Version: archive.Clip(d.Version, 128), Rereads: rereads,
 		RereadsPartial: cmp.Or(d.RereadsPartial, rereads), NoHybrid: d.NoHybrid, NoV2Only: d.NoV2Only, NeedsPadding: d.NeedsPadding,
-		NoSeedingTimeLimit: d.NoSeedingTimeLimit, NoIdleLimit: d.NoIdleLimit, CategoryAsLabel: d.CategoryAsLabel}
+		NoSeedingTimeLimit: d.NoSeedingTimeLimit, NoIdleLimit: d.NoIdleLimit, CategoryAsLabel: d.CategoryAsLabel,
+		DeletesAtLimit: d.DeletesAtLimit}
 }
 
 // Limits are share limits as backends write them into files of their own. An absent one is the client's global limit; -1 is none.
@@ -55,6 +56,12 @@ type Limits struct {
 }
 
 const unlimited = -1
+
+// NoLimits override a client's global limits too.
+func NoLimits() *Limits {
+	none := new(float64(unlimited))
+	return &Limits{none, none, none}
+}
 
 // LimitsOf is nil for a torrent without limits of its own.
 func LimitsOf(m *archivepb.ShareLimits) *Limits {

@@ -38,6 +38,8 @@ type Options struct {
 	Incomplete string
 	// AutoManage has qBittorrent manage new torrents automatically.
 	AutoManage bool
+	// LimitAction is what a mock of qBittorrent says it does at a share limit: 3 removes the torrent with its files.
+	LimitAction int
 	// Container makes a mock see Local as Client, and nothing else.
 	Container client.Mapping
 	// Prefix is a command that the real program is run under, such as "ip netns exec X".

@@ -92,7 +92,7 @@ func (m *Mocked) readQBittorrent(w http.ResponseWriter, r *http.Request, route s
 		answer = map[string]any{"libtorrent": "2.0.11.0", "bitness": 64}
 	case "app/preferences":
 		answer = map[string]any{"save_path": m.seen(m.o.Downloads), "temp_path_enabled": m.o.Incomplete != "", "temp_path": m.seen(m.o.Incomplete),
-			"incomplete_files_ext": m.o.Incomplete != "", "auto_tmm_enabled": m.o.AutoManage, "max_ratio_act": 0, "web_ui_api_key": APIKey}
+			"incomplete_files_ext": m.o.Incomplete != "", "auto_tmm_enabled": m.o.AutoManage, "max_ratio_act": m.o.LimitAction, "web_ui_api_key": APIKey}
 	case "torrents/categories":
 		all := map[string]any{}
 		for name := range m.categories {

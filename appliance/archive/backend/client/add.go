@@ -55,6 +55,13 @@ func (b *Backend) AddStopped(ctx context.Context, a backend.Addition) (string, e
 			}
 		}
 	}
+	about, err := b.ask(ctx)
+	if err != nil {
+		return "", err
+	}
+	if about.DeletesAtLimit { // this may become the last copy
+		e.Limits = backend.NoLimits()
+	}
 	id := disk.TorrentID(m.V1Hex(), m.V2Hex())
 	unlock, err := b.changing.Lock(ctx, id)
 	if err != nil {

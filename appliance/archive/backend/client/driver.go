@@ -63,8 +63,6 @@ type About struct {
 	Diverts bool
 	// Manages: new torrents are managed automatically unless they are added otherwise.
 	Manages bool
-	// DeletesAtLimit: it deletes the files of a torrent that reaches its share limit.
-	DeletesAtLimit bool
 }
 
 // Activity is what a client does with a torrent.

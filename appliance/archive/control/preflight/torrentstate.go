@@ -102,6 +102,10 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 		return
 	}
 	limits := proto.CloneOf(r.GetShareLimits())
+	if f.targetClient().GetDeletesAtLimit() {
+		limits = backend.NoLimits().Message()
+		f.unheld = append(f.unheld, f.targetText()+" deletes files when a share limit is reached, so the copy gets no limits there")
+	}
 	// Where a client has no such limit at all, a torrent without one loses nothing.
 	drop := func(l **pb.ShareLimit, what string) {
 		if *l != nil && !(*l).GetUnlimited() {

@@ -41,6 +41,17 @@ func TestWhatAClientCannotHoldIsSaid(t *testing.T) {
 	}
 }
 
+func TestCopyGetsNoLimitWhereThatWouldDeleteIt(t *testing.T) {
+	t.Parallel()
+	f := towardsClient()
+	f.TargetStorage[0].Backend.DeletesAtLimit, f.Resource.ShareLimits.Ratio = true, &pb.ShareLimit{Value: 2}
+	f.carryState(nil)
+	if l := f.Destination.ShareLimits; !l.Ratio.Unlimited || !l.SeedingMinutes.Unlimited ||
+		!strings.Contains(strings.Join(f.stateWarnings(), "\n"), "the copy gets no limits there") {
+		t.Errorf("limits %v, warnings %q", l, f.stateWarnings())
+	}
+}
+
 func TestWhatIsAskedForReplacesTheSourcesState(t *testing.T) {
 	t.Parallel()
 	f := towardsClient()
