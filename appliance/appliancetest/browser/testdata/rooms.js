@@ -121,7 +121,10 @@ exports.typing = async (browser, { base, room }) => {
   await ask('call', 'POST', `/rooms/${room}/archive`);
   await say(page, 'too late');
   await see(page, 'Not sent.');
+  await page.goto(`${base}/rooms/support`);
+  await see(page, 'Not sent, to another room.');
   await ask('call', 'POST', `/rooms/${room}/unarchive`);
+  await page.goto(`${base}/rooms/${room}`);
   await click(page.locator('#outbox'), 'Edit');
   assert.equal(await box(page).inputValue(), 'too late');
 

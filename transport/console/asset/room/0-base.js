@@ -24,9 +24,11 @@ function call(method, url, {body, signal, timeout = 35000, progress} = {}) {
     request.open(method, url);
     request.setRequestHeader('HX-Request', 'true');
     request.overrideMimeType('text/html; charset=utf-8'); // an answer without a type would be parsed as XML
-    request.onloadend = () => resolve({
-      status: request.status, page: request.response, reason: request.response?.querySelector('#heading .lead')?.textContent,
-    });
+    request.onloadend = () => {
+      const reason = request.response?.querySelector('#heading .lead')?.textContent;
+      // A 404 without a reason is a proxy's, which has no route while the server is down.
+      resolve({status: request.status === 404 && !reason ? 0 : request.status, page: request.response, reason});
+    };
     if (progress) request.upload.onprogress = progress;
     if (signal) signal.onabort = () => request.abort();
     request.send(body);

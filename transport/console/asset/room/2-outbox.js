@@ -43,18 +43,21 @@ function hideRow(id) {
   rows.delete(id);
 }
 
+// tell shows a message that waits for this room. One that was refused shows in every room: its own may be archived or gone.
 function tell(entry, state) {
-  if (entry.room !== chat.dataset.room || !outbox.includes(entry)) return;
+  const here = entry.room === chat.dataset.room;
+  if (!here && !entry.refused || !outbox.includes(entry)) return;
   if (!rows.has(entry.id)) {
     const row = $('#pending').content.firstElementChild.cloneNode(true);
     $('.typed', row).textContent = [entry.body, ...entry.files.map(file => `Attached: ${file.name}`)].join('\n').trim();
     const drop = () => { forget(entry); hideRow(entry.id); };
     $('[data-discard]', row).onclick = drop;
     $('[data-edit]', row).onclick = () => { takeBack(entry); drop(); };
+    $('[data-edit]', row).hidden = !here || Boolean(chat.dataset.thread) && chat.dataset.thread !== entry.thread; // it would go astray
     rows.set(entry.id, $('#outbox').appendChild(row));
   }
   rows.get(entry.id).classList.toggle('refused', Boolean(entry.refused));
-  $('small', rows.get(entry.id)).textContent = entry.refused ? `Not sent. ${entry.refused}` : state;
+  $('small', rows.get(entry.id)).textContent = entry.refused ? `Not sent${here ? '' : ', to another room'}. ${entry.refused}` : state;
 }
 
 async function upload(entry) {
