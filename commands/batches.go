@@ -234,7 +234,7 @@ func withItems(body map[string]any, args []string) error {
 	for _, arg := range args {
 		n, err := strconv.ParseInt(arg, 10, 64)
 		if err != nil || n < 1 {
-			return usagef("ITEM: must be the number that `signalbox batches items` shows, got %q", arg)
+			return usagef("ITEM: must be the number that `signalbox batches items BATCH` shows, got %q", arg)
 		}
 		numbers = append(numbers, n)
 		body["items"] = numbers

@@ -197,7 +197,7 @@ func (o *options) runBatch(ctx context.Context, c *client, run *batchRun, p *job
 		stop = exitf(ExitFailed, "there is no preview: %s", dash(text(b.V.Error)))
 	case b.V.Items == 0:
 		exit := exitf(ExitFailed, "no resource fits")
-		exit.hint = "a path begins with the id of a root, as `signalbox inventory resources` shows it; " + hintReading
+		exit.hint = "a path begins with the id of a root, as `signalbox inventory resources DAEMON` shows it; " + hintReading
 		if p != nil && (p.given("label") || p.given("category")) {
 			exit.hint = "a label or category must be spelled as in the source's torrent client, and different flags must all fit"
 		}

@@ -116,7 +116,7 @@ func (o *options) awaitBatch(ctx context.Context, c *client, b *record[shape.Bat
 // watchBatch waits until the batch is through, and fails unless all of it was done.
 func (o *options) watchBatch(ctx context.Context, c *client, b record[shape.Batch]) error {
 	if b.V.Operation == "policy" {
-		return usagef("the batch of a policy never ends; `signalbox policies show` tells where it stands")
+		return usagef("the batch of a policy never ends; `signalbox policies show NAME` tells where it stands")
 	}
 	if err := o.awaitBatch(ctx, c, &b, "started"); err != nil {
 		return err

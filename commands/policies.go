@@ -143,6 +143,7 @@ func newPoliciesWriteCommand(opts *options, create bool) *cobra.Command {
 	if create {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
 		_ = cmd.MarkFlagRequired("from")
+		cmd.Flag("from").Usage += " (required)"
 	}
 	return cmd
 }

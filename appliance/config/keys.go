@@ -158,7 +158,7 @@ func bindServer(s *Server) []binding {
 			"How long a shutdown waits for requests and sessions before it ends them.",
 			"Keep it below the patience of your service manager."),
 		key("server.max_payload_size", sizeValue{&s.MaxPayloadSize, 128, 0},
-			"Largest HTTP request body; larger ones get 413. Schedules and bulk retries may always have 4 MiB; "+
+			"Largest HTTP request body; larger ones get 413. Schedules, bulk retries and batches may always have 4 MiB; "+
 				"/agent/events and the texts and files of rooms have their own limits.",
 			"Raise it when operators send large command parameters.", z4j("Z4J_MAX_PAYLOAD_SIZE_BYTES")),
 		key("server.events_body_limit", sizeValue{&s.EventsBodyLimit, 8 * KiB, GiB},

@@ -56,7 +56,7 @@ func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {
 	}
 	switch {
 	case rotten == nil:
-		return nil, fault.New(fault.Conflict, "no rotten file is known there, so there is nothing to mend; `signalbox copies scrub` looks for rot")
+		return nil, fault.New(fault.Conflict, "no rotten file is known there, so there is nothing to mend; `signalbox copies scrub CONTENT` looks for rot")
 	case !rotten.CanScrub:
 		return nil, Unable(rotten.Daemon)
 	}
@@ -65,7 +65,7 @@ func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {
 
 func sources(rotten *Copy, others []*Copy, from uuid.UUID) (list []Mend, err error) {
 	err = fault.New(fault.Conflict, "no other daemon is known to have a copy to mend from; one that was moved may still be in the trash: "+
-		"`signalbox jobs list --open --operation evict` shows those, and `signalbox jobs restore` puts one back")
+		"`signalbox jobs list --open --operation evict` shows those, and `signalbox jobs restore JOB` puts one back")
 	if from != uuid.Nil {
 		err = fault.New(fault.Conflict, "from: must be another daemon that has a copy")
 	}

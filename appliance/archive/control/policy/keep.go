@@ -155,10 +155,10 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	case target.No == 0:
 		return problemf("a daemon that the policy names is forgotten")
 	case there != nil && there.Damaged > 0:
-		return problemf("the copy at %s is rotten; `signalbox copies mend` puts that right", target.Name)
+		return problemf("the copy at %s is rotten; `signalbox copies mend CONTENT` puts that right", target.Name)
 	case pl.p.Enabled && slices.ContainsFunc(pl.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == target.No && g.at.After(pl.p.UpdatedAt) }):
 		// It covers the content only since then. Given up before it was enabled, the copy back was in its dry run.
-		return problemf("another policy has given it up at %s; `signalbox policies retry` copies it back", target.Name)
+		return problemf("another policy has given it up at %s; `signalbox policies retry NAME` copies it back", target.Name)
 	case from == nil:
 		return problemf("no route leads from %s to %s", strings.Join(soundDaemons(c), " or "), target.Name)
 	}

@@ -198,7 +198,7 @@ func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
 	case ok && !j.trash:
 		return waitf("job %s is at work on it", j.id), true
 	case ok && (c.Independent() < pl.p.Rule.Copies || len(pl.missing(&pl.p.Rule, c)) > 0):
-		return problemf("a copy is missing, and no job can begin while job %s has the source's in its trash; `signalbox jobs restore` brings that back", j.id), true
+		return problemf("a copy is missing, and no job can begin while job %[1]s has the source's in its trash; `signalbox jobs restore %[1]s` brings that back", j.id), true
 	case ok:
 		if due, _ := pl.due(c); due {
 			return waitf("job %s has another copy in its trash", j.id), true
@@ -243,7 +243,7 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 		case s.GetProblem() != "":
 			return problemf("no copy is sound: at %s, %s", x.Daemon, s.GetProblem())
 		case s.GetPartialSelection() && s.GetCompletedSelectedBytes() == s.GetSelectedBytes():
-			return problemf("only some files are selected at %s, and a part counts as no copy; `signalbox jobs transfer` copies it", x.Daemon)
+			return problemf("only some files are selected at %s, and a part counts as no copy; `signalbox jobs transfer SOURCE RESOURCE TARGET` copies it", x.Daemon)
 		}
 	}
 	if len(pl.givenUp[c.Key]) > 0 {
@@ -302,7 +302,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 		switch {
 		case a.operation != operation || a.endedAt.IsZero():
 		case a.state == batch.Cancelled: // also that of another policy: it is the deed that was not wanted
-			return waitf("a person has cancelled or taken back its %s; `signalbox policies retry` allows it again", archive.Word(operation)), true
+			return waitf("a person has cancelled or taken back its %s; `signalbox policies retry NAME` allows it again", archive.Word(operation)), true
 		case a.policyNo == pl.p.No && (targetNo == 0 || a.targetNo == targetNo):
 			last, n = a, n+1
 		}
