@@ -115,9 +115,10 @@ func (v *visit) daemonSteps(authority *shape.Authority) (*page, error) {
 }
 
 func (d *daemonSetup) writeLines(holder, client string) {
-	// The token is typed in, so that it is in no shell's history and no list of processes.
-	d.SaveToken = "(umask 077; mkdir -p " + daemonHome + "; trap 'stty echo; echo' EXIT INT; stty -echo; printf 'Token: '\n" +
-		`read -r token && printf '%s\n' "$token" > ` + daemonHome + "/daemon.token)"
+	// The token is typed in, so that it is in no shell's history and no list of processes. Ctrl-C has to exit: bash
+	// would go on reading, and take the next command for the token.
+	d.SaveToken = "(umask 077; mkdir -p " + daemonHome + "; trap 'stty echo; echo' EXIT; trap 'exit 130' INT; stty -echo; printf 'Token: '\n" +
+		`read -r token && [ -n "$token" ] && printf '%s\n' "$token" > ` + daemonHome + "/daemon.token)"
 	words := []any{"daemon", "init", "--config", "daemon.toml", "--name", d.Name,
 		"--control", "ws" + strings.TrimPrefix(d.Reach.URL, "http") + "/daemon/v2", "--content", "media=" + d.Directory}
 	if d.Reach.PEM != "" {

@@ -3,8 +3,11 @@ package console_test
 import (
 	"encoding/json"
 	"html"
+	"io"
 	"net/http"
 	"os"
+	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -80,7 +83,8 @@ func TestDoorOfRooms(t *testing.T) {
 	admin := signedIn(t, s, "admin")
 	admin.post("/room-agents/new", "name", "ada", "room", "plaza", "address", "https://x/$(id)").is(http.StatusUnprocessableEntity, "Must look like")
 	admin.post("/room-agents/new", "name", "ada", "room", strings.Repeat("x", 5000), "address", s.URL()).is(http.StatusUnprocessableEntity)
-	made := admin.post("/room-agents/new", "name", "ada", "room", "plaza", "address", s.URL()).
+	// The box was not ticked, whatever the link said.
+	made := admin.post("/room-agents/new?open=true", "name", "ada", "room", "plaza", "address", s.URL()).
 		shows("Waiting for ada to connect", "work only on the machine that runs Signalbox")
 	admin.post("/room-agents/new", "name", "ada", "room", "other", "address", s.URL()).is(http.StatusConflict)
 	admin.post("/room-agents/new", "name", "bob", "room", "Plaza", "open", "true", "address", "http://vm.example").shows("in clear")
@@ -160,6 +164,8 @@ func TestDoorOfTheArchive(t *testing.T) {
 		t.Errorf("%d audit rows for one showing of the token", n)
 	}
 
+	checkTokenPrompt(t, steps.copied("read -r token"))
+
 	const progress = "/connect/daemon/progress?name=nas"
 	admin.get(progress).shows("No wrong credential has arrived").lacks(token)
 	right := m.Config.TokenFile
@@ -179,4 +185,42 @@ func TestDoorOfTheArchive(t *testing.T) {
 	signedIn(t, s, "viewer").get(progress).shows("nas is online", "a second machine").lacks("refused", "Connect another")
 	admin.get("/connect/daemon/progress").lacks("was refused")
 	form().is(http.StatusUnprocessableEntity, "has this name already")
+}
+
+// checkTokenPrompt runs the lines that ask for the token. Only a token replaces the one that is saved.
+func checkTokenPrompt(t *testing.T, lines string) {
+	t.Helper()
+	for _, shell := range []string{"sh", "bash"} {
+		if _, err := exec.LookPath(shell); err != nil {
+			continue
+		}
+		home := t.TempDir()
+		for _, c := range []struct {
+			interrupt bool
+			typed     string
+		}{{false, "right"}, {false, ""}, {true, "ls"}} {
+			if c.interrupt && signal.Ignored(os.Interrupt) { // the shell would inherit that, and could not trap it
+				continue
+			}
+			// Without the subshell, so that the end of the process is the end of the prompt.
+			cmd := exec.CommandContext(t.Context(), shell, "-c", strings.Trim(lines, "()"))
+			cmd.Env = []string{"HOME=" + home, "PATH=" + os.Getenv("PATH")}
+			keys, _ := cmd.StdinPipe()
+			screen, _ := cmd.StdoutPipe()
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.ReadFull(screen, make([]byte, len("Token: "))); err != nil {
+				t.Fatal(err)
+			}
+			if c.interrupt {
+				_ = cmd.Process.Signal(os.Interrupt)
+			}
+			_, _ = io.WriteString(keys, c.typed+"\n") // it may have gone
+			_ = cmd.Wait()
+			if saved, err := os.ReadFile(filepath.Join(home, "signalbox-daemon", "daemon.token")); string(saved) != "right\n" {
+				t.Errorf("%s, %+v: the file has %q, %v", shell, c, saved, err)
+			}
+		}
+	}
 }

@@ -147,6 +147,10 @@ func (f *form) submit(v *visit) (*page, error) {
 		return nil, fault.New(fault.Conflict, "nothing was changed")
 	}
 	for _, field := range f.Fields {
+		if field.Kind == "checkbox" || field.Kind == "checkboxes" {
+			// A box without a tick sends nothing, and the query of the link that led here must not speak for it.
+			v.Form[field.Name] = v.PostForm[field.Name]
+		}
 		if field.Required && v.value(field.Name) == "" {
 			return nil, fault.Field(field.Name, "must not be empty")
 		}
