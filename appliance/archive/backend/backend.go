@@ -120,6 +120,9 @@ type Listing struct {
 	Resources []*archivepb.ResourceSummary
 	// Odd has the IDs of the resources whose Tree.Odd is set.
 	Odd map[string]bool
+	// Former has, by ID, how content without a torrent was listed that has lost its identity only because ctimes have moved:
+	// all files have their names, sizes and mtimes still. It is no proof of the bytes.
+	Former map[string]*archivepb.ResourceSummary
 }
 
 // TreeOptions say how much work ContentTree may do.

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -120,6 +123,37 @@ func TestPreviewWaitsForAResourceThatIsReadAgain(t *testing.T) {
 		})))
 		if k.GetError().GetCode() != pb.ErrorCode_ERROR_CODE_BUSY {
 			t.Errorf("it is told as gone: %v", k)
+		}
+	})
+}
+
+func TestWhatIsOnlyReadAgainStaysListed(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w, dir, ids := withTrees(t, archive.CapTree)
+		root := beneathtest.Open(t, dir)
+		touch := func() {
+			synctest.Wait() // for the reading that the question before began
+			before, err := root.Lstat("plain/a")
+			for now := before; err == nil && now.CtimeNS == before.CtimeNS; {
+				if err = os.Chmod(dir+"/plain/a", before.Mode.Perm()); err == nil {
+					now, err = root.Lstat("plain/a")
+				}
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		ask := func(purpose pb.InventoryPurpose) *pb.InventoryChunk {
+			return lastOf(w.answer(query(resourcesScope, func(q *pb.InventoryQuery) { q.Purpose, q.ResourceIds = purpose, []string{ids["plain"]} })))
+		}
+		was := ask(pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW).GetResources()
+		touch()
+		if now := ask(pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW).GetResources(); len(now.GetEntries()) != 1 || !proto.Equal(now, was) {
+			t.Errorf("%v became %v", was, now)
+		}
+		touch()
+		if k := ask(pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT); k.GetError().GetCode() != pb.ErrorCode_ERROR_CODE_BUSY {
+			t.Errorf("a preview does not wait for the reading: %v", k)
 		}
 	})
 }

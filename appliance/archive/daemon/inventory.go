@@ -219,7 +219,8 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing) (listing,
 
 // matching filters the resources; trees tells that control accepts archive.CapTree. Those that have no identity yet are
 // identified in the background and left out, unless something is wrong with them. A preview that looks for one by its name or ID
-// is BUSY, or it would take the place for free or the resource for gone.
+// is BUSY, or it would take the place for free or the resource for gone. What is only read again is told as it was, but not to a
+// preview, for something may be given up on that answer.
 func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool) (out []*pb.ResourceSummary, err error) {
 	f := q.GetFilter()
 	text := strings.ToLower(f.GetText())
@@ -228,6 +229,9 @@ func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool
 		unread := !archive.Identified(id.GetIdentity())
 		if unread {
 			d.identify(Reading{ResourceID: id.GetResourceId(), Name: id.GetIdentity().GetDisplayName(), Bytes: r.GetLogicalBytes()})
+		}
+		if was := all.Former[id.GetResourceId()]; was != nil && r.GetProblem() == "" && q.GetPurpose() != pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT {
+			r, id, unread = was, was.GetResource(), false
 		}
 		switch {
 		case !trees && (unread || all.Odd[id.GetResourceId()]):

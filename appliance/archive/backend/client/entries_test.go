@@ -253,6 +253,35 @@ func TestVerifiedContentIsReadNoMoreThanTheClientMust(t *testing.T) {
 	})
 }
 
+func TestTouchDuringAReadingIsWorthAnotherTry(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, mock("transmission 3.00"), clienttest.Options{})
+	s := r.lay("")
+	r.add(s.at(""))
+	id, touch := r.tree(s).Header.GetResource().GetResourceId(), true
+	unhooked := r.options.Roots[0].Dir
+	root, err := beneath.Open(r.dir, beneath.Options{Hook: func(op beneath.Op, name string) error {
+		if op != beneath.OpOpen || name != "show/a" || !touch {
+			return nil
+		}
+		before, err := unhooked.Lstat(name)
+		for now := before; err == nil && now.CtimeNS == before.CtimeNS; {
+			if err = os.Chmod(r.dir+"/"+name, before.Mode.Perm()); err == nil {
+				now, err = unhooked.Lstat(name)
+			}
+		}
+		return err
+	}})
+	must(t, err)
+	defer root.Close()
+	r = r.with(func(o *client.Options) { o.Roots = []client.Root{{ID: "main", Dir: root}} })
+	_, err = r.Check(t.Context(), id, nil)
+	wantError(t, err, "BUSY", "show/a changed while it was read")
+	touch = false
+	_, err = r.Check(t.Context(), id, nil)
+	must(t, err)
+}
+
 func TestClientThatCannotReadTheFilesDoesNotKeepTheTorrent(t *testing.T) {
 	eachMock(t, "transmission 3", func(t *testing.T, start starter) {
 		r := newRig(t, start, clienttest.Options{})

@@ -127,6 +127,10 @@ func (b *Backend) read(ctx context.Context, v *view, indices []int, progress fun
 	for _, i := range indices {
 		if !v.fits(i, r) {
 			name := shown(v.m.Files[i].Path)
+			if got := &r.Files[i]; got.State != verify.NotAsked && got.State != verify.Changed && got.Stat.Unchanged(v.files[i].stat) {
+				// Only the ctime has moved, as it does when a job that has ended removes its links.
+				return nil, backend.Fail("BUSY", "links or attributes of the file %s changed while it was read", name).With("path", name)
+			}
 			return nil, backend.Fail("STALE_FINGERPRINT", "the file %s changed while it was read; stop what writes to it", name).With("path", name)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"signalbox/appliance/archive"
@@ -134,7 +135,7 @@ func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, progress
 			}
 		}
 		_, err := b.verifyPart(ctx, s, part, o)
-		if s.m == nil && backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT {
+		if s.m == nil && (errors.As(err, new(outdated)) || backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT) {
 			stale = cmp.Or(stale, err) // the other files need not wait for this one
 		} else if err != nil {
 			return err
@@ -224,7 +225,7 @@ func (b *Backend) verifyPart(ctx context.Context, s *snapshot, part []int, o ver
 	return r, b.learn(ctx, s, part, r, stood)
 }
 
-// outdated is the error of a reading after which a new snapshot will do: files are gone, or cannot be read.
+// outdated is the error of a reading after which a new snapshot will do: files are gone, cannot be read, or were touched.
 type outdated struct{ error }
 
 func (o outdated) Unwrap() error { return o.error }
@@ -240,8 +241,11 @@ func (s *snapshot) spoilt(f *diskFile, got *verify.FileResult) error {
 		return outdated{changed(f.path)}
 	case s.m == nil && got.State == verify.Absent:
 		return outdated{changed(f.path)}
-	case got.State == verify.Changed, hashcache.KeyOf(got.Stat) != hashcache.KeyOf(f.stat), s.m == nil && got.State != verify.Complete:
+	case got.State == verify.Changed, !got.Stat.Unchanged(f.stat), s.m == nil && got.State != verify.Complete:
 		return changed(f.path)
+	case hashcache.KeyOf(got.Stat) != hashcache.KeyOf(f.stat):
+		// Only the ctime has moved, as it does when a job that has ended removes its links. Reading again tells whether that is all.
+		return outdated{backend.Fail("BUSY", "links or attributes of the file %s changed while it was read", shown(f.path)).With("path", shown(f.path))}
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
-	"signalbox/appliance/archive/files/beneath"
 )
 
 // What the backend finds out so that messages can name a file.
@@ -56,7 +55,7 @@ type restless struct {
 }
 
 type sighting struct {
-	stat    beneath.Stat
+	written [sha256.Size]byte
 	at      time.Time
 	changes int // in a row
 }
@@ -66,13 +65,13 @@ const (
 	restlessMemory  = time.Minute // longer than a preview pauses between two looks
 )
 
-// look notes the newest file of unhashed content, and reports whether something was written between each of the last looks.
-func (r *restless) look(id string, stat beneath.Stat, now time.Time) bool {
+// look notes the state of unhashed content, and reports whether something was written between each of the last looks.
+func (r *restless) look(id string, written [sha256.Size]byte, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.last, func(_ string, s sighting) bool { return now.Sub(s.at) > restlessMemory })
-	next := sighting{stat: stat, at: now}
-	if was, ok := r.last[id]; ok && !was.stat.Unchanged(stat) {
+	next := sighting{written: written, at: now}
+	if was, ok := r.last[id]; ok && was.written != written {
 		next.changes = was.changes + 1
 	}
 	if next.changes == restlessChanges {

@@ -316,11 +316,13 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	sort.Slice(out.Resources, func(i, j int) bool {
 		return out.Resources[i].GetResource().GetResourceId() < out.Resources[j].GetResource().GetResourceId()
 	})
+	out.Former = b.remember(fresh)
 	h := sha256.New()
 	var n [8]byte
 	for _, m := range out.Resources {
 		sum := fresh[m.GetResource().GetResourceId()]
-		for _, part := range []string{m.GetResource().GetResourceId(), sum.revision, m.GetContentRevision(), m.GetBackendState().String(), m.GetCategory(), strings.Join(m.GetLabels(), "\x00"), m.GetProblem(), sum.shape, backend.StateToken(m)} {
+		for _, part := range []string{m.GetResource().GetResourceId(), sum.revision, m.GetContentRevision(), m.GetBackendState().String(), m.GetCategory(), strings.Join(m.GetLabels(), "\x00"), m.GetProblem(), sum.shape, backend.StateToken(m),
+			sum.former.GetContentRevision()} {
 			binary.BigEndian.PutUint64(n[:], uint64(len(part)))
 			h.Write(n[:])
 			h.Write([]byte(part))
@@ -328,9 +330,6 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	}
 	b.failures.keepOnly(ix)
 	out.Token = hexSum(h)
-	b.mu.Lock()
-	b.memo = fresh
-	b.mu.Unlock()
 	return out, nil
 }
 

@@ -129,7 +129,12 @@ func shown(p string) string {
 
 // stamp is a digest over everything about the files that the hash cache's keys hold: equal stamps mean that what is
 // known about the resource still holds.
-func (s *snapshot) stamp() [sha256.Size]byte {
+func (s *snapshot) stamp() [sha256.Size]byte { return s.stampOf(true) }
+
+// written is the stamp without ctimes: a link that is made or removed leaves it alone.
+func (s *snapshot) written() [sha256.Size]byte { return s.stampOf(false) }
+
+func (s *snapshot) stampOf(ctimes bool) [sha256.Size]byte {
 	h := sha256.New()
 	b := append([]byte(s.res.id), 0, byte(s.res.root), byte(s.res.root>>8))
 	h.Write(append(b, s.res.dir...))
@@ -138,7 +143,11 @@ func (s *snapshot) stamp() [sha256.Size]byte {
 		b = append(b[:0], 0)
 		b = append(b, f.path...)
 		b = append(b, 0, byte(f.kind), boolByte(f.there), boolByte(f.selected))
-		b = appendKey(b, hashcache.KeyOf(f.stat))
+		key := hashcache.KeyOf(f.stat)
+		if !ctimes {
+			key.CtimeNS = 0
+		}
+		b = appendKey(b, key)
 		b = append(b, f.target...)
 		h.Write(b)
 	}

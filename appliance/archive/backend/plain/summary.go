@@ -18,6 +18,7 @@ import (
 // long as the stamp is the same.
 type summary struct {
 	stamp    [sha256.Size]byte
+	written  [sha256.Size]byte
 	known    bool // every file is in the hash cache
 	complete bool // every selected file is complete
 	identity *archivepb.ResourceIdentity
@@ -29,6 +30,7 @@ type summary struct {
 	newest  beneath.Stat // of an unread plain tree: the file that was touched last
 	changes int          // and how many listings in a row found it written to
 	message *archivepb.ResourceSummary
+	former  *archivepb.ResourceSummary // of a plain tree: the last message with an identity, unless it was written to since
 }
 
 // fail puts the resource into state ERROR, if there is an error.
@@ -70,7 +72,9 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	sum.stamp = s.stamp()
 	if last.known && last.stamp == sum.stamp {
 		sum.known, sum.complete, sum.identity, sum.totals, sum.revision = true, last.complete, last.identity, last.totals, last.revision
+		sum.written = last.written
 	} else {
+		sum.written = s.written()
 		missing, err := b.recall(ctx, s)
 		if err != nil {
 			return sum, err
@@ -91,6 +95,9 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	sum.shape, sum.odd = s.shape(), s.odd() != nil
 	if sum.known {
 		m.ContentRevision = sum.revision
+		if s.m == nil {
+			sum.former = m
+		}
 		return sum, nil
 	}
 	sum.fail(b.failures.ended(s))
@@ -98,7 +105,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		// A tree that is written to between any two listings never has an identity, and would never be seen.
 		f := s.touchedLast()
 		sum.newest = f.stat
-		if last.newest != (beneath.Stat{}) && !last.newest.Unchanged(f.stat) && last.newest.CtimeNS <= f.stat.CtimeNS && last.revision != sum.revision {
+		if last.newest != (beneath.Stat{}) && !last.newest.Unchanged(f.stat) && last.newest.CtimeNS <= f.stat.CtimeNS && last.written != sum.written {
 			sum.changes = last.changes + 1
 		}
 		if sum.changes > 1 { // once is an edit
@@ -106,6 +113,21 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		}
 	}
 	return sum, nil
+}
+
+// remember keeps the summaries for the next listing, and returns backend.Listing.Former.
+func (b *Backend) remember(fresh map[string]summary) map[string]*archivepb.ResourceSummary {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	former := map[string]*archivepb.ResourceSummary{}
+	for id, sum := range fresh {
+		if last := b.memo[id]; !sum.known && last.former != nil && last.written == sum.written {
+			sum.former, former[id] = last.former, last.former
+			fresh[id] = sum
+		}
+	}
+	b.memo = fresh
+	return former
 }
 
 // identity returns the torrent's identity, or the tree's if it is known.

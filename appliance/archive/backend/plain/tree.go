@@ -28,7 +28,7 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 	return b.tree(ctx, s)
 }
 
-// maxLooks bounds how often one call lists a tree from which files vanish.
+// maxLooks bounds how often one call lists a tree whose files vanish or are touched.
 const maxLooks = 4
 
 // completed is the snapshot of a resource now, with all completion known.
@@ -79,8 +79,8 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 			b.failures.record(s, nil, b.o.Clock.Now()) // the next one to ask has it tried again
 			return err
 		}
-		if f := s.touchedLast(); b.restless.look(s.res.id, f.stat, b.o.Clock.Now()) {
-			return keepsChanging(f)
+		if b.restless.look(s.res.id, s.written(), b.o.Clock.Now()) {
+			return keepsChanging(s.touchedLast())
 		}
 		return backend.Fail("BUSY", "%d of %d files of %q have not been hashed in their present state", len(missing), len(s.files), shown(s.res.name)).
 			With("files", len(missing))
