@@ -27,8 +27,12 @@ func (s *consoleSite) playRooms(t *testing.T, whole bool) {
 	var ids []string
 	for _, p := range people {
 		if p.HasPassword {
+			s.shop.Call("POST", "/people/"+p.ID+"/enable", nil, nil) // an earlier scene disables somebody, which ends their session
 			ids = append(ids, p.ID)
 		}
+	}
+	for _, name := range []string{"ada", "ben", "mia"} {
+		delete(s.visitors, name)
 	}
 	s.shop.Call("POST", "/rooms", map[string]any{"name": "yard", "agent_ids": []string{made.Agent.ID}, "person_ids": ids}, &yard)
 	bot := roomclient.Config{Endpoint: s.server.baseURL(), Token: secret.NewText(made.APIKey), AgentID: uuid.MustParse(made.Agent.ID),

@@ -35,7 +35,7 @@ async function load(query, signal) {
 function steadily(change) {
   const top = scroller.getBoundingClientRect().top;
   const anchor = [...messages.children].find(item => item.getBoundingClientRect().bottom > top);
-  const before = anchor?.getBoundingClientRect().top;
+  const before = anchor?.getBoundingClientRect().bottom; // not its top: it may lose the line with its sender
   change();
   const items = [...messages.children];
   const surplus = items.length - mostInWindow;
@@ -49,7 +49,7 @@ function steadily(change) {
   }
   arrange();
   if (log.pinned) scroller.scrollTop = scroller.scrollHeight;
-  else if (anchor?.isConnected) scroller.scrollTop += anchor.getBoundingClientRect().top - before;
+  else if (anchor?.isConnected) scroller.scrollTop += anchor.getBoundingClientRect().bottom - before;
   look();
 }
 
