@@ -1050,6 +1050,7 @@ CREATE TABLE daemon_views (
   request_no   INTEGER NOT NULL,
   entries      INTEGER NOT NULL,
   committed_at INTEGER NOT NULL,
+  unhashed     BLOB,                        -- Unhashed: what a list of resources left out
   PRIMARY KEY (daemon_no, scope)
 ) STRICT, WITHOUT ROWID;
 
@@ -1121,6 +1122,9 @@ CREATE TABLE archive_copies (
   rotten_since     INTEGER,
   ordered_at       INTEGER,                     -- when control last had it scrubbed for its age
   outdated         INTEGER NOT NULL DEFAULT 0,  -- above 0: its row of the inventory is to be asked for
+  sent_key         TEXT    NOT NULL DEFAULT '', -- the content that a job has carried from here and verified at its target
+  sent_at          INTEGER,
+  sent_bytes       INTEGER NOT NULL DEFAULT 0,
   PRIMARY KEY (daemon_no, resource_id)
 ) STRICT, WITHOUT ROWID;
 

@@ -20,6 +20,7 @@ const (
 	AlertMoveUnfinished    AlertKind = "move_unfinished"     // the copy of a move is made, and giving up the source copy failed
 	AlertPurgeWaits        AlertKind = "purge_waits"         // the retention is over and the purge cannot begin
 	AlertLastCopy          AlertKind = "last_copy"           // the target's copy is absent or changed: the trash may hold the last one
+	AlertTorrentClient     AlertKind = "torrent_client"      // the daemon cannot use its torrent client
 )
 
 // Alarm is what people are told of an alert about the last copy; "" for other kinds.

@@ -40,10 +40,17 @@ const CapTorrentState = "backend.torrent_state"
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
 	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
-	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState}
+	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState,
+	CapUnhashed, CapBackendProblem}
 
 // CapScrub gates reports of copies, scrubs and mends.
 const CapScrub = "content.scrub"
+
+// CapUnhashed gates what a list of resources says of those that it leaves out.
+const CapUnhashed = "inventory.unhashed"
+
+// CapBackendProblem gates what a heartbeat says of the torrent client.
+const CapBackendProblem = "backend.problem"
 
 // EarliestClock is 2000-01-01 in Unix seconds. No clock may tell an earlier time, and for a peer without CapAnyDate no file.
 const EarliestClock = 946_684_800

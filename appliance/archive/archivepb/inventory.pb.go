@@ -1599,6 +1599,9 @@ type InventoryChunk struct {
 	NextPageToken string `protobuf:"bytes,8,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	// Ends the answer. Only with last_chunk, without entries.
 	Error *ErrorDetail `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
+	// What fits a RESOURCES query and is left out of its answer; on the last chunk of the last page only, and absent for nothing.
+	// Sent only to a control that accepts inventory.unhashed.
+	Unhashed *Unhashed `protobuf:"bytes,10,opt,name=unhashed,proto3" json:"unhashed,omitempty"`
 	// The entries; the kind fits the scope of the query.
 	//
 	// Types that are valid to be assigned to Content:
@@ -1706,6 +1709,13 @@ func (x *InventoryChunk) GetError() *ErrorDetail {
 	return nil
 }
 
+func (x *InventoryChunk) GetUnhashed() *Unhashed {
+	if x != nil {
+		return x.Unhashed
+	}
+	return nil
+}
+
 func (x *InventoryChunk) GetContent() isInventoryChunk_Content {
 	if x != nil {
 		return x.Content
@@ -1797,6 +1807,143 @@ func (*InventoryChunk_Routes) isInventoryChunk_Content() {}
 
 func (*InventoryChunk_Storage) isInventoryChunk_Content() {}
 
+// Unhashed is content without a torrent that has no identity yet, because the client has still to read it.
+type Unhashed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many resources; at least 1.
+	Count uint32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// The first of them: at most 1000, and as many as fit the envelope.
+	Resources     []*UnhashedResource `protobuf:"bytes,2,rep,name=resources,proto3" json:"resources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Unhashed) Reset() {
+	*x = Unhashed{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Unhashed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Unhashed) ProtoMessage() {}
+
+func (x *Unhashed) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Unhashed.ProtoReflect.Descriptor instead.
+func (*Unhashed) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Unhashed) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Unhashed) GetResources() []*UnhashedResource {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+// UnhashedResource is a resource without an identity.
+type UnhashedResource struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 160 bytes.
+	ResourceId string `protobuf:"bytes,1,opt,name=resource_id,json=resourceId,proto3" json:"resource_id,omitempty"`
+	// Its display name, at most 1024 bytes.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The content root it lies under.
+	ContentRootId string `protobuf:"bytes,3,opt,name=content_root_id,json=contentRootId,proto3" json:"content_root_id,omitempty"`
+	// Its directory below the root; may be empty.
+	RelativeDir string `protobuf:"bytes,4,opt,name=relative_dir,json=relativeDir,proto3" json:"relative_dir,omitempty"`
+	// Bytes of all files.
+	LogicalBytes  uint64 `protobuf:"varint,5,opt,name=logical_bytes,json=logicalBytes,proto3" json:"logical_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnhashedResource) Reset() {
+	*x = UnhashedResource{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnhashedResource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnhashedResource) ProtoMessage() {}
+
+func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnhashedResource.ProtoReflect.Descriptor instead.
+func (*UnhashedResource) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *UnhashedResource) GetResourceId() string {
+	if x != nil {
+		return x.ResourceId
+	}
+	return ""
+}
+
+func (x *UnhashedResource) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UnhashedResource) GetContentRootId() string {
+	if x != nil {
+		return x.ContentRootId
+	}
+	return ""
+}
+
+func (x *UnhashedResource) GetRelativeDir() string {
+	if x != nil {
+		return x.RelativeDir
+	}
+	return ""
+}
+
+func (x *UnhashedResource) GetLogicalBytes() uint64 {
+	if x != nil {
+		return x.LogicalBytes
+	}
+	return 0
+}
+
 // ResourceList is a list of resources.
 type ResourceList struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1808,7 +1955,7 @@ type ResourceList struct {
 
 func (x *ResourceList) Reset() {
 	*x = ResourceList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1820,7 +1967,7 @@ func (x *ResourceList) String() string {
 func (*ResourceList) ProtoMessage() {}
 
 func (x *ResourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1833,7 +1980,7 @@ func (x *ResourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceList.ProtoReflect.Descriptor instead.
 func (*ResourceList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResourceList) GetEntries() []*ResourceSummary {
@@ -1858,7 +2005,7 @@ type ContentTreePart struct {
 
 func (x *ContentTreePart) Reset() {
 	*x = ContentTreePart{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1870,7 +2017,7 @@ func (x *ContentTreePart) String() string {
 func (*ContentTreePart) ProtoMessage() {}
 
 func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1883,7 +2030,7 @@ func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTreePart.ProtoReflect.Descriptor instead.
 func (*ContentTreePart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ContentTreePart) GetHeader() *ContentTree {
@@ -1918,7 +2065,7 @@ type JobCursorList struct {
 
 func (x *JobCursorList) Reset() {
 	*x = JobCursorList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1930,7 +2077,7 @@ func (x *JobCursorList) String() string {
 func (*JobCursorList) ProtoMessage() {}
 
 func (x *JobCursorList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1943,7 +2090,7 @@ func (x *JobCursorList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCursorList.ProtoReflect.Descriptor instead.
 func (*JobCursorList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *JobCursorList) GetEntries() []*JobCursor {
@@ -1964,7 +2111,7 @@ type RouteSnapshotList struct {
 
 func (x *RouteSnapshotList) Reset() {
 	*x = RouteSnapshotList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1976,7 +2123,7 @@ func (x *RouteSnapshotList) String() string {
 func (*RouteSnapshotList) ProtoMessage() {}
 
 func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2136,7 @@ func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshotList.ProtoReflect.Descriptor instead.
 func (*RouteSnapshotList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RouteSnapshotList) GetEntries() []*RouteSnapshot {
@@ -2010,7 +2157,7 @@ type StorageList struct {
 
 func (x *StorageList) Reset() {
 	*x = StorageList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2022,7 +2169,7 @@ func (x *StorageList) String() string {
 func (*StorageList) ProtoMessage() {}
 
 func (x *StorageList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2035,7 +2182,7 @@ func (x *StorageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageList.ProtoReflect.Descriptor instead.
 func (*StorageList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StorageList) GetEntries() []*StorageEntry {
@@ -2219,7 +2366,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"categories\x128\n" +
 	"\x06states\x18\x03 \x03(\x0e2 .archive_control.v1.BackendStateR\x06states\x12(\n" +
 	"\x10content_root_ids\x18\x04 \x03(\tR\x0econtentRootIds\x12@\n" +
-	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\xa1\x05\n" +
+	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\xdb\x05\n" +
 	"\x0eInventoryChunk\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x12\x1d\n" +
 	"\n" +
@@ -2233,13 +2380,25 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"last_chunk\x18\x06 \x01(\bR\tlastChunk\x12#\n" +
 	"\rentries_total\x18\a \x01(\rR\fentriesTotal\x12&\n" +
 	"\x0fnext_page_token\x18\b \x01(\tR\rnextPageToken\x125\n" +
-	"\x05error\x18\t \x01(\v2\x1f.archive_control.v1.ErrorDetailR\x05error\x12@\n" +
+	"\x05error\x18\t \x01(\v2\x1f.archive_control.v1.ErrorDetailR\x05error\x128\n" +
+	"\bunhashed\x18\n" +
+	" \x01(\v2\x1c.archive_control.v1.UnhashedR\bunhashed\x12@\n" +
 	"\tresources\x18\x10 \x01(\v2 .archive_control.v1.ResourceListH\x00R\tresources\x12H\n" +
 	"\fcontent_tree\x18\x11 \x01(\v2#.archive_control.v1.ContentTreePartH\x00R\vcontentTree\x127\n" +
 	"\x04jobs\x18\x12 \x01(\v2!.archive_control.v1.JobCursorListH\x00R\x04jobs\x12?\n" +
 	"\x06routes\x18\x13 \x01(\v2%.archive_control.v1.RouteSnapshotListH\x00R\x06routes\x12;\n" +
 	"\astorage\x18\x14 \x01(\v2\x1f.archive_control.v1.StorageListH\x00R\astorageB\t\n" +
-	"\acontentJ\x06\b\x84\a\x10\xe8\a\"U\n" +
+	"\acontentJ\x06\b\x84\a\x10\xe8\a\"l\n" +
+	"\bUnhashed\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12B\n" +
+	"\tresources\x18\x02 \x03(\v2$.archive_control.v1.UnhashedResourceR\tresourcesJ\x06\b\x84\a\x10\xe8\a\"\xbf\x01\n" +
+	"\x10UnhashedResource\x12\x1f\n" +
+	"\vresource_id\x18\x01 \x01(\tR\n" +
+	"resourceId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
+	"\x0fcontent_root_id\x18\x03 \x01(\tR\rcontentRootId\x12!\n" +
+	"\frelative_dir\x18\x04 \x01(\tR\vrelativeDir\x12#\n" +
+	"\rlogical_bytes\x18\x05 \x01(\x04R\flogicalBytesJ\x06\b\x84\a\x10\xe8\a\"U\n" +
 	"\fResourceList\x12=\n" +
 	"\aentries\x18\x01 \x03(\v2#.archive_control.v1.ResourceSummaryR\aentriesJ\x06\b\x84\a\x10\xe8\a\"\xb2\x01\n" +
 	"\x0fContentTreePart\x127\n" +
@@ -2265,7 +2424,7 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_inventory_proto_rawDescData
 }
 
-var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*FileEntry)(nil),             // 0: archive_control.v1.FileEntry
 	(*ContentTree)(nil),           // 1: archive_control.v1.ContentTree
@@ -2280,73 +2439,77 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*InventoryQuery)(nil),        // 10: archive_control.v1.InventoryQuery
 	(*ResourceFilter)(nil),        // 11: archive_control.v1.ResourceFilter
 	(*InventoryChunk)(nil),        // 12: archive_control.v1.InventoryChunk
-	(*ResourceList)(nil),          // 13: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 14: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 15: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 16: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 17: archive_control.v1.StorageList
-	(FileKind)(0),                 // 18: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 20: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 21: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 22: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 23: archive_control.v1.BackendState
-	(*ShareLimits)(nil),           // 24: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 25: archive_control.v1.Reread
-	(RootKind)(0),                 // 26: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 27: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 28: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 29: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 30: archive_control.v1.InventoryPurpose
-	(*ResourceIdentity)(nil),      // 31: archive_control.v1.ResourceIdentity
-	(*JobCursor)(nil),             // 32: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 33: archive_control.v1.RouteSnapshot
+	(*Unhashed)(nil),              // 13: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 14: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 15: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 16: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 17: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 18: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 19: archive_control.v1.StorageList
+	(FileKind)(0),                 // 20: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 22: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 23: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 24: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 25: archive_control.v1.BackendState
+	(*ShareLimits)(nil),           // 26: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 27: archive_control.v1.Reread
+	(RootKind)(0),                 // 28: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 29: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 30: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 31: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 32: archive_control.v1.InventoryPurpose
+	(*ResourceIdentity)(nil),      // 33: archive_control.v1.ResourceIdentity
+	(*JobCursor)(nil),             // 34: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 35: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	18, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	19, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	20, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	21, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
-	22, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	20, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	21, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	22, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	23, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	24, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
 	2,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
 	0,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
 	3,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
 	4,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	23, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
-	22, // 10: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	23, // 11: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	19, // 12: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	24, // 13: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	25, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	24, // 10: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	25, // 11: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	21, // 12: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	26, // 13: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
 	6,  // 14: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
-	25, // 15: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	25, // 16: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	26, // 17: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	27, // 18: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	28, // 19: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	27, // 15: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	27, // 16: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	28, // 17: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	29, // 18: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	30, // 19: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
 	9,  // 20: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
 	7,  // 21: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	29, // 22: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	30, // 23: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	31, // 22: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	32, // 23: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
 	11, // 24: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	23, // 25: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	31, // 26: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	28, // 27: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	13, // 28: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	14, // 29: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	15, // 30: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	16, // 31: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	17, // 32: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	5,  // 33: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	1,  // 34: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	0,  // 35: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	32, // 36: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	33, // 37: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	8,  // 38: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	25, // 25: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	33, // 26: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	30, // 27: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	13, // 28: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	15, // 29: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	16, // 30: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	17, // 31: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	18, // 32: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	19, // 33: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	14, // 34: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	5,  // 35: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	1,  // 36: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	0,  // 37: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	34, // 38: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	35, // 39: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	8,  // 40: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	41, // [41:41] is the sub-list for method output_type
+	41, // [41:41] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -2370,7 +2533,7 @@ func file_archive_control_v1_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

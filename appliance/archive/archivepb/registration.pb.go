@@ -480,9 +480,12 @@ type Heartbeat struct {
 	// Events not yet acknowledged.
 	OutboxDepth uint32 `protobuf:"varint,3,opt,name=outbox_depth,json=outboxDepth,proto3" json:"outbox_depth,omitempty"`
 	// Workers in use.
-	BusyWorkers   uint32 `protobuf:"varint,4,opt,name=busy_workers,json=busyWorkers,proto3" json:"busy_workers,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BusyWorkers uint32 `protobuf:"varint,4,opt,name=busy_workers,json=busyWorkers,proto3" json:"busy_workers,omitempty"`
+	// Why the torrent client cannot be used, at most 1024 bytes; empty: it can, or there is none. Sent only to a control that
+	// accepts backend.problem.
+	BackendProblem string `protobuf:"bytes,5,opt,name=backend_problem,json=backendProblem,proto3" json:"backend_problem,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Heartbeat) Reset() {
@@ -541,6 +544,13 @@ func (x *Heartbeat) GetBusyWorkers() uint32 {
 		return x.BusyWorkers
 	}
 	return 0
+}
+
+func (x *Heartbeat) GetBackendProblem() string {
+	if x != nil {
+		return x.BackendProblem
+	}
+	return ""
 }
 
 // HeartbeatAck answers a heartbeat.
@@ -645,12 +655,13 @@ const file_archive_control_v1_registration_proto_rawDesc = "" +
 	"\x0fsupported_major\x18\x02 \x01(\rR\x0esupportedMajor\x12.\n" +
 	"\x13supported_minor_max\x18\x03 \x01(\rR\x11supportedMinorMax\x12:\n" +
 	"\vretry_after\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfterJ\x06\b\x84\a\x10\xe8\a\"\xaa\x01\n" +
+	"retryAfterJ\x06\b\x84\a\x10\xe8\a\"\xd3\x01\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x123\n" +
 	"\asent_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06sentAt\x12!\n" +
 	"\foutbox_depth\x18\x03 \x01(\rR\voutboxDepth\x12!\n" +
-	"\fbusy_workers\x18\x04 \x01(\rR\vbusyWorkersJ\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"\fbusy_workers\x18\x04 \x01(\rR\vbusyWorkers\x12'\n" +
+	"\x0fbackend_problem\x18\x05 \x01(\tR\x0ebackendProblemJ\x06\b\x84\a\x10\xe8\a\"o\n" +
 	"\fHeartbeatAck\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12;\n" +
 	"\vserver_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +

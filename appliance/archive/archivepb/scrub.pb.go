@@ -497,7 +497,9 @@ type RootDisk struct {
 	// The kernel's names of the drives below it, at most 64 of at most 64 bytes; none: not known.
 	Drives []string `protobuf:"bytes,3,rep,name=drives,proto3" json:"drives,omitempty"`
 	// The file system is served by another program or machine.
-	Remote        bool `protobuf:"varint,4,opt,name=remote,proto3" json:"remote,omitempty"`
+	Remote bool `protobuf:"varint,4,opt,name=remote,proto3" json:"remote,omitempty"`
+	// What the operator calls the disks below it, at most 64 bytes; empty: nothing.
+	Name          string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -558,6 +560,13 @@ func (x *RootDisk) GetRemote() bool {
 		return x.Remote
 	}
 	return false
+}
+
+func (x *RootDisk) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
 }
 
 // ScrubCopies has resources read back. Its acknowledgement is the only answer; CopyReports tell what comes of it.
@@ -655,12 +664,13 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\vboot_sha256\x18\x01 \x01(\tR\n" +
 	"bootSha256\x12%\n" +
 	"\x0emachine_sha256\x18\x02 \x01(\tR\rmachineSha256\x122\n" +
-	"\x05roots\x18\x03 \x03(\v2\x1c.archive_control.v1.RootDiskR\x05rootsJ\x06\b\x84\a\x10\xe8\a\"s\n" +
+	"\x05roots\x18\x03 \x03(\v2\x1c.archive_control.v1.RootDiskR\x05rootsJ\x06\b\x84\a\x10\xe8\a\"\x87\x01\n" +
 	"\bRootDisk\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\x04R\x06device\x12\x16\n" +
 	"\x06drives\x18\x03 \x03(\tR\x06drives\x12\x16\n" +
-	"\x06remote\x18\x04 \x01(\bR\x06remoteJ\x06\b\x84\a\x10\xe8\a\"Q\n" +
+	"\x06remote\x18\x04 \x01(\bR\x06remote\x12\x12\n" +
+	"\x04name\x18\x05 \x01(\tR\x04nameJ\x06\b\x84\a\x10\xe8\a\"Q\n" +
 	"\vScrubCopies\x12!\n" +
 	"\fresource_ids\x18\x01 \x03(\tR\vresourceIds\x12\x17\n" +
 	"\aat_once\x18\x02 \x01(\bR\x06atOnceJ\x06\b\x84\a\x10\xe8\a*\x94\x01\n" +

@@ -131,6 +131,8 @@ type TreeOptions struct {
 	// retryable: the caller runs it again without the option, apart from whoever waits, and answers from then on. Content
 	// without a torrent gets its identity only by this.
 	CachedOnly bool
+	// BytesPerSecond bounds the hashing of whole files further than the backend's own limit does; 0: no further.
+	BytesPerSecond int64
 	// Progress is told how far the hashing is, if there is any.
 	Progress func(verify.Progress)
 }

@@ -115,7 +115,7 @@ func (o opener) OpenFile(_ context.Context, i int) (verify.File, error) {
 
 // hash reads the files and puts what they prove into the cache and the snapshot. Long work is cut into parts, so that
 // what is done survives an interruption; an unaligned torrent can only be proven as a whole.
-func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, progress func(verify.Progress)) error {
+func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, asked backend.TreeOptions) error {
 	missing, sameAs := s.oneNameEach(missing)
 	var stale error
 	total := verify.Progress{TotalFiles: len(missing)}
@@ -127,11 +127,14 @@ func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, progress
 	for _, part := range s.parts(missing, total.TotalBytes) {
 		o := b.o.Verify
 		o.PassUnreadable = s.m == nil
+		if rate := asked.BytesPerSecond; rate > 0 {
+			o.BytesPerSecond = min(rate, cmp.Or(o.BytesPerSecond, rate))
+		}
 		o.Progress = func(p verify.Progress) {
-			if progress != nil {
+			if asked.Progress != nil {
 				p.Bytes, p.Files = p.Bytes+done.Bytes, p.Files+done.Files
 				p.TotalBytes, p.TotalFiles = total.TotalBytes, total.TotalFiles
-				progress(p)
+				asked.Progress(p)
 			}
 		}
 		_, err := b.verifyPart(ctx, s, part, o)

@@ -93,7 +93,7 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 	if missing, err = b.recall(ctx, s); err != nil || len(missing) == 0 { // another call may have done it
 		return err
 	}
-	err = b.hash(ctx, s, missing, o.Progress)
+	err = b.hash(ctx, s, missing, o)
 	var whole error
 	if errors.As(err, new(*beneath.Error)) {
 		whole = err

@@ -10,6 +10,7 @@ const (
 	MaxFilesBeside    = 10
 	MaxNote           = 256
 	MaxGroups         = 256
+	MaxUnhashed       = 1000
 )
 
 // FileEntry checks one file of a resource (archive 2.10).
@@ -148,6 +149,8 @@ func (c *checker) chunk(m *pb.InventoryChunk) {
 	c.must(m.LastChunk || m.EntriesTotal == 0, "entries_total", "must be on the last chunk only")
 	c.must(m.LastChunk || m.NextPageToken == "", "next_page_token", "must be on the last chunk only")
 	c.size("next_page_token", m.NextPageToken, 0, MaxPageToken)
+	c.must(m.Unhashed == nil || m.LastChunk && m.NextPageToken == "", "unhashed", "must be on the last chunk of the last page only")
+	optional(c, "unhashed", m.Unhashed, (*checker).unhashed)
 	if m.Error != nil {
 		c.must(m.LastChunk, "error", "must be on the last chunk only")
 		c.must(m.Content == nil, "error", "must come without entries")
@@ -170,6 +173,18 @@ func (c *checker) chunk(m *pb.InventoryChunk) {
 	default:
 		c.must(m.LastChunk, "content", "is required unless the chunk is the last")
 	}
+}
+
+func (c *checker) unhashed(m *pb.Unhashed) {
+	c.must(m.Count >= 1, "count", "must be at least 1")
+	c.must(len(m.Resources) <= int(min(m.Count, MaxUnhashed)), "resources", "must have at most count, and at most "+itoa(MaxUnhashed)+" elements")
+	each(c, "resources", m.Resources, (*checker).unhashedResource)
+}
+
+func (c *checker) unhashedResource(m *pb.UnhashedResource) {
+	c.size("resource_id", m.ResourceId, 1, MaxResourceID)
+	c.size("name", m.Name, 0, MaxDetailValue)
+	c.pathOrEmpty("relative_dir", m.RelativeDir)
 }
 
 // ResourceList checks a list.

@@ -100,6 +100,10 @@ func Message(m proto.Message) error {
 		return InventoryChunk(m)
 	case *pb.ResourceList:
 		return ResourceList(m)
+	case *pb.Unhashed:
+		return run(m, (*checker).unhashed)
+	case *pb.UnhashedResource:
+		return run(m, (*checker).unhashedResource)
 	case *pb.ContentTreePart:
 		return ContentTreePart(m)
 	case *pb.JobCursorList:

@@ -92,6 +92,7 @@ func Heartbeat(m *pb.Heartbeat) error { return run(m, (*checker).heartbeat) }
 func (c *checker) heartbeat(m *pb.Heartbeat) {
 	c.must(m.Sequence >= 1, "sequence", "must be at least 1")
 	c.time("sent_at", m.SentAt)
+	c.size("backend_problem", m.BackendProblem, 0, MaxDetailValue)
 }
 
 // HeartbeatAck checks the answer to a heartbeat.

@@ -7,6 +7,7 @@ const (
 	MaxReports  = 200
 	MaxFindings = 200
 	MaxDrives   = 64
+	MaxDiskName = 64
 	// MaxScrubAge is the longest time between two readings that control may ask for.
 	MaxScrubAge = 3650 * day
 )
@@ -57,6 +58,7 @@ func (c *checker) rootDisk(m *pb.RootDisk) {
 	c.must(m.RootId != "", "root_id", "is required")
 	c.must(len(m.Drives) <= MaxDrives, "drives", "must have at most "+itoa(MaxDrives)+" elements")
 	c.sizes("drives", m.Drives, 1, 64)
+	c.size("name", m.Name, 0, MaxDiskName)
 }
 
 func (c *checker) scrubCopies(m *pb.ScrubCopies) {

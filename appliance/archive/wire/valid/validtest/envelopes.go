@@ -99,7 +99,7 @@ func Registration() *pb.RegisterRequest {
 		Token: Token, StateEpoch: UUID(31), OfferedLimits: Limits(), Software: "signalbox/1", LastGeneration: 4}
 }
 
-// Chunks returns one of every list, and one with an error.
+// Chunks returns one of every list, one with an error, and one that only tells what is left out.
 func Chunks() []*pb.InventoryChunk {
 	summary := &pb.ResourceSummary{Resource: Resource(Client), ContentRevision: Hash(7), LogicalBytes: 400, SelectedBytes: 300, CompletedSelectedBytes: 300, FileCount: 4,
 		BackendState: pb.BackendState_BACKEND_STATE_SEEDING, ContentRootId: "films", RelativeDir: "new", Category: "films", Labels: []string{"a"}, PartialSelection: true, AddedAt: at(11)}
@@ -114,6 +114,8 @@ func Chunks() []*pb.InventoryChunk {
 		{Content: &pb.InventoryChunk_Routes{Routes: &pb.RouteSnapshotList{Entries: []*pb.RouteSnapshot{history}}}, EntriesTotal: 1},
 		{Content: &pb.InventoryChunk_Storage{Storage: &pb.StorageList{Entries: []*pb.StorageEntry{root}}}, EntriesTotal: 1},
 		{Error: Failure()},
+		{Unhashed: &pb.Unhashed{Count: 2, Resources: []*pb.UnhashedResource{{ResourceId: "tree:1", Name: "holiday", ContentRootId: "films",
+			RelativeDir: "new", LogicalBytes: 400}}}},
 	}
 	for _, c := range out {
 		c.QueryId, c.CommandId, c.SnapshotId, c.Revision, c.LastChunk = UUID(8), UUID(1), UUID(32), 4, true
@@ -162,7 +164,8 @@ func Envelopes() map[string]*pb.Envelope {
 		Liveness: &pb.LivenessSettings{HeartbeatInterval: seconds(15), OfflineThreshold: seconds(45), StableReset: seconds(60), ReconnectInitial: seconds(1), ReconnectCap: seconds(60),
 			CommandRetry: seconds(15), CommandAttempts: 3, RegistrationDeadline: seconds(10)}}}})
 	add("register_rejected", 0, &pb.Envelope{Payload: &pb.Envelope_RegisterRejected{RegisterRejected: &pb.RegisterRejected{Error: Failure(), SupportedMajor: 2, SupportedMinorMax: 1, RetryAfter: seconds(5)}}})
-	add("heartbeat", 5, &pb.Envelope{Payload: &pb.Envelope_Heartbeat{Heartbeat: &pb.Heartbeat{Sequence: 1, SentAt: at(14), OutboxDepth: 2, BusyWorkers: 1}}})
+	add("heartbeat", 5, &pb.Envelope{Payload: &pb.Envelope_Heartbeat{Heartbeat: &pb.Heartbeat{Sequence: 1, SentAt: at(14), OutboxDepth: 2, BusyWorkers: 1,
+		BackendProblem: "qBittorrent does not answer"}}})
 	add("heartbeat_ack", 5, &pb.Envelope{Payload: &pb.Envelope_HeartbeatAck{HeartbeatAck: &pb.HeartbeatAck{Sequence: 1, ServerTime: at(15)}}})
 	for i, c := range Commands() {
 		add(fmt.Sprintf("command_%02d", i), 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: c}})
@@ -181,7 +184,7 @@ func Envelopes() map[string]*pb.Envelope {
 	add("route_update_ack", 5, &pb.Envelope{Payload: &pb.Envelope_RouteUpdateAck{RouteUpdateAck: &pb.RouteUpdateAck{RouteId: UUID(4),
 		Side: pb.ParticipantRole_PARTICIPANT_ROLE_TARGET, CreationCommandId: UUID(7), PersistedThrough: 1}}})
 	add("copy_reports", 5, &pb.Envelope{Payload: &pb.Envelope_CopyReports{CopyReports: &pb.CopyReports{Sequence: 1,
-		Hardware: &pb.Hardware{BootSha256: Hash(22), MachineSha256: Hash(23), Roots: []*pb.RootDisk{{RootId: "films", Device: 2049, Drives: []string{"sda"}, Remote: true}}},
+		Hardware: &pb.Hardware{BootSha256: Hash(22), MachineSha256: Hash(23), Roots: []*pb.RootDisk{{RootId: "films", Device: 2049, Drives: []string{"sda"}, Remote: true, Name: "tower"}}},
 		Copies: []*pb.CopyReport{{Resource: Resource(Client), Gone: true}, {Resource: Resource(Client), ReadAt: at(20), EndedAt: at(21), Scrubbing: true, DoneBytes: 1,
 			TotalBytes: 2, RottenCount: 1, EditedCount: 1, Findings: []*pb.FileFinding{Finding()}, Problem: "the disk is away"}}}}})
 	add("copy_reports_ack", 5, &pb.Envelope{Payload: &pb.Envelope_CopyReportsAck{CopyReportsAck: &pb.CopyReportsAck{Sequence: 1, ScrubAge: seconds(3600),
