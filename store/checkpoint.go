@@ -232,7 +232,11 @@ func (p *checkpointer) checkpoint(mode string) error {
 		defer p.resets.Add(1)
 	}
 	var busy, logged, copied int64
-	err := p.conn.sc.QueryRowContext(background, "PRAGMA wal_checkpoint("+mode+")").Scan(&busy, &logged, &copied)
+	// The database must be on the disk before the log is written over. role.pragmas says why that is set only here.
+	err := p.conn.script("PRAGMA synchronous = FULL")
+	if err == nil {
+		err = p.conn.sc.QueryRowContext(background, "PRAGMA wal_checkpoint("+mode+")").Scan(&busy, &logged, &copied)
+	}
 	result := "complete"
 	switch {
 	case err != nil && sqliteCode(err)&codePrimaryMask == codeBusy:

@@ -44,7 +44,13 @@ func openConn(ctx context.Context, path string, r role) (*conn, error) {
 		return nil, fmt.Errorf("open database %s: %w", path, mapError(err))
 	}
 	c := &conn{db: db, sc: sc, stmts: make(map[string]*stmt)}
-	if err := verifyPragmas(ctx, sc, r); err != nil {
+	err = verifyPragmas(ctx, sc, r)
+	if err == nil && r != roleInspect {
+		// A first read opens the log: later there may be no descriptor left, or another file by its name.
+		_, err = c.int64("PRAGMA user_version")
+		err = mapError(err)
+	}
+	if err != nil {
 		_ = c.close()
 		return nil, fmt.Errorf("open database %s: %w", path, err)
 	}

@@ -37,9 +37,9 @@ const (
 	journalSizeLimit = 64 << 20
 	// writerCacheKiB is the page cache of the writer. It holds the hot index pages of the busiest tables.
 	writerCacheKiB = 16 << 10
-	// readerCacheKiB is the page cache of one reader. Each commit empties it, so more only costs time: beside a busy
-	// writer 1 MB was measured at 2.4 times the rate of 8 MB.
-	readerCacheKiB = 2 << 10
+	// readerCacheKiB is the page cache of every other connection, and SQLite's default. Each commit empties it, so more only
+	// costs time: beside a busy writer 1 MB was measured at 2.4 times the rate of 8 MB.
+	readerCacheKiB = 2000
 )
 
 // pragma is one setting: how it is written in the DSN and what reading it back must give.
@@ -51,28 +51,23 @@ type pragma struct {
 
 // pragmas lists the settings of a role. They go in the DSN because set by a statement they would reach one connection
 // only; each is read back after opening, because SQLite ignores a pragma it does not understand.
+//
+// synchronous, cache_size and journal_mode have SQLite parse the whole schema, which takes milliseconds and a MiB for each
+// connection. Only the writer has them here, so that the others pay at their first use.
 func (r role) pragmas() []pragma {
 	if r == roleInspect {
 		return []pragma{{"busy_timeout", millis(busyTimeout), millis(busyTimeout)}}
 	}
-	timeout, cache := busyTimeout, readerCacheKiB
-	switch r {
-	case roleWriter:
-		cache = writerCacheKiB
-	case roleCheckpoint:
+	timeout := busyTimeout
+	if r == roleCheckpoint {
 		timeout = checkpointBusyTimeout
 	}
 	p := []pragma{
 		{"busy_timeout", millis(timeout), millis(timeout)},
-		// FULL syncs the log at every COMMIT: what was acknowledged survives a power cut. NORMAL is 4 % faster when
-		// commits are grouped and loses the last ones.
-		{"synchronous", "FULL", "2"},
 		// Off is SQLite's default, for compatibility with files of 2009.
 		{"foreign_keys", "ON", "1"},
 		// Sorts and materialised views stay off the disk: nothing is left behind in a temporary directory.
 		{"temp_store", "MEMORY", "2"},
-		// Negative means KiB instead of pages.
-		{"cache_size", "-" + strconv.Itoa(cache), "-" + strconv.Itoa(cache)},
 		// A memory-mapped file turns an I/O error into SIGBUS, which kills the process.
 		{"mmap_size", "0", "0"},
 		// Functions with side effects cannot be called from a schema that somebody else wrote.
@@ -81,6 +76,11 @@ func (r role) pragmas() []pragma {
 	switch r {
 	case roleWriter:
 		p = append(p,
+			// FULL syncs the log at every COMMIT: what was acknowledged survives a power cut. NORMAL is 4 % faster when
+			// commits are grouped and loses the last ones.
+			pragma{"synchronous", "FULL", "2"},
+			// Negative means KiB instead of pages.
+			pragma{"cache_size", strconv.Itoa(-writerCacheKiB), strconv.Itoa(-writerCacheKiB)},
 			// Readers do not block the writer, and one fsync makes a commit durable. Stored in the file.
 			pragma{"journal_mode", "WAL", "wal"},
 			pragma{"wal_autocheckpoint", strconv.Itoa(autoCheckpointPages), strconv.Itoa(autoCheckpointPages)},

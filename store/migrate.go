@@ -91,9 +91,12 @@ func inspect(ctx context.Context, file string, id uint32, newest int) (fileState
 	defer func() { _ = c.close() }()
 	app, err1 := c.int64("PRAGMA application_id")
 	version, err2 := c.int64("PRAGMA user_version")
-	// Litestream may reach a new file before our schema does.
-	objects, err3 := c.int64("SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB '_litestream_*'")
-	if err := errors.Join(err1, err2, err3); err != nil {
+	objects := int64(0)
+	if err = errors.Join(err1, err2); err == nil && app == 0 { // only then, for the query has SQLite parse the whole schema
+		// Litestream may reach a new file before our schema does.
+		objects, err = c.int64("SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB '_litestream_*'")
+	}
+	if err != nil {
 		return fileState{}, fmt.Errorf("inspect %s: %w", file, mapError(err))
 	}
 	switch {

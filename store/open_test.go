@@ -41,7 +41,7 @@ func TestOpenModesAndSettings(t *testing.T) {
 func TestPragmasAreVerified(t *testing.T) {
 	t.Parallel()
 	db := openTest(t, nil)
-	c, err := openConn(context.Background(), db.path, roleReader)
+	c, err := openConn(context.Background(), db.path, roleWriter)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestPragmasAreVerified(t *testing.T) {
 	if err := c.script("PRAGMA synchronous = OFF"); err != nil {
 		t.Fatal(err)
 	}
-	if err := verifyPragmas(context.Background(), c.sc, roleReader); err == nil || !strings.Contains(err.Error(), "synchronous") {
+	if err := verifyPragmas(context.Background(), c.sc, roleWriter); err == nil || !strings.Contains(err.Error(), "synchronous") {
 		t.Errorf("verify with synchronous off: %v", err)
 	}
 }

@@ -3,28 +3,49 @@ package store
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"signalbox/appliance/fault"
 )
 
-// readPool hands out the read connections. Each serves one View at a time.
+// readPool hands out the read connections. Each serves one View at a time. The one that came back last goes out first: it
+// has the statements and pages, and a reader that is never needed costs no memory.
 type readPool struct {
 	path  string
-	slots chan *conn // a nil slot is a connection that broke; its next user opens it again
+	slots chan struct{} // one for each of idle
 	size  int
 	stop  chan struct{}
+
+	mu   sync.Mutex
+	idle []*conn // nil is a connection that broke; its next user opens it again
+}
+
+func (p *readPool) put(c *conn) {
+	p.mu.Lock()
+	p.idle = append(p.idle, c)
+	p.mu.Unlock()
+	p.slots <- struct{}{}
+}
+
+// pop is for who has taken a slot.
+func (p *readPool) pop() *conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c := p.idle[len(p.idle)-1]
+	p.idle = p.idle[:len(p.idle)-1]
+	return c
 }
 
 func openReaders(ctx context.Context, path string, n int) (*readPool, error) {
-	p := &readPool{path: path, slots: make(chan *conn, n), size: n, stop: make(chan struct{})}
+	p := &readPool{path: path, slots: make(chan struct{}, n), size: n, stop: make(chan struct{})}
 	for range n {
 		c, err := openConn(ctx, path, roleReader)
 		if err != nil {
 			p.drain(len(p.slots))
 			return nil, err
 		}
-		p.slots <- c
+		p.put(c)
 	}
 	return p, nil
 }
@@ -37,7 +58,8 @@ func (p *readPool) close() {
 
 func (p *readPool) drain(n int) {
 	for range n {
-		if c := <-p.slots; c != nil {
+		<-p.slots
+		if c := p.pop(); c != nil {
 			_ = c.close()
 		}
 	}
@@ -50,13 +72,13 @@ func (p *readPool) take(ctx context.Context) (*conn, error) {
 	default:
 	}
 	select {
-	case c := <-p.slots:
-		if c != nil {
+	case <-p.slots:
+		if c := p.pop(); c != nil {
 			return c, nil
 		}
 		c, err := openConn(ctx, p.path, roleReader)
 		if err != nil {
-			p.slots <- nil
+			p.put(nil)
 			return nil, err
 		}
 		return c, nil
@@ -87,7 +109,7 @@ func (db *DB) View(ctx context.Context, fn func(Reader) error) error {
 				c = nil
 			}
 		}
-		db.readers.slots <- c
+		db.readers.put(c)
 		db.metrics.views.Observe(time.Since(start).Seconds())
 		if db.viewed != nil {
 			db.viewed()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/rs/zerolog"
 
@@ -21,15 +20,14 @@ func compareSchema(ctx context.Context, c *conn, schema string, log zerolog.Logg
 	if err != nil {
 		return fmt.Errorf("read the live schema: %w", err)
 	}
-	want, known := wanted.Load(schema)
-	if !known {
-		made, err := wantedSchema(ctx, schema)
-		if err != nil {
-			return fmt.Errorf("schema.sql: %w", err)
-		}
-		want, _ = wanted.LoadOrStore(schema, made)
+	if sameStatements(schema, live) {
+		return nil
 	}
-	diff, unknown := diffSchemas(want.(map[string]string), live)
+	want, err := wantedSchema(ctx, schema)
+	if err != nil {
+		return fmt.Errorf("schema.sql: %w", err)
+	}
+	diff, unknown := diffSchemas(want, live)
 	if len(unknown) > 0 {
 		log.Warn().Strs("objects", unknown).Msg("the database has tables or indexes that are not Signalbox's; they are ignored")
 	}
@@ -39,8 +37,19 @@ func compareSchema(ctx context.Context, c *conn, schema string, log zerolog.Logg
 	return nil
 }
 
-// wanted caches wantedSchema by its text, for processes that open many databases.
-var wanted sync.Map
+// sameStatements reports whether the live objects are the statements of schema, word for word. That is the usual case, and
+// costs a fiftieth of running them. A no proves nothing: the text is only cut where a statement seems to begin.
+func sameStatements(schema string, live map[string]string) bool {
+	const create = "CREATE "
+	want := strings.Split(strings.TrimSuffix(";"+normaliseSQL(schema), ";"), ";"+create)
+	found := []string{""} // what stands before the first statement
+	for _, text := range live {
+		found = append(found, strings.TrimPrefix(text, create))
+	}
+	slices.Sort(want)
+	slices.Sort(found)
+	return slices.Equal(want, found)
+}
 
 // wantedSchema applies the text to an empty database in memory.
 func wantedSchema(ctx context.Context, schema string) (map[string]string, error) {
@@ -117,7 +126,7 @@ func diffSchemas(want, live map[string]string) (diff string, unknown []string) {
 // normaliseSQL removes what does not change a definition: comments, white space, and the quotes that ALTER TABLE puts
 // around a plain name. Text inside quotes stays as it is.
 func normaliseSQL(text string) string {
-	var out []byte
+	out := make([]byte, 0, len(text))
 	space := false
 	emit := func(tok string) {
 		if space && len(out) > 0 && isWord(out[len(out)-1]) && isWord(tok[0]) {
@@ -149,8 +158,11 @@ func normaliseSQL(text string) string {
 			space = plain
 			i = end
 		default:
-			emit(text[i : i+1])
-			i++
+			from := i
+			for i++; i < len(text) && isWord(text[i]) && text[i] != '\''; {
+				i++
+			}
+			emit(text[from:i])
 		}
 	}
 	return string(out)

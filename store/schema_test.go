@@ -3,6 +3,7 @@ package store
 import (
 	"database/sql"
 	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -78,4 +79,26 @@ func TestSchemaIsCreatedWhereLitestreamCameFirst(t *testing.T) {
 	execOutside(t, o.Path, litestreamTables)
 	o.Schema = testSchema
 	mustUpdate(t, openWith(t, o), insert("a"))
+}
+
+// Running schema.sql to compare with it would double the time of a start.
+func TestRealSchemaIsRecognisedByItsText(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("../schema.sql")
+	if err != nil {
+		t.Fatal(err)
+	}
+	schema := string(text)
+	live, err := wantedSchema(t.Context(), schema)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !sameStatements(schema, live) {
+		t.Error("schema.sql has a statement that SQLite stores in other words, or that makes more than one object")
+	}
+	for _, other := range []string{schema + "CREATE TABLE more (a);", "DROP TABLE meta;" + schema, strings.Replace(schema, "BLOB NOT NULL", "BLOB", 1), ""} {
+		if sameStatements(other, live) {
+			t.Errorf("a schema of %d bytes passes for the one of %d", len(other), len(schema))
+		}
+	}
 }
