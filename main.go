@@ -6,10 +6,8 @@ import (
 	_ "embed"
 	"os"
 
-	// Public root certificates, for machines and images that have none.
-	_ "golang.org/x/crypto/x509roots/fallback"
-
 	"signalbox/commands"
+	"signalbox/transport/certs"
 )
 
 //go:embed schema.sql
@@ -20,6 +18,8 @@ var exampleConfig string
 
 // version is stamped by the build; a plain `go build` leaves it empty and the build info speaks instead.
 var version string
+
+func init() { certs.FallBackToPublicRoots() }
 
 func main() {
 	assets := commands.Assets{Schema: schema, ExampleConfig: exampleConfig, Version: version}

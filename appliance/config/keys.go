@@ -81,11 +81,13 @@ func bind(c *Config) []binding {
 	return all
 }
 
+var flagOfPath = strings.NewReplacer(".", "-", "_", "-")
+
 func key(path string, v value, doc, why string, opts ...option) binding {
 	b := binding{value: v, Key: Key{
 		Path: path, Doc: doc, Why: why, Kind: v.kind(), Rule: v.rule(), Default: v.literal(),
 		Env:  []string{"SIGNALBOX_" + strings.ToUpper(strings.ReplaceAll(path, ".", "_"))},
-		Flag: strings.NewReplacer(".", "-", "_", "-").Replace(path),
+		Flag: flagOfPath.Replace(path),
 	}}
 	for _, o := range opts {
 		o(&b)

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"signalbox/appliance/fault"
@@ -37,7 +38,8 @@ type daemonSetup struct {
 }
 
 var (
-	daemonName   = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,62}$`)
+	// daemonName is made at its first use: it takes 2 MiB.
+	daemonName   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,62}$`) })
 	clientAtHome = map[string]string{"qbittorrent": "http://127.0.0.1:8080", "transmission": "http://127.0.0.1:9091"}
 )
 
@@ -93,7 +95,7 @@ func (v *visit) daemonSteps(authority *shape.Authority) (*page, error) {
 		return nil, err
 	case d.Reach.Insecure:
 		return nil, fault.Field("address", "must be https for another machine: the token would cross the network in clear")
-	case !daemonName.MatchString(d.Name):
+	case !daemonName().MatchString(d.Name):
 		return nil, fault.Field("name", "must be up to 63 letters, digits, dots, dashes and underscores")
 	case !d.Client && holder != "directory":
 		return nil, fault.Field("holder", "must be directory, qbittorrent or transmission")

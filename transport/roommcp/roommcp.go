@@ -102,7 +102,6 @@ type Options struct {
 type Server struct {
 	svc     Services
 	opts    Options
-	mcp     *mcp.Server
 	handler http.Handler
 	origins map[string]bool
 	revived map[string]string // the SDK's session id by connection id; only Revive writes it
@@ -137,14 +136,19 @@ func New(s Services, o Options) *Server {
 	for _, origin := range o.Origins {
 		srv.origins[origin] = true
 	}
-	srv.mcp = mcp.NewServer(&mcp.Implementation{Name: "signalbox", Title: "Signalbox rooms", Version: o.Version},
-		&mcp.ServerOptions{Instructions: instructions, Capabilities: capabilities()})
-	srv.mcp.AddReceivingMiddleware(srv.received)
-	srv.addTools()
-	sdk := mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return srv.mcp }, &mcp.StreamableHTTPOptions{
+	server := sync.OnceValue(srv.newMCP) // the SDK takes milliseconds to check the tools' schemas
+	sdk := mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server() }, &mcp.StreamableHTTPOptions{
 		MaxRequestBodyBytes: o.MaxBody, DisableLocalhostProtection: true}) // checkOrigin does it, and allows for proxies
 	srv.handler = auth.RequireBearerToken(verified, &auth.RequireBearerTokenOptions{AllowMissingExpiration: true})(sdk)
 	return srv
+}
+
+func (s *Server) newMCP() *mcp.Server {
+	server := mcp.NewServer(&mcp.Implementation{Name: "signalbox", Title: "Signalbox rooms", Version: s.opts.Version},
+		&mcp.ServerOptions{Instructions: instructions, Capabilities: capabilities()})
+	server.AddReceivingMiddleware(s.received)
+	s.addTools(server)
+	return server
 }
 
 func capabilities() *mcp.ServerCapabilities {

@@ -38,11 +38,11 @@ const waitDescription = "Wait until something in the room you are connected to c
 	"command such as reset, or a join you listen to. Returns at once when something is waiting already, else when it comes, or " +
 	"with no events when the time is over: then call it again. Call connect_to_room first. Each event is returned once."
 
-func (s *Server) addTools() {
+func (s *Server) addTools(to *mcp.Server) {
 	for _, op := range s.svc.Operations.Operations() {
-		s.mcp.AddTool(&mcp.Tool{Name: op.Name, Description: op.Description, InputSchema: op.InputSchema}, s.tool(s.operation))
+		to.AddTool(&mcp.Tool{Name: op.Name, Description: op.Description, InputSchema: op.InputSchema}, s.tool(s.operation))
 	}
-	s.mcp.AddTool(&mcp.Tool{Name: waitTool, Description: waitDescription, InputSchema: waitSchema,
+	to.AddTool(&mcp.Tool{Name: waitTool, Description: waitDescription, InputSchema: waitSchema,
 		Annotations: &mcp.ToolAnnotations{ReadOnlyHint: true}}, s.tool(s.waitForMessages))
 }
 

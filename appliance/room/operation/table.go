@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"strings"
+	"sync"
 
 	"github.com/google/uuid"
 
@@ -83,7 +84,6 @@ type operation struct {
 type Table struct {
 	svc       Services
 	byName    map[string]*operation
-	schemas   json.RawMessage
 	loadBytes int // content that one call of load_internal_documents returns
 	// read is told of every argument that an operation looks at; nil outside of tests.
 	read func(op, arg string)
@@ -95,7 +95,6 @@ func New(s Services) *Table {
 	for i := range operations {
 		t.byName[operations[i].name] = &operations[i]
 	}
-	t.schemas = schemas()
 	return t
 }
 
@@ -128,7 +127,9 @@ func (t *Table) Operations() []Info {
 }
 
 // Schemas is the "operations" object of `GET ops` (rooms H.1). It must not be changed.
-func (t *Table) Schemas() json.RawMessage { return t.schemas }
+func (t *Table) Schemas() json.RawMessage { return allSchemas() }
+
+var allSchemas = sync.OnceValue(schemas)
 
 func schemas() json.RawMessage {
 	var b bytes.Buffer

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -79,10 +80,11 @@ type Policy struct {
 	UpdatedAt  time.Time
 }
 
-var nameRule = regexp.MustCompile(`^[\p{L}\p{N}][\p{L}\p{N}._-]{0,63}$`)
+// nameRule is made at its first use: it takes 2 MiB.
+var nameRule = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\p{L}\p{N}][\p{L}\p{N}._-]{0,63}$`) })
 
 func validName(name string) error {
-	if _, err := uuid.Parse(name); err == nil || !nameRule.MatchString(name) {
+	if _, err := uuid.Parse(name); err == nil || !nameRule().MatchString(name) {
 		return fault.Field("name", "must be 1 to 64 letters, digits, dots, hyphens or underscores, begin with a letter or digit, and be no UUID")
 	}
 	return nil

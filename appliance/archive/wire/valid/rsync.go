@@ -14,9 +14,9 @@ import (
 
 // What passes these means nothing to a shell, to a parser of options or to ssh's own files.
 var (
-	sshHost = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,252}$`)
-	sshUser = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._@-]{0,63}$`)
-	sshKey  = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
+	sshHost = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]*$`)
+	sshUser = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._@-]*$`)
+	sshKey  = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*$`)
 	hostKey = regexp.MustCompile(`^([a-z0-9-]+) ([A-Za-z0-9+/]+=*)$`)
 )
 
@@ -29,11 +29,13 @@ func RsyncLogin(m *pb.RsyncEndpoint) error { return run(m, (*checker).login) }
 
 func (c *checker) login(m *pb.RsyncEndpoint) {
 	addr, err := netip.ParseAddr(m.Host)
-	c.must(sshHost.MatchString(m.Host) || err == nil && addr.Zone() == "", "host", "must be a host name or an IP address")
+	c.must(len(m.Host) <= 253 && sshHost.MatchString(m.Host) || err == nil && addr.Zone() == "", "host", "must be a host name or an IP address")
 	c.must(m.Port <= 65535, "port", "must be at most 65535")
-	c.must(sshUser.MatchString(m.User), "user", "must be 1 to 64 letters, digits and . _ @ -, beginning with a letter, a digit or _")
+	c.must(len(m.User) <= 64 && sshUser.MatchString(m.User),
+		"user", "must be 1 to 64 letters, digits and . _ @ -, beginning with a letter, a digit or _")
 	c.must(IsHostKey(m.HostKey), "host_key", "must be the host's public key as type and base64, such as the first two words of /etc/ssh/ssh_host_ed25519_key.pub")
-	c.must(m.KeyRef == "" || sshKey.MatchString(m.KeyRef), "key_ref", "must be the name of an [[ssh_key]] in the target's configuration")
+	c.must(m.KeyRef == "" || len(m.KeyRef) <= 63 && sshKey.MatchString(m.KeyRef),
+		"key_ref", "must be the name of an [[ssh_key]] in the target's configuration")
 }
 
 // IsHostKey reports a public key as OpenSSH writes it, without a comment.
