@@ -131,6 +131,9 @@ type TreeOptions struct {
 	// retryable: the caller runs it again without the option, apart from whoever waits, and answers from then on. Content
 	// without a torrent gets its identity only by this.
 	CachedOnly bool
+	// Thorough has shared_with name every resource that it should, however many there are to look at. It is for who is about to
+	// take the files away.
+	Thorough bool
 	// BytesPerSecond bounds the hashing of whole files further than the backend's own limit does; 0: no further.
 	BytesPerSecond int64
 	// Progress is told how far the hashing is, if there is any.

@@ -54,7 +54,8 @@ type held struct {
 	diverted      bool
 	names         []string
 	unwanted      []bool
-	have          []bool // by piece
+	priorities    map[int]int // those that were set, by index
+	have          []bool      // by piece
 
 	running, broken, managed bool
 	forced                   bool
@@ -180,7 +181,7 @@ func (m *Mocked) parse(raw []byte) *held {
 		return nil
 	}
 	h := &held{m: meta, raw: raw, handle: meta.V1Hex(), added: time.Now(), unwanted: make([]bool, len(meta.Files)), have: make([]bool, meta.Pieces),
-		settings: map[string]any{}}
+		settings: map[string]any{}, priorities: map[int]int{}}
 	if m.kind == QBittorrent && meta.HasV2 {
 		h.handle = meta.V2Hex()[:40]
 	}
@@ -233,6 +234,9 @@ func (m *Mocked) sums(h *held) (wanted, left int64) {
 	for i, f := range h.m.Files {
 		if m.counts(h, i) && !h.unwanted[i] {
 			wanted, left = wanted+f.Bytes, left+f.Bytes-h.completed(i)
+			if f.Bytes == 0 && m.kind == Transmission && !h.have[h.m.Span(i).First] { // it wants the piece that an empty file lies in
+				wanted, left = wanted+h.m.PieceBytes, left+h.m.PieceBytes
+			}
 		}
 	}
 	return wanted, left

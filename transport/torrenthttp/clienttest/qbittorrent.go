@@ -159,7 +159,11 @@ func (m *Mocked) info(h *held) map[string]any {
 		"progress": 1 - float64(left)/float64(max(wanted, 1)), "amount_left": left, "size": wanted, "total_size": h.m.TotalBytes,
 		"save_path": h.dir, "download_path": h.incompleteDir, "content_path": path.Join(h.place(), top), "category": h.category,
 		"tags": strings.Join(h.labels, ", "), "auto_tmm": h.managed, "added_on": h.added.Unix(), "ratio": 0, "seeding_time": 0, "uploaded": 0,
-		"ratio_limit": -2, "seeding_time_limit": -2, "tracker": torrenttest.Announce}
+		"ratio_limit": -2, "seeding_time_limit": -2, "tracker": torrenttest.Announce, "up_limit": -1, "dl_limit": -1, "seq_dl": false,
+		"f_l_piece_prio": false, "super_seeding": false}
+	if m.from("5.2") {
+		info["share_limit_action"] = "Default"
+	}
 	if m.from("4.6") {
 		info["inactive_seeding_time_limit"] = -2
 	}
@@ -184,7 +188,7 @@ func (m *Mocked) fileInfos(h *held) (list []any) {
 			progress = float64(h.completed(i)) / float64(size)
 		}
 		list = append(list, map[string]any{"index": k, "name": h.names[i], "size": size, "progress": progress,
-			"priority": map[bool]int{false: 1}[h.unwanted[i]]})
+			"priority": map[bool]int{false: cmp.Or(h.priorities[i], 1)}[h.unwanted[i]]})
 	}
 	return list
 }
@@ -258,11 +262,7 @@ func (m *Mocked) addQBittorrent(w http.ResponseWriter, r *http.Request) {
 	if set("", "", "useDownloadPath", true) {
 		h.incompleteDir = m.seen(m.o.Incomplete)
 	}
-	for field, name := range map[string]string{"ratioLimit": "ratio_limit", "seedingTimeLimit": "seeding_time_limit", "inactiveSeedingTimeLimit": "inactive_seeding_time_limit"} {
-		if n, err := strconv.ParseFloat(r.FormValue(field), 64); err == nil && m.info(h)[name] != nil {
-			h.settings[name] = n
-		}
-	}
+	m.setLimits(h, r)
 	for i := range h.names {
 		if r.FormValue("contentLayout") == "NoSubfolder" {
 			h.names[i] = strings.TrimPrefix(h.names[i], h.m.Name+"/")
@@ -289,83 +289,4 @@ func (m *Mocked) addQBittorrent(w http.ResponseWriter, r *http.Request) {
 	} else {
 		fmt.Fprint(w, "Ok.")
 	}
-}
-
-// changeQBittorrent returns the status. What it tells of a torrent is out of date for one more answer.
-func (m *Mocked) changeQBittorrent(r *http.Request, route string) int {
-	start, stop := "torrents/resume", "torrents/pause"
-	if m.from("5.0") {
-		start, stop = "torrents/start", "torrents/stop"
-	}
-	later := func(h *held, steps ...func()) { h.steps = append(append(h.steps, func() {}), steps...) }
-	var change func(h *held)
-	switch route {
-	case start, "torrents/setForceStart":
-		forced := r.FormValue("value") == "true"
-		change = func(h *held) {
-			later(h, func() {
-				h.forced = forced
-				m.start(h)
-			})
-		}
-	case stop:
-		change = func(h *held) { later(h, func() { h.running = false }) }
-	case "torrents/recheck":
-		change = func(h *held) {
-			later(h, func() { h.busy = "checkingDL" }, func() { m.check(h, m.o.Incomplete != "") })
-		}
-	case "torrents/delete":
-		if r.FormValue("deleteFiles") == "" {
-			return http.StatusBadRequest
-		}
-		change = func(h *held) { m.remove(h, r.FormValue("deleteFiles") == "true") }
-	case "torrents/setLocation":
-		change = func(h *held) {
-			m.move(h, r.FormValue("location"))
-			h.dir, h.managed = r.FormValue("location"), false
-		}
-	case "torrents/setAutoManagement":
-		change = func(h *held) {
-			if h.managed = r.FormValue("enable") == "true"; h.managed {
-				dir := path.Join(m.seen(m.o.Downloads), h.category)
-				m.move(h, dir)
-				h.dir = dir
-			}
-		}
-	case "torrents/filePrio", "torrents/renameFile":
-		return m.changeFiles(r, route)
-	default:
-		return http.StatusNotFound
-	}
-	for _, h := range m.named(strings.Split(r.FormValue("hashes"), "|"), r.FormValue("hashes") == "all") {
-		change(h)
-	}
-	return http.StatusOK
-}
-
-func (m *Mocked) changeFiles(r *http.Request, route string) int {
-	h := m.torrents[r.FormValue("hash")]
-	if h == nil {
-		return http.StatusNotFound
-	}
-	if route == "torrents/renameFile" {
-		i := slices.Index(h.names, r.FormValue("oldPath"))
-		if i < 0 || slices.Contains(h.names, r.FormValue("newPath")) {
-			return http.StatusConflict
-		}
-		if name, info := m.file(h, i); info != nil {
-			m.rename(name, path.Join(m.local(h.place()), r.FormValue("newPath")))
-		}
-		h.names[i] = r.FormValue("newPath")
-		return http.StatusOK
-	}
-	places := m.places(h)
-	for id := range strings.SplitSeq(r.FormValue("id"), "|") {
-		k, err := strconv.Atoi(id)
-		if err != nil || k < 0 || k >= len(places) {
-			return http.StatusConflict
-		}
-		h.unwanted[places[k]] = r.FormValue("priority") == "0"
-	}
-	return http.StatusOK
 }

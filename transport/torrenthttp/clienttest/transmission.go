@@ -19,15 +19,20 @@ const sessionHeader = "X-Transmission-Session-Id"
 var rpcVersions = map[string]int{"2.94": 15, "3.00": 16, "4.0.6": 17, "4.1.4": 19}
 
 type rpcArguments struct {
-	IDs, Fields, Labels           []string
-	Metainfo                      []byte
-	Dir                           string `json:"download-dir"`
-	Unwanted                      []int  `json:"files-unwanted"`
-	WithFiles                     bool   `json:"delete-local-data"`
-	Paused, Move                  bool
-	Location, Path, Name          string
-	SeedRatioLimit, SeedIdleLimit *float64
-	SeedRatioMode, SeedIdleMode   *float64
+	IDs, Fields, Labels            []string
+	Metainfo                       []byte
+	Dir                            string `json:"download-dir"`
+	Unwanted                       []int  `json:"files-unwanted"`
+	WithFiles                      bool   `json:"delete-local-data"`
+	Paused, Move                   bool
+	Location, Path, Name           string
+	SeedRatioLimit, SeedIdleLimit  *float64
+	SeedRatioMode, SeedIdleMode    *float64
+	High                           []int `json:"priority-high"`
+	Low                            []int `json:"priority-low"`
+	BandwidthPriority, UploadLimit *float64
+	PeerLimit                      *float64 `json:"peer-limit"`
+	UploadLimited                  *bool
 }
 
 func (m *Mocked) serveTransmission(w http.ResponseWriter, r *http.Request) {
@@ -139,9 +144,18 @@ func (h *held) set(a *rpcArguments) {
 	}
 	for i := range h.unwanted {
 		h.unwanted[i] = h.unwanted[i] || a.Unwanted != nil && (len(a.Unwanted) == 0 || slices.Contains(a.Unwanted, i))
+		for priority, list := range map[int][]int{1: a.High, -1: a.Low} {
+			if list != nil && (len(list) == 0 || slices.Contains(list, i)) {
+				h.priorities[i] = priority
+			}
+		}
+	}
+	if a.UploadLimited != nil {
+		h.settings["uploadLimited"] = *a.UploadLimited
 	}
 	for name, value := range map[string]*float64{"seedRatioLimit": a.SeedRatioLimit, "seedRatioMode": a.SeedRatioMode,
-		"seedIdleLimit": a.SeedIdleLimit, "seedIdleMode": a.SeedIdleMode} {
+		"seedIdleLimit": a.SeedIdleLimit, "seedIdleMode": a.SeedIdleMode, "bandwidthPriority": a.BandwidthPriority,
+		"uploadLimit": a.UploadLimit, "peer-limit": a.PeerLimit} {
 		if value != nil {
 			h.settings[name] = *value
 		}
@@ -220,6 +234,11 @@ func (m *Mocked) fields(h *held, names []string) map[string]any {
 		"totalSize": h.m.TotalBytes, "sizeWhenDone": wanted, "leftUntilDone": left, "labels": append([]string{}, h.labels...),
 		"addedDate": h.added.Unix(), "secondsSeeding": 0, "uploadedEver": 0, "uploadRatio": -1,
 		"seedRatioLimit": 2, "seedRatioMode": 0, "seedIdleLimit": 30, "seedIdleMode": 0}
+	priorities := make([]int, len(h.names))
+	for i, priority := range h.priorities {
+		priorities[i] = priority
+	}
+	all["priorities"] = priorities
 	maps.Copy(all, h.settings)
 	if slices.Contains(names, "files") {
 		var files, flags []any

@@ -25,9 +25,11 @@ type entry struct {
 	Unselected []int          `json:"unselected,omitempty"`
 	Names      map[int]string `json:"names,omitempty"` // of files that were renamed in the client
 	Settings
-	Managed bool `json:"managed,omitempty"`
-	Running bool `json:"running,omitempty"`
-	Forced  bool `json:"forced,omitempty"`
+	// Tuning is by the kind of client: the daemon may have another when the entry is restored.
+	Tuning  map[string]Tuning `json:"tuning,omitempty"`
+	Managed bool              `json:"managed,omitempty"`
+	Running bool              `json:"running,omitempty"`
+	Forced  bool              `json:"forced,omitempty"`
 }
 
 // AddStopped implements backend.Backend. What Proven does not cover is read first. It returns when the client has ended its own
@@ -336,10 +338,29 @@ func (b *Backend) disagreement(ctx context.Context, v *view) error {
 	if err != nil {
 		return err
 	}
-	i := max(0, slices.IndexFunc(list, func(f File) bool { return f.Wanted && f.Completed < f.Bytes }))
+	i := slices.IndexFunc(list, func(f File) bool { return f.Wanted && f.Completed < f.Bytes })
+	if i < 0 {
+		return v.wantsMore()
+	}
 	f := &v.files[v.listed()[i]]
 	return backend.Fail("RESOURCE_INCOMPLETE", "%s does not accept %s, which was read and is right; see whether its user may read the file (mode %04o, owner %d:%d)",
 		v.about.Name, shown(f.name), f.stat.Mode.Perm(), f.stat.UID, f.stat.GID).With("path", shown(f.name))
+}
+
+// wantsMore is the error of a client that has all selected files, and yet not all that it wants.
+func (v *view) wantsMore() error {
+	for i, t := range v.m.Files {
+		if t.Kind != torrent.Regular || t.Bytes > 0 || !v.files[i].selected {
+			continue
+		}
+		needed := false
+		v.inPiece(v.m.Span(i).First, func(j int, _, _ int64) { needed = needed || v.files[j].selected })
+		if name := shown(v.files[i].name); !needed {
+			return backend.Fail("RESOURCE_INCOMPLETE", "%s would download a piece of unselected files, because the empty file %s lies amid them; "+
+				"unselect that file at the source", v.about.Name, name).With("path", name)
+		}
+	}
+	return backend.Fail("RESOURCE_INCOMPLETE", "%s has every selected file of %q, and still holds it incomplete; see its log", v.about.Name, shown(v.m.Name))
 }
 
 // added ends an addition. The torrent file is kept if the client does not give it back.

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"time"
 
 	"signalbox/appliance/archive/backend"
@@ -30,6 +32,9 @@ type Driver interface {
 	Arrange(ctx context.Context, handle string, a Add, c Changes) error
 	// Manage turns automatic management on, unless that would move the content.
 	Manage(ctx context.Context, t Torrent) error
+	// Tuning reads what Tune sets again, on a stopped torrent. Tune selects no file, and repeating it is harmless.
+	Tuning(ctx context.Context, handle string) (Tuning, error)
+	Tune(ctx context.Context, handle string, t Tuning) error
 	Start(ctx context.Context, handle string) error
 	// Force is Start for a torrent that was Forced.
 	Force(ctx context.Context, handle string) error
@@ -83,6 +88,12 @@ type Settings struct {
 	Labels   []string        `json:"labels,omitempty"`
 	Limits   *backend.Limits `json:"share_limits,omitempty"`
 }
+
+// Tuning is what else a person has set for a torrent, such as priorities and speed limits, in the words of one kind of client.
+type Tuning = json.RawMessage
+
+// ErrTuning is the error of Tune for what its Tuning cannot have given.
+var ErrTuning = errors.New("not the tuning of a torrent")
 
 // Torrent is what a client says about a torrent.
 type Torrent struct {

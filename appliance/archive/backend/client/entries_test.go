@@ -71,13 +71,15 @@ func (r *rig) removeAndRestore(s show) {
 	t := r.t
 	t.Helper()
 	was, files, same := r.says(s), r.p.Files(t, s.hash), untouched(t, r.dir)
+	tuning := r.tuning(s)
 	must(t, r.Quiesce(t.Context(), s.id))
 	_, err := r.with(nil).RemoveEntry(t.Context(), s.id, "job")
 	must(t, err)
 	r.wantEmptyClient()
 	must(t, r.with(nil).RestoreEntry(t.Context(), s.id, "job"))
+	r.p.Await(t, s.hash, func(client.Torrent) bool { return r.tuning(s) == tuning })
 	now := r.says(s)
-	now.Added, now.SeedingSeconds, now.Name = was.Added, was.SeedingSeconds, was.Name
+	now.Added, now.SeedingSeconds = was.Added, was.SeedingSeconds // no client can be told
 	if !reflect.DeepEqual(now, was) || !slices.Equal(r.p.Files(t, s.hash), files) {
 		t.Errorf("restored as\n%+v %v\nwas\n%+v %v", now, r.p.Files(t, s.hash), was, files)
 	}

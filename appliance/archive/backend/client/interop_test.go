@@ -19,6 +19,7 @@ func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starte
 		"paths are mapped and proven":            pathsAreMappedAndProven,
 		"incomplete names are read":              incompleteNamesAreRead,
 		"restore needs only the trash":           restoreNeedsOnlyTheTrash,
+		"tuning is restored":                     tuningIsRestored,
 		"renamed files keep their names":         renamedFilesKeepTheirNames,
 		"starts once the disk is back":           startsOnceTheDiskIsBack,
 		"refused password is not repeated":       refusedPasswordIsNotRepeated,
@@ -44,4 +45,6 @@ func TestInteropQBittorrent(t *testing.T) {
 	})
 }
 
-func TestInteropTransmission(t *testing.T) { interop(t, clienttest.Transmission, nil) }
+func TestInteropTransmission(t *testing.T) {
+	interop(t, clienttest.Transmission, map[string]func(*testing.T, starter){"empty file is named": emptyFileIsNamed})
+}

@@ -198,19 +198,3 @@ func incompleteNamesAreRead(t *testing.T, start starter) {
 	must(t, err)
 	must(t, found.Err)
 }
-
-func TestTorrentsThatShareFilesThroughLinksAreNamed(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, mock("qbittorrent 5.3.0"), clienttest.Options{})
-	s := r.lay("")
-	r.lay("copy")
-	linked, copied := r.make(torrenttest.Options{Private: true}), r.make(torrenttest.Options{PieceBytes: 32 << 10})
-	must(t, os.Mkdir(r.dir+"/cross", 0o755), os.Symlink(r.dir+"/show", r.dir+"/cross/show"))
-	r.add(s.at(""))
-	r.add(copied.at("copy"))
-	must(t, r.p.Driver.Add(t.Context(), client.Add{Metainfo: linked.raw, Dir: r.dir + "/cross", Reading: client.Trusted}))
-	r.p.Await(t, linked.hash, func(t client.Torrent) bool { return t.Complete })
-	if got := r.tree(s).Header.SharedWith; len(got) != 1 || got[0] != linked.id {
-		t.Errorf("shared with %v", got)
-	}
-}

@@ -2,11 +2,9 @@ package client
 
 import (
 	"context"
-	"os"
 	"path"
 	"slices"
 	"strings"
-	"syscall"
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
@@ -15,24 +13,30 @@ import (
 
 // Several torrents may seed the same files.
 
-// maxLookalikes bounds the torrents at other places that are compared with one.
-const maxLookalikes = 50
+// Bounds of a search that is not thorough: the torrents of the same name or size elsewhere whose files the client is asked for, and
+// the tops, directories and links of all others that are looked at.
+const (
+	maxLookalikes = 50
+	maxLooks      = 2000
+)
 
-// sharedWith lists the other torrents that use a file of this one that counts. It looks at all that lie at the same place, and
-// at those of the same name or size elsewhere, which is how one seeds the same files through links for another tracker.
-func (b *Backend) sharedWith(ctx context.Context, v *view, counts func(file int) bool) (ids []string, err error) {
-	all, err := b.recent(ctx)
+// sharedWith lists the other torrents that would lose a file if those of this one that count were taken away: they name it, or
+// reach it through symbolic links, which is how one seeds the same files for another tracker.
+func (b *Backend) sharedWith(ctx context.Context, v *view, thorough bool, counts func(file int) bool) (ids []string, err error) {
+	list, looks := b.recent, maxLooks
+	if thorough {
+		list, looks = b.all, -1
+	}
+	all, err := list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	inodes := map[[2]uint64]bool{}
-	for i := range v.files {
-		if st := v.files[i].regular(); st.Nlink > 0 && counts(i) {
-			inodes[[2]uint64{st.Dev, st.Ino}] = true
-		}
-	}
+	r := b.newReach(v, counts, looks)
 	dir, tops, lookalikes := path.Join(v.root.Dir(), v.at.Dir), v.tops(), 0
 	for _, t := range all {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if t.Handle == v.t.Handle {
 			continue
 		}
@@ -46,7 +50,7 @@ func (b *Backend) sharedWith(ctx context.Context, v *view, counts func(file int)
 		case below && ours || within(dir, top):
 		case lookalikes < maxLookalikes && (t.Name == v.t.Name || t.Bytes == v.t.Bytes):
 			lookalikes++
-		default:
+		case !r.leadsFrom(t.Top) && (t.Complete || !r.leadsFrom(t.Top+v.about.Suffix)):
 			continue
 		}
 		files, err := b.o.Driver.Files(ctx, t.Handle)
@@ -54,24 +58,14 @@ func (b *Backend) sharedWith(ctx context.Context, v *view, counts func(file int)
 			return nil, err
 		}
 		if slices.ContainsFunc(files, func(f File) bool {
-			name := path.Join(b.local(t.Dir), f.Path)
-			return inodes[inodeAt(name)] || inodes[inodeAt(name+v.about.Suffix)]
+			name := path.Join(t.Dir, f.Path)
+			return r.isFile(name) || r.isFile(name+v.about.Suffix)
 		}) {
 			ids = append(ids, t.id())
 		}
 	}
 	slices.Sort(ids)
 	return ids, nil
-}
-
-// inodeAt follows symbolic links, as the client does.
-func inodeAt(name string) [2]uint64 {
-	info, err := os.Stat(name)
-	if err != nil {
-		return [2]uint64{}
-	}
-	st := info.Sys().(*syscall.Stat_t)
-	return [2]uint64{uint64(st.Dev), st.Ino}
 }
 
 // sparesOthers refuses an addition for which the client would rename or move a file of another torrent: one that this torrent
@@ -89,7 +83,7 @@ func (b *Backend) sparesOthers(ctx context.Context, v *view, a Add) error {
 		if !slices.Contains(exposed, true) {
 			return nil, nil
 		}
-		return b.sharedWith(ctx, v, func(i int) bool { return exposed[i] })
+		return b.sharedWith(ctx, v, true, func(i int) bool { return exposed[i] })
 	}
 	ids, err := others()
 	if len(ids) > 0 && !v.about.PutsAside { // a check leaves alone what it finds complete

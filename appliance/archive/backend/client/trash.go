@@ -66,8 +66,12 @@ func (b *Backend) record(ctx context.Context, t Torrent, job string) error {
 	if err != nil {
 		return err
 	}
+	tuning, err := b.o.Driver.Tuning(ctx, t.Handle)
+	if err != nil {
+		return err
+	}
 	e := entry{RootID: v.at.RootID, Dir: v.at.Dir, Names: map[int]string{}, Settings: t.Settings, Managed: t.Managed,
-		Running: t.Activity == Running || b.heldStill(v.id), Forced: t.Forced}
+		Running: t.Activity == Running || b.heldStill(v.id), Forced: t.Forced, Tuning: map[string]Tuning{v.about.Kind: tuning}}
 	for i, f := range v.m.Files {
 		if f.Kind != torrent.Padding && !v.files[i].selected {
 			e.Unselected = append(e.Unselected, i)
@@ -190,9 +194,10 @@ func (b *Backend) restore(ctx context.Context, r Root, id, job string) error {
 	}
 	m, err := torrent.Parse(raw)
 	var e entry
+	damaged := backend.Fail("UNSUPPORTED_FORMAT", "%s or the torrent file beside it is damaged; add the torrent to the client by hand", record).With("path", record)
 	if err != nil || disk.TorrentID(m.V1Hex(), m.V2Hex()) != id || json.Unmarshal(data, &e) != nil || e.RootID != r.ID ||
 		!slices.IsSorted(e.Unselected) || e.Limits.Check() != nil {
-		return backend.Fail("UNSUPPORTED_FORMAT", "%s or the torrent file beside it is damaged; add the torrent to the client by hand", record).With("path", record)
+		return damaged
 	}
 	if _, err := r.Dir.Lstat(parts); err == nil && pathrule.CheckDir(e.Dir) == nil {
 		name := path.Join(e.Dir, partfile.Names(m)[0])
@@ -205,6 +210,13 @@ func (b *Backend) restore(ctx context.Context, r Root, id, job string) error {
 	v, err := b.add(ctx, raw, m, e, nil)
 	if err != nil {
 		return err
+	}
+	if tuning := e.Tuning[v.about.Kind]; tuning != nil {
+		if err := b.o.Driver.Tune(ctx, v.t.Handle, tuning); errors.Is(err, ErrTuning) {
+			return damaged
+		} else if err != nil {
+			return err
+		}
 	}
 	if e.Managed && v.t.Complete && !v.t.Managed {
 		if err := b.o.Driver.Manage(ctx, v.t); err != nil {

@@ -237,12 +237,11 @@ func TestSharedFiles(t *testing.T) {
 		}
 		return fmt.Sprint(tr.Header.GetSharedWith())
 	}
-	sorted := func(ids ...string) string { slices.Sort(ids); return fmt.Sprint(ids) }
-	if got, want := shared(byName["s"][0]), sorted(byName["s"][1], byName["library"][0]); got != want {
+	if got, want := shared(byName["s"][0]), fmt.Sprint(byName["s"][1:]); got != want {
 		t.Errorf("shared with %s, want %s", got, want)
 	}
-	if got, want := shared(byName["library"][0]), sorted(byName["s"]...); got != want {
-		t.Errorf("the library is shared with %s, want %s", got, want)
+	if got := shared(byName["library"][0]); got != "[]" {
+		t.Errorf("the library, which has hard links, is shared with %s", got)
 	}
 	if got := shared(byName["other"][0]); got != "[]" {
 		t.Errorf("unshared content is shared with %s", got)

@@ -9,8 +9,8 @@ import (
 // inode names a file across the roots.
 type inode struct{ dev, ino uint64 }
 
-// sharedWith lists the other resources that name a file or an inode of this one (archive 2.10, 9 row 40). Other
-// resources are only looked at if they lie at the same place, or if a file here has more than one name.
+// sharedWith lists the other resources that have their files at the place of this one's (archive 2.10, 9 row 40). One that has hard
+// links to them elsewhere loses nothing with these names.
 func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error) {
 	if s.root == nil {
 		return nil, nil
@@ -22,16 +22,14 @@ func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error)
 		return nil, nil
 	}
 	inodes := map[inode]bool{}
-	linked := false
 	for i := range s.files {
 		if f := &s.files[i]; f.there && f.stat.Mode.IsRegular() {
 			inodes[inode{f.stat.Dev, f.stat.Ino}] = true
-			linked = linked || f.stat.Nlink > 1
 		}
 	}
 	var out []string
 	for _, r := range ix.order {
-		if r.id == s.res.id || r.root < 0 || (!linked && !overlap(r, s.res)) {
+		if r.id == s.res.id || r.root < 0 || !overlap(r, s.res) {
 			continue
 		}
 		other, err := b.snapshot(ctx, r)
@@ -39,9 +37,7 @@ func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error)
 			return nil, context.Cause(ctx)
 		}
 		if err != nil {
-			if overlap(r, s.res) {
-				out = append(out, r.id) // it cannot be told, and the place is the same
-			}
+			out = append(out, r.id) // it cannot be told, and the place is the same
 			continue
 		}
 		for i := range other.files {

@@ -312,6 +312,9 @@ func warnings(f *Facts) []string {
 			}
 		}
 	}
+	if text := f.undoWarning(); text != "" {
+		add("%s", text)
+	}
 	if f.Operation == evict {
 		if n := len(f.libraryLinks()); n > 0 {
 			add("%d files have other names, which stay", n)

@@ -213,3 +213,13 @@ func (f *Facts) stateWarnings() []string {
 	}
 	return out
 }
+
+// undoWarning says what no client can be told when a torrent that was given up is restored; "" if the job gives none up.
+func (f *Facts) undoWarning() string {
+	c, s := f.sourceClient(), f.Resource.GetSeeding()
+	if c == nil || f.Operation != evict && !f.EvictAfter {
+		return ""
+	}
+	return fmt.Sprintf("%s at daemon %s forgets the torrent's ratio (%.2f), its seeding time and the date it was added: "+
+		"`jobs restore` brings back files and settings, but no client can be given these", clientName(c), f.Source.Name, s.GetRatio())
+}

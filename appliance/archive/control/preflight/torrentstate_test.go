@@ -63,6 +63,25 @@ func TestWhatIsAskedForReplacesTheSourcesState(t *testing.T) {
 	}
 }
 
+func TestWhatAnUndoCannotBringBackIsSaidBeforehand(t *testing.T) {
+	t.Parallel()
+	move := good()
+	move.EvictAfter = true
+	for f, givesUp := range map[*Facts]bool{goodEviction(): true, move: true, good(): false} {
+		said := func() bool {
+			return strings.Contains(strings.Join(warnings(f), "\n"), "ratio (1.50), its seeding time and the date")
+		}
+		f.Resource.Seeding = &pb.SeedingFacts{Ratio: 1.5}
+		if said() {
+			t.Error("it is said of a directory")
+		}
+		f.SourceStorage = []*pb.StorageEntry{{RootId: f.Resource.GetContentRootId(), Backend: &pb.BackendTraits{Kind: "transmission"}}}
+		if said() != givesUp {
+			t.Errorf("%v, evict after: %t: %q", f.Operation, f.EvictAfter, warnings(f))
+		}
+	}
+}
+
 // An older daemon would refuse a definition with fields that it does not know.
 func TestOlderTargetIsSentNoNewState(t *testing.T) {
 	t.Parallel()

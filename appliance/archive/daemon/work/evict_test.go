@@ -15,6 +15,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -195,6 +196,17 @@ func TestEvictKilledAtEveryPoint(t *testing.T) {
 	}
 }
 
+// crossSeeded has so many resources that only a thorough search finds the one that uses the same files.
+type crossSeeded struct{ backend.Backend }
+
+func (b crossSeeded) ContentTree(ctx context.Context, id string, o backend.TreeOptions) (*backend.Tree, error) {
+	tree, err := b.Backend.ContentTree(ctx, id, o)
+	if err == nil && o.Thorough {
+		tree.Header.SharedWith = []string{"torrent:other"}
+	}
+	return tree, err
+}
+
 // TestReleaseRefuses holds every reason to keep the source copy (archive 9 rows 40 and 41): nothing is moved, and
 // there is no commit record.
 func TestReleaseRefuses(t *testing.T) {
@@ -209,9 +221,12 @@ func TestReleaseRefuses(t *testing.T) {
 		says   string
 	}{
 		{"library link", func(r *rig) { link(r, "one") }, pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "shows/one.mkv has another name"},
+		{"another resource has a hard link", func(r *rig) {
+			must(r.t, os.Link(r.src.at("content", "shows/one.mkv"), r.src.at("content", "neighbour/one")))
+		}, pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "shows/one.mkv has another name"},
 		{"another resource uses a file", func(r *rig) {
 			r.def.Eviction.AllowLibraryLinks = true
-			must(r.t, os.Link(r.src.at("content", "shows/one.mkv"), r.src.at("content", "neighbour/one")))
+			r.src.useBackend(crossSeeded{r.src.backend})
 		}, pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "also uses files of this content"},
 		{"changed content", func(r *rig) { r.src.put("shows/one.mkv", []byte("new"), 0o644) }, pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "changed since the preview"},
 		{"a file more", func(r *rig) { r.src.put("shows/more", []byte("new"), 0o644) }, pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "changed since the preview"},

@@ -16,7 +16,8 @@ import (
 // treeOf reads a resource's content tree, hashing what the backend does not know yet.
 func (w *Worker) treeOf(ctx context.Context, t *daemon.Task, resource string) (*backend.Tree, error) {
 	var m *meter
-	return w.o.Backend.ContentTree(ctx, resource, backend.TreeOptions{Progress: func(p verify.Progress) {
+	thorough := t.Execute.GetStep() == pb.JobStep_JOB_STEP_RELEASE
+	return w.o.Backend.ContentTree(ctx, resource, backend.TreeOptions{Thorough: thorough, Progress: func(p verify.Progress) {
 		if m == nil {
 			m = counting(t)
 		}

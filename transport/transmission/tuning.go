@@ -1,0 +1,56 @@
+package transmission
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/client"
+	"signalbox/transport/torrenthttp"
+)
+
+// tunedFields have one name in torrent-get and torrent-set. A version leaves out those that it does not know.
+var tunedFields = []string{"bandwidthPriority", "downloadLimit", "downloadLimited", "uploadLimit", "uploadLimited", "honorsSessionLimits",
+	"peer-limit", "queuePosition", "group", "sequential_download"}
+
+// Tuning implements client.Driver.
+func (d *Driver) Tuning(ctx context.Context, handle string) (client.Tuning, error) {
+	if err := torrenthttp.CheckHandles(handle); err != nil {
+		return nil, err
+	}
+	var answer struct{ Torrents []map[string]json.RawMessage }
+	args := arguments{"ids": []string{handle}, "fields": append([]string{"priorities"}, tunedFields...)}
+	if err := d.call(ctx, "torrent-get", args, torrenthttp.List, &answer); err != nil {
+		return nil, err
+	}
+	if len(answer.Torrents) == 0 {
+		return nil, backend.Fail("NOT_FOUND", "Transmission does not have the torrent %s", handle)
+	}
+	return json.Marshal(answer.Torrents[0])
+}
+
+// Tune implements client.Driver.
+func (d *Driver) Tune(ctx context.Context, handle string, raw client.Tuning) error {
+	var fields map[string]json.RawMessage
+	var files struct{ Priorities []int }
+	if json.Unmarshal(raw, &fields) != nil || json.Unmarshal(raw, &files) != nil {
+		return client.ErrTuning
+	}
+	args := arguments{}
+	for name, value := range fields {
+		if slices.Contains(tunedFields, name) {
+			args[name] = value
+		}
+	}
+	places := map[int][]int{}
+	for k, priority := range files.Priorities {
+		places[priority] = append(places[priority], k)
+	}
+	for priority, name := range map[int]string{-1: "priority-low", 1: "priority-high"} {
+		if len(places[priority]) > 0 { // an empty list means all files
+			args[name] = places[priority]
+		}
+	}
+	return d.act(ctx, "torrent-set", handle, args)
+}
