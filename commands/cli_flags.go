@@ -22,6 +22,8 @@ type filters struct {
 	since  string
 	limit  int
 	cursor string
+
+	partial bool
 }
 
 func (f *filters) addState(cmd *cobra.Command, states ...string) {
@@ -49,6 +51,10 @@ func (f *filters) addLimit(cmd *cobra.Command) {
 
 func (f *filters) addCursor(cmd *cobra.Command, usage string) {
 	cmd.Flags().StringVar(&f.cursor, "cursor", "", usage)
+}
+
+func (f *filters) addPartial(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.partial, "partial", false, "do not search the whole history: show what the newest rows hold, and the cursor that goes on")
 }
 
 func (f *filters) checkLimit() error {

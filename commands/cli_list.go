@@ -31,25 +31,54 @@ func runList[T any](o *options, l listing[T]) func(*cobra.Command, []string) err
 			}
 		}
 		p, err := l.fetch(cmd, args)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case o.json:
-			return printPage(o, p)
-		case l.show != nil:
-			return l.show(values(p.Items))
 		}
-		rows := make([][]string, len(p.Items))
-		for i, r := range p.Items {
-			rows[i] = l.row(r.V)
+		if err := l.print(o, p); err != nil {
+			return err
 		}
-		return o.out.table(l.header, rows)
+		if p.SearchedBackTo != nil && !o.json {
+			o.out.say("searched back to %s; go on with --cursor %s", o.out.stamp(p.SearchedBackTo), text(p.NextCursor))
+		}
+		return nil
 	}
+}
+
+func (l listing[T]) print(o *options, p *page[T]) error {
+	switch {
+	case o.json:
+		return printPage(o, p)
+	case l.show != nil:
+		return l.show(values(p.Items))
+	}
+	rows := make([][]string, len(p.Items))
+	for i, r := range p.Items {
+		rows[i] = l.row(r.V)
+	}
+	return o.out.table(l.header, rows)
 }
 
 // printPage writes the JSON document of a list.
 func printPage[T any](o *options, p *page[T], more ...field) error {
+	if p.SearchedBackTo != nil {
+		more = append(more, field{"searched_back_to", p.SearchedBackTo})
+	}
 	return o.out.document(append([]field{{"items", nonNil(p.Items)}, {"next_cursor", p.NextCursor}}, more...)...)
+}
+
+// searchPages is fetchPages for a list that takes partial=true: however long the search, no request of it runs out of time.
+// Without --partial it goes on to the end, and tells somebody at a terminal why that takes a while.
+func searchPages[T any](ctx context.Context, o *options, c getter, path string, query url.Values, f *filters) (*page[T], error) {
+	setNonEmpty(query, "cursor", f.cursor)
+	query.Set("partial", "true")
+	tell := o.stdio.IsTerminal && !o.json
+	return readPages[T](ctx, c, path, query, f.limit, func(searchedBackTo *shape.Time) bool {
+		if tell && !f.partial {
+			o.out.say("searched back to %s; going on through the older ones, unlike with --partial", o.out.stamp(searchedBackTo))
+		}
+		tell = false
+		return !f.partial
+	})
 }
 
 // fetchPages reads a paged route from --cursor on, up to --limit.
@@ -75,30 +104,36 @@ type getter interface {
 
 // list pages through a route until limit rows are there or no more exist. It returns the cursor after the last page.
 func list[T any](ctx context.Context, c getter, path string, query url.Values, limit int) ([]record[T], *string, error) {
+	p, err := readPages[T](ctx, c, path, query, limit, func(*shape.Time) bool { return true })
+	return p.Items, p.NextCursor, err
+}
+
+// readPages is list, and asks goOn after each page that the server has cut short. With an error the page is empty.
+func readPages[T any](ctx context.Context, c getter, path string, query url.Values, limit int, goOn func(*shape.Time) bool) (*page[T], error) {
 	const largestPage = 500
-	rows := []record[T]{}
-	var cursor *string
-	for len(rows) < limit {
-		query.Set("limit", fmt.Sprint(min(limit-len(rows), largestPage)))
-		if cursor != nil {
-			query.Set("cursor", *cursor)
+	all := &page[T]{Items: []record[T]{}}
+	for len(all.Items) < limit {
+		query.Set("limit", fmt.Sprint(min(limit-len(all.Items), largestPage)))
+		if all.NextCursor != nil {
+			query.Set("cursor", *all.NextCursor)
 		}
 		var p page[T]
 		if err := c.get(ctx, path, query, &p); err != nil {
-			return nil, nil, err
+			return &page[T]{}, err
 		}
-		rows = append(rows, p.Items...)
-		// A server that repeats its cursor, or sends one with an empty page, would keep us here for ever.
-		repeated := cursor != nil && p.NextCursor != nil && *cursor == *p.NextCursor
-		cursor = p.NextCursor
-		if cursor == nil || repeated || len(p.Items) == 0 {
+		// A server that repeats its cursor, or sends one with an empty page for no reason, would keep us here for ever.
+		repeated := all.NextCursor != nil && p.NextCursor != nil && *all.NextCursor == *p.NextCursor
+		all.Items, all.NextCursor, all.SearchedBackTo = append(all.Items, p.Items...), p.NextCursor, p.SearchedBackTo
+		more := len(p.Items) > 0
+		if p.SearchedBackTo != nil {
+			more = goOn(p.SearchedBackTo)
+		}
+		if p.NextCursor == nil || repeated || !more {
 			break
 		}
 	}
-	if len(rows) > limit {
-		rows = rows[:limit]
-	}
-	return rows, cursor, nil
+	all.Items = all.Items[:min(len(all.Items), limit)]
+	return all, nil
 }
 
 // keep filters a list the server sends whole, up to limit rows.

@@ -43,7 +43,7 @@ func newCommandsListCommand(opts *options) *cobra.Command {
 					return nil, err
 				}
 				setNonEmpty(query, "since", since)
-				p, err := fetchPages[shape.Command](cmd.Context(), s, s.path("commands"), query, &f)
+				p, err := searchPages[shape.Command](cmd.Context(), opts, s, s.path("commands"), query, &f)
 				if !opts.json && len(p.Items) > 0 {
 					names = s.agentNames(cmd.Context())
 				}
@@ -62,6 +62,7 @@ func newCommandsListCommand(opts *options) *cobra.Command {
 	f.addSince(cmd)
 	f.addLimit(cmd)
 	f.addCursor(cmd, "next_cursor of an earlier page")
+	f.addPartial(cmd)
 	return cmd
 }
 

@@ -69,7 +69,7 @@ func newEventsListCommand(opts *options) *cobra.Command {
 					return nil, err
 				}
 				setNonEmpty(query, "since", since)
-				return fetchPages[shape.Event](cmd.Context(), s, s.path("events"), query, &f.filters)
+				return searchPages[shape.Event](cmd.Context(), opts, s, s.path("events"), query, &f.filters)
 			},
 			show: opts.eventTable,
 		}),
@@ -78,6 +78,7 @@ func newEventsListCommand(opts *options) *cobra.Command {
 	f.addSince(cmd)
 	f.addLimit(cmd)
 	f.addCursor(cmd, "next_cursor of an earlier page")
+	f.addPartial(cmd)
 	return cmd
 }
 

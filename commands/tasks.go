@@ -59,7 +59,7 @@ func newTasksListCommand(opts *options) *cobra.Command {
 					}
 					query["failure"] = []string{id}
 				}
-				return fetchPages[shape.Task](cmd.Context(), s, s.path("tasks"), query, &f)
+				return searchPages[shape.Task](cmd.Context(), opts, s, s.path("tasks"), query, &f)
 			},
 			header: []string{"TASK", "NAME", "STATE", "QUEUE", "WORKER", "RECEIVED", "FINISHED"},
 			row: func(t shape.Task) []string {
@@ -72,6 +72,7 @@ func newTasksListCommand(opts *options) *cobra.Command {
 	f.addSince(cmd)
 	f.addLimit(cmd)
 	f.addCursor(cmd, "next_cursor of an earlier page")
+	f.addPartial(cmd)
 	cmd.Flags().StringVar(&name, "name", "", "only this task name")
 	cmd.Flags().StringVar(&search, "search", "", "only tasks whose id or name contains this")
 	cmd.Flags().StringVar(&queue, "queue", "", "only this queue")

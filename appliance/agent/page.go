@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/google/uuid"
@@ -12,7 +13,31 @@ type Page struct {
 	After Cursor // start after this row; the zero Cursor is the beginning
 	// Inclusive starts with the row at After itself. The lists whose rows never change places honour it.
 	Inclusive bool
+	// Among is how many rows a list that answers with a Stretch looks at; 0 is StretchRows.
+	Among int
 }
+
+// StretchRows is how many rows of a large table one read looks at. Filters have no indexes, which ingest would pay for, so this
+// is what keeps a read short when few rows pass.
+const StretchRows = 2500
+
+// Stretch is what one read of a large list has found.
+type Stretch[R any] struct {
+	Rows []R
+	// Reached is the last row that was looked at, when the page is not full and the list may go on after it. Else it is zero.
+	Reached Cursor
+}
+
+// StretchTo is the result of a read that looked no further than edge, which is zero for the end of the list.
+func StretchTo[R any](edge Cursor, rows []R, p Page) Stretch[R] {
+	if len(rows) == p.Limit {
+		return Stretch[R]{Rows: rows}
+	}
+	return Stretch[R]{Rows: rows, Reached: edge}
+}
+
+// EdgeOffset is how many rows of the page's stretch come before its last.
+func (p Page) EdgeOffset() int { return cmp.Or(p.Among, StretchRows) - 1 }
 
 // Below is the comparison that the page's rows pass against After.
 func (p Page) Below() string {

@@ -40,6 +40,7 @@ type Options struct {
 
 	DefaultPage int // rows of a page when the request names no limit; 0 is 50
 	MaxPage     int // most rows of a page; 0 is 500
+	Stretch     int // rows that one read of a search looks at; 0 is agent.StretchRows
 	MaxStreams  int // most streams and exports at once, a quarter of them for one principal; 0 is 256
 
 	Epoch             string // of the database; the first 8 characters are in every stream cursor

@@ -108,7 +108,7 @@ func (a *API) listCommands(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return serveList(a, w, c, page, lister[command.Command, shape.Command]{
-		read: func(p agent.Page) ([]command.Command, error) {
+		search: func(p agent.Page) (agent.Stretch[command.Command], error) {
 			return a.Commands.List(c.Context(), c.project.No, f, p)
 		},
 		show:  showCommand,

@@ -119,6 +119,11 @@ refused.
 CSV a text that a spreadsheet would run as a formula has an apostrophe in front. In xlsx a full sheet (1,048,576 rows) goes on in the
 next; a text beyond the 32,767 characters of a cell (header X-Signalbox-Cell-Limit) ends with "[cut: CSV and JSON have all of it]".
 
+**Partial pages.** A short page is the end of a list, so a filter that few rows pass can take seconds among a million. The lists of
+tasks, events and commands take ` + "`partial=true`" + ` to answer after looking at about 15,000 rows. If that did not fill the page and
+older rows remain, the page has ` + "`searched_back_to`" + `, the time of the last row looked at, and a ` + "`next_cursor`" + ` that goes on from there.
+Such a page may be empty: the list ends only where ` + "`next_cursor`" + ` is null. Exports and bulk actions always search all rows.
+
 **Pinned lists.** The lists of tasks, events, commands, fires, notifications and audit rows take ` + "`pin=now`" + ` in place of a cursor. A page
 with rows then also has ` + "`pin`" + ` and ` + "`newer`" + `. Pass that ` + "`pin`" + ` to read the page again from the same first row; ` + "`newer`" + ` counts the rows that
 have come above it, up to 100.

@@ -15,7 +15,7 @@ import (
 	"signalbox/appliance/fault"
 )
 
-// lane lets one search at a time read the database. A filter that few rows pass reads a project's whole history, and the
+// lane lets one search at a time read the database. A filter that few rows pass reads on through a project's history, and the
 // store has few readers, which agents need to connect and to poll: whatever operators search for, one reader is left.
 type lane chan struct{}
 
@@ -48,8 +48,8 @@ type commandsInLane struct {
 	lane lane
 }
 
-func (c commandsInLane) List(ctx context.Context, projectNo int64, f command.Filter, page agent.Page) ([]command.Command, error) {
-	return search(ctx, c.lane, func() ([]command.Command, error) { return c.Commands.List(ctx, projectNo, f, page) })
+func (c commandsInLane) List(ctx context.Context, projectNo int64, f command.Filter, page agent.Page) (agent.Stretch[command.Command], error) {
+	return search(ctx, c.lane, func() (agent.Stretch[command.Command], error) { return c.Commands.List(ctx, projectNo, f, page) })
 }
 
 func (c commandsInLane) StreamSince(ctx context.Context, projectNo, after int64, f command.StreamFilter, limit int) (command.StreamPage, error) {
@@ -63,8 +63,8 @@ type recordsInLane struct {
 	lane lane
 }
 
-func (r recordsInLane) ListEvents(ctx context.Context, projectNo int64, f task.EventFilter, page agent.Page) ([]task.Event, error) {
-	return search(ctx, r.lane, func() ([]task.Event, error) { return r.Records.ListEvents(ctx, projectNo, f, page) })
+func (r recordsInLane) ListEvents(ctx context.Context, projectNo int64, f task.EventFilter, page agent.Page) (agent.Stretch[task.Event], error) {
+	return search(ctx, r.lane, func() (agent.Stretch[task.Event], error) { return r.Records.ListEvents(ctx, projectNo, f, page) })
 }
 
 func (r recordsInLane) StreamEvents(ctx context.Context, projectNo, after int64, f task.EventFilter, limit int) (task.EventStream, error) {
@@ -73,12 +73,12 @@ func (r recordsInLane) StreamEvents(ctx context.Context, projectNo, after int64,
 	})
 }
 
-func (r recordsInLane) ListTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) ([]task.Task, error) {
-	return search(ctx, r.lane, func() ([]task.Task, error) { return r.Records.ListTasks(ctx, projectNo, f, page) })
+func (r recordsInLane) ListTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) (agent.Stretch[task.Task], error) {
+	return search(ctx, r.lane, func() (agent.Stretch[task.Task], error) { return r.Records.ListTasks(ctx, projectNo, f, page) })
 }
 
-func (r recordsInLane) ListBriefs(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) ([]task.Brief, error) {
-	return search(ctx, r.lane, func() ([]task.Brief, error) { return r.Records.ListBriefs(ctx, projectNo, f, page) })
+func (r recordsInLane) ListBriefs(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) (agent.Stretch[task.Brief], error) {
+	return search(ctx, r.lane, func() (agent.Stretch[task.Brief], error) { return r.Records.ListBriefs(ctx, projectNo, f, page) })
 }
 
 func (r recordsInLane) TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (task.Tree, error) {

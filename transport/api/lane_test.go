@@ -18,10 +18,10 @@ type slowRecords struct {
 	end   chan struct{}
 }
 
-func (s *slowRecords) ListEvents(context.Context, int64, task.EventFilter, agent.Page) ([]task.Event, error) {
+func (s *slowRecords) ListEvents(context.Context, int64, task.EventFilter, agent.Page) (agent.Stretch[task.Event], error) {
 	s.begun <- struct{}{}
 	<-s.end
-	return nil, nil
+	return agent.Stretch[task.Event]{}, nil
 }
 
 func (s *slowRecords) GetWorker(context.Context, int64, uuid.UUID) (task.Worker, error) {

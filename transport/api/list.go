@@ -2,10 +2,13 @@ package api
 
 import (
 	"bufio"
+	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/optional"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
@@ -13,23 +16,66 @@ import (
 // listChunk is how many rows of a page are in memory at once: a row may have a megabyte.
 const listChunk = 50
 
+// partialStretches is how many stretches without a full page a request with partial=true waits for.
+const partialStretches = 6
+
 // lister reads a list and shows its rows.
 type lister[R, T any] struct {
-	read  func(agent.Page) ([]R, error)
-	show  func(*R) T
-	place func(*R) agent.Cursor
-	fixed bool // rows never change places, and read honours Page.Inclusive: the list can be pinned
+	read   func(agent.Page) ([]R, error)
+	search func(agent.Page) (agent.Stretch[R], error) // in place of read, for a large list
+	show   func(*R) T
+	place  func(*R) agent.Cursor
+	fixed  bool // rows never change places, and Page.Inclusive is honoured: the list can be pinned
+}
+
+// reach is how far the search of one request may go, and where it has stopped short of the list's end.
+type reach struct {
+	stretches int // left
+	stopped   agent.Cursor
+}
+
+// whole is the reach of a client that takes a short page for the end.
+func whole() *reach { return &reach{stretches: math.MaxInt} }
+
+// fill reads until the page is full, the list ends or the reach is used up. Each stretch is a transaction and a turn in the lane
+// of its own, so a long search holds no snapshot and keeps no other waiting.
+func (l lister[R, T]) fill(page agent.Page, r *reach) (rows []R, err error) {
+	if l.search == nil {
+		return l.read(page)
+	}
+	for {
+		s, err := l.search(page)
+		if err != nil {
+			return nil, err
+		}
+		if rows = append(rows, s.Rows...); s.Reached.IsZero() {
+			return rows, nil
+		}
+		if r.stretches--; r.stretches == 0 {
+			r.stopped = s.Reached
+			return rows, nil
+		}
+		page.Limit, page.After, page.Inclusive = page.Limit-len(s.Rows), s.Reached, false
+	}
 }
 
 // serveList answers with a page. A large one is read and written in chunks.
 func serveList[R, T any](a *API, w http.ResponseWriter, c *call, page agent.Page, l lister[R, T]) error {
-	first := agent.Page{Limit: min(page.Limit, listChunk), After: page.After}
-	pin := c.URL.Query().Get("pin")
+	q, r := c.query(), whole()
+	if l.search != nil && q.flag("partial", false) {
+		r.stretches = partialStretches
+	}
+	if err := q.err(); err != nil {
+		return err
+	}
+	first := page
+	first.Limit = min(page.Limit, listChunk)
+	pin := q.values.Get("pin")
 	pinned := pin != "" && l.fixed && page.After.IsZero()
 	if pinned {
 		first.After, first.Inclusive = decodeCursor(pin), true
 	}
-	rows, err := l.read(first)
+	rows, err := l.fill(first, r)
 	if err != nil {
 		return err
 	}
@@ -39,13 +85,15 @@ func serveList[R, T any](a *API, w http.ResponseWriter, c *call, page agent.Page
 			return err
 		}
 	} else if page.Limit <= listChunk || len(rows) < listChunk {
-		return reply(w, c, http.StatusOK, shape.Page[T]{Items: each(rows, l.show), NextCursor: l.next(rows, page.Limit)})
+		p := shape.Page[T]{Items: each(rows, l.show)}
+		p.NextCursor, p.SearchedBackTo = l.next(rows, len(rows) >= page.Limit, r)
+		return reply(w, c, http.StatusOK, p)
 	}
 	h := w.Header()
 	h.Set("Content-Type", "application/json")
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
-	if err := l.writeChunks(bufio.NewWriterSize(w, streamBuffer), fields, rows, page.Limit); err != nil {
+	if err := l.writeChunks(bufio.NewWriterSize(w, streamBuffer), fields, rows, page, r); err != nil {
 		a.cutOff(c, err)
 	}
 	return nil
@@ -66,7 +114,7 @@ func (l lister[R, T]) pinFields(pin, first agent.Cursor) (fields string, err err
 // ask a rare filter for more rows than it has reads the whole history.
 func (l lister[R, T]) countAbove(first agent.Cursor) (n int, err error) {
 	for page := (agent.Page{Limit: 1}); n < shape.MaxNewer; page.Limit = min(2*n, listChunk, shape.MaxNewer-n) {
-		rows, err := l.read(page)
+		rows, err := l.fill(page, whole())
 		if err != nil || len(rows) == 0 {
 			return n, err
 		}
@@ -81,20 +129,22 @@ func (l lister[R, T]) countAbove(first agent.Cursor) (n int, err error) {
 	return n, nil
 }
 
-// next is the cursor after the rows: a full page has one, even when no row follows.
-func (l lister[R, T]) next(rows []R, limit int) *string {
-	if len(rows) == 0 || len(rows) < limit {
-		return nil
+// next is the way on after the last rows of a page. A full page has a cursor, even when no row follows.
+func (l lister[R, T]) next(rows []R, full bool, r *reach) (cursor *string, searchedBackTo *shape.Time) {
+	switch {
+	case !r.stopped.IsZero():
+		return optional.Of(encodeCursor(r.stopped)), maybe(&r.stopped.At)
+	case full:
+		return optional.Of(encodeCursor(l.place(&rows[len(rows)-1]))), nil
 	}
-	next := encodeCursor(l.place(&rows[len(rows)-1]))
-	return &next
+	return nil, nil
 }
 
 // writeChunks writes the page that begins with these fields and rows.
-func (l lister[R, T]) writeChunks(out *bufio.Writer, fields string, rows []R, limit int) error {
+func (l lister[R, T]) writeChunks(out *bufio.Writer, fields string, rows []R, page agent.Page, r *reach) (err error) {
 	_, _ = out.WriteString(`{` + fields + `"items":`) // errors of a bufio.Writer stay until Flush
-	sep := byte('[')
-	for left := limit; len(rows) > 0; {
+	sep, left := byte('['), page.Limit
+	for {
 		for i := range rows {
 			item, err := transport.EncodeJSON(l.show(&rows[i]))
 			if err != nil {
@@ -104,20 +154,22 @@ func (l lister[R, T]) writeChunks(out *bufio.Writer, fields string, rows []R, li
 			_, _ = out.Write(item)
 			sep = ','
 		}
-		last := l.place(&rows[len(rows)-1])
-		if left -= len(rows); left <= 0 {
-			_, _ = out.WriteString(`],"next_cursor":"` + encodeCursor(last) + `"}` + "\n")
-			return out.Flush()
-		}
-		if len(rows) < listChunk {
+		if left -= len(rows); left <= 0 || len(rows) < listChunk {
 			break
 		}
-		var err error
-		if rows, err = l.read(agent.Page{Limit: min(left, listChunk), After: last}); err != nil {
+		page.Limit, page.After = min(left, listChunk), l.place(&rows[len(rows)-1])
+		if rows, err = l.fill(page, r); err != nil {
 			return err
 		}
 	}
-	_, _ = out.WriteString(`],"next_cursor":null}` + "\n")
+	cursor, searchedBackTo := l.next(rows, left <= 0, r)
+	text, _ := json.Marshal(cursor) // neither a text nor a time can fail
+	_, _ = fmt.Fprintf(out, `],"next_cursor":%s`, text)
+	if searchedBackTo != nil {
+		text, _ = searchedBackTo.MarshalJSON()
+		_, _ = fmt.Fprintf(out, `,"searched_back_to":%s`, text)
+	}
+	_, _ = out.WriteString("}\n")
 	return out.Flush()
 }
 
@@ -125,7 +177,7 @@ func (l lister[R, T]) writeChunks(out *bufio.Writer, fields string, rows []R, li
 func (l lister[R, T]) pages() pages {
 	var after agent.Cursor
 	return func() ([]any, error) {
-		rows, err := l.read(agent.Page{Limit: listChunk, After: after})
+		rows, err := l.fill(agent.Page{Limit: listChunk, After: after}, whole())
 		if err != nil || len(rows) == 0 {
 			return nil, err
 		}

@@ -132,7 +132,7 @@ func (q *query) number(name string, absent, most int) int {
 
 // page reads cursor and limit (agents H.3).
 func (a *API) page(q *query) agent.Page {
-	p := agent.Page{Limit: a.opts.DefaultPage, After: decodeCursor(q.values.Get("cursor"))}
+	p := agent.Page{Limit: a.opts.DefaultPage, Among: a.opts.Stretch, After: decodeCursor(q.values.Get("cursor"))}
 	if q.values.Has("limit") {
 		n, err := strconv.Atoi(q.values.Get("limit"))
 		if err != nil || n < 1 || n > maxLimit {

@@ -38,7 +38,7 @@ func (a *API) listEvents(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return serveList(a, w, c, page, lister[task.Event, shape.Event]{
-		read: func(p agent.Page) ([]task.Event, error) {
+		search: func(p agent.Page) (agent.Stretch[task.Event], error) {
 			return a.Records.ListEvents(c.Context(), c.project.No, f, p)
 		},
 		show: showEvent, place: task.EventCursor, fixed: true,
@@ -73,6 +73,9 @@ func (a *API) listTasks(w http.ResponseWriter, c *call) error {
 	if brief && form != nil {
 		q.bad("brief", "cannot be combined with an export")
 	}
+	if q.flag("partial", false) && form != nil {
+		q.bad("partial", "cannot be combined with an export")
+	}
 	if err := q.err(); err != nil {
 		return err
 	}
@@ -80,7 +83,7 @@ func (a *API) listTasks(w http.ResponseWriter, c *call) error {
 		return a.listBriefs(w, c, f, page)
 	}
 	tasks := lister[task.Task, shape.Task]{
-		read: func(p agent.Page) ([]task.Task, error) {
+		search: func(p agent.Page) (agent.Stretch[task.Task], error) {
 			return a.Records.ListTasks(c.Context(), c.project.No, f, p)
 		},
 		show: showTask, place: task.Cursor, fixed: true,

@@ -29,7 +29,7 @@ type Commands interface {
 	Issue(ctx context.Context, who agent.Principal, r command.IssueRequest) (command.Issued, error)
 	Cancel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (command.Command, error)
 	Get(ctx context.Context, projectNo int64, id uuid.UUID) (command.Command, error)
-	List(ctx context.Context, projectNo int64, f command.Filter, page agent.Page) ([]command.Command, error)
+	List(ctx context.Context, projectNo int64, f command.Filter, page agent.Page) (agent.Stretch[command.Command], error)
 	Resolve(ctx context.Context, projectNo int64, prefix string) ([]uuid.UUID, error)
 	Deliveries(ctx context.Context, projectNo int64, id uuid.UUID) ([]command.Delivery, error)
 	Timeline(ctx context.Context, projectNo int64, id uuid.UUID) ([]command.Transition, error)
@@ -52,11 +52,11 @@ type BulkRetries interface {
 
 // Records reads and deletes what agents reported; *task.Records is one.
 type Records interface {
-	ListEvents(ctx context.Context, projectNo int64, f task.EventFilter, page agent.Page) ([]task.Event, error)
+	ListEvents(ctx context.Context, projectNo int64, f task.EventFilter, page agent.Page) (agent.Stretch[task.Event], error)
 	StreamEvents(ctx context.Context, projectNo, after int64, f task.EventFilter, limit int) (task.EventStream, error)
 	EventBounds(ctx context.Context, projectNo int64) (task.EventBounds, error)
-	ListTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) ([]task.Task, error)
-	ListBriefs(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) ([]task.Brief, error)
+	ListTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) (agent.Stretch[task.Task], error)
+	ListBriefs(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) (agent.Stretch[task.Brief], error)
 	RelatedTo(ctx context.Context, projectNo int64, engine, taskID string) (task.Related, error)
 	TaskNames(ctx context.Context, projectNo int64) ([]string, error)
 	ResolveTasks(ctx context.Context, projectNo int64, texts []string) ([]task.Ref, error)

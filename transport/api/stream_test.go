@@ -324,9 +324,9 @@ func (r *failingRecords) fail() error {
 	return nil
 }
 
-func (r *failingRecords) ListTasks(ctx context.Context, no int64, f task.Filter, p agent.Page) ([]task.Task, error) {
+func (r *failingRecords) ListTasks(ctx context.Context, no int64, f task.Filter, p agent.Page) (agent.Stretch[task.Task], error) {
 	if err := r.fail(); err != nil {
-		return nil, err
+		return agent.Stretch[task.Task]{}, err
 	}
 	return r.Records.ListTasks(ctx, no, f, p)
 }

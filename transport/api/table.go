@@ -187,7 +187,7 @@ func commandRoutes() []route {
 	const base = "/projects/{slug}/commands"
 	return []route{
 		{method: "GET", path: base, resource: "commands", role: agent.Viewer, handle: (*API).listCommands,
-			doc: doc{group: groupCommands, query: "`status`, `agent_id`, `action`, `since`, " + pageQuery,
+			doc: doc{group: groupCommands, query: "`status`, `agent_id`, `action`, `since`, `partial=true`, " + pageQuery,
 				answer: "200 list of Command"}},
 		{method: "POST", path: base, resource: "commands", write: true, role: agent.Operator, handle: (*API).issueAny,
 			doc: doc{group: groupCommands, body: "`agent_id`, `action`; optional `target_type`, `target_id`, `payload`, " +
@@ -232,7 +232,7 @@ func recordRoutes() []route {
 	const exports = "; for an export `format` csv, json or xlsx and `fields`, a list of columns"
 	return []route{
 		{method: "GET", path: "/projects/{slug}/events", resource: "events", role: agent.Viewer, handle: (*API).listEvents,
-			doc: doc{group: groupRecords, query: "`engine`, `task_id`, `kind`, `agent_id`, `since`, " + pageQuery,
+			doc: doc{group: groupRecords, query: "`engine`, `task_id`, `kind`, `agent_id`, `since`, `partial=true`, " + pageQuery,
 				answer: "200 list of Event"}},
 		{method: "GET", path: "/projects/{slug}/events/stream", resource: "events", role: agent.Viewer,
 			handle: (*API).streamEvents,
@@ -240,7 +240,7 @@ func recordRoutes() []route {
 				answer: "200 NDJSON, see Streams"}},
 		{method: "GET", path: "/projects/{slug}/tasks", resource: "tasks", role: agent.Viewer, handle: (*API).listTasks,
 			doc: doc{group: groupRecords, query: "`state`, `priority`, `name`, `search`, `queue`, `worker`, `failure` (id of a group), `since`, `until`, " +
-				"`brief=true`, " + pageQuery + exports, answer: "200 list of Task, or all rows without pages. Brief: `{id, engine, task_id, name, " +
+				"`brief=true`, `partial=true`, " + pageQuery + exports, answer: "200 list of Task, or all rows without pages. Brief: `{id, engine, task_id, name, " +
 				"queue, state, worker_name, exception, runtime_ms, received_at, created_at, retry}`, with one line of the exception and the " +
 				"newest Retry of a failed task"}},
 		{method: "GET", path: "/projects/{slug}/task-names", resource: "tasks", role: agent.Viewer, handle: (*API).taskNames,

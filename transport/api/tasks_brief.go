@@ -20,7 +20,9 @@ func (c *call) showRetry(r *task.RetryCommand) *shape.TaskRetry {
 
 func (a *API) listBriefs(w http.ResponseWriter, c *call, f task.Filter, page agent.Page) error {
 	return serveList(a, w, c, page, lister[task.Brief, shape.TaskBrief]{
-		read: func(p agent.Page) ([]task.Brief, error) { return a.Records.ListBriefs(c.Context(), c.project.No, f, p) },
+		search: func(p agent.Page) (agent.Stretch[task.Brief], error) {
+			return a.Records.ListBriefs(c.Context(), c.project.No, f, p)
+		},
 		show: func(b *task.Brief) shape.TaskBrief {
 			return shape.TaskBrief{ID: b.ID.String(), Engine: b.Engine, TaskID: b.TaskID, Name: b.Name, Queue: optional.Of(b.Queue),
 				State: b.State, WorkerName: optional.Of(b.Worker), Exception: optional.Of(b.Exception), RuntimeMS: b.RuntimeMS,

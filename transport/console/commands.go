@@ -79,7 +79,7 @@ func commandsPage(v *visit) (*page, error) {
 		byAgent.Options = append(byAgent.Options, option{Value: a.ID, Label: clip(60, a.Name)})
 	}
 	f := v.filters(oneOf("status", "State", "pending", "dispatched", "completed", "failed", "timeout", "cancelled"), byAction, byAgent, sinceFilter())
-	l, err := listOf[shape.Command](v, v.api("commands"), f.Query)
+	l, err := searchOf[shape.Command](v, v.api("commands"), f.Query)
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,16 @@ type list[T any] struct {
 	MoreNewer   bool   // than were counted
 	Pin         string // see pin.go
 	Fresh       string // URL of this page with the newer rows
+
+	SearchedBackTo *shape.Time // of a page that is short although older rows may match
+}
+
+// searchOf is listOf for a large list. Its first page comes at once, with what the newest rows hold. The pages after it are
+// searched until they are full, so one click reaches the oldest row.
+func searchOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
+	q := url.Values{"partial": {strconv.FormatBool(v.value("cursor") == "")}}
+	maps.Copy(q, filters)
+	return listOf[T](v, path, q)
 }
 
 // listOf reads the page of a paged route that the visit's cursor names. A page has at most one such list.
@@ -42,7 +52,7 @@ func listOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
 	if err != nil {
 		return l, err
 	}
-	if p.Pin == "" && l.First == "" {
+	if p.Pin == "" && l.First == "" && p.SearchedBackTo == nil {
 		p.Page, err = readDownTo(marks, p.Page, func(cursor string, limit int) (more shape.Page[T], err error) {
 			q.Set("cursor", cursor)
 			q.Set("limit", strconv.Itoa(limit))
@@ -55,7 +65,7 @@ func listOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
 	}
 	l.Items, marks = arrange(p.Items, marks)
 	l.Pin, l.Newer, l.MoreNewer = p.Pin+"."+marks, p.Newer+len(p.Items)-len(l.Items), p.Newer >= shape.MaxNewer
-	if p.NextCursor != nil {
+	if l.SearchedBackTo = p.SearchedBackTo; p.NextCursor != nil {
 		links.Set("cursor", *p.NextCursor)
 		l.Next = withQuery(v.here(), links)
 	}

@@ -40,6 +40,9 @@ type search struct {
 	Text, Action string
 	Hits         []searchHit
 	InTasks      string // URL of the tasks that match
+
+	SearchedBackTo *shape.Time // for a part of a task's id, when older tasks were not looked at
+	OlderTasks     string      // URL that searches them
 }
 
 func searchPage(v *visit) (*page, error) {
@@ -214,19 +217,24 @@ func (s *search) ids() {
 	}
 	others := slices.DeleteFunc(slices.Clone(v.projects), func(p shape.Project) bool { return p.ID == v.project.ID })
 	for _, p := range slices.Insert(others[:min(len(others), searchedProjects)], 0, v.project) {
+		var t shape.TaskBrief
 		if isID {
 			s.resolve(p)
+			s.get(path("projects", p.Slug, "tasks", taskID), &t)
 		} else if engine != "" {
-			var t shape.TaskBrief
-			if s.get(path("projects", p.Slug, "tasks", engine, taskID), &t); t.ID != "" {
-				s.addTask(p, t)
-			}
+			s.get(path("projects", p.Slug, "tasks", engine, taskID), &t)
+		}
+		if t.ID != "" {
+			s.addTask(p, t)
 		}
 	}
-	// This may read all tasks of the project, so it comes last, and not for every letter that is typed.
+	// No index finds a part of an id, so this comes last, and not for every letter that is typed.
 	if len(s.Hits) == 0 && (engine != "" && len(taskID) >= 4 || isID && len(taskID) >= 8) {
 		var tasks shape.Page[shape.TaskBrief]
-		s.get(query(v.api("tasks"), "search", taskID, "brief", true, "limit", hitsOfKind), &tasks)
+		s.get(query(v.api("tasks"), "search", taskID, "brief", true, "partial", true, "limit", hitsOfKind), &tasks)
+		if s.SearchedBackTo = tasks.SearchedBackTo; s.SearchedBackTo != nil {
+			s.OlderTasks = query(v.projectURL("tasks"), "search", taskID, "cursor", *tasks.NextCursor)
+		}
 		for _, t := range tasks.Items {
 			if engine == "" || t.Engine == engine {
 				s.addTask(v.project, t)

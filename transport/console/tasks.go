@@ -52,7 +52,7 @@ func tasksPage(v *visit) (*page, error) {
 	view := tasksView{Filters: f, State: cmp.Or(f.Query.Get("state"), task.Failure), Mint: v.cli("agents", "mint", "web-1", "--out", "web-1.env")}
 	q := maps.Clone(f.Query)
 	q.Set("brief", "true")
-	if view.List, err = listOf[shape.TaskBrief](v, v.api("tasks"), q); err != nil {
+	if view.List, err = searchOf[shape.TaskBrief](v, v.api("tasks"), q); err != nil {
 		return nil, err
 	}
 	mayRetry := task.Terminal(view.State) && v.may(http.MethodPost, v.api("bulk-retry-requests"))

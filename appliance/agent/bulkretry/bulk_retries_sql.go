@@ -27,18 +27,25 @@ func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, t.finished_at, ` +
 	task.SQLRetriedInBulk + ` OR ` + task.SQLRetriedByRule + `, ` + task.SQLRetriedSingly + ` FROM tasks t`
 
-func bulkCandidatesQuery(projectNo int64, f Filter, after uuid.UUID) (string, []any) {
+func bulkCandidatesQuery(projectNo int64, f Filter, after, end uuid.UUID) (string, []any) {
 	q := bulkTasksQuery(projectNo, f)
-	q.And("t.id > ?", after)
+	q.And("t.id > ? AND t.id <= ?", after, end)
 	return q.Text(sqlBulkTask) + ` ORDER BY t.id LIMIT ?`, q.Args
 }
 
 const sqlBulkNamed = sqlBulkTask + ` WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`
 
-// bulkRetryCandidates lists tasks that pass the filter, its task ids apart, after a row's id, oldest first.
-func bulkRetryCandidates(tx store.Reader, projectNo int64, f Filter, after uuid.UUID, limit int) ([]Task, error) {
-	text, args := bulkCandidatesQuery(projectNo, f, after)
-	return bulkTasks(tx, text, append(args, limit)...)
+// bulkRetryCandidates lists tasks that pass the filter, its task ids apart, in the stretch after a row's id, oldest first. next is
+// the id to go on after; uuid.Max when no task is left.
+func bulkRetryCandidates(tx store.Reader, projectNo int64, f Filter, after uuid.UUID, limit int) (list []Task, next uuid.UUID, err error) {
+	if next, err = task.StretchAbove(tx, projectNo, task.Filter{State: f.State, Failure: f.Failure}, after); err != nil {
+		return nil, next, err
+	}
+	text, args := bulkCandidatesQuery(projectNo, f, after, next)
+	if list, err = bulkTasks(tx, text, append(args, limit)...); len(list) == limit {
+		next = list[limit-1].ID
+	}
+	return list, next, err
 }
 
 // bulkRetryNamed finds the tasks with an id of an engine.

@@ -42,10 +42,10 @@ func (s *Service) resolve(ctx context.Context, r Request) (found resolved, err e
 		}
 		return found, err
 	}
-	for after := uuid.Nil; ; {
+	for after := uuid.Nil; after != uuid.Max; {
 		var page []Task
 		err := s.st.View(ctx, func(tx store.Reader) (err error) {
-			page, err = bulkRetryCandidates(tx, r.ProjectNo, r.Filter, after, readSlice)
+			page, after, err = bulkRetryCandidates(tx, r.ProjectNo, r.Filter, after, readSlice)
 			return err
 		})
 		if err != nil {
@@ -56,11 +56,8 @@ func (s *Service) resolve(ctx context.Context, r Request) (found resolved, err e
 				return found, nil
 			}
 		}
-		if len(page) < readSlice {
-			return found, nil
-		}
-		after = page[len(page)-1].ID
 	}
+	return found, nil
 }
 
 // unresolved collects task ids that name no task to retry, with the reason of the first.

@@ -99,52 +99,6 @@ func ByKey(tx store.Reader, projectNo int64, idempotencyKey string) (Command, er
 	return queryCommand(tx, `c.project_no = ? AND c.idempotency_key = ?`, projectNo, idempotencyKey)
 }
 
-// listCommands returns a page of the project's commands, newest first. Numbers grow with the time of issue, so the order
-// of numbers is the order of the list.
-func listCommands(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Command, error) {
-	query := `SELECT ` + commandColumns + fromCommands + ` WHERE c.project_no = ?`
-	args := []any{projectNo}
-	add := func(condition string, values ...any) {
-		query += ` AND ` + condition
-		args = append(args, values...)
-	}
-	if f.Status != "" {
-		add(`c.status = ?`, string(f.Status))
-	}
-	if f.Status != "" && !f.Status.Terminal() { // open commands are few, and found without reading the history
-		add(`c.command_no IN (SELECT command_no FROM commands INDEXED BY commands_deadline WHERE status IN ('pending', 'dispatched'))`)
-	}
-	if f.AgentID != uuid.Nil {
-		add(`a.id = ?`, f.AgentID)
-	}
-	if f.Action != "" {
-		add(`c.action = ?`, f.Action)
-	}
-	if !f.Since.IsZero() {
-		add(`c.issued_at >= ?`, f.Since)
-	}
-	if !page.After.IsZero() {
-		var no int64
-		err := store.NoRowIsZero(tx.QueryRow(`SELECT command_no FROM commands WHERE id = ? AND project_no = ?`, page.After.ID,
-			projectNo).Scan(&no))
-		switch {
-		case err != nil:
-			return nil, err
-		case no > 0:
-			add(`c.command_no `+page.Below()+` ?`, no)
-		default: // retention has removed it: its time still tells the place
-			add(`c.issued_at < ?`, page.After.At)
-		}
-	}
-	return store.List(tx, func(row *store.Row) (Command, error) {
-		var r commandRow
-		if err := row.Scan(r.dest()...); err != nil {
-			return Command{}, err
-		}
-		return r.command(), nil
-	}, query+` ORDER BY c.command_no DESC LIMIT ?`, append(args, page.Limit)...)
-}
-
 // commandsWithPrefix returns ids of the project's commands in [from, to]. The plus keeps the query on the index of ids:
 // a prefix leaves few of them, a project has many.
 func commandsWithPrefix(tx store.Reader, projectNo int64, from, to uuid.UUID, limit int) ([]uuid.UUID, error) {

@@ -20,10 +20,10 @@ func (c *Commands) Get(ctx context.Context, projectNo int64, id uuid.UUID) (cmd 
 	return cmd, err
 }
 
-// List returns a page of the project's commands, newest first.
-func (c *Commands) List(ctx context.Context, projectNo int64, f Filter, page agent.Page) (cmds []Command, err error) {
+// List reads a stretch of the project's commands, newest first.
+func (c *Commands) List(ctx context.Context, projectNo int64, f Filter, page agent.Page) (cmds agent.Stretch[Command], err error) {
 	if f.Status != "" && !f.Status.Valid() {
-		return nil, fault.Field("status", "must be pending, dispatched, completed, failed, timeout or cancelled")
+		return cmds, fault.Field("status", "must be pending, dispatched, completed, failed, timeout or cancelled")
 	}
 	err = c.st.View(ctx, func(tx store.Reader) error {
 		cmds, err = listCommands(tx, projectNo, f, page)

@@ -155,7 +155,7 @@ func TestListAndResolve(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, c := range cmds {
+		for _, c := range cmds.Rows {
 			got = append(got, c.ID)
 			page.After = agent.Cursor{At: c.IssuedAt, ID: c.ID}
 		}
@@ -173,13 +173,13 @@ func TestListAndResolve(t *testing.T) {
 		"since":  {command.Filter{Since: rigStart.Add(time.Second)}, 3},
 		"both":   {command.Filter{Since: rigStart.Add(time.Second), Action: "cancel_task", Status: command.Pending}, 1},
 	} {
-		if cmds, err := r.cmds.List(ctx, r.project.No, tc.f, agent.Page{Limit: 50}); err != nil || len(cmds) != tc.n {
-			t.Errorf("%s: %d commands, %v; want %d", name, len(cmds), err, tc.n)
+		if cmds, err := r.cmds.List(ctx, r.project.No, tc.f, agent.Page{Limit: 50}); err != nil || len(cmds.Rows) != tc.n {
+			t.Errorf("%s: %d commands, %v; want %d", name, len(cmds.Rows), err, tc.n)
 		}
 	}
 	gone := agent.Page{Limit: 50, After: agent.Cursor{At: rigStart.Add(time.Second), ID: uuid.New()}}
-	if cmds, err := r.cmds.List(ctx, r.project.No, command.Filter{}, gone); err != nil || len(cmds) != 4 {
-		t.Errorf("after a row that is gone: %d, %v", len(cmds), err)
+	if cmds, err := r.cmds.List(ctx, r.project.No, command.Filter{}, gone); err != nil || len(cmds.Rows) != 4 {
+		t.Errorf("after a row that is gone: %d, %v", len(cmds.Rows), err)
 	}
 	_, err := r.cmds.List(ctx, r.project.No, command.Filter{Status: "lost"}, agent.Page{Limit: 1})
 	wantFault(t, err, fault.Invalid)

@@ -59,16 +59,16 @@ type Related struct {
 }
 
 // ListBriefs is ListTasks without the large columns.
-func (r *Records) ListBriefs(ctx context.Context, projectNo int64, f Filter, page agent.Page) (list []Brief, err error) {
+func (r *Records) ListBriefs(ctx context.Context, projectNo int64, f Filter, page agent.Page) (list agent.Stretch[Brief], err error) {
 	if err := f.check(); err != nil {
-		return nil, err
+		return list, err
 	}
 	err = r.st.View(ctx, func(tx store.Reader) (err error) {
-		if list, err = listBriefs(tx, projectNo, f, page); err != nil {
+		if list, err = listTasks(tx, sqlBrief, scanBrief, projectNo, f, page); err != nil {
 			return err
 		}
-		for i := range list {
-			if b := &list[i]; b.State == Failure {
+		for i := range list.Rows {
+			if b := &list.Rows[i]; b.State == Failure {
 				if b.Retry, err = LatestRetry(tx, projectNo, b.Engine, b.TaskID); err != nil {
 					return err
 				}

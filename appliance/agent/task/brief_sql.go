@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
 	"signalbox/store"
 )
 
@@ -24,41 +23,6 @@ WHEN octet_length(e.payload) <= 32768 AND json_valid(e.payload) THEN CAST(e.payl
 coalesce(t.runtime_ms, CASE WHEN t.finished_at >= t.started_at THEN (t.finished_at - t.started_at) / 1000 END), t.received_at,
 t.created_at FROM tasks t`
 )
-
-// smallGroup is the number of failures up to which a list starts from the group rather than from all failed tasks.
-const smallGroup = 2000
-
-// listBriefs returns a page, newest first by id.
-func listBriefs(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Brief, error) {
-	small := false
-	if f.Failure != uuid.Nil {
-		if err := tx.QueryRow(`SELECT NOT EXISTS (SELECT 1 FROM failures WHERE failure_group_no = `+sqlGroupNo+` LIMIT 1 OFFSET ?)`,
-			f.Failure, smallGroup).Scan(&small); err != nil {
-			return nil, err
-		}
-	}
-	text, args := briefsQuery(projectNo, f, small, page)
-	return store.All(tx, scanBrief, text, args...)
-}
-
-// briefsQuery adds conditions that change no answer, but keep a filter with few hits from reading the whole history.
-func briefsQuery(projectNo int64, f Filter, small bool, page agent.Page) (string, []any) {
-	q := store.Where{}
-	MatchTasks(&q, projectNo, f)
-	switch {
-	case small:
-		q.And(`t.id IN (SELECT x.id FROM failures f CROSS JOIN events e ON e.event_no = f.event_no
-CROSS JOIN tasks x ON x.task_no = e.task_no WHERE f.failure_group_no = `+sqlGroupNo+`)`, f.Failure)
-	case f.State == Started:
-		q.And(`t.id IN (SELECT id FROM tasks INDEXED BY tasks_started WHERE state = 'started')`)
-	case !f.Since.IsZero():
-		q.And("t.id >= ?", firstTaskID(f.Since))
-	}
-	if !page.After.IsZero() {
-		q.And("t.id "+page.Below()+" ?", page.After.ID)
-	}
-	return q.Text(sqlBrief) + ` ORDER BY t.id DESC LIMIT ?`, append(q.Args, page.Limit)
-}
 
 func scanBrief(row *store.Row) (b Brief, err error) {
 	var class, message string

@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
@@ -33,42 +32,6 @@ func InsertEvent(tx *store.Tx, e *NewEvent) (added bool, err error) {
 // CROSS fixes the order of the joins: the events lead, in the order that is asked for.
 const sqlEventColumns = `SELECT e.event_no, e.id, p.id, a.id, e.engine, e.task_id, e.kind, e.occurred_at, e.payload
 FROM events e CROSS JOIN projects p ON p.project_no = e.project_no CROSS JOIN agents a ON a.agent_no = e.agent_no`
-
-// listEvents returns a page of events, newest first by (occurred_at, id).
-func listEvents(tx store.Reader, projectNo int64, f EventFilter, page agent.Page) ([]Event, error) {
-	var taskNo int64
-	if f.Engine != "" && f.TaskID != "" {
-		// The events of one task are few and have their own index, but only while the task's row exists.
-		h, err := findTask(tx, projectNo, f.Engine, f.TaskID)
-		if err != nil {
-			return nil, err
-		}
-		if taskNo = h.No; taskNo != 0 {
-			f.Engine, f.TaskID = "", ""
-		}
-	}
-	text, args := eventsQuery(projectNo, taskNo, f, page)
-	return queryEvents(tx, text, args...)
-}
-
-// eventsQuery is the statement of listEvents. With a task's number it reads by that alone: a condition on the project
-// would tempt the planner to walk the project's whole history.
-func eventsQuery(projectNo, taskNo int64, f EventFilter, page agent.Page) (string, []any) {
-	q := store.Where{}
-	if taskNo != 0 {
-		q.And("e.task_no = ?", taskNo)
-	} else {
-		q.And("e.project_no = ?", projectNo)
-	}
-	matchEvents(&q, f)
-	if !page.After.IsZero() {
-		q.And("(e.occurred_at, e.id) "+page.Below()+" (?, ?)", page.After.At.UnixMicro(), page.After.ID)
-	}
-	if !f.Since.IsZero() {
-		q.And("e.occurred_at >= ?", f.Since.UnixMicro())
-	}
-	return q.Text(sqlEventColumns) + ` ORDER BY e.occurred_at DESC, e.id DESC LIMIT ?`, append(q.Args, page.Limit)
-}
 
 // eventsBetween returns the project's events with positions in (after, upTo], oldest first.
 func eventsBetween(tx store.Reader, projectNo, after, upTo int64, f EventFilter, limit int) ([]Event, error) {

@@ -16,23 +16,36 @@ import (
 func TestPlansOfRecords(t *testing.T) {
 	db := storetest.Open(t)
 	after := agent.Page{Limit: 5, After: agent.Cursor{At: time.Now(), ID: uuid.New()}}
+	const (
+		eventStretch = "e USING INDEX events_identity (project_no=? AND (occurred_at,id)>(?,?) AND (occurred_at,id)<(?,?))"
+		taskStretch  = "(project_no=? AND id>? AND id<?)"
+	)
+	events := func(taskNo int64, f EventFilter) string {
+		return queryText(eventsQuery(1, taskNo, f, false, after, after.After))
+	}
+	tasks := func(f Filter, few bool) string {
+		return queryText(tasksQuery(sqlTaskSelect, 1, f, few, after, after.After))
+	}
 	for _, c := range []struct {
 		name, query string
 		has         string
 		sorts       bool
 	}{
-		{"events", queryText(eventsQuery(1, 0, EventFilter{}, after)), "e USING INDEX events_identity (project_no=? AND", false},
-		{"events of a kind", queryText(eventsQuery(1, 0, EventFilter{Kind: "k"}, after)), "e USING INDEX events_identity", false},
-		{"events of an agent", queryText(eventsQuery(1, 0, EventFilter{AgentID: uuid.New()}, after)), "e USING INDEX events_identity", false},
-		{"events of a task", queryText(eventsQuery(1, 7, EventFilter{}, after)), "e USING INDEX events_of_task (task_no=?)", true},
+		{"edge of events", queryText(eventEdgeQuery(1, EventFilter{Kind: "k"}, after)), "e USING COVERING INDEX events_identity (project_no=? AND", false},
+		{"events", events(0, EventFilter{Since: time.Now()}), eventStretch, false},
+		{"events of a kind", events(0, EventFilter{Kind: "k"}), eventStretch, false},
+		{"events of an agent", events(0, EventFilter{AgentID: uuid.New()}), eventStretch, false},
+		{"many events of a task", events(7, EventFilter{}), eventStretch, false},
+		{"few events of a task", queryText(eventsQuery(1, 7, EventFilter{}, true, after, agent.Cursor{})), "e USING INDEX events_of_task (task_no=?)", true},
 		{"stream", queryText(streamQuery(1, 0, 1, EventFilter{Engine: "e", TaskID: "t"}, 1)), "e USING INTEGER PRIMARY KEY (rowid>? AND rowid<?)", false},
-		{"tasks", queryText(tasksQuery(1, Filter{}, after)), "t USING INDEX sqlite_autoindex_tasks_1 (project_no=? AND id<?)", false},
-		{"failures", queryText(tasksQuery(1, Filter{State: "failure"}, after)), "t USING INDEX tasks_failed (project_no=? AND id<?)", false},
-		{"briefs of failures", queryText(briefsQuery(1, Filter{State: Failure}, false, after)), "t USING INDEX tasks_failed", false},
-		{"briefs since", queryText(briefsQuery(1, Filter{Since: time.Now()}, false, after)), "(project_no=? AND id>? AND id<?)", false},
-		{"briefs that run", queryText(briefsQuery(1, Filter{State: Started}, false, after)), "(project_no=? AND id=?)", false},
-		{"briefs of a small group", queryText(briefsQuery(1, Filter{Failure: uuid.New()}, true, after)), "(project_no=? AND id=?)", false},
-		{"briefs of a large group", queryText(briefsQuery(1, Filter{Failure: uuid.New()}, false, after)), "t USING INDEX tasks_failed", false},
+		{"edge of tasks", queryText(taskEdgeQuery(1, Filter{Since: time.Now()}, after)), "sqlite_autoindex_tasks_1 " + taskStretch, false},
+		{"edge of failures", queryText(taskEdgeQuery(1, Filter{Failure: uuid.New()}, after)), "tasks_failed (project_no=? AND id<?)", false},
+		{"tasks", tasks(Filter{Search: "s"}, false), "sqlite_autoindex_tasks_1 " + taskStretch, false},
+		{"failures", tasks(Filter{State: Failure}, false), "tasks_failed " + taskStretch, false},
+		{"many that run", tasks(Filter{State: Started}, false), "sqlite_autoindex_tasks_1 " + taskStretch, false},
+		{"few that run", tasks(Filter{State: Started, Since: time.Now()}, true), "(project_no=? AND id=?)", false},
+		{"a small group", tasks(Filter{Failure: uuid.New(), Since: time.Now()}, true), "(project_no=? AND id=?)", false},
+		{"a large group", tasks(Filter{Failure: uuid.New()}, false), "tasks_failed " + taskStretch, false},
 		{"retries", sqlRetriesOf, "commands_retries (project_no=? AND target_id=?)", false},
 		{"original of a retry", sqlRetryThatMade, "commands_new_task (project_no=? AND <expr>=?)", false},
 		{"prune events", sqlPruneEvents, "events USING COVERING INDEX events_identity (project_no=? AND occurred_at<?)", false},

@@ -142,8 +142,8 @@ func NewRecords(st store.Lane, opts RecordsOptions) (*Records, error) {
 	return r, nil
 }
 
-// ListEvents returns a page of the project's events, newest first. The next page starts after EventCursor of the last.
-func (r *Records) ListEvents(ctx context.Context, projectNo int64, f EventFilter, page agent.Page) (events []Event, err error) {
+// ListEvents reads a stretch of the project's events, newest first. A full page goes on after EventCursor of its last.
+func (r *Records) ListEvents(ctx context.Context, projectNo int64, f EventFilter, page agent.Page) (events agent.Stretch[Event], err error) {
 	err = r.st.View(ctx, func(tx store.Reader) (err error) {
 		if f, err = f.resolved(tx, projectNo); err != nil {
 			return err
@@ -201,13 +201,13 @@ func (r *Records) EventBounds(ctx context.Context, projectNo int64) (b EventBoun
 	return b, err
 }
 
-// ListTasks returns a page of the project's tasks, newest first. Invalid for an unknown state or priority.
-func (r *Records) ListTasks(ctx context.Context, projectNo int64, f Filter, page agent.Page) (tasks []Task, err error) {
+// ListTasks reads a stretch of the project's tasks, newest first. Invalid for an unknown state or priority.
+func (r *Records) ListTasks(ctx context.Context, projectNo int64, f Filter, page agent.Page) (tasks agent.Stretch[Task], err error) {
 	if err := f.check(); err != nil {
-		return nil, err
+		return tasks, err
 	}
 	err = r.st.View(ctx, func(tx store.Reader) (err error) {
-		tasks, err = listTasks(tx, projectNo, f, page)
+		tasks, err = listTasks(tx, sqlTaskSelect, scanTask, projectNo, f, page)
 		return err
 	})
 	return tasks, err

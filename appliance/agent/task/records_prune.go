@@ -1,6 +1,7 @@
 package task
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"maps"
@@ -45,16 +46,27 @@ func (r *Records) BulkDeleteTasks(ctx context.Context, projectNo int64, d BulkDe
 func (r *Records) deleteFiltered(ctx context.Context, projectNo int64, d BulkDelete) (deleted int, err error) {
 	var after uuid.UUID
 	newest := firstTaskID(r.clock.Now().Add(time.Second))
-	for {
+	for after != newest {
 		var ids []uuid.UUID
+		var end uuid.UUID
 		err := r.st.View(ctx, func(tx store.Reader) (err error) {
-			ids, err = taskIDs(tx, projectNo, d.Filter, after, newest, pruneSlice)
+			if end, err = StretchAbove(tx, projectNo, d.Filter, after); err != nil {
+				return err
+			}
+			if bytes.Compare(end[:], newest[:]) > 0 {
+				end = newest
+			}
+			ids, err = taskIDs(tx, projectNo, d.Filter, after, end, pruneSlice)
 			return err
 		})
-		if err != nil || len(ids) == 0 {
+		if err != nil {
 			return deleted, err
 		}
-		after = ids[len(ids)-1]
+		if after = end; len(ids) == 0 {
+			continue
+		} else if len(ids) == pruneSlice {
+			after = ids[len(ids)-1]
+		}
 		n := 0
 		err = r.st.Update(ctx, "bulk delete tasks", func(tx *store.Tx) (err error) {
 			if n, err = deleteTasks(tx, projectNo, d.Filter, ids); err != nil {
@@ -65,10 +77,9 @@ func (r *Records) deleteFiltered(ctx context.Context, projectNo int64, d BulkDel
 		if err != nil {
 			return deleted, err
 		}
-		if deleted += n; len(ids) < pruneSlice {
-			return deleted, nil
-		}
+		deleted += n
 	}
+	return deleted, nil
 }
 
 // recordDeleted audits one slice: what was asked for, and how many tasks went.

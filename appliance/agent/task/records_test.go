@@ -48,7 +48,7 @@ func TestListEvents(t *testing.T) {
 	g.one(batch(t, event("task.sent", "a", -3*time.Second, `{"n":1}`), event("task.started", "a", -time.Second, `{}`),
 		event("task.sent", "b", -2*time.Second, `{}`), event("task.exploded", "c", -4*time.Second, `{}`)))
 	list := func(f task.EventFilter, page agent.Page) []task.Event {
-		return must[[]task.Event](t)(g.records.ListEvents(ctx, 1, f, page))
+		return must[agent.Stretch[task.Event]](t)(g.records.ListEvents(ctx, 1, f, page)).Rows
 	}
 	all := agent.Page{Limit: 10}
 	for _, c := range []struct {
@@ -86,7 +86,7 @@ func TestListEvents(t *testing.T) {
 		}
 		g.want("pages", strings.Join(got, " "), eventNames(list(f, all)))
 	}
-	if other := must[[]task.Event](t)(g.records.ListEvents(ctx, 2, task.EventFilter{}, all)); len(other) != 0 {
+	if other := must[agent.Stretch[task.Event]](t)(g.records.ListEvents(ctx, 2, task.EventFilter{}, all)).Rows; len(other) != 0 {
 		t.Errorf("another project sees %v", other)
 	}
 }
@@ -101,7 +101,7 @@ func TestEventPagesPartEqualTimesByID(t *testing.T) {
 	seen := map[uuid.UUID]bool{}
 	page := agent.Page{Limit: 2}
 	for range 4 {
-		got := must[[]task.Event](t)(g.records.ListEvents(ctx, 1, task.EventFilter{}, page))
+		got := must[agent.Stretch[task.Event]](t)(g.records.ListEvents(ctx, 1, task.EventFilter{}, page)).Rows
 		for i := range got {
 			seen[got[i].ID] = true
 			page.After = task.EventCursor(&got[i])
@@ -167,7 +167,7 @@ func TestListTasks(t *testing.T) {
 	g.clock.Advance(time.Minute)
 	g.one(batch(t, event("task.started", "c", 0, `{"task_name":"mailX100y","worker":"w"}`)))
 	list := func(f task.Filter, page agent.Page) []task.Task {
-		return must[[]task.Task](t)(g.records.ListTasks(ctx, 1, f, page))
+		return must[agent.Stretch[task.Task]](t)(g.records.ListTasks(ctx, 1, f, page)).Rows
 	}
 	for _, c := range []struct {
 		name string

@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
 	"signalbox/store"
 )
 
@@ -130,21 +129,6 @@ t.args, t.kwargs, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.re
 t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at
 FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
 
-// listTasks returns a page, newest first by id.
-func listTasks(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Task, error) {
-	text, args := tasksQuery(projectNo, f, page)
-	return store.All(tx, scanTask, text, args...)
-}
-
-func tasksQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
-	q := store.Where{}
-	MatchTasks(&q, projectNo, f)
-	if !page.After.IsZero() {
-		q.And("t.id "+page.Below()+" ?", page.After.ID)
-	}
-	return q.Text(sqlTaskSelect) + ` ORDER BY t.id DESC LIMIT ?`, append(q.Args, page.Limit)
-}
-
 // MatchTasks adds the conditions of a filter.
 func MatchTasks(q *store.Where, projectNo int64, f Filter) {
 	q.And("t.project_no = ?", projectNo)
@@ -163,7 +147,12 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 	q.Equal("t.worker_name", f.Worker)
 	if f.Search != "" {
 		like := "%" + likeEscaper.Replace(f.Search) + "%"
-		q.And(`(t.name LIKE ? ESCAPE '\' OR t.task_id LIKE ? ESCAPE '\' OR t.engine || ':' || t.task_id = ?)`, like, like, f.Search)
+		const part = `t.name LIKE ? ESCAPE '\' OR t.task_id LIKE ? ESCAPE '\'`
+		if strings.Contains(f.Search, ":") { // joining the two costs a fifth of a search
+			q.And(`(`+part+` OR t.engine || ':' || t.task_id = ?)`, like, like, f.Search)
+		} else {
+			q.And(`(`+part+`)`, like, like)
+		}
 	}
 	if !f.Since.IsZero() {
 		q.And("t.created_at >= ?", f.Since.UnixMicro())

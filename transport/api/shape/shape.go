@@ -54,6 +54,8 @@ func (o *Opaque) UnmarshalJSON(b []byte) error { return o.Raw.UnmarshalJSON(b) }
 type Page[T any] struct {
 	Items      []T     `json:"items"`
 	NextCursor *string `json:"next_cursor"`
+	// SearchedBackTo is set on a page that is short although older rows may match. Only a request with partial=true gets one.
+	SearchedBackTo *Time `json:"searched_back_to,omitempty"`
 }
 
 // Matches is everything that a name or the beginning of an id may mean.

@@ -1,0 +1,177 @@
+package task
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// A list is read in stretches. One statement steps over the index alone to find the edge of the stretch, and a second tries the
+// filter on the rows down to it. Each has one bound at either end: of two, the planner might take the wider.
+
+const (
+	// smallGroup is the number of failures up to which a list starts from the group rather than from all failed tasks.
+	smallGroup = 2000
+	// fewRows is the same for running tasks and for the events of one task, which cost less to reach.
+	fewRows = 5000
+	// groupCost is how many plain rows can be tried in the time that it takes to find the group of one.
+	groupCost = 3
+
+	sqlStarted = `SELECT id FROM tasks INDEXED BY tasks_started WHERE state = 'started'`
+	sqlOfGroup = `SELECT x.id FROM failures f CROSS JOIN events e ON e.event_no = f.event_no
+CROSS JOIN tasks x ON x.task_no = e.task_no WHERE f.failure_group_no = ` + sqlGroupNo
+)
+
+// atMost reports whether a query has no more than n rows.
+func atMost(tx store.Reader, n int, query string, args ...any) (few bool, err error) {
+	err = tx.QueryRow(`SELECT NOT EXISTS (`+query+` LIMIT 1 OFFSET ?)`, append(args, n)...).Scan(&few)
+	return few, err
+}
+
+// edgeOf runs a query for the time and id of a stretch's last row; zero when the list ends before it.
+func edgeOf(tx store.Reader, query string, args []any) (edge agent.Cursor, err error) {
+	err = tx.QueryRow(query, args...).Scan(&edge.At, &edge.ID)
+	return edge, store.NoRowIsZero(err)
+}
+
+// listTasks reads a stretch of tasks, newest first by id. head is the statement up to its conditions.
+func listTasks[R any](tx store.Reader, head string, scan func(*store.Row) (R, error), projectNo int64, f Filter,
+	page agent.Page) (s agent.Stretch[R], err error) {
+	var few bool
+	switch {
+	case f.Failure != uuid.Nil:
+		few, err = atMost(tx, smallGroup, `SELECT 1 FROM failures WHERE failure_group_no = `+sqlGroupNo, f.Failure)
+		page.Among = page.EdgeOffset()/groupCost + 1
+	case f.State == Started:
+		few, err = atMost(tx, fewRows, sqlStarted)
+	}
+	var edge agent.Cursor
+	if err == nil && !few {
+		text, args := taskEdgeQuery(projectNo, f, page)
+		edge, err = edgeOf(tx, text, args)
+	}
+	if err != nil {
+		return s, err
+	}
+	text, args := tasksQuery(head, projectNo, f, few, page, edge)
+	rows, err := store.All(tx, scan, text, args...)
+	return agent.StretchTo(edge, rows, page), err
+}
+
+// indexed is the part of a filter that an index answers. A stretch counts the rows of that index.
+func (f Filter) indexed() Filter {
+	if f.State == Failure || f.Failure != uuid.Nil {
+		return Filter{State: Failure}
+	}
+	return Filter{}
+}
+
+func taskEdgeQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
+	q := store.Where{}
+	MatchTasks(&q, projectNo, f.indexed())
+	boundTasks(&q, f, page, agent.Cursor{})
+	return q.Text(`SELECT t.created_at, t.id FROM tasks t`) + ` ORDER BY t.id DESC LIMIT 1 OFFSET ?`, append(q.Args, page.EdgeOffset())
+}
+
+// tasksQuery starts from the tasks of the filter's group, or from those that run, when they are few.
+func tasksQuery(head string, projectNo int64, f Filter, few bool, page agent.Page, edge agent.Cursor) (string, []any) {
+	q := store.Where{}
+	MatchTasks(&q, projectNo, f)
+	switch {
+	case few && f.Failure != uuid.Nil:
+		q.And(`t.id IN (`+sqlOfGroup+`)`, f.Failure)
+	case few:
+		q.And(`t.id IN (` + sqlStarted + `)`)
+	}
+	boundTasks(&q, f, page, edge)
+	return q.Text(head) + ` ORDER BY t.id DESC LIMIT ?`, append(q.Args, page.Limit)
+}
+
+// boundTasks keeps a walk between the page's beginning and the edge. An id is never earlier than its task, so Since bounds ids
+// too. Until does not: after the clock was set back, ids are later than their tasks.
+func boundTasks(q *store.Where, f Filter, page agent.Page, edge agent.Cursor) {
+	if !page.After.IsZero() {
+		q.And("t.id "+page.Below()+" ?", page.After.ID)
+	}
+	if !edge.IsZero() {
+		q.And("t.id >= ?", edge.ID)
+	} else if !f.Since.IsZero() {
+		q.And("t.id >= ?", firstTaskID(f.Since))
+	}
+}
+
+// StretchAbove returns the id that ends the next stretch of a walk from old tasks to new ones; uuid.Max for the last stretch.
+func StretchAbove(tx store.Reader, projectNo int64, f Filter, after uuid.UUID) (uuid.UUID, error) {
+	q := store.Where{}
+	MatchTasks(&q, projectNo, f.indexed())
+	q.And("t.id > ?", after)
+	end := uuid.Max
+	err := tx.QueryRow(q.Text(`SELECT t.id FROM tasks t`)+` ORDER BY t.id LIMIT 1 OFFSET ?`, append(q.Args, agent.StretchRows-1)...).Scan(&end)
+	return end, store.NoRowIsZero(err)
+}
+
+// listEvents reads a stretch of events, newest first by (occurred_at, id).
+func listEvents(tx store.Reader, projectNo int64, f EventFilter, page agent.Page) (s agent.Stretch[Event], err error) {
+	var taskNo int64
+	var few bool
+	if f.Engine != "" && f.TaskID != "" {
+		// The events of one task have their own index, but only while the task's row exists.
+		h, err := findTask(tx, projectNo, f.Engine, f.TaskID)
+		if err != nil {
+			return s, err
+		}
+		if taskNo = h.No; taskNo != 0 {
+			f.Engine, f.TaskID = "", ""
+			if few, err = atMost(tx, fewRows, `SELECT 1 FROM events WHERE task_no = ?`, taskNo); err != nil {
+				return s, err
+			}
+		}
+	}
+	var edge agent.Cursor
+	if !few {
+		text, args := eventEdgeQuery(projectNo, f, page)
+		if edge, err = edgeOf(tx, text, args); err != nil {
+			return s, err
+		}
+	}
+	text, args := eventsQuery(projectNo, taskNo, f, few, page, edge)
+	rows, err := queryEvents(tx, text, args...)
+	return agent.StretchTo(edge, rows, page), err
+}
+
+func eventEdgeQuery(projectNo int64, f EventFilter, page agent.Page) (string, []any) {
+	q := store.Where{}
+	q.And("e.project_no = ?", projectNo)
+	boundEvents(&q, f, page, agent.Cursor{})
+	return q.Text(`SELECT e.occurred_at, e.id FROM events e`) + ` ORDER BY e.occurred_at DESC, e.id DESC LIMIT 1 OFFSET ?`,
+		append(q.Args, page.EdgeOffset())
+}
+
+// eventsQuery reads the few events of a task by its number alone: a condition on the project would tempt the planner to walk the
+// project's whole history.
+func eventsQuery(projectNo, taskNo int64, f EventFilter, few bool, page agent.Page, edge agent.Cursor) (string, []any) {
+	q := store.Where{}
+	switch {
+	case few:
+		q.And("e.task_no = ?", taskNo)
+	case taskNo != 0:
+		q.And("e.project_no = ? AND +e.task_no = ?", projectNo, taskNo)
+	default:
+		q.And("e.project_no = ?", projectNo)
+	}
+	matchEvents(&q, f)
+	boundEvents(&q, f, page, edge)
+	return q.Text(sqlEventColumns) + ` ORDER BY e.occurred_at DESC, e.id DESC LIMIT ?`, append(q.Args, page.Limit)
+}
+
+func boundEvents(q *store.Where, f EventFilter, page agent.Page, edge agent.Cursor) {
+	if !page.After.IsZero() {
+		q.And("(e.occurred_at, e.id) "+page.Below()+" (?, ?)", page.After.At.UnixMicro(), page.After.ID)
+	}
+	if !edge.IsZero() {
+		q.And("(e.occurred_at, e.id) >= (?, ?)", edge.At.UnixMicro(), edge.ID)
+	} else if !f.Since.IsZero() {
+		q.And("e.occurred_at >= ?", f.Since.UnixMicro())
+	}
+}
