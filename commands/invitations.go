@@ -110,13 +110,16 @@ func newInvitationsListCommand(opts *options) *cobra.Command {
 				}
 				return fetchAll[shape.Invitation](cmd.Context(), c, "/invitations", nil)
 			},
-			header: []string{"EMAIL", "ROLE", "PROJECT", "BY", "EXPIRES", "ID"},
+			header: []string{"EMAIL", "ROLE", "PROJECT", "ROOM", "BY", "EXPIRES", "ID"},
 			row: func(i shape.Invitation) []string {
-				role, project := "none", "-"
+				role, project, room := "none", "-", "-"
 				if i.Role != nil {
 					role, project = *i.Role, cmp.Or(optional.Value(i.ProjectSlug), "(all)")
 				}
-				return []string{i.Email, role, project, i.CreatedByName, opts.out.when(&i.ExpiresAt), i.ID}
+				if i.Room != nil {
+					room = i.Room.Name
+				}
+				return []string{i.Email, role, project, room, i.CreatedByName, opts.out.when(&i.ExpiresAt), i.ID}
 			},
 		}),
 	}

@@ -57,7 +57,8 @@ func (s *Service) Invite(ctx context.Context, who agent.Principal, n NewInvitati
 	return l, err
 }
 
-// Invitations lists those that still work, in the projects whose members the principal may see, the newest first.
+// Invitations lists those that still work, in the projects whose members the principal may see, the newest first. Of a room that
+// the principal may not read they tell nothing.
 func (s *Service) Invitations(ctx context.Context, who agent.Principal) (out []Link, err error) {
 	err = s.p.Store.View(ctx, func(tx store.Reader) error {
 		all, err := openInvitations(tx)
@@ -65,7 +66,11 @@ func (s *Service) Invitations(ctx context.Context, who agent.Principal) (out []L
 			if len(out) == maxListed || mayManage(who, false, l.ProjectID) != nil {
 				continue
 			}
-			if err := l.check(tx); err == nil {
+			err := l.check(tx)
+			if err == nil {
+				err = l.hideRoomFrom(tx, who)
+			}
+			if err == nil {
 				out = append(out, l)
 			} else if !refused(err) {
 				return err
@@ -126,22 +131,12 @@ func (s *Service) Accept(ctx context.Context, code secret.Text, name string, pas
 }
 
 // checkRoom reads the room that an invitation leads into, and refuses it unless its maker could add people there now.
-func (l *Link) checkRoom(tx store.Reader) error {
+func (l *Link) checkRoom(tx store.Reader) (err error) {
 	if l.RoomID == uuid.Nil {
 		return nil
 	}
-	if l.maker.Kind != agent.KindPerson {
-		if err := agent.Authorize(l.maker, "rooms", true, agent.Operator, nil); err != nil {
-			return err
-		}
-	}
-	l.host = room.Platform()
-	if l.maker.Personal() {
-		p, err := identity.PersonByID(tx, l.maker.PersonID)
-		if err != nil {
-			return err
-		}
-		l.host = p.Actor()
+	if l.host, err = inRooms(tx, l.maker, true, agent.Operator); err != nil {
+		return err
 	}
 	r, err := directory.Managed(tx, l.host, l.RoomID)
 	if fault.Is(err, fault.Conflict) { // archived
@@ -149,6 +144,34 @@ func (l *Link) checkRoom(tx store.Reader) error {
 	}
 	l.Room = r.Name
 	return err
+}
+
+func (l *Link) hideRoomFrom(tx store.Reader, who agent.Principal) error {
+	if l.RoomID == uuid.Nil {
+		return nil
+	}
+	by, err := inRooms(tx, who, false, agent.Viewer)
+	if err == nil {
+		_, err = directory.Readable(tx, by, l.RoomID)
+	}
+	if refused(err) {
+		l.RoomID, l.Room, err = uuid.Nil, "", nil
+	}
+	return err
+}
+
+// inRooms is who a principal is in rooms. Only a key needs a right there.
+func inRooms(tx store.Reader, who agent.Principal, write bool, role agent.Role) (room.Actor, error) {
+	if who.Kind != agent.KindPerson {
+		if err := agent.Authorize(who, "rooms", write, role, nil); err != nil {
+			return room.Actor{}, err
+		}
+	}
+	if !who.Personal() {
+		return room.Platform(), nil
+	}
+	p, err := identity.PersonByID(tx, who.PersonID)
+	return p.Actor(), err
 }
 
 func (s *Service) recordInvitation(ctx context.Context, tx *store.Tx, by, action string, l Link) error {

@@ -30,7 +30,7 @@ func signInRoutes() []route {
 			handle: (*API).endSignIn, doc: doc{group: groupSignIn, answer: "204; 404 when it has ended"}},
 		{method: "GET", path: "/invitations", where: own, resource: "memberships", role: agent.Admin, handle: (*API).listInvitations,
 			doc: doc{group: groupSignIn, answer: "200 array of the open `{id, email, role, project_id, project_slug, room, created_by, " +
-				"created_by_name, created_at, expires_at}`"}},
+				"created_by_name, created_at, expires_at}`. `room` is null unless the caller may read it"}},
 		{method: "POST", path: "/invitations", where: own, resource: "memberships", write: true, role: agent.Admin,
 			handle: (*API).createInvitation,
 			doc: doc{group: groupSignIn, body: "`email`; optional `role` (absent: rooms only), `project_id` (absent: all projects) and `room_id` (a room that the caller manages)",

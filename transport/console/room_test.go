@@ -178,6 +178,25 @@ func TestInvitationIntoARoom(t *testing.T) {
 	}
 }
 
+func TestInvitationsNameOnlyRoomsThatOneMayRead(t *testing.T) {
+	t.Parallel()
+	r := newRoomRig(t)
+	den := r.mia.post("/rooms/new", "name", "den-of-mia", "read_visibility", "private").path
+	id := strings.TrimPrefix(den, "/rooms/")
+	var project shape.Project
+	r.s.Do("GET", "/projects/default", nil, 200, &project)
+	r.s.Do("POST", "/invitations", map[string]any{"email": "noor@shop.example", "role": "viewer", "project_id": project.ID, "room_id": id}, 201, nil)
+	r.ada.post("/p/default/members/new", "person", sample.BenEmail, "role", "admin").shows("Ben Okafor")
+	if page := r.ben.get("/invitations").shows("noor@shop.example").lacks("den-of-mia"); strings.Contains(page.html, id) {
+		t.Error("the room's id is shown")
+	}
+	var key struct{ Token string }
+	r.s.Do("POST", "/api-keys", map[string]any{"name": "hr", "role": "admin", "scopes": []string{"memberships:read"}}, 201, &key)
+	signedInWithKey(t, r.s, key.Token).get("/invitations").shows("noor@shop.example").lacks("den-of-mia")
+	r.mia.post(den+"/people/new", "email", sample.BenEmail).shows("Ben Okafor is in the room")
+	r.ben.get("/invitations").shows("into den-of-mia")
+}
+
 func TestRoomSettings(t *testing.T) {
 	t.Parallel()
 	r := newRoomRig(t)

@@ -137,6 +137,11 @@ func (d *Directory) Introduce(ctx context.Context, tx *store.Tx, by room.Actor, 
 	return added, d.record(ctx, tx, by, "room.people_added", "room", id, map[string]any{"people": some(names)})
 }
 
+// Readable returns a room that the actor may read. NotFound for any other.
+func Readable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
+	return readable(tx, by, id)
+}
+
 // Managed finds a room that takes people, and whose people the actor decides about.
 func Managed(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	r, err := readable(tx, by, id)
