@@ -33,7 +33,7 @@ type retryLedger struct {
 
 // TestKillLoopBulkRetry kills the real binary with SIGKILL at random instants while a bulk retry is started and carried on,
 // and compares what the agents were told with what the database holds in the end: no task was retried twice, every one is
-// accounted for, and after the last kill it goes on by itself.
+// accounted for, and after the last kill it goes on by itself. Then it is killed while an automation rule retries.
 func TestKillLoopBulkRetry(t *testing.T) {
 	kills := min(fewerKills(t), maxRetryKills)
 	const tasks, inFlight = 300, 8
@@ -85,9 +85,11 @@ func TestKillLoopBulkRetry(t *testing.T) {
 		p.start()
 	}
 	b := p.awaitBulkRetry(id)
+	failures := led.killWhileARuleRetries(t, p)
 	cancel()
 	clients.Wait()
 	p.stop()
+	led.checkRuns(t, filepath.Join(p.dir, "signalbox.db"), failures)
 	t.Logf("%d kills: %s", kills, bulkProgress(&b))
 	led.check(t, filepath.Join(p.dir, "signalbox.db"), tasks, inFlight*(kills+1))
 }
@@ -95,16 +97,22 @@ func TestKillLoopBulkRetry(t *testing.T) {
 // failTasks reports tasks t-0 and on as failed, and returns when they are stored.
 func (m *mintedAgent) failTasks(t *testing.T, n int) {
 	t.Helper()
-	s, err := agentclient.DialWS(context.Background(), m.cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Abort()
 	var events []agentclient.Event
 	for i := range n {
 		events = append(events, agentclient.Event{ID: uuid.New(), Kind: "task.failed", Engine: "celery", TaskID: fmt.Sprintf("t-%d", i),
 			OccurredAt: time.Now().UTC(), Data: `{"exception":"ValueError('x')","task_name":"tasks.broken"}`})
 	}
+	m.report(t, events)
+}
+
+// report returns when the events are stored.
+func (m *mintedAgent) report(t *testing.T, events []agentclient.Event) {
+	t.Helper()
+	s, err := agentclient.DialWS(context.Background(), m.cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Abort()
 	if err := s.Send(agentwire.TypeEventBatch, "failures", agentclient.AppendEventBatch(nil, events)); err != nil {
 		t.Fatal(err)
 	}
