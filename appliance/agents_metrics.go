@@ -60,6 +60,7 @@ type agentMetrics struct {
 	slots     *prometheus.CounterVec
 	misfires  *prometheus.CounterVec
 	lag       prometheus.Histogram
+	runs      *prometheus.CounterVec
 
 	taskNames, queueNames, engines labelSet
 }
@@ -83,6 +84,7 @@ func newAgentMetrics(log zerolog.Logger) *agentMetrics {
 		fires:    counter("signalbox_schedule_fires_total", "Fires of schedules by what they became; one fire counts once for each status it comes to.", "status"),
 		slots:    counter("signalbox_schedule_slots_fired_total", "Slots of schedules that were fired, on time (slot) or late (catch_up).", "project", "origin"),
 		misfires: counter("signalbox_schedule_misfired_slots_total", "Slots of schedules that were passed over.", "project", "reason"),
+		runs:     counter("signalbox_automation_runs_total", "Runs of automation rules by the state that they ended in.", "project", "action", "state"),
 		lag: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "signalbox_schedule_lag_seconds",
 			Help:    "From a slot that is on time to the decision on it.",
@@ -103,7 +105,7 @@ func newAgentMetrics(log zerolog.Logger) *agentMetrics {
 func (p *agents) collectors() []prometheus.Collector {
 	m := p.metrics
 	return []prometheus.Collector{
-		m.events, m.tasks, m.durations, m.commands, m.claims, m.late, m.depth, m.dropped, m.fires, m.slots, m.misfires, m.lag,
+		m.events, m.tasks, m.durations, m.commands, m.claims, m.late, m.depth, m.dropped, m.fires, m.slots, m.misfires, m.lag, m.runs,
 		scraped("z4j_agents_online", "Agents that are online.", func(ctx context.Context) (float64, error) {
 			n, err := p.directory.CountAgents(ctx)
 			return float64(n.Online), err
@@ -134,6 +136,14 @@ func (p *agents) collectors() []prometheus.Collector {
 		scraped("signalbox_bulk_retry_tasks_open", "Tasks of open bulk retries that wait or are under way.", func(ctx context.Context) (float64, error) {
 			n, err := p.bulkRetries.Counts(ctx)
 			return float64(n.Tasks), err
+		}),
+		scraped("signalbox_automation_runs_open", "Runs of automation rules that wait or act.", func(ctx context.Context) (float64, error) {
+			n, err := p.rules.Counts(ctx)
+			return float64(n.Open), err
+		}),
+		scraped("signalbox_automation_rules_stopped", "Automation rules that their circuit breaker has stopped.", func(ctx context.Context) (float64, error) {
+			n, err := p.rules.Counts(ctx)
+			return float64(n.Stopped), err
 		}),
 		scraped("signalbox_schedule_fires_pending", "Fires that wait in the buffer for an agent that lists their engine.",
 			func(ctx context.Context) (float64, error) {
@@ -217,4 +227,9 @@ func (m *agentMetrics) Fired(project uuid.UUID, origin schedule.Origin, lag time
 // Misfired counts slots that were passed over.
 func (m *agentMetrics) Misfired(project uuid.UUID, reason schedule.MisfireReason, slots int64) {
 	m.misfires.WithLabelValues(project.String(), string(reason)).Add(float64(slots))
+}
+
+// RunEnded counts a run of an automation rule.
+func (m *agentMetrics) RunEnded(project uuid.UUID, action, state string) {
+	m.runs.WithLabelValues(project.String(), action, state).Inc()
 }

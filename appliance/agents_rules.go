@@ -15,7 +15,7 @@ import (
 // buildRules makes the automation rules.
 func (p *agents) buildRules(ctx context.Context) (err error) {
 	p.rules, err = rule.New(ctx, rule.Options{Store: p.db, Commands: p.commands, Trends: p.trends, Teller: ruleNews{p.notify},
-		Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Trouble: p.trouble})
+		Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Trouble: p.trouble, Ended: p.metrics.RunEnded})
 	if err != nil {
 		return fmt.Errorf("read automation rules: %w", err)
 	}
@@ -29,6 +29,10 @@ func (p *agents) onDepths(tx *store.Tx, projectNo, agentNo int64, depths []task.
 
 func (p *agents) pruneRuns(ctx context.Context) (int, bool, error) {
 	return rule.Prune(ctx, p.db.Upkeep(), p.daysAgo(p.cfg.Agent.EventRetentionDays))
+}
+
+func (p *agents) pruneAbsences(ctx context.Context) (int, bool, error) {
+	return rule.PruneAbsences(ctx, p.db.Upkeep(), p.clock.Now())
 }
 
 // ruleNews takes what automation rules say to the notifications.

@@ -47,6 +47,14 @@ func (o *options) automationRule(ctx context.Context, arg string) (s *scope, r r
 	return s, r, err
 }
 
+func (o *options) warnOfRules(rules []record[shape.AutomationRule]) {
+	for _, r := range rules {
+		for _, w := range r.V.Warnings {
+			o.warn([]string{r.V.Definition.Name + ": " + w})
+		}
+	}
+}
+
 func newAutomationListCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
@@ -55,6 +63,7 @@ func newAutomationListCommand(opts *options) *cobra.Command {
 		RunE: runList(opts, listing[shape.AutomationRule]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.AutomationRule], error) {
 				_, rules, err := opts.automationRules(cmd.Context())
+				opts.warnOfRules(rules)
 				return onePage(rules, err)
 			},
 			header: []string{"NAME", "STATE", "LAST HOUR", "LAST RUN", "RULE"},

@@ -87,6 +87,9 @@ var liveness = map[string][]string{
 	"queues":        {"last_seen_at"},
 }
 
+// restless are the tables that change by themselves: with a lapse, a timer, a restart or an agent's return.
+var restless = []string{"room_connections", "trend_journal", "trend_buckets", "agent_absences", "server_downtimes"}
+
 // State is the content of the database: a digest per table.
 type State map[string]string
 
@@ -100,8 +103,7 @@ func (s *Server) State(without ...string) State {
 			return err
 		}
 		for _, table := range tables {
-			// A lapse may change connections at any time, and trends are folded by their own timer.
-			if slices.Contains(without, table) || table == "room_connections" || table == "trend_journal" || table == "trend_buckets" {
+			if slices.Contains(without, table) || slices.Contains(restless, table) {
 				continue
 			}
 			if state[table], err = digest(db, table); err != nil {

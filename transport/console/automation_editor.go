@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	_ "embed"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -34,6 +35,11 @@ var (
 		"message": "anything", "agent": "anything", "hours": "any time"}
 )
 
+// celeryDepths makes Celery's agent report depths. Its own code asks the connection for a length that only Redis's client has.
+//
+//go:embed automation_depths.py
+var celeryDepths string
+
 // dryRun is the answer beside the editor. Without one, Instead says why.
 type dryRun struct {
 	shape.RuleDryRun
@@ -45,6 +51,8 @@ type automationEditor struct {
 	PreviewURL string
 	DryRun     dryRun
 	AddChannel string // URL; "" for who may not
+	NoDepths   bool   // no queue has a reported one
+	DepthLines string // for Celery; "" when it is not used, or reports them
 }
 
 // Blank returns a field by its name.
@@ -163,6 +171,10 @@ func (v *visit) automationForm(values url.Values) (*form, error) {
 	e := automationEditor{form: f, PreviewURL: v.projectURL("automation", "preview"), DryRun: d}
 	if v.may(http.MethodPost, v.api("notifications", "channels")) {
 		e.AddChannel = v.projectURL("notifications", "channels")
+	}
+	e.NoDepths = v.may(http.MethodGet, v.api("queues")) && !slices.ContainsFunc(queues, func(q shape.Queue) bool { return q.PendingCount != nil })
+	if len(queues) == 0 || slices.ContainsFunc(queues, func(q shape.Queue) bool { return q.Engine == "celery" && q.PendingCount == nil }) {
+		e.DepthLines = celeryDepths
 	}
 	f.Data = e
 	return f, err

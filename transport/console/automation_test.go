@@ -3,6 +3,8 @@ package console_test
 import (
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"strings"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
@@ -23,7 +25,11 @@ func TestAutomationRuleFromCreationToDeletion(t *testing.T) {
 
 	v.get(all + "/preview?trigger=queue_deep&depth=many").shows("Depth: must be a whole number")
 	v.get(all + "/preview?trigger=agent_away").shows("Choose a channel")
-	v.get(all+"/preview?trigger=agent_away&times=x&channels="+channel.ID).shows("It would fire now for 0 agents", "Past absences")
+	v.get(all+"/preview?trigger=agent_away&times=x&channels="+channel.ID).shows("It would not have fired in the last week")
+	lines := v.get(all + "/new?trigger=queue_deep").shows("No agent has reported how deep a queue is").copied("queue_depths")
+	if manual, err := os.ReadFile("../../docs/automation.md"); err != nil || !strings.Contains(string(manual), lines) {
+		t.Errorf("the manual has other lines than\n%s\n%v", lines, err)
+	}
 	editor := v.choose(v.get(all), "Retry a task that fails").shows("It would not have fired in the last week")
 	editor = v.fillIn(editor, "name", hostile, "task", hostile, "times", "99").is(http.StatusUnprocessableEntity, "Must be 1..20")
 	p := v.fillIn(editor, "times", "2", "channels", channel.ID).shows("Saved "+hostile, "Nothing has fired yet",

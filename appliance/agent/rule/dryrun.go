@@ -15,7 +15,7 @@ import (
 
 const (
 	week = 7 * 24 * time.Hour
-	// maxReplayed is how many failures a dry run reads: the editor asks while one types.
+	// maxReplayed is how many failures or absences a dry run reads: the editor asks while one types.
 	maxReplayed = 20000
 	maxExamples = 5
 )
@@ -89,8 +89,6 @@ func (out *DryRun) spend(r *Rule, causes []Example) {
 	slices.Reverse(out.Examples)
 	times := counted(out.Fired, "time", "times")
 	switch {
-	case r.Trigger == AgentAway:
-		out.Summary = "It would fire now for " + counted(out.Fired, "agent", "agents")
 	case out.Fired == 0:
 		out.Summary = "It would not have fired in the last week"
 	case r.Trigger == QueueDeep:
@@ -154,17 +152,6 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 	case first.After(out.Since):
 		out.Since = first
 		out.Notes = append(out.Notes, "The project's events go back only to "+first.UTC().Format("2006-01-02 15:04")+" UTC.")
-	}
-	return causes, err
-}
-
-func replayAgents(tx store.Reader, r *Rule, out *DryRun) (causes []Example, err error) {
-	out.Notes = append(out.Notes, "Past absences of agents are not kept. Only agents that are away now are counted.")
-	agents, err := offlineAgents(tx, r.project.No, 0)
-	for _, a := range agents {
-		if at := a.since.Add(r.period()); pattern.Matches(r.Agent, a.name) && !at.After(tx.Now()) && r.hours().Open(tx.Now()) {
-			causes = append(causes, Example{At: at, Reason: r.whyAway(a.name, a.since)})
-		}
 	}
 	return causes, err
 }

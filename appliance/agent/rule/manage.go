@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -82,11 +83,30 @@ func warnings(tx store.Reader, r *Rule) ([]string, error) {
 	if r.Trigger != QueueDeep {
 		return nil, nil
 	}
-	queues, err := queuesWithDepth(tx, r.project.No)
-	if err != nil || slices.ContainsFunc(queues, func(q [2]string) bool { return r.fitsQueue(q[0], q[1]) }) {
+	queues, err := queuesOf(tx, r.project.No)
+	if err != nil {
 		return nil, err
 	}
-	return []string{"No agent has reported the depth of such a queue, and the rule cannot fire until one does."}, nil
+	queues = slices.DeleteFunc(queues, func(q queue) bool { return !r.fitsQueue(q.engine, q.name) })
+	var blind []string
+	for _, q := range queues {
+		if !q.measured && q.engine == "celery" {
+			blind = append(blind, q.name)
+		}
+	}
+	var text string
+	switch {
+	case !slices.ContainsFunc(queues, func(q queue) bool { return q.measured }):
+		text = "No agent has reported the depth of such a queue, and the rule cannot fire until one does."
+	case len(blind) > 0:
+		text = "No agent has reported the depth of " + agent.CutRunes(strings.Join(blind, ", "), maxText) + ", and the rule cannot fire there until one does."
+	default:
+		return nil, nil
+	}
+	if len(blind) > 0 || len(queues) == 0 && r.fitsEngine("celery") {
+		text += " Celery's agent needs a few lines in your application for that: the console's rule editor has them, and so has docs/automation.md."
+	}
+	return []string{text}, nil
 }
 
 func (s *Service) withChannelNames(tx store.Reader, r Rule) (Rule, error) {

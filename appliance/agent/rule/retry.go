@@ -86,18 +86,23 @@ func (t turn) settled() (string, error) {
 }
 
 // retriesBefore is how often rules have retried the task and those that it is a retry of. Retries by people are followed through,
-// and neither count nor start the count anew.
+// and neither count nor start the count anew. An application that queues a job under the same id again does.
 func retriesBefore(tx store.Reader, run *Run) (int, error) {
 	id := run.Target
 	for range maxLinks {
-		if n, err := lastStep(tx, run.ProjectNo, run.Engine, id); err != nil || n > 0 {
+		last, n, err := lastStep(tx, run.ProjectNo, run.Engine, id)
+		anew := false
+		if err == nil && n > 0 && id == run.Target {
+			anew, err = queuedAnew(tx, last)
+		}
+		if err != nil || n > 0 && !anew {
 			return n, err
 		}
 		made, err := task.RetryThatMade(tx, run.ProjectNo, run.Engine, id)
 		if err != nil {
 			return 0, err
 		}
-		if made == nil {
+		if made == nil || made.TaskID == id {
 			break
 		}
 		id = made.TaskID

@@ -3,11 +3,13 @@ package rule
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/fault"
 	"signalbox/store/storetest"
@@ -69,6 +71,42 @@ func TestRetryThatKeepsTheID(t *testing.T) {
 	r.pass(time.Minute)
 	r.claim(0)
 	r.expect("no_help: retry 1 of 2 failed", "no_help: retry 2 of 2 failed", "skipped: rules have retried it 2 times already")
+}
+
+func TestJobWithAFixedIDIsCountedAnewEachTimeItIsQueued(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("times", 1)
+	retried := func() {
+		t.Helper()
+		r.fail("rq:j")
+		r.pass(time.Minute)
+		r.answer(r.claim(1)[0], "j")
+		r.pass(time.Second)
+	}
+	leftAlone := func() {
+		t.Helper()
+		r.report(r.event("task.started", "rq:j", object{})) // twice
+		r.fail("rq:j")
+		r.pass(time.Minute)
+		r.claim(0)
+	}
+	retried()
+	r.report(r.event("task.started", "rq:j", object{}), r.event("task.succeeded", "rq:j", object{}))
+	r.pass(time.Hour)
+	retried()
+	leftAlone()
+	must(r.o.Commands.Issue(t.Context(), admin, command.IssueRequest{ProjectNo: r.project.No, AgentID: r.worker.ID, Action: "retry_task",
+		Payload: []byte(`{"engine":"rq","task_id":"j"}`)}))
+	r.answer(r.claim(1)[0], "j")
+	r.pass(time.Second)
+	leftAlone()
+	retried()
+	const spent = "skipped: rules have retried it 1 time already"
+	r.expect("helped: retry 1 of 1 succeeded", "no_help: retry 1 of 1 failed", spent, spent, "acting: retry 1 of 1 is queued")
+	if got, n := strings.Join(slices.Sorted(slices.Values(r.ended)), ", "), must(r.Counts(t.Context())); got != "retry helped, retry no_help, retry skipped, retry skipped" || n != (Counts{Open: 1}) {
+		t.Errorf("counted %s, %+v", got, n)
+	}
 }
 
 // The answers are those of z4j-dramatiq.

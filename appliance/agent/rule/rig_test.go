@@ -46,6 +46,7 @@ type rig struct {
 	away    bool     // the agent has no session
 	told    []string // titles
 	stopped []string // names of rules
+	ended   []string // action and state of runs
 }
 
 func must[T any](v T, err error) T {
@@ -81,7 +82,8 @@ func (r *rig) build() {
 		RedispatchMinInterval: 10 * time.Second, Clock: r.clock})
 	r.bulk = bulkretry.New(r.db, cmds, hub, bulkretry.Options{MaxInFlight: 2, ParentTimeout: time.Hour, ScanBatch: 10, ConfirmAbove: 100, Clock: r.clock})
 	r.Service = must(New(r.t.Context(), Options{Store: r.db, Commands: cmds, Trends: trend.New(r.db), Teller: r, Audit: log, Hub: hub,
-		Clock: r.clock, Trouble: func(op string, err error) { r.t.Errorf("%s: %v", op, err) }}))
+		Clock: r.clock, Trouble: func(op string, err error) { r.t.Errorf("%s: %v", op, err) },
+		Ended: func(_ uuid.UUID, action, state string) { r.ended = append(r.ended, action+" "+state) }}))
 	recorder := failure.NewRecorder(failure.RecorderOptions{})
 	r.router = must(task.NewRouter(r.db, cmds, hub, task.RouterOptions{Clock: r.clock, Trends: true, OnDepths: r.OnDepths,
 		OnFailure: func(tx *store.Tx, failed []task.FailedTask) error {

@@ -1,6 +1,7 @@
 package rule
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -207,6 +208,20 @@ func TestDeepQueue(t *testing.T) {
 	}
 }
 
+func TestWarningNamesTheQueuesWithoutADepth(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.fail("t0")
+	r.send(task.FrameHeartbeat, "h", object{"adapter_health": object{"rq.queue_depths": `{"jobs":0}`}})
+	for queue, want := range map[string]string{"": "depth of mail, and the rule cannot fire there until one does. Celery's agent needs",
+		"mail": "such a queue, and the rule cannot fire until one does. Celery's agent needs", "jobs": ""} {
+		made := r.rule("name", "r"+queue, "trigger", QueueDeep, "action", Tell, "channels", toOps, "depth", 1, "queue", queue)
+		if got := strings.Join(made.Warnings, ""); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("queue %q: %q", queue, got)
+		}
+	}
+}
+
 func TestPoolGrowsToItsCeiling(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -272,6 +287,69 @@ func TestAbsentAgentIsToldOncePerAbsence(t *testing.T) {
 	leave()
 	r.pass(10 * time.Minute)
 	r.expectTold("agent web-1 has been away for 10m, since 2026-03-02T12:00:00Z", "agent web-1 has been away for 10m, since 2026-03-02T13:00:00Z")
+}
+
+func TestDryRunReplaysAbsencesAsTheRuleSawThem(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	away := []any{"trigger", AgentAway, "action", Tell, "channels", toOps, "for", "10m"}
+	r.rule(away...)
+	leave := func(d time.Duration) {
+		r.exec(`UPDATE agents SET state = 'offline', offline_since = ?`, r.clock.Now())
+		r.pass(d)
+	}
+	down := func(killed bool) {
+		stopped, stop := context.WithCancel(t.Context())
+		if stop(); !killed {
+			_ = r.WatchAgents(stopped)
+		}
+		r.clock.Advance(time.Hour)
+		r.restart()
+	}
+	agree := func(want int) {
+		t.Helper()
+		if dry := must(r.DryRun(t.Context(), admin, r.project, change(away...))); dry.Fired != want || len(r.told) != want ||
+			want > 0 && dry.Examples[0].Reason != r.told[want-1] {
+			t.Fatalf("want %d; told %q, and the dry run says %+v", want, r.told, dry)
+		}
+	}
+	for _, d := range []time.Duration{59 * time.Second, 9 * time.Minute, time.Hour} {
+		leave(d)
+		r.depth(0) // any frame brings it back
+	}
+	agree(1)
+	if n := r.count(`SELECT count(*) FROM agent_absences`); n != 2 {
+		t.Errorf("%d absences are kept", n)
+	}
+	for _, killed := range []bool{false, true} {
+		leave(time.Minute)
+		down(killed)
+		r.pass(9 * time.Minute)
+		r.depth(0)
+		agree(1)
+	}
+	leave(11 * time.Minute)
+	down(false)
+	r.depth(0)
+	agree(2)
+	leave(10 * time.Minute)
+	agree(3)
+	for _, other := range [][]any{{"agent", "db-*"}, {"hours", "sun 08:00-09:00"}} {
+		if dry := must(r.DryRun(t.Context(), admin, r.project, change(append(other, away...)...))); dry.Fired != 0 {
+			t.Errorf("with %v: %+v", other, dry)
+		}
+	}
+
+	for _, step := range []struct {
+		after time.Duration
+		left  int
+	}{{24 * time.Hour, 5 + 3}, {week, 0}} {
+		r.clock.Advance(step.after)
+		_, _, err := PruneAbsences(t.Context(), r.db, r.clock.Now())
+		if n := r.count(`SELECT (SELECT count(*) FROM agent_absences) + count(*) FROM server_downtimes`); err != nil || n != step.left {
+			t.Errorf("%d rows after %s, %v", n, step.after, err)
+		}
+	}
 }
 
 func TestImportIsAllOrNothing(t *testing.T) {

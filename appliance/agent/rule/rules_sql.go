@@ -131,10 +131,14 @@ AND NOT EXISTS (SELECT 1 FROM automation_watches w WHERE w.rule_no = ? AND w.sin
 		projectNo, ruleNo)
 }
 
-// queuesWithDepth lists engine and name of the queues whose depth was ever reported.
-func queuesWithDepth(tx store.Reader, projectNo int64) ([][2]string, error) {
-	return store.All(tx, func(row *store.Row) (q [2]string, err error) {
-		err = row.Scan(&q[0], &q[1])
+type queue struct {
+	engine, name string
+	measured     bool // its depth was ever reported
+}
+
+func queuesOf(tx store.Reader, projectNo int64) ([]queue, error) {
+	return store.All(tx, func(row *store.Row) (q queue, err error) {
+		err = row.Scan(&q.engine, &q.name, &q.measured)
 		return q, err
-	}, `SELECT engine, name FROM queues WHERE project_no = ? AND pending_count IS NOT NULL`, projectNo)
+	}, `SELECT engine, name, pending_count IS NOT NULL FROM queues WHERE project_no = ? ORDER BY name`, projectNo)
 }

@@ -89,15 +89,21 @@ func (*Service) CommandAnswered(*store.Tx, command.Command, bool, *string) error
 
 // Prune removes one slice of the runs that ended before the time, and of what rules saw before it.
 func Prune(ctx context.Context, st store.Lane, before time.Time) (n int, more bool, err error) {
+	return prune(ctx, st, "prune automation runs", before, anythingBefore, deleteBefore)
+}
+
+// prune looks first, so that nothing is written while nothing is old.
+func prune(ctx context.Context, st store.Lane, op string, before time.Time, look func(store.Reader, time.Time) (bool, error),
+	remove func(*store.Tx, time.Time, int) (int, error)) (n int, more bool, err error) {
 	var old bool
 	if err := st.View(ctx, func(tx store.Reader) (err error) {
-		old, err = anythingBefore(tx, before)
+		old, err = look(tx, before)
 		return err
 	}); err != nil || !old {
 		return 0, false, err
 	}
-	err = st.Update(ctx, "prune automation runs", func(tx *store.Tx) error {
-		n, err = deleteBefore(tx, before, pruneBatch)
+	err = st.Update(ctx, op, func(tx *store.Tx) error {
+		n, err = remove(tx, before, pruneBatch)
 		return err
 	})
 	return n, n >= pruneBatch, err
@@ -203,6 +209,8 @@ func (t turn) acted(what string) error {
 func (t turn) end(state, outcome string) error {
 	told := t.run.Action == Tell && state == Done // its audit row has just been written
 	t.run.State, t.run.Outcome, t.run.DueAt, t.run.EndedAt = state, agent.CutRunes(outcome, 1000), time.Time{}, t.tx.Now()
+	project, action := t.rule.project.ID, t.run.Action
+	t.tx.AfterCommit(func() { t.o.Ended(project, action, state) })
 	if err := updateRun(t.tx, t.run); err != nil || told {
 		return err
 	}

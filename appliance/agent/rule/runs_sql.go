@@ -139,3 +139,10 @@ func deleteBefore(tx *store.Tx, before time.Time, limit int) (int, error) {
 	res, err := tx.Exec(`DELETE FROM automation_runs WHERE run_no IN (`+sqlOldRuns+`)`, before, limit)
 	return int(res.RowsAffected()), err
 }
+
+func selectCounts(tx store.Reader) (n Counts, err error) {
+	err = tx.QueryRow(`SELECT (SELECT count(*) FROM automation_rules r JOIN projects p ON p.project_no = r.project_no
+WHERE p.is_active AND r.is_enabled AND r.stopped_at IS NOT NULL), (SELECT count(*) FROM automation_runs WHERE due_at IS NOT NULL)`).
+		Scan(&n.Stopped, &n.Open)
+	return n, err
+}

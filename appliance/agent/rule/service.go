@@ -47,6 +47,8 @@ type Options struct {
 	Hub      *wake.Hub
 	Clock    clock.Clock
 	Trouble  func(op string, err error) // takes failures of the background work
+	// Ended counts a run, after the commit.
+	Ended func(project uuid.UUID, action, state string)
 }
 
 // Service keeps the rules of all projects and carries out their runs. Safe for concurrent use.
@@ -72,11 +74,27 @@ type (
 func New(ctx context.Context, o Options) (*Service, error) {
 	s := &Service{o: o, start: o.Clock.Now()}
 	o.Commands.AddHook(s)
+	s.noteDowntime(ctx, endDowntime)
 	return s, o.Store.View(ctx, func(tx store.Reader) error {
 		all, err := selectWatched(tx)
 		s.armed.Store(&all)
 		return err
 	})
+}
+
+// Counts are of all projects.
+type Counts struct {
+	Stopped int // rules that are turned on, and that their circuit breaker has stopped
+	Open    int // runs
+}
+
+// Counts returns the present ones.
+func (s *Service) Counts(ctx context.Context) (n Counts, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		n, err = selectCounts(tx)
+		return err
+	})
+	return n, err
 }
 
 func (s *Service) watches(projectNo int64, trigger string) bool {

@@ -48,13 +48,28 @@ func retriedSince(tx store.Reader, u *Run, taskNo int64) (byOthers, byEngine boo
 	return byOthers, byEngine, err
 }
 
-const sqlLastStep = `SELECT coalesce(max(step), 0) FROM automation_runs WHERE project_no = ? AND engine = ? AND target = ?
+const sqlLastStep = `SELECT coalesce(max(run_no), 0), coalesce(step, 0) FROM automation_runs WHERE project_no = ? AND engine = ? AND target = ?
 AND action = 'retry' AND acted_at IS NOT NULL`
 
-// lastStep is the number of the latest retry of a task by a rule; 0 without one.
-func lastStep(tx store.Reader, projectNo int64, engine, taskID string) (n int, err error) {
-	err = tx.QueryRow(sqlLastStep, projectNo, engine, taskID).Scan(&n)
-	return n, err
+// lastStep is the latest run that retried a task, and the number of that retry; 0 without one.
+func lastStep(tx store.Reader, projectNo int64, engine, taskID string) (runNo int64, n int, err error) {
+	err = tx.QueryRow(sqlLastStep, projectNo, engine, taskID).Scan(&runNo, &n)
+	return runNo, n, err
+}
+
+// A start counts only after an end, because an agent may report one twice. No time of the server is compared with one of an agent.
+const sqlQueuedAnew = `SELECT coalesce(max(kind = 'task.succeeded'), 0) OR count(*) FILTER (WHERE kind = 'task.started' AND previous <> kind) >
+(SELECT count(*) FROM automation_runs u CROSS JOIN commands c ON c.project_no = u.project_no AND c.action = 'retry_task'
+AND c.target_id = u.engine || ':' || u.target WHERE u.run_no = ?1 AND c.issued_at >= u.created_at AND c.dispatched_at IS NOT NULL
+AND (c.status <> 'failed' OR iif(json_valid(c.result), c.result ->> 'indeterminate', 0)))
+FROM (SELECT e.kind, lag(e.kind) OVER (ORDER BY e.occurred_at, e.event_no) AS previous FROM automation_runs u
+CROSS JOIN tasks t ON t.project_no = u.project_no AND t.engine = u.engine AND t.task_id = u.target CROSS JOIN events e ON e.task_no = t.task_no
+WHERE u.run_no = ?1 AND e.occurred_at >= u.failed_at AND e.time_replaced = 0 AND e.kind IN ('task.started', 'task.failed', 'task.succeeded'))`
+
+// queuedAnew reports whether the task of a run has succeeded since, or has run more often than retries account for.
+func queuedAnew(tx store.Reader, runNo int64) (anew bool, err error) {
+	err = tx.QueryRow(sqlQueuedAnew, runNo).Scan(&anew)
+	return anew, err
 }
 
 const sqlStepOfUnanswered = `SELECT coalesce(max(u.step), 0) FROM automation_rules r CROSS JOIN automation_runs u ON u.rule_no = r.rule_no

@@ -136,6 +136,7 @@ func (s *Service) WatchAgents(ctx context.Context) error {
 		Turn:    func(ctx context.Context, _ bool) (time.Time, error) { return s.lookForAgents(ctx) },
 		Trouble: func(err error) { s.o.Trouble("look for absent agents", err) },
 	}.Run(ctx)
+	s.noteDowntime(context.WithoutCancel(ctx), beginDowntime)
 	return nil
 }
 

@@ -57,12 +57,19 @@ func peerStanding(tx store.Reader, agentNo int64) (PeerStanding, error) {
 	return s, err
 }
 
-const sqlPeerSeen = `UPDATE agents SET last_seen_at = ?1, state = 'online',
-offline_since = NULL, updated_at = ?1 WHERE agent_no = ?2 AND revoked_at IS NULL`
+const (
+	sqlPeerSeen = `UPDATE agents SET last_seen_at = ?1, updated_at = ?1 WHERE agent_no = ?2 AND revoked_at IS NULL AND state = 'online'`
+	// A statement of its own, so that only a return pays for the trigger on offline_since.
+	sqlPeerBack = `UPDATE agents SET last_seen_at = ?1, state = 'online', offline_since = NULL, updated_at = ?1
+WHERE agent_no = ?2 AND revoked_at IS NULL`
+)
 
-// peerSeen sets the agent online with last_seen_at = max(stored, now).
+// peerSeen sets the agent online, and seen now.
 func peerSeen(tx *store.Tx, agentNo int64) error {
-	_, err := tx.Exec(sqlPeerSeen, tx.Now().UnixMicro(), agentNo)
+	res, err := tx.Exec(sqlPeerSeen, tx.Now().UnixMicro(), agentNo)
+	if err == nil && res.RowsAffected() == 0 {
+		_, err = tx.Exec(sqlPeerBack, tx.Now().UnixMicro(), agentNo)
+	}
 	return err
 }
 
