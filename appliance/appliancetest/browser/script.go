@@ -37,7 +37,7 @@ func Start(t testing.TB) *Chromium {
 	tools, err := findTools()
 	must(err)
 	cmd := exec.Command("node", filepath.Join(tools.scripts, "runner.js"))
-	cmd.Env = append(os.Environ(), "NODE_PATH="+tools.modules, "CHROMIUM="+tools.chromium)
+	cmd.Env = append(os.Environ(), "NODE_PATH="+tools.modules, "CHROMIUM="+tools.chromium, "WHOLE_CHROMIUM="+tools.whole)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	stdin, err := cmd.StdinPipe()
@@ -99,7 +99,7 @@ func (c *Chromium) Play(t testing.TB, script string, given any, favours Favours)
 	t.Fatalf("%s: the browser has gone: %v", script, c.lines.Err())
 }
 
-type tools struct{ scripts, modules, chromium string }
+type tools struct{ scripts, modules, chromium, whole string }
 
 var findTools = sync.OnceValues(func() (found tools, err error) {
 	// The headless shell is the same engine without a window's machinery, and takes much less processor time.
@@ -109,6 +109,7 @@ var findTools = sync.OnceValues(func() (found tools, err error) {
 	if err != nil {
 		return found, fmt.Errorf("install the chromium-headless-shell or chromium of your distribution: %w", err)
 	}
+	found.whole, _ = exec.LookPath("chromium") // only it shows notifications
 	module, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
 		return found, fmt.Errorf("go env: %w", err)

@@ -1,5 +1,6 @@
 // What all scripts share. A script talks to its Go test in lines of JSON: it writes faults and requests, and reads the answers.
 const readline = require('node:readline');
+const { chromium } = require('playwright-core');
 
 const input = readline.createInterface({ input: process.stdin });
 const whenInputEnds = new Promise((resolve) => input.on('close', resolve));
@@ -18,6 +19,16 @@ function ask(favour, ...args) {
   console.log(JSON.stringify({ ask: favour, args }));
   return read();
 }
+
+// launch starts a browser that can reach this machine only.
+const launch = (executablePath) => chromium.launch({
+  executablePath,
+  args: ['--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1',
+    // These save processor time: no page lives long enough to pay for optimizing its scripts.
+    '--disable-gpu', '--disable-software-rasterizer', '--in-process-gpu',
+    '--js-flags=--max-optimized-bytecode-size=0 --no-maglev --min-semi-space-size=32'],
+  timeout: 600e3,
+});
 
 // openTab opens a new browser profile. In all its tabs it is a fault to ask a host other than home's, or to write to the console,
 // which is how violations of the content security policy show. Failed requests are noted there too: a script that
@@ -56,4 +67,4 @@ async function submit(page, fields) {
   return answer;
 }
 
-module.exports = { ask, click, fault, liveState, openTab, read, see, submit, visit, whenInputEnds };
+module.exports = { ask, click, fault, launch, liveState, openTab, read, see, submit, visit, whenInputEnds };

@@ -1,7 +1,7 @@
 // People and an agent talk.
 const assert = require('node:assert/strict');
 const { examine } = require('./axe');
-const { ask, click, liveState, openTab, see, submit, visit } = require('./harness');
+const { ask, click, launch, liveState, openTab, see, submit, visit } = require('./harness');
 
 const down = /net::ERR_|status of 50\d|network error|Failed to fetch/;
 const box = (page) => page.getByRole('textbox', { name: 'Message' });
@@ -133,30 +133,49 @@ exports.typing = async (browser, { base, room }) => {
   await see(said(page, 'are you there?'), 'review-bot was not listening');
 };
 
+// The headless shell shows no notification, whatever is granted. Without a whole Chromium, a stand-in shows them.
+exports.mentions = async (shell, given) => {
+  const whole = process.env.WHOLE_CHROMIUM && await launch(process.env.WHOLE_CHROMIUM);
+  try {
+    await mentions(whole || shell, given, !whole);
+  } finally {
+    if (whole) await whole.close();
+  }
+};
+
 // Ben is in the list of rooms while he is mentioned. He is notified once, and the room opens at what he has not read.
-exports.mentions = async (browser, { base, room }) => {
+async function mentions(browser, { base, room }, standIn) {
   const post = (body) => ask('call', 'POST', `/rooms/${room}/messages`, JSON.stringify({ body, request_id: body, as: 'mia@shop.example' }));
-  const page = await visit(browser, base, 'ben', null);
-  await page.addInitScript(() => {
-    window.notified = [];
-    window.Notification = class { // a browser without a screen shows none
+  const page = await visit(browser, base, 'ben', null, { permissions: ['notifications'] });
+  await page.addInitScript((standIn) => {
+    class StandIn {
       static permission = 'granted';
-      constructor(title, { body }) { notified.push(`${title}: ${body}`); }
+      constructor(title, { body }) {
+        Object.assign(this, { title, body });
+        queueMicrotask(() => this.onshow({ type: 'show' }));
+      }
+    }
+    window.notified = [];
+    window.Notification = class extends (standIn ? StandIn : Notification) {
+      constructor(...args) {
+        super(...args);
+        this.onshow = this.onerror = ({ type }) => notified.push(`${type} ${this.title}: ${this.body}`);
+      }
     };
-  });
+  }, standIn);
   await page.goto(`${base}/rooms`);
   await page.waitForFunction(() => /^\(\d+\)/.test(document.title));
   await post('nothing for him');
   await post('lunch, @Ben?');
   await page.waitForFunction(() => notified.length);
-  assert.deepEqual(await page.evaluate(() => notified), ['Mia Lindqvist in yard: lunch, @Ben?']);
+  assert.deepEqual(await page.evaluate(() => notified), ['show Mia Lindqvist in yard: lunch, @Ben?']);
   await page.locator(`#room-${room} .mentioned`).waitFor();
   await click(page.locator(`#room-${room}`), 'yard');
   await page.locator('.first-unread').waitFor();
   await page.locator('.for-me', { hasText: 'lunch' }).scrollIntoViewIfNeeded();
   await page.locator('.log').evaluate((log) => log.scrollTop = log.scrollHeight);
   await page.locator(`#other-rooms #room-${room}:not(:has(.unread))`).waitFor();
-};
+}
 
 exports.invitedPhone = async (browser, { base, room }) => {
   const ada = await visit(browser, base, 'ada', `/rooms/${room}`);

@@ -1,16 +1,8 @@
-// Starts a browser that can reach this machine only, and plays the scripts that the Go test names until its input ends.
-const { chromium } = require('playwright-core');
-const { fault, read, whenInputEnds } = require('./harness');
+// Starts a browser, and plays the scripts that the Go test names until its input ends.
+const { fault, launch, read, whenInputEnds } = require('./harness');
 
 (async () => {
-  const browser = await chromium.launch({
-    executablePath: process.env.CHROMIUM,
-    args: ['--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1',
-      // These save processor time: no page lives long enough to pay for optimizing its scripts.
-      '--disable-gpu', '--disable-software-rasterizer', '--in-process-gpu',
-      '--js-flags=--max-optimized-bytecode-size=0 --no-maglev --min-semi-space-size=32'],
-    timeout: 600e3,
-  });
+  const browser = await launch(process.env.CHROMIUM);
   whenInputEnds.then(() => browser.close()).then(() => process.exit(0));
   for (;;) {
     const { script, given } = await read();
