@@ -130,7 +130,7 @@ func TestServerSaysWhyADaemonIsRefused(t *testing.T) {
 	nas := s.NewMachine("nas")
 	nas.Start()
 	s.Eventually("the registration", func() bool { return strings.Contains(log.String(), "daemon registered") })
-	const why = "token is not one that control accepts"
+	const why = "token is not one that the server accepts"
 	show, good := "/daemons/"+nas.ID.String(), nas.Config.TokenFile
 	wrong := filepath.Join(nas.Dir, "wrong.token")
 	must(t, os.WriteFile(wrong, []byte(strings.Repeat("x", 43)), 0o600))

@@ -19,7 +19,8 @@ func (d *agentSetup) trust(a *shape.Authority, address string) {
 		return
 	}
 	d.Trust = trustScript(a, "python3")
-	d.ComposeTrust = "{ docker compose run --rm --no-deps -T --entrypoint python worker -m certifi --contents </dev/null; cat <<'END'\n" + a.PEM +
+	// Without the public authorities the worker would connect, and then fail at every other https address.
+	d.ComposeTrust = "{ docker compose run --rm --no-deps -T --entrypoint python worker -m certifi --contents </dev/null && cat <<'END'\n" + a.PEM +
 		"END\n} > signalbox-bundle.pem"
 	const start = ".venv/bin/celery "
 	if at := strings.LastIndex(d.Example, start); at >= 0 {

@@ -37,7 +37,7 @@ func (v *visit) doors() (all []door) {
 		cli("rooms", "create", "plaza"), action{Label: "Go to rooms", URL: v.url("rooms"), Link: true}},
 		"/rooms", "/room-agents", action{Label: "Connect an AI agent…", URL: v.url("room-agents", "new")})
 	if v.c.Archive {
-		add(door{"hard-drive", "Archive your files", "Run a daemon on each machine, and make verified copies between them.",
+		add(door{"hard-drive", "Archive your files", "Connect the machines that hold your files, and make verified copies between them.",
 			cli("daemons", "list"), action{Label: "Go to daemons", URL: v.url("daemons"), Link: true}},
 			"/daemons", daemonTokenRoute, action{Label: "Connect a NAS…", URL: v.url("connect", "daemon")})
 	}
@@ -47,7 +47,7 @@ func (v *visit) doors() (all []door) {
 func doorsPage(v *visit) (*page, error) {
 	p := &page{View: "doors", Data: v.doors(), Title: "Connect", Lead: "Choose what to connect next.", Crumbs: []link{{Label: "Now", URL: v.url()}}}
 	if v.c.Archive && v.may(http.MethodGet, "/daemon-refusals") {
-		p.Actions = []action{{Label: "A daemon does not come?", URL: v.url("connect", "daemon", "progress"), Link: true, Tone: "quiet"}}
+		p.Actions = []action{{Label: "A machine does not connect?", URL: v.url("connect", "daemon", "progress"), Link: true, Tone: "quiet"}}
 	}
 	return p, nil
 }

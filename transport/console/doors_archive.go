@@ -14,11 +14,7 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const (
-	daemonTokenRoute = "/daemon-token"
-	// daemonHome holds a daemon's configuration, token and database. It is the user's own, so that only the service needs root.
-	daemonHome = "~/signalbox-daemon"
-)
+const daemonTokenRoute = "/daemon-token"
 
 type daemonSetup struct {
 	Name     string
@@ -35,6 +31,8 @@ type daemonSetup struct {
 	Reach                                           reach
 	Directory, Token, SaveToken, Init, Run, Service string
 	Client                                          bool
+	// Home holds the daemon's configuration, token and database. It is the user's own, so that only the service needs root.
+	Home string
 }
 
 var (
@@ -67,7 +65,7 @@ func newDaemonForm(v *visit) (*form, error) {
 		return slices.ContainsFunc(daemons, func(d shape.Named) bool { return strings.EqualFold(d.Name, name) })
 	}
 	return &form{Title: "Connect a machine", Verb: "Show the steps", Cancel: v.url("daemons"),
-		Text: []string{"A daemon runs on each Linux machine that holds files, such as a NAS or a seedbox, and calls Signalbox from there."},
+		Text: []string{"A small program, the daemon, runs on each Linux machine that holds files, such as a NAS, and connects to Signalbox from there."},
 		Fields: []field{
 			{Name: "name", Label: "Name of the machine", Value: freeName("nas", "nas", taken), Required: true},
 			{Name: "holder", Label: "What holds the files", Kind: "radio", Value: "directory", Required: true,
@@ -94,7 +92,7 @@ func (v *visit) daemonSteps(authority *shape.Authority) (*page, error) {
 	case err != nil:
 		return nil, err
 	case d.Reach.Insecure:
-		return nil, fault.Field("address", "must be https for another machine: the token would cross the network in clear")
+		return nil, fault.Field("address", "must be https for another machine: the token would cross the network unencrypted")
 	case !daemonName().MatchString(d.Name):
 		return nil, fault.Field("name", "must be up to 63 letters, digits, dots, dashes and underscores")
 	case !d.Client && holder != "directory":
@@ -117,10 +115,11 @@ func (v *visit) daemonSteps(authority *shape.Authority) (*page, error) {
 }
 
 func (d *daemonSetup) writeLines(holder, client string) {
+	d.Home = "~/signalbox-daemon/" + d.Name // a second one may be tried on the same machine
 	// The token is typed in, so that it is in no shell's history and no list of processes. Ctrl-C has to exit: bash
 	// would go on reading, and take the next command for the token.
-	d.SaveToken = "(umask 077; mkdir -p " + daemonHome + "; trap 'stty echo; echo' EXIT; trap 'exit 130' INT; stty -echo; printf 'Token: '\n" +
-		`read -r token && [ -n "$token" ] && printf '%s\n' "$token" > ` + daemonHome + "/daemon.token)"
+	d.SaveToken = "(umask 077; mkdir -p " + d.Home + "; trap 'stty echo; echo' EXIT; trap 'exit 130' INT; stty -echo; printf 'Token: '\n" +
+		`read -r token && [ -n "$token" ] && printf '%s\n' "$token" > ` + d.Home + "/daemon.token)"
 	words := []any{"daemon", "init", "--config", "daemon.toml", "--name", d.Name,
 		"--control", "ws" + strings.TrimPrefix(d.Reach.URL, "http") + "/daemon/v2", "--content", "media=" + d.Directory}
 	if d.Reach.PEM != "" {
@@ -129,23 +128,26 @@ func (d *daemonSetup) writeLines(holder, client string) {
 	if d.Client {
 		words = append(words, "--"+holder, client)
 	}
-	d.Init = "(set -e; cd " + daemonHome + "\n" + d.Reach.SaveAuthority() + cli(words...) + "\n" + cli("daemon", "check", "--config", "daemon.toml") + ")"
-	d.Run = "signalbox daemon run --config " + daemonHome + "/daemon.toml"
-	d.Service = strings.NewReplacer("DIRECTORY", d.Directory, "~", "$HOME").Replace(`sudo mkdir -p /etc/systemd/system/signalbox-daemon.service.d
-sudo tee /etc/systemd/system/signalbox-daemon.service.d/user.conf >/dev/null <<END
+	d.Init = "(set -e; cd " + d.Home + "\n" + d.Reach.SaveAuthority() + cli(words...) + "\n" + cli("daemon", "check", "--config", "daemon.toml") + ")"
+	d.Run = "signalbox daemon run --config " + d.Home + "/daemon.toml"
+	// A machine has one such service, and these lines do not take it from another daemon.
+	d.Service = strings.NewReplacer("DIRECTORY", d.Directory, "~", "$HOME").Replace(`(set -e; file=/etc/systemd/system/signalbox-daemon.service.d/user.conf
+if [ -e $file ] && ! grep -qF "` + d.Home + `/daemon.toml" $file; then echo "The service runs another daemon: see $file" >&2; exit 1; fi
+umask 022; sudo mkdir -p "$(dirname $file)"
+sudo tee $file >/dev/null <<END
 [Unit]
 RequiresMountsFor="DIRECTORY"
 [Service]
 User=$(id -un)
 Group=$(id -gn)
 ExecStart=
-ExecStart="$(command -v signalbox)" daemon run --config "` + daemonHome + `/daemon.toml"
+ExecStart="$(command -v signalbox)" daemon run --config "` + d.Home + `/daemon.toml"
 ProtectHome=read-only
 RemoveIPC=no
 ReadWritePaths=
-ReadWritePaths="` + daemonHome + `" "DIRECTORY"
+ReadWritePaths="` + d.Home + `" "DIRECTORY"
 END
-sudo systemctl daemon-reload && sudo systemctl enable --now signalbox-daemon`)
+sudo systemctl daemon-reload && sudo systemctl enable --now signalbox-daemon)`)
 }
 
 // Progress is the query of the page that watches this daemon.

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 )
@@ -75,6 +77,15 @@ func TestDoorsOfferTheAddressThatTheBrowserUsed(t *testing.T) {
 			t.Errorf("the authority is not in\n%s", lines)
 		}
 	}
+	// The shell's function stands for an image with the public authorities, and for one that does not start.
+	for image, want := range map[string]string{"echo public": "public\n" + s.Appliance().Authority().PEM, "return 1": ""} {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", "docker() { "+image+"; }\n"+worker.copied("docker compose run"))
+		cmd.Dir = t.TempDir()
+		err := cmd.Run()
+		if bundle, _ := os.ReadFile(filepath.Join(cmd.Dir, "signalbox-bundle.pem")); string(bundle) != want || (err != nil) != (want == "") {
+			t.Errorf("%s: %v, and the bundle is %q", image, err, bundle)
+		}
+	}
 }
 
 func TestDoorOfRooms(t *testing.T) {
@@ -87,7 +98,7 @@ func TestDoorOfRooms(t *testing.T) {
 	made := admin.post("/room-agents/new?open=true", "name", "ada", "room", "plaza", "address", s.URL()).
 		shows("Waiting for ada to connect", "work only on the machine that runs Signalbox")
 	admin.post("/room-agents/new", "name", "ada", "room", "other", "address", s.URL()).is(http.StatusConflict)
-	admin.post("/room-agents/new", "name", "bob", "room", "Plaza", "open", "true", "address", "http://vm.example").shows("in clear")
+	admin.post("/room-agents/new", "name", "bob", "room", "Plaza", "open", "true", "address", "http://vm.example").shows("unencrypted")
 	var rooms []struct{ ID string }
 	var agents []struct{ ID, Addressable string }
 	s.Do("GET", "/rooms", nil, http.StatusOK, &rooms)
@@ -105,37 +116,45 @@ func TestDoorOfRooms(t *testing.T) {
 	if err := json.Unmarshal([]byte(made.copied("mcpServers")), &settings); err != nil {
 		t.Fatal(err)
 	}
-	host, session := settings.MCPServers["rooms"], ""
-	call := func(authorization, method, params string) {
+	host, setup := settings.MCPServers["rooms"], "/room-agents/"+agents[0].ID+"/setup"
+	connect := func(authorization string) (*mcp.ClientSession, error) {
+		return mcp.NewClient(&mcp.Implementation{Name: "editor", Version: "1"}, nil).Connect(t.Context(),
+			&mcp.StreamableClientTransport{Endpoint: host.URL, HTTPClient: &http.Client{Transport: authorized{s.Client(), authorization}}}, nil)
+	}
+	key := host.Headers["Authorization"]
+	admin.get(setup).shows("No wrong token or key has arrived").lacks(strings.TrimPrefix(key, "Bearer "))
+	if _, err := connect(key + "x"); err == nil {
+		t.Error("a wrong key connects")
+	}
+	s.Eventually("the refusal is told", func() bool { return strings.Contains(admin.get(setup).text(), "its key is missing, wrong") })
+	session, err := connect(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer session.Close()
+	call := func(tool, argument, value string) {
 		t.Helper()
-		r, _ := http.NewRequestWithContext(t.Context(), "POST", host.URL, strings.NewReader(`{"jsonrpc":"2.0","id":1,"method":"`+method+`","params":`+params+`}`))
-		r.Header = http.Header{"Authorization": {authorization}, "Content-Type": {"application/json"}, "Accept": {"application/json, text/event-stream"}}
-		if session != "" {
-			r.Header.Set("Mcp-Session-Id", session)
-		}
-		answer, err := s.Client().Do(r)
-		if err == nil {
-			err = answer.Write(new(strings.Builder))
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if session == "" {
-			session = answer.Header.Get("Mcp-Session-Id")
+		if answer, err := session.CallTool(t.Context(), &mcp.CallToolParams{Name: tool, Arguments: map[string]any{argument: value}}); err != nil || answer.IsError {
+			t.Fatalf("%s: %+v, %v", tool, answer, err)
 		}
 	}
-	const hello = `{"protocolVersion":"2025-06-18","capabilities":{},"clientInfo":{"name":"editor","version":"1"}}`
-	key, setup := host.Headers["Authorization"], "/room-agents/"+agents[0].ID+"/setup"
-	admin.get(setup).shows("No wrong credential has arrived").lacks(strings.TrimPrefix(key, "Bearer "))
-	call(key+"x", "initialize", hello)
-	s.Eventually("the refusal is told", func() bool { return strings.Contains(admin.get(setup).text(), "its key is missing, wrong") })
-	call(key, "initialize", hello)
 	admin.get(setup).shows("ada is connected from editor", "Connect to the room "+rooms[0].ID).lacks("refused", "Open the room")
-	call(key, "tools/call", `{"name":"connect_to_room","arguments":{"room_id":"`+rooms[0].ID+`"}}`)
+	call("connect_to_room", "room_id", rooms[0].ID)
 	admin.get(setup).shows("It listens in plaza", "Open the room")
-	body, _ := json.Marshal(hostile)
-	call(key, "tools/call", `{"name":"post_message","arguments":{"body":`+string(body)+`}}`)
+	call("post_message", "body", hostile)
 	admin.get(setup).shows("It has spoken in plaza", hostile)
+}
+
+// authorized sends the header of a host's settings.
+type authorized struct {
+	client *http.Client
+	header string
+}
+
+func (a authorized) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", a.header)
+	return a.client.Do(r)
 }
 
 func TestDoorOfTheArchive(t *testing.T) {
@@ -147,7 +166,7 @@ func TestDoorOfTheArchive(t *testing.T) {
 	}
 	for _, c := range [][3]string{{"name", "a b", "Must be up to 63"}, {"holder", "ftp", "Must be directory"}, {"directory", "media", "whole path"},
 		{"directory", "/a\nEND\nb", "one line"}, {"directory", "/$(id)", "one line"}, {"client", "http://a:b@127.0.0.1", "without a password"},
-		{"address", "http://vm.example", "in clear"}} {
+		{"address", "http://vm.example", "unencrypted"}} {
 		form(c[0], c[1]).is(http.StatusUnprocessableEntity, c[2])
 	}
 	m := s.NewMachine("nas")
@@ -165,9 +184,10 @@ func TestDoorOfTheArchive(t *testing.T) {
 	}
 
 	checkTokenPrompt(t, steps.copied("read -r token"))
+	checkService(t, steps.copied("systemctl"), form("name", "pi").copied("systemctl"))
 
 	const progress = "/connect/daemon/progress?name=nas"
-	admin.get(progress).shows("No wrong credential has arrived").lacks(token)
+	admin.get(progress).shows("No wrong token or key has arrived").lacks(token)
 	right := m.Config.TokenFile
 	m.Config.TokenFile = filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(m.Config.TokenFile, []byte(strings.Repeat("x", 43)), 0o600); err != nil {
@@ -176,7 +196,7 @@ func TestDoorOfTheArchive(t *testing.T) {
 	m.Put(appliancetest.ContentRoot, "holiday/notes.txt", []byte("two weeks at the sea"))
 	m.Start()
 	s.Eventually("the refusal is told", func() bool {
-		return strings.Contains(admin.get(progress).text(), "its token is not one that control accepts")
+		return strings.Contains(admin.get(progress).text(), "its token is not one that the server accepts")
 	})
 	m.Stop()
 	m.Config.TokenFile = right
@@ -218,9 +238,24 @@ func checkTokenPrompt(t *testing.T, lines string) {
 			}
 			_, _ = io.WriteString(keys, c.typed+"\n") // it may have gone
 			_ = cmd.Wait()
-			if saved, err := os.ReadFile(filepath.Join(home, "signalbox-daemon", "daemon.token")); string(saved) != "right\n" {
+			if saved, err := os.ReadFile(filepath.Join(home, "signalbox-daemon", "nas", "daemon.token")); string(saved) != "right\n" {
 				t.Errorf("%s, %+v: the file has %q, %v", shell, c, saved, err)
 			}
+		}
+	}
+}
+
+// checkService runs the lines for the service of one daemon twice, and those of a second one, in a directory that stands for /etc.
+func checkService(t *testing.T, first, second string) {
+	t.Helper()
+	etc := t.TempDir()
+	for _, lines := range []string{first, first, second} {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", `sudo() { "$@"; }; systemctl() { :; }; `+strings.ReplaceAll(lines, "/etc/", etc+"/"))
+		cmd.Env = []string{"HOME=/home/ada", "PATH=" + os.Getenv("PATH")}
+		out, err := cmd.CombinedOutput()
+		unit, _ := os.ReadFile(etc + "/systemd/system/signalbox-daemon.service.d/user.conf")
+		if (err != nil) != (lines == second) || !strings.Contains(string(unit), `--config "/home/ada/signalbox-daemon/nas/daemon.toml"`) {
+			t.Errorf("%s\n%v: %s\n%s", lines, err, out, unit)
 		}
 	}
 }

@@ -3,7 +3,7 @@ const assert = require('node:assert/strict');
 const { examine } = require('./axe');
 const { ask, click, openTab, see } = require('./harness');
 
-module.exports = async (browser, { link, media, pictures }) => {
+module.exports = async (browser, { link, media, client, pictures }) => {
   const page = await openTab(browser, link.url);
   const dialog = page.locator('#dialog');
   const lines = (within) => page.locator(`${within} pre`).last().textContent();
@@ -23,7 +23,7 @@ module.exports = async (browser, { link, media, pictures }) => {
   await click(page, 'Connect an AI agent');
   await click(dialog, 'Register agent');
   await see(dialog, 'Waiting for assistant');
-  await click(dialog, 'Try the way with curl');
+  await click(dialog, 'Test the connection with curl');
   assert.match(await ask('paste', await lines('#for-curl'), ''), /serverInfo/);
   await see(dialog, 'is connected from curl');
   await click(dialog, 'An MCP host');
@@ -42,14 +42,30 @@ module.exports = async (browser, { link, media, pictures }) => {
   await ask('paste', saveToken, 'a-token-that-is-long-enough-but-wrong');
   assert.match(await ask('paste', await lines('#init'), ''), /ok +control +wss:/);
   await ask('start', await lines('#run'));
-  await see(dialog, 'its token is not one that control accepts');
+  await see(dialog, 'its token is not one that the server accepts');
   await look('archive-refused');
   await ask('paste', saveToken, await lines('#token'));
   await see(dialog, 'holiday.mkv');
   await click(dialog, 'As a service');
   await look('archive');
-  await click(dialog, 'See its content');
-  await see(page.locator('main'), 'holiday.mkv');
+
+  // A second daemon on the same machine, for a torrent client that wants a password.
+  await click(dialog, 'Connect another');
+  const form = page.locator('form:has([name=holder])');
+  await form.locator('[value=transmission]').check();
+  await form.locator('[name=directory]').fill(client.downloads);
+  await form.locator('summary').click();
+  await form.locator('[name=client]').fill(client.url);
+  await click(form, 'Show the steps');
+  await see(page, 'Waiting for nas-2');
+  await ask('paste', await lines('#save-token'), await lines('#token'));
+  assert.match(await ask('paste', await lines('#init'), `${client.user}\n${client.password}`), /ok +client password/);
+  await ask('start', await lines('#run'));
+  await see(page, 'concert.mkv');
+  await see(page, 'Go to routes');
+  await click(page, 'See its content');
+  await page.waitForURL(/\/daemons\//);
+  await see(page.locator('main'), 'concert.mkv');
 
   await page.goto(new URL('../connect', page.url()).href);
   await look('all');
