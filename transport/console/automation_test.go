@@ -47,6 +47,9 @@ func TestAutomationRuleFromCreationToDeletion(t *testing.T) {
 	s.Stop()
 	s.Write(`UPDATE automation_rules SET stopped_at = ?, stopped_why = 'no pool'`, s.Now().UnixMicro())
 	s.Restart()
+	if n := s.Metric("signalbox_automation_rules_stopped"); n != 1 {
+		t.Errorf("the metric counts %v stopped rules", n)
+	}
 	v.get(all).shows("1 rule was stopped by its circuit breaker", "No pool")
 	stopped := v.choose(v.get("/").shows("was stopped"), "See why").shows("Its circuit breaker stopped it")
 	p = v.choose(stopped, "Reset").shows("is reset").lacks("Its circuit breaker stopped it")
