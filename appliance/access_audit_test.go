@@ -76,6 +76,7 @@ func TestNoChangeWithoutItsAuditRow(t *testing.T) {
 			`"target_root":"nas-receive"}`, "archive_routes"},
 		{archive, "POST /api/v1/job-previews $transfer", "archive_previews"},
 		{archive, "POST /api/v1/copies/$content/scrub {}", "daemon_commands WHERE kind = 30"},
+		{archive, "POST /api/v1/copies/scrub {}", "daemon_commands WHERE kind = 30"},
 		{archive, "POST /api/v1/routes/$route/test", "archive_routes"},
 		{archive, "DELETE /api/v1/routes/$route", "archive_routes WHERE removed_at IS NULL"},
 	} {

@@ -69,9 +69,10 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 	p.buildQueue()
 	p.handleCommands()
 	p.daemons.SetHooks(registry.Hooks{
-		OnRegister: p.onRegister,
-		OnOffline:  []func(*store.Tx, int64) error{p.inventory.OnOffline, p.routes.OnOffline, p.jobs.OnOffline, p.daemonWentOffline},
-		OnForget:   []func(*store.Tx, int64) error{p.inventory.OnForget, p.copies.OnForget, p.routes.OnForget},
+		OnRegister:   p.onRegister,
+		OnClientLost: p.clientLost,
+		OnOffline:    []func(*store.Tx, int64) error{p.inventory.OnOffline, p.routes.OnOffline, p.jobs.OnOffline, p.daemonWentOffline},
+		OnForget:     []func(*store.Tx, int64) error{p.inventory.OnForget, p.copies.OnForget, p.routes.OnForget},
 	})
 	// Each takes up what the last run left.
 	for _, start := range []func(context.Context) error{p.daemons.Start, p.inventory.Start, p.copies.Start, p.preflight.Start} {

@@ -38,6 +38,10 @@ func (p *archiveControl) daemonWentOffline(tx *store.Tx, no int64) error {
 	return p.notify.Began(tx, notify.DaemonConcern(d.ID, d.Name))
 }
 
+func (p *archiveControl) clientLost(tx *store.Tx, d archive.DaemonRef) error {
+	return p.notify.Began(tx, notify.TorrentClientConcern(d.ID, ""))
+}
+
 func (p *archiveControl) routeBroke(tx *store.Tx, r *route.Route) error {
 	return p.notify.Began(tx, notify.RouteConcern(r.ID, r.Name))
 }

@@ -186,7 +186,7 @@ func (r *archiveRig) goesOn(id, after string) {
 func (r *archiveRig) listedAsWaiting(reason string) {
 	r.t.Helper()
 	r.Eventually("the job listed as waiting for "+reason, func() bool {
-		_, list := r.Admin("GET", "/jobs", nil)
+		_, list := r.Admin("GET", "/jobs?state=waiting", nil)
 		r.vault.clock.By(time.Second)
 		return bytes.Contains(list, []byte(`"reason":"`+reason+`"`))
 	})

@@ -52,7 +52,7 @@ func (o *options) showBatch(b *shape.Batch) error {
 	}
 	var rows [][]string
 	for _, s := range v.Space {
-		rows = append(rows, []string{s.Daemon, s.Root, sizeText(s.Stays), sizeText(s.Passing), sizeText(s.Queued), sizeText(s.KeepFree), sizeText(s.Free)})
+		rows = append(rows, []string{s.Daemon, s.Root, sizeText(s.Stays), sizeText(s.Passing), sizeText(s.Queued), keepFreeText(s.KeepFree), sizeText(s.Free)})
 	}
 	if len(rows) > 0 {
 		o.out.text("")
@@ -75,6 +75,10 @@ func (o *options) showBatch(b *shape.Batch) error {
 
 func (o *options) remarks(kind string, list []batch.Remark) {
 	for _, r := range list {
+		if r.Items == 0 {
+			o.out.text("%s: %s", kind, oneLine(r.Text))
+			continue
+		}
 		who := r.First
 		if r.Items > 1 {
 			who += fmt.Sprintf(" and %d more", r.Items-1)
@@ -127,11 +131,22 @@ func (o *options) watchBatch(ctx context.Context, c *client, b record[shape.Batc
 		return err
 	}
 	if left := b.V.Items - b.V.Counts["done"].Items - b.V.Counts["skipped"].Items; left > 0 || b.V.State != "finished" {
+		if b.V.Counts["failed"].Items > 0 {
+			o.sayFailures(ctx, c, b.V.ID)
+		}
 		exit := exitf(ExitFailed, "%d of %s were not done", left, countOf(uint64(b.V.Items), "item"))
 		exit.hint = fmt.Sprintf("`signalbox batches items %[1]s` says why, and `signalbox batches retry %[1]s` previews them again", shortID(b.V.ID))
 		return exit
 	}
 	return nil
+}
+
+// sayFailures tells why the first items have failed. If they cannot be had, the exit's hint says where they are.
+func (o *options) sayFailures(ctx context.Context, c *client, id string) {
+	items, _, _ := list[shape.BatchItem](ctx, c, apiPath("batches", id, "items"), url.Values{"state": {"failed"}}, 10)
+	for _, it := range values(items) {
+		o.out.say("failed: %s: %s", oneLine(it.Name), oneLine(text(it.Why)))
+	}
 }
 
 func (o *options) showQueue(q record[shape.ArchiveQueue]) error {

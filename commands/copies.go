@@ -61,8 +61,8 @@ func newCopiesListCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [TEXT]",
 		Short: "List all content, or that with a text in its name, with a verdict and its reason",
-		Long: `List content over all daemons, with a verdict and its reason. Content is safe with two complete copies on two daemons that share
-neither bytes nor a disk, none rotten, and one read back lately.
+		Long: `List content over all daemons, with a verdict and its reason. Content is safe with two complete copies on two daemons that are
+known to share neither bytes nor a disk, none rotten, and one read back lately. A torrent client's word is no evidence.
 
 The server shows what daemons told last; --refresh asks them now. A daemon that was never asked is asked by itself.`,
 		Example: `  signalbox copies list --unsafe
@@ -107,7 +107,7 @@ The server shows what daemons told last; --refresh asks them now. A daemon that 
 			if err := opts.printContents(p, &pages.totals); err != nil || !view.check {
 				return err
 			}
-			return checkCounts(pages.totals.Counts, verdicts, unsafe)
+			return checkCounts(&pages.totals, verdicts, unsafe)
 		},
 	}
 	view.add(cmd)
@@ -146,18 +146,20 @@ func chosenVerdicts(named []string, unsafe bool) ([]string, error) {
 }
 
 // checkCounts is the exit of --check. Finding nothing at all is no proof of safety.
-func checkCounts(counts map[string]int, verdicts []string, unsafe bool) error {
+func checkCounts(t *shape.ContentTotals, verdicts []string, unsafe bool) error {
 	all, bad := 0, 0
-	for v, n := range counts {
+	for v, n := range t.Counts {
 		if all += n; v != verdictSafe && (len(verdicts) == 0 || unsafe || slices.Contains(verdicts, v)) {
 			bad += n
 		}
 	}
 	switch {
-	case all == 0:
-		return notFound("no such content is known")
 	case bad > 0:
 		return exitf(ExitFailed, "%d of %d not safe", bad, all)
+	case t.Unhashed > 0:
+		return exitf(ExitFailed, "%s not hashed yet, and so not known to be safe", countOf(uint64(t.Unhashed), "resource"))
+	case all == 0:
+		return notFound("no such content is known")
 	}
 	return nil
 }
@@ -210,7 +212,7 @@ func (o *options) askHolders(ctx context.Context, c *client, fresh freshness) er
 
 func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) error {
 	if o.json {
-		return printPage(o, p, field{"counts", t.Counts}, field{"max_age_seconds", t.MaxAgeSeconds}, field{"daemons", t.Daemons})
+		return printPage(o, p, field{"counts", t.Counts}, field{"unhashed", t.Unhashed}, field{"max_age_seconds", t.MaxAgeSeconds}, field{"daemons", t.Daemons})
 	}
 	var rows [][]string
 	for _, c := range values(p.Items) {
@@ -242,6 +244,9 @@ func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) 
 func holders(c *shape.Content) string {
 	var names []string
 	for _, x := range c.Copies {
+		if x.Verifying {
+			x.Daemon += " (verifying)"
+		}
 		names = append(names, x.Daemon)
 	}
 	return strings.Join(names, ", ")
@@ -253,6 +258,9 @@ func (o *options) holderText(d *shape.Holder) string {
 	if d.ListedAt != nil {
 		text = "listed its content " + o.out.when(d.ListedAt)
 	}
+	if d.Unhashed > 0 {
+		text += "; " + unhashedText(d.Unhashed)
+	}
 	if !d.Online {
 		text += "; it is offline"
 	}
@@ -260,6 +268,10 @@ func (o *options) holderText(d *shape.Holder) string {
 		text += "; it is unable to scrub and mend until it is upgraded"
 	}
 	return text
+}
+
+func unhashedText(n int) string {
+	return "it has yet to hash " + countOf(uint64(n), "resource") + ", which no list has until then"
 }
 
 func shortKey(key string) string { return (&copies.Content{Key: key}).ShortKey() }

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -33,20 +34,29 @@ func (c *client) daemonsByFlag(ctx context.Context, named map[string]string) (ma
 
 func newCopiesScrubCommand(opts *options) *cobra.Command {
 	var (
-		daemon string
-		watch  bool
+		daemon              string
+		watch, all, inHours bool
 	)
 	cmd := &cobra.Command{
-		Use:   "scrub CONTENT",
-		Short: "Read the copies of some content back from their disks now",
+		Use:   "scrub [CONTENT]",
+		Short: "Read the copies of some content, or all, back from their disks now",
 		Long: `Read the copies of some content back from their disks now, also outside archive.scrub_hours, and at archive.scrub_rate. Jobs go
 first. A copy that no job has made, such as a source, is held against the digests that its daemon has of it, and scrubbed by age
-from then on.`,
+from then on. --all asks the daemons what they have, and has all of it read.`,
 		Example: `  signalbox copies scrub holiday --watch
-  signalbox copies scrub holiday --daemon attic --json`,
-		Args:              cobra.ExactArgs(1),
+  signalbox copies scrub holiday --daemon attic --json
+  signalbox copies scrub --all --daemon attic --in-hours`,
+		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: opts.then(opts.completeContent),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case all == (len(args) == 1):
+				return usagef("name the content, or say --all, and not both")
+			case all && watch:
+				return usagef("--watch: is for one piece of content; `signalbox status` tells of rot")
+			case inHours && !all:
+				return usagef("--in-hours: is for use with --all")
+			}
 			ctx := cmd.Context()
 			c, err := opts.newClient()
 			if err != nil {
@@ -55,6 +65,10 @@ from then on.`,
 			body, query, err := c.daemonsByFlag(ctx, map[string]string{"daemon": daemon})
 			if err != nil {
 				return err
+			}
+			if all {
+				body["in_hours"] = inHours
+				return opts.scrubAll(ctx, c, body)
 			}
 			content, err := theContent(ctx, c, args[0], query, "")
 			if err != nil {
@@ -82,9 +96,47 @@ from then on.`,
 		},
 	}
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only the copy at this daemon")
+	cmd.Flags().BoolVar(&all, "all", false, "every copy of all content")
+	cmd.Flags().BoolVar(&inHours, "in-hours", false, "with --all: read only within archive.scrub_hours")
 	cmd.Flags().BoolVar(&watch, "watch", false, "wait until all is read; the exit code is 1 for rot, 8 when a scrub cannot go on")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
 	return cmd
+}
+
+// scrubAll asks the daemons first: the server can name only the copies that it knows. One that does not answer spoils the
+// exit code, and not the scrubs of the others.
+func (o *options) scrubAll(ctx context.Context, c *client, body map[string]any) (gap error) {
+	var daemons []shape.Daemon
+	if err := c.get(ctx, "/daemons", nil, &daemons); err != nil {
+		return err
+	}
+	for _, d := range daemons {
+		if only, one := body["daemon"]; d.State != "online" || one && only != d.ID {
+			continue
+		}
+		if _, err := o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, map[string]any{"scope": "resources"}, time.Minute); err != nil {
+			gap = exitf(ExitDegraded, "%s did not tell what it has now, so only what it told before is read: %v", d.Name, err)
+		}
+	}
+	var order record[shape.Sweeps]
+	if err := c.post(ctx, "/copies/scrub", body, &order); err != nil {
+		return err
+	}
+	var rows [][]string
+	for _, d := range order.V.Daemons {
+		note := "-"
+		if d.Refusal != nil {
+			note, gap = *d.Refusal, exitf(ExitDegraded, "not everything is read: %s", *d.Refusal)
+		} else if d.Unhashed > 0 {
+			note = unhashedText(d.Unhashed)
+		}
+		rows = append(rows, []string{d.Name, itoa(d.Copies), sizeText(d.Bytes), note})
+	}
+	if o.json {
+		return cmp.Or(o.out.object("scrub", order), gap)
+	}
+	defer o.out.say("`signalbox status` tells of rot, and `signalbox copies show CONTENT` how far one scrub is")
+	return cmp.Or(o.out.table([]string{"DAEMON", "COPIES", "TO READ", "LEFT OUT"}, rows), gap)
 }
 
 func sameCopy(x *shape.Copy) func(shape.Copy) bool {

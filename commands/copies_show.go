@@ -143,6 +143,10 @@ func copyState(x *shape.Copy) string {
 	switch {
 	case x.RottenFiles > 0:
 		return "rotten"
+	case x.Verifying:
+		return "verifying"
+	case x.Claimed:
+		return "says its client"
 	case x.Complete:
 		return "yes"
 	}

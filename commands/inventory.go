@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -115,7 +116,14 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 				names[r.V.Name]++
 				table = append(table, []string{r.V.Name, sizeText(r.V.LogicalBytes), complete(&r.V), itoa(r.V.FileCount), resourceState(&r.V), r.V.Root, r.V.ResourceID})
 			}
-			if err := opts.out.table([]string{"NAME", "SIZE", "COMPLETE", "FILES", "STATE", "ROOT", "ID"}, table); err != nil {
+			header := []string{"NAME", "SIZE", "COMPLETE", "FILES", "STATE", "ROOT", "ID"}
+			if slices.ContainsFunc(values(p.Items), func(r shape.Resource) bool { return len(r.Labels) > 0 || r.Category != "" }) {
+				header = append(header, "CATEGORY", "LABELS")
+				for i, r := range p.Items {
+					table[i] = append(table[i], dash(r.V.Category), dash(strings.Join(r.V.Labels, ", ")))
+				}
+			}
+			if err := opts.out.table(header, table); err != nil {
 				return err
 			}
 			for _, r := range p.Items {
@@ -123,6 +131,9 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 			}
 			if p.NextCursor != nil {
 				opts.out.say("there are more; --limit shows more at once")
+			}
+			if view != nil && view.Unhashed > 0 {
+				opts.out.say("%s: %s", oneLine(daemon.Name), unhashedText(view.Unhashed))
 			}
 			if len(p.Items) == 0 && f.cursor == "" {
 				opts.out.say("hint: %s; then ask again with --refresh", hintReading)

@@ -253,7 +253,7 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 			if n.With != "" {
 				root += " (with " + n.With + ")"
 			}
-			rows = append(rows, []string{n.Daemon, root, n.Kind, sizeText(n.Bytes), sizeText(n.KeepFree), sizeText(n.FreeBytes)})
+			rows = append(rows, []string{n.Daemon, root, n.Kind, sizeText(n.Bytes), keepFreeText(n.KeepFree), sizeText(n.FreeBytes)})
 		}
 		if err := o.out.table([]string{"DAEMON", "ROOT", "FOR", "NEEDS", "KEEPS FREE", "FREE"}, rows); err != nil {
 			return err

@@ -42,3 +42,11 @@ type reportedCursor struct {
 	LastEventSequence int64  `json:"last_event_sequence"`
 	Committed         bool   `json:"committed"`
 }
+
+// keepFreeText shows the room that a job leaves. A request says 1 for nothing, since 0 stands for the default.
+func keepFreeText(bytes uint64) string {
+	if bytes <= 1 {
+		return "nothing"
+	}
+	return sizeText(bytes)
+}

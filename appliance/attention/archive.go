@@ -2,6 +2,7 @@ package attention
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -98,7 +99,16 @@ func (a *Archive) machines(ctx context.Context, add func(Concern)) error {
 	if err != nil {
 		return err
 	}
+	clients, err := a.Daemons.Alerts(ctx, registry.AlertFilter{Kind: archive.AlertTorrentClient, Limit: maxConcerns + 1})
+	if err != nil {
+		return err
+	}
 	for _, d := range daemons {
+		if i := slices.IndexFunc(clients, func(a registry.Alert) bool { return a.DaemonNo == d.No }); i >= 0 && d.Online {
+			c := told(notify.TorrentClientConcern(d.ID, d.Name), Failing, clients[i].RaisedAt, clients[i].Detail)
+			c.Key = "client-" + d.ID.String()
+			add(c)
+		}
 		c := told(notify.DaemonConcern(d.ID, d.Name), Waiting, d.OfflineAt, "")
 		switch {
 		case !d.Online:

@@ -153,6 +153,9 @@ type Root struct {
 	ID   string   `toml:"id"`
 	Kind RootKind `toml:"kind"`
 	Path string   `toml:"path"`
+	// Disk names the disks below a content root where the daemon cannot see them. Roots of any daemons share a disk if they
+	// have the same name, and do not if they have different ones.
+	Disk string `toml:"disk"`
 }
 
 // Share is a [[shared]]: where this machine sees the outbox of another one.

@@ -98,6 +98,10 @@ func Render(e Example) []byte {
 		line("id = %q", r.ID)
 		line("kind = %q", string(r.Kind))
 		line("path = %q", r.Path)
+		if r.Kind == Content {
+			line("# A name for its disks where the daemon cannot see them, as below NFS, SMB or FUSE. Copies on differently named disks are apart.")
+			line("disk = %q", r.Disk)
+		}
 	}
 	line("")
 	line("# Where this machine sees the outbox of another one: a mounted export, or a directory of the same machine.")

@@ -152,6 +152,9 @@ func (v *validator) roots(c *Config) {
 		if r.Kind != Content && r.Kind != Receive && r.Kind != Outbox {
 			v.add(at, "kind must be one of content, receive, outbox, got %q", string(r.Kind))
 		}
+		if r.Disk != "" && !idRule.MatchString(r.Disk) {
+			v.add(at, "disk %s", idText)
+		}
 		kinds[r.Kind]++
 		v.require(at+" path", r.Path, "must be set")
 		for j, other := range c.Roots[:i] {

@@ -34,6 +34,12 @@ func DaemonConcern(id uuid.UUID, label string) Concern {
 		Title: "archive daemon " + short(id) + " is offline", Next: "signalbox daemons show " + id.String()}
 }
 
+// TorrentClientConcern is a daemon whose torrent client is down or refuses it.
+func TorrentClientConcern(id uuid.UUID, label string) Concern {
+	return Concern{Trigger: SystemTrouble, Name: TroubleArchive, Of: "daemon", ID: id, Label: label,
+		Title: "archive daemon " + short(id) + " cannot use its torrent client", Next: "signalbox daemons show " + id.String()}
+}
+
 // RouteConcern is a route that does not work.
 func RouteConcern(id uuid.UUID, label string) Concern {
 	return Concern{Trigger: RouteBroken, Name: id.String(), Of: "route", ID: id, Label: label,

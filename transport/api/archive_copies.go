@@ -25,12 +25,14 @@ func copyRoutes() []route {
 	const maxAge = "`max_age_seconds` of a reading that counts (`archive.scrub_days`)"
 	return []route{
 		read("/copies", (*API).listCopies, doc{query: "`text`: part of the name, or beginning of the key; `daemon` id; `verdict`: any of rotten, incomplete, single, shared, unread, " +
-			"safe, separated by commas; " + maxAge + "; " + archivePage, answer: "200 list of Content, by name, and over all pages and verdicts `counts` by verdict, " +
-			"`max_age_seconds`, `daemons: [{id, name, online, can_scrub, listed_at}]`. No daemon is asked"}),
+			"unproven, safe, separated by commas; " + maxAge + "; " + archivePage, answer: "200 list of Content, by name, and over all pages and verdicts `counts` by verdict, " +
+			"`unhashed` resources that have none yet, `max_age_seconds`, `daemons: [{id, name, online, can_scrub, listed_at, unhashed}]`. No daemon is asked"}),
 		read("/copies/{key}", (*API).getContent, doc{query: maxAge, answer: "200 Content: `{key, name, identity, bytes, files, verdict, reason, independent, copies: [Copy], " +
 			"pairs: [{a, b, shares_bytes, shares_disk: yes|no|unknown}]}`. Copy: `{daemon_id, daemon, online, can_scrub, resource_id, root, relative_dir, free_bytes, seen_at, " +
-			"complete, read_at, read_by_job, rotten_files, rotten_since, scrub: null | {running, done_bytes, total_bytes, ended_at, edited_files, problem, " +
+			"complete, verifying, claimed, read_at, read_by_job, rotten_files, rotten_since, scrub: null | {running, done_bytes, total_bytes, ended_at, edited_files, problem, " +
 			"findings: [{path, kind: rotten|unreadable|edited|removed}]}}`"}),
+		write("POST", "/copies/scrub", (*API).scrubAll, doc{body: "optional `daemon` id, default all that are online and able; `in_hours`: only within `archive.scrub_hours`",
+			answer: "202 `{daemons: [{id, name, copies, bytes, unhashed, refusal}]}`: every copy that they have listed is read back; 409 or 503 when no daemon can"}),
 		write("POST", "/copies/{key}/scrub", (*API).scrubContent, doc{body: "optional `daemon` id; default all that are online and able",
 			answer: "202 `{copies: [Copy]}` that are read back now, as they were before; 409 when the daemon is unable, 503 when it is offline"}),
 		write("POST", "/copies/{key}/mend", (*API).previewMend, doc{body: "optional `daemon` id of the rotten copy; `from` id of the daemon to mend from",
@@ -56,7 +58,7 @@ func (q *query) verdicts() (out []copies.Verdict) {
 	}
 	for word := range strings.SplitSeq(text, ",") {
 		if !slices.Contains(copies.Verdicts(), copies.Verdict(word)) {
-			q.bad("verdict", "must be a list of rotten, incomplete, single, shared, unread, safe, separated by commas")
+			q.bad("verdict", "must be a list of rotten, incomplete, single, shared, unread, unproven, safe, separated by commas")
 			return nil
 		}
 		out = append(out, copies.Verdict(word))
@@ -80,7 +82,7 @@ func (a *API) listCopies(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	out := shape.ContentPage{Page: shape.Page[shape.Content]{Items: []shape.Content{}, NextCursor: optional.Of(page.Next)},
-		ContentTotals: shape.ContentTotals{Counts: map[string]int{}, MaxAgeSeconds: int64(page.MaxAge / time.Second), Daemons: []shape.Holder{}}}
+		ContentTotals: shape.ContentTotals{Counts: map[string]int{}, Unhashed: page.Unhashed, MaxAgeSeconds: int64(page.MaxAge / time.Second), Daemons: []shape.Holder{}}}
 	for _, content := range page.Items {
 		out.Items = append(out.Items, showContent(content))
 	}
@@ -88,7 +90,8 @@ func (a *API) listCopies(w http.ResponseWriter, c *call) error {
 		out.Counts[string(v)] = page.Counts[v]
 	}
 	for _, m := range page.Machines {
-		out.Daemons = append(out.Daemons, shape.Holder{ID: m.ID.String(), Name: m.Name, Online: m.Online, CanScrub: m.CanScrub, ListedAt: instant(m.ListedAt)})
+		out.Daemons = append(out.Daemons, shape.Holder{ID: m.ID.String(), Name: m.Name, Online: m.Online, CanScrub: m.CanScrub, ListedAt: instant(m.ListedAt),
+			Unhashed: m.Unhashed.Count()})
 	}
 	return reply(w, c, http.StatusOK, out)
 }
@@ -138,6 +141,34 @@ func (a *API) scrubContent(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return reply(w, c, http.StatusAccepted, shape.ScrubOrder{Copies: showCopies(ordered)})
+}
+
+func (a *API) scrubAll(w http.ResponseWriter, c *call) error {
+	b, err := c.body()
+	if err != nil {
+		return err
+	}
+	defer b.release()
+	b.only("daemon", "in_hours")
+	daemon, inHours := orNilID(b.id("daemon")), b.is("in_hours")
+	if err := b.err(); err != nil {
+		return err
+	}
+	s, err := a.archive()
+	if err != nil {
+		return err
+	}
+	sweeps, err := s.Copies.ScrubAll(a.audited(c, "content.scrub", "content", nil), daemon, !inHours)
+	if err != nil {
+		return err
+	}
+	return reply(w, c, http.StatusAccepted, shape.Sweeps{Daemons: each(sweeps, func(s *copies.Sweep) shape.Sweep {
+		out := shape.Sweep{ID: s.Machine.ID.String(), Name: s.Machine.Name, Copies: s.Copies, Bytes: s.Bytes, Unhashed: s.Unhashed}
+		if s.Refusal != nil {
+			out.Refusal = optional.Of(fault.Message(s.Refusal))
+		}
+		return out
+	})})
 }
 
 func (a *API) previewMend(w http.ResponseWriter, c *call) error {
@@ -214,7 +245,8 @@ func showCopies(list []*copies.Copy) []shape.Copy {
 func showCopy(x *copies.Copy) shape.Copy {
 	out := shape.Copy{DaemonID: x.DaemonID.String(), Daemon: x.Daemon, Online: x.Online, CanScrub: x.CanScrub, ResourceID: x.ResourceID,
 		Root: x.Summary.GetContentRootId(), RelativeDir: x.Summary.GetRelativeDir(), FreeBytes: x.FreeBytes, SeenAt: shape.Time(x.SeenAt),
-		Complete: x.Complete, ReadAt: instant(x.ReadAt), ReadByJob: idOrNull(x.ReadBy), RottenFiles: x.Damaged, RottenSince: instant(x.DamagedSince)}
+		Complete: x.Complete, Verifying: x.Verifying, Claimed: x.Claimed,
+		ReadAt: instant(x.ReadAt), ReadByJob: idOrNull(x.ReadBy), RottenFiles: x.Damaged, RottenSince: instant(x.DamagedSince)}
 	if r := x.Report; r != nil {
 		out.Scrub = &shape.Scrub{Running: r.GetScrubbing(), DoneBytes: r.GetDoneBytes(), TotalBytes: r.GetTotalBytes(), EndedAt: stampOrNull(r.GetEndedAt()),
 			EditedFiles: r.GetEditedCount(), Problem: optional.Of(r.GetProblem()), Findings: each(r.GetFindings(), func(f **pb.FileFinding) shape.Finding {

@@ -92,7 +92,8 @@ func showAlert(a *registry.Alert) shape.Alert {
 }
 
 func showView(v *inventory.View) shape.InventoryView {
-	return shape.InventoryView{Scope: enumText(v.Scope), Revision: v.Revision, Entries: v.Entries, CommittedAt: shape.Time(v.CommittedAt)}
+	return shape.InventoryView{Scope: enumText(v.Scope), Revision: v.Revision, Entries: v.Entries, CommittedAt: shape.Time(v.CommittedAt),
+		Unhashed: v.Unhashed}
 }
 
 func showIdentity(r *pb.ResourceIdentity) shape.ContentIdentity {

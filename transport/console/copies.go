@@ -21,7 +21,7 @@ func copyRoutes() []route {
 }
 
 // copyVerdicts are in the order of their danger.
-var copyVerdicts = []string{"rotten", "incomplete", "single", "shared", "unread", "safe"}
+var copyVerdicts = []string{"rotten", "incomplete", "single", "shared", "unread", "unproven", "safe"}
 
 type contentList struct {
 	Filters filters

@@ -65,7 +65,7 @@ func tone(state any) string {
 		"at risk", "held", "manual", "missed", "not sent", "stopped", "rotten", "incomplete", "unmet", "refused", "left out":
 		return "bad"
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "away", "deaf", "stale", "draining", "stalled", "not listening",
-		"no help", "single", "shared", "unread", "needs consent":
+		"no help", "single", "shared", "unread", "unproven", "needs consent":
 		return "waits"
 	case "started", "running", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due":
 		return "runs"

@@ -7,6 +7,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // room is how many bytes of a frame the entries may fill: 90 % of the limit (archive 5.2), less the envelope around them.
@@ -33,6 +34,7 @@ type stream struct {
 	total        uint32
 	size         int // of the entries that wait
 	waiting      []proto.Message
+	unhashed     *pb.Unhashed // for the last chunk
 }
 
 // add puts an entry into the stream, and sends the chunk before it when that is full.
@@ -72,6 +74,27 @@ func (t *stream) room() (int, error) {
 	return most - n, err
 }
 
+// leaveOut has the last chunk, which then holds nothing else, tell of resources that are not in the list.
+func (t *stream) leaveOut(ctx context.Context, list []*pb.ResourceSummary) error {
+	if len(t.waiting) > 0 {
+		if err := t.flush(ctx, false, ""); err != nil {
+			return err
+		}
+	}
+	t.unhashed = &pb.Unhashed{Count: uint32(len(list))}
+	left := room(t.s.limits)
+	for _, r := range list[:min(len(list), valid.MaxUnhashed, int(t.s.limits.GetMaxChunkEntries()))] {
+		u := &pb.UnhashedResource{ResourceId: r.GetResource().GetResourceId(), Name: r.GetResource().GetIdentity().GetDisplayName(),
+			ContentRootId: r.GetContentRootId(), RelativeDir: r.GetRelativeDir(), LogicalBytes: r.GetLogicalBytes()}
+		n, err := jsonSize(u)
+		if left -= n; err != nil || left < 0 {
+			return err
+		}
+		t.unhashed.Resources = append(t.unhashed.Resources, u)
+	}
+	return nil
+}
+
 // finish sends the last chunk.
 func (t *stream) finish(ctx context.Context, next string) error { return t.flush(ctx, true, next) }
 
@@ -87,7 +110,7 @@ func (t *stream) flush(ctx context.Context, last bool, next string) error {
 	c := t.chunk()
 	t.fill(c)
 	if c.LastChunk = last; last {
-		c.EntriesTotal, c.NextPageToken = t.total, next
+		c.EntriesTotal, c.NextPageToken, c.Unhashed = t.total, next, t.unhashed
 	}
 	t.header, t.waiting, t.size = nil, nil, 0
 	t.index++

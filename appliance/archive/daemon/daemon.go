@@ -93,6 +93,8 @@ type Daemon struct {
 	hasher    chan struct{}             // one at a time
 	surveyor  chan struct{}             // and one of the torrents that nobody waits for
 	depth     uint64                    // of the outbox, as last read
+
+	clientProblem string // why the torrent client cannot be used
 }
 
 // New checks the options and reads the identity. Nothing runs yet.
@@ -181,6 +183,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	}
 	if d.o.Scrubs != nil {
 		d.group.Go(func() { d.o.Scrubs.Run(d.ctx) })
+	}
+	if d.o.Client != nil {
+		d.group.Go(d.watchClient)
 	}
 	d.group.Go(d.housekeeping)
 	d.group.Go(d.connections)

@@ -25,6 +25,12 @@ type Inventory interface {
 	ContentTree(ctx context.Context, resourceID string, o backend.TreeOptions) (*backend.Tree, error)
 }
 
+// Doubter is an Inventory whose list repeats what another program says.
+type Doubter interface {
+	// Doubt replaces those of the resources of which less is on disk than they say.
+	Doubt(ctx context.Context, list []*pb.ResourceSummary) error
+}
+
 // answerQuery starts the answer to an accepted InventoryQuery or RequestJobSnapshot, once on this connection.
 func (s *session) answerQuery(c *pb.Command) {
 	query, snapshot := c.GetInventoryQuery(), c.GetRequestJobSnapshot()
@@ -100,6 +106,8 @@ type listing struct {
 	entry func(i int) proto.Message
 	// header is the tree's, for chunk 0.
 	header *pb.ContentTree
+	// resources are the entries of a list of resources, and unhashed what it leaves out.
+	resources, unhashed []*pb.ResourceSummary
 }
 
 // answer fixes a revision, reads the view and streams the page that was asked for.
@@ -130,6 +138,11 @@ func (t *stream) answer(ctx context.Context) error {
 		return refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "page_token: is beyond the end")
 	}
 	end := min(l.n, place.offset+int(max(t.query.GetPageSize(), 1)))
+	if doubter, ok := t.s.d.o.Inventory.(Doubter); ok && len(l.resources) > 0 {
+		if err := doubter.Doubt(ctx, l.resources[place.offset:end]); err != nil {
+			return err
+		}
+	}
 	t.header = l.header
 	for i := place.offset; i < end; i++ {
 		entry := l.entry(i)
@@ -138,11 +151,15 @@ func (t *stream) answer(ctx context.Context) error {
 			return err
 		}
 	}
-	next := ""
 	if end < l.n {
-		next = pageToken(t.query, t.revision, end, l.header.GetShapeRevision())
+		return t.finish(ctx, pageToken(t.query, t.revision, end, l.header.GetShapeRevision()))
 	}
-	return t.finish(ctx, next)
+	if len(l.unhashed) > 0 && t.s.accepts(archive.CapUnhashed) {
+		if err := t.leaveOut(ctx, l.unhashed); err != nil {
+			return err
+		}
+	}
+	return t.finish(ctx, "")
 }
 
 // view fixes the inventory revision. The first page of a query about content looks at the content anew.
@@ -194,8 +211,8 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing) (listing,
 	d := t.s.d
 	switch t.query.GetScope() {
 	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
-		list, err := d.matching(resources, t.query, t.s.accepts(archive.CapTree))
-		return listing{n: len(list), entry: func(i int) proto.Message { return d.owned(list[i]) }}, err
+		list, unhashed, err := d.matching(resources, t.query, t.s.accepts(archive.CapTree))
+		return listing{n: len(list), entry: func(i int) proto.Message { return d.owned(list[i]) }, resources: list, unhashed: unhashed}, err
 	case pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE:
 		return d.tree(ctx, t.query, t.s.accepts(archive.CapTree))
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
@@ -218,10 +235,10 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing) (listing,
 }
 
 // matching filters the resources; trees tells that control accepts archive.CapTree. Those that have no identity yet are
-// identified in the background and left out, unless something is wrong with them. A preview that looks for one by its name or ID
+// identified in the background and set apart, unless something is wrong with them. A preview that looks for one by its name or ID
 // is BUSY, or it would take the place for free or the resource for gone. What is only read again is told as it was, but not to a
 // preview, for something may be given up on that answer.
-func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool) (out []*pb.ResourceSummary, err error) {
+func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool) (out, unhashed []*pb.ResourceSummary, err error) {
 	f := q.GetFilter()
 	text := strings.ToLower(f.GetText())
 	for _, r := range all.Resources {
@@ -242,6 +259,7 @@ func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool
 		case len(f.GetContentRootIds()) > 0 && !slices.Contains(f.GetContentRootIds(), r.GetContentRootId()):
 		case f.GetIdentity() != nil && !archive.IdentityMatch(f.GetIdentity(), id.GetIdentity()):
 		case unread && r.GetProblem() == "":
+			unhashed = append(unhashed, r)
 			name := id.GetIdentity().GetDisplayName()
 			if q.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT && (f.GetText() == name || len(q.GetResourceIds()) > 0) {
 				err = refuse(pb.ErrorCode_ERROR_CODE_BUSY, "%s is being read", name)
@@ -253,7 +271,7 @@ func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool
 			}
 		}
 	}
-	return out, err
+	return out, unhashed, err
 }
 
 // owned is the summary with this daemon's ID. The protocol has no resource without an identity, so one that could not be read

@@ -53,6 +53,9 @@ func (d *Daemon) hash(r Reading, lane chan struct{}) {
 		d.mu.Lock()
 		q.Active = true
 		d.mu.Unlock()
+		if d.o.Scrubs != nil {
+			defer d.o.Scrubs.Leave(r.ResourceID)()
+		}
 		if _, err := d.o.Inventory.ContentTree(d.ctx, r.ResourceID, backend.TreeOptions{}); err != nil && d.ctx.Err() == nil {
 			d.tell(Notice{What: WhatInventory, Code: backend.CodeOf(err), Err: err})
 		}

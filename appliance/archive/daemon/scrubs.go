@@ -16,6 +16,8 @@ type Scrubs interface {
 	Order(tx *store.Tx, c *pb.ScrubCopies) error
 	// GiveWay stops scrubs until done is called.
 	GiveWay() (done func())
+	// Leave keeps scrubs off one resource until done is called: whoever hashes it would wait for their slow reading.
+	Leave(resourceID string) (done func())
 	// Report tells of every copy, and then of each change, until ctx ends or tell fails. tell returns when control has stored
 	// the reports.
 	Report(ctx context.Context, client string, tell func(*pb.CopyReports) (*pb.CopyReportsAck, error)) error

@@ -27,6 +27,8 @@ type Copy struct {
 	FreeBytes   *uint64 `json:"free_bytes"`
 	SeenAt      Time    `json:"seen_at"`
 	Complete    bool    `json:"complete"`
+	Verifying   bool    `json:"verifying"` // by a job that has not committed it, or by its torrent client
+	Claimed     bool    `json:"claimed"`   // complete only by its torrent client's word
 	ReadAt      *Time   `json:"read_at"`
 	ReadByJob   *string `json:"read_by_job"` // null: by a scrub, or never
 	RottenFiles int     `json:"rotten_files"`
@@ -67,7 +69,8 @@ type ContentPage struct {
 
 // ContentTotals tell how the content that a filter chooses stands, and how old that knowledge is.
 type ContentTotals struct {
-	Counts        map[string]int `json:"counts"` // by verdict
+	Counts        map[string]int `json:"counts"`   // by verdict
+	Unhashed      int            `json:"unhashed"` // resources without a verdict, for their daemons have not hashed them yet
 	MaxAgeSeconds int64          `json:"max_age_seconds"`
 	Daemons       []Holder       `json:"daemons"`
 }
@@ -79,11 +82,27 @@ type Holder struct {
 	Online   bool   `json:"online"`
 	CanScrub bool   `json:"can_scrub"`
 	ListedAt *Time  `json:"listed_at"` // when it last told all its resources
+	Unhashed int    `json:"unhashed"`  // resources that it left out then
 }
 
 // ScrubOrder names the copies that are being read back, as they were before.
 type ScrubOrder struct {
 	Copies []Copy `json:"copies"`
+}
+
+// Sweeps tell what each daemon was asked to read back.
+type Sweeps struct {
+	Daemons []Sweep `json:"daemons"`
+}
+
+// Sweep is what one daemon was asked to read back.
+type Sweep struct {
+	ID       string  `json:"id"`
+	Name     string  `json:"name"`
+	Copies   int     `json:"copies"`
+	Bytes    uint64  `json:"bytes"`
+	Unhashed int     `json:"unhashed"` // resources that are left out
+	Refusal  *string `json:"refusal"`  // why it was asked nothing
 }
 
 // MendPreview is the preview of the job that mends a copy.

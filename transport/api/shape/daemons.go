@@ -67,6 +67,7 @@ type InventoryView struct {
 	Revision    uint64 `json:"revision"`
 	Entries     int64  `json:"entries"`
 	CommittedAt Time   `json:"committed_at"`
+	Unhashed    int    `json:"unhashed"` // resources that are left out until the daemon has hashed them
 }
 
 // ContentIdentity tells whether two resources are the same content.

@@ -48,7 +48,7 @@ func (b *Backend) recent(ctx context.Context) ([]Torrent, error) {
 
 // ListResources implements backend.Backend with one call to the client, and one more for each torrent that is new to it. Of more
 // than 2,000 torrents the older ones are listed without their number of files until their tree is asked for. A change on disk
-// that the client has not noticed shows only in torrents whose tree was asked for lately.
+// that the client has not noticed shows only in torrents whose tree was asked for lately; Doubt looks at others.
 func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	unlock, err := b.listing.Lock(ctx, "")
 	if err != nil {

@@ -28,6 +28,9 @@ type shape struct {
 	v2                 string
 	files              uint32
 	logical, selected  uint64
+	// lacking is how many selected bytes were not on disk when the files there had this outline; nil: nobody has looked.
+	outline *outline
+	lacking uint64
 }
 
 // watch is a torrent whose tree was asked for lately. A client does not notice that files change or vanish, and looking at

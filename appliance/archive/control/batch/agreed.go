@@ -102,7 +102,7 @@ type Space struct {
 	Unfit    int    `json:"unfit_items"` // that will wait for room
 }
 
-// Remark is said of some items, in the words that it has for the first.
+// Remark is said of some items, in the words that it has for the first; with no items, of the batch.
 type Remark struct {
 	Items int    `json:"items"`
 	First string `json:"first"`

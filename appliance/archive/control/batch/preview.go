@@ -3,13 +3,10 @@ package batch
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"path"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
@@ -20,15 +17,10 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/fault"
-	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
 const (
-	// patience is how long a preview waits in all for content that is named and still being read.
-	patience = 10 * time.Minute
-	// maxMisses is after how many names that it does not know a daemon is asked for no more.
-	maxMisses = 50
 	// front is before every position.
 	front = math.MinInt64
 
@@ -106,20 +98,9 @@ func (p *previewer) run(ctx context.Context) error {
 
 // choose asks the source what it has now, and stores the items.
 func (p *previewer) choose(ctx context.Context) ([]Item, error) {
-	if err := p.ask(ctx, nil, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW); err != nil {
-		return nil, err
-	}
-	chosen, err := p.chosen(ctx)
+	chosen, err := p.awaitChosen(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if names := unlisted(p.wish.Selection, chosen); len(names) > 0 {
-		if err := p.awaitReading(ctx, names); err != nil {
-			return nil, err
-		}
-		if chosen, err = p.chosen(ctx); err != nil {
-			return nil, err
-		}
 	}
 	if len(chosen) > MaxItems {
 		return nil, fault.New(fault.Invalid, "%d resources are chosen, and a batch has at most %d", len(chosen), MaxItems)
@@ -141,65 +122,6 @@ func (p *previewer) choose(ctx context.Context) ([]Item, error) {
 	})
 }
 
-func (p *previewer) ask(ctx context.Context, filter *pb.ResourceFilter, purpose pb.InventoryPurpose) error {
-	_, wait, err := p.o.Inventory.Query(ctx, p.source.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, Filter: filter}, purpose)
-	if err == nil {
-		_, err = wait(ctx)
-	}
-	return err
-}
-
-func (p *previewer) chosen(ctx context.Context) ([]choice, error) {
-	var all []*pb.ResourceSummary
-	for token := ""; ; {
-		page, err := p.o.Inventory.Resources(ctx, inventory.Filter{DaemonNo: p.source.No}, token, inventory.MaxPage)
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range page.Resources {
-			all = append(all, r.Summary)
-		}
-		if token = page.Next; token == "" {
-			return p.wish.Selection.choose(all), nil
-		}
-	}
-}
-
-// unlisted are the names that the selection spells out and the inventory may lack only because they are not read yet.
-func unlisted(s Selection, chosen []choice) (names []string) {
-	for _, c := range chosen {
-		if c.resource == nil && c.several == "" {
-			names = append(names, path.Base(strings.ReplaceAll(bareName(c.line), `\`, "/")))
-		}
-	}
-	for _, p := range s.Paths {
-		found := slices.ContainsFunc(chosen, func(c choice) bool { return c.resource != nil && below(PathOf(c.resource), p) })
-		if !found && strings.Contains(p, "/") {
-			names = append(names, path.Base(p))
-		}
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return len(name) > 255 })
-}
-
-// awaitReading asks for each name, which a daemon answers with BUSY for as long as it reads content of that name.
-func (p *previewer) awaitReading(ctx context.Context, names []string) error {
-	until, delay := p.o.Clock.Now().Add(patience), 50*time.Millisecond
-	for misses := 0; len(names) > 0 && misses < maxMisses && p.o.Clock.Now().Before(until); {
-		var failed *inventory.QueryError
-		err := p.ask(ctx, &pb.ResourceFilter{Text: names[0]}, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
-		switch {
-		case err == nil:
-			names, misses = names[1:], misses+1
-		case errors.As(err, &failed) && failed.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_BUSY:
-			loop.Sleep(ctx, p.o.Clock, delay)
-			delay, misses = min(2*delay, 15*time.Second), 0
-		default:
-			return err
-		}
-	}
-	return p.ask(ctx, nil, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)
-}
-
 // item makes an item of a choice. claims has what earlier items take: no preflight sees the others.
 func (p *previewer) item(c choice, claims map[string]string) Item {
 	it := Item{BatchNo: p.batch.No, State: Unchecked, SourceNo: p.source.No, Name: archive.Clip(c.line, 512), Request: p.wish.Job}
@@ -216,6 +138,10 @@ func (p *previewer) item(c choice, claims map[string]string) Item {
 		return refuse("not_found", "daemon %s lists no such resource", p.source.Name)
 	}
 	it.Name, it.Bytes, req.ResourceID = inventory.NameOf(r), r.GetSelectedBytes(), r.GetResource().GetResourceId()
+	if c.unhashed() {
+		it.Bytes = r.GetLogicalBytes()
+		return refuse("unhashed", "daemon %s has not hashed it yet, and is at it; `signalbox batches retry BATCH` takes it up later", p.source.Name)
+	}
 	req.Origin = job.Origin{Batch: p.batch.ID, Reason: fmt.Sprintf("batch %s: %s", p.batch.ID.String()[:8], p.batch.Title)}
 	if p.target != nil {
 		it.TargetNo = p.target.No
@@ -317,10 +243,7 @@ func (p *previewer) try(ctx context.Context, it *Item) (preflight.Preview, error
 func (p *previewer) conclude(ctx context.Context, failure error) error {
 	var sums Sums
 	if failure == nil {
-		failure = p.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			sums, err = p.sums(tx)
-			return err
-		})
+		sums, failure = p.sumUp(ctx)
 	}
 	return p.update(ctx, "previewed", func(tx *store.Tx) error {
 		b, err := ByNo(tx, p.batch.No)
@@ -336,7 +259,19 @@ func (p *previewer) conclude(ctx context.Context, failure error) error {
 	})
 }
 
-func (p *previewer) sums(tx store.Reader) (Sums, error) {
+func (p *previewer) sumUp(ctx context.Context) (s Sums, err error) {
+	listed, err := p.listed(ctx)
+	if err != nil {
+		return s, err
+	}
+	err = p.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		s, err = p.sums(tx, listed)
+		return err
+	})
+	return s, err
+}
+
+func (p *previewer) sums(tx store.Reader, listed []*pb.ResourceSummary) (Sums, error) {
 	items, err := selectItems(tx, p.batch.No, "", front, -1)
 	if err != nil {
 		return Sums{}, err
@@ -348,6 +283,11 @@ func (p *previewer) sums(tx store.Reader) (Sums, error) {
 		}
 	}
 	s := sum(items, promised)
+	gaps, err := p.gaps(tx, listed)
+	if err != nil {
+		return Sums{}, err
+	}
+	s.Warnings = append(s.Warnings, gaps...)
 	items = slices.DeleteFunc(items, func(it Item) bool { return it.State != Queued })
 	retention := p.wish.Job.Policies.GetTrashRetention()
 	if room := max(p.source.roomForTrash()-p.source.Open, 0); (p.wish.Operation == Evict || p.wish.Operation == Move) && p.source.Most > 0 &&

@@ -60,10 +60,14 @@ func PathOf(r *pb.ResourceSummary) string {
 
 // Fits reports whether the resource fits all but the names. A torrent whose content is in no root fits nothing.
 func (s Selection) Fits(r *pb.ResourceSummary) bool {
-	return r.GetContentRootId() != "" &&
-		(len(s.Labels) == 0 || slices.ContainsFunc(s.Labels, func(l string) bool { return slices.Contains(r.GetLabels(), l) })) &&
-		(len(s.Categories) == 0 || slices.Contains(s.Categories, r.GetCategory())) &&
+	return r.GetContentRootId() != "" && s.fitsTorrent(r) &&
 		(len(s.Paths) == 0 || slices.ContainsFunc(s.Paths, func(p string) bool { return below(PathOf(r), p) }))
+}
+
+// fitsTorrent looks at labels and category alone.
+func (s Selection) fitsTorrent(r *pb.ResourceSummary) bool {
+	return (len(s.Labels) == 0 || slices.ContainsFunc(s.Labels, func(l string) bool { return slices.Contains(r.GetLabels(), l) })) &&
+		(len(s.Categories) == 0 || slices.Contains(s.Categories, r.GetCategory()))
 }
 
 // literal leaves * alone special: brackets and question marks are common in the names of releases.

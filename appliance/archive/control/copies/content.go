@@ -3,6 +3,9 @@
 package copies
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -23,11 +26,14 @@ const (
 	Single     Verdict = "single"     // one daemon has a complete copy
 	Shared     Verdict = "shared"     // several have, on the same bytes or disk
 	Unread     Verdict = "unread"     // no copy was read back lately
+	Unproven   Verdict = "unproven"   // a second copy rests on a client's word, or may be on the same disk
 	Safe       Verdict = "safe"
 )
 
 // Verdicts lists them, the worst first.
-func Verdicts() []Verdict { return []Verdict{Rotten, Incomplete, Single, Shared, Unread, Safe} }
+func Verdicts() []Verdict {
+	return []Verdict{Rotten, Incomplete, Single, Shared, Unread, Unproven, Safe}
+}
 
 // Sharing tells whether two copies have something in common.
 type Sharing string
@@ -47,7 +53,7 @@ type Content struct {
 	Bytes    uint64
 	Files    uint32
 	Copies   []*Copy // by the name of the daemon
-	Pairs    []Pair
+	Pairs    []Pair  // by A, then B
 	Verdict  Verdict
 	Reason   string
 }
@@ -71,6 +77,10 @@ type Copy struct {
 	FreeBytes  *uint64   // of its root; nil: not known
 	// Complete: every file of the content is there, as far as the daemon can tell without reading.
 	Complete bool
+	// Verifying: a job that has not committed it yet, or its torrent client, is reading it. It is not Complete meanwhile.
+	Verifying bool
+	// Claimed: it is Complete by its torrent client's word and the sizes of its files, and nobody has read it lately.
+	Claimed bool
 	// ReadAt is when every byte was last read back and found good; zero: never. ReadBy is the job that did, uuid.Nil for a scrub.
 	ReadAt time.Time
 	ReadBy uuid.UUID
@@ -106,7 +116,7 @@ func (c *Content) At(daemonNo int64) (best *Copy) {
 
 // Independent counts the sound copies that would not be lost together: those that are known to share a daemon, bytes or a
 // disk count as one.
-func (c *Content) Independent() int { return c.IndependentAmong(func(*Copy) bool { return true }) }
+func (c *Content) Independent() int { return c.IndependentAmong(Any) }
 
 // IndependentAmong is Independent over the copies that keep chooses.
 func (c *Content) IndependentAmong(keep func(*Copy) bool) (n int) {
@@ -134,6 +144,47 @@ func (c *Content) IndependentAmong(keep func(*Copy) bool) (n int) {
 	}
 	return n
 }
+
+// Apart reports whether n of the sound copies that keep chooses are all known not to be lost together.
+func (c *Content) Apart(n int, keep func(*Copy) bool) bool {
+	var grow func(chosen []int, from int) bool
+	grow = func(chosen []int, from int) bool {
+		for i := from; len(chosen) < n && len(c.Copies)-i >= n-len(chosen); i++ {
+			x := c.Copies[i]
+			if x.Sound() && keep(x) && !slices.ContainsFunc(chosen, func(j int) bool { return !c.apart(j, i) }) && grow(append(chosen, i), i+1) {
+				return true
+			}
+		}
+		return len(chosen) >= n
+	}
+	return grow(nil, 0)
+}
+
+// apart is about the copies at two places, a before b.
+func (c *Content) apart(a, b int) bool {
+	at, ok := slices.BinarySearchFunc(c.Pairs, Pair{A: a, B: b}, func(p, q Pair) int { return cmp.Or(p.A-q.A, p.B-q.B) })
+	return ok && c.Pairs[at].Disk == No && !c.together(c.Pairs[at])
+}
+
+// Doubt tells what is not known of the claim that n of the copies that keep chooses exist apart from each other; "" if all is.
+func (c *Content) Doubt(n int, keep func(*Copy) bool) string {
+	if c.Apart(n, func(x *Copy) bool { return keep(x) && !x.Claimed }) {
+		return ""
+	}
+	if !c.Apart(n, keep) {
+		for _, p := range c.Pairs {
+			if a, b := c.Copies[p.A], c.Copies[p.B]; c.sound(p) && keep(a) && keep(b) && !c.together(p) && p.Disk != No {
+				return fmt.Sprintf("whether %s and %s share a disk is unknown (root.disk in their configurations can say)", a.Daemon, b.Daemon)
+			}
+		}
+		return "they are not known to be on different disks"
+	}
+	i := slices.IndexFunc(c.Copies, func(x *Copy) bool { return x.Sound() && keep(x) && x.Claimed })
+	return fmt.Sprintf("only its torrent client says that the one at %s is complete (a scrub finds out)", c.Copies[i].Daemon)
+}
+
+// Any chooses every copy.
+func Any(*Copy) bool { return true }
 
 func (c *Content) together(p Pair) bool {
 	return p.Bytes == Yes || p.Disk == Yes || c.Copies[p.A].DaemonNo == c.Copies[p.B].DaemonNo

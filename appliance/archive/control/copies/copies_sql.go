@@ -45,7 +45,7 @@ const digestOf = `coalesce(nullif(r.infohash_v1, ''), nullif(r.infohash_v2, ''),
 
 const copySelect = `SELECT r.daemon_no, r.summary, r.seen_at, coalesce(c.verified_key, ''), c.verified_at, j.id, coalesce(c.verified_files, 0),
 		coalesce(c.verified_bytes, 0), coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, ''), coalesce(c.linked, 0), c.report,
-		c.scrubbed_at, c.rotten_since, coalesce(c.outdated, 0) > 0
+		c.scrubbed_at, c.rotten_since, coalesce(c.outdated, 0) > 0, coalesce(c.sent_key, ''), c.sent_at, coalesce(c.sent_bytes, 0)
 	FROM daemon_resources r LEFT JOIN archive_copies c ON c.daemon_no = r.daemon_no AND c.resource_id = r.resource_id
 		LEFT JOIN archive_jobs j ON j.job_no = c.verified_job_no
 	WHERE r.absent = 0`
@@ -67,7 +67,8 @@ func selectCopies(tx store.Reader, key string) ([]row, error) {
 func scanCopy(from *store.Row) (r row, err error) {
 	var summary, report []byte
 	if err := from.Scan(&r.daemonNo, &summary, &r.seenAt, &r.verifiedKey, &r.verifiedAt, &r.verifiedBy, &r.verifiedFiles, &r.verifiedBytes,
-		&r.origin.daemonNo, &r.origin.resource, &r.linked, &report, &r.scrubbedAt, &r.rottenSince, &r.outdated); err != nil {
+		&r.origin.daemonNo, &r.origin.resource, &r.linked, &report, &r.scrubbedAt, &r.rottenSince, &r.outdated,
+		&r.sentKey, &r.sentAt, &r.sentBytes); err != nil {
 		return r, err
 	}
 	r.summary = &pb.ResourceSummary{}
@@ -76,6 +77,19 @@ func scanCopy(from *store.Row) (r row, err error) {
 	}
 	r.report, err = readReport(report)
 	return r, err
+}
+
+// selectArriving goes by the reservations of transfers, which a job holds from its start.
+func selectArriving(tx store.Reader) (map[arrival]bool, error) {
+	all := map[arrival]bool{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var a arrival
+		err := row.Scan(&a.daemonNo, &a.digest)
+		all[a] = true
+		return err
+	}, `SELECT j.target_daemon_no, v.name FROM archive_jobs j CROSS JOIN archive_reservations v USING (job_no)
+		WHERE j.state < 90 AND j.operation = ? AND j.committed = 0 AND j.target_daemon_no IS NOT NULL
+			AND v.kind IN ('infohash_v1', 'infohash_v2', 'tree')`, int32(pb.JobOperation_JOB_OPERATION_TRANSFER))
 }
 
 func readReport(b []byte) (*pb.CopyReport, error) {
@@ -151,6 +165,13 @@ func putReading(tx *store.Tx, p place, r reading) error {
 			WHERE verified_key <> ?3 OR verified_bytes <= ?7`, p.daemonNo, p.resource, r.key, r.at, r.jobNo, r.files, r.bytes)
 }
 
+// putSent notes that the bytes of a reading at a target all came from a source. A part does not replace more of the same content.
+func putSent(tx *store.Tx, source place, r reading) error {
+	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, sent_key, sent_at, sent_bytes) VALUES (?1, ?2, ?3, ?4, ?5)
+		ON CONFLICT DO UPDATE SET sent_key = ?3, sent_at = ?4, sent_bytes = ?5 WHERE sent_key <> ?3 OR sent_bytes <= ?5`,
+		source.daemonNo, source.resource, r.key, r.at, r.bytes)
+}
+
 // putOrigin notes where files of a copy came from. A link stays known until a job has made the whole copy anew.
 func putOrigin(tx *store.Tx, p, origin place, linked, whole bool) error {
 	return exec(tx, `UPDATE archive_copies SET origin_daemon_no = ?1, origin_resource = ?2, linked = ?3
@@ -167,14 +188,15 @@ func markGone(tx *store.Tx, p place) error {
 	if err := exec(tx, `UPDATE daemon_resources SET absent = 1 WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource); err != nil {
 		return err
 	}
-	return exec(tx, `UPDATE archive_copies SET verified_key = '', verified_at = NULL, scrubbed_at = NULL WHERE daemon_no = ? AND resource_id = ?`,
+	return exec(tx, `UPDATE archive_copies SET verified_key = '', verified_at = NULL, scrubbed_at = NULL, sent_key = ''
+		WHERE daemon_no = ? AND resource_id = ?`,
 		p.daemonNo, p.resource)
 }
 
 // dropReport forgets a copy that a scrub did not find. Should it come back, a job's reading must not outlive the rot found since.
 func dropReport(tx *store.Tx, p place) error {
 	return exec(tx, `UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL, verified_files = 0,
-		verified_bytes = 0 WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
+		verified_bytes = 0, sent_key = '' WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
 }
 
 // change is a copy whose row of the inventory is to be asked for, and how often that was noted.
@@ -199,7 +221,8 @@ func selectBehind(tx store.Reader) ([]archive.DaemonRef, error) {
 		AND EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = d.daemon_no AND c.outdated > 0)`)
 }
 
-// markCurrent notes that the inventory has answered for a change, unless the answer is that the daemon is still hashing.
+// markCurrent notes that the inventory has answered for a change, unless the answer is that the daemon or its client is still
+// hashing.
 func markCurrent(tx *store.Tx, daemonNo int64, c change) (current bool, err error) {
 	var b []byte
 	s := &pb.ResourceSummary{}
@@ -207,7 +230,7 @@ func markCurrent(tx *store.Tx, daemonNo int64, c change) (current bool, err erro
 		daemonNo, c.resource).Scan(&b)); err != nil {
 		return false, err
 	}
-	if _, err := archive.ReadStored(b, s); err != nil || unhashed(s) {
+	if _, err := archive.ReadStored(b, s); err != nil || unhashed(s) || s.GetBackendState() == pb.BackendState_BACKEND_STATE_CHECKING {
 		return false, err
 	}
 	return true, exec(tx, `UPDATE archive_copies SET outdated = 0 WHERE daemon_no = ? AND resource_id = ? AND outdated = ?`, daemonNo, c.resource, c.times)

@@ -38,6 +38,10 @@ func TestVerdicts(t *testing.T) {
 			"sda":    func() { x.hardware.BootSha256, disk.Drives = "host", []string{"sda"} },
 			"sdb":    func() { x.hardware.BootSha256, disk.Drives = "host", []string{"sdb"} },
 			"zfs":    func() { x.hardware.BootSha256 = "host" },
+			"word":   func() { x.Claimed = true },
+			"tower":  func() { disk.Name = "tower" },
+			"shelf":  func() { disk.Name = "shelf" },
+			"checks": func() { x.Complete, x.Verifying = false, true },
 			"linked": func() { x.origin, x.linked = place{'a', "a"}, true },
 			"rotten": func() { x.Damaged, x.Report = 2, &pb.CopyReport{Findings: []*pb.FileFinding{{Path: "f", Kind: 1}}} },
 		} {
@@ -48,11 +52,19 @@ func TestVerdicts(t *testing.T) {
 		return x
 	}
 	const good = "safe: 2 copies; every byte at b was read back 24 days ago"
-	const unsure = good + "; whether they share a disk is unknown"
+	const unsure = "unproven: 2 copies, but whether a and b share a disk is unknown (root.disk in their configurations can say)"
 	for copies, want := range map[string]string{
 		"a, b read":                       good,
 		"a sda, b sdb read":               good,
 		"a, b read, c linked":             good,
+		"a, b read, c nfs":                good,
+		"a, b read, c word":               good,
+		"a shelf, b nfs tower read":       good,
+		"a tower, b nfs tower read":       "shared: the copies at a and b are on one disk",
+		"a sda shelf, b sda tower read":   "shared: the copies at a and b are on one disk",
+		"a, b nfs tower read":             unsure,
+		"a word, b read":                  "unproven: 2 copies, but only its torrent client says that the one at a is complete (a scrub finds out)",
+		"a read, b checks":                "single: only a has a complete copy; the one at b is being verified",
 		"a, b nfs read":                   unsure,
 		"a, b old read":                   unsure,
 		"a offline, b read":               unsure,
@@ -102,6 +114,11 @@ func newRig(t testing.TB) *rig {
 			if err := exec(tx, `INSERT INTO daemons (id, name, role, software, major, minor, negotiated_minor, limits, generation, generation_used,
 				instance_id, state_epoch, epoch_since, first_epoch, online, registered_at, last_seen_at, created_at)
 				VALUES (?1, ?2, 3, '', 2, 0, 0, x'', 1, 1, ?1, ?1, 1, ?1, 1, 1, 1, 1)`, r.links[no].Daemon.ID, name); err != nil {
+				return err
+			}
+		}
+		for _, l := range r.links {
+			if err := putHardware(tx, l.Daemon.No, &pb.Hardware{BootSha256: l.Daemon.ID.String(), Roots: []*pb.RootDisk{{RootId: "r"}}}); err != nil {
 				return err
 			}
 		}
@@ -201,7 +218,7 @@ func TestWhatAClientSaysOfATorrent(t *testing.T) {
 		r := row{known: known{verifiedKey: "btih:aa", verifiedAt: read, verifiedBytes: 100}, summary: &pb.ResourceSummary{ContentRootId: "r",
 			Resource: &pb.ResourceRef{Identity: &pb.ResourceIdentity{InfohashV1: "aa"}}, LogicalBytes: bytes, CompletedSelectedBytes: bytes,
 			AddedAt: timestamppb.New(added)}}
-		return r.copyAt(&Machine{})
+		return r.copyAt(&Machine{}, time.Time{}, nil)
 	}
 	if x := of(100, read.Add(time.Hour)); !x.Complete || !x.ReadAt.Equal(read) {
 		t.Errorf("added by a clock that is ahead: %+v", x)
@@ -212,6 +229,50 @@ func TestWhatAClientSaysOfATorrent(t *testing.T) {
 	if x := of(0, read); x.Complete {
 		t.Errorf("a magnet link: %+v", x)
 	}
+}
+
+func TestAClientsWordIsNoEvidence(t *testing.T) {
+	now := time.Unix(2e9, 0)
+	for name, c := range map[string]struct {
+		known
+		claimed bool
+	}{
+		"never read":    {known{}, true},
+		"read":          {known{verifiedKey: "btih:aa", verifiedAt: now, verifiedBytes: 100}, false},
+		"read long ago": {known{verifiedKey: "btih:aa", verifiedAt: now.Add(-91 * day), verifiedBytes: 100}, true},
+		"sent":          {known{sentKey: "btih:aa", sentAt: now, sentBytes: 100}, false},
+		"sent in part":  {known{sentKey: "btih:aa", sentAt: now, sentBytes: 99}, true},
+		"sent long ago": {known{sentKey: "btih:aa", sentAt: now.Add(-91 * day), sentBytes: 100}, true},
+	} {
+		r := row{known: c.known, summary: &pb.ResourceSummary{ContentRootId: "r", LogicalBytes: 100, CompletedSelectedBytes: 100, Seeding: &pb.SeedingFacts{},
+			Resource: &pb.ResourceRef{Identity: &pb.ResourceIdentity{InfohashV1: "aa"}}}}
+		if x := r.copyAt(&Machine{}, now.Add(-DefaultMaxAge), nil); !x.Complete || x.Claimed != c.claimed {
+			t.Errorf("%s: %+v", name, x)
+		}
+		r.summary.BackendState = pb.BackendState_BACKEND_STATE_CHECKING
+		if x := r.copyAt(&Machine{}, now.Add(-DefaultMaxAge), nil); x.Complete || !x.Verifying {
+			t.Errorf("%s, while its client checks: %+v", name, x)
+		}
+	}
+}
+
+func TestEverythingIsScrubbed(t *testing.T) {
+	r := newRig(t)
+	r.hold(perCommand + 1)
+	sweeps, err := r.ScrubAll(t.Context(), uuid.Nil, true)
+	if err != nil || len(sweeps) != 2 || sweeps[0].Copies != perCommand+1 || sweeps[0].Bytes != 100*(perCommand+1) || sweeps[1].Refusal == nil {
+		t.Fatalf("%+v, %v", sweeps, err)
+	}
+	if _, err := r.ScrubAll(t.Context(), r.links[1].Daemon.ID, true); !fault.Is(err, fault.Conflict) {
+		t.Errorf("of a daemon that is unable: %v", err)
+	}
+	r.write(func(tx *store.Tx) error {
+		to, err := store.Column[int64](tx, `SELECT daemon_no FROM daemon_commands`)
+		if fmt.Sprint(to) != "[1 1]" {
+			t.Errorf("commands to daemons %v", to)
+		}
+		return err
+	})
 }
 
 func TestOldDaemonsAreSaidToBeUnable(t *testing.T) {

@@ -41,6 +41,11 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 			if err := putOrigin(tx, at, source, j.linked(), whole); err != nil {
 				return err
 			}
+			if whole {
+				if err := putSent(tx, source, j.reading(made)); err != nil {
+					return err
+				}
+			}
 		}
 		return s.outdate(tx, at)
 	case pb.JobStep_JOB_STEP_RELEASE:

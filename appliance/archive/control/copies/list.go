@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/fault"
 	"signalbox/store"
 )
@@ -27,7 +28,9 @@ type Page struct {
 	Items []*Content
 	Next  string // "": the last page
 	// Counts are over all pages, and whatever verdicts were asked for.
-	Counts   map[Verdict]int
+	Counts map[Verdict]int
+	// Unhashed counts the resources that may fit the filter, and have no verdict because their daemons have not hashed them yet.
+	Unhashed int
 	Machines []*Machine
 	MaxAge   time.Duration
 }
@@ -56,6 +59,16 @@ func (s *Service) List(ctx context.Context, f Filter, cursor string, limit int) 
 	}
 	p := Page{Counts: map[Verdict]int{}, Machines: snap.machines, MaxAge: snap.maxAge}
 	text := strings.ToLower(f.Text)
+	for _, m := range snap.machines {
+		if f.Daemon == uuid.Nil || f.Daemon == m.ID {
+			p.Unhashed += m.Unhashed.Others
+			for _, r := range m.Unhashed.Named {
+				if strings.Contains(strings.ToLower(inventory.NameOf(r)), text) {
+					p.Unhashed++
+				}
+			}
+		}
+	}
 	for _, c := range snap.all {
 		if !c.named(text) || f.Daemon != uuid.Nil && !slices.ContainsFunc(c.Copies, func(x *Copy) bool { return x.DaemonID == f.Daemon }) {
 			continue
@@ -102,9 +115,15 @@ func (s *Service) snapshot(ctx context.Context, maxAge time.Duration, further bo
 	}
 	snap = &snapshot{at: now, maxAge: maxAge}
 	return snap, s.store.View(ctx, func(tx store.Reader) (err error) {
-		if snap.machines, err = selectMachines(tx); err == nil {
-			snap.all, err = Load(tx, now, maxAge)
+		if snap.machines, err = selectMachines(tx); err != nil {
+			return err
 		}
+		for _, m := range snap.machines {
+			if m.Unhashed, err = inventory.SelectUnhashed(tx, m.No); err != nil {
+				return err
+			}
+		}
+		snap.all, err = Load(tx, now, maxAge)
 		return err
 	})
 }

@@ -3,6 +3,7 @@ package copies
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -19,7 +20,8 @@ type Machine struct {
 	Name     string
 	Online   bool
 	CanScrub bool
-	ListedAt time.Time // when it last told all its resources; zero: never
+	ListedAt time.Time          // when it last told all its resources; zero: never
+	Unhashed inventory.Unhashed // only in a Page
 
 	hardware *pb.Hardware
 	free     map[string]*uint64 // by root
@@ -35,6 +37,9 @@ type known struct {
 	linked, outdated             bool
 	report                       *pb.CopyReport
 	scrubbedAt, rottenSince      time.Time
+	sentKey                      string
+	sentAt                       time.Time
+	sentBytes                    int64
 }
 
 // Load returns all content, by name and key. A reading counts for maxAge; 0 is DefaultMaxAge.
@@ -72,14 +77,19 @@ func load(tx store.Reader, only string, now time.Time, maxAge time.Duration) ([]
 	if err != nil {
 		return nil, err
 	}
+	arriving, err := selectArriving(tx)
+	if err != nil {
+		return nil, err
+	}
 	var list []*Content
+	maxAge = cmp.Or(maxAge, DefaultMaxAge)
 	byKey := make(map[string]*Content, len(rows))
 	for i := range rows {
 		m := byNo[rows[i].daemonNo]
 		if m == nil {
 			continue
 		}
-		x := rows[i].copyAt(m)
+		x := rows[i].copyAt(m, now.Add(-maxAge), arriving)
 		key := KeyOf(x.identity)
 		if only != "" && key != only {
 			continue
@@ -99,7 +109,7 @@ func load(tx store.Reader, only string, now time.Time, maxAge time.Duration) ([]
 		for _, x := range c.Copies {
 			c.Bytes, c.Files = max(c.Bytes, x.Summary.GetLogicalBytes()), max(c.Files, x.Summary.GetFileCount())
 		}
-		c.judge(now, cmp.Or(maxAge, DefaultMaxAge))
+		c.judge(now, maxAge)
 	}
 	slices.SortFunc(list, func(a, b *Content) int { return a.compare(b.Name, b.Key) })
 	return list, nil
@@ -120,7 +130,14 @@ type row struct {
 // clockSlack is how far the clock of a torrent client may be ahead of control's.
 const clockSlack = 24 * time.Hour
 
-func (r *row) copyAt(m *Machine) *Copy {
+// arrival is content, by its digest, that a job is bringing to a daemon and has not committed.
+type arrival struct {
+	daemonNo int64
+	digest   string
+}
+
+// copyAt judges one copy. What was read before since no longer bears out a client's word.
+func (r *row) copyAt(m *Machine, since time.Time, arriving map[arrival]bool) *Copy {
 	s := r.summary
 	x := &Copy{DaemonNo: m.No, DaemonID: m.ID, Daemon: m.Name, Online: m.Online, CanScrub: m.CanScrub, ResourceID: s.GetResource().GetResourceId(),
 		Summary: s, SeenAt: r.seenAt, FreeBytes: m.free[s.GetContentRootId()], Damaged: int(r.report.GetRottenCount()), DamagedSince: r.rottenSince,
@@ -137,18 +154,28 @@ func (r *row) copyAt(m *Machine) *Copy {
 	if KeyOf(r.report.GetResource().GetIdentity()) == key && r.scrubbedAt.After(x.ReadAt) {
 		x.ReadAt, x.ReadBy = r.scrubbedAt, uuid.Nil
 	}
-	if added := s.GetAddedAt(); !tree && added != nil && added.AsTime().Sub(x.ReadAt) > clockSlack {
-		x.ReadAt, x.ReadBy = time.Time{}, uuid.Nil // the torrent was removed and added again: other files were read
+	// Of a torrent that was removed and added again, other files were read.
+	stands := func(read time.Time) bool {
+		return tree || s.GetAddedAt() == nil || s.GetAddedAt().AsTime().Sub(read) <= clockSlack
+	}
+	if !stands(x.ReadAt) {
+		x.ReadAt, x.ReadBy = time.Time{}, uuid.Nil
 	}
 	// What a job has just proven stands until its daemon has hashed the torrent anew, as it does when the job's links go.
 	there := s.GetCompletedSelectedBytes() >= s.GetLogicalBytes() || unhashed(s) && r.outdated && !x.ReadAt.IsZero()
 	// An edit makes other content of a plain tree. A torrent stays the same, and lacks the file.
 	x.Complete = there && s.GetContentRootId() != "" && s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && !s.GetPartialSelection() &&
 		(tree || r.report.GetEditedCount() == 0 && s.GetLogicalBytes() > 0) // a magnet link has all of its no bytes
+	_, digest, _ := strings.Cut(key, ":")
+	x.Verifying = s.GetBackendState() == pb.BackendState_BACKEND_STATE_CHECKING || x.Complete && x.ReadAt.IsZero() && arriving[arrival{m.No, digest}]
+	x.Complete = x.Complete && !x.Verifying
+	// A daemon without a torrent client has hashed what it calls complete. Only a client counts seeding.
+	sent := r.sentKey == key && r.sentBytes >= int64(s.GetLogicalBytes()) && r.sentAt.After(since) && stands(r.sentAt)
+	x.Claimed = x.Complete && s.GetSeeding() != nil && !x.ReadAt.After(since) && !sent
 	return x
 }
 
 // unhashed reports a torrent of which its daemon does not know yet how much is there.
 func unhashed(s *pb.ResourceSummary) bool {
-	return s.GetContentRevision() == "" && s.GetBackendState() == pb.BackendState_BACKEND_STATE_STOPPED_INCOMPLETE
+	return s.GetSeeding() == nil && s.GetContentRevision() == "" && s.GetBackendState() == pb.BackendState_BACKEND_STATE_STOPPED_INCOMPLETE
 }

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
 	"signalbox/store"
@@ -129,6 +130,78 @@ func (s *Service) Scrub(ctx context.Context, key string, daemon uuid.UUID) (orde
 		return audit.RecordAct(ctx, tx, key)
 	})
 	return ordered, err
+}
+
+// Sweep is what ScrubAll has asked of one daemon.
+type Sweep struct {
+	Machine  *Machine
+	Copies   int
+	Bytes    uint64
+	Unhashed int   // resources that are left out
+	Refusal  error // why it was asked nothing
+}
+
+// ScrubAll has every copy read back that one daemon lists, or for uuid.Nil any that is able and online: at once, or else in
+// the hours of scrubs. The errors are those of Scrub.
+func (s *Service) ScrubAll(ctx context.Context, daemon uuid.UUID, atOnce bool) (sweeps []Sweep, err error) {
+	var all []*Content
+	if err := s.store.View(ctx, func(tx store.Reader) (err error) { all, err = Load(tx, tx.Now(), 0); return err }); err != nil {
+		return nil, err
+	}
+	ids, bytes := map[int64][]string{}, map[int64]uint64{}
+	for _, c := range all {
+		for _, x := range c.Copies {
+			// What is still arriving, or cannot be read at all, has nothing to be held against.
+			if x.Summary.GetContentRootId() != "" && (x.Complete || x.Report != nil || settled(x.Summary) && !x.Verifying) {
+				ids[x.DaemonNo] = append(ids[x.DaemonNo], x.ResourceID)
+				bytes[x.DaemonNo] += x.Summary.GetSelectedBytes()
+			}
+		}
+	}
+	err = s.store.Update(ctx, "scrub all", func(tx *store.Tx) error {
+		machines, err := selectMachines(tx)
+		if err != nil {
+			return err
+		}
+		sweeps = nil
+		var refusal error = fault.New(fault.NotFound, "daemon: there is none to scrub")
+		for _, m := range machines {
+			sweep := Sweep{Machine: m}
+			switch {
+			case daemon != uuid.Nil && m.ID != daemon:
+				continue
+			case !m.CanScrub:
+				sweep.Refusal = Unable(m.Name)
+			case !m.Online:
+				sweep.Refusal = fault.New(fault.Unavailable, "daemon %s is offline", m.Name)
+			default:
+				for some := range slices.Chunk(ids[m.No], perCommand) {
+					if err := s.order(tx, archive.DaemonRef{No: m.No, ID: m.ID}, some, atOnce); err != nil {
+						return err
+					}
+				}
+				u, err := inventory.SelectUnhashed(tx, m.No)
+				if err != nil {
+					return err
+				}
+				sweep.Copies, sweep.Bytes, sweep.Unhashed = len(ids[m.No]), bytes[m.No], u.Count()
+			}
+			if sweeps = append(sweeps, sweep); refusal != nil {
+				refusal = sweep.Refusal
+			}
+		}
+		if refusal != nil {
+			return refusal
+		}
+		return audit.RecordAct(ctx, tx, "all")
+	})
+	return sweeps, err
+}
+
+// settled reports a resource that has all that is selected of it, or may have.
+func settled(s *pb.ResourceSummary) bool {
+	return unhashed(s) || s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && s.GetSelectedBytes() > 0 &&
+		s.GetCompletedSelectedBytes() >= s.GetSelectedBytes()
 }
 
 func (s *Service) order(tx *store.Tx, d archive.DaemonRef, ids []string, atOnce bool) error {

@@ -43,8 +43,11 @@ func (c *Content) verdict(now time.Time, maxAge time.Duration) (Verdict, string)
 	if now.Sub(youngest.ReadAt) > maxAge {
 		return Unread, fmt.Sprintf("%d copies, but the last reading is too old: %s", n, read)
 	}
-	if !slices.ContainsFunc(c.Pairs, func(p Pair) bool { return c.sound(p) && !c.together(p) && p.Disk == No }) {
-		read += "; whether they share a disk is unknown"
+	if doubt := c.Doubt(2, Any); doubt != "" {
+		return Unproven, fmt.Sprintf("%d copies, but %s", n, doubt)
+	}
+	for !c.Apart(n, func(x *Copy) bool { return !x.Claimed }) {
+		n--
 	}
 	return Safe, fmt.Sprintf("%d copies; %s", n, read)
 }
@@ -64,6 +67,9 @@ func (c *Content) alone(one *Copy) (Verdict, string) {
 		}
 	}
 	for _, x := range c.Copies {
+		if x.DaemonNo != one.DaemonNo && x.Verifying {
+			return Single, fmt.Sprintf("only %s has a complete copy; the one at %s is being verified", one.Daemon, x.Daemon)
+		}
 		if x.DaemonNo != one.DaemonNo && !x.Sound() {
 			return Single, fmt.Sprintf("only %s has a complete copy; the one at %s is not", one.Daemon, x.Daemon)
 		}
@@ -108,14 +114,25 @@ func pair(copies []*Copy, i, j int) Pair {
 
 func (x *Copy) madeFrom(other *Copy) bool { return x.origin == place{other.DaemonNo, other.ResourceID} }
 
-// sameDisk compares what the roots of two copies lie on. A remote file system may be the other machine's own disk, and two
-// starts of one installation may be one machine or two that were cloned.
+// sameDisk compares what the roots of two copies lie on. The operator's names decide, unless the daemons see one disk.
 func sameDisk(a, b *Copy) Sharing {
 	rootA, rootB := a.Summary.GetContentRootId(), b.Summary.GetContentRootId()
 	if a.DaemonNo == b.DaemonNo && rootA == rootB && rootA != "" {
 		return Yes
 	}
 	x, y := diskOf(a.hardware, rootA), diskOf(b.hardware, rootB)
+	if seen := seenDisk(a, b, x, y); seen == Yes || x.GetName() == "" || y.GetName() == "" {
+		return seen
+	}
+	if x.GetName() == y.GetName() {
+		return Yes
+	}
+	return No
+}
+
+// seenDisk goes by what the daemons can see. A remote file system may be the other machine's own disk, and two starts of one
+// installation may be one machine or two that were cloned.
+func seenDisk(a, b *Copy, x, y *pb.RootDisk) Sharing {
 	bootA, bootB := a.hardware.GetBootSha256(), b.hardware.GetBootSha256()
 	machineA, machineB := a.hardware.GetMachineSha256(), b.hardware.GetMachineSha256()
 	switch {

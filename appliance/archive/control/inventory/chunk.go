@@ -67,7 +67,7 @@ func (i *Inventory) take(tx *store.Tx, link archive.Link, r *Request, q *Query, 
 		return err
 	}
 	if s.verdict == finish {
-		return i.finishPage(tx, link, r, q, c.GetNextPageToken())
+		return i.finishPage(tx, link, r, q, c)
 	}
 	if err := updateQuery(tx, q); err != nil {
 		return err
@@ -77,7 +77,8 @@ func (i *Inventory) take(tx *store.Tx, link archive.Link, r *Request, q *Query, 
 }
 
 // finishPage makes a complete page count and asks for the next one, or ends the request.
-func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Query, next string) error {
+func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Query, last *pb.InventoryChunk) error {
+	next := last.GetNextPageToken()
 	q.State = Complete
 	if err := updateQuery(tx, q); err != nil {
 		return err
@@ -100,7 +101,7 @@ func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Q
 		}
 		return i.send(tx, link.Daemon, r, Query{Page: q.Page + 1, AfterIndex: q.LastIndex, AfterRevision: q.ContentRevision})
 	}
-	return i.complete(tx, link, r, q)
+	return i.complete(tx, link, r, q, last.GetUnhashed())
 }
 
 // storeResources replaces the rows of a page's resources.
@@ -146,7 +147,7 @@ func staged(tx store.Reader, requestNo int64, fn func(*pb.InventoryChunk) error)
 }
 
 // complete ends a request whose last page has come and puts its result in place of what was known.
-func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Query) error {
+func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Query, leftOut *pb.Unhashed) error {
 	var err error
 	switch r.Scope {
 	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
@@ -183,7 +184,7 @@ func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Que
 	}
 	if whole := !r.Single && len(r.Query.GetResourceIds()) == 0 && r.Query.GetFilter() == nil; whole {
 		if err := putView(tx, View{DaemonNo: r.DaemonNo, Scope: r.Scope, Epoch: r.Epoch, Revision: r.Revision,
-			RequestNo: r.No, Entries: r.Entries, CommittedAt: tx.Now()}); err != nil {
+			RequestNo: r.No, Entries: r.Entries, CommittedAt: tx.Now()}, leftOut); err != nil {
 			return err
 		}
 	}

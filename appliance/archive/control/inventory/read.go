@@ -239,6 +239,13 @@ func (i *Inventory) Views(ctx context.Context, daemon uuid.UUID) ([]View, error)
 		if err == nil {
 			out, err = selectViews(tx, d.Ref.No)
 		}
+		for n := range out {
+			if err == nil && out[n].Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
+				var u Unhashed
+				u, err = SelectUnhashed(tx, d.Ref.No)
+				out[n].Unhashed = u.Count()
+			}
+		}
 		return err
 	})
 	return out, err

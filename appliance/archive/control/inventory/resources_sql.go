@@ -27,12 +27,27 @@ func queryViews(tx store.Reader, where string, args ...any) ([]View, error) {
 		WHERE `+where+` ORDER BY scope`, args...)
 }
 
-func putView(tx *store.Tx, v View) error {
-	_, err := tx.Exec(`INSERT INTO daemon_views (daemon_no, scope, state_epoch, revision, request_no, entries, committed_at)
-		VALUES (?, ?, ?, ?, ?, ?, ?)
+func selectLeftOut(tx store.Reader, daemonNo int64) (*pb.Unhashed, error) {
+	var b []byte
+	if _, err := store.Found(tx.QueryRow(`SELECT unhashed FROM daemon_views WHERE daemon_no = ? AND scope = ?`, daemonNo,
+		int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES)).Scan(&b)); err != nil {
+		return nil, err
+	}
+	u := &pb.Unhashed{}
+	_, err := archive.ReadStored(b, u)
+	return u, err
+}
+
+func putView(tx *store.Tx, v View, leftOut *pb.Unhashed) error {
+	unhashed, err := archive.Stored(leftOut)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`INSERT INTO daemon_views (daemon_no, scope, state_epoch, revision, request_no, entries, committed_at, unhashed)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT DO UPDATE SET state_epoch = excluded.state_epoch, revision = excluded.revision,
-			request_no = excluded.request_no, entries = excluded.entries, committed_at = excluded.committed_at`,
-		v.DaemonNo, int32(v.Scope), v.Epoch, int64(v.Revision), v.RequestNo, v.Entries, v.CommittedAt)
+			request_no = excluded.request_no, entries = excluded.entries, committed_at = excluded.committed_at, unhashed = excluded.unhashed`,
+		v.DaemonNo, int32(v.Scope), v.Epoch, int64(v.Revision), v.RequestNo, v.Entries, v.CommittedAt, unhashed)
 	return err
 }
 

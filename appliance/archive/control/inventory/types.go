@@ -132,6 +132,7 @@ type View struct {
 	RequestNo   int64
 	Entries     int64
 	CommittedAt time.Time
+	Unhashed    int // resources that it leaves out; only Inventory.Views sets it
 }
 
 // Resource is one stored resource of a daemon.

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"slices"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -35,6 +36,27 @@ func (e *Engine) standstill(tx store.Reader, l *Listed) (*Standstill, error) {
 		return &Standstill{Reason: "route_not_ready", Detail: noWay}, nil
 	}
 	return nil, nil
+}
+
+// standing returns the numbers of the jobs at a standstill, if the filter asks for those that wait.
+func (e *Engine) standing(tx store.Reader, f Filter, before int64) (numbers []int64, err error) {
+	if f.Open || !slices.Contains(f.States, stateWaiting) {
+		return nil, nil
+	}
+	jobs, err := jobsAtWork(tx, before)
+	if err != nil {
+		return nil, err
+	}
+	for _, j := range jobs {
+		l, err := e.listed(tx, j)
+		if err != nil {
+			return nil, err
+		}
+		if l.Standstill != nil {
+			numbers = append(numbers, j.No)
+		}
+	}
+	return numbers, nil
 }
 
 // explainRoute tells what the route of a TRANSFER keeps it from.

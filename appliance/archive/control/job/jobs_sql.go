@@ -2,6 +2,7 @@ package job
 
 import (
 	"cmp"
+	"encoding/json"
 	"strings"
 	"time"
 
@@ -38,14 +39,19 @@ func jobByID(tx store.Reader, id uuid.UUID) (Job, bool, error) {
 }
 
 // listJobs returns up to limit jobs that match, newest first.
-func listJobs(tx store.Reader, f Filter, before int64, limit int) ([]Job, error) {
+func listJobs(tx store.Reader, f Filter, also []int64, before int64, limit int) ([]Job, error) {
 	query := `SELECT ` + jobColumns + ` FROM archive_jobs WHERE job_no < ?`
 	args := []any{before}
 	if len(f.States) > 0 {
-		query += ` AND state IN (?` + strings.Repeat(`, ?`, len(f.States)-1) + `)`
+		states := `state IN (?` + strings.Repeat(`, ?`, len(f.States)-1) + `)`
 		for _, s := range f.States {
 			args = append(args, int32(s))
 		}
+		if len(also) > 0 {
+			numbers, _ := json.Marshal(also) // numbers cannot fail
+			states, args = `(`+states+` OR job_no IN (SELECT value FROM json_each(?)))`, append(args, string(numbers))
+		}
+		query += ` AND ` + states
 	}
 	if f.DaemonNo != 0 {
 		query += ` AND (source_daemon_no = ? OR target_daemon_no = ?)`
@@ -56,6 +62,12 @@ func listJobs(tx store.Reader, f Filter, before int64, limit int) ([]Job, error)
 		args = append(args, int32(f.Operation))
 	}
 	return store.All(tx, scanJob, query+` ORDER BY job_no DESC LIMIT ?`, append(args, limit)...)
+}
+
+// jobsAtWork returns the running and stalled jobs with a route, before the number.
+func jobsAtWork(tx store.Reader, before int64) ([]Job, error) {
+	return store.All(tx, scanJob, `SELECT `+jobColumns+` FROM archive_jobs INDEXED BY archive_jobs_open
+		WHERE state < 90 AND state IN (?, ?) AND job_no < ? AND route_no IS NOT NULL`, int32(stateRunning), int32(stateStalled), before)
 }
 
 // The states stand as numbers so that the partial indexes are used: 40 waiting, 60 manual, 91 failed.

@@ -23,9 +23,9 @@ const (
 
 // Filter selects jobs. Zero fields select all.
 type Filter struct {
-	States    []pb.JobState
-	Open      bool      // only jobs that have not ended; not together with States
-	Daemon    uuid.UUID // source or target
+	States    []pb.JobState // WAITING also takes jobs at a Standstill
+	Open      bool          // only jobs that have not ended; not together with States
+	Daemon    uuid.UUID     // source or target
 	Operation pb.JobOperation
 
 	DaemonNo int64 // set by List from Daemon
@@ -74,7 +74,11 @@ func (e *Engine) List(ctx context.Context, f Filter, cursor string, limit int) (
 			}
 			f.DaemonNo = peer.No
 		}
-		jobs, err := listJobs(tx, f, before, limit+1)
+		standing, err := e.standing(tx, f, before)
+		if err != nil {
+			return err
+		}
+		jobs, err := listJobs(tx, f, standing, before, limit+1)
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,8 @@ func (w *world) needs(c *copies.Content, x *copies.Copy) *Policy {
 }
 
 // spare finds out whether every policy that covers the content, enabled or not, stays met without the source. Only copies count
-// whose daemons are online and that were read back lately. unread is a copy that would count if it were.
+// whose daemons are online and that were read back lately, and only as many as are known to be on different disks.
+// unread is a copy that would count if it were.
 func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outcome, unread *copies.Copy) {
 	if q := pl.needs(c, source); q != nil {
 		return problemf("the source cannot be given up: policy %s wants a copy at %s", q.Name, source.Daemon), nil
@@ -51,7 +52,9 @@ func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outco
 			return problemf("the source cannot be given up: policy %s keeps %s, and %d would stay", q.Name, copiesText(want), n), nil
 		case c.IndependentAmong(online) < want:
 			return waitf("the source stays while daemon %s is offline", first(stays, online).Daemon), nil
-		case c.IndependentAmong(proven) < want:
+		case !c.Apart(want, online):
+			return problemf("the source cannot be given up: policy %s keeps %s, and %s", q.Name, copiesText(want), c.Doubt(want, online)), nil
+		case !c.Apart(want, proven):
 			unread = first(online, proven)
 		}
 		for _, p := range q.Rule.On {
@@ -117,7 +120,7 @@ func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
 	switch it.Request.Operation {
 	case transfer:
 		from, there := c.At(it.SourceNo), c.At(it.TargetNo)
-		if from == nil || !from.Sound() || there != nil && (there.Complete || there.Damaged > 0) {
+		if from == nil || !from.Sound() || there != nil && (there.Complete || there.Verifying || there.Damaged > 0) {
 			return false
 		}
 		have, _ := pl.counted(c)

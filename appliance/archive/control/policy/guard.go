@@ -110,6 +110,9 @@ func (w *world) lacking(c *copies.Content, e eviction) string {
 		if n := c.IndependentAmong(counts); n < q.Rule.Copies {
 			return fmt.Sprintf("policy %s keeps %s, and %d would stay sound, read back and online", q.Name, copiesText(q.Rule.Copies), n)
 		}
+		if !c.Apart(q.Rule.Copies, counts) {
+			return fmt.Sprintf("policy %s keeps %s, and %s", q.Name, copiesText(q.Rule.Copies), c.Doubt(q.Rule.Copies, counts))
+		}
 	}
 	return ""
 }

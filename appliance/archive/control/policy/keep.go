@@ -154,6 +154,8 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	switch {
 	case target.No == 0:
 		return problemf("a daemon that the policy names is forgotten")
+	case there != nil && there.Verifying:
+		return waitf("the copy at %s is being verified", target.Name)
 	case there != nil && there.Damaged > 0:
 		return problemf("the copy at %s is rotten; `signalbox copies mend CONTENT` puts that right", target.Name)
 	case pl.p.Enabled && slices.ContainsFunc(pl.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == target.No && g.at.After(pl.p.UpdatedAt) }):

@@ -2,12 +2,15 @@ package policy
 
 import (
 	"context"
+	"slices"
 	"strings"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/store"
 )
 
@@ -54,7 +57,15 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 			k := way{r.Source.Ref.No, r.Target.Ref.No}
 			w.routes[k] = w.routes[k] || r.Verdict.Ready
 		}
+		w.unhashed = map[int64]inventory.Unhashed{}
 		for no := range w.machines {
+			can, err := registry.DaemonCapabilities(tx, no)
+			if err == nil && slices.Contains(can, archive.CapUnhashed) {
+				w.unhashed[no], err = inventory.SelectUnhashed(tx, no)
+			}
+			if err != nil {
+				return err
+			}
 			list, err := inventory.SelectStorage(tx, no)
 			if err != nil {
 				return err

@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 )
 
@@ -38,7 +39,7 @@ type Step struct {
 
 // Decision is what a policy makes of one piece of content.
 type Decision struct {
-	Key, Name string
+	Key, Name string // no key: the source has not hashed it yet
 	Bytes     uint64
 	Copies    int      // that count
 	At        []string // daemons with a sound copy
@@ -87,6 +88,13 @@ func (w *world) plan(p *Policy) Plan {
 			plan.Decisions, seen[c.Key] = append(plan.Decisions, pl.decide(c)), true
 		}
 	}
+	source := w.machine(p.Rule.Source)
+	for _, r := range w.unhashed[source.No].Named {
+		if p.Rule.Selection.Fits(r) {
+			plan.Decisions = append(plan.Decisions, Decision{Name: inventory.NameOf(r), Bytes: r.GetLogicalBytes(), Verdict: Waiting,
+				Why: fmt.Sprintf("daemon %s has not hashed it yet", source.Name)})
+		}
+	}
 	for key, list := range w.givenUp {
 		if i := slices.IndexFunc(list, func(g givenUp) bool { return g.policyNo == p.No }); i >= 0 && !seen[key] {
 			plan.Decisions = append(plan.Decisions, w.missed(key, list[i].name))
@@ -121,7 +129,17 @@ func (pl *planner) notes(covered int) []string {
 		}
 	}
 	if covered == 0 {
-		notes = append(notes, fmt.Sprintf("daemon %s lists nothing that fits; content without a torrent is listed once it was read", pl.nameOf(r.Source)))
+		notes = append(notes, fmt.Sprintf("daemon %s lists nothing that fits", pl.nameOf(r.Source)))
+	}
+	if source := pl.machine(r.Source); source.No != 0 {
+		var listed []*pb.ResourceSummary
+		for _, c := range pl.contents {
+			if x := c.At(source.No); x != nil {
+				listed = append(listed, x.Summary)
+			}
+		}
+		u, tells := pl.unhashed[source.No]
+		notes = append(notes, r.Selection.Gaps(source.Name, tells, u, listed)...)
 	}
 	if n := len(r.On) + len(pl.others); r.GiveUp != nil && n < r.Copies {
 		notes = append(notes, fmt.Sprintf("no source can be given up: %s must stay, and the other daemons can hold %d", copiesText(r.Copies), n))
@@ -168,6 +186,9 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		d.Verdict, d.Why = Waiting, o.why
 	default:
 		d.Verdict, d.Why = Met, copiesText(d.Copies)
+		if doubt := c.Doubt(min(d.Copies, pl.p.Rule.Copies), copies.Any); doubt != "" {
+			d.Why += ", but " + doubt
+		}
 		if _, why := pl.due(c); why != "" {
 			d.Why += "; the source stays: " + why
 		}

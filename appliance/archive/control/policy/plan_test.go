@@ -14,6 +14,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
 )
 
 const (
@@ -79,8 +80,22 @@ func (s *scene) put(c *copies.Content, no int64) *copies.Copy {
 	x := &copies.Copy{DaemonNo: no, DaemonID: idOf(no), Daemon: daemonNames[no], Online: true, ResourceID: c.Name, Complete: true,
 		Summary: &pb.ResourceSummary{ContentRootId: "media", RelativeDir: "finished", Resource: &pb.ResourceRef{ResourceId: c.Name, Identity: c.Identity}}}
 	c.Copies = append(c.Copies, x)
+	setApart(c)
 	return x
 }
+
+// setApart gives each copy a disk of its own.
+func setApart(c *copies.Content) {
+	c.Pairs = nil
+	for a := range c.Copies {
+		for b := a + 1; b < len(c.Copies); b++ {
+			c.Pairs = append(c.Pairs, copies.Pair{A: a, B: b, Bytes: copies.No, Disk: copies.No})
+		}
+	}
+}
+
+// blur makes unknown whether the last two copies share a disk.
+func (s *scene) blur() { s.film.Pairs[len(s.film.Pairs)-1].Disk = copies.Unknown }
 
 func (s *scene) commit(x *copies.Copy) *copies.Copy {
 	x.ReadAt = s.now
@@ -108,6 +123,7 @@ func (s *scene) giveUp(no int64) {
 
 func (s *scene) lose(no int64) {
 	s.film.Copies = slices.DeleteFunc(s.film.Copies, func(x *copies.Copy) bool { return x.DaemonNo == no })
+	setApart(s.film)
 }
 
 func (s *scene) offline(no int64) {
@@ -152,6 +168,10 @@ func TestPlan(t *testing.T) {
 
 		{"shared bytes are one copy", func(s *scene) { s.copied(attic); s.film.Pairs = []copies.Pair{{A: 0, B: 1, Bytes: copies.Yes}} }, Due, "transfer box>cellar", "share bytes"},
 		{"what stays shares a disk", func(s *scene) { s.ripe(); s.film.Pairs = []copies.Pair{{A: 1, B: 2, Disk: copies.Yes}} }, Due, "transfer box>shed", "1 of 2"},
+		{"unknown disks are said", func(s *scene) { s.copied(attic); s.blur() }, Met, "-", "2 copies, but whether box and attic share a disk is unknown"},
+		{"and free nothing", func(s *scene) { s.ripe(); s.blur() }, Unmet, "-", "cannot be given up: policy p1 keeps 2 copies, and whether attic and cellar share"},
+		{"a client's word is said", func(s *scene) { s.put(s.film, attic).Claimed = true }, Met, "-", "only its torrent client says that the one at attic"},
+		{"a copy that is being verified", func(s *scene) { x := s.put(s.film, attic); x.Complete, x.Verifying = false, true }, Waiting, "-", "being verified"},
 		{"an incomplete copy is completed", func(s *scene) { s.put(s.film, attic).Complete = false }, Due, "transfer box>attic", ""},
 		{"a rotten copy is left to a person", func(s *scene) { s.copied(attic).Damaged = 1 }, Unmet, "transfer box>cellar", "at attic is rotten"},
 		{"a rotten copy keeps the source", func(s *scene) { s.ripe(); s.copied(shed); s.film.At(attic).Damaged = 1 }, Unmet, "-", "rotten"},
@@ -232,6 +252,7 @@ func itemOf(d Decision) *batch.Item {
 func TestAQueuedEvictionIsJudgedAgain(t *testing.T) {
 	for name, change := range map[string]func(*scene){
 		"a copy is gone":      func(s *scene) { s.lose(cellar) },
+		"a disk is unknown":   (*scene).blur,
 		"a copy is rotten":    func(s *scene) { s.film.At(cellar).Damaged = 1 },
 		"a daemon is offline": func(s *scene) { s.offline(attic) },
 		"a job has begun":     func(s *scene) { s.open["film0"] = openJob{} },
@@ -257,6 +278,7 @@ func TestAPurgeIsJudgedAgain(t *testing.T) {
 		{func(s *scene) { s.policy(Rule{Source: idOf(attic), Copies: 3}) }, ""}, // it came later, and has promised nothing
 		{func(s *scene) { s.lose(cellar) }, "p1 keeps 2 copies, and 1 would stay"},
 		{func(s *scene) { s.film.At(cellar).Damaged = 1 }, "1 would stay"},
+		{(*scene).blur, "share a disk is unknown"},
 		{func(s *scene) { s.offline(cellar) }, "1 would stay"},
 		{func(s *scene) { s.lose(cellar); s.put(s.film, shed) }, "1 would stay"},
 		{func(s *scene) { s.lose(attic); s.copied(shed) }, "p1 wants a copy at attic"},
@@ -269,6 +291,22 @@ func TestAPurgeIsJudgedAgain(t *testing.T) {
 		if got := s.lacking(s.film, eviction{sourceNo: box, policies: []int64{1}}); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%q, want %q", got, c.want)
 		}
+	}
+}
+
+func TestWhatIsNotHashedIsInThePlan(t *testing.T) {
+	s := newScene()
+	if notes := s.plan(s.policies[0]).Notes; len(notes) != 1 || !strings.Contains(notes[0], "box is too old") {
+		t.Errorf("of a daemon that does not tell: %q", notes)
+	}
+	named := func(name string) *pb.ResourceSummary {
+		return &pb.ResourceSummary{ContentRootId: "media", Resource: &pb.ResourceRef{Identity: &pb.ResourceIdentity{DisplayName: name}}}
+	}
+	s.unhashed = map[int64]inventory.Unhashed{box: {Named: []*pb.ResourceSummary{named("finished"), named("other")}, Others: 3}}
+	plan := s.plan(s.policies[0])
+	if d := plan.Decisions; len(d) != 2 || d[1].Name != "finished" || d[1].Verdict != Waiting || !strings.Contains(d[1].Why, "not hashed") ||
+		len(plan.Notes) != 1 || !strings.Contains(plan.Notes[0], "3 more resources") {
+		t.Errorf("%+v", plan)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
 )
 
 const (
@@ -23,6 +24,7 @@ type world struct {
 	machines map[int64]*batch.Machine
 	roots    map[int64][]*pb.StorageEntry // content roots, by daemon
 	listed   map[int64]time.Time          // when each daemon told all its resources
+	unhashed map[int64]inventory.Unhashed // what each left out; only daemons that tell are there
 	routes   map[way]bool                 // true: one of them is ready
 	policies []*Policy
 	contents []*copies.Content

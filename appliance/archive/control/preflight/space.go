@@ -236,7 +236,7 @@ func enough(needs []Need) *pb.ErrorDetail {
 			what += " and content root " + n.With + " on the same file system"
 		}
 		kept := ""
-		if n.KeepFree > 0 {
+		if n.KeepFree > 1 { // 1 is how a request says "nothing"
 			kept = fmt.Sprintf(" beside the %s that stay free", archive.SizeText(n.KeepFree))
 		}
 		return failure(pb.ErrorCode_ERROR_CODE_NO_SPACE, "make room, or request fewer files",

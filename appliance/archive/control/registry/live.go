@@ -23,7 +23,8 @@ const (
 
 // Heartbeat takes a sign of life and returns its acknowledgement (archive 2.5). Stale: the generation is not
 // current, or was released. Invalid: the sequence is not the next one. The first of a connection is written to the
-// database, for it proves that the daemon has stored its generation; the others cost no commit.
+// database, for it proves that the daemon has stored its generation; the others cost no commit, unless they
+// have news of the torrent client.
 func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Heartbeat) (*pb.HeartbeatAck, error) {
 	now := r.clock.Now()
 	r.mu.Lock()
@@ -44,7 +45,7 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 		m.seen.ClockSkew = skew(hb.SentAt.AsTime(), now)
 	}
 	m.dirty = true
-	arm, used := r.flushAt.IsZero(), m.used
+	arm, stored := r.flushAt.IsZero(), m.used && m.problem == hb.BackendProblem
 	if arm {
 		r.flushAt = now.Add(SeenEvery)
 	}
@@ -52,15 +53,35 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 	if arm {
 		r.rearm()
 	}
-	if !used {
-		if err := r.store.Update(ctx, "archive.used", func(tx *store.Tx) error { return r.Fence(tx, link) }); err != nil {
+	if !stored {
+		if err := r.store.Update(ctx, "archive.used", func(tx *store.Tx) error {
+			if err := r.Fence(tx, link); err != nil {
+				return err
+			}
+			return r.noteClient(tx, link.Daemon, hb.BackendProblem)
+		}); err != nil {
 			return nil, err
 		}
 		r.mu.Lock()
-		m.used = true
+		m.used, m.problem = true, hb.BackendProblem
 		r.mu.Unlock()
 	}
 	return &pb.HeartbeatAck{Sequence: hb.Sequence, ServerTime: timestamppb.New(now)}, nil
+}
+
+// noteClient keeps an alert open for as long as the daemon cannot use its torrent client.
+func (r *Registry) noteClient(tx *store.Tx, d archive.DaemonRef, problem string) error {
+	if problem == "" {
+		return r.ClearAlert(tx, archive.AlertTorrentClient, d.No, 0)
+	}
+	open, err := selectAlerts(tx, AlertFilter{Kind: archive.AlertTorrentClient, DaemonNo: d.No, Limit: 1})
+	if err == nil && len(open) == 0 && r.hooks.OnClientLost != nil {
+		err = r.hooks.OnClientLost(tx, d)
+	}
+	if err != nil {
+		return err
+	}
+	return r.RaiseAlert(tx, archive.AlertTorrentClient, d.No, 0, problem)
 }
 
 // rearm tells Run that an earlier time has come up.

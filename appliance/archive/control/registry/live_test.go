@@ -243,7 +243,7 @@ func TestClockSkewIsShown(t *testing.T) {
 		t.Errorf("%+v", d)
 	}
 	list, err := r.reg.Alerts(ctx, registry.AlertFilter{DaemonNo: reg.Link.Daemon.No})
-	if err != nil || len(list) != 1 || list[0].Kind != archive.AlertClockSkew || !strings.Contains(list[0].Detail, "24h0m0s behind") ||
+	if err != nil || len(list) != 1 || list[0].Kind != archive.AlertClockSkew || !strings.Contains(list[0].Detail, "24h behind") ||
 		list[0].DaemonID != p.id {
 		t.Errorf("%+v, %v", list, err)
 	}

@@ -46,6 +46,8 @@ type member struct {
 	lapsed bool      // the mark is being made: heartbeats come too late
 	seen   Seen
 	dirty  bool // seen is not stored
+
+	problem string // of its torrent client, as stored
 }
 
 // pause is a daemon that gets no assignments until its epoch has been stable.

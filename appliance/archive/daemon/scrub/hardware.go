@@ -17,7 +17,7 @@ import (
 )
 
 // hardware tells what the content roots lie on, as far as this process can see it.
-func hardware(roots Roots) *pb.Hardware {
+func hardware(roots Roots, disks map[string]string) *pb.Hardware {
 	h := &pb.Hardware{BootSha256: digestOf("/proc/sys/kernel/random/boot_id"), MachineSha256: digestOf("/etc/machine-id")}
 	for _, id := range roots.ContentRoots() {
 		root, err := roots.Root(id)
@@ -25,7 +25,7 @@ func hardware(roots Roots) *pb.Hardware {
 		if err != nil || unix.Statfs(root.Dir(), &fs) != nil || len(h.Roots) == valid.MaxReports {
 			continue
 		}
-		d := &pb.RootDisk{RootId: id, Remote: slices.Contains(remote, uint32(fs.Type))}
+		d := &pb.RootDisk{RootId: id, Name: disks[id], Remote: slices.Contains(remote, uint32(fs.Type))}
 		d.Device, _ = root.Identity()
 		names, known := drives(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(d.Device), unix.Minor(d.Device)))
 		if slices.Sort(names); known && len(names) <= valid.MaxDrives {

@@ -88,7 +88,19 @@ func (p *pass) run(ctx context.Context) (err error) {
 
 // begin looks at the resource as it is now.
 func (p *pass) begin(ctx context.Context) error {
-	tree, err := p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{})
+	var tree *backend.Tree
+	var err error
+	if p.asRecorded() {
+		// A torrent can only be hashed whole, which may take longer than the hours last; its record needs no hashing.
+		tree, err = p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{CachedOnly: true})
+		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_BUSY {
+			p.Place, p.Problem = &place{Began: p.o.Clock.Now()}, ""
+			return p.save(paused)
+		}
+	}
+	if tree == nil {
+		tree, err = p.look(ctx)
+	}
 	if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND || err == nil && tree.Location.RootID == "" {
 		return errGone
 	}
@@ -113,6 +125,23 @@ func (p *pass) begin(ctx context.Context) error {
 	return p.save(paused)
 }
 
+// look asks the backend, which hashes the files whose inodes have changed: that too is reading for a scrub.
+func (p *pass) look(ctx context.Context) (*backend.Tree, error) {
+	return p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{BytesPerSecond: p.limit.Rate()})
+}
+
+// asRecorded reports a whole torrent without findings whose files all have their places, sizes and times.
+func (p *pass) asRecorded() bool {
+	if p.plain() || p.Partial || p.Gone || len(p.Findings) > 0 || len(p.files) == 0 {
+		return false
+	}
+	root, err := p.o.Roots.Root(p.Root)
+	return err == nil && !slices.ContainsFunc(p.files, func(f file) bool {
+		st, err := root.Lstat(f.Disk)
+		return err != nil || !f.as(st)
+	})
+}
+
 // errMoved begins a scrub anew whose content has got another place since it began.
 var errMoved = errors.New("the content has moved")
 
@@ -122,7 +151,7 @@ func (p *pass) lost(ctx context.Context, f *file) error {
 		return err
 	}
 	if p.tree == nil {
-		tree, err := p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{})
+		tree, err := p.look(ctx)
 		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 			return errGone
 		}

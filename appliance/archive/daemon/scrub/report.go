@@ -50,7 +50,7 @@ func (s *Scrubber) nextToTell() (string, bool) {
 
 // Report implements daemon.Scrubs. Everything is told anew on each connection, so neither side has to remember what the other knows.
 func (s *Scrubber) Report(ctx context.Context, client string, tell func(*pb.CopyReports) (*pb.CopyReportsAck, error)) error {
-	ack, err := tell(&pb.CopyReports{Hardware: hardware(s.o.Roots)})
+	ack, err := tell(&pb.CopyReports{Hardware: hardware(s.o.Roots, s.o.Disks)})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ package scrub
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -35,7 +36,7 @@ type Roots interface {
 	ContentRoots() []string
 }
 
-// Options are what a Scrubber is made from. All but ReadRate are required.
+// Options are what a Scrubber is made from. All but ReadRate and Disks are required.
 type Options struct {
 	Store   store.Lane // of daemon.OpenDatabase
 	Content Content
@@ -43,6 +44,8 @@ type Options struct {
 	Clock   clock.Clock
 	// ReadRate is this machine's own bound of bytes per second; 0: none.
 	ReadRate int64
+	// Disks has what the operator calls the disks of a root, by its ID.
+	Disks map[string]string
 	// Rotten is told of each rotten file, Trouble of what is tried again.
 	Rotten  func(resource, path string)
 	Trouble func(error)
@@ -61,6 +64,8 @@ type Scrubber struct {
 	calmAt   time.Time // when the last of them has been over for long enough
 	stop     func()    // interrupts the scrub at work
 	untold   map[string]bool
+	reads    string          // the resource of the scrub at work
+	left     map[string]bool // resources that the daemon hashes for somebody who may wait
 }
 
 var _ daemon.Scrubs = (*Scrubber)(nil)
@@ -90,7 +95,7 @@ const (
 // New makes a Scrubber.
 func New(o Options) *Scrubber {
 	return &Scrubber{o: o, limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
-		stop: func() {}, untold: map[string]bool{}}
+		stop: func() {}, untold: map[string]bool{}, left: map[string]bool{}}
 }
 
 func poke(c chan struct{}) {
@@ -113,6 +118,21 @@ func (s *Scrubber) reconsider(change func()) {
 func (s *Scrubber) GiveWay() (done func()) {
 	s.reconsider(func() { s.steps++ })
 	return func() { s.reconsider(func() { s.steps, s.calmAt = s.steps-1, s.o.Clock.Now().Add(calm) }) }
+}
+
+// Leave implements daemon.Scrubs.
+func (s *Scrubber) Leave(id string) (done func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.left[id] = true; s.reads == id {
+		s.stop()
+	}
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.left, id)
+		poke(s.work)
+	}
 }
 
 // Order implements daemon.Scrubs.
@@ -156,7 +176,7 @@ func (s *Scrubber) turn(ctx context.Context, _ bool) (next time.Time, err error)
 	defer stop()
 	s.mu.Lock()
 	set, steps, calmAt := s.settings, s.steps, s.calmAt
-	s.stop = stop
+	s.stop, s.reads = stop, ""
 	s.mu.Unlock()
 	if set == nil || steps > 0 {
 		return next, nil
@@ -172,6 +192,13 @@ func (s *Scrubber) turn(ctx context.Context, _ bool) (next time.Time, err error)
 			next = opens
 		}
 		return next, err
+	}
+	s.mu.Lock()
+	s.reads = c.id
+	left := s.left[c.id]
+	s.mu.Unlock()
+	if left { // since it was chosen
+		return now, nil
 	}
 	if c.wanted != atOnce {
 		var closed func()
@@ -191,6 +218,9 @@ func (s *Scrubber) choose(ctx context.Context, set *settings, now time.Time, ope
 		if err != nil {
 			return err
 		}
+		s.mu.Lock()
+		busy = slices.AppendSeq(busy, maps.Keys(s.left))
+		s.mu.Unlock()
 		for _, how := range []urgency{atOnce, inHours, byAge} {
 			if how != atOnce && !open || how == byAge && set.age == 0 {
 				break

@@ -12,6 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -234,5 +236,44 @@ func TestDrivesBelowADevice(t *testing.T) {
 		if names, known := drives(filepath.Join(sys, device)); known != (want != "") || known && strings.Join(names, " ") != want {
 			t.Errorf("%s: %q %t, want %q", device, names, known, want)
 		}
+	}
+}
+
+func TestChangedInodesAreHashedAtTheScrubsRate(t *testing.T) {
+	for _, isTorrent := range []bool{false, true} {
+		t.Run(fmt.Sprint("torrent ", isTorrent), func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				entries := []torrenttest.Entry{{Path: "big", Data: make([]byte, 2*chunkBytes)}}
+				torrenttest.Lay(r.t, filepath.Join(r.dir, "pack"), entries)
+				if isTorrent {
+					r.torrent(torrenttest.Options{Version: torrenttest.V1, Name: "pack", PieceBytes: chunkBytes}, entries)
+				}
+				r.ack.ScrubRate = chunkBytes / 100
+				r.start()
+				id := r.commit()
+				name := filepath.Join(r.dir, "pack/big")
+				was, err := os.Stat(name)
+				r.must(err)
+				r.put("pack/new", entries[0].Data)
+				r.must(os.Chtimes(filepath.Join(r.dir, "pack/new"), time.Time{}, was.ModTime()))
+				r.must(os.Rename(filepath.Join(r.dir, "pack/new"), name))
+				r.order(id)
+				// The directory takes 200 s to hash. The torrent is not hashed, and its scrub takes 100 s.
+				got := r.after(150*time.Second, id)
+				_, err = r.backend.ContentTree(r.t.Context(), id, backend.TreeOptions{CachedOnly: true})
+				if backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_BUSY || (got.ReadAt != nil) != isTorrent {
+					r.t.Fatalf("after 150 s: %v, %v", err, got)
+				}
+				// Whoever else needs the digests does not wait for that.
+				began, done := time.Now(), r.Leave(id)
+				_, err = r.backend.ContentTree(r.t.Context(), id, backend.TreeOptions{})
+				if done(); err != nil || time.Since(began) > 10*time.Second {
+					r.t.Errorf("hashed in %v: %v", time.Since(began), err)
+				}
+				if got := r.after(time.Hour, id); got.ReadAt == nil || len(got.Findings) > 0 {
+					r.t.Errorf("%v", got)
+				}
+			})
+		})
 	}
 }

@@ -1,0 +1,111 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"hash/maphash"
+	"path"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/torrent"
+)
+
+// Doubt holds what the client says is complete against the names and sizes on disk, and replaces the summaries of the torrents
+// that lack something: a client goes on saying "100 %" of files that were deleted. It reads no content, and asks the client
+// only where the sizes below a torrent's top do not add up to its own.
+func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary) error {
+	b.memory.mu.Lock()
+	torrents := b.memory.torrents
+	b.memory.mu.Unlock()
+	byID := make(map[string]*Torrent, len(torrents))
+	for i := range torrents {
+		byID[torrents[i].id()] = &torrents[i]
+	}
+	for i, m := range list {
+		t := byID[m.Resource.ResourceId]
+		if t == nil || m.ContentRevision != "" || m.ContentRootId == "" || m.SelectedBytes == 0 || m.CompletedSelectedBytes < m.SelectedBytes {
+			continue // its files are watched, or it claims nothing
+		}
+		lacking, err := b.lacking(ctx, t, m)
+		if ctx.Err() != nil || backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_BACKEND_UNAVAILABLE {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+		if err == nil && lacking == 0 {
+			continue
+		}
+		m = proto.CloneOf(m)
+		if list[i] = m; err != nil {
+			m.BackendState, m.Problem = archivepb.BackendState_BACKEND_STATE_ERROR, backend.Detail(err).GetMessage()
+		} else {
+			m.CompletedSelectedBytes, m.BackendState = m.SelectedBytes-min(lacking, m.SelectedBytes), t.state(false)
+		}
+	}
+	return nil
+}
+
+// lacking counts the selected bytes of a torrent for which there is no file of the right size.
+func (b *Backend) lacking(ctx context.Context, t *Torrent, m *archivepb.ResourceSummary) (uint64, error) {
+	root, err := disk.FindRoot(b.o.Roots, m.ContentRootId)
+	if err != nil {
+		return 0, err
+	}
+	var found outline
+	top, own := strings.CutPrefix(t.Top, strings.TrimSuffix(t.Dir, "/")+"/")
+	own = own && top != "" && found.add(ctx, root.Dir, path.Join(m.RelativeDir, top)) == nil
+	s, known := b.memory.shape(*t)
+	switch {
+	case own && found.bytes == m.SelectedBytes:
+		return 0, nil
+	case own && known && s.outline != nil && *s.outline == found:
+		return s.lacking, nil
+	}
+	v, err := b.describe(ctx, *t)
+	if err == nil {
+		err = v.look(ctx)
+	}
+	if err != nil {
+		return 0, err
+	}
+	s.lacking = v.lacking()
+	if own && known {
+		s.outline = &found
+		b.memory.keepShape(*t, s)
+	}
+	return s.lacking, nil
+}
+
+func (v *view) lacking() (n uint64) {
+	for i, t := range v.m.Files {
+		if f := &v.files[i]; t.Kind == torrent.Regular && f.selected && f.regular().Size != t.Bytes {
+			n += uint64(t.Bytes)
+		}
+	}
+	return n
+}
+
+// outline stands for the names and sizes of the regular files at and below a name, in any order.
+type outline struct{ bytes, digest uint64 }
+
+var outlineSeed = maphash.MakeSeed()
+
+func (o *outline) add(ctx context.Context, root *beneath.Root, name string) error {
+	st, err := root.Lstat(name)
+	switch {
+	case beneath.IsNotFound(err):
+		return nil
+	case err != nil:
+		return err
+	case st.Mode.IsRegular():
+		o.bytes += uint64(st.Size)
+		o.digest += maphash.Comparable(outlineSeed, File{Path: name, Bytes: st.Size})
+	case st.Mode.IsDir():
+		return root.ReadDir(name, func(e beneath.Entry) error { return cmp.Or(ctx.Err(), o.add(ctx, root, path.Join(name, e.Name))) })
+	}
+	return nil
+}
