@@ -23,7 +23,7 @@ func commandColumns(payload string) string {
 var (
 	commandSelect = commandColumns(`c.payload`)
 	// The condition on the state is that of the index, word for word: otherwise SQLite would scan the table.
-	sqlToSend = commandColumns(`NULL`) + `WHERE c.daemon_no = ? AND c.state IN ('pending', 'sent', 'parked')
+	sqlToSend = commandColumns(`NULL`) + `WHERE c.daemon_no = ` + NumberParam + ` AND c.state IN ('pending', 'sent', 'parked')
 			AND c.state <> 'parked'
 		ORDER BY CASE c.kind WHEN 19 THEN 0 WHEN 18 THEN 1 WHEN 25 THEN 2 ELSE 3 END, c.attempts = 0, c.command_no`
 )
@@ -83,7 +83,7 @@ func commandsToSend(tx store.Reader, daemonNo int64) ([]Row, error) {
 	return queryCommands(tx, sqlToSend, daemonNo)
 }
 
-const sqlWaiting = `SELECT EXISTS (SELECT 1 FROM daemon_commands c WHERE c.daemon_no = ?
+const sqlWaiting = `SELECT EXISTS (SELECT 1 FROM daemon_commands c WHERE c.daemon_no = ` + NumberParam + `
 	AND c.state IN ('pending', 'sent', 'parked') AND c.state <> 'parked')`
 
 // commandsWaiting reports whether there are any of those.
@@ -188,3 +188,7 @@ func pruneCommands(tx *store.Tx, before time.Time, limit int) (int64, error) {
 		ORDER BY c.command_no LIMIT ?)`, before, limit)
 	return res.RowsAffected(), err
 }
+
+// NumberParam is a parameter for the number of a daemon or route in a statement that every job runs. SQLite may prepare a statement
+// anew whenever a bare parameter goes from 1 to another number or back, as it does all the time between the first two daemons.
+const NumberParam = `(? + 0)`

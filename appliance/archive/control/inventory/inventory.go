@@ -240,7 +240,7 @@ func (i *Inventory) Wait(ctx context.Context, requestNo int64) (Result, error) {
 			if r, ok, err = selectRequest(tx, requestNo); err == nil && !ok {
 				return fault.New(fault.NotFound, "the inventory request is no longer kept")
 			}
-			if err == nil {
+			if err == nil && r.State == Failed {
 				d, _, err = daemonByNo(tx, r.DaemonNo)
 			}
 			return err

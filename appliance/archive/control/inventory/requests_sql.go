@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
 	"signalbox/store"
 )
 
@@ -51,7 +52,7 @@ func openRequests(tx store.Reader, daemonNo int64) ([]Request, error) {
 	if daemonNo == 0 {
 		return queryRequests(tx, `state = 'open' ORDER BY request_no`)
 	}
-	return queryRequests(tx, `state = 'open' AND daemon_no = ? ORDER BY request_no`, daemonNo)
+	return queryRequests(tx, `state = 'open' AND daemon_no = `+command.NumberParam+` ORDER BY request_no`, daemonNo)
 }
 
 func insertRequest(tx *store.Tx, r *Request) error {
@@ -119,7 +120,7 @@ func openQuery(tx store.Reader, requestNo int64) (Query, bool, error) {
 
 const sqlSentQueries = `SELECT query_no, sent FROM (SELECT q.query_no, (SELECT max(d.generation) FROM daemon_deliveries d
 		WHERE d.command_no = q.command_no) AS sent
-	FROM inventory_queries q WHERE q.state = 'open' AND q.daemon_no = ?) WHERE sent IS NOT NULL ORDER BY query_no`
+	FROM inventory_queries q WHERE q.state = 'open' AND q.daemon_no = ` + command.NumberParam + `) WHERE sent IS NOT NULL ORDER BY query_no`
 
 // sentQueries returns the open queries of the daemon whose command was written to a socket, oldest first,
 // with the highest generation of those sockets.

@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
 	"signalbox/store"
 )
 
@@ -68,7 +69,7 @@ func scanResource(row *store.Row) (v Resource, err error) {
 }
 
 func selectResource(tx store.Reader, daemonNo int64, resourceID string) (Resource, bool, error) {
-	v, err := scanResource(tx.QueryRow(resourceSelect+` WHERE r.daemon_no = ? AND r.resource_id = ?`, daemonNo, resourceID))
+	v, err := scanResource(tx.QueryRow(resourceSelect+` WHERE r.daemon_no = `+command.NumberParam+` AND r.resource_id = ?`, daemonNo, resourceID))
 	ok, err := store.Found(err)
 	return v, ok, err
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
 	"signalbox/store"
 )
 
@@ -159,7 +160,7 @@ func updateParticipant(tx *store.Tx, p *Participant) error {
 
 // jobActiveAt is the condition of a job that control believes active at a daemon.
 const jobActiveAt = `archive_participants p JOIN archive_jobs j ON j.job_no = p.job_no
-	WHERE p.daemon_no = ? AND p.closed = 0 AND (j.state < 90 OR p.assigned = 1)`
+	WHERE p.daemon_no = ` + command.NumberParam + ` AND p.closed = 0 AND (j.state < 90 OR p.assigned = 1)`
 
 // jobsAt returns the jobs that control believes active at the daemon: those that have not ended and it takes part in,
 // and those that ended and whose closing it has not acknowledged; oldest first.

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
 	"signalbox/store"
 )
 
@@ -99,7 +100,7 @@ func selectAsides(tx store.Reader, jobNo, daemonNo int64) ([]Aside, error) {
 		err = row.Scan(&a.No, &a.JobNo, &a.DaemonNo, &a.Generation, &a.Sequence, &a.Message)
 		return a, err
 	}, `SELECT aside_no, job_no, daemon_no, generation, sequence, message FROM archive_events_aside
-		WHERE job_no = ? AND daemon_no = ? ORDER BY sequence`, jobNo, daemonNo)
+		WHERE job_no = ? AND daemon_no = `+command.NumberParam+` ORDER BY sequence`, jobNo, daemonNo)
 }
 
 func insertAside(tx *store.Tx, a *Aside) error {

@@ -13,21 +13,23 @@ import (
 // MaySend implements command.Handler: a command of a job goes out once the job is decided at the daemon and nothing of
 // archive 4.5 or 4.6 holds it back.
 func (e *Engine) MaySend(tx store.Reader, link archive.Link, row command.Row) (bool, error) {
-	why, err := e.held(tx, row)
-	if err != nil || why != "" {
-		return false, err
-	}
-	// The row was decided under a generation; the connection must own that one.
-	parts, err := selectParticipants(tx, row.JobNo)
+	jt, err := e.jobOf(tx, row)
 	if err != nil {
 		return false, err
 	}
-	for _, p := range parts {
-		if p.DaemonNo == row.Daemon.No {
-			return decides(row.Kind) || p.Decided == link.Generation, nil
-		}
+	if why, err := jt.held(row); err != nil || why != "" {
+		return false, err
 	}
-	return false, nil
+	// The row was decided under a generation; the connection must own that one.
+	return decides(row.Kind) || jt.at(row.Daemon.No).Decided == link.Generation, nil
+}
+
+func (e *Engine) jobOf(tx store.Reader, row command.Row) (*jobTx, error) {
+	j, err := jobByNo(tx, row.JobNo)
+	if err != nil {
+		return nil, err
+	}
+	return e.read(tx, j)
 }
 
 // decides tells the kinds that a decision is made with: they go before everything else.
@@ -37,19 +39,15 @@ func decides(k command.Kind) bool {
 
 // HeldBecause implements command.Explainer.
 func (e *Engine) HeldBecause(rtx store.Reader, row command.Row) (string, error) {
-	return e.held(rtx, row)
+	jt, err := e.jobOf(rtx, row)
+	if err != nil {
+		return "", err
+	}
+	return jt.held(row)
 }
 
 // held tells in one sentence why a command that wants sending must not go now, "" when it may.
-func (e *Engine) held(tx store.Reader, row command.Row) (string, error) {
-	j, err := jobByNo(tx, row.JobNo)
-	if err != nil {
-		return "", err
-	}
-	jt, err := e.read(tx, j)
-	if err != nil {
-		return "", err
-	}
+func (jt *jobTx) held(row command.Row) (string, error) {
 	p, v := jt.at(row.Daemon.No), jt.view.Command(row.ID)
 	if p == nil || v == nil {
 		return "The daemon has no part in the job.", nil
@@ -68,7 +66,7 @@ func (e *Engine) held(tx store.Reader, row command.Row) (string, error) {
 		return fmt.Sprintf("Two databases answer to the id of daemon %s: it gets no new jobs until one of them has been stable.",
 			peer.Name), nil
 	}
-	undecided, err := jobUndecidedAt(tx, p.DaemonNo)
+	undecided, err := jobUndecidedAt(jt.rtx, p.DaemonNo)
 	if err != nil {
 		return "", err
 	}

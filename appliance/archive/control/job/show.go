@@ -131,7 +131,7 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 			return d, err
 		}
 		if c.State == command.Pending || c.State == command.Sent {
-			if s.Held, err = e.held(tx, c); err != nil {
+			if s.Held, err = e.HeldBecause(tx, c); err != nil {
 				return d, err
 			}
 		}

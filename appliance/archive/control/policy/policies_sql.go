@@ -21,6 +21,11 @@ func selectPolicies(tx store.Reader) ([]*Policy, error) {
 		FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
 }
 
+func anyEnabled(tx store.Reader) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_policies WHERE enabled)`).Scan(&found)
+	return found, err
+}
+
 func putPolicy(tx *store.Tx, p *Policy) error {
 	rule, err := store.JSONText(p.Rule)
 	if err != nil {

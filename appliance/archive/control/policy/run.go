@@ -45,8 +45,13 @@ func (s *Service) Run(ctx context.Context) error {
 
 func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err error) {
 	var w *world
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { w, err = loadPolicies(tx); return err }); err != nil ||
-		!slices.ContainsFunc(w.policies, func(p *Policy) bool { return p.Enabled }) {
+	if err := s.o.Store.View(ctx, func(tx store.Reader) error {
+		enabled, err := anyEnabled(tx)
+		if enabled {
+			w, err = loadPolicies(tx)
+		}
+		return err
+	}); err != nil || w == nil {
 		return next, err
 	}
 	for no := range w.machines {

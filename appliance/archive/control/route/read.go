@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -103,11 +104,6 @@ func (r *Routes) Ready(tx store.Reader, routeNo int64) (ready bool, why string, 
 // Reconciled reports whether both daemons have their side of the route and none is in quarantine: normal delivery of the
 // jobs that use it waits for that (archive 4.5).
 func (r *Routes) Reconciled(tx store.Reader, routeNo int64) (bool, error) {
-	for _, role := range []pb.ParticipantRole{source, target} {
-		s, ok, err := selectSide(tx, routeNo, role)
-		if err != nil || ok && (s.Quarantined || s.missing()) {
-			return false, err
-		}
-	}
-	return true, nil
+	sides, err := selectSides(tx, routeNo)
+	return err == nil && !slices.ContainsFunc(sides, func(s Side) bool { return s.Quarantined || s.missing() }), err
 }

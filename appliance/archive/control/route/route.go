@@ -470,14 +470,13 @@ func facts(tx store.Reader, row *Route) (Facts, error) {
 	if row.Broken {
 		f.Error = row.Error
 	}
-	for role, side := range map[pb.ParticipantRole]*SideFacts{source: &f.Source, target: &f.Target} {
-		s, ok, err := selectSide(tx, row.No, role)
-		if err != nil {
-			return f, err
-		}
-		if ok {
-			side.Side = &s
+	sides, err := selectSides(tx, row.No)
+	for i := range sides {
+		if sides[i].Role == source {
+			f.Source.Side = &sides[i]
+		} else {
+			f.Target.Side = &sides[i]
 		}
 	}
-	return f, nil
+	return f, err
 }

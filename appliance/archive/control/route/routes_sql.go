@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/store"
@@ -105,27 +106,38 @@ const sideSelect = `SELECT s.route_no, s.side, s.daemon_no, d.id, s.creation_com
 		LEFT JOIN daemon_commands c ON c.id = s.latest_command_id
 	WHERE `
 
-func querySide(tx store.Reader, where string, args ...any) (s Side, ok bool, err error) {
+func scanSide(row *store.Row) (s Side, err error) {
 	var (
 		probe, detail                []byte
 		remove                       uuid.NullUUID
 		last, freshAfter, askedAfter int64
 	)
-	err = tx.QueryRow(sideSelect+where, args...).Scan(&s.RouteNo, &s.Role, &s.Daemon.No, &s.Daemon.ID, &s.Creation, &s.Latest,
+	err = row.Scan(&s.RouteNo, &s.Role, &s.Daemon.No, &s.Daemon.ID, &s.Creation, &s.Latest,
 		&s.LatestNo, &s.Accepted, &s.Nonce, &last, &freshAfter, &s.State, &probe, &detail, &s.Quarantined, &s.Quarantine, &s.AskedNo,
 		&askedAfter, &remove, &s.UpdatedAt)
-	if ok, err = store.Found(err); !ok {
-		return s, false, err
+	if err != nil {
+		return s, err
 	}
 	s.LastSequence, s.FreshAfter, s.AskedAfter, s.Remove = uint64(last), uint64(freshAfter), uint64(askedAfter), remove.UUID
 	if probe != nil {
 		s.Probe = &pb.ProbeResult{}
 		if _, err := archive.ReadStored(probe, s.Probe); err != nil {
-			return s, false, err
+			return s, err
 		}
 	}
 	s.Error, err = archive.ReadStoredDetail(detail)
-	return s, err == nil, err
+	return s, err
+}
+
+func querySide(tx store.Reader, where string, args ...any) (Side, bool, error) {
+	s, err := scanSide(tx.QueryRow(sideSelect+where, args...))
+	ok, err := store.Found(err)
+	return s, ok, err
+}
+
+// selectSides reads the sides that a route has. Every step of a job asks for both.
+func selectSides(tx store.Reader, routeNo int64) ([]Side, error) {
+	return store.All(tx, scanSide, sideSelect+`s.route_no = `+command.NumberParam, routeNo)
 }
 
 func selectSide(tx store.Reader, routeNo int64, role pb.ParticipantRole) (Side, bool, error) {
