@@ -28,7 +28,6 @@ type seeder struct {
 	at      *host
 	client  *clienttest.Program
 	earlier int64 // bytes that its dead daemons have read
-	left    int64 // bytes that the last one left in the receive root
 }
 
 // torrentWorld is a server, a source and a target that have nothing in common but a lossy network.
@@ -124,7 +123,6 @@ func (s *seeder) read() (n int64) {
 func (s *seeder) crash() {
 	s.earlier = s.read()
 	s.kill(0)
-	s.left, _ = measure(s.path("receive", ""))
 	s.start()
 }
 

@@ -189,8 +189,6 @@ func (c torrentRoute) checkEconomy(w *torrentWorld, data, sourceRead, targetRead
 		need.relayed, need.source = data, whole+data
 	case "rsync_ssh":
 		need.direct, need.target = data, 2*data+whole // from the socket into ssh, and from there into rsync
-	case "shared_directory":
-		need.target += whole + 2*w.target.left // the copy has a digest of its own, and compares what a kill has left with its source
 	}
 	for _, m := range []struct {
 		what                 string

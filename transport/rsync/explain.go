@@ -12,6 +12,8 @@ import (
 	"signalbox/appliance/archive/backend"
 )
 
+const unreached = "the target does not reach an ssh server at {address}; check the name, the port and the firewall"
+
 // causes are what rsync, rrsync and ssh say, and what that means. Exit codes tell too little: every trouble of ssh is 255.
 // The first that fits counts.
 var causes = []struct {
@@ -25,8 +27,7 @@ var causes = []struct {
 		"ssh cannot use the key {key}; `signalbox daemon check` at the target says why"},
 	{regexp.MustCompile(`Permission denied \([a-z]|Too many authentication failures`), "PERMISSION_DENIED",
 		"{address} does not let {user} in with the key {key}; put the line that `signalbox daemon check` prints at the target into that user's ~/.ssh/authorized_keys"},
-	{regexp.MustCompile(`Could not resolve hostname|connect to host|during banner exchange|kex_exchange_identification`), "UNAVAILABLE",
-		"the target does not reach an ssh server at {address}; check the name, the port and the firewall"},
+	{regexp.MustCompile(`Could not resolve hostname|connect to host|during banner exchange|kex_exchange_identification`), "UNAVAILABLE", unreached},
 	{regexp.MustCompile(`rsync: (command )?not found|command not found: r?rsync|rsync: No such file`), "UNSUPPORTED",
 		"{address} does not find rsync or rrsync; install rsync there, or give rrsync's full path in authorized_keys"},
 	{regexp.MustCompile(`protocol version mismatch`), "UNSUPPORTED",
@@ -35,8 +36,8 @@ var causes = []struct {
 		"rrsync at {address} refuses; start it as `rrsync -ro` in authorized_keys"},
 	{regexp.MustCompile(`No space left on device|Disk quota exceeded`), "NO_SPACE", "the target's disk is full; make room in its receive root"},
 	{regexp.MustCompile(`File too large`), "FILESYSTEM_LIMIT", "the file system of the receive root cannot hold a file of this size"},
-	{regexp.MustCompile(`(?i)\[(receiver|generator)\] (write|open|close|mkstemp|ftruncate|recv_generator).* failed.*\((5|13|30)\)`), "WRITE_ERROR",
-		"rsync cannot write to the receive root; check its disk"},
+	{regexp.MustCompile(`(?i)\[(receiver|generator)\] (write|open|close|mkstemp|ftruncate|recv_generator).* failed.*\((5|13|30)\)|(write|close) failed on`),
+		"WRITE_ERROR", "rsync cannot write to the receive root; check its disk"},
 	{regexp.MustCompile(`Permission denied`), "PERMISSION_DENIED",
 		"{user} may not read the outbox at {address}; log in as the user that the source's daemon runs as"},
 	{regexp.MustCompile(`No such file or directory|Restricted directory does not exist`), "UNAVAILABLE",
@@ -50,18 +51,20 @@ func explain(login *pb.RsyncEndpoint, key Key, said string, err error) error {
 	if _, ran := errors.AsType[*exec.ExitError](err); !ran && !errors.Is(err, exec.ErrWaitDelay) {
 		return backend.Fail("UNAVAILABLE", "the target cannot start rsync: %v", err)
 	}
-	address := address(login)
 	lines := strings.FieldsFunc(said, func(r rune) bool { return r == '\n' || r == '\r' })
 	for _, c := range causes {
 		for _, line := range lines {
 			if c.says.MatchString(line) {
-				advice := strings.NewReplacer("{address}", address, "{user}", login.GetUser(), "{key}", key.Name).Replace(c.advice)
-				return backend.Fail(c.code, "%s (%s)", advice, quote(line))
+				return backend.Fail(c.code, "%s (%s)", advise(c.advice, login, key), quote(line))
 			}
 		}
 	}
 	// The first complaint is the cause; rsync's own closing words follow it.
-	return backend.Fail("TRANSFER_INTERRUPTED", "rsync from %s broke off (%s)", address, quote(append(lines, err.Error())[0]))
+	return backend.Fail("TRANSFER_INTERRUPTED", "rsync from %s broke off (%s)", address(login), quote(append(lines, err.Error())[0]))
+}
+
+func advise(advice string, login *pb.RsyncEndpoint, key Key) string {
+	return strings.NewReplacer("{address}", address(login), "{user}", login.GetUser(), "{key}", key.Name).Replace(advice)
 }
 
 // quote makes a line of the far side harmless for terminals and logs.

@@ -19,6 +19,7 @@ func TestExplain(t *testing.T) {
 		{"bash: line 1: rsync: command not found", "UNSUPPORTED", "install rsync"},
 		{`rsync: [receiver] write failed on "/in/jobs/j/payload/1": No space left on device (28)`, "NO_SPACE", "make room"},
 		{`rsync: [receiver] write failed on "/in/jobs/j/payload/1": Input/output error (5)`, "WRITE_ERROR", "check its disk"},
+		{`rsync: [receiver] close failed on "/in/jobs/j/payload/1": Stale file handle (116)`, "WRITE_ERROR", "check its disk"},
 		{`rsync: [sender] read errors mapping "/out/jobs/j/payload/1": Input/output error (5)`, "READ_ERROR", "nas:22 cannot read"},
 		{`rsync: [sender] change_dir "/out/jobs/j" failed: Permission denied (13)`, "PERMISSION_DENIED", "me may not read"},
 		{"Timeout, \x1b[2Jserver nas not responding.", "TRANSFER_INTERRUPTED", "(Timeout, [2Jserver nas not responding.)"},

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -23,7 +24,9 @@ import (
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/arrival"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/appliance/clock"
 	"signalbox/transport/rsync"
 	"signalbox/transport/rsync/rsynctest"
 )
@@ -147,13 +150,23 @@ func TestInteropRsyncWithAFreeKeyAndALimit(t *testing.T) {
 	line, err := r.key.AuthorizedLine(t.Context())
 	check(t, err)
 	r.Authorize(line)
-	content := torrenttest.Bytes(4, mib)
-	r.put("payload/1", content)
-	begun := time.Now()
-	check(t, r.pull(t.Context(), rsync.Pull{Names: []string{"payload/1"}, Rate: mib / 2}))
+	content, limit, begun := torrenttest.Bytes(4, mib/2), copyfile.NewBucket(clock.System(), mib/2), time.Now()
+	c := rsync.New(filepath.Join(r.home, "ssh"), []rsync.Key{r.key})
+	defer c.Close()
+	var jobs sync.WaitGroup
+	for _, name := range []string{"1", "2", "3"} {
+		r.put(name, content)
+		jobs.Go(func() {
+			err := c.Pull(t.Context(), rsync.Pull{Login: r.Login, From: "jobs/j", To: r.here, Names: []string{name}, MaxBytes: mib, Limit: limit})
+			if got, _ := os.ReadFile(filepath.Join(r.here, name)); err != nil || !bytes.Equal(got, content) {
+				t.Errorf("%s differs: %v", name, err)
+			}
+		})
+	}
+	jobs.Wait()
 	// Load can only make it slower.
-	if took := time.Since(begun); took < 1500*time.Millisecond || !bytes.Equal(r.got("payload/1"), content) {
-		t.Errorf("1 MiB at half of that a second took %v, or differs", took)
+	if took := time.Since(begun); took < 2800*time.Millisecond {
+		t.Errorf("three jobs of a second's worth each took %v", took)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/wire/valid"
 )
 
@@ -65,8 +66,8 @@ type Pull struct {
 	MaxBytes uint64
 	// Sparse says that the files have holes. rsync sends a hole as zeros, so they are compressed.
 	Sparse bool
-	// Rate limits the bytes per second on the wire; 0: no limit.
-	Rate int64
+	// Limit bounds the bytes on the wire, together with those of whoever else has it. May be nil.
+	Limit *copyfile.Bucket
 	// Progress is told the file at work, about once a second and by one goroutine at a time. May be nil.
 	Progress func(name string)
 }
@@ -89,7 +90,15 @@ func (c *Client) Pull(ctx context.Context, p Pull) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := writeLogin(dir, p.Login, key); err != nil {
+	login := p.Login
+	if p.Limit.Rate() > 0 {
+		var end func()
+		if login, end, err = paced(ctx, login, p.Limit); err != nil {
+			return err
+		}
+		defer end()
+	}
+	if err := writeLogin(dir, login, key); err != nil {
 		return scratchFailed(err)
 	}
 	said, err := run(ctx, dir, c.lock, arguments(p, key), strings.Join(p.Names, "\x00")+"\x00", p.Progress)
@@ -170,8 +179,8 @@ func arguments(p Pull, key Key) []string {
 	if p.Sparse {
 		args = append(args, "--sparse", "--compress", "--compress-level=1")
 	}
-	if p.Rate > 0 {
-		args = append(args, "--bwlimit="+strconv.FormatInt(max(p.Rate/1024, 1), 10))
+	if rate := p.Limit.Rate(); rate > 0 { // so that the buffers on the way do not fill at full speed
+		args = append(args, "--bwlimit="+strconv.FormatInt(max(rate/1024, 1), 10))
 	}
 	return append(args, "--", alias+":"+path.Join(key.Outbox, p.From)+"/", p.To+"/")
 }

@@ -3,7 +3,6 @@ package rsync
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/arrival"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/layout"
 )
 
@@ -64,17 +64,12 @@ func (c *Client) Carry(ctx context.Context, d *work.Delivery) (string, error) {
 		return text, broken(err)
 	})
 	if err == nil {
-		err = settle(ctx, dir)
+		err = dir.Settle(ctx) // rsync takes on trust what is there
 	}
 	if err != nil {
 		return "", err
 	}
-	p.To = dir.Path()
-	for _, limit := range d.Limits {
-		if rate := limit.Rate(); rate > 0 {
-			p.Rate = min(rate, cmp.Or(p.Rate, rate))
-		}
-	}
+	p.To, p.Limit = dir.Path(), copyfile.All(d.Limits...)
 	for _, p.Sparse = range []bool{false, true} {
 		for {
 			grown, err := c.bring(ctx, dir, p)
@@ -87,45 +82,6 @@ func (c *Client) Carry(ctx context.Context, d *work.Delivery) (string, error) {
 		}
 	}
 	return fmt.Sprintf("rsync over ssh from %s@%s", p.Login.GetUser(), address(p.Login)), nil
-}
-
-// settle leaves of each file only what is known to be right, because rsync takes that on trust. A whole file that is not on
-// record is known by its digest.
-func settle(ctx context.Context, dir *arrival.Dir) error {
-	for i, f := range dir.Files() {
-		if dir.Whole(i) {
-			continue
-		}
-		want, err := dir.Want(i)
-		if err != nil {
-			return err
-		}
-		if want.From == want.Until {
-			continue
-		}
-		keep := want.From
-		if want.From == 0 && want.Until == f.Bytes {
-			sum, err := dir.Digest(ctx, i, want)
-			if err != nil {
-				return err
-			}
-			if hex.EncodeToString(sum[:]) == f.SHA256 {
-				keep = f.Bytes
-			}
-		}
-		w, err := dir.Begin(i, keep)
-		if err != nil {
-			return err
-		}
-		end := w.Close
-		if keep == f.Bytes {
-			end = w.End
-		}
-		if err := end(); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // bring runs rsync once for the files that lack something and are sparse, or not, as p says. What counts is what the disk shows;
@@ -159,7 +115,16 @@ func (c *Client) bring(ctx context.Context, dir *arrival.Dir, p Pull) (grown boo
 	for _, name := range p.Names {
 		look(name)
 	}
+	// rsync ends at the first file that it cannot write, and has closed those before without an error.
+	if i, ok := index[last]; ok && failedToWrite(err) {
+		dir.Doubt(i)
+	}
 	return grown, cmp.Or(failed, broken(err))
+}
+
+func failedToWrite(err error) bool {
+	code := backend.CodeOf(err)
+	return code == pb.ErrorCode_ERROR_CODE_NO_SPACE || code == pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT || code == pb.ErrorCode_ERROR_CODE_WRITE_ERROR
 }
 
 // broken gives a failure of the way the code after which a job waits for its route, or takes another way. The probe tells

@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// Carrier brings a job directory from a source whose outbox this machine does not see.
+// Carrier brings a job directory from its source.
 type Carrier interface {
 	// Carry calls Begin and brings what its files lack. The detail says how, for the evidence. When the way to the source
 	// fails, the error has the code TRANSFER_INTERRUPTED.
@@ -76,7 +76,8 @@ func (w *Worker) fetch(ctx context.Context, t *daemon.Task, c Carrier, limit *co
 		e, err = f.seal(detail)
 	}
 	if codeOf(err) == pb.ErrorCode_ERROR_CODE_WRITE_ERROR {
-		// As over a shared directory (archive 9 row 43), and also when ctx has ended: what was lost may still read as right.
+		// The next attempt begins with new files (archive 9 row 43), also when ctx has ended: what could not be flushed may be lost
+		// and still read as right. After every other failure it goes on with these (archive 9 row 1).
 		err = afterwards(err, w.removeTrees(context.WithoutCancel(ctx), t.Job, f.dir, pb.JobStep_JOB_STEP_TRANSFER))
 	}
 	return e, err

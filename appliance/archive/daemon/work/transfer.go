@@ -1,14 +1,17 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"path"
 	"time"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/arrival"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/layout"
@@ -51,21 +54,7 @@ func (w *Worker) transferShared(ctx context.Context, t *daemon.Task) (*pb.StepEv
 	if err != nil {
 		return nil, err
 	}
-	known, err := load(ctx, t.Job, pb.JobStep_JOB_STEP_TRANSFER)
-	if err != nil {
-		return nil, err
-	}
-	if err := w.makeJobDir(ctx, t.Job, pb.JobStep_JOB_STEP_TRANSFER, known, to, toID, got.Manifest.GetAttempt()); err != nil {
-		return nil, err
-	}
-	c := &carrying{w: w, t: t, from: from, to: to, toID: toID, dir: layout.JobDir(t.Job.ID.String(), got.Manifest.GetAttempt()), known: known, methods: map[string]int{}}
-	e, err := c.carry(ctx, got)
-	if err != nil && !ended(ctx, err) && codeOf(err) == pb.ErrorCode_ERROR_CODE_WRITE_ERROR {
-		// What could not be flushed may be lost, and flushing it again proves nothing: the next attempt begins with new files
-		// (archive 9 row 43). After every other failure it goes on with these (archive 9 row 1).
-		err = afterwards(err, w.removeTrees(ctx, t.Job, c.dir, pb.JobStep_JOB_STEP_TRANSFER))
-	}
-	return e, err
+	return w.fetch(ctx, t, &share{reached: w.o.Reached, from: from, to: to, got: got, methods: map[pb.MaterializeMethod]int{}}, t.Limit)
 }
 
 // sameDirectory reports whether the root is the directory of that device and inode.
@@ -95,182 +84,143 @@ func (w *Worker) complete(ctx context.Context, t *daemon.Task, r *beneath.Root, 
 	}
 }
 
-// carrying is one run of TRANSFER over a shared directory.
-type carrying struct {
-	w       *Worker
-	t       *daemon.Task
-	from    *beneath.Root
-	to      *beneath.Root
-	toID    string
-	dir     string // of the job, below both roots
-	known   entries
-	meter   *meter
-	methods map[string]int
+// share is the Carrier of one run of TRANSFER over a shared directory. It reads each byte of data once, and makes no digest: VERIFY
+// does, of what the disk gives back.
+type share struct {
+	reached  func(point string)
+	from, to *beneath.Root
+	got      *layout.Received // in from
+	limit    *copyfile.Bucket
+	buf      []byte
+	methods  map[pb.MaterializeMethod]int
 }
 
-// carry brings everything: first what the manifest lists, then the manifest, then the marker.
-func (c *carrying) carry(ctx context.Context, got *layout.Received) (*pb.StepEvidence, error) {
-	if err := c.payload(ctx, got.Manifest); err != nil {
-		return nil, err
-	}
-	return c.seal(ctx, got)
-}
-
-// carried is one file of the job directory.
-type carried struct {
-	index int64
-	name  string // relative to the job directory
-	bytes uint64
-	data  uint64 // without holes
-	sum   string
-	begun bool // some of it is there
-}
-
-// carriers are the methods of a shared directory, the best first (archive 6.1).
-var carriers = []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK, pb.MaterializeMethod_MATERIALIZE_METHOD_REFLINK,
+// shareMethods are those of a shared directory, the best first (archive 6.1). All but the last make a file in one piece.
+var shareMethods = []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK, pb.MaterializeMethod_MATERIALIZE_METHOD_REFLINK,
 	pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}
 
-func (c *carrying) payload(ctx context.Context, m *pb.TransferManifest) error {
-	var files []carried
-	var total, data uint64
-	for _, f := range m.GetFiles() {
-		if f.GetPayload() != "" {
-			files = append(files, carried{index: int64(f.GetIndex()), name: f.GetPayload(), bytes: f.GetLogicalBytes(), data: f.GetAllocatedBytes(), sum: f.GetSha256()})
-			total += f.GetLogicalBytes()
-			data += f.GetAllocatedBytes()
+// Carry implements Carrier.
+func (s *share) Carry(ctx context.Context, d *Delivery) (string, error) {
+	at := path.Join(layout.Jobs, d.JobDir)
+	dir, err := d.Begin(func(name string, limit int64) ([]byte, error) { return s.from.ReadFile(path.Join(at, name), limit) })
+	if err == nil {
+		err = dir.Settle(ctx)
+	}
+	if err != nil {
+		return "", err
+	}
+	s.limit = copyfile.All(d.Limits...)
+	s.buf = make([]byte, s.limit.Step())
+	s.reached("transfer: intent")
+	for i, f := range dir.Files() {
+		if ctx.Err() != nil {
+			return "", context.Cause(ctx)
+		}
+		if err := s.bring(ctx, dir, i, path.Join(at, f.Name)); err != nil {
+			return "", err
 		}
 	}
-	for _, a := range m.GetArtifacts() {
-		files = append(files, carried{index: thing, name: a.GetPayload(), bytes: a.GetBytes(), data: a.GetBytes(), sum: a.GetSha256()})
-		total += a.GetBytes()
-		data += a.GetBytes()
+	if err := s.got.CheckSizes(ctx, s.to); layout.IsNotReady(err) {
+		return "", failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, "the received job directory is not complete: "+err.Error(), "path", d.JobDir)
+	} else if err != nil {
+		return "", err
 	}
-	c.meter = newMeter(c.t, len(files), total, data)
-	for start := 0; start < len(files); start += batch {
-		if err := c.some(ctx, files[start:min(start+batch, len(files))]); err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.detail(len(dir.Files())), nil
 }
 
-func (c *carrying) some(ctx context.Context, files []carried) error {
-	entry := func(f carried, state daemon.JournalState) daemon.JournalEntry {
-		return daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_TRANSFER, Index: f.index, RootID: c.toID, Name: path.Join(c.dir, f.name), SHA256: f.sum, State: state}
-	}
-	var todo []carried
-	var before, after []daemon.JournalEntry
-	for _, f := range files {
-		done, begun, err := c.there(f)
-		if err != nil {
-			return err
+// bring makes a file whole.
+func (s *share) bring(ctx context.Context, dir *arrival.Dir, i int, from string) error {
+	file := dir.Files()[i]
+	check := func(st beneath.Stat) error {
+		if st.Size != file.Bytes {
+			return failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, fmt.Sprintf("%s has %d bytes, the manifest says %d", file.Name, st.Size, file.Bytes),
+				"path", file.Name)
 		}
-		f.begun = begun
-		if done {
-			c.methods[methodName(c.known[path.Join(c.dir, f.name)].Method)]++
-			c.meter.file(f.bytes, f.data)
-			continue
-		}
-		todo = append(todo, f)
-		before = append(before, entry(f, daemon.Intent))
-	}
-	if len(todo) == 0 {
 		return nil
 	}
-	if err := c.t.Job.Journal.Put(ctx, before...); err != nil {
+	err := dir.Place(i, func(root *beneath.Root, name string) error {
+		r, err := copyfile.Place(ctx, s.from, from, root, name, shareMethods[:2], copyfile.Options{SkipDigest: true, Check: check})
+		if err == nil {
+			s.methods[r.Method]++
+		}
+		return err
+	})
+	if dir.Whole(i) || err != nil && !beneath.IsUnsupported(err) {
 		return err
 	}
-	c.w.o.Reached("transfer: intent")
-	var failed error
-	for _, f := range todo {
-		methods := carriers
-		if f.begun { // by a copy; links and clones are made in one piece
-			methods = carriers[len(carriers)-1:]
-		}
-		r, err := copyfile.Place(ctx, c.from, path.Join(c.dir, f.name), c.to, path.Join(c.dir, f.name), methods,
-			copyfile.Options{Limit: copyfile.Both(c.w.o.Write, c.t.Limit), Progress: c.meter.within, Resume: true, SkipDigest: true,
-				Check: func(st beneath.Stat) error {
-					if uint64(st.Size) != f.bytes {
-						return failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, fmt.Sprintf("%s has %d bytes, the manifest says %d", f.name, st.Size, f.bytes), "path", f.name)
-					}
-					return nil
-				}})
-		if err != nil {
-			failed = err
-			break
-		}
-		e := identify(entry(f, daemon.Published), r.Target)
-		e.Method = r.Method
-		c.methods[methodName(r.Method)]++
-		after = append(after, e)
-		c.meter.file(f.bytes, f.data)
+	f, err := s.from.Open(from)
+	if err != nil {
+		return err
 	}
-	c.w.o.Reached("transfer: effect")
-	if len(after) > 0 && ctx.Err() == nil {
-		// Finished files count also when a later one failed: they are not copied again (archive 9 row 1).
-		if err := c.t.Job.Journal.Put(ctx, after...); err != nil {
+	defer func() { _ = f.Close() }()
+	before, err := f.Stat()
+	if err == nil {
+		err = check(before)
+	}
+	if err != nil {
+		return err
+	}
+	want, err := dir.Want(i)
+	if err != nil {
+		return err
+	}
+	w, err := dir.Begin(i, want.From)
+	if err != nil {
+		return err
+	}
+	if err := s.copy(ctx, w, f, before, want.From); err != nil {
+		return cmp.Or(w.Close(), err) // what the disk has lost counts most
+	}
+	s.methods[shareMethods[2]]++
+	return w.End()
+}
+
+// copy writes the runs of data from an offset on.
+func (s *share) copy(ctx context.Context, w *arrival.Writer, f *beneath.File, before beneath.Stat, at int64) (err error) {
+	changed := func() error {
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, f.Name()+" changed while it was read", "path", f.Name())
+	}
+	for end := at; at < before.Size; {
+		if at >= end {
+			if at, end, err = f.NextData(at, before.Size); err != nil {
+				return err
+			}
+			continue
+		}
+		p := s.buf[:min(end-at, int64(len(s.buf)))]
+		if err := cmp.Or(s.limit.Wait(ctx, len(p)), context.Cause(ctx)); err != nil {
 			return err
 		}
-	}
-	return failed
-}
-
-// there reports whether an earlier call has brought the file, or has begun to. What it has begun is gone on with, or, when
-// it cannot be, taken away: the directory is the job's own.
-func (c *carrying) there(f carried) (done, begun bool, err error) {
-	name := path.Join(c.dir, f.name)
-	st, there, err := found(c.to, name)
-	if err != nil || !there {
-		return false, false, err
-	}
-	if e := c.known[name]; e.State == daemon.Published && same(e, st) && e.Size == f.bytes {
-		return true, false, nil
-	}
-	if !st.Mode.IsRegular() || st.Nlink > 1 || uint64(st.Size) > f.bytes {
-		return false, false, c.to.Unlink(name)
-	}
-	return false, true, nil
-}
-
-// seal brings manifest and marker, in this order and as the exact bytes, and looks at the result as its receiver will.
-func (c *carrying) seal(ctx context.Context, got *layout.Received) (*pb.StepEvidence, error) {
-	for _, dir := range []string{path.Join(c.dir, layout.Payload), path.Join(c.dir, layout.Aux), c.dir} {
-		if _, err := c.to.SyncDir(dir); err != nil && !isNotFound(err) {
-			return nil, err
+		if _, err := f.ReadAt(p, at); err == io.EOF {
+			return changed()
+		} else if err != nil {
+			return err
 		}
-	}
-	for _, f := range []struct {
-		name  string
-		limit int64
-	}{{layout.ManifestFile, layout.MaxManifest}, {layout.MarkerFile, layout.MaxMarker}} {
-		content, err := c.from.ReadFile(path.Join(c.dir, f.name), f.limit)
-		if err != nil {
-			return nil, err
+		if err := w.WriteAt(p, at); err != nil {
+			return err
 		}
-		if _, err := layout.WriteAtomic(c.to, path.Join(c.dir, f.name), content); err != nil {
-			return nil, err
-		}
-		c.w.o.Reached("transfer: " + f.name)
+		at += int64(len(p))
 	}
-	at, err := c.w.received(ctx, c.to, c.t.Job, path.Base(c.dir), got.ManifestSHA256, false)
-	if err != nil {
-		return nil, err
+	after, err := f.Stat()
+	if err == nil && !after.Unchanged(before) {
+		return changed()
 	}
-	t := at.Manifest.GetTotals()
-	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Transfer{Transfer: &pb.TransferEvidence{JobDir: path.Base(c.dir), ManifestSha256: at.ManifestSHA256,
-		Files: t.GetPayloadFiles(), LogicalBytes: t.GetPayloadLogicalBytes(), AllocatedBytes: t.GetPayloadAllocatedBytes(),
-		CarrierDetail: c.detail(at.Extras)}}}, nil
+	return err
 }
 
 // detail says how the files came, and what else lies in the directory.
-func (c *carrying) detail(x layout.Extras) string {
+func (s *share) detail(files int) string {
 	text := "shared directory:"
-	for _, m := range []string{"HARDLINK", "REFLINK", "COPY_SPARSE"} {
-		if n := c.methods[m]; n > 0 {
-			text += fmt.Sprintf(" %s %d", m, n)
+	for _, m := range shareMethods {
+		if n := s.methods[m]; n > 0 {
+			text += fmt.Sprintf(" %s %d", methodName(m), n)
+			files -= n
 		}
 	}
-	if x.Count > 0 {
+	if files > 0 {
+		text += fmt.Sprintf(" %d had come before", files)
+	}
+	if x := s.got.Extras; x.Count > 0 {
 		text += fmt.Sprintf("; %d other names ignored, such as %.80q", x.Count, x.First[0].Name)
 	}
 	return text

@@ -51,6 +51,8 @@ type Dir struct {
 	exists        []bool
 	dirty         map[int]int64 // written since the last flush: the offset before
 	dirtyBytes    int64
+	flushed       [2]map[int]int64 // dirty as the last flush and the one before found it
+	outdated      bool             // the record is, though nothing may be dirty
 	files         int
 	logical, data int64
 }
@@ -117,13 +119,16 @@ func (d *Dir) name(i int) string { return d.o.Dir + "/" + d.o.Files[i].Name }
 func (d *Dir) advance(i int, to int64) {
 	f, from := d.o.Files[i], d.have[i]
 	d.have[i] = to
-	data := min(to, f.Data)
-	if to == whole {
-		d.files++
-		to, data = f.Bytes, f.Data
+	count := func(offset int64, sign int) {
+		if offset == whole {
+			d.files += sign
+			offset = max(f.Bytes, f.Data)
+		}
+		d.logical += int64(sign) * min(offset, f.Bytes)
+		d.data += int64(sign) * min(offset, f.Data)
 	}
-	d.logical += to - from
-	d.data += data - min(from, f.Data)
+	count(from, -1)
+	count(to, 1)
 }
 
 // Files are the files of the directory. Nobody may change them.

@@ -54,12 +54,13 @@ func (d *Dir) Close() {
 func (d *Dir) flush(ctx context.Context) error {
 	d.mu.Lock()
 	dirty := d.dirty
-	if len(dirty) == 0 {
+	if len(dirty) == 0 && !d.outdated {
 		d.mu.Unlock()
 		return nil
 	}
 	record := encode(d.have) // before the flush: what is written during it is not covered
-	d.dirty, d.dirtyBytes = map[int]int64{}, 0
+	d.dirty, d.dirtyBytes, d.outdated = map[int]int64{}, 0, false
+	d.flushed = [2]map[int]int64{dirty, d.flushed[0]}
 	select {
 	case <-d.due:
 	default:

@@ -1,7 +1,6 @@
 package copyfile
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -17,14 +16,23 @@ type Bucket struct {
 	rate  int64
 	free  time.Time // when what was granted so far is used up
 
-	parts []*Bucket // of Both; it then has no rate of its own
+	parts []*Bucket // of All; it then has no rate of its own
 }
 
 // NewBucket returns a limit of rate bytes per second; a rate of 0 does not limit.
 func NewBucket(c clock.Clock, rate int64) *Bucket { return &Bucket{clock: c, rate: rate} }
 
-// Both returns a limit that keeps to two others, which stay shared with whoever else has them.
-func Both(a, b *Bucket) *Bucket { return &Bucket{parts: []*Bucket{a, b}} }
+// All returns a limit that keeps to others, which stay shared with whoever else has them.
+func All(parts ...*Bucket) *Bucket { return &Bucket{parts: parts} }
+
+// Step is how many bytes to read at a time: few enough under a low limit for progress to move several times a second.
+func (b *Bucket) Step() int {
+	const least, most = 16 << 10, 1 << 20
+	if rate := b.Rate(); rate > 0 {
+		return int(min(max(rate/4, least), most))
+	}
+	return most
+}
 
 // Rate returns the limit in bytes per second, 0 for none.
 func (b *Bucket) Rate() int64 {
@@ -55,8 +63,13 @@ func (b *Bucket) Wait(ctx context.Context, n int) error {
 	if b == nil {
 		return nil
 	}
-	if b.parts != nil {
-		return cmp.Or(b.parts[0].Wait(ctx, n), b.parts[1].Wait(ctx, n))
+	if b.clock == nil {
+		for _, p := range b.parts {
+			if err := p.Wait(ctx, n); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	b.mu.Lock()
 	now := b.clock.Now()

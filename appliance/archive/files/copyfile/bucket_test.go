@@ -81,7 +81,7 @@ func TestCopyUnderALimit(t *testing.T) {
 func TestBothKeepsTheLowerRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow, fast := copyfile.NewBucket(clock.System(), 1000), copyfile.NewBucket(clock.System(), 4000)
-		for _, b := range []*copyfile.Bucket{copyfile.Both(slow, fast), copyfile.Both(fast, slow), copyfile.Both(nil, slow)} {
+		for _, b := range []*copyfile.Bucket{copyfile.All(slow, fast), copyfile.All(fast, slow), copyfile.All(nil, slow)} {
 			time.Sleep(time.Hour)
 			start := time.Now()
 			for range 5 {

@@ -12,11 +12,6 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 )
 
-const (
-	defaultBuffer = 1 << 20
-	leastBuffer   = 16 << 10
-)
-
 // pass is one sequential read of a file, block by block, with the digest of all that was read.
 type pass struct {
 	f        *beneath.File
@@ -32,10 +27,7 @@ type pass struct {
 func newPass(f *beneath.File, size int64, o Options) *pass {
 	n := o.Buffer
 	if n <= 0 {
-		n = defaultBuffer
-		if rate := o.Limit.Rate(); rate > 0 {
-			n = int(min(max(rate/4, leastBuffer), defaultBuffer)) // so that progress moves several times a second
-		}
+		n = o.Limit.Step()
 	}
 	return &pass{f: f, o: o, size: size, buf: make([]byte, min(int64(n), max(size, 1))), sum: sha256.New()}
 }
@@ -89,9 +81,8 @@ func (p *pass) finish(r *Result, name string) error {
 	return nil
 }
 
-// Copy copies a file to a new name: its data extents, or with Dense every byte. With Resume an existing file of the name
-// is continued as far as it is equal to the source; otherwise an existing name is PATH_CONFLICT. On failure the new file
-// is removed, with Resume it stays for the next call. Only the new file is flushed: flush its directory.
+// Copy copies a file to a new name: its data extents, or with Dense every byte. An existing name is PATH_CONFLICT. On failure the
+// new file is removed. Only the new file is flushed: flush its directory.
 func Copy(ctx context.Context, src *beneath.Root, from string, dst *beneath.Root, to string, o Options) (r Result, err error) {
 	f, before, err := source(src, from, &o)
 	if err != nil {
@@ -102,7 +93,7 @@ func Copy(ctx context.Context, src *beneath.Root, from string, dst *beneath.Root
 	if o.Dense {
 		r.Method = pb.MaterializeMethod_MATERIALIZE_METHOD_COPY
 	}
-	target, there, err := open(dst, to, before, o)
+	target, err := dst.Create(to, 0o600)
 	if err != nil {
 		return r, err
 	}
@@ -110,11 +101,11 @@ func Copy(ctx context.Context, src *beneath.Root, from string, dst *beneath.Root
 		if closed := target.Close(); err == nil {
 			err = closed
 		}
-		if err != nil && !o.Resume {
+		if err != nil {
 			err = errors.Join(err, dst.Unlink(to))
 		}
 	}()
-	c := &copier{pass: newPass(f, before.Size, o), to: target, have: there, result: &r, ranges: !o.Dense}
+	c := &copier{pass: newPass(f, before.Size, o), to: target, result: &r, ranges: !o.Dense}
 	if err = c.run(ctx); err != nil {
 		return r, err
 	}
@@ -124,60 +115,22 @@ func Copy(ctx context.Context, src *beneath.Root, from string, dst *beneath.Root
 	return r, settle(target, &r, o)
 }
 
-// open makes the new file, or opens what is there. It returns how many of its bytes may be kept.
-func open(dst *beneath.Root, to string, source beneath.Stat, o Options) (*beneath.File, int64, error) {
-	f, err := dst.Create(to, 0o600)
-	if err == nil || !o.Resume || beneath.CodeOf(err) != beneath.PathConflict {
-		return f, 0, err
-	}
-	if f, err = dst.OpenWrite(to); err != nil {
-		return nil, 0, err
-	}
-	st, err := f.Stat()
-	switch {
-	case err != nil:
-	case st.SameFile(source):
-		err = failure(beneath.PathConflict, to, "is the source itself")
-	case st.Nlink != 1:
-		err = failure(beneath.PathConflict, to, "has other names, so it is not a file to continue")
-	}
-	if err != nil {
-		f.Close()
-		return nil, 0, err
-	}
-	return f, min(st.Size, source.Size), nil
-}
-
 // copier writes what a pass reads.
 type copier struct {
 	*pass
 	to          *beneath.File
-	have        int64 // bytes of the target that may already be right
-	there       []byte
 	start, stop int64 // the data extent at or after the block, once asked for; stop 0 before
 	ranges      bool  // the kernel may copy ranges
 	result      *Result
 }
 
 func (c *copier) run(ctx context.Context) error {
-	if c.have == 0 {
-		if err := c.begin(); err != nil {
+	if c.o.Dense {
+		if err := c.to.Allocate(c.size); err != nil && !beneath.IsUnsupported(err) {
 			return err
 		}
 	}
 	for c.next(ctx) {
-		if c.have > c.pos {
-			equal, err := c.same()
-			if err != nil {
-				return err
-			}
-			if !equal {
-				c.have = c.pos
-				if err := c.begin(); err != nil {
-					return err
-				}
-			}
-		}
 		data, err := c.write()
 		if err != nil {
 			return err
@@ -190,41 +143,10 @@ func (c *copier) run(ctx context.Context) error {
 	if err := c.finish(c.result, c.f.Name()); err != nil {
 		return err
 	}
-	return c.to.Truncate(c.size) // a hole at the end, or more than the source has
+	return c.to.Truncate(c.size) // a hole at the end
 }
 
-// begin cuts the target to the bytes that stay and reserves the rest where that is asked for.
-func (c *copier) begin() error {
-	if err := c.to.Truncate(c.have); err != nil {
-		return err
-	}
-	if c.o.Dense {
-		if err := c.to.Allocate(c.size); err != nil && !beneath.IsUnsupported(err) {
-			return err
-		}
-	}
-	return nil
-}
-
-// same compares the block with what the target has of it; a block that it has only the beginning of counts as not there
-// beyond that.
-func (c *copier) same() (bool, error) {
-	if c.there == nil {
-		c.there = make([]byte, len(c.buf))
-	}
-	n := min(c.have, c.end) - c.pos
-	got, err := c.to.ReadAt(c.there[:n], c.pos)
-	if err != nil && err != io.EOF {
-		return false, err
-	}
-	if int64(got) < n || !bytes.Equal(c.there[:n], c.buf[:n]) {
-		return false, nil
-	}
-	c.result.Resumed += n
-	return true, nil
-}
-
-// write puts the data of the block into the target, without what is already there, and returns the bytes of data in the
+// write puts the data of the block into the target, and returns the bytes of data in the
 // block. The hole map is asked after the block was read; a hole that was read as something else than zeros is a wrong map.
 func (c *copier) write() (data int64, err error) {
 	if c.o.Dense {
@@ -262,9 +184,8 @@ func (c *copier) write() (data int64, err error) {
 	return data, nil
 }
 
-// copyOut writes the bytes from..to, which lie in the block, except those that the target has.
+// copyOut writes the bytes from..to, which lie in the block.
 func (c *copier) copyOut(from, to int64) error {
-	from = max(from, c.have)
 	for c.ranges && from < to {
 		n, err := c.f.CopyRange(c.to, from, to-from)
 		if beneath.IsUnsupported(err) || err == nil && n == 0 {

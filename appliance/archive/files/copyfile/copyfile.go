@@ -3,7 +3,7 @@
 //
 // Digests come from an ordinary sequential read of the whole logical length; the hole map only decides what is written.
 // Nothing is ever replaced. Every function compares the source before and after and fails with STALE_FINGERPRINT when it
-// changed. Failures are *beneath.Error. Memory is bounded by two buffers of Options.Buffer bytes a call.
+// changed. Failures are *beneath.Error. Memory is bounded by one buffer of Options.Buffer bytes a call.
 package copyfile
 
 import (
@@ -30,7 +30,7 @@ type Options struct {
 	Check func(source beneath.Stat) error
 	// SHA256 is the digest that the content must have, INTEGRITY_FAILURE otherwise; nil: any.
 	SHA256 *[32]byte
-	// SkipDigest saves the reading of content that is renamed or linked. Copies are digested all the same.
+	// SkipDigest saves the reading of content that is renamed, linked or cloned. Copies are digested all the same.
 	SkipDigest bool
 
 	Mode  fs.FileMode // permission bits of the new file; 0: 0600, and 0100 where the source is executable
@@ -39,8 +39,6 @@ type Options struct {
 	Dress func() error
 	// Dense writes every byte and reserves the blocks first. It is what SparsePolicy DENSE asks for.
 	Dense bool
-	// Resume lets a copy go on with what an earlier one left under the new name, as far as its bytes are the source's.
-	Resume bool
 }
 
 // Result is what was done.
@@ -52,7 +50,6 @@ type Result struct {
 	Target   beneath.Stat
 	Data     int64  // bytes in data extents of the source
 	Extents  uint32 // number of them
-	Resumed  int64  // bytes that were there already
 }
 
 // Op names the whole work in errors that are no answer of the kernel.
@@ -69,8 +66,8 @@ func failure(code pb.ErrorCode, name, format string, args ...any) error {
 
 // Place brings src's file from to dst under the name to by the first of the methods that the file systems allow: RENAME,
 // HARDLINK, REFLINK, COPY_SPARSE or COPY. Only "this cannot be done here" leads to the next method; every other failure
-// ends the work. What Place made is removed again on failure, except the partial file of a copy with Resume and a file
-// that was renamed already. Nothing but the file itself is flushed: flush the directories.
+// ends the work. What Place made is removed again on failure, except a file that was renamed already.
+// Nothing but the file itself is flushed: flush the directories.
 func Place(ctx context.Context, src *beneath.Root, from string, dst *beneath.Root, to string, methods []pb.MaterializeMethod, o Options) (Result, error) {
 	var refused []string
 	for _, m := range methods {
@@ -210,7 +207,7 @@ func rename(ctx context.Context, src *beneath.Root, from string, dst *beneath.Ro
 	return r, dress(dst, to, &r, o)
 }
 
-// linked is what rename and link do to the content: read it, or only look at its hole map.
+// linked is what rename, link and reflink do to the content: read it, or only look at its hole map.
 func linked(ctx context.Context, f *beneath.File, r *Result, o Options) error {
 	if !o.SkipDigest || o.SHA256 != nil {
 		return read(ctx, f, r, o)
@@ -324,7 +321,7 @@ func reflink(ctx context.Context, src *beneath.Root, from string, dst *beneath.R
 	if r.Target.Size != before.Size {
 		return r, failure(stale, from, "changed while it was cloned: %d bytes before, %d bytes in the clone", before.Size, r.Target.Size)
 	}
-	if err = read(ctx, clone, &r, o); err != nil {
+	if err = linked(ctx, clone, &r, o); err != nil {
 		return r, err
 	}
 	if err = unchanged(f, src, before); err != nil {

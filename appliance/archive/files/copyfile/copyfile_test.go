@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -303,109 +301,36 @@ func TestFaultsOfTheDisk(t *testing.T) {
 		{"flush error", fail(beneath.OpSync, "", 1, syscall.EIO), beneath.WriteError},
 		{"error on close", fail(beneath.OpClose, "target", 1, syscall.EIO), beneath.WriteError},
 	} {
-		for _, resume := range []bool{false, true} {
-			dir := t.TempDir()
-			content(t, dir, 300_001)
-			r := beneathtest.Open(t, dir, c.hook())
-			_, err := copyfile.Copy(t.Context(), r, "source", r, "target", copyfile.Options{Buffer: 100_000, Resume: resume})
-			mustCode(t, c.name, err, c.want)
-			var e *beneath.Error
-			if errors.As(err, &e) && e.Path != "source" && e.Path != "target" {
-				t.Errorf("%s: names %q", c.name, e.Path)
-			}
-			if _, err := r.Lstat("target"); beneath.IsNotFound(err) == resume {
-				t.Errorf("%s, resume %v: %v", c.name, resume, err)
-			}
+		dir := t.TempDir()
+		content(t, dir, 300_001)
+		r := beneathtest.Open(t, dir, c.hook())
+		_, err := copyfile.Copy(t.Context(), r, "source", r, "target", copyfile.Options{Buffer: 100_000})
+		mustCode(t, c.name, err, c.want)
+		var e *beneath.Error
+		if errors.As(err, &e) && e.Path != "source" && e.Path != "target" {
+			t.Errorf("%s: names %q", c.name, e.Path)
+		}
+		if _, err := r.Lstat("target"); !beneath.IsNotFound(err) {
+			t.Errorf("%s: %v", c.name, err)
 		}
 	}
 }
 
-func TestCopyGoesOnWhenThereIsRoomAgain(t *testing.T) {
-	a, b := t.TempDir(), beneathtest.Tmpfs(t, 1<<20)
-	want := content(t, a, 3<<20)
-	src, dst := beneathtest.Open(t, a), beneathtest.Open(t, b)
-	o := copyfile.Options{Buffer: 64 << 10, Resume: true}
-	_, err := copyfile.Copy(t.Context(), src, "source", dst, "target", o)
-	mustCode(t, "copy to a full disk", err, beneath.NoSpace)
-	part, err := dst.Lstat("target")
-	must(t, err)
-	if part.Size < 512<<10 {
-		t.Fatalf("%d bytes kept", part.Size)
-	}
-	must(t, unix.Mount("", b, "", unix.MS_REMOUNT, "size=8m"))
-	res, err := copyfile.Copy(t.Context(), src, "source", dst, "target", o)
-	must(t, err)
-	got, err := os.ReadFile(filepath.Join(b, "target"))
-	if err != nil || !bytes.Equal(got, want) || res.SHA256 != sha256.Sum256(want) {
-		t.Fatal(len(got), err)
-	}
-	if res.Resumed != part.Size {
-		t.Errorf("%d bytes of %d were used again", res.Resumed, part.Size)
-	}
-}
-
-func TestResume(t *testing.T) {
-	for _, dense := range []bool{false, true} {
-		for _, c := range []struct {
-			name    string
-			left    func(want []byte) []byte
-			resumed int64
-		}{
-			{"nothing", func([]byte) []byte { return nil }, 0},
-			{"a beginning", func(b []byte) []byte { return b[:150_000] }, 150_000},
-			{"everything", func(b []byte) []byte { return b }, 300_001},
-			{"more than everything", func(b []byte) []byte { return append(bytes.Clone(b), "more"...) }, 300_001},
-			{"other bytes", func(b []byte) []byte { return random(123) }, 0},
-			{"a beginning, then zeros", func(b []byte) []byte { return append(bytes.Clone(b[:150_000]), make([]byte, 150_001)...) }, 100_000},
-			{"one wrong byte", func(b []byte) []byte { b = bytes.Clone(b); b[250_000]++; return b }, 200_000},
-		} {
-			dir := t.TempDir()
-			want := content(t, dir, 300_001)
-			must(t, os.WriteFile(filepath.Join(dir, "target"), c.left(want), 0o600))
-			r := beneathtest.Open(t, dir)
-			res, err := copyfile.Copy(t.Context(), r, "source", r, "target", copyfile.Options{Buffer: 100_000, Resume: true, Dense: dense})
-			must(t, err)
-			got, err := os.ReadFile(filepath.Join(dir, "target"))
-			if err != nil || !bytes.Equal(got, want) || res.SHA256 != sha256.Sum256(want) || res.Resumed != c.resumed {
-				t.Errorf("%s, dense %v: %d bytes, %d resumed, %v", c.name, dense, len(got), res.Resumed, err)
-			}
-		}
-	}
-}
-
-// A name that an earlier link left must never be written through: it is the source.
-func TestResumeNeverWritesThroughALink(t *testing.T) {
-	dir := t.TempDir()
-	content(t, dir, 1000)
-	must(t, os.WriteFile(filepath.Join(dir, "foreign"), []byte("foreign"), 0o600))
-	r := beneathtest.Open(t, dir)
-	must(t, r.Link("source", r, "linked"))
-	must(t, r.Link("foreign", r, "shared"))
-	must(t, r.Symlink("foreign", "pointing"))
-	for name, want := range map[string]beneath.Code{"linked": beneath.PathConflict, "shared": beneath.PathConflict, "pointing": beneath.PathUnsafe} {
-		_, err := copyfile.Copy(t.Context(), r, "source", r, name, copyfile.Options{Resume: true})
-		mustCode(t, name, err, want)
-	}
-	if b, err := os.ReadFile(filepath.Join(dir, "foreign")); err != nil || string(b) != "foreign" {
-		t.Fatalf("%q, %v", b, err)
-	}
-}
-
-func TestCancelKeepsThePartialFile(t *testing.T) {
+func TestCancelLeavesNoPartialFile(t *testing.T) {
 	dir := t.TempDir()
 	content(t, dir, 300_001)
 	r := beneathtest.Open(t, dir)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	stop := errors.New("step cancelled")
-	o := copyfile.Options{Buffer: 100_000, Resume: true, Progress: func(logical, _ int64) {
+	o := copyfile.Options{Buffer: 100_000, Progress: func(logical, _ int64) {
 		if logical == 200_000 {
 			cancel(stop)
 		}
 	}}
-	if _, err := copyfile.Copy(ctx, r, "source", r, "target", o); err != stop {
+	if _, err := copyfile.Copy(ctx, r, "source", r, "target", o); !errors.Is(err, stop) {
 		t.Fatal(err)
 	}
-	if st, err := r.Lstat("target"); err != nil || st.Size != 200_000 {
+	if st, err := r.Lstat("target"); !beneath.IsNotFound(err) {
 		t.Fatal(st, err)
 	}
 }

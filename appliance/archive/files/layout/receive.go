@@ -83,6 +83,11 @@ func Accept(jobID string, attempt uint32, marker, manifest []byte, exp Expect) (
 	return r, nil
 }
 
+// CheckSizes is the part of Receive that looks at the payload, and at what else is there, for a copy of the directory in that root.
+func (r *Received) CheckSizes(ctx context.Context, root *beneath.Root) error {
+	return checkSizes(ctx, root, JobDir(r.Marker.GetJobId(), r.Marker.GetAttempt()), r)
+}
+
 // CheckTorrent is the last part of Receive, for a receiver that knows the sizes because it has written the files.
 func (r *Received) CheckTorrent(root *beneath.Root) error {
 	return checkTorrent(root, JobDir(r.Marker.GetJobId(), r.Marker.GetAttempt()), r.Manifest)
