@@ -77,6 +77,7 @@ func TestJobWithAFixedIDIsCountedAnewEachTimeItIsQueued(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.rule("times", 1)
+	r.clock.Advance(600 * time.Millisecond) // a task keeps the fraction, its events do not
 	retried := func() {
 		t.Helper()
 		r.fail("rq:j")

@@ -58,13 +58,15 @@ func lastStep(tx store.Reader, projectNo int64, engine, taskID string) (runNo in
 }
 
 // A start counts only after an end, because an agent may report one twice. No time of the server is compared with one of an agent.
+// Events are kept to the second.
 const sqlQueuedAnew = `SELECT coalesce(max(kind = 'task.succeeded'), 0) OR count(*) FILTER (WHERE kind = 'task.started' AND previous <> kind) >
 (SELECT count(*) FROM automation_runs u CROSS JOIN commands c ON c.project_no = u.project_no AND c.action = 'retry_task'
 AND c.target_id = u.engine || ':' || u.target WHERE u.run_no = ?1 AND c.issued_at >= u.created_at AND c.dispatched_at IS NOT NULL
 AND (c.status <> 'failed' OR iif(json_valid(c.result), c.result ->> 'indeterminate', 0)))
 FROM (SELECT e.kind, lag(e.kind) OVER (ORDER BY e.occurred_at, e.event_no) AS previous FROM automation_runs u
 CROSS JOIN tasks t ON t.project_no = u.project_no AND t.engine = u.engine AND t.task_id = u.target CROSS JOIN events e ON e.task_no = t.task_no
-WHERE u.run_no = ?1 AND e.occurred_at >= u.failed_at AND e.time_replaced = 0 AND e.kind IN ('task.started', 'task.failed', 'task.succeeded'))`
+WHERE u.run_no = ?1 AND e.occurred_at >= u.failed_at / 1000000 * 1000000 AND e.time_replaced = 0
+AND e.kind IN ('task.started', 'task.failed', 'task.succeeded'))`
 
 // queuedAnew reports whether the task of a run has succeeded since, or has run more often than retries account for.
 func queuedAnew(tx store.Reader, runNo int64) (anew bool, err error) {
