@@ -25,7 +25,7 @@ func TestAutomationRuleFromCreationToDeletion(t *testing.T) {
 
 	v.get(all + "/preview?trigger=queue_deep&depth=many").shows("Depth: must be a whole number")
 	v.get(all + "/preview?trigger=agent_away").shows("Choose a channel")
-	v.get(all+"/preview?trigger=agent_away&times=x&channels="+channel.ID).shows("It would not have fired in the last week")
+	v.get(all + "/preview?trigger=agent_away&times=x&channels=" + channel.ID).shows("It would not have fired in the last week")
 	lines := v.get(all + "/new?trigger=queue_deep").shows("No agent has reported how deep a queue is").copied("queue_depths")
 	if manual, err := os.ReadFile("../../docs/automation.md"); err != nil || !strings.Contains(string(manual), lines) {
 		t.Errorf("the manual has other lines than\n%s\n%v", lines, err)
