@@ -254,7 +254,7 @@ func (w *writer) commit() error {
 			return fmt.Errorf("commit: %w", asWhole(mapError(err)))
 		}
 	}
-	_, err := w.conn.exec(sqlCommit)
+	err := w.gather.commit(w.conn)
 	if err == nil {
 		b.open = false
 		if h := w.hooks.AfterCommitBeforeReply; h != nil {

@@ -52,6 +52,7 @@ type request struct {
 // writer owns the only connection that writes. Everything below is touched by its goroutine alone, except where said.
 type writer struct {
 	conn    *conn
+	gather  *gatherer
 	clock   clock.Clock
 	log     zerolog.Logger
 	hooks   Hooks
@@ -101,7 +102,9 @@ func newWriter(c *conn, o *Options) (*writer, error) {
 	if err := onRollback(c, func() { w.lost = true }); err != nil {
 		return nil, err
 	}
-	return w, nil
+	var err error
+	w.gather, err = newGatherer(c)
+	return w, err
 }
 
 // do queues a request and waits for its outcome. While it waits in the queue ctx can take it back; once it is in a
@@ -206,6 +209,7 @@ func (w *writer) run() {
 				"%s", codeMessage(fault.Internal)))
 		}
 		w.watchdog.Stop()
+		w.gather.close()
 		close(w.done)
 	}()
 	for r := w.next(); r != nil; r = w.next() {
