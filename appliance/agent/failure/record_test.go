@@ -90,7 +90,7 @@ func (g *rig) recordAll(failed ...task.FailedTask) (out []*failure.Group) {
 			f := &failed[i]
 			ev := task.NewEvent{ID: f.EventID, ProjectNo: f.ProjectNo, AgentNo: 1, Engine: f.Engine, TaskID: f.TaskID,
 				Kind: "task.failed", OccurredAt: f.OccurredAt, Payload: "{}"}
-			if added, err := task.InsertEvent(tx, &ev); err != nil || !added {
+			if err := task.InsertEvents(tx, &ev); err != nil || ev.No == 0 {
 				return fmt.Errorf("event %d: %v %w", i, added, err)
 			}
 			f.EventNo = ev.No

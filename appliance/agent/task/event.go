@@ -61,7 +61,7 @@ var knownKinds = func() map[string]string {
 
 // NewEvent is an event that is ready to be stored.
 type NewEvent struct {
-	No         int64 // set by InsertEvent; positions are never given twice
+	No         int64 // set by InsertEvents; positions are never given twice
 	ID         uuid.UUID
 	ProjectNo  int64
 	AgentNo    int64

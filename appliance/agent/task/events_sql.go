@@ -10,25 +10,6 @@ import (
 	"signalbox/store"
 )
 
-// Whichever of the two identities is taken, the event is stored already.
-const sqlInsertEvent = `INSERT INTO events (id, project_no, agent_no, task_no, engine, task_id, kind, occurred_at,
-time_replaced, payload) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING`
-
-// InsertEvent stores an event unless one of the same identity is stored already, and sets its position.
-func InsertEvent(tx *store.Tx, e *NewEvent) (added bool, err error) {
-	var taskNo any
-	if e.TaskNo != 0 {
-		taskNo = e.TaskNo
-	}
-	res, err := tx.Exec(sqlInsertEvent, e.ID[:], e.ProjectNo, e.AgentNo, taskNo, e.Engine, e.TaskID, e.Kind,
-		e.OccurredAt.UnixMicro(), e.TimeReplaced, e.Payload)
-	if err != nil || res.RowsAffected() != 1 {
-		return false, err
-	}
-	e.No = res.LastInsertID()
-	return true, nil
-}
-
 // CROSS fixes the order of the joins: the events lead, in the order that is asked for.
 const sqlEventColumns = `SELECT e.event_no, e.id, p.id, a.id, e.engine, e.task_id, e.kind, e.occurred_at, e.payload
 FROM events e CROSS JOIN projects p ON p.project_no = e.project_no CROSS JOIN agents a ON a.agent_no = e.agent_no`

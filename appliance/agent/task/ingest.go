@@ -19,8 +19,9 @@ type ingest struct {
 	tx      *store.Tx
 	g       *group
 	now     time.Time
+	waiting []waitingEvent
 	tasks   map[taskKey]*taskRow
-	order   []*taskRow // in the order first touched: new rows are numbered in it
+	order   []*taskRow // those to write, in the order first touched
 	nextNo  int64      // of the next new task; 0: not asked for yet
 	workers map[rowKey]WorkerTouch
 	tallies map[rowKey]WorkerTally
@@ -32,6 +33,13 @@ type ingest struct {
 	failed  []FailedTask
 
 	attempts []endedAttempt
+}
+
+// waitingEvent is stored together with those that follow it.
+type waitingEvent struct {
+	ev   *ingestEvent
+	row  *taskRow // nil: it speaks of no task, or is of an unknown kind and its task has no row
+	from *preparedFrame
 }
 
 type taskKey struct{ engine, id string }
@@ -56,6 +64,11 @@ func (w *ingest) apply() error {
 		pf := &w.g.frames[i]
 		pf.out.Accepted = 0
 		var err error
+		if pf.do != doEvents {
+			if err = w.flushEvents(); err != nil {
+				return err
+			}
+		}
 		switch pf.do {
 		case doEvents:
 			live = true
@@ -106,35 +119,51 @@ func (w *ingest) afterCommit() {
 	}
 }
 
-// events stores the events of one event_batch.
+// events finds the tasks of one event_batch, and leaves its events to flushEvents.
 func (w *ingest) events(pf *preparedFrame) error {
 	for i := range pf.events {
-		added, err := w.event(&pf.events[i])
+		ev := &pf.events[i]
+		row, err := w.link(ev)
 		if err != nil {
 			return err
 		}
-		if added {
-			pf.out.Accepted++
-		}
+		w.waiting = append(w.waiting, waitingEvent{ev, row, pf})
 	}
 	return nil
 }
 
-// event stores one event and, when it is new, applies what it says. A replay says nothing that its first copy did not.
-func (w *ingest) event(ev *ingestEvent) (added bool, err error) {
-	var row *taskRow
-	if ev.TaskID == "" {
-		added, err = InsertEvent(w.tx, &ev.NewEvent)
-	} else {
-		row, added, err = w.eventOfTask(ev)
+// flushEvents stores the events that wait.
+func (w *ingest) flushEvents() error {
+	if len(w.waiting) == 0 {
+		return nil
 	}
-	if err != nil {
-		return false, err
+	events := make([]*NewEvent, len(w.waiting))
+	for i, e := range w.waiting {
+		events[i] = &e.ev.NewEvent
 	}
+	if err := InsertEvents(w.tx, events...); err != nil {
+		return err
+	}
+	for _, e := range w.waiting {
+		w.event(e.ev, e.row)
+		if e.ev.No != 0 {
+			e.from.out.Accepted++
+		}
+	}
+	w.waiting = w.waiting[:0]
+	return nil
+}
+
+// event applies what an event says, when it is new. A replay says nothing that its first copy did not.
+func (w *ingest) event(ev *ingestEvent, row *taskRow) {
+	added := ev.No != 0
 	var tallied bool
 	ev.task.Echo, tallied = w.r.echoes.repeats(w.g.peer, ev, added)
 	if !added {
-		return false, nil
+		return
+	}
+	if row != nil {
+		w.list(row, ev)
 	}
 	w.counts[countKey{ev.Engine, ev.Kind}]++
 	if row != nil && ev.known {
@@ -146,7 +175,6 @@ func (w *ingest) event(ev *ingestEvent) (added bool, err error) {
 		}
 	}
 	w.touch(ev, tallied)
-	return true, nil
 }
 
 // noteFailure keeps what the hook is told of a task.failed event.
@@ -248,6 +276,9 @@ func (w *ingest) tally(worker rowKey, ev *ingestEvent) {
 
 // flush writes what was collected.
 func (w *ingest) flush() error {
+	if err := w.flushEvents(); err != nil {
+		return err
+	}
 	if err := w.flushTasks(); err != nil {
 		return err
 	}

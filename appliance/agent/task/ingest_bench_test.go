@@ -35,6 +35,10 @@ type benchEvent struct {
 
 // benchEvents makes the events of n tasks. lag is the distance between the events of one task.
 func benchEvents(b *testing.B, run string, n, lag int) []benchEvent {
+	return benchEventsFrom(b, run, n, lag, ingestStart)
+}
+
+func benchEventsFrom(b *testing.B, run string, n, lag int, start time.Time) []benchEvent {
 	b.Helper()
 	var out []benchEvent
 	add := func(i int, kind, data string) {
@@ -45,7 +49,7 @@ func benchEvents(b *testing.B, run string, n, lag int) []benchEvent {
 		if kind != "task.received" {
 			id = ""
 		}
-		out = append(out, benchEvent{kind: kind, taskID: id, payload: data, at: ingestStart.Add(time.Duration(i) * time.Microsecond)})
+		out = append(out, benchEvent{kind: kind, taskID: id, payload: data, at: start.Add(time.Duration(i) * time.Microsecond)})
 	}
 	for i := 0; i < n+2*lag; i++ {
 		add(i, "task.received", fmt.Sprintf(`{"task_name":"mail.send_welcome","queue":"default","worker":"celery@host-%d","args":[%d,"user@example.org"],"kwargs":{"template":"welcome","attempt":1,"locale":"en_GB","retries":0},"eta":null,"priority":"normal"}`, i%4, i))
@@ -195,16 +199,29 @@ func BenchmarkIngest(b *testing.B) {
 }
 
 // BenchmarkIngestGrown compares ingest into a table that is ten times as large with ingest into an empty one (goal G5).
+//
+// With ids=apart, each round's task ids have a prefix of their own, which spares the index of tasks, and all events are of one
+// second, which makes that of events random. With ids=mixed it is as with Celery: task ids fall anywhere, and time moves on.
 func BenchmarkIngestGrown(b *testing.B) {
-	var g5 []float64
-	for b.Loop() {
-		g := newIngestRig(b)
-		empty := g.ingestAll(benchEvents(b, "first", benchTasks, benchLag), true)
-		for i := range 9 {
-			g.ingestAll(benchEvents(b, fmt.Sprint("fill", i), benchTasks, 0), true)
-		}
-		grown := g.ingestAll(benchEvents(b, "last", benchTasks, benchLag), true)
-		g5 = append(g5, empty.Seconds()/grown.Seconds())
+	for _, ids := range []string{"apart", "mixed"} {
+		b.Run("ids="+ids, func(b *testing.B) {
+			round := func(n, lag int) []benchEvent {
+				if ids == "apart" {
+					return benchEvents(b, fmt.Sprint("round", n), benchTasks, lag)
+				}
+				return benchEventsFrom(b, "a", benchTasks, lag, ingestStart.Add(time.Duration(n)*time.Second))
+			}
+			var g5 []float64
+			for b.Loop() {
+				g := newIngestRig(b)
+				for i := range 10 {
+					g.ingestAll(round(i, 0), true)
+				}
+				first, last := round(0, benchLag), round(10, benchLag)
+				empty := newIngestRig(b).ingestAll(first, true)
+				g5 = append(g5, empty.Seconds()/g.ingestAll(last, true).Seconds())
+			}
+			b.ReportMetric(median(g5), "grown/empty")
+		})
 	}
-	b.ReportMetric(median(g5), "grown/empty")
 }

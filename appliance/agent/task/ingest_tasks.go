@@ -14,8 +14,8 @@ const maxTaskHints = 1 << 14
 // it. It is a hint: a task may have changed or gone since, so a write based on it is guarded by what was remembered, and
 // starts over from the stored row when the guard does not hold. Safe for concurrent use.
 type taskHints struct {
-	mu sync.Mutex
-	m  map[taskHintKey]Head
+	mu         sync.Mutex
+	young, old map[taskHintKey]Head // when young is full, old is forgotten
 }
 
 type taskHintKey struct {
@@ -26,7 +26,10 @@ type taskHintKey struct {
 func (h *taskHints) get(projectNo int64, key taskKey) (Head, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	head, ok := h.m[taskHintKey{projectNo, key}]
+	head, ok := h.young[taskHintKey{projectNo, key}]
+	if !ok {
+		head, ok = h.old[taskHintKey{projectNo, key}]
+	}
 	return head, ok
 }
 
@@ -35,21 +38,10 @@ func (h *taskHints) put(projectNo int64, rows []*taskRow) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, row := range rows {
-		if len(h.m) >= maxTaskHints {
-			h.shrink()
+		if h.young == nil || len(h.young) >= maxTaskHints/2 {
+			h.young, h.old = map[taskHintKey]Head{}, h.young
 		}
-		h.m[taskHintKey{projectNo, taskKey{row.task.Engine, row.task.TaskID}}] = row.head()
-	}
-}
-
-// shrink forgets an eighth, whichever the map gives first.
-func (h *taskHints) shrink() {
-	n := maxTaskHints / 8
-	for key := range h.m {
-		delete(h.m, key)
-		if n--; n == 0 {
-			return
-		}
+		h.young[taskHintKey{projectNo, taskKey{row.task.Engine, row.task.TaskID}}] = row.head()
 	}
 }
 
@@ -64,6 +56,7 @@ func (row *taskRow) head() Head {
 type taskRow struct {
 	task   Task
 	isNew  bool
+	unborn bool // has a number, and begins with the first of its events that is new
 	listed bool // among those to write
 	set    Fields
 	hint   *Head        // the row is believed to be like this; nil: it was read, or is new
@@ -80,36 +73,46 @@ func (row *taskRow) load(h Head) {
 	row.queue, row.worker = h.Queue, h.Worker
 }
 
-// eventOfTask stores an event that names a task, and returns the task's row: nil for an unknown kind without one.
-func (w *ingest) eventOfTask(ev *ingestEvent) (row *taskRow, added bool, err error) {
+// link gives an event the number of its task, and returns the task's row: nil for an event without a task, and for an unknown
+// kind without a row.
+func (w *ingest) link(ev *ingestEvent) (row *taskRow, err error) {
+	ev.TaskNo = 0
+	if ev.TaskID == "" {
+		return nil, nil
+	}
 	if row, err = w.taskOf(ev); err != nil {
-		return nil, false, err
+		return nil, err
+	}
+	if !ev.known && row.unborn { // there may be no row after all
+		if err := w.flushEvents(); err != nil {
+			return nil, err
+		}
+	}
+	if !ev.known && (row.unborn || row.task.No == 0) {
+		return nil, nil
+	}
+	if row.task.No == 0 {
+		// The row of a new task is written at the end, with all that this transaction's events say. Its number is
+		// needed now, for the event to carry.
+		if row.task.No, err = w.takeTaskNo(); err != nil {
+			return nil, err
+		}
+		row.unborn = true
 	}
 	ev.TaskNo = row.task.No
-	missing := row.task.No == 0
-	if missing && ev.known {
-		// The row of a new task is written at the end, with all that this transaction's events say. Its number is
-		// needed now, for the event to carry, and is used up only if the event is new.
-		if ev.TaskNo, err = w.freeTaskNo(); err != nil {
-			return nil, false, err
-		}
-	}
-	if added, err = InsertEvent(w.tx, &ev.NewEvent); err != nil || !added {
-		return nil, false, err
-	}
-	if missing {
-		if !ev.known {
-			return nil, true, nil
-		}
-		row.task.No = w.nextNo
-		w.nextNo++
+	return row, nil
+}
+
+// list puts the row of a new event among those to write.
+func (w *ingest) list(row *taskRow, ev *ingestEvent) {
+	if row.unborn {
+		row.unborn = false
 		w.begin(row, &ev.task)
 	}
 	if !row.listed {
 		row.listed = true
 		w.order = append(w.order, row)
 	}
-	return row, true, nil
 }
 
 // taskOf returns the row of the event's task: of this transaction, as it is remembered, or as it is stored, in this
@@ -141,14 +144,15 @@ func (w *ingest) begin(row *taskRow, e *TaskEvent) {
 	row.task, row.isNew = t, true
 }
 
-func (w *ingest) freeTaskNo() (int64, error) {
+func (w *ingest) takeTaskNo() (int64, error) {
 	if w.nextNo == 0 {
 		var err error
 		if w.nextNo, err = nextTaskNo(w.tx); err != nil {
 			return 0, err
 		}
 	}
-	return w.nextNo, nil
+	w.nextNo++
+	return w.nextNo - 1, nil
 }
 
 // project applies an event to its task.
@@ -161,15 +165,22 @@ func (w *ingest) project(row *taskRow, e *TaskEvent) {
 	}
 }
 
-// flushTasks writes the task rows that changed, new ones in the order of their numbers.
+// flushTasks writes the task rows that changed.
 func (w *ingest) flushTasks() error {
+	var fresh []*Task
 	for _, row := range w.order {
-		if err := w.flushTask(row); err != nil {
+		if err := w.updateStored(row); err != nil {
 			return err
+		}
+		if row.isNew {
+			fresh = append(fresh, &row.task)
 		}
 		if row.set != 0 || row.isNew {
 			w.written = append(w.written, row)
 		}
+	}
+	if err := insertTasks(w.tx, w.g.peer.ProjectNo, fresh); err != nil {
+		return err
 	}
 	// A command's result may change a task row: what comes after it reads again.
 	w.order = w.order[:0]
@@ -178,7 +189,8 @@ func (w *ingest) flushTasks() error {
 	return nil
 }
 
-func (w *ingest) flushTask(row *taskRow) error {
+// updateStored writes a row that is stored already; one that was only believed to be is new afterwards.
+func (w *ingest) updateStored(row *taskRow) error {
 	row.task.UpdatedAt = w.now
 	if row.hint != nil {
 		if len(row.events) == 0 { // of unknown kinds only
@@ -198,10 +210,7 @@ func (w *ingest) flushTask(row *taskRow) error {
 			return err
 		}
 	}
-	if row.isNew {
-		return insertTask(w.tx, w.g.peer.ProjectNo, &row.task)
-	}
-	if row.set == 0 {
+	if row.isNew || row.set == 0 {
 		return nil
 	}
 	_, err := updateTask(w.tx, &row.task, row.set, nil)

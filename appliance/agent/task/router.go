@@ -147,7 +147,7 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redact,
 		depths: opts.OnDepths, trends: opts.Trends,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
-		notes:  touchNotes{at: map[touchKey]touchNote{}}, hints: taskHints{m: map[taskHintKey]Head{}}}
+		notes:  touchNotes{at: map[touchKey]touchNote{}}}
 	if r.clock == nil {
 		r.clock = clock.System()
 	}

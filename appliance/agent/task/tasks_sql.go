@@ -35,20 +35,6 @@ func nextTaskNo(tx store.Reader) (int64, error) {
 	return n + 1, err
 }
 
-const sqlInsertTask = `INSERT INTO tasks (task_no, id, project_no, engine, task_id, name, queue, state, priority, args, kwargs,
-result, exception, traceback, retry_count, eta, received_at, started_at, finished_at, runtime_ms, worker_name,
-parent_task_id, root_task_id, created_at, updated_at, priority_reported)
-VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`
-
-// insertTask stores a task under t.No.
-func insertTask(tx *store.Tx, projectNo int64, t *Task) error {
-	_, err := tx.Exec(sqlInsertTask, t.No, t.ID[:], projectNo, t.Engine, t.TaskID, t.Name, t.Queue, t.State, t.Priority,
-		taskJSON(t.Args), taskJSON(t.Kwargs), taskJSON(t.Result), t.Exception, t.Traceback, t.RetryCount, store.TimeOrNull(t.ETA),
-		store.TimeOrNull(t.ReceivedAt), store.TimeOrNull(t.StartedAt), store.TimeOrNull(t.FinishedAt), t.RuntimeMS, t.WorkerName, t.ParentTaskID,
-		t.RootTaskID, t.CreatedAt.UnixMicro(), t.UpdatedAt.UnixMicro(), t.PriorityReported)
-	return err
-}
-
 // taskColumn is one group of updateTask. Values that an event may leave out keep what is stored: the projection works on
 // a Head, which does not have them.
 type taskColumn struct {
