@@ -274,7 +274,8 @@ func TestOneOfTwoPollsGetsTheCommand(t *testing.T) {
 	}
 }
 
-// A parked poll asks the database nothing until the commit of a command wakes it: one look finds it.
+// A parked poll asks the database nothing: the commit that issues a command claims it too. Only a poll that had not quite
+// parked by then needs a look.
 func TestParkedPollIsWokenByTheCommit(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	m, other := s.Mint("a"), s.Mint("b")
@@ -288,8 +289,8 @@ func TestParkedPollIsWokenByTheCommit(t *testing.T) {
 	issued := s.Issue(m, "restart-worker", restartFields())
 	p := ended(t, done)
 	wantCommands(t, p.commands, p.err, issued.ID)
-	if n := s.Faults.Reads(appliancetest.Look) - looks; n != 1 {
-		t.Errorf("%d looks for one command, want 1", n)
+	if n := s.Faults.Reads(appliancetest.Look) - looks; n > 1 {
+		t.Errorf("%d looks for one command, want at most 1", n)
 	}
 	select {
 	case p := <-bystander:

@@ -46,6 +46,7 @@ type Router interface {
 // Commands hands out commands and takes note of what became of them.
 type Commands interface {
 	ClaimPending(ctx context.Context, p agent.Peer, c command.ClaimRequest) (command.ClaimResult, error)
+	Park(p agent.Peer, c command.ClaimRequest) (leave func() []command.Claimed)
 	MarkSent(ctx context.Context, deliveries ...int64) error
 	SendFailed(ctx context.Context, c command.Claimed, reason string) error
 	SignFailed(ctx context.Context, c command.Claimed) error

@@ -123,6 +123,10 @@ func durable(frames []agent.Frame) []agent.Outcome {
 	return out
 }
 
+func (o *oneAgent) Park(agent.Peer, command.ClaimRequest) func() []command.Claimed {
+	return func() []command.Claimed { return nil }
+}
+
 func (o *oneAgent) ClaimPending(_ context.Context, _ agent.Peer, r command.ClaimRequest) (command.ClaimResult, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

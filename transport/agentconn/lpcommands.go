@@ -86,6 +86,7 @@ func (l *LongPoll) serveCommands(w http.ResponseWriter, r *http.Request) error {
 	l.identify(w, id)
 	writeFrames(w, frames)
 	if len(sent) > 0 {
+		_ = http.NewResponseController(w).Flush() // the agent need not wait for the stamp's commit
 		l.markSent(sent)
 	}
 	return nil
@@ -104,13 +105,13 @@ func (l *LongPoll) pull(ctx context.Context, id agent.Identity, s *lpSession[*lp
 	defer over.Stop()
 	due := l.clock.NewTimer(p.wait + time.Hour) // reset whenever a redispatch is known to come due
 	defer due.Stop()
+	request := command.ClaimRequest{Limit: p.max, RetryEngines: p.retry, Redispatch: true, Stop: s.Gone()}
 	for last := p.wait == 0; ; {
 		if err := s.Err(); err != nil {
 			return nil, nil, err
 		}
 		l.retries.Supply(ctx, s.State.peer, p.retry)
-		got, err := l.commands.ClaimPending(ctx, s.State.peer,
-			command.ClaimRequest{Limit: p.max, RetryEngines: p.retry, Redispatch: true, Stop: s.Gone()})
+		got, err := l.commands.ClaimPending(ctx, s.State.peer, request)
 		if len(got.Claimed) > 0 { // whatever came after them, what was claimed is delivered
 			frames, sent = l.sign(s, got.Claimed)
 			return frames, sent, nil
@@ -133,6 +134,7 @@ func (l *LongPoll) pull(ctx context.Context, id agent.Identity, s *lpSession[*lp
 		if got.NextDue != nil {
 			due.ResetAt(*got.NextDue)
 		}
+		leave := l.commands.Park(s.State.peer, request)
 		select {
 		case <-watch.C():
 		case <-due.C():
@@ -140,6 +142,12 @@ func (l *LongPoll) pull(ctx context.Context, id agent.Identity, s *lpSession[*lp
 		case <-over.C():
 			last = true // one more look, so that what became due with the wait is not missed
 		case <-ctx.Done():
+		}
+		if claimed := leave(); len(claimed) > 0 {
+			frames, sent = l.sign(s, claimed)
+			return frames, sent, nil
+		}
+		if ctx.Err() != nil {
 			return nil, nil, interrupted(ctx)
 		}
 	}

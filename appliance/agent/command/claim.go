@@ -189,7 +189,12 @@ func (c *Commands) claim(tx *store.Tx, p agent.Peer, no int64) (cl Claimed, ok b
 	if err != nil {
 		return Claimed{}, false, err
 	}
-	now := tx.Now()
+	return c.claimAsRead(tx, p, cmd)
+}
+
+// claimAsRead is claim for a command that the transaction has read or written.
+func (c *Commands) claimAsRead(tx *store.Tx, p agent.Peer, cmd Command) (cl Claimed, ok bool, err error) {
+	no, now := cmd.No, tx.Now()
 	event := EventClaimed
 	var next Command
 	if cmd.Status == Pending {

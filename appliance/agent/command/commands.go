@@ -78,6 +78,7 @@ type Commands struct {
 	deadline atomic.Int64
 	hooks    []Hook
 	flight   flight
+	parked   parking
 	started  startedPlace
 	woken    atomic.Int64 // agent that the last WakePending ended with; 0: the next one begins anew
 }

@@ -133,6 +133,13 @@ func selectDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, error)
 		q.AgentNo, tx.Now(), q.Redispatch, q.SentAfter, q.SentUpTo, engines, q.Limit-len(out))
 }
 
+// pendingBeside reports whether another command waits for the agent.
+func pendingBeside(tx store.Reader, agentNo, commandNo int64) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands WHERE agent_no = ? AND `+OpenCommands+`
+		AND status = 'pending' AND command_no <> ?)`, agentNo, commandNo).Scan(&found)
+	return found, err
+}
+
 func queryDeliverable(tx store.Reader, out []DeliverableRow, text string, args ...any) ([]DeliverableRow, error) {
 	err := store.Each(tx, func(row *store.Row) error {
 		var r DeliverableRow

@@ -43,7 +43,8 @@ type Issued struct {
 }
 
 // Issue stores a command for an agent and wakes the agent's sessions (agents E.5, E.8). Checks come in the
-// order of agents E.5 and leave no row; the audit row command.issue.<action> is written with the command.
+// order of agents E.5 and leave no row; the audit row command.issue.<action> is written with the command. So is the claim
+// of a session that is parked; the command is returned as it was before that.
 //
 // Errors: Invalid for a request that breaks a rule of the actions table or that the agent's reported inventory cannot
 // serve, Forbidden for a role below the action's, NotFound for an unknown or revoked agent, Conflict for a retry without
@@ -63,14 +64,18 @@ func (c *Commands) Issue(ctx context.Context, p agent.Principal, r IssueRequest)
 	}
 	var out Issued
 	var target Agent
+	direct := c.beginHandOver()
 	err = c.st.Update(ctx, "issue command", func(tx *store.Tx) error {
 		out = Issued{}
 		if target, err = c.admitted(tx, d); err != nil {
 			return err
 		}
-		out, err = c.issue(tx, p, d, target)
-		return err
+		if out, err = c.issue(tx, p, d, target); err != nil || out.Replayed || target.State != agent.Online {
+			return err
+		}
+		return direct.claim(tx, out.Command)
 	})
+	direct.end()
 	if err != nil {
 		return Issued{}, fmt.Errorf("issue %s: %w", d.spec.Name, err)
 	}
