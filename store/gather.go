@@ -1,14 +1,10 @@
 package store
 
 import (
-	"fmt"
-	"reflect"
 	"unsafe"
 
 	"modernc.org/libc"
 	sqlite3 "modernc.org/sqlite/lib"
-
-	"signalbox/appliance/fault"
 )
 
 // gatherBytes is the most that goes to the log in one write: 31 pages with their headers. SQLite's own write takes less
@@ -22,8 +18,7 @@ const gatherBytes = 31 * (24 + 4096)
 // that ends with a sync before anybody is told of its pages, whereas bytes held back from a transaction that is rolled
 // back could land on somebody else's.
 type gatherer struct {
-	tls  *libc.TLS
-	db   uintptr // the connection's sqlite3*
+	*direct
 	held uintptr // a gathered, in C's memory
 }
 
@@ -37,34 +32,18 @@ type gathered struct {
 	bytes   [gatherBytes]byte
 }
 
-func newGatherer(c *conn) (*gatherer, error) {
-	g := &gatherer{}
-	err := c.sc.Raw(func(dc any) error {
-		handle := reflect.Indirect(reflect.ValueOf(dc)).FieldByName("db") // the driver has no method that tells it
-		if handle.Kind() != reflect.Uintptr {
-			return fault.New(fault.Internal, "the driver's connection %T has no handle", dc)
-		}
-		g.db = uintptr(handle.Uint())
-		return nil
-	})
-	if err != nil {
-		return nil, fmt.Errorf("gather writes to the log: %w", err)
+func newGatherer(d *direct) (gatherer, error) {
+	held := libc.Xmalloc(d.tls, libc.Tsize_t(unsafe.Sizeof(gathered{})))
+	if held == 0 {
+		return gatherer{}, mapError(d.failure(sqlite3.SQLITE_NOMEM))
 	}
-	g.tls = libc.NewTLS()
-	if g.held = libc.Xmalloc(g.tls, libc.Tsize_t(unsafe.Sizeof(gathered{}))); g.held == 0 {
-		g.tls.Close()
-		return nil, fault.New(fault.Unavailable, "no memory to gather writes to the log")
-	}
-	return g, nil
+	return gatherer{d, held}, nil
 }
 
-func (g *gatherer) close() {
-	libc.Xfree(g.tls, g.held)
-	g.tls.Close()
-}
+func (g gatherer) close() { libc.Xfree(g.tls, g.held) }
 
 // commit runs COMMIT on the connection that g was made for.
-func (g *gatherer) commit(c *conn) error {
+func (g gatherer) commit(c *conn) error {
 	h := cast[*gathered](g.held)
 	h.file, h.n = 0, 0 // what a failed COMMIT left is never written
 	sqlite3.Xsqlite3_file_control(g.tls, g.db, 0, sqlite3.SQLITE_FCNTL_JOURNAL_POINTER, g.held+unsafe.Offsetof(h.file))

@@ -52,7 +52,8 @@ type request struct {
 // writer owns the only connection that writes. Everything below is touched by its goroutine alone, except where said.
 type writer struct {
 	conn    *conn
-	gather  *gatherer
+	direct  *direct
+	gather  gatherer
 	clock   clock.Clock
 	log     zerolog.Logger
 	hooks   Hooks
@@ -103,7 +104,10 @@ func newWriter(c *conn, o *Options) (*writer, error) {
 		return nil, err
 	}
 	var err error
-	w.gather, err = newGatherer(c)
+	if w.direct, err = newDirect(c); err != nil {
+		return nil, err
+	}
+	w.gather, err = newGatherer(w.direct)
 	return w, err
 }
 
@@ -210,6 +214,7 @@ func (w *writer) run() {
 		}
 		w.watchdog.Stop()
 		w.gather.close()
+		w.direct.close()
 		close(w.done)
 	}()
 	for r := w.next(); r != nil; r = w.next() {
