@@ -1,6 +1,7 @@
 package agentconn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -54,6 +55,10 @@ type feed struct {
 	watch *wake.Watch
 	refs  int // sessions of the agent; under feeds.mu
 
+	// Between two looks the session that is served first is parked. Only looks use these.
+	parked *wsConn
+	unpark func() []command.Claimed
+
 	mu      sync.Mutex
 	running bool
 	again   bool
@@ -84,6 +89,7 @@ func (f *feeds) leave(p agent.Peer) {
 	defer f.mu.Unlock()
 	f.ws.commands.Disconnected(p)
 	a := f.agents[p.AgentNo]
+	a.kick() // the session may be the parked one
 	if a.refs--; a.refs == 0 {
 		a.watch.Stop()
 		delete(f.agents, p.AgentNo)
@@ -159,10 +165,15 @@ func (a *feed) pause(d time.Duration) bool {
 func (a *feed) look() (retry time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
-	served := false
+	if c := a.parked; c != nil {
+		claimed := a.unpark()
+		a.parked, a.unpark = nil, nil
+		a.deliver(ctx, c, claimed)
+	}
+	var served *wsConn          // the first
 	stated := map[string]bool{} // engines whose contract a served session states
 	for _, c := range a.feeds.ws.slots.newestFirst(a.id) {
-		news := !served || slices.ContainsFunc(c.retryEngines, func(engine string) bool { return !stated[engine] })
+		news := served == nil || slices.ContainsFunc(c.retryEngines, func(engine string) bool { return !stated[engine] })
 		if !news || c.closing() {
 			continue
 		}
@@ -188,10 +199,14 @@ func (a *feed) look() (retry time.Duration) {
 		if c.closing() { // it went meanwhile
 			continue
 		}
-		served = true
+		served = cmp.Or(served, c)
 		for _, engine := range c.retryEngines {
 			stated[engine] = true
 		}
+	}
+	if served != nil {
+		a.parked, a.unpark = served, a.feeds.ws.commands.Park(served.peer,
+			command.ClaimRequest{Limit: 1, RetryEngines: served.retryEngines, Stop: served.session.Context().Done()})
 	}
 	return 0
 }
@@ -231,19 +246,24 @@ func (a *feed) offer(ctx context.Context, c *wsConn) (welcome bool, err error) {
 		if len(got.Claimed) == 0 {
 			return true, nil
 		}
-		sent := make([]int64, 0, len(got.Claimed))
-		for _, cmd := range got.Claimed {
-			if a.handOver(ctx, c, cmd) {
-				sent = append(sent, cmd.DeliveryNo)
-			}
-		}
-		if len(sent) > 0 {
-			if err := commands.MarkSent(ctx, sent...); err != nil {
-				a.feeds.ws.log.Warn().Err(err).Msg("delivery not stamped as sent")
-			}
-		}
+		a.deliver(ctx, c, got.Claimed)
 		if c.closing() {
 			return true, nil
+		}
+	}
+}
+
+// deliver sends what was claimed for the session, and stamps the ledger.
+func (a *feed) deliver(ctx context.Context, c *wsConn, claimed []command.Claimed) {
+	sent := make([]int64, 0, len(claimed))
+	for _, cmd := range claimed {
+		if a.handOver(ctx, c, cmd) {
+			sent = append(sent, cmd.DeliveryNo)
+		}
+	}
+	if len(sent) > 0 {
+		if err := a.feeds.ws.commands.MarkSent(ctx, sent...); err != nil {
+			a.feeds.ws.log.Warn().Err(err).Msg("delivery not stamped as sent")
 		}
 	}
 }
