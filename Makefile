@@ -8,6 +8,7 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@latest
 BUF         := github.com/bufbuild/buf/cmd/buf@v1.75.0
 NFPM        := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+NATS_SERVER := github.com/nats-io/nats-server/v2@v2.14.8
 CYCLONEDX   := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 
 # SQLite itself is left out of the race detector: it is translated C
@@ -235,7 +236,8 @@ fuzz/%:
 
 ## bench: the figures of docs/performance.md
 bench:
-	$(GO) test -run '^$$' -bench . -benchtime $(BENCHTIME) -benchmem ./...
+	GOBIN=$(CURDIR)/bin $(GO) install $(NATS_SERVER)
+	SIGNALBOX_NATS_SERVER=$(CURDIR)/bin/nats-server $(GO) test -run '^$$' -bench . -benchtime $(BENCHTIME) -benchmem ./...
 	$(GO) test -tags interop -run '^$$' -bench ConsoleInBrowser -benchtime 1x ./commands
 
 ## interop: published agents in a real Celery worker against the real binary, room clients behind nginx and Caddy, archive
