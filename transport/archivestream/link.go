@@ -40,31 +40,37 @@ func tlsConfig(key ed25519.PrivateKey) (*tls.Config, error) {
 type socket struct {
 	net.Conn
 	timeout time.Duration
-	in      *bufio.Reader
+	in      *bufio.Reader // for await: so small that every other read passes it by
 
 	mu        sync.Mutex
 	gathering bool
 	out       []byte
 }
 
+// Read goes straight into the buffer of TLS: one of our own would save system calls, and cost more in copying every byte.
 func (s *socket) Read(p []byte) (int, error) {
-	if err := s.await(); err != nil {
+	if err := s.arm(); err != nil {
 		return 0, err
 	}
 	return s.in.Read(p)
 }
 
-// await waits until there is something to read. It is the only timeout that a stream needs: the peer pings, and whoever is
-// stuck in a write is freed when the reader closes the connection.
+// await waits until there is something to read.
 func (s *socket) await() error {
-	if s.in.Buffered() > 0 {
-		return nil
-	}
-	if err := s.SetReadDeadline(time.Now().Add(s.timeout)); err != nil {
+	if err := s.arm(); err != nil {
 		return err
 	}
 	_, err := s.in.Peek(1)
 	return err
+}
+
+// arm sets the only timeout that a stream needs: the peer pings, and whoever is stuck in a write is freed when the reader closes the
+// connection.
+func (s *socket) arm() error {
+	if s.in.Buffered() > 0 {
+		return nil
+	}
+	return s.SetReadDeadline(time.Now().Add(s.timeout))
 }
 
 func (s *socket) Write(p []byte) (int, error) {
@@ -107,7 +113,7 @@ var errClosed = broken("the stream was closed")
 
 // newLink takes the connection over. It is closed with ctx at the latest.
 func (n *Node) newLink(ctx context.Context, conn net.Conn) *link {
-	l := &link{socket: &socket{Conn: conn, timeout: n.o.Timeout, in: bufio.NewReaderSize(conn, 64<<10)}}
+	l := &link{socket: &socket{Conn: conn, timeout: n.o.Timeout, in: bufio.NewReaderSize(conn, 16)}}
 	l.ctx, l.close = context.WithCancelCause(ctx)
 	// Without TLS's goodbye, which would wait for a peer that does not read: the frames tell whether all has come.
 	context.AfterFunc(l.ctx, func() { _ = conn.Close() })

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -70,24 +71,44 @@ func (c *cost) add(run func()) {
 func besideRsync(b *testing.B, s *streams, bytes int64) {
 	var stream, plain, flushed cost
 	var before, after runtime.MemStats
-	copied := filepath.Join(s.dst.dir, "rsync")
-	for b.Loop() {
+	byRsync := func(c *cost, flags ...string) func() {
+		return func() {
+			copied := filepath.Join(s.dst.dir, "rsync")
+			c.add(func() { rsync(b, s.src.at("content", "bench"), copied, flags...) })
+			must(b, os.RemoveAll(copied))
+		}
+	}
+	runs := []func(){byRsync(&plain), func() {
 		runtime.GC()
 		runtime.GC() // empties the pools
 		runtime.ReadMemStats(&before)
 		stream.add(func() { must(b, s.fetch(b.Context())) })
 		runtime.ReadMemStats(&after)
 		must(b, s.dst.worker.Close(b.Context(), s.job(s.dst)))
-
-		plain.add(func() { rsync(b, s.src.at("content", "bench"), copied) })
-		must(b, os.RemoveAll(copied))
-		flushed.add(func() { rsync(b, s.src.at("content", "bench"), copied, "--fsync") })
-		must(b, os.RemoveAll(copied))
+	}}
+	var fs unix.Statfs_t
+	must(b, unix.Statfs(s.dst.dir, &fs))
+	if fs.Type != unix.TMPFS_MAGIC { // where a flush costs something
+		runs = append(runs, byRsync(&flushed, "--fsync"))
+	}
+	round := func() {
+		for _, run := range runs {
+			run()
+		}
+		slices.Reverse(runs)
+	}
+	// Whoever is first pays for memory that was never touched, most of all in a virtual machine.
+	round()
+	stream, plain, flushed = cost{}, cost{}, cost{}
+	for b.Loop() {
+		round()
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(bytes)*float64(b.N)/1e6/stream.wall.Seconds(), "stream-MB/s")
 	b.ReportMetric(plain.wall.Seconds()/stream.wall.Seconds(), "stream/rsync")
-	b.ReportMetric(flushed.wall.Seconds()/stream.wall.Seconds(), "stream/rsync-fsync")
+	if flushed.wall > 0 {
+		b.ReportMetric(flushed.wall.Seconds()/stream.wall.Seconds(), "stream/rsync-fsync")
+	}
 	b.ReportMetric(stream.processor.Seconds()/float64(b.N), "stream-cpu-s")
 	b.ReportMetric(plain.processor.Seconds()/float64(b.N), "rsync-cpu-s")
 	b.ReportMetric(float64(after.TotalAlloc-before.TotalAlloc)/(1<<20), "allocated-MiB")
