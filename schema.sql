@@ -513,6 +513,7 @@ CREATE TABLE room_items (
   request_id     TEXT,                      -- the poster's idempotency key
   request_digest BLOB    CHECK (length(request_digest) = 32),
   created_at     INTEGER NOT NULL,
+  ahead          INTEGER NOT NULL DEFAULT 0, -- of the clock created_at was, so that the item has a millisecond of its own
   UNIQUE (room_no, position),
   CHECK ((request_id IS NULL) = (request_digest IS NULL))
 ) STRICT;
@@ -520,8 +521,10 @@ CREATE TABLE room_items (
 CREATE UNIQUE INDEX room_items_request ON room_items (room_no, sender_kind, sender_no, request_id) WHERE request_id IS NOT NULL;
 CREATE INDEX room_items_thread ON room_items (thread_root_no, item_no) WHERE thread_root_no IS NOT NULL;
 
--- What waits for each agent: the place in its numbering and what was decided for it when it was queued. Reads are one
--- range of the key.
+-- What waits for each agent: the place in its numbering and what was decided for it when it was queued. A row is the first
+-- event of a run: the numbers up to last_sequence stand for the next items of its room, with the same kind and flag. Only an
+-- agent's newest run can be open; it grows with the room's log and no write here. So whoever stores an item must, in the
+-- same transaction, close the open runs that it does not belong to (feed.Queue).
 CREATE TABLE room_events (
   room_agent_no INTEGER NOT NULL,
   sequence      INTEGER NOT NULL CHECK (sequence BETWEEN 1 AND 9007199254740991),
@@ -529,11 +532,20 @@ CREATE TABLE room_events (
   room_no       INTEGER NOT NULL,
   kind          INTEGER NOT NULL CHECK (kind BETWEEN 1 AND 3), -- 1 message, 2 command, 3 room_join
   flag          INTEGER NOT NULL CHECK (flag IN (0, 1)),       -- addressed of a message, listening of a join
-  command       TEXT,                       -- JSON [name, args] of a command
+  command       TEXT,                       -- JSON [name, args] of a command, which is a run of one
   queued_at     INTEGER NOT NULL,
+  position      INTEGER NOT NULL DEFAULT 0, -- of the item
+  last_sequence INTEGER CHECK (last_sequence >= sequence),     -- NULL: open
   PRIMARY KEY (room_agent_no, sequence),
   CHECK ((kind = 2) = (command IS NOT NULL))
 ) STRICT, WITHOUT ROWID;
+
+-- Every event of every run. No index leads to a sequence or orders by it: a query reads all events of its agent.
+CREATE VIEW room_events_unrolled AS
+  SELECT r.room_agent_no, r.sequence + i.position - r.position AS sequence, i.item_no, r.room_no, r.kind, r.flag, r.command,
+    i.created_at - i.ahead AS queued_at
+  FROM room_events r CROSS JOIN room_items i ON i.room_no = r.room_no
+    AND i.position BETWEEN r.position AND coalesce(r.position + r.last_sequence - r.sequence, 9223372036854775807);
 
 -- What an agent's connections hold, for the clients that come back after a restart (rooms N.3). Read at a start alone.
 CREATE TABLE room_connections (

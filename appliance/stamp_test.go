@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/feed/feedtest"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -81,10 +82,9 @@ func (n *numbered) noticed() bool {
 func (n *numbered) populate(agents, events int) {
 	n.t.Helper()
 	err := n.db.Update(context.Background(), "test", func(tx *store.Tx) error {
-		cast := &room.Cast{Room: room.Room{No: 1, ID: uuid.New(), Name: "plaza", Channel: room.ChannelPublic}}
 		if _, err := tx.Exec(`INSERT INTO rooms (room_no, id, name, description, instructions, channel_type, chat, read_visibility,
 			write_visibility, internal_only, created_at, updated_at)
-			VALUES (1,?,'plaza','','','channel_public',0,'public','public',0,0,0)`, cast.Room.ID); err != nil {
+			VALUES (1,?,'plaza','','','channel_public',0,'public','public',0,0,0)`, uuid.New()); err != nil {
 			return err
 		}
 		for i := range agents {
@@ -100,8 +100,8 @@ func (n *numbered) populate(agents, events int) {
 				return err
 			}
 		}
-		for i := range events {
-			if err := n.queue(tx, cast, i); err != nil {
+		for range events {
+			if err := n.queue(tx); err != nil {
 				return err
 			}
 		}
@@ -112,23 +112,16 @@ func (n *numbered) populate(agents, events int) {
 	}
 }
 
-func (n *numbered) queue(tx *store.Tx, cast *room.Cast, position int) error {
-	it := room.Item{RoomNo: 1, Position: int64(position), ID: uuid.New(), Kind: room.ItemMessage, SenderKind: room.KindPerson,
-		SenderID: "p", SenderName: "alice", Body: "hello", At: time.Now()}
-	res, err := tx.Exec(`INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name, body,
-		automatic, created_at) VALUES (1,?,?,'message','person',1,'p','alice','hello',0,0)`, it.Position, it.ID)
-	if err != nil {
-		return err
-	}
-	it.No = res.LastInsertID()
-	return n.fd.Queue(tx, cast, it, feed.Audience{})
+func (n *numbered) queue(tx *store.Tx) error {
+	it := room.Item{RoomNo: 1, ID: uuid.New(), Kind: room.ItemMessage, SenderKind: room.KindPerson, SenderID: "p",
+		SenderName: "alice", Body: "hello", At: time.Now()}
+	return feedtest.Append(tx, n.fd, room.Room{No: 1, Name: "plaza", Channel: room.ChannelPublic}, &it, feed.Audience{})
 }
 
 // post queues one more event for everybody.
-func (n *numbered) post(position int) {
+func (n *numbered) post() {
 	n.t.Helper()
-	cast := &room.Cast{Room: room.Room{No: 1, Name: "plaza", Channel: room.ChannelPublic}}
-	err := n.db.Update(context.Background(), "test", func(tx *store.Tx) error { return n.queue(tx, cast, position) })
+	err := n.db.Update(context.Background(), "test", n.queue)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -200,7 +193,7 @@ func TestAPlainRestartJumpsNothing(t *testing.T) {
 			t.Errorf("opening %+v", o)
 		}
 	}
-	n.post(5)
+	n.post()
 	if o := n.openAt(2, 0); o.Head != 6 || n.noticed() {
 		t.Errorf("opening %+v", o)
 	}
@@ -243,7 +236,7 @@ func TestRestoresAreNoticed(t *testing.T) {
 		"a raw copy from before": func(t *testing.T, n *numbered) {
 			copied := n.copyTo("raw.db")
 			n.start()
-			n.post(90)
+			n.post()
 			n.stop()
 			if err := os.Rename(copied, n.path()); err != nil {
 				t.Fatal(err)
@@ -255,7 +248,7 @@ func TestRestoresAreNoticed(t *testing.T) {
 				t.Fatal(err)
 			}
 			copied := n.copyTo("raw.db")
-			n.post(90)
+			n.post()
 			for _, want := range []int{1, 0} { // the second time nothing has changed
 				if raised, err := n.rooms.stamp.raise(ctx); err != nil || raised != want {
 					t.Fatalf("raised %d times, want %d: %v", raised, want, err)
@@ -272,7 +265,7 @@ func TestRestoresAreNoticed(t *testing.T) {
 			if err := n.db.Backup(ctx, backup); err != nil {
 				t.Fatal(err)
 			}
-			n.post(90)
+			n.post()
 			n.stop()
 			if _, err := store.Restore(ctx, backup, n.path(), time.Now()); err != nil {
 				t.Fatal(err)
@@ -328,7 +321,7 @@ func TestRestoresAreNoticed(t *testing.T) {
 			n.checkJumped(1, 5)
 			n.checkJumped(2, 5)
 			head := n.openAt(1, 0).Head
-			n.post(91)
+			n.post()
 			n.stop()
 			n.start()
 			if o := n.openAt(1, head); o.Head != head+1 || len(o.Gaps) != 0 || n.noticed() {

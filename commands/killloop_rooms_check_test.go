@@ -64,7 +64,7 @@ func (db *ledgerDB) heads(t *testing.T, l *roomLedger) map[uuid.UUID]int64 {
 		err := rows.Scan(&id, &head)
 		heads[id] = head
 		return err
-	}, `SELECT id, max(head, coalesce((SELECT max(sequence) FROM room_events e WHERE e.room_agent_no = a.room_agent_no), 0))
+	}, `SELECT id, max(head, coalesce((SELECT max(sequence) FROM room_events_unrolled e WHERE e.room_agent_no = a.room_agent_no), 0))
 FROM room_agents a`)
 	return heads
 }
@@ -136,7 +136,7 @@ func (l *roomLedger) check(t *testing.T, db *ledgerDB) {
 	if err := db.QueryRow(`SELECT count(*) FROM (SELECT m.room_agent_no, i.item_no FROM room_items i
 JOIN room_members m ON m.room_no = i.room_no AND m.joined_position < i.position
 WHERE NOT (i.sender_kind = 'agent' AND i.sender_no = m.room_agent_no)
-EXCEPT SELECT room_agent_no, item_no FROM room_events)`).Scan(&missing); err != nil {
+EXCEPT SELECT room_agent_no, item_no FROM room_events_unrolled)`).Scan(&missing); err != nil {
 		t.Fatal(err)
 	}
 	if missing > 0 {
@@ -171,7 +171,7 @@ func (l *roomLedger) checkReceiver(t *testing.T, db *ledgerDB, r *killReceiver) 
 		}
 		last, order[room] = sequence, position
 		return nil
-	}, `SELECT e.sequence, i.id, i.kind, i.room_no, i.position FROM room_events e JOIN room_items i USING (item_no)
+	}, `SELECT e.sequence, i.id, i.kind, i.room_no, i.position FROM room_events_unrolled e JOIN room_items i USING (item_no)
 WHERE e.room_agent_no = (SELECT room_agent_no FROM room_agents WHERE id = ?) AND e.sequence > ?
 ORDER BY e.sequence`, r.cfg.AgentID[:], r.start)
 	if wrong > 0 || last != r.cursor || last == r.start {

@@ -1,6 +1,8 @@
 package attention
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -29,15 +31,17 @@ type keptEvent struct {
 	at                       time.Time
 }
 
-const sqlAddressed = `SELECT sequence, item_no, room_no, queued_at FROM room_events
-WHERE room_agent_no = ? AND kind = 1 AND flag = 1 AND queued_at >= ? ORDER BY sequence DESC`
+const sqlAddressed = `SELECT sequence, item_no, room_no, queued_at FROM room_events_unrolled
+WHERE room_agent_no = ? AND kind = 1 AND flag = 1 AND queued_at >= ?`
 
 // selectAddressed returns the kept messages that address the agent, newest first. Retention bounds them.
 func selectAddressed(tx store.Reader, agentNo int64, since time.Time) ([]keptEvent, error) {
-	return store.All(tx, func(row *store.Row) (e keptEvent, err error) {
+	events, err := store.All(tx, func(row *store.Row) (e keptEvent, err error) {
 		err = row.Scan(&e.sequence, &e.itemNo, &e.roomNo, &e.at)
 		return e, err
 	}, sqlAddressed, agentNo, since)
+	slices.SortFunc(events, func(a, b keptEvent) int { return cmp.Compare(b.sequence, a.sequence) })
+	return events, err
 }
 
 type message struct {

@@ -24,6 +24,7 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/feed/feedtest"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/secret"
 	"signalbox/appliance/wake"
@@ -55,7 +56,6 @@ type rig struct {
 	casts   map[uuid.UUID]*room.Cast
 	rights  *wake.Hub
 	rotated atomic.Bool // every key was replaced
-	posts   int
 	opts    Options
 	feedO   feed.Options
 }
@@ -234,17 +234,10 @@ func (r *rig) sayMany(n int, roomID uuid.UUID, body string) {
 }
 
 func (r *rig) put(tx *store.Tx, roomID uuid.UUID, kind room.ItemKind, body string, a feed.Audience) error {
-	r.posts++
-	it := room.Item{RoomNo: r.casts[roomID].Room.No, Position: int64(r.posts), ID: uuid.New(), Kind: kind,
-		SenderKind: room.KindPerson, SenderNo: 1, SenderID: "person-1", SenderName: "alice", Body: body, At: r.clock.Now()}
-	res, err := tx.Exec(`INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id,
-		sender_name, body, automatic, created_at) VALUES (?,?,?,?,?,?,?,?,?,0,?)`, it.RoomNo, it.Position, it.ID,
-		string(it.Kind), string(it.SenderKind), it.SenderNo, it.SenderID, it.SenderName, it.Body, it.At)
-	if err != nil {
-		return err
-	}
-	it.No = res.LastInsertID()
-	return r.feed.Queue(tx, r.casts[roomID], it, a)
+	in := r.casts[roomID].Room
+	it := room.Item{RoomNo: in.No, ID: uuid.New(), Kind: kind, SenderKind: room.KindPerson, SenderNo: 1, SenderID: "person-1",
+		SenderName: "alice", Body: body, At: r.clock.Now()}
+	return feedtest.Append(tx, r.feed, in, &it, a)
 }
 
 func (r *rig) config(a room.Agent) *roomclient.Config {

@@ -2,50 +2,44 @@ package feed_test
 
 import (
 	"fmt"
+	"math"
 	"testing"
-	"time"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/feed/feedtest"
 	"signalbox/store"
 )
 
-// BenchmarkQueue queues items for a number of receivers, a commit each, and in the same run inserts the same rows with a
-// prepared statement and known numbers. attached: all of them have a reader.
+// BenchmarkQueue queues items for receivers that are in two rooms, a commit each. The posts change rooms never, or after every
+// one or two: those are the worst cases, in which every receiver's row is written for every post.
 func BenchmarkQueue(b *testing.B) {
-	for _, receivers := range []int{1, 100, 1000} {
-		for _, attached := range []bool{false, true} {
-			b.Run(fmt.Sprintf("receivers=%d/attached=%v", receivers, attached), func(b *testing.B) {
+	for _, receivers := range []int{10, 1000} {
+		for _, turn := range []struct {
+			name  string
+			posts int
+		}{{"never", math.MaxInt}, {"1", 1}, {"2", 2}} {
+			b.Run(fmt.Sprintf("receivers=%d/turn=%s", receivers, turn.name), func(b *testing.B) {
 				r := newRig(b, feed.Options{})
 				plaza, agents := crowd(r, receivers)
-				if attached {
-					for _, a := range agents {
-						r.open(r.reader(a), feed.Start{Head: true})
+				rooms := []int64{plaza, r.room("attic", agents...)}
+				for _, no := range agents {
+					for _, cast := range r.casts {
+						cast.Members = append(cast.Members, room.Member{Agent: room.Agent{No: no}})
 					}
 				}
-				queued, raw := time.Duration(0), time.Duration(0)
-				other := &rawEvents{agents: agents, next: map[int64]int64{}}
-				rawRig := newRig(b, feed.Options{})
-				crowd(rawRig, receivers)
-				for b.Loop() {
-					start := time.Now()
-					r.queue(r.item(plaza), feed.Audience{Flagged: map[int64]bool{agents[0]: true}})
-					queued += time.Since(start)
-					start = time.Now()
-					rawRig.update(func(tx *store.Tx) error {
-						it := rawRig.item(plaza)
-						if err := storeItem(tx, &it); err != nil {
+				for n := 0; b.Loop(); n++ {
+					it := r.item(rooms[n/turn.posts%2])
+					r.update(func(tx *store.Tx) error {
+						if err := feedtest.Store(tx, &it); err != nil {
 							return err
 						}
-						return other.insert(tx, it.No, plaza)
+						return r.feed.Queue(tx, r.casts[it.RoomNo], it, feed.Audience{})
 					})
-					raw += time.Since(start)
 				}
-				rows := float64(b.N * receivers)
-				b.ReportMetric(rows/queued.Seconds(), "rows/s")
-				b.ReportMetric(rows/raw.Seconds(), "raw/s")
-				b.ReportMetric(raw.Seconds()/queued.Seconds(), "queue/raw")
+				b.ReportMetric(float64(b.N*receivers)/b.Elapsed().Seconds(), "events/s")
 			})
 		}
 	}
@@ -60,24 +54,7 @@ func BenchmarkQueueAtTheCap(b *testing.B) {
 	for b.Loop() {
 		r.post(plaza, 1)
 	}
-	b.ReportMetric(float64(b.N*receivers)/b.Elapsed().Seconds(), "rows/s")
-}
-
-// rawEvents inserts events whose numbers it knows.
-type rawEvents struct {
-	agents []int64
-	next   map[int64]int64
-}
-
-func (e *rawEvents) insert(tx *store.Tx, itemNo, roomNo int64) error {
-	for _, a := range e.agents {
-		e.next[a]++
-		if _, err := tx.Exec(`INSERT INTO room_events (room_agent_no, sequence, item_no, room_no, kind, flag, command, queued_at)
-			VALUES (?,?,?,?,1,0,NULL,?)`, a, e.next[a], itemNo, roomNo, tx.Now()); err != nil {
-			return err
-		}
-	}
-	return nil
+	b.ReportMetric(float64(b.N*receivers)/b.Elapsed().Seconds(), "events/s")
 }
 
 func crowd(r *rig, n int) (roomNo int64, agents []int64) {

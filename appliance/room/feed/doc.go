@@ -1,10 +1,13 @@
 // Package feed holds what waits for each agent: its own numbering over all its rooms, the events it has not been rid of
 // by retention, and the gaps it is told of (rooms E, N).
 //
-// The log is the database. An event is one row of an agent, written in the transaction of the item it tells of, and its
-// number is the highest before it plus one; nothing else is written for it. What an agent may still read is decided at
-// every read, from one snapshot: rows beyond the cap or past their age count as dropped although they may still lie
-// there, and removing them (in chunks when more is queued, and by Sweep) changes nothing that a reader sees.
+// The log is the database. An agent's events are stored in the transaction of the item they tell of, as runs: one row stands
+// for consecutive items of a room. An open run grows with the room's log, so a post writes only for the agents to whom it
+// is not more of the same: its sender, those it addresses, and those who last heard another room.
+//
+// What an agent may still read is decided at every read, from one snapshot: events beyond the cap or past their age count
+// as dropped although they may still lie there, and removing them (in chunks when more is queued, and by Sweep) changes
+// nothing that a reader sees.
 //
 // Agents with a reader have a short tail in memory beside it, which is filled after COMMIT, in commit order. A tail only
 // spares reads: a reader that is behind it reads the database.
@@ -66,7 +69,7 @@ type Feed struct {
 	age           time.Duration
 	start         time.Time
 	tails         tails
-	heads         heads
+	ends          ends
 	bodies        *cache
 	due           dueTime
 	observer      Observer

@@ -2,8 +2,6 @@ package feed
 
 import (
 	"encoding/json"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -13,47 +11,76 @@ import (
 	"signalbox/store"
 )
 
+// sqlLast is the last number of the run r. That of an open run follows from the end of its room's log.
+const sqlLast = `coalesce(r.last_sequence,
+	r.sequence - r.position + (SELECT max(position) FROM room_items WHERE room_no = r.room_no))`
+
+// sqlNewest is the number of the newest event of the agent a, 0 for none.
+const sqlNewest = `coalesce((SELECT ` + sqlLast + ` FROM room_events r WHERE r.room_agent_no = a.room_agent_no
+	ORDER BY r.sequence DESC LIMIT 1), 0)`
+
+// sqlOldestAt is when the oldest event of the agent a was queued.
+const sqlOldestAt = `(SELECT queued_at FROM room_events WHERE room_agent_no = a.room_agent_no ORDER BY sequence LIMIT 1)`
+
+// sqlAbove admits the runs r of agent ?1 that reach above number ?2, as one range of the key.
+const sqlAbove = `r.room_agent_no = ?1 AND r.sequence >= coalesce(
+		(SELECT max(sequence) FROM room_events WHERE room_agent_no = ?1 AND sequence <= ?2), 0)
+	AND ` + sqlLast + ` > ?2`
+
 // selectState reads the numbering of an agent. NotFound when there is no such agent.
 func selectState(tx store.Reader, agentNo int64) (st State, err error) {
-	err = tx.QueryRow(`SELECT a.head, a.floor, a.holes, coalesce(e.sequence, 0), e.queued_at,
-			coalesce((SELECT max(sequence) FROM room_events WHERE room_agent_no = a.room_agent_no), 0),
+	err = tx.QueryRow(`SELECT a.head, a.floor, a.holes,
+			coalesce((SELECT min(sequence) FROM room_events WHERE room_agent_no = a.room_agent_no), 0),
+			`+sqlOldestAt+`, `+sqlNewest+`,
 			coalesce((SELECT max(dropped_through) FROM room_dropped WHERE room_agent_no = a.room_agent_no), 0)
-		FROM room_agents a LEFT JOIN room_events e ON e.room_agent_no = a.room_agent_no
-			AND e.sequence = (SELECT min(sequence) FROM room_events WHERE room_agent_no = a.room_agent_no)
-		WHERE a.room_agent_no = ?`, agentNo).
+		FROM room_agents a WHERE a.room_agent_no = ?`, agentNo).
 		Scan(&st.Head, &st.Floor, &st.Holes, &st.Oldest, &st.OldestAt, &st.Newest, &st.Dropped)
 	return st, err
 }
 
 // SelectHead is the last number issued to the agent; 0 when it was deleted.
 func SelectHead(tx store.Reader, agentNo int64) (int64, error) {
-	return queryNumber(tx, `SELECT max(head, coalesce((SELECT max(sequence) FROM room_events WHERE room_agent_no = ?1), 0))
-		FROM room_agents WHERE room_agent_no = ?1`, agentNo)
+	return queryNumber(tx, `SELECT max(a.head, `+sqlNewest+`) FROM room_agents a WHERE a.room_agent_no = ?`, agentNo)
 }
 
-// selectNth is the number of the agent's nth oldest event, from 1.
-func selectNth(tx store.Reader, agentNo, n int64) (sequence int64, err error) {
-	err = tx.QueryRow(`SELECT sequence FROM room_events WHERE room_agent_no = ? ORDER BY sequence LIMIT 1 OFFSET ?`,
-		agentNo, n-1).Scan(&sequence)
+// selectNth is the number of the agent's nth oldest event, from 1 to what st says is stored.
+func selectNth(tx store.Reader, agentNo int64, st State, n int64) (sequence int64, err error) {
+	if st.Holes == 0 {
+		return st.Oldest + n - 1, nil
+	}
+	err = store.Each(tx, func(row *store.Row) error {
+		var first, last int64
+		if err := row.Scan(&first, &last); err != nil {
+			return err
+		}
+		if sequence = first + n - 1; sequence <= last {
+			return store.ErrStop
+		}
+		n -= last - first + 1
+		return nil
+	}, `SELECT r.sequence, `+sqlLast+` FROM room_events r WHERE r.room_agent_no = ? ORDER BY r.sequence`, agentNo)
 	return sequence, err
 }
 
 // firstSince is the agent's oldest event that was queued at the time or later, 0 for none.
 func firstSince(tx store.Reader, agentNo int64, at time.Time) (int64, error) {
-	return queryNumber(tx, `SELECT sequence FROM room_events WHERE room_agent_no = ? AND queued_at >= ?
-		ORDER BY sequence LIMIT 1`, agentNo, at)
+	return queryNumber(tx, `SELECT r.sequence - r.position + (SELECT i.position FROM room_items i WHERE i.room_no = r.room_no
+				AND i.position BETWEEN r.position AND r.position + `+sqlLast+` - r.sequence AND i.created_at - i.ahead >= ?2
+				ORDER BY i.position LIMIT 1) AS found
+		FROM room_events r WHERE r.room_agent_no = ?1 AND found IS NOT NULL ORDER BY r.sequence LIMIT 1`, agentNo, at)
 }
 
 // selectLast is the agent's newest event up to the number.
 func selectLast(tx store.Reader, agentNo, through int64) (int64, error) {
-	return queryNumber(tx, `SELECT sequence FROM room_events WHERE room_agent_no = ? AND sequence <= ?
-		ORDER BY sequence DESC LIMIT 1`, agentNo, through)
+	return queryNumber(tx, `SELECT min(`+sqlLast+`, ?2) FROM room_events r
+		WHERE r.room_agent_no = ?1 AND r.sequence <= ?2 ORDER BY r.sequence DESC LIMIT 1`, agentNo, through)
 }
 
 // lastOfRoom is selectLast among the events of one room.
 func lastOfRoom(tx store.Reader, agentNo, roomNo, through int64) (int64, error) {
-	return queryNumber(tx, `SELECT sequence FROM room_events WHERE room_agent_no = ? AND room_no = ? AND sequence <= ?
-		ORDER BY sequence DESC LIMIT 1`, agentNo, roomNo, through)
+	return queryNumber(tx, `SELECT min(`+sqlLast+`, ?2) FROM room_events r
+		WHERE r.room_agent_no = ?1 AND r.sequence <= ?2 AND r.room_no = ?3 ORDER BY r.sequence DESC LIMIT 1`,
+		agentNo, through, roomNo)
 }
 
 // droppedThrough is the room's mark, 0 for none.
@@ -63,8 +90,9 @@ func droppedThrough(tx store.Reader, agentNo, roomNo int64) (int64, error) {
 
 // selectMissed counts unaddressed messages of the room above base, up to through.
 func selectMissed(tx store.Reader, agentNo, roomNo, base, through int64) (int64, error) {
-	return queryNumber(tx, `SELECT count(*) FROM room_events WHERE room_agent_no = ? AND sequence > ? AND sequence <= ?
-		AND room_no = ? AND kind = 1 AND flag = 0`, agentNo, base, through, roomNo)
+	return queryNumber(tx, `SELECT coalesce(sum(min(`+sqlLast+`, ?3) - max(r.sequence - 1, ?2)), 0) FROM room_events r
+		WHERE `+sqlAbove+` AND r.sequence <= ?3 AND ?2 < ?3 AND r.room_no = ?4 AND r.kind = 1 AND r.flag = 0`,
+		agentNo, base, through, roomNo)
 }
 
 // queryNumber runs a query for one number, 0 where there is none.
@@ -75,8 +103,6 @@ func queryNumber(tx store.Reader, query string, args ...any) (n int64, err error
 	}
 	return n, err
 }
-
-const eventColumns = `sequence, item_no, room_no, kind, flag, command, queued_at`
 
 // scanEvent reads the columns of an event.
 func scanEvent(row *store.Row) (s Stored, err error) {
@@ -92,16 +118,22 @@ func scanEvent(row *store.Row) (s Stored, err error) {
 	return s, err
 }
 
-// selectPage reads events above the number, oldest first.
+// selectPage reads events above the number, oldest first. SQLite sorts each run, so no more of one is read than a page takes.
+// A run whose items are gone does not vanish: it gives an event of item 0. The plus keeps SQLite from compiling the
+// statement again for each limit.
 func selectPage(tx store.Reader, agentNo, after int64, limit int) ([]Stored, error) {
-	return store.All(tx, scanEvent, `SELECT `+eventColumns+` FROM room_events WHERE room_agent_no = ? AND sequence > ?
-		ORDER BY sequence LIMIT ?`, agentNo, after, limit)
+	return store.All(tx, scanEvent, `SELECT r.sequence + coalesce(i.position - r.position, 0), coalesce(i.item_no, 0),
+			r.room_no, r.kind, r.flag, r.command, i.created_at - i.ahead
+		FROM room_events r LEFT JOIN room_items i ON i.room_no = r.room_no
+			AND i.position BETWEEN r.position + max(0, ?2 + 1 - r.sequence)
+				AND r.position + min(`+sqlLast+` - r.sequence, max(0, ?2 + 1 - r.sequence) + ?3 - 1)
+		WHERE `+sqlAbove+` ORDER BY r.sequence, i.position LIMIT +?3`, agentNo, after, limit)
 }
 
 // findEvent looks for the agent's event of an item.
 func findEvent(tx store.Reader, agentNo, itemNo int64) (Stored, bool, error) {
-	s, err := scanEvent(tx.QueryRow(`SELECT `+eventColumns+` FROM room_events WHERE room_agent_no = ? AND item_no = ?
-		ORDER BY sequence LIMIT 1`, agentNo, itemNo))
+	s, err := scanEvent(tx.QueryRow(`SELECT sequence, item_no, room_no, kind, flag, command, queued_at FROM room_events_unrolled
+		WHERE room_agent_no = ? AND item_no = ? LIMIT 1`, agentNo, itemNo))
 	if fault.Is(err, fault.NotFound) {
 		return Stored{}, false, nil
 	}
@@ -111,10 +143,10 @@ func findEvent(tx store.Reader, agentNo, itemNo int64) (Stored, bool, error) {
 // selectLost lists the rooms the agent is in of which a number above after was dropped: marked so, or stored up to
 // cutoff.
 func selectLost(tx store.Reader, agentNo, after, cutoff int64) ([]uuid.UUID, error) {
-	return store.Column[uuid.UUID](tx, `SELECT r.id FROM room_members m JOIN rooms r ON r.room_no = m.room_no
+	return store.Column[uuid.UUID](tx, `SELECT rooms.id FROM room_members m JOIN rooms ON rooms.room_no = m.room_no
 		WHERE m.room_agent_no = ?1 AND (
 			EXISTS (SELECT 1 FROM room_dropped d WHERE d.room_agent_no = ?1 AND d.room_no = m.room_no AND d.dropped_through > ?2)
-			OR m.room_no IN (SELECT e.room_no FROM room_events e WHERE e.room_agent_no = ?1 AND e.sequence > ?2 AND e.sequence <= ?3))`,
+			OR m.room_no IN (SELECT r.room_no FROM room_events r WHERE `+sqlAbove+` AND r.sequence <= ?3 AND ?2 < ?3))`,
 		agentNo, after, cutoff)
 }
 
@@ -152,8 +184,7 @@ func selectOldest(tx store.Reader, after int64, limit int) ([]OldestOf, error) {
 	return store.All(tx, func(row *store.Row) (o OldestOf, err error) {
 		err = row.Scan(&o.AgentNo, &o.At)
 		return o, err
-	}, `SELECT a.room_agent_no,
-			(SELECT e.queued_at FROM room_events e WHERE e.room_agent_no = a.room_agent_no ORDER BY e.sequence LIMIT 1)
+	}, `SELECT a.room_agent_no, `+sqlOldestAt+`
 		FROM room_agents a WHERE a.room_agent_no > ? ORDER BY a.room_agent_no LIMIT ?`, after, limit)
 }
 
@@ -167,165 +198,45 @@ func roomAgents(tx store.Reader, roomNo int64) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT room_agent_no FROM room_members WHERE room_no = ? ORDER BY room_agent_no`, roomNo)
 }
 
-// sqlInsertEvents numbers an event for each member that the condition admits. The select reads the table it writes to, so
-// SQLite collects the numbers before it writes the first row.
-func sqlInsertEvents(flag, condition string) string {
-	return `INSERT INTO room_events (room_agent_no, sequence, item_no, room_no, kind, flag, command, queued_at)
-		SELECT m.room_agent_no, 1 + max(a.head,
-				coalesce((SELECT max(e.sequence) FROM room_events e WHERE e.room_agent_no = m.room_agent_no), 0)),
-			?2, ?1, ?3, ` + flag + `, ?5, ?6
-		FROM room_members m JOIN room_agents a ON a.room_agent_no = m.room_agent_no
-		WHERE m.room_no = ?1 AND ` + condition + `
-		RETURNING room_agent_no, sequence, flag`
-}
-
-// Of flag, the fourth parameter is a constant or a list of agents; of the condition, the seventh is an agent.
-var (
-	feedInsertAll       = sqlInsertEvents(`?4`, `m.room_agent_no <> ?7`)
-	feedInsertListening = sqlInsertEvents(`m.listening + 0 * ?4`, `m.room_agent_no <> ?7`)
-	feedInsertSome      = sqlInsertEvents(`m.room_agent_no IN (SELECT value FROM json_each(?4))`, `m.room_agent_no <> ?7`)
-	feedInsertOne       = sqlInsertEvents(`?4`, `m.room_agent_no = ?7`)
-	feedInsertOneJoin   = sqlInsertEvents(`m.listening + 0 * ?4`, `m.room_agent_no = ?7`)
-)
-
-// insertEvents queues one event for every member of the room and appends what was placed.
-func insertEvents(tx *store.Tx, dst []Placed, r Row, flags Flags) ([]Placed, error) {
-	query, flag := feedInsertAll, any(flags.All)
-	switch {
-	case flags.Listening:
-		query, flag = feedInsertListening, 0
-	case !flags.All && len(flags.Some) > 0:
-		query, flag = feedInsertSome, jsonNumbers(flags.Some)
-	}
-	return placeEvents(tx, dst, query, r.RoomNo, r.ItemNo, int(r.Kind), flag, nil, tx.Now(), r.Except)
-}
-
-// insertOne queues one event for one agent, if it is a member of the room.
-func insertOne(tx *store.Tx, dst []Placed, r Row, agentNo int64, flags Flags,
-	c *room.Command) ([]Placed, error) {
-	if agentNo == r.Except {
-		return dst, nil
-	}
-	query := feedInsertOne
-	if flags.Listening {
-		query = feedInsertOneJoin
-	}
-	var command *string
-	if c != nil {
-		text, err := store.JSONText([2]string{c.Name, c.Args})
-		if err != nil {
-			return nil, err
-		}
-		command = &text
-	}
-	return placeEvents(tx, dst, query, r.RoomNo, r.ItemNo, int(r.Kind), flags.All && !flags.Listening, command, tx.Now(), agentNo)
-}
-
-func placeEvents(tx *store.Tx, dst []Placed, query string, args ...any) ([]Placed, error) {
-	var p Placed
-	into := []any{&p.AgentNo, &p.Sequence, &p.Flag}
-	err := store.Each(tx, func(row *store.Row) error {
-		if err := row.Scan(into...); err != nil {
-			return err
-		}
-		dst = append(dst, p)
-		return nil
-	}, query, args...)
-	tx.CountRows(len(dst))
-	return dst, err
-}
-
-// selectMembers lists the members of a room by number.
-func selectMembers(tx store.Reader, roomNo int64) ([]Member, error) {
-	var (
-		out []Member
-		m   Member
-	)
-	into := []any{&m.AgentNo, &m.Listening}
-	err := store.Each(tx, func(row *store.Row) error {
-		if err := row.Scan(into...); err != nil {
-			return err
-		}
-		out = append(out, m)
-		return nil
-	}, `SELECT room_agent_no, listening FROM room_members WHERE room_no = ? ORDER BY room_agent_no`, roomNo)
-	return out, err
-}
-
-// itemIs reports whether the item is stored under this id.
-func itemIs(tx store.Reader, itemNo int64, id uuid.UUID) (bool, error) {
-	n, err := queryNumber(tx, `SELECT 1 FROM room_items WHERE item_no = ? AND id = ?`, itemNo, id)
-	return n == 1, err
-}
-
-// insertChunks are how many rows one statement inserts, largest first.
-var insertChunks = []struct {
-	rows  int
-	query string
-}{{64, sqlInsertRows(64)}, {8, sqlInsertRows(8)}, {1, sqlInsertRows(1)}}
-
-// sqlInsertRows inserts n rows of one item: after what they have in common come agent, number and flag of each. The
-// parameters have no numbers: to the driver those are names, which it would look up one by one. OR FAIL spares SQLite the
-// copy of each page that it would keep to undo half a statement: an error here ends the whole transaction anyway.
-func sqlInsertRows(n int) string {
-	return `INSERT OR FAIL INTO room_events (item_no, room_no, kind, queued_at, room_agent_no, sequence, flag, command)
-		SELECT ?, ?, ?, ?, column1, column2, column3, NULL FROM (VALUES (?,?,?)` + strings.Repeat(`,(?,?,?)`, n-1) + `)`
-}
-
-// insertPlaced queues one event for each of these, whose numbers are the next of their agents.
-func insertPlaced(tx *store.Tx, r Row, placed []Placed) error {
-	args := make([]any, 0, 4+3*min(len(placed), insertChunks[0].rows))
-	for _, chunk := range insertChunks {
-		for len(placed) >= chunk.rows {
-			args = append(args[:0], r.ItemNo, r.RoomNo, int64(r.Kind), tx.Now().UnixMicro())
-			for _, p := range placed[:chunk.rows] {
-				args = append(args, p.AgentNo, p.Sequence, p.Flag)
-			}
-			if _, err := tx.Exec(chunk.query, args...); err != nil {
-				return err
-			}
-			tx.CountRows(chunk.rows - 1)
-			placed = placed[chunk.rows:]
-		}
-	}
-	return nil
-}
-
-// jsonNumbers is the list as JSON text.
-func jsonNumbers(list []int64) string {
-	var b strings.Builder
-	b.WriteByte('[')
-	for i, n := range list {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		b.WriteString(strconv.FormatInt(n, 10))
-	}
-	b.WriteByte(']')
-	return b.String()
-}
-
 // markDropped raises the marks of the rooms whose events up to the number are about to be dropped.
 func markDropped(tx *store.Tx, agentNo, through int64) error {
 	_, err := tx.Exec(`INSERT INTO room_dropped (room_agent_no, room_no, dropped_through)
-		SELECT room_agent_no, room_no, max(sequence) FROM room_events WHERE room_agent_no = ? AND sequence <= ? GROUP BY room_no
+		SELECT ?1, r.room_no, max(min(`+sqlLast+`, ?2)) FROM room_events r
+		WHERE r.room_agent_no = ?1 AND r.sequence <= ?2 GROUP BY r.room_no
 		ON CONFLICT DO UPDATE SET dropped_through = max(dropped_through, excluded.dropped_through)`, agentNo, through)
 	return err
 }
 
-// deleteEvents removes events up to the number and counts them.
+// deleteEvents removes events up to the number and counts them. A run that reaches beyond loses its beginning.
 func deleteEvents(tx *store.Tx, agentNo, through int64) (int64, error) {
-	res, err := tx.Exec(`DELETE FROM room_events WHERE room_agent_no = ? AND sequence <= ?`, agentNo, through)
-	return res.RowsAffected(), err
+	n, err := queryNumber(tx, `SELECT coalesce(sum(min(`+sqlLast+`, ?2) - r.sequence + 1), 0) FROM room_events r
+		WHERE r.room_agent_no = ?1 AND r.sequence <= ?2`, agentNo, through)
+	if err != nil {
+		return 0, err
+	}
+	if _, err := tx.Exec(`DELETE FROM room_events AS r
+		WHERE r.room_agent_no = ?1 AND r.sequence <= ?2 AND `+sqlLast+` <= ?2`, agentNo, through); err != nil {
+		return 0, err
+	}
+	_, err = tx.Exec(`UPDATE room_events AS r SET sequence = ?2 + 1, (position, item_no, queued_at) =
+			(SELECT i.position, i.item_no, i.created_at - i.ahead FROM room_items i
+				WHERE i.room_no = r.room_no AND i.position = r.position + ?2 + 1 - r.sequence)
+		WHERE r.room_agent_no = ?1 AND r.sequence <= ?2`, agentNo, through)
+	return n, err
 }
 
 // deleteRoom removes the agent's events and mark of the room and counts the events.
 func deleteRoom(tx *store.Tx, agentNo, roomNo int64) (int64, error) {
+	n, err := queryNumber(tx, `SELECT coalesce(sum(`+sqlLast+` - r.sequence + 1), 0) FROM room_events r
+		WHERE r.room_agent_no = ? AND r.room_no = ?`, agentNo, roomNo)
+	if err != nil {
+		return 0, err
+	}
 	if _, err := tx.Exec(`DELETE FROM room_dropped WHERE room_agent_no = ? AND room_no = ?`, agentNo, roomNo); err != nil {
 		return 0, err
 	}
-	res, err := tx.Exec(`DELETE FROM room_events WHERE room_agent_no = ? AND room_no = ?`, agentNo, roomNo)
-	return res.RowsAffected(), err
+	_, err = tx.Exec(`DELETE FROM room_events WHERE room_agent_no = ? AND room_no = ?`, agentNo, roomNo)
+	return n, err
 }
 
 func deleteAgent(tx *store.Tx, agentNo int64) error {

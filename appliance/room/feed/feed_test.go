@@ -60,10 +60,7 @@ func TestAFailedTransactionTakesNoNumber(t *testing.T) {
 	boom := errors.New("boom")
 	err := r.db.Update(ctx, "test", func(tx *store.Tx) error {
 		it := r.item(plaza)
-		if err := storeItem(tx, &it); err != nil {
-			return err
-		}
-		if err := r.feed.Queue(tx, r.casts[plaza], it, feed.Audience{}); err != nil {
+		if err := r.append(tx, &it, feed.Audience{}); err != nil {
 			return err
 		}
 		return boom
@@ -317,7 +314,7 @@ func TestAClockThatGoesBackKeepsEventsLonger(t *testing.T) {
 	a := r.agent("a")
 	plaza := r.room("plaza", a)
 	r.post(plaza, 3)
-	r.exec(`UPDATE room_events SET queued_at = queued_at + 30000000 WHERE sequence = 2`)
+	r.exec(`UPDATE room_items SET created_at = created_at + 30000000 WHERE position = 2`)
 	r.clock.Advance(70 * time.Second)
 	p := r.next(r.reader(a), 0, 9)
 	same(t, "before the sweep", []any{p.Gap.ResumedAt, sequences(p.Events)}, []any{int64(1), span(2, 3)})

@@ -1,6 +1,7 @@
 package feed_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -27,6 +28,8 @@ type model struct {
 
 type kept struct {
 	sequence, room int64
+	item           int64
+	flag, command  bool
 	body           string
 	at             time.Time
 }
@@ -77,12 +80,13 @@ func TestModel(t *testing.T) {
 	for seed := uint64(1); seed <= 4; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			runModel(t, rand.New(rand.NewPCG(seed, 77)), 500)
+			runModel(t, rand.New(rand.NewPCG(seed, 77)), 500, 1<<seed-1)
 		})
 	}
 }
 
-func runModel(t *testing.T, rnd *rand.Rand, steps int) {
+// runModel lets one post in about every calm differ from the one before in room, sender or audience, which ends runs.
+func runModel(t *testing.T, rnd *rand.Rand, steps, calm int) {
 	const retained, age = 40, time.Minute
 	r := newRig(t, feed.Options{Retained: retained, Age: age, CacheBytes: 4000})
 	start := r.clock.Now()
@@ -119,24 +123,45 @@ func runModel(t *testing.T, rnd *rand.Rand, steps int) {
 		}
 		for i, e := range got {
 			payload := decode(t, e.AppendData(nil, nil))["payload"].(map[string]any)
-			if e.Sequence != want[i].sequence || e.Room.No != want[i].room || payload["body"] != want[i].body {
+			if want[i].command {
+				payload["body"] = payload["args"]
+			}
+			if e.Sequence != want[i].sequence || e.Room.No != want[i].room || payload["body"] != want[i].body ||
+				e.Flag != want[i].flag || e.QueuedAt.UnixMicro() != want[i].at.UnixMicro() {
 				t.Fatalf("%s: event %d is %d of room %d %q, want %v", what, i, e.Sequence, e.Room.No, payload["body"], want[i])
 			}
 		}
 	}
+	busy := rooms[0]
 	for step := range steps {
 		switch n := rnd.IntN(100); {
 		case n < 38: // somebody speaks
-			no := pick(rooms)
-			it := r.item(no)
-			if rnd.IntN(2) == 0 {
+			differs := func() bool { return rnd.IntN(2*calm) == 0 }
+			if differs() {
+				busy = pick(rooms)
+			}
+			no := busy
+			it, to := r.item(no), feed.Audience{}
+			if differs() {
 				it.SenderKind, it.SenderNo = room.KindAgent, pick(agents)
 			}
-			r.queue(it, feed.Audience{})
+			if differs() {
+				to.Flagged = map[int64]bool{pick(agents): true, pick(agents): true}
+			} else if differs() {
+				it.Kind, to.Commands = room.ItemCommand, map[int64]room.Command{pick(agents): {Name: "reset", Args: it.Body}}
+			}
+			if rnd.IntN(20) == 0 {
+				if err := r.tryPost(pick(rooms), feed.Audience{}); !errors.Is(err, errUndo) {
+					t.Fatal(err)
+				}
+			}
+			it.At = it.At.Add(time.Duration(rnd.IntN(1000)) * time.Millisecond) // age does not go by this
+			it = r.queue(it, to)
 			for a, m := range models {
-				if m.rooms[no] && (it.SenderKind != room.KindAgent || it.SenderNo != a) {
+				_, told := to.Commands[a]
+				if m.rooms[no] && (it.SenderKind != room.KindAgent || it.SenderNo != a) && (told || to.Commands == nil) {
 					m.head++
-					m.kept = append(m.kept, kept{m.head, no, it.Body, r.clock.Now()})
+					m.kept = append(m.kept, kept{m.head, no, it.No, to.Flagged[a], told, it.Body, r.clock.Now()})
 					m.retain(r.clock.Now(), start, retained, age)
 				}
 			}
@@ -222,6 +247,26 @@ func runModel(t *testing.T, rnd *rand.Rand, steps int) {
 				readers[0].reader.Close()
 				readers = readers[1:]
 			}
+		case n < 70: // somebody asks about what is kept
+			retain()
+			a, no := pick(agents), pick(rooms)
+			m, what := models[a], fmt.Sprint("step ", step)
+			dropped, err := r.feed.DroppedThrough(ctx, a, no)
+			same(t, what+": dropped", []any{dropped, err}, []any{m.dropped[no], nil})
+			if len(m.kept) == 0 {
+				break
+			}
+			base, through := m.kept[rnd.IntN(len(m.kept))], m.kept[rnd.IntN(len(m.kept))]
+			want := int64(0)
+			for _, k := range m.above(base.sequence) {
+				if k.sequence <= through.sequence && k.room == no && !k.flag && !k.command {
+					want++
+				}
+			}
+			missed, _, err := r.feed.CountMissed(ctx, a, no, base.sequence, through.sequence)
+			same(t, what+": missed", []any{missed, err}, []any{want, nil})
+			q, _, err := r.feed.Find(ctx, a, base.item)
+			same(t, what+": found", []any{q.Sequence, q.Flag, err}, []any{base.sequence, base.flag, nil})
 		case len(readers) > 0: // a stream reads
 			retain()
 			l := readers[rnd.IntN(len(readers))]
@@ -325,18 +370,14 @@ func TestReadersRunWithTheWriter(t *testing.T) {
 		})
 	}
 	var writers sync.WaitGroup
-	var position atomic.Int64
 	for _, no := range []int64{plaza, attic} {
-		it, cast := r.item(no), r.casts[no]
+		it := r.item(no)
 		writers.Go(func() {
 			for range posts / 2 {
 				err := r.db.Update(ctx, "post", func(tx *store.Tx) error {
 					it := it
-					it.ID, it.Position = uuid.New(), 100+position.Add(1)
-					if err := storeItem(tx, &it); err != nil {
-						return err
-					}
-					return r.feed.Queue(tx, cast, it, feed.Audience{})
+					it.ID = uuid.New()
+					return r.append(tx, &it, feed.Audience{})
 				})
 				if err != nil {
 					t.Error(err)

@@ -22,7 +22,9 @@ type Audience struct {
 
 // Queue numbers one event of the item for every member of its room but the one that made it, or for those that the
 // audience names. It runs inside the caller's transaction, with the item stored and complete; after COMMIT the events are
-// given to the readers that are attached, and these are woken. cast is the item's room.
+// given to the readers that are attached, and these are woken. cast is the item's room as the transaction sees it.
+//
+// Every item must be queued before the next is stored, even one for nobody: the open runs of its room would take it in.
 func (f *Feed) Queue(tx *store.Tx, cast *room.Cast, it room.Item, a Audience) error {
 	if a.Kind == 0 {
 		a.Kind = kindOf(it.Kind)
@@ -34,18 +36,10 @@ func (f *Feed) Queue(tx *store.Tx, cast *room.Cast, it room.Item, a Audience) er
 	if err != nil {
 		return err
 	}
-	if err := f.heads.check(tx); err != nil {
+	placed, err := f.place(tx, cast, &it, &a)
+	if err != nil || len(placed) == 0 {
 		return err
 	}
-	placed, err := f.place(tx, it, a)
-	if err != nil {
-		f.heads.forget()
-		return err
-	}
-	if len(placed) == 0 {
-		return nil
-	}
-	f.heads.note(&it, placed)
 	for _, p := range placed {
 		if err := f.trim(tx, p); err != nil {
 			return err
@@ -58,82 +52,60 @@ func (f *Feed) Queue(tx *store.Tx, cast *room.Cast, it room.Item, a Audience) er
 	return nil
 }
 
-// place writes the rows.
-func (f *Feed) place(tx *store.Tx, it room.Item, a Audience) (placed []Placed, err error) {
-	r := Row{RoomNo: it.RoomNo, ItemNo: it.No, Kind: a.Kind}
-	if it.SenderKind == room.KindAgent {
-		r.Except = it.SenderNo
+// decide says whether a member gets an event of the item, and with which flag.
+func (a *Audience) decide(m *room.Member, it *room.Item) (gets, flag bool) {
+	no := m.Agent.No
+	switch {
+	case it.SenderKind == room.KindAgent && it.SenderNo == no, a.Only != nil && !slices.Contains(a.Only, no):
+		return false, false
+	case a.Kind == room.EventCommand:
+		_, gets = a.Commands[no]
+		return gets, false
+	case a.Kind == room.EventJoin:
+		return true, m.Listening
 	}
-	if a.Kind == room.EventCommand {
-		for _, agentNo := range sortedKeys(a.Commands) {
-			if a.Only != nil && !slices.Contains(a.Only, agentNo) {
-				continue
-			}
-			c := a.Commands[agentNo]
-			if placed, err = insertOne(tx, placed, r, agentNo, Flags{}, &c); err != nil {
-				return nil, err
-			}
-		}
-		return placed, nil
-	}
-	flags := Flags{All: a.FlagAll, Listening: a.Kind == room.EventJoin}
-	if a.Only != nil {
-		for _, agentNo := range a.Only {
-			one := flags
-			one.All = a.FlagAll || a.Flagged[agentNo]
-			if placed, err = insertOne(tx, placed, r, agentNo, one, nil); err != nil {
-				return nil, err
-			}
-		}
-		return placed, nil
-	}
-	if placed, known, err := f.placeKnown(tx, r, a); known || err != nil {
-		return placed, err
-	}
-	if !flags.All && !flags.Listening {
-		for agentNo, flagged := range a.Flagged {
-			if flagged {
-				flags.Some = append(flags.Some, agentNo)
-			}
-		}
-	}
-	return insertEvents(tx, make([]Placed, 0, 16), r, flags)
+	return true, a.FlagAll || a.Flagged[no]
 }
 
-// placeKnown writes the rows of all members with the numbers that are known here; false when one is not.
-func (f *Feed) placeKnown(tx *store.Tx, r Row, a Audience) (placed []Placed, known bool, err error) {
-	if len(f.heads.last) == 0 {
-		return nil, false, nil
+// place numbers the events and writes the rows that change. A run is opened only by its second event: an agent that hears
+// its rooms in turns would otherwise cost two writes for each.
+func (f *Feed) place(tx *store.Tx, cast *room.Cast, it *room.Item, a *Audience) ([]Placed, error) {
+	if err := f.ends.begin(tx, it); err != nil {
+		return nil, err
 	}
-	members, err := selectMembers(tx, r.RoomNo)
-	if err != nil {
-		return nil, false, err
-	}
-	placed = make([]Placed, 0, len(members))
-	for _, m := range members {
-		if m.AgentNo == r.Except {
+	placed := make([]Placed, 0, len(cast.Members))
+	var begun []Placed
+	for i := range cast.Members {
+		no := cast.Members[i].Agent.No
+		e, err := f.ends.before(tx, no, it)
+		if err != nil {
+			return nil, err
+		}
+		gets, flag := a.decide(&cast.Members[i], it)
+		goesOn := gets && e.takes(it, a.Kind, flag)
+		if e.open != goesOn && (gets || e.roomNo == it.RoomNo) {
+			if err := setOpen(tx, no, &e.run, goesOn); err != nil {
+				return nil, err
+			}
+		}
+		if !gets {
 			continue
 		}
-		last, known := f.heads.last[m.AgentNo]
-		if !known {
-			return nil, false, nil
+		e.head++
+		p := Placed{AgentNo: no, Sequence: e.head, Flag: flag}
+		placed = append(placed, p)
+		if goesOn {
+			e.last = e.head
+			continue
 		}
-		flag := a.FlagAll || a.Flagged[m.AgentNo]
-		if a.Kind == room.EventJoin {
-			flag = m.Listening
+		e.run = run{first: e.head, last: e.head, roomNo: it.RoomNo, position: it.Position, kind: a.Kind, flag: flag}
+		if a.Kind != room.EventCommand {
+			begun = append(begun, p)
+		} else if err := insertCommand(tx, it, a.Commands[no], p); err != nil {
+			return nil, err
 		}
-		placed = append(placed, Placed{AgentNo: m.AgentNo, Sequence: last + 1, Flag: flag})
 	}
-	return placed, true, insertPlaced(tx, r, placed)
-}
-
-func sortedKeys(m map[int64]room.Command) []int64 {
-	keys := make([]int64, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
+	return placed, insertRuns(tx, it, nil, begun)
 }
 
 // delivery hands the events of one item to those who read.
@@ -230,8 +202,9 @@ func (f *Feed) ForgetAgent(tx *store.Tx, agentNo int64) error {
 	return nil
 }
 
-// resetAfter has the agent's readers read the database again.
+// resetAfter has the writer and the agent's readers read the database again.
 func (f *Feed) resetAfter(tx *store.Tx, agentNo int64) {
+	f.ends.forget(agentNo)
 	tx.Hint(func() {
 		if t := f.tails.get(agentNo); t != nil {
 			wakeAll(t.reset())

@@ -26,7 +26,6 @@ func restoredJump(tx *store.Tx) int64 { return 1<<32 + max(0, tx.Now().UnixMilli
 // start, whatever that one says about the database.
 func (f *Feed) Recover(ctx context.Context, restored bool) error {
 	running := false
-	defer f.heads.forget()
 	err := f.upkeep.Update(ctx, "rooms.recover_begin", func(tx *store.Tx) error {
 		var err error
 		if _, running, err = selectRecovery(tx); err != nil || running || !restored {

@@ -15,7 +15,7 @@ const (
 	dropRows    = 512
 	sweepAgents = 32
 	scanAgents  = 256
-	// trimEvery is how far an agent's rows may grow beyond the cap before they are removed.
+	// trimEvery is how far an agent's events may grow beyond the cap before they are removed.
 	trimEvery = 64
 )
 
@@ -42,7 +42,7 @@ func (f *Feed) window(tx store.Reader, agentNo int64) (w window, err error) {
 // clock have jumped back, an event stays as long as an older one does.
 func (f *Feed) cutoff(tx store.Reader, agentNo int64, st State, now time.Time) (cutoff int64, err error) {
 	if excess := st.Stored() - f.retained; excess > 0 {
-		if cutoff, err = selectNth(tx, agentNo, excess); err != nil {
+		if cutoff, err = selectNth(tx, agentNo, st, excess); err != nil {
 			return 0, err
 		}
 	}
@@ -88,6 +88,7 @@ func (w *window) gap(tx store.Reader, agentNo, after int64) (*Gap, error) {
 
 // drop removes an agent's events up to a number that is among the stored ones, and marks their rooms.
 func (f *Feed) drop(tx *store.Tx, agentNo int64, st State, through int64) (n int64, err error) {
+	f.ends.forget(agentNo)
 	if err := markDropped(tx, agentNo, through); err != nil {
 		return 0, err
 	}
@@ -139,7 +140,7 @@ func (f *Feed) trim(tx *store.Tx, p Placed) error {
 	if excess <= 0 {
 		return nil
 	}
-	through, err := selectNth(tx, p.AgentNo, excess)
+	through, err := selectNth(tx, p.AgentNo, st, excess)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/clock"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/feed/feedtest"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -136,38 +137,18 @@ func (r *rig) leave(roomNo, agentNo int64) {
 // item is a message of a person, to be changed by the caller.
 func (r *rig) item(roomNo int64) room.Item {
 	r.posts++
-	return room.Item{RoomNo: roomNo, Position: int64(r.posts), ID: uuid.New(), Kind: room.ItemMessage, SenderKind: room.KindPerson,
+	return room.Item{RoomNo: roomNo, ID: uuid.New(), Kind: room.ItemMessage, SenderKind: room.KindPerson,
 		SenderNo: 1, SenderID: "person-1", SenderName: "alice", Body: fmt.Sprint("post ", r.posts), At: r.clock.Now()}
 }
 
-func storeItem(tx *store.Tx, it *room.Item) error {
-	var thread, attachments, behalf any
-	if it.ThreadNo != 0 {
-		thread = it.ThreadNo
-	}
-	if it.Attachments != nil {
-		attachments = string(it.Attachments)
-	}
-	if it.OnBehalfOf != "" {
-		behalf = it.OnBehalfOf
-	}
-	res, err := tx.Exec(`INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name,
-		on_behalf_of, body, thread_root_no, attachments, automatic, created_at) VALUES (?,?,?,?,?,?,?,?,?,?,?,?,0,?)`,
-		it.RoomNo, it.Position, it.ID, string(it.Kind), string(it.SenderKind), it.SenderNo, it.SenderID, it.SenderName, behalf,
-		it.Body, thread, attachments, it.At)
-	it.No = res.LastInsertID()
-	return err
+func (r *rig) append(tx *store.Tx, it *room.Item, a feed.Audience) error {
+	return feedtest.Append(tx, r.feed, r.casts[it.RoomNo].Room, it, a)
 }
 
 // queue stores an item and queues its events.
 func (r *rig) queue(it room.Item, a feed.Audience) room.Item {
 	r.t.Helper()
-	r.update(func(tx *store.Tx) error {
-		if err := storeItem(tx, &it); err != nil {
-			return err
-		}
-		return r.feed.Queue(tx, r.casts[it.RoomNo], it, a)
-	})
+	r.update(func(tx *store.Tx) error { return r.append(tx, &it, a) })
 	return it
 }
 

@@ -28,7 +28,7 @@ func (s State) Stored() int64 {
 	return s.Top() - s.Oldest + 1 - s.Holes
 }
 
-// Stored is one row of an agent's events.
+// Stored is an event as the database has it.
 type Stored struct {
 	Sequence int64
 	ItemNo   int64
@@ -43,26 +43,6 @@ type Stored struct {
 type Placed struct {
 	AgentNo, Sequence int64
 	Flag              bool
-}
-
-// Member is one agent of a room.
-type Member struct {
-	AgentNo   int64
-	Listening bool
-}
-
-// Row is what the events of one item have in common.
-type Row struct {
-	RoomNo, ItemNo int64
-	Except         int64 // the agent that gets none; 0: nobody
-	Kind           room.EventKind
-}
-
-// Flags says which receivers' events get the flag.
-type Flags struct {
-	All       bool
-	Listening bool    // as the membership says
-	Some      []int64 // agents, when neither
 }
 
 // Where is where an event happened.

@@ -154,3 +154,23 @@ func TestCastsAreKeptAndDropped(t *testing.T) {
 		t.Errorf("%+v", c.Members)
 	}
 }
+
+// An item's time may run ahead of the clock. The time at which it was queued, by which it ages, does not.
+func TestEventsAreQueuedByTheClock(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, timeline.Options{})
+	alice := r.person("alice")
+	a, b := r.agent("a", alice), r.agent("b", alice)
+	in := r.room(room.ChannelPublic, a, b)
+	var it room.Item
+	for range 3 {
+		posted, err := r.log.Post(ctx, timeline.Draft{Actor: a, RoomID: in.ID, Body: "hello"})
+		if it = posted.Item; err != nil {
+			t.Fatal(err)
+		}
+	}
+	q, found, err := r.feed.Find(ctx, b.No, it.No)
+	if err != nil || !found || !it.At.After(begin) || !q.At.Equal(begin) {
+		t.Errorf("made at %v, queued at %v: %t, %v", it.At, q.At, found, err)
+	}
+}

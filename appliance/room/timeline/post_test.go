@@ -394,7 +394,7 @@ func (r *rig) eventRooms(a room.Actor) (out []roomEvent) {
 			}
 			out = append(out, e)
 			return nil
-		}, `SELECT e.sequence, e.room_no, i.position, i.sender_no FROM room_events e
+		}, `SELECT e.sequence, e.room_no, i.position, i.sender_no FROM room_events_unrolled e
 			JOIN room_items i ON i.item_no = e.item_no WHERE e.room_agent_no = ? ORDER BY e.sequence`, a.No)
 	})
 	if err != nil {

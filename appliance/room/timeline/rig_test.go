@@ -184,7 +184,7 @@ func (r *rig) events(agent room.Actor) []event {
 			}
 			out = append(out, e)
 			return nil
-		}, `SELECT e.sequence, i.position, e.kind, e.flag, coalesce(e.command, ''), i.body FROM room_events e
+		}, `SELECT e.sequence, i.position, e.kind, e.flag, coalesce(e.command, ''), i.body FROM room_events_unrolled e
 			JOIN room_items i ON i.item_no = e.item_no WHERE e.room_agent_no = ? ORDER BY e.sequence`, agent.No)
 	})
 	if err != nil {
@@ -210,7 +210,7 @@ func (r *rig) items(in room.Ref) []room.Item {
 func (r *rig) counts() (out [3]int64) {
 	r.t.Helper()
 	err := r.db.View(ctx, func(tx store.Reader) error {
-		return tx.QueryRow(`SELECT (SELECT count(*) FROM room_items), (SELECT count(*) FROM room_events),
+		return tx.QueryRow(`SELECT (SELECT count(*) FROM room_items), (SELECT count(*) FROM room_events_unrolled),
 			(SELECT coalesce(sum(last_position), 0) FROM rooms)`).Scan(&out[0], &out[1], &out[2])
 	})
 	if err != nil {

@@ -268,9 +268,9 @@ func insertItem(tx *store.Tx, i room.Item, digest []byte) (int64, error) {
 		attachments = string(i.Attachments)
 	}
 	res, err := tx.Exec(`INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name,
-		on_behalf_of, body, thread_root_no, attachments, automatic, request_id, request_digest, created_at)
-		VALUES (?,?,?,?,?,?,?,?,nullif(?,''),?,?,?,?,nullif(?,''),?,?)`,
+		on_behalf_of, body, thread_root_no, attachments, automatic, request_id, request_digest, created_at, ahead)
+		VALUES (?,?,?,?,?,?,?,?,nullif(?,''),?,?,?,?,nullif(?,''),?,?,?)`,
 		i.RoomNo, i.Position, i.ID, i.Kind, i.SenderKind, i.SenderNo, i.SenderID, i.SenderName, i.OnBehalfOf, i.Body,
-		threadNo, attachments, i.Automatic, i.RequestID, sum, i.At)
+		threadNo, attachments, i.Automatic, i.RequestID, sum, i.At, i.At.Sub(tx.Now()).Microseconds())
 	return res.LastInsertID(), err
 }

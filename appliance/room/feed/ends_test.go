@@ -26,10 +26,7 @@ var errUndo = errors.New("undo")
 func (r *rig) tryPost(roomNo int64, a feed.Audience) error {
 	it := r.item(roomNo)
 	return r.db.Update(context.Background(), "test", func(tx *store.Tx) error {
-		if err := storeItem(tx, &it); err != nil {
-			return err
-		}
-		if err := r.feed.Queue(tx, r.casts[roomNo], it, a); err != nil {
+		if err := r.append(tx, &it, a); err != nil {
 			return err
 		}
 		return errUndo
@@ -80,10 +77,7 @@ func TestNumbersInACommitOfWhichSomeFail(t *testing.T) {
 				mu.Unlock()
 				undo := (n*each+i)%3 == 0
 				err := r.db.Update(ctx, "test", func(tx *store.Tx) error {
-					if err := storeItem(tx, &it); err != nil {
-						return err
-					}
-					if err := r.feed.Queue(tx, r.casts[it.RoomNo], it, feed.Audience{}); err != nil {
+					if err := r.append(tx, &it, feed.Audience{}); err != nil {
 						return err
 					}
 					if undo {
@@ -175,4 +169,35 @@ func (r *rig) lastItem() (no int64) {
 		r.t.Fatal(err)
 	}
 	return no
+}
+
+// The cost of a post must not grow with those to whom it is more of the same, across a restart too.
+func TestMoreOfTheSameWritesNoRow(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, feed.Options{})
+	plaza, agents := crowd(r, 5)
+	changes := func(it room.Item, a feed.Audience) (n int64) {
+		r.update(func(tx *store.Tx) error {
+			var before int64
+			err := errors.Join(tx.QueryRow(`SELECT total_changes()`).Scan(&before), r.append(tx, &it, a),
+				tx.QueryRow(`SELECT total_changes()`).Scan(&n))
+			n -= before + 1 // the item
+			return err
+		})
+		return n
+	}
+	r.post(plaza, 2)
+	same(t, "rows for a third", changes(r.item(plaza), feed.Audience{}), int64(0))
+	r.restart(0)
+	same(t, "rows after a restart", changes(r.item(plaza), feed.Audience{}), int64(0))
+	r.restart(0)
+	own := r.item(plaza)
+	own.SenderKind, own.SenderNo = room.KindAgent, agents[0]
+	same(t, "rows of the sender and of one addressed", changes(own, feed.Audience{Flagged: map[int64]bool{agents[1]: true}}), int64(3))
+	r.restart(0)
+	r.queue(r.item(plaza), feed.Audience{Only: []int64{}})
+	r.post(plaza, 1)
+	same(t, "the sender's", r.numbers(agents[0]), span(1, 5))
+	same(t, "the addressed one's", r.numbers(agents[1]), span(1, 6))
+	same(t, "another's", r.numbers(agents[2]), span(1, 6))
 }
