@@ -138,12 +138,12 @@ func messagesOf(roomID uuid.UUID, items []room.Item, to room.Person) ([]message,
 // chatOf describes a room to a person who is in it. A position after HeadSeq is not in what it says.
 func (s *Server) chatOf(ctx context.Context, r room.Room, p room.Person) (chat, error) {
 	c := chat{RoomID: r.ID, Name: r.Name, Description: r.Description, ChannelType: r.Channel, Archived: r.ArchivedAt != nil}
-	last, _, err := s.svc.Timeline.Before(ctx, r.No, 0, 1)
+	last, err := s.svc.Timeline.Page(ctx, r.No, timeline.Range{Limit: 1})
 	if err != nil {
 		return c, err
 	}
-	if len(last) == 1 {
-		m, err := messageOf(r.ID, last[0], p)
+	if len(last.Items) == 1 {
+		m, err := messageOf(r.ID, last.Items[0], p)
 		if err != nil {
 			return c, err
 		}
@@ -287,24 +287,16 @@ func (s *Server) messages(w http.ResponseWriter, r *http.Request, p room.Person)
 	if err != nil {
 		return err
 	}
-	items, more, err := s.svc.Timeline.Before(r.Context(), found.No, before, int(limit))
+	// Page and head are of one snapshot: a stream opened at the head misses nothing that the newest page has not.
+	page, err := s.svc.Timeline.Page(r.Context(), found.No, timeline.Range{From: before, Limit: int(limit)})
 	if err != nil {
 		return err
 	}
-	// The head of the newest page is its last message: a stream opened there misses nothing that the page has not.
-	head := int64(0)
-	if before == 0 && len(items) > 0 {
-		head = items[len(items)-1].Position
-	} else if before != 0 {
-		if _, head, err = s.svc.Timeline.Since(r.Context(), found.No, 1<<53, 1); err != nil {
-			return err
-		}
-	}
-	list, err := messagesOf(found.ID, items, p)
+	list, err := messagesOf(found.ID, page.Items, p)
 	if err != nil {
 		return err
 	}
-	return answer(w, r, map[string]any{"messages": list, "headSeq": head, "hasMore": more})
+	return answer(w, r, map[string]any{"messages": list, "headSeq": page.Head, "hasMore": page.More})
 }
 
 // post says something in a room; the answer holds the message and what the server said to it (rooms I).

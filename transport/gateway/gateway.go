@@ -70,7 +70,7 @@ type Directory interface {
 type Timeline interface {
 	Post(ctx context.Context, d timeline.Draft) (timeline.Posted, error)
 	Since(ctx context.Context, roomNo, after int64, limit int) (items []room.Item, head int64, err error)
-	Before(ctx context.Context, roomNo, before int64, limit int) (items []room.Item, more bool, err error)
+	Page(ctx context.Context, roomNo int64, r timeline.Range) (timeline.Page, error)
 }
 
 // Media keeps files; *media.Media is one.

@@ -245,7 +245,8 @@ func TestReadsAreBoundedInBytes(t *testing.T) {
 	if seen != n {
 		t.Errorf("%d of %d entries by pages", seen, n)
 	}
-	items, more, err := r.log.Before(ctx, in.No, n+1, 200)
+	page, err := r.log.Page(ctx, in.No, timeline.Range{From: n + 1, Limit: 200})
+	items, more := page.Items, page.More
 	if err != nil || !more || len(items) == 0 || len(items) > most || items[len(items)-1].Position != n {
 		t.Errorf("before: %d items, more %v, %v", len(items), more, err)
 	}
@@ -292,15 +293,15 @@ func TestPagesByPosition(t *testing.T) {
 		more   bool
 	}{{0, 3, "5 6 7", true}, {5, 2, "3 4", true}, {3, 2, "1 2", false}, {3, 3, "1 2", false}, {1, 3, "", false}, {99, 7, "1 2 3 4 5 6 7", false},
 		{3, 0, "2", true}} {
-		items, more, err := r.log.Before(ctx, in.No, c.before, c.limit)
-		if err != nil || more != c.more || bodies(items) != c.want {
-			t.Errorf("before %d: %s, more %v, %v", c.before, bodies(items), more, err)
+		p, err := r.log.Page(ctx, in.No, timeline.Range{From: c.before, Limit: c.limit})
+		if err != nil || p.More != c.more || p.Head != 7 || bodies(p.Items) != c.want {
+			t.Errorf("before %d: %s, head %d, more %v, %v", c.before, bodies(p.Items), p.Head, p.More, err)
 		}
 	}
 	if _, _, err := r.log.Since(ctx, 999, 0, 10); !fault.Is(err, fault.NotFound) {
 		t.Errorf("since, no room: %v", err)
 	}
-	if _, _, err := r.log.Before(ctx, 999, 0, 10); !fault.Is(err, fault.NotFound) {
+	if _, err := r.log.Page(ctx, 999, timeline.Range{Limit: 10}); !fault.Is(err, fault.NotFound) {
 		t.Errorf("before, no room: %v", err)
 	}
 	if _, err := r.log.Item(ctx, uuid.New()); !fault.Is(err, fault.NotFound) {

@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"context"
-	"slices"
 
 	"github.com/google/uuid"
 
@@ -28,29 +27,6 @@ func (t *Timeline) Since(ctx context.Context, roomNo, after int64, limit int) (i
 		return err
 	})
 	return items, head, err
-}
-
-// Before returns the newest items of a room below a position, oldest first, and whether there are more below them. A
-// position of 0 or less means the end of the log. Rights and limit as in Since.
-func (t *Timeline) Before(ctx context.Context, roomNo, before int64, limit int) (items []room.Item, more bool, err error) {
-	limit = min(max(limit, 1), maxRead)
-	err = t.store.View(ctx, func(tx store.Reader) error {
-		spot, err := spotOf(tx, roomNo)
-		if err != nil {
-			return err
-		}
-		from := spot.Position
-		if before > 0 {
-			from = min(from, before-1)
-		}
-		items, more, err = selectBackward(tx, roomNo, from, 1, limit)
-		return err
-	})
-	if err != nil {
-		return nil, false, err
-	}
-	slices.Reverse(items)
-	return items, more, nil
 }
 
 // Item finds an item of any room; NotFound when there is none. Rights as in Since.

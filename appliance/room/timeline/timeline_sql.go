@@ -223,13 +223,8 @@ func selectForward(tx store.Reader, roomNo, after int64, limit int) ([]room.Item
 	return items, err
 }
 
-// selectBackward returns items of a room from one position down to another, both included, newest first.
-func selectBackward(tx store.Reader, roomNo, from, downTo int64, limit int) (items []room.Item, more bool, err error) {
-	return queryPage(tx, limit, `WHERE i.room_no = ? AND i.position BETWEEN ? AND ? ORDER BY i.position DESC`,
-		roomNo, downTo, from)
-}
-
-// selectEntries is selectBackward without commands, which are no part of the history (rooms H.5).
+// selectEntries returns items of a room from one position down to another, both included, newest first. Commands are no part
+// of the history (rooms H.5).
 func selectEntries(tx store.Reader, roomNo, from, downTo int64, limit int) (items []room.Item, more bool, err error) {
 	return queryPage(tx, limit, `WHERE i.room_no = ? AND i.position BETWEEN ? AND ? AND i.kind <> 'command'
 		ORDER BY i.position DESC`, roomNo, downTo, from)
