@@ -2,12 +2,14 @@ package commands
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,8 +21,9 @@ import (
 
 // The figures of the section Rooms of docs/performance.md.
 
-// roomsProcess starts the binary and makes one room with a sender and so many receivers.
-func roomsProcess(b *testing.B, receivers int) (*process, *benchRoom) {
+// roomsProcess starts the binary and makes one room with a sender and so many receivers. Each of twins becomes another room of
+// the same agents.
+func roomsProcess(b *testing.B, receivers int, twins ...*benchRoom) (*process, *benchRoom) {
 	b.Helper()
 	p := newProcess(b, buildBinary(b))
 	p.args = []string{"--server-max-payload-size=1MiB", "--log-level=warn"}
@@ -33,12 +36,19 @@ func roomsProcess(b *testing.B, receivers int) (*process, *benchRoom) {
 		b.Fatal(err)
 	}
 	b.Cleanup(pool.http.CloseIdleConnections)
+	for _, twin := range twins {
+		twin.senders, twin.receivers = pool.rooms[0].senders, pool.rooms[0].receivers
+		if err := pool.makeRoom(b.Context(), twin, "twin"); err != nil {
+			b.Fatal(err)
+		}
+	}
 	return p, pool.rooms[0]
 }
 
 // say posts one message and returns when it was acknowledged.
-func (r *benchRoom) say(b *testing.B) {
-	from := r.senders[0]
+func (r *benchRoom) say(b *testing.B) { r.sayAs(b, r.senders[0]) }
+
+func (r *benchRoom) sayAs(b *testing.B, from *roomclient.Config) {
 	err := from.Do(b.Context(), http.MethodPost, "/agents/"+from.AgentID.String()+"/message",
 		map[string]string{"room_id": r.id, "content": "the build of the main branch is green again, and the release can go out"}, nil, nil)
 	if err != nil {
@@ -60,11 +70,13 @@ func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // BenchmarkServeRoomsFanOut is how long it takes from a post until all receivers have it, and how many deliveries a burst of
 // posts makes a second, beside a program that does nothing but write the same bytes to as many sockets, one write for each.
+// In the mixed burst the posts go to two rooms in turns, which is the worst case for storing them.
 func BenchmarkServeRoomsFanOut(b *testing.B) {
 	for _, receivers := range []int{1000, 5000} {
 		b.Run(fmt.Sprint(receivers), func(b *testing.B) {
 			const rounds, burst, posters = 15, 64, 16
-			p, room := roomsProcess(b, receivers)
+			twin := &benchRoom{}
+			p, room := roomsProcess(b, receivers, twin)
 			served := openSinks(b, room, nil)
 			raw := startRawWriter(b, receivers)
 			room.sayAll(b, 2, 1)
@@ -89,6 +101,13 @@ func BenchmarkServeRoomsFanOut(b *testing.B) {
 				cpu += usageOf(b, p.cmd.Process.Pid).cpu - before
 				rawBursts = append(rawBursts, raw.write(burst, size))
 			}
+			begun := time.Now()
+			_ = inParallel(b.Context(), burst, posters, func(_ context.Context, i int) error {
+				[]*benchRoom{twin, room}[i%2].say(b)
+				return nil
+			})
+			served.await(b, burst*receivers)
+			b.ReportMetric(float64(median(rawBursts))/float64(time.Since(begun)), "mixed/raw")
 			perSecond := func(n int, d time.Duration) float64 { return float64(n) / d.Seconds() }
 			b.ReportMetric(millis(median(one)), "one_ms")
 			b.ReportMetric(millis(median(acks)), "ack_ms")
@@ -165,65 +184,99 @@ func BenchmarkServeRoomsResume(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkServeRoomsPosts is durable posts a second into a room of ten agents, nine of them connected, beside single appends
-// of 4 KiB with a sync.
+// BenchmarkServeRoomsPosts is durable posts a second into a room of ten agents, nine of them connected: from one agent with so many
+// requests at once, or from the nine in turns. The baselines run between its rounds: single appends of 4 KiB with a sync, and
+// a program that for each request makes one such append and writes to nine sockets.
 func BenchmarkServeRoomsPosts(b *testing.B) {
-	for _, posters := range []int{1, 10, 100} {
-		b.Run(fmt.Sprint(posters), func(b *testing.B) {
-			const posting = 4 * time.Second
-			p, room := roomsProcess(b, 9)
+	for _, c := range []struct {
+		name    string
+		posters int
+		turns   bool
+	}{{"1", 1, false}, {"turns", 1, true}, {"10", 10, false}, {"100", 100, false}} {
+		b.Run(c.name, func(b *testing.B) {
+			const rounds, receivers = 4, 9
+			p, room := roomsProcess(b, receivers)
 			served := openSinks(b, room, nil)
-			synced := syncsPerSecond(b)
-			ctx, cancel := context.WithTimeout(b.Context(), posting)
-			defer cancel()
+			raw := startRawWriter(b, receivers)
+			bare := *room.senders[0]
+			bare.Endpoint = raw.url
 			acks := agentclient.NewHistogram()
 			var mu sync.Mutex
-			n := 0
-			before := usageOf(b, p.cmd.Process.Pid).cpu
-			begun := time.Now()
-			_ = inParallel(b.Context(), posters, posters, func(context.Context, int) error {
-				for ctx.Err() == nil {
-					sent := time.Now()
+			var turn int
+			post := func() {
+				sent := time.Now()
+				if c.turns {
+					turn++
+					room.sayAs(b, room.receivers[turn%receivers].config)
+				} else {
 					room.say(b)
-					took := time.Since(sent)
-					mu.Lock()
-					n++
-					_ = acks.RecordValue(max(took.Microseconds(), 1))
-					mu.Unlock()
 				}
-				return nil
-			})
-			took := time.Since(begun)
-			cpu := usageOf(b, p.cmd.Process.Pid).cpu - before
-			served.await(b, 9*n)
+				took := time.Since(sent)
+				mu.Lock()
+				defer mu.Unlock()
+				_ = acks.RecordValue(max(took.Microseconds(), 1))
+			}
+			var posts, raws, syncs effort
+			syncOnce := appendAndSync(b)
+			for range rounds {
+				posts.run(b, p.cmd.Process.Pid, time.Second, c.posters, post)
+				raws.run(b, raw.pid, time.Second/2, 1, func() { room.sayAs(b, &bare) })
+				syncs.run(b, os.Getpid(), time.Second/4, 1, syncOnce)
+			}
+			if c.turns {
+				served.await(b, (receivers-1)*int(posts.n.Load()))
+			} else {
+				served.await(b, receivers*int(posts.n.Load()))
+			}
+			raw.sinks.await(b, receivers*int(raws.n.Load()))
 			q := quantilesOf(acks)
-			b.ReportMetric(float64(n)/took.Seconds(), "posts/s")
+			b.ReportMetric(posts.perSecond(), "posts/s")
 			b.ReportMetric(q.P50, "ack_p50_ms")
 			b.ReportMetric(q.P99, "ack_p99_ms")
-			b.ReportMetric(float64(n)/took.Seconds()/synced, "posts/sync")
-			b.ReportMetric(float64(cpu.Microseconds())/float64(n), "server_cpu_us/post")
+			b.ReportMetric(posts.perSecond()/syncs.perSecond(), "posts/sync")
+			b.ReportMetric(raws.perSecond()/syncs.perSecond(), "raw/sync")
+			b.ReportMetric(posts.microsEach(), "server_cpu_us/post")
+			b.ReportMetric(raws.microsEach(), "raw_cpu_us/post")
 			b.ReportMetric(0, "ns/op")
 		})
 	}
 }
 
-// syncsPerSecond appends 4 KiB and syncs for a second.
-func syncsPerSecond(b *testing.B) float64 {
+// effort adds up rounds of calls, and the processor time that a process spent on them.
+type effort struct {
+	n         atomic.Int64
+	took, cpu time.Duration
+}
+
+func (t *effort) run(b *testing.B, pid int, d time.Duration, callers int, call func()) {
+	before, begun := usageOf(b, pid).cpu, time.Now()
+	_ = inParallel(b.Context(), callers, callers, func(context.Context, int) error {
+		for time.Since(begun) < d {
+			call()
+			t.n.Add(1)
+		}
+		return nil
+	})
+	t.took += time.Since(begun)
+	t.cpu += usageOf(b, pid).cpu - before
+}
+
+func (t *effort) perSecond() float64  { return float64(t.n.Load()) / t.took.Seconds() }
+func (t *effort) microsEach() float64 { return float64(t.cpu.Microseconds()) / float64(t.n.Load()) }
+
+// appendAndSync returns a function that appends 4 KiB to a file and syncs it.
+func appendAndSync(b *testing.B) func() {
 	b.Helper()
 	f, err := os.Create(filepath.Join(b.TempDir(), "sync"))
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer f.Close()
+	b.Cleanup(func() { _ = f.Close() })
 	block := make([]byte, 4<<10)
-	n, begun := 0, time.Now()
-	for ; time.Since(begun) < time.Second; n++ {
-		if _, err := f.Write(block); err != nil {
-			b.Fatal(err)
-		}
-		if err := fdatasync(f); err != nil {
-			b.Fatal(err)
+	return func() {
+		_, err := f.Write(block)
+		if err := errors.Join(err, fdatasync(f)); err != nil {
+			b.Error(err)
 		}
 	}
-	return float64(n) / time.Since(begun).Seconds()
 }

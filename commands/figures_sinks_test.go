@@ -191,9 +191,15 @@ func (s *sinks) await(b *testing.B, n int) {
 }
 
 // rawWriter is a program that writes to sockets: on "TIMES SIZE" that often a frame of that size to each, one write each.
+// On an HTTP request it appends 4 KiB to a file, syncs it, and writes one frame to each.
 const rawWriter = `package main
 
-import ("fmt"; "net"; "os"; "runtime"; "strings")
+import ("fmt"; "io"; "net"; "net/http"; "os"; "runtime"; "strings"; "syscall")
+
+func frameOf(size int) []byte {
+	body := "{\"event\":\"message\"" + strings.Repeat(" ", size-23) + "}"
+	return append([]byte{0x81, 126, byte(len(body)>>8), byte(len(body))}, body...)
+}
 
 func main() {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -205,12 +211,20 @@ func main() {
 	for i := range conns {
 		if conns[i], err = l.Accept(); err != nil { panic(err) }
 	}
+	log, err := os.Create(os.Args[0] + ".log")
+	if err != nil { panic(err) }
+	block, post := make([]byte, 4<<10), frameOf(600)
+	go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		if _, err := log.Write(block); err != nil || syscall.Fdatasync(int(log.Fd())) != nil { panic("no sync") }
+		for _, c := range conns { c.Write(post) }
+		io.WriteString(w, "{}")
+	}))
 	fmt.Println("ready")
 	for {
 		times, size := 0, 0
 		if _, err := fmt.Scan(&times, &size); err != nil { return }
-		body := "{\"event\":\"message\"" + strings.Repeat(" ", size-23) + "}"
-		frame := append([]byte{0x81, 126, byte(len(body)>>8), byte(len(body))}, body...)
+		frame := frameOf(size)
 		workers := runtime.GOMAXPROCS(0)
 		for w := range workers {
 			go func() {
@@ -229,6 +243,8 @@ type rawProgram struct {
 	b     *testing.B
 	in    io.Writer
 	sinks *sinks
+	pid   int
+	url   string
 }
 
 func startRawWriter(b *testing.B, n int) *rawProgram {
@@ -253,7 +269,7 @@ func startRawWriter(b *testing.B, n int) *rawProgram {
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
 	}
-	r := &rawProgram{b: b, in: in, sinks: newSinks(n)}
+	r := &rawProgram{b: b, in: in, sinks: newSinks(n), pid: cmd.Process.Pid}
 	b.Cleanup(func() {
 		r.sinks.close()
 		_ = in.Close()
@@ -261,6 +277,7 @@ func startRawWriter(b *testing.B, n int) *rawProgram {
 	})
 	lines := bufio.NewScanner(out)
 	lines.Scan()
+	r.url = "http://" + lines.Text()
 	for i := range r.sinks.conns {
 		conn, err := net.Dial("tcp", lines.Text())
 		if err != nil {
