@@ -7,7 +7,6 @@ import (
 	"os"
 
 	"signalbox/commands"
-	"signalbox/transport/certs"
 )
 
 //go:embed schema.sql
@@ -19,7 +18,7 @@ var exampleConfig string
 // version is stamped by the build; a plain `go build` leaves it empty and the build info speaks instead.
 var version string
 
-func init() { certs.FallBackToPublicRoots() }
+func init() { commands.FallBackToPublicRoots() }
 
 func main() {
 	assets := commands.Assets{Schema: schema, ExampleConfig: exampleConfig, Version: version}

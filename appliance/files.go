@@ -156,7 +156,17 @@ func writeAddresses(dir string, addresses map[string]string) error {
 	if err != nil {
 		return fmt.Errorf("encode addresses: %w", err)
 	}
-	return replaceFile(filepath.Join(dir, AddressesFile), append(content, '\n'))
+	// Without the two syncs of replaceFile, which a start would wait for: after a power cut the file means nothing anyway.
+	path := filepath.Join(dir, AddressesFile)
+	tmp := filepath.Join(dir, strings.Replace(temporary(path), "*", "new", 1))
+	if err = os.WriteFile(tmp, append(content, '\n'), 0o600); err == nil {
+		err = os.Rename(tmp, path)
+	}
+	if err != nil {
+		_ = os.Remove(tmp)
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
 }
 
 func removeAddresses(dir string) error {

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -20,10 +21,13 @@ var clientEnv = [...]string{"SIGNALBOX_SERVER", "SIGNALBOX_API_KEY", "SIGNALBOX_
 // settingFlags gives a command one flag for every setting of the appliance; those given are laid over file and environment.
 type settingFlags struct{ given map[string]string }
 
+// settingKeys are made once, for the several commands that have them as flags.
+var settingKeys = sync.OnceValue(config.Keys)
+
 // add defines the flags on cmd. The data directory has a global flag already.
 func (s *settingFlags) add(cmd *cobra.Command) {
 	s.given = map[string]string{}
-	present := config.Keys()
+	present := settingKeys()
 	for i, key := range slices.Concat(present, config.RetiredKeys()) {
 		if key.Path == "data_dir" {
 			continue

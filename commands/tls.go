@@ -14,6 +14,9 @@ import (
 	"signalbox/transport/certs"
 )
 
+// FallBackToPublicRoots has the process trust Mozilla's roots on a machine that has none. It is for main, once.
+func FallBackToPublicRoots() { certs.FallBackToPublicRoots() }
+
 func newTLSCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tls",

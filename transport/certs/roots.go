@@ -2,6 +2,7 @@ package certs
 
 import (
 	"crypto/x509"
+	"encoding/pem"
 	"os"
 	"strings"
 
@@ -26,17 +27,27 @@ func FallBackToPublicRoots() {
 	x509.SetFallbackRoots(pool)
 }
 
-// hasSystemRoots is true if Go will find roots in one of the usual places and use them.
+// hasSystemRoots is true if Go will find roots in one of the usual places, and use them.
 func hasSystemRoots() bool {
-	if os.Getenv("SSL_CERT_FILE") != "" || strings.Contains(os.Getenv("GODEBUG"), "x509usefallbackroots") {
+	if strings.Contains(os.Getenv("GODEBUG"), "x509usefallbackroots") {
 		return false
 	}
-	for _, path := range []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"} {
+	paths := []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"}
+	if path := os.Getenv("SSL_CERT_FILE"); path != "" {
+		paths = []string{path}
+	}
+	for _, path := range paths {
 		if f, err := os.Open(path); err == nil { // Go takes the first that it can read
-			info, err := f.Stat()
-			_ = f.Close()
-			return err == nil && info.Mode().IsRegular() && info.Size() > 0
+			defer f.Close()
+			start := make([]byte, 16<<10)
+			n, _ := f.ReadAt(start, 0) // takes nothing out of a pipe
+			return x509.NewCertPool().AppendCertsFromPEM(firstBlock(start[:n]))
 		}
 	}
 	return false
+}
+
+func firstBlock(text []byte) []byte {
+	_, rest := pem.Decode(text)
+	return text[:len(text)-len(rest)]
 }
