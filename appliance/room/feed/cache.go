@@ -3,18 +3,27 @@ package feed
 import (
 	"container/list"
 	"sync"
+	"time"
 
 	"signalbox/appliance/room"
 )
 
-// cache keeps encoded bodies by item, least recently used out first, within a number of bytes. Only bodies of committed
-// items may be put in: the number of an item that was rolled back is given to another.
+// cacheAge is how long a body stays unused. Without it a quiet server would fill the cache over days with what nobody reads again.
+const cacheAge = 2 * time.Minute
+
+// cache keeps encoded bodies by item, least recently used out first, within a number of bytes and cacheAge. Only bodies of
+// committed items may be put in: the number of an item that was rolled back is given to another.
 type cache struct {
 	mu    sync.Mutex
 	limit int64
 	used  int64
-	order *list.List // of *Body, newest in front
+	order *list.List // of *cached, newest in front
 	items map[int64]*list.Element
+}
+
+type cached struct {
+	*Body
+	usedAt time.Time
 }
 
 func newCache(limit int64) *cache {
@@ -26,11 +35,13 @@ func (c *cache) get(itemNo int64, channel room.ChannelType) *Body {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.items[itemNo]
-	if e == nil || e.Value.(*Body).channel != channel {
+	if e == nil || e.Value.(*cached).channel != channel {
 		return nil
 	}
 	c.order.MoveToFront(e)
-	return e.Value.(*Body)
+	found := e.Value.(*cached)
+	found.usedAt = time.Now()
+	return found.Body
 }
 
 func (c *cache) put(b *Body) {
@@ -40,17 +51,18 @@ func (c *cache) put(b *Body) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.items[b.itemNo]; e != nil {
-		c.used += b.size() - e.Value.(*Body).size()
-		e.Value = b
-		c.order.MoveToFront(e)
-	} else {
-		c.used += b.size()
-		c.items[b.itemNo] = c.order.PushFront(b)
+		c.remove(e)
 	}
-	for c.used > c.limit {
-		last := c.order.Back()
-		old := c.order.Remove(last).(*Body)
-		delete(c.items, old.itemNo)
-		c.used -= old.size()
+	now := time.Now()
+	c.used += b.size()
+	c.items[b.itemNo] = c.order.PushFront(&cached{b, now})
+	for c.used > c.limit || now.Sub(c.order.Back().Value.(*cached).usedAt) > cacheAge {
+		c.remove(c.order.Back())
 	}
+}
+
+func (c *cache) remove(e *list.Element) {
+	old := c.order.Remove(e).(*cached)
+	delete(c.items, old.itemNo)
+	c.used -= old.size()
 }
