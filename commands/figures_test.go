@@ -23,8 +23,9 @@ import (
 
 // usage is what the kernel says of a process.
 type usage struct {
-	rss int64         // bytes
-	cpu time.Duration // user and system
+	rss     int64         // bytes
+	private int64         // of them, those that are no file's
+	cpu     time.Duration // user and system
 }
 
 // clockTick is the unit of the CPU times in /proc; it is 100 Hz on every Linux that Go runs on.
@@ -37,9 +38,10 @@ func usageOf(b testing.TB, pid int) (u usage) {
 		b.Fatal(err)
 	}
 	for line := range strings.Lines(string(status)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		name, rest, _ := strings.Cut(line, ":")
+		if into := map[string]*int64{"VmRSS": &u.rss, "RssAnon": &u.private}[name]; into != nil {
 			kb, _ := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
-			u.rss = kb << 10
+			*into = kb << 10
 		}
 	}
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -228,12 +230,12 @@ func BenchmarkServeStart(b *testing.B) {
 	p := newProcess(b, buildBinary(b))
 	p.start()
 	var times []time.Duration
-	var rss int64
+	var idle usage
 	for range 7 {
 		p.stop()
 		times = append(times, p.start())
 		<-time.After(time.Second)
-		rss = usageOf(b, p.cmd.Process.Pid).rss
+		idle = usageOf(b, p.cmd.Process.Pid)
 	}
 	p.stop()
 	slices.Sort(times)
@@ -241,13 +243,14 @@ func BenchmarkServeStart(b *testing.B) {
 	own, ref := times[len(times)/2], plainTimes[len(plainTimes)/2]
 	b.ReportMetric(float64(own.Microseconds())/1000, "start_ms")
 	b.ReportMetric(float64(own)/float64(ref), "start/plain")
-	b.ReportMetric(float64(rss)/(1<<20), "idle_MiB")
-	b.ReportMetric(float64(rss)/float64(plainRSS), "idle/plain")
+	b.ReportMetric(mib(idle.rss), "idle_MiB")
+	b.ReportMetric(mib(idle.private), "idle_private_MiB")
+	b.ReportMetric(float64(idle.rss)/float64(plainRSS), "idle/plain")
 	b.ReportMetric(float64(fileBytes(b, p.binary))/(1<<20), "binary_MiB")
 	b.ReportMetric(0, "ns/op")
 }
 
-func fileBytes(b *testing.B, path string) int64 {
+func fileBytes(b testing.TB, path string) int64 {
 	b.Helper()
 	info, err := os.Stat(path)
 	if err != nil {
