@@ -132,8 +132,8 @@ func (a *fakeArchive) steer(args []string) bool {
 		a.daemon(args[1])
 	case "root": // root ID KIND
 		a.roots = append(a.roots, object{"root_id": args[1], "kind": args[2], "free_bytes": 1 << 30, "total_bytes": int64(2 << 30), "writable": true, "same_filesystem_as": []string{}})
-	case "resource": // resource ID NAME
-		a.content = append(a.content, object{"resource_id": args[1], "name": args[2], "logical_bytes": 1 << 20, "selected_bytes": 1 << 20,
+	case "resource": // resource ID NAME [LABEL...]
+		a.content = append(a.content, object{"resource_id": args[1], "name": args[2], "labels": args[3:], "logical_bytes": 1 << 20, "selected_bytes": 1 << 20,
 			"completed_selected_bytes": 1 << 19, "file_count": 2, "backend_state": "seeding", "root": "content"})
 	case "route": // route NAME STATE [WHY]: from the first daemon to the second
 		r := object{"id": uuid.NewString(), "name": args[1], "kind": "shared_directory", "state": args[2], "ready": args[2] == "ready", "not_ready_because": args[3:],

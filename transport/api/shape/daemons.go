@@ -122,7 +122,7 @@ func (r *Resource) Placeless() bool { return r.BackendState == "stopped_incomple
 
 // Unread reports a torrent that counts as incomplete only because its daemon has not hashed it.
 func (r *Resource) Unread() bool {
-	return r.BackendState == "stopped_incomplete" && r.ContentRevision == ""
+	return r.Seeding == nil && r.BackendState == "stopped_incomplete" && r.ContentRevision == ""
 }
 
 // File is an entry of a resource's tree.
