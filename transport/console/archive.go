@@ -110,6 +110,9 @@ func (v *visit) countTabs(filter string, values []string, counts func(string) in
 			tabs = append(tabs, link{Label: capitalized(value) + " " + number(n), URL: v.hereWith(filter, value, "unsafe", ""), Current: value == chosen})
 		}
 	}
+	if len(tabs) == 1 && tabs[0].Current {
+		return nil
+	}
 	return tabs
 }
 
@@ -191,14 +194,6 @@ func typedSpan(seconds int64) string {
 		}
 	}
 	return plain(seconds) + "s"
-}
-
-// ticked is the value of a checkbox.
-func ticked(on bool) string {
-	if on {
-		return "true"
-	}
-	return ""
 }
 
 func hoursField(name, help string) field {

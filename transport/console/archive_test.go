@@ -23,13 +23,13 @@ type archiveRig struct {
 	route      string
 }
 
-func newArchiveRig(t *testing.T, fill func(nas *appliancetest.Machine)) *archiveRig {
-	s := appliancetest.Start(t)
+func newArchiveRig(t *testing.T, fill func(nas, attic *appliancetest.Machine), opts ...appliancetest.Option) *archiveRig {
+	s := appliancetest.Start(t, opts...)
 	r := &archiveRig{visitor: signedIn(t, s, "operator"), nas: appliancetest.NewMachine(t, s.URL(), s.Config.DataDir, "nas")}
 	r.attic = appliancetest.NewMachine(t, s.URL(), s.Config.DataDir, "attic", appliancetest.SeesOutboxOf(r.nas))
 	r.nas.Put(appliancetest.ContentRoot, "holiday/beach/1.jpg", bytes.Repeat([]byte("a"), 2048))
 	r.nas.Put(appliancetest.ContentRoot, "holiday/beach/2.jpg", bytes.Repeat([]byte("b"), 1024))
-	fill(r.nas)
+	fill(r.nas, r.attic)
 	r.nas.Start()
 	r.attic.Start()
 	r.until("/daemons", "2 of 2 daemons online")
@@ -81,7 +81,7 @@ func TestACopyFromPreviewToRotAndGivingUp(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := newArchiveRig(t, func(nas *appliancetest.Machine) {
+	r := newArchiveRig(t, func(nas, _ *appliancetest.Machine) {
 		must(syscall.Mkfifo(nas.Path(appliancetest.ContentRoot, "holiday/pipe"), 0o600))
 	})
 	content := r.get("/copies/holiday").shows("1 copy on 1 machine", "Read back Never").lacks("Give up")
@@ -103,13 +103,18 @@ func TestACopyFromPreviewToRotAndGivingUp(t *testing.T) {
 	r.post(content.path + "/scrub?daemon=" + r.attic.ID.String()).shows("holiday")
 	rotten := r.until(content.path, "holiday rotten").shows("beach/2.jpg")
 	r.get(r.get("/").leads("View copies")).shows("1 has rotten files", "holiday")
-	r.get("/scrubs").shows("on attic rotten")
+	r.post(r.get("/scrubs").shows("on attic rotten").leads("Read back everything…"), "daemon", r.nas.ID.String()).shows()
+	r.until("/scrubs?daemon="+r.nas.ID.String(), "by a scrub")
 	mend := r.until(r.post(rotten.leads("Preview mending")).path, "holiday ready").shows("Replace the rotten files of holiday on attic from nas")
 	r.until(r.post(mend.leads("Mend…")).path, "holiday completed")
 	r.until(content.path, "attic complete").lacks("rotten")
 
 	choice := r.get(content.path+"/give-up").shows("Give up the copy on nas", "Adopt on nas").lacks("Give up the copy on attic")
-	evict := r.post(choice.path, "what", choice.offered("what"), "operation", "evict", "policies.trash_retention_seconds", "3d", "leave_out", "true")
+	evict := r.post(choice.path, "what", choice.offered("what"), "operation", "evict", "policies.trash_retention_seconds", "3d", "leave_out", "true",
+		"key", choice.offered("key"))
+	if got := r.get(evict.leads("Change…")).offered("policies.trash_retention_seconds"); got != "3d" {
+		t.Errorf("the form forgot 3d: %q", got)
+	}
 	start := r.until(evict.path, "holiday ready").shows("deleted after 3 days").leads("Give up…")
 	r.post(start, "confirm", "yes").is(http.StatusUnprocessableEntity, "Does not match")
 	job := r.until(r.post(start, "confirm", "holiday").path, "in trash").lacks("Cancel job")
@@ -120,7 +125,7 @@ func TestACopyFromPreviewToRotAndGivingUp(t *testing.T) {
 
 func TestBatchesPoliciesAndRoutesAreChanged(t *testing.T) {
 	t.Parallel()
-	r := newArchiveRig(t, func(*appliancetest.Machine) {})
+	r := newArchiveRig(t, func(_, _ *appliancetest.Machine) {})
 	nas, attic := r.nas.ID.String(), r.attic.ID.String()
 	r.post("/queue/pause").shows("Batches paused")
 	r.post("/daemons/"+attic+"/limit", "jobs", "1").shows("limit 1")

@@ -63,10 +63,13 @@ func (v *visit) auditRow(e shape.AuditEntry) auditRow {
 
 // auditID shortens a UUID, and keeps more of an id that is a name.
 func auditID(id *string) string {
-	if uuid.Validate(plain(id)) == nil {
-		return short(id)
+	switch parsed, err := uuid.Parse(plain(id)); {
+	case err != nil:
+		return clip(32, id)
+	case parsed.Version() == 7:
+		return timeOrderedID(id)
 	}
-	return clip(32, id)
+	return short(id)
 }
 
 func auditActor(e shape.AuditEntry) string {

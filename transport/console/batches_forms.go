@@ -18,8 +18,8 @@ func selectionFields(prefix string, s batch.Selection) []field {
 			Advanced: name != "paths" && len(values) == 0}
 	}
 	return []field{
-		lines("paths", "What lies below", "media/finished", "One ROOT/DIRECTORY a line; * stands for any part of a name. Labels and categories are under More options.", s.Paths),
-		{Name: prefix + "all", Label: "Or everything that it has", Kind: "checkbox", Value: ticked(s.All)},
+		lines("paths", "Content in these directories", "media/finished", "One ROOT/DIRECTORY a line; * stands for any part of a name. Labels and categories are under More options.", s.Paths),
+		{Name: prefix + "all", Label: "Or all its content", Kind: "checkbox", Value: tickedIf(s.All)},
 		lines("labels", "With one of these labels", "", "One a line.", s.Labels),
 		lines("categories", "In one of these categories", "", "One a line.", s.Categories),
 	}

@@ -13,6 +13,7 @@ func copyRoutes() []route {
 	return []route{
 		show("/copies", copiesPage),
 		show("/scrubs", scrubsPage),
+		archiveDialog("/scrubs/new", scrubAllForm),
 		show("/copies/{key}", contentPage),
 		act("/copies/{key}/scrub", scrubContent),
 		act("/copies/{key}/mend", mendContent),
@@ -77,9 +78,12 @@ func copiesPage(v *visit) (*page, error) {
 }
 
 func scrubsPage(v *visit) (*page, error) {
-	p, _, err := v.contentListPage(pageRows / 2) // each has a row for every copy
+	p, l, err := v.contentListPage(pageRows / 2) // each has a row for every copy
 	if err != nil {
 		return nil, err
+	}
+	if len(l.Rows.Items) > 0 {
+		p.Actions = append(p.Actions, v.ifOperates(action{Label: "Read back everything…", Icon: "shield-check", URL: v.url("scrubs", "new")})...)
 	}
 	p.View, p.Title, p.Lead = "scrubs", "Scrubs", "When every byte of each copy was last read back. Copies that a job made are read again by age; others once you ask."
 	return p, nil
@@ -152,6 +156,30 @@ func scrubContent(v *visit) (*page, error) {
 	return done(v.back(v.url("copies", v.PathValue("key"))), "Reading back on "+strings.Join(names, " and ")+"."), err
 }
 
+func scrubAllForm(v *visit) (*form, error) {
+	daemons, err := v.daemonChoices()
+	f := &form{Title: "Read back everything?", Verb: "Read back", Cancel: v.url("scrubs"),
+		Text: []string{"Every byte of every listed copy is read and compared. That changes no file, but keeps the disks busy, perhaps for days."},
+		Fields: []field{{Name: "daemon", Label: "On", Kind: "select", Options: append([]option{{Label: "All daemons that are online"}}, daemons...)},
+			{Name: "in_hours", Label: "Only within the hours that are set for scrubs", Kind: "checkbox"}}}
+	f.Do = func() (*page, error) {
+		body := v.chosenDaemon()
+		body.set("in_hours", v.value("in_hours") != "")
+		var asked shape.Sweeps
+		err := v.call(http.MethodPost, "/copies/scrub", body, &asked)
+		var said []string
+		for _, d := range asked.Daemons {
+			if d.Refusal != nil {
+				said = append(said, "Not on "+d.Name+": "+*d.Refusal+".")
+			} else {
+				said = append(said, "Reading back "+count(d.Copies, "copy", "copies")+" on "+d.Name+".")
+			}
+		}
+		return done(f.Cancel, strings.Join(said, " ")), err
+	}
+	return f, err
+}
+
 func mendContent(v *visit) (*page, error) {
 	var made shape.MendPreview
 	err := v.call(http.MethodPost, path("copies", v.PathValue("key"), "mend"), v.chosenDaemon(), &made)
@@ -185,8 +213,13 @@ func giveUpForm(v *visit) (*form, error) {
 		return f, nil
 	}
 	f.Verb, f.Text = "Preview", append(f.Text, "The preview changes nothing.")
-	f.Fields = append([]field{what, {Name: "operation", Kind: "hidden", Value: "evict"}}, giveUpFields()...)
-	f.Fields[3].Advanced, f.Fields[4].Advanced = true, true
+	if len(what.Options) == 1 {
+		what.Value = what.Options[0].Value
+	}
+	more := giveUpFields()
+	more[1].Advanced, more[2].Advanced = true, true
+	f.Fields = append([]field{what, {Name: "operation", Kind: "hidden", Value: "evict"}, {Name: "key", Kind: "hidden", Value: c.Key}}, more...)
+	f.takeQuery(v)
 	f.Do = func() (*page, error) { return previewJob(v) }
 	return f, nil
 }

@@ -30,12 +30,11 @@ func askDaemons(v *visit) (*page, error) {
 	if len(daemons) == 0 {
 		return nil, fault.New(fault.Conflict, "no daemon is online to be asked")
 	}
+	var err error // one that fails must not keep the others from being asked
 	for _, d := range daemons {
-		if err := cmp.Or(v.askDaemon(d.ID, "storage"), v.askDaemon(d.ID, "resources")); err != nil {
-			return nil, err
-		}
+		err = cmp.Or(err, v.askDaemon(d.ID, "storage"), v.askDaemon(d.ID, "resources"))
 	}
-	return done(v.back(v.url("copies")), "Asked "+count(len(daemons), "daemon")+"."), nil
+	return done(v.back(v.url("copies")), "Asked "+count(len(daemons), "daemon")+"."), err
 }
 
 // daemonState does not call a daemon online while control only waits for it to come back.
@@ -97,6 +96,7 @@ func daemonPage(v *visit) (*page, error) {
 		Roots     []storageRow
 		Resources list[resourceRow]
 		ListedAt  *shape.Time
+		Unhashed  int
 		Jobs      shape.Page[jobRow]
 		Refresh   string
 		Operates  bool
@@ -115,7 +115,7 @@ func daemonPage(v *visit) (*page, error) {
 	}
 	d.Operates = v.operates()
 	if i := slices.IndexFunc(d.Views, func(view shape.InventoryView) bool { return view.Scope == "resources" }); i >= 0 {
-		d.ListedAt = &d.Views[i].CommittedAt
+		d.ListedAt, d.Unhashed = &d.Views[i].CommittedAt, d.Views[i].Unhashed
 	}
 	d.Refresh = cli("inventory", "resources", d.Name, "--refresh")
 	p := &page{View: "daemon", Data: d, Title: d.Name, State: daemonState(d.Daemon), Live: true, Assets: archiveStyle,

@@ -38,7 +38,7 @@ func (j jobRow) Status() string {
 }
 
 // Name is the title, which a job that only a daemon knew may lack.
-func (j jobRow) Name() string { return cmp.Or(j.Title, "Job "+short(j.ID)) }
+func (j jobRow) Name() string { return cmp.Or(j.Title, "Job "+timeOrderedID(j.ID)) }
 
 // Percent rounds down: 100 means done.
 func (j jobRow) Percent() int { return int(j.Progress.OverallFraction * 100) }
@@ -201,11 +201,12 @@ func jobPage(v *visit) (*page, error) {
 	var sides []jobSide
 	var decisions []jobDecision
 	if j.State == "manual" { // the page has the decisions, where the advice names their commands
-		if sides, decisions = jobSides(j), jobDecisions(j); v.operates() {
+		if sides, decisions = jobSides(j), jobDecisions(j); v.operates() && j.Restore == nil {
 			explanation.Advice = ""
 		}
 		explanation.Attempts = nil
 		explanation.Story = slices.DeleteFunc(explanation.Story, func(s string) bool { return strings.Contains(s, "): control holds it as ") })
+		j.Alerts = slices.DeleteFunc(j.Alerts, func(a shape.Alert) bool { return j.Error != nil && a.Detail == j.Error.Message }) // the story has it
 	}
 	return &page{View: "job", Title: row.Name(), State: row.Status(), Lead: lead, Live: true, Actions: v.jobActions(j),
 		Crumbs: []link{{Label: "Jobs", URL: v.url("jobs")}}, CLI: cli("jobs", "show", id),

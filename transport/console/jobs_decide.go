@@ -12,18 +12,25 @@ import (
 // jobDecision is something that a person can decide about a job.
 type jobDecision struct {
 	Name, Verb, Effect, Files string
-	Final                     bool // it cannot be called back
+	Final                     bool   // it cannot be called back
+	Barred                    string // why it is not possible
 }
 
-// heldDecisions are the ways out of a hold that the job's state allows.
+// heldDecisions are the ways out of a hold. One that the server would refuse is shown with the reason, and without a button.
 func heldDecisions(j shape.JobDetail) []jobDecision {
 	resume := jobDecision{Name: "resume", Verb: "Resume", Effect: "The daemons go on from where the server stands. If that contradicts what they find, the job is held again.",
-		Files: "The job goes on working with its files."}
+		Files: "What has arrived at the target is kept, and the rest follows. The source stays as it is.", Barred: whyNoResume(j)}
 	complete := jobDecision{Name: "complete", Verb: "Take as completed", Final: true, Files: "Every file stays as it is.",
 		Effect: "The server believes, without further proof, that the content is whole at the target. The source can be given up only if the target had reported its commit."}
 	abandon := jobDecision{Name: "abandon", Verb: "Abandon", Final: true, Effect: "The job ends as failed, and the daemons forget it.",
 		Files: "Every file stays where it is, for you to look at and remove."}
-	if j.Operation == "evict" {
+	switch {
+	case j.Operation == "adopt":
+		resume.Files = "The files are only read."
+	case j.EvictAfter:
+		resume.Files = "What has arrived at the target is kept, and the rest follows. Once all is verified, the source's files go to its trash."
+		complete.Files = "Every file stays as it is. The move ends here: the source is not given up."
+	case j.Operation == "evict":
 		resume.Files = "What is in the trash is deleted once the retention is over and the other copy is proven."
 		if j.Restore != nil {
 			resume.Files = "What is still in the trash is put back."
@@ -32,6 +39,22 @@ func heldDecisions(j shape.JobDetail) []jobDecision {
 		complete.Files = "What is in the trash stays there until you remove it. What is not there yet stays in its place."
 	}
 	return []jobDecision{resume, complete, abandon}
+}
+
+func whyNoResume(j shape.JobDetail) string {
+	if j.Restore != nil {
+		return ""
+	}
+	if j.Foreign {
+		return "The server has no record of what the job was to do."
+	}
+	over := []string{"cancelling", "cancelled"}
+	for _, s := range jobSides(j) {
+		if s.Closed || slices.Contains(over, s.State) || s.Says != nil && slices.Contains(append(over, "completed", "failed"), s.Says.State) {
+			return "The job has ended on " + s.Daemon + "."
+		}
+	}
+	return ""
 }
 
 var (
@@ -67,7 +90,22 @@ func (v *visit) jobActions(j shape.JobDetail) (actions []action) {
 	for _, d := range jobDecisions(j) {
 		actions = append(actions, action{Label: d.Verb + "…", URL: v.url("jobs", j.ID, d.Name)})
 	}
+	if j.State == "failed" && j.Operation != "evict" && !j.Foreign && j.Source != nil {
+		actions = append(actions, action{Label: "Start anew…", Icon: "rotate-cw", URL: query(v.url("jobs", "new"),
+			"what", whatOf(j.Source.DaemonID, j.ResourceID), "operation", jobRow{j.Job}.choice(), "route", plain(j.RouteID))})
+	}
 	return v.ifOperates(actions...)
+}
+
+// choice is the job's operation as the form has it.
+func (j jobRow) choice() string {
+	switch {
+	case j.Refresh:
+		return "refresh"
+	case j.EvictAfter:
+		return "move"
+	}
+	return j.Operation
 }
 
 func retryJob(v *visit) (*page, error) {
@@ -86,6 +124,9 @@ func jobDecisionForm(v *visit) (*form, error) {
 		return nil, fault.New(fault.Conflict, "the job is %s, which does not allow this", row.Status())
 	}
 	d, verb, body := all[i], all[i].Name, members{}
+	if d.Barred != "" {
+		return nil, fault.New(fault.Conflict, "%s", d.Barred)
+	}
 	f := &form{Title: d.Verb + ": " + clip(80, row.Name()), Text: []string{row.Purpose() + ".", d.Effect, d.Files}, Verb: d.Verb, Danger: d.Final,
 		Fields: []field{{Name: "reason", Label: "Reason", Help: "Kept in the audit log."}}, Cancel: v.url("jobs", j.ID), CLI: cli("jobs", d.Name, j.ID)}
 	if d != cancelDecision && d != restoreDecision {

@@ -46,9 +46,10 @@ func newJobForm(v *visit) (*form, error) {
 	route := field{Name: "route", Label: "To", Kind: "select"}
 	for _, r := range routes {
 		if slices.ContainsFunc(contents, func(o option) bool { return strings.HasPrefix(o.Value, r.Source.DaemonID) }) {
-			route.Options = append(route.Options, option{Value: r.ID, Label: r.Target.Daemon + ", by route " + r.Name})
+			route.Options = append(route.Options, option{Value: r.ID, Label: r.Target.Daemon + ", from " + r.Source.Daemon + " by route " + r.Name})
 		}
 	}
+	what.Value, route.Value = firstTrip(contents, routes, v.URL.Query().Has("content"))
 	if len(route.Options) == 0 {
 		route.Options, route.Help = []option{{Label: "No route leads from there"}}, "Make one on the page Routes first."
 	}
@@ -57,11 +58,36 @@ func newJobForm(v *visit) (*form, error) {
 		{Name: "files", Label: "Only these files", Kind: "textarea", Placeholder: "**/*.iso", Help: "One pattern a line. Empty means all.", Advanced: true}},
 		jobOptionFields(), []field{{Name: "policies.conflict", Label: "If a file's name is taken", Kind: "select", Advanced: true,
 			Options: []option{{Label: "As usual"}, {Value: "fail", Label: "Refuse"}, {Value: "adopt_identical", Label: "Keep it if it is identical"}}}})
-	for i := range f.Fields {
-		f.Fields[i].Value = cmp.Or(v.URL.Query().Get(f.Fields[i].Name), f.Fields[i].Value)
-	}
+	f.takeQuery(v)
 	f.Do = func() (*page, error) { return previewJob(v) }
 	return f, nil
+}
+
+// firstTrip is a copy and a route that fit each other. Among the copies of one content it prefers a machine that has none yet.
+func firstTrip(copies []option, routes []shape.Route, oneContent bool) (what, route string) {
+	on := func(daemon string) int {
+		return slices.IndexFunc(copies, func(o option) bool { return strings.HasPrefix(o.Value, daemon) })
+	}
+	for _, r := range routes {
+		switch i := on(r.Source.DaemonID); {
+		case i < 0:
+		case !oneContent || on(r.Target.DaemonID) < 0:
+			return copies[i].Value, r.ID
+		case route == "":
+			what, route = copies[i].Value, r.ID
+		}
+	}
+	return what, route
+}
+
+// takeQuery fills a form in as its link says. An option that is set is not folded away: it may be a consent.
+func (f *form) takeQuery(v *visit) {
+	asked := v.URL.Query()
+	for i := range f.Fields {
+		if field := &f.Fields[i]; asked.Get(field.Name) != "" {
+			field.Value, field.Advanced = asked.Get(field.Name), false
+		}
+	}
 }
 
 // contentChoices are the copies that a job may begin with: the one or those of the content in the query, else the first of all.
@@ -105,8 +131,10 @@ func jobOptionFields() []field {
 		{Name: "destination.root", Label: "Root at the target", Help: "Needed only if it has several content roots."},
 		{Name: "destination.dir", Label: "Directory below that root"},
 		{Name: "destination.category", Label: "Category in the target's torrent client", Help: "Empty means as at the source."},
-		{Name: "stopped", Label: "Do not start torrents at the target", Kind: "checkbox"},
-		{Name: "copy", Label: "Copy the bytes even where hard links would do", Kind: "checkbox"},
+		{Name: "stopped", Label: labelLeaveStopped, Kind: "checkbox"},
+		{Name: "start", Label: labelStart, Kind: "checkbox"},
+		{Name: "accept_drop", Label: labelAcceptDrop, Kind: "checkbox", Help: "They lie at the edges of files that are not requested."},
+		{Name: "copy", Label: labelCopyBytes, Kind: "checkbox"},
 		{Name: "policies.verify_level", Label: "Verification", Kind: "select", Options: append([]option{{Label: "As usual"}}, options("quick", "standard", "strict")...)},
 		{Name: "policies.keep_free_bytes", Label: "Space to keep free at the target", Placeholder: "1GiB"},
 	}, giveUpFields())
@@ -119,7 +147,7 @@ func jobOptionFields() []field {
 func giveUpFields() []field {
 	return []field{
 		{Name: "policies.trash_retention_seconds", Label: "Keep what is given up in the trash for", Placeholder: "7d", Help: "From 0s to 90d."},
-		{Name: "allow_library_links", Label: "Also give up files that have other names elsewhere; those names stay", Kind: "checkbox"},
+		{Name: "allow_library_links", Label: labelLibraryLinks + "; those names stay", Kind: "checkbox"},
 		{Name: "leave_out", Label: "Go on without files that cannot be carried; they stay at the source", Kind: "checkbox"},
 	}
 }
@@ -133,8 +161,13 @@ func (v *visit) jobOptions(givesUp bool) (body, destination members, err error) 
 	policies, a := members{}, amounts{v: v}
 	policies.set("verify_level", v.value("policies.verify_level"))
 	policies.set("conflict", v.value("policies.conflict"))
-	if v.value("stopped") != "" {
+	switch stopped, start := v.value("stopped") != "", v.value("start") != ""; {
+	case stopped && start:
+		return nil, nil, fault.Field("start", "cannot be ticked together with “%s”", labelLeaveStopped)
+	case stopped:
 		policies["activation"] = "leave_stopped"
+	case start:
+		policies["activation"] = "start"
 	}
 	if v.value("copy") != "" {
 		policies["stage_methods"] = []string{"copy_sparse"}
@@ -147,6 +180,7 @@ func (v *visit) jobOptions(givesUp bool) (body, destination members, err error) 
 	}
 	body.set("policies", policies)
 	body.set("allow_library_links", givesUp && v.value("allow_library_links") != "")
+	body.set("accept_drop", v.value("accept_drop") != "")
 	body.set("leave_out", v.value("leave_out") != "")
 	return body, destination, a.err
 }

@@ -2,6 +2,8 @@ package console
 
 import (
 	"net/http"
+	"slices"
+	"strings"
 
 	"signalbox/appliance/fault"
 	"signalbox/transport/api/shape"
@@ -92,8 +94,12 @@ func policyPage(v *visit) (*page, error) {
 	actions = append(actions, action{Label: "Ask the daemons", Icon: "rotate-cw", URL: here + "/dry-run", Post: true},
 		action{Label: "Edit…", Icon: "pencil", URL: here + "/edit"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
 	var remedies []action
-	if p.Unmet > 0 {
-		remedies = v.ifOperates(action{Label: "Try again", URL: here + "/retry", Post: true}, action{Label: "Forget what is lost…", URL: here + "/forget"})
+	// What a person has cancelled only waits, and is not counted as unmet.
+	if plan.Counts["unmet"] > 0 || slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return strings.Contains(d.Why, "policies retry") }) {
+		remedies = append(remedies, action{Label: "Try again", URL: here + "/retry", Post: true})
+	}
+	if slices.ContainsFunc(plan.Items, lost) {
+		remedies = append(remedies, action{Label: "Forget what is lost…", URL: here + "/forget"})
 	}
 	return &page{View: "policy", Title: p.Name, State: p.Status(), Lead: sentence(p.Text), Live: true, Actions: v.ifOperates(actions...),
 		Tabs:   v.countTabs("verdict", []string{"unmet", "due", "waiting", "met"}, func(verdict string) int { return plan.Counts[verdict] }),
@@ -103,8 +109,11 @@ func policyPage(v *visit) (*page, error) {
 			Work, Notes []string
 			Remedies    []action
 			Rows        list[shape.PolicyDecision]
-		}{p, policyWork(plan), plan.Notes, remedies, pageUpTo(v, plan.Items, plan.NextCursor)}}, nil
+		}{p, policyWork(plan), plan.Notes, v.ifOperates(remedies...), pageUpTo(v, plan.Items, plan.NextCursor)}}, nil
 }
+
+// lost reports content of which a policy knows no sound copy.
+func lost(d shape.PolicyDecision) bool { return d.Verdict == "unmet" && d.Copies == 0 }
 
 func changePolicy(verb, said string) handler {
 	return func(v *visit) (*page, error) {
@@ -148,6 +157,19 @@ func policyDecisionForm(v *visit) (*form, error) {
 	case "forget":
 		f.Title, f.Verb = "Forget what "+p.Name+" has lost?", "Forget it"
 		f.Text = []string{"The policy no longer misses content whose source was given up and of which no sound copy is left."}
+		var plan shape.PolicyPlan
+		if err := v.get(query(v.policyPath("plan"), "verdict", "unmet", "limit", pageRows), &plan); err != nil {
+			return nil, err
+		}
+		var names []string
+		for _, d := range plan.Items {
+			if lost(d) {
+				names = append(names, clip(60, d.Name))
+			}
+		}
+		if len(names) > 0 {
+			f.Text = append(f.Text, "Without a sound copy now: "+clip(600, strings.Join(names, ", "))+".")
+		}
 		f.Do = func() (*page, error) { return changePolicy("forget", "What was lost is forgotten.")(v) }
 	default:
 		return nil, fault.New(fault.NotFound, "there is no such page")

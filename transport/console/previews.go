@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/fault"
@@ -18,6 +19,7 @@ type previewView struct {
 	shape.Preview
 	Asked                shape.PreviewRequest
 	Name, Source, Target string
+	ByDigests            bool // it belongs to no torrent
 
 	Tree    *planTree
 	Notable []shape.PlannedFile // left out, or gone at the source: never hidden in a folder
@@ -36,7 +38,8 @@ func (v *visit) readPreview(id string) (*previewView, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Asked = *p.Request
+	p.Asked, p.ByDigests = *p.Request, slices.ContainsFunc(p.Warnings, onlyInforms)
+	p.Warnings = slices.DeleteFunc(p.Warnings, onlyInforms)
 	p.Source, p.Target = labelOf(daemons, p.Asked.SourceID), labelOf(daemons, p.Asked.TargetID)
 	if p.JobID == nil {
 		p.Name, err = v.resourceName(p.Asked.SourceID, p.Asked.ResourceID)
@@ -100,6 +103,9 @@ func previewPage(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.WantsConsent() { // the refusal names the same files
+		p.Warnings = slices.DeleteFunc(p.Warnings, func(w string) bool { return strings.Contains(w, " will be left out and ") })
+	}
 	if p.Planned() {
 		if err := v.readPlan(p); err != nil {
 			return nil, err
@@ -111,8 +117,11 @@ func previewPage(v *visit) (*page, error) {
 	asked := v.URL.Query()
 	asked.Del("folder")
 	asked.Del("cursor")
-	if asked.Has("what") && !p.Started && p.Operation != "evict" {
-		out.Actions = v.ifOperates(action{Label: "Change…", Icon: "pencil", URL: withQuery(v.url("jobs", "new"), asked)})
+	if form := v.url("jobs", "new"); asked.Has("what") && !p.Started && (p.Operation != "evict" || asked.Has("key")) {
+		if p.Operation == "evict" {
+			form = v.url("copies", asked.Get("key"), "give-up")
+		}
+		out.Actions = v.ifOperates(action{Label: "Change…", Icon: "pencil", URL: withQuery(form, asked)})
 	}
 	switch {
 	case p.JobID != nil:
@@ -144,7 +153,7 @@ func startJobForm(v *visit, id string) (*form, error) {
 	verb, text := p.plan()
 	f := &form{Title: verb + " " + clip(80, p.Name) + "?", Text: text, Verb: verb, Danger: p.givesUp(), Cancel: v.url("previews", p.ID)}
 	for _, w := range p.Warnings {
-		f.Text = append(f.Text, "Warning: "+sentence(w))
+		f.Text = append(f.Text, "Warning: "+sentence(inPageTerms(w)))
 	}
 	if p.givesUp() {
 		f.Confirm = nameToType(p.Name)

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// phrase is a part of a sentence of the server: one of text, code and a time.
+// phrase is a part of a sentence of the server: one of text, code, the id of an archive job and a time.
 type phrase struct {
-	Text, Code string
-	At         *time.Time
+	Text, Code, Job string
+	At              *time.Time
 }
 
 // proseMarks finds `code`, and times with the distance that may follow them.

@@ -120,7 +120,7 @@ func addAgentsForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: "Add an agent to " + r.Name, Cancel: v.roomURL()}
 	if len(choice.Options) == 0 {
-		f.Text, f.CLI = []string{"No other agent is registered. Register one first."}, cli("roomagents", "register", "build-bot", "--out", "build-bot.env")
+		f.Text, f.CLI = []string{"No other agent is registered. Register one first, on the page Room agents."}, cli("roomagents", "register", "build-bot", "--out", "build-bot.env")
 		return f, nil
 	}
 	f.Verb, f.Fields, f.CLI = "Add agent", []field{choice}, cli("rooms", "invite", r.ID, choice.Options[0].Label)

@@ -150,11 +150,15 @@ func (v *visit) whyJob(id string) (*why, error) {
 	if !strings.HasPrefix(e.NextAction, "Nothing") {
 		w.Advice = e.NextAction
 	}
+	v.adviseOnPage(w)
 	for _, c := range e.Commands {
 		for _, d := range c.Deliveries {
 			to := c.Daemon + ": " + strings.ToLower(words(cmp.Or(plain(c.Step), c.Kind)))
 			w.Attempts = append(w.Attempts, whyAttempt{to, d.Outcome, plain(d.Reason), d.ClaimedAt})
 		}
+	}
+	if !slices.ContainsFunc(w.Attempts, func(a whyAttempt) bool { return a.Outcome != "acked" }) {
+		w.Attempts = nil // the steps tell it better
 	}
 	const newest = 20
 	w.Attempts = w.Attempts[max(0, len(w.Attempts)-newest):]

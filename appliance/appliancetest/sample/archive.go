@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -18,13 +19,8 @@ import (
 // its preview, and a policy its dry run.
 func (s *Shop) FillArchive() {
 	s.t.Helper()
-	machine := func(name string, opts ...appliancetest.MachineOption) *appliancetest.Machine {
-		m := appliancetest.NewMachine(s.t, s.URL, s.DataDir, name, opts...)
-		m.Config.Name = s.name(name)
-		return m
-	}
-	nas := machine("nas")
-	attic, offsite := machine("attic", appliancetest.SeesOutboxOf(nas)), machine("offsite", appliancetest.SeesOutboxOf(nas))
+	nas := s.machine("nas")
+	attic, offsite := s.machine("attic", appliancetest.SeesOutboxOf(nas)), s.machine("offsite", appliancetest.SeesOutboxOf(nas))
 	hold := s.holder(offsite)
 	var slow atomic.Bool
 	attic.Options.Reached = func(point string) {
@@ -38,28 +34,13 @@ func (s *Shop) FillArchive() {
 			nas.Put(appliancetest.ContentRoot, name, bytes.Repeat([]byte(folder), 20_000+n))
 		}
 	}
-	for _, m := range []*appliancetest.Machine{nas, attic, offsite} {
-		m.Start()
-		s.await("/daemons/"+m.ID.String(), `"state":"online"`)
-		s.Call("POST", "/daemons/"+m.ID.String()+"/inventory", object{"scope": "storage"}, nil)
-	}
-	held := s.lists(nas, 4)
-	routes := map[*appliancetest.Machine]string{}
-	for _, to := range []*appliancetest.Machine{attic, offsite} {
-		routes[to] = s.create("/routes", object{"name": "nas-to-" + to.Name, "source": nas.ID, "target": to.ID})
-		s.await("/routes/"+routes[to], `"ready":true`)
-	}
-	preview := func(r shape.Resource, to *appliancetest.Machine) object {
-		return object{"preview_id": s.create("/job-previews?wait=120", object{"operation": "transfer", "route": routes[to],
-			"source": object{"daemon": nas.ID, "resource": r.ResourceID}, "target": object{"daemon": to.ID},
-			"destination": object{"root": to.Name + "-content"}})}
-	}
-	s.await("/jobs?state=completed", s.create("/jobs", preview(held.Items[1], attic)))
+	preview := s.Connect(nas, 4, attic, offsite)
+	s.await("/jobs?state=completed", s.create("/jobs", preview(1, attic)))
 	slow.Store(true)
-	s.create("/jobs", preview(held.Items[2], attic))
+	s.create("/jobs", preview(2, attic))
 	s.await("/jobs?state=running", `"step":"verify"`)
-	last := preview(held.Items[0], offsite)
-	hold(preview(held.Items[3], offsite))
+	last := preview(0, offsite)
+	hold(preview(3, offsite))
 	s.lists(nas, 4)
 	s.lists(attic, 2)
 	batch := s.create("/batches", object{"operation": "transfer", "source": nas.ID, "target": attic.ID, "select": object{"all": true}})
@@ -68,6 +49,46 @@ func (s *Shop) FillArchive() {
 	offsite.Stop()
 	s.await("/daemons/"+offsite.ID.String(), `"attached":false`)
 	s.create("/jobs", last)
+}
+
+// FillHeldJob puts in only a held job. Its daemons are offline, and the source has not heard of its end, so it can be resumed.
+func (s *Shop) FillHeldJob() {
+	s.t.Helper()
+	nas := s.machine("nas")
+	offsite := s.machine("offsite", appliancetest.SeesOutboxOf(nas))
+	hold := s.holder(offsite)
+	nas.Put(appliancetest.ContentRoot, "video-masters/0001", []byte("the first cut"))
+	hold(s.Connect(nas, 1, offsite)(0, offsite), nas)
+	offsite.Stop()
+	s.await("/daemons/"+offsite.ID.String(), `"attached":false`)
+}
+
+func (s *Shop) machine(name string, opts ...appliancetest.MachineOption) *appliancetest.Machine {
+	m := appliancetest.NewMachine(s.t, s.URL, s.DataDir, name, opts...)
+	m.Config.Name = s.name(name)
+	return m
+}
+
+// Connect starts the machines, waits until the source has listed its folders, and makes a route to each target. What it returns
+// previews the copy of a folder, and gives the body that starts it.
+func (s *Shop) Connect(source *appliancetest.Machine, folders int, targets ...*appliancetest.Machine) func(folder int, to *appliancetest.Machine) object {
+	s.t.Helper()
+	for _, m := range append([]*appliancetest.Machine{source}, targets...) {
+		m.Start()
+		s.await("/daemons/"+m.ID.String(), `"state":"online"`)
+		s.Call("POST", "/daemons/"+m.ID.String()+"/inventory", object{"scope": "storage"}, nil)
+	}
+	held := s.lists(source, folders)
+	routes := map[*appliancetest.Machine]string{}
+	for _, to := range targets {
+		routes[to] = s.create("/routes", object{"name": source.Name + "-to-" + to.Name, "source": source.ID, "target": to.ID})
+		s.await("/routes/"+routes[to], `"ready":true`)
+	}
+	return func(folder int, to *appliancetest.Machine) object {
+		return object{"preview_id": s.create("/job-previews?wait=120", object{"operation": "transfer", "route": routes[to],
+			"source": object{"daemon": source.ID, "resource": held.Items[folder].ResourceID}, "target": object{"daemon": to.ID},
+			"destination": object{"root": to.Name + "-content"}})}
+	}
 }
 
 // lists asks a machine until it has read so many folders.
@@ -81,8 +102,9 @@ func (s *Shop) lists(m *appliancetest.Machine, folders int) (held shape.Resource
 	return held
 }
 
-// holder prepares a machine that has not started yet. What it returns starts a job to there, and leaves it held.
-func (s *Shop) holder(target *appliancetest.Machine) func(start object) {
+// holder prepares a machine that has not started yet. What it returns starts a job to there, stops the machines that are
+// to be away once the files have arrived, and leaves the job held.
+func (s *Shop) holder(target *appliancetest.Machine) func(start object, away ...*appliancetest.Machine) {
 	var reading atomic.Bool
 	stopping, letGo := context.WithCancel(s.t.Context())
 	target.Options.Reached = func(point string) {
@@ -91,18 +113,21 @@ func (s *Shop) holder(target *appliancetest.Machine) func(start object) {
 			<-stopping.Done()
 		}
 	}
-	return func(start object) {
+	return func(start object, away ...*appliancetest.Machine) {
 		s.t.Helper()
 		job := "/jobs/" + s.create("/jobs", start)
 		s.until("the copy is being verified", reading.Load)
+		for _, m := range away {
+			m.Stop()
+		}
 		target.Signal()
 		letGo()
-		s.rollBack(target, job)
+		s.rollBack(target, job, len(away) == 0)
 	}
 }
 
 // rollBack lets a machine that is stopping complete the job, and then come back with its database from before.
-func (s *Shop) rollBack(target *appliancetest.Machine, job string) {
+func (s *Shop) rollBack(target *appliancetest.Machine, job string, sourceHears bool) {
 	s.t.Helper()
 	must := func(err error) {
 		if err != nil && !os.IsNotExist(err) {
@@ -125,6 +150,11 @@ func (s *Shop) rollBack(target *appliancetest.Machine, job string) {
 	}
 	target.Start()
 	reaches("completed")
+	s.until("the source has closed the job", func() bool {
+		var j shape.JobDetail
+		s.Call("GET", job, nil, &j)
+		return !sourceHears || slices.ContainsFunc(j.Participants, func(p shape.Participant) bool { return p.Role == "source" && p.Closed })
+	})
 	target.Stop()
 	must(os.Remove(database + "-shm"))
 	for end, text := range older {
