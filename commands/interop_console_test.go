@@ -119,6 +119,9 @@ func TestInteropConsoleScenes(t *testing.T) {
 				play("live.js#killed")
 			}
 			play("retry.js#doubleClick")
+			if whole {
+				t.Run("archive", s.playArchive)
+			}
 		})
 	}
 }

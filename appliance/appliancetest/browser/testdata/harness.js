@@ -1,4 +1,5 @@
 // What all scripts share. A script talks to its Go test in lines of JSON: it writes faults and requests, and reads the answers.
+const assert = require('node:assert/strict');
 const readline = require('node:readline');
 const { chromium } = require('playwright-core');
 
@@ -67,4 +68,19 @@ async function submit(page, fields) {
   return answer;
 }
 
-module.exports = { ask, click, fault, launch, liveState, openTab, read, see, submit, visit, whenInputEnds };
+// tabTo presses Tab until the focus is on the text, where it must show.
+async function tabTo(page, text) {
+  for (let presses = 0; presses < 100; presses++) {
+    const focus = await page.evaluate(() => {
+      const e = document.activeElement;
+      return e === document.body ? {} : { text: e.textContent.trim(), shows: getComputedStyle(e).outlineStyle !== 'none' };
+    });
+    if (focus.text?.startsWith(text)) return assert.ok(focus.shows, `the focus on "${text}" does not show`);
+    await page.keyboard.press('Tab');
+  }
+  assert.fail(`Tab does not reach "${text}"`);
+}
+
+const choose = (page, text) => tabTo(page, text).then(() => page.keyboard.press('Enter'));
+
+module.exports = { ask, choose, click, fault, launch, liveState, openTab, read, see, submit, visit, whenInputEnds };

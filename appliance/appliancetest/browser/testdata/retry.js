@@ -1,40 +1,23 @@
 // Retrying, which is what people come for.
 const assert = require('node:assert/strict');
 const { examine } = require('./axe');
-const { ask, click, liveState, see, visit } = require('./harness');
-
-// tabTo presses Tab until the focus is on the text, where it must show.
-async function tabTo(page, text) {
-  for (let presses = 0; presses < 100; presses++) {
-    const focus = await page.evaluate(() => {
-      const e = document.activeElement;
-      return e === document.body ? {} : { text: e.textContent.trim(), shows: getComputedStyle(e).outlineStyle !== 'none' };
-    });
-    if (focus.text?.startsWith(text)) return assert.ok(focus.shows, `the focus on "${text}" does not show`);
-    await page.keyboard.press('Tab');
-  }
-  assert.fail(`Tab does not reach "${text}"`);
-}
+const { ask, choose, click, liveState, see, visit } = require('./harness');
 
 exports.byKeyboard = async (browser, { base, all }) => {
   await ask('report', 'keyboard.job', 'failure', 'keyboard-1', 'keyboard-2');
   const page = await visit(browser, base, 'operator', '/');
-  const choose = async (text) => {
-    await tabTo(page, text);
-    await page.keyboard.press('Enter');
-  };
-  await choose('Skip to content');
-  await choose('keyboard.job');
+  await choose(page, 'Skip to content');
+  await choose(page, 'keyboard.job');
   await page.waitForURL(/failures\//);
-  await choose('Skip to content');
-  await choose('Retry 2 failed tasks');
+  await choose(page, 'Skip to content');
+  await choose(page, 'Retry 2 failed tasks');
   await see(page, 'Retry 2 tasks?');
   await page.keyboard.press('Escape');
   await page.locator('#dialog > *').first().waitFor({ state: 'detached' });
   await page.keyboard.press('Enter'); // the focus is back on the button
   await see(page, 'Retry 2 tasks?');
   await examine(page, { all });
-  await choose('Retry 2 tasks');
+  await choose(page, 'Retry 2 tasks');
   await page.waitForURL(/bulk-retries\//);
   await page.locator('#bulk-task-rows .badge', { hasText: 'success' }).nth(1).waitFor();
 };
