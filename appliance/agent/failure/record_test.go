@@ -91,7 +91,7 @@ func (g *rig) recordAll(failed ...task.FailedTask) (out []*failure.Group) {
 			ev := task.NewEvent{ID: f.EventID, ProjectNo: f.ProjectNo, AgentNo: 1, Engine: f.Engine, TaskID: f.TaskID,
 				Kind: "task.failed", OccurredAt: f.OccurredAt, Payload: "{}"}
 			if err := task.InsertEvents(tx, &ev); err != nil || ev.No == 0 {
-				return fmt.Errorf("event %d: %v %w", i, added, err)
+				return fmt.Errorf("event %d at position %d: %w", i, ev.No, err)
 			}
 			f.EventNo = ev.No
 		}
