@@ -212,7 +212,7 @@ tidy:
 kill:
 	SIGNALBOX_KILLS=$(KILLS) $(REPORT) $(GOTEST) -json -count=1 -timeout 3h -run '^TestKillLoop' ./commands/
 
-## soak: the real binary under steady load for SOAK, and restarted under CLIENTS connected clients
+## soak: the real binary under a steady load of all planes for SOAK, and restarted under CLIENTS connected clients
 soak:
 	SIGNALBOX_SOAK=$(SOAK) SIGNALBOX_CLIENTS=$(CLIENTS) $(GO) test -count=1 -timeout 0 \
 	  -run '^(TestSoak|TestRestartUnderManyClients)$$' -v ./commands/
