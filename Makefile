@@ -58,7 +58,7 @@ SAMPLE     ?= 1
 KILLS      ?= 32
 SOAK       ?= 1h
 CLIENTS    ?= 1000
-FUZZTIME   ?= 10000x
+FUZZTIME   ?= 3000x
 FUZZ_CASES ?= 20000
 OUTAGE     ?= 60s
 PROXY_IDLE ?= 75s
@@ -168,9 +168,9 @@ check: static test race kill fuzz
 
 ## release-check: the same and more, with every loop long
 release-check:
-	ARCHIVE_SEEDS=10000 ARCHIVE_PROPERTY_RUNS=40 SIGNALBOX_TEST_TREES=20 SIGNALBOX_CRASH=all SIGNALBOX_FAULTS=all $(MAKE) static test packages image
+	ARCHIVE_SEEDS=10000 SIGNALBOX_TEST_TREES=20 SIGNALBOX_LONG=1 $(MAKE) static test packages image
 	$(MAKE) race SAMPLE= PLAIN=None CONCURRENT=./...
-	$(MAKE) kill fuzz interop soak KILLS=1000 FUZZTIME=500000x FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m SIGNALBOX_BROWSER=all
+	$(MAKE) kill fuzz interop soak KILLS=1000 FUZZTIME=500000x FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m SIGNALBOX_LONG=1
 
 ## static: all that is found without running the program
 static: fmt vet lint proto-lint tidy
@@ -245,7 +245,7 @@ bench:
 ## docs/contributing.md lists what it needs
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) $(GOTEST) -tags interop -count=1 -parallel 8 \
-	  -timeout $(if $(SIGNALBOX_BROWSER),4h,40m) -run '^TestInterop' -v ./commands/ ./transport/agentwire/ ./transport/rsync/ ./appliance/archive/backend/client/ ./appliance/
+	  -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' -v ./commands/ ./transport/agentwire/ ./transport/rsync/ ./appliance/archive/backend/client/ ./appliance/
 
 ## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 20 and npm.
 ## Fewer: PAGES='^tasks|now' (names of pictures) or PAGES='/rooms /search?q=mail' (paths), WIDTHS='390 1280', SCHEMES=dark.

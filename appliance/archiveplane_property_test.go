@@ -34,7 +34,7 @@ const (
 // ARCHIVE_PROPERTY_SEED sets the first seed, ARCHIVE_PROPERTY_RUNS how many follow.
 func TestArchivePlaneProperties(t *testing.T) {
 	t.Parallel()
-	first, runs := sweep.Size[uint64](3, 1), sweep.Size[uint64](1, 4) // the third replaces databases too
+	first, runs := sweep.Size(3, sweep.Length[uint64](2, 1)), sweep.Size(1, sweep.Length[uint64](2, 40)) // the third replaces databases too
 	for name, to := range map[string]*uint64{"ARCHIVE_PROPERTY_SEED": &first, "ARCHIVE_PROPERTY_RUNS": &runs} {
 		if text := os.Getenv(name); text != "" {
 			n, err := strconv.ParseUint(text, 10, 32)

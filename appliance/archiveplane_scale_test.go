@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/sweep"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/daemon"
@@ -77,8 +78,10 @@ func (w *heapWatch) above(base int64) (grown int64, looks int) {
 // while the memory of both ends stays within the limits of archive 5.2. Not parallel: the heap must be its own.
 // Under the race detector the whole of it takes minutes on a busy machine; there it tells a tenth.
 func TestScaleOfDaemons(t *testing.T) {
+	part := sweep.Length(10, 1) // each change takes a tenth of the resources and files
+	resources, files := 10_000/part, inventory.MaxTreeFiles/part
 	const (
-		daemons, resources, files = 50, 10_000 / scalePart, inventory.MaxTreeFiles / scalePart
+		daemons = 50
 		// idleBytes is what a registered connection may take at both ends together, sockets' buffers included.
 		idleBytes = 256 << 10
 		// busyBytes is what one answer may take: the outbound queue and an envelope at the daemon; an envelope, and the
@@ -159,8 +162,8 @@ func TestScaleOfDaemons(t *testing.T) {
 			t.Errorf("%s: %d KiB more than at rest, at most %d are right", question["scope"], grown>>10, busyBytes>>10)
 		}
 	}
-	ask(map[string]any{"scope": "resources"}, resources)
-	ask(map[string]any{"scope": "content_tree", "resource": archivesim.ResourceID(0)}, files)
+	ask(map[string]any{"scope": "resources"}, int64(resources))
+	ask(map[string]any{"scope": "content_tree", "resource": archivesim.ResourceID(0)}, int64(files))
 
 	// What was told is there, to the last entry, and none of it stays in memory.
 	var tree struct {
@@ -171,7 +174,7 @@ func TestScaleOfDaemons(t *testing.T) {
 	page := one + "/tree?limit=100&resource=" + archivesim.ResourceID(0)
 	s.Do("GET", page, nil, 200, &tree)
 	s.Do("GET", fmt.Sprintf("%s&cursor=%s.%d", page, tree.ContentRevision, files-10), nil, 200, &tree)
-	if n := len(tree.Files); tree.FileCount != files || n != 10 || tree.Files[n-1].Index != files-1 {
+	if n := len(tree.Files); tree.FileCount != int64(files) || n != 10 || tree.Files[n-1].Index != int64(files-1) {
 		t.Errorf("the end of the tree: %d of %d files", n, tree.FileCount)
 	}
 	if rest := liveHeap() - base; rest > busyBytes/2 {

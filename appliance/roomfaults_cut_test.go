@@ -3,7 +3,6 @@ package appliance_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 
@@ -21,12 +20,12 @@ func overBoth(t *testing.T, test func(t *testing.T, sse bool)) {
 // everyByte bounds how far answers are cut at each byte.
 const everyByte = 120
 
-// offsets are where a part of an exchange is cut: at each byte up to a bound, then here and there. With
-// SIGNALBOX_FAULTS=all it is cut at each byte whatever its length.
+// offsets are where a part of an exchange is cut: at each byte up to a bound, then here and there. Before
+// a release it is cut at each byte whatever its length.
 func offsets(length, every int64) (at []int64) {
 	for n := int64(0); n < length; n++ {
 		at = append(at, n)
-		if n >= every && os.Getenv("SIGNALBOX_FAULTS") != "all" {
+		if n >= every && !sweep.IsLong() {
 			n += rand.Int64N(80)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -15,6 +14,7 @@ import (
 
 	"signalbox/appliance/appliancetest/browser"
 	"signalbox/appliance/appliancetest/sample"
+	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/transport/console"
 )
 
@@ -27,10 +27,6 @@ const (
 	// nginx's usual way of stripping also decodes %2F, so a name with a slash gets lost before Signalbox sees it. This way does not.
 	prefixCutOff = "prefix cut off"
 )
-
-// everythingInBrowser asks for every page with all data, for every role, each way. Otherwise the browser gets a sample, and the
-// whole product is left to TestEveryPageForEveryRole, which needs none.
-func everythingInBrowser() bool { return os.Getenv("SIGNALBOX_BROWSER") == "all" }
 
 // consoleSite is the real binary with a sample shop, and a browser to look at it.
 type consoleSite struct {
@@ -85,7 +81,7 @@ func (s *consoleSite) visitor(role string) *browser.Visitor {
 // play plays a script, which is given base and all besides.
 func (s *consoleSite) play(t testing.TB, script string, given map[string]any, more browser.Favours) {
 	t.Helper()
-	all := map[string]any{"base": s.base, "all": everythingInBrowser()}
+	all := map[string]any{"base": s.base, "all": sweep.IsLong()}
 	maps.Copy(all, given)
 	favours := s.favours()
 	maps.Copy(favours, more)

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/browser"
+	"signalbox/appliance/appliancetest/sweep"
 )
 
 // TestInteropConsolePages shows pages to a browser: none may write to its console, ask another host, scroll sideways, offend axe
@@ -24,7 +25,7 @@ func TestInteropConsolePages(t *testing.T) {
 	ways := []string{directly, prefixStripped, prefixKept}
 	for i, data := range []string{"full", "empty", "hostile"} {
 		for j, way := range ways {
-			if i != j && !everythingInBrowser() {
+			if i != j && !sweep.IsLong() {
 				continue
 			}
 			if data == "hostile" && way == prefixStripped {
@@ -33,7 +34,7 @@ func TestInteropConsolePages(t *testing.T) {
 			t.Run(data+"/"+way, func(t *testing.T) {
 				s := newConsoleSite(t, chromium, way)
 				s.shop.Fill(data)
-				if everythingInBrowser() {
+				if sweep.IsLong() {
 					s.lookAtEveryPage(t, i == j)
 				} else {
 					s.lookAtNovelPages(t, known, data == "hostile")
@@ -93,7 +94,7 @@ func TestInteropConsoleScenes(t *testing.T) {
 	for _, way := range []string{directly, prefixStripped, prefixKept} {
 		t.Run(way, func(t *testing.T) {
 			s := newConsoleSite(t, chromium, way)
-			whole := way == directly || everythingInBrowser()
+			whole := way == directly || sweep.IsLong()
 			given := map[string]any{"whole": whole, "elsewhere": s.formElsewhere(s.base + "/out")}
 			play := func(scripts ...string) {
 				for _, script := range scripts {

@@ -6,6 +6,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/browser"
 	"signalbox/appliance/appliancetest/sample"
+	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/config"
 	"signalbox/transport/console"
 )
@@ -24,7 +25,13 @@ func TestEveryPageForEveryRole(t *testing.T) {
 			shop := sample.Open(t, s.URL(), s.Config.DataDir)
 			shop.Fill(c.data)
 			var all []*browser.Page
-			for i, role := range browser.Roles(shop) {
+			roles := browser.Roles(shop)
+			// Who sees what shows in the full shop. For each change, the others are toured by who sees most and who sees least.
+			everyRole := c.data == "full" || sweep.IsLong()
+			if !everyRole {
+				roles = []string{roles[0], "viewer", "stranger"}
+			}
+			for i, role := range roles {
 				v := browser.Enter(t, shop, s.URL()+c.prefix+console.Prefix, nil, role)
 				v.Thorough = i == 0
 				pages := v.Tour()
@@ -34,7 +41,7 @@ func TestEveryPageForEveryRole(t *testing.T) {
 			for _, fault := range browser.Faults(all) {
 				t.Error(fault)
 			}
-			if missed := browser.Unvisited(all); c.data != "empty" && len(missed) > 0 {
+			if missed := browser.Unvisited(all); everyRole && c.data != "empty" && len(missed) > 0 {
 				t.Errorf("nothing leads to %q: link them, or add what they show to the sample shop", missed)
 			}
 		})

@@ -1,5 +1,5 @@
-// Package sweep lets a test of very many cases take a sample of them under the race detector, where each costs several times as
-// much and the hundredth shows no race that the first did not.
+// Package sweep sizes the tests of very many cases: a sample under the race detector, where each case costs several times as much
+// and the hundredth shows no race that the first did not; short for each change; long before a release.
 package sweep
 
 import "os"
@@ -10,4 +10,15 @@ func Size[T any](sample, whole T) T {
 		return sample
 	}
 	return whole
+}
+
+// IsLong reports whether SIGNALBOX_LONG is set, as by `make release-check`.
+func IsLong() bool { return os.Getenv("SIGNALBOX_LONG") != "" }
+
+// Length returns long before a release, and short for each change.
+func Length[T any](short, long T) T {
+	if IsLong() {
+		return long
+	}
+	return short
 }

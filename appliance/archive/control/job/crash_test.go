@@ -3,7 +3,6 @@ package job_test
 import (
 	"errors"
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
@@ -221,12 +220,12 @@ func (d *driver) check(id uuid.UUID) {
 
 // TestKilledAtEveryCommit kills control before or after every commit of a whole TRANSFER, ten and more times in each run
 // (archive 3.7, the letters of control): the job ends all the same, and each step was done once. Every other commit
-// is killed before it and the rest after it; SIGNALBOX_CRASH=all does both at each.
+// is killed before it and the rest after it; before a release, both are done at each.
 func TestKilledAtEveryCommit(t *testing.T) {
 	t.Parallel()
 	for _, after := range []bool{false, true} {
 		for at := 1; at <= every; at += sweep.Size(5, 1) {
-			if (at%2 == 0) != after && os.Getenv("SIGNALBOX_CRASH") != "all" {
+			if (at%2 == 0) != after && !sweep.IsLong() {
 				continue
 			}
 			t.Run(fmt.Sprintf("commit %d after=%v", at, after), func(t *testing.T) {

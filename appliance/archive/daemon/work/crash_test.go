@@ -136,6 +136,9 @@ func (c scene) stride() int {
 	return stride()
 }
 
+// shortStride is for the sweeps that go over the points of TestKillAtEveryPoint again: each change takes every third.
+func (c scene) shortStride() int { return max(c.stride(), sweep.Length(3, 1)) }
+
 // TestKillAtEveryPoint kills the machine at every change of a file system and every write of the journal of every step, and
 // starts it again: the copy is equal, the source and what others have is untouched, and nothing is left.
 func TestKillAtEveryPoint(t *testing.T) {
@@ -187,7 +190,7 @@ func TestFailAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += c.stride() {
+			for n := 1; ; n += c.shortStride() {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n, once: true}
 				r.restart(stop)
@@ -235,7 +238,7 @@ func TestCancelAtEveryPoint(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += c.stride() {
+			for n := 1; ; n += c.shortStride() {
 				r, source, target := c.prepare(t)
 				stop := &stopper{n: n}
 				list := plan(r.def)
@@ -270,7 +273,7 @@ func TestKilledWhileCancelling(t *testing.T) {
 	for _, c := range scenes {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := 1; ; n += c.stride() {
+			for n := 1; ; n += c.shortStride() {
 				r, source, target := c.prepare(t)
 				list := plan(r.def)
 				r.steps(list[:len(list)-1]...)

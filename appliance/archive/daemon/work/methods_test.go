@@ -102,15 +102,15 @@ func TestNoMethodFits(t *testing.T) {
 	r.noLeftovers()
 }
 
-// sparseRig has a file of 64 MiB with one block of data.
+// sparseRig has a file of 8 MiB with one block of data.
 func sparseRig(t *testing.T) (*rig, string) {
 	r := newRig(t)
 	r.src.put("shows/sparse", nil, 0o644)
 	file := r.src.at("content", "shows/sparse")
-	must(t, os.Truncate(file, 64<<20))
+	must(t, os.Truncate(file, 8<<20))
 	f, err := os.OpenFile(file, os.O_WRONLY, 0)
 	must(t, err)
-	_, err = f.WriteAt(torrenttest.Bytes(1, 4096), 32<<20)
+	_, err = f.WriteAt(torrenttest.Bytes(1, 4096), 4<<20)
 	must(t, errors.Join(err, f.Close(), os.Chtimes(file, old, old)))
 	r.dst.hooks["receive"] = elsewhere
 	r.start()
@@ -165,7 +165,7 @@ func TestSparse(t *testing.T) {
 		if m := r.dst.evidence[materialize].GetMaterialize(); m.GetSparseLost() != lost || m.GetSparseKept() != 0 {
 			t.Errorf("%v: evidence %v", policy, m)
 		}
-		if n := allocated(t, file); n < 64<<20 {
+		if n := allocated(t, file); n < 8<<20 {
 			t.Errorf("%d bytes are allocated", n)
 		}
 	}
