@@ -68,7 +68,7 @@ func (w *writer) runOne(r *request) error {
 	b := &w.batch
 	// The first caller needs no savepoint: with nothing before it, its failure rolls the transaction back.
 	guarded := len(b.applied) > 0
-	tx := &Tx{reader: reader{c: w.conn, now: w.now(), lost: w.isLost}, direct: w.direct}
+	tx := &Tx{reader: reader{c: w.conn, now: w.now(), lost: w.isLost}}
 	err := w.enter(guarded)
 	if err == nil {
 		err = w.call(tx, r)
@@ -254,7 +254,7 @@ func (w *writer) commit() error {
 			return fmt.Errorf("commit: %w", asWhole(mapError(err)))
 		}
 	}
-	err := w.gather.commit(w.conn)
+	_, err := w.conn.exec(sqlCommit)
 	if err == nil {
 		b.open = false
 		if h := w.hooks.AfterCommitBeforeReply; h != nil {

@@ -60,8 +60,9 @@ func mapError(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return fault.Wrap(fault.Canceled, err, "the request was given up by its caller")
 	}
-	if result := sqliteCode(err); result != 0 {
-		code := faultCode(result)
+	var s *sqlite.Error
+	if errors.As(err, &s) {
+		code := faultCode(s.Code())
 		return fault.Wrap(code, err, "%s", codeMessage(code))
 	}
 	return fault.Wrap(fault.Internal, err, "%s", codeMessage(fault.Internal))
@@ -113,10 +114,6 @@ func sqliteCode(err error) int {
 	var s *sqlite.Error
 	if errors.As(err, &s) {
 		return s.Code()
-	}
-	var d *directError
-	if errors.As(err, &d) {
-		return d.code
 	}
 	return 0
 }

@@ -14,10 +14,9 @@ import (
 // goroutine. It reads what it and the callers before it wrote.
 type Tx struct {
 	reader
-	direct *direct
-	after  []hook
-	atEnd  []func() error
-	local  []any
+	after []hook
+	atEnd []func() error
+	local []any
 }
 
 // hook is what follows a transaction.
@@ -73,12 +72,15 @@ func (tx *Tx) Exec(query string, args ...any) (Result, error) {
 	if err := tx.usable(); err != nil {
 		return Result{}, err
 	}
-	res, err := tx.direct.exec(tx.c, query, tx.bind(args))
+	res, err := tx.c.exec(query, tx.bind(args)...)
 	if err != nil {
 		return Result{}, tx.failed(err)
 	}
+	// The driver read both numbers when the statement ended: these calls cannot fail.
+	n, _ := res.RowsAffected()
+	id, _ := res.LastInsertId()
 	tx.rows++
-	return res, nil
+	return Result{rows: n, id: id}, nil
 }
 
 // AfterCommit has fn called once the transaction is durable, before Update returns, in commit order and in the order of the

@@ -52,8 +52,6 @@ type request struct {
 // writer owns the only connection that writes. Everything below is touched by its goroutine alone, except where said.
 type writer struct {
 	conn    *conn
-	direct  *direct
-	gather  gatherer
 	clock   clock.Clock
 	log     zerolog.Logger
 	hooks   Hooks
@@ -103,12 +101,7 @@ func newWriter(c *conn, o *Options) (*writer, error) {
 	if err := onRollback(c, func() { w.lost = true }); err != nil {
 		return nil, err
 	}
-	var err error
-	if w.direct, err = newDirect(c); err != nil {
-		return nil, err
-	}
-	w.gather, err = newGatherer(w.direct)
-	return w, err
+	return w, nil
 }
 
 // do queues a request and waits for its outcome. While it waits in the queue ctx can take it back; once it is in a
@@ -213,8 +206,6 @@ func (w *writer) run() {
 				"%s", codeMessage(fault.Internal)))
 		}
 		w.watchdog.Stop()
-		w.gather.close()
-		w.direct.close()
 		close(w.done)
 	}()
 	for r := w.next(); r != nil; r = w.next() {
