@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -54,6 +55,8 @@ type feed struct {
 	id    uuid.UUID
 	watch *wake.Watch
 	refs  int // sessions of the agent; under feeds.mu
+	// retired is set when the last has left. Nothing wakes the feed after that, and later sessions have a new one.
+	retired atomic.Bool
 
 	// Between two looks the session that is served first is parked. Only looks use these.
 	parked *wsConn
@@ -89,11 +92,12 @@ func (f *feeds) leave(p agent.Peer) {
 	defer f.mu.Unlock()
 	f.ws.commands.Disconnected(p)
 	a := f.agents[p.AgentNo]
-	a.kick() // the session may be the parked one
 	if a.refs--; a.refs == 0 {
+		a.retired.Store(true)
 		a.watch.Stop()
 		delete(f.agents, p.AgentNo)
 	}
+	a.kick() // the session may be the parked one
 }
 
 // close ends retries and waits for the looks that are under way. Every session must have left, so no new one begins.
@@ -169,6 +173,9 @@ func (a *feed) look() (retry time.Duration) {
 		claimed := a.unpark()
 		a.parked, a.unpark = nil, nil
 		a.deliver(ctx, c, claimed)
+	}
+	if a.retired.Load() {
+		return 0
 	}
 	var served *wsConn          // the first
 	stated := map[string]bool{} // engines whose contract a served session states

@@ -31,6 +31,7 @@ type oneAgent struct {
 	online   func(nth int) time.Time // of the nth hello: when it was written, once it may be known
 	offline  chan time.Time
 	dispatch func(frames []agent.Frame) []agent.Outcome // nil: all are durable
+	claiming func()                                     // when not nil, begins every claim
 	ws       *WebSocket                                 // set by serve
 	revoked  atomic.Bool
 
@@ -40,6 +41,7 @@ type oneAgent struct {
 	asked   time.Time         // last claim
 	ended   []string          // "<what> <command id>" of send and sign failures
 	live    int               // sessions that can answer
+	parked  int               // sessions that Issue could claim for
 }
 
 func (o *oneAgent) Authenticate(context.Context, string) (agent.Identity, error) {
@@ -124,10 +126,21 @@ func durable(frames []agent.Frame) []agent.Outcome {
 }
 
 func (o *oneAgent) Park(agent.Peer, command.ClaimRequest) func() []command.Claimed {
-	return func() []command.Claimed { return nil }
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.parked++
+	return func() []command.Claimed {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.parked--
+		return nil
+	}
 }
 
 func (o *oneAgent) ClaimPending(_ context.Context, _ agent.Peer, r command.ClaimRequest) (command.ClaimResult, error) {
+	if o.claiming != nil {
+		o.claiming()
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.asked = time.Now()

@@ -1,0 +1,51 @@
+package agentconn
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"signalbox/transport/agentclient"
+	"signalbox/transport/agentwire"
+)
+
+// An agent may be back before the feed of its last session has ended. Nothing wakes that feed any more, so a command that was
+// claimed for a session parked by it would never be sent.
+func TestOldFeedParksNoNewSession(t *testing.T) {
+	o := newOneAgent(now)
+	var claims atomic.Int32
+	looked, held := make(chan struct{}, 16), make(chan struct{})
+	o.claiming = func() {
+		first := claims.Add(1) == 1
+		looked <- struct{}{}
+		if first {
+			<-held
+		}
+	}
+	cfg := o.serve(t)
+	release := sync.OnceFunc(func() { close(held) })
+	defer release()
+	served := func() *agentclient.WS {
+		ws := connect(t, cfg)
+		if err := ws.SendJSON(agentwire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil {
+			t.Fatal(err)
+		}
+		<-looked
+		return ws
+	}
+	leave := func(ws *agentclient.WS) {
+		_ = ws.Abort()
+		<-o.offline
+	}
+	leave(served())
+	back := served()
+	release()
+	o.ws.feeds.wg.Wait()
+	leave(back)
+	o.ws.feeds.wg.Wait()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.parked != 0 {
+		t.Errorf("%d sessions are parked after all have left", o.parked)
+	}
+}
