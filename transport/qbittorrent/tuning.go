@@ -1,6 +1,7 @@
 package qbittorrent
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/url"
@@ -12,15 +13,16 @@ import (
 	"signalbox/transport/torrenthttp"
 )
 
-// tuning has the names of torrents/info. A field that is nil is one that the version lacks.
+// tuning has the names of torrents/info. A word that is empty is one that the version lacks.
 type tuning struct {
-	Name          string  `json:"name"`
-	UploadLimit   int64   `json:"up_limit"`
-	DownloadLimit int64   `json:"dl_limit"`
-	Sequential    bool    `json:"seq_dl"`
-	EndsFirst     bool    `json:"f_l_piece_prio"`
-	SuperSeeding  bool    `json:"super_seeding"`
-	LimitAction   *string `json:"share_limit_action,omitempty"`
+	Name          string `json:"name"`
+	UploadLimit   int64  `json:"up_limit"`
+	DownloadLimit int64  `json:"dl_limit"`
+	Sequential    bool   `json:"seq_dl"`
+	EndsFirst     bool   `json:"f_l_piece_prio"`
+	SuperSeeding  bool   `json:"super_seeding"`
+	LimitAction   string `json:"share_limit_action,omitempty"`
+	LimitMode     string `json:"share_limits_mode,omitempty"` // whether one limit is enough, or all must be reached
 	// Priorities are those above normal, by place in the list of files.
 	Priorities map[int]int `json:"priorities,omitempty"`
 }
@@ -90,9 +92,12 @@ func (d *Driver) Tune(ctx context.Context, handle string, raw client.Tuning) err
 		{want.EndsFirst != is.EndsFirst, "toggleFirstLastPiecePrio", url.Values{}},
 		{want.SuperSeeding != is.SuperSeeding, "setSuperSeeding", url.Values{"value": {strconv.FormatBool(want.SuperSeeding)}}},
 	}
-	if want.LimitAction != nil && is.LimitAction != nil {
-		changes = append(changes, change{*want.LimitAction != *is.LimitAction, "setShareLimits", url.Values{"shareLimitAction": {*want.LimitAction},
-			"ratioLimit": number(i.RatioLimit), "seedingTimeLimit": number(i.TimeLimit), "inactiveSeedingTimeLimit": number(i.IdleLimit)}})
+	if is.LimitAction != "" {
+		// Each version wants every field that it knows, and passes over the others.
+		action, mode := cmp.Or(want.LimitAction, is.LimitAction), cmp.Or(want.LimitMode, is.LimitMode)
+		changes = append(changes, change{action != is.LimitAction || is.LimitMode != "" && mode != is.LimitMode, "setShareLimits",
+			url.Values{"shareLimitAction": {action}, "shareLimitsMode": {mode},
+				"ratioLimit": number(i.RatioLimit), "seedingTimeLimit": number(i.TimeLimit), "inactiveSeedingTimeLimit": number(i.IdleLimit)}})
 	}
 	for _, priority := range []int{high, maximal} {
 		var ids []string

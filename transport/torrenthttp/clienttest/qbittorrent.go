@@ -164,6 +164,9 @@ func (m *Mocked) info(h *held) map[string]any {
 	if m.from("5.2") {
 		info["share_limit_action"] = "Default"
 	}
+	if m.from("5.3") {
+		info["share_limits_mode"] = "Default"
+	}
 	if m.from("4.6") {
 		info["inactive_seeding_time_limit"] = -2
 	}

@@ -58,9 +58,16 @@ func (m *Mocked) changeQBittorrent(r *http.Request, route string) int {
 	case "torrents/setSuperSeeding":
 		change = func(h *held) { h.settings["super_seeding"] = r.FormValue("value") == "true" }
 	case "torrents/setShareLimits":
+		action, mode := r.FormValue("shareLimitAction"), r.FormValue("shareLimitsMode")
+		if m.from("5.2") && action == "" || m.from("5.3") && mode == "" {
+			return http.StatusBadRequest
+		}
 		change = func(h *held) {
 			if m.setLimits(h, r); m.from("5.2") {
-				h.settings["share_limit_action"] = r.FormValue("shareLimitAction")
+				h.settings["share_limit_action"] = action
+			}
+			if m.from("5.3") {
+				h.settings["share_limits_mode"] = mode
 			}
 		}
 	case "torrents/filePrio", "torrents/renameFile", "torrents/rename":

@@ -41,8 +41,11 @@ func tuningIsRestored(t *testing.T, start starter) {
 		do("toggleFirstLastPiecePrio")
 		do("setSuperSeeding", "value", "true")
 		if r.p.Version >= "5.2" {
-			do("setShareLimits", "shareLimitAction", "Stop")
+			do("setShareLimits", "shareLimitAction", "Stop", "shareLimitsMode", "MatchAll")
 			want = append(want, `"share_limit_action":"Stop"`)
+		}
+		if r.p.Version >= "5.3" {
+			want = append(want, `"share_limits_mode":"MatchAll"`)
 		}
 	} else {
 		r.p.Do(t, "torrent-set", map[string]any{"ids": []string{s.hash}, "priority-high": []int{0}, "priority-low": []int{2}, "bandwidthPriority": -1,
