@@ -18,7 +18,7 @@ import (
 
 // Doubt holds what the client says is complete against the names and sizes on disk, and replaces the summaries of the torrents
 // that lack something: a client goes on saying "100 %" of files that were deleted. It reads no content, and asks the client
-// only where the sizes below a torrent's top do not add up to its own.
+// only where the files below a torrent's top are not just those that it has selected.
 func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary) error {
 	b.memory.mu.Lock()
 	torrents := b.memory.torrents
@@ -57,10 +57,10 @@ func (b *Backend) lacking(ctx context.Context, t *Torrent, m *archivepb.Resource
 	}
 	var found outline
 	top, own := strings.CutPrefix(t.Top, strings.TrimSuffix(t.Dir, "/")+"/")
-	own = own && top != "" && found.add(ctx, root.Dir, path.Join(m.RelativeDir, top)) == nil
+	own = own && top != "" && found.walk(ctx, root.Dir, m.RelativeDir, top) == nil
 	s, known := b.memory.shape(*t)
 	switch {
-	case own && found.bytes == m.SelectedBytes:
+	case own && found.bytes == m.SelectedBytes && (!known || s.wanted == outline{} || s.wanted == found):
 		return 0, nil
 	case own && known && s.outline != nil && *s.outline == found:
 		return s.lacking, nil
@@ -73,7 +73,8 @@ func (b *Backend) lacking(ctx context.Context, t *Torrent, m *archivepb.Resource
 		return 0, err
 	}
 	s.lacking = v.lacking()
-	if own && known {
+	// Files that are there under other names lack no more once the client is told those, and the disk does not show that.
+	if own && known && (s.lacking == 0 || found.bytes < m.SelectedBytes) {
 		s.outline = &found
 		b.memory.keepShape(*t, s)
 	}
@@ -89,23 +90,33 @@ func (v *view) lacking() (n uint64) {
 	return n
 }
 
-// outline stands for the names and sizes of the regular files at and below a name, in any order.
+// outline stands for the names and sizes of some files, in any order. Names are below Torrent.Dir.
 type outline struct{ bytes, digest uint64 }
 
 var outlineSeed = maphash.MakeSeed()
 
-func (o *outline) add(ctx context.Context, root *beneath.Root, name string) error {
-	st, err := root.Lstat(name)
+// add leaves out empty files, which not every client makes.
+func (o *outline) add(name string, bytes int64) {
+	if bytes > 0 {
+		o.bytes += uint64(bytes)
+		o.digest += maphash.Comparable(outlineSeed, File{Path: name, Bytes: bytes})
+	}
+}
+
+// walk adds the regular files at and below a name in dir.
+func (o *outline) walk(ctx context.Context, root *beneath.Root, dir, name string) error {
+	st, err := root.Lstat(path.Join(dir, name))
 	switch {
 	case beneath.IsNotFound(err):
 		return nil
 	case err != nil:
 		return err
 	case st.Mode.IsRegular():
-		o.bytes += uint64(st.Size)
-		o.digest += maphash.Comparable(outlineSeed, File{Path: name, Bytes: st.Size})
+		o.add(name, st.Size)
 	case st.Mode.IsDir():
-		return root.ReadDir(name, func(e beneath.Entry) error { return cmp.Or(ctx.Err(), o.add(ctx, root, path.Join(name, e.Name))) })
+		return root.ReadDir(path.Join(dir, name), func(e beneath.Entry) error {
+			return cmp.Or(ctx.Err(), o.walk(ctx, root, dir, path.Join(name, e.Name)))
+		})
 	}
 	return nil
 }

@@ -120,6 +120,7 @@ func (b *Backend) askShape(ctx context.Context, a *About, t Torrent, rough shape
 	for _, f := range files {
 		if s.logical += uint64(f.Bytes); f.Wanted {
 			s.selected += uint64(f.Bytes)
+			s.wanted.add(f.Path, f.Bytes)
 		}
 	}
 	b.memory.keepShape(t, s)

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/torrent"
 )
 
 // memory keeps between listings what would cost a call or a look at the disk for every torrent.
@@ -28,6 +29,7 @@ type shape struct {
 	v2                 string
 	files              uint32
 	logical, selected  uint64
+	wanted             outline // of the selected files; zero: their names are not known
 	// lacking is how many selected bytes were not on disk when the files there had this outline; nil: nobody has looked.
 	outline *outline
 	lacking uint64
@@ -103,7 +105,13 @@ func (m *memory) keepShape(t Torrent, s shape) {
 }
 
 func shapeOf(v *view, sum *archivepb.ContentTotals) shape {
-	return shape{v2: v.m.V2Hex(), files: uint32(sum.FileCount), logical: sum.Logical, selected: sum.Selected}
+	s := shape{v2: v.m.V2Hex(), files: uint32(sum.FileCount), logical: sum.Logical, selected: sum.Selected}
+	for i, t := range v.m.Files {
+		if f := &v.files[i]; t.Kind == torrent.Regular && f.selected {
+			s.wanted.add(f.name, t.Bytes)
+		}
+	}
+	return s
 }
 
 // looked takes what a view has found.
