@@ -2,11 +2,16 @@ package appliance_test
 
 import (
 	"bytes"
+	"context"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/appliance/daemonconfig"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/torrenthttp/clienttest"
 )
@@ -43,6 +48,52 @@ func TestACopyCountsFromItsHashingAndItsCommitOn(t *testing.T) {
 	g.release()
 	r.await(j.ID, "completed")
 	r.content("films", "complete twice", func(c shape.Content) bool { return c.Verdict == "shared" })
+}
+
+// mounting gives the connections of a machine whose roots are mounted from elsewhere.
+type mounting struct{ daemon.Dialer }
+
+func (m mounting) Dial(ctx context.Context) (daemon.Conn, error) {
+	c, err := m.Dialer.Dial(ctx)
+	return mountingConn{c}, err
+}
+
+type mountingConn struct{ daemon.Conn }
+
+func (c mountingConn) Send(ctx context.Context, e *pb.Envelope, lane daemon.Lane) error {
+	for _, d := range e.GetCopyReports().GetHardware().GetRoots() {
+		d.Device, d.Drives, d.Remote = d.Device+1, nil, true
+	}
+	return c.Conn.Send(ctx, e, lane)
+}
+
+func TestDisksThatConfigurationsNameDecideTheVerdict(t *testing.T) {
+	t.Parallel()
+	r := newArchiveRig(t)
+	configure := func(m *machine, disk string) {
+		t.Helper()
+		c := m.Config
+		c.Roots[0].Disk = ""
+		text := daemonconfig.Render(daemonconfig.Example{Control: c.Control, ClientID: c.ClientID, Name: c.Name, DataDir: c.DataDir,
+			TokenFile: c.TokenFile, Roots: c.Roots})
+		file := m.Path("", "daemon.toml")
+		noError(t, os.WriteFile(file, bytes.Replace(text, []byte(`disk = ""`), []byte(`disk = "`+disk+`"`), 1), 0o600))
+		loaded, err := daemonconfig.Load(file)
+		noError(t, err)
+		c.Roots = loaded.Roots
+	}
+	configure(r.nas, "tower")
+	r.vault.Options.Dialer = mounting{r.vault.Options.Dialer}
+	r.start()
+	r.nas.Put("content", "films/a", noise(1, 1000))
+	r.copied("films")
+	r.content("films", "unproven", func(c shape.Content) bool { return c.Verdict == "unproven" && strings.Contains(c.Reason, "root.disk") })
+	for _, c := range []struct{ disk, verdict string }{{"shelf", "safe"}, {"tower", "shared"}} {
+		r.vault.Stop()
+		configure(r.vault, c.disk)
+		r.vault.Start()
+		r.content("films", c.verdict, func(got shape.Content) bool { return got.Verdict == c.verdict })
+	}
 }
 
 func TestAClientsWordIsHeldAgainstTheDisk(t *testing.T) {
