@@ -144,14 +144,8 @@ func (f *Feed) Find(ctx context.Context, agentNo, itemNo int64) (q Queued, found
 		if err != nil {
 			return err
 		}
-		var s Stored
-		if s, found, err = findEvent(tx, agentNo, itemNo); err != nil {
-			return err
-		}
-		if found = found && s.Sequence > w.cutoff; found {
-			q = Queued{Sequence: s.Sequence, Kind: s.Kind, Flag: s.Flag, At: s.QueuedAt}
-		}
-		return nil
+		q, found, err = findEvent(tx, agentNo, itemNo, w.cutoff)
+		return err
 	})
 	return q, found, err
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
 	"signalbox/store"
+	"signalbox/store/storetest"
 )
 
 // numbers are the sequences that wait for the agent.
@@ -200,4 +202,13 @@ func TestMoreOfTheSameWritesNoRow(t *testing.T) {
 	same(t, "the sender's", r.numbers(agents[0]), span(1, 5))
 	same(t, "the addressed one's", r.numbers(agents[1]), span(1, 6))
 	same(t, "another's", r.numbers(agents[2]), span(1, 6))
+}
+
+// A page of large messages keeps four of 200 events. Listing them must not go through the bodies of all.
+func TestAPageIsListedFromTheIndexOfItems(t *testing.T) {
+	t.Parallel()
+	plan := strings.Join(storetest.Plan(t, storetest.Open(t), feed.SQLPage), "\n")
+	if !strings.Contains(plan, "SEARCH i USING COVERING INDEX") {
+		t.Error(plan)
+	}
 }

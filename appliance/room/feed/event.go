@@ -14,8 +14,8 @@ type Event struct {
 	Flag     bool // addressed of a message, listening of a join: as decided when it was queued
 	Room     room.Ref
 	ItemNo   int64
-	QueuedAt time.Time
 
+	queuedAt   time.Time // only of those in a tail, which has no other way to know their age
 	body       *Body
 	command    *room.Command
 	positioned bool

@@ -3,4 +3,5 @@ package feed
 // Statements that tests run by themselves.
 var (
 	SelectState = selectState
+	SQLPage     = sqlPage
 )

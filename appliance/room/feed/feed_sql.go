@@ -107,7 +107,7 @@ func queryNumber(tx store.Reader, query string, args ...any) (n int64, err error
 // scanEvent reads the columns of an event.
 func scanEvent(row *store.Row) (s Stored, err error) {
 	var command *string
-	if err := row.Scan(&s.Sequence, &s.ItemNo, &s.RoomNo, &s.Kind, &s.Flag, &command, &s.QueuedAt); err != nil {
+	if err := row.Scan(&s.Sequence, &s.ItemNo, &s.RoomNo, &s.Kind, &s.Flag, &command); err != nil {
 		return s, err
 	}
 	if command != nil {
@@ -118,26 +118,27 @@ func scanEvent(row *store.Row) (s Stored, err error) {
 	return s, err
 }
 
-// selectPage reads events above the number, oldest first. SQLite sorts each run, so no more of one is read than a page takes.
-// A run whose items are gone does not vanish: it gives an event of item 0. The plus keeps SQLite from compiling the
-// statement again for each limit.
+// sqlPage takes of an item only what its index has: its time lies behind the body, and a page of large messages
+// keeps few of its events. SQLite sorts each run, so no more of one is read than a page takes. A run whose items are gone does
+// not vanish: it gives an event of item 0. The plus keeps SQLite from compiling the statement again for each limit.
+const sqlPage = `SELECT r.sequence + coalesce(i.position - r.position, 0), coalesce(i.item_no, 0),
+		r.room_no, r.kind, r.flag, r.command
+	FROM room_events r LEFT JOIN room_items i ON i.room_no = r.room_no
+		AND i.position BETWEEN r.position + max(0, ?2 + 1 - r.sequence)
+			AND r.position + min(` + sqlLast + ` - r.sequence, max(0, ?2 + 1 - r.sequence) + ?3 - 1)
+	WHERE ` + sqlAbove + ` ORDER BY r.sequence, i.position LIMIT +?3`
+
+// selectPage reads events above the number, oldest first.
 func selectPage(tx store.Reader, agentNo, after int64, limit int) ([]Stored, error) {
-	return store.All(tx, scanEvent, `SELECT r.sequence + coalesce(i.position - r.position, 0), coalesce(i.item_no, 0),
-			r.room_no, r.kind, r.flag, r.command, i.created_at - i.ahead
-		FROM room_events r LEFT JOIN room_items i ON i.room_no = r.room_no
-			AND i.position BETWEEN r.position + max(0, ?2 + 1 - r.sequence)
-				AND r.position + min(`+sqlLast+` - r.sequence, max(0, ?2 + 1 - r.sequence) + ?3 - 1)
-		WHERE `+sqlAbove+` ORDER BY r.sequence, i.position LIMIT +?3`, agentNo, after, limit)
+	return store.All(tx, scanEvent, sqlPage, agentNo, after, limit)
 }
 
-// findEvent looks for the agent's event of an item.
-func findEvent(tx store.Reader, agentNo, itemNo int64) (Stored, bool, error) {
-	s, err := scanEvent(tx.QueryRow(`SELECT sequence, item_no, room_no, kind, flag, command, queued_at FROM room_events_unrolled
-		WHERE room_agent_no = ? AND item_no = ? LIMIT 1`, agentNo, itemNo))
-	if fault.Is(err, fault.NotFound) {
-		return Stored{}, false, nil
-	}
-	return s, err == nil, err
+// findEvent looks for the agent's event of an item above the number.
+func findEvent(tx store.Reader, agentNo, itemNo, after int64) (q Queued, found bool, err error) {
+	found, err = store.Found(tx.QueryRow(`SELECT sequence, kind, flag, queued_at FROM room_events_unrolled
+		WHERE room_agent_no = ? AND item_no = ? AND sequence > ? LIMIT 1`, agentNo, itemNo, after).
+		Scan(&q.Sequence, &q.Kind, &q.Flag, &q.At))
+	return q, found, err
 }
 
 // selectLost lists the rooms the agent is in of which a number above after was dropped: marked so, or stored up to

@@ -127,7 +127,7 @@ func runModel(t *testing.T, rnd *rand.Rand, steps, calm int) {
 				payload["body"] = payload["args"]
 			}
 			if e.Sequence != want[i].sequence || e.Room.No != want[i].room || payload["body"] != want[i].body ||
-				e.Flag != want[i].flag || e.QueuedAt.UnixMicro() != want[i].at.UnixMicro() {
+				e.Flag != want[i].flag {
 				t.Fatalf("%s: event %d is %d of room %d %q, want %v", what, i, e.Sequence, e.Room.No, payload["body"], want[i])
 			}
 		}
@@ -266,7 +266,8 @@ func runModel(t *testing.T, rnd *rand.Rand, steps, calm int) {
 			missed, _, err := r.feed.CountMissed(ctx, a, no, base.sequence, through.sequence)
 			same(t, what+": missed", []any{missed, err}, []any{want, nil})
 			q, _, err := r.feed.Find(ctx, a, base.item)
-			same(t, what+": found", []any{q.Sequence, q.Flag, err}, []any{base.sequence, base.flag, nil})
+			same(t, what+": found", []any{q.Sequence, q.Flag, q.At.UnixMicro(), err},
+				[]any{base.sequence, base.flag, base.at.UnixMicro(), nil})
 		case len(readers) > 0: // a stream reads
 			retain()
 			l := readers[rnd.IntN(len(readers))]

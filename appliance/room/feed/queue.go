@@ -46,7 +46,7 @@ func (f *Feed) Queue(tx *store.Tx, cast *room.Cast, it room.Item, a Audience) er
 		}
 	}
 	d := delivery{feed: f, body: body, commands: a.Commands, placed: placed, event: Event{Kind: a.Kind, Room: cast.Room.Ref(),
-		ItemNo: it.No, QueuedAt: tx.Now(), body: body}}
+		ItemNo: it.No, queuedAt: tx.Now(), body: body}}
 	tx.AfterCommit(d.run)
 	tx.Hint(d.unsure)
 	return nil

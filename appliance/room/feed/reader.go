@@ -179,7 +179,7 @@ func (f *Feed) fill(tx store.Reader, rows []Stored) ([]Event, error) {
 			}
 			f.bodies.put(body)
 		}
-		e := Event{Sequence: s.Sequence, Kind: s.Kind, Flag: s.Flag, Room: at.Room, ItemNo: s.ItemNo, QueuedAt: s.QueuedAt,
+		e := Event{Sequence: s.Sequence, Kind: s.Kind, Flag: s.Flag, Room: at.Room, ItemNo: s.ItemNo,
 			body: body, command: s.Command}
 		if size += e.Size(); size > maxPageBytes && len(events) > 0 {
 			break

@@ -73,7 +73,7 @@ func (f *Feed) ageLimit(now time.Time) (time.Time, bool) {
 
 func (f *Feed) isAged(now time.Time) func(Event) bool {
 	limit, ok := f.ageLimit(now)
-	return func(e Event) bool { return ok && e.QueuedAt.Before(limit) }
+	return func(e Event) bool { return ok && e.queuedAt.Before(limit) }
 }
 
 // gap describes what was dropped above after.

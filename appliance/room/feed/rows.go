@@ -36,7 +36,6 @@ type Stored struct {
 	Kind     room.EventKind
 	Flag     bool
 	Command  *room.Command // of commands
-	QueuedAt time.Time
 }
 
 // Placed is an event that an agent got.

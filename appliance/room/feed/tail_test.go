@@ -145,7 +145,7 @@ func TestAgeLimit(t *testing.T) {
 		{-time.Hour, -3 * time.Hour, false}, // the clock went back
 		{time.Hour, 2 * time.Hour, false},
 	} {
-		if got := f.isAged(start.Add(c.now))(Event{QueuedAt: start.Add(c.queued)}); got != c.aged {
+		if got := f.isAged(start.Add(c.now))(Event{queuedAt: start.Add(c.queued)}); got != c.aged {
 			t.Errorf("queued %v, now %v: %v", c.queued, c.now, got)
 		}
 	}
