@@ -304,7 +304,7 @@ type ContentTree struct {
 	Totals *ContentTotals `protobuf:"bytes,6,opt,name=totals,proto3" json:"totals,omitempty"`
 	// What the backend does with the resource.
 	BackendState BackendState `protobuf:"varint,7,opt,name=backend_state,json=backendState,proto3,enum=archive_control.v1.BackendState" json:"backend_state,omitempty"`
-	// Other resources of the client that name the same file or inode.
+	// Other resources of the client that use one of the files by its name, also through symbolic links.
 	SharedWith []string `protobuf:"bytes,8,rep,name=shared_with,json=sharedWith,proto3" json:"shared_with,omitempty"`
 	// The backend can export the torrent file.
 	MetainfoAvailable bool `protobuf:"varint,9,opt,name=metainfo_available,json=metainfoAvailable,proto3" json:"metainfo_available,omitempty"`
