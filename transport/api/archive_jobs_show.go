@@ -58,6 +58,7 @@ func showJob(l *job.Listed) shape.Job {
 	}
 	req := j.Asked()
 	out.ResourceID, out.RouteID, out.EvictAfter, out.Refresh = req.ResourceID, idOrNull(req.Route), req.EvictAfter, req.Refresh
+	out.Mend = req.Mend != ""
 	out.Reason, out.BatchID, out.PolicyID = optional.Of(req.Origin.Reason), idOrNull(req.Origin.Batch), idOrNull(req.Origin.Policy)
 	return out
 }

@@ -84,7 +84,8 @@ func TestACopyFromPreviewToRotAndGivingUp(t *testing.T) {
 	r := newArchiveRig(t, func(nas, _ *appliancetest.Machine) {
 		must(syscall.Mkfifo(nas.Path(appliancetest.ContentRoot, "holiday/pipe"), 0o600))
 	})
-	content := r.get("/copies/holiday").shows("1 copy on 1 machine", "Read back Never").lacks("Give up")
+	content := r.get("/copies/holiday").shows("1 copy on 1 daemon", "it needs a second copy on another disk", "Read back Never").lacks("Give up")
+	r.get(r.get("/").leads("whether your files are safe")).shows("0 of 1 piece of content safe")
 	ask := content.leads("Copy to another machine")
 	wish := []string{"what", r.get(ask).offered("what"), "operation", "transfer", "copy", "true"}
 	r.post(ask, wish...).is(http.StatusUnprocessableEntity, "Must be a route")
@@ -93,7 +94,7 @@ func TestACopyFromPreviewToRotAndGivingUp(t *testing.T) {
 		shows("1 file is left out", "beach/ 2 files 3.0 KiB", "1.jpg", "2.0 KiB")
 	r.until(r.post(preview.leads("Copy…")).path, "holiday completed")
 	r.get(preview.path).shows("View job").lacks("Copy…")
-	r.until(content.path, "2 copies on 2 machines").shows("by its job", "Share a disk")
+	r.until(content.path, "2 copies on 2 daemons").shows("would be lost together", "by its job", "Share a disk")
 
 	file := r.attic.Path(appliancetest.ContentRoot, "holiday/beach/2.jpg")
 	was, err := os.Stat(file)
@@ -106,7 +107,7 @@ func TestACopyFromPreviewToRotAndGivingUp(t *testing.T) {
 	r.post(r.get("/scrubs").shows("on attic rotten").leads("Read back everything…"), "daemon", r.nas.ID.String()).shows()
 	r.until("/scrubs?daemon="+r.nas.ID.String(), "by a scrub")
 	mend := r.until(r.post(rotten.leads("Preview mending")).path, "holiday ready").shows("Replace the rotten files of holiday on attic from nas")
-	r.until(r.post(mend.leads("Mend…")).path, "holiday completed")
+	r.until(r.post(mend.leads("Mend…")).path, "holiday completed").shows("Mend on attic from nas")
 	r.until(content.path, "attic complete").lacks("rotten")
 
 	choice := r.get(content.path+"/give-up").shows("Give up the copy on nas", "Adopt on nas").lacks("Give up the copy on attic")

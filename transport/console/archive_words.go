@@ -37,24 +37,47 @@ var pageTerms = strings.NewReplacer(
 	"(signalbox copies scrub)", "(“Read back now” on the page Copies)",
 	"`signalbox policies retry NAME`", "“Try again”",
 	"`signalbox copies mend CONTENT`", "“Preview mending” on its page",
-	"control and the daemons", "the server and the daemons",
-	"control cannot decide", "the server cannot decide",
-	"Control and a daemon", "The server and a daemon",
-	"Control does not know", "The server does not know",
+	"The released copy is", "The copy that was given up is",
+	"The preflight checks", "The job checks",
+	"assign_job", "“Take the job”",
+	"cancel_job", "“Cancel the job”",
+	"close_job", "“Close the job”",
+	"reconcile_job", "“Agree on where the job stands”",
+	"request_job_snapshot", "“Report the job”",
 )
+
+// namesControl finds the server under its name in the daemons' protocol. It goes by the words around, for a file or a daemon may
+// be called control too.
+var namesControl = regexp.MustCompile(`(?:^| )[Cc]ontrol(?:'s (?:copy|record)| (?:and (?:a|the) daemon|acknowledged|came back|cannot|` +
+	`does not know|has (?:only|stored|confirmed)|holds|knows|runs an older|was restarted))|(?:unknown to|sequence than|that of) control\b`)
+
+var serverForControl = strings.NewReplacer("control", "the server", "Control", "The server")
+
+func sayServer(text string) string {
+	return namesControl.ReplaceAllStringFunc(text, serverForControl.Replace)
+}
+
+// sayStep calls a step as the list of steps on a job's page does.
+func sayStep(text string) string {
+	m := namesStep.FindStringSubmatch(text)
+	return strings.TrimPrefix(m[1], "execute_step ") + "“" + jobStepLabels[strings.ToLower(m[2])] + "”"
+}
 
 var (
 	quotedName  = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 	exactAge    = regexp.MustCompile(`\b(since )?((?:\d+h)?(?:\d+m)?\d+s) ago\b`)
+	namesStep   = regexp.MustCompile(`\b(execute_step |[Ss]tep )(STAGE|TRANSFER|MATERIALIZE|VERIFY|COMMIT|RELEASE|PURGE|RESTORE)\b`)
+	wantsCopy   = regexp.MustCompile(`^(\S+) must have a copy$`) // as a sentence, it would give the daemon's name a capital
 	mentionsJob = regexp.MustCompile(`\b[Jj]ob ([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})\b`)
 )
 
 // inPageTerms rewords a sentence about the archive. What it quotes is somebody's name for a file, and stays.
 func inPageTerms(x any) string {
 	var out strings.Builder
-	text, from := plain(x), 0
+	text, from := wantsCopy.ReplaceAllString(plain(x), "there must be a copy on $1"), 0
 	for _, m := range append(quotedName.FindAllStringIndex(text, -1), []int{len(text), len(text)}) {
-		out.WriteString(exactAge.ReplaceAllStringFunc(pageTerms.Replace(text[from:m[0]]), roughAge) + text[m[0]:m[1]])
+		said := namesStep.ReplaceAllStringFunc(sayServer(pageTerms.Replace(text[from:m[0]])), sayStep)
+		out.WriteString(exactAge.ReplaceAllStringFunc(said, roughAge) + text[m[0]:m[1]])
 		from = m[1]
 	}
 	return out.String()

@@ -97,9 +97,9 @@ func contentPage(v *visit) (*page, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	machines := map[string]bool{}
+	daemons := map[string]bool{}
 	for _, x := range c.Copies {
-		machines[x.DaemonID] = true
+		daemons[x.DaemonID] = true
 	}
 	here := v.url("copies", c.Key)
 	var actions []action
@@ -110,11 +110,11 @@ func contentPage(v *visit) (*page, error) {
 		actions = append(actions, action{Label: "Read back now", Icon: "shield-check", URL: here + "/scrub", Post: true})
 	}
 	actions = append(actions, action{Label: "Copy to another machine…", Icon: "copy", URL: query(v.url("jobs", "new"), "content", c.Key)})
-	if len(machines) > 1 {
+	if len(daemons) > 1 {
 		actions = append(actions, action{Label: "Give up one copy…", Icon: "trash-2", URL: here + "/give-up"})
 	}
 	return &page{View: "content", Title: c.Name, State: c.Verdict, Live: true, Actions: v.ifOperates(actions...),
-		Lead:   count(len(c.Copies), "copy", "copies") + " on " + count(len(machines), "machine") + ". " + size(c.Bytes) + " in " + count(c.Files, "file") + ".",
+		Lead:   count(len(c.Copies), "copy", "copies") + " on " + count(len(daemons), "daemon") + ". " + size(c.Bytes) + " in " + count(c.Files, "file") + ".",
 		Crumbs: []link{{Label: "Copies", URL: v.url("copies")}}, CLI: cli("copies", "show", c.Key),
 		Data: struct {
 			shape.Content

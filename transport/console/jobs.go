@@ -61,6 +61,8 @@ func (j jobRow) Purpose() string {
 		return "Adopt on " + target
 	case j.Operation == "evict":
 		return "Remove from " + source + ", keep on " + target
+	case j.Mend:
+		return "Mend on " + target + " from " + source
 	case j.Refresh:
 		return "Refresh " + target + " from " + source
 	case j.EvictAfter:
@@ -205,7 +207,7 @@ func jobPage(v *visit) (*page, error) {
 			explanation.Advice = ""
 		}
 		explanation.Attempts = nil
-		explanation.Story = slices.DeleteFunc(explanation.Story, func(s string) bool { return strings.Contains(s, "): control holds it as ") })
+		explanation.Story = slices.DeleteFunc(explanation.Story, func(s string) bool { return strings.Contains(s, "): the server holds it as ") })
 		j.Alerts = slices.DeleteFunc(j.Alerts, func(a shape.Alert) bool { return j.Error != nil && a.Detail == j.Error.Message }) // the story has it
 	}
 	return &page{View: "job", Title: row.Name(), State: row.Status(), Lead: lead, Live: true, Actions: v.jobActions(j),

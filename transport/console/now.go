@@ -71,10 +71,18 @@ func (v *visit) concernLines(a shape.Attention) concernLines {
 			v.leadIntoProject(&l, *c.Project)
 		} else {
 			v.leadElsewhere(&l)
+			l.sayServer()
 		}
 		out.Lines = append(out.Lines, l)
 	}
 	return out
+}
+
+// sayServer rewords what the archive tells of a job or a route. The other details may be a user's text.
+func (l *concernLine) sayServer() {
+	if of := plain(l.Of); l.Detail != nil && (of == "job" || of == "route") {
+		l.Detail = new(sayServer(*l.Detail))
+	}
 }
 
 // Counting reads a group's failures at every update of the page, so it stops at these many lines and failures.

@@ -12,6 +12,7 @@ import (
 type goingOn struct {
 	Project   shape.Project // whose figures these are; zero for a visitor without any
 	Several   bool          // projects
+	Archives  bool          // a daemon is known
 	Cards     []nowCard
 	Doors     []door
 	Unstarted *shape.Agent // was minted, and no agent of the project has connected yet
@@ -109,6 +110,7 @@ func (g *goingOn) archive(v *visit) error {
 	if err := v.getIfAllowed("/daemons", &daemons); err != nil || len(daemons) == 0 {
 		return err
 	}
+	g.Archives = true
 	var jobs shape.Page[shape.Job]
 	if err := v.get(query("/jobs", "open", true, "limit", pageRows), &jobs); err != nil {
 		return err

@@ -15,6 +15,17 @@ type Content struct {
 	Pairs       []CopyPair `json:"pairs"`
 }
 
+// Remedy says what would make the content safer, where the reason does not; "" otherwise.
+func (c Content) Remedy() string {
+	switch c.Verdict {
+	case "single":
+		return "to be safe, it needs a second copy on another disk"
+	case "shared":
+		return "they would be lost together, also if two daemons hold them; to be safe, it needs a copy on another disk"
+	}
+	return ""
+}
+
 // Copy is one copy of some content.
 type Copy struct {
 	DaemonID    string  `json:"daemon_id"`

@@ -57,6 +57,7 @@ type Job struct {
 	ParentID   *string       `json:"parent_id"`
 	EvictAfter bool          `json:"evict_after"`
 	Refresh    bool          `json:"refresh"`
+	Mend       bool          `json:"mend"`   // a refresh that replaces rotten files only
 	Reason     *string       `json:"reason"` // why it was made, unless a person asked for this very job
 	BatchID    *string       `json:"batch_id"`
 	PolicyID   *string       `json:"policy_id"`
