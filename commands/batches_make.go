@@ -199,7 +199,8 @@ func (o *options) runBatch(ctx context.Context, c *client, run *batchRun, p *job
 		exit := exitf(ExitFailed, "no resource fits")
 		exit.hint = "a path begins with the id of a root, as `signalbox inventory resources DAEMON` shows it; " + hintReading
 		if p != nil && (p.given("label") || p.given("category")) {
-			exit.hint = "a label or category must be spelled as in the source's torrent client, and different flags must all fit"
+			exit.hint = "a label or category must be spelled as in the source's torrent client, as `signalbox inventory resources DAEMON` " +
+				"shows it, and different flags must all fit"
 		}
 		stop = exit
 	case queued == 0 && refused > 0:

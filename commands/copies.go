@@ -235,6 +235,9 @@ func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) 
 	} else {
 		o.out.say("%s", strings.Join(sums, ", "))
 	}
+	if t.Counts["shared"] > 0 {
+		o.out.say("shared: %s", shape.Content{Verdict: "shared"}.Remedy())
+	}
 	for _, d := range t.Daemons {
 		o.out.say("%s %s", oneLine(d.Name), o.holderText(&d))
 	}

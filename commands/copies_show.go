@@ -135,6 +135,8 @@ func (o *options) showCopies(r record[shape.Content]) error {
 	}
 	if c.Verdict == "rotten" {
 		o.out.say("`signalbox copies mend %s` replaces the rotten files from another copy", shortKey(c.Key))
+	} else if remedy := c.Remedy(); remedy != "" {
+		o.out.say("%s", remedy)
 	}
 	return nil
 }

@@ -24,8 +24,8 @@ func newDaemonCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "daemon",
 		Short: "Run and look after an archive daemon on this machine",
-		Long: `A daemon holds content on one machine and does the work of archive jobs there. It connects out to Archive Control, which is
-part of "signalbox serve", keeps its own database, and needs one configuration file.
+		Long: `A daemon holds content on one machine and does the work of archive jobs there. It connects out to control, which is the
+server ("signalbox serve"). A daemon keeps its own database and needs one configuration file.
 
 What control knows of daemons is shown by "signalbox daemons".`,
 		Example: `  signalbox daemon init --config nas.toml --control wss://box.example/daemon/v2 --name nas --content media=/srv/media

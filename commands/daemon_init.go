@@ -55,11 +55,11 @@ missing, and a password that you type goes into a file beside the configuration.
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&in.control, "control", "", "URL of Archive Control: wss://HOST/daemon/v2, or ws:// on loopback")
+	f.StringVar(&in.control, "control", "", "URL of control, which is the Signalbox server: wss://HOST/daemon/v2, or ws:// on loopback")
 	f.StringVar(&in.name, "name", "", "name of this machine; default: its host name")
 	f.StringVar(&in.role, "role", "source_and_target", "source, target or source_and_target; content can be brought back only between daemons that are both")
 	f.StringVar(&in.dataDir, "state-dir", "", "directory of the daemon's database; default: the configuration file's name with -state")
-	f.StringVar(&in.tokenFile, "token-file", "daemon.token", "file with the token of Archive Control, mode 0600 (daemon.token in control's data directory)")
+	f.StringVar(&in.tokenFile, "token-file", "daemon.token", "file with control's token, mode 0600 (daemon.token in the server's data directory)")
 	f.StringVar(&in.pin, "certificate-sha256", "", "pin control's certificate: 64 hex digits")
 	f.BoolVar(&in.allowPlain, "allow-plain", false, "permit ws:// to another machine: the token crosses the network in clear")
 	f.StringArrayVar(&in.content, "content", nil, "content root, [ID=]PATH; may be repeated")
@@ -81,12 +81,12 @@ func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) er
 	setup := &clientSetup{dialog: o.newDialog()}
 	defer setup.close()
 	if in.control == "" && held.IsClient() {
-		if in.control, err = setup.ask("URL of control, such as wss://box.example/daemon/v2", ""); err != nil {
+		if in.control, err = setup.ask("URL of the Signalbox server, such as wss://box.example/daemon/v2", ""); err != nil {
 			return err
 		}
 	}
 	if in.control == "" {
-		return usagef("--control is required: the URL of Archive Control, such as wss://box.example/daemon/v2")
+		return usagef("--control is required: the URL of the Signalbox server, such as wss://box.example/daemon/v2")
 	}
 	if file, err = filepath.Abs(file); err != nil {
 		return err
