@@ -44,7 +44,7 @@ exports.copy = async (browser, given) => {
   assert.ok(await page.evaluate(() => window.stayed), 'the page was loaded again');
 
   await page.goto(content);
-  await see(main, '2 copies on 2 machines');
+  await see(main, '2 copies on 2 daemons');
   await see(main, 'its job');
 };
 
