@@ -120,7 +120,7 @@ func onlyInforms(warning string) bool {
 // timeOrderedID is short for an id of the archive or of rooms. These begin with their time: all of one minute share 8 characters.
 func timeOrderedID(id any) string { return strings.TrimSuffix(clip(13, id), "…") }
 
-var advisedCommand = regexp.MustCompile("`signalbox (daemons show|routes test|jobs explain|jobs retry|jobs restore|jobs cancel) ([0-9a-f-]{36})`")
+var advisedCommand = regexp.MustCompile("`signalbox\\s(daemons show|routes test|jobs explain|jobs retry|jobs restore|jobs cancel) ([0-9a-f-]{36})`")
 
 // adviseOnPage points a job's advice to the pages and buttons that do what its commands do.
 func (v *visit) adviseOnPage(w *why) {
