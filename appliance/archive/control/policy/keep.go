@@ -92,11 +92,18 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 		}
 	}
 	if best == nil {
+		if i := slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return x.Damaged > 0 }); i >= 0 && refusal == "" {
+			refusal = rotten(c.Copies[i].Daemon).problem
+		}
 		note(problemf("%s; %s", why, cmp.Or(refusal, "no other daemon may take one")))
 		return out
 	}
 	out.step, out.why = best, why
 	return out
+}
+
+func rotten(daemon string) outcome {
+	return problemf("the copy at %s is rotten; `signalbox copies mend CONTENT` puts that right", daemon)
 }
 
 // better prefers a daemon that is online; then the one that is queued already, so that a plan holds still; then the order of To,
@@ -157,7 +164,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	case there != nil && there.Verifying:
 		return waitf("the copy at %s is being verified", target.Name)
 	case there != nil && there.Damaged > 0:
-		return problemf("the copy at %s is rotten; `signalbox copies mend CONTENT` puts that right", target.Name)
+		return rotten(target.Name)
 	case pl.p.Enabled && slices.ContainsFunc(pl.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == target.No && g.at.After(pl.p.UpdatedAt) }):
 		// It covers the content only since then. Given up before it was enabled, the copy back was in its dry run.
 		return problemf("another policy has given it up at %s; `signalbox policies retry NAME` copies it back", target.Name)

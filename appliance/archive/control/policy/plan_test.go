@@ -175,6 +175,7 @@ func TestPlan(t *testing.T) {
 		{"an incomplete copy is completed", func(s *scene) { s.put(s.film, attic).Complete = false }, Due, "transfer box>attic", ""},
 		{"a rotten copy is left to a person", func(s *scene) { s.copied(attic).Damaged = 1 }, Unmet, "transfer box>cellar", "at attic is rotten"},
 		{"a rotten copy keeps the source", func(s *scene) { s.ripe(); s.copied(shed); s.film.At(attic).Damaged = 1 }, Unmet, "-", "rotten"},
+		{"a rotten source is why a copy lacks", func(s *scene) { s.film.At(box).Damaged = 1; s.copied(attic); s.rule.To = at(attic) }, Unmet, "-", "at box is rotten"},
 		{"a rotten source is not copied", func(s *scene) { s.film.At(box).Damaged = 1; s.copied(cellar) }, Due, "transfer cellar>attic", ""},
 		{"downloading", func(s *scene) { s.film.At(box).Complete = false }, Waiting, "-", "not complete"},
 		{"a copy that nobody read", func(s *scene) { s.seeded(); s.copied(attic); s.put(s.film, cellar) }, Due, "adopt cellar>cellar", "verified first"},
