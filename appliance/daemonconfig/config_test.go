@@ -88,7 +88,7 @@ func TestRules(t *testing.T) {
 		{"client id", change("0b5e7a4e-3c0f-4d8e-9a51-6f0c2d1e8b77", "0B5E7A4E-3c0f-4d8e-9a51-6f0c2d1e8b77"), []string{"client_id: must be a UUID in lower " +
 			"case, such as 0b5e7a4e-3c0f-4d8e-9a51-6f0c2d1e8b77; make one with signalbox daemon init"}},
 		{"role", change("source_and_target\"", "sauce\""), []string{`role: must be one of source, target, source_and_target, got "sauce"`}},
-		{"no token file", change(`"daemon.token"`, `""`), []string{"token_file: must be set: the file that holds the token of Archive Control"}},
+		{"no token file", change(`"daemon.token"`, `""`), []string{"token_file: must be set: the file that holds the daemons' token"}},
 		{"pin", change(`certificate_sha256 = ""`, `certificate_sha256 = "ab"`), []string{"tls.certificate_sha256: must be 64 hex digits"}},
 		{"backend", change(`"directory"`, `"floppy"`), []string{`backend.kind: must be one of directory, qbittorrent, transmission, got "floppy"`}},
 		{"library mode", change(`library_mode = "0600"`, `library_mode = "rw"`), []string{`backend.library_mode: must be octal permission bits up to 0777 ` +

@@ -35,7 +35,7 @@ func (c *Config) problems() []config.Problem {
 	if n := len(filepath.Join(c.DataDir, SocketFile)); c.DataDir != "" && n > 107 {
 		v.add("data_dir", "is too long: the status socket %s in it would have a path of %d bytes, and at most 107 are possible", SocketFile, n)
 	}
-	v.require("token_file", c.TokenFile, "must be set: the file that holds the token of Archive Control")
+	v.require("token_file", c.TokenFile, "must be set: the file that holds the daemons' token")
 	if n := len(c.Name); n < 1 || n > 128 || !utf8.ValidString(c.Name) || strings.ContainsFunc(c.Name, unicode.IsControl) {
 		v.add("name", "must be a text of 1 to 128 bytes without control characters")
 	}
@@ -121,7 +121,7 @@ func (v *validator) control(c *Config) {
 	u, err := url.Parse(c.Control)
 	switch {
 	case c.Control == "":
-		v.add("control", "must be set: the URL of Archive Control, such as wss://box.example/daemon/v2")
+		v.add("control", "must be set: the URL of the server, such as wss://box.example/daemon/v2")
 	case err != nil || u.Host == "" || u.Scheme != "wss" && u.Scheme != "ws":
 		v.add("control", "must be a ws:// or wss:// URL, such as wss://box.example/daemon/v2")
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
