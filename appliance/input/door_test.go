@@ -32,7 +32,8 @@ var ownReaders = map[string][]string{
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink"},
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
 		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:prose",
-		"transport/console:bulkRetryForm", "transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:homeOf"},
+		"transport/console:bulkRetryForm", "transport/console:roughAge",
+		"transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:homeOf"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {

@@ -14,7 +14,7 @@ func TestSetupFitsTheOwnAuthority(t *testing.T) {
 	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Server.TLSMode = config.TLSInternal }))
 	admin := signedIn(t, s, "admin")
 	const form = "/p/default/agents/new"
-	minted := admin.post(form, "name", "web", "address", s.URL()).is(http.StatusOK).shows("trust its authority")
+	minted := admin.post(form, "name", "web", "address", s.URL()).is(http.StatusOK).shows("make the worker trust it")
 	if n := strings.Count(minted.text(), strings.Fields(s.Appliance().Authority().PEM)[2]); n != 5 { // the example, and four ways to run a worker
 		t.Errorf("the authority is in %d of steps and example", n)
 	}
