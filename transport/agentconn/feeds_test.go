@@ -37,12 +37,18 @@ func TestOldFeedParksNoNewSession(t *testing.T) {
 		_ = ws.Abort()
 		<-o.offline
 	}
+	// The lock orders each wait with the looks that leaving starts: the race detector does not see through a closed socket.
+	settle := func() {
+		o.ws.feeds.wg.Wait()
+		o.ws.feeds.mu.Lock()
+		defer o.ws.feeds.mu.Unlock()
+	}
 	leave(served())
 	back := served()
 	release()
-	o.ws.feeds.wg.Wait()
+	settle()
 	leave(back)
-	o.ws.feeds.wg.Wait()
+	settle()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.parked != 0 {
