@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
@@ -441,6 +442,7 @@ func TestCleanUpAfterCloseResumes(t *testing.T) {
 		r.restart() // in the middle of the clean-up
 		await(t, "the end of the first call", first.ctx.Done())
 		r.call("close").end <- result{}
+		synctest.Wait() // for the record of its end; a kill before that rightly repeats it
 		w = r.accept()
 		w.noEvents()
 		r.restart()
