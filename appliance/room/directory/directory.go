@@ -133,9 +133,9 @@ func roomFor(tx store.Reader, id uuid.UUID) (room.Room, error) {
 	return r, err
 }
 
-// readable is roomFor for somebody who may read the room: by the ownership rule (rooms A.6), or by being in it. To others
+// Readable is roomFor for somebody who may read the room: by the ownership rule (rooms A.6), or by being in it. To others
 // it is not there. Whatever names a room in a refusal finds it this way first.
-func readable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
+func Readable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	r, err := roomFor(tx, id)
 	if err != nil || r.MayRead(by) {
 		return r, err
@@ -147,9 +147,9 @@ func readable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	return r, err
 }
 
-// writable is readable for somebody who may write to the room: by the ownership rule (rooms A.6), or as its manager.
+// writable is Readable for somebody who may write to the room: by the ownership rule (rooms A.6), or as its manager.
 func writable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
-	r, err := readable(tx, by, id)
+	r, err := Readable(tx, by, id)
 	if err != nil {
 		return r, err
 	}

@@ -70,7 +70,7 @@ func (d *Directory) CreateDocument(ctx context.Context, by room.Actor, id uuid.U
 		return Document{}, err
 	}
 	err = d.st.Update(ctx, "create room document", func(tx *store.Tx) error {
-		r, err := readable(tx, by, id)
+		r, err := Readable(tx, by, id)
 		if err != nil {
 			return err
 		}
@@ -157,7 +157,7 @@ func ownDocument(tx store.Reader, by room.Actor, id uuid.UUID) (Document, error)
 	if err != nil {
 		return doc, named(err, "document %s", id)
 	}
-	r, err := readable(tx, by, doc.Room.ID)
+	r, err := Readable(tx, by, doc.Room.ID)
 	if err != nil {
 		return doc, named(err, "document %s", id)
 	}
@@ -184,7 +184,7 @@ func ownDocument(tx store.Reader, by room.Actor, id uuid.UUID) (Document, error)
 // Another agent's own documents are left out.
 func (d *Directory) Documents(ctx context.Context, by room.Actor, id uuid.UUID) (list []Document, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
-		r, err := readable(tx, by, id)
+		r, err := Readable(tx, by, id)
 		if err != nil {
 			return err
 		}
@@ -213,7 +213,7 @@ func (d *Directory) Document(ctx context.Context, by room.Actor, id uuid.UUID) (
 		if doc, err = selectDocument(tx, id); err != nil {
 			return named(err, "document %s", id)
 		}
-		r, err := readable(tx, by, doc.Room.ID)
+		r, err := Readable(tx, by, doc.Room.ID)
 		if err != nil {
 			return named(err, "document %s", id)
 		}

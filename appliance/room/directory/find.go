@@ -14,7 +14,7 @@ import (
 // Room finds a room that the actor may read or is in.
 func (d *Directory) Room(ctx context.Context, by room.Actor, id uuid.UUID) (r room.Room, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
-		r, err = readable(tx, by, id)
+		r, err = Readable(tx, by, id)
 		return err
 	})
 	return r, err

@@ -41,7 +41,7 @@ func setLink(tx *store.Tx, by room.Actor, r room.Room, l NewLink, field string) 
 	if err := checkText(prefix+"label", l.Label, 0, maxLabel); err != nil {
 		return err
 	}
-	target, err := readable(tx, by, l.Target)
+	target, err := Readable(tx, by, l.Target)
 	if err != nil {
 		return fieldOf(err, prefix+"target_room_id")
 	}
@@ -58,7 +58,7 @@ func (d *Directory) Unlink(ctx context.Context, by room.Actor, id, target uuid.U
 		if err != nil {
 			return err
 		}
-		to, err := readable(tx, by, target)
+		to, err := Readable(tx, by, target)
 		if err != nil {
 			return fieldOf(err, "target_room_id")
 		}
@@ -82,7 +82,7 @@ type LinkView struct {
 // Links returns the links from a room that the actor may read or is in, without those to rooms that it may not know of.
 func (d *Directory) Links(ctx context.Context, by room.Actor, id uuid.UUID) (links []LinkView, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
-		r, err := readable(tx, by, id)
+		r, err := Readable(tx, by, id)
 		if err != nil {
 			return err
 		}

@@ -137,14 +137,9 @@ func (d *Directory) Introduce(ctx context.Context, tx *store.Tx, by room.Actor, 
 	return added, d.record(ctx, tx, by, "room.people_added", "room", id, map[string]any{"people": some(names)})
 }
 
-// Readable returns a room that the actor may read. NotFound for any other.
-func Readable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
-	return readable(tx, by, id)
-}
-
 // Managed finds a room that takes people, and whose people the actor decides about.
 func Managed(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
-	r, err := readable(tx, by, id)
+	r, err := Readable(tx, by, id)
 	if err != nil {
 		return r, err
 	}
@@ -187,7 +182,7 @@ func (d *Directory) RemovePerson(ctx context.Context, by room.Actor, id, personI
 
 // personFor finds a person in the room whom the actor may remove.
 func personFor(tx store.Reader, by room.Actor, id, personID uuid.UUID) (r room.Room, p room.Person, err error) {
-	if r, err = readable(tx, by, id); err != nil {
+	if r, err = Readable(tx, by, id); err != nil {
 		return r, p, err
 	}
 	managing, err := manages(tx, by, r)
@@ -211,7 +206,7 @@ func personFor(tx store.Reader, by room.Actor, id, personID uuid.UUID) (r room.R
 // SetManager makes a person in the room a manager, or no longer one. Owner, managers and admins may do it.
 func (d *Directory) SetManager(ctx context.Context, by room.Actor, id, personID uuid.UUID, manager bool) error {
 	return d.st.Update(ctx, "set room manager", func(tx *store.Tx) error {
-		r, err := readable(tx, by, id)
+		r, err := Readable(tx, by, id)
 		if err != nil {
 			return err
 		}

@@ -189,7 +189,7 @@ func (d *Directory) References(ctx context.Context, by room.Actor) (list []Refer
 // ReferencesOf returns the references attached to a room that the actor may read or is in, by name.
 func (d *Directory) ReferencesOf(ctx context.Context, by room.Actor, id uuid.UUID) (list []Reference, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
-		r, err := readable(tx, by, id)
+		r, err := Readable(tx, by, id)
 		if err != nil {
 			return err
 		}

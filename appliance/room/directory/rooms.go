@@ -391,7 +391,7 @@ func (d *Directory) setArchived(ctx context.Context, by room.Actor, id uuid.UUID
 // PurgeDeleted.
 func (d *Directory) Delete(ctx context.Context, by room.Actor, id uuid.UUID) error {
 	return d.st.Update(ctx, "delete room", func(tx *store.Tx) error {
-		r, err := readable(tx, by, id)
+		r, err := Readable(tx, by, id)
 		if err != nil {
 			return err
 		}
