@@ -98,8 +98,10 @@ that the file leaves out gets its default. Doing it again changes nothing. ` + "
 			if err := send(dry); err != nil {
 				return err
 			}
-			if _, now, err := opts.automationRules(cmd.Context()); err == nil && !dry { // the import stands, also if this fails
-				opts.warnOfRules(now)
+			if !dry {
+				if _, now, err := opts.automationRules(cmd.Context()); err == nil { // the import stands, also if this fails
+					opts.warnOfRules(now)
+				}
 			}
 			return opts.showRuleChanges(done.Changes, dry)
 		},
