@@ -231,17 +231,30 @@ func queryNotifications(tx store.Reader, where string, args ...any) ([]Notificat
 
 // listNotifications returns a page of the messages of a project, newest first.
 func listNotifications(tx store.Reader, projectNo int64, f Filter, page agent.Page) ([]Notification, error) {
-	where, args := `WHERE n.project_no = ?`, []any{projectNo}
-	if !page.After.IsZero() {
-		where, args = where+` AND (n.created_at, n.id) `+page.Below()+` (?, ?)`, append(args, page.After.At, page.After.ID)
-	}
-	if f.State != "" {
-		where, args = where+` AND n.state = ?`, append(args, string(f.State))
-	}
+	numbers, args := notificationsQuery(projectNo, f, page)
+	return queryNotifications(tx, `WHERE n.notification_no IN (`+numbers+`) ORDER BY n.created_at DESC, n.id DESC`, args...)
+}
+
+// notificationsQuery selects the numbers of a page. It names the index: left alone, the planner takes the first that gives the
+// order, and looks for the few that are pending or dead among all that were sent.
+func notificationsQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
+	q, index := store.Where{}, "notifications_by_project"
 	if f.ChannelID != uuid.Nil {
-		where, args = where+` AND c.id = ?`, append(args, f.ChannelID)
+		index = "notifications_by_channel"
+		q.And(`channel_no = (SELECT channel_no FROM notification_channels WHERE id = ?)`, f.ChannelID)
 	}
-	return queryNotifications(tx, where+` ORDER BY n.created_at DESC, n.id DESC LIMIT ?`, append(args, page.Limit)...)
+	if partial := map[State]string{Pending: "notifications_due", Dead: "notifications_dead"}[f.State]; partial != "" {
+		index = partial
+		q.And(`state = '` + string(f.State) + `'`) // as the index has it
+	} else {
+		q.Equal("state", string(f.State))
+	}
+	q.And(`project_no = ?`, projectNo)
+	if !page.After.IsZero() {
+		q.And(`(created_at, id) `+page.Below()+` (?, ?)`, page.After.At, page.After.ID)
+	}
+	return q.Text(`SELECT notification_no FROM notifications INDEXED BY `+index) + ` ORDER BY created_at DESC, id DESC LIMIT ?`,
+		append(q.Args, page.Limit)
 }
 
 // notificationByID finds a message of the project.

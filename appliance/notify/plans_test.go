@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -41,6 +42,23 @@ func TestPlansOfNotifications(t *testing.T) {
 		got := storetest.Plan(t, db, statement)
 		if strings.Join(got, "; ") != strings.Join(want[name], "; ") {
 			t.Errorf("%s: plan\n%s\nwant\n%s", name, strings.Join(got, "\n"), strings.Join(want[name], "\n"))
+		}
+	}
+}
+
+func TestPlansOfTheList(t *testing.T) {
+	t.Parallel()
+	db, channel := storetest.Open(t), uuid.New()
+	for f, want := range map[Filter]string{
+		{}:                                "notifications_by_project (project_no=? AND (created_at,id)<(?,?))",
+		{ChannelID: channel}:              "notifications_by_channel (channel_no=? AND (created_at,id)<(?,?))",
+		{State: Pending}:                  "notifications_due",
+		{State: Dead}:                     "notifications_dead",
+		{State: Dead, ChannelID: channel}: "notifications_dead (channel_no=?)",
+	} {
+		query, _ := notificationsQuery(1, f, agent.Page{After: agent.Cursor{ID: uuid.New()}})
+		if plan := strings.Join(storetest.Plan(t, db, query), "; "); !strings.Contains(plan, want) {
+			t.Errorf("%+v: plan %s\nlacks %s", f, plan, want)
 		}
 	}
 }

@@ -390,3 +390,17 @@ func TestPlans(t *testing.T) {
 		}
 	}
 }
+
+func TestPlansOfTheListOfRuns(t *testing.T) {
+	t.Parallel()
+	db := storetest.Open(t)
+	for _, c := range []struct {
+		ruleNo       int64
+		state, index string
+	}{{0, "", "by_project"}, {1, Done, "by_rule"}, {0, Waiting, "due"}, {1, Acting, "due"}} {
+		query, _ := runsQuery(1, c.ruleNo, c.state, agent.Page{})
+		if plan := strings.Join(storetest.Plan(t, db, query), "; "); !strings.Contains(plan, "automation_runs_"+c.index) {
+			t.Errorf("%+v: %s", c, plan)
+		}
+	}
+}

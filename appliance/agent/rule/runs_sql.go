@@ -48,9 +48,17 @@ func openRuns(tx store.Reader, ruleNo int64) ([]Run, error) {
 
 // listRuns lists the runs of a rule, or with 0 of the project.
 func listRuns(tx store.Reader, projectNo, ruleNo int64, state string, page agent.Page) ([]Run, error) {
+	query, args := runsQuery(projectNo, ruleNo, state, page)
+	return store.List(tx, scanRun, query, args...)
+}
+
+func runsQuery(projectNo, ruleNo int64, state string, page agent.Page) (string, []any) {
 	where, args := ` WHERE u.project_no = ?`, []any{projectNo}
 	if ruleNo != 0 {
 		where, args = ` WHERE u.rule_no = ?`, []any{ruleNo}
+	}
+	if state == Waiting || state == Acting { // the few that are open, and not all that have ended
+		where = ` INDEXED BY automation_runs_due` + where + ` AND u.due_at IS NOT NULL`
 	}
 	if state != "" {
 		where, args = where+` AND u.state = ?`, append(args, state)
@@ -58,7 +66,7 @@ func listRuns(tx store.Reader, projectNo, ruleNo int64, state string, page agent
 	if !page.After.IsZero() {
 		where, args = where+` AND (u.created_at, u.id) `+page.Below()+` (?, ?)`, append(args, page.After.At, page.After.ID)
 	}
-	return store.List(tx, scanRun, sqlRuns+where+` ORDER BY u.created_at DESC, u.id DESC LIMIT ?`, append(args, page.Limit)...)
+	return sqlRuns + where + ` ORDER BY u.created_at DESC, u.id DESC LIMIT ?`, append(args, page.Limit)
 }
 
 func nextDue(tx store.Reader) (at time.Time, err error) {

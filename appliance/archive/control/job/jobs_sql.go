@@ -3,6 +3,7 @@ package job
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,7 +42,16 @@ func jobByID(tx store.Reader, id uuid.UUID) (Job, bool, error) {
 
 // listJobs returns up to limit jobs that match, newest first.
 func listJobs(tx store.Reader, f Filter, also []int64, before int64, limit int) ([]Job, error) {
+	query, args := jobsQuery(f, also, before, limit)
+	return store.All(tx, scanJob, query, args...)
+}
+
+// jobsQuery takes the jobs named by also for open.
+func jobsQuery(f Filter, also []int64, before int64, limit int) (string, []any) {
 	query := `SELECT ` + jobColumns + ` FROM archive_jobs WHERE job_no < ?`
+	if len(f.States) > 0 && !slices.ContainsFunc(f.States, isTerminal) { // jobs are kept for ever, and few are open
+		query = `SELECT ` + jobColumns + ` FROM archive_jobs INDEXED BY archive_jobs_open WHERE state < 90 AND job_no < ?`
+	}
 	args := []any{before}
 	if len(f.States) > 0 {
 		states := `state IN (?` + strings.Repeat(`, ?`, len(f.States)-1) + `)`
@@ -62,7 +72,7 @@ func listJobs(tx store.Reader, f Filter, also []int64, before int64, limit int) 
 		query += ` AND operation = ?`
 		args = append(args, int32(f.Operation))
 	}
-	return store.All(tx, scanJob, query+` ORDER BY job_no DESC LIMIT ?`, append(args, limit)...)
+	return query + ` ORDER BY job_no DESC LIMIT ?`, append(args, limit)
 }
 
 // jobsAtWork returns the running and stalled jobs with a route, before the number.

@@ -250,11 +250,20 @@ func selectAlerts(tx store.Reader, f AlertFilter) ([]Alert, error) {
 		}
 		a.DaemonID, a.JobID = daemon.UUID, job.UUID
 		return a, nil
-	}, `SELECT a.alert_no, coalesce(a.daemon_no, 0), d.id, coalesce(a.job_no, 0), j.id, a.kind, a.detail,
+	}, alertsQuery(f.Cleared), f.DaemonNo, f.JobNo, f.Limit, string(f.Kind))
+}
+
+// alertsQuery finds the open alerts by their index: the cleared ones are kept for ever.
+func alertsQuery(cleared bool) string {
+	index, open := ` INDEXED BY archive_alerts_open`, ` AND a.cleared_at IS NULL`
+	if cleared {
+		index, open = "", ""
+	}
+	return `SELECT a.alert_no, coalesce(a.daemon_no, 0), d.id, coalesce(a.job_no, 0), j.id, a.kind, a.detail,
 			a.raised_at, a.last_at, a.times, a.cleared_at
-		FROM archive_alerts a LEFT JOIN daemons d ON d.daemon_no = a.daemon_no LEFT JOIN archive_jobs j ON j.job_no = a.job_no
-		WHERE (?1 = 0 OR a.daemon_no = ?1) AND (?2 = 0 OR a.job_no = ?2) AND (?3 OR a.cleared_at IS NULL) AND ?5 IN ('', a.kind)
-		ORDER BY a.alert_no DESC LIMIT ?4`, f.DaemonNo, f.JobNo, f.Cleared, f.Limit, string(f.Kind))
+		FROM archive_alerts a` + index + ` LEFT JOIN daemons d ON d.daemon_no = a.daemon_no LEFT JOIN archive_jobs j ON j.job_no = a.job_no
+		WHERE (?1 = 0 OR a.daemon_no = ?1) AND (?2 = 0 OR a.job_no = ?2) AND ?4 IN ('', a.kind)` + open + `
+		ORDER BY a.alert_no DESC LIMIT ?3`
 }
 
 // DaemonCapabilities are what a daemon announced, sorted.
