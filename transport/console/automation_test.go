@@ -30,6 +30,13 @@ func TestAutomationRuleFromCreationToDeletion(t *testing.T) {
 	if manual, err := os.ReadFile("../../docs/automation.md"); err != nil || !strings.Contains(string(manual), lines) {
 		t.Errorf("the manual has other lines than\n%s\n%v", lines, err)
 	}
+	// The interop tests try these lines on Celery. Their application makes the last depend on a variable.
+	app, err := os.ReadFile("../../commands/testdata/interop/app.py")
+	for part := range strings.SplitSeq(lines, "\n\n") {
+		if err != nil || !strings.Contains(string(app), strings.TrimSpace(part)+"\n") {
+			t.Errorf("the application of the interop tests lacks\n%s\n%v", part, err)
+		}
+	}
 	editor := v.choose(v.get(all), "Retry a task that fails").shows("It would not have fired in the last week")
 	editor = v.fillIn(editor, "name", hostile, "task", hostile, "times", "99").is(http.StatusUnprocessableEntity, "Must be 1..20")
 	p := v.fillIn(editor, "times", "2", "channels", channel.ID).shows("Saved "+hostile, "Nothing has fired yet",
