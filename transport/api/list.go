@@ -19,6 +19,9 @@ const listChunk = 50
 // partialStretches is how many stretches without a full page a request with partial=true waits for.
 const partialStretches = 6
 
+// newerStretches is how many it waits for to count the rows above its pin, which may have been at the far end of a partial page.
+const newerStretches = 2 * partialStretches
+
 // lister reads a list and shows its rows.
 type lister[R, T any] struct {
 	read   func(agent.Page) ([]R, error)
@@ -62,8 +65,9 @@ func (l lister[R, T]) fill(page agent.Page, r *reach) (rows []R, err error) {
 // serveList answers with a page. A large one is read and written in chunks.
 func serveList[R, T any](a *API, w http.ResponseWriter, c *call, page agent.Page, l lister[R, T]) error {
 	q, r := c.query(), whole()
+	above := whole()
 	if l.search != nil && q.flag("partial", false) {
-		r.stretches = partialStretches
+		r.stretches, above.stretches = partialStretches, newerStretches
 	}
 	if err := q.err(); err != nil {
 		return err
@@ -81,7 +85,7 @@ func serveList[R, T any](a *API, w http.ResponseWriter, c *call, page agent.Page
 	}
 	var fields string
 	if pinned && len(rows) > 0 {
-		if fields, err = l.pinFields(first.After, l.place(&rows[0])); err != nil {
+		if fields, err = l.pinFields(first.After, l.place(&rows[0]), above); err != nil {
 			return err
 		}
 	} else if page.Limit <= listChunk || len(rows) < listChunk {
@@ -100,33 +104,39 @@ func serveList[R, T any](a *API, w http.ResponseWriter, c *call, page agent.Page
 }
 
 // pinFields are the fields that a pinned page has more than others, as JSON. A zero pin is put at the page's first row.
-func (l lister[R, T]) pinFields(pin, first agent.Cursor) (fields string, err error) {
-	newer := 0
+func (l lister[R, T]) pinFields(pin, first agent.Cursor, r *reach) (fields string, err error) {
+	newer, more := 0, false
 	if pin.IsZero() {
 		pin = first
 	} else {
-		newer, err = l.countAbove(first)
+		newer, more, err = l.countAbove(first, r)
 	}
-	return fmt.Sprintf(`"pin":%q,"newer":%d,`, encodeCursor(pin), newer), err
+	return fmt.Sprintf(`"pin":%q,"newer":%d,"more_newer":%t,`, encodeCursor(pin), newer, more), err
 }
 
-// countAbove counts the rows that come before one, up to shape.MaxNewer. Its reads begin small: mostly there are none, and to
-// ask a rare filter for more rows than it has reads the whole history.
-func (l lister[R, T]) countAbove(first agent.Cursor) (n int, err error) {
+// countAbove counts the rows that come before one. It stops at shape.MaxNewer and at the end of the reach; then there may be more.
+// Its reads begin small: mostly there are none, and to ask a rare filter for more rows than it has uses up the reach.
+func (l lister[R, T]) countAbove(first agent.Cursor, r *reach) (n int, more bool, err error) {
 	for page := (agent.Page{Limit: 1}); n < shape.MaxNewer; page.Limit = min(2*n, listChunk, shape.MaxNewer-n) {
-		rows, err := l.fill(page, whole())
-		if err != nil || len(rows) == 0 {
-			return n, err
+		rows, err := l.fill(page, r)
+		if err != nil {
+			return n, false, err
 		}
 		for i := range rows {
 			// By its time too, for the row may have left the list since it was read.
 			if page.After = l.place(&rows[i]); page.After.ID == first.ID || page.After.At.Before(first.At) {
-				return n, nil
+				return n, false, nil
 			}
 			n++
 		}
+		if !r.stopped.IsZero() {
+			return n, !r.stopped.At.Before(first.At), nil
+		}
+		if len(rows) == 0 {
+			return n, false, nil
+		}
 	}
-	return n, nil
+	return n, true, nil
 }
 
 // next is the way on after the last rows of a page. A full page has a cursor, even when no row follows.

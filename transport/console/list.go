@@ -64,7 +64,7 @@ func listOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
 		}
 	}
 	l.Items, marks = arrange(p.Items, marks)
-	l.Pin, l.Newer, l.MoreNewer = p.Pin+"."+marks, p.Newer+len(p.Items)-len(l.Items), p.Newer >= shape.MaxNewer
+	l.Pin, l.Newer, l.MoreNewer = p.Pin+"."+marks, p.Newer+len(p.Items)-len(l.Items), p.MoreNewer
 	if l.SearchedBackTo = p.SearchedBackTo; p.NextCursor != nil {
 		links.Set("cursor", *p.NextCursor)
 		l.Next = withQuery(v.here(), links)

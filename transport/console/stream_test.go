@@ -141,7 +141,8 @@ func TestListsOfTheAPICanBePinned(t *testing.T) {
 	}{{"tasks", 37, 37}, {"tasks", 120, shape.MaxNewer}, {"events", 2, 2}, {"commands", 1, 1}, {"audit", 1, 1}} {
 		before := read(c.list, "now")
 		grow(c.tasks)
-		if after := read(c.list, before.Pin); fmt.Sprint(after.Items) != fmt.Sprint(before.Items) || after.Newer != c.newer {
+		if after := read(c.list, before.Pin); fmt.Sprint(after.Items) != fmt.Sprint(before.Items) || after.Newer != c.newer ||
+			after.MoreNewer != (c.tasks > c.newer) {
 			t.Errorf("%s: %d newer, want %d; rows %v, were %v", c.list, after.Newer, c.newer, after.Items, before.Items)
 		}
 	}
