@@ -26,7 +26,7 @@ func batchRoutes() []route {
 			"`destination: {root, dir, category, labels}`, `hours`, and as for one job `policies`, `max_verify_age_seconds`, `allow_library_links`, `leave_out`, `accept_drop`",
 			answer: "202 Batch, whose preview is being made: `{id, operation, title, state: previewing|previewed|failed|started|finished|cancelled, paused, place, waits, hours, " +
 				"items, counts: {STATE: {items, bytes}}, preview: {files, carried_bytes, trashed_bytes, space: [{daemon, root, stays_bytes, passing_bytes, queued_bytes, " +
-				"keep_free_bytes, free_bytes, short_bytes, unfit_items}], conflicts, warnings: [{items, first, text}]}, error, …}`; 503 while a daemon is offline"}),
+				"keep_free_bytes, free_bytes, short_bytes, unfit_items}], conflicts, warnings: [{items, first, text, code?}]}, error, …}`; 503 while a daemon is offline"}),
 		read("/batches", (*API).listBatches, doc{query: archivePage, answer: "200 list of Batch, newest first"}),
 		read("/batches/{id}", (*API).getBatch, doc{query: "`wait` 0..120 seconds (0) while it is previewing or started. The path takes the beginning of an id, too", answer: "200 Batch"}),
 		read("/batches/{id}/items", (*API).listBatchItems, doc{query: "`state` new, queued, running, done, skipped, refused, failed or cancelled; " + archivePage,

@@ -76,7 +76,8 @@ func (a *API) explainJob(w http.ResponseWriter, c *call) error {
 		if err != nil {
 			return err
 		}
-		return reply(w, c, http.StatusOK, shape.JobExplanation{ArchiveExplanation: showExplained(&d.Explanation), Commands: showCommands(&d)})
+		return reply(w, c, http.StatusOK, shape.JobExplanation{ArchiveExplanation: showExplained(&d.Explanation), Commands: showCommands(&d),
+			Marked: d.Explanation.Marked})
 	})
 }
 

@@ -133,10 +133,14 @@ func showOldVersions(d *job.Detail) *shape.OldVersions {
 	return nil
 }
 
+func showOffer(o *job.Offer) shape.JobDecision {
+	return shape.JobDecision{Name: o.Name, Barred: optional.Of(string(o.Barred)), Daemon: optional.Of(o.Daemon)}
+}
+
 func showDetail(d *job.Detail) shape.JobDetail {
 	out := shape.JobDetail{Job: showJob(&d.Listed), PreviewID: idOrNull(d.Preview), Participants: each(d.Participants, showParticipant),
 		StepList: each(d.Steps, showStep), Commands: showCommands(d), Alerts: each(d.Alerts, showAlert),
-		Explanation: showExplained(&d.Explanation), OldVersions: showOldVersions(d)}
+		Explanation: showExplained(&d.Explanation), Decisions: each(d.Offers, showOffer), OldVersions: showOldVersions(d)}
 	if d.Definition != nil {
 		out.Definition = shape.Opaque{Value: showMessage(d.Definition)}
 	}

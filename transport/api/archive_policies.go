@@ -32,7 +32,8 @@ func policyRoutes() []route {
 		write("PUT", one, (*API).replacePolicy, doc{body: "`rule`, whole", answer: "200 Policy with the next revision, no longer enabled"}),
 		write("DELETE", one, (*API).removePolicy, doc{answer: "204; copies stay, and jobs that run go on"}),
 		read(one+"/plan", planPolicy(false), doc{query: planQuery, answer: "200 `{policy, counts: {VERDICT: N}, work: [{operation, daemon, root, items, bytes}], notes, " +
-			"items: [{content, name, bytes, copies, at, verdict, why, step: null | {operation, source, target, root, reason}, retry_at}], next_cursor}`, by what the daemons told last"}),
+			"items: [{content, name, bytes, copies, at, verdict, why, step: null | {operation, source, target, root, reason}, retry_at, called_off}], next_cursor}`, by what the daemons told last; " +
+			"`called_off`: a person has cancelled its step, and `retry` allows it again"}),
 		write("POST", one+"/dry-run", planPolicy(true), doc{query: planQuery, answer: "200 the plan, after the daemons were asked. Nothing is queued by it"}),
 		write("POST", one+"/enable", (*API).enablePolicy, doc{body: "`revision` of the policy in the plan that was seen", answer: "200 Policy; 409 when it has another by now"}),
 		write("POST", one+"/disable", policyVerb("disable", (*policy.Service).Disable), doc{answer: "200 Policy; its items leave the queue"}),
@@ -281,7 +282,7 @@ func sumPlan(v *policy.View, plan policy.Plan) shape.PolicyPlan {
 
 func showDecision(d *policy.Decision) shape.PolicyDecision {
 	out := shape.PolicyDecision{Content: d.Key, Name: d.Name, Bytes: d.Bytes, Copies: d.Copies, At: texts(d.At), Verdict: string(d.Verdict), Why: d.Why,
-		RetryAt: instant(d.RetryAt)}
+		RetryAt: instant(d.RetryAt), CalledOff: d.CalledOff}
 	if s := d.Step; s != nil {
 		out.Step = &shape.PolicyStep{Operation: operationWord(&s.Request), Source: *showMachine(s.Source), Target: *showMachine(s.Target), Root: optional.Of(s.Root),
 			Reason: s.Request.Origin.Reason}

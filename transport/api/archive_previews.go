@@ -17,6 +17,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/archive/term"
 	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/transport/api/shape"
@@ -311,7 +312,8 @@ func (b *body) methods(name string) []pb.MaterializeMethod {
 
 func showPreview(p *preflight.Preview) shape.Preview {
 	return shape.Preview{ID: p.ID.String(), Operation: enumText(p.Operation), State: string(p.State), Summary: p.Summary, Warnings: texts(p.Warnings),
-		Error: showArchiveError(p.Error), Started: p.JobNo != 0, JobID: idOrNull(p.Job), CreatedAt: shape.Time(p.CreatedAt),
+		WarningCodes: each(p.Warnings, func(w *string) string { return term.WarningCode(*w) }),
+		Error:        showArchiveError(p.Error), Started: p.JobNo != 0, JobID: idOrNull(p.Job), CreatedAt: shape.Time(p.CreatedAt),
 		FinishedAt: instant(p.FinishedAt), Request: showPreviewRequest(p.Request)}
 }
 

@@ -96,7 +96,8 @@ func jobRoutes() []route {
 		read("/archive/commands/{id}/explain", (*API).explainDaemonCommand, doc{answer: "200 `{command: {id, kind, step, step_attempt, daemon_id, daemon, state, lease, attempts, allowance, held, error, " +
 			"issued_at, …, deliveries: [{attempt, generation, claimed_at, sent_at, acked_at, outcome, reason}]}, job: null | Job, summary, sentences, waits_for, next_action}` of a command to a daemon, " +
 			"of a job or not. `generation` is of the connection that an attempt was made on"}),
-		read("/jobs/{id}/explain", (*API).explainJob, doc{answer: "200 `{summary, sentences, waits_for, next_action, commands}`: every command of the job, as above"}),
+		read("/jobs/{id}/explain", (*API).explainJob, doc{answer: "200 `{summary, sentences, waits_for, next_action, commands, marked}`: every command of the job, as above. " +
+			"`marked` has `summary`, `sentences` and `next_action` again, each as a Sentence"}),
 		write("POST", "/jobs/{id}/cancel", (*API).cancelJob, doc{body: "optional `reason`", answer: "200 JobDetail; 409 in a state that does not allow it"}),
 		write("POST", "/jobs/{id}/restore", (*API).restoreJob, doc{body: "optional `reason`", answer: "200 JobDetail of an eviction that puts its content back from the trash: `restore` is `asked`, later `done`, and the job ends as cancelled; 409 when there is nothing to put back"}),
 		write("POST", "/jobs/{id}/retry", (*API).retryJob, doc{body: "optional `attempts` to grant, of the step or of sends, 1..100", answer: "200 JobDetail; 409 in a state that does not allow it"}),

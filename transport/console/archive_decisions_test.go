@@ -86,6 +86,19 @@ func TestAHeldJobIsResumedOrTakenAsCompleted(t *testing.T) {
 	}
 }
 
+func TestWhatTheServerWouldRefuseHasNoButton(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	sample.Open(t, s.URL(), s.Config.DataDir).FillHeldJob()
+	o := signedIn(t, s, "operator")
+	job := o.get(o.get("/").leads("Compare and decide")).shows("Resume…", "The job is held: the server cannot").lacks("holds it as")
+	s.Stop()
+	s.Write(`UPDATE archive_jobs SET undone = 1`)
+	s.Restart()
+	o.get(job.path).shows("Not possible. A daemon has undone its part.", "Abandon…").lacks("Resume…", "Cancel job", "Try again")
+	o.post(job.path+"/resume", "reason", "looked at it").is(http.StatusConflict)
+}
+
 func TestAPolicyTriesAgainAndForgets(t *testing.T) {
 	t.Parallel()
 	clock := appliancetest.NewJump(0)

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,9 +16,6 @@ func TestSentencesOfTheArchiveInThePagesTerms(t *testing.T) {
 	const id = "01a2b009-4743-70a0-857c-717cd48ef66e"
 	for text, want := range map[string]string{
 		`file "a --copy" has 2 names; copy the bytes (--copy)`: `file "a --copy" has 2 names; copy the bytes (“` + labelCopyBytes + `”)`,
-		"Daemon nas accepted execute_step VERIFY 7s ago.":      "Daemon nas accepted “Verify the copy” 7 s ago.",
-		"Step MATERIALIZE runs (3 of 5).":                      "Step “Put in place” runs (3 of 5).",
-		"Command close_job waits to be sent.":                  "Command “Close the job” waits to be sent.",
 		"Control does not know this job":                       "The server does not know this job",
 		"version control/a is rotten at control":               "version control/a is rotten at control",
 		"nas must have a copy":                                 "there must be a copy on nas",
@@ -41,57 +37,57 @@ func TestSentencesOfTheArchiveInThePagesTerms(t *testing.T) {
 	}
 }
 
-// A preview's sentences are read from their source, since most need a torrent client or an old daemon to be said.
-func TestNoPreviewNamesAFlag(t *testing.T) {
-	t.Parallel()
-	files, _ := filepath.Glob("../../appliance/archive/control/preflight/*.go")
-	flag, seen := regexp.MustCompile(`[ (]--[a-z]`), 0
+// literalsIn are the quoted texts of the product's files that match.
+func literalsIn(t *testing.T, pattern string) (texts []string) {
+	t.Helper()
+	files, _ := filepath.Glob("../../appliance/archive/" + pattern)
 	for _, file := range files {
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
 		source, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, literal := range quotedName.FindAllString(string(source), -1) {
-			text, _ := strconv.Unquote(literal)
-			if strings.HasSuffix(file, "_test.go") || !flag.MatchString(" "+text) || strings.Contains(text, "`") {
-				continue
-			}
-			if seen++; flag.MatchString(" " + inPageTerms(text)) {
-				t.Errorf("%s: pageTerms lacks the flag in %q", filepath.Base(file), text)
+		for line := range strings.Lines(string(source)) {
+			for _, literal := range quotedName.FindAllString(line, -1) {
+				text, _ := strconv.Unquote(literal)
+				texts = append(texts, text)
 			}
 		}
 	}
-	if seen == 0 {
-		t.Error("no sentence with a flag was found")
+	if len(texts) == 0 {
+		t.Fatalf("no text was found in %s", pattern)
+	}
+	return texts
+}
+
+// A preview's sentences are read from their source, since most need a torrent client or an old daemon to be said.
+func TestNoPreviewNamesAFlagOrACommand(t *testing.T) {
+	t.Parallel()
+	forTerminal := regexp.MustCompile(`(^|[ (])--[a-z]|signalbox [a-z]`)
+	for _, text := range literalsIn(t, "control/preflight/*.go") {
+		if forTerminal.MatchString(text) {
+			t.Errorf("%q must take its flag or command from package term", text)
+		}
+	}
+	for _, text := range literalsIn(t, "term/term.go") {
+		if forTerminal.MatchString(inPageTerms(text)) {
+			t.Errorf("pageTerms lacks %q", text)
+		}
 	}
 }
 
 // The sentences about jobs are read from their source too: most need a daemon and the server to disagree.
 func TestNoJobSpeaksOfControl(t *testing.T) {
 	t.Parallel()
-	control, seen := regexp.MustCompile(`(^| )[Cc]ontrol\b`), 0
+	control := regexp.MustCompile(`(^| )[Cc]ontrol\b`)
 	for _, part := range []string{"job", "decide", "preflight", "inventory", "command"} {
-		files, _ := filepath.Glob("../../appliance/archive/control/" + part + "/*.go")
-		for _, file := range files {
-			source, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for line := range strings.Lines(string(source)) {
-				for _, literal := range quotedName.FindAllString(line, -1) {
-					text, _ := strconv.Unquote(literal)
-					if strings.HasSuffix(file, "_test.go") || !strings.Contains(text, " ") || !control.MatchString(text) || strings.Contains(text, "control char") {
-						continue
-					}
-					if seen++; control.MatchString(inPageTerms(text)) {
-						t.Errorf("%s: namesControl does not find it in %q", filepath.Base(file), text)
-					}
-				}
+		for _, text := range literalsIn(t, "control/"+part+"/*.go") {
+			if strings.Contains(text, " ") && !strings.Contains(text, "control char") && control.MatchString(inPageTerms(text)) {
+				t.Errorf("%s: namesControl does not find it in %q", part, text)
 			}
 		}
-	}
-	if seen == 0 {
-		t.Error("no sentence about control was found")
 	}
 }
 
@@ -105,12 +101,12 @@ func TestNowSaysServerForControl(t *testing.T) {
 
 func TestHeldDecisionsFitTheJob(t *testing.T) {
 	t.Parallel()
-	j := shape.JobDetail{Job: shape.Job{State: "manual", Operation: "transfer", EvictAfter: true}, Participants: []shape.Participant{{Daemon: "attic"}}}
-	if resume := heldDecisions(j)[0]; resume.Barred != "" || !strings.Contains(resume.Files, "trash") {
-		t.Errorf("resuming a move: %+v", resume)
+	j := shape.JobDetail{Job: shape.Job{State: "manual", Operation: "transfer", EvictAfter: true}, Decisions: []shape.JobDecision{{Name: "resume"}}}
+	if all := jobDecisions(j); len(all) != 1 || all[0].Barred != "" || !strings.Contains(all[0].Files, "trash") {
+		t.Errorf("resuming a move: %+v", all)
 	}
-	j.Participants[0].Reported.Raw = json.RawMessage(`{"state":"failed"}`)
-	if resume := heldDecisions(j)[0]; resume.Barred != "The job has ended on attic." {
+	j.Decisions[0].Barred, j.Decisions[0].Daemon = new("ended"), new("attic")
+	if resume := jobDecisions(j)[0]; resume.Barred != "The job has ended on attic." {
 		t.Errorf("resuming what has ended: %+v", resume)
 	}
 }

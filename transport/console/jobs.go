@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
-	"strings"
 
 	"signalbox/transport/api/shape"
 )
@@ -207,7 +206,6 @@ func jobPage(v *visit) (*page, error) {
 			explanation.Advice = ""
 		}
 		explanation.Attempts = nil
-		explanation.Story = slices.DeleteFunc(explanation.Story, func(s string) bool { return strings.Contains(s, "): the server holds it as ") })
 		j.Alerts = slices.DeleteFunc(j.Alerts, func(a shape.Alert) bool { return j.Error != nil && a.Detail == j.Error.Message }) // the story has it
 	}
 	return &page{View: "job", Title: row.Name(), State: row.Status(), Lead: lead, Live: true, Actions: v.jobActions(j),

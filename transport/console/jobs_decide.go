@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -16,10 +17,10 @@ type jobDecision struct {
 	Barred                    string // why it is not possible
 }
 
-// heldDecisions are the ways out of a hold. One that the server would refuse is shown with the reason, and without a button.
+// heldDecisions are the ways out of a hold.
 func heldDecisions(j shape.JobDetail) []jobDecision {
 	resume := jobDecision{Name: "resume", Verb: "Resume", Effect: "The daemons go on from where the server stands. If that contradicts what they find, the job is held again.",
-		Files: "What has arrived at the target is kept, and the rest follows. The source stays as it is.", Barred: whyNoResume(j)}
+		Files: "What has arrived at the target is kept, and the rest follows. The source stays as it is."}
 	complete := jobDecision{Name: "complete", Verb: "Take as completed", Final: true, Files: "Every file stays as it is.",
 		Effect: "The server believes, without further proof, that the content is whole at the target. The source can be given up only if the target had reported its commit."}
 	abandon := jobDecision{Name: "abandon", Verb: "Abandon", Final: true, Effect: "The job ends as failed, and the daemons forget it.",
@@ -41,22 +42,6 @@ func heldDecisions(j shape.JobDetail) []jobDecision {
 	return []jobDecision{resume, complete, abandon}
 }
 
-func whyNoResume(j shape.JobDetail) string {
-	if j.Restore != nil {
-		return ""
-	}
-	if j.Foreign {
-		return "The server has no record of what the job was to do."
-	}
-	over := []string{"cancelling", "cancelled"}
-	for _, s := range jobSides(j) {
-		if s.Closed || slices.Contains(over, s.State) || s.Says != nil && slices.Contains(append(over, "completed", "failed"), s.Says.State) {
-			return "The job has ended on " + s.Daemon + "."
-		}
-	}
-	return ""
-}
-
 var (
 	cancelDecision = jobDecision{Name: "cancel", Verb: "Cancel job", Effect: "The daemons undo their parts, one after the other.",
 		Files: "The source stays as it was. Nothing that the job made at the target is left."}
@@ -64,28 +49,36 @@ var (
 		Files: "The files move from the trash to their places. Nothing is replaced: if a name is taken, the job is held."}
 )
 
+// jobDecisions puts the server's into words. One that is barred is shown with the reason, and without a button.
 func jobDecisions(j shape.JobDetail) (all []jobDecision) {
-	manual := j.State == "manual"
-	if !j.Ended() && j.Operation == "evict" && (manual || j.Committed && j.Restore == nil) {
-		all = append(all, restoreDecision)
-	}
-	switch {
-	case manual:
-		all = append(all, heldDecisions(j)...)
-	case !j.Ended() && !j.Committed && j.Outcome == nil:
-		all = append(all, cancelDecision)
+	known := append(heldDecisions(j), restoreDecision, cancelDecision)
+	for _, offered := range j.Decisions {
+		i := slices.IndexFunc(known, func(d jobDecision) bool { return d.Name == offered.Name })
+		if i < 0 {
+			continue
+		}
+		d := known[i]
+		if bar := plain(offered.Barred); bar != "" {
+			d.Barred = cmp.Or(map[string]string{
+				"no_definition": "The server has no record of what the job was to do.",
+				"undone":        "A daemon has undone its part.",
+				"ended":         "The job has ended on " + plain(offered.Daemon) + ".",
+			}[bar], sentence(words(bar)))
+		}
+		all = append(all, d)
 	}
 	return all
 }
+
+const labelRetry = "Try again"
 
 // jobActions are the buttons of a job that is not held for one of the three decisions.
 func (v *visit) jobActions(j shape.JobDetail) (actions []action) {
 	if j.State == "manual" {
 		return nil
 	}
-	retried := []string{"operator_hold", "command_unacked", "no_space", "retry_backoff", "backend_unavailable"}
-	if j.Waiting != nil && slices.Contains(retried, j.Waiting.Reason) {
-		actions = append(actions, action{Label: "Try again", Icon: "rotate-cw", URL: v.url("jobs", j.ID, "retry"), Post: true, Tone: "primary"})
+	if slices.ContainsFunc(j.Decisions, func(d shape.JobDecision) bool { return d.Name == "retry" }) {
+		actions = append(actions, action{Label: labelRetry, Icon: "rotate-cw", URL: v.url("jobs", j.ID, "retry"), Post: true, Tone: "primary"})
 	}
 	for _, d := range jobDecisions(j) {
 		actions = append(actions, action{Label: d.Verb + "…", URL: v.url("jobs", j.ID, d.Name)})

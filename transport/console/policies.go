@@ -95,7 +95,7 @@ func policyPage(v *visit) (*page, error) {
 		action{Label: "Edit…", Icon: "pencil", URL: here + "/edit"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
 	var remedies []action
 	// What a person has cancelled only waits, and is not counted as unmet.
-	if plan.Counts["unmet"] > 0 || slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return strings.Contains(d.Why, "policies retry") }) {
+	if plan.Counts["unmet"] > 0 || slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return d.CalledOff }) {
 		remedies = append(remedies, action{Label: "Try again", URL: here + "/retry", Post: true})
 	}
 	if slices.ContainsFunc(plan.Items, lost) {

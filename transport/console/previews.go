@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/archive/term"
 	"signalbox/appliance/fault"
 	"signalbox/transport/api/shape"
 )
@@ -38,8 +39,8 @@ func (v *visit) readPreview(id string) (*previewView, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Asked, p.ByDigests = *p.Request, slices.ContainsFunc(p.Warnings, onlyInforms)
-	p.Warnings = slices.DeleteFunc(p.Warnings, onlyInforms)
+	p.Asked = *p.Request
+	p.ByDigests = p.dropWarning(term.CodeByDigests) // every plain directory gets it: as a warning, it would teach people to skip the others
 	p.Source, p.Target = labelOf(daemons, p.Asked.SourceID), labelOf(daemons, p.Asked.TargetID)
 	if p.JobID == nil {
 		p.Name, err = v.resourceName(p.Asked.SourceID, p.Asked.ResourceID)
@@ -49,6 +50,15 @@ func (v *visit) readPreview(id string) (*previewView, error) {
 	err = v.getIfAllowed(path("jobs", p.JobID), &j)
 	p.Name = j.Name()
 	return p, err
+}
+
+// dropWarning takes the warning with that code away, and reports whether there was one.
+func (p *previewView) dropWarning(code string) bool {
+	i := slices.Index(p.WarningCodes, code)
+	if i >= 0 {
+		p.Warnings, p.WarningCodes = slices.Delete(p.Warnings, i, i+1), slices.Delete(p.WarningCodes, i, i+1)
+	}
+	return i >= 0
 }
 
 func (p *previewView) givesUp() bool { return p.Operation == "evict" || p.Asked.EvictAfter }
@@ -104,7 +114,7 @@ func previewPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	if p.WantsConsent() { // the refusal names the same files
-		p.Warnings = slices.DeleteFunc(p.Warnings, func(w string) bool { return strings.Contains(w, " will be left out and ") })
+		p.dropWarning(term.CodeLeftOut)
 	}
 	if p.Planned() {
 		if err := v.readPlan(p); err != nil {

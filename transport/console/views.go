@@ -25,7 +25,6 @@ func (c *Console) parseViews() *template.Template {
 		"json":          indentJSON,
 		"millis":        millis,
 		"number":        number,
-		"onlyInforms":   onlyInforms,
 		"plain":         plain,
 		"prose":         prose,
 		"query":         query,

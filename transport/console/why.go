@@ -140,52 +140,6 @@ func (v *visit) whyTask(slug, engine, taskID string) (*why, error) {
 	return w, nil
 }
 
-func (v *visit) whyJob(id string) (*why, error) {
-	var e shape.JobExplanation
-	if err := v.get(path("jobs", id, "explain"), &e); err != nil {
-		return nil, err
-	}
-	w := newWhy("", e.Summary, e.Sentences, shape.NextStep{})
-	w.sayOfflineOnce()
-	if !strings.HasPrefix(e.NextAction, "Nothing") {
-		w.Advice = e.NextAction
-	}
-	v.adviseOnPage(w)
-	for _, c := range e.Commands {
-		for _, d := range c.Deliveries {
-			to := c.Daemon + ": " + strings.ToLower(words(cmp.Or(plain(c.Step), c.Kind)))
-			w.Attempts = append(w.Attempts, whyAttempt{to, d.Outcome, plain(d.Reason), d.ClaimedAt})
-		}
-	}
-	if !slices.ContainsFunc(w.Attempts, func(a whyAttempt) bool { return a.Outcome != "acked" }) {
-		w.Attempts = nil // the steps tell it better
-	}
-	const newest = 20
-	w.Attempts = w.Attempts[max(0, len(w.Attempts)-newest):]
-	return w, nil
-}
-
-// sayOfflineOnce keeps, of the sentences that say a job's daemon is offline, the one with its name and when it was last seen.
-func (w *why) sayOfflineOnce() {
-	var named []string
-	for _, s := range slices.Clone(w.Story) {
-		daemon, _, ok := strings.Cut(s, " is offline, last seen ")
-		if !ok {
-			continue
-		}
-		named = append(named, s)
-		w.Story = slices.DeleteFunc(w.Story, func(other string) bool {
-			return other != s && (strings.HasPrefix(sentence(other), daemon+" is offline") ||
-				strings.HasPrefix(sentence(other), daemon+": the daemon went offline") ||
-				strings.Contains(other, " is not sent: The daemon is offline"))
-		})
-	}
-	if len(named) > 0 && strings.HasSuffix(w.Summary, " a daemon that is offline.") {
-		w.Summary = strings.Join(named, " ")
-		w.Story = slices.DeleteFunc(w.Story, func(s string) bool { return slices.Contains(named, s) })
-	}
-}
-
 func (v *visit) whyMessage(e shape.ItemExplanation) *why {
 	w := newWhy(tone(messageFate(e.Code)), e.Summary, e.Sentences, shape.NextStep{})
 	switch e.Code {

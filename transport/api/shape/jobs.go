@@ -3,6 +3,7 @@ package shape
 import (
 	"encoding/json"
 
+	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
 )
 
@@ -185,6 +186,14 @@ type ArchiveExplanation struct {
 type JobExplanation struct {
 	ArchiveExplanation
 	Commands []DaemonCommand `json:"commands"`
+	Marked   job.Marked      `json:"marked"`
+}
+
+// JobDecision is something that a person can decide about a job now.
+type JobDecision struct {
+	Name   string  `json:"name"`   // retry, restore, cancel, resume, complete or abandon
+	Barred *string `json:"barred"` // why a held job cannot be resumed: no_definition, undone or ended
+	Daemon *string `json:"daemon"` // at which it has ended
 }
 
 // JobDetail is everything about one job but its story.
@@ -198,6 +207,7 @@ type JobDetail struct {
 	Reservations []Reservation      `json:"reservations"`
 	Alerts       []Alert            `json:"alerts"`
 	Explanation  ArchiveExplanation `json:"explanation"`
+	Decisions    []JobDecision      `json:"decisions"`
 	OldVersions  *OldVersions       `json:"old_versions"`
 }
 
@@ -223,17 +233,18 @@ type JobEntry struct {
 
 // Preview is what a job would do, and whether it may start.
 type Preview struct {
-	ID         string            `json:"id"`
-	Operation  string            `json:"operation"`
-	State      string            `json:"state"` // running, passed or failed
-	Summary    preflight.Summary `json:"summary"`
-	Warnings   []string          `json:"warnings"`
-	Error      *ArchiveError     `json:"error"`
-	Started    bool              `json:"started"` // a job was made of it
-	JobID      *string           `json:"job_id"`  // that job; null: none
-	CreatedAt  Time              `json:"created_at"`
-	FinishedAt *Time             `json:"finished_at"`
-	Request    *PreviewRequest   `json:"request,omitempty"`
+	ID           string            `json:"id"`
+	Operation    string            `json:"operation"`
+	State        string            `json:"state"` // running, passed or failed
+	Summary      preflight.Summary `json:"summary"`
+	Warnings     []string          `json:"warnings"`
+	WarningCodes []string          `json:"warning_codes"` // one for each warning; most are empty
+	Error        *ArchiveError     `json:"error"`
+	Started      bool              `json:"started"` // a job was made of it
+	JobID        *string           `json:"job_id"`  // that job; null: none
+	CreatedAt    Time              `json:"created_at"`
+	FinishedAt   *Time             `json:"finished_at"`
+	Request      *PreviewRequest   `json:"request,omitempty"`
 }
 
 // PreviewRequest is what a preview is about.

@@ -58,15 +58,16 @@ type PolicyStep struct {
 
 // PolicyDecision is what a policy makes of one piece of content.
 type PolicyDecision struct {
-	Content string      `json:"content"`
-	Name    string      `json:"name"`
-	Bytes   uint64      `json:"bytes"`
-	Copies  int         `json:"copies"` // that count
-	At      []string    `json:"at"`
-	Verdict string      `json:"verdict"`
-	Why     string      `json:"why"`
-	Step    *PolicyStep `json:"step"`
-	RetryAt *Time       `json:"retry_at"`
+	Content   string      `json:"content"`
+	Name      string      `json:"name"`
+	Bytes     uint64      `json:"bytes"`
+	Copies    int         `json:"copies"` // that count
+	At        []string    `json:"at"`
+	Verdict   string      `json:"verdict"`
+	Why       string      `json:"why"`
+	Step      *PolicyStep `json:"step"`
+	RetryAt   *Time       `json:"retry_at"`
+	CalledOff bool        `json:"called_off"` // a person has cancelled its step; a retry of the policy allows it again
 }
 
 // PolicyWork sums up the steps of one kind at one daemon: where copies are made or verified, or given up.

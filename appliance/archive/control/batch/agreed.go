@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/archive/term"
 )
 
 // Agreed is what the preview of a batch said of one item.
@@ -107,6 +108,7 @@ type Remark struct {
 	Items int    `json:"items"`
 	First string `json:"first"`
 	Text  string `json:"text"`
+	Code  string `json:"code,omitempty"` // of a warning that has one
 	key   string
 }
 
@@ -121,7 +123,7 @@ func remark(list []Remark, key, name, text string) []Remark {
 	if len(list) == maxRemarks {
 		return list
 	}
-	return append(list, Remark{Items: 1, First: name, Text: text, key: key})
+	return append(list, Remark{Items: 1, First: name, Text: text, Code: term.WarningCode(text), key: key})
 }
 
 // lasting splits a need into what stays below which root, and what is free again after the job.

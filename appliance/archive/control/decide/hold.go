@@ -103,3 +103,35 @@ func (c *change) unwait() {
 		j.State, j.Kept, j.Wait = j.Kept, noState, 0
 	}
 }
+
+// Bar is why a held job cannot go on.
+type Bar string
+
+// The bars.
+const (
+	NoDefinition  Bar = "no_definition"
+	PartUndone    Bar = "undone"
+	EndedAtDaemon Bar = "ended"
+)
+
+var barWords = map[Bar]string{
+	NoDefinition:  "the job has no definition here: it can be accepted as completed or abandoned",
+	PartUndone:    "a daemon has undone its part: the job can be accepted as completed or abandoned",
+	EndedAtDaemon: "the job has ended at a daemon: it can be accepted as completed or abandoned",
+}
+
+// ResumeBar is "" for a job that can go on. The role is that of the daemon at which it has ended.
+func (j *Job) ResumeBar() (Bar, pb.ParticipantRole) {
+	switch {
+	case j.Definition == "":
+		return NoDefinition, 0
+	case j.Undone:
+		return PartUndone, 0
+	}
+	for _, role := range j.roles() {
+		if p := j.Party(role); p.Closed || p.State == cancelled || p.State == cancelling || terminalEnd(p) {
+			return EndedAtDaemon, role
+		}
+	}
+	return "", 0
+}

@@ -177,15 +177,9 @@ func (c *change) resumeJob() error {
 		return c.refuse("resumed")
 	case j.Restore != NoRestore:
 		return c.restoreJob()
-	case j.Definition == "":
-		return fault.New(fault.Conflict, "the job has no definition here: it can be accepted as completed or abandoned")
-	case j.Undone:
-		return fault.New(fault.Conflict, "a daemon has undone its part: the job can be accepted as completed or abandoned")
 	}
-	for _, role := range j.roles() {
-		if p := j.Party(role); p.Closed || p.State == cancelled || p.State == cancelling || terminalEnd(p) {
-			return fault.New(fault.Conflict, "the job has ended at a daemon: it can be accepted as completed or abandoned")
-		}
+	if bar, _ := j.ResumeBar(); bar != "" {
+		return fault.New(fault.Conflict, "%s", barWords[bar])
 	}
 	j.State, j.Kept, j.Wait, j.Code = waiting, running, waitReconcile, codeNone
 	c.do(Audit{Resumed})

@@ -1,18 +1,18 @@
 package job
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/decide"
+	"signalbox/appliance/archive/term"
 )
 
 // advice names the one next action of a person for a job, with a command line that works as it stands, but
 // for what only the person knows.
-func (jt *jobTx) advice(d Detail) (string, error) {
+func (jt *jobTx) advice(d Detail) (term.Sentence, error) {
 	j := &jt.row
 	switch j.State {
 	case statePending:
@@ -27,29 +27,30 @@ func (jt *jobTx) advice(d Detail) (string, error) {
 	case stateWaiting:
 		advice, err := jt.adviceWait(d)
 		if j.Restore == decide.NoRestore && jt.view.MayRestore() == nil {
-			advice += jt.does(" To have the content back instead: %s.", "jobs restore")
+			advice = advice.Then(jt.does(" To have the content back instead: %s.", "jobs restore"))
 		}
 		return advice, err
 	case stateManual:
 		return jt.adviceManual(d), nil
 	case stateCompleted, stateCancelled:
-		return "Nothing.", nil
+		return term.Say("Nothing.").As(term.CodeNothing), nil
 	case stateFailed:
 		return jt.adviceFailed(d), nil
 	}
-	return jt.does("Nothing: it goes on by itself; %s follows it.", "jobs watch"), nil
+	return jt.does("Nothing: it goes on by itself; %s follows it.", "jobs watch").As(term.CodeNothing), nil
 }
 
 // does puts a command line into a sentence: of the job, unless something else is named.
-func (jt *jobTx) does(sentence, command string, about ...string) string {
+func (jt *jobTx) does(sentence, command string, about ...string) term.Sentence {
 	if len(about) == 0 {
 		about = []string{jt.row.ID.String()}
 	}
-	return fmt.Sprintf(sentence, "`signalbox "+command+" "+strings.Join(about, " ")+"`")
+	line := "`signalbox " + command + " " + strings.Join(about, " ") + "`"
+	return term.Say(sentence, term.Part{Text: line, Kind: term.KindCommandLine, Value: command, ID: about[0]})
 }
 
 // adviceHeld is for a step whose command is not sent.
-func (jt *jobTx) adviceHeld(d Detail, c *Sent) (string, error) {
+func (jt *jobTx) adviceHeld(d Detail, c *Sent) (term.Sentence, error) {
 	if j := &jt.row; j.RouteNo != 0 {
 		ready, why, err := jt.e.routes.Ready(jt.rtx, j.RouteNo)
 		if err != nil || !ready {
@@ -59,11 +60,11 @@ func (jt *jobTx) adviceHeld(d Detail, c *Sent) (string, error) {
 	if p := jt.peers[c.Daemon.No]; p.Paused {
 		return jt.does("Give one of the two daemons another configuration: %s.", "daemons show", p.ID.String()), nil
 	}
-	return jt.does("Nothing: what holds the command back passes by itself; %s follows it.", "jobs watch"), nil
+	return jt.does("Nothing: what holds the command back passes by itself; %s follows it.", "jobs watch").As(term.CodeNothing), nil
 }
 
 // adviceRoute is for a job whose route is not ready.
-func (jt *jobTx) adviceRoute(d Detail, why string) string {
+func (jt *jobTx) adviceRoute(d Detail, why string) term.Sentence {
 	if strings.Contains(why, "create the route again") {
 		return jt.does("Cancel it: %s. Then remove the route, create it again and make the job anew: the route will not be ready again.", "jobs cancel")
 	}
@@ -77,7 +78,7 @@ func (jt *jobTx) routeID(d Detail) string {
 	return d.Asked().Route.String()
 }
 
-func (jt *jobTx) adviceWait(d Detail) (string, error) {
+func (jt *jobTx) adviceWait(d Detail) (term.Sentence, error) {
 	j := &jt.row
 	switch j.Wait {
 	case waitOffline:
@@ -98,11 +99,11 @@ func (jt *jobTx) adviceWait(d Detail) (string, error) {
 		return jt.does("Start or mend that torrent client (signalbox daemon check on its machine tells what is wrong), then have it tried at once: %s. It is tried again without that too.",
 			"jobs retry"), nil
 	case waitBackoff:
-		return jt.does("Nothing: it is tried again by itself; %s has it tried at once.", "jobs retry"), nil
+		return jt.does("Nothing: it is tried again by itself; %s has it tried at once.", "jobs retry").As(term.CodeNothing), nil
 	case waitReserved:
 		holder, err := jt.holder()
 		if err != nil {
-			return "", err
+			return term.Sentence{}, err
 		}
 		if holder != uuid.Nil {
 			return jt.does("Wait for the other job, or end it: %s says where it stands.", "jobs explain", holder.String()), nil
@@ -110,29 +111,25 @@ func (jt *jobTx) adviceWait(d Detail) (string, error) {
 	case waitOperator:
 		return jt.does("Put right what failed, then grant attempts: %s.", "jobs retry"), nil
 	case waitRetention:
-		return jt.does("Nothing until the retention is over; %s has the time.", "jobs show"), nil
+		return jt.does("Nothing until the retention is over; %s has the time.", "jobs show").As(term.CodeNothing), nil
 	}
-	return jt.does("Nothing: it goes on by itself; %s follows it.", "jobs watch"), nil
+	return jt.does("Nothing: it goes on by itself; %s follows it.", "jobs watch").As(term.CodeNothing), nil
 }
 
 // adviceManual is for a held job. What would be refused is not offered.
-func (jt *jobTx) adviceManual(d Detail) string {
-	resumes := jt.row.Definition != nil && !jt.row.Undone
-	for _, s := range d.Participants {
-		at := s.Reported.GetState()
-		resumes = resumes && !s.Closed && !isTerminal(at) && at != stateCancelling && s.State != stateCancelled && s.State != stateCancelling
-	}
-	id := jt.row.ID.String()
+func (jt *jobTx) adviceManual(d Detail) term.Sentence {
+	bar, _ := jt.resumeBar(d)
+	resumes, id := bar == "", jt.row.ID.String()
 	switch restores := jt.view.MayRestore() == nil; {
 	case restores && jt.row.Restore != decide.NoRestore && jt.view.Code == pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE:
 		return jt.does("The trash has no more to give. End the job: %s. Then transfer the content back from the target.", "jobs resolve", id,
-			"--abandon --reason 'WHY'") + jt.does(" Or put the files in their place yourself, then: %s.", "jobs restore")
+			"--abandon --reason 'WHY'").Then(jt.does(" Or put the files in their place yourself, then: %s.", "jobs restore"))
 	case restores && jt.row.Restore != decide.NoRestore:
-		return jt.does("Put right what is in the way, then: %s.", "jobs restore") +
-			jt.does(" Or end the job and leave every file where it is: %s.", "jobs resolve", id, "--abandon --reason 'WHY'")
+		return jt.does("Put right what is in the way, then: %s.", "jobs restore").
+			Then(jt.does(" Or end the job and leave every file where it is: %s.", "jobs resolve", id, "--abandon --reason 'WHY'"))
 	case restores && resumes:
-		return jt.does("Put the content back at the source: %s.", "jobs restore") + jt.does(" Or put right what is wrong, then go on with "+
-			"the eviction: %s; --complete or --abandon in the place of --resume end it and leave the trash to you.", "jobs resolve", id, "--resume --reason 'WHY'")
+		return jt.does("Put the content back at the source: %s.", "jobs restore").Then(jt.does(" Or put right what is wrong, then go on with "+
+			"the eviction: %s; --complete or --abandon in the place of --resume end it and leave the trash to you.", "jobs resolve", id, "--resume --reason 'WHY'"))
 	}
 	if !resumes {
 		return jt.does("Look at the content on both sides, then decide: %s, or --complete in the place of --abandon if the job's work is there.",
@@ -143,9 +140,9 @@ func (jt *jobTx) adviceManual(d Detail) string {
 }
 
 // adviceFailed is how a job is made anew.
-func (jt *jobTx) adviceFailed(d Detail) string {
+func (jt *jobTx) adviceFailed(d Detail) term.Sentence {
 	if jt.row.Placeholder {
-		return "Look at the daemon's own directories for files of the job."
+		return term.Say("Look at the daemon's own directories for files of the job.")
 	}
 	asked := d.Asked()
 	const again = "Put right what failed, then look whether it would pass: %s. A retry is a new job."

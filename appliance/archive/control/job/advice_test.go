@@ -1,10 +1,12 @@
 package job_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/term"
 )
 
 // In every state that asks for a person there is exactly one next action, with a command line; and in every other one, what
@@ -15,7 +17,12 @@ func TestEveryStateHasOneNextAction(t *testing.T) {
 	id := r.staging()
 	look := func(what string, want string) {
 		t.Helper()
-		next := r.show(id).Explanation.NextAction
+		x := r.show(id).Explanation
+		next := x.NextAction
+		if marked := x.Marked.NextAction; (marked.Code == term.CodeNothing) != strings.HasPrefix(next, "Nothing") ||
+			!slices.ContainsFunc(marked.Parts, func(p term.Part) bool { return strings.HasPrefix(p.Text, "`signalbox "+p.Value+" "+p.ID) }) {
+			t.Errorf("%s: marked as %#v", what, marked)
+		}
 		if strings.Count(next, "`") != 2 || strings.Count(next, "`signalbox ") != 1 || !strings.Contains(next, "`signalbox "+want) ||
 			strings.Contains(next, "%!") || !strings.HasSuffix(next, ".") {
 			t.Errorf("%s: %q, want `signalbox %s`", what, next, want)

@@ -10,87 +10,127 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
+	"signalbox/appliance/archive/term"
 )
 
-// explain says what a job waits for.
-func (jt *jobTx) explain(d Detail) (x Explanation, err error) {
-	say := func(format string, args ...any) { x.Sentences = append(x.Sentences, fmt.Sprintf(format, args...)) }
-	j, now := &jt.row, jt.rtx.Now()
-	step := ""
-	if d.Step != 0 {
-		step = strings.ToUpper(stepText(d.Step))
+// telling is an explanation in the making.
+type telling struct {
+	Marked
+	waitsFor string
+}
+
+func (x *telling) say(format string, args ...any) { x.sayAs("", format, args...) }
+
+func (x *telling) sayAs(code, format string, args ...any) {
+	x.Sentences = append(x.Sentences, term.Say(format, args...).As(code))
+}
+
+// The server's name in the daemons' protocol, within a sentence and at its start.
+var (
+	control      = term.Part{Text: "control", Kind: term.KindServer}
+	controlFirst = term.Part{Text: "Control", Kind: term.KindServer}
+)
+
+func stepPart(step pb.JobStep) term.Part {
+	if step == 0 {
+		return term.Part{}
 	}
+	return term.Part{Text: strings.ToUpper(stepText(step)), Kind: term.KindStep, Value: stepText(step)}
+}
+
+// explain says what a job waits for.
+func (jt *jobTx) explain(d Detail) (Explanation, error) {
+	x := telling{Marked: Marked{Sentences: []term.Sentence{}}}
+	if err := jt.tellOf(&x, d); err != nil {
+		return Explanation{}, err
+	}
+	if x.Summary.Code = stateText(jt.row.State); jt.row.State == stateWaiting {
+		x.Summary.Code = waitReason(jt.row.Wait)
+	}
+	out := Explanation{Summary: x.Summary.String(), WaitsFor: x.waitsFor, NextAction: x.NextAction.String(), Marked: x.Marked}
+	for _, s := range x.Sentences {
+		out.Sentences = append(out.Sentences, s.String())
+	}
+	return out, nil
+}
+
+func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
+	j, now, step := &jt.row, jt.rtx.Now(), stepPart(d.Step)
 	switch j.State {
 	case statePending:
-		x.Summary, x.WaitsFor = "The job was made and not started.", "a person"
+		x.Summary, x.waitsFor = term.Say("The job was made and not started."), "a person"
 	case statePreflight:
-		x.Summary, x.WaitsFor = "The preflight checks the content and the daemons afresh.", "the preflight"
+		x.Summary, x.waitsFor = term.Say("The preflight checks the content and the daemons afresh."), "the preflight"
 	case stateAssigning:
-		x.Summary, x.WaitsFor = "The daemons are being told about the job.", jt.waitsFor(stateAssigning)
+		x.Summary, x.waitsFor = term.Say("The daemons are being told about the job."), jt.waitsFor(stateAssigning)
 	case stateRunning, stateStalled:
-		x.Summary = fmt.Sprintf("Step %s runs (%d of %d).", step, j.Position+1, max(len(d.Steps), 1))
-		x.WaitsFor = jt.waitsFor(stateRunning)
+		x.Summary = term.Say("Step %s runs (%d of %d).", step, j.Position+1, max(len(d.Steps), 1))
+		x.waitsFor = jt.waitsFor(stateRunning)
 		if c := heldBack(d); c != nil {
-			x.Summary = fmt.Sprintf("Step %s is to begin (%d of %d), and its command is held back.", step, j.Position+1, max(len(d.Steps), 1))
+			x.Summary = term.Say("Step %s is to begin (%d of %d), and its command is held back.", step, j.Position+1, max(len(d.Steps), 1))
 		}
 		if jt.view.PurgeDue() && slices.Contains(jt.actors(stateRunning), roleTarget) {
-			x.Summary = "The retention is over: the target proves its copy again before the trash is emptied."
+			x.Summary = term.Say("The retention is over: the target proves its copy again before the trash is emptied.")
 		}
 		if j.State == stateStalled {
-			x.Summary = fmt.Sprintf("Step %s makes no progress.", step)
+			x.Summary = term.Say("Step %s makes no progress.", step)
 			if !j.MovedAt.IsZero() {
-				say("No byte or file counter has moved since %s.", archive.TimeText(j.MovedAt, now))
+				x.say("No byte or file counter has moved since %s.", archive.TimeText(j.MovedAt, now))
 			}
 		}
 	case stateWaiting:
-		jt.explainWait(&x, say, d, now)
+		jt.explainWait(x, d, now)
 	case stateCancelling:
-		x.Summary = fmt.Sprintf("The job is being wound down, one daemon at a time; it ends as %s.", stateText(j.Outcome))
-		x.WaitsFor = jt.waitsFor(stateCancelling)
+		x.Summary = term.Say("The job is being wound down, one daemon at a time; it ends as %s.", stateText(j.Outcome))
+		x.waitsFor = jt.waitsFor(stateCancelling)
 	case stateManual:
 		lastCopy, err := jobAlerted(jt.rtx, archive.AlertLastCopy, j.TargetNo, j.No)
 		if err != nil {
-			return x, err
+			return err
 		}
-		jt.explainManual(&x, say, d, lastCopy)
+		jt.explainManual(x, d, lastCopy)
 	case stateCompleted, stateFailed, stateCancelled:
-		x.Summary, x.WaitsFor = fmt.Sprintf("The job is %s.", stateText(j.State)), "nothing"
+		x.Summary, x.waitsFor = term.Say("The job is %s.", stateText(j.State)), "nothing"
 		if j.Restore == decide.Restored {
-			say("The content is back in its place at daemon %s.", jt.peers[j.SourceNo].Name)
+			x.say("The content is back in its place at daemon %s.", jt.peers[j.SourceNo].Name)
 		}
 		if j.Placeholder {
-			say("Control does not know this job: only a daemon had it. It was abandoned there, and its files were left.")
+			x.say("%s does not know this job: only a daemon had it. It was abandoned there, and its files were left.", controlFirst)
 		}
 	}
 	if jt.view.PurgeDue() && (j.State == stateWaiting || j.State == stateManual) {
-		say("The purge waits: nothing is deleted from the trash of daemon %s before the copy at daemon %s is proven again.",
+		x.say("The purge waits: nothing is deleted from the trash of daemon %s before the copy at daemon %s is proven again.",
 			jt.peers[j.SourceNo].Name, jt.peers[j.TargetNo].Name)
 	}
 	if x.NextAction, err = jt.advice(d); err != nil {
-		return x, err
+		return err
 	}
-	if err := jt.explainRoute(&x, say, d); err != nil {
-		return x, err
+	if err := jt.explainRoute(x, d); err != nil {
+		return err
 	}
 	if d.Error != nil {
-		say("%s (%s).", strings.TrimSuffix(d.Error.GetMessage(), "."), codeText(d.Error.GetCode()))
+		code := ""
+		if d.Error.GetMessage() == j.WaitDetail {
+			code = term.CodeWaitDetail
+		}
+		x.sayAs(code, "%s (%s).", strings.TrimSuffix(d.Error.GetMessage(), "."), codeText(d.Error.GetCode()))
 	}
 	for _, c := range d.Commands {
-		jt.explainCommand(say, c, now)
+		jt.explainCommand(x, c, now)
 	}
 	for _, s := range d.Participants {
 		switch {
 		case isTerminal(j.State) && (s.Closed || !s.Assigned):
 		case isTerminal(j.State) && !s.Peer.Online:
-			say("Daemon %s does not know yet that the job is over: it is told when it registers.", s.Peer.Name)
+			x.say("Daemon %s does not know yet that the job is over: it is told when it registers.", s.Peer.Name)
 		case !s.Peer.Online && !isTerminal(j.State):
-			say("Daemon %s is offline, last seen %s.", s.Peer.Name, archive.TimeText(s.Peer.LastSeenAt, now))
+			x.sayAs(term.CodeOffline, "Daemon %s is offline, last seen %s.", s.Peer.Name, archive.TimeText(s.Peer.LastSeenAt, now))
 		}
 	}
 	if why := j.Asked().Origin.Reason; why != "" {
-		say("Why it was made: %s.", why)
+		x.say("Why it was made: %s.", why)
 	}
-	return x, nil
+	return nil
 }
 
 // heldBack finds the command of a step that is not sent now.
@@ -103,38 +143,38 @@ func heldBack(d Detail) *Sent {
 	return nil
 }
 
-func (jt *jobTx) explainWait(x *Explanation, say func(string, ...any), d Detail, now time.Time) {
+func (jt *jobTx) explainWait(x *telling, d Detail, now time.Time) {
 	j := &jt.row
 	switch j.Wait {
 	case waitOffline:
-		x.Summary, x.WaitsFor = "The job waits for a daemon that is offline.", jt.waitsFor(j.Kept)
+		x.Summary, x.waitsFor = term.Say("The job waits for a daemon that is offline."), jt.waitsFor(j.Kept)
 		if jt.view.PurgeDue() { // it needs both
-			x.WaitsFor = jt.waitsFor(stateUnknown)
+			x.waitsFor = jt.waitsFor(stateUnknown)
 		}
 	case waitUnacked:
-		x.Summary, x.WaitsFor = "A command was sent as often as allowed and never acknowledged.", jt.waitsFor(j.Kept)
+		x.Summary, x.waitsFor = term.Say("A command was sent as often as allowed and never acknowledged."), jt.waitsFor(j.Kept)
 	case waitRoute:
-		x.Summary, x.WaitsFor = "The job waits for its route.", "the route"
+		x.Summary, x.waitsFor = term.Say("The job waits for its route."), "the route"
 	case waitSpace:
-		x.Summary, x.WaitsFor = "The job waits for free space.", "free space"
+		x.Summary, x.waitsFor = term.Say("The job waits for free space."), "free space"
 	case waitBackend:
-		x.Summary, x.WaitsFor = "The job waits for the torrent client of a daemon.", "time"
+		x.Summary, x.waitsFor = term.Say("The job waits for the torrent client of a daemon."), "time"
 	case waitBackoff:
-		x.Summary, x.WaitsFor = "The job is tried again after a pause.", "time"
+		x.Summary, x.waitsFor = term.Say("The job is tried again after a pause."), "time"
 	case waitReconcile:
-		x.Summary, x.WaitsFor = "Control and a daemon are agreeing on where the job stands.", jt.waitsFor(j.Kept)
+		x.Summary, x.waitsFor = term.Say("%s and a daemon are agreeing on where the job stands.", controlFirst), jt.waitsFor(j.Kept)
 	case waitReserved:
-		x.Summary, x.WaitsFor = "The job waits for another job.", "another job"
+		x.Summary, x.waitsFor = term.Say("The job waits for another job."), "another job"
 	case waitOperator:
-		x.Summary, x.WaitsFor = "The job waits for a person.", "a person"
+		x.Summary, x.waitsFor = term.Say("The job waits for a person."), "a person"
 	case waitRetention:
-		x.Summary, x.WaitsFor = "The released copy is kept in the trash until its time is over.", "time"
+		x.Summary, x.waitsFor = term.Say("The released copy is kept in the trash until its time is over."), "time"
 	}
 	if j.WaitDetail != "" && (d.Error == nil || d.Error.GetMessage() != j.WaitDetail) {
-		say("%s.", strings.TrimSuffix(j.WaitDetail, "."))
+		x.sayAs(term.CodeWaitDetail, "%s.", strings.TrimSuffix(j.WaitDetail, "."))
 	}
 	if !j.RetryAt.IsZero() {
-		say("The next look is %s.", archive.TimeText(j.RetryAt, now))
+		x.say("The next look is %s.", archive.TimeText(j.RetryAt, now))
 	}
 	if j.Failures > 0 && j.Kept != statePreflight && d.Step != 0 {
 		step := d.Step
@@ -143,56 +183,57 @@ func (jt *jobTx) explainWait(x *Explanation, say func(string, ...any), d Detail,
 				step = c.Step
 			}
 		}
-		say("Step %s has failed %d of %d times.", strings.ToUpper(stepText(step)), j.Failures, j.Allowance)
+		x.say("Step %s has failed %d of %d times.", stepPart(step), j.Failures, j.Allowance)
 	}
-	say("It goes on as %s.", stateText(j.Kept))
+	x.sayAs(term.CodeReturnsTo, "It goes on as %s.", stateText(j.Kept))
 }
 
-func (jt *jobTx) explainManual(x *Explanation, say func(string, ...any), d Detail, lastCopy bool) {
-	x.Summary, x.WaitsFor = "The job is held: control cannot decide it, and neither side cleans anything up.", "a person"
+func (jt *jobTx) explainManual(x *telling, d Detail, lastCopy bool) {
+	x.Summary, x.waitsFor = term.Say("The job is held: %s cannot decide it, and neither side cleans anything up.", control), "a person"
 	switch {
 	case jt.row.Restore == decide.Restoring:
-		x.Summary = "The job is held: the content could not be put back. Nothing is purged."
+		x.Summary = term.Say("The job is held: the content could not be put back. Nothing is purged.")
 		return
 	case lastCopy:
-		x.Summary = "The job is held: the copy at the target is missing or changed, so the trash may hold the last one."
+		x.Summary = term.Say("The job is held: the copy at the target is missing or changed, so the trash may hold the last one.")
 		return
 	}
 	for _, s := range d.Participants {
-		words := "control holds it as not committed"
+		words := "not committed"
 		if s.Committed {
-			words = "control holds it as committed"
+			words = "committed"
 		}
 		if s.Reported == nil {
-			say("Daemon %s (%s): %s; it has reported no cursor.", s.Peer.Name, roleText(s.Role), words)
+			x.sayAs(term.CodeSide, "Daemon %s (%s): %s holds it as %s; it has reported no cursor.", s.Peer.Name, roleText(s.Role), control, words)
 			continue
 		}
-		say("Daemon %s (%s): %s; it reported %s at revision %d, event %d, %s.", s.Peer.Name, roleText(s.Role), words,
+		x.sayAs(term.CodeSide, "Daemon %s (%s): %s holds it as %s; it reported %s at revision %d, event %d, %s.", s.Peer.Name, roleText(s.Role), control, words,
 			stateText(s.Reported.GetState()), s.Reported.GetRevision(), s.Reported.GetLastEventSequence(),
 			map[bool]string{true: "committed", false: "not committed"}[s.Reported.GetCommitted()])
 	}
 }
 
 // explainCommand tells of a command that wants an answer, or whose work is under way.
-func (jt *jobTx) explainCommand(say func(string, ...any), c Sent, now time.Time) {
+func (jt *jobTx) explainCommand(x *telling, c Sent, now time.Time) {
 	name := jt.peers[c.Daemon.No].Name
-	what := c.Kind.String()
+	what := term.Part{Text: c.Kind.String(), Kind: term.KindDaemonCommand, Value: c.Kind.String()}
 	if c.Step != 0 {
-		what += " " + strings.ToUpper(stepText(c.Step))
+		what = stepPart(c.Step)
+		what.Text = c.Kind.String() + " " + what.Text
 	}
 	switch {
 	case c.State == command.Pending && c.Held != "":
-		say("Command %s for daemon %s is not sent: %s", what, name, c.Held)
+		x.say("Command %s for daemon %s is not sent: %s", what, name, c.Held)
 	case c.State == command.Pending:
-		say("Command %s waits to be sent to daemon %s.", what, name)
+		x.say("Command %s waits to be sent to daemon %s.", what, name)
 	case c.State == command.Sent:
-		say("Command %s (%s) was sent to daemon %s %s without an answer, last %s.", what, c.ID, name, times(c.Attempts),
+		x.say("Command %s (%s) was sent to daemon %s %s without an answer, last %s.", what, c.ID, name, times(c.Attempts),
 			archive.TimeText(c.LastSentAt, now))
 	case c.State == command.Parked:
-		say("Command %s (%s) was sent to daemon %s %s, as often as allowed, last %s, without an answer.", what, c.ID, name,
+		x.say("Command %s (%s) was sent to daemon %s %s, as often as allowed, last %s, without an answer.", what, c.ID, name,
 			times(c.Attempts), archive.TimeText(c.LastSentAt, now))
 	case c.State == command.Accepted && c.Lease == pb.LeaseState_LEASE_STATE_OPEN:
-		say("Daemon %s accepted %s %s and has not ended it.", name, what, archive.TimeText(c.AckedAt, now))
+		x.say("Daemon %s accepted %s %s and has not ended it.", name, what, archive.TimeText(c.AckedAt, now))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/term"
 	"signalbox/store"
 )
 
@@ -60,22 +61,22 @@ func (e *Engine) standing(tx store.Reader, f Filter, before int64) (numbers []in
 }
 
 // explainRoute tells what the route of a TRANSFER keeps it from.
-func (jt *jobTx) explainRoute(x *Explanation, say func(string, ...any), d Detail) error {
+func (jt *jobTx) explainRoute(x *telling, d Detail) error {
 	if !d.transfers() || heldBack(d) != nil {
 		return nil
 	}
 	if s := d.Standstill; s != nil && !s.Until.IsZero() {
-		x.Summary, x.WaitsFor = "The job waits for the hours of its route.", "time"
-		say("The route carries %s; it opens %s. What has arrived is kept.", s.hours, archive.TimeText(s.Until, jt.rtx.Now()))
-		x.NextAction = jt.does("Nothing: it goes on by itself. To have it go on now: %s.", "routes set", jt.routeID(d), "--hours always")
+		x.Summary, x.waitsFor = term.Say("The job waits for the hours of its route."), "time"
+		x.say("The route carries %s; it opens %s. What has arrived is kept.", s.hours, archive.TimeText(s.Until, jt.rtx.Now()))
+		x.NextAction = jt.does("Nothing: it goes on by itself. To have it go on now: %s.", "routes set", jt.routeID(d), "--hours always").As(term.CodeNothing)
 		return nil
 	} else if s != nil {
-		x.Summary, x.WaitsFor = "The job waits until a way of its route works.", "the route"
+		x.Summary, x.waitsFor = term.Say("The job waits until a way of its route works."), "the route"
 		x.NextAction = jt.does("Mend one of the ways; the job goes on by itself. To look at once: %s.", "routes test", jt.routeID(d))
 	}
 	ready, why, err := jt.e.routes.Ready(jt.rtx, d.RouteNo)
 	if err == nil && !ready {
-		say("Its route is not ready: %s. What has arrived is kept.", why)
+		x.say("Its route is not ready: %s. What has arrived is kept.", why)
 	}
 	return err
 }

@@ -98,6 +98,9 @@ func TestReconciliation(t *testing.T) {
 			if strings.Contains(d.Explanation.NextAction, "resume") { // what would be refused is not offered
 				t.Fatalf("%+v", d.Explanation)
 			}
+			if want := []job.Offer{{Name: "resume", Barred: "ended", Daemon: "nas"}, {Name: "complete"}, {Name: "abandon"}}; !slices.Equal(d.Offers, want) {
+				t.Fatalf("%+v", d.Offers)
+			}
 		}},
 		{"4.2/2", func(t *testing.T, r *rig) { // committed, unknown here
 			id := uuid.New()

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/term"
 	"signalbox/store"
 )
 
@@ -26,6 +27,7 @@ type Detail struct {
 	Reservations []Reservation
 	Alerts       []registry.Alert // open ones
 	Explanation  Explanation
+	Offers       []Offer
 }
 
 // Side is one participant.
@@ -140,6 +142,7 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	if d.Reservations, err = selectReservations(tx, row.No); err != nil {
 		return d, err
 	}
+	d.Offers = jt.offers(d)
 	d.Explanation, err = jt.explain(d)
 	return d, err
 }
@@ -201,4 +204,12 @@ type Explanation struct {
 	Sentences  []string // reasons, most important first
 	WaitsFor   string   // who or what must act next: "daemon nas", "time", "a person", "nothing"
 	NextAction string   // what an operator can do, or what happens by itself
+	Marked     Marked
+}
+
+// Marked are the texts of an explanation for a reader that has words of its own.
+type Marked struct {
+	Summary    term.Sentence   `json:"summary"`
+	Sentences  []term.Sentence `json:"sentences"`
+	NextAction term.Sentence   `json:"next_action"`
 }

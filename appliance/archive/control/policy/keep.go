@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/term"
 )
 
 // missing are the places of On that have no sound copy.
@@ -62,7 +63,7 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 		o := pl.copyTo(c, p)
 		switch {
 		case o.step != nil:
-			out.step, out.why = o.step, fmt.Sprintf("%s must have a copy", o.step.Target.Name)
+			out.step, out.why = o.step, fmt.Sprintf("%s"+term.MustHaveCopy, o.step.Target.Name)
 			return out
 		case o.why != "":
 			return o
@@ -103,7 +104,7 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 }
 
 func rotten(daemon string) outcome {
-	return problemf("the copy at %s is rotten; `signalbox copies mend CONTENT` puts that right", daemon)
+	return problemf("the copy at %s is rotten; "+term.MendContent+" puts that right", daemon)
 }
 
 // better prefers a daemon that is online; then the one that is queued already, so that a plan holds still; then the order of To,
@@ -167,7 +168,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		return rotten(target.Name)
 	case pl.p.Enabled && slices.ContainsFunc(pl.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == target.No && g.at.After(pl.p.UpdatedAt) }):
 		// It covers the content only since then. Given up before it was enabled, the copy back was in its dry run.
-		return problemf("another policy has given it up at %s; `signalbox policies retry NAME` copies it back", target.Name)
+		return problemf("another policy has given it up at %s; "+term.RetryPolicy+" copies it back", target.Name)
 	case from == nil:
 		return problemf("no route leads from %s to %s", strings.Join(soundDaemons(c), " or "), target.Name)
 	}

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/term"
 )
 
 // Verdict is how a piece of content stands with a policy.
@@ -47,6 +48,7 @@ type Decision struct {
 	Why       string
 	Step      *Step
 	RetryAt   time.Time // when time alone changes it; may be zero
+	CalledOff bool      // a person has cancelled its step, which only a retry of the policy allows again
 }
 
 // Plan is what a policy would do now.
@@ -153,6 +155,8 @@ type outcome struct {
 	why     string // of the step, or of the wait
 	problem string // for a person
 	retryAt time.Time
+
+	calledOff bool
 }
 
 func problemf(format string, args ...any) outcome {
@@ -169,7 +173,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		}
 	}
 	o := pl.next(c)
-	d.Step, d.RetryAt = o.step, o.retryAt
+	d.Step, d.RetryAt, d.CalledOff = o.step, o.retryAt, o.calledOff
 	if d.Step != nil {
 		d.Step.Request.Origin = job.Origin{Batch: pl.p.ID, Policy: pl.p.ID, Reason: "policy " + pl.p.Name + ": " + o.why}
 		pl.promised[spot{d.Step.Target.No, d.Step.Root}] += d.Step.Bytes
@@ -323,7 +327,9 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 		switch {
 		case a.operation != operation || a.endedAt.IsZero():
 		case a.state == batch.Cancelled: // also that of another policy: it is the deed that was not wanted
-			return waitf("a person has cancelled or taken back its %s; `signalbox policies retry NAME` allows it again", archive.Word(operation)), true
+			o := waitf("a person has cancelled or taken back its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
+			o.calledOff = true
+			return o, true
 		case a.policyNo == pl.p.No && (targetNo == 0 || a.targetNo == targetNo):
 			last, n = a, n+1
 		}

@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/term"
 )
 
 // check is one row of the table of archive 3.3.
@@ -187,7 +188,7 @@ func checkRoute(f *Facts) *pb.ErrorDetail {
 
 func checkReservations(f *Facts) *pb.ErrorDetail {
 	if e := f.Eviction; e != nil && e.Active && f.Refresh {
-		return failure(pb.ErrorCode_ERROR_CODE_BUSY, "wait until it has emptied its trash, or take it back (signalbox jobs restore)",
+		return failure(pb.ErrorCode_ERROR_CODE_BUSY, "wait until it has emptied its trash, or take it back "+term.Restore,
 			fmt.Sprintf("job %s gives up a source for the copy at daemon %s, which must stay as it is meanwhile", e.Job, f.Target.Name), "job_id", e.Job.String())
 	}
 	if h := f.Holder; h != nil {
@@ -300,12 +301,12 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 	if f.delta().Empty() && !f.Requested.Empty() && !f.lacksDirectory() {
 		next := "adopt it there instead of copying it"
 		if f.EvictAfter {
-			next = "give up the source's copy with signalbox jobs evict; if no job has verified the target's, adopt it there first"
+			next = "give up the source's copy " + term.ByEviction + "; if no job has verified the target's, adopt it there first"
 		}
 		if f.compared != nil {
-			next += ", or refresh it (signalbox jobs refresh) for modes, owners, times and hard links"
+			next += ", or refresh it" + term.Refresh + " for modes, owners, times and hard links"
 			if f.EvictAfter {
-				next = "to verify that copy and give up the source's, use signalbox jobs refresh with --evict-after"
+				next = "to verify that copy and give up the source's, " + term.RefreshAndGiveUp
 			}
 		}
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, next,
@@ -345,7 +346,7 @@ func checkRequested(f *Facts) *pb.ErrorDetail {
 	if first, text := f.omissions(); first != nil && f.Requested.Empty() {
 		next := "choose other files, or another destination"
 		if f.Operation == evict {
-			next = "they would be lost: refresh the copy first (signalbox jobs refresh)"
+			next = "they would be lost: refresh the copy first" + term.Refresh
 		}
 		return failure(f.leftOut[first.Index].code, next, fmt.Sprintf("daemon %s would keep none of the files: %s", f.Target.Name, text), "path", first.Path)
 	}

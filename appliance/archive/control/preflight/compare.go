@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/term"
 )
 
 // comparison holds a plain tree against the one that stands at its destination.
@@ -221,7 +222,7 @@ func checkCompared(f *Facts) *pb.ErrorDetail {
 		if t == nil || t.Path == s.Path && sameContent(s, t) && (adopts || s.Kind == kindDirectory) {
 			continue
 		}
-		next := "refresh the copy (signalbox jobs refresh), choose another destination, or move that file away"
+		next := "refresh the copy" + term.Refresh + ", choose another destination, or move that file away"
 		if f.Refresh || t.Kind == kindUncarried {
 			next = "move it away there"
 		}

@@ -10,6 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/archive/term"
 )
 
 // profile is what the file system of the destination can do; nil when the root is not known.
@@ -205,7 +206,7 @@ func (f *Facts) dropped(list []torrent.Gap, why string) (pb.PartfileMode, int, *
 	g := list[0]
 	wanted, missing := &f.SourceTree.Files[g.For], &f.SourceTree.Files[g.File]
 	return 0, len(list), failure(pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH,
-		"request that file too, or accept that these pieces can be neither verified nor seeded (DROP: --accept-drop --leave-stopped)",
+		"request that file too, or accept that these pieces can be neither verified nor seeded ("+term.DropPieces+")",
 		fmt.Sprintf("piece %d of file %s also holds bytes of file %s, which is not requested, and %s; this is so for %d pieces", g.Piece,
 			quote(wanted.Path), quote(missing.Path), why, len(list)),
 		"path", wanted.Path, "other_path", missing.Path, "piece", fmt.Sprint(g.Piece), "pieces", fmt.Sprint(len(list)))

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/archive/term"
 )
 
 // byDigest reports whether an eviction compares the files of both sides by path and digest.
@@ -54,7 +55,7 @@ func checkCommitted(f *Facts) *pb.ErrorDetail {
 	case !f.TargetTree.plain() || f.TargetTree.top() != f.SourceTree.top():
 		return otherContent(f)
 	case f.Unattended && !f.asInParent():
-		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "refresh the copy (signalbox jobs refresh), and evict on that job",
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "refresh the copy"+term.Refresh+", and evict on that job",
 			fmt.Sprintf("the content at daemon %s has changed since it was copied%s", f.Source.Name, f.SourceTree.touched()))
 	case archive.IdentityMatch(f.Commit.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()):
 		return nil
@@ -64,7 +65,7 @@ func checkCommitted(f *Facts) *pb.ErrorDetail {
 	if first, list := f.omissions(); first != nil {
 		text, details = ": "+list, []string{"path", first.Path}
 	}
-	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "if nobody changed it on purpose, check its disk, refresh it (signalbox jobs refresh) "+
+	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "if nobody changed it on purpose, check its disk, refresh it"+term.Refresh+" "+
 		"and evict on that job; else evict on the job that changed it last, or adopt it first",
 		fmt.Sprintf("the copy at daemon %s has changed since job %s%s", f.Target.Name, f.ParentID, text), details...)
 }
@@ -123,7 +124,7 @@ func checkRelease(f *Facts) *pb.ErrorDetail {
 			fmt.Sprintf("resource %s of daemon %s uses the same files", quote(shared[0]), f.Source.Name), "resource_id", shared[0])
 	}
 	if list := f.libraryLinks(); len(list) > 0 && !f.AllowLibraryLinks {
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "allow library links (--allow-library-links) if the other names are to stay",
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "allow library links ("+term.LibraryLinks+") if the other names are to stay",
 			fmt.Sprintf("file %s has %d names at daemon %s", quote(list[0].Path), list[0].Links, f.Source.Name), "path", list[0].Path)
 	}
 	if e := f.sourceRoot(); e != nil && e.GetError() == nil && !e.GetWritable() {
@@ -182,7 +183,7 @@ func checkMove(f *Facts) *pb.ErrorDetail {
 		return d
 	}
 	if f.sharesBytes() && !f.AllowLibraryLinks {
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "copy the bytes (--copy), or allow library links (--allow-library-links)",
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "copy the bytes ("+term.CopyBytes+"), or allow library links ("+term.LibraryLinks+")",
 			fmt.Sprintf("daemons %s and %s seem to share a file system: the files would be linked, not copied, and a file with two names is "+
 				"not given up", f.Source.Name, f.Target.Name))
 	}
@@ -190,19 +191,19 @@ func checkMove(f *Facts) *pb.ErrorDetail {
 		return nil
 	}
 	if old := f.outdated(); old != nil && f.SourceTree.plain() && (f.Requested.Count() != uint64(len(f.SourceTree.Files)) || f.occupantHasMore()) {
-		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade that daemon, or copy without --evict-after",
+		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade that daemon, or "+term.CopyOnly,
 			fmt.Sprintf("daemon %s is too old to move a part of a directory, one with symbolic links, or one into a directory that holds more", old.Name),
 			"daemon", old.Name, "capability", archive.CapTree)
 	}
 	shared := f.gaps()
 	for i := range f.SourceTree.Files {
 		if s := &f.SourceTree.Files[i]; s.worthKeeping(shared) && !f.Requested.Contains(s.Index) {
-			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "request it too, or copy without --evict-after",
+			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "request it too, or "+term.CopyOnly,
 				fmt.Sprintf("a torrent is given up as a whole, and file %s is not requested: it would be lost", quote(s.Path)), "path", s.Path)
 		}
 	}
 	if mode, gaps, _ := f.partfile(); gaps > 0 && mode == pb.PartfileMode_PARTFILE_MODE_DROP && f.TargetTree == nil && f.OccupantTree == nil {
-		return failure(pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, "copy without --evict-after",
+		return failure(pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, term.CopyOnly,
 			fmt.Sprintf("%d pieces cannot be proven at daemon %s, so the source cannot be given up", gaps, f.Target.Name))
 	}
 	return nil

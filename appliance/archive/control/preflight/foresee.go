@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/term"
 )
 
 // These checks foresee what a daemon would refuse only when the bytes have been carried.
@@ -67,11 +68,11 @@ func checkStart(f *Facts) *pb.ErrorDetail {
 	// A torrent that the target knows may be in its library already.
 	handed := f.TargetTree != nil || f.Operation == adopt && f.SourceTree.Header.GetBackendState() == pb.BackendState_BACKEND_STATE_SEEDING
 	if why := f.contentRoot().GetCannotStart(); why != "" && !handed {
-		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, "mend that, or leave it stopped (--leave-stopped)",
+		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, "mend that, or leave it stopped ("+term.LeaveStopped+")",
 			fmt.Sprintf("daemon %s cannot start the torrent: %s", f.Target.Name, why), "daemon", f.Target.Name)
 	}
 	refuse := func(s *File, why string) *pb.ErrorDetail {
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "leave it stopped (--leave-stopped, activation LEAVE_STOPPED), or take the whole torrent",
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "leave it stopped ("+term.LeaveStoppedPolicy+"), or take the whole torrent",
 			fmt.Sprintf("daemon %s cannot start the torrent: a client would download file %s, which %s", f.Target.Name, quote(s.Path), why),
 			"path", s.Path, "daemon", f.Target.Name)
 	}

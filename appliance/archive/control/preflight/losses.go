@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"signalbox/appliance/archive/term"
 )
 
 // tally gathers entries under what is to be said of them.
@@ -38,7 +40,7 @@ func losses(f *Facts) (out []string) {
 		return out
 	}
 	if first, text := f.omissions(); first != nil {
-		out = append(out, fmt.Sprintf("%s will be left out and will stay at daemon %s: %s", entryCount(len(f.leftOut)), f.Source.Name, text))
+		out = append(out, fmt.Sprintf("%s"+term.LeftOut+"%s: %s", entryCount(len(f.leftOut)), f.Source.Name, text))
 	}
 	var t tally
 	present, linked, inodes := f.present(), f.linked(), pairing{}

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	known "signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/term"
 	"signalbox/store"
 )
 
@@ -49,7 +50,7 @@ func rottenFile(p *Peer, path, next string) *pb.ErrorDetail {
 
 // checkRot keeps a rotten copy from being the one that stays, and rotten bytes from spreading.
 func checkRot(f *Facts) *pb.ErrorDetail {
-	const next = "mend it first (signalbox copies mend)"
+	const next = "mend it first " + term.Mend
 	if f.Operation == evict {
 		return rotten(&f.Target, f.TargetReport, next)
 	}
@@ -105,7 +106,7 @@ func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorD
 				fmt.Sprintf("daemon %s does not have %s as it was at daemon %s", f.Source.Name, quote(r.GetPath()), f.Target.Name), "path", r.GetPath()), nil
 		}
 		if f.TargetTree.plain() && editedSince(f.TargetReport, s, there[r.GetPath()]) {
-			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "read the copy again first (signalbox copies scrub)",
+			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "read the copy again first "+term.Scrub,
 				fmt.Sprintf("%s was changed at daemon %s after it was found rotten", quote(r.GetPath()), f.Target.Name), "path", r.GetPath()), nil
 		}
 		indices = append(indices, s.Index)

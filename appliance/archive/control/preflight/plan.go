@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/term"
 )
 
 // Change is how an entry of a plan differs between source and target.
@@ -270,16 +271,16 @@ func warnings(f *Facts) []string {
 	}
 	// A daemon from before CapNotes does not announce CapStartsWhole either.
 	if f.starts() && f.unselected() != nil && f.Target.Has(archive.CapExportMetainfo) && !f.Target.Has(archive.CapNotes) {
-		add("daemon %s is too old to tell whether it has a library_dir; if so, this job fails at its end without --leave-stopped", f.Target.Name)
+		add("daemon %s is too old to tell whether it has a library_dir; if so, this job fails at its end without "+term.LeaveStopped, f.Target.Name)
 	}
 	if f.copiesToMove {
-		add("daemons %s and %s seem to share a file system: the files are copied, for linked ones are given up only with --allow-library-links",
+		add("daemons %s and %s seem to share a file system: the files are copied, for linked ones are given up only with "+term.LibraryLinks,
 			f.Source.Name, f.Target.Name)
 	}
 	if f.sharesBytes() {
 		add("the outbox of daemon %s and the receive root of daemon %s are on one file system, it seems: the files are linked, not copied, and both "+
 			"sides share their bytes; a disk that fails takes both, and who writes into one changes the other. Copy them instead with "+
-			"--copy (policies.stage_methods: copy_sparse)", f.Source.Name, f.Target.Name)
+			term.CopyBytesByPolicy, f.Source.Name, f.Target.Name)
 	}
 	if f.Operation == transfer {
 		for _, text := range f.stateWarnings() {
@@ -324,7 +325,7 @@ func warnings(f *Facts) []string {
 		}
 	}
 	if f.Operation != evict && archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) && f.SourceTree.Header.GetTorrent() == nil {
-		add("the content belongs to no torrent: it is verified by its digests")
+		add(term.ByDigests)
 	}
 	return out
 }

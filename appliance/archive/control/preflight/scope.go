@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/term"
 )
 
 // omission is why an entry that was asked for is left out.
@@ -205,9 +206,9 @@ func checkConsent(f *Facts) *pb.ErrorDetail {
 	first, text := f.omissions()
 	what, next := "cannot be carried to", "go on with the rest"
 	if f.Operation == evict {
-		what, next = "would be lost for want of a copy at", "refresh the copy first (signalbox jobs refresh), or give up only the rest"
+		what, next = "would be lost for want of a copy at", "refresh the copy first"+term.Refresh+", or give up only the rest"
 	}
-	return failure(f.leftOut[first.Index].code, fmt.Sprintf("%s (--leave-out, leave_out): what is left out stays at daemon %s", next, f.Source.Name),
+	return failure(f.leftOut[first.Index].code, fmt.Sprintf("%s"+term.LeaveOut+": what is left out stays at daemon %s", next, f.Source.Name),
 		fmt.Sprintf("%s %s daemon %s: %s", entryCount(len(f.leftOut)), what, f.Target.Name, text),
 		consentKey, "leave_out", "path", first.Path, "left_out", fmt.Sprint(len(f.leftOut)))
 }

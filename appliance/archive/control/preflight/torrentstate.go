@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/term"
 )
 
 // What a transfer carries of a torrent beside its bytes, and what a torrent client at the target makes of it.
@@ -189,7 +190,7 @@ func (f *Facts) stateWarnings() []string {
 	out := slices.Clone(f.unheld)
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	if f.Resource.GetStopped() && !f.starts() {
-		add("the torrent is stopped at daemon %s, and stays stopped at daemon %s (--start starts it)", f.Source.Name, f.Target.Name)
+		add("the torrent is stopped at daemon %s, and stays stopped at daemon %s ("+term.Start+")", f.Source.Name, f.Target.Name)
 	}
 	c := f.targetClient()
 	if c == nil {
