@@ -37,6 +37,9 @@ func (q *Queue) Acked(ctx context.Context, link archive.Link, ack *pb.CommandAck
 		if err != nil {
 			return err
 		}
+		if err := q.left.stamp(tx, q.left.appendOf(nil, sendKey{link.Generation, row.No})); err != nil {
+			return err
+		}
 		state, err = q.take(tx, link, row, ack)
 		return err
 	})
@@ -63,7 +66,7 @@ func (q *Queue) take(tx *store.Tx, link archive.Link, row Row, ack *pb.CommandAc
 		if err := UpdateRow(tx, &row); err != nil {
 			return "", err
 		}
-		return "", ackDeliveries(tx, row.No, tx.Now(), "the command was closed")
+		return "", ackDeliveries(tx, &row, "the command was closed")
 	case row.State == state || row.State == Conflict:
 		return "", nil // a repetition, or a conflict that a person has to look at anyway
 	}
@@ -75,7 +78,7 @@ func (q *Queue) take(tx *store.Tx, link archive.Link, row Row, ack *pb.CommandAc
 	if err := UpdateRow(tx, &row); err != nil {
 		return "", err
 	}
-	if err := ackDeliveries(tx, row.No, tx.Now(), ""); err != nil {
+	if err := ackDeliveries(tx, &row, ""); err != nil {
 		return "", err
 	}
 	if state == Conflict {

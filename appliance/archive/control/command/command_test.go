@@ -2,6 +2,7 @@ package command_test
 
 import (
 	"errors"
+	"reflect"
 	"testing"
 	"time"
 
@@ -67,7 +68,7 @@ func TestSendAndAcknowledge(t *testing.T) {
 	if want, _ := row.Command(); sent.Attempt != 1 || !proto.Equal(want, func() *pb.Command { c := proto.CloneOf(sent); c.Attempt = 0; return c }()) {
 		t.Errorf("sent %v", sent)
 	}
-	if d := r.ledger(row.No); len(d) != 1 || d[0].Outcome != command.InFlight || d[0].SentAt.IsZero() || d[0].Generation != 1 {
+	if d := r.ledger(row.No); len(d) != 1 || d[0].Outcome != command.InFlight || d[0].Generation != 1 {
 		t.Errorf("ledger %+v", d)
 	}
 	r.clock.Advance(time.Second)
@@ -79,7 +80,7 @@ func TestSendAndAcknowledge(t *testing.T) {
 	if got := r.row(row.No); got.State != command.Accepted || got.Ack == nil || !got.AckedAt.Equal(r.clock.Now()) || got.LeaseOpen() {
 		t.Errorf("%+v", got)
 	}
-	if d := r.ledger(row.No); d[0].Outcome != command.Acked || !d[0].AckedAt.Equal(r.clock.Now()) {
+	if d := r.ledger(row.No); d[0].Outcome != command.Acked || !d[0].SentAt.Equal(begin) || !d[0].AckedAt.Equal(r.clock.Now()) {
 		t.Errorf("ledger %+v", d)
 	}
 	r.clock.Advance(time.Hour)
@@ -306,13 +307,28 @@ func TestOrderOfSends(t *testing.T) {
 	if !r.row(step.No).LeaseOpen() || !r.row(cancel.No).LeaseOpen() || r.row(closing.No).LeaseOpen() {
 		t.Error("leases")
 	}
-	var list []command.Row
+	var list, standing []command.Row
 	r.update(func(tx *store.Tx) (err error) {
-		list, err = r.queue.OfJob(tx, job)
+		if list, err = r.queue.OfJob(tx, job); err == nil {
+			standing, err = command.Standing(tx, job)
+		}
 		return err
 	})
-	if len(list) != 6 {
-		t.Errorf("%d commands of the job", len(list))
+	if len(list) != 6 || len(standing) != 6 {
+		t.Fatalf("%d and %d commands of the job", len(list), len(standing))
+	}
+	for i, want := range list { // Standing leaves out no more than it says
+		want.Daemon.ID, want.Allowance, want.Size, want.FirstSentAt, want.LastSentAt = uuid.Nil, 0, 0, time.Time{}, time.Time{}
+		if want.Kind != archive.ReconcileJob && want.Kind != archive.CloseJob {
+			want.Payload = nil
+		}
+		got := standing[i]
+		if proto.Equal(got.Ack, want.Ack) {
+			got.Ack = want.Ack
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
 	}
 }
 

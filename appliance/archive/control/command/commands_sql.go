@@ -1,6 +1,8 @@
 package command
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -24,8 +26,7 @@ var (
 	commandSelect = commandColumns(`c.payload`)
 	// The condition on the state is that of the index, word for word: otherwise SQLite would scan the table.
 	sqlToSend = commandColumns(`NULL`) + `WHERE c.daemon_no = ` + NumberParam + ` AND c.state IN ('pending', 'sent', 'parked')
-			AND c.state <> 'parked'
-		ORDER BY CASE c.kind WHEN 19 THEN 0 WHEN 18 THEN 1 WHEN 25 THEN 2 ELSE 3 END, c.attempts = 0, c.command_no`
+			AND c.state <> 'parked' ORDER BY c.command_no`
 )
 
 func scanCommand(row *store.Row) (r Row, err error) {
@@ -33,14 +34,21 @@ func scanCommand(row *store.Row) (r Row, err error) {
 	err = row.Scan(&r.No, &r.ID, &r.Daemon.No, &r.Daemon.ID, &r.JobNo, &r.Kind, &r.Step, &r.StepAttempt, &r.Payload, &r.Size, &r.SHA256,
 		&r.ExpectedRevision, &r.ExpectedSequence, &r.Attempts, &r.Allowance, &r.State, &ack, &r.Lease, &r.IssuedAt,
 		&r.FirstSentAt, &r.LastSentAt, &r.AckedAt, &r.ClosedAt)
-	if err != nil || ack == nil {
-		return r, err
+	if err == nil {
+		r.Ack, err = readAck(ack)
 	}
-	r.Ack = &pb.CommandAck{}
-	if err := proto.Unmarshal(ack, r.Ack); err != nil { // not archive.ReadStored, whose Corrupt stops the appliance
-		return r, fault.Wrap(fault.Internal, err, "the database holds a message that cannot be read")
+	return r, err
+}
+
+func readAck(stored []byte) (*pb.CommandAck, error) {
+	if stored == nil {
+		return nil, nil
 	}
-	return r, nil
+	ack := &pb.CommandAck{}
+	if err := proto.Unmarshal(stored, ack); err != nil { // not archive.ReadStored, whose Corrupt stops the appliance
+		return nil, fault.Wrap(fault.Internal, err, "the database holds a message that cannot be read")
+	}
+	return ack, nil
 }
 
 func queryCommands(tx store.Reader, query string, args ...any) ([]Row, error) {
@@ -75,21 +83,34 @@ func OfJob(tx store.Reader, jobNo int64) ([]Row, error) {
 	return queryCommands(tx, commandSelect+`WHERE c.job_no = ? ORDER BY c.command_no`, jobNo)
 }
 
-// commandsToSend returns the commands of the daemon in state pending or sent, in the order of sends, without their
-// payloads: many may wait for something else, and each may be large.
-// The order is that of archive 4.5: ReconcileJob (19), CancelJob
-// (18), CloseJob (25), what was sent before, what is new.
-func commandsToSend(tx store.Reader, daemonNo int64) ([]Row, error) {
-	return queryCommands(tx, sqlToSend, daemonNo)
+// Standing is OfJob with no more than a job's decisions are made from, for each of its messages reads them all. The rows lack
+// the daemon's id, the allowance, the size and the times of sending and closing, and must not be written back. Only
+// ReconcileJob (19) and CloseJob (25) have their payloads: that of an AssignJob is as large as the definition.
+func Standing(tx store.Reader, jobNo int64) ([]Row, error) {
+	return store.All(tx, func(row *store.Row) (r Row, err error) {
+		var ack []byte
+		err = row.Scan(&r.No, &r.ID, &r.Daemon.No, &r.Kind, &r.Step, &r.StepAttempt, &r.Payload, &r.SHA256, &r.ExpectedRevision,
+			&r.ExpectedSequence, &r.Attempts, &r.State, &ack, &r.Lease, &r.IssuedAt, &r.AckedAt)
+		if r.JobNo = jobNo; err == nil {
+			r.Ack, err = readAck(ack)
+		}
+		return r, err
+	}, `SELECT command_no, id, daemon_no, kind, step, step_attempt, iif(kind IN (19, 25), payload, NULL) AS payload, payload_sha256,
+			expected_revision, expected_sequence, attempts, state, ack, lease, issued_at, acked_at
+		FROM daemon_commands WHERE job_no = ? ORDER BY command_no`, jobNo)
 }
 
-const sqlWaiting = `SELECT EXISTS (SELECT 1 FROM daemon_commands c WHERE c.daemon_no = ` + NumberParam + `
-	AND c.state IN ('pending', 'sent', 'parked') AND c.state <> 'parked')`
+// commandsToSend returns the commands of the daemon in state pending or sent, in the order of sends, without their
+// payloads: many may wait for something else, and each may be large.
+func commandsToSend(tx store.Reader, daemonNo int64) ([]Row, error) {
+	rows, err := queryCommands(tx, sqlToSend, daemonNo)
+	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.rank(), b.rank()) })
+	return rows, err
+}
 
-// commandsWaiting reports whether there are any of those.
-func commandsWaiting(tx store.Reader, daemonNo int64) (waiting bool, err error) {
-	err = tx.QueryRow(sqlWaiting, daemonNo).Scan(&waiting)
-	return waiting, err
+func selectPayload(tx store.Reader, commandNo int64) (payload []byte, err error) {
+	err = tx.QueryRow(`SELECT payload FROM daemon_commands WHERE command_no = ?`, commandNo).Scan(&payload)
+	return payload, err
 }
 
 // insertCommand adds a row and sets its number. Conflict when its id, or its step attempt, exists.
@@ -125,6 +146,18 @@ func UpdateRow(tx *store.Tx, r *Row) error {
 	return err
 }
 
+// closeCommand closes a command and settles its open lease. It returns the daemon; 0 when the command was closed before.
+func closeCommand(tx *store.Tx, commandNo int64) (daemonNo int64, err error) {
+	var state State
+	err = tx.QueryRow(`SELECT daemon_no, state FROM daemon_commands WHERE command_no = ?`, commandNo).Scan(&daemonNo, &state)
+	if err != nil || state == Closed {
+		return 0, err
+	}
+	_, err = tx.Exec(`UPDATE daemon_commands SET state = 'closed', closed_at = ?, lease = iif(lease = ?, ?, lease) WHERE command_no = ?`,
+		tx.Now(), int64(pb.LeaseState_LEASE_STATE_OPEN), int64(pb.LeaseState_LEASE_STATE_SETTLED), commandNo)
+	return daemonNo, err
+}
+
 // SelectDeliveries returns the ledger of a command, oldest first.
 func SelectDeliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
 	return store.All(tx, func(row *store.Row) (d Delivery, err error) {
@@ -137,9 +170,10 @@ func SelectDeliveries(tx store.Reader, commandNo int64) ([]Delivery, error) {
 
 // insertDelivery adds an attempt in flight and ends those in flight before it as superseded.
 func insertDelivery(tx *store.Tx, d *Delivery) error {
-	if _, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'superseded', reason = 'not answered, sent again'
-		WHERE command_no = ? AND outcome = 'in_flight'`, d.CommandNo); err != nil {
-		return err
+	if d.Attempt > 1 {
+		if err := outdateDeliveries(tx, d.CommandNo, "not answered, sent again"); err != nil {
+			return err
+		}
 	}
 	res, err := tx.Exec(`INSERT INTO daemon_deliveries (command_no, attempt, generation, claimed_at, outcome) VALUES (?,?,?,?,?)`,
 		d.CommandNo, int64(d.Attempt), d.Generation, d.ClaimedAt, string(d.Outcome))
@@ -165,14 +199,19 @@ func markDeliveryFailed(tx *store.Tx, deliveryNo int64, reason string) error {
 }
 
 // ackDeliveries ends the attempts in flight of a command: the latest as acked, the others as superseded.
-func ackDeliveries(tx *store.Tx, commandNo int64, at time.Time, reason string) error {
-	if _, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'acked', acked_at = ?2, reason = ?3
-		WHERE command_no = ?1 AND attempt = (SELECT max(attempt) FROM daemon_deliveries WHERE command_no = ?1)
-			AND outcome <> 'acked'`, commandNo, at, reason); err != nil {
+func ackDeliveries(tx *store.Tx, r *Row, reason string) error {
+	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'acked', acked_at = ?, reason = ?
+		WHERE command_no = ? AND attempt = ? AND outcome <> 'acked'`, tx.Now(), reason, r.No, int64(r.Attempts))
+	if err != nil || r.Attempts <= 1 {
 		return err
 	}
-	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'superseded', reason = 'answered through another send'
-		WHERE command_no = ? AND outcome = 'in_flight'`, commandNo)
+	return outdateDeliveries(tx, r.No, "answered through another send")
+}
+
+// outdateDeliveries ends the attempts in flight of a command as superseded.
+func outdateDeliveries(tx *store.Tx, commandNo int64, reason string) error {
+	_, err := tx.Exec(`UPDATE daemon_deliveries SET outcome = 'superseded', reason = ? WHERE command_no = ? AND outcome = 'in_flight'`,
+		reason, commandNo)
 	return err
 }
 

@@ -83,9 +83,12 @@ type Queue struct {
 	observer Observer
 	handlers map[Kind]Handler
 
-	poke chan struct{}
-	mu   sync.Mutex
-	open map[*Sending]time.Time // when each is to look again; zero: only when woken
+	left departures
+
+	poke  chan struct{}
+	mu    sync.Mutex
+	open  map[*Sending]time.Time // when each is to look again; zero: only when woken
+	armed time.Time              // when Run looks at them again; zero: only when poked
 }
 
 // NewQueue returns a queue without handlers.
@@ -128,7 +131,7 @@ func (q *Queue) Enqueue(tx *store.Tx, n New) (Row, error) {
 	if err := insertCommand(tx, &row); err != nil {
 		return Row{}, err
 	}
-	q.wakeAfter(tx, row.Daemon.No)
+	q.queuedAfter(tx, row.Daemon.No)
 	return row, nil
 }
 
@@ -145,6 +148,12 @@ func commandID(c *pb.Command) (uuid.UUID, error) {
 
 func (q *Queue) wakeAfter(tx *store.Tx, daemonNo int64) {
 	tx.Hint(func() { q.hub.Wake(archive.DaemonKey(daemonNo)) })
+}
+
+// queuedAfter is wakeAfter for a command that has come to want sending.
+func (q *Queue) queuedAfter(tx *store.Tx, daemonNo int64) {
+	tx.Hint(func() { q.hub.Wake(queuedKey(daemonNo)) })
+	q.wakeAfter(tx, daemonNo)
 }
 
 // OfJob returns every command of the job, oldest first.
@@ -185,16 +194,11 @@ func (q *Queue) Retire(tx *store.Tx, commandNo int64) error {
 
 // Close ends a command whose work is done or that can no longer matter. An open lease is settled.
 func (q *Queue) Close(tx *store.Tx, commandNo int64) error {
-	return q.change(tx, commandNo, func(r *Row) bool {
-		if r.State == Closed {
-			return false
-		}
-		if r.Lease == pb.LeaseState_LEASE_STATE_OPEN {
-			r.Lease = pb.LeaseState_LEASE_STATE_SETTLED
-		}
-		r.State, r.ClosedAt = Closed, tx.Now()
-		return true
-	})
+	daemonNo, err := closeCommand(tx, commandNo)
+	if daemonNo != 0 {
+		q.wakeAfter(tx, daemonNo)
+	}
+	return err
 }
 
 // Grant allows an unanswered command that many more sends; a parked one is sent again. Conflict when it was answered or
@@ -210,6 +214,7 @@ func (q *Queue) Grant(tx *store.Tx, commandNo int64, attempts uint32) error {
 		if r.State == Parked {
 			r.State = Sent
 		}
+		q.queuedAfter(tx, r.Daemon.No)
 		return true
 	})
 	if err == nil {
@@ -221,21 +226,21 @@ func (q *Queue) Grant(tx *store.Tx, commandNo int64, attempts uint32) error {
 // MarkAccepted records an acknowledgement that was found in a cursor of the daemon: the command is listed there as open or
 // settled (archive 4.3). Answered and closed commands are left as they are.
 func (q *Queue) MarkAccepted(tx *store.Tx, commandNo int64) error {
-	found := false
+	var found *Row
 	err := q.change(tx, commandNo, func(r *Row) bool {
 		if r.State.Answered() || r.State == Closed {
 			return false
 		}
-		r.State, r.AckedAt, found = Accepted, tx.Now(), true
+		r.State, r.AckedAt, found = Accepted, tx.Now(), r
 		if leases(r.Kind) {
 			r.Lease = pb.LeaseState_LEASE_STATE_OPEN
 		}
 		return true
 	})
-	if err != nil || !found {
+	if err != nil || found == nil {
 		return err
 	}
-	return ackDeliveries(tx, commandNo, tx.Now(), "found in the daemon's cursor")
+	return ackDeliveries(tx, found, "found in the daemon's cursor")
 }
 
 func (q *Queue) change(tx *store.Tx, commandNo int64, fn func(*Row) bool) error {

@@ -2,11 +2,13 @@ package command
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/loop"
+	"signalbox/appliance/wake"
 	"signalbox/store"
 )
 
@@ -28,14 +30,23 @@ type Sending struct {
 	link archive.Link
 	wake func()
 
-	sent map[int64]time.Time // command number: when it was last claimed on this connection, by the clock
-	out  []int64             // deliveries of the last claim, to be stamped when the next is made
+	watch  *wake.Watch
+	queued atomic.Bool // a command was stored, or given new attempts, since the last claim began
+
+	sent    map[int64]time.Time // command number: when it was last claimed on this connection, by the clock
+	out     []departure         // of the last claim: written when Next is called again
+	settled bool                // the last claim left no command but those that wait for their answers
+	due     time.Time           // when the first of those is to be sent again
 }
+
+// queuedKey is woken before archive.DaemonKey when a daemon has one more command to be sent.
+type queuedKey int64
 
 // Connect begins to send on a registered connection. wake is called, from any goroutine, when Next may have something
 // because time has passed; it must not block. Hints after commits are not passed on: watch archive.DaemonKey for those.
 func (q *Queue) Connect(link archive.Link, wake func()) *Sending {
 	s := &Sending{q: q, link: link, wake: wake, sent: map[int64]time.Time{}}
+	s.watch = q.hub.Notify(queuedKey(link.Daemon.No), func() { s.queued.Store(true) })
 	q.mu.Lock()
 	q.open[s] = time.Time{}
 	q.mu.Unlock()
@@ -53,18 +64,26 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 		again   []bool
 		open    map[int64]time.Time
 		due     time.Time
+		held    bool
 	)
-	if idle, err := s.idle(ctx); idle || err != nil {
-		return nil, err
-	}
 	now, retry := s.q.clock.Now(), s.q.owners.Liveness().CommandRetry
+	for _, d := range s.out {
+		d.at = now
+		s.q.left.add(d)
+	}
+	s.out = nil
+	left := s.unstamped()
+	if s.idle(now, left) {
+		return nil, nil
+	}
+	s.settled = false
 	err := s.q.store.Update(ctx, "archive.command_claim", func(tx *store.Tx) error {
-		claimed, parked, again, open, due = nil, nil, nil, map[int64]time.Time{}, time.Time{}
+		claimed, parked, again, open, due, held = nil, nil, nil, map[int64]time.Time{}, time.Time{}, false
 		owner, err := s.q.owners.Owner(tx, s.link)
 		if err != nil {
 			return err
 		}
-		if err := stamp(tx, s.out); err != nil {
+		if err := s.q.left.stamp(tx, left); err != nil {
 			return err
 		}
 		rows, err := commandsToSend(tx, s.link.Daemon.No)
@@ -84,6 +103,7 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 				continue
 			}
 			if owner.Paused && row.Kind == archive.AssignJob {
+				held = true
 				continue
 			}
 			may, err := s.q.handlers[row.Kind].MaySend(tx, s.link, *row)
@@ -91,6 +111,7 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 				return err
 			}
 			if !may {
+				held = true
 				continue
 			}
 			if row.Attempts >= row.Allowance {
@@ -101,6 +122,7 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 				continue
 			}
 			if len(claimed) == maxClaims || len(claimed) > 0 && row.Size > room {
+				held = true
 				return nil // the caller comes back when it has written these
 			}
 			room -= row.Size
@@ -110,16 +132,16 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 			}
 			again = append(again, row.Attempts > 1)
 			claimed = append(claimed, c)
-			open[row.No] = now
+			open[row.No], due = now, earlier(due, now.Add(retry))
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	s.sent, s.out = open, s.out[:0]
+	s.sent, s.settled, s.due = open, !held, due
 	for i, c := range claimed {
-		s.out = append(s.out, c.DeliveryNo)
+		s.out = append(s.out, departure{key: sendKey{s.link.Generation, c.CommandNo}, deliveryNo: c.DeliveryNo})
 		s.q.observer.Claimed(c.Kind, again[i])
 	}
 	for _, k := range parked {
@@ -131,18 +153,26 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 	return claimed, nil
 }
 
-// idle tells that nothing waits, which spares the writer a transaction at most of the hints. A command that comes
-// meanwhile brings a hint of its own, after its commit.
-func (s *Sending) idle(ctx context.Context) (bool, error) {
-	if len(s.out) > 0 {
-		return false, nil
+// unstamped returns what has left on this connection and is not in the ledger yet.
+func (s *Sending) unstamped() (left []departure) {
+	for no := range s.sent {
+		left = s.q.left.appendOf(left, sendKey{s.link.Generation, no})
 	}
-	waiting := false
-	err := s.q.store.View(ctx, func(tx store.Reader) (err error) {
-		waiting, err = commandsWaiting(tx, s.link.Daemon.No)
-		return err
-	})
-	return !waiting, err
+	return left
+}
+
+// idle reports whether a claim would find nothing to do, as at most of the hints, and then has the connection woken when time
+// changes that. A command that comes meanwhile brings a hint of its own, after its commit.
+func (s *Sending) idle(now time.Time, left []departure) bool {
+	due := s.due
+	for _, d := range left {
+		due = earlier(due, d.at.Add(stampAfter))
+	}
+	if s.queued.Swap(false) || !s.settled || !due.IsZero() && !now.Before(due) {
+		return false
+	}
+	s.q.plan(s, due)
+	return true
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -152,23 +182,13 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// stamp notes that the bytes of deliveries have left.
-func stamp(tx *store.Tx, deliveries []int64) error {
-	for _, no := range deliveries {
-		if err := markDeliverySent(tx, no, tx.Now()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // claim counts the attempt.
 func claim(tx *store.Tx, row *Row, generation int64) (Claimed, error) {
-	full, err := ByNo(tx, row.No)
-	if err != nil {
+	var err error
+	if row.Payload, err = selectPayload(tx, row.No); err != nil {
 		return Claimed{}, err
 	}
-	c, err := full.Command()
+	c, err := row.Command()
 	if err != nil {
 		return Claimed{}, err
 	}
@@ -215,22 +235,25 @@ func (s *Sending) Unsendable(ctx context.Context, c Claimed, reason string) erro
 	})
 }
 
-// Close ends the sending. What was claimed last and not stamped is noted as not sent; the attempt stays counted, for the
+// Close ends the sending. What was claimed last and not written is noted as not sent; the attempt stays counted, for the
 // bytes may have left (archive 3.7). Call it after the last Next has returned.
 func (s *Sending) Close(ctx context.Context, reason string) error {
 	s.q.mu.Lock()
 	delete(s.q.open, s)
 	s.q.mu.Unlock()
-	if len(s.out) == 0 {
+	s.watch.Stop()
+	left := s.unstamped()
+	if len(s.out)+len(left) == 0 {
 		return nil
 	}
+	defer s.q.left.drop(left) // also when they cannot be stored: nobody would try again
 	return s.q.store.Update(ctx, "archive.command_unsent", func(tx *store.Tx) error {
-		for _, no := range s.out {
-			if err := markDeliveryFailed(tx, no, reason); err != nil {
+		for _, d := range s.out {
+			if err := markDeliveryFailed(tx, d.deliveryNo, reason); err != nil {
 				return err
 			}
 		}
-		return nil
+		return s.q.left.stamp(tx, left)
 	})
 }
 
@@ -246,8 +269,9 @@ func (q *Queue) plan(s *Sending, due time.Time) {
 	if _, live := q.open[s]; live {
 		q.open[s] = due
 	}
+	sooner := !due.IsZero() && (q.armed.IsZero() || due.Before(q.armed))
 	q.mu.Unlock()
-	if !due.IsZero() {
+	if sooner {
 		select {
 		case q.poke <- struct{}{}:
 		default:
@@ -269,20 +293,21 @@ func (q *Queue) Run(ctx context.Context) error {
 // due wakes who is due and returns the next time: the zero time when nobody waits.
 func (q *Queue) due() (next time.Time) {
 	now := q.clock.Now()
-	var wake []*Sending
+	var late []*Sending
 	q.mu.Lock()
 	for s, at := range q.open {
 		switch {
 		case at.IsZero():
 		case !now.Before(at):
 			q.open[s] = time.Time{}
-			wake = append(wake, s)
+			late = append(late, s)
 		case next.IsZero() || at.Before(next):
 			next = at
 		}
 	}
+	q.armed = next
 	q.mu.Unlock()
-	for _, s := range wake {
+	for _, s := range late {
 		s.wake()
 	}
 	return next

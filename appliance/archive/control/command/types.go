@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -57,7 +58,7 @@ type Row struct {
 	Kind        Kind
 	Step        pb.JobStep // of ExecuteStep
 	StepAttempt uint32
-	Payload     []byte // the Command without attempt, deterministic; nil in MaySend
+	Payload     []byte // the Command without attempt, deterministic; nil in MaySend, and mostly in Standing
 	Size        int    // of Payload
 	SHA256      string // of Payload, hex
 	// The precondition, 0 where there is none.
@@ -75,6 +76,20 @@ type Row struct {
 
 // EverSent reports whether the daemon may know of the command.
 func (r Row) EverSent() bool { return r.Attempts > 0 }
+
+// rank is the place in the order of sends (archive 4.5): ReconcileJob, CancelJob, CloseJob, the others; of each, what was sent
+// before goes before what is new.
+func (r Row) rank() int {
+	first := []Kind{archive.ReconcileJob, archive.CancelJob, archive.CloseJob}
+	rank := slices.Index(first, r.Kind)
+	if rank < 0 {
+		rank = len(first)
+	}
+	if r.EverSent() {
+		return 2 * rank
+	}
+	return 2*rank + 1
+}
 
 // Command parses the payload.
 func (r Row) Command() (*pb.Command, error) {
