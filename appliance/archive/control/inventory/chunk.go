@@ -58,6 +58,9 @@ func (i *Inventory) take(tx *store.Tx, link archive.Link, r *Request, q *Query, 
 	case fail:
 		return i.refused(tx, r, q, s.error)
 	}
+	if s.verdict == finish && usedAtOnce(r, c) {
+		return i.finishPage(tx, link, r, q, c)
+	}
 	chunk, err := bytesOf(c)
 	if err != nil {
 		return err
@@ -76,6 +79,27 @@ func (i *Inventory) take(tx *store.Tx, link archive.Link, r *Request, q *Query, 
 	return nil
 }
 
+// usedAtOnce reports whether the last chunk of a page goes into rows of its own in the transaction that takes it. It is not
+// staged then, and most answers have no other.
+func usedAtOnce(r *Request, last *pb.InventoryChunk) bool {
+	return r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES ||
+		r.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE && (r.Single || last.GetNextPageToken() == "")
+}
+
+// useUp calls fn for the staged chunks of the request, which it deletes, and then for the last one, which was not staged.
+// some is false when there can be no other.
+func useUp(tx *store.Tx, requestNo int64, some bool, last *pb.InventoryChunk, fn func(*pb.InventoryChunk) error) error {
+	if some {
+		if err := staged(tx, requestNo, fn); err != nil {
+			return err
+		}
+		if err := dropStaged(tx, requestNo, 0); err != nil {
+			return err
+		}
+	}
+	return fn(last)
+}
+
 // finishPage makes a complete page count and asks for the next one, or ends the request.
 func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Query, last *pb.InventoryChunk) error {
 	next := last.GetNextPageToken()
@@ -90,7 +114,7 @@ func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Q
 	r.Epoch, r.Revision, r.NextPage = link.Epoch, q.Revision, next
 	r.Entries += q.Entries
 	if r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
-		if err := i.storeResources(tx, r, q); err != nil {
+		if err := i.storeResources(tx, r, q, last); err != nil {
 			return err
 		}
 	}
@@ -101,12 +125,12 @@ func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Q
 		}
 		return i.send(tx, link.Daemon, r, Query{Page: q.Page + 1, AfterIndex: q.LastIndex, AfterRevision: q.ContentRevision})
 	}
-	return i.complete(tx, link, r, q, last.GetUnhashed())
+	return i.complete(tx, link, r, q, last)
 }
 
 // storeResources replaces the rows of a page's resources.
-func (i *Inventory) storeResources(tx *store.Tx, r *Request, q *Query) error {
-	err := staged(tx, r.No, func(c *pb.InventoryChunk) error {
+func (i *Inventory) storeResources(tx *store.Tx, r *Request, q *Query, last *pb.InventoryChunk) error {
+	return useUp(tx, r.No, q.Chunks > 1, last, func(c *pb.InventoryChunk) error {
 		for _, s := range c.GetResources().GetEntries() {
 			if err := putResource(tx, &Resource{DaemonNo: r.DaemonNo, Summary: s, Revision: q.Revision, FirstQuery: r.FirstQuery,
 				SeenAt: tx.Now()}); err != nil {
@@ -115,10 +139,6 @@ func (i *Inventory) storeResources(tx *store.Tx, r *Request, q *Query) error {
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return dropStaged(tx, r.No, q.No)
 }
 
 // stagedAtOnce is how many staged chunks are held in memory.
@@ -147,7 +167,7 @@ func staged(tx store.Reader, requestNo int64, fn func(*pb.InventoryChunk) error)
 }
 
 // complete ends a request whose last page has come and puts its result in place of what was known.
-func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Query, leftOut *pb.Unhashed) error {
+func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Query, last *pb.InventoryChunk) error {
 	var err error
 	switch r.Scope {
 	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
@@ -156,15 +176,12 @@ func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Que
 		err = i.putTree(tx, r, q)
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
 		var entries []*pb.StorageEntry
-		err = staged(tx, r.No, func(c *pb.InventoryChunk) error {
+		err = useUp(tx, r.No, q.Chunks > 1 || q.Page > 0, last, func(c *pb.InventoryChunk) error {
 			entries = append(entries, c.GetStorage().GetEntries()...)
 			return nil
 		})
 		if err == nil && !r.Single {
 			err = replaceStorage(tx, r.DaemonNo, entries)
-		}
-		if err == nil {
-			err = dropStaged(tx, r.No, 0)
 		}
 	case pb.InventoryScope_INVENTORY_SCOPE_ROUTES:
 		if i.o.OnRoutes == nil {
@@ -184,7 +201,7 @@ func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Que
 	}
 	if whole := !r.Single && len(r.Query.GetResourceIds()) == 0 && r.Query.GetFilter() == nil; whole {
 		if err := putView(tx, View{DaemonNo: r.DaemonNo, Scope: r.Scope, Epoch: r.Epoch, Revision: r.Revision,
-			RequestNo: r.No, Entries: r.Entries, CommittedAt: tx.Now()}, leftOut); err != nil {
+			RequestNo: r.No, Entries: r.Entries, CommittedAt: tx.Now()}, last.GetUnhashed()); err != nil {
 			return err
 		}
 	}

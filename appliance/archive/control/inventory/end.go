@@ -81,6 +81,7 @@ func (i *Inventory) end(tx *store.Tx, r *Request, state State, detail *pb.ErrorD
 		return err
 	}
 	i.freeSlot(tx, r.DaemonNo)
+	i.handOver(tx, r)
 	no, daemonNo, scope, entries := r.No, r.DaemonNo, r.Scope, r.Entries
 	tx.Hint(func() {
 		i.o.Hub.Wake(archive.QueryKey(no))
@@ -196,18 +197,24 @@ func (i *Inventory) OnOffline(tx *store.Tx, daemonNo int64) error {
 }
 
 // OnForget deletes what is kept of a daemon that is forgotten.
-func (i *Inventory) OnForget(tx *store.Tx, daemonNo int64) error { return forgetDaemon(tx, daemonNo) }
+func (i *Inventory) OnForget(tx *store.Tx, daemonNo int64) error {
+	open, err := openRequests(tx, daemonNo)
+	if err != nil {
+		return err
+	}
+	for n := range open {
+		i.handOver(tx, &open[n])
+	}
+	return forgetDaemon(tx, daemonNo)
+}
 
 // Accepted is told that a daemon has durably accepted the query of the command; the answer is due.
 func (i *Inventory) Accepted(tx *store.Tx, link archive.Link, commandNo int64) error {
-	q, ok, err := queryOfCommand(tx, commandNo)
-	if err != nil || !ok || q.State != Open {
-		return err
+	no, ok, err := queryUnanswered(tx, commandNo)
+	if ok {
+		i.expectBy(tx, no, FirstChunk)
 	}
-	if q.Chunks == 0 {
-		i.expectBy(tx, q.No, FirstChunk)
-	}
-	return nil
+	return err
 }
 
 // Rejected is told that a daemon has refused the query of the command.
@@ -239,18 +246,6 @@ func (i *Inventory) endOf(tx *store.Tx, commandNo int64, detail *pb.ErrorDetail)
 // maySend reports whether the query of the command may go out now: a daemon has at most MaxOpen to answer at a time
 // (archive 5.2), and one that has ended is not sent.
 func (i *Inventory) maySend(tx store.Reader, commandNo int64) (bool, error) {
-	q, ok, err := queryOfCommand(tx, commandNo)
-	if err != nil || !ok || q.State != Open {
-		return false, err
-	}
-	sent, err := sentQueries(tx, q.DaemonNo)
-	if err != nil {
-		return false, err
-	}
-	for _, s := range sent {
-		if s.No == q.No {
-			return true, nil // a resend takes no further slot
-		}
-	}
-	return len(sent) < MaxOpen, nil
+	open, taken, err := querySlot(tx, commandNo)
+	return open && taken < MaxOpen, err
 }

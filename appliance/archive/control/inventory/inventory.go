@@ -55,9 +55,10 @@ type Inventory struct {
 	store store.Lane
 	o     Options
 
-	mu   sync.Mutex
-	due  map[int64]time.Time // open queries that were answered in part, or accepted: when they time out
-	move chan struct{}       // due changed
+	mu      sync.Mutex
+	due     map[int64]time.Time   // open queries that were answered in part, or accepted: when they time out
+	move    chan struct{}         // due changed
+	waiters map[int64]chan Result // of open requests that Query made: see handOver
 }
 
 // ErrBusy is in the chain of the error for a daemon with too many requests open.
@@ -71,7 +72,7 @@ func New(store store.Lane, o Options) *Inventory {
 	if o.Observer == nil {
 		o.Observer = nobody{}
 	}
-	return &Inventory{store: store, o: o, due: map[int64]time.Time{}, move: make(chan struct{}, 1)}
+	return &Inventory{store: store, o: o, due: map[int64]time.Time{}, move: make(chan struct{}, 1), waiters: map[int64]chan Result{}}
 }
 
 // Query asks a daemon, for the purpose, and returns at once. wait blocks until the request has ended or ctx has; its error
@@ -81,6 +82,7 @@ func New(store store.Lane, o Options) *Inventory {
 func (i *Inventory) Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
 	id uuid.UUID, wait func(context.Context) (Result, error), err error) {
 	var r Request
+	var ended <-chan Result
 	err = i.store.Update(ctx, "ask for inventory", func(tx *store.Tx) error {
 		d, ok, err := selectDaemon(tx, daemon)
 		switch {
@@ -92,12 +94,13 @@ func (i *Inventory) Query(ctx context.Context, daemon uuid.UUID, q *pb.Inventory
 			return fault.New(fault.Unavailable, "daemon %s is offline", d.Name)
 		}
 		r, err = i.Ask(tx, d.Ref, q, purpose)
+		ended = i.awaited(tx, r.No)
 		return err
 	})
 	if err != nil {
 		return uuid.Nil, nil, err
 	}
-	return r.ID, func(ctx context.Context) (Result, error) { return i.Wait(ctx, r.No) }, nil
+	return r.ID, func(ctx context.Context) (Result, error) { return i.await(ctx, r.No, ended) }, nil
 }
 
 // Ask is Query within the caller's transaction, also for a daemon that is offline: the question then waits for it. It is
@@ -116,12 +119,12 @@ func (i *Inventory) Ask(tx *store.Tx, daemon archive.DaemonRef, q *pb.InventoryQ
 			r.Query.PageSize = treePage
 		}
 	}
-	open, err := openRequests(tx, daemon.No)
+	open, err := countOpenRequests(tx, daemon.No)
 	if err != nil {
 		return r, err
 	}
-	if len(open) >= MaxWaiting {
-		e := fault.Wrap(fault.Unavailable, ErrBusy, "the daemon has %d inventory requests open (BUSY)", len(open))
+	if open >= MaxWaiting {
+		e := fault.Wrap(fault.Unavailable, ErrBusy, "the daemon has %d inventory requests open (BUSY)", open)
 		e.Retry = ChunkIdle
 		return r, e
 	}
@@ -181,15 +184,12 @@ func (i *Inventory) send(tx *store.Tx, daemon archive.DaemonRef, r *Request, at 
 	if err != nil {
 		return err
 	}
-	q.CommandNo = row.No
-	if q.CommandID, err = uuid.Parse(c.GetCommandId()); err != nil {
-		return fault.Wrap(fault.Internal, err, "the command of an inventory query has no ID")
-	}
+	q.CommandNo, q.CommandID = row.No, row.ID
 	if err := insertQuery(tx, &q); err != nil || q.Page > 0 {
 		return err
 	}
 	r.FirstQuery = q.No
-	return updateRequest(tx, r)
+	return setFirstQuery(tx, r)
 }
 
 // QueryError is a request that failed.
@@ -226,39 +226,4 @@ func (e *QueryError) Unwrap() error {
 func archiveCode(c pb.ErrorCode) string {
 	const prefix = "ERROR_CODE_"
 	return c.String()[len(prefix):]
-}
-
-// Wait blocks until the request has ended, or ctx has.
-func (i *Inventory) Wait(ctx context.Context, requestNo int64) (Result, error) {
-	w := i.o.Hub.Watch(archive.QueryKey(requestNo))
-	defer w.Stop()
-	for {
-		var r Request
-		var d Daemon
-		err := i.store.View(ctx, func(tx store.Reader) (err error) {
-			ok := false
-			if r, ok, err = selectRequest(tx, requestNo); err == nil && !ok {
-				return fault.New(fault.NotFound, "the inventory request is no longer kept")
-			}
-			if err == nil && r.State == Failed {
-				d, _, err = daemonByNo(tx, r.DaemonNo)
-			}
-			return err
-		})
-		if err != nil {
-			return Result{}, err
-		}
-		switch r.State {
-		case Complete:
-			return Result{RequestNo: r.No, RequestID: r.ID, Epoch: r.Epoch, Revision: r.Revision, Entries: r.Entries,
-				NextPage: r.NextPage, FirstQuery: r.FirstQuery}, nil
-		case Failed:
-			return Result{}, &QueryError{Daemon: d.Ref.ID, Detail: r.Error}
-		}
-		select {
-		case <-w.C():
-		case <-ctx.Done():
-			return Result{}, fault.Wrap(fault.Canceled, context.Cause(ctx), "the answer was not waited for")
-		}
-	}
 }

@@ -55,6 +55,16 @@ func openRequests(tx store.Reader, daemonNo int64) ([]Request, error) {
 	return queryRequests(tx, `state = 'open' AND daemon_no = `+command.NumberParam+` ORDER BY request_no`, daemonNo)
 }
 
+func countOpenRequests(tx store.Reader, daemonNo int64) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM inventory_requests WHERE state = 'open' AND daemon_no = `+command.NumberParam, daemonNo).Scan(&n)
+	return n, err
+}
+
+func setFirstQuery(tx *store.Tx, r *Request) error {
+	_, err := tx.Exec(`UPDATE inventory_requests SET first_query = ? WHERE request_no = ?`, r.FirstQuery, r.No)
+	return err
+}
+
 func insertRequest(tx *store.Tx, r *Request) error {
 	query, err := archive.Stored(r.Query)
 	if err != nil {
@@ -147,6 +157,23 @@ func sentQueries(tx store.Reader, daemonNo int64) ([]Sent, error) {
 	return out, nil
 }
 
+// querySlot returns whether the command's query is open, and how many other open ones of its daemon were written to a socket.
+// One that was written before has its slot, and none is counted.
+func querySlot(tx store.Reader, commandNo int64) (open bool, taken int, err error) {
+	open, err = store.Found(tx.QueryRow(`SELECT CASE WHEN EXISTS (SELECT 1 FROM daemon_deliveries d WHERE d.command_no = q.command_no) THEN 0
+			ELSE (SELECT count(*) FROM inventory_queries o WHERE o.state = 'open' AND o.daemon_no = q.daemon_no
+				AND EXISTS (SELECT 1 FROM daemon_deliveries d WHERE d.command_no = o.command_no)) END
+		FROM inventory_queries q WHERE q.command_no = ? AND q.state = 'open'`, commandNo).Scan(&taken))
+	return open, taken, err
+}
+
+// queryUnanswered returns the open query of the command, if no part of its answer has come.
+func queryUnanswered(tx store.Reader, commandNo int64) (queryNo int64, ok bool, err error) {
+	ok, err = store.Found(tx.QueryRow(`SELECT query_no FROM inventory_queries WHERE command_no = ? AND state = 'open' AND chunks = 0`,
+		commandNo).Scan(&queryNo))
+	return queryNo, ok, err
+}
+
 func insertQuery(tx *store.Tx, q *Query) error {
 	res, err := tx.Exec(`INSERT INTO inventory_queries (id, request_no, daemon_no, command_no, page, state, last_index,
 			content_revision, after_index, after_revision, created_at)
@@ -194,7 +221,8 @@ func dropStaged(tx *store.Tx, requestNo, queryNo int64) error {
 
 // selectStaged returns the staged chunks of the request in order, from the n-th (from 0), up to limit.
 func selectStaged(tx store.Reader, requestNo int64, n, limit int) ([][]byte, error) {
-	return store.Column[[]byte](tx, `SELECT chunk FROM inventory_staging WHERE request_no = ? ORDER BY query_no, chunk_index LIMIT ? OFFSET ?`,
+	return store.Column[[]byte](tx, `SELECT chunk FROM inventory_staging WHERE request_no = ? ORDER BY query_no, chunk_index
+		LIMIT `+command.NumberParam+` OFFSET `+command.NumberParam,
 		requestNo, limit, n)
 }
 
@@ -203,7 +231,7 @@ func selectStaged(tx store.Reader, requestNo int64, n, limit int) ([][]byte, err
 // Chunks without files are not among those of a tree that is read.
 func treeChunks(tx store.Reader, requestNo, from int64, limit int) ([][]byte, error) {
 	return store.Column[[]byte](tx, `SELECT chunk FROM inventory_staging WHERE request_no = ? AND last_index >= ? AND entries > 0
-		ORDER BY query_no, chunk_index LIMIT ?`, requestNo, from, limit)
+		ORDER BY query_no, chunk_index LIMIT `+command.NumberParam, requestNo, from, limit)
 }
 
 func selectDaemon(tx store.Reader, id uuid.UUID) (Daemon, bool, error) {

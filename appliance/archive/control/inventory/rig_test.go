@@ -62,6 +62,7 @@ type rig struct {
 	inv    *inventory.Inventory
 	routes [][]*pb.RouteSnapshot // what OnRoutes was given
 	stop   func()
+	after  storetest.Failpoint
 }
 
 func newRig(t testing.TB) *rig {
@@ -72,7 +73,10 @@ func newRig(t testing.TB) *rig {
 	return r
 }
 
-func (r *rig) clocked(o *store.Options) { o.Clock = r.clock }
+func (r *rig) clocked(o *store.Options) {
+	o.Clock = r.clock
+	o.Hooks.AfterCommitBeforeReply = func([]string) error { return r.after.Pass() }
+}
 
 func (r *rig) start() {
 	r.t.Helper()
