@@ -69,7 +69,8 @@ func (e *Engine) CommandAcked(tx *store.Tx, link archive.Link, row command.Row, 
 			return err
 		}
 	}
-	if p := jt.at(row.Daemon.No); p != nil && row.State == command.Accepted {
+	if p := jt.at(row.Daemon.No); p != nil && row.State == command.Accepted &&
+		(p.ConfirmedRevision < int64(row.ExpectedRevision) || p.ConfirmedSequence < int64(row.ExpectedSequence)) {
 		p.ConfirmedRevision = max(p.ConfirmedRevision, int64(row.ExpectedRevision))
 		p.ConfirmedSequence = max(p.ConfirmedSequence, int64(row.ExpectedSequence))
 		if err := updateParticipant(tx, p); err != nil {

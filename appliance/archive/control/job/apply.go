@@ -246,8 +246,12 @@ func (jt *jobTx) act(a decide.Action, c cause) error {
 		jt.ends = append(jt.ends, func() error { return jt.decideAgain(a, c) })
 		return nil
 	case decide.TakeAside:
-		jt.ends = append(jt.ends, func() error { return jt.takeAside(a.ID) })
-		return nil
+		// Nearly always there is none, and the view need not be made anew for it.
+		some, err := anyAside(jt.tx, jt.row.No)
+		if some {
+			jt.ends = append(jt.ends, func() error { return jt.takeAside(a.ID) })
+		}
+		return err
 	case decide.DropAside:
 		if p := jt.part(a.Role); p != nil {
 			return dropAsides(jt.tx, jt.row.No, p.DaemonNo)
@@ -299,6 +303,9 @@ func (jt *jobTx) onCommand(id uuid.UUID, event, words string, do func(*store.Tx,
 func (jt *jobTx) park(id uuid.UUID) error {
 	row, err := jt.cmd(id)
 	if err != nil || !row.State.Unanswered() {
+		return err
+	}
+	if row, err = command.ByNo(jt.tx, row.No); err != nil {
 		return err
 	}
 	row.State = command.Parked

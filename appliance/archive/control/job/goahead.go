@@ -172,7 +172,7 @@ func (e *Engine) repeats(tx store.Reader, row Job, p Participant, ahead bool) (b
 	if !ahead || !p.Expecting {
 		return false, nil
 	}
-	cmds, err := command.OfJob(tx, row.No)
+	cmds, err := command.Standing(tx, row.No)
 	if err != nil {
 		return false, err
 	}

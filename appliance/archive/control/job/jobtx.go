@@ -24,7 +24,7 @@ type jobTx struct {
 	rtx   store.Reader
 	row   Job
 	parts []Participant
-	cmds  []command.Row
+	cmds  []command.Row // as command.Standing reads them
 	peers map[int64]Peer
 	def   *pb.JobDefinition // nil before ASSIGNING and in a placeholder
 	hold  time.Time         // archive 4.6; zero: none
@@ -127,7 +127,7 @@ func (jt *jobTx) current() error {
 // refresh reads the command rows and makes the view anew.
 func (jt *jobTx) refresh() (err error) {
 	if jt.row.No != 0 {
-		if jt.cmds, err = jt.e.commands.OfJob(jt.rtx, jt.row.No); err != nil {
+		if jt.cmds, err = command.Standing(jt.rtx, jt.row.No); err != nil {
 			return err
 		}
 	}

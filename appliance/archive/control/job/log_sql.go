@@ -103,6 +103,11 @@ func selectAsides(tx store.Reader, jobNo, daemonNo int64) ([]Aside, error) {
 		WHERE job_no = ? AND daemon_no = `+command.NumberParam+` ORDER BY sequence`, jobNo, daemonNo)
 }
 
+func anyAside(tx store.Reader, jobNo int64) (some bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_events_aside WHERE job_no = ?) AS some`, jobNo).Scan(&some)
+	return some, err
+}
+
 func insertAside(tx *store.Tx, a *Aside) error {
 	_, err := tx.Exec(`INSERT INTO archive_events_aside (job_no, daemon_no, generation, sequence, message)
 		VALUES (?, ?, ?, ?, ?)`, a.JobNo, a.DaemonNo, a.Generation, a.Sequence, a.Message)

@@ -127,7 +127,11 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	if d.Steps, err = jt.steps(); err != nil {
 		return d, err
 	}
-	for _, c := range jt.cmds {
+	cmds, err := e.commands.OfJob(tx, row.No)
+	if err != nil {
+		return d, err
+	}
+	for _, c := range cmds {
 		s := Sent{Row: c}
 		if s.Deliveries, err = command.SelectDeliveries(tx, c.No); err != nil {
 			return d, err
