@@ -139,10 +139,10 @@ func (a *API) getAgent(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	sessions := a.Presence.Sessions(id)
-	notes = append(command.WhyRefused(a.Refused.Agents, id, g.Name, g.LastSeenAt, sessions), notes...)
+	refusals := command.WhyRefused(a.Refused.Agents, id, g.Name, g.LastSeenAt, sessions)
 	return reply(w, c, http.StatusOK, shape.AgentDetail{Agent: a.showAgent(&g), Sessions: each(sessions, showSession),
 		Workers: each(slots, showSlot), RuntimeFeatures: texts(g.RuntimeFeatures), TelemetryLoss: each(losses, showLoss),
-		DeclaredEngines: texts(declared.Engines), Notes: texts(notes)})
+		DeclaredEngines: texts(declared.Engines), Notes: texts(append(refusals, notes...)), Refusals: texts(refusals)})
 }
 
 func showSample(s *agent.AgentSample) shape.AgentSample {

@@ -165,7 +165,8 @@ func agentRoutes() []route {
 		{method: "GET", path: "/projects/{slug}/agents/{id}", resource: "agents", role: agent.Viewer, handle: (*API).getAgent,
 			doc: doc{group: groupAgents, answer: "200 Agent and `sessions` (live), `workers` (AgentWorker), " +
 				"`runtime_features`, `telemetry_loss` (what it says it lost: `buffer_id`, `runtime_id`, `first_at`, " +
-				"`updated_at`, `figures`), `declared_engines`, `notes` (sentences on why it is refused, and why fires are not routed to it)"}},
+				"`updated_at`, `figures`), `declared_engines`, `notes` (sentences on why it is refused, and why fires are not routed to it), " +
+				"`refusals` (those on why it is refused)"}},
 		{method: "DELETE", path: "/projects/{slug}/agents/{id}", resource: "agents", write: true, role: agent.Admin,
 			handle: (*API).revokeAgent,
 			doc:    doc{group: groupAgents, answer: "204 revoked, also when repeated"}},

@@ -102,7 +102,6 @@ func agentSetupPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	d.trust(address.Authority, address.URL)
-	d.Notes = slices.DeleteFunc(d.Notes, func(note string) bool { return !strings.Contains(note, " was refused ") }) // others are about schedules
 	// The project's latest events, not the agent's: looking for those of an agent without any reads them all.
 	var events shape.Page[shape.Event]
 	if err := v.getIfAllowed(query(v.api("events"), "limit", pageRows), &events); err != nil {

@@ -31,12 +31,15 @@ func TestAgentFromMintingToRevoking(t *testing.T) {
 	admin.post(all+"/new", "name", "web", "address", s.URL()).is(http.StatusConflict)
 	admin.post(all+"/new", "name", hostile, "address", "http://vm.example:7700").shows("'"+hostile+"'", "refuse plain http")
 	operator.get(all + "/web").shows("It has never connected").lacks("Revoke")
-	admin.get(one+"/setup").shows("Waiting for web").lacks(env["TOKEN"], env["HMAC_SECRET"])
-
 	key, err := agentclient.DecodeSecret(env["HMAC_SECRET"])
 	if err != nil {
 		t.Fatal(err)
 	}
+	admin.get(one+"/setup").shows("Waiting for web").lacks(env["TOKEN"], env["HMAC_SECRET"], "was refused")
+	if _, err := agentclient.DialWS(t.Context(), agentclient.Config{URL: env["BRAIN_URL"], Token: secret.NewText("mistyped"), ProjectSecret: key}); err == nil {
+		t.Fatal("a wrong token was taken")
+	}
+	admin.get(one+"/setup").shows("An unknown caller was refused", "It may be web")
 	d := deploy(t, s, agentclient.Config{URL: env["BRAIN_URL"], Token: secret.NewText(env["TOKEN"]), ProjectSecret: key, Engines: []string{"celery"}})
 	d.heartbeat(`{"telemetry_loss":{"buffer_id":"b","runtime_id":"r","event_records":0}}`)
 	admin.get(one+"/setup").shows("web is connected", "Run a task")

@@ -42,7 +42,8 @@ type AgentDetail struct {
 	RuntimeFeatures []string        `json:"runtime_features"`
 	TelemetryLoss   []TelemetryLoss `json:"telemetry_loss"`
 	DeclaredEngines []string        `json:"declared_engines"`
-	Notes           []string        `json:"notes"` // why it is refused, why it gets no fires
+	Notes           []string        `json:"notes"`    // why it is refused, why it gets no fires
+	Refusals        []string        `json:"refusals"` // the first of these alone
 }
 
 // TelemetryLoss is what an agent says it lost of one buffer and run.
