@@ -80,6 +80,8 @@ func TestRules(t *testing.T) {
 		{"unknown key", change("allow_plain =", "alow_plain ="), []string{"alow_plain: is not a known key (d.toml:6)"}},
 		{"plain to another machine", change("wss://", "ws://"), []string{"control: box.example is on another machine and the token would " +
 			"cross the network in clear: use wss://, or set allow_plain = true where something else encrypts the way"}},
+		{"disk of an outbox", change(`kind = "outbox"`, "kind = \"outbox\"\ndisk = \"tower\""),
+			[]string{"root 3 (out): disk is only for roots of kind content: no copy is kept in one of kind outbox"}},
 		{"plain on loopback", change("wss://box.example", "ws://127.0.0.1:7700"), nil},
 		{"token in the URL", change("/daemon/v2", "/daemon/v2?token=x"),
 			[]string{"control: must not hold a user, a query or a fragment: the token is sent after the connection stands"}},

@@ -152,7 +152,9 @@ func (v *validator) roots(c *Config) {
 		if r.Kind != Content && r.Kind != Receive && r.Kind != Outbox {
 			v.add(at, "kind must be one of content, receive, outbox, got %q", string(r.Kind))
 		}
-		if r.Disk != "" && !idRule.MatchString(r.Disk) {
+		if r.Disk != "" && (r.Kind == Receive || r.Kind == Outbox) {
+			v.add(at, "disk is only for roots of kind content: no copy is kept in one of kind %s", string(r.Kind))
+		} else if r.Disk != "" && !idRule.MatchString(r.Disk) {
 			v.add(at, "disk %s", idText)
 		}
 		kinds[r.Kind]++
