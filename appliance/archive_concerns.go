@@ -38,7 +38,10 @@ func (p *archiveControl) daemonWentOffline(tx *store.Tx, no int64) error {
 	return p.notify.Began(tx, notify.DaemonConcern(d.ID, d.Name))
 }
 
-func (p *archiveControl) clientLost(tx *store.Tx, d archive.DaemonRef) error {
+func (p *archiveControl) clientLost(tx *store.Tx, d archive.DaemonRef, kind archive.AlertKind) error {
+	if kind == archive.AlertContentRoot {
+		return p.notify.Began(tx, notify.ContentRootConcern(d.ID, ""))
+	}
 	return p.notify.Began(tx, notify.TorrentClientConcern(d.ID, ""))
 }
 

@@ -143,6 +143,15 @@ func TestEmptyFileThatAClientNeverMade(t *testing.T) {
 // cancel cancels a job whose work is at the gate.
 func (r *clientRig) cancel(id string, g *gate) {
 	r.t.Helper()
+	r.askToCancel(id)
+	g.release()
+	r.await(id, "cancelled")
+	r.rest()
+}
+
+// askToCancel returns when a daemon has accepted the cancel.
+func (r *clientRig) askToCancel(id string) {
+	r.t.Helper()
 	r.Do("POST", "/jobs/"+id+"/cancel", map[string]any{"reason": "changed my mind"}, 200, nil)
 	r.Eventually("the daemon's answer to the cancel", func() bool {
 		now := r.job(id)
@@ -151,9 +160,6 @@ func (r *clientRig) cancel(id string, g *gate) {
 		}
 		return slices.ContainsFunc(now.Commands, func(c archiveCommand) bool { return c.Kind == "cancel_job" && c.State == "accepted" })
 	})
-	g.release()
-	r.await(id, "cancelled")
-	r.rest()
 }
 
 // TestRunningSourceRunsAgain stops a seeding torrent for STAGE and RELEASE, and lets each of them end badly.

@@ -147,4 +147,11 @@ func TestStatusTellsOfATorrentClientThatCannotBeUsed(t *testing.T) {
 	says(down, title, true)
 	away.Store(false)
 	says(down, title, false)
+
+	unmounted := down.ID.String()[:8] + " has a content root that is missing or not mounted"
+	noError(t, os.Rename(down.Path("content", ""), down.Path("content", "")+".away"))
+	says(down, unmounted, true)
+	says(down, title, false)
+	noError(t, os.Rename(down.Path("content", "")+".away", down.Path("content", "")))
+	says(down, unmounted, false)
 }

@@ -21,6 +21,7 @@ const (
 	AlertPurgeWaits        AlertKind = "purge_waits"         // the retention is over and the purge cannot begin
 	AlertLastCopy          AlertKind = "last_copy"           // the target's copy is absent or changed: the trash may hold the last one
 	AlertTorrentClient     AlertKind = "torrent_client"      // the daemon cannot use its torrent client
+	AlertContentRoot       AlertKind = "content_root"        // a content root of a torrent client's daemon is not mounted
 )
 
 // Alarm is what people are told of an alert about the last copy; "" for other kinds.

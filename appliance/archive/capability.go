@@ -41,7 +41,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState,
-	CapUnhashed, CapBackendProblem}
+	CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapRestoreWarning}
 
 // CapScrub gates reports of copies, scrubs and mends.
 const CapScrub = "content.scrub"
@@ -51,6 +51,15 @@ const CapUnhashed = "inventory.unhashed"
 
 // CapBackendProblem gates what a heartbeat says of the torrent client.
 const CapBackendProblem = "backend.problem"
+
+// CapRootProblem gates that a heartbeat puts that problem down to a content root.
+const CapRootProblem = "backend.root_problem"
+
+// CapLimitAction gates the action and the mode of share limits.
+const CapLimitAction = "backend.limit_action"
+
+// CapRestoreWarning gates the warning in the evidence of RESTORE.
+const CapRestoreWarning = "resource.restore_warning"
 
 // EarliestClock is 2000-01-01 in Unix seconds. No clock may tell an earlier time, and for a peer without CapAnyDate no file.
 const EarliestClock = 946_684_800

@@ -103,7 +103,16 @@ func (a *Archive) machines(ctx context.Context, add func(Concern)) error {
 	if err != nil {
 		return err
 	}
+	roots, err := a.Daemons.Alerts(ctx, registry.AlertFilter{Kind: archive.AlertContentRoot, Limit: maxConcerns + 1})
+	if err != nil {
+		return err
+	}
 	for _, d := range daemons {
+		if i := slices.IndexFunc(roots, func(a registry.Alert) bool { return a.DaemonNo == d.No }); i >= 0 && d.Online {
+			c := told(notify.ContentRootConcern(d.ID, d.Name), Failing, roots[i].RaisedAt, roots[i].Detail)
+			c.Key = "root-" + d.ID.String()
+			add(c)
+		}
 		if i := slices.IndexFunc(clients, func(a registry.Alert) bool { return a.DaemonNo == d.No }); i >= 0 && d.Online {
 			c := told(notify.TorrentClientConcern(d.ID, d.Name), Failing, clients[i].RaisedAt, clients[i].Detail)
 			c.Key = "client-" + d.ID.String()

@@ -40,6 +40,13 @@ func TorrentClientConcern(id uuid.UUID, label string) Concern {
 		Title: "archive daemon " + short(id) + " cannot use its torrent client", Next: "signalbox daemons show " + id.String()}
 }
 
+// ContentRootConcern is a daemon that does not find a content root where it was.
+func ContentRootConcern(id uuid.UUID, label string) Concern {
+	c := TorrentClientConcern(id, label)
+	c.Title = "archive daemon " + short(id) + " has a content root that is missing or not mounted"
+	return c
+}
+
 // RouteConcern is a route that does not work.
 func RouteConcern(id uuid.UUID, label string) Concern {
 	return Concern{Trigger: RouteBroken, Name: id.String(), Of: "route", ID: id, Label: label,

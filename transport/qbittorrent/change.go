@@ -73,7 +73,10 @@ func (d *Driver) Add(ctx context.Context, a client.Add) error {
 }
 
 // Arrange implements client.Driver.
-func (d *Driver) Arrange(ctx context.Context, handle string, _ client.Add, c client.Changes) error {
+func (d *Driver) Arrange(ctx context.Context, handle string, a client.Add, c client.Changes) error {
+	if err := d.setAtLimit(ctx, handle, a.Limits); err != nil {
+		return err
+	}
 	for _, r := range c.Renames {
 		status, err := d.post(ctx, "torrents/renameFile", url.Values{"hash": {handle}, "oldPath": {r.From}, "newPath": {r.To}})
 		if status == http.StatusConflict {

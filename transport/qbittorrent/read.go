@@ -80,6 +80,7 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 		Description: backend.Description{Kind: "qbittorrent", Version: version, PartfileFormat: "libtorrent",
 			Rereads: archivepb.Reread_REREAD_NOTHING, RereadsPartial: archivepb.Reread_REREAD_ALL,
 			NoV2Only: strings.HasPrefix(build.Libtorrent, "1."), NoIdleLimit: before(2, 9, 2),
+			LimitAction: slices.Compare(program, []int{5, 2, 0}) >= 0, LimitMode: slices.Compare(program, []int{5, 3, 0}) >= 0,
 			DeletesAtLimit: p.LimitAction == removeWithFiles}}
 	if p.SuffixOn { // it would rename a file that is laid without
 		a.IncompleteSuffix = a.Suffix
@@ -114,6 +115,8 @@ type info struct {
 	RatioLimit   float64 `json:"ratio_limit"`
 	TimeLimit    float64 `json:"seeding_time_limit"`
 	IdleLimit    float64 `json:"inactive_seeding_time_limit"`
+	LimitAction  string  `json:"share_limit_action"`
+	LimitMode    string  `json:"share_limits_mode"`
 }
 
 // globalLimit stands for the client's own setting; -1 is none, as in backend.Limits.
@@ -165,7 +168,10 @@ func (i *info) torrent() client.Torrent {
 		}
 		return new(limit)
 	}
-	if l := (backend.Limits{Ratio: own(i.RatioLimit), SeedingMinutes: own(i.TimeLimit), IdleMinutes: own(i.IdleLimit)}); l != (backend.Limits{}) {
+	l := backend.Limits{Ratio: own(i.RatioLimit), SeedingMinutes: own(i.TimeLimit), IdleMinutes: own(i.IdleLimit),
+		Action: limitWord(i.LimitAction, backend.ActionStop, backend.ActionRemove, backend.ActionRemoveWithFiles, backend.ActionSuperSeed),
+		Mode:   limitWord(i.LimitMode, backend.ModeAny, backend.ModeAll)}
+	if l != (backend.Limits{}) {
 		t.Limits = new(l)
 	}
 	return t

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -79,26 +80,20 @@ func (d *Driver) Tune(ctx context.Context, handle string, raw client.Tuning) err
 		return err
 	}
 	type change struct {
-		needed bool
-		route  string
-		form   url.Values
+		needed      bool
+		what, route string
+		form        url.Values
 	}
-	number := func(n float64) []string { return []string{strconv.FormatFloat(n, 'f', -1, 64)} }
 	changes := []change{
-		{want.Name != "" && want.Name != is.Name, "rename", url.Values{"hash": {handle}, "name": {want.Name}}},
-		{want.UploadLimit != is.UploadLimit, "setUploadLimit", url.Values{"limit": number(float64(want.UploadLimit))}},
-		{want.DownloadLimit != is.DownloadLimit, "setDownloadLimit", url.Values{"limit": number(float64(want.DownloadLimit))}},
-		{want.Sequential != is.Sequential, "toggleSequentialDownload", url.Values{}},
-		{want.EndsFirst != is.EndsFirst, "toggleFirstLastPiecePrio", url.Values{}},
-		{want.SuperSeeding != is.SuperSeeding, "setSuperSeeding", url.Values{"value": {strconv.FormatBool(want.SuperSeeding)}}},
+		{want.Name != "" && want.Name != is.Name, "name", "rename", url.Values{"hash": {handle}, "name": {want.Name}}},
+		{want.UploadLimit != is.UploadLimit, "upload limit", "setUploadLimit", url.Values{"limit": number(float64(want.UploadLimit))}},
+		{want.DownloadLimit != is.DownloadLimit, "download limit", "setDownloadLimit", url.Values{"limit": number(float64(want.DownloadLimit))}},
+		{want.Sequential != is.Sequential, "sequential download", "toggleSequentialDownload", url.Values{}},
+		{want.EndsFirst != is.EndsFirst, "first and last pieces first", "toggleFirstLastPiecePrio", url.Values{}},
+		{want.SuperSeeding != is.SuperSeeding, "super seeding", "setSuperSeeding", url.Values{"value": {strconv.FormatBool(want.SuperSeeding)}}},
 	}
-	if is.LimitAction != "" {
-		// Each version wants every field that it knows, and passes over the others.
-		action, mode := cmp.Or(want.LimitAction, is.LimitAction), cmp.Or(want.LimitMode, is.LimitMode)
-		changes = append(changes, change{action != is.LimitAction || is.LimitMode != "" && mode != is.LimitMode, "setShareLimits",
-			url.Values{"shareLimitAction": {action}, "shareLimitsMode": {mode},
-				"ratioLimit": number(i.RatioLimit), "seedingTimeLimit": number(i.TimeLimit), "inactiveSeedingTimeLimit": number(i.IdleLimit)}})
-	}
+	form := atLimit(want, is, i)
+	changes = append(changes, change{form != nil, "action and mode at the share limit", "setShareLimits", form})
 	for _, priority := range []int{high, maximal} {
 		var ids []string
 		for k, f := range files {
@@ -106,14 +101,57 @@ func (d *Driver) Tune(ctx context.Context, handle string, raw client.Tuning) err
 				ids = append(ids, strconv.Itoa(k))
 			}
 		}
-		changes = append(changes, change{len(ids) > 0, "filePrio", url.Values{"hash": {handle}, "id": {strings.Join(ids, "|")}, "priority": {strconv.Itoa(priority)}}})
+		changes = append(changes, change{len(ids) > 0, "priorities of files", "filePrio", url.Values{"hash": {handle}, "id": {strings.Join(ids, "|")}, "priority": {strconv.Itoa(priority)}}})
 	}
+	var lost []string
 	for _, c := range changes {
 		if c.needed {
 			if _, err := d.act(ctx, "torrents/"+c.route, handle, c.form); err != nil {
-				return err
+				lost = append(lost, c.what)
 			}
 		}
 	}
+	if len(lost) > 0 {
+		return &client.Untuned{Settings: slices.Compact(lost)}
+	}
 	return nil
+}
+
+func number(n float64) []string { return []string{strconv.FormatFloat(n, 'f', -1, 64)} }
+
+// atLimit is the form of setShareLimits that changes action and mode alone; nil if they are as wanted, as far as the version has them.
+func atLimit(want, is tuning, i info) url.Values {
+	action, mode := cmp.Or(want.LimitAction, is.LimitAction), cmp.Or(want.LimitMode, is.LimitMode)
+	if is.LimitAction == "" || action == is.LimitAction && (is.LimitMode == "" || mode == is.LimitMode) {
+		return nil
+	}
+	// Each version wants every field that it knows, and passes over the others.
+	return url.Values{"shareLimitAction": {action}, "shareLimitsMode": {mode},
+		"ratioLimit": number(i.RatioLimit), "seedingTimeLimit": number(i.TimeLimit), "inactiveSeedingTimeLimit": number(i.IdleLimit)}
+}
+
+// limitWords has qBittorrent's words for the actions and modes of backend.Limits.
+var limitWords = map[string]string{backend.ActionStop: "Stop", backend.ActionRemove: "Remove", backend.ActionRemoveWithFiles: "RemoveWithContent",
+	backend.ActionSuperSeed: "EnableSuperSeeding", backend.ModeAny: "MatchAny", backend.ModeAll: "MatchAll"}
+
+// limitWord is the reverse: "" for Default, and for a word of a later version.
+func limitWord(theirs string, among ...string) string {
+	for _, ours := range among {
+		if limitWords[ours] == theirs {
+			return ours
+		}
+	}
+	return ""
+}
+
+// setAtLimit gives a torrent the action and the mode of its limits.
+func (d *Driver) setAtLimit(ctx context.Context, handle string, l *backend.Limits) error {
+	if l == nil || l.Action+l.Mode == "" {
+		return nil
+	}
+	is, i, _, err := d.tuning(ctx, handle)
+	if form := atLimit(tuning{LimitAction: limitWords[l.Action], LimitMode: limitWords[l.Mode]}, is, i); err == nil && form != nil {
+		_, err = d.act(ctx, "torrents/setShareLimits", handle, form)
+	}
+	return err
 }

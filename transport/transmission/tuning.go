@@ -1,8 +1,10 @@
 package transmission
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 
 	"signalbox/appliance/archive/backend"
@@ -10,9 +12,10 @@ import (
 	"signalbox/transport/torrenthttp"
 )
 
-// tunedFields have one name in torrent-get and torrent-set. A version leaves out those that it does not know.
-var tunedFields = []string{"bandwidthPriority", "downloadLimit", "downloadLimited", "uploadLimit", "uploadLimited", "honorsSessionLimits",
-	"peer-limit", "queuePosition", "group", "sequential_download"}
+// tunedFields have one name in torrent-get and torrent-set, and another for people. A version leaves out those that it does not know.
+var tunedFields = map[string]string{"bandwidthPriority": "bandwidth priority", "downloadLimit": "download limit", "downloadLimited": "download limit",
+	"uploadLimit": "upload limit", "uploadLimited": "upload limit", "honorsSessionLimits": "whether global speed limits apply", "peer-limit": "peer limit",
+	"queuePosition": "place in the queue", "group": "bandwidth group", "sequential_download": "sequential download"}
 
 // Tuning implements client.Driver.
 func (d *Driver) Tuning(ctx context.Context, handle string) (client.Tuning, error) {
@@ -20,7 +23,7 @@ func (d *Driver) Tuning(ctx context.Context, handle string) (client.Tuning, erro
 		return nil, err
 	}
 	var answer struct{ Torrents []map[string]json.RawMessage }
-	args := arguments{"ids": []string{handle}, "fields": append([]string{"priorities"}, tunedFields...)}
+	args := arguments{"ids": []string{handle}, "fields": append(slices.Sorted(maps.Keys(tunedFields)), "priorities")}
 	if err := d.call(ctx, "torrent-get", args, torrenthttp.List, &answer); err != nil {
 		return nil, err
 	}
@@ -39,7 +42,7 @@ func (d *Driver) Tune(ctx context.Context, handle string, raw client.Tuning) err
 	}
 	args := arguments{}
 	for name, value := range fields {
-		if slices.Contains(tunedFields, name) {
+		if tunedFields[name] != "" {
 			args[name] = value
 		}
 	}
@@ -52,5 +55,17 @@ func (d *Driver) Tune(ctx context.Context, handle string, raw client.Tuning) err
 			args[name] = places[priority]
 		}
 	}
-	return d.act(ctx, "torrent-set", handle, args)
+	if d.act(ctx, "torrent-set", handle, args) == nil {
+		return nil
+	}
+	var lost []string // it stops at the first that it refuses
+	for name, value := range args {
+		if name != "ids" && d.act(ctx, "torrent-set", handle, arguments{name: value}) != nil {
+			lost = append(lost, cmp.Or(tunedFields[name], "priorities of files"))
+		}
+	}
+	if slices.Sort(lost); len(lost) > 0 {
+		return &client.Untuned{Settings: slices.Compact(lost)}
+	}
+	return nil
 }

@@ -1140,7 +1140,9 @@ func (x *PurgeParams) GetNotBefore() *timestamppb.Timestamp {
 
 // RestoreParams are the parameters of RESTORE. It needs none: everything in the job's trash goes back.
 type RestoreParams struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The evidence may have a warning. Set only for a client with resource.restore_warning.
+	TakesWarning  bool `protobuf:"varint,1,opt,name=takes_warning,json=takesWarning,proto3" json:"takes_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1173,6 +1175,13 @@ func (x *RestoreParams) ProtoReflect() protoreflect.Message {
 // Deprecated: Use RestoreParams.ProtoReflect.Descriptor instead.
 func (*RestoreParams) Descriptor() ([]byte, []int) {
 	return file_archive_control_v1_command_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RestoreParams) GetTakesWarning() bool {
+	if x != nil {
+		return x.TakesWarning
+	}
+	return false
 }
 
 // CancelJobCommand closes an open step lease and ends the job at this client if it is not committed. STEP_CANCELLED
@@ -1505,8 +1514,9 @@ const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\vPurgeParams\x126\n" +
 	"\x17release_evidence_sha256\x18\x01 \x01(\tR\x15releaseEvidenceSha256\x129\n" +
 	"\n" +
-	"not_before\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBeforeJ\x06\b\x84\a\x10\xe8\a\"\x17\n" +
-	"\rRestoreParamsJ\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"not_before\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBeforeJ\x06\b\x84\a\x10\xe8\a\"<\n" +
+	"\rRestoreParams\x12#\n" +
+	"\rtakes_warning\x18\x01 \x01(\bR\ftakesWarningJ\x06\b\x84\a\x10\xe8\a\"o\n" +
 	"\x10CancelJobCommand\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12;\n" +
 	"\acleanup\x18\x02 \x01(\x0e2!.archive_control.v1.CleanupPolicyR\acleanupJ\x06\b\x84\a\x10\xe8\a\"\xd8\x02\n" +

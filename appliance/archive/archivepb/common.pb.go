@@ -24,6 +24,115 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// LimitAction is what a client does with a torrent that has reached its share limit.
+type LimitAction int32
+
+const (
+	// What the client does with all torrents.
+	LimitAction_LIMIT_ACTION_UNSPECIFIED LimitAction = 0
+	LimitAction_LIMIT_ACTION_STOP        LimitAction = 1
+	// It forgets the torrent; the files stay.
+	LimitAction_LIMIT_ACTION_REMOVE            LimitAction = 2
+	LimitAction_LIMIT_ACTION_REMOVE_WITH_FILES LimitAction = 3
+	LimitAction_LIMIT_ACTION_SUPER_SEED        LimitAction = 4
+)
+
+// Enum value maps for LimitAction.
+var (
+	LimitAction_name = map[int32]string{
+		0: "LIMIT_ACTION_UNSPECIFIED",
+		1: "LIMIT_ACTION_STOP",
+		2: "LIMIT_ACTION_REMOVE",
+		3: "LIMIT_ACTION_REMOVE_WITH_FILES",
+		4: "LIMIT_ACTION_SUPER_SEED",
+	}
+	LimitAction_value = map[string]int32{
+		"LIMIT_ACTION_UNSPECIFIED":       0,
+		"LIMIT_ACTION_STOP":              1,
+		"LIMIT_ACTION_REMOVE":            2,
+		"LIMIT_ACTION_REMOVE_WITH_FILES": 3,
+		"LIMIT_ACTION_SUPER_SEED":        4,
+	}
+)
+
+func (x LimitAction) Enum() *LimitAction {
+	p := new(LimitAction)
+	*p = x
+	return p
+}
+
+func (x LimitAction) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LimitAction) Descriptor() protoreflect.EnumDescriptor {
+	return file_archive_control_v1_common_proto_enumTypes[0].Descriptor()
+}
+
+func (LimitAction) Type() protoreflect.EnumType {
+	return &file_archive_control_v1_common_proto_enumTypes[0]
+}
+
+func (x LimitAction) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LimitAction.Descriptor instead.
+func (LimitAction) EnumDescriptor() ([]byte, []int) {
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{0}
+}
+
+// LimitMode tells how many of its share limits a torrent must reach.
+type LimitMode int32
+
+const (
+	// As the client has it for all torrents.
+	LimitMode_LIMIT_MODE_UNSPECIFIED LimitMode = 0
+	LimitMode_LIMIT_MODE_ANY         LimitMode = 1
+	LimitMode_LIMIT_MODE_ALL         LimitMode = 2
+)
+
+// Enum value maps for LimitMode.
+var (
+	LimitMode_name = map[int32]string{
+		0: "LIMIT_MODE_UNSPECIFIED",
+		1: "LIMIT_MODE_ANY",
+		2: "LIMIT_MODE_ALL",
+	}
+	LimitMode_value = map[string]int32{
+		"LIMIT_MODE_UNSPECIFIED": 0,
+		"LIMIT_MODE_ANY":         1,
+		"LIMIT_MODE_ALL":         2,
+	}
+)
+
+func (x LimitMode) Enum() *LimitMode {
+	p := new(LimitMode)
+	*p = x
+	return p
+}
+
+func (x LimitMode) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LimitMode) Descriptor() protoreflect.EnumDescriptor {
+	return file_archive_control_v1_common_proto_enumTypes[1].Descriptor()
+}
+
+func (LimitMode) Type() protoreflect.EnumType {
+	return &file_archive_control_v1_common_proto_enumTypes[1]
+}
+
+func (x LimitMode) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LimitMode.Descriptor instead.
+func (LimitMode) EnumDescriptor() ([]byte, []int) {
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{1}
+}
+
 // Reread is how much a backend reads of verified content that it is given.
 type Reread int32
 
@@ -62,11 +171,11 @@ func (x Reread) String() string {
 }
 
 func (Reread) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[0].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[2].Descriptor()
 }
 
 func (Reread) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[0]
+	return &file_archive_control_v1_common_proto_enumTypes[2]
 }
 
 func (x Reread) Number() protoreflect.EnumNumber {
@@ -75,7 +184,7 @@ func (x Reread) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Reread.Descriptor instead.
 func (Reread) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{0}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{2}
 }
 
 // ClientRole is what a client may do, fixed for one connection.
@@ -116,11 +225,11 @@ func (x ClientRole) String() string {
 }
 
 func (ClientRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[1].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[3].Descriptor()
 }
 
 func (ClientRole) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[1]
+	return &file_archive_control_v1_common_proto_enumTypes[3]
 }
 
 func (x ClientRole) Number() protoreflect.EnumNumber {
@@ -129,7 +238,7 @@ func (x ClientRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ClientRole.Descriptor instead.
 func (ClientRole) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{1}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{3}
 }
 
 // ParticipantRole is a client's part in one job or route.
@@ -167,11 +276,11 @@ func (x ParticipantRole) String() string {
 }
 
 func (ParticipantRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[2].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[4].Descriptor()
 }
 
 func (ParticipantRole) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[2]
+	return &file_archive_control_v1_common_proto_enumTypes[4]
 }
 
 func (x ParticipantRole) Number() protoreflect.EnumNumber {
@@ -180,7 +289,7 @@ func (x ParticipantRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ParticipantRole.Descriptor instead.
 func (ParticipantRole) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{4}
 }
 
 // JobOperation is the kind of a job; it selects the plan of steps.
@@ -221,11 +330,11 @@ func (x JobOperation) String() string {
 }
 
 func (JobOperation) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[3].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[5].Descriptor()
 }
 
 func (JobOperation) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[3]
+	return &file_archive_control_v1_common_proto_enumTypes[5]
 }
 
 func (x JobOperation) Number() protoreflect.EnumNumber {
@@ -234,7 +343,7 @@ func (x JobOperation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobOperation.Descriptor instead.
 func (JobOperation) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{5}
 }
 
 // JobStep is one step of a plan.
@@ -291,11 +400,11 @@ func (x JobStep) String() string {
 }
 
 func (JobStep) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[4].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[6].Descriptor()
 }
 
 func (JobStep) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[4]
+	return &file_archive_control_v1_common_proto_enumTypes[6]
 }
 
 func (x JobStep) Number() protoreflect.EnumNumber {
@@ -304,7 +413,7 @@ func (x JobStep) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobStep.Descriptor instead.
 func (JobStep) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{4}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{6}
 }
 
 // JobState is the state of a job as one side sees it.
@@ -372,11 +481,11 @@ func (x JobState) String() string {
 }
 
 func (JobState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[5].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[7].Descriptor()
 }
 
 func (JobState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[5]
+	return &file_archive_control_v1_common_proto_enumTypes[7]
 }
 
 func (x JobState) Number() protoreflect.EnumNumber {
@@ -385,7 +494,7 @@ func (x JobState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobState.Descriptor instead.
 func (JobState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{5}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{7}
 }
 
 // WaitReason is why a job waits.
@@ -447,11 +556,11 @@ func (x WaitReason) String() string {
 }
 
 func (WaitReason) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[6].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[8].Descriptor()
 }
 
 func (WaitReason) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[6]
+	return &file_archive_control_v1_common_proto_enumTypes[8]
 }
 
 func (x WaitReason) Number() protoreflect.EnumNumber {
@@ -460,7 +569,7 @@ func (x WaitReason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaitReason.Descriptor instead.
 func (WaitReason) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{8}
 }
 
 // JobEventKind is the kind of a job event; the values from 30 on end the lease.
@@ -516,11 +625,11 @@ func (x JobEventKind) String() string {
 }
 
 func (JobEventKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[7].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[9].Descriptor()
 }
 
 func (JobEventKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[7]
+	return &file_archive_control_v1_common_proto_enumTypes[9]
 }
 
 func (x JobEventKind) Number() protoreflect.EnumNumber {
@@ -529,7 +638,7 @@ func (x JobEventKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobEventKind.Descriptor instead.
 func (JobEventKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{9}
 }
 
 // AckStatus is a client's decision on a command.
@@ -573,11 +682,11 @@ func (x AckStatus) String() string {
 }
 
 func (AckStatus) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[8].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[10].Descriptor()
 }
 
 func (AckStatus) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[8]
+	return &file_archive_control_v1_common_proto_enumTypes[10]
 }
 
 func (x AckStatus) Number() protoreflect.EnumNumber {
@@ -586,7 +695,7 @@ func (x AckStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AckStatus.Descriptor instead.
 func (AckStatus) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{10}
 }
 
 // CleanupPolicy is what happens to a job's own files when it ends.
@@ -624,11 +733,11 @@ func (x CleanupPolicy) String() string {
 }
 
 func (CleanupPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[9].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[11].Descriptor()
 }
 
 func (CleanupPolicy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[9]
+	return &file_archive_control_v1_common_proto_enumTypes[11]
 }
 
 func (x CleanupPolicy) Number() protoreflect.EnumNumber {
@@ -637,7 +746,7 @@ func (x CleanupPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CleanupPolicy.Descriptor instead.
 func (CleanupPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{11}
 }
 
 // ReconcileDisposition is how a job goes on after a reconciliation.
@@ -681,11 +790,11 @@ func (x ReconcileDisposition) String() string {
 }
 
 func (ReconcileDisposition) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[10].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[12].Descriptor()
 }
 
 func (ReconcileDisposition) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[10]
+	return &file_archive_control_v1_common_proto_enumTypes[12]
 }
 
 func (x ReconcileDisposition) Number() protoreflect.EnumNumber {
@@ -694,7 +803,7 @@ func (x ReconcileDisposition) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReconcileDisposition.Descriptor instead.
 func (ReconcileDisposition) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{12}
 }
 
 // MaterializeMethod is how a file came to exist at a place.
@@ -747,11 +856,11 @@ func (x MaterializeMethod) String() string {
 }
 
 func (MaterializeMethod) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[11].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[13].Descriptor()
 }
 
 func (MaterializeMethod) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[11]
+	return &file_archive_control_v1_common_proto_enumTypes[13]
 }
 
 func (x MaterializeMethod) Number() protoreflect.EnumNumber {
@@ -760,7 +869,7 @@ func (x MaterializeMethod) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MaterializeMethod.Descriptor instead.
 func (MaterializeMethod) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{13}
 }
 
 // VerifyLevel is how much a verification reads.
@@ -801,11 +910,11 @@ func (x VerifyLevel) String() string {
 }
 
 func (VerifyLevel) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[12].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[14].Descriptor()
 }
 
 func (VerifyLevel) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[12]
+	return &file_archive_control_v1_common_proto_enumTypes[14]
 }
 
 func (x VerifyLevel) Number() protoreflect.EnumNumber {
@@ -814,7 +923,7 @@ func (x VerifyLevel) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VerifyLevel.Descriptor instead.
 func (VerifyLevel) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{14}
 }
 
 // SparsePolicy is what to do with holes.
@@ -855,11 +964,11 @@ func (x SparsePolicy) String() string {
 }
 
 func (SparsePolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[13].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[15].Descriptor()
 }
 
 func (SparsePolicy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[13]
+	return &file_archive_control_v1_common_proto_enumTypes[15]
 }
 
 func (x SparsePolicy) Number() protoreflect.EnumNumber {
@@ -868,7 +977,7 @@ func (x SparsePolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SparsePolicy.Descriptor instead.
 func (SparsePolicy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{15}
 }
 
 // PartfileMode is what to do with a partfile.
@@ -912,11 +1021,11 @@ func (x PartfileMode) String() string {
 }
 
 func (PartfileMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[14].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[16].Descriptor()
 }
 
 func (PartfileMode) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[14]
+	return &file_archive_control_v1_common_proto_enumTypes[16]
 }
 
 func (x PartfileMode) Number() protoreflect.EnumNumber {
@@ -925,7 +1034,7 @@ func (x PartfileMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PartfileMode.Descriptor instead.
 func (PartfileMode) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{16}
 }
 
 // ConflictPolicy is what to do when a destination name is taken.
@@ -963,11 +1072,11 @@ func (x ConflictPolicy) String() string {
 }
 
 func (ConflictPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[15].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[17].Descriptor()
 }
 
 func (ConflictPolicy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[15]
+	return &file_archive_control_v1_common_proto_enumTypes[17]
 }
 
 func (x ConflictPolicy) Number() protoreflect.EnumNumber {
@@ -976,7 +1085,7 @@ func (x ConflictPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ConflictPolicy.Descriptor instead.
 func (ConflictPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{17}
 }
 
 // QuiescePolicy is when the source is stopped while it is read.
@@ -1014,11 +1123,11 @@ func (x QuiescePolicy) String() string {
 }
 
 func (QuiescePolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[16].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[18].Descriptor()
 }
 
 func (QuiescePolicy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[16]
+	return &file_archive_control_v1_common_proto_enumTypes[18]
 }
 
 func (x QuiescePolicy) Number() protoreflect.EnumNumber {
@@ -1027,7 +1136,7 @@ func (x QuiescePolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QuiescePolicy.Descriptor instead.
 func (QuiescePolicy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{18}
 }
 
 // ActivationPolicy is what happens to the torrent at the target after a commit.
@@ -1065,11 +1174,11 @@ func (x ActivationPolicy) String() string {
 }
 
 func (ActivationPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[17].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[19].Descriptor()
 }
 
 func (ActivationPolicy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[17]
+	return &file_archive_control_v1_common_proto_enumTypes[19]
 }
 
 func (x ActivationPolicy) Number() protoreflect.EnumNumber {
@@ -1078,7 +1187,7 @@ func (x ActivationPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationPolicy.Descriptor instead.
 func (ActivationPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{19}
 }
 
 // InventoryScope is what an inventory query asks for.
@@ -1125,11 +1234,11 @@ func (x InventoryScope) String() string {
 }
 
 func (InventoryScope) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[18].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[20].Descriptor()
 }
 
 func (InventoryScope) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[18]
+	return &file_archive_control_v1_common_proto_enumTypes[20]
 }
 
 func (x InventoryScope) Number() protoreflect.EnumNumber {
@@ -1138,7 +1247,7 @@ func (x InventoryScope) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use InventoryScope.Descriptor instead.
 func (InventoryScope) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{20}
 }
 
 // InventoryPurpose is why an inventory query is asked.
@@ -1185,11 +1294,11 @@ func (x InventoryPurpose) String() string {
 }
 
 func (InventoryPurpose) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[19].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[21].Descriptor()
 }
 
 func (InventoryPurpose) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[19]
+	return &file_archive_control_v1_common_proto_enumTypes[21]
 }
 
 func (x InventoryPurpose) Number() protoreflect.EnumNumber {
@@ -1198,7 +1307,7 @@ func (x InventoryPurpose) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use InventoryPurpose.Descriptor instead.
 func (InventoryPurpose) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{21}
 }
 
 // RouteKind is how a job directory gets from the source to the target.
@@ -1251,11 +1360,11 @@ func (x RouteKind) String() string {
 }
 
 func (RouteKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[20].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[22].Descriptor()
 }
 
 func (RouteKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[20]
+	return &file_archive_control_v1_common_proto_enumTypes[22]
 }
 
 func (x RouteKind) Number() protoreflect.EnumNumber {
@@ -1264,7 +1373,7 @@ func (x RouteKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RouteKind.Descriptor instead.
 func (RouteKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{22}
 }
 
 // RouteWay is one way in which the target of a DIRECT, RELAYED or AUTOMATIC route fetches job directories. Minor 1.
@@ -1316,11 +1425,11 @@ func (x RouteWay) String() string {
 }
 
 func (RouteWay) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[21].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[23].Descriptor()
 }
 
 func (RouteWay) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[21]
+	return &file_archive_control_v1_common_proto_enumTypes[23]
 }
 
 func (x RouteWay) Number() protoreflect.EnumNumber {
@@ -1329,7 +1438,7 @@ func (x RouteWay) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RouteWay.Descriptor instead.
 func (RouteWay) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{23}
 }
 
 // RouteState is one side's state of a route.
@@ -1382,11 +1491,11 @@ func (x RouteState) String() string {
 }
 
 func (RouteState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[22].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[24].Descriptor()
 }
 
 func (RouteState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[22]
+	return &file_archive_control_v1_common_proto_enumTypes[24]
 }
 
 func (x RouteState) Number() protoreflect.EnumNumber {
@@ -1395,7 +1504,7 @@ func (x RouteState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RouteState.Descriptor instead.
 func (RouteState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{24}
 }
 
 // FileKind is the kind of a file.
@@ -1444,11 +1553,11 @@ func (x FileKind) String() string {
 }
 
 func (FileKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[23].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[25].Descriptor()
 }
 
 func (FileKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[23]
+	return &file_archive_control_v1_common_proto_enumTypes[25]
 }
 
 func (x FileKind) Number() protoreflect.EnumNumber {
@@ -1457,7 +1566,7 @@ func (x FileKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FileKind.Descriptor instead.
 func (FileKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{23}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{25}
 }
 
 // DeltaAction is how a file of a manifest gets to the target.
@@ -1501,11 +1610,11 @@ func (x DeltaAction) String() string {
 }
 
 func (DeltaAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[24].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[26].Descriptor()
 }
 
 func (DeltaAction) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[24]
+	return &file_archive_control_v1_common_proto_enumTypes[26]
 }
 
 func (x DeltaAction) Number() protoreflect.EnumNumber {
@@ -1514,7 +1623,7 @@ func (x DeltaAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DeltaAction.Descriptor instead.
 func (DeltaAction) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{24}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{26}
 }
 
 // ArtifactKind is the kind of a job directory's auxiliary file.
@@ -1558,11 +1667,11 @@ func (x ArtifactKind) String() string {
 }
 
 func (ArtifactKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[25].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[27].Descriptor()
 }
 
 func (ArtifactKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[25]
+	return &file_archive_control_v1_common_proto_enumTypes[27]
 }
 
 func (x ArtifactKind) Number() protoreflect.EnumNumber {
@@ -1571,7 +1680,7 @@ func (x ArtifactKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ArtifactKind.Descriptor instead.
 func (ArtifactKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{25}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{27}
 }
 
 // LeaseState is the state of a command's lease at the client.
@@ -1615,11 +1724,11 @@ func (x LeaseState) String() string {
 }
 
 func (LeaseState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[26].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[28].Descriptor()
 }
 
 func (LeaseState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[26]
+	return &file_archive_control_v1_common_proto_enumTypes[28]
 }
 
 func (x LeaseState) Number() protoreflect.EnumNumber {
@@ -1628,7 +1737,7 @@ func (x LeaseState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LeaseState.Descriptor instead.
 func (LeaseState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{26}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{28}
 }
 
 // RootKind is what a configured directory is for.
@@ -1669,11 +1778,11 @@ func (x RootKind) String() string {
 }
 
 func (RootKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[27].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[29].Descriptor()
 }
 
 func (RootKind) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[27]
+	return &file_archive_control_v1_common_proto_enumTypes[29]
 }
 
 func (x RootKind) Number() protoreflect.EnumNumber {
@@ -1682,7 +1791,7 @@ func (x RootKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RootKind.Descriptor instead.
 func (RootKind) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{27}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{29}
 }
 
 // BackendState is what a client's backend does with a resource.
@@ -1738,11 +1847,11 @@ func (x BackendState) String() string {
 }
 
 func (BackendState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[28].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[30].Descriptor()
 }
 
 func (BackendState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[28]
+	return &file_archive_control_v1_common_proto_enumTypes[30]
 }
 
 func (x BackendState) Number() protoreflect.EnumNumber {
@@ -1751,7 +1860,7 @@ func (x BackendState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BackendState.Descriptor instead.
 func (BackendState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{28}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{30}
 }
 
 // DiskPresence is where the bytes of a file are.
@@ -1795,11 +1904,11 @@ func (x DiskPresence) String() string {
 }
 
 func (DiskPresence) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_common_proto_enumTypes[29].Descriptor()
+	return file_archive_control_v1_common_proto_enumTypes[31].Descriptor()
 }
 
 func (DiskPresence) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_common_proto_enumTypes[29]
+	return &file_archive_control_v1_common_proto_enumTypes[31]
 }
 
 func (x DiskPresence) Number() protoreflect.EnumNumber {
@@ -1808,7 +1917,7 @@ func (x DiskPresence) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DiskPresence.Descriptor instead.
 func (DiskPresence) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{29}
+	return file_archive_control_v1_common_proto_rawDescGZIP(), []int{31}
 }
 
 // ProtocolVersion is a version of this protocol.
@@ -2539,7 +2648,11 @@ type ShareLimits struct {
 	// Minutes of seeding.
 	SeedingMinutes *ShareLimit `protobuf:"bytes,2,opt,name=seeding_minutes,json=seedingMinutes,proto3" json:"seeding_minutes,omitempty"`
 	// Minutes without a peer that takes something.
-	IdleMinutes   *ShareLimit `protobuf:"bytes,3,opt,name=idle_minutes,json=idleMinutes,proto3" json:"idle_minutes,omitempty"`
+	IdleMinutes *ShareLimit `protobuf:"bytes,3,opt,name=idle_minutes,json=idleMinutes,proto3" json:"idle_minutes,omitempty"`
+	// What happens at the limit. This and the next field need backend.limit_action.
+	Action LimitAction `protobuf:"varint,4,opt,name=action,proto3,enum=archive_control.v1.LimitAction" json:"action,omitempty"`
+	// When the limit is reached.
+	Mode          LimitMode `protobuf:"varint,5,opt,name=mode,proto3,enum=archive_control.v1.LimitMode" json:"mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2593,6 +2706,20 @@ func (x *ShareLimits) GetIdleMinutes() *ShareLimit {
 		return x.IdleMinutes
 	}
 	return nil
+}
+
+func (x *ShareLimits) GetAction() LimitAction {
+	if x != nil {
+		return x.Action
+	}
+	return LimitAction_LIMIT_ACTION_UNSPECIFIED
+}
+
+func (x *ShareLimits) GetMode() LimitMode {
+	if x != nil {
+		return x.Mode
+	}
+	return LimitMode_LIMIT_MODE_UNSPECIFIED
 }
 
 // ShareLimit is one limit of a torrent's own.
@@ -2780,11 +2907,13 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\x0fsupports_sparse\x18\x06 \x01(\bR\x0esupportsSparse\x12+\n" +
 	"\x11supports_hardlink\x18\a \x01(\bR\x10supportsHardlink\x12)\n" +
 	"\x10supports_reflink\x18\b \x01(\bR\x0fsupportsReflink\x12:\n" +
-	"\x19supports_noreplace_rename\x18\t \x01(\bR\x17supportsNoreplaceRenameJ\x06\b\x84\a\x10\xe8\a\"\xd7\x01\n" +
+	"\x19supports_noreplace_rename\x18\t \x01(\bR\x17supportsNoreplaceRenameJ\x06\b\x84\a\x10\xe8\a\"\xc3\x02\n" +
 	"\vShareLimits\x124\n" +
 	"\x05ratio\x18\x01 \x01(\v2\x1e.archive_control.v1.ShareLimitR\x05ratio\x12G\n" +
 	"\x0fseeding_minutes\x18\x02 \x01(\v2\x1e.archive_control.v1.ShareLimitR\x0eseedingMinutes\x12A\n" +
-	"\fidle_minutes\x18\x03 \x01(\v2\x1e.archive_control.v1.ShareLimitR\vidleMinutesJ\x06\b\x84\a\x10\xe8\a\"H\n" +
+	"\fidle_minutes\x18\x03 \x01(\v2\x1e.archive_control.v1.ShareLimitR\vidleMinutes\x127\n" +
+	"\x06action\x18\x04 \x01(\x0e2\x1f.archive_control.v1.LimitActionR\x06action\x121\n" +
+	"\x04mode\x18\x05 \x01(\x0e2\x1d.archive_control.v1.LimitModeR\x04modeJ\x06\b\x84\a\x10\xe8\a\"H\n" +
 	"\n" +
 	"ShareLimit\x12\x1c\n" +
 	"\tunlimited\x18\x01 \x01(\bR\tunlimited\x12\x14\n" +
@@ -2792,7 +2921,17 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\tOwnership\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x03 \x01(\rR\x03gidJ\x06\b\x84\a\x10\xe8\a*Z\n" +
+	"\x03gid\x18\x03 \x01(\rR\x03gidJ\x06\b\x84\a\x10\xe8\a*\x9c\x01\n" +
+	"\vLimitAction\x12\x1c\n" +
+	"\x18LIMIT_ACTION_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11LIMIT_ACTION_STOP\x10\x01\x12\x17\n" +
+	"\x13LIMIT_ACTION_REMOVE\x10\x02\x12\"\n" +
+	"\x1eLIMIT_ACTION_REMOVE_WITH_FILES\x10\x03\x12\x1b\n" +
+	"\x17LIMIT_ACTION_SUPER_SEED\x10\x04*O\n" +
+	"\tLimitMode\x12\x1a\n" +
+	"\x16LIMIT_MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eLIMIT_MODE_ANY\x10\x01\x12\x12\n" +
+	"\x0eLIMIT_MODE_ALL\x10\x02*Z\n" +
 	"\x06Reread\x12\x16\n" +
 	"\x12REREAD_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eREREAD_NOTHING\x10\x01\x12\x14\n" +
@@ -3021,67 +3160,71 @@ func file_archive_control_v1_common_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_common_proto_rawDescData
 }
 
-var file_archive_control_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 30)
+var file_archive_control_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 32)
 var file_archive_control_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_archive_control_v1_common_proto_goTypes = []any{
-	(Reread)(0),                   // 0: archive_control.v1.Reread
-	(ClientRole)(0),               // 1: archive_control.v1.ClientRole
-	(ParticipantRole)(0),          // 2: archive_control.v1.ParticipantRole
-	(JobOperation)(0),             // 3: archive_control.v1.JobOperation
-	(JobStep)(0),                  // 4: archive_control.v1.JobStep
-	(JobState)(0),                 // 5: archive_control.v1.JobState
-	(WaitReason)(0),               // 6: archive_control.v1.WaitReason
-	(JobEventKind)(0),             // 7: archive_control.v1.JobEventKind
-	(AckStatus)(0),                // 8: archive_control.v1.AckStatus
-	(CleanupPolicy)(0),            // 9: archive_control.v1.CleanupPolicy
-	(ReconcileDisposition)(0),     // 10: archive_control.v1.ReconcileDisposition
-	(MaterializeMethod)(0),        // 11: archive_control.v1.MaterializeMethod
-	(VerifyLevel)(0),              // 12: archive_control.v1.VerifyLevel
-	(SparsePolicy)(0),             // 13: archive_control.v1.SparsePolicy
-	(PartfileMode)(0),             // 14: archive_control.v1.PartfileMode
-	(ConflictPolicy)(0),           // 15: archive_control.v1.ConflictPolicy
-	(QuiescePolicy)(0),            // 16: archive_control.v1.QuiescePolicy
-	(ActivationPolicy)(0),         // 17: archive_control.v1.ActivationPolicy
-	(InventoryScope)(0),           // 18: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 19: archive_control.v1.InventoryPurpose
-	(RouteKind)(0),                // 20: archive_control.v1.RouteKind
-	(RouteWay)(0),                 // 21: archive_control.v1.RouteWay
-	(RouteState)(0),               // 22: archive_control.v1.RouteState
-	(FileKind)(0),                 // 23: archive_control.v1.FileKind
-	(DeltaAction)(0),              // 24: archive_control.v1.DeltaAction
-	(ArtifactKind)(0),             // 25: archive_control.v1.ArtifactKind
-	(LeaseState)(0),               // 26: archive_control.v1.LeaseState
-	(RootKind)(0),                 // 27: archive_control.v1.RootKind
-	(BackendState)(0),             // 28: archive_control.v1.BackendState
-	(DiskPresence)(0),             // 29: archive_control.v1.DiskPresence
-	(*ProtocolVersion)(nil),       // 30: archive_control.v1.ProtocolVersion
-	(*ResourceIdentity)(nil),      // 31: archive_control.v1.ResourceIdentity
-	(*ResourceRef)(nil),           // 32: archive_control.v1.ResourceRef
-	(*ByteCounters)(nil),          // 33: archive_control.v1.ByteCounters
-	(*Progress)(nil),              // 34: archive_control.v1.Progress
-	(*JobCursor)(nil),             // 35: archive_control.v1.JobCursor
-	(*Limits)(nil),                // 36: archive_control.v1.Limits
-	(*FilesystemProfile)(nil),     // 37: archive_control.v1.FilesystemProfile
-	(*ShareLimits)(nil),           // 38: archive_control.v1.ShareLimits
-	(*ShareLimit)(nil),            // 39: archive_control.v1.ShareLimit
-	(*Ownership)(nil),             // 40: archive_control.v1.Ownership
-	(*timestamppb.Timestamp)(nil), // 41: google.protobuf.Timestamp
+	(LimitAction)(0),              // 0: archive_control.v1.LimitAction
+	(LimitMode)(0),                // 1: archive_control.v1.LimitMode
+	(Reread)(0),                   // 2: archive_control.v1.Reread
+	(ClientRole)(0),               // 3: archive_control.v1.ClientRole
+	(ParticipantRole)(0),          // 4: archive_control.v1.ParticipantRole
+	(JobOperation)(0),             // 5: archive_control.v1.JobOperation
+	(JobStep)(0),                  // 6: archive_control.v1.JobStep
+	(JobState)(0),                 // 7: archive_control.v1.JobState
+	(WaitReason)(0),               // 8: archive_control.v1.WaitReason
+	(JobEventKind)(0),             // 9: archive_control.v1.JobEventKind
+	(AckStatus)(0),                // 10: archive_control.v1.AckStatus
+	(CleanupPolicy)(0),            // 11: archive_control.v1.CleanupPolicy
+	(ReconcileDisposition)(0),     // 12: archive_control.v1.ReconcileDisposition
+	(MaterializeMethod)(0),        // 13: archive_control.v1.MaterializeMethod
+	(VerifyLevel)(0),              // 14: archive_control.v1.VerifyLevel
+	(SparsePolicy)(0),             // 15: archive_control.v1.SparsePolicy
+	(PartfileMode)(0),             // 16: archive_control.v1.PartfileMode
+	(ConflictPolicy)(0),           // 17: archive_control.v1.ConflictPolicy
+	(QuiescePolicy)(0),            // 18: archive_control.v1.QuiescePolicy
+	(ActivationPolicy)(0),         // 19: archive_control.v1.ActivationPolicy
+	(InventoryScope)(0),           // 20: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 21: archive_control.v1.InventoryPurpose
+	(RouteKind)(0),                // 22: archive_control.v1.RouteKind
+	(RouteWay)(0),                 // 23: archive_control.v1.RouteWay
+	(RouteState)(0),               // 24: archive_control.v1.RouteState
+	(FileKind)(0),                 // 25: archive_control.v1.FileKind
+	(DeltaAction)(0),              // 26: archive_control.v1.DeltaAction
+	(ArtifactKind)(0),             // 27: archive_control.v1.ArtifactKind
+	(LeaseState)(0),               // 28: archive_control.v1.LeaseState
+	(RootKind)(0),                 // 29: archive_control.v1.RootKind
+	(BackendState)(0),             // 30: archive_control.v1.BackendState
+	(DiskPresence)(0),             // 31: archive_control.v1.DiskPresence
+	(*ProtocolVersion)(nil),       // 32: archive_control.v1.ProtocolVersion
+	(*ResourceIdentity)(nil),      // 33: archive_control.v1.ResourceIdentity
+	(*ResourceRef)(nil),           // 34: archive_control.v1.ResourceRef
+	(*ByteCounters)(nil),          // 35: archive_control.v1.ByteCounters
+	(*Progress)(nil),              // 36: archive_control.v1.Progress
+	(*JobCursor)(nil),             // 37: archive_control.v1.JobCursor
+	(*Limits)(nil),                // 38: archive_control.v1.Limits
+	(*FilesystemProfile)(nil),     // 39: archive_control.v1.FilesystemProfile
+	(*ShareLimits)(nil),           // 40: archive_control.v1.ShareLimits
+	(*ShareLimit)(nil),            // 41: archive_control.v1.ShareLimit
+	(*Ownership)(nil),             // 42: archive_control.v1.Ownership
+	(*timestamppb.Timestamp)(nil), // 43: google.protobuf.Timestamp
 }
 var file_archive_control_v1_common_proto_depIdxs = []int32{
-	31, // 0: archive_control.v1.ResourceRef.identity:type_name -> archive_control.v1.ResourceIdentity
-	33, // 1: archive_control.v1.Progress.bytes:type_name -> archive_control.v1.ByteCounters
-	41, // 2: archive_control.v1.Progress.last_content_movement_at:type_name -> google.protobuf.Timestamp
-	5,  // 3: archive_control.v1.JobCursor.state:type_name -> archive_control.v1.JobState
-	2,  // 4: archive_control.v1.JobCursor.role:type_name -> archive_control.v1.ParticipantRole
-	4,  // 5: archive_control.v1.JobCursor.active_step:type_name -> archive_control.v1.JobStep
-	39, // 6: archive_control.v1.ShareLimits.ratio:type_name -> archive_control.v1.ShareLimit
-	39, // 7: archive_control.v1.ShareLimits.seeding_minutes:type_name -> archive_control.v1.ShareLimit
-	39, // 8: archive_control.v1.ShareLimits.idle_minutes:type_name -> archive_control.v1.ShareLimit
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	33, // 0: archive_control.v1.ResourceRef.identity:type_name -> archive_control.v1.ResourceIdentity
+	35, // 1: archive_control.v1.Progress.bytes:type_name -> archive_control.v1.ByteCounters
+	43, // 2: archive_control.v1.Progress.last_content_movement_at:type_name -> google.protobuf.Timestamp
+	7,  // 3: archive_control.v1.JobCursor.state:type_name -> archive_control.v1.JobState
+	4,  // 4: archive_control.v1.JobCursor.role:type_name -> archive_control.v1.ParticipantRole
+	6,  // 5: archive_control.v1.JobCursor.active_step:type_name -> archive_control.v1.JobStep
+	41, // 6: archive_control.v1.ShareLimits.ratio:type_name -> archive_control.v1.ShareLimit
+	41, // 7: archive_control.v1.ShareLimits.seeding_minutes:type_name -> archive_control.v1.ShareLimit
+	41, // 8: archive_control.v1.ShareLimits.idle_minutes:type_name -> archive_control.v1.ShareLimit
+	0,  // 9: archive_control.v1.ShareLimits.action:type_name -> archive_control.v1.LimitAction
+	1,  // 10: archive_control.v1.ShareLimits.mode:type_name -> archive_control.v1.LimitMode
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_common_proto_init() }
@@ -3094,7 +3237,7 @@ func file_archive_control_v1_common_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_common_proto_rawDesc), len(file_archive_control_v1_common_proto_rawDesc)),
-			NumEnums:      30,
+			NumEnums:      32,
 			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -1022,8 +1022,12 @@ type BackendTraits struct {
 	CategoryAsLabel bool `protobuf:"varint,10,opt,name=category_as_label,json=categoryAsLabel,proto3" json:"category_as_label,omitempty"`
 	// It is set to delete the files of a torrent that reaches a share limit, so a copy gets none there.
 	DeletesAtLimit bool `protobuf:"varint,11,opt,name=deletes_at_limit,json=deletesAtLimit,proto3" json:"deletes_at_limit,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// A torrent can have an action of its own at its share limit. This and the next field need backend.limit_action.
+	LimitAction bool `protobuf:"varint,12,opt,name=limit_action,json=limitAction,proto3" json:"limit_action,omitempty"`
+	// A torrent can have a mode of its own for its share limits.
+	LimitMode     bool `protobuf:"varint,13,opt,name=limit_mode,json=limitMode,proto3" json:"limit_mode,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackendTraits) Reset() {
@@ -1129,6 +1133,20 @@ func (x *BackendTraits) GetCategoryAsLabel() bool {
 func (x *BackendTraits) GetDeletesAtLimit() bool {
 	if x != nil {
 		return x.DeletesAtLimit
+	}
+	return false
+}
+
+func (x *BackendTraits) GetLimitAction() bool {
+	if x != nil {
+		return x.LimitAction
+	}
+	return false
+}
+
+func (x *BackendTraits) GetLimitMode() bool {
+	if x != nil {
+		return x.LimitMode
 	}
 	return false
 }
@@ -2303,7 +2321,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\fSeedingFacts\x12\x14\n" +
 	"\x05ratio\x18\x01 \x01(\x01R\x05ratio\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12%\n" +
-	"\x0euploaded_bytes\x18\x03 \x01(\x04R\ruploadedBytesJ\x06\b\x84\a\x10\xe8\a\"\xcd\x03\n" +
+	"\x0euploaded_bytes\x18\x03 \x01(\x04R\ruploadedBytesJ\x06\b\x84\a\x10\xe8\a\"\x8f\x04\n" +
 	"\rBackendTraits\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
@@ -2317,7 +2335,10 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\rno_idle_limit\x18\t \x01(\bR\vnoIdleLimit\x12*\n" +
 	"\x11category_as_label\x18\n" +
 	" \x01(\bR\x0fcategoryAsLabel\x12(\n" +
-	"\x10deletes_at_limit\x18\v \x01(\bR\x0edeletesAtLimitJ\x06\b\x84\a\x10\xe8\a\"\x8c\x04\n" +
+	"\x10deletes_at_limit\x18\v \x01(\bR\x0edeletesAtLimit\x12!\n" +
+	"\flimit_action\x18\f \x01(\bR\vlimitAction\x12\x1d\n" +
+	"\n" +
+	"limit_mode\x18\r \x01(\bR\tlimitModeJ\x06\b\x84\a\x10\xe8\a\"\x8c\x04\n" +
 	"\fStorageEntry\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x129\n" +
 	"\troot_kind\x18\x02 \x01(\x0e2\x1c.archive_control.v1.RootKindR\brootKind\x12\x1f\n" +

@@ -1969,7 +1969,9 @@ type RestoreEvidence struct {
 	// Files that are in their place.
 	Files uint32 `protobuf:"varint,1,opt,name=files,proto3" json:"files,omitempty"`
 	// Their sizes.
-	LogicalBytes  uint64 `protobuf:"varint,2,opt,name=logical_bytes,json=logicalBytes,proto3" json:"logical_bytes,omitempty"`
+	LogicalBytes uint64 `protobuf:"varint,2,opt,name=logical_bytes,json=logicalBytes,proto3" json:"logical_bytes,omitempty"`
+	// Which settings the torrent client has not taken back, at most 1024 bytes; only if the parameters say takes_warning.
+	Warning       string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2016,6 +2018,13 @@ func (x *RestoreEvidence) GetLogicalBytes() uint64 {
 		return x.LogicalBytes
 	}
 	return 0
+}
+
+func (x *RestoreEvidence) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 // JobSnapshot is one part of what a client has stored of a job. The parts count only together.
@@ -2498,10 +2507,11 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x0fentries_removed\x18\x01 \x01(\rR\x0eentriesRemoved\x12\x1f\n" +
 	"\vbytes_freed\x18\x02 \x01(\x04R\n" +
 	"bytesFreed\x126\n" +
-	"\x17entries_skipped_changed\x18\x03 \x01(\rR\x15entriesSkippedChangedJ\x06\b\x84\a\x10\xe8\a\"T\n" +
+	"\x17entries_skipped_changed\x18\x03 \x01(\rR\x15entriesSkippedChangedJ\x06\b\x84\a\x10\xe8\a\"n\n" +
 	"\x0fRestoreEvidence\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\rR\x05files\x12#\n" +
-	"\rlogical_bytes\x18\x02 \x01(\x04R\flogicalBytesJ\x06\b\x84\a\x10\xe8\a\"\xa0\x04\n" +
+	"\rlogical_bytes\x18\x02 \x01(\x04R\flogicalBytes\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\tR\awarningJ\x06\b\x84\a\x10\xe8\a\"\xa0\x04\n" +
 	"\vJobSnapshot\x12\x1d\n" +
 	"\n" +
 	"command_id\x18\x01 \x01(\tR\tcommandId\x12\x1f\n" +

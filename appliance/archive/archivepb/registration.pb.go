@@ -484,8 +484,10 @@ type Heartbeat struct {
 	// Why the torrent client cannot be used, at most 1024 bytes; empty: it can, or there is none. Sent only to a control that
 	// accepts backend.problem.
 	BackendProblem string `protobuf:"bytes,5,opt,name=backend_problem,json=backendProblem,proto3" json:"backend_problem,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The problem is not the client's: a content root is gone, or is another directory. Needs backend.root_problem.
+	RootProblem   bool `protobuf:"varint,6,opt,name=root_problem,json=rootProblem,proto3" json:"root_problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Heartbeat) Reset() {
@@ -551,6 +553,13 @@ func (x *Heartbeat) GetBackendProblem() string {
 		return x.BackendProblem
 	}
 	return ""
+}
+
+func (x *Heartbeat) GetRootProblem() bool {
+	if x != nil {
+		return x.RootProblem
+	}
+	return false
 }
 
 // HeartbeatAck answers a heartbeat.
@@ -655,13 +664,14 @@ const file_archive_control_v1_registration_proto_rawDesc = "" +
 	"\x0fsupported_major\x18\x02 \x01(\rR\x0esupportedMajor\x12.\n" +
 	"\x13supported_minor_max\x18\x03 \x01(\rR\x11supportedMinorMax\x12:\n" +
 	"\vretry_after\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfterJ\x06\b\x84\a\x10\xe8\a\"\xd3\x01\n" +
+	"retryAfterJ\x06\b\x84\a\x10\xe8\a\"\xf6\x01\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x123\n" +
 	"\asent_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06sentAt\x12!\n" +
 	"\foutbox_depth\x18\x03 \x01(\rR\voutboxDepth\x12!\n" +
 	"\fbusy_workers\x18\x04 \x01(\rR\vbusyWorkers\x12'\n" +
-	"\x0fbackend_problem\x18\x05 \x01(\tR\x0ebackendProblemJ\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"\x0fbackend_problem\x18\x05 \x01(\tR\x0ebackendProblem\x12!\n" +
+	"\froot_problem\x18\x06 \x01(\bR\vrootProblemJ\x06\b\x84\a\x10\xe8\a\"o\n" +
 	"\fHeartbeatAck\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12;\n" +
 	"\vserver_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +

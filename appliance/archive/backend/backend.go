@@ -62,8 +62,9 @@ type Backend interface {
 	// TrashedEntry lists the files that RemoveEntry has put into the trash of the job, and changes nothing.
 	TrashedEntry(ctx context.Context, resourceID, job string) ([]Trashed, error)
 	// RestoreEntry takes RemoveEntry back, once the data is in its place again. It replaces nothing. A torrent that ran
-	// before the Quiesce that preceded RemoveEntry runs again. Repeating it is harmless.
-	RestoreEntry(ctx context.Context, resourceID, job string) error
+	// before the Quiesce that preceded RemoveEntry runs again. Repeating it is harmless. Settings that a client refuses do not
+	// fail it: the warning names them.
+	RestoreEntry(ctx context.Context, resourceID, job string) (warning string, err error)
 
 	// MapPath turns a path as the backend names it into a content root and a path below it. The longest configured
 	// prefix wins; no mapping is PATH_UNMAPPED.
@@ -96,6 +97,8 @@ type Description struct {
 	NoHybrid, NoV2Only bool
 	// NoSeedingTimeLimit and NoIdleLimit name the share limits that it cannot hold.
 	NoSeedingTimeLimit, NoIdleLimit bool
+	// LimitAction and LimitMode: a torrent can have Limits.Action, Limits.Mode.
+	LimitAction, LimitMode bool
 	// DeletesAtLimit: it deletes the files of a torrent that reaches its share limit, so AddStopped gives a torrent none.
 	DeletesAtLimit bool
 	// CategoryAsLabel: it has no categories, and keeps one as JoinCategory does.
@@ -199,6 +202,12 @@ type Unadder interface {
 	// UndoAdd is RemoveEntry of what AddStopped made alone: what somebody else has given to the entry since stays where it
 	// is, and so may the entry.
 	UndoAdd(ctx context.Context, resourceID, job string) ([]Trashed, error)
+}
+
+// Seeder is a Backend whose torrents may reach files through symbolic links.
+type Seeder interface {
+	// Seeding lists the torrents other than except that hold bytes of one of the files, which are named below the content root.
+	Seeding(ctx context.Context, rootID string, names []string, except string) (resourceIDs []string, err error)
 }
 
 // Trashed is a file of the backend's own that RemoveEntry put aside.

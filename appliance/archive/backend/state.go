@@ -45,7 +45,7 @@ func (d Description) Traits() *archivepb.BackendTraits {
 	return &archivepb.BackendTraits{Kind: d.Kind, Version: archive.Clip(d.Version, 128), Rereads: rereads,
 		RereadsPartial: cmp.Or(d.RereadsPartial, rereads), NoHybrid: d.NoHybrid, NoV2Only: d.NoV2Only, NeedsPadding: d.NeedsPadding,
 		NoSeedingTimeLimit: d.NoSeedingTimeLimit, NoIdleLimit: d.NoIdleLimit, CategoryAsLabel: d.CategoryAsLabel,
-		DeletesAtLimit: d.DeletesAtLimit}
+		DeletesAtLimit: d.DeletesAtLimit, LimitAction: d.LimitAction, LimitMode: d.LimitMode}
 }
 
 // Limits are share limits as backends write them into files of their own. An absent one is the client's global limit; -1 is none.
@@ -53,6 +53,40 @@ type Limits struct {
 	Ratio          *float64 `json:"ratio,omitempty"`
 	SeedingMinutes *float64 `json:"seeding_minutes,omitempty"`
 	IdleMinutes    *float64 `json:"idle_minutes,omitempty"`
+	// Action is what happens at the limit, and Mode whether any limit or all must be reached. Empty: as the client has it.
+	Action string `json:"action,omitempty"`
+	Mode   string `json:"mode,omitempty"`
+}
+
+// The actions and modes of Limits.
+const (
+	ActionStop            = "stop"
+	ActionRemove          = "remove"
+	ActionRemoveWithFiles = "remove_with_files"
+	ActionSuperSeed       = "super_seed"
+	ModeAny               = "any"
+	ModeAll               = "all"
+)
+
+// In the order of archivepb.LimitAction and archivepb.LimitMode.
+var (
+	actions = []string{"", ActionStop, ActionRemove, ActionRemoveWithFiles, ActionSuperSeed}
+	modes   = []string{"", ModeAny, ModeAll}
+)
+
+func wordAt[E ~int32](words []string, e E) string {
+	if e < 0 || int(e) >= len(words) {
+		return ""
+	}
+	return words[e]
+}
+
+// Numbers is the limits without action and mode. l may be nil, and so may the result.
+func (l *Limits) Numbers() *Limits {
+	if l == nil || l.Ratio == nil && l.SeedingMinutes == nil && l.IdleMinutes == nil {
+		return nil
+	}
+	return &Limits{Ratio: l.Ratio, SeedingMinutes: l.SeedingMinutes, IdleMinutes: l.IdleMinutes}
 }
 
 const unlimited = -1
@@ -60,7 +94,7 @@ const unlimited = -1
 // NoLimits override a client's global limits too.
 func NoLimits() *Limits {
 	none := new(float64(unlimited))
-	return &Limits{none, none, none}
+	return &Limits{Ratio: none, SeedingMinutes: none, IdleMinutes: none}
 }
 
 // LimitsOf is nil for a torrent without limits of its own.
@@ -75,7 +109,8 @@ func LimitsOf(m *archivepb.ShareLimits) *Limits {
 		}
 		return &n
 	}
-	l := Limits{number(m.GetRatio()), number(m.GetSeedingMinutes()), number(m.GetIdleMinutes())}
+	l := Limits{number(m.GetRatio()), number(m.GetSeedingMinutes()), number(m.GetIdleMinutes()),
+		wordAt(actions, m.GetAction()), wordAt(modes, m.GetMode())}
 	if l == (Limits{}) {
 		return nil
 	}
@@ -88,6 +123,12 @@ func (l *Limits) Check() error {
 		return n != nil && *n < 0 && *n != unlimited
 	}) {
 		return errors.New("share_limits must be 0 or more, or -1 for none")
+	}
+	if l != nil && !slices.Contains(actions, l.Action) {
+		return errors.New("share_limits.action must be one of " + strings.Join(actions[1:], ", "))
+	}
+	if l != nil && !slices.Contains(modes, l.Mode) {
+		return errors.New("share_limits.mode must be one of " + strings.Join(modes[1:], ", "))
 	}
 	return nil
 }
@@ -103,7 +144,8 @@ func (l *Limits) Message() *archivepb.ShareLimits {
 		}
 		return &archivepb.ShareLimit{Unlimited: *n < 0, Value: max(*n, 0)}
 	}
-	return &archivepb.ShareLimits{Ratio: limit(l.Ratio), SeedingMinutes: limit(l.SeedingMinutes), IdleMinutes: limit(l.IdleMinutes)}
+	return &archivepb.ShareLimits{Ratio: limit(l.Ratio), SeedingMinutes: limit(l.SeedingMinutes), IdleMinutes: limit(l.IdleMinutes),
+		Action: archivepb.LimitAction(max(slices.Index(actions, l.Action), 0)), Mode: archivepb.LimitMode(max(slices.Index(modes, l.Mode), 0))}
 }
 
 // StateToken is what the share limits and the stopped flag of a resource add to Listing.Token.
@@ -115,6 +157,7 @@ func StateToken(m *archivepb.ResourceSummary) string {
 			fmt.Fprintln(&b, i, l.GetUnlimited(), l.GetValue())
 		}
 	}
+	b.WriteString(wordAt(actions, limits.GetAction()) + wordAt(modes, limits.GetMode()))
 	if m.GetStopped() {
 		b.WriteString("stopped")
 	}

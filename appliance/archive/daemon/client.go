@@ -1,10 +1,12 @@
 package daemon
 
 import (
+	"errors"
 	"time"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/loop"
 )
@@ -29,7 +31,7 @@ func (d *Daemon) watchClient() {
 		}
 		failed = err != nil
 		d.mu.Lock()
-		d.clientProblem = problem
+		d.clientProblem, d.rootProblem = problem, problem != "" && errors.As(err, new(*beneath.Error))
 		d.mu.Unlock()
 		if !loop.Sleep(d.ctx, d.o.Clock, pause) {
 			return
@@ -37,12 +39,12 @@ func (d *Daemon) watchClient() {
 	}
 }
 
-// backendProblem is what a heartbeat says of the torrent client.
-func (s *session) backendProblem() string {
+// backendProblem is what a heartbeat says of the torrent client, and whether a content root is to blame.
+func (s *session) backendProblem() (problem string, ofRoot bool) {
 	if !s.accepts(archive.CapBackendProblem) {
-		return ""
+		return "", false
 	}
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
-	return s.d.clientProblem
+	return s.d.clientProblem, s.d.rootProblem && s.accepts(archive.CapRootProblem)
 }

@@ -95,6 +95,7 @@ type Daemon struct {
 	depth     uint64                    // of the outbox, as last read
 
 	clientProblem string // why the torrent client cannot be used
+	rootProblem   bool   // that lies with a content root
 }
 
 // New checks the options and reads the identity. Nothing runs yet.

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 )
 
 // accepts reports whether the control of this connection knows a capability.
@@ -35,6 +36,9 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapTorrentState) {
 			m.ShareLimits, m.Stopped, m.Seeding = nil, false, nil
 		}
+		if !s.accepts(archive.CapLimitAction) {
+			m.ShareLimits = backend.LimitsOf(m.ShareLimits).Numbers().Message()
+		}
 	case *pb.StorageEntry:
 		if !s.accepts(archive.CapNotes) {
 			m.CannotStart = ""
@@ -44,6 +48,9 @@ func (s *session) fit(m proto.Message) {
 		}
 		if !s.accepts(archive.CapTorrentState) {
 			m.Backend = nil
+		}
+		if m.Backend != nil && !s.accepts(archive.CapLimitAction) {
+			m.Backend.LimitAction, m.Backend.LimitMode = false, false
 		}
 	case *pb.ContentTree:
 		if m != nil && !s.accepts(archive.CapNotes) {

@@ -27,8 +27,9 @@ type Inventory interface {
 
 // Doubter is an Inventory whose list repeats what another program says.
 type Doubter interface {
-	// Doubt replaces those of the resources of which less is on disk than they say.
-	Doubt(ctx context.Context, list []*pb.ResourceSummary) error
+	// Doubt replaces those of the resources of which less is on disk than they say. For a routine query, which nobody waits
+	// for, it may go by what it has seen lately.
+	Doubt(ctx context.Context, list []*pb.ResourceSummary, routine bool) error
 }
 
 // answerQuery starts the answer to an accepted InventoryQuery or RequestJobSnapshot, once on this connection.
@@ -139,7 +140,8 @@ func (t *stream) answer(ctx context.Context) error {
 	}
 	end := min(l.n, place.offset+int(max(t.query.GetPageSize(), 1)))
 	if doubter, ok := t.s.d.o.Inventory.(Doubter); ok && len(l.resources) > 0 {
-		if err := doubter.Doubt(ctx, l.resources[place.offset:end]); err != nil {
+		routine := t.query.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING && len(t.query.GetResourceIds()) == 0
+		if err := doubter.Doubt(ctx, l.resources[place.offset:end], routine); err != nil {
 			return err
 		}
 	}

@@ -138,7 +138,8 @@ func (s *session) beat() error {
 			return fault.New(fault.Timeout, "control did not acknowledge %d heartbeats", missing)
 		}
 		hb := &pb.Heartbeat{Sequence: sequence, SentAt: timestamppb.New(s.d.o.Clock.Now()), OutboxDepth: s.d.outboxDepth(s.ctx),
-			BusyWorkers: s.d.busyWorkers(), BackendProblem: s.backendProblem()}
+			BusyWorkers: s.d.busyWorkers()}
+		hb.BackendProblem, hb.RootProblem = s.backendProblem()
 		if err := s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_Heartbeat{Heartbeat: hb}}, Urgent, ""); err != nil {
 			return err
 		}

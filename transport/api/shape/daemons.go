@@ -108,6 +108,8 @@ type ShareLimits struct {
 	Ratio          *float64 `json:"ratio,omitempty"`
 	SeedingMinutes *float64 `json:"seeding_minutes,omitempty"`
 	IdleMinutes    *float64 `json:"idle_minutes,omitempty"`
+	Action         string   `json:"action,omitempty"` // at the limit: stop, remove, remove_with_files or super_seed
+	Mode           string   `json:"mode,omitempty"`   // any or all limits must be reached
 }
 
 // Seeding is what a torrent client has counted of a torrent.

@@ -34,6 +34,8 @@ type Mocked struct {
 	wrong    int // passwords
 	read     int64
 	calls    []string
+	queue    []*held // of Transmission
+	noGroups bool
 	quota    bool
 	hook     func(call string) bool
 

@@ -33,6 +33,8 @@ type rpcArguments struct {
 	BandwidthPriority, UploadLimit *float64
 	PeerLimit                      *float64 `json:"peer-limit"`
 	UploadLimited                  *bool
+	Group                          *string
+	QueuePosition                  *int
 }
 
 func (m *Mocked) serveTransmission(w http.ResponseWriter, r *http.Request) {
@@ -89,7 +91,18 @@ func (m *Mocked) rpc(method string, a *rpcArguments, answer map[string]any) stri
 		if slices.ContainsFunc(a.Labels, func(l string) bool { return strings.Contains(l, ",") }) {
 			return "labels cannot contain comma (,) character"
 		}
-		change = func(h *held) { h.set(a) }
+		if a.Group != nil && m.noGroups {
+			return "no such group"
+		}
+		change = func(h *held) {
+			if h.set(a); a.Group != nil && m.from("4") {
+				h.settings["group"] = *a.Group
+			}
+			if a.QueuePosition != nil {
+				rest := slices.DeleteFunc(m.inQueue(), func(other *held) bool { return other == h })
+				m.queue = slices.Insert(rest, min(max(*a.QueuePosition, 0), len(rest)), h)
+			}
+		}
 	case "torrent-start":
 		change = func(h *held) {
 			_, first := m.file(h, 0)
@@ -124,6 +137,14 @@ func (m *Mocked) rpc(method string, a *rpcArguments, answer map[string]any) stri
 	}
 	return ""
 }
+
+// inQueue is the queue without the torrents that were removed.
+func (m *Mocked) inQueue() []*held {
+	return slices.DeleteFunc(slices.Clone(m.queue), func(h *held) bool { return m.torrents[h.handle] != h })
+}
+
+// RefuseGroups has Transmission fail every torrent-set that names a bandwidth group.
+func (m *Mocked) RefuseGroups() { m.locked(func() { m.noGroups = true }) }
 
 // configDir is one that only the container has, if there is one.
 func (m *Mocked) configDir() string {
@@ -187,6 +208,7 @@ func (m *Mocked) addTransmission(a *rpcArguments, answer map[string]any) string 
 		h.steps = append(h.steps, func() { m.start(h) })
 	}
 	m.keep(h)
+	m.queue = append(m.queue, h)
 	answer["torrent-added"] = map[string]string{"hashString": h.handle}
 	return ""
 }
@@ -239,6 +261,12 @@ func (m *Mocked) fields(h *held, names []string) map[string]any {
 		priorities[i] = priority
 	}
 	all["priorities"] = priorities
+	if m.from("4") {
+		all["group"] = ""
+	}
+	if slices.Contains(names, "queuePosition") {
+		all["queuePosition"] = slices.Index(m.inQueue(), h)
+	}
 	maps.Copy(all, h.settings)
 	if slices.Contains(names, "files") {
 		var files, flags []any

@@ -63,6 +63,8 @@ func (b *Backend) AddStopped(ctx context.Context, a backend.Addition) (string, e
 	}
 	if about.DeletesAtLimit { // this may become the last copy
 		e.Limits = backend.NoLimits()
+	} else if e.Limits != nil && e.Limits.Action == backend.ActionRemoveWithFiles {
+		e.Limits.Action = backend.ActionStop
 	}
 	id := disk.TorrentID(m.V1Hex(), m.V2Hex())
 	unlock, err := b.changing.Lock(ctx, id)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"hash/maphash"
-	"path"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -12,14 +11,16 @@ import (
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
-	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
 )
 
 // Doubt holds what the client says is complete against the names and sizes on disk, and replaces the summaries of the torrents
 // that lack something: a client goes on saying "100 %" of files that were deleted. It reads no content, and asks the client
 // only where the files below a torrent's top are not just those that it has selected.
-func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary) error {
+//
+// A routine call looks only at the directories of a torrent whose files were walked within a day, so that idle disks may sleep.
+// Those show every file that was removed, renamed or replaced, but not one that was cut short in its place.
+func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary, routine bool) error {
 	b.memory.mu.Lock()
 	torrents := b.memory.torrents
 	b.memory.mu.Unlock()
@@ -32,7 +33,7 @@ func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary) 
 		if t == nil || m.ContentRevision != "" || m.ContentRootId == "" || m.SelectedBytes == 0 || m.CompletedSelectedBytes < m.SelectedBytes {
 			continue // its files are watched, or it claims nothing
 		}
-		lacking, err := b.lacking(ctx, t, m)
+		lacking, err := b.lacking(ctx, t, m, routine)
 		if ctx.Err() != nil || backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_BACKEND_UNAVAILABLE {
 			return cmp.Or(context.Cause(ctx), err)
 		}
@@ -50,14 +51,17 @@ func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary) 
 }
 
 // lacking counts the selected bytes of a torrent for which there is no file of the right size.
-func (b *Backend) lacking(ctx context.Context, t *Torrent, m *archivepb.ResourceSummary) (uint64, error) {
+func (b *Backend) lacking(ctx context.Context, t *Torrent, m *archivepb.ResourceSummary, routine bool) (uint64, error) {
 	root, err := disk.FindRoot(b.o.Roots, m.ContentRootId)
 	if err != nil {
 		return 0, err
 	}
 	var found outline
 	top, own := strings.CutPrefix(t.Top, strings.TrimSuffix(t.Dir, "/")+"/")
-	own = own && top != "" && found.walk(ctx, root.Dir, m.RelativeDir, top) == nil
+	if own = own && top != ""; own {
+		found, err = b.outlineAt(ctx, t.Handle, place{root.Dir, m.RelativeDir, top}, routine)
+		own = err == nil
+	}
 	s, known := b.memory.shape(*t)
 	switch {
 	case own && found.bytes == m.SelectedBytes && (!known || s.wanted == outline{} || s.wanted == found):
@@ -101,22 +105,4 @@ func (o *outline) add(name string, bytes int64) {
 		o.bytes += uint64(bytes)
 		o.digest += maphash.Comparable(outlineSeed, File{Path: name, Bytes: bytes})
 	}
-}
-
-// walk adds the regular files at and below a name in dir.
-func (o *outline) walk(ctx context.Context, root *beneath.Root, dir, name string) error {
-	st, err := root.Lstat(path.Join(dir, name))
-	switch {
-	case beneath.IsNotFound(err):
-		return nil
-	case err != nil:
-		return err
-	case st.Mode.IsRegular():
-		o.add(name, st.Size)
-	case st.Mode.IsDir():
-		return root.ReadDir(path.Join(dir, name), func(e beneath.Entry) error {
-			return cmp.Or(ctx.Err(), o.walk(ctx, root, dir, path.Join(name, e.Name)))
-		})
-	}
-	return nil
 }

@@ -15,7 +15,7 @@ func TestAFileUnderAnotherNameIsLacking(t *testing.T) {
 		lacks := func(r *rig, want uint64, when string) {
 			t.Helper()
 			list := r.list().Resources
-			must(t, r.Doubt(t.Context(), list))
+			must(t, r.Doubt(t.Context(), list, false))
 			if m := list[0]; m.SelectedBytes-m.CompletedSelectedBytes != want || m.Problem != "" {
 				t.Errorf("%s: want %d bytes lacking: %v", when, want, m)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"time"
 
 	"signalbox/appliance/archive/backend"
@@ -94,6 +95,13 @@ type Tuning = json.RawMessage
 
 // ErrTuning is the error of Tune for what its Tuning cannot have given.
 var ErrTuning = errors.New("not the tuning of a torrent")
+
+// Untuned is the error of a Tune that has set all but some settings.
+type Untuned struct {
+	Settings []string // as people call them
+}
+
+func (u *Untuned) Error() string { return "not set: " + strings.Join(u.Settings, "; ") }
 
 // Torrent is what a client says about a torrent.
 type Torrent struct {

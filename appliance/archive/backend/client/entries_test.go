@@ -66,6 +66,15 @@ func (r *rig) settings() client.Settings {
 	return s
 }
 
+// restore takes the removal by "job" back, and wants no warning.
+func (r *rig) restore(s show) error {
+	warning, err := r.RestoreEntry(r.t.Context(), s.id, "job")
+	if warning != "" {
+		r.t.Errorf("restored with the warning %q", warning)
+	}
+	return err
+}
+
 // removeAndRestore has a new process do each step, and wants the client to say in the end what it said before.
 func (r *rig) removeAndRestore(s show) {
 	t := r.t
@@ -76,7 +85,7 @@ func (r *rig) removeAndRestore(s show) {
 	_, err := r.with(nil).RemoveEntry(t.Context(), s.id, "job")
 	must(t, err)
 	r.wantEmptyClient()
-	must(t, r.with(nil).RestoreEntry(t.Context(), s.id, "job"))
+	must(t, r.with(nil).restore(s))
 	r.p.Await(t, s.hash, func(client.Torrent) bool { return r.tuning(s) == tuning })
 	now := r.says(s)
 	now.Added, now.SeedingSeconds = was.Added, was.SeedingSeconds // no client can be told
@@ -125,7 +134,7 @@ func renamedFilesKeepTheirNames(t *testing.T, start starter) {
 	must(t, err)
 	torrenttest.Lay(t, r.dir, []torrenttest.Entry{{Path: "show/d/c", Data: []byte("another")}})
 	same := untouched(t, r.dir)
-	wantError(t, r.RestoreEntry(t.Context(), s.id, "job"), "PATH_CONFLICT", "show/d/c")
+	wantError(t, r.restore(s), "PATH_CONFLICT", "show/d/c")
 	r.wantEmptyClient()
 	same()
 }
@@ -208,7 +217,7 @@ func partfileProvesSharedPieces(t *testing.T, start starter) {
 	must(t, found.Err)
 	same := untouched(t, r.dir)
 	_, err = r.RemoveEntry(t.Context(), s.id, "job")
-	must(t, err, r.RestoreEntry(t.Context(), s.id, "job"))
+	must(t, err, r.restore(s))
 	r.activate(s)
 	same()
 	must(t, os.WriteFile(r.dir+"/."+s.hash+".parts", part[:1024+16384], 0o644))
@@ -334,7 +343,7 @@ func TestCutAtEveryCall(t *testing.T) {
 						func(r *rig) error { _, err := r.Activate(t.Context(), s.id); return err },
 						func(r *rig) error { return r.Quiesce(t.Context(), s.id) },
 						func(r *rig) error { _, err := r.RemoveEntry(t.Context(), s.id, "job"); return err },
-						func(r *rig) error { return r.RestoreEntry(t.Context(), s.id, "job") },
+						func(r *rig) error { return r.restore(s) },
 					} {
 						calls := 0
 						r.p.Mock.Fail(func(string) bool { calls++; return calls > n })

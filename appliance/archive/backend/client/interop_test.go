@@ -46,5 +46,6 @@ func TestInteropQBittorrent(t *testing.T) {
 }
 
 func TestInteropTransmission(t *testing.T) {
-	interop(t, clienttest.Transmission, map[string]func(*testing.T, starter){"empty file is named": emptyFileIsNamed})
+	interop(t, clienttest.Transmission, map[string]func(*testing.T, starter){"empty file is named": emptyFileIsNamed,
+		"group and queue place are restored": groupAndQueuePlaceAreRestored})
 }

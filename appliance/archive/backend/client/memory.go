@@ -18,6 +18,7 @@ type memory struct {
 	listed   time.Time
 	handles  map[string]string // by resource, where the ID does not tell
 	shapes   map[string]shape  // by handle
+	walks    map[string]*walk  // by handle
 	watches  []*watch          // the latest last
 	// disturbances counts the times that watched files were found changed.
 	disturbances uint64
@@ -39,6 +40,7 @@ type shape struct {
 // those of all torrents would take too long; so a listing looks at these. It is never changed.
 type watch struct {
 	t         Torrent
+	at        time.Time
 	root      *beneath.Root
 	files     map[string]beneath.Stat // zero: not there
 	revision  string                  // empty if there are more files than those
@@ -49,6 +51,8 @@ type watch struct {
 const (
 	maxWatched     = 20_000 // files of all torrents
 	maxWatchedEach = 5_000
+	// watchedFor ends the watch of a complete torrent, which Doubt looks at from then on, and far more cheaply.
+	watchedFor = time.Hour
 )
 
 func (m *memory) handle(id string) string {
@@ -84,7 +88,23 @@ func (m *memory) keep(list []Torrent, now time.Time) {
 		m.noteHandle(t)
 	}
 	maps.DeleteFunc(m.shapes, func(handle string, _ shape) bool { return !there[handle] })
-	m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool { return !there[w.t.Handle] })
+	maps.DeleteFunc(m.walks, func(handle string, _ *walk) bool { return !there[handle] })
+	m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool { return !there[w.t.Handle] || w.complete && now.Sub(w.at) >= watchedFor })
+}
+
+func (m *memory) walk(handle string) *walk {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.walks[handle]
+}
+
+func (m *memory) keepWalk(handle string, w *walk) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.walks == nil {
+		m.walks = map[string]*walk{}
+	}
+	m.walks[handle] = w
 }
 
 func (m *memory) shape(t Torrent) (shape, bool) {
@@ -115,13 +135,13 @@ func shapeOf(v *view, sum *archivepb.ContentTotals) shape {
 }
 
 // looked takes what a view has found.
-func (m *memory) looked(v *view, revision string) {
+func (m *memory) looked(v *view, revision string, now time.Time) {
 	sum := v.totals()
 	m.keepShape(v.t, shapeOf(v, sum))
 	if v.t.Activity == Running && !v.t.Complete {
 		return // its files change all the time
 	}
-	w := &watch{t: v.t, root: v.root, files: map[string]beneath.Stat{}, completed: sum.CompletedSelected, complete: v.incomplete() < 0}
+	w := &watch{t: v.t, at: now, root: v.root, files: map[string]beneath.Stat{}, completed: sum.CompletedSelected, complete: v.incomplete() < 0}
 	if len(v.files) <= maxWatchedEach {
 		w.revision = revision
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"signalbox/appliance/archive/files/beneath"
 )
 
 // reach tells which paths of the client lead to some files of a torrent by their very names, and so would lead nowhere without
@@ -33,19 +35,16 @@ func statAt(name string) (inode, fs.FileInfo) {
 	return inode{uint64(st.Dev), st.Ino}, info
 }
 
-func (b *Backend) newReach(v *view, counts func(file int) bool, looks int) *reach {
+// newReach is that of some regular files, by their names below the root.
+func (b *Backend) newReach(below *beneath.Root, files map[string]beneath.Stat, looks int) *reach {
 	r := &reach{b: b, names: map[inode][]string{}, above: map[inode]bool{}, looks: looks, tops: map[string]bool{}}
-	root, err := filepath.EvalSymlinks(v.root.Dir())
+	root, err := filepath.EvalSymlinks(below.Dir())
 	if err != nil {
-		root = v.root.Dir()
+		root = below.Dir()
 	}
 	seen := map[string]bool{}
-	for i := range v.files {
-		st := v.files[i].regular()
-		if st.Nlink == 0 || !counts(i) {
-			continue
-		}
-		id, name := inode{st.Dev, st.Ino}, path.Join(root, v.diskPath(i))
+	for name, st := range files {
+		id, name := inode{st.Dev, st.Ino}, path.Join(root, name)
 		r.names[id] = append(r.names[id], name)
 		for dir := path.Dir(name); !seen[dir]; dir = path.Dir(dir) {
 			seen[dir] = true
@@ -55,6 +54,12 @@ func (b *Backend) newReach(v *view, counts func(file int) bool, looks int) *reac
 		}
 	}
 	return r
+}
+
+// isFileOf reports whether a file of another torrent is one of the files, under either name that the client may give it.
+func (r *reach) isFileOf(a *About, t *Torrent, f File) bool {
+	name := path.Join(t.Dir, f.Path)
+	return r.isFile(name) || r.isFile(name+a.Suffix)
 }
 
 // isFile reports whether the path ends at one of the files.

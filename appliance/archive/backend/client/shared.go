@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/verify"
 )
 
@@ -31,7 +32,13 @@ func (b *Backend) sharedWith(ctx context.Context, v *view, thorough bool, counts
 	if err != nil {
 		return nil, err
 	}
-	r := b.newReach(v, counts, looks)
+	own := map[string]beneath.Stat{}
+	for i := range v.files {
+		if st := v.files[i].regular(); st.Nlink > 0 && counts(i) {
+			own[v.diskPath(i)] = st
+		}
+	}
+	r := b.newReach(v.root, own, looks)
 	dir, tops, lookalikes := path.Join(v.root.Dir(), v.at.Dir), v.tops(), 0
 	for _, t := range all {
 		if err := ctx.Err(); err != nil {
@@ -57,10 +64,50 @@ func (b *Backend) sharedWith(ctx context.Context, v *view, thorough bool, counts
 		if err != nil && !isNotFound(err) {
 			return nil, err
 		}
-		if slices.ContainsFunc(files, func(f File) bool {
-			name := path.Join(t.Dir, f.Path)
-			return r.isFile(name) || r.isFile(name+v.about.Suffix)
-		}) {
+		if slices.ContainsFunc(files, func(f File) bool { return r.isFileOf(v.about, &t, f) }) {
+			ids = append(ids, t.id())
+		}
+	}
+	slices.Sort(ids)
+	return ids, nil
+}
+
+// Seeding implements backend.Seeder. A torrent that only lacks such a file does not count.
+func (b *Backend) Seeding(ctx context.Context, rootID string, names []string, except string) (ids []string, err error) {
+	root, err := disk.FindRoot(b.o.Roots, rootID)
+	if err != nil {
+		return nil, err
+	}
+	own := map[string]beneath.Stat{}
+	for _, name := range names {
+		if st, err := root.Dir.Lstat(name); err == nil && st.Mode.IsRegular() {
+			own[name] = st
+		}
+	}
+	if len(own) == 0 {
+		return nil, nil
+	}
+	a, err := b.told(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all, err := b.all(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := b.newReach(root.Dir, own, -1)
+	for _, t := range all {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if t.id() == except || !r.leadsFrom(t.Top) && (t.Complete || !r.leadsFrom(t.Top+a.Suffix)) {
+			continue
+		}
+		files, err := b.o.Driver.Files(ctx, t.Handle)
+		if err != nil && !isNotFound(err) {
+			return nil, err
+		}
+		if slices.ContainsFunc(files, func(f File) bool { return f.Wanted && f.Completed > 0 && r.isFileOf(a, &t, f) }) {
 			ids = append(ids, t.id())
 		}
 	}

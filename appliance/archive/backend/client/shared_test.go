@@ -77,6 +77,7 @@ func TestTorrentsThatWouldLoseFilesAreNamed(t *testing.T) {
 			link(os.Symlink, seen+"/show/a", "file/d/c")
 			link(os.Symlink, seen+"/file/d/c", "chain/d/c")
 			want := []string{r.crossSeed("top"), r.crossSeed("folder"), r.crossSeed("file"), r.crossSeed("chain")}
+			ids := map[string]string{"top": want[0], "folder": want[1], "file": want[2], "chain": want[3]}
 			link(os.Link, local+"/show/d/c", "hard/d/c")
 			link(os.Symlink, seen+"/hard/d/c", "to-hard/d/c")
 			link(os.Symlink, seen+"/show/a", "beside/d/not its own")
@@ -87,6 +88,12 @@ func TestTorrentsThatWouldLoseFilesAreNamed(t *testing.T) {
 			}
 			if slices.Sort(want); !slices.Equal(r.tree(s).Header.SharedWith, want) {
 				t.Errorf("volume %q: shared with %v, want %v", volume, r.tree(s).Header.SharedWith, want)
+			}
+			for name, want := range map[string][]string{"show/d/c": {ids["top"], ids["folder"]}, "show/a": {ids["file"], ids["chain"]}, "show/b ä&+%;#": nil} {
+				got, err := r.Seeding(t.Context(), "main", []string{name}, s.id)
+				if slices.Sort(want); err != nil || !slices.Equal(got, want) {
+					t.Errorf("volume %q: %s is seeded by %v, %v, want %v", volume, name, got, err, want)
+				}
 			}
 		}
 	})

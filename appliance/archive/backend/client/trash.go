@@ -6,6 +6,8 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"strings"
+	"time"
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
@@ -15,6 +17,7 @@ import (
 	"signalbox/appliance/archive/files/partfile"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/loop"
 )
 
 // maxEntryBytes has room for a long name for every file.
@@ -72,6 +75,7 @@ func (b *Backend) record(ctx context.Context, t Torrent, job string) error {
 	}
 	e := entry{RootID: v.at.RootID, Dir: v.at.Dir, Names: map[int]string{}, Settings: t.Settings, Managed: t.Managed,
 		Running: t.Activity == Running || b.heldStill(v.id), Forced: t.Forced, Tuning: map[string]Tuning{v.about.Kind: tuning}}
+	e.Limits = e.Limits.Numbers() // the tuning has the rest
 	for i, f := range v.m.Files {
 		if f.Kind != torrent.Padding && !v.files[i].selected {
 			e.Unselected = append(e.Unselected, i)
@@ -155,78 +159,101 @@ func (b *Backend) TrashedEntry(_ context.Context, id, job string) (list []backen
 
 // RestoreEntry implements backend.Backend by the trash alone. The content is read, and the torrent is started if it ran and is
 // complete.
-func (b *Backend) RestoreEntry(ctx context.Context, id, job string) error {
+func (b *Backend) RestoreEntry(ctx context.Context, id, job string) (warning string, err error) {
 	unlock, err := b.changing.Lock(ctx, id)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer unlock()
 	trashed, err := b.TrashedEntry(ctx, id, job)
 	if err != nil {
-		return err
+		return "", err
 	}
 	for _, f := range trashed { // the record before the others, which are nothing without it
 		r, _ := disk.FindRoot(b.o.Roots, f.RootID)
 		if record, _, _ := trashNames(id, job); f.Name == record {
-			if err := b.restore(ctx, r, id, job); err != nil {
-				return err
+			if warning, err = b.restore(ctx, r, id, job); err != nil {
+				return "", err
 			}
 		}
 		if err := unlinkAll(r.Dir, f.Name); err != nil {
-			return err
+			return "", err
 		}
 		if _, err := r.Dir.SyncDir(disk.TrashDir + "/" + job); err != nil {
-			return err
+			return "", err
 		}
 	}
-	return nil
+	return warning, nil
 }
 
-func (b *Backend) restore(ctx context.Context, r Root, id, job string) error {
+func (b *Backend) restore(ctx context.Context, r Root, id, job string) (warning string, err error) {
 	record, metainfo, parts := trashNames(id, job)
 	data, err := r.Dir.ReadFile(record, maxEntryBytes)
 	if err != nil {
-		return err
+		return "", err
 	}
 	raw, err := r.Dir.ReadFile(metainfo, torrent.MaxMetainfoBytes)
 	if err != nil {
-		return err
+		return "", err
 	}
 	m, err := torrent.Parse(raw)
 	var e entry
 	damaged := backend.Fail("UNSUPPORTED_FORMAT", "%s or the torrent file beside it is damaged; add the torrent to the client by hand", record).With("path", record)
 	if err != nil || disk.TorrentID(m.V1Hex(), m.V2Hex()) != id || json.Unmarshal(data, &e) != nil || e.RootID != r.ID ||
 		!slices.IsSorted(e.Unselected) || e.Limits.Check() != nil {
-		return damaged
+		return "", damaged
 	}
 	if _, err := r.Dir.Lstat(parts); err == nil && pathrule.CheckDir(e.Dir) == nil {
 		name := path.Join(e.Dir, partfile.Names(m)[0])
 		if _, err := r.Dir.Lstat(name); beneath.IsNotFound(err) {
 			if err := duplicate(ctx, r.Dir, id, parts, name); err != nil {
-				return err
+				return "", err
 			}
 		}
 	}
 	v, err := b.add(ctx, raw, m, e, nil)
 	if err != nil {
-		return err
+		return "", err
 	}
-	if tuning := e.Tuning[v.about.Kind]; tuning != nil {
-		if err := b.o.Driver.Tune(ctx, v.t.Handle, tuning); errors.Is(err, ErrTuning) {
-			return damaged
-		} else if err != nil {
-			return err
+	if warning, err = b.retune(ctx, v, e); err != nil || !e.Running {
+		return warning, err
+	}
+	if _, err := b.activate(ctx, id, e.Forced); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE {
+		return warning, err
+	}
+	return warning, nil
+}
+
+// tuneAttempts is how often a client that answers is asked to take a torrent's settings.
+const tuneAttempts = 3
+
+// retune gives a restored torrent what else it had. The error is that of a client that is away, which is waited for. What one that
+// is there refuses is in the warning: it is not worth a torrent that does not seed.
+func (b *Backend) retune(ctx context.Context, v *view, e entry) (warning string, err error) {
+	var lost []string
+	for attempt := range tuneAttempts {
+		if !loop.Sleep(ctx, b.o.Clock, time.Duration(attempt)*time.Second) {
+			return "", context.Cause(ctx)
+		}
+		lost = nil
+		if tuning := e.Tuning[v.about.Kind]; tuning != nil {
+			var untuned *Untuned
+			switch err := b.o.Driver.Tune(ctx, v.t.Handle, tuning); {
+			case errors.As(err, &untuned):
+				lost = untuned.Settings
+			case err != nil:
+				lost = []string{"priorities, speed limits and the like"}
+			}
+		}
+		if e.Managed && v.t.Complete && !v.t.Managed && b.o.Driver.Manage(ctx, v.t) != nil {
+			lost = append(lost, "automatic management")
+		}
+		if len(lost) == 0 {
+			return "", nil
+		}
+		if _, err := b.find(ctx, v.id); err != nil {
+			return "", err
 		}
 	}
-	if e.Managed && v.t.Complete && !v.t.Managed {
-		if err := b.o.Driver.Manage(ctx, v.t); err != nil {
-			return err
-		}
-	}
-	if e.Running {
-		if _, err := b.activate(ctx, id, e.Forced); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE {
-			return err
-		}
-	}
-	return nil
+	return v.about.Name + " has the torrent again, but these were not put back: " + strings.Join(lost, "; "), nil
 }

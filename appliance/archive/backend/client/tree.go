@@ -65,7 +65,7 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 	if err != nil {
 		return nil, err
 	}
-	b.memory.looked(v, h.ContentRevision)
+	b.memory.looked(v, h.ContentRevision, b.o.Clock.Now())
 	v.raw = nil
 	return &backend.Tree{Header: h, Location: v.at, Files: fileList{v, h.ContentRevision}, Others: dirs,
 		Digest: func(i int) ([32]byte, bool) { return v.files[i].digest, v.files[i].digest != [32]byte{} }}, nil

@@ -1,10 +1,13 @@
 package client_test
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/torrenthttp/clienttest"
 )
 
@@ -60,5 +63,98 @@ func tuningIsRestored(t *testing.T, start starter) {
 	must(t, r.p.Driver.Tune(t.Context(), s.hash, client.Tuning(before)))
 	if again := r.tuning(s); again != before {
 		t.Errorf("tuned twice: %s, once: %s", again, before)
+	}
+}
+
+func TestGroupAndQueuePlaceAreRestored(t *testing.T) {
+	eachMock(t, "transmission", groupAndQueuePlaceAreRestored)
+}
+
+// groupAndQueuePlaceAreRestored takes out the first of three torrents: added again, it is the last.
+func groupAndQueuePlaceAreRestored(t *testing.T, start starter) {
+	r := newRig(t, start, clienttest.Options{})
+	var queue []show
+	for _, name := range []string{"show", "second", "third"} {
+		torrenttest.Lay(t, r.dir+"/"+name, files())
+		s := r.make(torrenttest.Options{Name: name})
+		r.p.Seed(t, s.raw, clienttest.Torrent{Stopped: true})
+		queue = append(queue, s)
+	}
+	r.p.Do(t, "torrent-set", map[string]any{"ids": []string{queue[0].hash}, "group": "slow"})
+	_, err := r.RemoveEntry(t.Context(), queue[0].id, "job")
+	must(t, err, r.with(nil).restore(queue[0]))
+	for place, s := range queue {
+		var got struct {
+			QueuePosition int
+			Group         any // 3.00 has no groups, and answers with a number
+		}
+		must(t, json.Unmarshal([]byte(r.tuning(s)), &got))
+		if got.QueuePosition != place || (got.Group == "slow") != (place == 0 && r.p.Version >= "4") {
+			t.Errorf("torrent %d has %+v", place, got)
+		}
+	}
+}
+
+func TestRefusedSettingsAreNamedAndTheTorrentSeeds(t *testing.T) {
+	these(t, []string{"qbittorrent 5.3.0", "transmission 4.1.4"}, "", func(t *testing.T, start starter) {
+		r := newRig(t, start, clienttest.Options{})
+		s := r.lay("")
+		r.p.Seed(t, s.raw, clienttest.Torrent{})
+		lost, kept := "", `"uploadLimit":70`
+		if r.qbittorrent() {
+			lost, kept = "put back: upload limit", `"super_seeding":true`
+			r.p.Do(t, "torrents/setUploadLimit", map[string]any{"hashes": s.hash, "limit": "71680"})
+			r.p.Do(t, "torrents/setSuperSeeding", map[string]any{"hashes": s.hash, "value": "true"})
+			r.p.Mock.Fail(func(call string) bool { return call == "torrents/setUploadLimit" })
+		} else {
+			r.p.Do(t, "torrent-set", map[string]any{"ids": []string{s.hash}, "uploadLimit": 70, "group": "slow"})
+			if r.p.Mock.RefuseGroups(); r.p.Version >= "4" {
+				lost = "put back: bandwidth group"
+			}
+		}
+		_, err := r.RemoveEntry(t.Context(), s.id, "job")
+		must(t, err)
+		warning, err := r.RestoreEntry(t.Context(), s.id, "job")
+		if err != nil || !strings.HasSuffix(warning, lost) || r.says(s).Activity != client.Running || !strings.Contains(r.tuning(s), kept) {
+			t.Errorf("%q, %v: %+v %s", warning, err, r.says(s), r.tuning(s))
+		}
+	})
+}
+
+func TestSettingsOutlastAClientThatFailsForAWhile(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, mock("qbittorrent 5.3.0"), clienttest.Options{})
+	s := r.lay("")
+	r.p.Seed(t, s.raw, clienttest.Torrent{})
+	r.p.Do(t, "torrents/setUploadLimit", map[string]any{"hashes": s.hash, "limit": "71680"})
+	_, err := r.RemoveEntry(t.Context(), s.id, "job")
+	must(t, err)
+	failed := false
+	r.p.Mock.Fail(func(call string) bool { // it goes away
+		failed = failed || call == "torrents/setUploadLimit"
+		return failed
+	})
+	wantError(t, r.restore(s), "BACKEND_UNAVAILABLE", "500")
+	asked := 0
+	r.p.Mock.Fail(func(call string) bool { // it stumbles once
+		if call == "torrents/setUploadLimit" {
+			asked++
+		}
+		return call == "torrents/setUploadLimit" && asked == 1
+	})
+	if must(t, r.restore(s)); !strings.Contains(r.tuning(s), `"up_limit":71680`) {
+		t.Error(r.tuning(s))
+	}
+}
+
+func TestACopyIsNeverSetToBeDeleted(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, mock("qbittorrent 5.3.0"), clienttest.Options{})
+	s := r.lay("")
+	a := s.at("")
+	a.ShareLimits = (&backend.Limits{Ratio: new(2.0), Action: backend.ActionRemoveWithFiles, Mode: backend.ModeAll}).Message()
+	r.add(a)
+	if l := r.says(s).Limits; *l.Ratio != 2 || l.Action != backend.ActionStop || l.Mode != backend.ModeAll {
+		t.Errorf("%+v", l)
 	}
 }

@@ -60,20 +60,20 @@ func (b *Backend) TrashedEntry(_ context.Context, id, job string) ([]backend.Tra
 }
 
 // RestoreEntry implements backend.Backend. The name of each file in the trash tells where it came from.
-func (b *Backend) RestoreEntry(ctx context.Context, id, job string) error {
+func (b *Backend) RestoreEntry(ctx context.Context, id, job string) (warning string, err error) {
 	b.change.Lock()
 	defer b.change.Unlock()
 	files, err := b.trashedFiles(id, job)
 	if err != nil {
-		return err
+		return "", err
 	}
 	for _, f := range slices.Backward(files) { // sidecars before their torrents, and the library, which others watch, last
 		if err := b.untrash(f, id); err != nil {
-			return err
+			return "", err
 		}
 	}
 	_, err = b.scan(ctx, nil)
-	return err
+	return "", err
 }
 
 func (b *Backend) untrash(f trashedFile, id string) error {

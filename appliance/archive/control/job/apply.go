@@ -330,6 +330,11 @@ func (jt *jobTx) execute(a decide.Execute) error {
 	if err != nil {
 		return err
 	}
+	if restore := step.GetRestore(); restore != nil {
+		if restore.TakesWarning, err = peerHas(jt.rtx, jt.row.SourceNo, archive.CapRestoreWarning); err != nil {
+			return err
+		}
+	}
 	return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_ExecuteStep{ExecuteStep: step}})
 }
 

@@ -93,6 +93,11 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		x.Summary, x.waitsFor = term.Say("The job is %s.", stateText(j.State)), "nothing"
 		if j.Restore == decide.Restored {
 			x.say("The content is back in its place at daemon %s.", jt.peers[j.SourceNo].Name)
+			for _, s := range d.Steps {
+				if s.Evidence != nil && s.Evidence.Message.GetRestore().GetWarning() != "" {
+					x.say("Warning: %s.", s.Evidence.Message.GetRestore().GetWarning())
+				}
+			}
 		}
 		if j.Placeholder {
 			x.say("%s does not know this job: only a daemon had it. It was abandoned there, and its files were left.", controlFirst)

@@ -2,9 +2,10 @@ package preflight
 
 import (
 	"context"
+	"path"
 	"slices"
+	"strings"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 )
@@ -19,7 +20,16 @@ func (p *collector) sharers(ctx context.Context, f *Facts) (*pb.ErrorDetail, err
 	rootID := f.Destination.GetContentRootId()
 	found, d, err := p.seen(ctx, &f.Target, &pb.ResourceFilter{ContentRootIds: []string{rootID}}, inventory.Filter{})
 	f.PlaceShared = slices.ContainsFunc(found, func(r inventory.Resource) bool {
-		return archive.SharesPlace(r.Summary, t.Header, rootID, f.Destination.GetRelativeDir())
+		return sharesPlace(r.Summary, t.Header, rootID, f.Destination.GetRelativeDir())
 	})
 	return d, err
+}
+
+// sharesPlace reports whether r uses files of the tree that lies in dir of the root by their very names, and not by hard links
+// elsewhere: an older daemon's shared_with lists both. A newer one refuses the job for whatever it lists.
+func sharesPlace(r *pb.ResourceSummary, tree *pb.ContentTree, rootID, dir string) bool {
+	a := path.Join(r.GetRelativeDir(), r.GetResource().GetIdentity().GetDisplayName()) + "/"
+	b := path.Join(dir, tree.GetResource().GetIdentity().GetDisplayName()) + "/"
+	return r.GetContentRootId() == rootID && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a)) &&
+		slices.Contains(tree.GetSharedWith(), r.GetResource().GetResourceId())
 }

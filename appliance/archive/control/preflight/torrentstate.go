@@ -120,7 +120,39 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 	if limits != nil && f.targetClient().GetNoIdleLimit() {
 		drop(&limits.IdleMinutes, "idle time")
 	}
-	d.ShareLimits, d.Stopped = backend.LimitsOf(limits).Message(), r.GetStopped()
+	d.ShareLimits, d.Stopped = f.carryAction(backend.LimitsOf(limits)).Message(), r.GetStopped()
+}
+
+// carryAction fits the action and the mode of share limits to the target, and notes what changes.
+func (f *Facts) carryAction(l *backend.Limits) *backend.Limits {
+	if l == nil || l.Action+l.Mode == "" {
+		return l
+	}
+	note := func(format string, args ...any) { f.unheld = append(f.unheld, fmt.Sprintf(format, args...)) }
+	c := f.targetClient()
+	if !f.Target.Has(archive.CapLimitAction) {
+		note("daemon %s is too old to keep the action and the mode of share limits; they are left out", f.Target.Name)
+		return l.Numbers()
+	}
+	if c == nil {
+		return l
+	}
+	switch {
+	case l.Action != "" && !c.GetLimitAction():
+		note("%s cannot hold a torrent's own action at its share limit (%s); it does what it does for all torrents", f.targetText(),
+			strings.ReplaceAll(l.Action, "_", " "))
+		l.Action = ""
+	case l.Action == backend.ActionRemoveWithFiles:
+		note("the torrent is set to be removed with its files at its share limit; the copy may become the last one, so %s only stops it", f.targetText())
+		l.Action = backend.ActionStop
+	}
+	if !c.GetLimitMode() {
+		if l.Mode == backend.ModeAll { // such a client has the other mode
+			note("%s cannot wait until all share limits are reached; the first one ends the seeding", f.targetText())
+		}
+		l.Mode = ""
+	}
+	return l
 }
 
 // checkClient refuses what the target's torrent client would.
@@ -184,11 +216,17 @@ func (f *Facts) knownToClient() bool { return f.targetClient() != nil && f.Targe
 
 // stateWarnings are for a transfer.
 func (f *Facts) stateWarnings() []string {
-	if f.knownToClient() {
-		return []string{f.targetText() + " has the torrent already: its category, labels and share limits stay as they are there"}
-	}
-	out := slices.Clone(f.unheld)
+	var out []string
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+	if f.Mend != "" && f.TargetTree != nil {
+		if shared := f.TargetTree.Header.GetSharedWith(); len(shared) > 0 {
+			add("other torrents of daemon %s use files of this copy, %s for one: the rotten ones are replaced for them too", f.Target.Name, shared[0])
+		}
+	}
+	if f.knownToClient() {
+		return append(out, f.targetText()+" has the torrent already: its category, labels and share limits stay as they are there")
+	}
+	out = append(out, f.unheld...)
 	if f.Resource.GetStopped() && !f.starts() {
 		add("the torrent is stopped at daemon %s, and stays stopped at daemon %s ("+term.Start+")", f.Source.Name, f.Target.Name)
 	}

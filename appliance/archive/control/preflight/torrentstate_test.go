@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 )
 
 // towardsClient are the facts of a transfer of a torrent with a state to a client that reads all again.
@@ -104,5 +105,44 @@ func TestFileOfFragmentsAloneIsNoLoss(t *testing.T) {
 		if d := checkKept(f); (d != nil) != refused {
 			t.Errorf("a file up to piece %d: %v", last, d)
 		}
+	}
+}
+
+func TestActionAndModeOfLimitsAreCarriedOrSaid(t *testing.T) {
+	t.Parallel()
+	both := &pb.BackendTraits{LimitAction: true, LimitMode: true}
+	for _, c := range []struct {
+		name                  string
+		target                *pb.BackendTraits
+		action, want, warning string
+	}{
+		{"directory", nil, "remove_with_files", "remove_with_files all", ""},
+		{"has both", both, "super_seed", "super_seed all", ""},
+		{"would delete", both, "remove_with_files", "stop all", "only stops it"},
+		{"no mode", &pb.BackendTraits{LimitAction: true}, "remove", "remove ", "cannot wait until all share limits"},
+		{"neither", &pb.BackendTraits{}, "super_seed", " ", "own action at its share limit (super seed)"},
+		{"old", both, "stop", " ", "too old to keep the action"},
+	} {
+		f := towardsClient()
+		if f.TargetStorage[0].Backend = c.target; c.name != "old" {
+			f.Target.Capabilities = append(f.Target.Capabilities, archive.CapLimitAction)
+		}
+		f.Resource.Category, f.Resource.Labels = "", nil
+		f.Resource.ShareLimits = (&backend.Limits{Ratio: new(2.0), Action: c.action, Mode: backend.ModeAll}).Message()
+		f.carryState(nil)
+		l, said := f.arrival().ShareLimits, strings.Join(f.unheld, "\n")
+		if *l.Ratio != 2 || l.Action+" "+l.Mode != c.want || !strings.Contains(said, c.warning) || c.warning == "" && said != "" {
+			t.Errorf("%s: %+v, %q", c.name, l, said)
+		}
+	}
+}
+
+func TestAMendTellsOfTorrentsThatShareItsFiles(t *testing.T) {
+	t.Parallel()
+	f := towardsClient()
+	f.Mend, f.TargetTree = "r1", good().SourceTree
+	f.TargetTree.Header.SharedWith = []string{"torrent:other"}
+	if text := strings.Join(f.stateWarnings(), "\n"); !strings.Contains(text, "torrent:other for one") {
+		t.Error(text)
 	}
 }

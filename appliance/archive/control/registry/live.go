@@ -58,7 +58,7 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 			if err := r.Fence(tx, link); err != nil {
 				return err
 			}
-			return r.noteClient(tx, link.Daemon, hb.BackendProblem)
+			return r.noteClient(tx, link.Daemon, hb)
 		}); err != nil {
 			return nil, err
 		}
@@ -69,19 +69,26 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 	return &pb.HeartbeatAck{Sequence: hb.Sequence, ServerTime: timestamppb.New(now)}, nil
 }
 
-// noteClient keeps an alert open for as long as the daemon cannot use its torrent client.
-func (r *Registry) noteClient(tx *store.Tx, d archive.DaemonRef, problem string) error {
-	if problem == "" {
-		return r.ClearAlert(tx, archive.AlertTorrentClient, d.No, 0)
+// noteClient keeps an alert open for as long as the daemon cannot use its torrent client, or a content root of that.
+func (r *Registry) noteClient(tx *store.Tx, d archive.DaemonRef, hb *pb.Heartbeat) error {
+	kind, other := archive.AlertTorrentClient, archive.AlertContentRoot
+	if hb.RootProblem {
+		kind, other = other, kind
 	}
-	open, err := selectAlerts(tx, AlertFilter{Kind: archive.AlertTorrentClient, DaemonNo: d.No, Limit: 1})
+	if err := r.ClearAlert(tx, other, d.No, 0); err != nil {
+		return err
+	}
+	if hb.BackendProblem == "" {
+		return r.ClearAlert(tx, kind, d.No, 0)
+	}
+	open, err := selectAlerts(tx, AlertFilter{Kind: kind, DaemonNo: d.No, Limit: 1})
 	if err == nil && len(open) == 0 && r.hooks.OnClientLost != nil {
-		err = r.hooks.OnClientLost(tx, d)
+		err = r.hooks.OnClientLost(tx, d, kind)
 	}
 	if err != nil {
 		return err
 	}
-	return r.RaiseAlert(tx, archive.AlertTorrentClient, d.No, 0, problem)
+	return r.RaiseAlert(tx, kind, d.No, 0, hb.BackendProblem)
 }
 
 // rearm tells Run that an earlier time has come up.

@@ -42,7 +42,7 @@ func staleCopy(name, what string) error {
 // earlierCopy reads the tree that is to be refreshed, which must be the one that the preview spoke of.
 func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 	plan := refreshOf(m.job)
-	tree, err := m.w.o.Backend.ContentTree(ctx, plan.GetResourceId(), backend.TreeOptions{})
+	tree, err := m.w.o.Backend.ContentTree(ctx, plan.GetResourceId(), backend.TreeOptions{Thorough: !mends(m.job)})
 	if err != nil {
 		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 			err = staleCopy("", "the copy is gone since the preview")
@@ -57,26 +57,17 @@ func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.resource_id must name the content without a torrent that stands at "+
 			"the job's destination", "resource_id", plan.GetResourceId())
 	}
-	return tree, m.placeNotShared(ctx, tree)
+	return tree, m.notShared(ctx, tree)
 }
 
-// placeNotShared refuses a copy in which another resource has its files, a torrent for one. One that only has hard links to
-// them, as a snapshot has, loses nothing.
-func (m *build) placeNotShared(ctx context.Context, tree *backend.Tree) error {
-	if len(tree.Header.GetSharedWith()) == 0 || mends(m.job) { // a mend brings back the bytes that all of them had
+// notShared refuses a copy whose files another resource uses, a torrent for one, wherever that lies itself.
+func (m *build) notShared(ctx context.Context, tree *backend.Tree) error {
+	shared := tree.Header.GetSharedWith()
+	if len(shared) == 0 || mends(m.job) { // a mend brings back the bytes that all of them had
 		return nil
 	}
-	list, err := m.w.o.Backend.ListResources(ctx)
-	if err != nil {
-		return err
-	}
-	for _, r := range list.Resources {
-		if archive.SharesPlace(r, tree.Header, m.toID, tree.Location.Dir) {
-			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, r.GetResource().GetIdentity().GetDisplayName()+" also uses files of the copy, so it is "+
-				"not refreshed", "resource_id", r.GetResource().GetResourceId())
-		}
-	}
-	return nil
+	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, m.w.nameOf(ctx, shared[0])+" also uses files of the copy, so it is not refreshed",
+		"resource_id", shared[0])
 }
 
 // openRefresh finds and journals what is to be retired. Nothing changes yet.

@@ -108,7 +108,7 @@ func (w *Worker) unretire(ctx context.Context, job *daemon.Job) error {
 		}
 		e := blocked[0]
 		return held(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("somebody has changed %s since the refresh began, and it is not replaced; its old "+
-			"version stays at %s (%d in all; the others are back). Move it away and resume the job, or abandon it", e.Name,
+			"version stays at %s (%d in all; the others are back). Move it away and resume the job; if it was cancelled, abandon it", e.Name,
 			filepath.Join(r.Dir(), e.TempName), len(blocked)), "path", e.Name)
 	}
 	if err := w.revert(ctx, job, true); err != nil {

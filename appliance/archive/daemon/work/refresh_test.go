@@ -246,3 +246,10 @@ func TestRefreshLinksNoFilesThatTheSourceKeepsApart(t *testing.T) {
 	r.steps(materialize, verifying)
 	same(t, "refreshed", r.dst.portrait(), r.src.portrait())
 }
+
+func TestRefreshLeavesACopyThatIsUsedFromElsewhere(t *testing.T) {
+	r, had := refreshing(t)
+	r.dst.useBackend(crossSeeded{r.dst.backend})
+	r.fails(materialize, pb.ErrorCode_ERROR_CODE_UNSAFE_STATE)
+	same(t, "refused", r.dst.portrait(), had)
+}

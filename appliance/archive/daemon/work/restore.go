@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // restore puts released content back. It goes by what lies in the job's trash and not by the journal, which may have been
@@ -36,7 +37,8 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 	if err != nil {
 		return nil, err
 	}
-	if err := w.o.Backend.RestoreEntry(ctx, resource, job); err != nil {
+	warning, err := w.restoreEntry(ctx, t.Job)
+	if err != nil {
 		return nil, err
 	}
 	w.o.Reached("restore: entry")
@@ -59,7 +61,25 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 	if err != nil && backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 		err = failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "all that was in the trash is back, but the content or its torrent file is missing")
 	}
+	if err == nil && t.Execute.GetRestore().GetTakesWarning() {
+		e.Warning = archive.Clip(warning, valid.MaxDetailValue)
+	}
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Restore{Restore: e}}, err
+}
+
+// warningEntry is the name of the journal entry that has in Detail what the backend has not taken back: it says so only once.
+const warningEntry = ".warning"
+
+func (w *Worker) restoreEntry(ctx context.Context, job *daemon.Job) (warning string, err error) {
+	if warning, err = w.o.Backend.RestoreEntry(ctx, job.Definition.GetSource().GetResourceId(), job.ID.String()); err != nil {
+		return "", err
+	}
+	const step = pb.JobStep_JOB_STEP_COMMIT // of which an eviction has no other entries
+	if warning != "" {
+		return warning, job.Journal.Put(ctx, daemon.JournalEntry{Step: step, Index: thing, Name: warningEntry, State: daemon.Published, Detail: []byte(warning)})
+	}
+	e, _, err := job.Journal.Get(ctx, step, thing, warningEntry)
+	return string(e.Detail), err
 }
 
 // bin is the trash of a job below one content root. Names in it are those that things had below the root.

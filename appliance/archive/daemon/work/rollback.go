@@ -25,6 +25,9 @@ func (w *Worker) undo(ctx context.Context, job *daemon.Job, cleanup pb.CleanupPo
 	if err := w.wake(ctx, job); err != nil {
 		return err
 	}
+	if err := w.notSeededByOthers(ctx, job); err != nil {
+		return err
+	}
 	if err := w.unregister(ctx, job); err != nil {
 		return err
 	}

@@ -127,7 +127,7 @@ func (c *checker) releaseEvidence(m *pb.ReleaseEvidence) {
 	c.time("released_at", m.ReleasedAt)
 }
 
-// PurgeEvidence checks the evidence of PURGE; every value of its fields is valid.
+// PurgeEvidence checks the evidence of PURGE.
 func PurgeEvidence(m *pb.PurgeEvidence) error { return run(m, (*checker).purgeEvidence) }
 
 func (c *checker) purgeEvidence(*pb.PurgeEvidence) {}
@@ -135,4 +135,6 @@ func (c *checker) purgeEvidence(*pb.PurgeEvidence) {}
 // RestoreEvidence checks the evidence of RESTORE; every value of its fields is valid.
 func RestoreEvidence(m *pb.RestoreEvidence) error { return run(m, (*checker).restoreEvidence) }
 
-func (c *checker) restoreEvidence(*pb.RestoreEvidence) {}
+func (c *checker) restoreEvidence(m *pb.RestoreEvidence) {
+	c.size("warning", m.Warning, 0, MaxDetailValue)
+}

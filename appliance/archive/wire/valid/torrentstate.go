@@ -14,6 +14,8 @@ func (c *checker) shareLimits(m *pb.ShareLimits) {
 	optional(c, "ratio", m.Ratio, (*checker).shareLimit)
 	optional(c, "seeding_minutes", m.SeedingMinutes, (*checker).shareLimit)
 	optional(c, "idle_minutes", m.IdleMinutes, (*checker).shareLimit)
+	known(c, "action", m.Action, pb.LimitAction_name)
+	known(c, "mode", m.Mode, pb.LimitMode_name)
 }
 
 func (c *checker) shareLimit(m *pb.ShareLimit) {

@@ -12,7 +12,8 @@ import (
 )
 
 func torrentStateSamples() map[string]proto.Message {
-	limits := &pb.ShareLimits{Ratio: &pb.ShareLimit{Value: 2.5}, SeedingMinutes: &pb.ShareLimit{Unlimited: true}, IdleMinutes: &pb.ShareLimit{}}
+	limits := &pb.ShareLimits{Action: pb.LimitAction_LIMIT_ACTION_STOP, Mode: pb.LimitMode_LIMIT_MODE_ALL,
+		Ratio: &pb.ShareLimit{Value: 2.5}, SeedingMinutes: &pb.ShareLimit{Unlimited: true}, IdleMinutes: &pb.ShareLimit{}}
 	resource := treeSamples()["odd resource"].(*pb.ResourceSummary).GetResource()
 	return map[string]proto.Message{
 		"seeded resource": &pb.ResourceSummary{Resource: resource, ShareLimits: limits, Stopped: true,
@@ -20,7 +21,7 @@ func torrentStateSamples() map[string]proto.Message {
 		"destination with a state": &pb.Destination{ContentRootId: "films", ShareLimits: limits, Stopped: true},
 		"root of a client": &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Backend: &pb.BackendTraits{Kind: "transmission",
 			Version: "3.00", Rereads: pb.Reread_REREAD_ALL, RereadsPartial: pb.Reread_REREAD_ALL, NoHybrid: true, NoV2Only: true, NeedsPadding: true,
-			NoSeedingTimeLimit: true, NoIdleLimit: true, CategoryAsLabel: true, DeletesAtLimit: true}},
+			NoSeedingTimeLimit: true, NoIdleLimit: true, CategoryAsLabel: true, DeletesAtLimit: true, LimitAction: true, LimitMode: true}},
 	}
 }
 

@@ -84,7 +84,7 @@ func Executes() []*pb.ExecuteStepCommand {
 		{Step: pb.JobStep_JOB_STEP_COMMIT, Params: &pb.ExecuteStepCommand_Commit{Commit: &pb.CommitParams{VerifyEvidenceSha256: Hash(8)}}},
 		{Step: pb.JobStep_JOB_STEP_RELEASE, Params: &pb.ExecuteStepCommand_Release{Release: &pb.ReleaseParams{TargetCommit: commit(), ReverifyEvidenceSha256: Hash(8), ExpectedContentRevision: Hash(7)}}},
 		{Step: pb.JobStep_JOB_STEP_PURGE, Params: &pb.ExecuteStepCommand_Purge{Purge: &pb.PurgeParams{ReleaseEvidenceSha256: Hash(15), NotBefore: at(10)}}},
-		{Step: pb.JobStep_JOB_STEP_RESTORE, Params: &pb.ExecuteStepCommand_Restore{Restore: &pb.RestoreParams{}}},
+		{Step: pb.JobStep_JOB_STEP_RESTORE, Params: &pb.ExecuteStepCommand_Restore{Restore: &pb.RestoreParams{TakesWarning: true}}},
 	}
 	for _, e := range out {
 		e.StepAttempt = 1
@@ -165,7 +165,7 @@ func Envelopes() map[string]*pb.Envelope {
 			CommandRetry: seconds(15), CommandAttempts: 3, RegistrationDeadline: seconds(10)}}}})
 	add("register_rejected", 0, &pb.Envelope{Payload: &pb.Envelope_RegisterRejected{RegisterRejected: &pb.RegisterRejected{Error: Failure(), SupportedMajor: 2, SupportedMinorMax: 1, RetryAfter: seconds(5)}}})
 	add("heartbeat", 5, &pb.Envelope{Payload: &pb.Envelope_Heartbeat{Heartbeat: &pb.Heartbeat{Sequence: 1, SentAt: at(14), OutboxDepth: 2, BusyWorkers: 1,
-		BackendProblem: "qBittorrent does not answer"}}})
+		BackendProblem: "qBittorrent does not answer", RootProblem: true}}})
 	add("heartbeat_ack", 5, &pb.Envelope{Payload: &pb.Envelope_HeartbeatAck{HeartbeatAck: &pb.HeartbeatAck{Sequence: 1, ServerTime: at(15)}}})
 	for i, c := range Commands() {
 		add(fmt.Sprintf("command_%02d", i), 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: c}})

@@ -128,7 +128,7 @@ func Evidence() map[pb.JobStep]*pb.StepEvidence {
 		pb.JobStep_JOB_STEP_RELEASE: {Evidence: &pb.StepEvidence_Release{Release: &pb.ReleaseEvidence{ReleasedResourceId: "torrent:1", TrashEntries: 4,
 			TrashBytes: 100, SharedNamesKept: 1, ReleasedAt: at(4)}}},
 		pb.JobStep_JOB_STEP_PURGE:   {Evidence: &pb.StepEvidence_Purge{Purge: &pb.PurgeEvidence{EntriesRemoved: 4, BytesFreed: 100, EntriesSkippedChanged: 1}}},
-		pb.JobStep_JOB_STEP_RESTORE: {Evidence: &pb.StepEvidence_Restore{Restore: &pb.RestoreEvidence{Files: 4, LogicalBytes: 100}}},
+		pb.JobStep_JOB_STEP_RESTORE: {Evidence: &pb.StepEvidence_Restore{Restore: &pb.RestoreEvidence{Files: 4, LogicalBytes: 100, Warning: "not put back: name"}}},
 	}
 }
 
