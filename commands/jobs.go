@@ -75,7 +75,7 @@ func newJobsListCommand(opts *options) *cobra.Command {
 			},
 			header: []string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"},
 			row: func(r shape.Job) []string {
-				return []string{r.ID, r.Operation, cut(r.Title, 40), jobWay(&r), jobState(&r), dash(text(r.Step)),
+				return []string{r.ID, jobOperation(&r), cut(r.Title, 40), jobWay(&r), jobState(&r), dash(text(r.Step)),
 					percent(r.Progress.OverallFraction), opts.out.when(&r.CreatedAt)}
 			},
 		}),
@@ -145,11 +145,11 @@ func (o *options) showJob(j *shape.JobDetail) error {
 	if !j.Ended() {
 		moved = o.out.when(j.Progress.MovedAt)
 	}
-	err := o.out.facts([2]string{"id", j.ID}, [2]string{"operation", j.Operation}, [2]string{"title", j.Title}, [2]string{"daemons", jobWay(&j.Job)},
+	err := o.out.facts([2]string{"id", j.ID}, [2]string{"operation", jobOperation(&j.Job)}, [2]string{"title", j.Title}, [2]string{"daemons", jobWay(&j.Job)},
 		[2]string{"state", jobState(&j.Job)}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", yesNo(j.Committed)},
 		[2]string{"resource", j.ResourceID}, [2]string{"route", text(j.RouteID)}, [2]string{"parent", text(j.ParentID)},
 		[2]string{"preview", text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", kept},
-		[2]string{"old versions", oldVersionsText(j.OldVersions)}, [2]string{"reason", text(j.Reason)},
+		[2]string{"old versions", oldVersionsText(j.OldVersions)}, [2]string{"warning", restoreWarning(j)}, [2]string{"reason", text(j.Reason)},
 		[2]string{"last movement", moved}, [2]string{"created", o.out.when(&j.CreatedAt)}, [2]string{"by", principalText(j.CreatedBy, j.CreatedByName)},
 		[2]string{"started", o.out.when(j.StartedAt)}, [2]string{"ended", o.out.when(j.EndedAt)})
 	if err != nil {
@@ -251,7 +251,7 @@ what the job made at the target nothing is left. A job that is committed cannot 
 			if err != nil {
 				return err
 			}
-			question := fmt.Sprintf("Cancel %s of %s, %s, %s done?", j.V.Operation, j.V.Title, jobWay(&j.V.Job), percent(j.V.Progress.OverallFraction))
+			question := fmt.Sprintf("Cancel %s of %s, %s, %s done?", jobOperation(&j.V.Job), j.V.Title, jobWay(&j.V.Job), percent(j.V.Progress.OverallFraction))
 			if err := confirm.ask(opts, question); err != nil {
 				return err
 			}
@@ -347,7 +347,7 @@ For an eviction there is a fourth way: jobs restore puts the content back from t
 			if special := resolutions[decision+" "+j.V.Operation]; special != "" {
 				meaning = special
 			}
-			question := fmt.Sprintf("Job %s is %s: %s of %s, %s. %s", shortID(j.V.ID), jobState(&j.V.Job), j.V.Operation, j.V.Title, jobWay(&j.V.Job), meaning)
+			question := fmt.Sprintf("Job %s is %s: %s of %s, %s. %s", shortID(j.V.ID), jobState(&j.V.Job), jobOperation(&j.V.Job), j.V.Title, jobWay(&j.V.Job), meaning)
 			if err := confirm.ask(opts, question); err != nil {
 				return err
 			}

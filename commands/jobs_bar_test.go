@@ -205,7 +205,11 @@ func TestLineWatcherSaysWhatIsVisible(t *testing.T) {
 	if got := feed(func(*shape.Job) {}, progressEvery); got != "" {
 		t.Errorf("no progress: %q", got)
 	}
-	if got := feed(func(j *shape.Job) { j.Progress.Fraction = 0.27 }, time.Second); !strings.Contains(got, "27.0 %") {
+	feed(func(j *shape.Job) { j.Progress.Fraction = 0.26 }, time.Second)
+	if got := feed(func(j *shape.Job) { j.Progress.Fraction, j.Progress.OverallFraction = 0.27, 0.24 }, time.Second); got != "" {
+		t.Errorf("a few per cent: %q", got)
+	}
+	if got := feed(func(j *shape.Job) { j.Progress.OverallFraction = 0.31 }, time.Second); !strings.Contains(got, "31.0 %") {
 		t.Errorf("visible progress: %q", got)
 	}
 	if got := feed(func(j *shape.Job) { j.State = "stalled" }, time.Second); !strings.Contains(got, "stalled") {

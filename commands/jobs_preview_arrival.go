@@ -26,6 +26,12 @@ func arrivalFacts(a *preflight.Arrival) [][2]string {
 		limit(l.Ratio, "ratio", "ratio %g")
 		limit(l.SeedingMinutes, "seeding time", "%g minutes of seeding")
 		limit(l.IdleMinutes, "idle time", "%g minutes idle")
+		if l.Mode != "" {
+			limits = append(limits, l.Mode+" of them")
+		}
+		if l.Action != "" {
+			limits = append(limits, "then "+words(l.Action))
+		}
 	}
 	facts := [][2]string{{"category", a.Category}, {"labels", strings.Join(a.Labels, ", ")}, {"share limits", strings.Join(limits, ", ")}}
 	if a.Client == "" {

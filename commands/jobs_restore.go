@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math"
 	"net/url"
@@ -50,7 +51,14 @@ Nothing is replaced: when the name of a file is taken, the job is held. Move tha
 			if err := c.post(ctx, apiPath("jobs", j.V.ID, "restore"), body, &j); err != nil {
 				return err
 			}
-			return opts.watchJob(ctx, c, j.V.ID, "", true, contentBack)
+			if err := opts.watchJob(ctx, c, j.V.ID, "", true, contentBack); err != nil {
+				return err
+			}
+			// The content is back, whether or not this is answered.
+			if _, ended, err := opts.theJob(ctx, j.V.ID); err == nil && restoreWarning(&ended.V) != "" {
+				opts.out.say("warning: %s", oneLine(restoreWarning(&ended.V)))
+			}
+			return nil
 		},
 	}
 	confirm.add(cmd)
@@ -101,4 +109,15 @@ func contentBack(j *shape.Job) string {
 		return ""
 	}
 	return fmt.Sprintf("%s is back in its place at %s", j.Title, j.Source.Name)
+}
+
+// restoreWarning names the settings that a torrent client has not taken back with the content.
+func restoreWarning(j *shape.JobDetail) string {
+	for _, s := range j.StepList {
+		var e struct{ Restore struct{ Warning string } }
+		if s.Step == "restore" && json.Unmarshal(s.Evidence.Raw, &e) == nil {
+			return e.Restore.Warning
+		}
+	}
+	return ""
 }

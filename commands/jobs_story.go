@@ -146,6 +146,15 @@ func entryText(e *shape.JobEntry) string {
 	return s
 }
 
+// isRoutine reports what control and the daemons tell each other in every job that goes well.
+func isRoutine(e *shape.JobEntry) bool {
+	var d storyDetail
+	if len(e.Detail) > 0 && json.Unmarshal(e.Detail, &d) != nil {
+		return false
+	}
+	return d.Error == nil && slices.Contains([]string{"command", "acked", "step", "evidence", "reconcile"}, e.Event)
+}
+
 // storyLine is an entry as a line of its own.
 func (o *options) storyLine(e *shape.JobEntry) string {
 	return o.out.stamp(&e.At) + "  " + pad(e.Event, 9) + "  " + oneLine(entryText(e))

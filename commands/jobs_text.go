@@ -17,6 +17,17 @@ func jobState(j *shape.Job) string {
 	return j.State
 }
 
+// jobOperation tells the two transfers apart that replace files.
+func jobOperation(j *shape.Job) string {
+	switch {
+	case j.Mend:
+		return "mend"
+	case j.Refresh:
+		return "refresh"
+	}
+	return j.Operation
+}
+
 // jobWay is where the content goes.
 func jobWay(j *shape.Job) string {
 	source, target := "?", "?"

@@ -27,7 +27,8 @@ func newJobsWatchCommand(opts *options) *cobra.Command {
 		Use:   "watch JOB",
 		Short: "Follow a job to its end: progress bars, or one line for each change",
 		Long: `Follow a job to its end. On a terminal it is drawn with bars of the job and of its step, bytes, rate and time left; elsewhere each
-change is a line. A lost connection is taken up again, and nothing is missed.
+change of state or step is a line, and each tenth of the job. With --cursor every command and answer is one too.
+A lost connection is taken up again, and nothing is missed.
 
 The exit code tells the outcome: 0 completed, 1 failed or cancelled, 5 held for a person (see jobs explain). Interrupting is a
 normal end, too: exit code 0, and the job goes on.`,
@@ -40,7 +41,7 @@ normal end, too: exit code 0, and the job goes on.`,
 			if err != nil {
 				return err
 			}
-			return opts.watchJob(cmd.Context(), c, id.ID, cursor, follow, noGoal)
+			return opts.showStream(cmd.Context(), opts.watcher(cursor != ""), c, id.ID, cursor, follow, noGoal)
 		},
 	}
 	cmd.Flags().StringVar(&cursor, "cursor", "", "go on after this cursor; 0 starts with the job's beginning (default: from now on)")
@@ -64,9 +65,13 @@ func givenUp(j *shape.Job) string {
 
 // watchJob follows a job until it has reached the goal, has ended or is held, and returns its outcome as the exit.
 func (o *options) watchJob(ctx context.Context, c *client, id, cursor string, follow bool, reached goal) error {
+	return o.showStream(ctx, o.watcher(false), c, id, cursor, follow, reached)
+}
+
+// showStream is watchJob with a watcher of the caller's, which it closes.
+func (o *options) showStream(ctx context.Context, show watcher, c *client, id, cursor string, follow bool, reached goal) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	show := o.watcher()
 	defer show.close()
 	s := &stream{client: c, path: apiPath("jobs", id, "stream"), cursor: cursor, follow: follow, delay: o.retryDelay, notice: show.notice}
 	var last shape.Job
@@ -137,14 +142,14 @@ type watcher interface {
 	close() // may be called again
 }
 
-func (o *options) watcher() watcher {
+func (o *options) watcher(wholeStory bool) watcher {
 	switch {
 	case o.json:
 		return jsonWatcher{o}
 	case o.stdio.IsTerminal:
 		return o.newLiveWatcher()
 	}
-	return &lineWatcher{o: o}
+	return &lineWatcher{o: o, wholeStory: wholeStory}
 }
 
 type jsonWatcher struct{ o *options }
@@ -155,9 +160,10 @@ func (w jsonWatcher) close()                                             {}
 
 // lineWatcher writes a line for each change.
 type lineWatcher struct {
-	o    *options
-	said shape.Job // as the last line of progress had it
-	at   time.Time
+	o          *options
+	wholeStory bool      // also what is routine
+	said       shape.Job // as the last line of progress had it
+	at         time.Time
 }
 
 // progressEvery is how often progress that is hardly any is worth a line.
@@ -168,7 +174,7 @@ func (w *lineWatcher) record(rec *streamRecord, r *shape.JobRecord) error {
 		w.o.out.say("gap: %s", gapText(rec.Reason))
 		return nil
 	}
-	if r.Entry != nil {
+	if r.Entry != nil && (w.wholeStory || !isRoutine(r.Entry)) {
 		w.o.out.text("%s", w.o.storyLine(r.Entry))
 	}
 	now := w.o.now()
@@ -181,12 +187,11 @@ func (w *lineWatcher) record(rec *streamRecord, r *shape.JobRecord) error {
 
 // worthALine reports whether the job differs visibly from what was written last.
 func (w *lineWatcher) worthALine(j *shape.Job, now time.Time) bool {
-	whole := func(f float64) int { return int(clamp(f) * 100) }
-	p, q := &j.Progress, &w.said.Progress
+	tenths := func(j *shape.Job) int { return int(clamp(j.Progress.OverallFraction) * 10) }
 	if jobState(j) != jobState(&w.said) || text(j.Step) != text(w.said.Step) || w.at.IsZero() {
 		return true
 	}
-	if whole(p.OverallFraction) != whole(q.OverallFraction) || whole(p.Fraction) != whole(q.Fraction) {
+	if tenths(j) != tenths(&w.said) {
 		return true
 	}
 	return progressLine(j) != progressLine(&w.said) && now.Sub(w.at) >= progressEvery

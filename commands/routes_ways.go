@@ -109,6 +109,16 @@ func (o *options) hoursText(r shape.Route) string {
 	return text(r.Hours)
 }
 
+// whyNot puts the names of the daemons into a reason. It is the target's, which knows the source only by its ID.
+func whyNot(r shape.Route, reason string) string {
+	source, target := r.Source.Daemon, r.Target.Daemon
+	named := strings.NewReplacer("this daemon", target, "the target", target, "the source", source).Replace(reason)
+	if reason != "" && named == reason {
+		return target + ": " + reason
+	}
+	return named
+}
+
 // showWays tells what the probe found of each way.
 func (o *options) showWays(r shape.Route) error {
 	if r.FallenBack != nil {
@@ -125,7 +135,7 @@ func (o *options) showWays(r shape.Route) error {
 		} else if w.Works {
 			works = "yes"
 		}
-		rows = append(rows, []string{w.Name, works, dash(text(w.Reason))})
+		rows = append(rows, []string{w.Name, works, dash(whyNot(r, text(w.Reason)))})
 	}
 	o.out.text("")
 	return o.out.table([]string{"WAY", "WORKS", "WHY NOT"}, rows)
