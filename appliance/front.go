@@ -14,13 +14,15 @@ import (
 func (a *Appliance) bind() error {
 	c := a.cfg
 	a.metricsHandler = transport.NewMetricsHandler(a.registry, c.Metrics.AuthToken.Reveal())
+	admin := make(chan *http.ServeMux, 1)
+	go func() { admin <- a.adminRoutes() }() // hundreds of routes take milliseconds
 	var err error
 	cfg := transport.ServerConfig{
 		Listen:        c.Server.Listen,
 		TLS:           a.services.certificates.Config(),
 		Handler:       transport.Below(c.Server.PathPrefix(), transport.Routed(a.routes(), a.front().Wrap)),
 		AdminSocket:   c.AdminSocketPath(),
-		AdminHandler:  transport.Routed(a.adminRoutes(), a.adminFront().Wrap),
+		AdminHandler:  transport.Routed(<-admin, a.adminFront().Wrap),
 		Readiness:     a.readiness,
 		DrainSessions: a.drain,
 		Log:           a.log,

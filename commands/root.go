@@ -50,7 +50,11 @@ func newOptions(stdio Stdio, assets Assets) *options {
 }
 
 func (o *options) execute(ctx context.Context, args []string) int {
-	root := newRootCommand(o)
+	newRoot := newRootCommand
+	if len(args) > 0 && args[0] == "serve" {
+		newRoot = newServeRoot
+	}
+	root := newRoot(o)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err != nil {
@@ -70,7 +74,15 @@ func asksForJSON(args []string) bool {
 	return slices.Contains(args, "--json")
 }
 
-func newRootCommand(opts *options) *cobra.Command {
+// newServeRoot is the tree with serve alone. The other commands would take a tenth of the server's start.
+func newServeRoot(opts *options) *cobra.Command {
+	root := newBareRoot(opts)
+	root.AddCommand(newServeCommand(opts))
+	checkUsage(root)
+	return root
+}
+
+func newBareRoot(opts *options) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "signalbox",
 		Short: "Durable command and event plane for task-queue agents, and rooms for agents and people",
@@ -103,7 +115,13 @@ or to a remote one with --server and an API key.
 	root.SetOut(opts.stdio.Out)
 	root.SetErr(opts.stdio.Err)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err: wordFlagError(err)} })
+	root.CompletionOptions.DisableDefaultCmd = true
 	opts.addGlobalFlags(root)
+	return root
+}
+
+func newRootCommand(opts *options) *cobra.Command {
+	root := newBareRoot(opts)
 	root.AddCommand(
 		newServeCommand(opts),
 		newConfigCommand(opts),
@@ -154,7 +172,6 @@ or to a remote one with --server and an API key.
 		newVersionCommand(opts),
 		newCompletionCommand(opts),
 	)
-	root.CompletionOptions.DisableDefaultCmd = true
 	opts.addWebFlags(root)
 	checkUsage(root)
 	return root

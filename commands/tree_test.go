@@ -350,3 +350,19 @@ func TestSettingFlagsDoNotHideGlobalFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestServeIsTheSameWithoutTheOtherCommands(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{{"serve", "--help"}, {"serve", "more"}, {"serve", "--no-such-flag"}} {
+		said := func(newRoot func(*options) *cobra.Command) string {
+			var out bytes.Buffer
+			root := newRoot(newOptions(Stdio{Out: &out, Err: &out}, Assets{}))
+			root.SetArgs(args)
+			err := root.Execute()
+			return fmt.Sprintln(out.String(), err, exitCode(err))
+		}
+		if alone, among := said(newServeRoot), said(newRootCommand); alone != among {
+			t.Errorf("%v says\n%s\nand in the whole tree\n%s", args, alone, among)
+		}
+	}
+}

@@ -114,8 +114,8 @@ func dsn(path string, r role) string {
 		// A transaction that will write takes the lock at BEGIN; upgrading later can fail half way.
 		q.Set("_txlock", "immediate")
 	}
-	if r == roleWriter {
-		// Takes effect on an empty file only. Pages freed by retention can be given back in slices.
+	if r == roleWriter && fileSize(path) == 0 {
+		// Pages freed by retention can be given back in slices. On any other file the pragma changes nothing, and costs a commit.
 		q.Set("_auto_vacuum", "INCREMENTAL")
 	}
 	for _, p := range r.pragmas() {

@@ -196,7 +196,20 @@ func Open(ctx context.Context, o Options) (db *DB, err error) {
 	if err := newUpgrade(c, o, scripts).run(ctx, state); err != nil {
 		return nil, err
 	}
-	if db, err = start(ctx, o, c, lock); err != nil {
+	// A reader takes longer to parse the schema than the writer to compare it, so the two work side by side.
+	readers := sync.OnceValues(func() (*readPool, error) { return openReaders(ctx, o.Path, o.Readers) })
+	go func() { _, _ = readers() }()
+	defer func() {
+		if pool, failed := readers(); err != nil && failed == nil {
+			pool.close()
+		}
+	}()
+	if !state.fresh { // else its schema is schema.sql's
+		if err := compareSchema(ctx, c, o.Schema, o.Log); err != nil {
+			return nil, fmt.Errorf("database %s: %w", o.Path, err)
+		}
+	}
+	if db, err = start(ctx, o, c, lock, readers); err != nil {
 		return nil, err
 	}
 	db.version = scripts.version()
@@ -204,7 +217,7 @@ func Open(ctx context.Context, o Options) (db *DB, err error) {
 }
 
 // start builds the running DB on a file that is current.
-func start(ctx context.Context, o Options, c *conn, lock *fileLock) (*DB, error) {
+func start(ctx context.Context, o Options, c *conn, lock *fileLock, readers func() (*readPool, error)) (*DB, error) {
 	epoch, err := loadEpoch(c)
 	if err != nil {
 		return nil, err
@@ -223,11 +236,11 @@ func start(ctx context.Context, o Options, c *conn, lock *fileLock) (*DB, error)
 		return nil, err
 	}
 	w.metrics = db.metrics
-	if db.readers, err = openReaders(ctx, o.Path, o.Readers); err != nil {
+	if db.check, err = newCheckpointer(ctx, o, w, db.metrics); err != nil {
 		return nil, err
 	}
-	if db.check, err = newCheckpointer(ctx, o, w, db.metrics); err != nil {
-		db.readers.close()
+	if db.readers, err = readers(); err != nil {
+		_ = db.check.conn.close()
 		return nil, err
 	}
 	db.writer = w

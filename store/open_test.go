@@ -294,3 +294,18 @@ func TestNormaliseSQL(t *testing.T) {
 		normaliseSQL(s)
 	}
 }
+
+func TestOpeningACurrentDatabaseCommitsNothing(t *testing.T) {
+	t.Parallel()
+	o := tempOptions(t)
+	if err := openWith(t, o).Close(); err != nil {
+		t.Fatal(err)
+	}
+	db := openWith(t, o)
+	if n := walSize(t, db); n != 0 {
+		t.Errorf("the log has %d bytes", n)
+	}
+	if mode, err := db.writer.conn.int64("PRAGMA auto_vacuum"); err != nil || mode != 2 {
+		t.Errorf("auto_vacuum is %d, %v; want 2, incremental", mode, err)
+	}
+}

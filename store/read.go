@@ -37,6 +37,7 @@ func (p *readPool) pop() *conn {
 	return c
 }
 
+// openReaders has only the reader that goes out first parse the schema.
 func openReaders(ctx context.Context, path string, n int) (*readPool, error) {
 	p := &readPool{path: path, slots: make(chan struct{}, n), size: n, stop: make(chan struct{})}
 	for range n {
@@ -47,6 +48,7 @@ func openReaders(ctx context.Context, path string, n int) (*readPool, error) {
 		}
 		p.put(c)
 	}
+	_, _ = p.idle[n-1].int64("SELECT count(*) FROM meta") // what is wrong with the file is for the writer to say
 	return p, nil
 }
 
