@@ -17,6 +17,9 @@ import (
 // lookEvery is how often the checkpointer looks at the log while commits happen. Without commits it sleeps.
 const lookEvery = 100 * time.Millisecond
 
+// frameBytes is a page in the log, with its header.
+const frameBytes = pageBytes + 24
+
 // The longest pauses while a reader pins the log, which Litestream does for as long as it runs.
 const (
 	maxPassivePause  = 5 * time.Second
@@ -185,8 +188,7 @@ func (p *checkpointer) watch() bool {
 		} else {
 			seen, quiet = n, 0
 		}
-		// The file keeps its size when the log starts over, so its size alone cannot tell that there is work.
-		if p.size() >= p.limits.CheckpointBytes && seen != done && p.passive.allows() {
+		if p.size() >= p.limits.CheckpointBytes && seen != done && p.passive.allows() && p.filled() {
 			done = seen
 			before := p.copied
 			_ = p.checkpoint("PASSIVE")
@@ -196,6 +198,14 @@ func (p *checkpointer) watch() bool {
 		t.Reset(lookEvery)
 	}
 	return true
+}
+
+// filled reports whether the log has passed its size. The file cannot tell, for it keeps its length when the log starts over. A
+// checkpoint before its time costs two syncs, and the next commit a third, for the log's new header.
+func (p *checkpointer) filled() bool {
+	var busy, logged, copied int64
+	err := p.conn.sc.QueryRowContext(background, "PRAGMA wal_checkpoint(NOOP)").Scan(&busy, &logged, &copied)
+	return err != nil || busy != 0 || logged*frameBytes >= p.limits.CheckpointBytes // trouble is the checkpoint's to report
 }
 
 // size is the length of the log file, 0 when there is none.

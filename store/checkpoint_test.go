@@ -60,3 +60,25 @@ func TestCheckpointerBacksOffWhileTheLogIsPinned(t *testing.T) {
 		}
 	})
 }
+
+func TestLogThatStartedOverIsLeftUntilItHasFilledAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var checkpoints atomic.Int64
+		db := openTest(t, func(o *Options) {
+			o.Upkeep, o.Limits.CheckpointBytes = nil, 300<<10
+			o.Hooks.Checkpointed = func(string, string) { checkpoints.Add(1) }
+		})
+		for round := range int64(2) {
+			fill(t, db, 400)
+			time.Sleep(lookEvery + time.Millisecond)
+			for range 10 {
+				mustUpdate(t, db, insert("small"))
+				time.Sleep(lookEvery)
+			}
+			if n := checkpoints.Load(); n != round+1 || walSize(t, db) < 300<<10 {
+				t.Fatalf("%d checkpoints after %d fillings of a file of %d bytes", n, round+1, walSize(t, db))
+			}
+		}
+	})
+}
