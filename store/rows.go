@@ -62,6 +62,12 @@ func Column[T any](tx Reader, query string, args ...any) ([]T, error) {
 	}, query, args...)
 }
 
+// AtMost reports whether a query has no more than n rows, and reads no more than it must to tell.
+func AtMost(tx Reader, n int, query string, args ...any) (few bool, err error) {
+	err = tx.QueryRow(`SELECT NOT EXISTS (`+query+` LIMIT 1 OFFSET ?)`, append(args, n)...).Scan(&few)
+	return few, err
+}
+
 // Found turns the NotFound of a query for one row into false.
 func Found(err error) (bool, error) {
 	if fault.Is(err, fault.NotFound) {

@@ -24,7 +24,7 @@ func listCommands(tx store.Reader, projectNo int64, f Filter, page agent.Page) (
 	}
 	few := false
 	if f.Status != "" && !f.Status.Terminal() {
-		if err := tx.QueryRow(`SELECT NOT EXISTS (SELECT 1`+fromOpen+` WHERE `+OpenCommands+` LIMIT 1 OFFSET ?)`, fewOpen).Scan(&few); err != nil {
+		if few, err = store.AtMost(tx, fewOpen, `SELECT 1`+fromOpen+` WHERE `+OpenCommands); err != nil {
 			return s, err
 		}
 	}

@@ -2,7 +2,6 @@ package failure
 
 import (
 	"encoding/json"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -95,33 +94,13 @@ func addToFailureGroup(tx *store.Tx, c *Change) error {
 	return err
 }
 
-// failureChunks are how many rows one statement inserts, largest first.
-var failureChunks = []struct {
-	rows  int
-	query string
-}{{64, failureRows(64)}, {16, failureRows(16)}, {4, failureRows(4)}, {1, failureRows(1)}}
-
-func failureRows(n int) string {
-	return `INSERT INTO failures (failure_group_no, occurred_at, event_no) VALUES (?,?,?)` + strings.Repeat(`,(?,?,?)`, n-1)
-}
+var sqlInsertFailures = store.NewInsert("failures", "failure_group_no, occurred_at, event_no", 0, "")
 
 // insertFailures stores failures of stored groups.
 func insertFailures(tx *store.Tx, failures []NewFailure) error {
-	args := make([]any, 0, 3*min(len(failures), failureChunks[0].rows))
-	for _, chunk := range failureChunks {
-		for len(failures) >= chunk.rows {
-			args = args[:0]
-			for _, f := range failures[:chunk.rows] {
-				args = append(args, f.GroupNo, f.OccurredAt.UnixMicro(), f.EventNo)
-			}
-			if _, err := tx.Exec(chunk.query, args...); err != nil {
-				return err
-			}
-			tx.CountRows(chunk.rows - 1)
-			failures = failures[chunk.rows:]
-		}
-	}
-	return nil
+	return store.ExecMany(tx, sqlInsertFailures, nil, failures, func(args []any, f NewFailure) []any {
+		return append(args, f.GroupNo, f.OccurredAt.UnixMicro(), f.EventNo)
+	}, nil)
 }
 
 const failureGroupColumns = `g.failure_group_no, g.id, g.project_no, p.id, g.fingerprint, g.engine, g.task_name, g.exception_class,

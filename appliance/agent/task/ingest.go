@@ -65,14 +65,16 @@ func (w *ingest) apply() error {
 		pf.out.Accepted = 0
 		var err error
 		if pf.do != doEvents {
-			if err = w.flushEvents(); err != nil {
+			if err = w.storeEvents(); err != nil {
 				return err
 			}
 		}
 		switch pf.do {
 		case doEvents:
 			live = true
-			err = w.events(pf)
+			for i := range pf.events {
+				w.waiting = append(w.waiting, waitingEvent{ev: &pf.events[i], from: pf})
+			}
 		case doHeartbeat:
 			live = true
 			err = w.heartbeat(&pf.heartbeat)
@@ -119,38 +121,43 @@ func (w *ingest) afterCommit() {
 	}
 }
 
-// events finds the tasks of one event_batch, and leaves its events to flushEvents.
-func (w *ingest) events(pf *preparedFrame) error {
-	for i := range pf.events {
-		ev := &pf.events[i]
-		row, err := w.link(ev)
-		if err != nil {
+// storeEvents finds the tasks of the events that wait, and stores the events.
+func (w *ingest) storeEvents() error {
+	events, from := w.waiting, 0
+	w.waiting = w.waiting[:0]
+	if err := w.loadTasks(events); err != nil {
+		return err
+	}
+	for i := range events {
+		e := &events[i]
+		if e.row != nil && !e.ev.known && e.row.unborn { // there may be no row after all
+			if err := w.insert(events[from:i]); err != nil {
+				return err
+			}
+			from = i
+		}
+		if err := w.link(e); err != nil {
 			return err
 		}
-		w.waiting = append(w.waiting, waitingEvent{ev, row, pf})
 	}
-	return nil
+	return w.insert(events[from:])
 }
 
-// flushEvents stores the events that wait.
-func (w *ingest) flushEvents() error {
-	if len(w.waiting) == 0 {
-		return nil
-	}
-	events := make([]*NewEvent, len(w.waiting))
-	for i, e := range w.waiting {
+// insert stores events that are linked, and applies the new ones.
+func (w *ingest) insert(linked []waitingEvent) error {
+	events := make([]*NewEvent, len(linked))
+	for i, e := range linked {
 		events[i] = &e.ev.NewEvent
 	}
 	if err := InsertEvents(w.tx, events...); err != nil {
 		return err
 	}
-	for _, e := range w.waiting {
+	for _, e := range linked {
 		w.event(e.ev, e.row)
 		if e.ev.No != 0 {
 			e.from.out.Accepted++
 		}
 	}
-	w.waiting = w.waiting[:0]
 	return nil
 }
 
@@ -276,7 +283,7 @@ func (w *ingest) tally(worker rowKey, ev *ingestEvent) {
 
 // flush writes what was collected.
 func (w *ingest) flush() error {
-	if err := w.flushEvents(); err != nil {
+	if err := w.storeEvents(); err != nil {
 		return err
 	}
 	if err := w.flushTasks(); err != nil {

@@ -85,3 +85,19 @@ func TestInsertEventsTellsEachItsPosition(t *testing.T) {
 	}
 	g.want("stored", g.text(`SELECT count(*) FROM events`), "12")
 }
+
+func TestEventsThatShareAStatementKeepWhatDiffers(t *testing.T) {
+	t.Parallel()
+	g := newIngestRig(t)
+	var events []*task.NewEvent
+	var want []string
+	for i := range 30 {
+		e := &task.NewEvent{ID: uuid.UUID{byte(i)}, ProjectNo: 1, AgentNo: 1, Engine: fmt.Sprint("e", i/7), TimeReplaced: i/5%2 == 1,
+			OccurredAt: ingestStart}
+		events, want = append(events, e), append(want, fmt.Sprintf("%d %s %d", i+1, e.Engine, i/5%2))
+	}
+	if err := g.db.Update(t.Context(), "test", func(tx *store.Tx) error { return task.InsertEvents(tx, events...) }); err != nil {
+		t.Fatal(err)
+	}
+	g.want("events", g.text(`SELECT event_no || ' ' || engine || ' ' || time_replaced FROM events ORDER BY id`), strings.Join(want, " | "))
+}

@@ -73,34 +73,24 @@ func (row *taskRow) load(h Head) {
 	row.queue, row.worker = h.Queue, h.Worker
 }
 
-// link gives an event the number of its task, and returns the task's row: nil for an event without a task, and for an unknown
-// kind without a row.
-func (w *ingest) link(ev *ingestEvent) (row *taskRow, err error) {
-	ev.TaskNo = 0
-	if ev.TaskID == "" {
-		return nil, nil
-	}
-	if row, err = w.taskOf(ev); err != nil {
-		return nil, err
-	}
-	if !ev.known && row.unborn { // there may be no row after all
-		if err := w.flushEvents(); err != nil {
-			return nil, err
-		}
-	}
-	if !ev.known && (row.unborn || row.task.No == 0) {
-		return nil, nil
+// link gives an event the number of its task. An unknown kind makes no row.
+func (w *ingest) link(e *waitingEvent) (err error) {
+	e.ev.TaskNo = 0
+	row := e.row
+	if row == nil || !e.ev.known && (row.unborn || row.task.No == 0) {
+		e.row = nil
+		return nil
 	}
 	if row.task.No == 0 {
 		// The row of a new task is written at the end, with all that this transaction's events say. Its number is
 		// needed now, for the event to carry.
 		if row.task.No, err = w.takeTaskNo(); err != nil {
-			return nil, err
+			return err
 		}
 		row.unborn = true
 	}
-	ev.TaskNo = row.task.No
-	return row, nil
+	e.ev.TaskNo = row.task.No
+	return nil
 }
 
 // list puts the row of a new event among those to write.
@@ -115,26 +105,27 @@ func (w *ingest) list(row *taskRow, ev *ingestEvent) {
 	}
 }
 
-// taskOf returns the row of the event's task: of this transaction, as it is remembered, or as it is stored, in this
+// loadTasks gives each event that speaks of a task its row: of this transaction, as it is remembered, or as it is stored, in this
 // order. A row without a number is not stored yet.
-func (w *ingest) taskOf(ev *ingestEvent) (*taskRow, error) {
-	key := taskKey{ev.Engine, ev.TaskID}
-	if row := w.tasks[key]; row != nil {
-		return row, nil
-	}
-	row := &taskRow{task: Task{Engine: ev.Engine, TaskID: ev.TaskID}}
-	h, remembered := w.r.hints.get(ev.ProjectNo, key)
-	if remembered {
-		row.hint = &h
-	} else {
-		var err error
-		if h, err = findTask(w.tx, ev.ProjectNo, ev.Engine, ev.TaskID); err != nil {
-			return nil, err
+func (w *ingest) loadTasks(events []waitingEvent) error {
+	project := w.g.peer.ProjectNo
+	var sought []taskKey
+	for i := range events {
+		e := &events[i]
+		key := taskKey{e.ev.Engine, e.ev.TaskID}
+		if e.row = w.tasks[key]; e.row != nil || key.id == "" {
+			continue
+		}
+		e.row = &taskRow{task: Task{Engine: key.engine, TaskID: key.id}}
+		w.tasks[key] = e.row
+		if h, remembered := w.r.hints.get(project, key); remembered {
+			e.row.hint = &h
+			e.row.load(h)
+		} else {
+			sought = append(sought, key)
 		}
 	}
-	row.load(h)
-	w.tasks[key] = row
-	return row, nil
+	return findTasks(w.tx, project, sought, func(i int, h Head) { w.tasks[sought[i]].load(h) })
 }
 
 // begin makes the row a new one, as its first event has it.

@@ -23,12 +23,6 @@ const (
 CROSS JOIN tasks x ON x.task_no = e.task_no WHERE f.failure_group_no = ` + sqlGroupNo
 )
 
-// atMost reports whether a query has no more than n rows.
-func atMost(tx store.Reader, n int, query string, args ...any) (few bool, err error) {
-	err = tx.QueryRow(`SELECT NOT EXISTS (`+query+` LIMIT 1 OFFSET ?)`, append(args, n)...).Scan(&few)
-	return few, err
-}
-
 // edgeOf runs a query for the time and id of a stretch's last row; zero when the list ends before it.
 func edgeOf(tx store.Reader, query string, args []any) (edge agent.Cursor, err error) {
 	err = tx.QueryRow(query, args...).Scan(&edge.At, &edge.ID)
@@ -41,10 +35,10 @@ func listTasks[R any](tx store.Reader, head string, scan func(*store.Row) (R, er
 	var few bool
 	switch {
 	case f.Failure != uuid.Nil:
-		few, err = atMost(tx, smallGroup, `SELECT 1 FROM failures WHERE failure_group_no = `+sqlGroupNo, f.Failure)
+		few, err = store.AtMost(tx, smallGroup, `SELECT 1 FROM failures WHERE failure_group_no = `+sqlGroupNo, f.Failure)
 		page.Among = page.EdgeOffset()/groupCost + 1
 	case f.State == Started:
-		few, err = atMost(tx, fewRows, sqlStarted)
+		few, err = store.AtMost(tx, fewRows, sqlStarted)
 	}
 	var edge agent.Cursor
 	if err == nil && !few {
@@ -123,7 +117,7 @@ func listEvents(tx store.Reader, projectNo int64, f EventFilter, page agent.Page
 		}
 		if taskNo = h.No; taskNo != 0 {
 			f.Engine, f.TaskID = "", ""
-			if few, err = atMost(tx, fewRows, `SELECT 1 FROM events WHERE task_no = ?`, taskNo); err != nil {
+			if few, err = store.AtMost(tx, fewRows, `SELECT 1 FROM events WHERE task_no = ?`, taskNo); err != nil {
 				return s, err
 			}
 		}

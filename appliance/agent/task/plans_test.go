@@ -64,3 +64,13 @@ func TestPlansOfRecords(t *testing.T) {
 
 // queryText is the text of a query without its arguments.
 func queryText(text string, _ []any) string { return text }
+
+func TestTasksAreFoundByTheirIdentity(t *testing.T) {
+	db := storetest.Open(t)
+	for _, text := range sqlFindTasks.Texts() {
+		const want = "SEARCH tasks USING INDEX tasks_identity (project_no=? AND engine=? AND task_id=?)"
+		if steps := storetest.Plan(t, db, text); steps[len(steps)-1] != want {
+			t.Errorf("plan %q", steps)
+		}
+	}
+}

@@ -11,21 +11,33 @@ import (
 	"signalbox/store"
 )
 
-const sqlFindTask = `SELECT task_no, name, state, priority, priority_reported, received_at, started_at, finished_at, retry_count,
-coalesce(queue, ''), coalesce(worker_name, '') FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`
+var sqlFindTasks = store.NewMany(`SELECT column1, task_no, name, state, priority, priority_reported, received_at, started_at,
+finished_at, retry_count, coalesce(queue, ''), coalesce(worker_name, '') FROM (SELECT ? AS project) CROSS JOIN (`, 3,
+	`) CROSS JOIN tasks ON project_no = project AND engine = column2 AND task_id = column3`)
 
-// findTask reads what the projection needs; the zero Head when there is no such task.
-func findTask(tx store.Reader, projectNo int64, engine, taskID string) (h Head, err error) {
-	// Not QueryRow: a new task is the usual case of ingest, and should not cost an error.
-	err = store.Each(tx, func(row *store.Row) error {
+// findTasks reads what the projection needs, and calls found with the place of each key that has a task.
+func findTasks(tx store.Reader, projectNo int64, keys []taskKey, found func(int, Head)) error {
+	place := int64(-1)
+	return store.QueryMany(tx, sqlFindTasks, []any{projectNo}, keys, func(args []any, key taskKey) []any {
+		place++
+		return append(args, place, key.engine, key.id)
+	}, func(row *store.Row) error {
+		var i int
+		var h Head
 		var received, started, finished sql.NullInt64
-		if err := row.Scan(&h.No, &h.Name, &h.State, &h.Priority, &h.PriorityReported, &received, &started, &finished, &h.RetryCount,
+		if err := row.Scan(&i, &h.No, &h.Name, &h.State, &h.Priority, &h.PriorityReported, &received, &started, &finished, &h.RetryCount,
 			&h.Queue, &h.Worker); err != nil {
 			return err
 		}
 		h.ReceivedAt, h.StartedAt, h.FinishedAt = optionalTime(received), optionalTime(started), optionalTime(finished)
-		return store.ErrStop
-	}, sqlFindTask, projectNo, engine, taskID)
+		found(i, h)
+		return nil
+	})
+}
+
+// findTask is findTasks for one; the zero Head when there is no such task.
+func findTask(tx store.Reader, projectNo int64, engine, taskID string) (h Head, err error) {
+	err = findTasks(tx, projectNo, []taskKey{{engine, taskID}}, func(_ int, found Head) { h = found })
 	return h, err
 }
 

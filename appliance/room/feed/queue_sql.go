@@ -1,8 +1,6 @@
 package feed
 
 import (
-	"strings"
-
 	"github.com/google/uuid"
 
 	"signalbox/appliance/room"
@@ -44,37 +42,17 @@ func setOpen(tx *store.Tx, agentNo int64, r *run, open bool) error {
 	return err
 }
 
-// insertChunks are how many rows one statement inserts, largest first.
-var insertChunks = []struct {
-	rows  int
-	query string
-}{{64, sqlInsertRuns(64)}, {8, sqlInsertRuns(8)}, {1, sqlInsertRuns(1)}}
-
-// sqlInsertRuns inserts n runs of one item: after what they have in common come agent, number and flag of each. The
-// parameters have no numbers: to the driver those are names, which it would look up one by one.
-func sqlInsertRuns(n int) string {
-	return `INSERT OR FAIL INTO room_events (item_no, room_no, position, kind, command, queued_at,
-			room_agent_no, sequence, last_sequence, flag)
-		SELECT ?, ?, ?, ?, ?, ?, column1, column2, column2, column3 FROM (VALUES (?,?,?)` + strings.Repeat(`,(?,?,?)`, n-1) + `)`
-}
+// sqlInsertRuns inserts runs of one item: after what they have in common come agent, number and flag of each.
+var sqlInsertRuns = store.NewMany(`INSERT OR FAIL INTO room_events (item_no, room_no, position, kind, command, queued_at,
+		room_agent_no, sequence, last_sequence, flag)
+	SELECT ?, ?, ?, ?, ?, ?, column1, column2, column2, column3 FROM (`, 3, `)`)
 
 // insertRuns begins a closed run with the item for each of these. command is nil for all but commands.
 func insertRuns(tx *store.Tx, it *room.Item, command any, placed []Placed) error {
-	args := make([]any, 0, 6+3*min(len(placed), insertChunks[0].rows))
-	for _, chunk := range insertChunks {
-		for len(placed) >= chunk.rows {
-			args = append(args[:0], it.No, it.RoomNo, it.Position, int64(kindOf(it.Kind)), command, tx.Now().UnixMicro())
-			for _, p := range placed[:chunk.rows] {
-				args = append(args, p.AgentNo, p.Sequence, p.Flag)
-			}
-			if _, err := tx.Exec(chunk.query, args...); err != nil {
-				return err
-			}
-			tx.CountRows(chunk.rows - 1)
-			placed = placed[chunk.rows:]
-		}
-	}
-	return nil
+	shared := []any{it.No, it.RoomNo, it.Position, int64(kindOf(it.Kind)), command, tx.Now().UnixMicro()}
+	return store.ExecMany(tx, sqlInsertRuns, shared, placed, func(args []any, p Placed) []any {
+		return append(args, p.AgentNo, p.Sequence, p.Flag)
+	}, nil)
 }
 
 // insertCommand stores what one agent is told.
