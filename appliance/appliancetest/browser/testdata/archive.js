@@ -9,7 +9,7 @@ async function look(page, name, { pictures, all }, axe) {
   await examine(page, { axe, all });
 }
 
-const state = (page, text) => page.locator('h1 .badge', { hasText: text }).waitFor();
+const state = (page, text) => page.locator('h1 .badge', { hasText: text }).waitFor().then(() => page.waitForLoadState());
 
 exports.copy = async (browser, given) => {
   const page = await visit(browser, given.base, 'operator', '/copies');

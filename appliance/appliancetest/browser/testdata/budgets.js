@@ -10,7 +10,7 @@ async function devtools(page) {
 }
 
 exports.requests = async (browser, { base }) => {
-  const page = await visit(browser, base, 'admin');
+  const page = await visit(browser, base, 'admin', null, { cached: true });
   const session = await devtools(page);
   const cached = new Set();
   let fetched;

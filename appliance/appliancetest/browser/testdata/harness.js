@@ -31,15 +31,21 @@ const launch = (executablePath) => chromium.launch({
   timeout: 600e3,
 });
 
+// lag holds each request back for a random time up to SIGNALBOX_BROWSER_LAG milliseconds. A script that fails only so would fail
+// on a busy machine.
+const lag = (route) => setTimeout(() => route.continue().catch(() => {}), Math.random() * process.env.SIGNALBOX_BROWSER_LAG);
+
 // openTab opens a new browser profile. In all its tabs it is a fault to ask a host other than home's, or to write to the console,
 // which is how violations of the content security policy show. Failed requests are noted there too: a script that
 // provokes one names its status or error in `failures`.
-async function openTab(browser, home, { cookies, failures, ...options } = {}) {
+async function openTab(browser, home, { cookies, failures, cached, ...options } = {}) {
   const context = await browser.newContext({ ignoreHTTPSErrors: true, reducedMotion: 'reduce', ...options });
   context.setDefaultTimeout(300e3);
   await context.addCookies(cookies ?? []);
+  if (process.env.SIGNALBOX_BROWSER_LAG && !cached) await context.route(/./, lag); // a route turns the cache off
   context.on('console', (message) => {
     const text = message.text();
+    if (text.startsWith('Autofocus processing was blocked')) return; // the script has typed before the first frame
     if (!(/^(Failed to load resource|htmx: htmx:(sse:)?error)/.test(text) && failures?.test(text))) fault(`${message.location().url} wrote: ${text}`);
   });
   context.on('weberror', (error) => fault(`${error.page()?.url()} threw: ${error.error().stack}`));
@@ -56,15 +62,20 @@ async function visit(browser, base, role, path, options) {
   return page;
 }
 
-const see = (within, text) => within.getByText(text).filter({ visible: true }).first().waitFor();
-const click = (within, text) => within.locator('a, button, summary').filter({ hasText: text, visible: true }).first().click();
-const liveState = (page, state) => page.locator(`#live[data-state=${state}]`).waitFor();
+// Playwright finds, fills and measures what has been parsed, even while the browser paints nothing for want of a style sheet and
+// no script has run. Nobody can use such a page, so each step that may have opened one ends when it has loaded.
+const loaded = (within) => (within.page?.() ?? within).waitForLoadState();
+
+const see = (within, text) => within.getByText(text).filter({ visible: true }).first().waitFor().then(() => loaded(within));
+const click = (within, text) => within.locator('a, button, summary').filter({ hasText: text, visible: true }).first().click().then(() => loaded(within));
+const liveState = (page, state) => page.locator(`#live[data-state=${state}]`).waitFor().then(() => loaded(page));
 
 // submit fills in a form's fields by name, sends it with Enter, and returns the answer.
 async function submit(page, fields) {
   let input;
   for (const [name, value] of Object.entries(fields)) await (input = page.locator(`[name=${name}]:visible`)).fill(value);
   const [answer] = await Promise.all([page.waitForResponse((r) => r.request().method() === 'POST'), input.press('Enter')]);
+  await loaded(page);
   return answer;
 }
 
@@ -81,6 +92,6 @@ async function tabTo(page, text) {
   assert.fail(`Tab does not reach "${text}"`);
 }
 
-const choose = (page, text) => tabTo(page, text).then(() => page.keyboard.press('Enter'));
+const choose = (page, text) => tabTo(page, text).then(() => page.locator(':focus').press('Enter')).then(() => loaded(page));
 
 module.exports = { ask, choose, click, fault, launch, liveState, openTab, read, see, submit, visit, whenInputEnds };

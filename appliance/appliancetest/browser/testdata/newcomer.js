@@ -4,7 +4,7 @@ const { ask, openTab } = require('./harness');
 
 module.exports = async (browser, given) => {
   const page = await openTab(browser, given.link.url, { permissions: ['clipboard-read', 'clipboard-write'] });
-  const click = (role, name, options) => page.getByRole(role, { name }).first().click(options);
+  const click = (role, name, options) => page.getByRole(role, { name }).first().click(options).then(() => page.waitForLoadState());
 
   const began = Date.now();
   await page.goto(given.link.url);

@@ -40,7 +40,12 @@ exports.restart = async (browser, { base, room }) => {
   await settled(ada);
   let posts = 0, twice;
   const repeated = new Promise((resolve) => twice = resolve);
-  await ada.route(/\/log\?/, async (route) => { await repeated; await route.continue().catch(() => {}); });
+  const holdBack = async (route) => {
+    const response = await route.fetch({ timeout: 0 });
+    if ((await response.text()).includes('answer lost')) await repeated;
+    await route.fulfill({ response });
+  };
+  await ada.route(/\/log\?/, (route) => holdBack(route).catch(() => {})); // the last wait ends with the tab
   await say(ben, 'ends the open wait');
   await said(ada, 'ends the open wait').waitFor();
   await ada.route(/\/say$/, async (route) => {
@@ -181,12 +186,13 @@ exports.invitedPhone = async (browser, { base, room }) => {
   const ada = await visit(browser, base, 'ada', `/rooms/${room}`);
   await click(ada.locator('#heading'), 'Invite');
   await submit(ada, { email: 'kim@example.org' });
-  const link = await ada.locator('#dialog .copy pre').first().textContent();
+  const link = await ada.locator('#dialog .copy pre', { hasText: /^http/ }).textContent();
 
   const kim = await openTab(browser, base, { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true });
   await kim.goto(link);
   await see(kim, 'Join yard');
   await submit(kim, { name: 'Kim', password: 'a long password' });
+  await liveState(kim, 'live');
   await box(kim).fill('@echo-bot ping 4');
   const send = await kim.getByRole('button', { name: 'Send' }).boundingBox();
   assert.ok(send.y + send.height <= 844 && await kim.evaluate(() => scrollY) === 0, 'the composer is on the first screen');
