@@ -244,8 +244,9 @@ bench:
 ## daemons across a network that loses packets, notifications through a real mail server, the console in Chromium;
 ## docs/contributing.md lists what it needs
 interop:
-	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) $(GOTEST) -tags interop -count=1 -parallel 8 \
-	  -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' -v ./commands/ ./transport/agentwire/ ./transport/rsync/ ./appliance/archive/backend/client/ ./appliance/
+	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) \
+	  $(REPORT) $(GOTEST) -json -tags interop -count=1 -parallel 8 \
+	  -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' ./commands/ ./transport/agentwire/ ./transport/rsync/ ./appliance/archive/backend/client/ ./appliance/
 
 ## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 20 and npm.
 ## Fewer: PAGES='^tasks|now' (names of pictures) or PAGES='/rooms /search?q=mail' (paths), WIDTHS='390 1280', SCHEMES=dark.
