@@ -11,10 +11,11 @@ import (
 )
 
 // What may wait between the reader and the writers: pieces for each writer, and full buffers for all. Smaller pieces have
-// memory of their own.
+// memory of their own. The buffers hold a whole turn of the source. With less, reader and writer keep waiting for each other,
+// and a processor stands idle meanwhile.
 const (
-	queuedPieces  = 64
-	queuedBuffers = 8
+	queuedPieces  = queuedBuffers
+	queuedBuffers = turnBytes / maxData
 	smallPiece    = 16 << 10
 )
 

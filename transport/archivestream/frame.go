@@ -29,7 +29,7 @@ const (
 	kindEnd                    // the file is whole, and has offset bytes
 )
 
-// Bounds of the protocol. With them a peer cannot make a stream take more than a few megabytes.
+// Bounds of the protocol. With them a peer cannot make a stream take more than about 20 MiB.
 const (
 	headerBytes = 1 + 4 + 8 + 4
 	checkBytes  = 8 + sha256.Size

@@ -91,6 +91,7 @@ func (w *Way) use(ctx context.Context, route *pb.Route, jobDir string, limits []
 type inbox struct {
 	*link
 	received atomic.Int64 // bytes of data
+	awaited  atomic.Int64 // grant has nothing to do until so many are received
 	used     chan struct{}
 }
 
@@ -112,7 +113,9 @@ func (in *inbox) grant(limits []*copyfile.Bucket) {
 				step = min(step, max(rate/stepsAhead, leastStep))
 			}
 		}
-		if granted-in.received.Load() > (stepsAhead-1)*step {
+		awaited := granted - (stepsAhead-1)*step
+		in.awaited.Store(awaited)
+		if in.received.Load() < awaited {
 			select {
 			case <-in.used:
 			case <-in.ctx.Done():
@@ -132,13 +135,15 @@ func (in *inbox) grant(limits []*copyfile.Bucket) {
 // data reads the body of a data frame, or returns as much of it as came: TLS has vouched for that too.
 func (in *inbox) data(p []byte) ([]byte, error) {
 	n, err := io.ReadFull(in.r, p)
-	in.received.Add(int64(n))
+	received := in.received.Add(int64(n))
 	if err != nil {
 		return p[:n], cut(err)
 	}
-	select {
-	case in.used <- struct{}{}:
-	default:
+	if received >= in.awaited.Load() {
+		select {
+		case in.used <- struct{}{}:
+		default:
+		}
 	}
 	return p, nil
 }
