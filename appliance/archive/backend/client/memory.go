@@ -51,7 +51,7 @@ type watch struct {
 const (
 	maxWatched     = 20_000 // files of all torrents
 	maxWatchedEach = 5_000
-	// watchedFor ends the watch of a complete torrent, which Doubt looks at from then on, and far more cheaply.
+	// watchedFor ends the watch of a torrent that is complete, and whose client says so: Doubt looks at those far more cheaply.
 	watchedFor = time.Hour
 )
 
@@ -89,7 +89,9 @@ func (m *memory) keep(list []Torrent, now time.Time) {
 	}
 	maps.DeleteFunc(m.shapes, func(handle string, _ shape) bool { return !there[handle] })
 	maps.DeleteFunc(m.walks, func(handle string, _ *walk) bool { return !there[handle] })
-	m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool { return !there[w.t.Handle] || w.complete && now.Sub(w.at) >= watchedFor })
+	m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool {
+		return !there[w.t.Handle] || w.complete && w.t.Complete && now.Sub(w.at) >= watchedFor
+	})
 }
 
 func (m *memory) walk(handle string) *walk {
@@ -138,10 +140,14 @@ func shapeOf(v *view, sum *archivepb.ContentTotals) shape {
 func (m *memory) looked(v *view, revision string, now time.Time) {
 	sum := v.totals()
 	m.keepShape(v.t, shapeOf(v, sum))
+	complete := v.incomplete() < 0
+	if !complete { // an older walk would say otherwise when the watch has ended
+		m.keepWalk(v.t.Handle, nil)
+	}
 	if v.t.Activity == Running && !v.t.Complete {
 		return // its files change all the time
 	}
-	w := &watch{t: v.t, at: now, root: v.root, files: map[string]beneath.Stat{}, completed: sum.CompletedSelected, complete: v.incomplete() < 0}
+	w := &watch{t: v.t, at: now, root: v.root, files: map[string]beneath.Stat{}, completed: sum.CompletedSelected, complete: complete}
 	if len(v.files) <= maxWatchedEach {
 		w.revision = revision
 	}
@@ -182,6 +188,11 @@ func (m *memory) undisturbed() (holding map[string]*watch, disturbances uint64) 
 	if len(holding) < len(watches) {
 		m.disturbances++
 		m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool { return ended[w] })
+	}
+	for w, disturbed := range ended {
+		if disturbed { // its directories need not show that
+			delete(m.walks, w.t.Handle)
+		}
 	}
 	return holding, m.disturbances
 }

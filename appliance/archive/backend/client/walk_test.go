@@ -1,12 +1,15 @@
 package client_test
 
 import (
+	"context"
 	"fmt"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -25,7 +28,31 @@ type library struct {
 
 func (l *library) Now() time.Time { return l.Clock.Now().Add(l.ahead) }
 
+// unchecked is a client that has stopped a library's first torrent and has not looked at its files.
+type unchecked struct{ client.Driver }
+
+func (u unchecked) List(ctx context.Context) ([]client.Torrent, error) {
+	return u.blind(u.Driver.List(ctx))
+}
+
+func (u unchecked) Get(ctx context.Context, handles ...string) ([]client.Torrent, error) {
+	return u.blind(u.Driver.Get(ctx, handles...))
+}
+
+func (unchecked) blind(list []client.Torrent, err error) ([]client.Torrent, error) {
+	for i := range list {
+		if t := &list[i]; t.Name == "0" { // not the probe of the path map
+			t.Activity, t.Complete, t.LeftBytes = client.Stopped, false, t.WantedBytes
+		}
+	}
+	return list, err
+}
+
 func newLibrary(t testing.TB, torrents int) *library {
+	return newLibraryOf(t, torrents, func(d client.Driver) client.Driver { return d })
+}
+
+func newLibraryOf(t testing.TB, torrents int, driver func(client.Driver) client.Driver) *library {
 	p := clienttest.Mock(t, "qbittorrent 5.3.0", clienttest.Options{})
 	l := &library{Clock: p.Clock(), dir: p.Downloads}
 	var entries []torrenttest.Entry
@@ -43,7 +70,7 @@ func newLibrary(t testing.TB, torrents int) *library {
 	}})
 	must(t, err)
 	t.Cleanup(func() { root.Close() })
-	l.Backend, err = client.New(client.Options{Driver: p.Driver, Roots: []client.Root{{ID: "main", Dir: root}}, Clock: l})
+	l.Backend, err = client.New(client.Options{Driver: driver(p.Driver), Roots: []client.Root{{ID: "main", Dir: root}}, Clock: l})
 	must(t, err)
 	return l
 }
@@ -96,6 +123,53 @@ func TestRoutineListingsLookAtDirectoriesAlone(t *testing.T) {
 	must(t, os.Truncate(l.dir+"/2/00", 1))
 	l.ahead += 24 * time.Hour
 	want(true, 3, "a day after another was cut short")
+}
+
+// only is the ID of a library's one torrent.
+func (l *library) only(t *testing.T) string {
+	list, err := l.ListResources(t.Context())
+	must(t, err)
+	return list.Resources[0].Resource.ResourceId
+}
+
+func TestRoutineListingsDoNotGoBackToAnOlderWalk(t *testing.T) {
+	t.Parallel()
+	for _, steps := range []string{"look cut", "cut look touch", "look walk cut"} {
+		l := newLibrary(t, 1)
+		l.list(t, true)
+		for step := range strings.FieldsSeq(steps) {
+			switch step {
+			case "look":
+				_, err := l.ContentTree(t.Context(), l.only(t), backend.TreeOptions{})
+				must(t, err)
+			case "walk": // as beside the watch of a torrent with too many files to watch them all
+				list, err := l.ListResources(t.Context())
+				must(t, err)
+				list.Resources[0].ContentRevision = ""
+				must(t, l.Doubt(t.Context(), list.Resources, true))
+			case "cut":
+				must(t, os.Truncate(l.dir+"/0/00", 1))
+			case "touch":
+				must(t, os.Chtimes(l.dir+"/0/01", old, old))
+			}
+		}
+		if incomplete, _ := l.list(t, true); incomplete != 1 {
+			t.Errorf("%s: the torrent is listed as complete", steps)
+		}
+	}
+}
+
+func TestWhatWasReadAgainstTheClientsWordStaysListed(t *testing.T) {
+	t.Parallel()
+	l := newLibraryOf(t, 1, func(d client.Driver) client.Driver { return unchecked{d} })
+	_, err := l.Check(t.Context(), l.only(t), nil)
+	must(t, err)
+	for hours := range 2 {
+		if incomplete, _ := l.list(t, true); incomplete != 0 {
+			t.Errorf("%d hours after it was read whole, the torrent is listed as incomplete", hours)
+		}
+		l.ahead += time.Hour
+	}
 }
 
 // BenchmarkLibrary lists 5,000 unchanged torrents with 100,000 files. The mock's work is part of the time.
