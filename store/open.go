@@ -183,6 +183,13 @@ func Open(ctx context.Context, o Options) (db *DB, err error) {
 	if err != nil {
 		return nil, err
 	}
+	// A process killed between writing a commit and syncing it leaves one that is read like any other. Nobody may be told of it
+	// while a loss of power could still take it back.
+	if wal := o.Path + "-wal"; fileSize(wal) > 0 {
+		if err := syncFile(wal); err != nil {
+			return nil, fmt.Errorf("database log: %w", err)
+		}
+	}
 	c, err := openConn(ctx, o.Path, roleWriter)
 	if err != nil {
 		return nil, err
