@@ -146,7 +146,11 @@ func TestRotIsMendedInTorrentClients(t *testing.T) {
 		resting := func(c shape.Content) bool {
 			return !slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Scrub != nil && x.Scrub.Running })
 		}
-		r.rot(to.machine, name+"/"+p.entries[0].Path)
+		file := name + "/" + p.entries[0].Path
+		r.rot(to.machine, file)
+		if i == 1 || i == 2 { // somebody has written into it
+			noError(t, os.Chtimes(to.Path("content", file), time.Time{}, time.Now().Add(-time.Minute)))
+		}
 		r.Do("POST", "/copies/"+c.Key+"/scrub", map[string]any{"daemon": to.ID}, 202, nil)
 		r.content(name, "rotten", func(c shape.Content) bool { return c.Verdict == "rotten" && resting(c) })
 		preview := r.mendPreview(c)

@@ -31,11 +31,11 @@ type FindingKind int32
 const (
 	// Invalid wherever a value is required.
 	FindingKind_FINDING_KIND_UNSPECIFIED FindingKind = 0
-	// Other bytes under the same size and time.
+	// Other bytes under the same size and, in a plain tree, the same time.
 	FindingKind_FINDING_KIND_ROTTEN FindingKind = 1
 	// The disk does not give its bytes. It counts as rotten.
 	FindingKind_FINDING_KIND_UNREADABLE FindingKind = 2
-	// Other bytes under another size or time.
+	// Another size or, in a plain tree, other bytes under another time.
 	FindingKind_FINDING_KIND_EDITED FindingKind = 3
 	// It is not there any more. It counts as edited.
 	FindingKind_FINDING_KIND_REMOVED FindingKind = 4

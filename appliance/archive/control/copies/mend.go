@@ -55,6 +55,9 @@ func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {
 		}
 	}
 	switch {
+	case rotten == nil && !plain(c.Identity) && slices.ContainsFunc(c.Copies, func(x *Copy) bool { return x.Report.GetEditedCount() > 0 }):
+		return nil, fault.New(fault.Conflict, "no file is rotten, but some are gone or have another size; move those that are left away, "+
+			"and `signalbox jobs transfer SOURCE RESOURCE TARGET` brings what is missing")
 	case rotten == nil:
 		return nil, fault.New(fault.Conflict, "no rotten file is known there, so there is nothing to mend; `signalbox copies scrub CONTENT` looks for rot")
 	case !rotten.CanScrub:

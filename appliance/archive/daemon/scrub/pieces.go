@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/torrent"
@@ -122,12 +121,12 @@ func (r *pieces) feed(ctx context.Context, f *file, from, to int64, into checker
 	return from, err
 }
 
-// accuse names the files of a bad piece. An edited one explains it; otherwise any of them may be the rotten one.
+// accuse names the files of a bad piece. One that was written to explains it; otherwise any of them may be the rotten one.
 func (r *pieces) accuse(members []*file) {
-	edited := slices.ContainsFunc(members, func(f *file) bool { return !archive.IsRot(r.blame(f)) })
+	if slices.ContainsFunc(members, r.touched) {
+		members = slices.DeleteFunc(members, func(f *file) bool { return !r.touched(f) })
+	}
 	for _, f := range members {
-		if kind := r.blame(f); !edited || !archive.IsRot(kind) {
-			r.found(f, kind)
-		}
+		r.found(f, r.blame(f))
 	}
 }

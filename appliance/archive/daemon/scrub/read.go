@@ -87,9 +87,16 @@ func (p *pass) read(ctx context.Context, o *opened, off, n int64) ([]byte, error
 	return b, nil
 }
 
-// blame tells why the bytes of a file are not the recorded ones.
+// touched reports a file that no longer has its recorded size and time.
+func (p *pass) touched(f *file) bool {
+	st, err := p.root.Lstat(f.Disk)
+	return err != nil || !f.as(st)
+}
+
+// blame tells what it means that the bytes of a file are not the recorded ones. A plain tree is its owner's to edit. A torrent's
+// file is damaged, whoever wrote into it: its client goes on seeding it, and only a mend puts it right.
 func (p *pass) blame(f *file) pb.FindingKind {
-	if st, err := p.root.Lstat(f.Disk); err != nil || !f.as(st) {
+	if st, err := p.root.Lstat(f.Disk); err != nil || !st.Mode.IsRegular() || st.Size != f.Size || p.plain() && st.MtimeNS != f.Mtime {
 		return pb.FindingKind_FINDING_KIND_EDITED
 	}
 	return pb.FindingKind_FINDING_KIND_ROTTEN

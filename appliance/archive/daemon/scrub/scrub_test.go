@@ -190,12 +190,15 @@ func TestTorrents(t *testing.T) {
 					}
 					r.flip("pack/b", 0, 0)
 					r.flip("pack/d", 49_999, time.Hour)
-					want := []string{"pack/b ROTTEN", "pack/d EDITED"}
+					want := []string{"pack/b ROTTEN", "pack/d ROTTEN"} // a torrent's file is wrong whatever its date
 					if byPieces && version == torrenttest.V1 { // the piece has bytes of both
 						want = append([]string{"pack/a ROTTEN"}, want...)
 					}
 					r.scrubbed(id, want...)
 					r.scrubbed(id, want...) // the edit of a torrent's file never becomes right
+					r.flip("pack/b", 1, time.Hour)
+					r.must(os.Truncate(filepath.Join(r.dir, "pack/d"), 100))
+					r.scrubbed(id, "pack/b ROTTEN", "pack/d EDITED") // and explains a piece that it shares
 				})
 			})
 		}
