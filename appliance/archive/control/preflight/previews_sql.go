@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -201,32 +200,12 @@ func updatePreview(tx *store.Tx, p *Preview) error {
 	return err
 }
 
-// previewRows inserts n planned files; 8 a statement save half of the time.
-func previewRows(n int) string {
-	return `INSERT INTO archive_preview_files (preview_no, file_index, path, action, method, logical_bytes, warning, kind, change)
-		VALUES (?,?,?,?,?,?,?,?,?)` + strings.Repeat(`,(?,?,?,?,?,?,?,?,?)`, n-1)
-}
-
-var previewInserts = map[int]string{1: previewRows(1), 8: previewRows(8)}
+var sqlInsertFiles = store.NewInsert("archive_preview_files", "preview_no, file_index, path, action, method, logical_bytes, warning, kind, change", 1, "")
 
 func insertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) error {
-	args := make([]any, 0, 9*8)
-	for len(files) > 0 {
-		n := 8
-		if len(files) < n {
-			n = 1
-		}
-		args = args[:0]
-		for _, f := range files[:n] {
-			args = append(args, previewNo, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change))
-		}
-		if _, err := tx.Exec(previewInserts[n], args...); err != nil {
-			return err
-		}
-		tx.CountRows(n - 1)
-		files = files[n:]
-	}
-	return nil
+	return store.ExecMany(tx, sqlInsertFiles, []any{previewNo}, files, func(args []any, f PlannedFile) []any {
+		return append(args, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change))
+	}, nil)
 }
 
 func dropFiles(tx *store.Tx, previewNo int64) error {
