@@ -69,20 +69,15 @@ func TestCommandOverWebSocket(t *testing.T) {
 func TestNewestSessionGetsTheCommand(t *testing.T) {
 	s := appliancetest.Start(t)
 	m := s.Mint("a")
-	worker := func(id string, contracts ...string) *agentclient.WS {
+	worker := func(id string) *agentclient.WS {
 		ws := dial(t, s.With(m, func(c *agentclient.Config) {
 			c.WorkerID, c.Engines = id, []string{"celery"}
-			c.Capabilities = map[string][]string{"celery": append(contracts, "retry_task", "restart_worker")}
+			c.Capabilities = map[string][]string{"celery": {"retry_task", "restart_worker"}}
 		}))
 		settle(t, ws) // a session is registered after its hello_ack, so the next could overtake it
 		return ws
 	}
-	one, two, three := worker("w1"), worker("w2"), worker("w3", "retry_by_reference_v1")
-	// A look at the queue that began before the third came may still be under way. Looks take turns, so that is over once the
-	// third has got a command that only it can take.
-	if retry, got := s.Issue(m, "retry-task", retryFields("celery")), command(t, three); got.ID != retry.ID {
-		t.Fatalf("got %s", got.Action)
-	}
+	one, two, three := worker("w1"), worker("w2"), worker("w3")
 	first := s.Issue(m, "restart-worker", restartFields())
 	if got := command(t, three); got.ID != first.ID {
 		t.Errorf("got %s", got.ID)

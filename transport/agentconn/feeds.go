@@ -57,6 +57,8 @@ type feed struct {
 	refs  int // sessions of the agent; under feeds.mu
 	// retired is set when the last has left. Nothing wakes the feed after that, and later sessions have a new one.
 	retired atomic.Bool
+	// proofs counts the sessions that have been opened for commands. Each outdates the order that a look has found.
+	proofs atomic.Uint64
 
 	// Between two looks the session that is served first is parked. Only looks use these.
 	parked *wsConn
@@ -106,12 +108,13 @@ func (f *feeds) close() {
 	f.wg.Wait()
 }
 
-// kick makes the agent's feed look, if it has one.
-func (f *feeds) kick(agentNo int64) {
+// proven has the agent's feed, if it has one, put its sessions in order anew. From here on it claims nothing by the old order.
+func (f *feeds) proven(agentNo int64) {
 	f.mu.Lock()
 	a := f.agents[agentNo]
 	f.mu.Unlock()
 	if a != nil {
+		a.proofs.Add(1)
 		a.kick()
 	}
 }
@@ -163,8 +166,8 @@ func (a *feed) pause(d time.Duration) bool {
 	}
 }
 
-// look offers what waits to the sessions, the newest first; an older one is asked only when it states a retry contract
-// that no newer one does. A session that is closing takes nothing: the next newest stands in for it. It returns the
+// look offers what waits to the sessions, the newest first; an older one gets only the retries whose contract it states
+// and no newer one does. A session that is closing takes nothing: the next newest stands in for it. It returns the
 // pause before another look when one is due without a hint, else 0.
 func (a *feed) look() (retry time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
@@ -177,18 +180,20 @@ func (a *feed) look() (retry time.Duration) {
 	if a.retired.Load() {
 		return 0
 	}
+	proofs := a.proofs.Load()
+	outranked := func() bool { return a.proofs.Load() != proofs }
 	var served *wsConn          // the first
 	stated := map[string]bool{} // engines whose contract a served session states
 	for _, c := range a.feeds.ws.slots.newestFirst(a.id) {
-		news := served == nil || slices.ContainsFunc(c.retryEngines, func(engine string) bool { return !stated[engine] })
-		if !news || c.closing() {
+		news := slices.DeleteFunc(slices.Clone(c.retryEngines), func(engine string) bool { return stated[engine] })
+		if served != nil && len(news) == 0 || c.closing() {
 			continue
 		}
 		if !c.proven.Load() { // its proof kicks this feed again
 			a.expel()
 			continue
 		}
-		welcome, err := a.offer(ctx, c)
+		welcome, err := a.offer(ctx, c, command.ClaimRequest{Limit: claimBatch, RetryEngines: news, OnlyRetries: served != nil, Outranked: outranked})
 		switch {
 		case errors.Is(err, errBacklog):
 			return backlogRetry
@@ -213,7 +218,7 @@ func (a *feed) look() (retry time.Duration) {
 	}
 	if served != nil {
 		a.parked, a.unpark = served, a.feeds.ws.commands.Park(served.peer,
-			command.ClaimRequest{Limit: 1, RetryEngines: served.retryEngines, Stop: served.session.Context().Done()})
+			command.ClaimRequest{Limit: 1, RetryEngines: served.retryEngines, Stop: served.session.Context().Done(), Outranked: outranked})
 	}
 	return 0
 }
@@ -236,14 +241,14 @@ func (a *feed) closeRevoked() {
 
 // offer claims for one session until nothing is left that it may take. It returns false when the agent is revoked or
 // its project archived, and errBacklog when the session must take first what it has.
-func (a *feed) offer(ctx context.Context, c *wsConn) (welcome bool, err error) {
+func (a *feed) offer(ctx context.Context, c *wsConn, request command.ClaimRequest) (welcome bool, err error) {
 	commands := a.feeds.ws.commands
 	for {
 		if c.session.QueuedBytes() > maxBacklogBytes {
 			return true, errBacklog
 		}
 		a.feeds.ws.retries.Supply(ctx, c.peer, c.retryEngines)
-		got, err := commands.ClaimPending(ctx, c.peer, command.ClaimRequest{Limit: claimBatch, RetryEngines: c.retryEngines})
+		got, err := commands.ClaimPending(ctx, c.peer, request)
 		if err != nil {
 			return true, err
 		}

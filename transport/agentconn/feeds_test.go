@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"signalbox/appliance/agent/command"
 	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 )
@@ -15,7 +16,7 @@ func TestOldFeedParksNoNewSession(t *testing.T) {
 	o := newOneAgent(now)
 	var claims atomic.Int32
 	looked, held := make(chan struct{}, 16), make(chan struct{})
-	o.claiming = func() {
+	o.claiming = func(command.ClaimRequest) {
 		first := claims.Add(1) == 1
 		looked <- struct{}{}
 		if first {
@@ -53,5 +54,43 @@ func TestOldFeedParksNoNewSession(t *testing.T) {
 	defer o.mu.Unlock()
 	if o.parked != 0 {
 		t.Errorf("%d sessions are parked after all have left", o.parked)
+	}
+}
+
+// Agents B.5: once a newer session has had a frame acknowledged, no look that began before may claim for an older one.
+func TestNewerSessionOutranksALookUnderWay(t *testing.T) {
+	o := newOneAgent(now)
+	requests, held := make(chan command.ClaimRequest, 16), make(chan struct{})
+	o.claiming = func(r command.ClaimRequest) {
+		requests <- r
+		<-held
+	}
+	cfg := o.serve(t)
+	release := sync.OnceFunc(func() { close(held) })
+	defer release()
+	prove := func(worker string) {
+		cfg.WorkerID = worker
+		ws := connect(t, cfg)
+		if err := ws.SendJSON(agentwire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil {
+			t.Fatal(err)
+		}
+		ack, err := ws.Receive()
+		if err != nil {
+			t.Fatal(err)
+		}
+		ack.Release()
+	}
+	prove("older")
+	first := <-requests
+	if first.Outranked() {
+		t.Error("the only session is outranked")
+	}
+	prove("newer")
+	if !first.Outranked() {
+		t.Error("the older session may still claim")
+	}
+	release()
+	if next := <-requests; next.Outranked() {
+		t.Error("the newer session is outranked")
 	}
 }

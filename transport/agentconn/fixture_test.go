@@ -31,7 +31,7 @@ type oneAgent struct {
 	online   func(nth int) time.Time // of the nth hello: when it was written, once it may be known
 	offline  chan time.Time
 	dispatch func(frames []agent.Frame) []agent.Outcome // nil: all are durable
-	claiming func()                                     // when not nil, begins every claim
+	claiming func(command.ClaimRequest)                 // when not nil, begins every claim
 	ws       *WebSocket                                 // set by serve
 	revoked  atomic.Bool
 
@@ -139,7 +139,7 @@ func (o *oneAgent) Park(agent.Peer, command.ClaimRequest) func() []command.Claim
 
 func (o *oneAgent) ClaimPending(_ context.Context, _ agent.Peer, r command.ClaimRequest) (command.ClaimResult, error) {
 	if o.claiming != nil {
-		o.claiming()
+		o.claiming(r)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -245,7 +245,7 @@ const provenAfter = time.Second
 // prove opens the session for commands.
 func (c *wsConn) prove() {
 	if c.proven.CompareAndSwap(false, true) {
-		c.ws.feeds.kick(c.peer.AgentNo)
+		c.ws.feeds.proven(c.peer.AgentNo)
 	}
 }
 

@@ -14,10 +14,13 @@ import (
 type ClaimRequest struct {
 	Limit        int      // most commands
 	RetryEngines []string // engines whose retry contract it states; nil withholds the retry family
+	OnlyRetries  bool     // a newer session takes all else
 	// Redispatch also hands over again what was possibly lost (agents F.6): long-poll only.
 	Redispatch bool
 	// Stop, when closed, ends the claiming: a session that is no longer valid takes nothing more. nil never stops.
 	Stop <-chan struct{}
+	// Outranked, unless nil, is asked inside the claim's transaction: a session whose place a newer one has taken takes nothing more.
+	Outranked func() bool
 }
 
 func (r *ClaimRequest) stopped() bool {
@@ -25,7 +28,7 @@ func (r *ClaimRequest) stopped() bool {
 	case <-r.Stop:
 		return true
 	default:
-		return false
+		return r.Outranked != nil && r.Outranked()
 	}
 }
 
@@ -68,9 +71,9 @@ func (c *Commands) ClaimPending(ctx context.Context, p agent.Peer, r ClaimReques
 		if p.Transport == agent.LongPoll {
 			err = c.claimEach(ctx, p, r, rows, &res)
 		} else {
-			err = c.claimAll(ctx, p, rows, &res)
+			err = c.claimAll(ctx, p, r, rows, &res)
 		}
-		if err != nil || len(res.Claimed) > 0 || res.Revoked || res.Archived {
+		if err != nil || len(res.Claimed) > 0 || res.Revoked || res.Archived || r.stopped() {
 			return res, err
 		}
 	}
@@ -91,7 +94,7 @@ func (c *Commands) deliverable(ctx context.Context, p agent.Peer, r ClaimRequest
 			return err
 		}
 		now := tx.Now()
-		q := Deliverable{AgentNo: p.AgentNo, RetryEngines: r.RetryEngines, Limit: r.Limit, Redispatch: r.Redispatch,
+		q := Deliverable{AgentNo: p.AgentNo, RetryEngines: r.RetryEngines, OnlyRetries: r.OnlyRetries, Limit: r.Limit, Redispatch: r.Redispatch,
 			SentAfter: now.Add(-c.opts.RedispatchWindow), SentUpTo: now.Add(-c.opts.RedispatchMinInterval)}
 		if rows, err = selectDeliverable(tx, q); err != nil || len(rows) > 0 || !r.Redispatch {
 			return err
@@ -148,13 +151,13 @@ func (c *Commands) claimEach(ctx context.Context, p agent.Peer, r ClaimRequest, 
 }
 
 // claimAll claims every row in one transaction.
-func (c *Commands) claimAll(ctx context.Context, p agent.Peer, rows []DeliverableRow, res *ClaimResult) error {
+func (c *Commands) claimAll(ctx context.Context, p agent.Peer, r ClaimRequest, rows []DeliverableRow, res *ClaimResult) error {
 	var taken []Claimed
 	err := c.st.Update(ctx, "claim commands", func(tx *store.Tx) (err error) {
 		taken = taken[:0]
 		bytes := 0
 		res.Revoked, res.Archived, err = agentAlive(tx, p.AgentNo)
-		if err != nil || res.Revoked || res.Archived {
+		if err != nil || res.Revoked || res.Archived || r.stopped() {
 			return err
 		}
 		for _, row := range rows {

@@ -121,16 +121,17 @@ func selectDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, error)
 	if err != nil {
 		return nil, err
 	}
-	const served = ` AND (retry_engine IS NULL OR retry_engine IN (SELECT value FROM json_each(?))) ORDER BY issued_at, command_no LIMIT ?`
+	const served = ` AND (retry_engine IS NULL AND NOT ? OR retry_engine IN (SELECT value FROM json_each(?)))
+		ORDER BY issued_at, command_no LIMIT ?`
 	out, err := queryDeliverable(tx, nil, `SELECT command_no, status FROM commands WHERE agent_no = ? AND parent_no IS NOT NULL
-		AND status = 'pending' AND timeout_at >= ?`+served, q.AgentNo, tx.Now(), engines, q.Limit)
+		AND status = 'pending' AND timeout_at >= ?`+served, q.AgentNo, tx.Now(), q.OnlyRetries, engines, q.Limit)
 	if err != nil || len(out) == q.Limit {
 		return out, err
 	}
 	return queryDeliverable(tx, out, `SELECT command_no, status FROM commands WHERE agent_no = ? AND `+OpenCommands+`
 		AND parent_no IS NULL AND timeout_at >= ?
 		AND (status = 'pending' OR (? AND dispatched_at BETWEEN ? AND ? AND action IN `+redeliverable+`))`+served,
-		q.AgentNo, tx.Now(), q.Redispatch, q.SentAfter, q.SentUpTo, engines, q.Limit-len(out))
+		q.AgentNo, tx.Now(), q.Redispatch, q.SentAfter, q.SentUpTo, q.OnlyRetries, engines, q.Limit-len(out))
 }
 
 // pendingBeside reports whether another command waits for the agent.

@@ -82,3 +82,26 @@ func TestParkedSessionWaitsForTheCommit(t *testing.T) {
 		}
 	}
 }
+
+func TestOutrankedSessionTakesNothing(t *testing.T) {
+	t.Parallel()
+	r := newCommandRig(t)
+	p, request := r.peer(agent.WebSocket), command.ClaimRequest{Limit: 1, Outranked: func() bool { return true }}
+	leave := r.cmds.Park(p, request)
+	cmd := r.issue("cancel_task", cancelPayload)
+	got, err := r.cmds.ClaimPending(t.Context(), p, request)
+	if handed := leave(); err != nil || len(handed)+len(got.Claimed) != 0 || r.get(cmd).Status != command.Pending {
+		t.Errorf("%+v, %+v, %v: %s", handed, got, err, r.get(cmd).Status)
+	}
+}
+
+func TestOlderSessionTakesOnlyRetries(t *testing.T) {
+	t.Parallel()
+	r := newCommandRig(t)
+	r.issue("cancel_task", cancelPayload)
+	retry := r.issue("retry_task", `{"engine":"celery","task_id":"t","override_args":[],"override_kwargs":{}}`)
+	got, err := r.cmds.ClaimPending(t.Context(), r.peer(agent.WebSocket), command.ClaimRequest{Limit: 9, RetryEngines: []string{"celery"}, OnlyRetries: true})
+	if err != nil || len(got.Claimed) != 1 || got.Claimed[0].Command.ID != retry.ID {
+		t.Errorf("%+v, %v", got, err)
+	}
+}

@@ -98,6 +98,7 @@ type StreamBounds struct {
 type Deliverable struct {
 	AgentNo      int64
 	RetryEngines []string // engines whose retry contract the session states
+	OnlyRetries  bool
 	Limit        int
 	// Redispatch includes dispatched rows of redeliverable actions whose last hand-over lies in [SentAfter, SentUpTo].
 	Redispatch          bool
