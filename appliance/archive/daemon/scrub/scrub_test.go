@@ -191,7 +191,7 @@ func TestTorrents(t *testing.T) {
 					r.flip("pack/b", 0, 0)
 					r.flip("pack/d", 49_999, time.Hour)
 					want := []string{"pack/b ROTTEN", "pack/d ROTTEN"} // a torrent's file is wrong whatever its date
-					if byPieces && version == torrenttest.V1 { // the piece has bytes of both
+					if byPieces && version == torrenttest.V1 {         // the piece has bytes of both
 						want = append([]string{"pack/a ROTTEN"}, want...)
 					}
 					r.scrubbed(id, want...)
