@@ -52,6 +52,8 @@ func runServe(ctx context.Context, opts *options, settings *settingFlags) error 
 	}
 	version := readVersion(opts.assets.Version).Version
 	greeting := readGreeting(cfg.DataDir)
+	started := putOffCollection()
+	defer started()
 	a, err := appliance.New(ctx, appliance.Options{Config: cfg, Schema: opts.assets.Schema, Version: version, Log: log,
 		LogLevel: level, Getenv: opts.stdio.env})
 	switch {
@@ -66,6 +68,7 @@ func runServe(ctx context.Context, opts *options, settings *settingFlags) error 
 	err = a.Run(ctx, func() {
 		log.Info().Str("version", version).Str("data_dir", cfg.DataDir).Interface("addresses", a.Addresses()).Msg("ready")
 		opts.welcome(ctx, cfg, a, greeting)
+		started()
 	})
 	return errors.Join(err, greeting.keepForLater())
 }

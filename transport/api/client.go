@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -21,6 +22,10 @@ type Proof func(context.Context) (agent.Principal, error)
 // Client calls the routes from inside the process, with the same checks of rights and input and the same audit rows as over
 // HTTP. Call holds answers in memory, so it is not for streams or exports. Safe for concurrent use.
 type Client struct {
+	table func() clientTable // made at the first call, so that a start does not wait for it
+}
+
+type clientTable struct {
 	mux    *http.ServeMux
 	routes map[string]route // by pattern
 }
@@ -31,8 +36,10 @@ type (
 )
 
 // Client returns a client of these routes.
-func (a *API) Client() *Client {
-	c := &Client{mux: http.NewServeMux(), routes: map[string]route{}}
+func (a *API) Client() *Client { return &Client{table: sync.OnceValue(a.clientTable)} }
+
+func (a *API) clientTable() clientTable {
+	c := clientTable{mux: http.NewServeMux(), routes: map[string]route{}}
 	for _, rt := range routes() {
 		pattern := rt.method + " " + Prefix + rt.path
 		c.routes[pattern] = rt
@@ -80,7 +87,7 @@ func (c *Client) Pass(w http.ResponseWriter, r *http.Request, prove Proof, path 
 
 func (c *Client) serve(w http.ResponseWriter, r *http.Request, prove Proof) error {
 	var outcome error = errNoRoute
-	c.mux.ServeHTTP(w, r.WithContext(context.WithValue(context.WithValue(r.Context(), proofKey{}, prove), outcomeKey{}, &outcome)))
+	c.table().mux.ServeHTTP(w, r.WithContext(context.WithValue(context.WithValue(r.Context(), proofKey{}, prove), outcomeKey{}, &outcome)))
 	return outcome
 }
 
@@ -93,8 +100,9 @@ func (c *Client) Admits(who agent.Principal, method, path string, project uuid.U
 	if err != nil {
 		return false
 	}
-	_, pattern := c.mux.Handler(&http.Request{Method: method, URL: target})
-	rt, ok := c.routes[pattern]
+	table := c.table()
+	_, pattern := table.mux.Handler(&http.Request{Method: method, URL: target})
+	rt, ok := table.routes[pattern]
 	return ok && !rt.local && rt.authorize(who, project) == nil
 }
 
