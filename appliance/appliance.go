@@ -30,6 +30,8 @@ type Options struct {
 	Clock    clock.Clock    // nil: the system's
 	Getenv   func(string) string
 	Hooks    store.Hooks // failpoints of tests
+	// CheapHashes is for tests that sign people in and are about something else.
+	CheapHashes bool
 
 	drilled bool // a backup is started to see that it can be: it binds nothing and tells nobody
 }

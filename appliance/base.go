@@ -44,6 +44,8 @@ type base struct {
 	notices   *doctor.Notices
 	swallowed *prometheus.CounterVec
 
+	cheapHashes bool // see Options
+
 	listenerURL  string // set by bind; see URL
 	listenerAddr string // host:port, set with it
 }
@@ -60,6 +62,8 @@ func newBase(o Options) *base {
 		hub:       wake.New(),
 		registry:  prometheus.NewRegistry(),
 		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that their caller was not told of.", "module", "site"),
+
+		cheapHashes: o.CheapHashes,
 	}
 	b.readiness = transport.NewReadiness(b.checkDatabase)
 	b.notices = b.newNotices()

@@ -100,6 +100,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 	keys := identity.Keys{Current: p.master.Current, Previous: p.master.Previous}
 	p.identity = identity.New(p.db, p.auditLog, keys, identity.Options{
 		Clock:          p.clock,
+		CheapHashes:    p.cheapHashes,
 		OnDelete:       p.forgetRoomAgent,
 		OnDisable:      account.EndLinksOf,
 		MayActAs:       mayActAs,

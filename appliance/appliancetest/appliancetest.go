@@ -131,7 +131,8 @@ func (s *Server) furnish(dir string) {
 
 func (s *Server) start() {
 	s.t.Helper()
-	o := appliance.Options{Config: s.Config, Schema: storetest.Schema(s.t), Version: "test", Log: s.log, Hooks: s.Faults.hooks(), Clock: s.clock}
+	o := appliance.Options{Config: s.Config, Schema: storetest.Schema(s.t), Version: "test", Log: s.log, Hooks: s.Faults.hooks(),
+		Clock: s.clock, CheapHashes: true}
 	if s.Clock != nil {
 		o.Clock = s.Clock
 	}

@@ -33,7 +33,7 @@ func (g *rig) buildRooms(log *audit.Log) RoomServices {
 	r := &roomRig{}
 	g.rooms = r
 	r.identity = identity.New(g.db, log,
-		identity.Keys{Current: secret.NewBytes(make([]byte, 32))}, identity.Options{Clock: g.clock,
+		identity.Keys{Current: secret.NewBytes(make([]byte, 32))}, identity.Options{Clock: g.clock, CheapHashes: true,
 			OnDelete: func(tx *store.Tx, a room.Agent) error {
 				if err := r.dir.AgentDeleted(tx, a.No); err != nil {
 					return err

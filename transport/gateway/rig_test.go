@@ -65,7 +65,7 @@ func newRig(t *testing.T, change ...func(*gateway.Options)) *rig {
 	f := feed.New(r.db, feed.Options{Clock: r.clk})
 	changing := func(tx *store.Tx) { right.Changing(tx, r.hub, agent.AccessKey{}) }
 	r.people = identity.New(r.db, log, identity.Keys{Current: master},
-		identity.Options{Clock: r.clk, RightsChanging: changing, OnDelete: func(tx *store.Tx, a room.Agent) error {
+		identity.Options{Clock: r.clk, CheapHashes: true, RightsChanging: changing, OnDelete: func(tx *store.Tx, a room.Agent) error {
 			if err := r.dir.AgentDeleted(tx, a.No); err != nil {
 				return err
 			}

@@ -68,7 +68,7 @@ func newRig(t *testing.T, change ...func(*roommcp.Options)) *rig {
 	hub := wake.New()
 	r.feed = feed.New(r.db, feed.Options{Clock: r.clk, Retained: 20})
 	r.people = identity.New(r.db, log, identity.Keys{Current: master},
-		identity.Options{Clock: r.clk, OnDelete: func(tx *store.Tx, a room.Agent) error {
+		identity.Options{Clock: r.clk, CheapHashes: true, OnDelete: func(tx *store.Tx, a room.Agent) error {
 			if err := r.rooms.AgentDeleted(tx, a.No); err != nil {
 				return err
 			}

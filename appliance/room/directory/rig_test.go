@@ -54,7 +54,7 @@ func newRig(t *testing.T) *rig {
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log := audit.New(audit.NewKeys(master))
 	r.people = identity.New(r.db, log, identity.Keys{Current: master},
-		identity.Options{Clock: r.clk, OnDelete: func(tx *store.Tx, a room.Agent) error {
+		identity.Options{Clock: r.clk, CheapHashes: true, OnDelete: func(tx *store.Tx, a room.Agent) error {
 			if err := r.AgentDeleted(tx, a.No); err != nil {
 				return err
 			}

@@ -54,6 +54,8 @@ type Options struct {
 	Trouble func(op string, err error)
 	// Hashers is how many passwords are hashed at once; each takes about 19 MiB. 0 is 2.
 	Hashers int
+	// CheapHashes makes passwords cost next to nothing, for tests that are about something else. No setting leads here.
+	CheapHashes bool
 }
 
 // Identity keeps people, keys and agents. Its methods are safe for concurrent use; those that write return only when the
@@ -91,8 +93,12 @@ func New(st store.Lane, log *audit.Log, keys Keys, o Options) *Identity {
 	if o.Trouble == nil {
 		o.Trouble = func(string, error) {}
 	}
+	hasher := newHasher(o.Hashers)
+	if o.CheapHashes {
+		hasher.params = cheap
+	}
 	return &Identity{st: st, log: log, clock: o.Clock, opts: o, sessions: newSessions(keys),
-		hasher: newHasher(o.Hashers), attempts: newAttempts(o.Clock), cache: newKeyCache(o.Clock), rights: wake.New()}
+		hasher: hasher, attempts: newAttempts(o.Clock), cache: newKeyCache(o.Clock), rights: wake.New()}
 }
 
 // record audits a change.

@@ -36,6 +36,9 @@ type params struct {
 // today's parameters suit a small machine: 19 MiB and two passes, the least that is advised for argon2id.
 var today = params{memory: 19 << 10, time: 2, threads: 1, salt: 16, key: 32}
 
+// cheap is for Options.CheapHashes.
+var cheap = params{memory: 64, time: 1, threads: 1, salt: 16, key: 32}
+
 // Bounds of the parameters that a stored hash may state: a damaged one must not take the machine's memory.
 const (
 	mostMemory = 256 << 10 // KiB

@@ -45,7 +45,8 @@ func newRig(t *testing.T) *rig {
 func (r *rig) use(k identity.Keys) {
 	log := audit.New(audit.NewKeys(k.Current, k.Previous...))
 	r.Identity = identity.New(r.db, log, k, identity.Options{
-		Clock: r.clk,
+		Clock:       r.clk,
+		CheapHashes: true,
 		OnDelete: func(tx *store.Tx, a room.Agent) error {
 			if r.before != nil {
 				return r.before(tx, a)
@@ -55,7 +56,6 @@ func (r *rig) use(k identity.Keys) {
 		Closed:  func(no int64, _ string) { r.closed = append(r.closed, no) },
 		Trouble: func(op string, err error) { r.t.Errorf("trouble: %s: %v", op, err) },
 	})
-	identity.CheapHashes(r.Identity)
 }
 
 func (r *rig) operator() room.Actor {

@@ -55,7 +55,7 @@ func newRig(t *testing.T) *rig {
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log, hub := audit.New(audit.NewKeys(master)), wake.New()
 	r.ids = identity.New(r.db, log, identity.Keys{Current: master},
-		identity.Options{Clock: r.clk})
+		identity.Options{Clock: r.clk, CheapHashes: true})
 	r.feed = feed.New(r.db, feed.Options{Clock: r.clk})
 	r.conns = connection.New(r.ids, connection.Options{Clock: r.clk})
 	r.log = timeline.New(r.db, r.feed, r.conns, hub, timeline.Options{})
