@@ -3,19 +3,20 @@ package commands
 import (
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 )
 
 // startGCPercent lets the heap reach 16 MiB before its first collection, which is more than a start allocates. It is not "never",
 // for a start may migrate a large database.
 const startGCPercent = 400
 
-// starting is held by the start that has changed the collector's setting, which is one for the whole process.
-var starting sync.Mutex
+// hasStarted is set by a process's first server. Only tests start more, and share the collector with them.
+var hasStarted atomic.Bool
 
-// putOffCollection keeps the garbage collector out of a start, of which it would take some 7 %. started, which may be called more
-// than once, brings back what GOGC says and returns the start's garbage to the system.
+// putOffCollection keeps the garbage collector out of the first start, of which it would take some 7 %. started, which may be
+// called more than once, brings back what GOGC says and returns the start's garbage to the system.
 func putOffCollection() (started func()) {
-	if !starting.TryLock() {
+	if hasStarted.Swap(true) {
 		return func() {}
 	}
 	usual := debug.SetGCPercent(startGCPercent)
@@ -24,7 +25,6 @@ func putOffCollection() (started func()) {
 	}
 	return sync.OnceFunc(func() {
 		debug.SetGCPercent(usual)
-		starting.Unlock()
 		debug.FreeOSMemory()
 	})
 }

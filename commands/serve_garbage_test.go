@@ -15,6 +15,7 @@ func TestStartLeavesTheCollectorAsItWasSet(t *testing.T) {
 	defer debug.SetGCPercent(percent())
 	for usual, during := range map[int]int{50: startGCPercent, 100: startGCPercent, 800: 800, -1: -1} {
 		debug.SetGCPercent(usual)
+		hasStarted.Store(false)
 		started := putOffCollection()
 		second := putOffCollection()
 		if got := percent(); got != during {
