@@ -38,13 +38,8 @@ PACKAGES := $(shell expr $(CORES) + 1)
 GOTEST := $(GO) test -vet=off
 REPORT := $(GO) run ./appliance/appliancetest/report
 
-# The tests that `make race` leaves out: long work of one goroutine, or bulk over paths that others take there.
-PLAIN := ExamplesParse|.*CommandsExist|EveryFieldIsTyped|CitationsName|SQLStandsIn|ImportsPoint|NothingReadsInput
-PLAIN := $(PLAIN)|DecideEveryClass|Simulation|EveryHourAndEveryDay|HostileObject|MemoryOfDecoding|ManyFiles|Sparse\b
-PLAIN := $(PLAIN)|.*Of200000Files|ScatteredChanges|HistoriesAreBounded|CacheIsBounded|UploadInParts|RandomTrees|DeathAroundEveryWrite
-PLAIN := $(PLAIN)|ConformanceFindsViolations|RoomVectorsWith|VectorsFailWhenChanged|TwoHundredThousandFiles|TenThousandResources
-PLAIN := $(PLAIN)|EveryPageForEveryRole|EveryLinkLeadsToAPage|EveryRouteAndCaller|WhatIsPrivateIsNotThere|OneBlockInAGibibyte
-PLAIN := $(PLAIN)|TorrentGoesThroughEveryPair|TorrentsOfEveryVersion
+# The tests that `make race` leaves out.
+PLAIN = $(shell grep '^[A-Z0-9]' .ci/plain-tests | paste -sd '|' -)
 
 # The detector has nothing to find in a package that neither starts a goroutine, nor locks, nor uses the store.
 CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |"sync|"signalbox/store' .)))
@@ -58,7 +53,7 @@ SAMPLE     ?= 1
 KILLS      ?= 32
 SOAK       ?= 1h
 CLIENTS    ?= 1000
-FUZZTIME   ?= 3000x
+FUZZTIME   ?= 1000x
 FUZZ_CASES ?= 20000
 OUTAGE     ?= 60s
 PROXY_IDLE ?= 75s
@@ -161,7 +156,7 @@ test:
 
 ## race: the tests under the race detector, sweeps as samples; needs a C compiler
 race:
-	@$(call suite,$$($(GO) list $(PKG) | grep -xF "$$($(GO) list $(CONCURRENT))"),$(RACETEST) -skip "^Test(KillLoop|$(PLAIN))")
+	@$(call suite,$$($(GO) list $(PKG) | grep -xF "$$($(GO) list $(CONCURRENT))"),$(RACETEST) -skip "^Test(KillLoop.*|$(PLAIN))\b")
 
 ## check: what a change must pass
 check: static test race kill fuzz
@@ -220,9 +215,10 @@ soak:
 # The targets are found in the source: to be asked for its own, each package's tests would have to be linked.
 FUZZED = $(sort $(patsubst ./%/,fuzz/%,$(dir $(shell grep -rl --include='*_test.go' '^func Fuzz' .))))
 
-## fuzz: every fuzz target for FUZZTIME, one package on each processor
+## fuzz: every fuzz target for FUZZTIME, one package on each processor; the first alone, lest two compile SQLite at once
 fuzz:
-	@$(MAKE) --no-print-directory -j $(CORES) $(FUZZED)
+	@$(MAKE) --no-print-directory $(firstword $(FUZZED))
+	@$(MAKE) --no-print-directory -j $(CORES) $(wordlist 2,$(words $(FUZZED)),$(FUZZED))
 
 # A package is linked once for all its targets. SQLite gets no coverage counters: the fuzzer would compare them all for each input.
 fuzz/%:

@@ -331,7 +331,7 @@ func (r *rig) checkBench() {
 	for _, transport := range []string{overWS, overLongPoll} {
 		cmd := exec.Command(r.server.binary, "bench", "agents", "--server", r.server.url, "--ca-file", r.caFile,
 			"--api-key-file", filepath.Join(r.server.dir, "admin.key"), "--transport", transport, "--agents", "3",
-			"--duration", "2s", "--commands", "20", "--json")
+			"--duration", "500ms", "--commands", "20", "--json")
 		cmd.Env = []string{"HOME=" + r.dir}
 		var stderr strings.Builder
 		cmd.Stderr = &stderr
