@@ -117,6 +117,7 @@ func (w *worker) await(t *testing.T, n int) {
 
 // Agents E.9: 500 failed tasks, the server restarted in the middle: each is retried exactly once.
 func TestBulkRetryGoesOnThroughARestart(t *testing.T) {
+	t.Parallel()
 	s := appliancetest.Start(t, configure(unlimited))
 	m := s.Mint("a")
 	cfg := s.With(m, retrier)

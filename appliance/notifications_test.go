@@ -105,7 +105,7 @@ func TestNotifications(t *testing.T) {
 	failed()
 	for _, wait := range []time.Duration{13 * time.Second, 37 * time.Second} { // 10 s and 30 s, each a fifth more or less
 		s.Eventually("the receiver refuses, and that is noted", func() bool {
-			return s.Count(`SELECT sum(attempts) FROM notifications WHERE state = 'pending'`) == h.called() && h.called() > 0
+			return s.Count(`SELECT coalesce(sum(attempts), 0) FROM notifications WHERE state = 'pending'`) == h.called() && h.called() > 0
 		})
 		if wait > 30*time.Second {
 			h.become(200, gate)
