@@ -152,7 +152,7 @@ func wantSigned(t *testing.T, frame, canonical string) {
 	if err := json.Unmarshal([]byte(frame), &f); err != nil {
 		t.Fatal(err)
 	}
-	canonical = strings.Replace(strings.Replace(canonical, "NONCE", f.Nonce, 1), "TS", f.TS, 1)
+	canonical = strings.NewReplacer("NONCE", f.Nonce, "TS", f.TS).Replace(canonical) // in one pass: a nonce may hold "TS"
 	key, _ := hex.DecodeString("7139a39ead1a0c114b20487ab790cd43a9d5fe1a40735c85c4c3f983d573100e")
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte(canonical))
