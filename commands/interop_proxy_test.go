@@ -20,6 +20,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -47,6 +48,8 @@ func TestInteropProxies(t *testing.T) {
 		}
 	}
 	binary := buildBinary(t)
+	var running sync.WaitGroup // not t.Parallel: see TestInteropOutage
+	defer running.Wait()
 	for _, c := range []struct {
 		name  string
 		start func(p *proxied)
@@ -56,12 +59,13 @@ func TestInteropProxies(t *testing.T) {
 		{"nginx without upgrade", (*proxied).startNginx, true},
 		{"caddy", (*proxied).startCaddy, false},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			p := newProxied(t, binary)
-			p.strip = c.strip
-			c.start(p)
-			p.check(idle)
+		running.Go(func() {
+			t.Run(c.name, func(t *testing.T) {
+				p := newProxied(t, binary)
+				p.strip = c.strip
+				c.start(p)
+				p.check(idle)
+			})
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,9 +26,8 @@ func TestInterop(t *testing.T) {
 		run   func(r *rig)
 		plain bool // without TLS, where the agent accepts that
 	}{
-		{"outage", outage, false}, // first: it waits the longest
+		{"tasks and commands", tasksAndCommands, true}, // first: it waits the longest
 		{"revoke", revoke, false},
-		{"tasks and commands", tasksAndCommands, true},
 		{"restarts", restarts, false},
 		{"secret rotation", secretRotation, false},
 	}
@@ -39,6 +39,18 @@ func TestInterop(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestInteropOutage is one more scenario of TestInterop. It mostly waits, so its subtests start at once: after t.Parallel they
+// would queue behind all other tests, and leave the processors idle at the end.
+func TestInteropOutage(t *testing.T) {
+	t.Parallel()
+	tools := findTools(t)
+	var running sync.WaitGroup
+	for _, transport := range []string{overWS, overLongPoll} {
+		running.Go(func() { t.Run("over "+transport, func(t *testing.T) { outage(newRig(t, tools, transport, false)) }) })
+	}
+	running.Wait()
 }
 
 // tasksAndCommands: what the worker does is shown, what the operator orders is done, and an idle agent stays online.
