@@ -9,6 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
+	"signalbox/appliance/fault"
 	"signalbox/store"
 )
 
@@ -20,7 +21,16 @@ func (jt *jobTx) ack(a decide.Ack) {
 	}
 	e, jobNo, daemonNo, generation := jt.e, jt.row.No, p.DaemonNo, jt.peers[p.DaemonNo].Generation
 	jt.wakes[daemonNo] = true
-	jt.tx.AfterCommit(func() { e.acks.add(daemonNo, generation, jobNo, a.GoAhead) })
+	committed := false
+	jt.tx.AfterCommit(func() {
+		committed = true
+		e.acks.add(daemonNo, generation, jobNo, a.GoAhead)
+	})
+	jt.tx.Hint(func() {
+		if !committed && a.GoAhead {
+			e.acks.doubt(daemonNo, generation)
+		}
+	})
 }
 
 // acks are the JobEventAcks that connections are still to be sent. They belong to a generation: a new connection gets new
@@ -33,6 +43,9 @@ type acks struct {
 type owed struct {
 	generation int64
 	jobs       map[int64]*goAhead
+	// doubtful: nobody knows whether a decision with a go-ahead was committed. Sending it could let a step go on that must not,
+	// and without it the daemon may wait for ever.
+	doubtful bool
 }
 
 // goAhead is one of them; sent is zero until it was handed out.
@@ -43,62 +56,82 @@ type goAhead struct {
 
 func (a *acks) init() { a.m = map[int64]*owed{} }
 
-func (a *acks) add(daemonNo, generation, jobNo int64, ahead bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// of returns what is owed to a generation; nil when a later one has come. a.mu is held.
+func (a *acks) of(daemonNo, generation int64) *owed {
 	o := a.m[daemonNo]
 	if o == nil || o.generation < generation {
 		o = &owed{generation: generation, jobs: map[int64]*goAhead{}}
 		a.m[daemonNo] = o
 	}
 	if o.generation > generation {
-		return
+		return nil
 	}
-	if g := o.jobs[jobNo]; g != nil && g.goAhead && g.sent.IsZero() {
-		return // one that says more is there already
+	return o
+}
+
+// add always makes a new entry, so that sent leaves it alone when the former one was being handed out.
+func (a *acks) add(daemonNo, generation, jobNo int64, ahead bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if o := a.of(daemonNo, generation); o != nil {
+		g := o.jobs[jobNo]
+		o.jobs[jobNo] = &goAhead{goAhead: ahead || g != nil && g.goAhead && g.sent.IsZero()}
 	}
-	o.jobs[jobNo] = &goAhead{goAhead: ahead}
+}
+
+func (a *acks) doubt(daemonNo, generation int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if o := a.of(daemonNo, generation); o != nil {
+		o.doubtful = true
+	}
+}
+
+func (a *acks) isDoubtful(link archive.Link) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	o := a.m[link.Daemon.No]
+	return o != nil && o.generation == link.Generation && o.doubtful
 }
 
 // due lists the jobs whose ack is to be sent on the connection now.
-func (a *acks) due(link archive.Link, now time.Time, retry time.Duration) map[int64]bool {
+func (a *acks) due(link archive.Link, now time.Time, retry time.Duration) map[int64]*goAhead {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	o := a.m[link.Daemon.No]
 	if o == nil || o.generation != link.Generation {
 		return nil
 	}
-	var out map[int64]bool
+	var out map[int64]*goAhead
 	for no, g := range o.jobs {
 		if g.sent.IsZero() || !now.Before(g.sent.Add(retry)) {
 			if out == nil {
-				out = map[int64]bool{}
+				out = map[int64]*goAhead{}
 			}
-			out[no] = g.goAhead
+			out[no] = g
 		}
 	}
 	return out
 }
 
-// sent notes what was handed out; again are those to be repeated. It returns whether any is.
-func (a *acks) sent(link archive.Link, handed, again map[int64]bool, now time.Time) {
+// sent notes what was handed out; again are those to be repeated.
+func (a *acks) sent(link archive.Link, handed map[int64]*goAhead, again map[int64]bool, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	o := a.m[link.Daemon.No]
 	if o == nil || o.generation != link.Generation {
 		return
 	}
-	for no := range handed {
-		g := o.jobs[no]
+	for no, g := range handed {
 		switch {
-		case g == nil || !g.sent.IsZero() && g.sent.After(now):
+		case o.jobs[no] != g || !g.sent.IsZero() && g.sent.After(now):
 		case again[no]:
 			g.sent = now
 		default:
 			delete(o.jobs, no)
 		}
 	}
-	if len(o.jobs) == 0 {
+	if len(o.jobs) == 0 && !o.doubtful {
 		delete(a.m, link.Daemon.No)
 	}
 }
@@ -127,8 +160,11 @@ func (a *acks) next(retry time.Duration, now time.Time) (at time.Time, due []int
 
 // Acks returns the JobEventAcks to send on the link now: go-aheads after a decision of reconciliation, and acks for events
 // that were stored later than they came. It is asked whenever archive.DaemonKey is woken, which the engine does when one is
-// to be repeated; without any it reads nothing (archive 4.5).
+// to be repeated; without any it reads nothing (archive 4.5). Internal: the connection must end, so that its jobs are decided anew.
 func (e *Engine) Acks(ctx context.Context, link archive.Link) (list []*pb.JobEventAck, err error) {
+	if e.acks.isDoubtful(link) {
+		return nil, fault.New(fault.Internal, "it is unknown whether a decision was stored: the daemon must register again")
+	}
 	now := e.clock.Now()
 	due := e.acks.due(link, now, e.o.CommandRetry)
 	if len(due) == 0 {
@@ -137,7 +173,8 @@ func (e *Engine) Acks(ctx context.Context, link archive.Link) (list []*pb.JobEve
 	again := map[int64]bool{}
 	err = e.st.View(ctx, func(tx store.Reader) error {
 		list = nil
-		for no, ahead := range due {
+		for no, g := range due {
+			ahead := g.goAhead
 			row, err := jobByNo(tx, no)
 			if err != nil {
 				return err

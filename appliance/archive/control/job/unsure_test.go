@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/fault"
@@ -44,4 +45,30 @@ func TestPreflightAfterAnUnknownOutcome(t *testing.T) {
 		r.ok("work", r.eng.WorkOn(r.ctx()))
 		r.in(id, assigning)
 	})
+}
+
+// TestGoAheadAfterAnUnknownOutcome: the snapshot was stored and nobody heard of it. The daemon holds its events back until a
+// go-ahead that is owed by nobody, so its connection must end.
+func TestGoAheadAfterAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	id := r.begin()
+	r.assignAll()
+	r.nas.accept(r.nas.one(archive.ExecuteStep))
+	r.nas.emit(id, startedEvent)
+	r.nas.register()
+	r.nas.accept(r.nas.one(archive.RequestJobSnapshot))
+	r.after.Arm(errors.New("boom"), 1)
+	if err := r.eng.Snapshot(r.ctx(), r.nas.link, r.nas.snapshotParts(id)[0]); !fault.Is(err, fault.OutcomeUnknown) {
+		t.Fatal(err)
+	}
+	r.in(id, running)
+	if acks, err := r.eng.Acks(r.ctx(), r.nas.link); !fault.Is(err, fault.Internal) {
+		t.Fatalf("the connection goes on: %v, %v", acks, err)
+	}
+	r.nas.register()
+	r.nas.nothing()
+	if len(r.nas.acks) != 1 || !r.nas.acks[0].GoAhead {
+		t.Fatalf("acks %v", r.nas.acks)
+	}
 }
