@@ -43,6 +43,7 @@ type propFleet struct {
 	net      *propNet
 	daemons  []*propDaemon
 	previews []archivePreview
+	route    string
 	tampered atomic.Bool // a daemon has had another database than its own
 	crashed  atomic.Bool // control's database takes nothing until control starts again
 	commits  atomic.Int64
@@ -343,6 +344,7 @@ func (f *propFleet) begin() {
 		f.Do("GET", "/routes/"+route.ID, nil, http.StatusOK, &route)
 		return route.Ready
 	})
+	f.route = route.ID
 	for _, r := range requests {
 		if r["operation"] == "transfer" {
 			r["route"] = route.ID

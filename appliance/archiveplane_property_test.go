@@ -192,6 +192,7 @@ func (f *propFleet) peace() {
 		f.attend()
 		f.resolve()
 		if turns%600 == 0 {
+			f.testFailedRoute()
 			f.renew()
 		}
 		return f.settled()
@@ -239,4 +240,11 @@ func (w *propWorld) effective(id uuid.UUID) bool {
 	_, committed := stands[pb.JobStep_JOB_STEP_COMMIT]
 	_, released := stands[pb.JobStep_JOB_STEP_RELEASE]
 	return committed || released
+}
+
+// testFailedRoute does what a route asks of its operator when every send of its command was lost.
+func (f *propFleet) testFailedRoute() {
+	if f.number(f.DatabasePath(), fmt.Sprintf(`SELECT count(*) FROM archive_routes WHERE state = %d`, pb.RouteState_ROUTE_STATE_FAILED)) > 0 {
+		f.Attempt("POST", "/routes/"+f.route+"/test")
+	}
 }
