@@ -42,7 +42,8 @@ REPORT := $(GO) run ./appliance/appliancetest/report
 PLAIN = $(shell grep '^[A-Z0-9]' .ci/plain-tests | paste -sd '|' -)
 
 # The detector has nothing to find in a package that neither starts a goroutine, nor locks, nor uses the store.
-CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |"sync|"signalbox/store' .)))
+# Packages that the caller names in PKG are run anyway.
+CONCURRENT = $(if $(filter file,$(origin PKG)),$(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |"sync|"signalbox/store' .))),$(PKG))
 
 # What `test` and `race` run. The slowest packages come first, so that none of them is left to run alone at the end.
 PKG ?= ./appliance ./commands ./...

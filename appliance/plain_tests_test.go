@@ -9,25 +9,25 @@ import (
 	"testing"
 )
 
-// A line that names nothing would later keep a new test of that name from the race detector, unnoticed.
+// A line holds for all packages, so another test of the same name would miss the race detector unnoticed.
 func TestListOfPlainTestsNamesTests(t *testing.T) {
 	t.Parallel()
 	list, err := os.ReadFile("../.ci/plain-tests")
 	noError(t, err)
-	declared, names := regexp.MustCompile(`\nfunc Test(\w+)\(`), map[string]bool{}
+	declared, names := regexp.MustCompile(`\nfunc Test(\w+)\(`), map[string]int{}
 	noError(t, filepath.WalkDir("..", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, "_test.go") {
 			return err
 		}
 		text, err := os.ReadFile(path)
 		for _, match := range declared.FindAllSubmatch(text, -1) {
-			names[string(match[1])] = true
+			names[string(match[1])]++
 		}
 		return err
 	}))
 	for line := range strings.Lines(string(list)) {
-		if name := strings.TrimSuffix(line, "\n"); name != "" && name[0] != '#' && !names[name] {
-			t.Errorf(".ci/plain-tests names %q, but there is no Test%s", name, name)
+		if name := strings.TrimSuffix(line, "\n"); name != "" && name[0] != '#' && names[name] != 1 {
+			t.Errorf(".ci/plain-tests must name one test in a line, but %d are called %q", names[name], "Test"+name)
 		}
 	}
 }

@@ -175,7 +175,7 @@ func changeLayer(top dict, change func([]byte) []byte) {
 	}
 }
 
-func TestManyFiles(t *testing.T) {
+func TestTorrentOfManyFiles(t *testing.T) {
 	t.Parallel()
 	files := make([]any, torrent.MaxFiles+1)
 	for i := range files {
