@@ -22,6 +22,7 @@ func TestOneProbe(t *testing.T) {
 	for i := range all {
 		g.fails(fmt.Sprint("task-", i))
 	}
+	g.settled(notify.Pending, all) // one that is made after the clock moved has not waited longer than the first
 	tried := 0
 	const top = 5 * time.Minute
 	for _, wait := range []time.Duration{10 * time.Second, 30 * time.Second, 90 * time.Second, 270 * time.Second, top, top} {
