@@ -15,6 +15,8 @@ import (
 const (
 	// beatInterval is the time between two beats (rooms C.3).
 	beatInterval = 2 * time.Second
+	// lastFrameWait is how long a stream may take to end after a beat was refused.
+	lastFrameWait = 2 * time.Second
 	// maxPause is the longest pause between two attempts (rooms J.4, J.6).
 	maxPause = 30 * time.Second
 	// maxAnswer bounds what is read of an answer.
@@ -135,10 +137,24 @@ func (s *Stream) sendBeats(generation int64) {
 			timer.Reset(beatInterval)
 			continue
 		case errors.As(err, &refused) && refused.Status < 500:
-			s.end(Closed{Beat: refused})
+			s.beatRefused(refused)
 			return
 		}
 		timer.Reset(pause)
 		pause = min(2*pause, maxPause)
+	}
+}
+
+// beatRefused ends the stream. The refusal may have overtaken the frame that says why, so the server gets a moment to end it.
+func (s *Stream) beatRefused(refused *StatusError) {
+	s.mu.Lock()
+	if !s.ended {
+		s.closed.Beat = refused
+	}
+	s.mu.Unlock()
+	select {
+	case <-s.done:
+	case <-time.After(lastFrameWait): // it waits for the network, so by the system's clock
+		s.end(Closed{})
 	}
 }

@@ -228,7 +228,7 @@ func (s *Stream) end(c Closed) {
 		return
 	}
 	s.ended = true
-	s.closed.Code, s.closed.Text, s.closed.Beat, s.closed.Err = c.Code, c.Text, c.Beat, c.Err
+	s.closed.Code, s.closed.Text, s.closed.Err = c.Code, c.Text, c.Err
 	s.closed.Opened = true
 	s.mu.Unlock()
 	s.cancel(&c)
