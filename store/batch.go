@@ -209,7 +209,9 @@ func (w *writer) finish(start time.Time) {
 		}
 	}
 	for _, h := range b.after {
-		w.runAfter(h.fn)
+		if h.committed {
+			w.runAfter(h.fn)
+		}
 	}
 	n := len(b.applied)
 	if n > 0 {
@@ -291,7 +293,7 @@ func (w *writer) failBatch(err error) {
 	}
 	if unsure {
 		for _, h := range b.after {
-			if h.hint {
+			if h.inDoubt {
 				w.runAfter(h.fn)
 			}
 		}

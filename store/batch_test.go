@@ -58,8 +58,8 @@ func TestUnknownOutcomeIsToldApart(t *testing.T) {
 	}
 }
 
-// TestHooksByOutcome: what announces a change runs when it is durable, what only says "look again" also when nobody knows;
-// neither runs for what was not applied. Both run before Update returns, in the order of the calls.
+// TestHooksByOutcome: what announces a change runs when it is durable, what only says "look again" also when nobody knows,
+// and a doubt only then; none runs for what was not applied. All run before Update returns, in the order of the calls.
 func TestHooksByOutcome(t *testing.T) {
 	t.Parallel()
 	boom := errors.New("boom")
@@ -69,7 +69,7 @@ func TestHooksByOutcome(t *testing.T) {
 		want               []string
 	}{
 		"committed":         {want: []string{"hint 1", "told", "hint 2"}},
-		"unknown":           {after: boom, code: fault.OutcomeUnknown, want: []string{"hint 1", "hint 2"}},
+		"unknown":           {after: boom, code: fault.OutcomeUnknown, want: []string{"hint 1", "doubt", "hint 2"}},
 		"failed commit":     {before: boom, code: fault.Unavailable},
 		"refused by itself": {own: fault.New(fault.Conflict, "no"), code: fault.Conflict},
 	} {
@@ -83,6 +83,7 @@ func TestHooksByOutcome(t *testing.T) {
 			tx.Hint(note("hint 1"))
 			tx.Hint(func() { panic("contained") })
 			tx.AfterCommit(note("told"))
+			tx.InDoubt(note("doubt"))
 			tx.Hint(note("hint 2"))
 			if err := insert("a")(tx); err != nil {
 				return err

@@ -19,10 +19,10 @@ type Tx struct {
 	local []any
 }
 
-// hook is what follows a transaction.
+// hook is what follows a transaction: after a commit, after one of unknown outcome, or after both.
 type hook struct {
-	fn   func()
-	hint bool // also after a commit of unknown outcome
+	fn                 func()
+	committed, inDoubt bool
 }
 
 // Reader is what a query runs on: a *Tx, or the snapshot of a View. It is valid only inside the function that it was given to,
@@ -87,13 +87,17 @@ func (tx *Tx) Exec(query string, args ...any) (Result, error) {
 // calls. It runs on the writer's goroutine: it must not block, and must not call Update. It is not called when the
 // transaction fails, nor when the outcome of its COMMIT is unknown: it is for what claims that the change happened, such as
 // counts, notices and memory of what is stored. A panic in it is logged and goes no further.
-func (tx *Tx) AfterCommit(fn func()) { tx.after = append(tx.after, hook{fn: fn}) }
+func (tx *Tx) AfterCommit(fn func()) { tx.after = append(tx.after, hook{fn: fn, committed: true}) }
+
+// InDoubt is the counterpart of AfterCommit: fn is called only when nobody knows whether the COMMIT happened. It is for giving up
+// what AfterCommit would have kept right, so that the database is asked again.
+func (tx *Tx) InDoubt(fn func()) { tx.after = append(tx.after, hook{fn: fn, inDoubt: true}) }
 
 // Hint is AfterCommit for what only says "look again": it is called, too, when nobody knows whether the COMMIT happened, for
 // then the change may be there, and nobody else would ever be told of it. It is for waking readers and workers, who read the
 // database, and for dropping what is cached. fn must be right when nothing has changed; what it wakes must not have the same
 // write tried again at once.
-func (tx *Tx) Hint(fn func()) { tx.after = append(tx.after, hook{fn: fn, hint: true}) }
+func (tx *Tx) Hint(fn func()) { tx.after = append(tx.after, hook{fn: fn, committed: true, inDoubt: true}) }
 
 // AtEnd has fn called when the transaction's function has returned without an error, inside the transaction: its error is
 // that of the transaction. fn must not call AtEnd.

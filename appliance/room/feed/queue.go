@@ -48,7 +48,7 @@ func (f *Feed) Queue(tx *store.Tx, cast *room.Cast, it room.Item, a Audience) er
 	d := delivery{feed: f, body: body, commands: a.Commands, placed: placed, event: Event{Kind: a.Kind, Room: cast.Room.Ref(),
 		ItemNo: it.No, queuedAt: tx.Now(), body: body}}
 	tx.AfterCommit(d.run)
-	tx.Hint(d.unsure)
+	tx.InDoubt(d.unsure)
 	return nil
 }
 
@@ -115,15 +115,10 @@ type delivery struct {
 	body     *Body
 	commands map[int64]room.Command
 	placed   []Placed
-	ran      bool
 }
 
-// unsure follows run, and stands in for it when nobody knows whether the events are stored: then those who read look for
-// themselves.
+// unsure stands in for run when nobody knows whether the events are stored: those who read look for themselves.
 func (d *delivery) unsure() {
-	if d.ran {
-		return
-	}
 	for _, p := range d.placed {
 		if t := d.feed.tails.get(p.AgentNo); t != nil {
 			wakeAll(t.reset())
@@ -133,7 +128,6 @@ func (d *delivery) unsure() {
 
 // run is called after COMMIT, on the writer's goroutine.
 func (d *delivery) run() {
-	d.ran = true
 	d.feed.observer.Queued(d.event.Kind, len(d.placed))
 	d.feed.bodies.put(d.body)
 	for _, p := range d.placed {

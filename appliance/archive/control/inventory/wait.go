@@ -22,9 +22,8 @@ func (i *Inventory) awaited(tx *store.Tx, requestNo int64) <-chan Result {
 // handOver gives who waits for a request its result once that is committed, which spares reading it back. After any other end,
 // or a commit of unknown outcome, the channel is only closed, and the database tells.
 func (i *Inventory) handOver(tx *store.Tx, r *Request) {
-	no, result, complete, committed := r.No, r.result(), r.State == Complete, false
-	tx.AfterCommit(func() { committed = true })
-	tx.Hint(func() {
+	no, result, complete := r.No, r.result(), r.State == Complete
+	end := func(withResult bool) {
 		i.mu.Lock()
 		defer i.mu.Unlock()
 		ended, ok := i.waiters[no]
@@ -32,11 +31,13 @@ func (i *Inventory) handOver(tx *store.Tx, r *Request) {
 			return
 		}
 		delete(i.waiters, no)
-		if complete && committed {
+		if withResult {
 			ended <- result
 		}
 		close(ended)
-	})
+	}
+	tx.AfterCommit(func() { end(complete) })
+	tx.InDoubt(func() { end(false) })
 }
 
 // await is Wait for a request that was awaited from its beginning.

@@ -21,16 +21,10 @@ func (jt *jobTx) ack(a decide.Ack) {
 	}
 	e, jobNo, daemonNo, generation := jt.e, jt.row.No, p.DaemonNo, jt.peers[p.DaemonNo].Generation
 	jt.wakes[daemonNo] = true
-	committed := false
-	jt.tx.AfterCommit(func() {
-		committed = true
-		e.acks.add(daemonNo, generation, jobNo, a.GoAhead)
-	})
-	jt.tx.Hint(func() {
-		if !committed && a.GoAhead {
-			e.acks.doubt(daemonNo, generation)
-		}
-	})
+	jt.tx.AfterCommit(func() { e.acks.add(daemonNo, generation, jobNo, a.GoAhead) })
+	if a.GoAhead {
+		jt.tx.InDoubt(func() { e.acks.doubt(daemonNo, generation) })
+	}
 }
 
 // acks are the JobEventAcks that connections are still to be sent. They belong to a generation: a new connection gets new
