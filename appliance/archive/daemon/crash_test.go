@@ -92,8 +92,9 @@ func TestCrashAtEveryPoint(t *testing.T) {
 					select {
 					case e := <-w.out:
 						seeEvent(t, seen, e)
-						if e.GetJobEvent() != nil {
-							w.eventAck(p.id, e.GetJobEvent().GetSequence(), e.GetJobEvent().GetResultingRevision(), false)
+						// Not the last: it can go out before the daemon dies, and a command whose end is confirmed is not listed.
+						if ev := e.GetJobEvent(); ev != nil && ev.GetKind() != completed {
+							w.eventAck(p.id, ev.GetSequence(), ev.GetResultingRevision(), false)
 						}
 					case <-w.closed:
 						open = false
