@@ -50,6 +50,14 @@ type goAhead struct {
 
 func (a *acks) init() { a.m = map[int64]*owed{} }
 
+// begin starts a generation with nothing owed. A registration that was in doubt, and is not stored, had the same number.
+func (a *acks) begin(daemonNo, generation int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.m, daemonNo)
+	a.of(daemonNo, generation)
+}
+
 // of returns what is owed to a generation; nil when a later one has come. a.mu is held.
 func (a *acks) of(daemonNo, generation int64) *owed {
 	o := a.m[daemonNo]

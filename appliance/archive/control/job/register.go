@@ -25,6 +25,7 @@ func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobC
 		}
 	}
 	tx.Hint(func() { e.parts.drop(link.Daemon.No, link.Generation) })
+	tx.AfterCommit(func() { e.acks.begin(link.Daemon.No, link.Generation) })
 	believed, err := jobsAt(tx, link.Daemon.No)
 	if err != nil {
 		return nil, err

@@ -72,3 +72,25 @@ func TestGoAheadAfterAnUnknownOutcome(t *testing.T) {
 		t.Fatalf("acks %v", r.nas.acks)
 	}
 }
+
+// TestDoubtEndsWithItsRegistration: a registration of unknown outcome was not stored, so the next one has the same generation.
+// All that this one decided is committed, and its connection goes on.
+func TestDoubtEndsWithItsRegistration(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.begin()
+	r.assignAll()
+	r.nas.accept(r.nas.one(archive.ExecuteStep))
+	// A deferred reference to nothing has the COMMIT itself fail.
+	r.exec(`CREATE TABLE spoils (daemon_no INTEGER REFERENCES daemons DEFERRABLE INITIALLY DEFERRED)`)
+	r.exec(`CREATE TRIGGER spoil AFTER UPDATE ON daemons BEGIN INSERT INTO spoils VALUES (-1); END`)
+	if r.nas.tryRegister() == nil || !fault.Is(r.db.Trouble(), fault.OutcomeUnknown) {
+		t.Fatal(r.db.Trouble())
+	}
+	r.exec(`DROP TRIGGER spoil`)
+	r.nas.sending = nil // closed by the first attempt
+	r.nas.register()
+	if acks, err := r.eng.Acks(r.ctx(), r.nas.link); err != nil || len(acks) != 1 || !acks[0].GoAhead {
+		t.Fatalf("acks %v, %v", acks, err)
+	}
+}
