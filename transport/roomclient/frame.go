@@ -149,7 +149,7 @@ type Closed struct {
 	Opened  bool         // the socket or the response had begun
 	Refused *Refused     // the frame before the close, or the body of an HTTP refusal
 	Evicted *Evicted     // the last frame
-	Beat    *StatusError // the answer to a beat that ended the stream (SSE)
+	Beat    *StatusError // the refusal of a beat, after which a stream ends (SSE)
 	Err     error        // anything else: the network, this side
 }
 

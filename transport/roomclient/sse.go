@@ -145,6 +145,13 @@ func (s *Stream) sendBeats(generation int64) {
 	}
 }
 
+// RefusedBeat is the refusal of a beat, nil while there was none. After one the stream is about to end.
+func (s *Stream) RefusedBeat() *StatusError {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.closed.Beat
+}
+
 // beatRefused ends the stream. The refusal may have overtaken the frame that says why, so the server gets a moment to end it.
 func (s *Stream) beatRefused(refused *StatusError) {
 	s.mu.Lock()

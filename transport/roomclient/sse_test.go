@@ -32,7 +32,10 @@ func TestRefusedBeatWaitsForTheLastFrame(t *testing.T) {
 					t.Fatal(err)
 				}
 				_, _ = io.WriteString(out, "event: connection_state\ndata: {\"generation\":1}\n\n")
-				synctest.Wait() // the beat is refused
+				synctest.Wait()
+				if s.RefusedBeat() == nil {
+					t.Error("the refusal is not known while the stream goes on")
+				}
 				if last != "" {
 					_, _ = io.WriteString(out, last)
 					_ = out.Close()

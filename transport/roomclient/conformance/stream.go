@@ -226,11 +226,13 @@ func (s *stream) quiet(rule, when string) {
 		s.t.fail(rule, "%s: got %s %s, want nothing", when, f.Event, short(f.Data))
 	case errors.As(err, &closed):
 		s.t.fail(rule, "%s: the stream ended: %v", when, err)
+	case s.RefusedBeat() != nil:
+		s.t.fail(rule, "%s: a beat %v", when, s.RefusedBeat())
 	}
 }
 
-// evicted is the end of the stream, with the code, which must be all that still comes. Over SSE a beat may be the first to
-// meet the end: then nil is returned.
+// evicted is the end of the stream, with the code, which must be all that still comes. Over SSE it is enough that a beat is
+// refused with the code, for a client stops there (rooms J.6): then nil is returned.
 func (s *stream) evicted(rule, code string) *roomclient.Evicted {
 	f, err := s.Next(s.t.ctx)
 	var closed *roomclient.Closed
