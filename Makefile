@@ -158,6 +158,7 @@ test:
 ## race: the tests under the race detector, sweeps as samples; needs a C compiler
 race:
 	@$(call suite,$$($(GO) list $(PKG) | grep -xF "$$($(GO) list $(CONCURRENT))"),$(RACETEST) -skip "^Test(KillLoop.*|$(PLAIN))\b")
+	@[ '$(PLAIN)' = None ] || echo 'Left to make release-check: the tests in .ci/plain-tests, packages without goroutines, and whole sweeps.'
 
 ## check: what a change must pass
 check: static test race kill fuzz

@@ -1,5 +1,5 @@
 // Command report runs `go test -json`, given as its arguments, and prints what a person needs of it: a line for each package,
-// the output of what failed, the slowest tests and the totals. It fails when the command does.
+// the output of what failed, the slowest tests, what was skipped and why, and the totals. It fails when the command does.
 package main
 
 import (
@@ -64,6 +64,7 @@ type report struct {
 	seconds map[string]float64 // by package and test
 	ends    map[string]int     // tests by their last action
 	failed  []string
+	skipped []string // each with its reason
 }
 
 func (r *report) take(e event) {
@@ -93,11 +94,24 @@ func (r *report) endTest(e event) {
 		}
 		return
 	}
+	if e.Action == "skip" {
+		r.skipped = append(r.skipped, fmt.Sprintf("%s %s: %s", e.Package, e.Test, r.lastWords(e)))
+	}
 	// The race detector's report goes to the test that spoke last, which may be one that passes.
 	own := func(h event) bool { return h.Test == e.Test }
 	if !slices.ContainsFunc(r.held[e.Package], func(h event) bool { return own(h) && strings.Contains(h.Output, "DATA RACE") }) {
 		r.held[e.Package] = slices.DeleteFunc(r.held[e.Package], own)
 	}
+}
+
+// lastWords is the last line that a test has logged.
+func (r *report) lastWords(end event) string {
+	for _, h := range slices.Backward(r.held[end.Package]) {
+		if line := strings.TrimSpace(h.Output); h.Test == end.Test && !strings.HasPrefix(line, "--- ") {
+			return line
+		}
+	}
+	return "no reason given"
 }
 
 // endPackage also prints the output of tests that never ended: there is the panic or the timeout.
@@ -124,6 +138,9 @@ func (r *report) sum() {
 		fmt.Fprintf(r.out, "%6.1fs  %s\n", r.seconds[name], name)
 	}
 	fmt.Fprintln(r.out)
+	for _, line := range r.skipped {
+		fmt.Fprintln(r.out, "skipped", line)
+	}
 	for _, name := range r.failed {
 		fmt.Fprintln(r.out, "FAILED", name)
 	}
