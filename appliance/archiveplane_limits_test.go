@@ -36,12 +36,13 @@ func TestArchiveClockBehind(t *testing.T) {
 		t.Fatalf("in the trash: %v", held)
 	}
 	waits := r.nas.hold("purge: waiting")
+	// The jump also has both daemons offline for a moment. If that spoils the look at the target, the job pauses for minutes.
 	r.clock.By(2 * time.Hour)
-	waits.await()
+	r.hurryUntil(j.ID, "waiting at the source", func(archiveJob) bool { return waits.isReached() })
 	sameListing(t, trash(t, r.nas), held)
 	waits.release()
 	r.nas.clock.By(2 * time.Hour) // its own hour is over, control's not_before is not
-	j = r.awaitJob(j.ID, "at purge", func(j archiveJob) bool { return j.State == "running" && j.Step != nil && *j.Step == "purge" })
+	j = r.hurryUntil(j.ID, "at purge", func(j archiveJob) bool { return j.State == "running" && j.Step != nil && *j.Step == "purge" })
 	sameListing(t, trash(t, r.nas), held)
 	r.nas.clock.By(48 * time.Hour)
 	j = r.hurry(j.ID, "completed")
