@@ -151,10 +151,10 @@ func (d *Daemon) emit(ctx context.Context, j *job, c *pb.Command, kind pb.JobEve
 			return context.Cause(ctx)
 		}
 	}
-	if ctx.Err() != nil {
+	event, at := j.next(ctx, c, kind, fill)
+	if event == nil {
 		return context.Cause(ctx)
 	}
-	event, at := j.next(c, kind, fill)
 	if kind == pb.JobEventKind_JOB_EVENT_KIND_STEP_COMPLETED {
 		d.o.Recorder.completed(event.GetJobId(), at)
 	}
@@ -165,10 +165,14 @@ func (d *Daemon) emit(ctx context.Context, j *job, c *pb.Command, kind pb.JobEve
 	return d.conn.Send(d.ctx, e, daemon.Bulk)
 }
 
-// next makes an event and moves the cursor.
-func (j *job) next(c *pb.Command, kind pb.JobEventKind, fill func(*pb.JobEvent)) (*pb.JobEvent, time.Time) {
+// next makes an event and moves the cursor; nil when ctx has ended. It looks under the lock, for a cancel changes the cursor's
+// state right after it has ended ctx.
+func (j *job) next(ctx context.Context, c *pb.Command, kind pb.JobEventKind, fill func(*pb.JobEvent)) (*pb.JobEvent, time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if ctx.Err() != nil {
+		return nil, time.Time{}
+	}
 	k := j.cursor
 	k.LastEventSequence++
 	switch kind {
