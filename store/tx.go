@@ -97,7 +97,9 @@ func (tx *Tx) InDoubt(fn func()) { tx.after = append(tx.after, hook{fn: fn, inDo
 // then the change may be there, and nobody else would ever be told of it. It is for waking readers and workers, who read the
 // database, and for dropping what is cached. fn must be right when nothing has changed; what it wakes must not have the same
 // write tried again at once.
-func (tx *Tx) Hint(fn func()) { tx.after = append(tx.after, hook{fn: fn, committed: true, inDoubt: true}) }
+func (tx *Tx) Hint(fn func()) {
+	tx.after = append(tx.after, hook{fn: fn, committed: true, inDoubt: true})
+}
 
 // AtEnd has fn called when the transaction's function has returned without an error, inside the transaction: its error is
 // that of the transaction. fn must not call AtEnd.
