@@ -120,6 +120,9 @@ func (m *meter) step(ctx context.Context, now time.Time) time.Duration {
 		return m.make(ctx, pb.JobEventKind_JOB_EVENT_KIND_RESUMED, now)
 	case moved && since < archive.ProgressAtMost:
 		return archive.ProgressAtMost - since
+	case m.stalled && changed && since >= archive.ProgressAtLeast:
+		// Nothing has moved. That makes an event only if a RESUME of control has set RUNNING meanwhile.
+		return m.make(ctx, pb.JobEventKind_JOB_EVENT_KIND_STALLED, now)
 	case moved, changed && since >= archive.ProgressAtLeast:
 		return m.make(ctx, pb.JobEventKind_JOB_EVENT_KIND_PROGRESS, now)
 	case m.stalled:
@@ -135,14 +138,17 @@ func (m *meter) step(ctx context.Context, now time.Time) time.Duration {
 
 // make stores an event of the kind. What could not be stored is tried again.
 func (m *meter) make(ctx context.Context, kind pb.JobEventKind, now time.Time) time.Duration {
-	p := m.last()
-	if kind == pb.JobEventKind_JOB_EVENT_KIND_STALLED {
-		p = proto.CloneOf(m.made)
-	}
+	// A report may come at any moment. The flags are cleared before the progress is taken, and a STALLED leaves a movement to
+	// the next event, so that none is lost.
+	stalls := kind == pb.JobEventKind_JOB_EVENT_KIND_STALLED
 	m.mu.Lock()
-	m.moved, m.changed = false, false
+	m.moved, m.changed = m.moved && stalls, false
 	idle := now.Sub(m.movedAt)
 	m.mu.Unlock()
+	p := m.last()
+	if stalls {
+		p = proto.CloneOf(m.made)
+	}
 	made := false
 	err := m.d.update(ctx, "daemon.progress", func(tx *store.Tx) (err error) {
 		made, err = m.d.progress(tx, m.w, kind, p)
@@ -151,12 +157,12 @@ func (m *meter) make(ctx context.Context, kind pb.JobEventKind, now time.Time) t
 	m.madeAt = m.d.o.Clock.Now()
 	if err != nil || !made {
 		m.mu.Lock()
-		m.moved, m.changed = m.moved || kind != pb.JobEventKind_JOB_EVENT_KIND_STALLED, true
+		m.moved, m.changed = m.moved || !stalls, true
 		m.mu.Unlock()
 		return archive.ProgressAtLeast
 	}
 	m.made = p
-	m.stalled = kind == pb.JobEventKind_JOB_EVENT_KIND_STALLED
+	m.stalled = stalls
 	if m.stalled {
 		return 0
 	}

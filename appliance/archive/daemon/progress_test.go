@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
@@ -85,9 +86,13 @@ func TestProgressOfflineIsReplacedInPlace(t *testing.T) {
 			t.Errorf("STALLED %v does not repeat %v", s, moved)
 		}
 		// A newer time, or the same counters again, is no movement.
-		c.task.Progress(bytesDone(300))
-		for range 5 * 60 {
-			r.clock.Advance(200 * time.Millisecond)
+		for range 10 {
+			c.task.Progress(bytesDone(300))
+			synctest.Wait()
+			if list := r.outbox(p); len(list) != 3 {
+				t.Fatalf("without movement: %v", list[len(list)-1].Event)
+			}
+			r.clock.Advance(archive.ProgressAtLeast / 2)
 		}
 		c.task.Progress(bytesDone(400))
 		r.until("RESUMED", row(4, resumed, 400))
