@@ -30,17 +30,11 @@ func (r *archiveRig) endRetention() {
 // hurry is await for a job whose pauses are cut short.
 func (r *archiveRig) hurry(id, state string) archiveJob {
 	r.t.Helper()
-	return r.hurryUntil(id, state, func(j archiveJob) bool { return j.State == state })
-}
-
-// hurryUntil is awaitJob without the job's pauses between attempts.
-func (r *archiveRig) hurryUntil(id, what string, as func(archiveJob) bool) archiveJob {
-	r.t.Helper()
-	return r.awaitJob(id, what, func(j archiveJob) bool {
+	return r.awaitJob(id, state, func(j archiveJob) bool {
 		if j.Waiting != nil && j.Waiting.Reason == "retry_backoff" {
 			r.Admin("POST", "/jobs/"+id+"/retry", map[string]any{})
 		}
-		return as(j)
+		return j.State == state
 	})
 }
 

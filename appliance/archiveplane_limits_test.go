@@ -29,20 +29,19 @@ func TestArchiveClockBehind(t *testing.T) {
 	copied := r.await(r.run("films", map[string]any{"policies": map[string]any{"keep_free_bytes": 1, "stage_methods": []string{"copy"}}}).ID, "completed")
 	r.clean()
 	r.alerted("clock_skew")
-	j := r.startJob(r.preview(r.evict(copied.ID, "films", nil)))
+	// Shorter than the offline threshold, so that no jump ends a connection, and the PURGE with it.
+	j := r.startJob(r.preview(r.evict(copied.ID, "films", map[string]any{"policies": map[string]any{"trash_retention_seconds": 1800}})))
 	j = r.awaitWait(j.ID, "retention")
 	held := trash(t, r.nas)
 	if len(held) != 1 {
 		t.Fatalf("in the trash: %v", held)
 	}
-	waits := r.nas.hold("purge: waiting")
-	// The jump also has both daemons offline for a moment. If that spoils the look at the target, the job pauses for minutes.
-	r.clock.By(2 * time.Hour)
-	r.hurryUntil(j.ID, "waiting at the source", func(archiveJob) bool { return waits.isReached() })
+	r.clock.By(31 * time.Minute)
+	r.nas.awaitTimes("purge: waiting", 1)
 	sameListing(t, trash(t, r.nas), held)
-	waits.release()
-	r.nas.clock.By(2 * time.Hour) // its own hour is over, control's not_before is not
-	j = r.hurryUntil(j.ID, "at purge", func(j archiveJob) bool { return j.State == "running" && j.Step != nil && *j.Step == "purge" })
+	r.nas.clock.By(31 * time.Minute) // its own half hour is over, control's not_before is not
+	r.await(j.ID, "stalled")
+	r.explained(j.ID, "Step PURGE waits for the clock of daemon nas", "behind", "Set the clock")
 	sameListing(t, trash(t, r.nas), held)
 	r.nas.clock.By(48 * time.Hour)
 	j = r.hurry(j.ID, "completed")

@@ -173,16 +173,6 @@ func (r *reins) hold(point string) *gate {
 	return g
 }
 
-// isReached reports whether the work has come to the gate.
-func (g *gate) isReached() bool {
-	select {
-	case <-g.reached:
-		return true
-	default:
-		return false
-	}
-}
-
 // await waits until the work is at the gate.
 func (g *gate) await() {
 	g.t.Helper()

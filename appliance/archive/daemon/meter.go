@@ -88,7 +88,7 @@ func completed(w *work, last *pb.Progress) *pb.Progress {
 
 // run makes events until ctx ends.
 func (m *meter) run(ctx context.Context) {
-	timer := m.d.o.Clock.NewTimer(archive.StalledAfter)
+	timer := m.d.o.Clock.NewTimer(0) // the wait counts from the step's beginning, not from this goroutine's
 	defer timer.Stop()
 	for {
 		select {

@@ -14,6 +14,10 @@ import (
 // for what only the person knows.
 func (jt *jobTx) advice(d Detail) (term.Sentence, error) {
 	j := &jt.row
+	if _, _, ok := jt.awaitsSourceClock(d); ok && (j.State == stateRunning || j.State == stateStalled) {
+		return jt.does("Set the clock that is wrong, that of the daemon's machine or of the server's: %s. Until then the trash stays.",
+			"daemons show", jt.daemonIn(stateRunning)), nil
+	}
 	switch j.State {
 	case statePending:
 		return jt.does("Cancel it, as a job is started when it is made: %s.", "jobs cancel"), nil

@@ -72,7 +72,10 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		if jt.view.PurgeDue() && slices.Contains(jt.actors(stateRunning), roleTarget) {
 			x.Summary = term.Say("The retention is over: the target proves its copy again before the trash is emptied.")
 		}
-		if j.State == stateStalled {
+		if behind, until, ok := jt.awaitsSourceClock(d); ok {
+			x.Summary, x.waitsFor = term.Say("Step %s waits for the clock of daemon %s.", step, jt.peers[j.SourceNo].Name), "time"
+			x.say("That clock is %s behind: by it the retention ends %s.", archive.SpanText(behind), archive.TimeText(until, now))
+		} else if j.State == stateStalled {
 			x.Summary = term.Say("Step %s makes no progress.", step)
 			if !j.MovedAt.IsZero() {
 				x.say("No byte or file counter has moved since %s.", archive.TimeText(j.MovedAt, now))
@@ -136,6 +139,17 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		x.say("Why it was made: %s.", why)
 	}
 	return nil
+}
+
+// awaitsSourceClock reports whether the source has a PURGE and, by its own clock, has still to wait for a minute or more:
+// how far that clock is behind, and when by control's the wait ends (archive 3.2).
+func (jt *jobTx) awaitsSourceClock(d Detail) (behind time.Duration, until time.Time, ok bool) {
+	j := &jt.row
+	behind = -time.Duration(jt.peers[j.SourceNo].ClockSkewMS) * time.Millisecond
+	until = j.RetainUntil.Add(behind)
+	return behind, until, until.Sub(jt.rtx.Now()) >= time.Minute && slices.ContainsFunc(d.Commands, func(c Sent) bool {
+		return c.Step == pb.JobStep_JOB_STEP_PURGE && c.State == command.Accepted && c.Lease == pb.LeaseState_LEASE_STATE_OPEN
+	})
 }
 
 // heldBack finds the command of a step that is not sent now.

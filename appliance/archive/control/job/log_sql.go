@@ -13,11 +13,11 @@ import (
 )
 
 const peerColumns = `daemon_no, id, name, generation, online, paused, limits, negotiated_minor, registered_at, last_seen_at,
-	generation_used`
+	generation_used, clock_skew_ms`
 
 func scanPeer(row *store.Row) (p Peer, err error) {
 	err = row.Scan(&p.No, &p.ID, &p.Name, &p.Generation, &p.Online, &p.Paused, &p.Limits, &p.Minor, &p.RegisteredAt,
-		&p.LastSeenAt, &p.GenerationUsed)
+		&p.LastSeenAt, &p.GenerationUsed, &p.ClockSkewMS)
 	return p, err
 }
 

@@ -101,6 +101,7 @@ type Peer struct {
 	RegisteredAt   time.Time
 	LastSeenAt     time.Time
 	GenerationUsed int64
+	ClockSkewMS    int64 // how far its clock is ahead; for explanations alone
 }
 
 // Stored is one row of events.

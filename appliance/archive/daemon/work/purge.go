@@ -59,14 +59,26 @@ func (w *Worker) until(ctx context.Context, t *daemon.Task) error {
 	}
 	timer := w.o.Clock.NewTimer(left)
 	defer timer.Stop()
+	look := w.o.Clock.NewTimer(lookAtClock)
+	defer look.Stop()
 	w.o.Reached("purge: waiting")
-	select {
-	case <-timer.C():
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	for {
+		select {
+		case <-timer.C():
+			return nil
+		case <-look.C():
+			look.Reset(lookAtClock)
+			if retained(t, released.GetRelease(), w.o.Clock.Now()) <= 0 {
+				return nil
+			}
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
 	}
 }
+
+// lookAtClock is how often a PURGE that waits reads the clock: a timer does not notice that somebody has set it.
+const lookAtClock = time.Minute
 
 // retained is how long the trash must stay from now. A release that this clock dates in the future was made at the latest now.
 // Without evidence, as with a daemon whose database was lost, only control knows when the content was released.
