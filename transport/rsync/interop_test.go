@@ -98,7 +98,7 @@ func TestInteropRsyncGoesOnWhereItBrokeOff(t *testing.T) {
 		t.Fatalf("a cut: %v", err)
 	}
 	begun := r.got("payload/2")
-	if len(begun) < mib || len(begun) == 6*mib || !bytes.HasPrefix(files["payload/2"], begun) {
+	if len(begun) == 0 || len(begun) == 6*mib || !bytes.HasPrefix(files["payload/2"], begun) {
 		t.Fatalf("%d bytes are left, or they are not the file's beginning", len(begun))
 	}
 	before, told := r.Sent.Load(), map[string]bool{}
@@ -136,11 +136,13 @@ func TestInteropRsyncKeepsHolesAndDoesNotSendThem(t *testing.T) {
 	if r.pull(t.Context(), p) == nil || len(r.got("payload/10")) == len(want) || !bytes.HasPrefix(want, r.got("payload/10")) {
 		t.Fatal("a cut does not leave the file's beginning")
 	}
+	before, missing := r.Sent.Load(), int64(len(want)-len(r.got("payload/10")))
 	check(t, r.pull(t.Context(), p))
 	st, err := os.Stat(filepath.Join(r.here, "payload/10"))
 	check(t, err)
-	if used := st.Sys().(*syscall.Stat_t).Blocks * 512; !bytes.Equal(r.got("payload/10"), want) || used > 2*mib+mib/4 || r.Sent.Load() > 3*mib {
-		t.Errorf("2 MiB of data differ, or take %d bytes on the disk and %d on the wire", used, r.Sent.Load())
+	used, sent := st.Sys().(*syscall.Stat_t).Blocks*512, r.Sent.Load()-before
+	if !bytes.Equal(r.got("payload/10"), want) || used > 2*mib+mib/4 || sent > 2*mib+mib/4 {
+		t.Errorf("2 MiB of data differ, or take %d bytes on the disk, and %d on the wire for the last %d", used, sent, missing)
 	}
 }
 
@@ -283,13 +285,20 @@ func TestInteropRsyncTrustsOnlyWhatIsKnown(t *testing.T) {
 	defer root.Close()
 	var whole int
 	var bytesDone int64
+	var had [2]int64 // before the first login, and before the second
 	dir, err := arrival.Open(t.Context(), arrival.Options{Root: root, Dir: "job", Files: files, Keep: func(context.Context, []byte) error { return nil },
-		Progress: func(files int, logical, _ int64) { whole, bytesDone = files, logical }})
+		Progress: func(files int, logical, _ int64) {
+			whole, bytesDone = files, logical
+			if n := r.Logins.Load(); n < 2 {
+				had[n] = logical
+			}
+		}})
 	check(t, err)
 	defer dir.Close()
 	c := rsync.New(filepath.Join(r.home, "ssh"), []rsync.Key{r.key})
 	defer c.Close()
-	r.Limit.Store(2*mib + mib/2)
+	const cut = 3 * mib
+	r.Limit.Store(cut)
 	_, err = c.Carry(t.Context(), &work.Delivery{JobDir: "j", Begin: func(work.ReadFunc) (*arrival.Dir, error) { return dir, nil },
 		Route: &pb.Route{Source: &pb.RouteEndpoint{Endpoint: &pb.RouteEndpoint_Rsync{Rsync: r.Login}}}})
 	check(t, err)
@@ -298,7 +307,10 @@ func TestInteropRsyncTrustsOnlyWhatIsKnown(t *testing.T) {
 			t.Errorf("%s differs", f.Name)
 		}
 	}
-	if whole != 5 || bytesDone != 5*mib || r.Logins.Load() != 2 || r.Sent.Load() > 4*mib+mib/2 {
-		t.Errorf("progress says %d files and %d bytes; %d bytes were sent in %d logins", whole, bytesDone, r.Sent.Load(), r.Logins.Load())
+	if whole != 5 || bytesDone != 5*mib || r.Logins.Load() != 2 || had[0] != mib {
+		t.Errorf("progress says %d files and %d bytes after %d logins, and %d bytes before them", whole, bytesDone, r.Logins.Load(), had[0])
+	}
+	if sent, missing := r.Sent.Load()-cut, 5*mib-had[1]; sent > missing+128<<10 {
+		t.Errorf("after the cut %d bytes were sent for %d that were missing", sent, missing)
 	}
 }

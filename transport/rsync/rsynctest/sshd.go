@@ -27,6 +27,7 @@ type Server struct {
 	// Sent counts the bytes to clients, Logins the connections.
 	Sent, Logins atomic.Int64
 	// When Sent passes a Limit other than 0, the connection stands still while AtLimit runs and then ends. That happens once.
+	// Of the last 2 MiB before it, which is the window of ssh, any part may not reach rsync.
 	Limit   atomic.Int64
 	AtLimit func()
 
