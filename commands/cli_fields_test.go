@@ -167,7 +167,7 @@ func TestEveryFieldIsTypedSomewhere(t *testing.T) {
 			opts := newOptions(Stdio{In: strings.NewReader("long enough word\nlong enough word\n"), Out: io.Discard, Err: &talk,
 				Env: []string{"SIGNALBOX_SERVER=" + server.URL}}, Assets{})
 			opts.retryDelay = time.Millisecond
-			root := newRootCommand(opts)
+			root := newRootFor(opts, args)
 			root.SetArgs(slices.Concat(args, yes))
 			var err error
 			if cmd, err = root.ExecuteContextC(t.Context()); err == nil || !strings.Contains(err.Error(), "--yes") {

@@ -17,11 +17,15 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// addWebFlags gives --web to the commands of webPages.
-func (o *options) addWebFlags(root *cobra.Command) {
+// addWebFlags gives --web to those commands of webPages that are below the named ones.
+func (o *options) addWebFlags(root *cobra.Command, tops []string) {
 	for _, p := range webPages() {
 		for name := range strings.SplitSeq(p.commands, ", ") {
-			cmd, rest, err := root.Find(strings.Fields(name))
+			path := strings.Fields(name)
+			if !slices.Contains(tops, path[0]) {
+				continue
+			}
+			cmd, rest, err := root.Find(path)
 			if err != nil || len(rest) > 0 {
 				panic("webPages: no command " + name)
 			}

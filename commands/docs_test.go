@@ -88,7 +88,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 
 // parseOnly finds the command that the arguments name and checks flags and arguments without running it.
 func parseOnly(args []string) error {
-	root := newRootCommand(newOptions(Stdio{}, Assets{}))
+	root := newRootFor(newOptions(Stdio{}, Assets{}), args)
 	cmd, rest, err := root.Find(args)
 	if err != nil {
 		return err

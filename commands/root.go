@@ -50,11 +50,7 @@ func newOptions(stdio Stdio, assets Assets) *options {
 }
 
 func (o *options) execute(ctx context.Context, args []string) int {
-	newRoot := newRootCommand
-	if len(args) > 0 && args[0] == "serve" {
-		newRoot = newServeRoot
-	}
-	root := newRoot(o)
+	root := newRootFor(o, args)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err != nil {
@@ -72,14 +68,6 @@ func asksForJSON(args []string) bool {
 		args = args[:end]
 	}
 	return slices.Contains(args, "--json")
-}
-
-// newServeRoot is the tree with serve alone. The other commands would take a tenth of the server's start.
-func newServeRoot(opts *options) *cobra.Command {
-	root := newBareRoot(opts)
-	root.AddCommand(newServeCommand(opts))
-	checkUsage(root)
-	return root
 }
 
 func newBareRoot(opts *options) *cobra.Command {
@@ -117,63 +105,6 @@ or to a remote one with --server and an API key.
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err: wordFlagError(err)} })
 	root.CompletionOptions.DisableDefaultCmd = true
 	opts.addGlobalFlags(root)
-	return root
-}
-
-func newRootCommand(opts *options) *cobra.Command {
-	root := newBareRoot(opts)
-	root.AddCommand(
-		newServeCommand(opts),
-		newConfigCommand(opts),
-		newStatusCommand(opts),
-		newHealthcheckCommand(opts),
-		newTLSCommand(opts),
-		newDoctorCommand(opts),
-		newProjectsCommand(opts),
-		newAgentsCommand(opts),
-		newCommandsCommand(opts),
-		newSchedulesCommand(opts),
-		newAutomationCommand(opts),
-		newBulkRetriesCommand(opts),
-		newDeadLettersCommand(opts),
-		newEventsCommand(opts),
-		newTasksCommand(opts),
-		newFailuresCommand(opts),
-		newTrendsCommand(opts),
-		newFiresCommand(opts),
-		newWorkersCommand(opts),
-		newQueuesCommand(opts),
-		newAuditCommand(opts),
-		newAPIKeysCommand(opts),
-		newNotificationsCommand(opts),
-		newRoomsCommand(opts),
-		newPeopleCommand(opts),
-		newMembersCommand(opts),
-		newInvitationsCommand(opts),
-		newSessionsCommand(opts),
-		newConsoleCommand(opts),
-		newRoomAgentsCommand(opts),
-		newConnectionsCommand(opts),
-		newDaemonCommand(opts),
-		newDaemonsCommand(opts),
-		newInventoryCommand(opts),
-		newCopiesCommand(opts),
-		newRoutesCommand(opts),
-		newJobsCommand(opts),
-		newBatchesCommand(opts),
-		newPoliciesCommand(opts),
-		newManifestCommand(opts),
-		newBackupCommand(opts),
-		newRestoreCommand(opts),
-		newUpgradeCommand(opts),
-		newDBCommand(opts),
-		newBenchCommand(opts),
-		newConformanceCommand(opts),
-		newVersionCommand(opts),
-		newCompletionCommand(opts),
-	)
-	opts.addWebFlags(root)
-	checkUsage(root)
 	return root
 }
 

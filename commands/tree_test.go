@@ -88,7 +88,7 @@ func parseLine(rest string) error {
 	for _, w := range words.FindAllString(rest, -1) {
 		args = append(args, strings.Trim(w, `'"`))
 	}
-	root := newRootCommand(newOptions(Stdio{}, Assets{}))
+	root := newRootFor(newOptions(Stdio{}, Assets{}), args)
 	target, left, err := root.Find(args)
 	if err == nil {
 		err = target.ParseFlags(left)
@@ -351,18 +351,20 @@ func TestSettingFlagsDoNotHideGlobalFlags(t *testing.T) {
 	}
 }
 
-func TestServeIsTheSameWithoutTheOtherCommands(t *testing.T) {
+func TestEveryCommandIsTheSameWithoutTheOthers(t *testing.T) {
 	t.Parallel()
-	for _, args := range [][]string{{"serve", "--help"}, {"serve", "more"}, {"serve", "--no-such-flag"}} {
-		said := func(newRoot func(*options) *cobra.Command) string {
-			var out bytes.Buffer
-			root := newRoot(newOptions(Stdio{Out: &out, Err: &out}, Assets{}))
-			root.SetArgs(args)
-			err := root.Execute()
-			return fmt.Sprintln(out.String(), err, exitCode(err))
-		}
-		if alone, among := said(newServeRoot), said(newRootCommand); alone != among {
-			t.Errorf("%v says\n%s\nand in the whole tree\n%s", args, alone, among)
+	described := func(top *cobra.Command) (text string) {
+		walk(top, func(cmd *cobra.Command) { text += cmd.UsageString() })
+		return text
+	}
+	for _, among := range newRootCommand(newOptions(Stdio{}, Assets{})).Commands() {
+		made := newRootFor(newOptions(Stdio{}, Assets{}), []string{among.Name()}).Commands()
+		switch {
+		case among.Name() == "completion":
+		case len(made) != 1:
+			t.Errorf("%s is not in topCommands by that name", among.Name())
+		case described(made[0]) != described(among):
+			t.Errorf("%s is alone\n%s\nand in the whole tree\n%s", among.Name(), described(made[0]), described(among))
 		}
 	}
 }
