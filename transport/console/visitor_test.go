@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -104,11 +103,16 @@ func (v *visitor) send(method, path string, form url.Values) seen {
 	return p
 }
 
-var tags = regexp.MustCompile(`(?s)^.*?<main[^>]*>|</main>.*$|<[^>]*>`)
-
 // text is what the main part says, with one space for every run of tags and spaces.
 func (p seen) text() string {
-	return strings.Join(strings.Fields(html.UnescapeString(tags.ReplaceAllString(p.html, " "))), " ")
+	rest, _, _ := strings.Cut(p.html[max(strings.Index(p.html, "<main"), 0):], "</main>")
+	var text strings.Builder
+	for rest != "" { // a regular expression for this took a quarter of these tests' time under the race detector
+		before, tag, _ := strings.Cut(rest, "<")
+		text.WriteString(before + " ")
+		_, rest, _ = strings.Cut(tag, ">")
+	}
+	return strings.Join(strings.Fields(html.UnescapeString(text.String())), " ")
 }
 
 // shows wants status 200 and all these texts.
