@@ -4,6 +4,7 @@ package commands
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 
 	"signalbox/appliance/appliancetest/browser"
@@ -17,8 +18,13 @@ func TestInteropNewcomer(t *testing.T) {
 	r.server.start()
 	var link any
 	(&proxied{t: t, server: r.server}).cli(&link, "console", "link")
+	python, err := basePython()
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := "PATH=" + filepath.Dir(python) + ":" + os.Getenv("PATH")
 	browser.Run(t, "newcomer.js", link, browser.Favours{"paste": func(args []string) any {
-		r.startDaemon("example", "sh", append(os.Environ(), "TMPDIR="+r.dir, "Z4J_HOME="+r.dir+"/z4j"), "-c", args[0])
+		r.startDaemon("example", "sh", append(os.Environ(), path, "TMPDIR="+r.dir, "Z4J_HOME="+r.dir+"/z4j"), "-c", args[0])
 		return nil
 	}})
 }

@@ -20,6 +20,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -51,10 +52,20 @@ func findTools(t *testing.T) tools {
 	return tools{binary: buildBinary(t), python: python, redis: redis, source: source}
 }
 
+// basePython is the distribution's Python if that will do. It is built with a profile, and faster than one that a
+// version manager has compiled.
+var basePython = sync.OnceValues(func() (string, error) {
+	const system = "/usr/bin/python3"
+	if exec.Command(system, "-c", "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))").Run() == nil {
+		return system, nil
+	}
+	return exec.LookPath("python3")
+})
+
 // virtualEnvironment returns the Python of an environment with the requirements. It is kept in the user's cache under a
 // name made of the requirements and the Python version.
 func virtualEnvironment(requirements string) (string, error) {
-	base, err := exec.LookPath("python3")
+	base, err := basePython()
 	if err != nil {
 		return "", fmt.Errorf("install Python 3: %w", err)
 	}

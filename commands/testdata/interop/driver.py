@@ -1,9 +1,14 @@
 """Sends tasks and reads Celery's result backend for the interop tests: one JSON request a line, one JSON answer a line."""
 
 import json
+import os
 import sys
 
-from app import app
+from celery import Celery
+
+# Not the worker's application: importing the agent takes longer than all that most drivers do.
+app = Celery("driver", broker=os.environ["INTEROP_REDIS"], backend=os.environ["INTEROP_REDIS"])
+app.conf.task_default_queue = "interop"
 
 
 def send(request):
