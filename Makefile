@@ -15,13 +15,17 @@ CYCLONEDX   := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 # whose memory is none of Go's, so the detector would look at each of its accesses and pass over it, which makes the tests
 # three to five times slower. (The driver, modernc.org/sqlite, stays in: its sync.Map is the one that the whole program uses.)
 UNWATCHED := modernc.org/sqlite/lib modernc.org/libc modernc.org/memory signalbox/store/storetest/unwatched
+# The detector comes with checks of unsafe pointers; they stay on in our own code. The last pattern that fits a package counts.
+RACEFLAGS = -race -gcflags="all=$(NO_DWARF) -d=checkptr=0" -gcflags=signalbox/...=$(NO_DWARF) $(UNWATCHED:%=-gcflags="%=$(NO_DWARF) -race=false")
 # Without atexit_sleep_ms the detector waits a second at the end of each process.
-RACETEST = SIGNALBOX_SAMPLE=$(SAMPLE) GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GOTEST) -race $(UNWATCHED:%=-gcflags=%=-race=false)
+RACETEST = SIGNALBOX_SAMPLE=$(SAMPLE) GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS)
 
 # All else is without cgo, as the program is shipped, and with the same flags, so that each dependency is compiled once for all.
-# -trimpath lets all checkouts share what is compiled.
+# -trimpath lets all checkouts share what is compiled. No program made here keeps its tables for debuggers, and the linker is a
+# seventh faster when it need not read them.
+NO_DWARF := -dwarf=false
 export CGO_ENABLED := 0
-export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
+export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=$(NO_DWARF)
 
 # Tests that prove nothing about disks keep their files in memory, where a commit takes a tenth of the time. That needs
 # 4 GiB free in /dev/shm and the right to run programs from it; `make test RAMDISK=` does without.
@@ -217,15 +221,19 @@ soak:
 # The targets are found in the source: to be asked for its own, each package's tests would have to be linked.
 FUZZED = $(sort $(patsubst ./%/,fuzz/%,$(dir $(shell grep -rl --include='*_test.go' '^func Fuzz' .))))
 
+# Guidance by coverage needs the program compiled once more, and pays in long runs only: those for which FUZZTIME is given.
+# SQLite gets no counters: the fuzzer would compare them all for each input.
+GUIDED = $(if $(filter file,$(origin FUZZTIME)),,-gcflags=modernc.org/...=-d=libfuzzer=0 -fuzz .)
+
 ## fuzz: every fuzz target for FUZZTIME, one package on each processor; the first alone, lest two compile SQLite at once
 fuzz:
 	@$(MAKE) --no-print-directory $(firstword $(FUZZED))
 	@$(MAKE) --no-print-directory -j $(CORES) $(wordlist 2,$(words $(FUZZED)),$(FUZZED))
 
-# A package is linked once for all its targets. SQLite gets no coverage counters: the fuzzer would compare them all for each input.
+# A package is linked once for all its targets.
 fuzz/%:
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cd $* && \
-	$(GOTEST) -c -o $$dir/test -ldflags '-s -w' -gcflags=modernc.org/...=-d=libfuzzer=0 -fuzz . && \
+	$(GOTEST) -c -o $$dir/test -ldflags '-s -w' $(GUIDED) && \
 	for name in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\).*/\1/p' *_test.go); do \
 	  out=$$($(IN_MEMORY) $$dir/test -test.run '^$$' -test.fuzz "^$$name\$$" -test.fuzztime $(FUZZTIME) -test.parallel 1 \
 	    -test.fuzzcachedir "$$($(GO) env GOCACHE)/fuzz/signalbox/$*" 2>&1) || { echo "$$out"; exit 1; }; \
