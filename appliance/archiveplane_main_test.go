@@ -304,7 +304,7 @@ const lookEvery = 25 * time.Millisecond
 // Eventually is that of the server with more patience, and the story of a failure.
 func (r *archiveRig) Eventually(what string, condition func() bool) {
 	r.t.Helper()
-	for deadline := time.Now().Add(2 * appliancetest.Wait); !appliancetest.Poll(condition); {
+	for deadline := time.Now().Add(2 * appliancetest.Wait); !appliancetest.LookOnce(condition); {
 		if time.Now().After(deadline) {
 			_, jobs := r.Admin("GET", "/jobs", nil)
 			r.t.Fatalf("%s: did not come within %v: %s\n%+v %+v\n%s", what, 2*appliancetest.Wait, jobs, r.nas.lastStatus(), r.vault.lastStatus(), r.logs)
@@ -329,7 +329,7 @@ func (r *archiveRig) awaitJob(id, what string, as func(archiveJob) bool) archive
 	r.t.Helper()
 	for deadline := time.Now().Add(2 * appliancetest.Wait); ; {
 		var j archiveJob
-		if appliancetest.Poll(func() bool { j = r.job(id); return as(j) }) {
+		if appliancetest.LookOnce(func() bool { j = r.job(id); return as(j) }) {
 			return j
 		}
 		if time.Now().After(deadline) || slices.Contains([]string{"completed", "failed", "cancelled", "manual"}, j.State) {

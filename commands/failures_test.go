@@ -54,12 +54,15 @@ func TestFailureScripts(t *testing.T) {
 	commands["until"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		want := regexp.MustCompile(args[0])
 		var out strings.Builder
-		if !appliancetest.Poll(func() bool {
+		printed := func() bool {
 			out.Reset()
 			Execute(t.Context(), args[1:], Stdio{Out: &out, Err: &out, Env: []string{"SIGNALBOX_DATA_DIR=" + ts.Getenv("SIGNALBOX_DATA_DIR")}}, Assets{})
 			return want.MatchString(out.String())
-		}) {
-			ts.Fatalf("never printed %s, but:\n%s", want, &out)
+		}
+		for end := time.Now().Add(appliancetest.Wait); !appliancetest.LookOnce(printed); {
+			if time.Now().After(end) {
+				ts.Fatalf("never printed %s, but:\n%s", want, &out)
+			}
 		}
 	}
 	testscript.Run(t, testscript.Params{

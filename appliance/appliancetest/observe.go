@@ -180,12 +180,12 @@ func (s *Server) Unchanged(before State, without ...string) {
 // Eventually fails the test unless the condition comes true. It is for what follows an answer without being part of it.
 func (s *Server) Eventually(what string, condition func() bool) {
 	s.t.Helper()
-	s.Pump(0, what, func(<-chan time.Time) bool { return Poll(condition) })
+	s.Pump(0, what, func(<-chan time.Time) bool { return LookOnce(condition) })
 }
 
-// Poll asks the condition once, and pauses when it does not hold: the longer, the more the asking took, so that a test that
+// LookOnce asks the condition once, and pauses when it does not hold: the longer, the more the asking took, so that a test that
 // waits leaves the processors to what it waits for.
-func Poll(condition func() bool) bool {
+func LookOnce(condition func() bool) bool {
 	begun := time.Now()
 	if condition() {
 		return true

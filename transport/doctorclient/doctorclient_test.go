@@ -206,7 +206,7 @@ func (r *rig) holdBack(resp *http.Response) error {
 	pumped := make(chan struct{})
 	go func() {
 		defer close(pumped)
-		for !appliancetest.Poll(read.Load) {
+		for !appliancetest.LookOnce(read.Load) {
 			r.Clock.Advance(streamHold)
 		}
 	}()
