@@ -74,7 +74,8 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		}
 		if behind, until, ok := jt.awaitsSourceClock(d); ok {
 			x.Summary, x.waitsFor = term.Say("Step %s waits for the clock of daemon %s.", step, jt.peers[j.SourceNo].Name), "time"
-			x.say("That clock is %s behind: by it the retention ends %s.", archive.SpanText(behind), archive.TimeText(until, now))
+			x.say("That clock is %s behind the server's, or the server's is ahead. By the daemon's the retention ends %s.",
+				archive.SpanText(behind), archive.TimeText(until, now))
 		} else if j.State == stateStalled {
 			x.Summary = term.Say("Step %s makes no progress.", step)
 			if !j.MovedAt.IsZero() {
@@ -141,13 +142,13 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 	return nil
 }
 
-// awaitsSourceClock reports whether the source has a PURGE and, by its own clock, has still to wait for a minute or more:
+// awaitsSourceClock reports whether the source has a PURGE and, since its clock is behind, still a minute or more to wait:
 // how far that clock is behind, and when by control's the wait ends (archive 3.2).
 func (jt *jobTx) awaitsSourceClock(d Detail) (behind time.Duration, until time.Time, ok bool) {
 	j := &jt.row
 	behind = -time.Duration(jt.peers[j.SourceNo].ClockSkewMS) * time.Millisecond
 	until = j.RetainUntil.Add(behind)
-	return behind, until, until.Sub(jt.rtx.Now()) >= time.Minute && slices.ContainsFunc(d.Commands, func(c Sent) bool {
+	return behind, until, min(behind, until.Sub(jt.rtx.Now())) >= time.Minute && slices.ContainsFunc(d.Commands, func(c Sent) bool {
 		return c.Step == pb.JobStep_JOB_STEP_PURGE && c.State == command.Accepted && c.Lease == pb.LeaseState_LEASE_STATE_OPEN
 	})
 }
