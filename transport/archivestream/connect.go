@@ -196,7 +196,8 @@ func (n *Node) take(soon context.Context, route *pb.Route) (*offer, error) {
 		delete(n.offered, route.GetRouteId())
 		n.mu.Unlock()
 		if o != nil {
-			if o.peer == peerOf(route, target).GetPublicKey() {
+			// The socket of a link that has ended is closed a moment later, and may carry an open until then.
+			if o.ctx.Err() == nil && o.peer == peerOf(route, target).GetPublicKey() {
 				return o, nil
 			}
 			o.close(errClosed)

@@ -108,6 +108,19 @@ func TestASourceKeepsAStreamReady(t *testing.T) {
 			t.Error("a dropped stream lives")
 		}
 	})
+	bubble(t, "but not one that has ended and is still listed", func(t *testing.T, r *rig) {
+		defer r.offer()()
+		synctest.Wait()
+		ended := r.target.offered["route"]
+		r.target.Drop("route")
+		synctest.Wait()
+		r.target.offered["route"] = ended // as before its reader has noticed
+		soon, cancel := context.WithCancel(t.Context())
+		cancel()
+		if o, _ := r.target.take(soon, r.route); o == ended {
+			t.Error("a dropped stream is handed out")
+		}
+	})
 }
 
 func TestDeadPeersAreFound(t *testing.T) {
