@@ -34,7 +34,9 @@ exports.doubleClick = async (browser, { base, whole }) => {
     if (javaScriptEnabled) await liveState(page, 'live').then(fail);
     await click(page, 'Retry all that match');
     const [sent] = await Promise.all([page.waitForRequest((r) => r.method() === 'POST'), page.getByRole('button', { name: 'Retry 37 tasks' }).dblclick()]);
-    await page.waitForURL(/bulk-retries\/[0-9a-f-]{36}$/);
+    const arrived = () => page.waitForURL(/bulk-retries\/[0-9a-f-]{36}$/);
+    // The second click may abort the navigation of the first, which Playwright takes for the end of the wait.
+    await arrived().catch((error) => { if (!error.message.includes('ERR_ABORTED')) throw error; }).then(arrived);
     assert.ok(page.url().startsWith(base));
     if (javaScriptEnabled) { // the browser may have swallowed the second click, and the server must not depend on that
       const again = ([url, body]) => fetch(url, { method: 'POST', body: new URLSearchParams(body) }).then((answer) => answer.url);
