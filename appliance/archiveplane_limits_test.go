@@ -29,7 +29,7 @@ func TestArchiveClockBehind(t *testing.T) {
 	copied := r.await(r.run("films", map[string]any{"policies": map[string]any{"keep_free_bytes": 1, "stage_methods": []string{"copy"}}}).ID, "completed")
 	r.clean()
 	r.alerted("clock_skew")
-	// Shorter than the offline threshold, so that no jump ends a connection, and the PURGE with it.
+	// The retention is shorter than the offline threshold, so that a jump past it ends no connection, and so no PURGE.
 	j := r.startJob(r.preview(r.evict(copied.ID, "films", map[string]any{"policies": map[string]any{"trash_retention_seconds": 1800}})))
 	j = r.awaitWait(j.ID, "retention")
 	held := trash(t, r.nas)

@@ -52,8 +52,8 @@ func findTools(t *testing.T) tools {
 	return tools{binary: buildBinary(t), python: python, redis: redis, source: source}
 }
 
-// basePython is the distribution's Python if that will do. It is built with a profile, and faster than one that a
-// version manager has compiled.
+// basePython is the distribution's Python if that will do: it is optimised more, and so faster, than one that a version
+// manager has compiled.
 var basePython = sync.OnceValues(func() (string, error) {
 	const system = "/usr/bin/python3"
 	if exec.Command(system, "-c", "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))").Run() == nil {

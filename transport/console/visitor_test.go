@@ -107,7 +107,7 @@ func (v *visitor) send(method, path string, form url.Values) seen {
 func (p seen) text() string {
 	rest, _, _ := strings.Cut(p.html[max(strings.Index(p.html, "<main"), 0):], "</main>")
 	var text strings.Builder
-	for rest != "" { // a regular expression for this took a quarter of these tests' time under the race detector
+	for rest != "" { // by hand: a regular expression is very slow under the race detector
 		before, tag, _ := strings.Cut(rest, "<")
 		text.WriteString(before + " ")
 		_, rest, _ = strings.Cut(tag, ">")
