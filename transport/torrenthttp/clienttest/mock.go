@@ -38,6 +38,7 @@ type Mocked struct {
 	noGroups bool
 	quota    bool
 	hook     func(call string) bool
+	later    []func() // what it does in the background, one at each call
 
 	// Of qBittorrent: what sync/maindata told last, by session.
 	told       map[string]*maindata
@@ -147,6 +148,10 @@ func (m *Mocked) Fill(metainfo ...[]byte) {
 // begins notes a call and reports whether it is to be carried out.
 func (m *Mocked) begins(w http.ResponseWriter, call string) bool {
 	m.calls = append(m.calls, call)
+	if len(m.later) > 0 {
+		m.later[0]()
+		m.later = m.later[1:]
+	}
 	if m.hook != nil && m.hook(call) {
 		http.Error(w, "out of order", http.StatusInternalServerError)
 		return false
@@ -340,15 +345,17 @@ func (m *Mocked) start(h *held) {
 	}
 }
 
-// remove takes a moment. The partfile goes in any case.
+// remove takes a moment. qBittorrent deletes the partfile in any case, some time after it has stopped to list the torrent.
 func (m *Mocked) remove(h *held, withFiles bool) {
 	for i := range h.names {
 		if name, _ := m.file(h, i); withFiles {
 			_ = os.Remove(name)
 		}
 	}
-	_ = os.Remove(path.Join(m.local(h.place()), "."+h.handle+".parts"))
 	h.steps = []func(){func() {}, func() {
+		if m.kind == QBittorrent {
+			m.later = append(m.later, func() {}, func() {}, func() { _ = os.Remove(path.Join(m.local(h.place()), "."+h.handle+".parts")) })
+		}
 		h.hidden = true
 		delete(m.torrents, h.handle)
 		_ = os.Remove(path.Join(m.torrentsDir, h.handle+".torrent"))

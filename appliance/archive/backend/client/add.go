@@ -72,20 +72,24 @@ func (b *Backend) AddStopped(ctx context.Context, a backend.Addition) (string, e
 		return "", err
 	}
 	defer unlock()
-	if _, err := b.add(ctx, a.Metainfo, m, e, a.Proven); err != nil {
+	v, err := b.plan(ctx, a.Metainfo, m, e)
+	if err != nil {
+		return "", err
+	}
+	if _, err := b.add(ctx, v, e.Settings, a.Proven); err != nil {
 		return "", err
 	}
 	return id, nil
 }
 
-// add has the client hold a torrent as the entry says, stopped, and returns the view that it went by.
-func (b *Backend) add(ctx context.Context, raw []byte, m *torrent.Metainfo, e entry, proven *verify.Result) (*view, error) {
-	v, err := b.plan(ctx, raw, m, e)
+// add has the client hold a torrent as it is planned, stopped, and returns the view that it went by.
+func (b *Backend) add(ctx context.Context, v *view, s Settings, proven *verify.Result) (*view, error) {
+	m := v.m
+	dir, err := b.UnmapPath(v.at)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := b.UnmapPath(v.at)
-	if err != nil {
+	if err := b.endTakeOut(ctx, v); err != nil {
 		return nil, err
 	}
 	t, found, err := b.holding(ctx, m)
@@ -112,14 +116,14 @@ func (b *Backend) add(ctx context.Context, raw []byte, m *torrent.Metainfo, e en
 	if err := b.prove(ctx, v); err != nil {
 		return nil, err
 	}
-	a := v.addition(dir, e.Settings)
+	a := v.addition(dir, s)
 	if !found {
 		if err := b.sparesOthers(ctx, v, a); err != nil {
 			return nil, err
 		}
 	}
 	again := hasNote(v.root, v.id, addingNote)
-	if err := putNote(v.root, v.id, addingNote, raw); err != nil {
+	if err := putNote(v.root, v.id, addingNote, v.raw); err != nil {
 		return nil, err
 	}
 	if !found {
@@ -140,7 +144,7 @@ func (b *Backend) add(ctx context.Context, raw []byte, m *torrent.Metainfo, e en
 		return nil, err // the next call goes on from here
 	}
 	if v.t.Handle != "" {
-		if err := b.forget(ctx, v.t.Handle); err != nil {
+		if err := b.takeOut(ctx, v); err != nil {
 			return nil, err
 		}
 	}

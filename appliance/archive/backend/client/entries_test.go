@@ -197,10 +197,8 @@ func sharedPieces(t *testing.T, r *rig) {
 	wantError(t, found.Err, "RESOURCE_INCOMPLETE", "show/a shares a piece")
 }
 
-func partfileProvesSharedPieces(t *testing.T, start starter) {
-	r := newRig(t, start, clienttest.Options{})
-	s := r.lay("")
-	r.p.Seed(t, s.raw, clienttest.Torrent{Unwanted: []int{1}, Stopped: true})
+// middleInPartfile replaces the file in the middle by a partfile with its ends, and returns that.
+func (r *rig) middleInPartfile(s show) []byte {
 	part := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, 10), 16384)
 	for _, slot := range []int32{-1, -1, -1, 1, -1, -1, -1, 0, -1, -1} {
 		part = binary.BigEndian.AppendUint32(part, uint32(slot))
@@ -208,7 +206,15 @@ func partfileProvesSharedPieces(t *testing.T, start starter) {
 	part = append(part, make([]byte, 1024-len(part)+2*16384)...)
 	copy(part[1024:], files()[1].Data[7*16384-50_000:])
 	copy(part[1024+16384+50_000-3*16384:], files()[1].Data)
-	must(t, os.Remove(r.dir+"/show/"+files()[1].Path), os.WriteFile(r.dir+"/."+s.hash+".parts", part, 0o644))
+	must(r.t, os.Remove(r.dir+"/show/"+files()[1].Path), os.WriteFile(r.dir+"/."+s.hash+".parts", part, 0o644))
+	return part
+}
+
+func partfileProvesSharedPieces(t *testing.T, start starter) {
+	r := newRig(t, start, clienttest.Options{})
+	s := r.lay("")
+	r.p.Seed(t, s.raw, clienttest.Torrent{Unwanted: []int{1}, Stopped: true})
+	part := r.middleInPartfile(s)
 	if h := r.tree(s).Header; h.Totals.CompletedSelected != 80_000 || h.Partfile.GetPiecesStored() != 2 || h.Partfile.GetBytes() != uint64(len(part)) {
 		t.Errorf("%v", h)
 	}
@@ -224,6 +230,41 @@ func partfileProvesSharedPieces(t *testing.T, start starter) {
 	if tree := r.tree(s); tree.Files.Entry(0).CompletedBytes != 3*16384 || tree.Files.Entry(2).CompletedBytes != 30_000 {
 		t.Errorf("%v", tree.Header)
 	}
+}
+
+func TestRefusedTorrentLeavesItsPartfile(t *testing.T) {
+	eachMock(t, "qbittorrent 5.3", func(t *testing.T, start starter) {
+		for _, interrupted := range []bool{false, true} {
+			r := newRig(t, start, clienttest.Options{})
+			s := r.lay("")
+			r.middleInPartfile(s)
+			a := s.at("")
+			a.Selected = archive.Indices(0, 2).Message()
+			must(t, os.Chmod(r.dir+"/show/a", 0o600))
+			same := untouched(t, r.dir)
+			if interrupted { // between the removal of the torrent and that of its partfile
+				removed := false
+				r.p.Mock.Fail(func(call string) bool {
+					defer func() { removed = removed || call == "torrents/delete" }()
+					return removed
+				})
+				if _, err := r.AddStopped(t.Context(), a); !archive.Retryable(backend.CodeOf(err)) {
+					t.Fatal(err)
+				}
+				r.p.Mock.Fail(nil)
+				r.p.Torrent(t, s.hash) // the mock moves on when it is asked
+			}
+			_, err := r.with(nil).AddStopped(t.Context(), a)
+			wantError(t, err, "RESOURCE_INCOMPLETE", "does not accept show/a")
+			for range 3 {
+				r.wantEmptyClient()
+			}
+			same()
+			if left, _ := os.ReadDir(r.dir + "/.archive-control/client"); len(left) > 0 {
+				t.Errorf("notes are left: %v", left)
+			}
+		}
+	})
 }
 
 type opener struct {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -13,9 +12,6 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/copyfile"
-	"signalbox/appliance/archive/files/partfile"
-	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/loop"
 )
@@ -92,14 +88,8 @@ func (b *Backend) record(ctx context.Context, t Torrent, job string) error {
 	if err := disk.MakeDir(v.root, disk.TrashDir+"/"+job); err != nil {
 		return err
 	}
-	// qBittorrent deletes the partfile with the torrent, though it is told that files stay.
-	if v.lookForPartfile(); v.partfileName != "" {
-		if err := unlinkAll(v.root, parts); err != nil {
-			return err
-		}
-		if err := duplicate(ctx, v.root, v.id, v.partfileName, parts); err != nil {
-			return err
-		}
+	if err := v.savePartfile(ctx, parts); err != nil {
+		return err
 	}
 	if err := unlinkAll(v.root, record, metainfo); err != nil {
 		return err
@@ -108,23 +98,6 @@ func (b *Backend) record(ctx context.Context, t Torrent, job string) error {
 		return err
 	}
 	return disk.PlaceFile(v.root, record, data, 0o600)
-}
-
-// duplicate gives the bytes of a file another name, which appears whole or not at all.
-func duplicate(ctx context.Context, root *beneath.Root, id, from, to string) error {
-	temp := noteName(id, copyNote)
-	if err := errors.Join(disk.MakeDir(root, notesDir), unlinkAll(root, temp)); err != nil {
-		return err
-	}
-	methods := []archivepb.MaterializeMethod{archivepb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK, archivepb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}
-	if _, err := copyfile.Place(ctx, root, from, root, temp, methods, copyfile.Options{Mode: 0o644, SkipDigest: true}); err != nil {
-		return err
-	}
-	if err := root.RenameNoReplace(temp, root, to); err != nil {
-		return err
-	}
-	_, err := root.SyncDir(path.Dir(to))
-	return err
 }
 
 func unlinkAll(root *beneath.Root, names ...string) error {
@@ -203,16 +176,14 @@ func (b *Backend) restore(ctx context.Context, r Root, id, job string) (warning 
 		!slices.IsSorted(e.Unselected) || e.Limits.Check() != nil {
 		return "", damaged
 	}
-	if _, err := r.Dir.Lstat(parts); err == nil && pathrule.CheckDir(e.Dir) == nil {
-		name := path.Join(e.Dir, partfile.Names(m)[0])
-		if _, err := r.Dir.Lstat(name); beneath.IsNotFound(err) {
-			if err := duplicate(ctx, r.Dir, id, parts, name); err != nil {
-				return "", err
-			}
-		}
-	}
-	v, err := b.add(ctx, raw, m, e, nil)
+	v, err := b.plan(ctx, raw, m, e)
 	if err != nil {
+		return "", err
+	}
+	if err := b.putPartfileBack(ctx, v, parts); err != nil {
+		return "", err
+	}
+	if v, err = b.add(ctx, v, e.Settings, nil); err != nil {
 		return "", err
 	}
 	if warning, err = b.retune(ctx, v, e); err != nil || !e.Running {

@@ -191,6 +191,7 @@ func (v *view) look(ctx context.Context) error {
 }
 
 func (v *view) lookForPartfile() {
+	v.partfile, v.partfileName = beneath.Stat{}, ""
 	for _, name := range partfile.Names(v.m) {
 		if st, err := v.root.Lstat(path.Join(v.at.Dir, name)); err == nil && st.Mode.IsRegular() {
 			v.partfile, v.partfileName = st, path.Join(v.at.Dir, name)
