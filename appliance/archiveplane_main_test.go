@@ -304,11 +304,9 @@ const lookEvery = 25 * time.Millisecond
 // Eventually is that of the server with more patience, and the story of a failure.
 func (r *archiveRig) Eventually(what string, condition func() bool) {
 	r.t.Helper()
-	for deadline := time.Now().Add(2 * appliancetest.Wait); !appliancetest.LookOnce(condition); {
-		if time.Now().After(deadline) {
-			_, jobs := r.Admin("GET", "/jobs", nil)
-			r.t.Fatalf("%s: did not come within %v: %s\n%+v %+v\n%s", what, 2*appliancetest.Wait, jobs, r.nas.lastStatus(), r.vault.lastStatus(), r.logs)
-		}
+	if !appliancetest.Within(2*appliancetest.Wait, condition) {
+		_, jobs := r.Admin("GET", "/jobs", nil)
+		r.t.Fatalf("%s: did not come within %v: %s\n%+v %+v\n%s", what, 2*appliancetest.Wait, jobs, r.nas.lastStatus(), r.vault.lastStatus(), r.logs)
 	}
 }
 
@@ -327,15 +325,17 @@ func (r *archiveRig) awaitWait(id, reason string) archiveJob {
 // awaitJob waits until a job is as it should be. A job that goes no further by itself fails the test at once.
 func (r *archiveRig) awaitJob(id, what string, as func(archiveJob) bool) archiveJob {
 	r.t.Helper()
-	for deadline := time.Now().Add(2 * appliancetest.Wait); ; {
-		var j archiveJob
-		if appliancetest.LookOnce(func() bool { j = r.job(id); return as(j) }) {
-			return j
-		}
-		if time.Now().After(deadline) || slices.Contains([]string{"completed", "failed", "cancelled", "manual"}, j.State) {
-			r.t.Fatalf("job is %s and not %s: %s\n%s", j.State, what, r.story(id), r.logs)
-		}
+	var j archiveJob
+	reached := false
+	appliancetest.Within(2*appliancetest.Wait, func() bool {
+		j = r.job(id)
+		reached = as(j)
+		return reached || slices.Contains([]string{"completed", "failed", "cancelled", "manual"}, j.State)
+	})
+	if !reached {
+		r.t.Fatalf("job is %s and not %s: %s\n%s", j.State, what, r.story(id), r.logs)
 	}
+	return j
 }
 
 // fails checks what a job that failed says: the code, and words of the message.

@@ -127,11 +127,8 @@ func settled(t *testing.T, s *appliancetest.Server) func() {
 			}
 			return err != nil || n[0]+n[1] == 0
 		}
-		for end := time.Now().Add(appliancetest.Wait); !appliancetest.LookOnce(gone); {
-			if time.Now().After(end) {
-				t.Error("the server has not seen the end of a stream")
-				return
-			}
+		if !appliancetest.Within(appliancetest.Wait, gone) {
+			t.Error("the server has not seen the end of a stream")
 		}
 	}
 }

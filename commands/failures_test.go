@@ -59,10 +59,8 @@ func TestFailureScripts(t *testing.T) {
 			Execute(t.Context(), args[1:], Stdio{Out: &out, Err: &out, Env: []string{"SIGNALBOX_DATA_DIR=" + ts.Getenv("SIGNALBOX_DATA_DIR")}}, Assets{})
 			return want.MatchString(out.String())
 		}
-		for end := time.Now().Add(appliancetest.Wait); !appliancetest.LookOnce(printed); {
-			if time.Now().After(end) {
-				ts.Fatalf("never printed %s, but:\n%s", want, &out)
-			}
+		if !appliancetest.Within(appliancetest.Wait, printed) {
+			ts.Fatalf("never printed %s, but:\n%s", want, &out)
 		}
 	}
 	testscript.Run(t, testscript.Params{

@@ -183,6 +183,16 @@ func (s *Server) Eventually(what string, condition func() bool) {
 	s.Pump(0, what, func(<-chan time.Time) bool { return LookOnce(condition) })
 }
 
+// Within reports whether the condition comes true in that time.
+func Within(limit time.Duration, condition func() bool) bool {
+	for end := time.Now().Add(limit); !LookOnce(condition); {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}
+
 // LookOnce asks the condition once, and pauses when it does not hold: the longer, the more the asking took, so that a test that
 // waits leaves the processors to what it waits for.
 func LookOnce(condition func() bool) bool {

@@ -181,10 +181,8 @@ func (s *Shop) await(path, text string) {
 
 func (s *Shop) until(what string, condition func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(appliancetest.Wait); !appliancetest.LookOnce(condition); {
-		if time.Now().After(end) {
-			s.t.Fatalf("waited in vain until %s", what)
-		}
+	if !appliancetest.Within(appliancetest.Wait, condition) {
+		s.t.Fatalf("waited in vain until %s", what)
 	}
 }
 
