@@ -26,7 +26,7 @@ func offsets(length, every int64) (at []int64) {
 	for n := int64(0); n < length; n++ {
 		at = append(at, n)
 		if n >= every && !sweep.IsLong() {
-			n += rand.Int64N(80)
+			n += rand.Int64N(sweep.Size[int64](200, 80))
 		}
 	}
 	return at
@@ -83,7 +83,7 @@ func TestCutAtEveryByte(t *testing.T) {
 // now and then: an event whose handling failed comes again, no other does, and none is missing.
 func TestRandomCutsUnderLoad(t *testing.T) {
 	t.Parallel()
-	const posts = 400
+	posts := sweep.Size(130, 400)
 	overBoth(t, func(t *testing.T, sse bool) {
 		t.Parallel()
 		s := appliancetest.Start(t, configure(unlimited))
@@ -100,11 +100,11 @@ func TestRandomCutsUnderLoad(t *testing.T) {
 			}
 			return plan
 		})
-		refusals := 0
+		asked, refusals := 0, 0
 		f := follow(t, a, p.URL(), 0, func(f *follower) {
 			f.client.SSEOnly, f.settle = sse, settled(t, s)
 			f.refuse = func(heard) error {
-				if rand.IntN(50) == 0 {
+				if asked++; asked%47 == 0 {
 					refusals++
 					return errAgain
 				}
@@ -117,7 +117,7 @@ func TestRandomCutsUnderLoad(t *testing.T) {
 			say(t, s, r, body)
 			sent = append(sent, body)
 		}
-		f.reach(t, posts)
+		f.reach(t, int64(posts))
 		f.stop()
 		if len(f.gaps) > 0 {
 			t.Errorf("gaps %+v", f.gaps)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/sweep"
 )
 
 // midThird is the number of bytes to the client of a stream after which the third event is half there.
@@ -158,7 +159,8 @@ func TestANetworkThatIsGone(t *testing.T) {
 // lost nothing when they come back.
 func TestStalledReadersDelayNobody(t *testing.T) {
 	t.Parallel()
-	const quick, posts = 6, 60
+	const posts = 60
+	quick := sweep.Size(2, 6)
 	s := appliancetest.Start(t, configure(unlimited))
 	var everyone []*follower
 	stalls := appliancetest.StartProxy(t, strings.TrimPrefix(s.URL(), "http://"))
