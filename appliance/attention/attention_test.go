@@ -92,6 +92,8 @@ func TestOneLineForEachCauseGravestFirst(t *testing.T) {
 	s.Do("POST", project+"/notifications/rules", map[string]any{"name": "all", "trigger": "task_failed", "channels": []string{made.ID}}, 201, nil)
 	web, idle := s.Mint("web"), s.Mint("idle")
 	fail(t, s, web, "mail.send", "mail.send").Close()
+	// Concerns of one level are ordered by their beginning, and the server hears of a close in its own time.
+	awaitTitles(t, s, "disk space runs out", "1 notification has not reached ops", "mail.send fails with KeyError", "agent web is offline")
 	for _, name := range []string{"nightly", "weekly"} {
 		s.Issue(idle, "cancel-task", map[string]any{"engine": "celery", "task_id": name})
 		s.Do("POST", project+"/schedules", map[string]any{"name": name, "engine": "rq", "kind": "cron", "expression": "0 0 29 2 *", "task_name": "t"}, 201, &made)
