@@ -168,6 +168,7 @@ func TestConfirmedProgressIsTrimmed(t *testing.T) {
 		w.accepted(x)
 		r.call("run")
 		p.took(w, started)
+		synctest.Wait() // the sender's last look must not find what follows
 		// Many hours of progress, as the daemon would have stored it.
 		err := r.db.Update(context.Background(), "test", func(tx *store.Tx) error {
 			row, _, err := daemon.SelectJob(tx, p.id)
