@@ -167,7 +167,7 @@ func (p *rooms) roomExists(ctx context.Context, agentNo int64, id uuid.UUID) (bo
 // sweepConnections ends what has lapsed. Its lateness is how the registry notices that the server stood still, so it has a
 // goroutine of its own.
 func (p *rooms) sweepConnections(ctx context.Context) error {
-	loop.Every(ctx, p.clock, connection.SweepEvery, connection.SweepEvery, func() { p.connections.Sweep(p.clock.Now()) })
+	loop.Every(ctx, p.clock, connection.SweepEvery, connection.SweepEvery, p.connections.Sweep)
 	return nil
 }
 

@@ -24,14 +24,13 @@ type RateBucket struct {
 	limit  int
 	window time.Duration
 	clock  clock.Clock
-	epoch  time.Time
 
 	mu   sync.Mutex
 	keys map[string]*list.Element // of *hits
 	used *list.List               // by newest hit, oldest first: those that have left the window are at the front
 }
 
-// hits is a ring of times since the epoch, oldest at head.
+// hits is a ring of elapsed times, oldest at head.
 type hits struct {
 	key    string
 	ring   []time.Duration
@@ -42,7 +41,7 @@ type hits struct {
 
 // NewRateBucket returns a bucket. name stands in the message of its refusals; a limit of zero or less admits everything.
 func NewRateBucket(name string, limit int, window time.Duration, c clock.Clock) *RateBucket {
-	return &RateBucket{name: name, limit: limit, window: window, clock: c, epoch: c.Now(),
+	return &RateBucket{name: name, limit: limit, window: window, clock: c,
 		keys: map[string]*list.Element{}, used: list.New()}
 }
 
@@ -55,7 +54,7 @@ func (b *RateBucket) Allow(key string) error {
 	if len(key) > maxRateKeyLen {
 		key = key[:maxRateKeyLen]
 	}
-	now := b.clock.Now().Sub(b.epoch)
+	now := b.clock.Elapsed()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.expire(now)

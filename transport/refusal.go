@@ -21,7 +21,6 @@ const (
 type RefusalWindow struct {
 	clock  clock.Clock
 	window time.Duration
-	epoch  time.Time
 
 	mu      sync.Mutex
 	actions map[string]*refusals
@@ -41,14 +40,14 @@ type RefusalClaim struct {
 
 // NewRefusalWindow returns an empty record.
 func NewRefusalWindow(c clock.Clock, window time.Duration) *RefusalWindow {
-	return &RefusalWindow{clock: c, window: window, epoch: c.Now(), actions: map[string]*refusals{}}
+	return &RefusalWindow{clock: c, window: window, actions: map[string]*refusals{}}
 }
 
 // Claim takes the row of the action and key before it is written; ok is false when it was written within the window.
 // When the write fails, Release the claim. Actions are the program's own names, few and fixed; of the keys the oldest is
 // dropped beyond 4096.
 func (w *RefusalWindow) Claim(action, key string) (claim *RefusalClaim, ok bool) {
-	now := w.clock.Now().Sub(w.epoch)
+	now := w.clock.Elapsed()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	a := w.actions[action]

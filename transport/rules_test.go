@@ -282,3 +282,18 @@ func TestClassesCoverEveryCode(t *testing.T) {
 		}
 	}
 }
+
+func TestWindowsEndThoughTheClockIsSetBack(t *testing.T) {
+	c := clock.NewFake(time.Now())
+	bucket, refusals := NewRateBucket("sign-in", 1, time.Minute, c), NewRefusalWindow(c, time.Minute)
+	for range 2 {
+		if err := bucket.Allow("key"); err != nil {
+			t.Error(err)
+		}
+		if _, ok := refusals.Claim("action", "key"); !ok {
+			t.Error("no row for a refusal in a new window")
+		}
+		c.Step(-time.Hour)
+		c.Advance(time.Minute)
+	}
+}

@@ -31,6 +31,13 @@ func (j *Jump) Now() time.Time {
 
 func (j *Jump) now() time.Time { return time.Now().UTC().Add(j.ahead) }
 
+// Elapsed implements clock.Clock: a jump is time that passes.
+func (j *Jump) Elapsed() time.Duration {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return clock.System().Elapsed() + j.ahead
+}
+
 // By moves the clock. Timers that come due by it fire at once.
 func (j *Jump) By(d time.Duration) {
 	j.mu.Lock()

@@ -9,7 +9,10 @@ import (
 
 // Clock tells the time and makes timers. Now is always UTC. Implementations are safe for concurrent use.
 type Clock interface {
+	// Now is the date, which jumps when somebody sets the clock. Being UTC, it carries no monotonic reading.
 	Now() time.Time
+	// Elapsed is the time since some moment before. Like a timer, it runs on evenly when the clock is set.
+	Elapsed() time.Duration
 	// NewTimer returns a timer that fires once after d. A d of zero or less fires at once.
 	NewTimer(d time.Duration) Timer
 }
@@ -32,6 +35,10 @@ type system struct{}
 
 func (system) Now() time.Time { return time.Now().UTC() }
 
+var processStart = time.Now()
+
+func (system) Elapsed() time.Duration { return time.Since(processStart) }
+
 func (system) NewTimer(d time.Duration) Timer { return systemTimer{time.NewTimer(d)} }
 
 type systemTimer struct{ *time.Timer }
@@ -43,14 +50,16 @@ func (t systemTimer) ResetAt(at time.Time) bool { return t.Reset(time.Until(at))
 // Fake is a clock that moves only when told to.
 type Fake struct {
 	mu     sync.Mutex
-	now    time.Time
+	start  time.Time
+	now    time.Time     // as the timers have it
+	step   time.Duration // what the date is ahead of that
 	timers map[*fakeTimer]struct{}
 	moved  *sync.Cond // broadcast whenever the set of armed timers changes
 }
 
 // NewFake returns a fake clock standing at now.
 func NewFake(now time.Time) *Fake {
-	f := &Fake{now: now.UTC(), timers: map[*fakeTimer]struct{}{}}
+	f := &Fake{start: now.UTC(), now: now.UTC(), timers: map[*fakeTimer]struct{}{}}
 	f.moved = sync.NewCond(&f.mu)
 	return f
 }
@@ -59,7 +68,21 @@ func NewFake(now time.Time) *Fake {
 func (f *Fake) Now() time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.now
+	return f.now.Add(f.step)
+}
+
+// Elapsed is the sum of all advances.
+func (f *Fake) Elapsed() time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.now.Sub(f.start)
+}
+
+// Step sets the date by d, as NTP does on a machine without a battery for its clock: no time passes, and timers run on.
+func (f *Fake) Step(d time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.step += d
 }
 
 // NewTimer arms a timer on the fake clock.
@@ -148,6 +171,6 @@ func (t *fakeTimer) ResetAt(at time.Time) bool {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
 	armed := t.disarm()
-	t.arm(at.Sub(t.clock.now))
+	t.arm(at.Sub(t.clock.now.Add(t.clock.step)))
 	return armed
 }

@@ -66,10 +66,10 @@ const (
 // Paced is Run with pauses between the slices, so that these take at most a tenth of the time.
 func Paced[N Count](ctx context.Context, c clock.Clock, slice Slice[N]) (N, error) {
 	return Run(ctx, func(ctx context.Context) (N, bool, error) {
-		begun := c.Now()
+		begun := c.Elapsed()
 		n, more, err := slice(ctx)
 		if more && err == nil {
-			loop.Sleep(ctx, c, max(pauseFactor*c.Now().Sub(begun), minPause))
+			loop.Sleep(ctx, c, max(pauseFactor*(c.Elapsed()-begun), minPause))
 		}
 		return n, more, err
 	})

@@ -73,7 +73,7 @@ func (s *lpState) accepted() agentwire.Accepted { return s.verifier.Accepted() }
 func (s *lpState) touchDue(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.touched.IsZero() && now.Sub(s.touched) < touchEvery {
+	if !s.touched.IsZero() && now.Sub(s.touched).Abs() < touchEvery {
 		return false
 	}
 	s.touched = now

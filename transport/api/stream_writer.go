@@ -123,7 +123,7 @@ func (s *stream) wait(ctx context.Context, hint <-chan struct{}) error {
 // end of the right does not wait for it: see serveHeld.
 func (s *stream) prove(ctx context.Context) error {
 	now := s.api.opts.Clock.Now()
-	if now.Sub(s.proved) < heartbeat {
+	if now.Sub(s.proved).Abs() < heartbeat {
 		return nil
 	}
 	s.proved = now

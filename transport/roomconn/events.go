@@ -87,7 +87,7 @@ type eventStream struct {
 	pump  *pump
 	out   *transport.Stream
 	wake  chan struct{}
-	wrote time.Time
+	wrote time.Duration // by Clock.Elapsed
 }
 
 // hint wakes the stream. It never blocks.
@@ -152,14 +152,14 @@ func (s *eventStream) wait(ctx context.Context, timer clock.Timer, lapse time.Du
 	if lapse <= 0 {
 		lapse = keepaliveAfter
 	}
-	timer.ResetAt(now.Add(min(keepaliveAfter-now.Sub(s.wrote), lapse)))
+	timer.ResetAt(now.Add(min(s.wrote+keepaliveAfter-s.srv.clock.Elapsed(), lapse)))
 	select {
 	case <-ctx.Done():
 		return false
 	case <-s.wake:
 	case <-timer.C():
 	}
-	if s.srv.clock.Now().Sub(s.wrote) >= keepaliveAfter {
+	if s.srv.clock.Elapsed()-s.wrote >= keepaliveAfter {
 		s.out.Add(keepalive)
 		return s.flush()
 	}
@@ -177,6 +177,6 @@ func (s *eventStream) write(w *page) bool {
 
 func (s *eventStream) flush() bool {
 	err := s.out.Flush()
-	s.wrote = s.srv.clock.Now()
+	s.wrote = s.srv.clock.Elapsed()
 	return err == nil
 }

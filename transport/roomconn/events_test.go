@@ -120,7 +120,7 @@ func TestStreamKeepalive(t *testing.T) {
 		if _, _, err := r.reg.Beat(a.No, "c", 0, &i.Generation); err != nil {
 			t.Fatal(err)
 		}
-		r.reg.Sweep(r.clock.Now())
+		r.reg.Sweep()
 		runtime.Gosched()
 	}
 }
@@ -172,7 +172,7 @@ func TestStreamBeatsAndLapse(t *testing.T) {
 	for range 3 {
 		r.clock.BlockUntil(1)
 		r.clock.Advance(2 * time.Second)
-		r.reg.Sweep(r.clock.Now())
+		r.reg.Sweep()
 	}
 	if c := r.ended(s); c.Evicted == nil || c.Evicted.Code != "heartbeat_lapsed" {
 		t.Errorf("ended %+v", c)

@@ -1,10 +1,12 @@
 package roomconn
 
 import (
+	"context"
 	"sync"
 	"time"
 
 	"signalbox/appliance/clock"
+	"signalbox/appliance/loop"
 	"signalbox/appliance/room/connection"
 )
 
@@ -21,9 +23,9 @@ const (
 // goroutine and one timer for all: a wheel of one interval, with every socket at a place of its own.
 type pinger struct {
 	clock clock.Clock
-	epoch time.Time
+	epoch time.Duration
 	wake  chan struct{} // the wheel is no longer empty
-	stop  chan struct{}
+	stop  context.CancelFunc
 	done  chan struct{}
 
 	mu     sync.Mutex
@@ -44,21 +46,22 @@ type place struct {
 }
 
 func newPinger(c clock.Clock) *pinger {
-	p := &pinger{clock: c, epoch: c.Now(), wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{})}
-	go p.run()
+	ctx, stop := context.WithCancel(context.Background())
+	p := &pinger{clock: c, epoch: c.Elapsed(), wake: make(chan struct{}, 1), stop: stop, done: make(chan struct{})}
+	go p.run(ctx)
 	return p
 }
 
 func (p *pinger) close() {
-	close(p.stop)
+	p.stop()
 	<-p.done
 }
 
 // now is the current tick; at is the tick after a wait.
-func (p *pinger) now() int64 { return int64(p.clock.Now().Sub(p.epoch) / tick) }
+func (p *pinger) now() int64 { return int64((p.clock.Elapsed() - p.epoch) / tick) }
 
 func (p *pinger) at(wait time.Duration) int64 {
-	return int64((p.clock.Now().Sub(p.epoch) + wait + tick - 1) / tick)
+	return int64((p.clock.Elapsed() - p.epoch + wait + tick - 1) / tick)
 }
 
 // add gives the socket its place. Its first ping comes after one interval, or up to spread ticks before.
@@ -104,34 +107,14 @@ func (p *pinger) remove(k *socket) {
 }
 
 // run turns the wheel. It sleeps while the wheel is empty.
-func (p *pinger) run() {
+func (p *pinger) run(ctx context.Context) {
 	defer close(p.done)
-	timer := p.clock.NewTimer(tick)
-	defer timer.Stop()
-	timer.Stop()
-	for {
-		if p.turn() {
-			timer.Reset(tick)
-			if p.behind() { // the clock moved between the look and the arming of the timer
-				continue
-			}
-		} else {
-			timer.Stop()
+	loop.Loop{Clock: p.clock, Hint: p.wake, Turn: func(context.Context, bool) (next time.Time, _ error) {
+		if began := p.clock.Now(); p.turn() {
+			next = began.Add(tick)
 		}
-		select {
-		case <-timer.C():
-		case <-p.wake:
-		case <-p.stop:
-			return
-		}
-	}
-}
-
-// behind reports whether another tick has passed already.
-func (p *pinger) behind() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.now() > p.last
+		return next, nil
+	}}.Run(ctx)
 }
 
 // turn handles the ticks that have passed, each place once however many there were: a server that stood still owes one

@@ -51,12 +51,20 @@ func TestPingerSpreadsSocketsOpenedTogether(t *testing.T) {
 }
 
 // TestOnePingAfterAStall: a server that stood still owes one ping, not a volley.
+func TestPingsGoOnWhenTheClockIsSetBack(t *testing.T) {
+	r := newRig(t)
+	s, _ := r.ws(r.agent("bot"), asks("c"))
+	r.clock.Step(-time.Hour)
+	r.clock.Advance(2 * time.Second)
+	r.until("the first ping", func() bool { return s.Pings() == 1 })
+}
+
 func TestOnePingAfterAStall(t *testing.T) {
 	r := newRig(t)
 	s, _ := r.ws(r.agent("bot"), asks("c"))
 	r.clock.Advance(10 * time.Minute)
 	r.until("the first ping", func() bool { return s.Pings() == 1 && r.beats(s) == 1 })
-	r.reg.Sweep(r.clock.Now())
+	r.reg.Sweep()
 	r.pass(2*time.Second, s)
 	if n := s.Pings(); n != 2 {
 		t.Errorf("%d pings", n)

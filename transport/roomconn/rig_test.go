@@ -455,7 +455,7 @@ func (r *rig) pass(d time.Duration, alive ...*roomclient.Stream) {
 		for i, s := range alive {
 			r.until("a beat", func() bool { return r.beats(s) > before[i] })
 		}
-		r.reg.Sweep(r.clock.Now())
+		r.reg.Sweep()
 	}
 }
 

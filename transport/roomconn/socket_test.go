@@ -182,7 +182,7 @@ func TestLapseIsSeenBetweenSweeps(t *testing.T) {
 	s.Silence(true)
 	for range 2 {
 		r.clock.Advance(connection.SweepEvery)
-		r.reg.Sweep(r.clock.Now())
+		r.reg.Sweep()
 	}
 	r.clock.Advance(connection.SweepEvery)
 	if c := r.ended(s); c.Evicted == nil || c.Evicted.Code != "heartbeat_lapsed" {

@@ -270,7 +270,7 @@ func (r *rig) tick(n int) {
 		r.clk.BlockUntil(1)
 		r.clk.Advance(connection.BeatEvery)
 		r.clk.BlockUntil(1)
-		r.conns.Sweep(r.clk.Now())
+		r.conns.Sweep()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/clock"
+	"signalbox/appliance/loop"
 )
 
 // sweepGrain is the shortest pause between two rounds: what comes due within it is handled together, so ten thousand
@@ -18,7 +19,7 @@ const sweepGrain = 10 * time.Millisecond
 // what has happened and says when to come back.
 type sweep struct {
 	clock clock.Clock
-	epoch time.Time
+	epoch time.Duration
 	wake  chan struct{} // the earliest time has changed
 
 	mu   sync.Mutex
@@ -26,12 +27,12 @@ type sweep struct {
 }
 
 func newSweep(c clock.Clock) *sweep {
-	return &sweep{clock: c, epoch: c.Now(), wake: make(chan struct{}, 1)}
+	return &sweep{clock: c, epoch: c.Elapsed(), wake: make(chan struct{}, 1)}
 }
 
 // now is the time in nanoseconds since the group began, by the monotonic clock: a step of the wall clock must not end
 // every session at once. It is never 0, which stands for no time.
-func (w *sweep) now() int64 { return int64(w.clock.Now().Sub(w.epoch)) + 1 }
+func (w *sweep) now() int64 { return int64(w.clock.Elapsed()-w.epoch) + 1 }
 
 // schedule brings the session up at due (a time of now) or at the time it already has, whichever is earlier.
 func (w *sweep) schedule(s *Session, due int64) {
@@ -76,38 +77,16 @@ func (w *sweep) release(s *Session) {
 
 // run sweeps until ctx ends. It sleeps until the earliest time, and for ever while there is none.
 func (w *sweep) run(ctx context.Context) {
-	var timer clock.Timer // made when first needed, so that an armed timer means a session that waits
-	for {
-		pause, armed := w.round()
-		var fire <-chan time.Time
-		switch {
-		case !armed && timer != nil:
-			timer.Stop()
-		case armed && timer == nil:
-			timer = w.clock.NewTimer(max(pause, sweepGrain))
-			defer timer.Stop()
-			fire = timer.C()
+	loop.Loop{Clock: w.clock, Hint: w.wake, Turn: func(context.Context, bool) (next time.Time, _ error) {
+		began := w.clock.Now() // from here, the next round comes early rather than late when the clock moves meanwhile
+		switch pause, armed := w.round(); {
+		case armed && pause > 0:
+			next = began.Add(max(pause, sweepGrain))
 		case armed:
-			timer.Reset(max(pause, sweepGrain))
-			fire = timer.C()
+			next = began
 		}
-		if armed && w.overdue() { // the clock moved between the look and the arming of the timer
-			continue
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-w.wake:
-		case <-fire:
-		}
-	}
-}
-
-// overdue reports whether a session's time has come.
-func (w *sweep) overdue() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.heap) > 0 && w.heap[0].dueAt <= w.now()
+		return next, nil
+	}}.Run(ctx)
 }
 
 // round brings up all sessions whose time has come and returns the pause until the next.

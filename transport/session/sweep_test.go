@@ -59,6 +59,23 @@ func TestIdleCountsMessagesOnly(t *testing.T) {
 	}
 }
 
+func TestSettingTheClockNeitherEndsNorSparesASession(t *testing.T) {
+	open, sessions := capture(echo)
+	r := newRig(t, Options{IdleTimeout: 90 * time.Second, Codes: agentCodes}, open)
+	r.dial()
+	s := <-sessions
+	r.clock.BlockUntil(1)
+	r.clock.Step(time.Hour)
+	if s.plane.group.sweep.round(); s.Reason() != None {
+		t.Fatalf("closed as %v by a clock that was set forward", s.Reason())
+	}
+	r.clock.Step(-24 * time.Hour)
+	r.clock.Advance(90 * time.Second)
+	if <-s.Context().Done(); s.Reason() != Idle {
+		t.Fatalf("closed as %v", s.Reason())
+	}
+}
+
 func TestIdleTellsThePeer(t *testing.T) {
 	open, sessions := capture(echo)
 	r := newRig(t, Options{IdleTimeout: 90 * time.Second, Codes: agentCodes}, open)

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/loop"
 	"signalbox/appliance/wake"
 	"signalbox/store"
 )
@@ -105,34 +106,25 @@ func (countNothing) Misfired(uuid.UUID, MisfireReason, int64)     {}
 func (s *Scheduler) Run(ctx context.Context) error {
 	watch := s.hub.Watch(Key{})
 	defer watch.Stop()
-	timer := s.opts.Clock.NewTimer(0)
-	defer timer.Stop()
-	for until := (time.Time{}); ; {
-		select {
-		case <-timer.C():
-			if now := s.opts.Clock.Now(); now.Before(until) && !s.wentBack(now) {
-				timer.ResetAt(now.Add(min(until.Sub(now), clockLook)))
-				continue
-			}
-		case <-watch.C():
-		case <-ctx.Done():
-			return nil
-		}
-		next, err := s.Step(ctx)
+	var until time.Time
+	loop.Loop{Clock: s.opts.Clock, Hint: watch.C(), Turn: func(ctx context.Context, hinted bool) (time.Time, error) {
 		now := s.opts.Clock.Now()
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case err != nil:
-			s.opts.Trouble("decide schedules", err)
-			until = now.Add(retryAfter)
-		case next.IsZero():
-			until = now.Add(100 * 365 * 24 * time.Hour)
-		default:
-			until = next
+		if hinted || !now.Before(until) || s.wentBack(now) {
+			next, err := s.Step(ctx)
+			switch now = s.opts.Clock.Now(); {
+			case ctx.Err() != nil:
+			case err != nil:
+				s.opts.Trouble("decide schedules", err)
+				until = now.Add(retryAfter)
+			case next.IsZero():
+				until = now.Add(100 * 365 * 24 * time.Hour)
+			default:
+				until = next
+			}
 		}
-		timer.ResetAt(now.Add(min(until.Sub(now), clockLook)))
-	}
+		return now.Add(min(until.Sub(now), clockLook)), nil
+	}}.Run(ctx)
+	return nil
 }
 
 // Halt leaves every further slot to the next start. The server calls it before it sends its agents away: a slot decided

@@ -1,12 +1,13 @@
 package daemon
 
 import (
+	"context"
 	"time"
 
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -135,39 +136,32 @@ func (s *session) eventAck(a *pb.JobEventAck) error {
 }
 
 // pump delivers the outboxes of allowed jobs, and delivers them again when control does not confirm them in time (archive 2.8).
-func (s *session) pump() error {
-	timer := s.d.o.Clock.NewTimer(time.Hour)
-	defer timer.Stop()
-	for {
-		if err := s.deliverAll(); err != nil {
-			return err
-		}
-		s.arm(timer)
-		select {
-		case <-s.ctx.Done():
-			return nil
-		case <-s.dirty:
-		case <-timer.C():
+func (s *session) pump() {
+	s.repeat(s.dirty, func(hinted bool) (time.Time, error) {
+		if !hinted {
 			s.due()
 		}
-	}
+		err := s.deliverAll()
+		return s.earliestResend(), err
+	})
 }
 
-// arm sets the timer to the earliest resend.
-func (s *session) arm(timer clock.Timer) {
-	var at time.Time
+// repeat takes turns, when due or hinted, until the session ends. An error ends the session.
+func (s *session) repeat(hint <-chan struct{}, turn func(hinted bool) (next time.Time, err error)) {
+	loop.Loop{Clock: s.d.o.Clock, Hint: hint, Trouble: s.end, Pause: s.retry,
+		Turn: func(_ context.Context, hinted bool) (time.Time, error) { return turn(hinted) }}.Run(s.ctx)
+}
+
+// earliestResend is zero when nothing waits for a confirmation.
+func (s *session) earliestResend() (at time.Time) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, f := range s.flows {
 		if !f.resendAt.IsZero() && (at.IsZero() || f.resendAt.Before(at)) {
 			at = f.resendAt
 		}
 	}
-	s.mu.Unlock()
-	if at.IsZero() {
-		timer.Stop()
-		return
-	}
-	timer.ResetAt(at)
+	return at
 }
 
 // due starts the flows over whose events were not confirmed in time.

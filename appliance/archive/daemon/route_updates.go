@@ -1,6 +1,8 @@
 package daemon
 
 import (
+	"time"
+
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
@@ -53,23 +55,17 @@ func (s *session) pokeRoutes() { poke(s.routesDirty) }
 
 // pumpRoutes sends the updates that control has not acknowledged: at once after the registration, when there are new ones,
 // and again every command_retry, unchanged (archive 6.2).
-func (s *session) pumpRoutes() error {
-	sent := map[routeKey]uint64{}
-	timer := s.d.o.Clock.NewTimer(s.retry)
-	defer timer.Stop()
-	for {
-		if err := s.sendRoutes(sent); err != nil {
-			return err
-		}
-		select {
-		case <-s.ctx.Done():
-			return nil
-		case <-s.routesDirty:
-		case <-timer.C():
+func (s *session) pumpRoutes() {
+	sent, c := map[routeKey]uint64{}, s.d.o.Clock
+	var again time.Duration // by Clock.Elapsed
+	s.repeat(s.routesDirty, func(hinted bool) (time.Time, error) {
+		if !hinted {
 			clear(sent)
-			timer.Reset(s.retry)
+			again = c.Elapsed() + s.retry
 		}
-	}
+		err := s.sendRoutes(sent)
+		return c.Now().Add(again - c.Elapsed()), err
+	})
 }
 
 // sendRoutes sends what is neither acknowledged nor sent.

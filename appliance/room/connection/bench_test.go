@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"signalbox/appliance/room"
 )
@@ -84,6 +83,6 @@ func BenchmarkSweep(b *testing.B) {
 	r, _ := newCrowd(b, 5000, 1)
 	b.ReportAllocs()
 	for b.Loop() {
-		r.Sweep(time.Now())
+		r.Sweep()
 	}
 }

@@ -103,7 +103,7 @@ func (d *durable) chair() *connection.Stream {
 func (d *durable) pass(seconds int) {
 	for range seconds {
 		d.clock.Advance(time.Second)
-		d.Sweep(d.clock.Now())
+		d.Sweep()
 	}
 }
 

@@ -124,7 +124,7 @@ func TestAStaleLeaseThatNobodySweptYetHindersNothing(t *testing.T) {
 		t.Fatal("not renewed")
 	}
 	g.clock.Advance(time.Second)
-	g.Sweep(g.clock.Now())
+	g.Sweep()
 	g.pass(4 * time.Second)
 	if g.leases.byAgent[1] == nil {
 		t.Fatal("swept too early")

@@ -144,6 +144,17 @@ func TestLapseBoundaries(t *testing.T) {
 	}
 }
 
+func TestSilenceLapsesThoughTheClockIsSetBack(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	silent := g.attach(1, "c1", ScopeSingle, 1)
+	g.clock.Step(-time.Hour)
+	g.pass(time.Minute)
+	if silent.Pass().End == nil {
+		t.Error("a minute without a beat has not ended the connection")
+	}
+}
+
 func TestAStalledServerLapsesNobody(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
@@ -156,7 +167,7 @@ func TestAStalledServerLapsesNobody(t *testing.T) {
 	other := h.attach(1, "c1", ScopeSingle, 1)
 	h.pass(2 * time.Second)
 	h.clock.Advance(SweepEvery + StallAfter)
-	h.Sweep(h.clock.Now())
+	h.Sweep()
 	if other.Pass().End == nil {
 		t.Error("a sweep 3 s late is no stall")
 	}
@@ -171,7 +182,7 @@ func TestAStalledServerLapsesNobody(t *testing.T) {
 	if err := beating.Pong(0); err != nil {
 		t.Fatal(err)
 	}
-	g.Sweep(g.clock.Now())
+	g.Sweep()
 	if d := beating.Deadline(); d != LapseAfter {
 		t.Errorf("%v left after a pong in the stall, want %v", d, LapseAfter)
 	}
@@ -191,7 +202,7 @@ func TestAStandingClockDoesNotSpinAStream(t *testing.T) {
 	s := g.attach(1, "c1", ScopeAll)
 	g.pass(2 * time.Second)
 	g.clock.Advance(1999 * time.Millisecond)
-	g.Sweep(g.clock.Now())
+	g.Sweep()
 	g.clock.Advance(time.Hour)
 	if p := s.Pass(); p.End != nil || p.Deadline < standingPause {
 		t.Fatalf("got %+v", p)
@@ -451,7 +462,7 @@ func TestObserver(t *testing.T) {
 	g.Evict("c1", "go")
 	for range 2 { // the first is the start of the server
 		g.clock.Advance(10 * time.Second)
-		g.Sweep(g.clock.Now())
+		g.Sweep()
 	}
 	want := []string{"attached c1 false", "ended c1 true 1 taken_over", "attached c1 true", "attached c1 true",
 		"ended c1 true 1 closed", "stalled 8s"}

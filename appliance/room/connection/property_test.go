@@ -280,7 +280,7 @@ func (w *walk) time() {
 		}
 	}
 	if w.m.now-w.m.swept >= 2*time.Second {
-		w.Sweep(w.clock.Now())
+		w.Sweep()
 		w.m.settle()
 		w.m.swept = w.m.now
 		w.log = append(w.log, "sweep")

@@ -189,9 +189,9 @@ func TestALapsedConnectionIsNotOpen(t *testing.T) {
 	g := newRig(t)
 	s := g.attach(1, "c1", ScopeSingle, 1)
 	g.clock.Advance(SweepEvery)
-	g.Sweep(g.clock.Now())
+	g.Sweep()
 	g.clock.Advance(SweepEvery)
-	g.Sweep(g.clock.Now())
+	g.Sweep()
 	g.clock.Advance(SweepEvery) // no sweep: the request itself notices
 	if _, err := g.Locate(1, "c1", ""); classify(err) != "conflict" || !strings.Contains(err.Error(), "connection c1 is not open") {
 		t.Fatalf("got %v", err)

@@ -19,7 +19,7 @@ type Registry struct {
 	version  string
 	exists   existence
 
-	base       time.Time // registry time 0
+	base       time.Duration // registry time 0
 	mark       atomic.Pointer[mark]
 	generation atomic.Int64                  // last issued
 	stopped    atomic.Pointer[time.Duration] // registry time since the server began to stop
@@ -44,17 +44,17 @@ func New(rooms Rooms, o Options) *Registry {
 		o.Clock = clock.System()
 	}
 	r := &Registry{clock: o.Clock, rooms: rooms, observer: o.Observer, version: o.Version, exists: o.RoomExists,
-		base: o.Clock.Now(), agents: map[int64]*agent{}, conns: map[string]*conn{}, closed: map[int64]struct{}{}}
+		base: o.Clock.Elapsed(), agents: map[int64]*agent{}, conns: map[string]*conn{}, closed: map[int64]struct{}{}}
 	r.keeper = newKeeper(o)
 	r.leases.keeper = r.keeper
 	r.mark.Store(&mark{})
-	r.generation.Store(r.base.UnixMicro())
+	r.generation.Store(o.Clock.Now().UnixMicro())
 	r.leases.byAgent, r.leases.byRoom = map[int64]*lease{}, map[int64]map[int64]*lease{}
 	return r
 }
 
 // elapsed is the clock's time since the registry began.
-func (r *Registry) elapsed() time.Duration { return r.clock.Now().Sub(r.base) }
+func (r *Registry) elapsed() time.Duration { return r.clock.Elapsed() - r.base }
 
 // now is registry time: the clock without the server's stalls, also without the one that a sweep has still to find.
 func (r *Registry) now() time.Duration {
@@ -75,8 +75,8 @@ func (r *Registry) standing() bool {
 
 // Sweep removes what has lapsed (rooms C.3). It must be called every SweepEvery, from one goroutine; coming late is how it
 // notices that the server was stalled.
-func (r *Registry) Sweep(now time.Time) {
-	t, m := now.Sub(r.base), *r.mark.Load()
+func (r *Registry) Sweep() {
+	t, m := r.elapsed(), *r.mark.Load()
 	late := t - m.swept - SweepEvery
 	if late > StallAfter {
 		m.stalled += late

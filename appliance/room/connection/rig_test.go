@@ -88,7 +88,7 @@ func (g *rig) pass(d time.Duration) {
 	for d > 0 {
 		step := min(d, SweepEvery)
 		g.clock.Advance(step)
-		g.Sweep(g.clock.Now())
+		g.Sweep()
 		d -= step
 	}
 }

@@ -183,7 +183,7 @@ func TestTheRegistryEqualsTheLiveSockets(t *testing.T) {
 			if n%13 == 0 {
 				g.clock.Advance(7 * time.Second)
 			}
-			g.Sweep(g.clock.Now())
+			g.Sweep()
 			g.All()
 			g.Counts()
 		}

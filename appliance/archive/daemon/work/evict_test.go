@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -381,30 +380,23 @@ func TestPurgeWaitsForTheRetention(t *testing.T) {
 	}
 }
 
-// setClock is a clock that somebody sets: the time jumps, and timers run on as they were.
-type setClock struct {
-	*clock.Fake
-	by atomic.Int64
-}
-
-func (c *setClock) Now() time.Time { return c.Fake.Now().Add(time.Duration(c.by.Load())) }
-
 // TestPurgeGoesOnWhenItsClockIsSet: a machine without a battery for its clock learns the time after the PURGE has come.
 func TestPurgeGoesOnWhenItsClockIsSet(t *testing.T) {
 	t.Parallel()
 	r := evicting(t, 0)
-	c := &setClock{Fake: clock.NewFake(time.Now().Add(time.Hour))}
+	c := clock.NewFake(time.Now().Add(time.Hour))
 	r.src.options = func(o *work.Options) { o.Clock = c }
 	r.start()
 	r.steps(verifying, release)
-	c.by.Store(int64(-year))
+	due := c.Now()
+	c.Step(-year)
 	r.params[purge] = func() *pb.ExecuteStepCommand {
 		return &pb.ExecuteStepCommand{Step: purge, StepAttempt: 1, Params: &pb.ExecuteStepCommand_Purge{Purge: &pb.PurgeParams{
-			NotBefore: timestamppb.New(c.Fake.Now())}}}
+			NotBefore: timestamppb.New(due)}}}
 	}
 	r.src.reached = func(point string) {
 		if point == "purge: waiting" {
-			c.by.Store(int64(year))
+			c.Step(2 * year)
 			c.Advance(time.Minute)
 		}
 	}

@@ -263,6 +263,8 @@ func (j *jumping) Now() time.Time {
 	return j.now
 }
 
+func (j *jumping) Elapsed() time.Duration { return time.Duration(j.Now().UnixNano()) }
+
 func (j *jumping) NewTimer(d time.Duration) clock.Timer {
 	j.mu.Lock()
 	j.now = j.now.Add(d)

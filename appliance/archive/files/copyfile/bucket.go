@@ -14,13 +14,15 @@ type Bucket struct {
 	clock clock.Clock
 	mu    sync.Mutex
 	rate  int64
-	free  time.Time // when what was granted so far is used up
+	free  time.Duration // when, by Clock.Elapsed, what was granted so far is used up
 
 	parts []*Bucket // of All; it then has no rate of its own
 }
 
 // NewBucket returns a limit of rate bytes per second; a rate of 0 does not limit.
-func NewBucket(c clock.Clock, rate int64) *Bucket { return &Bucket{clock: c, rate: rate} }
+func NewBucket(c clock.Clock, rate int64) *Bucket {
+	return &Bucket{clock: c, rate: rate, free: c.Elapsed()}
+}
 
 // All returns a limit that keeps to others, which stay shared with whoever else has them.
 func All(parts ...*Bucket) *Bucket { return &Bucket{parts: parts} }
@@ -72,17 +74,17 @@ func (b *Bucket) Wait(ctx context.Context, n int) error {
 		return nil
 	}
 	b.mu.Lock()
-	now := b.clock.Now()
+	now := b.clock.Elapsed()
 	if b.rate <= 0 {
 		b.free = now
 		b.mu.Unlock()
 		return nil
 	}
-	wait := b.free.Sub(now)
+	wait := b.free - now
 	if wait < 0 {
 		wait, b.free = 0, now
 	}
-	b.free = b.free.Add(time.Duration(float64(n) / float64(b.rate) * float64(time.Second)))
+	b.free += time.Duration(float64(n) / float64(b.rate) * float64(time.Second))
 	b.mu.Unlock()
 	if wait == 0 {
 		return nil

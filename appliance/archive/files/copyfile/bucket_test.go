@@ -59,6 +59,17 @@ func TestBucketHoldsTheRate(t *testing.T) {
 	}
 }
 
+func TestBucketDoesNotWaitForAClockThatWasSetBack(t *testing.T) {
+	c := clock.NewFake(time.Now())
+	b := copyfile.NewBucket(c, 1000)
+	must(t, b.Wait(t.Context(), 1000))
+	c.Step(-time.Hour)
+	c.Advance(time.Second)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel() // any wait would fail
+	must(t, b.Wait(ended, 1000))
+}
+
 func TestCopyUnderALimit(t *testing.T) {
 	dir := t.TempDir()
 	content(t, dir, 300_001)
