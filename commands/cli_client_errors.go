@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/fault"
+	"signalbox/transport"
 )
 
 // apiError is a refusal of the server: its envelope turned back into a fault.
@@ -31,13 +32,11 @@ func (e *apiError) Error() string {
 
 func (e *apiError) Unwrap() error { return e.fault }
 
+// envelope is the server's, or what stands in its place.
 type envelope struct {
-	Error     string          `json:"error"`
-	Message   string          `json:"message"`
-	RequestID string          `json:"request_id"`
-	Details   map[string]any  `json:"details"`
-	Detail    json.RawMessage `json:"detail"` // what rate buckets and framework validation answer instead
-	Reason    string          `json:"reason"` // what the readiness route answers instead
+	transport.Envelope
+	Detail json.RawMessage `json:"detail"` // what rate buckets and framework validation answer instead
+	Reason string          `json:"reason"` // what the readiness route answers instead
 }
 
 // decodeError reads the error envelope; an answer without one, say of a proxy in between, is understood by its status.
@@ -65,7 +64,7 @@ func decodeError(resp *http.Response, body []byte) *apiError {
 	if msg == "" {
 		msg = fmt.Sprintf("server answered %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
 	}
-	id := env.RequestID
+	id := text(env.RequestID)
 	if id == "" {
 		id = resp.Header.Get("X-Request-Id")
 	}

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"strings"
@@ -169,9 +168,8 @@ func (o *options) showJob(j *shape.JobDetail) error {
 		rows := make([][]string, 0, len(j.Participants))
 		for _, p := range j.Participants {
 			reported := "-"
-			var r *reportedCursor
-			if json.Unmarshal(p.Reported.Raw, &r) == nil && r != nil {
-				reported = fmt.Sprintf("%s, revision %d, event %d, committed %s", r.State, r.Revision, r.LastEventSequence, yesNo(r.Committed))
+			if r := p.Says(); r != nil {
+				reported = fmt.Sprintf("%s, revision %d, event %d, committed %s", r.State, r.Revision, r.Sequence, yesNo(r.Committed))
 			}
 			rows = append(rows, []string{p.Daemon, p.Role, onlineText(p.Online), dash(p.State), fmt.Sprint(p.Revision), fmt.Sprint(p.Sequence), yesNo(p.Committed), reported})
 		}

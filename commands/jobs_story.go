@@ -9,44 +9,9 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// storyDetail is what the words of a story are made of; each event has some of it.
-type storyDetail struct {
-	Operation   string              `json:"operation"`
-	Title       string              `json:"title"`
-	By          string              `json:"by"`
-	Placeholder bool                `json:"placeholder"`
-	From        string              `json:"from"`
-	To          string              `json:"to"`
-	Because     string              `json:"because"`
-	Rule        string              `json:"rule"`
-	Reason      string              `json:"reason"`
-	ReturnsTo   string              `json:"returns_to"`
-	Detail      string              `json:"detail"`
-	Until       string              `json:"until"`
-	Outcome     string              `json:"outcome"`
-	Command     string              `json:"command"`
-	Step        string              `json:"step"`
-	Attempt     int64               `json:"attempt"`
-	Attempts    int64               `json:"attempts"`
-	Late        string              `json:"late"`
-	Disposition string              `json:"disposition"`
-	Event       string              `json:"event"`
-	Sequence    int64               `json:"sequence"`
-	Committed   bool                `json:"committed"`
-	Code        string              `json:"code"`
-	SHA256      string              `json:"sha256"`
-	Events      int64               `json:"events"`
-	NewEvents   int64               `json:"new_events"`
-	Defect      string              `json:"defect"`
-	Decision    string              `json:"decision"`
-	Note        string              `json:"note"`
-	EvictJob    string              `json:"evict_job"`
-	Error       *shape.ArchiveError `json:"error"`
-}
-
 // entryText tells an entry of a job's story in a sentence. What this client does not know is shown as it came.
 func entryText(e *shape.JobEntry) string {
-	var d storyDetail
+	var d shape.JobEntryDetail
 	if len(e.Detail) > 0 && json.Unmarshal(e.Detail, &d) != nil {
 		return e.Event + " " + string(e.Detail)
 	}
@@ -148,7 +113,7 @@ func entryText(e *shape.JobEntry) string {
 
 // isRoutine reports what control and the daemons tell each other in every job that goes well.
 func isRoutine(e *shape.JobEntry) bool {
-	var d storyDetail
+	var d shape.JobEntryDetail
 	if len(e.Detail) > 0 && json.Unmarshal(e.Detail, &d) != nil {
 		return false
 	}

@@ -46,14 +46,6 @@ func jobWay(j *shape.Job) string {
 	return source + " → " + target
 }
 
-// reportedCursor is what is shown of the cursor that a daemon named last, a message of the daemon protocol.
-type reportedCursor struct {
-	State             string `json:"state"`
-	Revision          int64  `json:"revision"`
-	LastEventSequence int64  `json:"last_event_sequence"`
-	Committed         bool   `json:"committed"`
-}
-
 // keepFreeText shows the room that a job leaves. A request says 1 for nothing, since 0 stands for the default.
 func keepFreeText(bytes uint64) string {
 	if bytes <= 1 {

@@ -199,10 +199,10 @@ func jobPage(v *visit) (*page, error) {
 	if left := row.TimeLeft(); left != "" {
 		lead += " This step has " + left + "."
 	}
-	var sides []jobSide
+	var sides []shape.Participant
 	var decisions []jobDecision
 	if j.State == "manual" { // the page has the decisions, where the advice names their commands
-		if sides, decisions = jobSides(j), jobDecisions(j); v.operates() && j.Restore == nil {
+		if sides, decisions = j.Participants, jobDecisions(j); v.operates() && j.Restore == nil {
 			explanation.Advice = ""
 		}
 		explanation.Attempts = nil
@@ -215,7 +215,7 @@ func jobPage(v *visit) (*page, error) {
 			Why       *why
 			Rows      []jobStepRow
 			Route     shape.Route
-			Sides     []jobSide
+			Sides     []shape.Participant
 			Decisions []jobDecision
 			Operates  bool
 		}{j, explanation, jobSteps(j), way, sides, decisions, v.operates()}}, nil

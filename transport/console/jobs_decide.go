@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"encoding/json"
 	"net/http"
 	"slices"
 
@@ -135,25 +134,4 @@ func jobDecisionForm(v *visit) (*form, error) {
 		return done(f.Cancel, "The job is now "+words(jobRow{j.Job}.Status())+"."), err
 	}
 	return f, nil
-}
-
-// jobSide is how far one daemon is with a job: by the server's record, and by its own last word.
-type jobSide struct {
-	shape.Participant
-	Says *struct {
-		State     string
-		Sequence  int64 `json:"last_event_sequence"`
-		Committed bool
-	}
-}
-
-func jobSides(j shape.JobDetail) (sides []jobSide) {
-	for _, p := range j.Participants {
-		side := jobSide{Participant: p}
-		if json.Unmarshal(p.Reported.Raw, &side.Says) != nil {
-			side.Says = nil
-		}
-		sides = append(sides, side)
-	}
-	return sides
 }

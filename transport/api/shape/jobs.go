@@ -231,6 +231,57 @@ type JobEntry struct {
 	Detail    json.RawMessage `json:"detail"`
 }
 
+// JobEntryDetail reads the Detail of a JobEntry, which the server hands on as it was stored. Each event has some of it.
+type JobEntryDetail struct {
+	Operation   string              `json:"operation"`
+	Title       string              `json:"title"`
+	By          string              `json:"by"`
+	Placeholder bool                `json:"placeholder"`
+	From        string              `json:"from"`
+	To          string              `json:"to"`
+	Because     string              `json:"because"`
+	Rule        string              `json:"rule"`
+	Reason      string              `json:"reason"`
+	ReturnsTo   string              `json:"returns_to"`
+	Detail      string              `json:"detail"`
+	Until       string              `json:"until"`
+	Outcome     string              `json:"outcome"`
+	Command     string              `json:"command"`
+	Step        string              `json:"step"`
+	Attempt     int64               `json:"attempt"`
+	Attempts    int64               `json:"attempts"`
+	Late        string              `json:"late"`
+	Disposition string              `json:"disposition"`
+	Event       string              `json:"event"`
+	Sequence    int64               `json:"sequence"`
+	Committed   bool                `json:"committed"`
+	Code        string              `json:"code"`
+	SHA256      string              `json:"sha256"`
+	Events      int64               `json:"events"`
+	NewEvents   int64               `json:"new_events"`
+	Defect      string              `json:"defect"`
+	Decision    string              `json:"decision"`
+	Note        string              `json:"note"`
+	EvictJob    string              `json:"evict_job"`
+	Error       *ArchiveError `json:"error"`
+}
+
+// ReportedCursor is what people are shown of the cursor that a daemon named last, a message of the daemon protocol.
+type ReportedCursor struct {
+	State     string `json:"state"`
+	Revision  int64  `json:"revision"`
+	Sequence  int64  `json:"last_event_sequence"`
+	Committed bool   `json:"committed"`
+}
+
+// Says reads Reported. It is nil if the daemon has named no cursor.
+func (p Participant) Says() (c *ReportedCursor) {
+	if json.Unmarshal(p.Reported.Raw, &c) != nil {
+		return nil
+	}
+	return c
+}
+
 // Preview is what a job would do, and whether it may start.
 type Preview struct {
 	ID           string            `json:"id"`
