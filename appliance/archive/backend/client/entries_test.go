@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -232,39 +233,73 @@ func partfileProvesSharedPieces(t *testing.T, start starter) {
 	}
 }
 
-func TestRefusedTorrentLeavesItsPartfile(t *testing.T) {
-	eachMock(t, "qbittorrent 5.3", func(t *testing.T, start starter) {
-		for _, interrupted := range []bool{false, true} {
-			r := newRig(t, start, clienttest.Options{})
+// failAfterRemoval has the client fail from the moment that it was told to forget the torrent whose partfile is saved as named.
+func (r *rig) failAfterRemoval(saved string) {
+	removed := false
+	r.p.Mock.Fail(func(call string) bool {
+		if removed {
+			return true
+		}
+		found, _ := filepath.Glob(filepath.Join(r.dir, saved))
+		removed = call == "torrents/delete" && len(found) > 0
+		return false
+	})
+}
+
+func TestPartfileOutlastsItsTorrent(t *testing.T) {
+	t.Parallel()
+	refused := func(r *rig, a backend.Addition) {
+		must(r.t, os.Chmod(r.dir+"/show/a", 0o600))
+		_, err := r.with(nil).AddStopped(r.t.Context(), a)
+		wantError(r.t, err, "RESOURCE_INCOMPLETE", "does not accept show/a")
+	}
+	interrupted := func(r *rig, err error) {
+		if r.p.Mock.Fail(nil); !archive.Retryable(backend.CodeOf(err)) {
+			r.t.Fatalf("not interrupted: %v", err)
+		}
+	}
+	for name, play := range map[string]func(*rig, show, backend.Addition){
+		"refused": func(r *rig, _ show, a backend.Addition) { refused(r, a) },
+		"refused, interrupted and added again": func(r *rig, _ show, a backend.Addition) {
+			must(r.t, os.Chmod(r.dir+"/show/a", 0o600))
+			r.failAfterRemoval(".*.parts.saved")
+			_, err := r.AddStopped(r.t.Context(), a)
+			interrupted(r, err)
+			refused(r, a)
+		},
+		"added and undone": func(r *rig, s show, a backend.Addition) {
+			r.add(a)
+			trashed, err := r.UndoAdd(r.t.Context(), s.id, "job")
+			if r.wantEmptyClient(); err != nil || len(trashed) > 0 {
+				r.t.Errorf("trashed %v, %v", trashed, err)
+			}
+		},
+		"restored while its removal is under way": func(r *rig, s show, a backend.Addition) {
+			r.add(a)
+			r.failAfterRemoval(".archive-control/trash/job/*.parts.released")
+			_, err := r.RemoveEntry(r.t.Context(), s.id, "job")
+			interrupted(r, err)
+			must(r.t, r.with(nil).restore(s))
+			r.activate(s)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, mock("qbittorrent 5.3.0"), clienttest.Options{})
 			s := r.lay("")
 			r.middleInPartfile(s)
 			a := s.at("")
 			a.Selected = archive.Indices(0, 2).Message()
-			must(t, os.Chmod(r.dir+"/show/a", 0o600))
 			same := untouched(t, r.dir)
-			if interrupted { // between the removal of the torrent and that of its partfile
-				removed := false
-				r.p.Mock.Fail(func(call string) bool {
-					defer func() { removed = removed || call == "torrents/delete" }()
-					return removed
-				})
-				if _, err := r.AddStopped(t.Context(), a); !archive.Retryable(backend.CodeOf(err)) {
-					t.Fatal(err)
-				}
-				r.p.Mock.Fail(nil)
+			play(r, s, a)
+			for range 5 {
 				r.p.Torrent(t, s.hash) // the mock moves on when it is asked
-			}
-			_, err := r.with(nil).AddStopped(t.Context(), a)
-			wantError(t, err, "RESOURCE_INCOMPLETE", "does not accept show/a")
-			for range 3 {
-				r.wantEmptyClient()
 			}
 			same()
 			if left, _ := os.ReadDir(r.dir + "/.archive-control/client"); len(left) > 0 {
 				t.Errorf("notes are left: %v", left)
 			}
-		}
-	})
+		})
+	}
 }
 
 type opener struct {

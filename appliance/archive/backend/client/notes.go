@@ -17,7 +17,6 @@ const (
 	addingNote  = ".adding"  // the torrent file, from before the client gets it until all is arranged
 	keptNote    = ".torrent" // the torrent file, if the client does not give it back
 	stoppedNote = ".stopped" // empty: it ran until Quiesce
-	partsNote   = ".parts"   // its partfile, while a torrent that the client did not accept is taken out again
 	copyNote    = ".copy"    // its partfile on the way to another name
 )
 

@@ -16,37 +16,51 @@ import (
 // qBittorrent deletes the partfile with the torrent, though it is told that files stay. It does so in the background, after it
 // has stopped to list the torrent.
 
-// savePartfile gives the partfile, if there is one, a second name that the client does not know.
+// savePartfile gives the partfile, if there is one, a second name that the client does not know. A file of that name is let go
+// only for a newer one.
 func (v *view) savePartfile(ctx context.Context, saved string) error {
 	if v.lookForPartfile(); v.partfileName == "" {
 		return nil
 	}
-	if err := unlinkAll(v.root, saved); err != nil {
+	temp, err := v.duplicate(ctx, v.partfileName)
+	if err == nil {
+		err = unlinkAll(v.root, saved)
+	}
+	if err != nil {
 		return err
 	}
-	return duplicate(ctx, v.root, v.id, v.partfileName, saved)
+	return v.publish(temp, saved)
 }
 
-// putPartfileBack undoes the deletion of a partfile that was saved. One that is still there without its torrent is about to
-// be deleted, so that is waited for.
-func (b *Backend) putPartfileBack(ctx context.Context, v *view, saved string) error {
+// putPartfileBack undoes the deletion of a partfile that was saved. One that is still there may be about to be deleted, so that
+// is waited for, unless the client turns out to keep the torrent.
+func (b *Backend) putPartfileBack(ctx context.Context, v *view, saved string) (wasSaved bool, err error) {
 	if _, err := v.root.Lstat(saved); beneath.IsNotFound(err) {
-		return nil
+		return false, nil
 	} else if err != nil {
-		return err
+		return false, err
 	}
-	return b.poll(ctx, func(waited time.Duration) (bool, error) {
-		if v.lookForPartfile(); v.partfileName == "" {
-			return true, duplicate(ctx, v.root, v.id, saved, path.Join(v.at.Dir, partfile.Names(v.m)[0]))
+	return true, b.poll(ctx, func(waited time.Duration) (bool, error) {
+		if v.lookForPartfile(); v.partfileName != "" {
+			_, held, err := b.holding(ctx, v.m)
+			return v.about.PartfileFormat == "" || held && waited > stale || waited > patience, err
 		}
-		_, held, err := b.holding(ctx, v.m)
-		return held || v.about.PartfileFormat == "" || waited > patience, err
+		temp, err := v.duplicate(ctx, saved)
+		if err != nil {
+			return false, err
+		}
+		return true, v.publish(temp, v.usualPartfile())
 	})
 }
 
-// takeOut has the client forget a torrent that it was just given, and leaves the directory as it was.
+func (v *view) usualPartfile() string { return path.Join(v.at.Dir, partfile.Names(v.m)[0]) }
+
+// savedBeside is the partfile's second name during takeOut. Should nobody end that, a person finds the file where it belongs.
+func (v *view) savedBeside() string { return v.usualPartfile() + ".saved" }
+
+// takeOut has the client forget a torrent that AddStopped gave it, and leaves the directory as it was.
 func (b *Backend) takeOut(ctx context.Context, v *view) error {
-	if err := v.savePartfile(ctx, noteName(v.id, partsNote)); err != nil {
+	if err := v.savePartfile(ctx, v.savedBeside()); err != nil {
 		return err
 	}
 	if err := b.forget(ctx, v.t.Handle); err != nil {
@@ -57,29 +71,27 @@ func (b *Backend) takeOut(ctx context.Context, v *view) error {
 
 // endTakeOut is the last part of takeOut, which an earlier process may have left undone.
 func (b *Backend) endTakeOut(ctx context.Context, v *view) error {
-	if !hasNote(v.root, v.id, partsNote) {
-		return nil
-	}
-	saved := noteName(v.id, partsNote)
-	if err := b.putPartfileBack(ctx, v, saved); err != nil {
+	if wasSaved, err := b.putPartfileBack(ctx, v, v.savedBeside()); err != nil || !wasSaved {
 		return err
 	}
-	return unlinkAll(v.root, saved)
+	return unlinkAll(v.root, v.savedBeside())
 }
 
-// duplicate gives the bytes of a file another name, which appears whole or not at all.
-func duplicate(ctx context.Context, root *beneath.Root, id, from, to string) error {
-	temp := noteName(id, copyNote)
-	if err := errors.Join(disk.MakeDir(root, notesDir), unlinkAll(root, temp)); err != nil {
-		return err
+// duplicate gives the bytes of a file a temporary name, so that publish can make them appear whole or not at all.
+func (v *view) duplicate(ctx context.Context, from string) (temp string, err error) {
+	temp = noteName(v.id, copyNote)
+	if err := errors.Join(disk.MakeDir(v.root, notesDir), unlinkAll(v.root, temp)); err != nil {
+		return "", err
 	}
 	methods := []archivepb.MaterializeMethod{archivepb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK, archivepb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}
-	if _, err := copyfile.Place(ctx, root, from, root, temp, methods, copyfile.Options{Mode: 0o644, SkipDigest: true}); err != nil {
+	_, err = copyfile.Place(ctx, v.root, from, v.root, temp, methods, copyfile.Options{Mode: 0o644, SkipDigest: true})
+	return temp, err
+}
+
+func (v *view) publish(temp, name string) error {
+	if err := v.root.RenameNoReplace(temp, v.root, name); err != nil {
 		return err
 	}
-	if err := root.RenameNoReplace(temp, root, to); err != nil {
-		return err
-	}
-	_, err := root.SyncDir(path.Dir(to))
+	_, err := v.root.SyncDir(path.Dir(name))
 	return err
 }

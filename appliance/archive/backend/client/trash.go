@@ -29,6 +29,18 @@ func trashNames(id, job string) (record, metainfo, parts string) {
 // RemoveEntry implements backend.Backend. Before the client is told, the torrent file and all that RestoreEntry needs are
 // written to the job's trash in the content root.
 func (b *Backend) RemoveEntry(ctx context.Context, id, job string) ([]backend.Trashed, error) {
+	return b.remove(ctx, id, job, func(v *view) error { return b.record(ctx, v, job) }, func(v *view) error { return b.forget(ctx, v.t.Handle) })
+}
+
+var _ backend.Unadder = (*Backend)(nil)
+
+// UndoAdd implements backend.Unadder: a partfile was there before AddStopped, and stays.
+func (b *Backend) UndoAdd(ctx context.Context, id, job string) ([]backend.Trashed, error) {
+	return b.remove(ctx, id, job, func(*view) error { return nil }, func(v *view) error { return b.takeOut(ctx, v) })
+}
+
+// remove takes the two steps with a torrent that the client has. The first may fail for its being gone.
+func (b *Backend) remove(ctx context.Context, id, job string, record, forget func(*view) error) ([]backend.Trashed, error) {
 	if err := disk.CheckJob(job); err != nil {
 		return nil, err
 	}
@@ -42,8 +54,12 @@ func (b *Backend) RemoveEntry(ctx context.Context, id, job string) ([]backend.Tr
 	defer unlock()
 	t, err := b.find(ctx, id)
 	if err == nil {
-		if err = b.record(ctx, t, job); err == nil {
-			err = b.forget(ctx, t.Handle)
+		var v *view
+		if v, err = b.describe(ctx, t); err == nil {
+			err = record(v)
+		}
+		if err == nil {
+			err = forget(v)
 		} else if _, gone := b.find(ctx, id); isNotFound(gone) { // by the attempt before
 			err = nil
 		}
@@ -60,11 +76,8 @@ func (b *Backend) RemoveEntry(ctx context.Context, id, job string) ([]backend.Tr
 }
 
 // record writes what the client has of a torrent. What an earlier attempt wrote may be out of date, and is replaced.
-func (b *Backend) record(ctx context.Context, t Torrent, job string) error {
-	v, err := b.describe(ctx, t)
-	if err != nil {
-		return err
-	}
+func (b *Backend) record(ctx context.Context, v *view, job string) error {
+	t := v.t
 	tuning, err := b.o.Driver.Tuning(ctx, t.Handle)
 	if err != nil {
 		return err
@@ -180,7 +193,7 @@ func (b *Backend) restore(ctx context.Context, r Root, id, job string) (warning 
 	if err != nil {
 		return "", err
 	}
-	if err := b.putPartfileBack(ctx, v, parts); err != nil {
+	if _, err := b.putPartfileBack(ctx, v, parts); err != nil {
 		return "", err
 	}
 	if v, err = b.add(ctx, v, e.Settings, nil); err != nil {
