@@ -18,11 +18,11 @@ import (
 func TestPublicSurface(t *testing.T) {
 	t.Parallel()
 	a := appliancetest.Start(t).Appliance()
-	appliancetest.Surface(t, "routes", a.Patterns())
 	appliancetest.Surface(t, "keys", append(serverKeys(), tomlKeys(reflect.TypeFor[daemonconfig.Config](), "daemon ")...))
 	if t.Failed() {
 		t.Log("a key of the server goes away by way of retiredKeys in appliance/config/retired.go")
 	}
+	appliancetest.Surface(t, "routes", a.Patterns())
 	appliancetest.Surface(t, "metrics", ownMetrics(a.Collector()))
 }
 

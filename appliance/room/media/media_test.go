@@ -451,3 +451,11 @@ func TestEarlierUploadsBecomeAttachments(t *testing.T) {
 		t.Errorf("too old: %v", err)
 	}
 }
+
+func TestDefaultBoundsAreThoseOfTheProtocolPage(t *testing.T) {
+	r := newRig(t, func(o *media.Options) { o.MaxFile, o.MaxFiles = 0, 0 })
+	page, err := os.ReadFile("../../../docs/protocol/rooms.md")
+	if want := fmt.Sprintf("(%d MiB); %d in one upload", r.m.MaxFile()>>20, r.m.MaxFiles()); !strings.Contains(string(page), want) {
+		t.Errorf("the page does not say %q: %v", want, err)
+	}
+}
