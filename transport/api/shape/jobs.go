@@ -233,36 +233,36 @@ type JobEntry struct {
 
 // JobEntryDetail reads the Detail of a JobEntry, which the server hands on as it was stored. Each event has some of it.
 type JobEntryDetail struct {
-	Operation   string              `json:"operation"`
-	Title       string              `json:"title"`
-	By          string              `json:"by"`
-	Placeholder bool                `json:"placeholder"`
-	From        string              `json:"from"`
-	To          string              `json:"to"`
-	Because     string              `json:"because"`
-	Rule        string              `json:"rule"`
-	Reason      string              `json:"reason"`
-	ReturnsTo   string              `json:"returns_to"`
-	Detail      string              `json:"detail"`
-	Until       string              `json:"until"`
-	Outcome     string              `json:"outcome"`
-	Command     string              `json:"command"`
-	Step        string              `json:"step"`
-	Attempt     int64               `json:"attempt"`
-	Attempts    int64               `json:"attempts"`
-	Late        string              `json:"late"`
-	Disposition string              `json:"disposition"`
-	Event       string              `json:"event"`
-	Sequence    int64               `json:"sequence"`
-	Committed   bool                `json:"committed"`
-	Code        string              `json:"code"`
-	SHA256      string              `json:"sha256"`
-	Events      int64               `json:"events"`
-	NewEvents   int64               `json:"new_events"`
-	Defect      string              `json:"defect"`
-	Decision    string              `json:"decision"`
-	Note        string              `json:"note"`
-	EvictJob    string              `json:"evict_job"`
+	Operation   string        `json:"operation"`
+	Title       string        `json:"title"`
+	By          string        `json:"by"`
+	Placeholder bool          `json:"placeholder"`
+	From        string        `json:"from"`
+	To          string        `json:"to"`
+	Because     string        `json:"because"`
+	Rule        string        `json:"rule"`
+	Reason      string        `json:"reason"`
+	ReturnsTo   string        `json:"returns_to"`
+	Detail      string        `json:"detail"`
+	Until       string        `json:"until"`
+	Outcome     string        `json:"outcome"`
+	Command     string        `json:"command"`
+	Step        string        `json:"step"`
+	Attempt     int64         `json:"attempt"`
+	Attempts    int64         `json:"attempts"`
+	Late        string        `json:"late"`
+	Disposition string        `json:"disposition"`
+	Event       string        `json:"event"`
+	Sequence    int64         `json:"sequence"`
+	Committed   bool          `json:"committed"`
+	Code        string        `json:"code"`
+	SHA256      string        `json:"sha256"`
+	Events      int64         `json:"events"`
+	NewEvents   int64         `json:"new_events"`
+	Defect      string        `json:"defect"`
+	Decision    string        `json:"decision"`
+	Note        string        `json:"note"`
+	EvictJob    string        `json:"evict_job"`
 	Error       *ArchiveError `json:"error"`
 }
 
