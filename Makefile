@@ -34,9 +34,9 @@ ON_DISK := ./store ./appliance/archive/files/beneath ./appliance/archive/files/c
 # A machine with that much memory can also let compiler and tests collect their garbage less often.
 IN_MEMORY := $(if $(RAMDISK),TMPDIR=$(RAMDISK) GOGC=300)
 
-# Tests also wait, so one package more than there are processors keeps those busy.
+# Tests also wait, so one package more than there are processors keeps those busy, and so do two tests for each in the last package.
 CORES    := $(shell nproc 2>/dev/null || echo 2)
-PACKAGES := $(shell expr $(CORES) + 1)
+AT_ONCE  := -p $(shell expr $(CORES) + 1) -parallel $(shell expr $(CORES) + $(CORES))
 
 # vet has a target of its own; `go test` would run it over all dependencies again for each set of flags.
 GOTEST := $(GO) test -vet=off
@@ -151,8 +151,8 @@ run: bin/signalbox
 
 # $(call suite,PACKAGES,COMMAND) runs the tests of the packages, those of ON_DISK on the disk, and sums them up in one report.
 suite = all=$(1) && disk=$$($(GO) list $(ON_DISK)) && $(REPORT) sh -c 'status=0; \
-  [ -z "$$1" ] || $(IN_MEMORY) $(2) -json -p $(PACKAGES) -timeout 60m $$1 || status=1; \
-  [ -z "$$2" ] || $(2) -json -p $(PACKAGES) -timeout 60m $$2 || status=1; \
+  [ -z "$$1" ] || $(IN_MEMORY) $(2) -json $(AT_ONCE) -timeout 60m $$1 || status=1; \
+  [ -z "$$2" ] || $(2) -json $(AT_ONCE) -timeout 60m $$2 || status=1; \
   exit $$status' sh "$$(echo "$$all" | grep -vxF "$$disk")" "$$(echo "$$all" | grep -xF "$$disk")"
 
 ## test: every test but the kill loops, whole, and built as the program is shipped
