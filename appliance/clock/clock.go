@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Clock tells the time and makes timers. Now is always UTC. Implementations are safe for concurrent use.
+// Clock tells the time and makes timers. Implementations are safe for concurrent use.
 type Clock interface {
-	// Now is the date, which jumps when somebody sets the clock. Being UTC, it carries no monotonic reading.
+	// Now is the date, which jumps when somebody sets the clock. It is always UTC, and so carries no monotonic reading.
 	Now() time.Time
 	// Elapsed is the time since some moment before. Like a timer, it runs on evenly when the clock is set.
 	Elapsed() time.Duration

@@ -56,6 +56,7 @@ func TestPingsGoOnWhenTheClockIsSetBack(t *testing.T) {
 	s, _ := r.ws(r.agent("bot"), asks("c"))
 	r.clock.Step(-time.Hour)
 	r.clock.Advance(2 * time.Second)
+	r.server.pings.wake <- struct{}{} // the step may have come just as the timer was set
 	r.until("the first ping", func() bool { return s.Pings() == 1 })
 }
 

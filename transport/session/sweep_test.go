@@ -71,6 +71,7 @@ func TestSettingTheClockNeitherEndsNorSparesASession(t *testing.T) {
 	}
 	r.clock.Step(-24 * time.Hour)
 	r.clock.Advance(90 * time.Second)
+	s.plane.group.sweep.round() // the step may have come just as the timer was set
 	if <-s.Context().Done(); s.Reason() != Idle {
 		t.Fatalf("closed as %v", s.Reason())
 	}

@@ -199,8 +199,8 @@ type CheckResult struct {
 
 // Unadder is a Backend whose entries may have files of others beside its own.
 type Unadder interface {
-	// UndoAdd is RemoveEntry of what AddStopped made alone: what somebody else has given to the entry since stays where it
-	// is, and so may the entry.
+	// UndoAdd is RemoveEntry of what AddStopped made alone: what was there before, or what somebody else has given to the
+	// entry since, stays where it is, and so may the entry.
 	UndoAdd(ctx context.Context, resourceID, job string) ([]Trashed, error)
 }
 

@@ -114,7 +114,7 @@ func (w *Worker) unregister(ctx context.Context, job *daemon.Job) error {
 	if id != "" {
 		remove := w.o.Backend.RemoveEntry
 		if b, ok := w.o.Backend.(backend.Unadder); ok {
-			remove = b.UndoAdd // somebody may have added the same torrent since
+			remove = b.UndoAdd // the entry may have files that are not the job's
 		}
 		trashed, err := remove(ctx, id, job.ID.String())
 		if err != nil {
