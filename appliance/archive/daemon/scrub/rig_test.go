@@ -169,6 +169,7 @@ func (r *rig) commit() (id string) {
 	tree, err := r.ContentTree(r.t.Context(), id, backend.TreeOptions{})
 	r.must(err)
 	r.must(r.Committed(r.t.Context(), tree, func(int) (string, bool) { return "", true }))
+	synctest.Wait() // a turn that the commit began could meet the next order before its hint, and lose a chunk of its rate
 	return id
 }
 
