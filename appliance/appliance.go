@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -32,6 +33,8 @@ type Options struct {
 	Hooks    store.Hooks // failpoints of tests
 	// CheapHashes is for tests that sign people in and are about something else.
 	CheapHashes bool
+	// WriteTimeout is for tests that wait for it; see transport.Front.
+	WriteTimeout time.Duration
 
 	drilled bool // a backup is started to see that it can be: it binds nothing and tells nobody
 }

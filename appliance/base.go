@@ -44,7 +44,8 @@ type base struct {
 	notices   *doctor.Notices
 	swallowed *prometheus.CounterVec
 
-	cheapHashes bool // see Options
+	cheapHashes  bool          // see Options
+	writeTimeout time.Duration // see Options
 
 	listenerURL  string // set by bind; see URL
 	listenerAddr string // host:port, set with it
@@ -63,7 +64,8 @@ func newBase(o Options) *base {
 		registry:  prometheus.NewRegistry(),
 		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that their caller was not told of.", "module", "site"),
 
-		cheapHashes: o.CheapHashes,
+		cheapHashes:  o.CheapHashes,
+		writeTimeout: o.WriteTimeout,
 	}
 	b.readiness = transport.NewReadiness(b.checkDatabase)
 	b.notices = b.newNotices()

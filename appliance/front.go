@@ -87,9 +87,10 @@ func (a *Appliance) front() transport.Front {
 
 func (a *Appliance) adminFront() transport.Front {
 	return transport.Front{
-		Log:     a.logOf("http"),
-		Metrics: a.doors.metrics,
-		Bodies:  transport.NewBodies(a.bodyLimit, a.isUpload),
+		Log:          a.logOf("http"),
+		Metrics:      a.doors.metrics,
+		Bodies:       transport.NewBodies(a.bodyLimit, a.isUpload),
+		WriteTimeout: a.writeTimeout,
 	}
 }
 

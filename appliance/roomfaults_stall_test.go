@@ -161,7 +161,7 @@ func TestStalledReadersDelayNobody(t *testing.T) {
 	t.Parallel()
 	const posts = 60
 	quick := sweep.Size(2, 6)
-	s := appliancetest.Start(t, configure(unlimited))
+	s := appliancetest.Start(t, configure(unlimited), appliancetest.WithWriteTimeout(10*time.Second)) // as long as a socket has
 	var everyone []*follower
 	stalls := appliancetest.StartProxy(t, strings.TrimPrefix(s.URL(), "http://"))
 	r := s.Room("plaza")

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -36,13 +37,15 @@ type Front struct {
 	Hosts   []string  // allowed Host names; empty allows every one
 	Trusted *Networks // proxies whose X-Forwarded-For is believed; nil is none
 	Bodies  *Bodies   // nil leaves bodies unbounded
+	// WriteTimeout bounds each piece of a response; 0 is 30 s. There is no limit on the whole: a poll may park for a minute.
+	WriteTimeout time.Duration
 	// Answered, when set, is told the status of every request that reached the handler.
 	Answered func(r *http.Request, status int)
 }
 
 // Wrap puts the front before the handler.
 func (f Front) Wrap(h http.Handler) http.Handler {
-	around := []Middleware{Observe(f.Log, f.Metrics), RequestIDs, Recover(f.Log, f.Metrics)}
+	around := []Middleware{f.observe, RequestIDs, Recover(f.Log, f.Metrics)}
 	if len(f.Hosts) > 0 {
 		around = append(around, Hosts(f.Hosts))
 	}
@@ -107,15 +110,16 @@ func newRequestID() string {
 	return "req_" + hex.EncodeToString(raw[:])
 }
 
-// writeTimeout bounds each piece of a response. There is no limit on the whole: a poll may park for a minute.
+// writeTimeout is the default of Front.WriteTimeout.
 const writeTimeout = 30 * time.Second
 
-// response watches what a handler answers, and renews the write deadline at each piece.
+// response watches what a handler answers, and renews the write deadline at each piece: one that a handler sets is lost.
 type response struct {
 	http.ResponseWriter
 	control  *http.ResponseController
 	info     *requestInfo
 	conn     net.Conn // nil outside a Server
+	timeout  time.Duration
 	status   int
 	bytes    int64
 	hijacked bool
@@ -176,7 +180,7 @@ func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 
 func (w *response) renew() {
 	if !w.hijacked {
-		_ = w.control.SetWriteDeadline(time.Now().Add(writeTimeout)) // not every writer in tests has one
+		_ = w.control.SetWriteDeadline(time.Now().Add(w.timeout)) // not every writer in tests has one
 		// Asked last, so that the line above cannot undo the deadline of a drain that begins meanwhile.
 		if w.info.hurried.Load() {
 			_ = w.control.SetWriteDeadline(time.Now().Add(session.DrainWriteWait))
@@ -184,29 +188,28 @@ func (w *response) renew() {
 	}
 }
 
-// Observe counts and logs (at debug) every request once it is answered, and bounds each write of its response.
-func Observe(log zerolog.Logger, m *Metrics) Middleware {
-	return func(next http.Handler) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			r, info := withInfo(r)
-			start := time.Now()
-			rw := &response{ResponseWriter: w, control: http.NewResponseController(w), info: info, conn: Conn(r.Context())}
-			rw.renew()
-			defer func() {
-				rw.renew() // the server flushes after us, and a kept connection must not inherit a passed deadline
-				m.request(rw.status)
-				if e := log.Debug(); e.Enabled() {
-					e.Str("request", info.id).Str("method", r.Method).Str("path", r.URL.Path).Int("status", rw.status).
-						Int64("bytes", rw.bytes).Dur("took_ms", time.Since(start)).
-						Str("client", AddrKey(info.addr)).Msg("request")
-				}
-			}()
-			next.ServeHTTP(rw, r)
-			if rw.status == 0 { // net/http answers for a handler that wrote nothing; one that was cut off does not get here
-				rw.status = http.StatusOK
+// observe counts and logs (at debug) every request once it is answered, and bounds each write of its response.
+func (f Front) observe(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r, info := withInfo(r)
+		start := time.Now()
+		rw := &response{ResponseWriter: w, control: http.NewResponseController(w), info: info, conn: Conn(r.Context()),
+			timeout: cmp.Or(f.WriteTimeout, writeTimeout)}
+		rw.renew()
+		defer func() {
+			rw.renew() // the server flushes after us, and a kept connection must not inherit a passed deadline
+			f.Metrics.request(rw.status)
+			if e := f.Log.Debug(); e.Enabled() {
+				e.Str("request", info.id).Str("method", r.Method).Str("path", r.URL.Path).Int("status", rw.status).
+					Int64("bytes", rw.bytes).Dur("took_ms", time.Since(start)).
+					Str("client", AddrKey(info.addr)).Msg("request")
 			}
-		})
-	}
+		}()
+		next.ServeHTTP(rw, r)
+		if rw.status == 0 { // net/http answers for a handler that wrote nothing; one that was cut off does not get here
+			rw.status = http.StatusOK
+		}
+	})
 }
 
 // Recover answers a panic in a handler with 500, logs it with its stack and counts it. A response that has begun is cut

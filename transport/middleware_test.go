@@ -8,8 +8,10 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -284,5 +286,39 @@ func TestObserveCountsAndLogs(t *testing.T) {
 	}
 	if strings.Contains(log.String(), "secret") {
 		t.Error("the query went into the log")
+	}
+}
+
+// deadlines notes how long each write may take.
+type deadlines struct {
+	*httptest.ResponseRecorder
+	until  time.Time
+	writes []time.Duration
+}
+
+func (d *deadlines) SetWriteDeadline(at time.Time) error {
+	d.until = at
+	return nil
+}
+
+func (d *deadlines) Write(p []byte) (int, error) {
+	d.writes = append(d.writes, time.Until(d.until))
+	<-time.After(time.Second)
+	return len(p), nil
+}
+
+func TestEachPieceOfAStreamHasTheWholeWriteTimeout(t *testing.T) {
+	for given, want := range map[time.Duration]time.Duration{0: 30 * time.Second, 2 * time.Second: 2 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
+			Front{Log: zerolog.Nop(), WriteTimeout: given}.Wrap(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				s := NewStream(w, StreamOptions{Piece: 2})
+				s.Add([]byte("abc"))
+				_ = s.Flush()
+			})).ServeHTTP(w, get("/x"))
+			if !slices.Equal(w.writes, []time.Duration{want, want}) {
+				t.Errorf("with %v the writes had %v", given, w.writes)
+			}
+		})
 	}
 }

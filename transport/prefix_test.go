@@ -15,7 +15,7 @@ func TestPrefixKeptOrStripped(t *testing.T) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Route", pattern+r.PathValue("id")) })
 	}
 	mux.Handle("/out", http.RedirectHandler("/task/console/in", http.StatusSeeOther))
-	h := Below("/task", Routed(mux, Observe(zerolog.Nop(), nil)))
+	h := Below("/task", Routed(mux, Front{Log: zerolog.Nop()}.observe))
 	for path, want := range map[string]string{
 		"":                "200 /{$}",
 		"/tasks/a%2Fb":    "200 /tasks/{id}a/b",

@@ -5,15 +5,13 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"time"
 )
 
 // StreamOptions are what differs between the streamed answers.
 type StreamOptions struct {
-	Timeout time.Duration // for each write; 0 leaves the deadline alone
-	Piece   int           // most bytes of one write; 0 is no limit
-	Keep    int           // largest buffer that outlives a Flush; 0 is 256 KiB
-	Wrote   func()        // called when Flush has written bytes, before it flushes them; may be nil
+	Piece int    // most bytes of one write, each of which has Front.WriteTimeout; 0 is no limit
+	Keep  int    // largest buffer that outlives a Flush; 0 is 256 KiB
+	Wrote func() // called when Flush has written bytes, before it flushes them; may be nil
 }
 
 // Stream writes an answer that goes on, SSE or NDJSON. It gathers bytes until Flush and sends them through the
@@ -67,7 +65,6 @@ func (s *Stream) Flush() error {
 func (s *Stream) send() error {
 	if len(s.buf) > 0 {
 		for piece := range slices.Chunk(s.buf, cmp.Or(s.opts.Piece, len(s.buf))) {
-			s.RenewDeadline()
 			if _, err := s.w.Write(piece); err != nil {
 				return err
 			}
@@ -84,11 +81,3 @@ func (s *Stream) send() error {
 
 // Err returns why a Flush failed, or nil.
 func (s *Stream) Err() error { return s.err }
-
-// RenewDeadline gives the next write its Timeout, unless the client has failed to take an earlier one. It uses the system's
-// time, the only one that the kernel knows.
-func (s *Stream) RenewDeadline() {
-	if s.opts.Timeout > 0 && s.err == nil {
-		_ = s.control.SetWriteDeadline(time.Now().Add(s.opts.Timeout)) // not every writer has one
-	}
-}

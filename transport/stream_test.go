@@ -6,7 +6,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 )
 
 // streamCalls notes what a Stream does to its response, and fails at one of the calls.
@@ -23,20 +22,19 @@ func (c *streamCalls) note(call string) error {
 	return nil
 }
 
-func (c *streamCalls) Write(p []byte) (int, error)      { return len(p), c.note(string(p)) }
-func (c *streamCalls) FlushError() error                { return c.note("flush") }
-func (c *streamCalls) SetWriteDeadline(time.Time) error { return c.note("deadline") }
+func (c *streamCalls) Write(p []byte) (int, error) { return len(p), c.note(string(p)) }
+func (c *streamCalls) FlushError() error           { return c.note("flush") }
 
 func TestStreamSendsWhatItGathered(t *testing.T) {
-	pieces := StreamOptions{Timeout: time.Second, Piece: 3}
+	pieces := StreamOptions{Piece: 3}
 	for name, tc := range map[string]struct {
 		opts         StreamOptions
 		failAt, want string
 	}{
 		"at once":       {StreamOptions{}, "", "abcd wrote flush e wrote flush"},
-		"in pieces":     {pieces, "", "deadline abc deadline d wrote flush deadline e wrote flush deadline"},
-		"a write fails": {pieces, "abc", "deadline abc"},
-		"a flush fails": {pieces, "flush", "deadline abc deadline d wrote flush"},
+		"in pieces":     {pieces, "", "abc d wrote flush e wrote flush"},
+		"a write fails": {pieces, "abc", "abc"},
+		"a flush fails": {pieces, "flush", "abc d wrote flush"},
 	} {
 		w := &streamCalls{ResponseRecorder: httptest.NewRecorder(), failAt: tc.failAt}
 		tc.opts.Wrote = func() { _ = w.note("wrote") }
@@ -48,7 +46,6 @@ func TestStreamSendsWhatItGathered(t *testing.T) {
 				t.Errorf("%s: Flush is %v, Err is %v", name, err, s.Err())
 			}
 		}
-		s.RenewDeadline()
 		if got := strings.Join(w.calls, " "); got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)
 		}

@@ -49,6 +49,9 @@ func WithConfig(change func(*config.Config)) Option {
 // WithLog writes the appliance's log to w.
 func WithLog(w io.Writer) Option { return func(s *Server) { s.log = zerolog.New(w) } }
 
+// WithWriteTimeout has the appliance give up a client that takes no piece of a response for so long, by the system's clock.
+func WithWriteTimeout(d time.Duration) Option { return func(s *Server) { s.writeTimeout = d } }
+
 // FromNothing leaves the data directory empty, so that the appliance makes its secret and its database.
 func FromNothing() Option { return func(s *Server) { s.unfurnished = true } }
 
@@ -72,7 +75,8 @@ type Server struct {
 	base    string
 	reader  atomic.Pointer[sql.DB] // nil unless the appliance runs
 
-	unfurnished bool
+	unfurnished  bool
+	writeTimeout time.Duration
 }
 
 // Start starts an appliance and stops it with the test.
@@ -132,7 +136,7 @@ func (s *Server) furnish(dir string) {
 func (s *Server) start() {
 	s.t.Helper()
 	o := appliance.Options{Config: s.Config, Schema: storetest.Schema(s.t), Version: "test", Log: s.log, Hooks: s.Faults.hooks(),
-		Clock: s.clock, CheapHashes: true}
+		Clock: s.clock, CheapHashes: true, WriteTimeout: s.writeTimeout}
 	if s.Clock != nil {
 		o.Clock = s.Clock
 	}

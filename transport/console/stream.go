@@ -15,10 +15,7 @@ import (
 	"signalbox/transport/console/live"
 )
 
-const (
-	streamPath         = "/live"
-	streamWriteTimeout = 30 * time.Second
-)
+const streamPath = "/live"
 
 var errNotLive = fault.New(fault.NotFound, "this page cannot be kept up to date")
 
@@ -62,7 +59,7 @@ func serveStream(v *visit) (*page, error) {
 	}
 	defer stream.Close()
 
-	out := transport.NewStream(v.w, transport.StreamOptions{Timeout: streamWriteTimeout, Piece: 64 << 10, Keep: 16 << 10})
+	out := transport.NewStream(v.w, transport.StreamOptions{Piece: 64 << 10, Keep: 16 << 10})
 	out.Begin("text/event-stream", "no-store")
 	send := func(event []byte) error {
 		out.Add(event)

@@ -25,10 +25,9 @@ import (
 
 // Timing and size of an event stream (rooms I).
 const (
-	pingEvery    = 20 * time.Second
-	writeTimeout = 30 * time.Second
-	eventPage    = 100 // items read at once
-	maxAfter     = 64 << 10
+	pingEvery = 20 * time.Second
+	eventPage = 100 // items read at once
+	maxAfter  = 64 << 10
 )
 
 // streams counts event streams: each holds a goroutine and a place in the hub for every room.
@@ -115,7 +114,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, p room.Person) e
 	defer leave()
 	ctx, cancel := transport.Parked(r.Context())
 	defer cancel()
-	out := transport.NewStream(w, transport.StreamOptions{Timeout: writeTimeout})
+	out := transport.NewStream(w, transport.StreamOptions{})
 	e := &eventStream{srv: s, who: p, out: out, hint: make(chan struct{}, 1),
 		rooms: map[int64]*followed{}, dirty: map[int64]bool{}, after: after}
 	defer e.close()

@@ -58,7 +58,7 @@ func (v *Server) streamEvents(w http.ResponseWriter, r *http.Request) error {
 		return errDraining
 	}
 	c.lastEventID = r.Header.Get("Last-Event-ID")
-	out := transport.NewStream(w, transport.StreamOptions{Timeout: v.opts.WriteTimeout, Piece: session.WritePiece, Keep: 4 * pageBytes})
+	out := transport.NewStream(w, transport.StreamOptions{Piece: session.WritePiece, Keep: 4 * pageBytes})
 	s := &eventStream{srv: v, out: out, wake: make(chan struct{}, 1)}
 	p, first, err := v.attach(ctx, c, connection.SSE, streamFrames{}, s.hint)
 	if err != nil {
@@ -102,7 +102,6 @@ func (s *eventStream) hint() {
 // connection stays, detached. It returns what the stream ended for, by the names of sessions.
 func (s *eventStream) run(ctx context.Context, first *page) session.Reason {
 	s.out.Begin("text/event-stream", "no-cache")
-	defer s.out.RenewDeadline() // for the end of the body
 	timer := s.srv.clock.NewTimer(keepaliveAfter)
 	defer timer.Stop()
 	if !s.write(first) {

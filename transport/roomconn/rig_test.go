@@ -111,7 +111,7 @@ func newRig(t testing.TB, opts ...option) *rig {
 	r.server = New(r.group, Services{Agents: r, Registry: r.reg, Feed: r.feed, Clock: r.clock, Log: zerolog.Nop()}, r.opts)
 	mux := http.NewServeMux()
 	r.server.Routes(mux)
-	r.http = httptest.NewServer(transport.Mux(mux))
+	r.http = httptest.NewServer(transport.Front{Log: zerolog.Nop(), WriteTimeout: r.opts.WriteTimeout}.Wrap(transport.Mux(mux)))
 	t.Cleanup(func() {
 		r.http.CloseClientConnections()
 		r.http.Close()

@@ -68,7 +68,7 @@ type Services struct {
 type Options struct {
 	Version   string // of connection_state; "" is unknown
 	RemoveSSE bool   // answer 410 transport_removed instead of streaming (rooms G.1)
-	// WriteTimeout bounds one write to a client, on both transports; 10 s.
+	// WriteTimeout bounds one write to a socket; 10 s. That of an event stream is transport.Front's.
 	WriteTimeout time.Duration
 }
 
