@@ -1,5 +1,8 @@
 # Targets for people (see README.md): run, test, install, packages, image. docs/contributing.md explains the others.
 
+# Without this, make looks for a built-in rule for each source file, which takes more than a second.
+MAKEFLAGS += --no-builtin-rules
+
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS     := -s -w -X main.version=$(VERSION)
 GO          ?= go
@@ -30,9 +33,8 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=
 # Tests that prove nothing about disks keep their files in memory, where a commit takes a tenth of the time. That needs
 # 4 GiB free in /dev/shm and the right to run programs from it; `make test RAMDISK=` does without.
 RAMDISK ?= $(shell grep -qs ' /dev/shm .*noexec' /proc/mounts || df -Pk /dev/shm 2>/dev/null | awk '$$4+0 > 4194304 {print "/dev/shm"}')
-ON_DISK := ./store ./appliance/archive/files/beneath ./appliance/archive/files/copyfile ./appliance/archive/backend/plain
-# A machine with that much memory can also let compiler and tests collect their garbage less often.
-IN_MEMORY := $(if $(RAMDISK),TMPDIR=$(RAMDISK) GOGC=300)
+# The others find the disk in SIGNALBOX_DISK. With that much memory, compiler and tests can also collect their garbage less often.
+IN_MEMORY := $(if $(RAMDISK),SIGNALBOX_DISK="$${TMPDIR:-/tmp}" TMPDIR=$(RAMDISK) GOGC=300)
 
 # Tests also wait, so one package more than there are processors keeps those busy, and so do two tests for each in the last package.
 CORES    := $(shell nproc 2>/dev/null || echo 2)
@@ -149,19 +151,14 @@ CHECKSUMS = cd $(RELEASE) && sha256sum signalbox_* >SHA256SUMS
 run: bin/signalbox
 	./bin/signalbox serve
 
-# $(call suite,PACKAGES,COMMAND) runs the tests of the packages, those of ON_DISK on the disk, and sums them up in one report.
-suite = all=$(1) && disk=$$($(GO) list $(ON_DISK)) && $(REPORT) sh -c 'status=0; \
-  [ -z "$$1" ] || $(IN_MEMORY) $(2) -json $(AT_ONCE) -timeout 60m $$1 || status=1; \
-  [ -z "$$2" ] || $(2) -json $(AT_ONCE) -timeout 60m $$2 || status=1; \
-  exit $$status' sh "$$(echo "$$all" | grep -vxF "$$disk")" "$$(echo "$$all" | grep -xF "$$disk")"
-
 ## test: every test but the kill loops, whole, and built as the program is shipped
 test:
-	@$(call suite,$$($(GO) list $(PKG)),$(GOTEST) -skip ^TestKillLoop)
+	@$(IN_MEMORY) $(REPORT) $(GOTEST) -json $(AT_ONCE) -timeout 60m -skip ^TestKillLoop $(PKG)
 
 ## race: the tests under the race detector, sweeps as samples; needs a C compiler
 race:
-	@$(call suite,$$($(GO) list $(PKG) | grep -xF "$$($(GO) list $(CONCURRENT))"),$(RACETEST) -skip "^Test(KillLoop.*|$(PLAIN))\b")
+	@packages=$$($(GO) list $(PKG) | grep -xF "$$($(GO) list $(CONCURRENT))") && \
+	  $(IN_MEMORY) $(REPORT) env $(RACETEST) -json $(AT_ONCE) -timeout 60m -skip '^Test(KillLoop.*|$(PLAIN))\b' $$packages
 	@[ '$(PLAIN)' = None ] || echo 'Left to make release-check: the tests in .ci/plain-tests, packages without goroutines, and whole sweeps.'
 
 ## check: what a change must pass

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	_ "signalbox/appliance/appliancetest/ondisk"
 	"signalbox/appliance/clock"
 )
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	_ "signalbox/appliance/appliancetest/ondisk"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"

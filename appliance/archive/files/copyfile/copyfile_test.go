@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	_ "signalbox/appliance/appliancetest/ondisk"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
