@@ -205,7 +205,7 @@ func (s *Server) enter(id string, post bool) (done func(), err error) {
 		if post && c.posts.Add(-1) == 0 {
 			kick(c.answered)
 		}
-		c.lastSeen = s.opts.Clock.Now()
+		c.lastSeen = s.opts.Clock.Elapsed()
 	}, nil
 }
 
@@ -226,7 +226,7 @@ func (s *Server) makeWay(agentNo int64) error {
 			continue
 		}
 		own++
-		if c.inFlight == 0 && c.started.Load() && (idle == nil || c.lastSeen.Before(idle.lastSeen)) {
+		if c.inFlight == 0 && c.started.Load() && (idle == nil || c.lastSeen < idle.lastSeen) {
 			idle = c
 		}
 	}

@@ -297,6 +297,21 @@ func TestIdleSessionIsClosed(t *testing.T) {
 	}
 }
 
+func TestSettingTheClockNeitherEndsNorSparesAHost(t *testing.T) {
+	r := newRig(t, func(o *roommcp.Options) { o.Presence, o.Idle = 10*time.Second, time.Minute })
+	r.host("fox", false)
+	r.tick(1)
+	r.clk.Step(24 * time.Hour)
+	r.clk.Advance(connection.BeatEvery)
+	r.eventually("a beat or the end", func() bool {
+		list := r.conns.List(r.fox.No)
+		return len(list) == 0 || list[0].Beats > 1
+	})
+	r.only(r.fox)
+	r.clk.Step(-100 * 365 * 24 * time.Hour)
+	r.silence()
+}
+
 func TestOpenStreamKeepsTheHostPresent(t *testing.T) {
 	r := newRig(t, func(o *roommcp.Options) { o.Presence, o.Idle = time.Second, 3*time.Second })
 	r.host("fox", true)

@@ -44,9 +44,9 @@ type session struct {
 	posts    atomic.Int32  // POST requests under way
 	answered chan struct{} // the last of them is over
 
-	started  atomic.Bool // it has what keeps it
-	inFlight int         // under the server's lock
-	lastSeen time.Time
+	started  atomic.Bool   // it has what keeps it
+	inFlight int           // under the server's lock
+	lastSeen time.Duration // by Clock.Elapsed
 
 	mu        sync.Mutex
 	agent     room.Agent
@@ -128,7 +128,7 @@ func (s *Server) open(req mcp.Request) (*session, error) {
 		return nil, err
 	}
 	c := &session{srv: s, mcp: ss, id: connectionID(ss.ID()), agentNo: who.agent.No, agent: who.agent, answered: make(chan struct{}, 1),
-		woken: make(chan struct{}, 1), news: make(chan struct{}, 1), waiting: make(chan struct{}, 1), lastSeen: s.opts.Clock.Now()}
+		woken: make(chan struct{}, 1), news: make(chan struct{}, 1), waiting: make(chan struct{}, 1), lastSeen: s.opts.Clock.Elapsed()}
 	if p, ok := req.GetParams().(*mcp.InitializeParams); ok {
 		c.client = p.ClientInfo
 	}
@@ -237,7 +237,7 @@ func (c *session) present() (here, expired bool) {
 	if c.inFlight > 0 {
 		return true, false
 	}
-	idle := c.srv.opts.Clock.Now().Sub(c.lastSeen)
+	idle := c.srv.opts.Clock.Elapsed() - c.lastSeen
 	return idle < c.srv.opts.Presence, idle >= c.srv.opts.Idle
 }
 

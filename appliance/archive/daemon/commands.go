@@ -283,7 +283,7 @@ func (d *Daemon) watchQuiet(job uuid.UUID, o Outcome) {
 	switch code := o.Error.GetCode(); {
 	case o.Status != pb.AckStatus_ACK_STATUS_REJECTED:
 	case code == pb.ErrorCode_ERROR_CODE_STALE_REVISION, code == pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE:
-		d.quiet[job] = d.o.Clock.Now().Add(archive.QuietAfterStale)
+		d.quiet[job] = d.o.Clock.Elapsed() + archive.QuietAfterStale
 	}
 }
 

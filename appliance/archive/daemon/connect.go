@@ -94,10 +94,10 @@ func (d *Daemon) connect(ctx context.Context) ended {
 		d.tell(Notice{What: WhatDisconnected, Err: err})
 		return ended{err: err}
 	}
-	begun := d.o.Clock.Now()
+	begun := d.o.Clock.Elapsed()
 	err = s.serve(ctx)
 	d.tell(Notice{What: WhatDisconnected, Generation: s.generation, Err: err})
-	return ended{registeredFor: max(d.o.Clock.Now().Sub(begun), 1), err: err}
+	return ended{registeredFor: max(d.o.Clock.Elapsed()-begun, 1), err: err}
 }
 
 // deadline is a context that ends after t on the daemon's clock.

@@ -83,8 +83,8 @@ type Daemon struct {
 	mu        sync.Mutex
 	session   *session // the registered connection, nil while there is none
 	state     State
-	confirmed map[uuid.UUID]*session // leases confirmed to this process, and by which connection last
-	quiet     map[uuid.UUID]time.Time
+	confirmed map[uuid.UUID]*session      // leases confirmed to this process, and by which connection last
+	quiet     map[uuid.UUID]time.Duration // until when, by Clock.Elapsed
 	runners   map[uuid.UUID]*runner
 	slots     map[string]chan struct{}
 	probers   map[routeKey]*prober
@@ -122,7 +122,7 @@ func New(ctx context.Context, o Options) (*Daemon, error) {
 	if o.Workers.Others <= 0 {
 		o.Workers.Others = 4
 	}
-	d := &Daemon{o: o, hub: wake.New(), confirmed: map[uuid.UUID]*session{}, quiet: map[uuid.UUID]time.Time{},
+	d := &Daemon{o: o, hub: wake.New(), confirmed: map[uuid.UUID]*session{}, quiet: map[uuid.UUID]time.Duration{},
 		runners: map[uuid.UUID]*runner{}, slots: map[string]chan struct{}{}, probers: map[routeKey]*prober{}, passages: map[routeKey]*passage{},
 		hashing: map[string]*queuedReading{}, hasher: make(chan struct{}, 1), surveyor: make(chan struct{}, 1)}
 	err := o.Store.View(ctx, func(tx store.Reader) (err error) {

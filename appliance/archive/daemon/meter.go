@@ -13,27 +13,31 @@ import (
 	"signalbox/store"
 )
 
-// meter turns what a worker reports into PROGRESS, STALLED and RESUMED events (archive 2.8).
+// meter turns what a worker reports into PROGRESS, STALLED and RESUMED events (archive 2.8). Its durations count by
+// Clock.Elapsed: a clock that is set must neither stall a step nor silence it.
 type meter struct {
 	d    *Daemon
 	w    *work
 	hint chan struct{}
 
-	mu      sync.Mutex
-	latest  *pb.Progress // filled in; nil before the first report
-	movedAt time.Time    // when a counter moved last, or the step began
-	moved   bool         // a counter has moved since the last event
-	changed bool         // something has changed since the last event
+	mu       sync.Mutex
+	latest   *pb.Progress  // filled in; nil before the first report
+	movedAt  time.Time     // when a counter moved last, or the step began
+	idleFrom time.Duration // the same moment
+	moved    bool          // a counter has moved since the last event
+	changed  bool          // something has changed since the last event
 
 	// Of the goroutine that runs it:
-	madeAt  time.Time    // of the last event
-	made    *pb.Progress // that it carried: STALLED repeats it
+	madeAt  time.Duration // of the last event
+	made    *pb.Progress  // that it carried: STALLED repeats it
 	stalled bool
 }
 
 // newMeter starts at the last progress that an earlier call made of the lease; nil when there is none.
 func newMeter(d *Daemon, w *work, made *pb.Progress) *meter {
-	m := &meter{d: d, w: w, hint: make(chan struct{}, 1), movedAt: d.o.Clock.Now(), made: made,
+	now := d.o.Clock.Elapsed()
+	m := &meter{d: d, w: w, hint: make(chan struct{}, 1), movedAt: d.o.Clock.Now(), idleFrom: now, made: made,
+		madeAt:  now - archive.ProgressAtLeast, // the first report makes an event at once
 		stalled: w.row.State == pb.JobState_JOB_STATE_STALLED}
 	if m.made == nil {
 		m.made = filled(w, &pb.Progress{}, m.movedAt)
@@ -46,7 +50,7 @@ func (m *meter) report(p *pb.Progress) {
 	m.mu.Lock()
 	moved := archive.Moved(m.latest, p)
 	if moved {
-		m.movedAt = m.d.o.Clock.Now()
+		m.movedAt, m.idleFrom = m.d.o.Clock.Now(), m.d.o.Clock.Elapsed()
 		m.moved = true
 	}
 	m.changed = true
@@ -97,9 +101,9 @@ func (m *meter) run(ctx context.Context) {
 		case <-m.hint:
 		case <-timer.C():
 		}
-		now := m.d.o.Clock.Now()
+		now := m.d.o.Clock.Elapsed()
 		if wait := m.step(ctx, now); wait > 0 {
-			timer.ResetAt(now.Add(wait))
+			timer.ResetAt(m.d.o.Clock.Now().Add(now + wait - m.d.o.Clock.Elapsed()))
 		} else {
 			timer.Stop()
 		}
@@ -108,14 +112,14 @@ func (m *meter) run(ctx context.Context) {
 
 // step makes the event that is due at now, if any, and returns how long from then nothing more can be due; 0: until the
 // next report.
-func (m *meter) step(ctx context.Context, now time.Time) time.Duration {
+func (m *meter) step(ctx context.Context, now time.Duration) time.Duration {
 	m.mu.Lock()
-	moved, changed, idle := m.moved, m.changed, now.Sub(m.movedAt)
+	moved, changed, idle := m.moved, m.changed, now-m.idleFrom
 	m.mu.Unlock()
 	if quiet := m.d.quietFor(m.w, now); quiet > 0 {
 		return quiet
 	}
-	switch since := now.Sub(m.madeAt); {
+	switch since := now - m.madeAt; {
 	case moved && m.stalled:
 		return m.make(ctx, pb.JobEventKind_JOB_EVENT_KIND_RESUMED, now)
 	case moved && since < archive.ProgressAtMost:
@@ -137,13 +141,13 @@ func (m *meter) step(ctx context.Context, now time.Time) time.Duration {
 }
 
 // make stores an event of the kind. What could not be stored is tried again.
-func (m *meter) make(ctx context.Context, kind pb.JobEventKind, now time.Time) time.Duration {
+func (m *meter) make(ctx context.Context, kind pb.JobEventKind, now time.Duration) time.Duration {
 	// A report may come at any moment. The flags are cleared before the progress is taken, and a STALLED leaves a movement to
 	// the next event, so that none is lost.
 	stalls := kind == pb.JobEventKind_JOB_EVENT_KIND_STALLED
 	m.mu.Lock()
 	m.moved, m.changed = m.moved && stalls, false
-	idle := now.Sub(m.movedAt)
+	idle := now - m.idleFrom
 	m.mu.Unlock()
 	p := m.last()
 	if stalls {
@@ -154,7 +158,7 @@ func (m *meter) make(ctx context.Context, kind pb.JobEventKind, now time.Time) t
 		made, err = m.d.progress(tx, m.w, kind, p)
 		return err
 	})
-	m.madeAt = m.d.o.Clock.Now()
+	m.madeAt = m.d.o.Clock.Elapsed()
 	if err != nil || !made {
 		m.mu.Lock()
 		m.moved, m.changed = m.moved || !stalls, true
@@ -202,8 +206,8 @@ func (d *Daemon) progress(tx *store.Tx, w *work, kind pb.JobEventKind, p *pb.Pro
 }
 
 // quietFor is how long the job must add no PROGRESS, STALLED or RESUMED after a stale refusal (archive 2.6).
-func (d *Daemon) quietFor(w *work, now time.Time) time.Duration {
+func (d *Daemon) quietFor(w *work, now time.Duration) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.quiet[w.row.ID].Sub(now)
+	return d.quiet[w.row.ID] - now
 }

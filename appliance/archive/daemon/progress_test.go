@@ -53,6 +53,44 @@ func TestProgressEconomyOnline(t *testing.T) {
 	})
 }
 
+func TestAClockSetForwardStallsNoStep(t *testing.T) { stepOverASetClock(t, time.Hour) }
+func TestAClockSetBackSilencesNoStep(t *testing.T)  { stepOverASetClock(t, -time.Hour) }
+
+func stepOverASetClock(t *testing.T, by time.Duration) {
+	bubble(t, func(t *testing.T) {
+		r := newRig(t)
+		r.start()
+		w := r.accept()
+		p := newAdopt()
+		p.assigned(w)
+		w.accepted(p.execute(verify, 1))
+		c := r.call("run")
+		p.took(w, started)
+		c.task.Progress(bytesDone(100))
+		p.took(w, progress)
+		r.clock.Step(by)
+		begun := r.clock.Elapsed()
+		c.task.Progress(bytesDone(100)) // has the meter look, and is no movement
+		synctest.Wait()
+		c.task.Progress(bytesDone(200))
+		r.until("the next PROGRESS", func() bool {
+			list := r.outbox(p)
+			return list[len(list)-1].Event.GetProgress().GetBytes().GetLogicalDone() == 200
+		})
+		if took, events := r.clock.Elapsed()-begun, len(r.outbox(p)); took > archive.ProgressAtLeast || events != 3 {
+			t.Errorf("%d events after %v", events, took)
+		}
+		r.clock.Step(by)
+		r.until("STALLED", func() bool {
+			list := r.outbox(p)
+			return list[len(list)-1].Event.GetKind() == stalled
+		})
+		if took := r.clock.Elapsed() - begun; took < archive.StalledAfter || took > archive.StalledAfter+time.Second {
+			t.Errorf("STALLED after %v", took)
+		}
+	})
+}
+
 func TestProgressOfflineIsReplacedInPlace(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)

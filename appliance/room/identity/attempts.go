@@ -27,8 +27,8 @@ type attempts struct {
 	byKey map[attemptKey]*list.Element // of *counter
 	order *list.List                   // by the start of the window, the oldest first
 
-	records int       // failures since from
-	from    time.Time // start of the window they are counted in
+	records int           // failures since from
+	from    time.Duration // start of the window they are counted in, by Clock.Elapsed
 }
 
 // attemptKey is an e-mail address at a network address, or, with no e-mail address, a network address.
@@ -40,9 +40,9 @@ type attemptKey struct {
 
 type counter struct {
 	key   attemptKey
-	since time.Time
-	fails int  // failures, and attempts that are not decided yet
-	told  bool // a sign-in that it locked out was recorded
+	since time.Duration // by Clock.Elapsed
+	fails int           // failures, and attempts that are not decided yet
+	told  bool          // a sign-in that it locked out was recorded
 }
 
 func newAttempts(c clock.Clock) *attempts {
@@ -61,11 +61,11 @@ func (a *attempts) begin(email, addr string) (*attempt, error) {
 	t := &attempt{a: a, keys: attemptKeys(email, addr)}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	now := a.clock.Now()
+	now := a.clock.Elapsed()
 	a.expire(now)
 	if c := a.full(t.keys); c != nil {
 		return nil, &fault.Error{Code: fault.RateLimited, Msg: "too many failed sign-ins, try again later",
-			Retry: max(c.since.Add(failWindow).Sub(now), time.Second)}
+			Retry: max(c.since+failWindow-now, time.Second)}
 	}
 	for _, k := range t.keys {
 		a.counter(k, now).fails++
@@ -74,16 +74,16 @@ func (a *attempts) begin(email, addr string) (*attempt, error) {
 }
 
 // expire forgets windows that have passed.
-func (a *attempts) expire(now time.Time) {
+func (a *attempts) expire(now time.Duration) {
 	for e := a.order.Front(); e != nil; e = a.order.Front() {
-		if c := e.Value.(*counter); len(a.byKey) < maxAttempts && now.Sub(c.since) < failWindow {
+		if c := e.Value.(*counter); len(a.byKey) < maxAttempts && now-c.since < failWindow {
 			return
 		}
 		a.drop(e)
 	}
 }
 
-func (a *attempts) counter(k attemptKey, now time.Time) *counter {
+func (a *attempts) counter(k attemptKey, now time.Duration) *counter {
 	if e := a.byKey[k]; e != nil {
 		return e.Value.(*counter)
 	}
@@ -157,7 +157,7 @@ func (a *attempts) firstLockout(email, addr string) bool {
 func (a *attempts) mayRecord() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if now := a.clock.Now(); now.Sub(a.from) >= failWindow {
+	if now := a.clock.Elapsed(); a.records == 0 || now-a.from >= failWindow {
 		a.from, a.records = now, 0
 	}
 	a.records++

@@ -145,7 +145,7 @@ type keyCache struct {
 
 type cached struct {
 	agent room.Agent
-	until time.Time
+	until time.Duration // by Clock.Elapsed
 }
 
 func newKeyCache(c clock.Clock) *keyCache { return &keyCache{clock: c, byHash: map[string]cached{}} }
@@ -155,7 +155,7 @@ func (c *keyCache) get(hash string) (a room.Agent, version uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, ok := c.byHash[hash]
-	if ok && c.clock.Now().Before(e.until) {
+	if ok && c.clock.Elapsed() < e.until {
 		return e.agent, c.version, true
 	}
 	delete(c.byHash, hash)
@@ -173,14 +173,14 @@ func (c *keyCache) put(hash string, a room.Agent, version uint64) {
 	if len(c.byHash) >= maxCache {
 		c.evict()
 	}
-	c.byHash[hash] = cached{a, c.clock.Now().Add(cacheAge)}
+	c.byHash[hash] = cached{a, c.clock.Elapsed() + cacheAge}
 }
 
 // evict makes room: first what is over, else any.
 func (c *keyCache) evict() {
-	now := c.clock.Now()
+	now := c.clock.Elapsed()
 	for h, e := range c.byHash {
-		if !now.Before(e.until) {
+		if now >= e.until {
 			delete(c.byHash, h)
 		}
 	}

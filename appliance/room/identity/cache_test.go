@@ -9,6 +9,29 @@ import (
 	"signalbox/appliance/room"
 )
 
+func TestSettingTheClockNeitherEndsNorStretchesALockoutOrACachedKey(t *testing.T) {
+	t.Parallel()
+	for _, step := range []time.Duration{24 * time.Hour, -24 * time.Hour} {
+		clk := clock.NewFake(time.Unix(1_000_000, 0))
+		a, keys := newAttempts(clk), newKeyCache(clk)
+		for range failsOfPair {
+			_, _ = a.begin("ada@example.com", "192.0.2.1")
+		}
+		for a.mayRecord() {
+		}
+		keys.put("hash", room.Agent{}, 0)
+		for _, holds := range []bool{true, false} {
+			clk.Step(step)
+			_, err := a.begin("ada@example.com", "192.0.2.1")
+			_, _, cached := keys.get("hash")
+			if silent := !a.mayRecord(); (err != nil) != holds || cached != holds || silent != holds {
+				t.Errorf("set by %v, after %v: sign-in %v, cached %t, not recorded %t", step, clk.Elapsed(), err, cached, silent)
+			}
+			clk.Advance(failWindow)
+		}
+	}
+}
+
 func TestCacheKeepsNothingReadBeforeAChange(t *testing.T) {
 	t.Parallel()
 	c := newKeyCache(clock.NewFake(time.Unix(1_000_000, 0)))
