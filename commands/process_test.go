@@ -72,10 +72,10 @@ func newProcess(t testing.TB, binary string) *process {
 	return p
 }
 
-var portsGiven sync.Map // int -> struct{}
+var portsGiven sync.Map // int -> net.Listener, which would be closed if nobody kept it
 
 // freePort is a port of loopback that nobody has, and that stays free while its server is down: the kernel gives only ports
-// of its own range to those who ask for any, and this process gives none twice.
+// of its own range to those who ask for any, and no test process gives one that a running one has given.
 func freePort(t testing.TB) int {
 	t.Helper()
 	text, err := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
@@ -98,7 +98,8 @@ func freePort(t testing.TB) int {
 		}
 		port = l.Addr().(*net.TCPAddr).Port
 		l.Close()
-		if _, given := portsGiven.LoadOrStore(port, struct{}{}); !given {
+		if claim, err := net.Listen("unix", fmt.Sprint("@signalbox-test-port-", port)); err == nil {
+			portsGiven.Store(port, claim)
 			return port
 		}
 	}
