@@ -167,7 +167,7 @@ func (o *options) watchScrubs(ctx context.Context, c *client, content *shape.Con
 	}
 }
 
-// scrubsOutcome tells whether a scrub is still to end, and otherwise how they went.
+// scrubsOutcome reports whether a scrub is still to end, and otherwise how they went.
 func scrubsOutcome(before, now []shape.Copy) (waits bool, verdict error) {
 	endOf := func(x *shape.Copy) (t time.Time) {
 		if x.Scrub != nil && x.Scrub.EndedAt != nil {

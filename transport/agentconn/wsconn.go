@@ -42,7 +42,7 @@ type wsConn struct {
 	adapters     *command.Adapters
 	verifier     *agentwire.Verifier
 	connectedAt  time.Time
-	rowAt        time.Time    // latest connect time in the slot's row that we answer for; see succeed
+	rowAt        time.Time    // latest connect time in the slot's row that we answer for; see followedBy
 	lastFrame    atomic.Int64 // nanoseconds
 	proven       atomic.Bool  // a frame verified: the agent holds the right secret; or it had its time
 

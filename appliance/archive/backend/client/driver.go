@@ -24,7 +24,7 @@ type Driver interface {
 	Files(ctx context.Context, handle string) ([]File, error)
 	// Export returns the torrent file, or errors.ErrUnsupported if it can only be read at Torrent.File.
 	Export(ctx context.Context, handle string) ([]byte, error)
-	// Sees tells whether the client finds a file, or errors.ErrUnsupported if it cannot be asked.
+	// Sees reports whether the client finds a file, or errors.ErrUnsupported if it cannot be asked.
 	Sees(ctx context.Context, path string) (bool, error)
 
 	// Add hands over a torrent, stopped. It may appear a moment later, and is not finished before Arrange.
