@@ -55,7 +55,7 @@ func SeedURI(seed secret.Text, email string) string {
 	return "otpauth://totp/Signalbox:" + url.QueryEscape(email) + "?issuer=Signalbox&secret=" + url.QueryEscape(seed.Reveal())
 }
 
-// TwoFactor tells whether a person has a second factor, and how many recovery codes are left.
+// TwoFactor reports whether a person has a second factor, and how many recovery codes are left.
 func (s *Service) TwoFactor(ctx context.Context, p room.Person) (on bool, left int, err error) {
 	err = s.p.Store.View(ctx, func(tx store.Reader) (err error) {
 		if _, on, err = factorOf(tx, p.No); err == nil {
@@ -164,6 +164,12 @@ func (s *Service) spendCode(ctx context.Context, tx *store.Tx, p room.Person, ty
 			return nil, err
 		}
 		return nil, s.record(ctx, tx, p.ID.String(), entry("person.recovery_code.used", "person", p.ID), map[string]any{"name": p.Name})
+	}
+	if tx.Now().Before(f.failedAt) { // the clock was set back: the wait counts from now, and not from that date
+		f.failedAt = tx.Now()
+		if err := putFactor(tx, f); err != nil {
+			return nil, err
+		}
 	}
 	if wait := f.wait(tx.Now()); wait > 0 {
 		return &fault.Error{Code: fault.RateLimited, Retry: wait,

@@ -57,6 +57,9 @@ func (l Loop) Run(ctx context.Context) {
 	}
 }
 
+// Date is the date, as the clock is set now, at which Clock.Elapsed reaches at: what a Turn returns that counts by that.
+func Date(c clock.Clock, at time.Duration) time.Time { return c.Now().Add(at - c.Elapsed()) }
+
 // Every calls do after first, and again an interval after each call has returned, until ctx ends.
 func Every(ctx context.Context, c clock.Clock, first, interval time.Duration, do func()) {
 	for wait := first; Sleep(ctx, c, wait); wait = interval {

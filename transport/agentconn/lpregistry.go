@@ -69,12 +69,12 @@ type lpSession[S verifying] struct {
 	gone   chan struct{} // closed when the session stops being valid
 	why    error         // set before gone is closed
 
-	leases  int
-	polls   int // leases held by claiming polls
-	lastUse time.Time
-	marker  bool
-	failed  time.Time
-	left    bool // no longer in the table
+	leases   int
+	polls    int // leases held by claiming polls
+	lastUse  time.Time
+	idleFrom time.Duration // by Clock.Elapsed: the last use of a session, the failure of a marker
+	marker   bool
+	left     bool // no longer in the table
 }
 
 // Gone is closed when the session stops being valid: invalidated, retired or dropped.
@@ -120,7 +120,7 @@ func (r *lpRegistry[S]) acquire(agent uuid.UUID, nonce string, probe bool, open 
 		return nil, err
 	}
 	s.leases++
-	s.lastUse = now
+	r.used(s)
 	return s, nil
 }
 
@@ -154,7 +154,13 @@ func (r *lpRegistry[S]) release(s *lpSession[S]) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s.leases--
-	s.lastUse = r.clock.Now()
+	r.used(s)
+}
+
+func (r *lpRegistry[S]) used(s *lpSession[S]) {
+	if s.lastUse = r.clock.Now(); !s.marker {
+		s.idleFrom = r.clock.Elapsed()
+	}
 }
 
 // polling counts the claiming polls that a session holds, for those who ask who could take a command.
@@ -171,7 +177,7 @@ func (r *lpRegistry[S]) invalidate(agent uuid.UUID, s *lpSession[S]) {
 	if s.left || s.marker {
 		return
 	}
-	s.marker, s.failed = true, r.clock.Now()
+	s.marker, s.idleFrom = true, r.clock.Elapsed()
 	r.agents[agent].markers++
 	s.end(errInvalidated)
 }
@@ -222,14 +228,12 @@ func (r *lpRegistry[S]) sessions(agent uuid.UUID, each func(*lpSession[S], lpInf
 	r.forget(agent, a)
 }
 
-// expire drops what has been idle for too long. Leased entries stay.
+// expire drops what has been idle for too long. Leased entries stay. What guards against replays goes by the date, as
+// the frames do.
 func (r *lpRegistry[S]) expire(a *lpAgent[S], now time.Time) {
+	elapsed := r.clock.Elapsed()
 	for _, s := range a.entries {
-		since := s.lastUse
-		if s.marker {
-			since = s.failed
-		}
-		if s.leases == 0 && now.Sub(since) >= r.limits.Idle {
+		if s.leases == 0 && elapsed-s.idleFrom >= r.limits.Idle {
 			r.remove(a, s)
 		}
 	}
@@ -255,7 +259,7 @@ func (r *lpRegistry[S]) makeRoom(a *lpAgent[S], now time.Time) bool {
 	}
 	var oldest *lpSession[S]
 	for _, s := range a.entries {
-		if s.leases == 0 && !s.marker && (oldest == nil || s.lastUse.Before(oldest.lastUse)) {
+		if s.leases == 0 && !s.marker && (oldest == nil || s.idleFrom < oldest.idleFrom) {
 			oldest = s
 		}
 	}

@@ -117,6 +117,28 @@ func TestLPMarkerExpiresFromTheFailure(t *testing.T) {
 	f.want("bad", false, nil)
 }
 
+func TestSettingTheClockNeitherEndsNorSparesAnLPSession(t *testing.T) {
+	for _, marker := range []bool{false, true} {
+		f := newLPFixture(t)
+		s := f.want("n", false, nil)
+		if marker {
+			f.invalidate(f.agent, s)
+		}
+		f.release(s)
+		left := func() int {
+			f.sessions(f.agent, func(*lpSession[*bounds], lpInfo) {})
+			return f.size()
+		}
+		f.clock.Step(24 * time.Hour)
+		kept := left()
+		f.clock.Step(-48 * time.Hour)
+		f.clock.Advance(300 * time.Second)
+		if after := left(); kept != 1 || after != 0 {
+			t.Errorf("marker %t: %d at once, %d after the idle time", marker, kept, after)
+		}
+	}
+}
+
 func TestLPEvictsOnlyIdleValidSessionsOfTheSameAgent(t *testing.T) {
 	f := newLPFixture(t)
 	var held []*lpSession[*bounds]

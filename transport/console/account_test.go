@@ -79,6 +79,26 @@ func TestTwoFactor(t *testing.T) {
 	wantAudited(t, s, "person.two_factor.enabled", "person.two_factor.disabled", "person.recovery_code.used", "person.recovery_codes.renewed")
 }
 
+// A server whose clock is ahead takes every code for wrong. The wait after those must not last until that date.
+func TestAClockSetBackDoesNotStretchTheWaitAfterWrongCodes(t *testing.T) {
+	t.Parallel()
+	s := stoppedClock(t)
+	newAccount(s, "ada@example.org")
+	app, _ := turnOnTwoFactor(signedInAs(t, s, "ada@example.org", goodPassword))
+	signIn := func(code string, want int) {
+		t.Helper()
+		stranger(t, s).atGateway("POST", "/auth/login", map[string]any{"email": "ada@example.org", "password": goodPassword, "code": code}, want)
+	}
+	s.Clock.Step(24 * time.Hour)
+	for range 5 {
+		signIn("12345", 401)
+	}
+	s.Clock.Step(-24 * time.Hour)
+	signIn(app(), 429)
+	s.Clock.Advance(time.Minute)
+	signIn(app(), 200)
+}
+
 func TestLinksAreNoWayAroundTheSecondFactor(t *testing.T) {
 	t.Parallel()
 	s := stoppedClock(t)

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -103,7 +104,7 @@ func (m *meter) run(ctx context.Context) {
 		}
 		now := m.d.o.Clock.Elapsed()
 		if wait := m.step(ctx, now); wait > 0 {
-			timer.ResetAt(m.d.o.Clock.Now().Add(now + wait - m.d.o.Clock.Elapsed()))
+			timer.ResetAt(loop.Date(m.d.o.Clock, now+wait))
 		} else {
 			timer.Stop()
 		}
@@ -209,5 +210,8 @@ func (d *Daemon) progress(tx *store.Tx, w *work, kind pb.JobEventKind, p *pb.Pro
 func (d *Daemon) quietFor(w *work, now time.Duration) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.quiet[w.row.ID] - now
+	if until, ok := d.quiet[w.row.ID]; ok {
+		return until - now
+	}
+	return 0
 }

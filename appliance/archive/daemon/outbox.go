@@ -13,12 +13,12 @@ import (
 
 // flow is the delivery of one job's outbox over one connection.
 type flow struct {
-	allowed  bool      // control has given the go-ahead on this connection (archive 4.5)
-	dirty    bool      // there may be something to send
-	next     uint64    // sequence to send from
-	starts   int       // how often delivery has started over
-	ack      uint64    // the highest persisted_through seen
-	resendAt time.Time // when unacknowledged events go out again; zero: none is out
+	allowed  bool          // control has given the go-ahead on this connection (archive 4.5)
+	dirty    bool          // there may be something to send
+	next     uint64        // sequence to send from
+	starts   int           // how often delivery has started over
+	ack      uint64        // the highest persisted_through seen
+	resendAt time.Duration // when, by Clock.Elapsed, unacknowledged events go out again; zero: none is out
 }
 
 // startOver delivers from the first unconfirmed event on. The session's mu is held.
@@ -117,8 +117,8 @@ func (s *session) eventAck(a *pb.JobEventAck) error {
 	f := s.flow(job)
 	if a.GetPersistedThrough() > f.ack {
 		f.ack = a.GetPersistedThrough()
-		if !f.resendAt.IsZero() {
-			f.resendAt = s.d.o.Clock.Now().Add(s.retry)
+		if f.resendAt != 0 {
+			f.resendAt = s.d.o.Clock.Elapsed() + s.retry
 		}
 	}
 	if a.GetGoAhead() {
@@ -153,24 +153,28 @@ func (s *session) repeat(hint <-chan struct{}, turn func(hinted bool) (next time
 }
 
 // earliestResend is zero when nothing waits for a confirmation.
-func (s *session) earliestResend() (at time.Time) {
+func (s *session) earliestResend() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	var at time.Duration
 	for _, f := range s.flows {
-		if !f.resendAt.IsZero() && (at.IsZero() || f.resendAt.Before(at)) {
+		if f.resendAt != 0 && (at == 0 || f.resendAt < at) {
 			at = f.resendAt
 		}
 	}
-	return at
+	if at == 0 {
+		return time.Time{}
+	}
+	return loop.Date(s.d.o.Clock, at)
 }
 
 // due starts the flows over whose events were not confirmed in time.
 func (s *session) due() {
-	now := s.d.o.Clock.Now()
+	now := s.d.o.Clock.Elapsed()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.flows {
-		if !f.resendAt.IsZero() && !f.resendAt.After(now) {
+		if f.resendAt != 0 && f.resendAt <= now {
 			f.startOver()
 		}
 	}
@@ -245,12 +249,12 @@ func (s *session) delivered(job uuid.UUID, from uint64, starts int, page []Outbo
 	f := s.flow(job)
 	switch {
 	case len(page) > 0:
-		f.resendAt = s.d.o.Clock.Now().Add(s.retry)
+		f.resendAt = s.d.o.Clock.Elapsed() + s.retry
 		if f.starts == starts {
 			f.next = page[len(page)-1].Event.GetSequence() + 1
 		}
 		f.dirty = f.dirty || len(page) == outboxPage
 	case from == 0:
-		f.resendAt = time.Time{} // everything is confirmed
+		f.resendAt = 0 // everything is confirmed
 	}
 }

@@ -91,6 +91,24 @@ func stepOverASetClock(t *testing.T, by time.Duration) {
 	})
 }
 
+func TestAClockSetBackDelaysNoUnconfirmedEvent(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newRig(t)
+		r.start()
+		w := r.accept()
+		p := newAdopt()
+		p.assigned(w)
+		w.accepted(p.execute(verify, 1))
+		first := w.event(started)
+		synctest.Wait()
+		r.clock.Step(-time.Hour)
+		r.clock.Advance(15 * time.Second)
+		if again := w.event(started); !proto.Equal(again, first) {
+			t.Errorf("sent %v, then %v", first, again)
+		}
+	})
+}
+
 func TestProgressOfflineIsReplacedInPlace(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/loop"
 	"signalbox/store"
 )
 
@@ -64,7 +65,7 @@ func (s *session) pumpRoutes() {
 			again = c.Elapsed() + s.retry
 		}
 		err := s.sendRoutes(sent)
-		return c.Now().Add(again - c.Elapsed()), err
+		return loop.Date(c, again), err
 	})
 }
 

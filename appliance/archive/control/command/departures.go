@@ -19,6 +19,7 @@ type departure struct {
 	key        sendKey
 	deliveryNo int64
 	at         time.Time
+	stampBy    time.Duration // by Clock.Elapsed
 }
 
 // departures are those that the ledger does not have yet.

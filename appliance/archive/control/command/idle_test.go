@@ -56,6 +56,20 @@ func TestUnansweredCommandsAreStamped(t *testing.T) {
 	}
 }
 
+func TestSettingTheClockNeitherHastensNorDelaysTheNextAttempt(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	link := r.register()
+	s, _ := r.connect(link)
+	row := r.enqueue(link, query())
+	r.expect(s, row)
+	r.clock.Step(time.Hour)
+	r.expect(s)
+	r.clock.Step(-2 * time.Hour)
+	r.clock.Advance(15 * time.Second)
+	r.expect(s, row)
+}
+
 type countingLane struct {
 	store.Lane
 	transactions int

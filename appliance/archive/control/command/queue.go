@@ -87,8 +87,8 @@ type Queue struct {
 
 	poke  chan struct{}
 	mu    sync.Mutex
-	open  map[*Sending]time.Time // when each is to look again; zero: only when woken
-	armed time.Time              // when Run looks at them again; zero: only when poked
+	open  map[*Sending]time.Duration // when, by Clock.Elapsed, each is to look again; zero: only when woken
+	armed time.Duration              // when Run looks at them again; zero: only when poked
 }
 
 // NewQueue returns a queue without handlers.
@@ -103,7 +103,7 @@ func NewQueue(store store.Lane, owners Owners, o Options) *Queue {
 		o.Observer = nobody{}
 	}
 	return &Queue{store: store, owners: owners, clock: o.Clock, hub: o.Hub, observer: o.Observer, handlers: map[Kind]Handler{},
-		poke: make(chan struct{}, 1), open: map[*Sending]time.Time{}}
+		poke: make(chan struct{}, 1), open: map[*Sending]time.Duration{}}
 }
 
 // Handle makes h the handler of the kind.

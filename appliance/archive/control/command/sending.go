@@ -33,10 +33,10 @@ type Sending struct {
 	watch  *wake.Watch
 	queued atomic.Bool // a command was stored, or given new attempts, since the last claim began
 
-	sent    map[int64]time.Time // command number: when it was last claimed on this connection, by the clock
-	out     []departure         // of the last claim: written when Next is called again
-	settled bool                // the last claim left no command but those that wait for their answers
-	due     time.Time           // when the first of those is to be sent again
+	sent    map[int64]time.Duration // command number: when it was last claimed on this connection, by Clock.Elapsed
+	out     []departure             // of the last claim: written when Next is called again
+	settled bool                    // the last claim left no command but those that wait for their answers
+	due     time.Duration           // when the first of those is to be sent again
 }
 
 // queuedKey is woken before archive.DaemonKey when a daemon has one more command to be sent.
@@ -45,10 +45,10 @@ type queuedKey int64
 // Connect begins to send on a registered connection. wake is called, from any goroutine, when Next may have something
 // because time has passed; it must not block. Hints after commits are not passed on: watch archive.DaemonKey for those.
 func (q *Queue) Connect(link archive.Link, wake func()) *Sending {
-	s := &Sending{q: q, link: link, wake: wake, sent: map[int64]time.Time{}}
+	s := &Sending{q: q, link: link, wake: wake, sent: map[int64]time.Duration{}}
 	s.watch = q.hub.Notify(queuedKey(link.Daemon.No), func() { s.queued.Store(true) })
 	q.mu.Lock()
-	q.open[s] = time.Time{}
+	q.open[s] = 0
 	q.mu.Unlock()
 	return s
 }
@@ -62,13 +62,13 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 		claimed []Claimed
 		parked  []Kind
 		again   []bool
-		open    map[int64]time.Time
-		due     time.Time
+		open    map[int64]time.Duration
+		due     time.Duration
 		held    bool
 	)
-	now, retry := s.q.clock.Now(), s.q.owners.Liveness().CommandRetry
+	now, retry := s.q.clock.Elapsed(), s.q.owners.Liveness().CommandRetry
 	for _, d := range s.out {
-		d.at = now
+		d.at, d.stampBy = s.q.clock.Now(), now+stampAfter
 		s.q.left.add(d)
 	}
 	s.out = nil
@@ -78,7 +78,7 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 	}
 	s.settled = false
 	err := s.q.store.Update(ctx, "archive.command_claim", func(tx *store.Tx) error {
-		claimed, parked, again, open, due, held = nil, nil, nil, map[int64]time.Time{}, time.Time{}, false
+		claimed, parked, again, open, due, held = nil, nil, nil, map[int64]time.Duration{}, 0, false
 		owner, err := s.q.owners.Owner(tx, s.link)
 		if err != nil {
 			return err
@@ -98,8 +98,8 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 		room := maxBytes
 		for i := range rows {
 			row := &rows[i]
-			if at, ok := s.sent[row.No]; ok && now.Before(at.Add(retry)) {
-				due = earlier(due, at.Add(retry))
+			if at, ok := s.sent[row.No]; ok && now < at+retry {
+				due = earlier(due, at+retry)
 				continue
 			}
 			if owner.Paused && row.Kind == archive.AssignJob {
@@ -132,7 +132,7 @@ func (s *Sending) Next(ctx context.Context, maxBytes int) ([]Claimed, error) {
 			}
 			again = append(again, row.Attempts > 1)
 			claimed = append(claimed, c)
-			open[row.No], due = now, earlier(due, now.Add(retry))
+			open[row.No], due = now, earlier(due, now+retry)
 		}
 		return nil
 	})
@@ -163,20 +163,20 @@ func (s *Sending) unstamped() (left []departure) {
 
 // idle reports whether a claim would find nothing to do, as at most of the hints, and then has the connection woken when time
 // changes that. A command that comes meanwhile brings a hint of its own, after its commit.
-func (s *Sending) idle(now time.Time, left []departure) bool {
+func (s *Sending) idle(now time.Duration, left []departure) bool {
 	due := s.due
 	for _, d := range left {
-		due = earlier(due, d.at.Add(stampAfter))
+		due = earlier(due, d.stampBy)
 	}
-	if s.queued.Swap(false) || !s.settled || !due.IsZero() && !now.Before(due) {
+	if s.queued.Swap(false) || !s.settled || due != 0 && now >= due {
 		return false
 	}
 	s.q.plan(s, due)
 	return true
 }
 
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || b.Before(a) {
+func earlier(a, b time.Duration) time.Duration {
+	if a == 0 || b < a {
 		return b
 	}
 	return a
@@ -261,15 +261,15 @@ func (s *Sending) Close(ctx context.Context, reason string) error {
 const retryEvery = time.Second
 
 // Later has the connection woken in a moment, for the writer that could not go on.
-func (s *Sending) Later() { s.q.plan(s, s.q.clock.Now().Add(retryEvery)) }
+func (s *Sending) Later() { s.q.plan(s, s.q.clock.Elapsed()+retryEvery) }
 
 // plan has the sending woken at due; zero: only by others.
-func (q *Queue) plan(s *Sending, due time.Time) {
+func (q *Queue) plan(s *Sending, due time.Duration) {
 	q.mu.Lock()
 	if _, live := q.open[s]; live {
 		q.open[s] = due
 	}
-	sooner := !due.IsZero() && (q.armed.IsZero() || due.Before(q.armed))
+	sooner := due != 0 && (q.armed == 0 || due < q.armed)
 	q.mu.Unlock()
 	if sooner {
 		select {
@@ -291,18 +291,19 @@ func (q *Queue) Run(ctx context.Context) error {
 }
 
 // due wakes who is due and returns the next time: the zero time when nobody waits.
-func (q *Queue) due() (next time.Time) {
-	now := q.clock.Now()
+func (q *Queue) due() time.Time {
+	now := q.clock.Elapsed()
+	var next time.Duration
 	var late []*Sending
 	q.mu.Lock()
 	for s, at := range q.open {
 		switch {
-		case at.IsZero():
-		case !now.Before(at):
-			q.open[s] = time.Time{}
+		case at == 0:
+		case now >= at:
+			q.open[s] = 0
 			late = append(late, s)
-		case next.IsZero() || at.Before(next):
-			next = at
+		default:
+			next = earlier(next, at)
 		}
 	}
 	q.armed = next
@@ -310,5 +311,8 @@ func (q *Queue) due() (next time.Time) {
 	for _, s := range late {
 		s.wake()
 	}
-	return next
+	if next == 0 {
+		return time.Time{}
+	}
+	return loop.Date(q.clock, next)
 }

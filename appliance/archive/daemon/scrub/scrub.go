@@ -59,10 +59,10 @@ type Scrubber struct {
 	changes chan struct{} // or to tell
 
 	mu       sync.Mutex
-	settings *settings // nil until control has told them
-	steps    int       // at work
-	calmAt   time.Time // when the last of them has been over for long enough
-	stop     func()    // interrupts the scrub at work
+	settings *settings     // nil until control has told them
+	steps    int           // at work
+	calmAt   time.Duration // when, by Clock.Elapsed, the last of them has been over for long enough
+	stop     func()        // interrupts the scrub at work
 	untold   map[string]bool
 	reads    string          // the resource of the scrub at work
 	left     map[string]bool // resources that the daemon hashes for somebody who may wait
@@ -95,7 +95,7 @@ const (
 // New makes a Scrubber.
 func New(o Options) *Scrubber {
 	return &Scrubber{o: o, limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
-		stop: func() {}, untold: map[string]bool{}, left: map[string]bool{}}
+		calmAt: o.Clock.Elapsed(), stop: func() {}, untold: map[string]bool{}, left: map[string]bool{}}
 }
 
 func poke(c chan struct{}) {
@@ -117,7 +117,7 @@ func (s *Scrubber) reconsider(change func()) {
 // GiveWay implements daemon.Scrubs.
 func (s *Scrubber) GiveWay() (done func()) {
 	s.reconsider(func() { s.steps++ })
-	return func() { s.reconsider(func() { s.steps, s.calmAt = s.steps-1, s.o.Clock.Now().Add(calm) }) }
+	return func() { s.reconsider(func() { s.steps, s.calmAt = s.steps-1, s.o.Clock.Elapsed()+calm }) }
 }
 
 // Leave implements daemon.Scrubs.
@@ -183,8 +183,8 @@ func (s *Scrubber) turn(ctx context.Context, _ bool) (next time.Time, err error)
 	}
 	now := s.o.Clock.Now()
 	opens := set.hours.NextOpen(now)
-	if calmAt.After(opens) {
-		opens = calmAt
+	if left := calmAt - s.o.Clock.Elapsed(); left > opens.Sub(now) {
+		opens = now.Add(left)
 	}
 	c, err := s.choose(ctx, set, now, !set.never && !opens.After(now))
 	if err != nil || c == nil {
