@@ -82,8 +82,7 @@ $(if $(filter-out deb rpm apk tar.gz sbom,$(FORMATS)),$(error FORMATS may name d
 SOURCES := $(shell find . -name '*.go' -not -path './bin/*'; find $(addprefix transport/console/,asset icon view) store/migrations) go.mod go.sum schema.sql config.example.toml
 
 .PHONY: all build cross install uninstall packages image release-folder FORCE
-.PHONY: run test race check release-check static fmt vet lint proto proto-lint proto-release tidy fuzz kill soak bench screenshots vuln clean
-.PHONY: interop interop-scenes interop-others
+.PHONY: run test race check release-check static fmt vet lint proto proto-lint proto-release tidy fuzz kill soak bench interop screenshots vuln clean
 
 ## all: what `install` needs, so that root need not have Go
 all: bin/signalbox $(MANUAL)
@@ -248,19 +247,9 @@ bench:
 ## daemons across a network that loses packets, notifications through a real mail server, the console in Chromium;
 ## docs/contributing.md lists what it needs
 interop:
-	@$(MAKE) --no-print-directory -j 2 --output-sync interop-scenes interop-others
-
-INTEROP = $(REPORT) $(GOTEST) -json -tags interop -count=1 -timeout $(if $(SIGNALBOX_LONG),4h,40m)
-
-# The console's scenes take longest, and mostly wait. In one queue with the others they may start last, and end alone.
-SCENES := ^TestInteropConsoleScenes
-interop-scenes:
-	$(INTEROP) -run $(SCENES) ./commands/
-
-interop-others:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) \
-	  $(INTEROP) -parallel 8 -run ^TestInterop -skip $(SCENES) \
-	  ./commands/ ./transport/agentwire/ ./transport/rsync/ ./appliance/archive/backend/client/ ./appliance/
+	  $(REPORT) $(GOTEST) -json -tags interop -count=1 -parallel 8 \
+	  -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' ./commands/ ./transport/agentwire/ ./transport/rsync/ ./appliance/archive/backend/client/ ./appliance/
 
 ## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 20 and npm.
 ## Fewer: PAGES='^tasks|now' (names of pictures) or PAGES='/rooms /search?q=mail' (paths), WIDTHS='390 1280', SCHEMES=dark.
