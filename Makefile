@@ -33,7 +33,8 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=
 # Tests that prove nothing about disks keep their files in memory, where a commit takes a tenth of the time. That needs
 # 4 GiB free in /dev/shm and the right to run programs from it; `make test RAMDISK=` does without.
 RAMDISK ?= $(shell grep -qs ' /dev/shm .*noexec' /proc/mounts || df -Pk /dev/shm 2>/dev/null | awk '$$4+0 > 4194304 {print "/dev/shm"}')
-# The others find the disk in SIGNALBOX_DISK. With that much memory, compiler and tests can also collect their garbage less often.
+# Packages that import appliancetest/ondisk find the disk in SIGNALBOX_DISK.
+# With that much memory, compiler and tests can also collect their garbage less often.
 IN_MEMORY := $(if $(RAMDISK),SIGNALBOX_DISK="$${TMPDIR:-/tmp}" TMPDIR=$(RAMDISK) GOGC=300)
 
 # Tests also wait, so one package more than there are processors keeps those busy, and so do two tests for each in the last package.
