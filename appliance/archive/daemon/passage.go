@@ -99,7 +99,8 @@ type transfer struct {
 	route *pb.Route
 	hours hours.Hours
 
-	failed  []pb.RouteWay // since the last byte came
+	failed  []pb.RouteWay // in this round over the ways
+	rounds  int           // in which every way has failed, since the last byte came
 	reached uint64        // the most bytes that a try has had
 	again   bool          // the last try gave way
 }
@@ -178,6 +179,10 @@ func (x *transfer) choose(p passage) pb.RouteWay {
 	return pb.RouteWay_ROUTE_WAY_UNSPECIFIED
 }
 
+// mostRounds is how often each working way is tried in vain. Once is too few: a peer that restarts quickly is gone for the
+// try, and back for the probe.
+const mostRounds = 2
+
 // givesWay decides about a try that failed. The step fails only when the probe finds ways working and none of them brings a byte;
 // while no way works, the transfer waits.
 func (x *transfer) givesWay(ctx context.Context, way pb.RouteWay, last *pb.Progress, err error) bool {
@@ -194,9 +199,11 @@ func (x *transfer) givesWay(ctx context.Context, way pb.RouteWay, last *pb.Progr
 		return true
 	}
 	if done := last.GetBytes().GetLogicalDone(); done > x.reached || len(now.works) == 0 {
-		x.failed, x.reached = nil, max(x.reached, done)
+		x.failed, x.rounds, x.reached = nil, 0, max(x.reached, done)
+	} else if x.choose(now) == pb.RouteWay_ROUTE_WAY_UNSPECIFIED {
+		x.failed, x.rounds = nil, x.rounds+1
 	}
-	return len(now.works) == 0 || x.choose(now) != pb.RouteWay_ROUTE_WAY_UNSPECIFIED
+	return x.rounds < mostRounds
 }
 
 // ofTheWay reports whether another way may not fail so. What this machine's disk or the content says, all ways would find.

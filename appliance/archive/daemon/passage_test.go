@@ -186,6 +186,22 @@ func TestTransferChangesItsWay(t *testing.T) {
 	})
 }
 
+// A peer that restarts quickly is gone for the try, and back for the probe.
+func TestTransferOutlivesOutagesThatNoProbeSees(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newWaysRig(t, targetSide, nil)
+		r.transfer(r.route)
+		for outage := range uint64(3) {
+			r.try(dials).fails(interrupted)
+			r.try(relayed).fails(interrupted)
+			c := r.try(dials)
+			c.task.Progress(bytesDone(100 + outage))
+			c.fails(interrupted)
+		}
+		r.try(dials)
+	})
+}
+
 func TestTransferWaitsForItsOnlyLogin(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newWaysRig(t, targetSide, nil)
@@ -231,7 +247,7 @@ func TestTransferFails(t *testing.T) {
 		code pb.ErrorCode
 		ways []pb.RouteWay
 	}{
-		"when no way brings a byte": {interrupted, []pb.RouteWay{dials, relayed}},
+		"when no way brings a byte": {interrupted, []pb.RouteWay{dials, relayed, dials, relayed}},
 		"at once for its own disk":  {pb.ErrorCode_ERROR_CODE_NO_SPACE, []pb.RouteWay{dials}},
 	} {
 		t.Run(name, func(t *testing.T) {

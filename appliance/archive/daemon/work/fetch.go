@@ -54,6 +54,7 @@ type fetching struct {
 	got      *layout.Received
 	marker   []byte
 	files    *arrival.Dir
+	meter    *meter
 	flushing sync.WaitGroup
 	flushErr error
 }
@@ -106,6 +107,7 @@ func (f *fetching) carry(ctx context.Context, c Carrier, limit *copyfile.Bucket)
 		return "", err
 	}
 	defer f.files.Close()
+	defer f.meter.report(true) // by the last report the daemon tells whether a way that broke has brought anything
 	stop()
 	f.flushing.Wait()
 	f.w.o.Reached("transfer: effect")
@@ -155,6 +157,7 @@ func (f *fetching) begin(ctx context.Context, read ReadFunc) (err error) {
 	f.w.o.Reached("transfer: " + layout.ManifestFile)
 	record := daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_TRANSFER, Index: thing, RootID: f.toID, Name: path.Join(f.dir, arrived), State: daemon.Built}
 	files, m := f.list()
+	f.meter = m
 	f.files, err = arrival.Open(ctx, arrival.Options{Root: f.to, Dir: f.dir, Files: files, Record: known[record.Name].Detail,
 		Keep: func(ctx context.Context, durable []byte) error {
 			record.Detail = durable

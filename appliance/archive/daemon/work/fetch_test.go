@@ -146,6 +146,15 @@ func (s *streams) partly(t *testing.T) string {
 	return s.jobDir(s.dst, "receive", largeFile)
 }
 
+// Reports are spaced, but by the last one the daemon tells whether a way that broke has brought anything.
+func TestFetchReportsItsLastByte(t *testing.T) {
+	s := mixed(t).over(targetDials)
+	s.partly(t)
+	if done := s.dst.progress[len(s.dst.progress)-1].GetBytes().GetLogicalDone(); done < 1<<20 {
+		t.Errorf("the last report has %d bytes", done)
+	}
+}
+
 // noRecords is the journal of a machine that loses power before any flush.
 type noRecords struct{ daemon.Journal }
 
