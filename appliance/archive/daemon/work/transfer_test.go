@@ -5,11 +5,15 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend/plain"
 	"signalbox/appliance/archive/daemon/work"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/appliance/clock"
 )
 
 const (
@@ -103,6 +107,37 @@ func TestTransfer(t *testing.T) {
 			m := r.dst.evidence[materialize].GetMaterialize()
 			if m.GetFilesCreated() != uint32(len(fileNames(before))) || m.GetFilesAlreadyPresent() != 0 {
 				t.Errorf("evidence %v", m)
+			}
+		})
+	}
+}
+
+// Files that MATERIALIZE has just touched are too young for the backend to trust a reading of them, and it would make its own.
+func TestVerifyReadsFreshFilesOnce(t *testing.T) {
+	for name, version := range map[string]torrenttest.Version{"tree": 0, "torrent": torrenttest.V1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t)
+			if version == 0 {
+				r.src.put("shows/c.bin", torrenttest.Bytes(4, 33_000), 0o644)
+			} else {
+				r.torrent(torrenttest.Options{Version: version, Name: "shows"}, entries())
+			}
+			r.dst.options = func(o *work.Options) { o.Clock = clock.System() }
+			r.dst.settings = func(o *plain.Options) { o.Clock = clock.System() }
+			r.start()
+			r.transfer("shows")
+			r.steps(stage, transfer, materialize)
+			var reads atomic.Int32
+			r.dst.hooks["content"] = func(op beneath.Op, name string) error {
+				if op == beneath.OpOpen && name == "shows/c.bin" {
+					reads.Add(1)
+				}
+				return nil
+			}
+			r.steps(verifying, commit)
+			if n := reads.Load(); n != 1 {
+				t.Errorf("the file was opened %d times", n)
 			}
 		})
 	}

@@ -13,6 +13,8 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
+	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
@@ -59,6 +61,9 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	if err != nil {
 		return nil, err
 	}
+	if err := w.awaitAge(ctx, t.Job, to, got.Manifest); err != nil {
+		return nil, err
+	}
 	content, name := manifestContent(t.Job, got.Manifest, meta)
 	result, err := w.read(ctx, t, content, opener{to, name})
 	if err != nil {
@@ -92,6 +97,19 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 		}
 	}
 	return e, w.confirm(ctx, t, tree, result, meta != nil, e)
+}
+
+// awaitAge lets the tick of the file system's clock pass in which MATERIALIZE has touched the files. The backend cannot take
+// over a reading that began within it, and would read the file again, or the whole torrent.
+func (w *Worker) awaitAge(ctx context.Context, job *daemon.Job, root *beneath.Root, m *pb.TransferManifest) error {
+	_, err := disk.WaitForAge(ctx, w.o.Clock, len(m.GetFiles()), func(i int) hashcache.Key {
+		st, err := root.Lstat(finalName(job, m.GetFiles()[i].GetPath()))
+		if err != nil {
+			return hashcache.Key{} // the reading says what is wrong
+		}
+		return hashcache.KeyOf(st)
+	})
+	return err
 }
 
 // listed compares the backend's list of content without a torrent with the manifest: every file is there, of its kind.
