@@ -188,7 +188,9 @@ func (c torrentRoute) checkEconomy(w *torrentWorld, data, sourceRead, targetRead
 	case "relayed":
 		need.relayed, need.source = data, whole+data
 	case "rsync_ssh":
-		need.direct, need.target = data, 2*data+whole // from the socket into ssh, and from there into rsync
+		// Through the daemon, which keeps the limit, then through ssh and rsync. What those two had read when the daemon was killed,
+		// after two fifths, is not counted.
+		need.direct, need.target = data, data+2*data*3/5+whole
 	}
 	for _, m := range []struct {
 		what                 string
