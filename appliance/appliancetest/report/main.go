@@ -90,7 +90,7 @@ func (r *report) endTest(e event) {
 	}
 	if e.Action == "fail" {
 		if !sub {
-			r.failed = append(r.failed, name)
+			r.failed = append(r.failed, name+r.firstWords(e))
 		}
 		return
 	}
@@ -102,6 +102,18 @@ func (r *report) endTest(e event) {
 	if !slices.ContainsFunc(r.held[e.Package], func(h event) bool { return own(h) && strings.Contains(h.Output, "DATA RACE") }) {
 		r.held[e.Package] = slices.DeleteFunc(r.held[e.Package], own)
 	}
+}
+
+// firstWords is the beginning of what a test that failed has logged, or a subtest of it. That is mostly the cause, and it goes
+// into the summary because of a long log people are often shown the end alone.
+func (r *report) firstWords(end event) string {
+	for _, h := range r.held[end.Package] {
+		top, _, _ := strings.Cut(h.Test, "/")
+		if line := strings.TrimSpace(h.Output); top == end.Test && strings.Contains(line, ".go:") {
+			return fmt.Sprintf(": %.300s", line)
+		}
+	}
+	return ""
 }
 
 // lastWords is the last line that a test has logged.
