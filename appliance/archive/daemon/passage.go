@@ -215,7 +215,7 @@ func ofTheWay(err error) bool {
 	}
 	switch detail.GetCode() {
 	case pb.ErrorCode_ERROR_CODE_NO_SPACE, pb.ErrorCode_ERROR_CODE_WRITE_ERROR, pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID,
-		pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT:
+		pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT:
 		return false
 	}
 	return true

@@ -248,6 +248,7 @@ func TestTransferFails(t *testing.T) {
 		ways []pb.RouteWay
 	}{
 		"when no way brings a byte": {interrupted, []pb.RouteWay{dials, relayed, dials, relayed}},
+		"for a file too large":      {pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, []pb.RouteWay{dials}},
 		"at once for its own disk":  {pb.ErrorCode_ERROR_CODE_NO_SPACE, []pb.RouteWay{dials}},
 	} {
 		t.Run(name, func(t *testing.T) {

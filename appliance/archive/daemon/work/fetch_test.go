@@ -148,10 +148,20 @@ func (s *streams) partly(t *testing.T) string {
 
 // Reports are spaced, but by the last one the daemon tells whether a way that broke has brought anything.
 func TestFetchReportsItsLastByte(t *testing.T) {
-	s := mixed(t).over(targetDials)
-	s.partly(t)
-	if done := s.dst.progress[len(s.dst.progress)-1].GetBytes().GetLogicalDone(); done < 1<<20 {
-		t.Errorf("the last report has %d bytes", done)
+	for name, fault := range map[string]error{"stopped": nil, "the disk is full": syscall.ENOSPC} {
+		t.Run(name, func(t *testing.T) {
+			s := mixed(t).over(targetDials)
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			s.onFifthWrite(func() error { stop(); return fault })
+			_ = s.fetch(ctx) // the rest may have been on its way
+			last := s.dst.progress[len(s.dst.progress)-1].GetBytes().GetLogicalDone()
+			delete(s.dst.hooks, "receive")
+			must(t, s.fetch(t.Context()))
+			if found := s.dst.progress[0].GetBytes().GetLogicalDone(); found != last {
+				t.Errorf("the last report has %d bytes, and the next try finds %d", last, found)
+			}
+		})
 	}
 }
 

@@ -257,6 +257,7 @@ func (w *Writer) doubt(err error) error {
 	defer w.d.mu.Unlock()
 	if before, ok := w.d.dirty[w.index]; ok {
 		w.d.advance(w.index, before)
+		w.d.o.Progress(w.d.files, w.d.logical, w.d.data)
 	}
 	return err
 }
