@@ -150,7 +150,7 @@ func (b *Backend) learn(ctx context.Context, v *view, indices []int, r *verify.R
 	for _, i := range indices {
 		f, got := &v.files[i], &r.Files[i]
 		f.read, f.goodInnerBytes, f.digest = true, got.GoodBytes, got.SHA256
-		if key := hashcache.KeyOf(f.stat); stood || disk.Youth(key, got.OpenedAt) == 0 {
+		if key := hashcache.KeyOf(f.stat); stood || got.Stood || disk.Youth(key, got.OpenedAt) == 0 {
 			proven = append(proven, hashcache.Entry{Key: key, Value: hashcache.Value{SHA256: got.SHA256, Digested: got.Digested,
 				Proofs: []hashcache.Proof{{Scope: scope(i), GoodBytes: got.GoodBytes}}}})
 		}

@@ -274,7 +274,7 @@ func (b *Backend) learn(ctx context.Context, s *snapshot, part []int, r *verify.
 		if scope != nil {
 			v.Proofs, f.completed = []hashcache.Proof{{Scope: scope(i), GoodBytes: got.GoodBytes}}, got.GoodBytes
 		}
-		if key := hashcache.KeyOf(f.stat); stood || disk.Youth(key, got.OpenedAt) == 0 {
+		if key := hashcache.KeyOf(f.stat); stood || got.Stood || disk.Youth(key, got.OpenedAt) == 0 {
 			proven = append(proven, hashcache.Entry{Key: key, Value: v})
 		}
 	}

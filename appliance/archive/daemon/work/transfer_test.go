@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend/plain"
@@ -114,20 +115,25 @@ func TestTransfer(t *testing.T) {
 
 // Files that MATERIALIZE has just touched are too young for the backend to trust a reading of them, and it would make its own.
 func TestVerifyReadsFreshFilesOnce(t *testing.T) {
-	for name, version := range map[string]torrenttest.Version{"tree": 0, "torrent": torrenttest.V1} {
+	tomorrow := time.Now().Add(24 * time.Hour)
+	for name, c := range map[string]struct {
+		torrent bool
+		dated   time.Time
+	}{"tree": {false, old}, "torrent": {true, old}, "tree of the future": {false, tomorrow}, "torrent of the future": {true, tomorrow}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t)
-			if version == 0 {
-				r.src.put("shows/c.bin", torrenttest.Bytes(4, 33_000), 0o644)
+			if c.torrent {
+				r.torrent(torrenttest.Options{Version: torrenttest.V1, Name: "shows"}, entries())
 			} else {
-				r.torrent(torrenttest.Options{Version: version, Name: "shows"}, entries())
+				r.src.put("shows/c.bin", torrenttest.Bytes(4, 33_000), 0o644)
 			}
 			r.dst.options = func(o *work.Options) { o.Clock = clock.System() }
 			r.dst.settings = func(o *plain.Options) { o.Clock = clock.System() }
 			r.start()
 			r.transfer("shows")
 			r.steps(stage, transfer, materialize)
+			must(t, os.Chtimes(r.dst.at("content", "shows/c.bin"), c.dated, c.dated))
 			var reads atomic.Int32
 			r.dst.hooks["content"] = func(op beneath.Op, name string) error {
 				if op == beneath.OpOpen && name == "shows/c.bin" {

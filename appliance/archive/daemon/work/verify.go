@@ -61,13 +61,17 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	if err != nil {
 		return nil, err
 	}
-	if err := w.awaitAge(ctx, t.Job, to, got.Manifest); err != nil {
+	stood, err := w.awaitAge(ctx, t.Job, to, got.Manifest)
+	if err != nil {
 		return nil, err
 	}
 	content, name := manifestContent(t.Job, got.Manifest, meta)
 	result, err := w.read(ctx, t, content, opener{to, name})
 	if err != nil {
 		return nil, explained(err, got.Manifest)
+	}
+	for i := range result.Files {
+		result.Files[i].Stood = stood[hashcache.KeyOf(result.Files[i].Stat)]
 	}
 	if explodes(t.Job) {
 		l := lying{to, t.Job.Definition.GetDestination().GetRelativeDir(), name}
@@ -100,16 +104,28 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 }
 
 // awaitAge lets the tick of the file system's clock pass in which MATERIALIZE has touched the files. The backend cannot take
-// over a reading that began within it, and would read the file again, or the whole torrent.
-func (w *Worker) awaitAge(ctx context.Context, job *daemon.Job, root *beneath.Root, m *pb.TransferManifest) error {
-	_, err := disk.WaitForAge(ctx, w.o.Clock, len(m.GetFiles()), func(i int) hashcache.Key {
-		st, err := root.Lstat(finalName(job, m.GetFiles()[i].GetPath()))
-		if err != nil {
-			return hashcache.Key{} // the reading says what is wrong
+// over a reading that began within it, and would read the file again, or the whole torrent. The keys that it returns tell no
+// age, and were seen a whole tick ago.
+func (w *Worker) awaitAge(ctx context.Context, job *daemon.Job, root *beneath.Root, m *pb.TransferManifest) (map[hashcache.Key]bool, error) {
+	var young []hashcache.Key
+	for _, f := range m.GetFiles() {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
 		}
-		return hashcache.KeyOf(st)
-	})
-	return err
+		// Of an error the reading tells.
+		if st, err := root.Lstat(finalName(job, f.GetPath())); err == nil && disk.Youth(hashcache.KeyOf(st), w.o.Clock.Now()) > 0 {
+			young = append(young, hashcache.KeyOf(st))
+		}
+	}
+	stood, err := disk.WaitForAge(ctx, w.o.Clock, len(young), func(i int) hashcache.Key { return young[i] })
+	if !stood {
+		return nil, err
+	}
+	keys := make(map[hashcache.Key]bool, len(young))
+	for _, k := range young {
+		keys[k] = true
+	}
+	return keys, nil
 }
 
 // listed compares the backend's list of content without a torrent with the manifest: every file is there, of its kind.

@@ -130,6 +130,8 @@ type FileResult struct {
 	// if it was not opened.
 	Stat     beneath.Stat
 	OpenedAt time.Time
+	// Stood is for the caller to set: it saw the file as in Stat longer before OpenedAt than any tick of a file system's clock.
+	Stood bool
 	// BadPiece is the first bad piece with bytes of the file, when State is PieceDiffers.
 	BadPiece int
 	// Err is the cause, when State is Unreadable.
