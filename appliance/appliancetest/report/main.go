@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -90,7 +91,7 @@ func (r *report) endTest(e event) {
 	}
 	if e.Action == "fail" {
 		if !sub {
-			r.failed = append(r.failed, name+r.firstWords(e))
+			r.failed = append(r.failed, name+r.gist(e))
 		}
 		return
 	}
@@ -104,17 +105,28 @@ func (r *report) endTest(e event) {
 	}
 }
 
-// firstWords is the beginning of what a test that failed has logged, or a subtest of it. That is mostly the cause, and it goes
-// into the summary because of a long log people are often shown the end alone.
-func (r *report) firstWords(end event) string {
+// gist is the first and the last line that a failed test or its subtests have logged, or its panic. It goes into the summary,
+// for of a long log people are often shown the end alone. The events do not tell an error from other lines.
+func (r *report) gist(end event) string {
+	var first, last string
 	for _, h := range r.held[end.Package] {
-		top, _, _ := strings.Cut(h.Test, "/")
-		if line := strings.TrimSpace(h.Output); top == end.Test && strings.Contains(line, ".go:") {
-			return fmt.Sprintf(": %.300s", line)
+		line := fmt.Sprintf("\n    %.300s", strings.TrimSpace(h.Output))
+		switch top, _, _ := strings.Cut(h.Test, "/"); {
+		case top != end.Test:
+		case strings.HasPrefix(h.Output, "panic: "):
+			return line
+		case !logged.MatchString(h.Output):
+		case first == "":
+			first = line
+		default:
+			last = line
 		}
 	}
-	return ""
+	return first + last
 }
+
+// logged matches what testing puts before a message.
+var logged = regexp.MustCompile(`^ +\w+\.go:\d+: `)
 
 // lastWords is the last line that a test has logged.
 func (r *report) lastWords(end event) string {
