@@ -6,6 +6,7 @@ package daemon
 
 import (
 	"context"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -183,7 +184,7 @@ func (e *Held) Unwrap() error { return e.Err }
 
 func detailText(d *pb.ErrorDetail, err error) string {
 	s := d.GetCode().String() + ": " + d.GetMessage()
-	if err != nil {
+	if err != nil && !strings.Contains(s, err.Error()) {
 		s += ": " + err.Error()
 	}
 	return s

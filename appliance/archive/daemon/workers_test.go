@@ -2,6 +2,7 @@ package daemon_test
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"strings"
 	"sync"
@@ -213,4 +214,16 @@ func TestJournalOfAJob(t *testing.T) {
 		}
 		c.end <- result{evidence: evidence(materialize)}
 	})
+}
+
+func TestStepErrorSaysItsCauseOnce(t *testing.T) {
+	for cause, want := range map[string]string{
+		"no relay": "ERROR_CODE_UNAVAILABLE: daemon nas: no relay",
+		"refused":  "ERROR_CODE_UNAVAILABLE: daemon nas: no relay: refused",
+	} {
+		err := &daemon.StepError{Detail: valid.Detail(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "daemon nas: no relay"), Err: errors.New(cause)}
+		if err.Error() != want {
+			t.Errorf("%q, want %q", err, want)
+		}
+	}
 }

@@ -72,7 +72,7 @@ func (jt *jobTx) explainRoute(x *telling, d Detail) error {
 		return nil
 	} else if s != nil {
 		x.Summary, x.waitsFor = term.Say("The job waits until a way of its route works."), "the route"
-		x.NextAction = jt.does("Mend one of the ways; the job goes on by itself. To look at once: %s.", "routes test", jt.routeID(d))
+		x.NextAction = jt.does("Start the source if it is offline, or mend one of the ways; the job goes on by itself. To look at once: %s.", "routes test", jt.routeID(d))
 	}
 	ready, why, err := jt.e.routes.Ready(jt.rtx, d.RouteNo)
 	if err == nil && !ready {
