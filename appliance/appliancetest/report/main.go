@@ -125,8 +125,8 @@ func (r *report) gist(end event) string {
 	return first + last
 }
 
-// logged matches what testing puts before a message.
-var logged = regexp.MustCompile(`^ +\w+\.go:\d+: `)
+// logged matches what testing puts before a message, and testscript before an error.
+var logged = regexp.MustCompile(`^ +(\w+\.go:\d+|FAIL): `)
 
 // lastWords is the last line that a test has logged.
 func (r *report) lastWords(end event) string {

@@ -21,7 +21,7 @@ func TestReport(t *testing.T) {
 	}{
 		"passed":            {[]event{says("A", "chatter"), ends("A", "pass"), says("", "ok  \tp"), ends("", "pass")}, "0", "ok  \tp|1 passed, 0 failed", "chatter"},
 		"failed":            {[]event{says("A", "chatter"), says("B", "why"), ends("A", "pass"), ends("B", "fail"), ends("", "fail")}, "1", "why|FAILED p B|1 failed", "chatter"},
-		"cause at the end":  {[]event{says("A", "  a.go:1: other"), says("B/x", "  b.go:7: why"), says("B/x", "  b.go:8: more"), says("B/x", "  b.go:9: last"), ends("B/x", "fail"), ends("B", "fail"), ends("", "fail")}, "1", "FAILED p B\n    b.go:7: why\n    b.go:9: last\n", "FAILED p\n"},
+		"cause at the end":  {[]event{says("A", "  a.go:1: other"), says("B/x", "  b.go:7: why"), says("B/x", "  b.go:8: more"), says("B/x", "  FAIL: last"), ends("B/x", "fail"), ends("B", "fail"), ends("", "fail")}, "1", "FAILED p B\n    b.go:7: why\n    FAIL: last\n", "FAILED p\n"},
 		"panic at the end":  {[]event{says("A", "  a.go:1: chatter"), says("A", "panic: why"), says("A", "\ttesting.go:9 +0x2"), ends("A", "fail"), ends("", "fail")}, "1", "FAILED p A\n    panic: why\n0 passed", "FAILED p\n"},
 		"never ended":       {[]event{says("A", "panic: timed out"), ends("", "fail")}, "1", "panic: timed out|FAILED p\n", "0 failed"},
 		"race told by A":    {[]event{says("A", "WARNING: DATA RACE"), says("A", "stack"), ends("A", "pass"), ends("", "fail")}, "1", "DATA RACE\nstack", "0 failed"},
