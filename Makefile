@@ -217,26 +217,26 @@ soak:
 	  -run '^(TestSoak|TestRestartUnderManyClients)$$' -v ./commands/
 
 # The targets are found in the source: to be asked for its own, each package's tests would have to be linked.
-FUZZED = $(sort $(patsubst ./%/,fuzz/%,$(dir $(shell grep -rl --include='*_test.go' '^func Fuzz' .))))
+FUZZED = $(sort $(patsubst ./%/,%,$(dir $(shell grep -rl --include='*_test.go' '^func Fuzz' .))))
 
 # Guidance by coverage needs the program compiled once more, and pays in long runs only: those for which FUZZTIME is given.
 # SQLite gets no counters: the fuzzer would compare them all for each input.
 GUIDED = $(if $(filter file,$(origin FUZZTIME)),,-gcflags=modernc.org/...=-d=libfuzzer=0 -fuzz .)
 
-## fuzz: every fuzz target for FUZZTIME, one package on each processor; the first alone, lest two compile SQLite at once
-fuzz:
-	@$(MAKE) --no-print-directory $(firstword $(FUZZED))
-	@$(MAKE) --no-print-directory -j $(CORES) $(wordlist 2,$(words $(FUZZED)),$(FUZZED))
+FUZZ = $(IN_MEMORY) ROOT='$(CURDIR)' FUZZTIME=$(FUZZTIME) CORPORA="$$($(GO) env GOCACHE)/fuzz/signalbox" \
+  $(GOTEST) -v -count=1 -timeout 0 -exec "'$(CURDIR)/.ci/fuzz-targets'" $(GUIDED)
 
-# A package is linked once for all its targets.
+## fuzz: every fuzz target for FUZZTIME, one package on each processor
+fuzz:
+ifeq ($(GUIDED),)
+	@$(FUZZ) $(FUZZED:%=./%)
+else # Go guides one package at a call. The first goes alone, lest two compile SQLite at once.
+	@$(MAKE) --no-print-directory fuzz/$(firstword $(FUZZED))
+	@$(MAKE) --no-print-directory -j $(CORES) $(addprefix fuzz/,$(wordlist 2,$(words $(FUZZED)),$(FUZZED)))
+endif
+
 fuzz/%:
-	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cd $* && \
-	$(GOTEST) -c -o $$dir/test -ldflags '-s -w' $(GUIDED) && \
-	for name in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\).*/\1/p' *_test.go); do \
-	  out=$$($(IN_MEMORY) $$dir/test -test.run '^$$' -test.fuzz "^$$name\$$" -test.fuzztime $(FUZZTIME) -test.parallel 1 \
-	    -test.fuzzcachedir "$$($(GO) env GOCACHE)/fuzz/signalbox/$*" 2>&1) || { echo "$$out"; exit 1; }; \
-	  echo "ok  $* $$name $$(echo "$$out" | grep -o 'elapsed: [^(]*' | tail -n 1)"; \
-	done
+	@$(FUZZ) ./$*
 
 ## bench: the figures of docs/performance.md
 bench:
