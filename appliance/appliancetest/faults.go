@@ -199,7 +199,24 @@ func (f *Faults) fails(ops []string) {
 // reader returns the function among those counted that is on the stack, "" when there is none.
 func reader() string {
 	var pcs [48]uintptr
-	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
+	for _, pc := range pcs[:runtime.Callers(2, pcs[:])] {
+		by, known := readers.Load(pc)
+		if !known {
+			by = readerAt(pc)
+			readers.Store(pc, by)
+		}
+		if by != "" {
+			return by.(string)
+		}
+	}
+	return ""
+}
+
+// readers keeps the answers of readerAt: to name the frames of every read would be a good part of what the read costs.
+var readers sync.Map
+
+func readerAt(pc uintptr) string {
+	frames := runtime.CallersFrames([]uintptr{pc})
 	for {
 		frame, more := frames.Next()
 		for _, by := range []string{Authentication, Look, Sweep} {
