@@ -48,7 +48,7 @@ func TestInteropProxies(t *testing.T) {
 		}
 	}
 	binary := buildBinary(t)
-	var running sync.WaitGroup // not t.Parallel: see TestInteropOutage
+	var running sync.WaitGroup // not t.Parallel: see overBothTransports
 	defer running.Wait()
 	for _, c := range []struct {
 		name  string

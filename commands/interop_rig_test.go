@@ -4,6 +4,7 @@ package commands
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -165,7 +166,7 @@ func (r *rig) showAgent() shape.AgentDetail {
 	var doc struct {
 		Agent shape.AgentDetail `json:"agent"`
 	}
-	r.cli(&doc, "agents", "show", r.agent.Agent.ID)
+	r.look(&doc, "agents", "show", r.agent.Agent.ID)
 	return doc.Agent
 }
 
@@ -178,6 +179,19 @@ func (r *rig) cli(doc any, args ...string) {
 	}
 	if err := json.Unmarshal(out, doc); err != nil {
 		r.t.Fatalf("signalbox %s: %v: %s", strings.Join(args, " "), err, out)
+	}
+}
+
+// look is cli within this process, for what waits ask again and again.
+func (r *rig) look(doc any, args ...string) {
+	r.t.Helper()
+	var out, stderr bytes.Buffer
+	stdio := Stdio{In: strings.NewReader(""), Out: &out, Err: &stderr, Env: []string{}}
+	if code := Execute(r.t.Context(), append(args, "--data-dir", r.server.dir, "--json"), stdio, Assets{}); code != ExitOK {
+		r.t.Fatalf("signalbox %s: exit code %d: %s%s", strings.Join(args, " "), code, &stderr, &out)
+	}
+	if err := json.Unmarshal(out.Bytes(), doc); err != nil {
+		r.t.Fatalf("signalbox %s: %v: %s", strings.Join(args, " "), err, &out)
 	}
 }
 
@@ -204,7 +218,7 @@ func (r *rig) eventually(what string, condition func() (bool, any)) {
 func (r *rig) within(limit time.Duration, what string, condition func() (bool, any)) {
 	r.t.Helper()
 	deadline := time.After(limit)
-	// Each look starts a process, so a long wait looks less often.
+	// A look may start a process, so a long wait looks less often.
 	for pause := 200 * time.Millisecond; ; pause = min(pause+50*time.Millisecond, time.Second) {
 		ok, last := condition()
 		if ok {
@@ -394,17 +408,16 @@ func (r *rig) results(tasks []celeryTask) map[string]celeryResult {
 // awaitCelery waits until Celery has ended all the tasks.
 func (r *rig) awaitCelery(tasks []celeryTask) map[string]celeryResult {
 	r.t.Helper()
-	var found map[string]celeryResult
+	left := tasks
 	r.eventually("Celery has ended all tasks", func() (bool, any) {
-		found = r.results(tasks)
-		for _, res := range found {
-			if !res.ended() {
-				return false, found
+		for ; len(left) > 0; left = left[1:] {
+			if res := r.results(left[:1]); !res[left[0].ID].ended() {
+				return false, res
 			}
 		}
-		return len(found) == len(tasks), found
+		return true, nil
 	})
-	return found
+	return r.results(tasks)
 }
 
 // execution is one line of what the tasks wrote when they ran.
@@ -444,7 +457,7 @@ func (r *rig) tasks() map[string]shape.Task {
 	var page struct {
 		Items []shape.Task `json:"items"`
 	}
-	r.cli(&page, "tasks", "list", "--limit", "5000")
+	r.look(&page, "tasks", "list", "--limit", "5000")
 	found := make(map[string]shape.Task, len(page.Items))
 	for _, row := range page.Items {
 		found[row.TaskID] = row
@@ -458,7 +471,7 @@ func (r *rig) auditRows(action string) []shape.AuditEntry {
 	var page struct {
 		Items []shape.AuditEntry `json:"items"`
 	}
-	r.cli(&page, "audit", "list", "--action", action, "--limit", "5000")
+	r.look(&page, "audit", "list", "--action", action, "--limit", "5000")
 	return page.Items
 }
 
@@ -468,7 +481,7 @@ func (r *rig) events(kind string) []shape.Event {
 	var page struct {
 		Items []shape.Event `json:"items"`
 	}
-	r.cli(&page, "events", "list", "--kind", kind, "--limit", "5000")
+	r.look(&page, "events", "list", "--kind", kind, "--limit", "5000")
 	return page.Items
 }
 

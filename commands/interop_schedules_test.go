@@ -12,6 +12,8 @@ import (
 
 	_ "modernc.org/sqlite"
 
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/transport/api/shape"
 )
 
@@ -256,12 +258,12 @@ func (r *rig) checkForeignSchedulers() {
 	}
 }
 
-// TestInteropBulkRetry retries 500 failed tasks of a real Celery worker, and restarts the server in the middle: each task that
+// TestInteropBulkRetry retries the failed tasks of a real Celery worker, and restarts the server in the middle: each task that
 // was answered ran once more, none ran twice more, and what is unknown is told as timeout.
 func TestInteropBulkRetry(t *testing.T) {
 	t.Parallel()
 	r := newRigOf(t, &rig{transport: overWS, tools: findTools(t), engine: "celery", workerEnv: []string{"INTEROP_EXTENDED=1"}}, true)
-	const many = 500
+	many := sweep.Length(200, 500)
 	var tasks []celeryTask
 	for i := range many {
 		tasks = append(tasks, newTask("app.once", "key-"+itoa(i)))
@@ -294,7 +296,10 @@ func TestInteropBulkRetry(t *testing.T) {
 		t.Fatalf("bulk retry of %+v", b)
 	}
 	get := func() { r.rest("GET", path+"/"+b.ID, nil, &b) }
-	r.eventually("a fifth is retried", func() (bool, any) { get(); return b.Completed > many/5, b })
+	// Looks must follow each other closely, lest all be over between two.
+	if !appliancetest.Within(patience, func() bool { get(); return b.Completed > many/5 }) {
+		t.Fatalf("a fifth is not retried within %v: %+v", patience, b)
+	}
 	if b.Completed >= many*4/5 {
 		t.Errorf("the restart comes too late: %+v", b)
 	}

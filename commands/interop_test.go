@@ -16,39 +16,46 @@ import (
 )
 
 // TestInterop runs a published agent, unchanged, in a real Celery worker against the real binary, and asks both sides
-// what happened. Each scenario runs over both transports, each time with a server, a Redis, a worker and an agent of
-// its own. `make interop` runs it.
+// what happened. It runs over both transports, each time with a server, a Redis, a worker and an agent of its own, and
+// without TLS where the agent accepts that. `make interop` runs it.
 func TestInterop(t *testing.T) {
 	t.Parallel()
 	tools := findTools(t)
-	scenarios := []struct {
-		name  string
-		run   func(r *rig)
-		plain bool // without TLS, where the agent accepts that
-	}{
-		{"tasks and commands", tasksAndCommands, true}, // first: it waits the longest
-		{"revoke", revoke, false},
-		{"restarts", restarts, false},
-		{"secret rotation", secretRotation, false},
-	}
-	for _, scenario := range scenarios {
+	overBothTransports(t, func(t *testing.T, transport string) { tasksAndCommands(newRig(t, tools, transport, true)) })
+}
+
+func TestInteropRevoke(t *testing.T) {
+	t.Parallel()
+	tools := findTools(t)
+	overBothTransports(t, func(t *testing.T, transport string) { revoke(newRig(t, tools, transport, false)) })
+}
+
+func TestInteropOutage(t *testing.T) {
+	t.Parallel()
+	tools := findTools(t)
+	overBothTransports(t, func(t *testing.T, transport string) { outage(newRig(t, tools, transport, false)) })
+}
+
+// TestInteropRestarts has the scenarios that work more than they wait.
+func TestInteropRestarts(t *testing.T) {
+	t.Parallel()
+	tools := findTools(t)
+	for name, run := range map[string]func(*rig){"under load": restarts, "with a new secret": secretRotation} {
 		for _, transport := range []string{overWS, overLongPoll} {
-			t.Run(scenario.name+" over "+transport, func(t *testing.T) {
+			t.Run(name+" over "+transport, func(t *testing.T) {
 				t.Parallel()
-				scenario.run(newRig(t, tools, transport, scenario.plain))
+				run(newRig(t, tools, transport, false))
 			})
 		}
 	}
 }
 
-// TestInteropOutage is one more scenario of TestInterop. It mostly waits, so its subtests start at once: after t.Parallel they
-// would queue behind all other tests, and leave the processors idle at the end.
-func TestInteropOutage(t *testing.T) {
-	t.Parallel()
-	tools := findTools(t)
+// overBothTransports is for scenarios that mostly wait, and starts its subtests at once: after t.Parallel they would queue behind
+// all other tests, and leave the processors idle at the end.
+func overBothTransports(t *testing.T, run func(t *testing.T, transport string)) {
 	var running sync.WaitGroup
 	for _, transport := range []string{overWS, overLongPoll} {
-		running.Go(func() { t.Run("over "+transport, func(t *testing.T) { outage(newRig(t, tools, transport, false)) }) })
+		running.Go(func() { t.Run("over "+transport, func(t *testing.T) { run(t, transport) }) })
 	}
 	running.Wait()
 }

@@ -4,10 +4,13 @@ INTEROP_REDIS is broker and result backend. Every execution appends one line to 
 without asking either side.
 """
 
+import gc
 import json
 import logging
 import os
 import time
+
+gc.set_threshold(100_000)  # or a fifth of each worker's start goes into collecting among imports, which leave no garbage
 
 import z4j_celery  # noqa: F401  starts the agent once a worker is ready
 from celery import Celery
