@@ -9,7 +9,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/archive"
@@ -338,6 +340,36 @@ func TestVerifiedContentIsReadNoMoreThanTheClientMust(t *testing.T) {
 			t.Errorf("the client has read %d bytes, and says %v", got, about.Rereads)
 		}
 	})
+}
+
+func TestReadingOfFreshFilesCountsOnlyIfTheyStood(t *testing.T) {
+	t.Parallel()
+	for _, stood := range []bool{true, false} {
+		r := newRig(t, mock("transmission 3.00"), clienttest.Options{})
+		s := r.lay("")
+		a := s.at("")
+		var err error
+		a.Proven, err = verify.Run(t.Context(), verify.Content{Torrent: s.m}, opener{r.options.Roots[0].Dir, s}, verify.Options{Clock: r.p.Clock()})
+		must(t, err)
+		for i := range a.Proven.Files {
+			a.Proven.Files[i].OpenedAt, a.Proven.Files[i].Stood = time.Unix(0, 0), stood // before the files' own times
+		}
+		var again atomic.Bool
+		root, err := beneath.Open(r.dir, beneath.Options{Hook: func(op beneath.Op, name string) error {
+			if op == beneath.OpRead && strings.HasPrefix(name, "show/") {
+				again.Store(true)
+			}
+			return nil
+		}})
+		must(t, err)
+		t.Cleanup(func() { root.Close() })
+		r = r.with(func(o *client.Options) { o.Roots = []client.Root{{ID: "main", Dir: root}} })
+		r.add(a)
+		r.activate(s) // which proves what the cache does not
+		if again.Load() == stood {
+			t.Errorf("stood: %t, read again: %t", stood, again.Load())
+		}
+	}
 }
 
 func TestTouchDuringAReadingIsWorthAnotherTry(t *testing.T) {

@@ -158,7 +158,7 @@ func TestFetchReportsItsLastByte(t *testing.T) {
 			last := s.dst.progress[len(s.dst.progress)-1].GetBytes().GetLogicalDone()
 			delete(s.dst.hooks, "receive")
 			must(t, s.fetch(t.Context()))
-			if found := s.dst.progress[0].GetBytes().GetLogicalDone(); found != last {
+			if found := s.dst.progress[0].GetBytes().GetLogicalDone(); found != last || last == 0 {
 				t.Errorf("the last report has %d bytes, and the next try finds %d", last, found)
 			}
 		})

@@ -119,7 +119,11 @@ func TestVerifyReadsFreshFilesOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		torrent bool
 		dated   time.Time
-	}{"tree": {false, old}, "torrent": {true, old}, "tree of the future": {false, tomorrow}, "torrent of the future": {true, tomorrow}} {
+		touched bool // after the wait: then its times prove nothing, and the backend must read it itself
+	}{
+		"tree": {false, old, false}, "tree of the future": {false, tomorrow, false}, "touched tree": {false, tomorrow, true},
+		"torrent": {true, old, false}, "torrent of the future": {true, tomorrow, false}, "touched torrent": {true, tomorrow, true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t)
@@ -136,13 +140,13 @@ func TestVerifyReadsFreshFilesOnce(t *testing.T) {
 			must(t, os.Chtimes(r.dst.at("content", "shows/c.bin"), c.dated, c.dated))
 			var reads atomic.Int32
 			r.dst.hooks["content"] = func(op beneath.Op, name string) error {
-				if op == beneath.OpOpen && name == "shows/c.bin" {
-					reads.Add(1)
+				if op == beneath.OpOpen && name == "shows/c.bin" && reads.Add(1) == 1 && c.touched {
+					return os.Chtimes(r.dst.at("content", name), c.dated, c.dated.Add(time.Hour))
 				}
 				return nil
 			}
 			r.steps(verifying, commit)
-			if n := reads.Load(); n != 1 {
+			if n := reads.Load(); n == 0 || (n > 1) != c.touched {
 				t.Errorf("the file was opened %d times", n)
 			}
 		})
