@@ -27,6 +27,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/secret"
 	"signalbox/transport/roomclient"
 )
@@ -209,17 +210,15 @@ func (p *proxied) run(program string, args ...string) {
 			}
 		}
 	})
-	deadline := time.Now().Add(patience)
-	for {
-		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", p.port))
-		if err == nil {
+	listens := func() bool { // another program's start gives no event to wait for
+		var conn net.Conn
+		if conn, err = net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", p.port)); err == nil {
 			conn.Close()
-			return
 		}
-		if time.Now().After(deadline) {
-			p.t.Fatalf("%s does not listen: %v", program, err)
-		}
-		time.Sleep(50 * time.Millisecond) // another program's start gives no event to wait for
+		return err == nil
+	}
+	if !appliancetest.Within(patience, listens) {
+		p.t.Fatalf("%s does not listen: %v", program, err)
 	}
 }
 

@@ -174,12 +174,7 @@ func (r *rig) showAgent() shape.AgentDetail {
 func (r *rig) cli(doc any, args ...string) {
 	r.t.Helper()
 	out, code, stderr := r.tryCLI(args...)
-	if code != ExitOK {
-		r.t.Fatalf("signalbox %s: exit code %d: %s%s", strings.Join(args, " "), code, stderr, out)
-	}
-	if err := json.Unmarshal(out, doc); err != nil {
-		r.t.Fatalf("signalbox %s: %v: %s", strings.Join(args, " "), err, out)
-	}
+	r.decode(doc, args, code, out, stderr)
 }
 
 // look is cli within this process, for what waits ask again and again.
@@ -187,11 +182,17 @@ func (r *rig) look(doc any, args ...string) {
 	r.t.Helper()
 	var out, stderr bytes.Buffer
 	stdio := Stdio{In: strings.NewReader(""), Out: &out, Err: &stderr, Env: []string{}}
-	if code := Execute(r.t.Context(), append(args, "--data-dir", r.server.dir, "--json"), stdio, Assets{}); code != ExitOK {
-		r.t.Fatalf("signalbox %s: exit code %d: %s%s", strings.Join(args, " "), code, &stderr, &out)
+	code := Execute(r.t.Context(), append(args, "--data-dir", r.server.dir, "--json"), stdio, Assets{})
+	r.decode(doc, args, code, out.Bytes(), stderr.String())
+}
+
+func (r *rig) decode(doc any, args []string, code int, out []byte, stderr string) {
+	r.t.Helper()
+	if code != ExitOK {
+		r.t.Fatalf("signalbox %s: exit code %d: %s%s", strings.Join(args, " "), code, stderr, out)
 	}
-	if err := json.Unmarshal(out.Bytes(), doc); err != nil {
-		r.t.Fatalf("signalbox %s: %v: %s", strings.Join(args, " "), err, &out)
+	if err := json.Unmarshal(out, doc); err != nil {
+		r.t.Fatalf("signalbox %s: %v: %s", strings.Join(args, " "), err, out)
 	}
 }
 

@@ -313,23 +313,35 @@ func (o opener) OpenFile(_ context.Context, i int) (verify.File, error) {
 	return o.root.Open(o.s.m.Files[i].Path)
 }
 
+// verify reads the show as the step VERIFY does.
+func (r *rig) verify(s show) *verify.Result {
+	r.t.Helper()
+	result, err := verify.Run(r.t.Context(), verify.Content{Torrent: s.m}, opener{r.options.Roots[0].Dir, s}, verify.Options{Clock: r.p.Clock()})
+	must(r.t, err)
+	return result
+}
+
+// tellingReads is the rig with a backend that tells of each read of the show's files.
+func (r *rig) tellingReads(tell func(name string)) *rig {
+	r.t.Helper()
+	root, err := beneath.Open(r.dir, beneath.Options{Hook: func(op beneath.Op, name string) error {
+		if op == beneath.OpRead && strings.HasPrefix(name, "show/") {
+			tell(name)
+		}
+		return nil
+	}})
+	must(r.t, err)
+	r.t.Cleanup(func() { root.Close() })
+	return r.with(func(o *client.Options) { o.Roots = []client.Root{{ID: "main", Dir: root}} })
+}
+
 func TestVerifiedContentIsReadNoMoreThanTheClientMust(t *testing.T) {
 	these(t, clienttest.Versions, "", func(t *testing.T, start starter) {
 		r := newRig(t, start, clienttest.Options{})
 		s := r.lay("")
 		a := s.at("")
-		var err error
-		a.Proven, err = verify.Run(t.Context(), verify.Content{Torrent: s.m}, opener{r.options.Roots[0].Dir, s}, verify.Options{Clock: r.p.Clock()})
-		must(t, err)
-		root, err := beneath.Open(r.dir, beneath.Options{Hook: func(op beneath.Op, name string) error {
-			if op == beneath.OpRead && strings.HasPrefix(name, "show/") {
-				t.Errorf("%s is read again", name)
-			}
-			return nil
-		}})
-		must(t, err)
-		defer root.Close()
-		r = r.with(func(o *client.Options) { o.Roots = []client.Root{{ID: "main", Dir: root}} })
+		a.Proven = r.verify(s)
+		r = r.tellingReads(func(name string) { t.Errorf("%s is read again", name) })
 		r.add(a)
 		r.activate(s)
 		r.with(nil).tree(s) // as a source, before anything is known
@@ -348,22 +360,12 @@ func TestReadingOfFreshFilesCountsOnlyIfTheyStood(t *testing.T) {
 		r := newRig(t, mock("transmission 3.00"), clienttest.Options{})
 		s := r.lay("")
 		a := s.at("")
-		var err error
-		a.Proven, err = verify.Run(t.Context(), verify.Content{Torrent: s.m}, opener{r.options.Roots[0].Dir, s}, verify.Options{Clock: r.p.Clock()})
-		must(t, err)
+		a.Proven = r.verify(s)
 		for i := range a.Proven.Files {
 			a.Proven.Files[i].OpenedAt, a.Proven.Files[i].Stood = time.Unix(0, 0), stood // before the files' own times
 		}
 		var again atomic.Bool
-		root, err := beneath.Open(r.dir, beneath.Options{Hook: func(op beneath.Op, name string) error {
-			if op == beneath.OpRead && strings.HasPrefix(name, "show/") {
-				again.Store(true)
-			}
-			return nil
-		}})
-		must(t, err)
-		t.Cleanup(func() { root.Close() })
-		r = r.with(func(o *client.Options) { o.Roots = []client.Root{{ID: "main", Dir: root}} })
+		r = r.tellingReads(func(string) { again.Store(true) })
 		r.add(a)
 		r.activate(s) // which proves what the cache does not
 		if again.Load() == stood {
