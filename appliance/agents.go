@@ -118,6 +118,7 @@ func (p *agents) buildServices() (err error) {
 		Clock:         p.clock,
 		Observer:      p.metrics,
 		OnFailure:     p.onFailure,
+		OnNamedLate:   p.onNamedLate,
 		OnDepths:      p.onDepths,
 		Trends:        true,
 	})

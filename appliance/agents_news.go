@@ -21,6 +21,22 @@ func (p *agents) onFailure(tx *store.Tx, failed []task.FailedTask) error {
 	}
 	for i, g := range groups {
 		trend.JournalOf(tx, g.ProjectNo).Failure(failed[i].OccurredAt, g.ID)
+	}
+	return p.showToRules(tx, failed, groups)
+}
+
+// onNamedLate gives stored failures to the rules that only their task's name or queue makes fit.
+func (p *agents) onNamedLate(tx *store.Tx, again []task.FailedTask) error {
+	failed, groups, err := failure.Recall(tx, again)
+	if err != nil || len(failed) == 0 {
+		return err
+	}
+	return p.showToRules(tx, failed, groups)
+}
+
+// showToRules gives failures to the rules of notification and of automation.
+func (p *agents) showToRules(tx *store.Tx, failed []task.FailedTask, groups []*failure.Group) error {
+	for i, g := range groups {
 		if g.State == failure.Ignored { // nobody is told of what people chose to ignore
 			continue
 		}

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -12,15 +13,17 @@ import (
 	"signalbox/store"
 )
 
-// OnTaskFailed collects a new failure of a task. groupKey is the fingerprint of the failure; "" groups by engine and task
+const unnamedTask = "unknown"
+
+// OnTaskFailed collects a failure of a task. groupKey is the fingerprint of the failure; "" groups by engine and task
 // name. group is the id of its failure group, or uuid.Nil when it has none of its own.
 func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string, group uuid.UUID) error {
 	if ok, err := s.hasRules(tx, f.ProjectNo, TaskFailed); err != nil || !ok {
 		return err
 	}
-	name := f.TaskName
-	if name == "" {
-		name = "unknown"
+	name, formerName := cmp.Or(f.TaskName, unnamedTask), ""
+	if f.Before != nil {
+		formerName = cmp.Or(f.Before.TaskName, unnamedTask)
 	}
 	if groupKey == "" {
 		groupKey = f.Engine + "\n" + name
@@ -37,8 +40,8 @@ func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string,
 	if f.Queue != "" {
 		links["queue"] = f.Queue
 	}
-	return s.Collect(tx, Occurrence{ProjectNo: f.ProjectNo, Trigger: TaskFailed, Name: name, GroupKey: groupKey, Title: title,
-		Detail: f.Exception, At: f.OccurredAt, Links: links})
+	return s.Collect(tx, Occurrence{ProjectNo: f.ProjectNo, Trigger: TaskFailed, Name: name, FormerName: formerName, GroupKey: groupKey,
+		Title: title, Detail: f.Exception, At: f.OccurredAt, Links: links})
 }
 
 // CommandEnded implements command.Hook: commands that had no result in time are collected. The commands of a bulk

@@ -167,7 +167,7 @@ func (s *Service) Collect(tx *store.Tx, o Occurrence) error {
 		return err
 	}
 	for _, r := range rules {
-		if !pattern.Matches(r.Pattern, o.Name) {
+		if !pattern.Matches(r.Pattern, o.Name) || o.FormerName != "" && pattern.Matches(r.Pattern, o.FormerName) {
 			continue
 		}
 		if err := collectInGroup(tx, Collected{RuleNo: r.RuleNo, Key: o.key(), Most: maxGroups, At: o.At, Sample: sample,

@@ -111,14 +111,15 @@ type Filter struct {
 
 // Occurrence is one thing that happened.
 type Occurrence struct {
-	ProjectNo int64
-	Trigger   Trigger
-	Name      string // what patterns of rules are held against
-	GroupKey  string // occurrences of one key are told together; cut to 200 bytes, "" is the name
-	Title     string // one line
-	Detail    string
-	At        time.Time
-	Links     map[string]string // ids and the like, by their name
+	ProjectNo  int64
+	Trigger    Trigger
+	Name       string // what patterns of rules are held against
+	FormerName string // not "": it was collected under this name already, and the rules that fit that have it
+	GroupKey   string // occurrences of one key are told together; cut to 200 bytes, "" is the name
+	Title      string // one line
+	Detail     string
+	At         time.Time
+	Links      map[string]string // ids and the like, by their name
 }
 
 // Message is what a channel delivers.

@@ -41,6 +41,16 @@ func failureHeads(tx *store.Tx, projectNo int64, fingerprints []string) ([]Head,
 	return out, err
 }
 
+const sqlGroupOfFailure = `SELECT g.fingerprint, g.failure_group_no, g.id, g.state FROM failure_groups g
+CROSS JOIN failures f ON f.failure_group_no = g.failure_group_no AND f.occurred_at = ? AND f.event_no = ?
+WHERE g.project_no = ? AND g.fingerprint IN (?, ?)`
+
+// groupOfFailure returns where a failure was counted: the group of the fingerprint, the one that catches all, or with No 0 neither.
+func groupOfFailure(tx *store.Tx, f *task.FailedTask, fingerprint string) (h Head, err error) {
+	err = tx.QueryRow(sqlGroupOfFailure, f.OccurredAt, f.EventNo, f.ProjectNo, fingerprint, CatchAll).Scan(&h.Fingerprint, &h.No, &h.ID, &h.State)
+	return h, store.NoRowIsZero(err)
+}
+
 const sqlCountFailureGroups = `SELECT count(*) FROM (SELECT 1 FROM failure_groups WHERE project_no = ? AND fingerprint <> ? LIMIT ?)`
 
 // countFailureGroups counts the groups of the project, at most limit, the one that catches all not counted.

@@ -21,6 +21,12 @@ type failed struct {
 	at                                  time.Time
 }
 
+// knownAs is the failure as the rules saw it before its task was named.
+func (f failed) knownAs(k *task.Known) *failed {
+	f.name, f.queue = k.TaskName, k.Queue
+	return &f
+}
+
 // fitsEngine keeps commands for workers to Celery. Only its agents pass one on; any other would act on its own process.
 func (d *Definition) fitsEngine(engine string) bool {
 	return pattern.Matches(d.Engine, engine) && (engine == "celery" || d.Action == Retry || d.Action == Tell)

@@ -19,7 +19,8 @@ import (
 // oldNews is the age at which a failure that an agent had buffered is left alone.
 const oldNews = 24 * time.Hour
 
-// OnFailures lets the rules see new failures of one project, with their groups, in the transaction that stores them.
+// OnFailures lets the rules see new failures of one project, with their groups, in the transaction that stores them. One that is
+// told again is seen only by the rules that it did not fit before.
 func (s *Service) OnFailures(tx *store.Tx, failures []task.FailedTask, groups []*failure.Group) error {
 	projectNo := failures[0].ProjectNo
 	if !s.watches(projectNo, TaskFailed) {
@@ -70,6 +71,10 @@ func onFailure(tx *store.Tx, rules []*firing, event *task.FailedTask, g *failure
 			f.queue, f.worker, f.at, read = t.queue, t.worker, t.finishedAt, true
 		}
 		if !r.fits(&f) {
+			continue
+		}
+		if event.Before != nil && r.fits(f.knownAs(event.Before)) {
+			retried = retried || r.Action == Retry
 			continue
 		}
 		run := Run{Engine: f.engine, Subject: f.name, Reason: r.whyFailed(&f), agentNo: event.AgentNo}

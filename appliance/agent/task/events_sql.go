@@ -49,6 +49,18 @@ func queryEvents(tx store.Reader, text string, args ...any) ([]Event, error) {
 	}, text, args...)
 }
 
+// The limit bounds the work of one event; a task that is not named yet has seldom failed more than once.
+const sqlFailuresOfTask = `SELECT event_no, id, project_no, agent_no, engine, task_id, kind, occurred_at, payload FROM events
+WHERE task_no = ? AND kind = 'task.failed' ORDER BY event_no LIMIT 100`
+
+// failuresOfTask returns the task's first task.failed events, their payloads unread.
+func failuresOfTask(tx store.Reader, taskNo int64) ([]ingestEvent, error) {
+	return store.All(tx, func(row *store.Row) (e ingestEvent, err error) {
+		err = row.Scan(&e.No, &e.ID, &e.ProjectNo, &e.AgentNo, &e.Engine, &e.TaskID, &e.Kind, &e.OccurredAt, &e.Payload)
+		return e, err
+	}, sqlFailuresOfTask, taskNo)
+}
+
 const (
 	sqlSequence  = `SELECT seq FROM sqlite_sequence WHERE name = ?`
 	sqlMetaInt   = `SELECT CAST(value AS TEXT) FROM meta WHERE key = ?`

@@ -8,7 +8,6 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/optional"
 	"signalbox/store"
 )
 
@@ -31,6 +30,7 @@ type ingest struct {
 	counts  map[countKey]int
 	ended   []endedTask
 	failed  []FailedTask
+	late    []namedLate
 
 	attempts []endedAttempt
 }
@@ -174,6 +174,7 @@ func (w *ingest) event(ev *ingestEvent, row *taskRow) {
 	}
 	w.counts[countKey{ev.Engine, ev.Kind}]++
 	if row != nil && ev.known {
+		w.noteLateName(row, ev)
 		w.project(row, &ev.task)
 		w.noteEnd(row, ev)
 		w.noteAttempt(row, ev)
@@ -182,15 +183,6 @@ func (w *ingest) event(ev *ingestEvent, row *taskRow) {
 		}
 	}
 	w.touch(ev, tallied)
-}
-
-// noteFailure keeps what the hook is told of a task.failed event.
-func (w *ingest) noteFailure(row *taskRow, ev *ingestEvent) {
-	name := firstTaskName(ev.TaskID, row.task.Name, ev.task.Name)
-	w.failed = append(w.failed, FailedTask{ProjectNo: ev.ProjectNo, ProjectID: w.g.peer.ProjectID, AgentNo: ev.AgentNo,
-		EventNo: ev.No, EventID: ev.ID, Engine: ev.Engine, TaskID: ev.TaskID, TaskName: name, Queue: ev.queue,
-		Exception: WithMessage(optional.Value(ev.task.Exception), optional.Value(ev.task.Message)),
-		Traceback: optional.Value(ev.task.Traceback), OccurredAt: ev.OccurredAt, ReceivedAt: w.now})
 }
 
 // isTaskName tells a name from what stands in place of one: ours, or that of an agent that was not told it, which is made
@@ -316,10 +308,7 @@ func (w *ingest) flush() error {
 		}
 		w.touched = append(w.touched, n)
 	}
-	if len(w.failed) == 0 {
-		return nil
-	}
-	return w.r.failed(w.tx, w.failed)
+	return w.tellFailures()
 }
 
 // heartbeat stores the gauges of a heartbeat (agents D.3).

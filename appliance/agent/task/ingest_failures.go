@@ -1,10 +1,14 @@
 package task
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/optional"
+	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
 
@@ -23,9 +27,85 @@ type FailedTask struct {
 	Traceback  string // "" when it reports none
 	OccurredAt time.Time
 	ReceivedAt time.Time
+	Before     *Known // nil, but for a failure that is told again because its task was named late
 }
+
+// Known is what was known of a task when its failure was told first; "" is not known.
+type Known struct{ TaskName, Queue string }
 
 // FailureHook is told of the new failures of tasks, inside the transaction that stores their events and at its end: never of
 // a replay, and once for each event. They are of one project, at least one, in the order of their events. It returns none but
 // the store's errors.
 type FailureHook func(tx *store.Tx, failed []FailedTask) error
+
+// namedLate is a task that had failed when its first task.received came, with what was known of it until then.
+type namedLate struct {
+	row    *taskRow
+	before Known
+}
+
+// noteFailure keeps what the hook is told of a task.failed event.
+func (w *ingest) noteFailure(row *taskRow, ev *ingestEvent) {
+	w.failed = append(w.failed, w.failedTask(row.task.Name, ev))
+}
+
+func (w *ingest) failedTask(name string, ev *ingestEvent) FailedTask {
+	return FailedTask{ProjectNo: ev.ProjectNo, ProjectID: w.g.peer.ProjectID, AgentNo: ev.AgentNo, EventNo: ev.No, EventID: ev.ID,
+		Engine: ev.Engine, TaskID: ev.TaskID, TaskName: firstTaskName(ev.TaskID, name, ev.task.Name), Queue: ev.queue,
+		Exception: WithMessage(optional.Value(ev.task.Exception), optional.Value(ev.task.Message)),
+		Traceback: optional.Value(ev.task.Traceback), OccurredAt: ev.OccurredAt, ReceivedAt: w.now}
+}
+
+// noteLateName looks at an event before it is applied. Name and queue come from the process that sent the task, and its end from
+// the worker: a task that fails at once may be told of in either order.
+func (w *ingest) noteLateName(row *taskRow, ev *ingestEvent) {
+	if ev.Kind != kindReceived || row.task.State != Failure || row.task.ReceivedAt != nil {
+		return
+	}
+	before := Known{TaskName: firstTaskName(ev.TaskID, row.task.Name), Queue: row.head().Queue}
+	if before.TaskName == "" && isTaskName(ev.task.Name, ev.TaskID) || before.Queue == "" && ev.queue != "" {
+		w.late = append(w.late, namedLate{row, before})
+	}
+}
+
+// tellFailures calls the hooks, once the transaction's tasks are written.
+func (w *ingest) tellFailures() error {
+	var again []FailedTask
+	for _, l := range w.late {
+		events, err := failuresOfTask(w.tx, l.row.task.No)
+		if err != nil {
+			return err
+		}
+		for i := range events {
+			ev := &events[i]
+			ev.readPayload()
+			f := w.failedTask(l.row.task.Name, ev)
+			// The failures of this transaction are in the order of their numbers.
+			if n, isNew := slices.BinarySearchFunc(w.failed, ev.No, func(f FailedTask, no int64) int { return cmp.Compare(f.EventNo, no) }); isNew {
+				w.failed[n].TaskName = f.TaskName
+				continue
+			}
+			f.Before = &Known{TaskName: firstTaskName(ev.TaskID, l.before.TaskName, ev.task.Name), Queue: l.before.Queue}
+			again = append(again, f)
+		}
+	}
+	if len(again) > 0 && w.r.namedLate != nil {
+		if err := w.r.namedLate(w.tx, again); err != nil {
+			return err
+		}
+	}
+	if len(w.failed) == 0 {
+		return nil
+	}
+	return w.r.failed(w.tx, w.failed)
+}
+
+// readPayload reads a stored event as it was read when it came.
+func (ev *ingestEvent) readPayload() {
+	doc, err := rawjson.Parse([]byte(ev.Payload))
+	if err != nil {
+		return // only a hand can have made it so; that is no reason to refuse the event that names the task
+	}
+	defer doc.Release()
+	ev.read(doc.Root())
+}

@@ -37,6 +37,7 @@ func TestPlansOfRecords(t *testing.T) {
 		{"events of an agent", events(0, EventFilter{AgentID: uuid.New()}), eventStretch, false},
 		{"many events of a task", events(7, EventFilter{}), eventStretch, false},
 		{"few events of a task", queryText(eventsQuery(1, 7, EventFilter{}, true, after, agent.Cursor{})), "e USING INDEX events_of_task (task_no=?)", true},
+		{"failures of a task", sqlFailuresOfTask, "events USING INDEX events_of_task (task_no=?)", false},
 		{"stream", queryText(streamQuery(1, 0, 1, EventFilter{Engine: "e", TaskID: "t"}, 1)), "e USING INTEGER PRIMARY KEY (rowid>? AND rowid<?)", false},
 		{"edge of tasks", queryText(taskEdgeQuery(1, Filter{Since: time.Now()}, after)), "sqlite_autoindex_tasks_1 " + taskStretch, false},
 		{"edge of failures", queryText(taskEdgeQuery(1, Filter{Failure: uuid.New()}, after)), "tasks_failed (project_no=? AND id<?)", false},

@@ -115,6 +115,7 @@ type RouterOptions struct {
 	Clock         clock.Clock // nil: the system's
 	Observer      Observer    // nil: none
 	OnFailure     FailureHook // nil: none
+	OnNamedLate   FailureHook // nil: none; is told of stored failures again, echoes included, when name or queue come after them
 	OnDepths      DepthHook   // nil: none
 	Trends        bool        // writes the journal of package trend, which somebody must fold
 }
@@ -122,20 +123,21 @@ type RouterOptions struct {
 // Router stores what verified frames say and answers one outcome each. Safe for concurrent use; the frames of one peer
 // must come from one goroutine, or their order is lost.
 type Router struct {
-	st     store.Lane
-	cmds   ResultApplier
-	hub    *wake.Hub
-	clock  clock.Clock
-	obs    Observer
-	failed FailureHook
-	depths DepthHook
-	trends bool
-	redact *Redactor
-	status statusLimiter
-	notes  touchNotes
-	hints  taskHints
-	echoes echoes
-	taskID timeOrderedIDs
+	st        store.Lane
+	cmds      ResultApplier
+	hub       *wake.Hub
+	clock     clock.Clock
+	obs       Observer
+	failed    FailureHook
+	namedLate FailureHook
+	depths    DepthHook
+	trends    bool
+	redact    *Redactor
+	status    statusLimiter
+	notes     touchNotes
+	hints     taskHints
+	echoes    echoes
+	taskID    timeOrderedIDs
 }
 
 // NewRouter builds a Router. It fails on a redaction pattern that does not compile.
@@ -145,7 +147,7 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 		return nil, err
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redact,
-		depths: opts.OnDepths, trends: opts.Trends,
+		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
 		notes:  touchNotes{at: map[touchKey]touchNote{}}}
 	if r.clock == nil {
