@@ -72,7 +72,7 @@ func (t turn) settled() (string, error) {
 		return "", err
 	case now.state != task.Failure:
 		return "the task's state is " + now.state + " by now", nil
-	case !now.finishedAt.Equal(t.run.failedAt):
+	case !task.MayBeOneEnd(t.run.Engine, now.finishedAt, t.run.failedAt): // of two runs for one task the second finds it retried
 		return "the task has failed again since", nil
 	}
 	byOthers, byEngine, err := retriedSince(t.tx, t.run, now.no)

@@ -34,13 +34,15 @@ func retryUnanswered(tx store.Reader, u *Run) (open bool, err error) {
 }
 
 // A retry that an agent has taken and not answered may have been carried out. One from before the failure counts if it made a
-// task of its own, as Celery's always do.
+// task of its own, as Celery's always do. A start with a failure after it is over: it may be this attempt's, by another process's clock.
 const sqlRetriedSince = `SELECT ` + task.SQLRetriedInBulk + ` OR EXISTS (SELECT 1 FROM commands c WHERE c.project_no = t.project_no
 AND c.action = 'retry_task' AND c.target_id = t.engine || ':' || t.task_id
 AND (c.` + command.OpenCommands + ` OR c.status <> 'failed' AND c.dispatched_at IS NOT NULL AND (c.issued_at > ?2 OR t.engine = 'celery'
 OR iif(json_valid(c.result), c.result ->> 'new_task_id', NULL) <> t.task_id))),
 EXISTS (SELECT 1 FROM events e WHERE e.task_no = t.task_no AND e.occurred_at > t.finished_at AND e.time_replaced = 0
-AND e.kind IN ('task.retried', 'task.started', iif(t.engine = 'celery', '', 'task.received'))) FROM tasks t WHERE t.task_no = ?1`
+AND e.kind IN ('task.retried', 'task.started', iif(t.engine = 'celery', '', 'task.received'))
+AND NOT EXISTS (SELECT 1 FROM events f WHERE f.task_no = t.task_no AND f.kind = 'task.failed' AND f.time_replaced = 0
+AND f.occurred_at >= e.occurred_at)) FROM tasks t WHERE t.task_no = ?1`
 
 // retriedSince reports whether a command, a bulk retry or the engine has taken up the run's failure.
 func retriedSince(tx store.Reader, u *Run, taskNo int64) (byOthers, byEngine bool, err error) {

@@ -21,6 +21,11 @@ const (
 	echoSearch = 64
 )
 
+// MayBeOneEnd reports whether two times at which a task is said to have ended can be those of one end, told by two processes.
+func MayBeOneEnd(engine string, a, b time.Time) bool {
+	return a.Equal(b) || engine == "celery" && a.Sub(b).Abs() <= echoWindow
+}
+
 // echoes recognises the end of an attempt that another process has told of already. The agent in each Celery worker listens to
 // all workers and dates what it hears by its own clock, so copies often fall into different seconds and become different events.
 // No process hears a thing twice: what one tells for the second time is a second attempt.
