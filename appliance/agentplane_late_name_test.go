@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/agentclient"
+	"signalbox/transport/agentwire"
 )
 
 // With Celery the process that sends a task tells its name and queue, and the worker tells its end. Either may be first.
@@ -21,39 +23,44 @@ func TestAFailureBeforeItsNameReachesEachRuleOnce(t *testing.T) {
 			OccurredAt: epoch.Add(time.Duration(second) * time.Second), Data: data}
 	}
 	const sent, ended = `{"queue":"mail","task_name":"mail.send"}`, `{"exception":"SMTPError","task_name":%q,"worker":"w1"}`
-	received, failed := event("task.received", "t1", 0, sent), event("task.failed", "t1", 0, fmt.Sprintf(ended, "<unknown:t1>"))
-	named := event("task.failed", "t1", 0, fmt.Sprintf(ended, "mail.send"))
-	type batch = []agentclient.Event
-	const all = "any 1,by-name 1,by-queue 1,retry 1"
+	var (
+		received     = event("task.received", "t1", 0, sent)
+		receivedNext = event("task.received", "t1", 1, sent)
+		withoutQueue = event("task.received", "t1", 1, `{"task_name":"mail.send"}`)
+		started      = event("task.started", "t1", 0, `{"worker":"w1"}`)
+		failed       = event("task.failed", "t1", 0, fmt.Sprintf(ended, "<unknown:t1>"))
+		echo         = event("task.failed", "t1", 1, failed.Data)
+		named        = event("task.failed", "t1", 0, fmt.Sprintf(ended, "mail.send"))
+	)
 	for name, c := range map[string]struct {
-		batches        []batch // each from a process of its own
-		restart        bool    // before the last batch
-		ignored        bool    // the group of mail.send
-		runs, collects string
-		group          string
+		ignored        string   // a task whose group is ignored
+		batches        []upload // each from a process of its own
+		restart        bool     // before the last batch
+		together       []upload // then these, in one commit
+		runs, collects string   // "": every rule that fits has it once
+		group          string   // "": unknown
 	}{
-		"in order":       {batches: []batch{{received}, {failed}}, group: "mail.send"},
-		"in one batch":   {batches: []batch{{failed, received}}, group: "mail.send"},
-		"later":          {batches: []batch{{failed}, {received}}, group: "unknown"},
-		"over a restart": {batches: []batch{{failed}, {received}}, restart: true, group: "unknown"},
-		"queue later":    {batches: []batch{{named}, {received}}, group: "mail.send"},
-		"told again":     {batches: []batch{{failed}, {received, failed}, {received, event("task.received", "t1", 1, sent)}}, group: "unknown"},
-		"heard twice": {batches: []batch{{failed}, {event("task.failed", "t1", 1, failed.Data)}, {received}},
-			group: "unknown"},
-		"ignored": {batches: []batch{{failed}, {received}}, ignored: true, runs: "any 1,retry 1", collects: "any 1", group: "unknown"},
+		"in order":               {batches: []upload{{received}, {failed}}, group: "mail.send"},
+		"in one batch":           {batches: []upload{{failed, received}}, group: "mail.send"},
+		"later":                  {batches: []upload{{failed}, {received}}},
+		"over a restart":         {batches: []upload{{failed}, {received}}, restart: true},
+		"queue later":            {batches: []upload{{named}, {received}}, group: "mail.send"},
+		"name, end, queue":       {batches: []upload{{withoutQueue}, {failed}, {received}}, group: "mail.send"},
+		"end, name, queue":       {batches: []upload{{failed}, {withoutQueue}, {received}}},
+		"told again":             {batches: []upload{{failed}, {received, failed}, {received, receivedNext}}},
+		"heard twice":            {batches: []upload{{failed}, {echo}, {received}}},
+		"later in one commit":    {batches: []upload{{started}}, together: []upload{{failed}, {received}}},
+		"in order in one commit": {batches: []upload{{started}}, together: []upload{{received}, {failed}}, group: "mail.send"},
+		"twice in one commit":    {batches: []upload{{failed}}, together: []upload{{received}, {receivedNext}}},
+		"its name is ignored":    {ignored: "mail.send", batches: []upload{{failed}, {received}}, runs: "any 1,retry 1", collects: "any 1"},
+		"unknown is ignored":     {ignored: "<unknown:t0>", batches: []upload{{failed}, {received}}, group: "none"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := appliancetest.Start(t, frozen())
-			m, processes := s.Mint("a"), 0
-			report := func(events batch) {
-				config := s.With(m, nil)
-				processes++
-				config.WorkerID = fmt.Sprint("process-", processes)
-				send(t, dial(t, config), batchID(), agentclient.AppendEventBatch(nil, events))
-			}
-			if c.ignored {
-				report(batch{event("task.failed", "t0", 0, named.Data)})
+			p := &processes{t: t, s: s, agent: s.Mint("a")}
+			if c.ignored != "" {
+				p.report(upload{event("task.failed", "t0", 0, fmt.Sprintf(ended, c.ignored))})
 				var groups struct{ Items []struct{ ID string } }
 				s.Do("GET", "/projects/default/failures", nil, http.StatusOK, &groups)
 				s.Do("POST", "/projects/default/failures/"+groups.Items[0].ID+"/ignore", nil, http.StatusOK, nil)
@@ -63,12 +70,15 @@ func TestAFailureBeforeItsNameReachesEachRuleOnce(t *testing.T) {
 				if c.restart && i == len(c.batches)-1 {
 					s.Restart()
 				}
-				report(events)
+				p.report(events)
+			}
+			if c.together != nil {
+				p.reportTogether(upload{event("task.started", "bystander", 0, "{}")}, c.together)
 			}
 			for query, want := range map[string]string{
-				`SELECT group_concat(rule_name || ' ' || n ORDER BY rule_name) FROM (SELECT rule_name, count(*) n FROM automation_runs GROUP BY 1)`: cmp.Or(c.runs, all),
+				sqlRunsByRule:      cmp.Or(c.runs, "any 1,by-name 1,by-queue 1,retry 1"),
 				sqlCollectedByRule: cmp.Or(c.collects, "any 1,by-name 1"),
-				`SELECT group_concat(task_name || ' ' || failures) FROM failure_groups WHERE state = 'open'`: c.group + " 1",
+				sqlOpenGroups:      cmp.Or(c.group, "unknown"),
 			} {
 				if got := s.Text(query); got != want {
 					t.Errorf("%s: %q, want %q", query, got, want)
@@ -77,6 +87,59 @@ func TestAFailureBeforeItsNameReachesEachRuleOnce(t *testing.T) {
 		})
 	}
 }
+
+// upload is the events of one frame.
+type upload = []agentclient.Event
+
+// processes are those of one agent; each connects for one batch.
+type processes struct {
+	t     *testing.T
+	s     *appliancetest.Server
+	agent *appliancetest.Minted
+	count int
+}
+
+func (p *processes) connect() *agentclient.WS {
+	p.count++
+	ws := dial(p.t, p.s.With(p.agent, func(c *agentclient.Config) { c.WorkerID = fmt.Sprint("process-", p.count) }))
+	settle(p.t, ws)
+	return ws
+}
+
+func (p *processes) report(events upload) {
+	send(p.t, p.connect(), batchID(), agentclient.AppendEventBatch(nil, events))
+}
+
+// reportTogether holds the commit of the first batch until the others wait behind it, in their order.
+func (p *processes) reportTogether(first upload, others []upload) {
+	batches := append([]upload{first}, others...)
+	var sessions []*agentclient.WS
+	for range batches {
+		sessions = append(sessions, p.connect())
+	}
+	const op = "dispatch frames"
+	held, release := make(chan struct{}), make(chan struct{})
+	hold := sync.OnceFunc(func() { close(held); <-release })
+	p.s.Faults.BeforeCommit(func([]string) { hold() })
+	queued := p.s.Faults.Queued(op)
+	for i, events := range batches {
+		must(p.t, sessions[i].Send(agentwire.TypeEventBatch, batchID(), agentclient.AppendEventBatch(nil, events)))
+		p.s.Faults.AwaitQueued(p.t, op, queued+i+1)
+		<-held
+	}
+	close(release)
+	for _, ws := range sessions {
+		ack := receive(p.t, ws, agentwire.TypeEventBatchAck)
+		ack.Release()
+	}
+}
+
+const (
+	sqlRunsByRule = `SELECT group_concat(rule_name || ' ' || n ORDER BY rule_name)
+FROM (SELECT rule_name, count(*) n FROM automation_runs GROUP BY 1)`
+	sqlOpenGroups = `SELECT coalesce(group_concat(task_name || iif(failures = 1, '', ' more than once')), 'none') FROM failure_groups
+WHERE state = 'open'`
+)
 
 // A failure is either still collected or in a message.
 const sqlCollectedByRule = `SELECT group_concat(name || ' ' || n ORDER BY name) FROM (SELECT r.name,

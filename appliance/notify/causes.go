@@ -22,7 +22,7 @@ func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string,
 		return err
 	}
 	name, formerName := cmp.Or(f.TaskName, unnamedTask), ""
-	if f.Before != nil {
+	if f.Before != nil && !f.Before.Ignored {
 		formerName = cmp.Or(f.Before.TaskName, unnamedTask)
 	}
 	if groupKey == "" {

@@ -43,11 +43,12 @@ func failureHeads(tx *store.Tx, projectNo int64, fingerprints []string) ([]Head,
 
 const sqlGroupOfFailure = `SELECT g.fingerprint, g.failure_group_no, g.id, g.state FROM failure_groups g
 CROSS JOIN failures f ON f.failure_group_no = g.failure_group_no AND f.occurred_at = ? AND f.event_no = ?
-WHERE g.project_no = ? AND g.fingerprint IN (?, ?)`
+WHERE g.project_no = ? AND g.fingerprint IN (?, ?, ?)`
 
-// groupOfFailure returns where a failure was counted: the group of the fingerprint, the one that catches all, or with No 0 neither.
-func groupOfFailure(tx *store.Tx, f *task.FailedTask, fingerprint string) (h Head, err error) {
-	err = tx.QueryRow(sqlGroupOfFailure, f.OccurredAt, f.EventNo, f.ProjectNo, fingerprint, CatchAll).Scan(&h.Fingerprint, &h.No, &h.ID, &h.State)
+// groupOfFailure returns where a failure was counted: in a group of the fingerprints, the one that catches all, or with No 0 none.
+func groupOfFailure(tx *store.Tx, f *task.FailedTask, named, unnamed string) (h Head, err error) {
+	err = tx.QueryRow(sqlGroupOfFailure, f.OccurredAt, f.EventNo, f.ProjectNo, named, unnamed, CatchAll).
+		Scan(&h.Fingerprint, &h.No, &h.ID, &h.State)
 	return h, store.NoRowIsZero(err)
 }
 

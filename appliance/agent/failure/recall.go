@@ -6,30 +6,44 @@ import (
 )
 
 // Recall is Record for failures that are told again because their task was named late. It counts nothing, and leaves out those
-// that were never counted, such as echoes. A failure stays in its group, whose id is returned; the identity is that of its name,
-// and it counts as ignored if the group of that name is.
+// that were never counted, such as echoes. A failure stays in its group, whose id is returned; identity and state are those of the
+// group that its name would have given it. It sets Before.Ignored.
 func Recall(tx *store.Tx, again []task.FailedTask) (failed []task.FailedTask, groups []*Group, err error) {
 	for _, f := range again {
-		first, now := Identify(f.Engine, f.Before.TaskName, f.Exception, f.Traceback), Identify(f.Engine, f.TaskName, f.Exception, f.Traceback)
-		in, err := groupOfFailure(tx, &f, first.Fingerprint)
+		named := func(name string) Identity { return Identify(f.Engine, name, f.Exception, f.Traceback) }
+		before := named(f.Before.TaskName).Fingerprint
+		in, err := groupOfFailure(tx, &f, before, named("").Fingerprint)
 		if err != nil {
 			return nil, nil, err
 		}
 		if in.No == 0 {
 			continue
 		}
-		named, err := failureHeads(tx, f.ProjectNo, []string{now.Fingerprint})
+		g := &Group{Identity: named(f.TaskName), No: in.No, ID: in.ID, ProjectNo: f.ProjectNo, ProjectID: f.ProjectID}
+		if g.State, err = stateOf(tx, f.ProjectNo, g.Fingerprint, &in); err != nil {
+			return nil, nil, err
+		}
+		was, err := stateOf(tx, f.ProjectNo, before, &in)
 		if err != nil {
 			return nil, nil, err
 		}
-		g := &Group{Identity: now, No: in.No, ID: in.ID, State: in.State, ProjectNo: f.ProjectNo, ProjectID: f.ProjectID}
+		f.Before.Ignored = was == Ignored
 		if in.Fingerprint == CatchAll {
 			g.Fingerprint = CatchAll
-		}
-		if len(named) > 0 && named[0].State == Ignored {
-			g.State = Ignored
 		}
 		failed, groups = append(failed, f), append(groups, g)
 	}
 	return failed, groups, nil
+}
+
+// stateOf is the state of a fingerprint's group. Without such a group it would be new, or the one that has caught the failure.
+func stateOf(tx *store.Tx, projectNo int64, fingerprint string, in *Head) (State, error) {
+	heads, err := failureHeads(tx, projectNo, []string{fingerprint})
+	switch {
+	case len(heads) > 0:
+		return heads[0].State, err
+	case in.Fingerprint == CatchAll:
+		return in.State, err
+	}
+	return Open, err
 }

@@ -21,12 +21,6 @@ type failed struct {
 	at                                  time.Time
 }
 
-// knownAs is the failure as the rules saw it before its task was named.
-func (f failed) knownAs(k *task.Known) *failed {
-	f.name, f.queue = k.TaskName, k.Queue
-	return &f
-}
-
 // fitsEngine keeps commands for workers to Celery. Only its agents pass one on; any other would act on its own process.
 func (d *Definition) fitsEngine(engine string) bool {
 	return pattern.Matches(d.Engine, engine) && (engine == "celery" || d.Action == Retry || d.Action == Tell)
@@ -47,6 +41,14 @@ func (d *Definition) fits(f *failed) bool {
 		text = task.Headline(text)
 	}
 	return d.Message == "" || strings.Contains(strings.ToLower(text), strings.ToLower(d.Message))
+}
+
+// hasSeen reports whether the rule has had the failure when less was known of its task. Towards a number of failures it has to count
+// under its name.
+func (d *Definition) hasSeen(f failed, k *task.Known) bool {
+	before := f
+	before.name, before.queue, before.ignored = k.TaskName, k.Queue, k.Ignored
+	return d.fits(&before) && (d.Failures <= 1 || d.countedBy(&before) == d.countedBy(&f))
 }
 
 // countedBy is what the failure is counted under.

@@ -43,6 +43,7 @@ type rig struct {
 	project agent.Project
 	worker  agent.Agent
 	options []storetest.Option
+	process string   // of the agent, which sends the next frames
 	away    bool     // the agent has no session
 	told    []string // titles
 	stopped []string // names of rules
@@ -86,6 +87,13 @@ func (r *rig) build() {
 		Ended: func(_ uuid.UUID, action, state string) { r.ended = append(r.ended, action+" "+state) }}))
 	recorder := failure.NewRecorder(failure.RecorderOptions{})
 	r.router = must(task.NewRouter(r.db, cmds, hub, task.RouterOptions{Clock: r.clock, Trends: true, OnDepths: r.OnDepths,
+		OnNamedLate: func(tx *store.Tx, again []task.FailedTask) error {
+			failed, groups, err := failure.Recall(tx, again)
+			if err != nil || len(failed) == 0 {
+				return err
+			}
+			return r.OnFailures(tx, failed, groups)
+		},
 		OnFailure: func(tx *store.Tx, failed []task.FailedTask) error {
 			groups, err := recorder.Record(tx, failed)
 			if err != nil {
@@ -165,7 +173,7 @@ func (r *rig) rule(pairs ...any) Shown {
 
 func (r *rig) peer() agent.Peer {
 	return agent.Peer{ProjectNo: r.project.No, ProjectID: r.project.ID, AgentNo: r.worker.No, AgentID: r.worker.ID,
-		Transport: agent.WebSocket, Session: "s"}
+		Transport: agent.WebSocket, Session: "s", Worker: r.process}
 }
 
 // send gives the server a frame until it has taken it, as an agent does.

@@ -73,7 +73,7 @@ func onFailure(tx *store.Tx, rules []*firing, event *task.FailedTask, g *failure
 		if !r.fits(&f) {
 			continue
 		}
-		if event.Before != nil && r.fits(f.knownAs(event.Before)) {
+		if event.Before != nil && r.hasSeen(f, event.Before) {
 			retried = retried || r.Action == Retry
 			continue
 		}

@@ -31,6 +31,7 @@ type ingest struct {
 	ended   []endedTask
 	failed  []FailedTask
 	late    []namedLate
+	naming  map[taskKey]bool // tasks with a task.received or task.failed in the group; nil: not looked for yet
 
 	attempts []endedAttempt
 }

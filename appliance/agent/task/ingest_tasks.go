@@ -118,7 +118,7 @@ func (w *ingest) loadTasks(events []waitingEvent) error {
 		}
 		e.row = &taskRow{task: Task{Engine: key.engine, TaskID: key.id}}
 		w.tasks[key] = e.row
-		if h, remembered := w.r.hints.get(project, key); remembered {
+		if h, remembered := w.r.hints.get(project, key); remembered && w.mayTrust(key, &h) {
 			e.row.hint = &h
 			e.row.load(h)
 		} else {
