@@ -46,16 +46,13 @@ func TestInteropPackage(t *testing.T) {
 
 	t.Run("whole life", func(t *testing.T) {
 		t.Parallel()
-		old := given + "/old/signalbox-linux-" + runtime.GOARCH
-		onHost(t, "install", "-D", firstRelease(t), old)
-		onHost(t, "cp", "-R", given+"/new/manual", given+"/old")
-		makeDeb(t, given+"/old", "v0.0.0", "--assume-old="+old)
+		onHost(t, "cp", "-R", firstReleasePacked(t, given+"/new/manual"), given+"/old")
 		packageLife(t, newThrowaway(t, given))
 	})
 }
 
 const (
-	oldDeb = "/mnt/old/release/signalbox_0.0.0_" + runtime.GOARCH + ".deb"
+	oldDeb = "/mnt/old/signalbox_0.0.0_" + runtime.GOARCH + ".deb"
 	newDeb = "/mnt/new/release/signalbox_9.0.0_" + runtime.GOARCH + ".deb"
 
 	asService  = "runuser -u signalbox -- env PATH=/usr/local/bin:/usr/bin SIGNALBOX_DATA_DIR=/var/lib/signalbox signalbox "
@@ -199,6 +196,27 @@ func firstRelease(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return filepath.Join(dir, "signalbox")
+}
+
+// firstReleasePacked is a directory with the deb of that binary, which had no package of its own. It is packed again only when
+// deploy/ or the Makefile has changed; like any older package, it may have an older manual.
+func firstReleasePacked(t *testing.T, manual string) string {
+	t.Helper()
+	binary := firstRelease(t)
+	packing := onHost(t, "sh", "-ec", "cd ..; find deploy Makefile -type f -exec sha256sum {} + | sort | sha256sum")
+	dir, err := inUserCache("deb-"+firstReleaseCommit+"-"+packing[:16], func(dir string) error {
+		dist := t.TempDir()
+		old := dist + "/signalbox-linux-" + runtime.GOARCH
+		onHost(t, "install", binary, old)
+		onHost(t, "cp", "-R", manual, dist)
+		makeDeb(t, dist, "v0.0.0", "--assume-old="+old)
+		onHost(t, "cp", "-R", dist+"/release/.", dir)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
 }
 
 // exampleWheels downloads what deploy/first-task.sh installs with pip, once: a throw-away root has no network.
