@@ -53,7 +53,7 @@ PLAIN = $(shell grep '^[A-Z0-9]' .ci/plain-tests | paste -sd '|' -)
 CONCURRENT = $(if $(filter file,$(origin PKG)),$(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |"sync|"signalbox/store' .))),$(PKG))
 
 # What `test` and `race` run. The slowest packages come first, so that none of them is left to run alone at the end.
-PKG ?= ./appliance ./commands ./...
+PKG ?= ./appliance ./commands ./transport/console ./...
 
 # Lengths of the long loops; release-check has the long forms. Fuzzing counts inputs by
 # default: a run that is ended by time now and then fails for its own deadline, and for no input.
