@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/fault"
 	"signalbox/appliance/rawjson"
 )
 
@@ -23,9 +26,18 @@ func TestAnEchoOfAFailureDoesNotStopItsRetry(t *testing.T) {
 			}
 		}
 		r.pass(30 * time.Second)
-		r.claim(1)
+		r.answer(r.claim(1)[0], "t2")
 		if runs := r.runs(); len(runs) != 1 {
 			t.Errorf("skew %v: runs %q", skew, runs)
+		}
+		if err := r.retryByHand("t1"); !fault.Is(err, fault.Conflict) {
+			t.Errorf("skew %v: a person's retry after the rule's: %v", skew, err)
+		}
+		r.fail("new")
+		started := must(r.bulk.Start(t.Context(), admin, bulkretry.Request{ProjectNo: r.project.No, ProjectID: r.project.ID, Max: 10,
+			Filter: bulkretry.Filter{Engine: "celery", State: task.Failure, TaskIDs: []string{"t1", "new"}}}))
+		if n := started.BulkRetry.Total; n != 1 {
+			t.Errorf("skew %v: a bulk retry takes %d tasks, want the new one alone", skew, n)
 		}
 	}
 }

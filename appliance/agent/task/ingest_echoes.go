@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// echoWindow is how far apart two agents may date the same thing.
+	// echoWindow is how far apart two agents may date the same thing. SQLRuleRetry has it too.
 	echoWindow = 10 * time.Second
 	// echoTellings is how many tellings are remembered, in 3 MiB.
 	echoTellings = 1 << 15

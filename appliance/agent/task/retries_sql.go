@@ -27,10 +27,11 @@ AND (c.status <> 'completed' OR ` + sqlNewTaskID + ` <> t.task_id OR c.issued_at
 // SQLRetriedByRule holds when an automation rule has retried the latest failure of the task t, or is at it.
 const SQLRetriedByRule = `EXISTS (SELECT 1 ` + SQLRuleRetry + `)`
 
-// SQLRuleRetry finds that run as u.
+// SQLRuleRetry finds that run as u. It compares the times as MayBeOneEnd does, in microseconds.
 const SQLRuleRetry = `FROM automation_runs u CROSS JOIN automation_commands uc ON uc.run_no = u.run_no
 CROSS JOIN commands ur ON ur.command_no = uc.command_no WHERE u.project_no = t.project_no AND u.engine = t.engine
-AND u.target = t.task_id AND u.failed_at = t.finished_at AND ur.status IN ('pending', 'dispatched', 'completed')`
+AND u.target = t.task_id AND abs(u.failed_at - t.finished_at) <= iif(t.engine = 'celery', 10000000, 0)
+AND ur.status IN ('pending', 'dispatched', 'completed')`
 
 // SQLNewTask is id and state of the task that the retry c made, each empty while it is not known.
 const SQLNewTask = `coalesce(CAST(` + sqlNewTaskID + ` AS TEXT), ''), coalesce((SELECT n.state FROM tasks n
