@@ -20,7 +20,7 @@ import (
 const oldNews = 24 * time.Hour
 
 // OnFailures lets the rules see new failures of one project, with their groups, in the transaction that stores them. One that is
-// told again is seen only by the rules that it did not fit before.
+// told again goes only to the rules that have not seen it.
 func (s *Service) OnFailures(tx *store.Tx, failures []task.FailedTask, groups []*failure.Group) error {
 	projectNo := failures[0].ProjectNo
 	if !s.watches(projectNo, TaskFailed) {

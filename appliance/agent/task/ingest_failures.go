@@ -38,7 +38,7 @@ type Known struct {
 
 // FailureHook is told of the new failures of tasks, inside the transaction that stores their events and at its end: never of
 // a replay, and once for each event. They are of one project, at least one, in the order of their events. It returns none but
-// the store's errors.
+// the store's errors. As OnNamedLate it is told of stored failures once more instead, echoes included, each with Before.
 type FailureHook func(tx *store.Tx, failed []FailedTask) error
 
 // namedLate is a task that had failed when a task.received told its name or queue, with what was known of it until then.

@@ -115,7 +115,7 @@ type RouterOptions struct {
 	Clock         clock.Clock // nil: the system's
 	Observer      Observer    // nil: none
 	OnFailure     FailureHook // nil: none
-	OnNamedLate   FailureHook // nil: none; is told of stored failures again, echoes included, when name or queue come after them
+	OnNamedLate   FailureHook // nil: none; for failures whose task gets its name or queue after them
 	OnDepths      DepthHook   // nil: none
 	Trends        bool        // writes the journal of package trend, which somebody must fold
 }
