@@ -96,6 +96,27 @@ sb jobs transfer nas holiday attic --keep-free 1KiB --yes --watch
 await sb jobs evict nas holiday --allow-library-links --retention 168h --yes
 await shows "waiting|purge" jobs list --open
 
+# What acts later and who may sign in, partly set up with an API key.
+sb apikeys create deploy --role admin >deploy.key
+as_key() { sb --server "http://$listen" --api-key-file deploy.key "$@"; }
+as_key schedules create weekly --engine celery --task tasks.add --cron '0 4 * * 0' --args '[6,7]'
+as_key rules create retry-adds --trigger task_failed --task 'tasks.*' --action retry --times 1 --backoff 1s
+venv/bin/python -c 'from tasks import add; add.apply_async((2, "y"), task_id="ruled")'
+await shows 'already' rules runs
+sb members set ben@example.com operator
+sb invitations create mia@example.com --room plaza
+sb people reset ben@example.com
+for name in letters slides; do
+  mkdir "nas/media/$name"
+  seq 500 | sed "s/^/$name /" >"nas/media/$name/all.txt"
+done
+await sb inventory tree nas slides --refresh
+sb batches transfer nas attic --path media/letters --keep-free 1KiB --yes --watch
+as_key policies create slides --from nas --path media/slides --copies 2 --on attic --keep-free 1KiB
+as_key policies enable slides --yes
+await shows 'attic' copies list slides
+await sb copies scrub slides --watch
+
 kill "$worker"
 wait "$worker"
 kept commands issue retry-task --agent web-1 --engine celery --task-id urgent
