@@ -259,6 +259,8 @@ CREATE TABLE commands (
   source_ip       TEXT,
   parent_no INTEGER, -- the bulk retry that a child belongs to; not a foreign key: retention removes both
   timeout_seconds INTEGER CHECK (timeout_seconds > 0), -- NULL: agent.command_timeout
+  task_finished_at INTEGER, -- of a retry: its task's finished_at when it was issued, which tells that failure from the next
+  succeeded_late  INTEGER NOT NULL DEFAULT 0 CHECK (succeeded_late IN (0, 1)), -- the agent reported success after a timeout or cancel
   CHECK ((status IN ('completed', 'failed', 'timeout', 'cancelled')) = (completed_at IS NOT NULL)),
   CHECK (status <> 'dispatched' OR dispatched_at IS NOT NULL)
 ) STRICT;
@@ -1385,7 +1387,7 @@ CREATE TABLE bulk_retry_tasks (
   position      INTEGER NOT NULL CHECK (position >= 1),
   task_id       TEXT    NOT NULL,
   task_name     TEXT    NOT NULL,
-  finished_at   INTEGER,                    -- of the task when it was chosen: tells the failure that is retried from a later one
+  finished_at   INTEGER,                    -- of the task when it was chosen
   command_no    INTEGER UNIQUE,             -- of the newest child; NULL: none yet
   status        TEXT    NOT NULL CHECK (status IN ('waiting', 'issued', 'completed', 'failed', 'timeout', 'refused', 'cancelled')),
   is_late       INTEGER NOT NULL DEFAULT 0 CHECK (is_late IN (0, 1)), -- timeout, and later its agent said that it had retried it
@@ -1394,7 +1396,7 @@ CREATE TABLE bulk_retry_tasks (
   PRIMARY KEY (bulk_retry_no, position)
 ) STRICT;
 CREATE INDEX bulk_retry_tasks_open ON bulk_retry_tasks (bulk_retry_no, status, position) WHERE status IN ('waiting', 'issued');
-CREATE INDEX bulk_retry_tasks_of_task ON bulk_retry_tasks (task_id, finished_at) WHERE status IN ('waiting', 'issued', 'completed') OR is_late = 1;
+CREATE INDEX bulk_retry_tasks_of_task ON bulk_retry_tasks (task_id) WHERE status = 'waiting';
 
 -- ---------------------------------------------------------------------------------------------------------------------
 -- Failed tasks in groups

@@ -106,8 +106,8 @@ when exactly N tasks match, for scripts that have looked before.
 
 A bulk retry retries a task at most once: where an agent took the command and did not answer, the task is reported as timeout
 and not tried again. What a retry makes is a new task; the old one stays in its state. A task whose retry by another bulk retry is
-under way or has succeeded is left out, so that the same filter retries nothing twice; once it failed again it is retried
-again. Tasks first heard of after the count are not part of it: see --until.
+under way or has succeeded is left out, so that the same filter retries nothing twice. Only a job that keeps its id, as in RQ,
+can fail again and be retried again. Tasks first heard of after the count are not part of it: see --until.
 
 While no agent can retry them the bulk retry waits, and says why. With --wait the exit code is 0 when every task was retried, 1
 when some were not, 7 when it timed out.`,

@@ -25,7 +25,7 @@ func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 }
 
 const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, t.finished_at, ` +
-	task.SQLRetriedInBulk + ` OR ` + task.SQLRetriedByRule + `, ` + task.SQLRetriedSingly + ` FROM tasks t`
+	task.SQLRetriedByBulkOrRule + `, ` + task.SQLRetried + ` FROM tasks t`
 
 func bulkCandidatesQuery(projectNo int64, f Filter, after, end uuid.UUID) (string, []any) {
 	q := bulkTasksQuery(projectNo, f)
@@ -76,8 +76,8 @@ func witnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid
 func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 	return store.All(tx, func(row *store.Row) (t Task, err error) {
 		var finished time.Time
-		if err := row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &finished, &t.Retried,
-			&t.RetriedSingly); err != nil {
+		if err := row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &finished, &t.RetriedByBulkOrRule,
+			&t.Retried); err != nil {
 			return t, err
 		}
 		t.FinishedAt = store.TimeOrNil(finished)
@@ -223,11 +223,10 @@ func insertBulkRetryTasks(tx *store.Tx, no int64, position int, tasks []Task) er
 }
 
 const sqlBulkTaken = `SELECT count(*) FROM bulk_retry_tasks m JOIN bulk_retries o ON o.bulk_retry_no = m.bulk_retry_no
-	JOIN bulk_retry_tasks r ON r.task_id = m.task_id AND r.finished_at IS m.finished_at AND ` + task.SQLTakenTasks + `
-	JOIN bulk_retries b ON b.bulk_retry_no = r.bulk_retry_no WHERE m.bulk_retry_no = ? AND r.bulk_retry_no <> m.bulk_retry_no
-	AND b.project_no = o.project_no AND b.engine = o.engine AND b.command_no IS NOT NULL`
+	CROSS JOIN tasks t ON t.project_no = o.project_no AND t.engine = o.engine AND t.task_id = m.task_id
+	WHERE m.bulk_retry_no = ? AND ` + task.SQLRetriedByBulkOrRule
 
-// bulkRetryTaken counts tasks of a bulk retry that another one has taken since they finished last, as Task.Retried.
+// bulkRetryTaken counts the tasks of a bulk retry, not yet opened, that another one or a rule has taken since they were chosen.
 func bulkRetryTaken(tx store.Reader, no int64) (n int, err error) {
 	err = tx.QueryRow(sqlBulkTaken, no).Scan(&n)
 	return n, err

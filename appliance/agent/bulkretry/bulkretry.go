@@ -67,16 +67,17 @@ func (b *BulkRetry) Waiting() int {
 
 // Task is a task that a filter chose.
 type Task struct {
-	ID            uuid.UUID // of the row: in the order of arrival
-	Engine        string
-	TaskID        string
-	Name          string
-	Queue         string // "" when it is not known
-	State         string
-	CreatedAt     time.Time
-	FinishedAt    *time.Time
-	Retried       bool // a bulk retry has taken it since it finished last, and is at it or has succeeded
-	RetriedSingly bool // the same for a command of its own
+	ID         uuid.UUID // of the row: in the order of arrival
+	Engine     string
+	TaskID     string
+	Name       string
+	Queue      string // "" when it is not known
+	State      string
+	CreatedAt  time.Time
+	FinishedAt *time.Time
+
+	Retried             bool // see task.SQLRetried
+	RetriedByBulkOrRule bool
 }
 
 // TaskRow is one task of a bulk retry.

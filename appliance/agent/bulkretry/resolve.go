@@ -21,7 +21,7 @@ type resolved struct {
 // add takes a task unless it is retried already; it is false when there is no room for it.
 func (f *resolved) add(t Task, r *Request) bool {
 	switch {
-	case t.Retried, t.RetriedSingly && r.SkipRetried:
+	case t.RetriedByBulkOrRule, t.Retried && r.SkipRetried:
 		f.leftOut++
 	case len(f.tasks) == r.Max:
 		f.more = true

@@ -49,7 +49,7 @@ type Started struct {
 // before that leaves nothing that anybody sees, and Recover removes it.
 //
 // What is retried is what matches at the moment of the start, but for tasks whose retry by another bulk retry is under way or
-// has succeeded: these are left out until they fail again.
+// has succeeded: see task.SQLRetriedByBulkOrRule.
 //
 // Errors: Forbidden below operator; Invalid naming filter or a part of it for a filter that matches nothing, for tasks of
 // several engines and for task ids that are unknown or in another state (audited as command.bulk_retry.refused);
@@ -275,7 +275,7 @@ func (s *Service) open(tx *store.Tx, p agent.Principal, r Request, b *BulkRetry,
 	}
 	taken, err := bulkRetryTaken(tx, no)
 	if err == nil && taken > 0 {
-		err = fault.New(fault.Conflict, "another bulk retry took %s of these meanwhile: nothing is started", countOf(taken, "task")).
+		err = fault.New(fault.Conflict, "another bulk retry or a rule took %s of these meanwhile: nothing is started", countOf(taken, "task")).
 			With("error", "tasks_taken").With("count", taken)
 	}
 	if err != nil {

@@ -32,7 +32,7 @@ func (r *rig) plan(q bulkretry.Request) bulkretry.Plan {
 }
 
 // A filter that is started twice retries nothing twice: what is under way or has succeeded is left out, what failed or was
-// given up is taken again, and so is a task that failed again after its retry.
+// given up is taken again.
 func TestTheSameFilterTwice(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -72,17 +72,17 @@ func TestTheSameFilterTwice(t *testing.T) {
 	}
 	r.refused(r.request(""), fault.Invalid, "no task but 5 tasks")
 	r.clock.Advance(time.Second)
-	r.fail("t-3") // again
+	r.fail("t-1", "t-6") // another worker's report of the first failure, and a new task
 	named := r.request("")
-	named.Filter.TaskIDs = []string{"t-1", "t-3"}
-	if p := r.plan(named); p.Count != 1 || p.LeftOut != 1 || p.Tasks[0].TaskID != "t-3" {
+	named.Filter.TaskIDs = []string{"t-1", "t-6"}
+	if p := r.plan(named); p.Count != 1 || p.LeftOut != 1 || p.Tasks[0].TaskID != "t-6" {
 		t.Errorf("named tasks: %+v", p)
 	}
 	if third := r.start(r.request("")); third.Total != 1 {
 		t.Errorf("the third takes %d tasks", third.Total)
 	}
 	r.work()
-	for task, want := range map[string]int{"t-1": 1, "t-2": 2, "t-3": 2, "t-4": 1, "t-5": 1} {
+	for task, want := range map[string]int{"t-1": 1, "t-2": 2, "t-3": 1, "t-4": 1, "t-5": 1, "t-6": 1} {
 		if r.retried[task] != want {
 			t.Errorf("%s was retried %d times, want %d", task, r.retried[task], want)
 		}
@@ -158,9 +158,9 @@ func TestKeysOfChildrenAreReserved(t *testing.T) {
 	if n := r.count(`SELECT count(*) FROM commands WHERE parent_no IS NULL AND action = 'retry_task'`); n != 0 {
 		t.Errorf("%d commands are stored", n)
 	}
-	// One that was stored before: the same command, so that a child would be taken for its repeat.
+	// One that was stored before, with a key that the first child wants.
 	plain := "plain"
-	issue.IdempotencyKey = &plain
+	issue.IdempotencyKey, issue.Payload = &plain, []byte(`{"engine":"celery","task_id":"t-0"}`)
 	old, err := r.cmds.Issue(context.Background(), operator, issue)
 	if err != nil {
 		t.Fatal(err)

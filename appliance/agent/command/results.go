@@ -83,7 +83,7 @@ func parseResult(payload rawjson.Value) (r resultFrame, err error) {
 }
 
 // ApplyResult ends a command with the agent's result (agents E.3, E.4), inside the Router's transaction. A
-// result of a foreign or unknown command changes nothing; one of a terminal command changes nothing and is counted.
+// result of a foreign or unknown command changes nothing; one of a terminal command leaves its status and is counted.
 // A success that demonstrably had no effect fails the command.
 // Errors: Invalid for a payload that breaks the rules of command_result, otherwise the store's.
 func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, payload rawjson.Value) error {
@@ -113,6 +113,9 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 	}
 	if cmd.Status.Terminal() {
 		tx.AfterCommit(func() { c.opts.Observer.CommandLateResult(cmd.Status) })
+		if r.success {
+			return markSucceededLate(tx, cmd.No)
+		}
 		return nil
 	}
 	if len(seen.restarting) > 0 {

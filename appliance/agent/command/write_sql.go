@@ -18,8 +18,9 @@ func textOrNull(b []byte) any {
 // insertCommand stores a new command and returns its number.
 func insertCommand(tx *store.Tx, c Command) (int64, error) {
 	res, err := tx.Exec(`INSERT INTO commands (id, project_no, agent_no, issued_by, action, target_type, target_id, payload,
-		retry_engine, idempotency_key, status, issued_at, timeout_at, source_ip, parent_no, timeout_seconds)
-		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+		retry_engine, idempotency_key, status, issued_at, timeout_at, source_ip, parent_no, timeout_seconds, task_finished_at)
+		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, CASE WHEN ?5 = 'retry_task' THEN
+		(SELECT finished_at FROM tasks WHERE project_no = ?2 AND engine = ?9 AND task_id = ?8 ->> 'task_id') END)`,
 		c.ID, c.ProjectNo, store.OrNull(c.AgentNo), c.IssuedBy, c.Action, c.TargetType, c.TargetID, string(c.Payload),
 		store.OrNull(c.RetryEngine), c.IdempotencyKey, string(c.Status), c.IssuedAt, c.TimeoutAt, c.SourceIP,
 		store.OrNull(c.ParentNo), store.OrNull(int64(c.Timeout/time.Second)))
@@ -36,6 +37,12 @@ func updateCommand(tx *store.Tx, before, c Command) (bool, error) {
 		store.TimeOrNull(c.CompletedAt), c.TimeoutAt, store.OrNull(int64(c.Timeout/time.Second)),
 		c.No, string(before.Status), store.TimeOrNull(before.DispatchedAt))
 	return res.RowsAffected() == 1, err
+}
+
+// markSucceededLate records that an agent reported success for a command that had timed out or been cancelled.
+func markSucceededLate(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`UPDATE commands SET succeeded_late = 1 WHERE command_no = ? AND status IN ('timeout', 'cancelled')`, no)
+	return err
 }
 
 // insertTransition appends to the timeline.

@@ -175,7 +175,7 @@ func failuresOf(tx store.Reader, groupNo int64, limit int) ([]Failure, error) {
 }
 
 const sqlTraitsOf = `SELECT coalesce(t.task_no, 0), coalesce(t.worker_name, ''), coalesce(t.queue, ''), a.name,
-t.state IS 'failure' AND NOT ` + task.SQLRetriedInBulk + ` AND NOT ` + task.SQLRetriedSingly + `
+t.state IS 'failure' AND NOT ` + task.SQLRetried + `
 FROM failures f CROSS JOIN events e ON e.event_no = f.event_no CROSS JOIN agents a ON a.agent_no = e.agent_no
 LEFT JOIN tasks t ON t.task_no = e.task_no WHERE f.failure_group_no = ? ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT ?`
 

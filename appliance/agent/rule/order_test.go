@@ -44,15 +44,16 @@ func TestAnEchoOfAFailureDoesNotStopItsRetry(t *testing.T) {
 
 func TestTwoFailuresUnderOneIDAreRetriedOnce(t *testing.T) {
 	t.Parallel()
-	for apart, want := range map[time.Duration][]string{
-		time.Second:      {"acting: issued retry 1 of 3", "skipped: somebody else has retried it"},
-		20 * time.Second: {"skipped: the task has failed again since", "acting: issued retry 1 of 3"},
+	const apart = 20 * time.Second
+	for id, want := range map[string][]string{
+		"celery:t1": {"acting: issued retry 1 of 3", "skipped: somebody else has retried it"},
+		"rq:t1":     {"skipped: the task has failed again since", "acting: issued retry 1 of 3"},
 	} {
 		r := newRig(t)
 		r.rule("backoff", "30s")
-		r.fail("t1")
+		r.fail(id)
 		r.pass(apart)
-		r.fail("t1")
+		r.fail(id)
 		r.pass(30*time.Second - apart)
 		r.pass(apart)
 		r.claim(1)

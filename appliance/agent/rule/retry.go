@@ -72,10 +72,10 @@ func (t turn) settled() (string, error) {
 		return "", err
 	case now.state != task.Failure:
 		return "the task's state is " + now.state + " by now", nil
-	case !task.MayBeOneEnd(t.run.Engine, now.finishedAt, t.run.failedAt): // of two runs for one task the second finds it retried
+	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // each Celery worker reports a failure with its own time
 		return "the task has failed again since", nil
 	}
-	byOthers, byEngine, err := retriedSince(t.tx, t.run, now.no)
+	byOthers, byEngine, err := retriedSince(t.tx, now.no)
 	switch {
 	case byOthers:
 		return "somebody else has retried it", err

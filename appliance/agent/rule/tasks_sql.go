@@ -25,7 +25,7 @@ WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID)
 const sqlRetryUnanswered = `SELECT EXISTS (SELECT 1 FROM commands c INDEXED BY commands_deadline WHERE ` + command.OpenCommands + `
 AND project_no = ?1 AND action = 'retry_task' AND retry_engine = ?2
 AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = c.command_no AND d.claimed_at <= ?3)
-AND (target_id = ?2 || ':' || ?4 OR ?5 IN ('', payload ->> 'task_name')))`
+AND (payload ->> 'task_id' = ?4 OR ?5 IN ('', payload ->> 'task_name')))`
 
 // retryUnanswered reports whether a retry is still open that an agent took before the run's failure, and so may have led to it.
 func retryUnanswered(tx store.Reader, u *Run) (open bool, err error) {
@@ -33,20 +33,18 @@ func retryUnanswered(tx store.Reader, u *Run) (open bool, err error) {
 	return open, err
 }
 
-// A retry that an agent has taken and not answered may have been carried out. One from before the failure counts if it made a
-// task of its own, as Celery's always do. A start with a failure after it is over: it may be this attempt's, by another process's clock.
-const sqlRetriedSince = `SELECT ` + task.SQLRetriedInBulk + ` OR EXISTS (SELECT 1 FROM commands c WHERE c.project_no = t.project_no
-AND c.action = 'retry_task' AND c.target_id = t.engine || ':' || t.task_id
-AND (c.` + command.OpenCommands + ` OR c.status <> 'failed' AND c.dispatched_at IS NOT NULL AND (c.issued_at > ?2 OR t.engine = 'celery'
-OR iif(json_valid(c.result), c.result ->> 'new_task_id', NULL) <> t.task_id))),
+// A rule is more careful than task.SQLRetried: a retry that an agent has taken and not answered may have been carried out.
+// A start with a failure after it is over: it may be this attempt's, by another process's clock.
+const sqlRetriedSince = `SELECT ` + task.SQLWaitsInBulk + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + task.SQLRetriesOfTask + `
+AND (c.` + command.OpenCommands + ` OR c.status <> 'failed' AND c.dispatched_at IS NOT NULL AND ` + task.SQLOfThisFailure + `)),
 EXISTS (SELECT 1 FROM events e WHERE e.task_no = t.task_no AND e.occurred_at > t.finished_at AND e.time_replaced = 0
 AND e.kind IN ('task.retried', 'task.started', iif(t.engine = 'celery', '', 'task.received'))
 AND NOT EXISTS (SELECT 1 FROM events f WHERE f.task_no = t.task_no AND f.kind = 'task.failed' AND f.time_replaced = 0
 AND f.occurred_at >= e.occurred_at)) FROM tasks t WHERE t.task_no = ?1`
 
-// retriedSince reports whether a command, a bulk retry or the engine has taken up the run's failure.
-func retriedSince(tx store.Reader, u *Run, taskNo int64) (byOthers, byEngine bool, err error) {
-	err = tx.QueryRow(sqlRetriedSince, taskNo, u.CreatedAt).Scan(&byOthers, &byEngine)
+// retriedSince reports whether a command, a bulk retry or the engine has taken up the task's failure.
+func retriedSince(tx store.Reader, taskNo int64) (byOthers, byEngine bool, err error) {
+	err = tx.QueryRow(sqlRetriedSince, taskNo).Scan(&byOthers, &byEngine)
 	return byOthers, byEngine, err
 }
 
@@ -63,7 +61,7 @@ func lastStep(tx store.Reader, projectNo int64, engine, taskID string) (runNo in
 // Events are kept to the second.
 const sqlQueuedAnew = `SELECT coalesce(max(kind = 'task.succeeded'), 0) OR count(*) FILTER (WHERE kind = 'task.started' AND previous <> kind) >
 (SELECT count(*) FROM automation_runs u CROSS JOIN commands c ON c.project_no = u.project_no AND c.action = 'retry_task'
-AND c.target_id = u.engine || ':' || u.target WHERE u.run_no = ?1 AND c.issued_at >= u.created_at AND c.dispatched_at IS NOT NULL
+AND c.target_id = substr(u.engine || ':' || u.target, 1, 200) WHERE u.run_no = ?1 AND c.issued_at >= u.created_at AND c.dispatched_at IS NOT NULL
 AND (c.status <> 'failed' OR iif(json_valid(c.result), c.result ->> 'indeterminate', 0)))
 FROM (SELECT e.kind, lag(e.kind) OVER (ORDER BY e.occurred_at, e.event_no) AS previous FROM automation_runs u
 CROSS JOIN tasks t ON t.project_no = u.project_no AND t.engine = u.engine AND t.task_id = u.target CROSS JOIN events e ON e.task_no = t.task_no

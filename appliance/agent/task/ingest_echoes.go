@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// echoWindow is how far apart two agents may date the same thing. SQLRuleRetry has it too.
+	// echoWindow is how far apart two agents may date the same thing.
 	echoWindow = 10 * time.Second
 	// echoTellings is how many tellings are remembered, in 3 MiB.
 	echoTellings = 1 << 15
@@ -20,11 +20,6 @@ const (
 	// echoSearch is how far a list is followed. It keeps the search short for a task that is retried for ever.
 	echoSearch = 64
 )
-
-// MayBeOneEnd reports whether two times at which a task is said to have ended can be those of one end, told by two processes.
-func MayBeOneEnd(engine string, a, b time.Time) bool {
-	return a.Equal(b) || engine == "celery" && a.Sub(b).Abs() <= echoWindow
-}
 
 // echoes recognises the end of an attempt that another process has told of already. The agent in each Celery worker listens to
 // all workers and dates what it hears by its own clock, so copies often fall into different seconds and become different events.

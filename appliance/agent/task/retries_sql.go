@@ -10,28 +10,29 @@ import (
 const SQLIssuerName = `coalesce((SELECT name FROM people WHERE id = unhex(c.issued_by, '-')),
 (SELECT name FROM api_keys WHERE id = unhex(c.issued_by, '-')))`
 
-// SQLRetriedInBulk holds when a bulk retry has taken the task t since it ended last, and is at it or has succeeded.
-const SQLRetriedInBulk = `EXISTS (SELECT 1 FROM bulk_retry_tasks r JOIN bulk_retries b ON b.bulk_retry_no = r.bulk_retry_no
-WHERE r.task_id = t.task_id AND r.finished_at IS t.finished_at AND ` + SQLTakenTasks + ` AND b.project_no = t.project_no
-AND b.engine = t.engine AND b.command_no IS NOT NULL)`
+// SQLRetriesOfTask selects the commands c that retry the task t. The indexed target is cut at 200 characters, so the payload decides.
+const SQLRetriesOfTask = `c.project_no = t.project_no AND c.action = 'retry_task'
+AND c.target_id = substr(t.engine || ':' || t.task_id, 1, 200) AND c.payload ->> 'task_id' = t.task_id`
 
-// SQLTakenTasks is the condition, on r, of the partial index over the tasks whose bulk retry is open or has succeeded.
-const SQLTakenTasks = `(r.status IN ('waiting', 'issued', 'completed') OR r.is_late = 1)`
+// SQLOfThisFailure holds when the retry c is about the failure that the task t has now. A retry that gets a new id, as Celery's
+// always does, leaves nothing that could fail again under the old one: later reports are other workers' copies, whatever their
+// times. A job that keeps its id, as RQ's does, has failed again when its finished_at has changed.
+const SQLOfThisFailure = `(t.engine = 'celery' OR ` + sqlNewTaskID + ` <> t.task_id OR c.task_finished_at IS t.finished_at)`
 
-// SQLRetriedSingly is SQLRetriedInBulk for a command of its own. Only a retry that keeps the task's id, as RQ's does, lets it
-// fail again; the others count whatever the agent's clock says.
-const SQLRetriedSingly = `EXISTS (SELECT 1 FROM commands c WHERE c.project_no = t.project_no AND c.action = 'retry_task'
-AND c.target_id = t.engine || ':' || t.task_id AND c.parent_no IS NULL AND c.status IN ('pending', 'dispatched', 'completed')
-AND (c.status <> 'completed' OR ` + sqlNewTaskID + ` <> t.task_id OR c.issued_at >= t.updated_at))`
+// SQLRetriedBy selects the commands c that are retrying the task t, or that its agent has confirmed for its present failure.
+const SQLRetriedBy = SQLRetriesOfTask + ` AND (c.status IN ('pending', 'dispatched')
+OR (c.status = 'completed' OR c.succeeded_late) AND ` + SQLOfThisFailure + `)`
 
-// SQLRetriedByRule holds when an automation rule has retried the latest failure of the task t, or is at it.
-const SQLRetriedByRule = `EXISTS (SELECT 1 ` + SQLRuleRetry + `)`
+// SQLWaitsInBulk holds when the task t waits for its turn in a bulk retry.
+const SQLWaitsInBulk = `EXISTS (SELECT 1 FROM bulk_retry_tasks r JOIN bulk_retries b ON b.bulk_retry_no = r.bulk_retry_no
+WHERE r.task_id = t.task_id AND r.status = 'waiting' AND b.project_no = t.project_no AND b.engine = t.engine AND b.command_no IS NOT NULL)`
 
-// SQLRuleRetry finds that run as u. It compares the times as MayBeOneEnd does, in microseconds.
-const SQLRuleRetry = `FROM automation_runs u CROSS JOIN automation_commands uc ON uc.run_no = u.run_no
-CROSS JOIN commands ur ON ur.command_no = uc.command_no WHERE u.project_no = t.project_no AND u.engine = t.engine
-AND u.target = t.task_id AND abs(u.failed_at - t.finished_at) <= iif(t.engine = 'celery', 10000000, 0)
-AND ur.status IN ('pending', 'dispatched', 'completed')`
+// SQLRetried holds when the task t has been retried or is about to be, by anybody.
+const SQLRetried = `(` + SQLWaitsInBulk + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + SQLRetriedBy + `))`
+
+// SQLRetriedByBulkOrRule is SQLRetried without the retries that somebody asked for one by one.
+const SQLRetriedByBulkOrRule = `(` + SQLWaitsInBulk + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + SQLRetriedBy + `
+AND (c.parent_no IS NOT NULL OR EXISTS (SELECT 1 FROM automation_commands uc WHERE uc.command_no = c.command_no))))`
 
 // SQLNewTask is id and state of the task that the retry c made, each empty while it is not known.
 const SQLNewTask = `coalesce(CAST(` + sqlNewTaskID + ` AS TEXT), ''), coalesce((SELECT n.state FROM tasks n
@@ -43,9 +44,9 @@ const (
 
 	sqlRetry = `SELECT c.id, c.target_id, c.status, coalesce(c.error, ''), coalesce(` + SQLIssuerName + `, c.issued_by, ''), c.issued_at,
 ` + SQLNewTask + ` FROM commands c WHERE c.project_no = ?1 AND c.action = 'retry_task'`
-	sqlRetriesOf     = sqlRetry + ` AND c.target_id = ?2 ORDER BY c.command_no DESC LIMIT ?3`
+	sqlRetriesOf     = sqlRetry + ` AND c.target_id = substr(?2, 1, 200) ORDER BY c.command_no DESC LIMIT ?3`
 	sqlRetryThatMade = sqlRetry + ` AND c.status = 'completed' AND ` + sqlNewTaskID + ` = ?3 AND c.retry_engine = ?2
-AND c.target_id <> ?2 || ':' || ?3 LIMIT 1`
+AND c.payload ->> 'task_id' IS NOT ?3 LIMIT 1`
 )
 
 // retriesOf lists the retries of a task, newest first.

@@ -1,0 +1,149 @@
+package rule
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/fault"
+)
+
+// retriers are all who can retry the failed task ENGINE:ID. Each leaves one command for the agent.
+var retriers = map[string]func(r *rig, ref string){
+	"person": (*rig).issueRetry,
+	"bulk":   func(r *rig, ref string) { r.startBulk(ref); r.supply() },
+	"rule":   func(r *rig, _ string) { r.pass(30 * time.Second) },
+}
+
+// failedFor is a rig in which the task has failed, under a retry rule if that is to retry it.
+func failedFor(t *testing.T, retrier, ref string) *rig {
+	r := newRig(t)
+	if retrier == "rule" {
+		r.rule("backoff", "30s")
+	}
+	r.fail(ref)
+	return r
+}
+
+func (r *rig) issueRetry(ref string) {
+	engine, id, _ := strings.Cut(ref, ":")
+	must(r.o.Commands.Issue(r.t.Context(), admin, command.IssueRequest{ProjectNo: r.project.No, AgentID: r.worker.ID, Action: "retry_task",
+		Payload: fmt.Appendf(nil, `{"engine":%q,"task_id":%q}`, engine, id)}))
+}
+
+func (r *rig) bulkRequest(ref string) bulkretry.Request {
+	engine, _, _ := strings.Cut(ref, ":")
+	return bulkretry.Request{ProjectNo: r.project.No, ProjectID: r.project.ID, Max: 10, SkipRetried: true,
+		Filter: bulkretry.Filter{Engine: engine, State: task.Failure}}
+}
+
+func (r *rig) startBulk(ref string) bulkretry.BulkRetry {
+	return must(r.bulk.Start(r.t.Context(), admin, r.bulkRequest(ref))).BulkRetry
+}
+
+func (r *rig) supply() { r.bulk.Supply(r.t.Context(), r.peer(), []string{"celery", "rq"}) }
+
+// expectRetried asks a dry run with --skip-retried about the only failed task.
+func (r *rig) expectRetried(ref string, want bool, when string) {
+	r.t.Helper()
+	q := r.bulkRequest(ref)
+	q.DryRun = true
+	if p := must(r.bulk.Start(r.t.Context(), admin, q)).Plan; p.Count+p.LeftOut != 1 || p.LeftOut == 1 != want {
+		r.t.Errorf("%s: a bulk retry takes %d and leaves out %d, want retried = %v", when, p.Count, p.LeftOut, want)
+	}
+}
+
+func TestATaskWhoseRetryGotANewIDStaysRetried(t *testing.T) {
+	t.Parallel()
+	for retrier, retry := range retriers {
+		for name, ref := range map[string]string{"celery": "celery:t1", "another engine": "rq:t1", "longest id": "celery:" + strings.Repeat("é", 200)} {
+			t.Run(retrier+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				r := failedFor(t, retrier, ref)
+				retry(r, ref)
+				r.answer(r.claim(1)[0], "t2")
+				r.rule("name", "any", "backoff", "1s")
+				for i, late := range []time.Duration{time.Second, 15 * time.Second, time.Hour} {
+					r.process = fmt.Sprint("worker-", i)
+					for _, kind := range []string{"task.started", "task.failed"} {
+						r.pass(late)
+						r.report(r.event(kind, ref, object{"worker": "celery@a"}))
+						r.expectRetried(ref, true, fmt.Sprint(kind, " after ", late))
+					}
+					r.restart()
+					r.pass(10 * time.Minute)
+					r.claim(0)
+				}
+				if retrier == "rule" && name == "celery" {
+					if err := r.retryByHand("t1"); !fault.Is(err, fault.Conflict) {
+						t.Errorf("a person's retry after the rule's: %v", err)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestAJobThatKeepsItsIDIsRetriedUntilItFailsAgain(t *testing.T) {
+	t.Parallel()
+	const ref = "rq:j"
+	for retrier, retry := range retriers {
+		t.Run(retrier, func(t *testing.T) {
+			t.Parallel()
+			r := failedFor(t, retrier, ref)
+			retry(r, ref)
+			r.answer(r.claim(1)[0], "j")
+			for _, kind := range []string{"task.received", "task.started"} {
+				r.clock.Advance(time.Second)
+				r.report(r.event(kind, ref, object{}))
+				r.expectRetried(ref, true, "after the retry's "+kind)
+			}
+			r.report(r.event("task.failed", ref, object{}))
+			r.expectRetried(ref, false, "after the retry has failed")
+		})
+	}
+}
+
+func TestARetryThatIsConfirmedAfterItsTimeoutCounts(t *testing.T) {
+	t.Parallel()
+	const ref = "celery:t1"
+	for retrier, retry := range retriers {
+		t.Run(retrier, func(t *testing.T) {
+			t.Parallel()
+			r := failedFor(t, retrier, ref)
+			retry(r, ref)
+			taken := r.claim(1)[0]
+			r.clock.Advance(2 * time.Minute)
+			must(r.o.Commands.SweepTimeouts(t.Context()))
+			r.expectRetried(ref, false, "without an answer")
+			r.answer(taken, "t2")
+			r.expectRetried(ref, true, "after the late answer")
+		})
+	}
+}
+
+func TestABulkRetrySkipsWhatWasSettledWhileItWaited(t *testing.T) {
+	t.Parallel()
+	const ref = "rq:j"
+	for name, meanwhile := range map[string]func(r *rig){
+		"a person retried it": func(r *rig) { r.issueRetry(ref); r.answer(r.claim(1)[0], "j") },
+		"it succeeded":        func(r *rig) { r.report(r.event("task.succeeded", ref, object{})) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := failedFor(t, "bulk", ref)
+			b := r.startBulk(ref)
+			r.clock.Advance(time.Second)
+			meanwhile(r)
+			r.supply()
+			r.claim(0)
+			if b = must(r.bulk.Get(t.Context(), r.project.No, b.Parent.ID)); b.Refused != 1 {
+				t.Errorf("the bulk retry: %+v", b)
+			}
+		})
+	}
+}
