@@ -152,9 +152,9 @@ CHECKSUMS = cd $(RELEASE) && sha256sum signalbox_* >SHA256SUMS
 run: bin/signalbox
 	./bin/signalbox serve
 
-## test: every test but the kill loops, whole, and built as the program is shipped
+## test: every test but the kill loops, whole, and built as the program is shipped; PKG and RUN choose fewer
 test:
-	@$(IN_MEMORY) $(REPORT) $(GOTEST) -json $(AT_ONCE) -timeout 60m -skip ^TestKillLoop $(PKG)
+	@$(IN_MEMORY) $(REPORT) $(GOTEST) -json $(AT_ONCE) -timeout 60m $(if $(RUN),-run '$(RUN)') -skip ^TestKillLoop $(PKG)
 
 ## race: the tests under the race detector, sweeps as samples; needs a C compiler
 race:

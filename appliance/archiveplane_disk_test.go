@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/daemon"
@@ -181,6 +182,7 @@ func sceneFlushFails(r *archiveRig) {
 // when the file system is back.
 func TestArchiveReceiveRootUnmounted(t *testing.T) {
 	t.Parallel()
+	needs.Root(t)
 	r := newArchiveRig(t)
 	disk := t.TempDir()
 	root := r.vault.Path("receive", "")

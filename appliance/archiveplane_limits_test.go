@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // TestArchiveClockBehind: archive 9 row 8. Both daemons' clocks are days behind control's, and retention is over by control's alone: the
@@ -79,6 +80,7 @@ const immutableFlag = 0x10
 // immutable lets nobody, root included, change the directory until the test ends.
 func immutable(t *testing.T, dir string) {
 	t.Helper()
+	needs.Root(t)
 	f, err := os.Open(dir)
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/fault"
 )
 
@@ -215,6 +216,7 @@ func TestRestoreRefusesAndChangesNothing(t *testing.T) {
 // obstacles keep a restore from finishing, at its first step and at a late one.
 var obstacles = map[string]func(t *testing.T, path string) (remove func()){
 	"mounted by itself": func(t *testing.T, path string) func() {
+		needs.Root(t)
 		if err := syscall.Mount(path, path, "", syscall.MS_BIND, ""); err != nil {
 			t.Skipf("needs the right to mount: %v", err)
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/clock"
 )
 
@@ -126,9 +127,10 @@ func TestWayBackCountsBesideAServerAndLeavesOutTablesOfOthers(t *testing.T) {
 
 func TestRestoreByRootKeepsTheOwner(t *testing.T) {
 	t.Parallel()
+	needs.Root(t)
 	from, path := oldDatabase(t), oldDatabase(t)
 	if err := os.Chown(path, 2770, 2771); err != nil {
-		t.Skipf("needs root: %v", err)
+		t.Fatal(err)
 	}
 	if _, err := Restore(t.Context(), from, path, time.Now()); err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -96,9 +97,7 @@ func TestAttachmentsAreCopiedToAnotherDiskOnce(t *testing.T) {
 // The attachments of a backup are links to the server's own, so a new owner of one is the new owner of both.
 func TestRootTakesNoAttachmentFromItsOwner(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("only root changes owners")
-	}
+	needs.Root(t)
 	const server, another = 4001, 4002
 	ownerOf := func(path string) int {
 		info, err := os.Stat(path)

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -87,6 +88,7 @@ func TestRootsLieApart(t *testing.T) {
 			c.Roots[0].Path = link
 		}, "lies in root outbox"},
 		{"one directory mounted twice", func(t *testing.T, c *daemonconfig.Config) {
+			needs.Root(t)
 			if err := unix.Mount(c.Roots[0].Path, c.Roots[1].Path, "", unix.MS_BIND, ""); err != nil {
 				t.Skip("needs the right to mount: ", err)
 			}

@@ -1,5 +1,7 @@
 // Command report runs `go test -json`, given as its arguments, and prints what a person needs of it: a line for each package,
 // the output of what failed, the slowest tests, what was skipped and why, and the totals. It fails when the command does.
+//
+// If SIGNALBOX_ROOT_TESTS names a file, the tests that were skipped for want of root are written to it, as "package test" lines.
 package main
 
 import (
@@ -14,6 +16,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // slowest is how many tests are listed with their times.
@@ -50,7 +54,11 @@ func run(args []string, out io.Writer) error {
 		r.take(e)
 	}
 	r.sum()
-	return cmd.Wait()
+	err = cmd.Wait()
+	if file := os.Getenv("SIGNALBOX_ROOT_TESTS"); file != "" {
+		err = errors.Join(err, os.WriteFile(file, []byte(strings.Join(append(r.needRoot, ""), "\n")), 0o644))
+	}
+	return err
 }
 
 // event is a line of `go test -json`.
@@ -66,6 +74,8 @@ type report struct {
 	ends    map[string]int     // tests by their last action
 	failed  []string
 	skipped []string // each with its reason
+
+	needRoot []string // package and name of the tests that were skipped for want of root, wholly or in part
 }
 
 func (r *report) take(e event) {
@@ -96,7 +106,11 @@ func (r *report) endTest(e event) {
 		return
 	}
 	if e.Action == "skip" {
-		r.skipped = append(r.skipped, fmt.Sprintf("%s %s: %s", e.Package, e.Test, r.lastWords(e)))
+		if reason := r.lastWords(e); !strings.HasSuffix(reason, ": "+needs.RootReason) {
+			r.skipped = append(r.skipped, fmt.Sprintf("%s %s: %s", e.Package, e.Test, reason))
+		} else if !slices.Contains(r.needRoot, name) {
+			r.needRoot = append(r.needRoot, name)
+		}
 	}
 	// The race detector's report goes to the test that spoke last, which may be one that passes.
 	own := func(h event) bool { return h.Test == e.Test }
@@ -164,6 +178,9 @@ func (r *report) sum() {
 	fmt.Fprintln(r.out)
 	for _, line := range r.skipped {
 		fmt.Fprintln(r.out, "skipped", line)
+	}
+	if n := len(r.needRoot); n > 0 {
+		fmt.Fprintf(r.out, "skipped for want of root, wholly or in part: %d of the tests\n", n)
 	}
 	for _, name := range r.failed {
 		fmt.Fprintln(r.out, "FAILED", name)

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/beneath"
@@ -335,9 +336,7 @@ func TestSourceChangesThroughItsLink(t *testing.T) {
 
 // TestPermissionDenied (archive 9 row 23): own names are rolled back; the message names file, user and mode.
 func TestPermissionDenied(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("needs root to become somebody else")
-	}
+	needs.Root(t)
 	r := newRig(t)
 	for dir := r.src.dir; len(dir) > len("/dev/shm"); dir = filepath.Dir(dir) {
 		must(t, os.Chmod(dir, 0o755))

@@ -199,11 +199,15 @@ func TestSparseIsCountedOnce(t *testing.T) {
 func TestPublishedModes(t *testing.T) {
 	before := unix.Umask(0o077)
 	defer unix.Umask(before)
+	group := 4711
+	if os.Geteuid() != 0 { // an ordinary user can give files only to a group that they are in
+		group = os.Getegid()
+	}
 	for _, whole := range []bool{true, false} {
 		r := newRig(t)
 		r.plainTree()
 		r.dst.hooks["receive"] = elsewhere
-		r.dst.options = func(o *work.Options) { o.FileMode, o.DirMode, o.Group = 0o660, 0o770, 4711 }
+		r.dst.options = func(o *work.Options) { o.FileMode, o.DirMode, o.Group = 0o660, 0o770, group }
 		if !whole {
 			must(t, os.MkdirAll(r.dst.at("content", "in/shows"), 0o700))
 		}
@@ -214,7 +218,7 @@ func TestPublishedModes(t *testing.T) {
 		for name, want := range map[string]os.FileMode{"in/shows/one.mkv": 0o660, "in/shows/run": 0o770, "in/shows/s 2": os.ModeDir | 0o770} {
 			info, err := os.Stat(r.dst.at("content", name))
 			must(t, err)
-			if gid := info.Sys().(*syscall.Stat_t).Gid; info.Mode() != want || os.Getuid() == 0 && gid != 4711 {
+			if gid := info.Sys().(*syscall.Stat_t).Gid; info.Mode() != want || int(gid) != group {
 				t.Errorf("%s has mode %v and group %d", name, info.Mode(), gid)
 			}
 		}

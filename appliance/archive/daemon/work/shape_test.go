@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon/work"
@@ -201,9 +202,7 @@ func TestConfiguredModesLeaveTheSourceAlone(t *testing.T) {
 }
 
 func TestOwnersAreKeptAsFarAsTheDaemonMay(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can make the files of other users")
-	}
+	needs.Root(t)
 	foreign := func(t *testing.T) *rig {
 		r := everyKind(t)
 		for name := range r.src.portrait() {
@@ -287,7 +286,7 @@ func TestVerifyAndCommitProveTheShape(t *testing.T) {
 			r.copyTree().steps(stage, transfer, materialize, verifying)
 			err := c.change(r.dst.at("content", c.name))
 			if errors.Is(err, fs.ErrPermission) {
-				t.Skip("only root can give a file away")
+				needs.Root(t)
 			}
 			must(t, err)
 			if _, err := r.run(commit); err == nil || r.dst.record != nil {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 )
@@ -236,8 +237,9 @@ func TestReleaseRefusesBeforeItsRecordWhatItCannotMove(t *testing.T) {
 			must(t, os.MkdirAll(dir, 0o755))
 			if c.code == pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT {
 				beneathtest.MountTmpfs(t, dir, "mode=0755,size=1m")
-			} else if err := os.Chown(dir, 4711, 4711); err != nil {
-				t.Skip("only root can give a directory away")
+			} else {
+				needs.Root(t)
+				must(t, os.Chown(dir, 4711, 4711))
 			}
 			r.src.plant(old, "a=a", "d/b=b")
 			r.dst.plant(old, "a=a", "d/b=b")

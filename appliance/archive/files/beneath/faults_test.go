@@ -150,6 +150,9 @@ func TestPermissionNamesFileUserAndMode(t *testing.T) {
 		must(t, os.Chmod(filepath.Join(dir, "closed/secret"), 0))
 		must(t, os.Chmod(filepath.Join(dir, "closed"), 0o555))
 		must(t, os.Chmod(filepath.Join(dir, "sealed"), 0))
+		t.Cleanup(func() { // or the directory cannot be removed
+			must(t, errors.Join(os.Chmod(filepath.Join(dir, "closed"), 0o700), os.Chmod(filepath.Join(dir, "sealed"), 0o700)))
+		})
 	}
 	r := beneathtest.Open(t, dir)
 	var uid int

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/layout"
@@ -36,6 +37,7 @@ func mountImage(t *testing.T, image string) (dir string, unmount func()) {
 // of what only the memory held, is mounted again. There is no manifest or a whole one, and what has a marker has all of
 // its payload, though nothing but WriteManifest flushed it. TestDeathAtEveryCall holds the same without a mount.
 func TestPowerLossAtEveryCall(t *testing.T) {
+	needs.Root(t)
 	tool, err := exec.LookPath("mkfs.ext4")
 	if err != nil {
 		t.Skip("needs mkfs.ext4")

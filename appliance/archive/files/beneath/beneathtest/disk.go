@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // ShortFile is the length of a file, in bytes, that MountShortFiles surely cannot hold one byte more of.
@@ -16,6 +18,7 @@ const ShortFile = 1<<34 + 1<<26 + 1<<18 + 12<<10 // three levels of 256 pointers
 // skips the test where mkfs.ext2 is not installed or the process may not mount.
 func MountShortFiles(t testing.TB, dir string) {
 	t.Helper()
+	needs.Root(t)
 	image := format(t, 32<<20, "mkfs.ext2", "-q", "-F", "-b", "1024")
 	mount(t, dir, "mount", "-o", "loop", "-t", "ext2", image, dir)
 	if err := os.Remove(filepath.Join(dir, "lost+found")); err != nil {
@@ -28,6 +31,7 @@ func MountShortFiles(t testing.TB, dir string) {
 // not mount.
 func MountFolding(t testing.TB, dir string) {
 	t.Helper()
+	needs.Root(t)
 	if _, err := os.Stat("/dev/fuse"); err != nil {
 		t.Skipf("needs FUSE: %v", err)
 	}
@@ -39,6 +43,7 @@ func MountFolding(t testing.TB, dir string) {
 // skips the test where neither mkfs.xfs nor mkfs.btrfs is installed or the process may not mount.
 func Cloning(t testing.TB) string {
 	t.Helper()
+	needs.Root(t)
 	for kind, args := range map[string][]string{"xfs": {"-q", "-m", "reflink=1"}, "btrfs": {"-q"}} {
 		if _, err := exec.LookPath("mkfs." + kind); err != nil {
 			continue

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 )
 
@@ -53,6 +54,7 @@ func Tmpfs(t testing.TB, bytes int) string {
 // MountTmpfs mounts a memory file system on dir until the end of the test, or skips the test.
 func MountTmpfs(t testing.TB, dir, options string) {
 	t.Helper()
+	needs.Root(t)
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, options); err != nil {
 		t.Skipf("needs the right to mount a tmpfs: %v", err)
 	}

@@ -1,0 +1,18 @@
+// Package needs skips tests that the machine cannot run. It imports nothing of Signalbox, so every test can use it.
+package needs
+
+import (
+	"os"
+	"testing"
+)
+
+// RootReason is what Root logs. The report of `make test` recognises it and sums these tests up in one line.
+const RootReason = "needs root"
+
+// Root skips the test unless it runs as root.
+func Root(t testing.TB) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip(RootReason)
+	}
+}
