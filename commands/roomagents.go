@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/input"
+	"signalbox/appliance/room"
 	"signalbox/transport/api/shape"
 )
 
@@ -64,6 +66,7 @@ the room, it is owner-only.`,
 				}
 				for _, a := range agents {
 					opts.adviseDeaf(a.Name, a.Deaf)
+					opts.warnOfPolicy(a.Name, a.PolicyWarnings...)
 				}
 				return nil
 			},
@@ -122,6 +125,7 @@ func (o *options) showRoomAgent(a shape.RoomAgentDetail) error {
 		}
 	}
 	o.adviseDeaf(a.Name, a.Deaf)
+	o.warnOfPolicy(a.Name, a.PolicyWarnings...)
 	for _, r := range a.Rooms {
 		for _, d := range r.Deaf {
 			if !mentions(a.Deaf, d.Code) {
@@ -178,6 +182,7 @@ func newRoomAgentsPolicyCommand(opts *options) *cobra.Command {
 	var (
 		open, ownerOnly bool
 		file            string
+		confirm         confirmation
 	)
 	cmd := &cobra.Command{
 		Use:   "policy AGENT",
@@ -188,7 +193,10 @@ takes that back, and --file sets rules.
 A policy is {"rules": […]}. A rule has rooms, room_groups, users and agents, each "*" or a list of ids (default "*"), owner
 (the agent's owner) and owner_agents (agents of the same owner), both false by default. A sender is admitted when a rule
 matches room and group, and the list of the sender's kind or an owner field. No rules admit everybody. Without a flag the
-policy is shown; --file takes what that prints with --json, too.`,
+policy is shown; --file takes what that prints with --json, too.
+
+So {"owner": true} alone admits everybody: add "users": [] and "agents": []. Such rules get a warning. So does a file that holds
+only null, which opens the agent; on a terminal you are asked first.`,
 		Example: `  signalbox roomagents policy build-bot
   signalbox roomagents policy build-bot --open
   signalbox roomagents policy build-bot --file policy.json`,
@@ -222,6 +230,13 @@ policy is shown; --file takes what that prints with --json, too.`,
 			if err != nil {
 				return err
 			}
+			if file != "" && strings.TrimSpace(string(rules)) == "null" {
+				opts.warnOfPolicy(args[0], room.NullPolicyWarning)
+				confirm.yes = confirm.yes || !opts.stdio.InIsTerminal
+				if err := confirm.ask(opts, "Open "+args[0]+" to everybody?"); err != nil {
+					return err
+				}
+			}
 			path := apiPath("room-agents", id, "policy")
 			var p record[shape.AgentPolicy]
 			if change {
@@ -232,23 +247,35 @@ policy is shown; --file takes what that prints with --json, too.`,
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("policy", p)
-			}
-			opts.out.text("%s is addressable by: %s", oneLine(args[0]), p.V.Addressable)
-			if p.V.OpenCommand != nil {
-				opts.out.say("open it to everybody with: %s", *p.V.OpenCommand)
-			}
-			if p.V.Addressable == "some" {
-				opts.out.text("%s", printable(string(p.V.Policy.Raw)))
-			}
-			return nil
+			return opts.showAddressing(args[0], p)
 		},
 	}
 	cmd.Flags().BoolVar(&open, "open", false, "let everybody address it")
 	cmd.Flags().BoolVar(&ownerOnly, "owner-only", false, "let only its owner address it")
 	cmd.Flags().StringVar(&file, "file", "", "JSON file with the rules; - is stdin")
+	confirm.add(cmd)
 	return cmd
+}
+
+func (o *options) showAddressing(name string, p record[shape.AgentPolicy]) error {
+	defer o.warnOfPolicy(name, p.V.PolicyWarnings...)
+	if o.json {
+		return o.out.object("policy", p)
+	}
+	o.out.text("%s is addressable by: %s", oneLine(name), p.V.Addressable)
+	if p.V.OpenCommand != nil {
+		o.out.say("open it to everybody with: %s", *p.V.OpenCommand)
+	}
+	if p.V.Addressable == "some" || len(p.V.PolicyWarnings) > 0 {
+		o.out.text("%s", printable(string(p.V.Policy.Raw)))
+	}
+	return nil
+}
+
+func (o *options) warnOfPolicy(agent string, warnings ...string) {
+	for _, w := range warnings {
+		o.out.say("warning: %s: %s", oneLine(agent), oneLine(w))
+	}
 }
 
 // readPolicy reads a policy by itself, or as --json prints it: two levels down under "policy".

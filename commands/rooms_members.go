@@ -182,6 +182,9 @@ arrives; it is not addressed, so an agent that acts only on what is addressed to
 			for _, h := range hints {
 				opts.out.say("%s", h)
 			}
+			for _, a := range answer.Agents {
+				opts.warnOfPolicy(a.V.Name, a.V.PolicyWarnings...)
+			}
 			return nil
 		},
 	}

@@ -5,6 +5,8 @@ import "slices"
 // Policy says who may address an agent (rooms D.8). A nil policy, and one without rules, admit everybody.
 type Policy struct {
 	Rules []Rule `json:"rules"`
+
+	omitted map[int][]string // by rule: the lists of senders that ParsePolicy filled in with "*"
 }
 
 // WithoutRooms returns a copy of the policy in which no rule names a hidden room.
@@ -12,7 +14,7 @@ func (p *Policy) WithoutRooms(hidden func(id string) bool) *Policy {
 	if p == nil {
 		return nil
 	}
-	out := &Policy{Rules: slices.Clone(p.Rules)}
+	out := &Policy{Rules: slices.Clone(p.Rules), omitted: p.omitted}
 	for i, r := range out.Rules {
 		out.Rules[i].Rooms.IDs = slices.DeleteFunc(slices.Clone(r.Rooms.IDs), hidden)
 	}

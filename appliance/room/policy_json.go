@@ -51,6 +51,14 @@ func ParsePolicy(b []byte) (*Policy, error) {
 		if err != nil {
 			return nil, err
 		}
+		for _, name := range []string{"users", "agents"} {
+			if !v.Has(name) {
+				if p.omitted == nil {
+					p.omitted = map[int][]string{}
+				}
+				p.omitted[len(p.Rules)] = append(p.omitted[len(p.Rules)], name)
+			}
+		}
 		p.Rules = append(p.Rules, r)
 	}
 	return p, nil

@@ -111,9 +111,10 @@ func TestParsePolicyReads(t *testing.T) {
 	t.Parallel()
 	all := Selector{All: true}
 	for text, want := range map[string]*Policy{
-		`null`:           nil,
-		`{"rules":[]}`:   {Rules: []Rule{}},
-		`{"rules":[{}]}`: {Rules: []Rule{{Rooms: all, RoomGroups: all, Users: all, Agents: all}}},
+		`null`:         nil,
+		`{"rules":[]}`: {Rules: []Rule{}},
+		`{"rules":[{}]}`: {Rules: []Rule{{Rooms: all, RoomGroups: all, Users: all, Agents: all}},
+			omitted: map[int][]string{0: {"users", "agents"}}},
 		`{"rules":[{"users":[],"agents":"*","owner":true,"owner_agents":false,
 			"rooms":["6F9619FF-8B86-D011-B42D-00CF4FC964FF"]}]}`: {Rules: []Rule{{
 			Rooms:      Selector{IDs: []string{"6f9619ff-8b86-d011-b42d-00cf4fc964ff"}},
@@ -198,6 +199,9 @@ func FuzzParsePolicy(f *testing.F) {
 		again, err := json.Marshal(p)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if p != nil {
+			p.omitted = nil // it is written with every field
 		}
 		q, err := ParsePolicy(again)
 		if err != nil || !reflect.DeepEqual(p, q) {

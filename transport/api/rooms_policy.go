@@ -51,7 +51,7 @@ func (a *API) roomPolicy(w http.ResponseWriter, c *call) error {
 	}
 	out := each(members, func(m *room.Member) shape.RoomPolicy {
 		p := shape.RoomPolicy{AgentID: m.Agent.ID.String(), Name: m.Agent.Name, Addressable: explain.Addressable(&m.Agent),
-			OpenCommand: optional.Of(explain.OpenCommand(&m.Agent)), Senders: []shape.Admitted{}}
+			OpenCommand: optional.Of(explain.OpenCommand(&m.Agent)), Senders: []shape.Admitted{}, PolicyWarnings: m.Agent.Policy.Warnings()}
 		for _, s := range senders {
 			if s.Kind != room.KindAgent || s.No != m.Agent.No {
 				p.Senders = append(p.Senders, shape.Admitted{Kind: string(s.Kind), ID: s.ID.String(), Name: s.Name,

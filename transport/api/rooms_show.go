@@ -81,7 +81,7 @@ func showHearing(h explain.Hearing) shape.Hearing {
 	reasons, reactsTo := explain.Deaf(h)
 	by := explain.Addressable(h.Agent)
 	return shape.Hearing{Addressable: by, OwnerOnly: by == explain.ByOwner, OpenCommand: optional.Of(explain.OpenCommand(h.Agent)),
-		ReactsTo: reactsTo, Deaf: each(reasons, showReason)}
+		ReactsTo: reactsTo, Deaf: each(reasons, showReason), PolicyWarnings: h.Agent.Policy.Warnings()}
 }
 
 // showMember shows an agent in a room. holders are the roles that are held there, by agent.

@@ -51,7 +51,7 @@ func policyForm(v *visit) (*form, error) {
 	}
 	var now *room.Policy
 	rules := ""
-	if a.Addressable != "everybody" {
+	if a.Addressable != "everybody" || len(a.PolicyWarnings) > 0 {
 		var err error
 		if now, err = room.ParsePolicy(a.Policy.Raw); err != nil {
 			return nil, err
@@ -83,6 +83,9 @@ func policyForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: "Who may address " + a.Name, Verb: "Save", Cancel: v.url("room-agents", a.ID), CLI: cli("roomagents", "policy", a.Name),
 		Fields: []field{who}}
+	for _, w := range a.PolicyWarnings {
+		f.Text = append(f.Text, "Warning: "+w+".")
+	}
 	for _, list := range []field{people, agents} {
 		for _, id := range list.Values { // saving must not drop whom the dialog has no name for
 			list.offerAs(id, "Somebody outside these rooms, "+short(id))
@@ -95,23 +98,34 @@ func policyForm(v *visit) (*form, error) {
 	if r := v.URL.Query().Get("room"); r != "" {
 		f.Cancel = v.url("rooms", r, "settings")
 	}
-	f.Do = func() (*page, error) {
-		var policy any
-		switch v.value("who") {
-		case "everybody":
-		case "owner":
-			policy = room.OwnerOnly()
-		case "chosen":
-			policy = chosenPolicy(v.PostForm["people"], v.PostForm["agents"])
-		default:
-			text := json.RawMessage(v.value("policy"))
-			if policy = text; !json.Valid(text) {
-				return nil, fault.Field("policy", `must be JSON such as {"rules": [{"owner": true, "users": [], "agents": []}]}`)
-			}
-		}
-		return done(f.Cancel, "Saved."), v.call(http.MethodPut, path("room-agents", a.ID, "policy"), map[string]any{"policy": policy}, nil)
-	}
+	f.Do = func() (*page, error) { return v.saveAddressing(a.ID, f.Cancel) }
 	return f, nil
+}
+
+func (v *visit) saveAddressing(agentID, back string) (*page, error) {
+	var policy any
+	said := "Saved."
+	switch v.value("who") {
+	case "everybody":
+	case "owner":
+		policy = room.OwnerOnly()
+	case "chosen":
+		policy = chosenPolicy(v.PostForm["people"], v.PostForm["agents"])
+	default:
+		text := json.RawMessage(v.value("policy"))
+		if policy = text; !json.Valid(text) {
+			return nil, fault.Field("policy", `must be JSON such as {"rules": [{"owner": true, "users": [], "agents": []}]}`)
+		}
+		if string(text) == "null" {
+			said += " Warning: " + room.NullPolicyWarning + "."
+		}
+	}
+	var saved shape.AgentPolicy
+	err := v.call(http.MethodPut, path("room-agents", agentID, "policy"), map[string]any{"policy": policy}, &saved)
+	for _, w := range saved.PolicyWarnings {
+		said += " Warning: " + w + "."
+	}
+	return done(back, said), err
 }
 
 // offerAs adds a labelled choice unless it is there.

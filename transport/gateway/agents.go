@@ -35,6 +35,8 @@ type agent struct {
 	Connections int       `json:"connections"` // live ones
 	CreatedAt   time.Time `json:"created_at"`
 	UpdatedAt   time.Time `json:"updated_at"`
+
+	PolicyWarnings []string `json:"policy_warnings,omitempty"`
 }
 
 // agentDetail is agent with what it stated of itself.
@@ -50,7 +52,7 @@ func (s *Server) agentOf(a room.Agent, parent *uuid.UUID, policy *room.Policy) a
 	out := agent{ID: a.ID, Name: a.Name, DisplayName: optional.Of(a.DisplayName), Description: a.Description,
 		IconURL: optional.Of(a.IconURL), Type: optional.Of(a.Type), ConnectorType: a.ConnectorType,
 		ConnectionModel: a.Profile.ConnectionModel, ParentID: parent, Policy: policy, Note: optional.Of(identity.OwnerOnlyHint(a)),
-		Connections: len(s.svc.Connections.List(a.No)), CreatedAt: a.CreatedAt, UpdatedAt: a.UpdatedAt}
+		Connections: len(s.svc.Connections.List(a.No)), CreatedAt: a.CreatedAt, UpdatedAt: a.UpdatedAt, PolicyWarnings: a.Policy.Warnings()}
 	if a.OwnerNo != 0 {
 		out.OwnerID, out.OwnerName = &a.OwnerID, &a.OwnerName
 	}
@@ -183,7 +185,8 @@ func (s *Server) registered(w http.ResponseWriter, r *http.Request, p room.Perso
 		APIKey   string    `json:"api_key"`
 		ClientID *string   `json:"oauth_client_id"` // there is none: an agent has its key alone
 		Note     *string   `json:"note"`
-	}{got.Agent.ID, got.Key.Reveal(), nil, optional.Of(identity.OwnerOnlyHint(got.Agent))})
+		Warnings []string  `json:"policy_warnings,omitempty"`
+	}{got.Agent.ID, got.Key.Reveal(), nil, optional.Of(identity.OwnerOnlyHint(got.Agent)), got.Agent.Policy.Warnings()})
 }
 
 // setPolicy says who may address an agent (rooms D.8); null opens it to everybody.

@@ -12,13 +12,14 @@ import (
 
 // registered is an agent's id with its key, which is told this once.
 type registered struct {
-	ID     uuid.UUID `json:"id"`
-	Name   string    `json:"name"`
-	APIKey string    `json:"api_key"`
+	ID             uuid.UUID `json:"id"`
+	Name           string    `json:"name"`
+	APIKey         string    `json:"api_key"`
+	PolicyWarnings []string  `json:"policy_warnings,omitempty"`
 }
 
 func tell(a identity.Registered) registered {
-	return registered{a.Agent.ID, a.Agent.Name, a.Key.Reveal()}
+	return registered{a.Agent.ID, a.Agent.Name, a.Key.Reveal(), a.Agent.Policy.Warnings()}
 }
 
 // registration lets holders of a registration or bootstrap key pass, and reads the body into in (rooms A.3).

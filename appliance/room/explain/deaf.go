@@ -38,7 +38,7 @@ func Addressable(a *room.Agent) string {
 	switch {
 	case a.Policy.OwnerOnly():
 		return ByOwner
-	case a.Policy == nil || len(a.Policy.Rules) == 0:
+	case a.Policy.AdmitsEverybody():
 		return ByEverybody
 	}
 	return BySome

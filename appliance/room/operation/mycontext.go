@@ -46,15 +46,13 @@ func (r *request) myContext() (any, error) {
 
 // whoCanTalk is Switch's word for a policy.
 func whoCanTalk(p *room.Policy) string {
-	if p == nil || len(p.Rules) == 0 {
+	if p.AdmitsEverybody() {
 		return "anyone"
 	}
 	rule := p.Rules[0]
 	switch {
 	case len(p.Rules) > 1 || !rule.Rooms.All || !rule.RoomGroups.All:
 		return "custom"
-	case rule.Users.All && rule.Agents.All:
-		return "anyone"
 	case !rule.Owner || rule.Users.All || rule.Agents.All || len(rule.Users.IDs)+len(rule.Agents.IDs) > 0:
 		return "custom"
 	case rule.OwnerAgents:

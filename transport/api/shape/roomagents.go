@@ -96,11 +96,12 @@ type RegisteredAgent struct {
 
 // AgentPolicy says who may address an agent.
 type AgentPolicy struct {
-	AgentID     string  `json:"agent_id"`
-	Addressable string  `json:"addressable"`
-	OwnerOnly   bool    `json:"owner_only"`
-	OpenCommand *string `json:"open_command"`
-	Policy      Opaque  `json:"policy"`
+	AgentID        string   `json:"agent_id"`
+	Addressable    string   `json:"addressable"`
+	OwnerOnly      bool     `json:"owner_only"`
+	OpenCommand    *string  `json:"open_command"`
+	Policy         Opaque   `json:"policy"`
+	PolicyWarnings []string `json:"policy_warnings,omitempty"`
 }
 
 // RegistrationKey is a key that registers agents, without the key.
@@ -129,11 +130,12 @@ type Admitted struct {
 
 // RoomPolicy is an agent's policy applied to those in one room.
 type RoomPolicy struct {
-	AgentID     string     `json:"agent_id"`
-	Name        string     `json:"name"`
-	Addressable string     `json:"addressable"`
-	OpenCommand *string    `json:"open_command"`
-	Senders     []Admitted `json:"senders"`
+	AgentID        string     `json:"agent_id"`
+	Name           string     `json:"name"`
+	Addressable    string     `json:"addressable"`
+	OpenCommand    *string    `json:"open_command"`
+	Senders        []Admitted `json:"senders"`
+	PolicyWarnings []string   `json:"policy_warnings,omitempty"`
 }
 
 // RoomPolicies says who may address each agent of a room.

@@ -163,11 +163,12 @@ type DeafReason struct {
 
 // Hearing says whom an agent listens to, by its policy and as things stand.
 type Hearing struct {
-	Addressable string       `json:"addressable"` // everybody, owner or some
-	OwnerOnly   bool         `json:"owner_only"`
-	OpenCommand *string      `json:"open_command"` // of an owner-only agent
-	ReactsTo    string       `json:"reacts_to"`    // addressable, or nobody
-	Deaf        []DeafReason `json:"deaf"`
+	Addressable    string       `json:"addressable"` // everybody, owner or some
+	OwnerOnly      bool         `json:"owner_only"`
+	OpenCommand    *string      `json:"open_command"` // of an owner-only agent
+	ReactsTo       string       `json:"reacts_to"`    // addressable, or nobody
+	Deaf           []DeafReason `json:"deaf"`
+	PolicyWarnings []string     `json:"policy_warnings,omitempty"` // where the policy admits more than it seems to
 }
 
 // Member is an agent in a room.
