@@ -66,6 +66,7 @@ With --bind the key works in one project only: the one of --project, or the defa
 			if err := c.post(cmd.Context(), "/api-keys", body, &k); err != nil {
 				return err
 			}
+			opts.warnOfWideKey(cmd, scopes, bind)
 			if opts.json {
 				return opts.out.object("api_key", k)
 			}

@@ -81,6 +81,9 @@ a password, and somebody who has an account enters its password.`,
 			if err := c.post(cmd.Context(), "/invitations", body, &made); err != nil {
 				return err
 			}
+			if into == "" && cmd.Flags().Changed("room") {
+				opts.out.say("warning: --room is empty, so the invitation is not limited to a room; it gives the role %s", role)
+			}
 			if opts.json {
 				return opts.out.object("invitation", made)
 			}

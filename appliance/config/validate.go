@@ -177,7 +177,7 @@ func (v *validator) bounds() {
 // review finds what is allowed but probably not meant.
 func review(c *Config, o *Origins) []Warning {
 	s, a := &c.Server, &c.Agent
-	out := reviewTLS(s)
+	out := append(reviewTLS(s), reviewAllowlists(s, o)...)
 	if s.BehindProxy && len(s.TrustedProxies) == 0 {
 		out = append(out, Warning{"server.trusted_proxies",
 			"is empty behind a proxy: rate limits and allowlists see the proxy's address instead of the client's"})
@@ -203,6 +203,21 @@ func review(c *Config, o *Origins) []Warning {
 	}
 	if c.Metrics.Enabled && c.Metrics.Public && c.Metrics.Listen != "" && c.Metrics.Listen == s.Listen {
 		out = append(out, Warning{"metrics.listen", "is the main listener already; leave it empty"})
+	}
+	return out
+}
+
+// reviewAllowlists finds those that a variable or flag has emptied, as "$A,$B" does when both are unset. A file's [] is how the
+// example says "no limit".
+func reviewAllowlists(s *Server, o *Origins) (out []Warning) {
+	for _, list := range []struct {
+		key     string
+		entries int
+	}{{"server.allowed_hosts", len(s.AllowedHosts)}, {"server.agent_ip_allowlist", len(s.AgentIPAllowlist)},
+		{"server.api_ip_allowlist", len(s.APIIPAllowlist)}, {"server.dashboard_ip_allowlist", len(s.DashboardIPAllowlist)}} {
+		if from := o.Of(list.key); list.entries == 0 && from.Kind > FromFile {
+			out = append(out, Warning{list.key, fmt.Sprintf("is set to an empty list by %s, which allows everybody", from)})
+		}
 	}
 	return out
 }

@@ -206,6 +206,8 @@ func TestWarnings(t *testing.T) {
 		{"trusting everyone", []string{"Z4J_TRUSTED_PROXIES=[\"0.0.0.0/0\",\"::/0\"]"}, []string{
 			"server.trusted_proxies: 0.0.0.0/0 trusts everyone: any client can forge its address",
 			"server.trusted_proxies: ::/0 trusts everyone: any client can forge its address"}},
+		{"allowlist of unset variables", []string{"SIGNALBOX_SERVER_API_IP_ALLOWLIST=,", "SIGNALBOX_SERVER_ALLOWED_HOSTS=a.example"}, []string{
+			"server.api_ip_allowlist: is set to an empty list by env SIGNALBOX_SERVER_API_IP_ALLOWLIST, which allows everybody"}},
 		{"one frame cap raised", []string{"Z4J_WS_MAX_FRAME_BYTES=2097152"}, []string{
 			"agent.ws_max_frame: 2MiB has no effect above agent.ws_frame_limit = 1MiB, because the smaller wins"}},
 		{"the other frame cap raised", []string{"Z4J_MAX_WS_FRAME_BYTES=2097152"}, []string{
