@@ -66,8 +66,6 @@ func (s *Service) TwoFactor(ctx context.Context, p room.Person) (on bool, left i
 	return on, left, err
 }
 
-var errWrongCode = fault.Field("code", "is not correct, or was already used")
-
 // EnableTwoFactor stores a seed once a code shows that the app has it. It ends all of the person's sessions, and returns one to
 // replace the visitor's and the recovery codes.
 func (s *Service) EnableTwoFactor(ctx context.Context, v Visitor, password, seed, code secret.Text) (out Entry, codes []string, err error) {
@@ -144,16 +142,41 @@ func (s *Service) renewCodes(ctx context.Context, tx *store.Tx, p room.Person, a
 	return codes, s.record(ctx, tx, p.ID.String(), entry(action, "person", p.ID), map[string]any{"name": p.Name})
 }
 
+// FactorField is the field for the second factor beside a link, whose own code has the field "code".
+const FactorField = "factor"
+
+// withSecondFactor runs fn in a transaction, after the second factor of the person that find returns, if they have one. A wrong
+// code is counted and changes nothing else; if fn fails, the code is not used up.
+func (s *Service) withSecondFactor(ctx context.Context, op, field string, code secret.Text, find func(*store.Tx) (room.Person, error),
+	fn func(*store.Tx) (Entry, error)) (out Entry, err error) {
+	var wrong error
+	err = s.p.Store.Update(ctx, op, func(tx *store.Tx) error {
+		p, err := find(tx)
+		if err != nil {
+			return err
+		}
+		if wrong, err = s.spendCode(ctx, tx, p, field, code); wrong != nil || err != nil {
+			return err
+		}
+		out, err = fn(tx)
+		return err
+	})
+	if err != nil {
+		return Entry{}, err
+	}
+	return out, wrong
+}
+
 // spendCode checks the second factor of a person who has one. A refusal comes apart from err, because the transaction must
-// commit for the guess to count.
-func (s *Service) spendCode(ctx context.Context, tx *store.Tx, p room.Person, typed secret.Text) (refusal, err error) {
+// commit for the guess to count. It names the field in which the code was typed.
+func (s *Service) spendCode(ctx context.Context, tx *store.Tx, p room.Person, field string, typed secret.Text) (refusal, err error) {
 	f, on, err := factorOf(tx, p.No)
 	if err != nil || !on {
 		return nil, err
 	}
 	code := plainCode(typed)
 	if code == "" {
-		return fault.Field("code", "is required: this account uses two-factor authentication"), nil
+		return fault.Field(field, "is required: this account uses two-factor authentication"), nil
 	}
 	// Recovery codes cannot be guessed, so they work during a wait that somebody else has caused.
 	if used, err := deleteRecoveryCode(tx, p.No, digest(code)); err != nil {
@@ -177,7 +200,7 @@ func (s *Service) spendCode(ctx context.Context, tx *store.Tx, p room.Person, ty
 	}
 	seed, _, err := s.sealer.Open(f.sealed, f.label())
 	if err != nil {
-		return fault.Field("code", "cannot be checked because the server's master secret has changed; use a recovery code"), nil
+		return fault.Field(field, "cannot be checked because the server's master secret has changed; use a recovery code"), nil
 	}
 	if step := stepOf(seed, code, tx.Now()); step > f.lastStep {
 		f.lastStep, f.failures = step, 0
@@ -189,7 +212,8 @@ func (s *Service) spendCode(ctx context.Context, tx *store.Tx, p room.Person, ty
 	}
 	e := entry("person.login.failed", "person", p.ID)
 	e.Result, e.Outcome = audit.Failed, audit.Deny
-	return errWrongCode, s.record(ctx, tx, "", e, map[string]any{"known": true, "reason": "wrong_code"})
+	return fault.Field(field, "is not correct, or was already used"),
+		s.record(ctx, tx, "", e, map[string]any{"known": true, "reason": "wrong_code"})
 }
 
 // reseal runs before anybody can sign in.

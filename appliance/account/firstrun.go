@@ -47,7 +47,7 @@ func (s *Service) LocalLink(ctx context.Context, person uuid.UUID, dropFactor bo
 
 // SignInLocally uses a link of purpose ForLocal.
 func (s *Service) SignInLocally(ctx context.Context, code secret.Text) (Entry, error) {
-	return s.redeem(ctx, code, ForLocal, func(tx *store.Tx, l Link) (Entry, error) {
+	return s.redeem(ctx, code, secret.Text{}, ForLocal, func(tx *store.Tx, l Link) (Entry, error) {
 		return s.begin(ctx, tx, Session{Kind: OfLocal, Name: l.Maker(), ExpiresAt: tx.Now().Add(localAge)})
 	})
 }
@@ -56,8 +56,9 @@ func (s *Service) SignInLocally(ctx context.Context, code secret.Text) (Entry, e
 var ErrNotLocal = fault.New(fault.Forbidden, "this needs a link from: signalbox console link")
 
 // CreateAdmin makes the machine's administrator a person who is admin of all projects, and signs that person in instead.
-// A person who has the address already keeps their name, rooms and password, which must then be the one given.
-func (s *Service) CreateAdmin(ctx context.Context, v Visitor, name, email string, password secret.Text) (out Entry, err error) {
+// A person who has the address already keeps their name, rooms and password, which must then be the one given, with their
+// second factor.
+func (s *Service) CreateAdmin(ctx context.Context, v Visitor, name, email string, password, factor secret.Text) (Entry, error) {
 	if v.Session.Kind != OfLocal {
 		return Entry{}, ErrNotLocal
 	}
@@ -66,25 +67,21 @@ func (s *Service) CreateAdmin(ctx context.Context, v Visitor, name, email string
 		return Entry{}, err
 	}
 	ctx = actingAs(ctx, v.Principal)
-	err = s.p.Store.Update(ctx, "create admin", func(tx *store.Tx) error {
-		if err := stillSignedIn(tx, v); err != nil {
-			return err
-		}
+	existing := func(tx *store.Tx) (room.Person, error) { return n.proof.Person, stillSignedIn(tx, v) }
+	return s.withSecondFactor(ctx, "create admin", FactorField, factor, existing, func(tx *store.Tx) (Entry, error) {
 		p, err := s.settle(ctx, tx, v.Principal, n)
 		if err != nil {
-			return err
+			return Entry{}, err
 		}
 		if err := s.grant(tx, v.Principal, p, agent.Admin, nil); err != nil {
-			return err
+			return Entry{}, err
 		}
 		right.Changing(tx, s.p.Hub, agent.AccessKey{})
 		if err := deleteSession(tx, v.Session.ID); err != nil {
-			return err
+			return Entry{}, err
 		}
-		out, err = s.admit(ctx, tx, p)
-		return err
+		return s.beginFor(ctx, tx, p)
 	})
-	return out, err
 }
 
 // claimed is an account that somebody asks for, with the slow work on its password done.

@@ -1,7 +1,6 @@
 package account
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -26,23 +25,13 @@ func (s *Service) Login(ctx context.Context, email string, password, code secret
 	if err != nil {
 		return identity.Session{}, err
 	}
-	var made Entry
-	var wrong error
-	err = s.p.Store.Update(ctx, "sign in", func(tx *store.Tx) error {
-		p, err := identity.StillProved(tx, proof.Person.ID, proof.Since)
-		if err != nil {
-			return err
-		}
-		if wrong, err = s.spendCode(ctx, tx, p, code); wrong != nil || err != nil {
-			return err
-		}
-		made, err = s.beginAtGateway(ctx, tx, p)
-		return err
-	})
-	if fault.Is(wrong, fault.Invalid) {
-		wrong = fault.New(fault.Unauthenticated, "%s", fault.Message(wrong))
+	made, err := s.withSecondFactor(ctx, "sign in", "code", code,
+		func(tx *store.Tx) (room.Person, error) { return identity.StillProved(tx, proof.Person.ID, proof.Since) },
+		func(tx *store.Tx) (Entry, error) { return s.beginAtGateway(ctx, tx, proof.Person) })
+	if fault.Is(err, fault.Invalid) {
+		err = fault.New(fault.Unauthenticated, "%s", fault.Message(err))
 	}
-	if err := cmp.Or(err, wrong); err != nil {
+	if err != nil {
 		return identity.Session{}, err
 	}
 	return s.p.People.IssueToken(proof, made.SessionID)

@@ -103,7 +103,7 @@ func (s *Service) RevokeInvitation(ctx context.Context, who agent.Principal, id 
 
 // Accept uses an invitation. A newcomer chooses name and password. Whoever has a password must give it: the link alone opens
 // no account, since its maker knows it too.
-func (s *Service) Accept(ctx context.Context, code secret.Text, name string, password secret.Text) (Entry, error) {
+func (s *Service) Accept(ctx context.Context, code secret.Text, name string, password, factor secret.Text) (Entry, error) {
 	l, err := s.Open(ctx, code)
 	if err != nil {
 		return Entry{}, err
@@ -112,7 +112,7 @@ func (s *Service) Accept(ctx context.Context, code secret.Text, name string, pas
 	if err != nil {
 		return Entry{}, err
 	}
-	return s.redeem(ctx, code, ForInvitation, func(tx *store.Tx, l Link) (Entry, error) {
+	return s.redeem(ctx, code, factor, ForInvitation, func(tx *store.Tx, l Link) (Entry, error) {
 		p, err := s.settle(ctx, tx, l.maker, c)
 		if err == nil && l.Role != "" {
 			err = s.grant(tx, l.maker, p, l.Role, l.ProjectID)
@@ -126,7 +126,7 @@ func (s *Service) Accept(ctx context.Context, code secret.Text, name string, pas
 		if err != nil {
 			return Entry{}, err
 		}
-		return s.admit(ctx, tx, p)
+		return s.beginFor(ctx, tx, p)
 	})
 }
 

@@ -44,6 +44,8 @@ type Link struct {
 	Code    secret.Text // known only when the link is made
 	Email   string      // whom it is for
 	Person  room.Person // who has that address, when the link is opened; zero: nobody
+	// NeedsFactor is set when a link is opened that works only with its person's second factor.
+	NeedsFactor bool
 	// DropsFactor has a password link turn off two-factor authentication.
 	DropsFactor bool
 	Role        agent.Role // that an invitation gives; "": none
@@ -90,6 +92,9 @@ func openLink(tx store.Reader, code secret.Text, purposes ...Purpose) (Link, err
 	if refused(err) || err == nil && !slices.Contains(purposes, l.Purpose) {
 		return Link{}, errLinkGone
 	}
+	if err == nil && !l.DropsFactor {
+		_, l.NeedsFactor, err = factorOf(tx, l.Person.No)
+	}
 	return l, err
 }
 
@@ -122,18 +127,22 @@ func (s *Service) Open(ctx context.Context, code secret.Text) (l Link, err error
 	return l, err
 }
 
-// redeem uses a link up, unless fn fails.
-func (s *Service) redeem(ctx context.Context, code secret.Text, purpose Purpose, fn func(*store.Tx, Link) (Entry, error)) (out Entry, err error) {
-	err = s.p.Store.Update(ctx, "use link", func(tx *store.Tx) error {
-		l, err := openLink(tx, code, purpose)
-		if err != nil {
-			return err
+// redeem uses a link up, unless fn fails. The second factor of the link's person is checked first.
+func (s *Service) redeem(ctx context.Context, code, factor secret.Text, purpose Purpose, fn func(*store.Tx, Link) (Entry, error)) (Entry, error) {
+	field := FactorField
+	if purpose == forSecondStep {
+		field = "code"
+	}
+	var l Link
+	return s.withSecondFactor(ctx, "use link", field, factor, func(tx *store.Tx) (_ room.Person, err error) {
+		if l, err = openLink(tx, code, purpose); !l.NeedsFactor {
+			return room.Person{}, err
 		}
+		return l.Person, err
+	}, func(tx *store.Tx) (Entry, error) {
 		if err := deleteLink(tx, l.ID); err != nil {
-			return err
+			return Entry{}, err
 		}
-		out, err = fn(tx, l)
-		return err
+		return fn(tx, l)
 	})
-	return out, err
 }

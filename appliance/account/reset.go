@@ -46,8 +46,9 @@ func (s *Service) passwordLink(ctx context.Context, who agent.Principal, person 
 	return l, err
 }
 
-// ResetPassword uses a link of purpose ForPassword, which ends the person's sessions and other such links.
-func (s *Service) ResetPassword(ctx context.Context, code, password secret.Text) (Entry, error) {
+// ResetPassword uses a link of purpose ForPassword, which ends the person's sessions and other such links. factor is the second
+// factor, if the link needs one.
+func (s *Service) ResetPassword(ctx context.Context, code, password, factor secret.Text) (Entry, error) {
 	if _, err := s.Open(ctx, code); err != nil { // before a stranger gets anything hashed
 		return Entry{}, err
 	}
@@ -55,7 +56,7 @@ func (s *Service) ResetPassword(ctx context.Context, code, password secret.Text)
 	if err != nil {
 		return Entry{}, err
 	}
-	return s.redeem(ctx, code, ForPassword, func(tx *store.Tx, l Link) (Entry, error) {
+	return s.redeem(ctx, code, factor, ForPassword, func(tx *store.Tx, l Link) (Entry, error) {
 		err := s.p.People.StorePassword(ctx, tx, l.Person.Actor(), l.Person, hash)
 		if err == nil && l.DropsFactor {
 			err = s.dropFactor(ctx, tx, l.MadeBy, l.Person)
@@ -63,7 +64,7 @@ func (s *Service) ResetPassword(ctx context.Context, code, password secret.Text)
 		if err != nil {
 			return Entry{}, err
 		}
-		return s.admit(ctx, tx, l.Person)
+		return s.beginFor(ctx, tx, l.Person)
 	})
 }
 

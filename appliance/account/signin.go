@@ -7,7 +7,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/secret"
@@ -57,26 +56,8 @@ func (s *Service) beginFor(ctx context.Context, tx *store.Tx, p room.Person) (En
 
 // SecondStep ends a sign-in with a one-time code or a recovery code. Gone when the challenge has expired; Invalid for a wrong
 // code; RateLimited after too many.
-func (s *Service) SecondStep(ctx context.Context, challenge, code secret.Text) (out Entry, err error) {
-	var wrong error
-	err = s.p.Store.Update(ctx, "sign in", func(tx *store.Tx) error {
-		l, err := openLink(tx, challenge, forSecondStep)
-		if err != nil {
-			return err
-		}
-		if wrong, err = s.spendCode(ctx, tx, l.Person, code); wrong != nil || err != nil {
-			return err
-		}
-		if err := deleteLink(tx, l.ID); err != nil {
-			return err
-		}
-		out, err = s.beginFor(ctx, tx, l.Person)
-		return err
-	})
-	if err != nil {
-		return Entry{}, err
-	}
-	return out, wrong
+func (s *Service) SecondStep(ctx context.Context, challenge, code secret.Text) (Entry, error) {
+	return s.redeem(ctx, challenge, code, forSecondStep, func(tx *store.Tx, l Link) (Entry, error) { return s.beginFor(ctx, tx, l.Person) })
 }
 
 // SignInWithKey begins a session that has the rights of an API key and ends with it.
@@ -94,18 +75,6 @@ func (s *Service) SignInWithKey(ctx context.Context, key secret.Text) (out Entry
 		return err
 	})
 	return out, err
-}
-
-// confirm asks a signed-in person for the password again, so that an open browser is not enough to take the account.
-func (s *Service) confirm(ctx context.Context, v Visitor, password secret.Text) error {
-	if v.Session.Kind != OfPerson {
-		return ErrNoAccount
-	}
-	_, err := s.p.People.CheckPassword(ctx, v.Person.Email, password, room.OriginOf(ctx).SourceIP)
-	if fault.Is(err, fault.Unauthenticated) {
-		return fault.Field("current_password", "is not correct")
-	}
-	return err
 }
 
 // ChangePassword ends all of the person's sessions and returns one to replace the visitor's.

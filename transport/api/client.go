@@ -96,14 +96,19 @@ var errNoRoute = fault.New(fault.NotFound, "no such path")
 // Admits reports whether the table lets the principal into a route, without reading the database. project is the one that the
 // path names, if any. The handler may still refuse.
 func (c *Client) Admits(who agent.Principal, method, path string, project uuid.UUID) bool {
+	rt, ok := c.route(method, path)
+	return ok && !rt.local && rt.authorize(who, project) == nil
+}
+
+func (c *Client) route(method, path string) (route, bool) {
 	target, err := url.ParseRequestURI(Prefix + path)
 	if err != nil {
-		return false
+		return route{}, false
 	}
 	table := c.table()
 	_, pattern := table.mux.Handler(&http.Request{Method: method, URL: target})
 	rt, ok := table.routes[pattern]
-	return ok && !rt.local && rt.authorize(who, project) == nil
+	return rt, ok
 }
 
 // kept is an answer in memory.

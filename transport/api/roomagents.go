@@ -286,7 +286,7 @@ func (a *API) deleteRoomAgent(w http.ResponseWriter, c *call) error {
 func showPolicy(seen sight, g *room.Agent) shape.AgentPolicy {
 	by := explain.Addressable(g)
 	return shape.AgentPolicy{AgentID: g.ID.String(), Addressable: by, OwnerOnly: by == explain.ByOwner,
-		OpenCommand: optional.Of(explain.OpenCommand(g)), Policy: shape.Opaque{Value: seen.policy(g)}}
+		OpenCommand: optional.Of(explain.OpenCommand(g)), Policy: shape.Opaque{Value: seen.policy(g)}, PolicyWarnings: g.Policy.Warnings()}
 }
 
 func (a *API) getPolicy(w http.ResponseWriter, c *call) error {
@@ -339,7 +339,7 @@ func showRegistrationKey(k *identity.Key) shape.RegistrationKey {
 
 func (a *API) listRegistrationKeys(w http.ResponseWriter, c *call) error {
 	q := c.query()
-	revoked := q.flag("include_revoked", false)
+	revoked, personID := q.flag("include_revoked", false), q.id("person_id")
 	if err := q.err(); err != nil {
 		return err
 	}
@@ -347,7 +347,18 @@ func (a *API) listRegistrationKeys(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	keys, err := a.Rooms.Identity.Keys(ctx, ownedBy(by), revoked)
+	owner := ownedBy(by)
+	if q.values.Has("person_id") {
+		if personID != by.ID && !by.Admin {
+			return fault.New(fault.Forbidden, "person_id: only an admin of rooms lists somebody else's registration keys")
+		}
+		p, err := a.Rooms.Identity.Person(ctx, personID)
+		if err != nil {
+			return err
+		}
+		owner = p.No
+	}
+	keys, err := a.Rooms.Identity.Keys(ctx, owner, revoked)
 	if err != nil {
 		return err
 	}

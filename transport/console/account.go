@@ -19,6 +19,7 @@ func accountRoutes() []route {
 		accountDialog("/account/two-factor", enableTwoFactorForm),
 		accountDialog("/account/two-factor/off", disableTwoFactorForm),
 		accountDialog("/account/recovery-codes", recoveryCodesForm),
+		reviewKeysRoute(),
 	}
 }
 
@@ -98,7 +99,7 @@ func changePasswordForm(v *visit, me account.Visitor) (*form, error) {
 			if err != nil {
 				return nil, err
 			}
-			return v.withSession(done(v.url("account"), "Password changed."), e), nil
+			return v.withSession(done(v.url("account", "keys"), "Password changed."), e), nil
 		}}, nil
 }
 

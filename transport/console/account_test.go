@@ -105,16 +105,18 @@ func TestLinksAreNoWayAroundTheSecondFactor(t *testing.T) {
 	id := newAccount(s, "ada@example.org")
 	app, _ := turnOnTwoFactor(signedInAs(t, s, "ada@example.org", goodPassword))
 	v := stranger(t, s)
-	var asked []seen
+	challenge := v.post("/in", "email", "ada@example.org", "password", goodPassword).shows("Two-factor")
+	v.openLink(challenge.capture(`name="challenge" value="(\w+)"`)).is(410)
 	for _, link := range []string{
 		oneTimeLink(s, "/invitations", map[string]any{"email": "ada@example.org", "role": "viewer"}),
 		oneTimeLink(s, "/people/"+id+"/password-link", nil),
 	} {
-		asked = append(asked, v.answer(v.openLink(link), "password", goodPassword).shows("Two-factor"))
+		form := v.openLink(link).shows("Code from your app")
+		v.answer(form, "password", goodPassword).is(422)
 		v.wantSignedIn(false)
+		stranger(t, s).answer(form, "password", goodPassword, "factor", app()).shows()
 	}
-	v.answer(asked[0], "code", app()).is(410, "expired") // the password has changed since
-	v.openLink(asked[1].capture(`name="challenge" value="(\w+)"`)).is(410)
+	v.answer(challenge, "code", app()).is(410, "expired") // the password has changed since
 
 	lostBoth := oneTimeLink(s, "/console-links", map[string]any{"person_id": id, "reset_two_factor": true})
 	v.answer(v.openLink(lostBoth).shows("turns off two-factor"), "password", goodPassword)

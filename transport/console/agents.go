@@ -15,7 +15,7 @@ func agentRoutes() []route {
 	const all = "/p/{slug}/agents"
 	return []route{
 		show(all, agentsPage),
-		dialog(all+"/new", newAgentForm),
+		dialog(all+"/new", askingAgain(newAgentForm)),
 		show(all+"/{id}", agentPage),
 		show(all+"/{id}/setup", agentSetupPage),
 		dialog(all+"/{id}/revoke", revokeAgentForm),

@@ -6,9 +6,9 @@ import "net/http"
 func doorRoutes() []route {
 	return []route{
 		show("/connect", doorsPage),
-		dialog("/room-agents/new", newRoomAgentForm),
+		dialog("/room-agents/new", askingAgain(newRoomAgentForm)),
 		show("/room-agents/{id}/setup", roomAgentSetupPage),
-		dialog("/connect/daemon", newDaemonForm),
+		dialog("/connect/daemon", askingAgain(newDaemonForm)),
 		{path: "/connect/daemon/progress", get: withArchive(daemonProgressPage), post: withArchive(daemonProgressPage)},
 	}
 }

@@ -17,9 +17,9 @@ import (
 func invitationRoutes() []route {
 	return []route{
 		show("/invitations", invitationsPage),
-		dialog("/invitations/new", inviteForm),
+		dialog("/invitations/new", askingAgain(inviteForm)),
 		dialog("/invitations/{id}/revoke", revokeInvitationForm),
-		dialog("/people/{id}/reset", resetLinkForm),
+		dialog("/people/{id}/reset", askingAgain(resetLinkForm)),
 	}
 }
 
@@ -105,15 +105,25 @@ func resetLinkForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	target, back := path("people", p.ID, "password-link"), v.url("people", p.ID)
-	return &form{Title: "Reset password for " + p.Name, Verb: "Create reset link", Cancel: back, CLI: cli("people", "reset", p.Email),
-		Text: []string{"You get a link to pass on. Nothing changes until it is used."},
+	if err := v.need(http.MethodPost, target); err != nil {
+		return nil, err
+	}
+	f := &form{Title: "Reset password for " + p.Name, Verb: "Create reset link", Cancel: back, CLI: cli("people", "reset", p.Email),
+		Text: []string{"You get a link to pass on. The password stays the same until it is used."},
 		Fields: []field{{Name: "reset_two_factor", Kind: "checkbox", Label: "Also turn off two-factor authentication",
-			Help: "For someone who lost both their phone and their recovery codes."}},
-		Do: func() (*page, error) {
-			var made shape.OneTimeLink
-			err := v.call(http.MethodPost, target, map[string]any{"reset_two_factor": v.value("reset_two_factor") != ""}, &made)
-			return v.handOutLink("Reset link ready", p.Email, made.URL, "24 hours", back), err
-		}}, v.need(http.MethodPost, target)
+			Help: "For someone who lost both their phone and their recovery codes."}}}
+	revoke, err := v.offerKeys(f, p.ID)
+	f.Do = func() (*page, error) {
+		var made shape.OneTimeLink
+		if err := v.call(http.MethodPost, target, map[string]any{"reset_two_factor": v.value("reset_two_factor") != ""}, &made); err != nil {
+			return nil, err
+		}
+		ready := v.handOutLink("Reset link ready", p.Email, made.URL, "24 hours", back)
+		var err error
+		ready.Lead, err = revoke()
+		return ready, err
+	}
+	return f, err
 }
 
 // handOutLink shows a one-time link to its maker. Without server.public_url, the address in their own browser is a better

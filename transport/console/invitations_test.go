@@ -46,6 +46,7 @@ func TestInvitations(t *testing.T) {
 	ben.get("/account").shows("admin in")
 
 	// The admin of one project gives nothing beyond it, and gets nobody's account.
+	ben.password = goodPassword
 	ben.get("/invitations/new").shows().lacks("All projects")
 	invite(ben, "eve@example.org", "viewer", "all").is(403)
 	newAccount(s, "ada@example.org")

@@ -15,7 +15,7 @@ import (
 func keyRoutes() []route {
 	return []route{
 		show("/keys", keysPage),
-		dialog("/keys/new", newKeyForm),
+		dialog("/keys/new", askingAgain(newKeyForm)),
 		dialog("/keys/{id}/revoke", revokeKeyForm),
 	}
 }

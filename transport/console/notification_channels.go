@@ -151,6 +151,9 @@ func newChannelForm(v *visit) (*form, error) {
 	f.Do = func() (*page, error) {
 		return v.saveChannel(http.MethodPost, v.api("notifications", "channels"), f, map[string]any{"name": v.value("name"), "kind": kind})
 	}
+	if kind == "email" {
+		return v.askAgain(f, "")
+	}
 	return f, nil
 }
 
@@ -164,7 +167,13 @@ func (v *visit) saveChannel(method, at string, f *form, body map[string]any) (*p
 		body["settings"] = settings
 	}
 	var c shape.MadeChannel
-	if err := v.call(method, at, body, &c); err != nil {
+	save := func() error { return v.call(method, at, body, &c) }
+	if settings["host"] != nil { // whoever names the mail server can read the reset links that are sent through it
+		err = v.confirmed(save)
+	} else {
+		err = save()
+	}
+	if err != nil {
 		return nil, err
 	}
 	next, text := f.Cancel, withWarnings("Saved "+c.Name+".", c.Warnings)
@@ -211,6 +220,9 @@ func editChannelForm(v *visit) (*form, error) {
 		body := map[string]any{"name": v.value("name"), "is_enabled": v.value("is_enabled") != ""}
 		maps.DeleteFunc(body, func(name string, _ any) bool { return !edited(name) })
 		return v.saveChannel(http.MethodPatch, v.api("notifications", "channels", c.ID), f, body)
+	}
+	if c.Kind == "email" {
+		return v.askAgain(f, "to change the settings")
 	}
 	return f, nil
 }

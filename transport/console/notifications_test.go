@@ -80,6 +80,8 @@ func TestChannelFormsHaveEverySetting(t *testing.T) {
 	p := v.fillIn(v.get(add+"service"), "name", "push", "settings.url", "ntfy://push.test/topic").shows("Chat or push · ntfy")
 	v.fillIn(v.choose(p, "Edit"), "settings.url", "gotify://push.test/token").shows("Chat or push · gotify")
 	p = v.fillIn(v.get(add+"email"), "name", "mail", "settings.host", "mail.test", "settings.from", "nobody", "settings.port", "2525",
+		"current_password", v.password,
 		"settings.to", "a@x.test , b@x.test,", "settings.username", "u", "settings.password", "pw").is(http.StatusUnprocessableEntity, "Enter it again")
-	v.fillIn(p, "settings.from", "box@x.test", "settings.password", "pw").shows("a@x.test, b@x.test through mail.test:2525")
+	v.fillIn(p, "settings.from", "box@x.test", "settings.password", "pw", "current_password", v.password).
+		shows("a@x.test, b@x.test through mail.test:2525")
 }

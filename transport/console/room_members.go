@@ -79,6 +79,9 @@ func addPeopleForm(v *visit) (*form, error) {
 		f.Fields = append(f.Fields, field{Name: "manager", Kind: "checkbox", Label: "Make them a manager", Advanced: true,
 			Help: "Managers change the room and decide who is in it. This works for people who have an account, members too."})
 	}
+	if mayInvite {
+		return v.askAgain(f, "for a link")
+	}
 	return f, nil
 }
 

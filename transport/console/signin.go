@@ -20,7 +20,7 @@ func signInRoutes() []route {
 		dialog("/in/link", pasteLinkForm).forAnybody(),
 		dialog("/in/accept", openedLinkForm).forAnybody(),
 		show("/in/done", checkCookie).forAnybody(),
-		dialog("/account/new", firstAdminForm),
+		dialog("/account/new", askingAgain(firstAdminForm)),
 		dialog("/out", func(v *visit) (*form, error) {
 			return &form{Title: "Sign out of Signalbox?", Verb: "Sign out", Cancel: v.url(), Bare: true,
 				Do: func() (*page, error) { return signOut(v) }}, nil
@@ -159,10 +159,13 @@ func keySignInForm(v *visit) (*form, error) {
 	return f.card("", v.backToSignIn()), nil
 }
 
+func factorField(name string) field {
+	return field{Name: name, Label: "Code from your app, or a recovery code", Autocomplete: "one-time-code", Required: true}
+}
+
 func secondStepForm(v *visit, challenge secret.Text) *form {
 	f := &form{Title: "Two-factor authentication", Verb: "Verify",
-		Fields: []field{{Name: "challenge", Kind: "hidden", Value: challenge.Reveal()},
-			{Name: "code", Label: "Code from your app, or a recovery code", Autocomplete: "one-time-code", Required: true}},
+		Fields: []field{{Name: "challenge", Kind: "hidden", Value: challenge.Reveal()}, factorField("code")},
 		Do: func() (*page, error) {
 			e, err := v.c.Accounts.SecondStep(v.origin(), challenge, v.secret("code"))
 			if fault.Is(err, fault.Gone) {

@@ -54,6 +54,14 @@ func ownNameField() field {
 	return field{Name: "name", Label: "Your name", Autocomplete: "name", Required: true}
 }
 
+// askFactor adds the field for the second factor, if it is needed.
+func (f *form) askFactor(needed bool) *form {
+	if needed {
+		f.Fields = append(f.Fields, factorField(account.FactorField))
+	}
+	return f
+}
+
 // formOfLink asks for what a password link or an invitation needs.
 func formOfLink(v *visit, l account.Link) *form {
 	code := v.secret("code")
@@ -66,9 +74,10 @@ func formOfLink(v *visit, l account.Link) *form {
 		}
 		f.Fields = append(f.Fields, newPasswordField("New password"))
 		f.Do = func() (*page, error) {
-			return v.enter(v.c.Accounts.ResetPassword(v.origin(), code, v.secret("password")))
+			v.Form.Set("next", query(v.url("account", "keys"), "next", cmp.Or(v.wanted(), v.url())))
+			return v.enter(v.c.Accounts.ResetPassword(v.origin(), code, v.secret("password"), v.secret(account.FactorField)))
 		}
-		return f.card("")
+		return f.askFactor(l.NeedsFactor).card("")
 	}
 	f.Title, f.Verb = "You're invited to Signalbox", "Accept invitation"
 	f.Text = []string{"This invitation gives " + l.Email + " access to rooms."}
@@ -93,9 +102,9 @@ func formOfLink(v *visit, l account.Link) *form {
 		f.Fields = append(f.Fields, ownNameField(), newPasswordField("Choose a password"))
 	}
 	f.Do = func() (*page, error) {
-		return v.enter(v.c.Accounts.Accept(v.origin(), code, v.value("name"), v.secret("password")))
+		return v.enter(v.c.Accounts.Accept(v.origin(), code, v.value("name"), v.secret("password"), v.secret(account.FactorField)))
 	}
-	return f.card("")
+	return f.askFactor(l.NeedsFactor).card("")
 }
 
 func firstAdminForm(v *visit) (*form, error) {
@@ -105,9 +114,17 @@ func firstAdminForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: "Create your admin account", Verb: "Create account",
 		Text:   []string{"With an account you can sign in from any browser."},
-		Fields: []field{ownNameField(), emailField(), newPasswordField("Password")},
-		Do: func() (*page, error) {
-			return v.enter(v.c.Accounts.CreateAdmin(v.origin(), me, v.value("name"), v.value("email"), v.secret("password")))
-		}}
+		Fields: []field{ownNameField(), emailField(), newPasswordField("Password")}}
+	// Whether the address has an account with a second factor is known only once the form has been sent.
+	asked := v.PostForm.Has(account.FactorField)
+	f.askFactor(asked).Do = func() (*page, error) {
+		var e account.Entry
+		err := v.confirmed(func() (err error) {
+			e, err = v.c.Accounts.CreateAdmin(v.origin(), me, v.value("name"), v.value("email"), v.secret("password"), v.secret(account.FactorField))
+			return err
+		})
+		f.askFactor(!asked && fault.Details(err)["field"] == account.FactorField)
+		return v.enter(e, err)
+	}
 	return f.card("", link{Label: "Skip: use only this browser, for 12 hours", URL: v.url()}), err
 }

@@ -75,8 +75,13 @@ func (v *visitor) wantSignedIn(want bool) {
 // atGateway calls the gateway with the visitor's cookies.
 func (v *visitor) atGateway(method, path string, body any, want int) *http.Response {
 	v.t.Helper()
+	return v.sendJSON(method, "/gateway"+path, body, want)
+}
+
+func (v *visitor) sendJSON(method, path string, body any, want int) *http.Response {
+	v.t.Helper()
 	text, _ := json.Marshal(body)
-	r, _ := http.NewRequestWithContext(v.t.Context(), method, v.s.URL()+"/gateway"+path, bytes.NewReader(bytes.TrimPrefix(text, []byte("null"))))
+	r, _ := http.NewRequestWithContext(v.t.Context(), method, v.s.URL()+path, bytes.NewReader(bytes.TrimPrefix(text, []byte("null"))))
 	r.Header = v.header.Clone()
 	answer, err := v.client.Do(r)
 	if err != nil {

@@ -111,9 +111,14 @@ func (v *visit) projectNamed(slug string) (shape.Project, bool) {
 	return v.projects[i], true
 }
 
-// call calls a route of the REST API as the visitor. body and out may be nil.
+// call calls a route of the REST API as the visitor. body and out may be nil. A route that issues a credential needs the
+// visitor's password in the form: see askAgain.
 func (v *visit) call(method, path string, body, out any) error {
-	return v.c.client().Call(v.Context(), v.prove, method, path, body, out)
+	call := func() error { return v.c.client().Call(v.Context(), v.prove, method, path, body, out) }
+	if method != http.MethodGet && v.c.client().IssuesCredential(method, path) {
+		return v.confirmed(call)
+	}
+	return call()
 }
 
 // pass lets a route of the REST API answer the visit itself.

@@ -22,6 +22,8 @@ type visitor struct {
 	s      *appliancetest.Server
 	client *http.Client
 	header http.Header // sent with every request
+	// password is what the visitor signed in with. post gives it to the forms that ask again, unless the test gives another.
+	password string
 }
 
 func stranger(t testing.TB, s *appliancetest.Server) *visitor {
@@ -41,6 +43,7 @@ func signedInWithKey(t testing.TB, s *appliancetest.Server, key string) *visitor
 	t.Helper()
 	v := stranger(t, s)
 	v.post("/in/key", "key", key, "next", s.Config.Server.PathPrefix()+"/console/account").shows("Account")
+	v.password = key
 	return v
 }
 
@@ -49,6 +52,7 @@ func signedInAs(t testing.TB, s *appliancetest.Server, email, password string) *
 	t.Helper()
 	v := stranger(t, s)
 	v.post("/in", "email", email, "password", password, "next", s.Config.Server.PathPrefix()+"/console/account").shows("Account")
+	v.password = password
 	return v
 }
 
@@ -73,6 +77,9 @@ func (v *visitor) post(path string, pairs ...string) seen {
 	form := url.Values{}
 	for i := 0; i < len(pairs); i += 2 {
 		form.Add(pairs[i], pairs[i+1])
+	}
+	if v.password != "" && !form.Has("current_password") {
+		form.Set("current_password", v.password)
 	}
 	return v.send("POST", path, form)
 }

@@ -185,7 +185,7 @@ async function mentions(browser, { base, room }, standIn) {
 exports.invitedPhone = async (browser, { base, room }) => {
   const ada = await visit(browser, base, 'ada', `/rooms/${room}`);
   await click(ada.locator('#heading'), 'Invite');
-  await submit(ada, { email: 'kim@example.org' });
+  await submit(ada, { email: 'kim@example.org', current_password: 'seven green lanterns' });
   const link = await ada.locator('#dialog .copy pre', { hasText: /^http/ }).textContent();
 
   const kim = await openTab(browser, base, { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true });

@@ -1,0 +1,55 @@
+package console
+
+import (
+	"signalbox/appliance/account"
+)
+
+// confirmed runs do if the form holds the visitor's password, or what stands for it in a session without one. v.call does that
+// by itself for the routes that issue credentials; the form needs the field of askAgain.
+func (v *visit) confirmed(do func() error) error {
+	me, err := v.me()
+	if err != nil {
+		return err
+	}
+	return v.c.Accounts.Confirmed(v.origin(), me, v.secret(account.ConfirmField), do)
+}
+
+// askAgain adds the field that confirmed reads. onlyFor names the case that needs it; "" makes it required.
+func (v *visit) askAgain(f *form, onlyFor string) (*form, error) {
+	me, err := v.me()
+	if err != nil {
+		return nil, err
+	}
+	if must, err := v.c.Accounts.MustConfirm(v.Context(), me); err != nil || !must {
+		return f, err
+	}
+	proof := field{Name: account.ConfirmField, Kind: "password", Autocomplete: "current-password", Required: onlyFor == "",
+		Help: "To confirm that it is you."}
+	switch me.Session.Kind {
+	case account.OfPerson:
+		proof.Label = "Your password"
+		f.Fields = append(f.Fields, usernameField(me.Person.Email))
+	case account.OfKey:
+		proof.Label = "The API key that you signed in with"
+		f.Fields = append(f.Fields, usernameField("API key"))
+	case account.OfLocal:
+		proof.Label, proof.Autocomplete = "A new sign-in link", "off"
+		proof.Help = "This session has no password. Run " + cli("console", "link") + " on the server and paste the link here."
+	}
+	if onlyFor != "" {
+		proof.Help += " Needed only " + onlyFor + "."
+	}
+	f.Fields = append(f.Fields, proof)
+	return f, nil
+}
+
+// askingAgain is a form that always issues a credential.
+func askingAgain(build func(*visit) (*form, error)) func(*visit) (*form, error) {
+	return func(v *visit) (*form, error) {
+		f, err := build(v)
+		if err != nil {
+			return nil, err
+		}
+		return v.askAgain(f, "")
+	}
+}
