@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 
 	"signalbox/appliance"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/api/userkeys"
 )
 
 func newConsoleCommand(opts *options) *cobra.Command {
@@ -38,25 +40,29 @@ func newConsoleLinkCommand(opts *options) *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			var c *client
+			var id string
 			body := map[string]any{"reset_two_factor": resetTwoFactor}
 			switch {
 			case cmd.Flags().Changed("person"):
-				c, body["person_id"], err = opts.clientAnd(cmd.Context(), kindPerson, person)
+				c, id, err = opts.clientAnd(cmd.Context(), kindPerson, person)
+				body["person_id"] = id
 			case resetTwoFactor:
 				err = usagef("--reset-two-factor needs --person")
+			case cmd.Flags().Changed(revokeKeysFlag):
+				err = usagef("--revoke-keys needs --person")
 			default:
 				c, err = opts.newClient()
 			}
 			if err != nil {
 				return err
 			}
-			return opts.makeLink(cmd.Context(), c, "/console-links", body)
+			return opts.makeLink(cmd, c, "/console-links", id, body)
 		},
 	}
 	cmd.Flags().StringVar(&person, "person", "", "whose password the link sets: email, name or id")
 	cmd.Flags().BoolVar(&resetTwoFactor, "reset-two-factor", false, resetTwoFactorHelp)
 	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
-	return cmd
+	return offersKeys(cmd)
 }
 
 func newPeopleResetCommand(opts *options) *cobra.Command {
@@ -64,8 +70,8 @@ func newPeopleResetCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset PERSON",
 		Short: "Print a link by which a person chooses a new password",
-		Long: `Print a link by which a person chooses a new password. It works once, within 24 hours, and replaces earlier ones. Nothing
-changes until it is used.`,
+		Long: `Print a link by which a person chooses a new password. It works once, within 24 hours, and replaces earlier ones. The
+password stays the same until it is used.`,
 		Example: `  signalbox people reset ben@example.com
   signalbox people reset ben@example.com --reset-two-factor`,
 		Args:              cobra.ExactArgs(1),
@@ -75,26 +81,35 @@ changes until it is used.`,
 			if err != nil {
 				return err
 			}
-			return opts.makeLink(cmd.Context(), c, apiPath("people", id, "password-link"), map[string]any{"reset_two_factor": resetTwoFactor})
+			return opts.makeLink(cmd, c, apiPath("people", id, "password-link"), id, map[string]any{"reset_two_factor": resetTwoFactor})
 		},
 	}
 	cmd.Flags().BoolVar(&resetTwoFactor, "reset-two-factor", false, resetTwoFactorHelp)
-	return cmd
+	return offersKeys(cmd)
 }
 
-func (o *options) makeLink(ctx context.Context, c *client, path string, body any) error {
+// makeLink prints a new link. user is the id of the user whose password it sets, if it does.
+func (o *options) makeLink(cmd *cobra.Command, c *client, path, user string, body any) (err error) {
 	var link record[shape.OneTimeLink]
-	if err := c.post(ctx, path, body, &link); err != nil {
+	if err := c.post(cmd.Context(), path, body, &link); err != nil {
 		return err
 	}
+	if !o.json {
+		o.printLink(link.V)
+		if authorityOf(cmd.Context(), c, link.V.URL) != nil {
+			o.out.say("%s", o.browserAdvice())
+		}
+	}
+	fields := []field{{"link", link}}
+	if user != "" {
+		var keys userkeys.List
+		keys, err = o.reviewKeys(cmd, c, user)
+		fields = append(fields, field{"user_keys", keys})
+	}
 	if o.json {
-		return o.out.object("link", link)
+		return cmp.Or(o.out.document(fields...), err)
 	}
-	o.printLink(link.V)
-	if authorityOf(ctx, c, link.V.URL) != nil {
-		o.out.say("%s", o.browserAdvice())
-	}
-	return nil
+	return err
 }
 
 // printLink keeps stdout for the link alone.

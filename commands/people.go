@@ -27,7 +27,7 @@ email and password. A person is named by email, name, id or a unique beginning o
   signalbox people password ben@example.com
   signalbox people list`,
 	}
-	cmd.AddCommand(newPeopleCreateCommand(opts), newPeopleListCommand(opts), newPeopleShowCommand(opts), newPeoplePasswordCommand(opts),
+	cmd.AddCommand(newPeopleCreateCommand(opts), newPeopleListCommand(opts), newPeopleShowCommand(opts), offersKeys(newPeoplePasswordCommand(opts)),
 		newPeopleResetCommand(opts), newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts))
 	return cmd
 }
@@ -198,11 +198,14 @@ never from the arguments, which other users of the machine can see.`,
 			if err := c.do(cmd.Context(), http.MethodPut, apiPath("people", id, "password"), nil, body, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"person_id", id}, field{"password_set", true})
+			if !opts.json {
+				opts.out.text("password of %s set", oneLine(args[0]))
 			}
-			opts.out.text("password of %s set", oneLine(args[0]))
-			return nil
+			keys, err := opts.reviewKeys(cmd, c, id)
+			if opts.json {
+				return cmp.Or(opts.out.document(field{"person_id", id}, field{"password_set", true}, field{"user_keys", keys}), err)
+			}
+			return err
 		},
 	}
 }
