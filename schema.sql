@@ -355,6 +355,8 @@ CREATE TABLE people (
   created_at     INTEGER NOT NULL,
   updated_at     INTEGER NOT NULL,
   agents_suspended INTEGER NOT NULL DEFAULT 0 CHECK (agents_suspended IN (0, 1)), -- its agents' keys prove nothing
+  guest          INTEGER NOT NULL DEFAULT 0 CHECK (guest IN (0, 1)), -- the role is guest; the column role then holds 'user'
+  by_room_invitation INTEGER NOT NULL DEFAULT 0 CHECK (by_room_invitation IN (0, 1)), -- a room's invitation created the account
   CHECK (kind <> 'bootstrap' OR role = 'user')
 ) STRICT;
 
@@ -1678,7 +1680,8 @@ CREATE TABLE sign_in_links (
   made_by      TEXT    NOT NULL,            -- the principal on whose rights the link depends
   created_at   INTEGER NOT NULL,
   expires_at   INTEGER NOT NULL,
-  room_id      BLOB    CHECK (length(room_id) = 16) -- that an invitation leads into
+  room_id      BLOB    CHECK (length(room_id) = 16), -- that an invitation leads into
+  guest        INTEGER NOT NULL DEFAULT 0 CHECK (guest IN (0, 1)) -- an account that the invitation creates is a guest's
 ) STRICT;
 
 CREATE TABLE second_factors (

@@ -75,6 +75,10 @@ func (r *accessRig) everyCaller() map[string]string {
 	r.person("ann", "user")
 	r.person("root", "admin")
 	r.person("disabled", "admin")
+	r.create("plaza", "local", `POST /api/v1/rooms {"name":"plaza"}`)
+	r.accept("guest", r.invite("local", "guest", `"room_id":"$plaza"`))
+	r.keyOf("guest", `"rooms:write"`)
+	has["guest"], has["guest_key"] = "person guest", admin+"guest rooms:read rooms:write"+everywhere
 	r.create("registrant", "ann", `POST /gateway/api-keys {"label":""}`)
 	r.create("registrant of disabled", "disabled", `POST /gateway/api-keys {"label":""}`)
 	r.want(200, "local", "POST /api/v1/people/$disabled/disable")
@@ -182,6 +186,9 @@ func (r *accessRig) checkRoute(pattern, list string, needs []string, has map[str
 	own := list == "own"
 	for name, h := range r.headers {
 		words := strings.Fields("anybody " + has[name])
+		if !slices.Contains(words, "guest") {
+			words = append(words, "no-guest")
+		}
 		may := !slices.ContainsFunc(needs, func(need string) bool {
 			return !slices.ContainsFunc(strings.Split(need, "|"), func(one string) bool { return slices.Contains(words, one) })
 		})

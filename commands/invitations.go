@@ -38,7 +38,9 @@ func newInvitationsCreateCommand(opts *options) *cobra.Command {
 		Use:   "create EMAIL",
 		Short: "Print a link that gives an account and a role",
 		Long: `Print a link that gives a role in the project. It works once, within 7 days; pass it on yourself. A newcomer chooses a name and
-a password, and somebody who has an account enters its password.`,
+a password, and somebody who has an account enters its password.
+
+With --room a newcomer becomes a guest, who reads and posts in that room only. Promote them with: signalbox people role EMAIL user`,
 		Example: `  signalbox invitations create ben@example.com --role operator
   signalbox invitations create ada@example.com --role admin --all-projects
   signalbox invitations create mia@example.com --room plaza`,
@@ -92,7 +94,7 @@ a password, and somebody who has an account enters its password.`,
 		},
 	}
 	cmd.Flags().Var(&oneOf{into: &role, words: roles}, "role", "viewer, operator, admin, auditor, or none for rooms only")
-	cmd.Flags().StringVar(&into, "room", "", "room that the link leads into; without --role it gives rooms only")
+	cmd.Flags().StringVar(&into, "room", "", "room that the link leads into, as a guest; without --role it gives no project")
 	cmd.Flags().BoolVar(&everywhere, "all-projects", false, "give the role in all projects, future ones too")
 	_ = cmd.RegisterFlagCompletionFunc("room", opts.completeRooms())
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
@@ -121,6 +123,9 @@ func newInvitationsListCommand(opts *options) *cobra.Command {
 				}
 				if i.Room != nil {
 					room = i.Room.Name
+				}
+				if i.RoomRole == "guest" {
+					room += " (as a guest)"
 				}
 				return []string{i.Email, role, project, room, i.CreatedByName, opts.out.when(&i.ExpiresAt), i.ID}
 			},

@@ -33,7 +33,8 @@ email and password. A person is named by email, name, id or a unique beginning o
 }
 
 func newPeopleListCommand(opts *options) *cobra.Command {
-	return &cobra.Command{
+	var invited bool
+	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List people",
 		Example: `  signalbox people list
@@ -44,7 +45,11 @@ func newPeopleListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				return fetchAll[shape.Person](cmd.Context(), c, "/people", nil)
+				query := url.Values{}
+				if invited {
+					query.Set("by_room_invitation", "true")
+				}
+				return fetchAll[shape.Person](cmd.Context(), c, "/people", query)
 			},
 			header: []string{"NAME", "EMAIL", "ROLE", "KIND", "STATE", "CREATED", "ID"},
 			row: func(p shape.Person) []string {
@@ -52,6 +57,8 @@ func newPeopleListCommand(opts *options) *cobra.Command {
 			},
 		}),
 	}
+	cmd.Flags().BoolVar(&invited, "by-room-invitation", false, "only accounts that a room's invitation created")
+	return cmd
 }
 
 func newPeopleShowCommand(opts *options) *cobra.Command {
@@ -87,7 +94,7 @@ func (o *options) showPerson(p record[shape.Person]) error {
 }
 
 // personRoles are the roles of people (not of API keys).
-var personRoles = []string{"user", "admin"}
+var personRoles = []string{"guest", "user", "admin"}
 
 func newPeopleCreateCommand(opts *options) *cobra.Command {
 	var (
@@ -127,7 +134,7 @@ other users of the machine can see. Role admin may do everything to rooms and ag
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name shown in rooms (default: the email's part before @)")
 	role = "user"
-	cmd.Flags().Var(&oneOf{into: &role, words: personRoles}, "role", "user or admin")
+	cmd.Flags().Var(&oneOf{into: &role, words: personRoles}, "role", "guest, user or admin")
 	cmd.Flags().BoolVar(&withPassword, "password", false, "set a password: asked for, or the first line of stdin")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(personRoles, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
@@ -213,7 +220,9 @@ never from the arguments, which other users of the machine can see.`,
 func newPeopleRoleCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "role PERSON ROLE",
-		Short: "Make a person a user or an admin",
+		Short: "Make a person a guest, a user or an admin",
+		Long: `Set a person's role in rooms. A guest reads and posts in the rooms they are in and changes nothing; their room agents are
+refused. A user also sees and changes public rooms, and has rooms and agents of their own. An admin manages all of them.`,
 		Example: `  signalbox people role ben@example.com admin
   signalbox people role ben@example.com user --json`,
 		Args: cobra.ExactArgs(2),

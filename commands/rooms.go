@@ -33,6 +33,7 @@ which the server makes at its first start; rooms say --as EMAIL speaks as somebo
 
 func newRoomsListCommand(opts *options) *cobra.Command {
 	var archived bool
+	var person string
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List rooms",
@@ -48,6 +49,13 @@ func newRoomsListCommand(opts *options) *cobra.Command {
 				if archived {
 					query.Set("include_archived", "true")
 				}
+				if person != "" {
+					id, err := c.find(cmd.Context(), kindPerson, person)
+					if err != nil {
+						return nil, err
+					}
+					query.Set("person", id)
+				}
 				return fetchAll[shape.Room](cmd.Context(), c, "/rooms", query)
 			},
 			header: []string{"NAME", "STATE", "TYPE", "VISIBLE TO", "ITEMS", "CREATED", "ID"},
@@ -58,6 +66,8 @@ func newRoomsListCommand(opts *options) *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&archived, "archived", false, "include archived rooms")
+	cmd.Flags().StringVar(&person, "person", "", "only the rooms that this person is in: email, name or id")
+	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
 	return cmd
 }
 
@@ -113,9 +123,9 @@ func (o *options) showRoom(r record[shape.RoomDetail]) error {
 		o.out.text("")
 		rows := make([][]string, 0, len(r.V.People))
 		for _, p := range r.V.People {
-			rows = append(rows, []string{p.Name, p.Email, yesNo(p.Manager), o.out.when(&p.JoinedAt)})
+			rows = append(rows, []string{p.Name, p.Email, yesNo(p.Manager), o.out.when(&p.JoinedAt), yesNo(p.Guest)})
 		}
-		if err := o.out.table([]string{"PERSON", "EMAIL", "MANAGER", "JOINED"}, rows); err != nil {
+		if err := o.out.table([]string{"PERSON", "EMAIL", "MANAGER", "JOINED", "GUEST"}, rows); err != nil {
 			return err
 		}
 	}

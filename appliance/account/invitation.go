@@ -19,13 +19,14 @@ type NewInvitation struct {
 	Email     string
 	Role      agent.Role // "": an account for rooms alone
 	ProjectID *uuid.UUID // nil: all projects
-	RoomID    uuid.UUID  // a room that it leads into, or uuid.Nil
+	RoomID    uuid.UUID  // a room that it leads into, as a guest; or uuid.Nil
 }
 
 // Invite makes an invitation, in place of an earlier one to the same address, project and room. Forbidden when it would give more
 // than its maker has.
 func (s *Service) Invite(ctx context.Context, who agent.Principal, n NewInvitation) (l Link, err error) {
-	l = Link{Purpose: ForInvitation, Role: n.Role, ProjectID: n.ProjectID, RoomID: n.RoomID, MadeBy: who.ID, maker: who}
+	l = Link{Purpose: ForInvitation, Role: n.Role, ProjectID: n.ProjectID, RoomID: n.RoomID, MadeBy: who.ID, maker: who,
+		Guest: n.RoomID != uuid.Nil}
 	if l.Email, err = identity.CleanEmail(n.Email); err != nil {
 		return Link{}, err
 	}
@@ -38,6 +39,9 @@ func (s *Service) Invite(ctx context.Context, who agent.Principal, n NewInvitati
 	err = s.p.Store.Update(ctx, "invite", func(tx *store.Tx) (err error) {
 		if err := l.check(tx); err != nil {
 			return err
+		}
+		if l.Role == "" && l.RoomID == uuid.Nil && l.Person.Role == room.RoleGuest && l.Person.HasPassword {
+			return fault.Field("email", "is a guest's, and an invitation does not change that; promote them to user instead")
 		}
 		if n.ProjectID != nil {
 			if l.projectNo, l.Project, err = activeProject(tx, *n.ProjectID); fault.Is(err, fault.NotFound) {
@@ -102,17 +106,18 @@ func (s *Service) RevokeInvitation(ctx context.Context, who agent.Principal, id 
 }
 
 // Accept uses an invitation. A newcomer chooses name and password. Whoever has a password must give it: the link alone opens
-// no account, since its maker knows it too.
+// no account, since its maker knows it too. An account that exists keeps its role in rooms.
 func (s *Service) Accept(ctx context.Context, code secret.Text, name string, password, factor secret.Text) (Entry, error) {
 	l, err := s.Open(ctx, code)
 	if err != nil {
 		return Entry{}, err
 	}
-	c, err := s.claim(ctx, identity.NewPerson{Name: name, Email: l.Email, Password: password, Role: room.RoleUser})
+	c, err := s.claim(ctx, identity.NewPerson{Name: name, Email: l.Email, Password: password})
 	if err != nil {
 		return Entry{}, err
 	}
 	return s.redeem(ctx, code, factor, ForInvitation, func(tx *store.Tx, l Link) (Entry, error) {
+		c.Role, c.ByRoomInvitation = l.RoomRole(), l.RoomID != uuid.Nil
 		p, err := s.settle(ctx, tx, l.maker, c)
 		if err == nil && l.Role != "" {
 			err = s.grant(tx, l.maker, p, l.Role, l.ProjectID)
@@ -128,6 +133,15 @@ func (s *Service) Accept(ctx context.Context, code secret.Text, name string, pas
 		}
 		return s.beginFor(ctx, tx, p)
 	})
+}
+
+// RoomRole is the role in rooms of an account that the invitation creates. A guest who may invite to a project gives no more
+// than they have.
+func (l Link) RoomRole() room.Role {
+	if l.Guest || l.maker.RoomGuest {
+		return room.RoleGuest
+	}
+	return room.RoleUser
 }
 
 // checkRoom reads the room that an invitation leads into, and refuses it unless its maker could add people there now.

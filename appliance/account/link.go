@@ -53,6 +53,7 @@ type Link struct {
 	Project     string     // its slug
 	RoomID      uuid.UUID  // that an invitation leads into, or uuid.Nil
 	Room        string     // its name
+	Guest       bool       // an account that the invitation creates is a guest's
 	MadeBy      string     // id of a principal
 	CreatedAt   time.Time
 	ExpiresAt   time.Time

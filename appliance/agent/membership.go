@@ -51,6 +51,14 @@ func MayMakeRoomAdmin(who Principal) error {
 	return nil
 }
 
+// MayMakeRoomUser refuses guests and their keys, to whom a role in projects would else give an account that is no guest's.
+func MayMakeRoomUser(who Principal) error {
+	if who.RoomGuest {
+		return fault.New(fault.Forbidden, "a guest may create or manage only other guests")
+	}
+	return nil
+}
+
 // MayActAs decides whether a principal has all that a person has. Whatever opens a way into an account, as setting its
 // password does, must ask: else it would be a way to the account's rights.
 func MayActAs(tx store.Reader, who Principal, person uuid.UUID) error {
@@ -72,6 +80,9 @@ func MayActAs(tx store.Reader, who Principal, person uuid.UUID) error {
 	}
 	if p.roomAdmin {
 		return MayMakeRoomAdmin(who)
+	}
+	if !p.roomGuest {
+		return MayMakeRoomUser(who)
 	}
 	return nil
 }

@@ -9,14 +9,14 @@ import (
 
 // personRow is what rights need to know of a person. The rooms plane keeps people.
 type personRow struct {
-	no                           int64
-	name                         string
-	builtIn, roomAdmin, disabled bool
+	no                                      int64
+	name                                    string
+	builtIn, roomAdmin, roomGuest, disabled bool
 }
 
 func personByID(tx store.Reader, id uuid.UUID) (p personRow, err error) {
-	err = tx.QueryRow(`SELECT person_no, name, kind <> 'person', role = 'admin', disabled_at IS NOT NULL FROM people WHERE id = ?`, id).
-		Scan(&p.no, &p.name, &p.builtIn, &p.roomAdmin, &p.disabled)
+	err = tx.QueryRow(`SELECT person_no, name, kind <> 'person', role = 'admin', guest, disabled_at IS NOT NULL FROM people WHERE id = ?`, id).
+		Scan(&p.no, &p.name, &p.builtIn, &p.roomAdmin, &p.roomGuest, &p.disabled)
 	return p, err
 }
 

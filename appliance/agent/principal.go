@@ -40,6 +40,7 @@ type Principal struct {
 	PersonID  uuid.UUID // who it is, or whose key; uuid.Nil: nobody
 	Grants    []Grant   // with a PersonID: one for each membership, for a key cut down to what the key allows
 	RoomAdmin bool      // that person is an admin of rooms, which gives nothing in projects
+	RoomGuest bool      // that person is a guest in rooms, which takes nothing away in projects
 
 	ExpiresAt time.Time // of the credential; zero: never
 	SourceIP  string    // resolved client address; "" on the unix socket
@@ -113,7 +114,7 @@ func PersonPrincipal(tx store.Reader, id uuid.UUID) (Principal, error) {
 	if err != nil {
 		return Principal{}, err
 	}
-	who := Principal{Kind: KindPerson, ID: id.String(), Name: p.name, PersonID: id, RoomAdmin: p.roomAdmin}
+	who := Principal{Kind: KindPerson, ID: id.String(), Name: p.name, PersonID: id, RoomAdmin: p.roomAdmin, RoomGuest: p.roomGuest}
 	for _, m := range memberships {
 		who.Grants = append(who.Grants, m.grant())
 	}
@@ -150,7 +151,7 @@ func (k APIKey) principal(tx store.Reader) (Principal, error) {
 		return Principal{}, err
 	}
 	own := Grant{ProjectID: k.ProjectID, Role: k.Role, Scopes: k.Scopes}
-	who.PersonID, who.RoomAdmin = owner.PersonID, owner.RoomAdmin
+	who.PersonID, who.RoomAdmin, who.RoomGuest = owner.PersonID, owner.RoomAdmin, owner.RoomGuest
 	for _, limit := range owner.Grants {
 		if g, ok := own.within(limit); ok {
 			who.Grants = append(who.Grants, g)

@@ -25,6 +25,7 @@ type Actor struct {
 	Name    string
 	OwnerNo int64 // whose rights it has: the agent's owner, the person itself; 0: nobody's
 	Admin   bool  // those rights are an admin's (rooms A.6)
+	Guest   bool  // they are a guest's: see permission.go
 }
 
 // Platform is the server itself.
@@ -53,6 +54,7 @@ type Role string
 
 // The roles.
 const (
+	RoleGuest Role = "guest"
 	RoleUser  Role = "user"
 	RoleAdmin Role = "admin"
 )
@@ -68,9 +70,12 @@ type Person struct {
 	DisabledAt  *time.Time
 	CreatedAt   time.Time
 	UpdatedAt   time.Time
+
+	ByRoomInvitation bool // a room's invitation created the account
 }
 
 // Actor is the person as whoever does something.
 func (p Person) Actor() Actor {
-	return Actor{Kind: KindPerson, No: p.No, ID: p.ID, Name: p.Name, OwnerNo: p.No, Admin: p.Role == RoleAdmin}
+	return Actor{Kind: KindPerson, No: p.No, ID: p.ID, Name: p.Name, OwnerNo: p.No, Admin: p.Role == RoleAdmin,
+		Guest: p.Role == RoleGuest}
 }

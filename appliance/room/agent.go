@@ -58,7 +58,8 @@ type Agent struct {
 	OwnerID       uuid.UUID // uuid.Nil: nobody
 	OwnerName     string
 	OwnerAdmin    bool
-	Suspended     bool  // its owner was disabled: its key proves nothing
+	OwnerGuest    bool
+	Suspended     bool  // its owner is disabled or a guest: its key proves nothing
 	ParentNo      int64 // 0: none
 	Type          string
 	Description   string
@@ -77,7 +78,7 @@ type Agent struct {
 
 // Actor is the agent as whoever does something.
 func (a Agent) Actor() Actor {
-	return Actor{Kind: KindAgent, No: a.No, ID: a.ID, Name: a.Name, OwnerNo: a.OwnerNo, Admin: a.OwnerAdmin}
+	return Actor{Kind: KindAgent, No: a.No, ID: a.ID, Name: a.Name, OwnerNo: a.OwnerNo, Admin: a.OwnerAdmin, Guest: a.OwnerGuest}
 }
 
 // Status is how an agent is told to be (rooms H.7).

@@ -59,21 +59,6 @@ type Ref struct {
 // Ref of the room.
 func (r Room) Ref() Ref { return Ref{r.No, r.ID, r.Name} }
 
-// MayRead, MayWrite and MayDelete are the ownership rule (rooms A.6).
-func (r Room) MayRead(a Actor) bool {
-	return a.Admin || r.ReadVisibility == Public || r.ownedBy(a)
-}
-
-// MayWrite reports whether the actor may edit, invite and attach.
-func (r Room) MayWrite(a Actor) bool {
-	return a.Admin || r.WriteVisibility == Public || r.ownedBy(a)
-}
-
-// MayDelete reports whether the actor may delete.
-func (r Room) MayDelete(a Actor) bool { return a.Admin || r.ownedBy(a) }
-
-func (r Room) ownedBy(a Actor) bool { return r.OwnerNo != 0 && a.OwnerNo == r.OwnerNo }
-
 // Member is an agent in a room.
 type Member struct {
 	Agent          Agent

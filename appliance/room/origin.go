@@ -5,6 +5,7 @@ import "context"
 // Origin is where a request came from, for the audit log.
 type Origin struct {
 	Principal string // credential that acts for a person, such as the id of an API key; "": the actor itself
+	KeyName   string // of that credential, if it is an API key
 	SourceIP  string
 	UserAgent string
 }

@@ -47,5 +47,5 @@ func RefusedCode(err error) string {
 // ErrAgentDeleted ends what a deleted agent had open (rooms A.4).
 var ErrAgentDeleted = fault.New(fault.Unauthenticated, "the agent was deleted")
 
-// ErrAgentSuspended refuses an agent of a disabled person, and ends what it had open.
-var ErrAgentSuspended = fault.New(fault.Unauthenticated, "the owner of this agent is disabled")
+// ErrAgentSuspended refuses an agent of a disabled person or of a guest, and ends what it had open.
+var ErrAgentSuspended = fault.New(fault.Unauthenticated, "the owner of this agent is disabled or is a guest")

@@ -14,7 +14,7 @@ func RoomVisible(tx store.Reader, by Actor, id uuid.UUID) (visible bool, err err
 }
 
 // VisibleSQL holds for the rooms r that somebody who is no admin may know of. It takes VisibleArgs.
-const VisibleSQL = `(r.read_visibility = 'public' OR r.owner_no = ?
+const VisibleSQL = `(NOT ? AND (r.read_visibility = 'public' OR r.owner_no = ?)
 	OR EXISTS (SELECT 1 FROM room_members m WHERE m.room_no = r.room_no AND m.room_agent_no = ?)
 	OR EXISTS (SELECT 1 FROM room_people m WHERE m.room_no = r.room_no AND m.person_no = ?))`
 
@@ -24,5 +24,10 @@ func VisibleArgs(by Actor) []any {
 	if by.Kind == KindAgent {
 		agent = by.No
 	}
-	return []any{by.OwnerNo, agent, by.OwnerNo}
+	return []any{by.Guest, by.OwnerNo, agent, by.OwnerNo}
 }
+
+// AgentVisibleSQL holds for the agents a that somebody may know of: all of them, but for a guest only those in their rooms. It
+// takes the actor's Guest and OwnerNo.
+const AgentVisibleSQL = `(NOT ? OR a.room_agent_no IN
+	(SELECT m.room_agent_no FROM room_people me JOIN room_members m ON m.room_no = me.room_no WHERE me.person_no = ?))`

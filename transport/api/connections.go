@@ -120,7 +120,7 @@ func (a *API) listConnections(w http.ResponseWriter, c *call) error {
 	}
 	var infos []connection.Info
 	if q.values.Has("agent") {
-		ag, err := a.Rooms.Identity.Agent(c.Context(), agentID)
+		ag, err := a.agentSeen(c, agentID)
 		if err != nil {
 			return err
 		}

@@ -157,12 +157,12 @@ const docsShapes = `
 | transition record | type, cursor, seq, at, event, status, detail, command |
 | event record | type, cursor, event |
 | Room | id, name, description, instructions, channel_type, chat, owner, group, read_visibility, write_visibility, internal_only, head, archived_at, created_at, updated_at |
-| RoomDetail | Room and members, people, roles, links, you (person_id, name, member, may_change, manages, may_delete), limits (files, file_bytes). A member: agent_id, name, alias, listening, role, status, addressable, owner_only, open_command, reacts_to, deaf, joined_position, joined_at. A person: person_id, name, email, manager, joined_at |
+| RoomDetail | Room and members, people, roles, links, you (person_id, name, member, may_change, manages, may_delete), limits (files, file_bytes). A member: agent_id, name, alias, listening, role, status, addressable, owner_only, open_command, reacts_to, deaf, joined_position, joined_at. A person: person_id, name, email (empty for a guest who asks), manager, guest, joined_at |
 | RoomItem | id, room_id, position, kind (message, command, room_join), sender (kind, id, name), on_behalf_of, body, thread_id, attachments, automatic, at; in a page, request_id of the caller's own |
 | item record | type, cursor, item |
 | RoomAgent | id, name, display_name, icon_url, description, owner, type, connector_type, connection_model, command_capabilities, status, connections, addressable (everybody, owner, some), owner_only, open_command, reacts_to, deaf (array of code, text: why it would not react), policy, key_set_at, created_at, updated_at |
 | Connection | id, connection_id (the same), agent, scope, filter, spawn_capable, cursor, processed, head, lag, generation, claims, placements, transport, attached, held, last_beat_at, last_beat_age_ms, beats, protocol, declared, client, client_version, opened_at, attached_at, role_lease |
-| Person | id, name, email, kind (person, operator, bootstrap), role, has_password, disabled_at, created_at, updated_at |
+| Person | id, name, email, kind (person, operator, bootstrap), role (guest, user, admin), has_password, disabled_at, created_at, updated_at, by_room_invitation (a room's invitation created the account) |
 | Daemon | id, name, state (online, offline, paused), attached (a socket is open), role, software, version, capabilities, generation, state_epoch, remote, clock_skew_ms, registered_at, last_seen_at, offline_at, first_seen_at |
 | Alert | id, kind, detail, daemon_id, job_id, times, raised_at, last_at, cleared_at |
 | ArchiveError | code, retryable, message, details (texts); the message says what to do about it |

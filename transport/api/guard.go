@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
 	"signalbox/transport"
 )
 
@@ -86,6 +87,9 @@ func (a *API) place(rt route, c *call) error {
 
 // authorize checks what the table asks of a caller. project counts only for a route inside one.
 func (rt route) authorize(who agent.Principal, project uuid.UUID) error {
+	if who.RoomGuest && rt.createsInRooms() {
+		return room.ErrGuest
+	}
 	if who.Kind == agent.KindPerson && rt.personal() {
 		return nil
 	}

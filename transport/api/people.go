@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
@@ -16,7 +17,7 @@ import (
 func showPerson(p *room.Person) shape.Person {
 	return shape.Person{ID: p.ID.String(), Name: p.Name, Email: p.Email, Kind: string(p.Kind), Role: string(p.Role),
 		HasPassword: p.HasPassword, DisabledAt: maybe(p.DisabledAt), CreatedAt: shape.Time(p.CreatedAt),
-		UpdatedAt: shape.Time(p.UpdatedAt)}
+		UpdatedAt: shape.Time(p.UpdatedAt), ByRoomInvitation: p.ByRoomInvitation}
 }
 
 // peopleAdmin is the caller as an admin: who manages people is decided by grants, never by a role in rooms.
@@ -36,6 +37,11 @@ func (a *API) personNamed(ctx context.Context, text string) (room.Person, error)
 }
 
 func (a *API) listPeople(w http.ResponseWriter, c *call) error {
+	q := c.query()
+	invited := q.flag("by_room_invitation", false)
+	if err := q.err(); err != nil {
+		return err
+	}
 	ctx, _, err := a.actor(c) // so that it is there to be listed
 	if err != nil {
 		return err
@@ -44,6 +50,7 @@ func (a *API) listPeople(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
+	people = slices.DeleteFunc(people, func(p room.Person) bool { return invited && !p.ByRoomInvitation })
 	return reply(w, c, http.StatusOK, each(people, showPerson))
 }
 
@@ -63,9 +70,12 @@ func (a *API) createPerson(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	if n.Role == room.RoleAdmin {
-		if err := agent.MayMakeRoomAdmin(c.who); err != nil {
-			return err
-		}
+		err = agent.MayMakeRoomAdmin(c.who)
+	} else if n.Role != room.RoleGuest {
+		err = agent.MayMakeRoomUser(c.who)
+	}
+	if err != nil {
+		return err
 	}
 	p, err := a.Rooms.Identity.CreatePerson(ctx, by, n)
 	if err != nil {
@@ -129,10 +139,12 @@ func (a *API) setPersonRole(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := agent.MayMakeRoomAdmin(c.who); err != nil {
-		return err
+	var p room.Person
+	if err = agent.MayMakeRoomAdmin(c.who); err == nil {
+		p, err = a.Rooms.Identity.SetRole(ctx, by, id, role)
+	} else if role == room.RoleUser && agent.MayMakeRoomUser(c.who) == nil {
+		p, err = a.Rooms.Identity.PromoteGuest(ctx, by, id)
 	}
-	p, err := a.Rooms.Identity.SetRole(ctx, by, id, role)
 	if err != nil {
 		return err
 	}

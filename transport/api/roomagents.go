@@ -54,7 +54,7 @@ func (a *API) listRoomAgents(w http.ResponseWriter, c *call) error {
 	}
 	ctx, out := c.Context(), []shape.RoomAgent{}
 	if !q.values.Has("room") {
-		err = a.eachRoomAgent(ctx, func(g *room.Agent) error {
+		err = a.eachRoomAgent(ctx, seen.by, func(g *room.Agent) error {
 			rooms, err := a.Rooms.Identity.AgentRooms(ctx, g.No)
 			out = append(out, a.overall(seen, g, rooms))
 			return err
@@ -137,7 +137,7 @@ func (a *API) roomAgent(c *call) (room.Agent, error) {
 	if err != nil {
 		return room.Agent{}, err
 	}
-	return a.Rooms.Identity.Agent(c.Context(), id)
+	return a.agentSeen(c, id)
 }
 
 func (a *API) replyRegistered(w http.ResponseWriter, c *call, status int, r identity.Registered) error {

@@ -18,7 +18,7 @@ const maxRoomList = 5000
 
 func (a *API) listRooms(w http.ResponseWriter, c *call) error {
 	q := c.query()
-	f := directory.Filter{IncludeArchived: q.flag("include_archived", false), Group: q.text("group", maxPrefix)}
+	f := directory.Filter{IncludeArchived: q.flag("include_archived", false), Group: q.text("group", maxPrefix), Member: q.id("person")}
 	if err := q.err(); err != nil {
 		return err
 	}

@@ -17,8 +17,8 @@ import (
 // roomsResource is the resource of the scopes of the rooms plane.
 const roomsResource = "rooms"
 
-func agentPage(after string) identity.AgentFilter {
-	return identity.AgentFilter{After: after, Limit: identity.MaxAgentPage}
+func agentPage(by room.Actor, after string) identity.AgentFilter {
+	return identity.AgentFilter{SeenBy: by, After: after, Limit: identity.MaxAgentPage}
 }
 
 func (a *API) getItem(w http.ResponseWriter, c *call) error {
@@ -80,7 +80,7 @@ func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts,
 	if f.Item, f.Room, err = a.roomOfItem(ctx, by, itemID); err != nil {
 		return f, nil, err
 	}
-	if f.Agent, err = a.Rooms.Identity.Agent(ctx, agentID); err != nil {
+	if f.Agent, err = a.Rooms.Identity.AgentSeenBy(ctx, by, agentID); err != nil {
 		return f, nil, err
 	}
 	members, _, err := a.Rooms.Directory.Members(ctx, f.Room.ID)

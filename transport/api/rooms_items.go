@@ -230,11 +230,11 @@ func (a *API) streamItems(w http.ResponseWriter, c *call) error {
 	})
 }
 
-// eachRoomAgent calls fn for every agent by name.
-func (a *API) eachRoomAgent(ctx context.Context, fn func(*room.Agent) error) error {
+// eachRoomAgent calls fn for every agent that the actor may know of, by name.
+func (a *API) eachRoomAgent(ctx context.Context, by room.Actor, fn func(*room.Agent) error) error {
 	var after string
 	for {
-		agents, more, err := a.Rooms.Identity.Agents(ctx, agentPage(after))
+		agents, more, err := a.Rooms.Identity.Agents(ctx, agentPage(by, after))
 		if err != nil {
 			return err
 		}

@@ -138,13 +138,16 @@ func (a *API) match(c *call, kind string, m *matcher) error {
 		}
 		return err
 	case "room_agent":
-		return a.eachRoomAgent(ctx, func(ag *room.Agent) error {
+		return a.eachRoomAgent(ctx, by, func(ag *room.Agent) error {
 			m.add(ag.ID.String(), ag.Name, ag.Name)
 			return nil
 		})
 	case "person":
 		m.anyCase = true
 		if !by.Admin && agent.Authorize(c.who, "users", false, agent.Viewer, nil) != nil {
+			if by.Guest { // adds nobody to a room, so has nobody to look up
+				return nil
+			}
 			m.hex = "" // ids begin with the time, so their beginnings would list everybody
 		}
 		people, err := a.Rooms.Identity.People(ctx)

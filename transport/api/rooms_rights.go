@@ -15,7 +15,11 @@ import (
 // the admin socket act as the operator person, with an admin's rights that this person alone does not have: scope and role have
 // decided for them. The context carries the caller to the audit rows.
 func (a *API) actor(c *call) (context.Context, room.Actor, error) {
-	ctx := room.WithOrigin(c.Context(), room.Origin{Principal: c.who.ID, SourceIP: c.who.SourceIP, UserAgent: c.who.UserAgent})
+	from := room.Origin{Principal: c.who.ID, SourceIP: c.who.SourceIP, UserAgent: c.who.UserAgent}
+	if c.who.Kind == agent.KindAPIKey {
+		from.KeyName = c.who.Name
+	}
+	ctx := room.WithOrigin(c.Context(), from)
 	if c.who.Personal() {
 		p, err := a.Rooms.Identity.Person(ctx, c.who.PersonID)
 		return ctx, p.Actor(), err
@@ -32,6 +36,21 @@ func mayInRooms(who agent.Principal, write bool, role agent.Role) error {
 		return nil
 	}
 	return agent.Authorize(who, roomsResource, write, role, nil)
+}
+
+// createsInRooms reports whether the route creates a room, an agent or a key. The services refuse that to guests; the guard
+// knows it too, so that the console does not offer it.
+func (rt route) createsInRooms() bool {
+	return rt.resource == roomsResource && rt.write && !strings.Contains(rt.path, "{")
+}
+
+// agentSeen finds an agent that the caller may know of.
+func (a *API) agentSeen(c *call, id uuid.UUID) (room.Agent, error) {
+	ctx, by, err := a.actor(c)
+	if err != nil {
+		return room.Agent{}, err
+	}
+	return a.Rooms.Identity.AgentSeenBy(ctx, by, id)
 }
 
 // ownedBy is the person to whose things the actor is held; 0 for an admin.

@@ -25,7 +25,7 @@ func roomsRoutes() []route {
 		read("GET", "/resolve", (*API).resolveNamed, doc{query: "`kind` room, room_agent, person, connection or registration_key (admin); `text`: a whole " +
 			"name, email or id (people in any case), or at least 4 hex digits of the beginning of an id",
 			answer: "200 `{matches: [{id, name}]}`, at most 10; the beginnings of ids only when nothing matches whole"}),
-		read("GET", "/rooms", (*API).listRooms, doc{query: "`include_archived=true`, `group` id or name", answer: "200 array of Room, by name"}),
+		read("GET", "/rooms", (*API).listRooms, doc{query: "`include_archived=true`, `group` id or name, `person` id: only the rooms that this person is in", answer: "200 array of Room, by name"}),
 		write("POST", "/rooms", (*API).createRoom, doc{body: "`name`; optional `description`, `instructions`, `channel_type` channel_public or " +
 			"channel_private, " + visibilities + ", `group`, `agent_ids`, `person_ids`, `listening`, `request_id` (idempotency key)",
 			answer: "201 RoomDetail. The operator person owns it and is in it"}),
@@ -131,12 +131,12 @@ func peopleRoutes() []route {
 	}
 	return []route{
 		{method: "GET", path: "/people", where: everywhere, resource: "users", role: agent.Viewer, handle: (*API).listPeople,
-			doc: doc{group: groupPeople, answer: "200 array of Person"}},
-		write("POST", "/people", (*API).createPerson, doc{body: "`name`, `email`; optional `password`, `role` user or admin", answer: "201 Person; 409 for a taken email"}),
+			doc: doc{group: groupPeople, query: "`by_room_invitation=true`: only accounts that a room's invitation created", answer: "200 array of Person"}},
+		write("POST", "/people", (*API).createPerson, doc{body: "`name`, `email`; optional `password`, `role` guest, user or admin", answer: "201 Person; 409 for a taken email"}),
 		{method: "GET", path: "/people/{id}", where: everywhere, resource: "users", role: agent.Viewer, handle: (*API).getPerson,
 			doc: doc{group: groupPeople, answer: "200 Person"}},
 		write("PUT", "/people/{id}/password", (*API).setPassword, doc{body: "`password`", answer: "204; its sessions end"}),
-		write("PUT", "/people/{id}/role", (*API).setPersonRole, doc{body: "`role` user or admin", answer: "200 Person"}),
+		write("PUT", "/people/{id}/role", (*API).setPersonRole, doc{body: "`role` guest, user or admin", answer: "200 Person"}),
 		write("POST", "/people/{id}/disable", (*API).disablePerson, doc{query: "`hand_over_to`: id of the person who gets its agents and registration keys",
 			answer: "200 Person, also when repeated; its sessions end, and agents and keys that it keeps are refused until it is enabled"}),
 		write("POST", "/people/{id}/enable", (*API).enablePerson, doc{answer: "200 Person, also when repeated"}),

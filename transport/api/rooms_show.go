@@ -37,7 +37,7 @@ func showReason(r *explain.Reason) shape.DeafReason {
 
 func showPersonMember(m *room.PersonMember) shape.PersonMember {
 	return shape.PersonMember{PersonID: m.Person.ID.String(), Name: m.Person.Name, Email: m.Person.Email, Manager: m.Manager,
-		JoinedAt: shape.Time(m.JoinedAt)}
+		Guest: m.Person.Role == room.RoleGuest, JoinedAt: shape.Time(m.JoinedAt)}
 }
 
 func showLink(l *directory.LinkView) shape.Link {
@@ -139,6 +139,11 @@ func (a *API) detail(ctx context.Context, by room.Actor, r *room.Room) (shape.Ro
 	holders := a.Rooms.Connections.RoleHolders(r.No)
 	out.Members = each(members, func(m *room.Member) shape.Member { return a.showMember(r, m, holders) })
 	out.People, out.You = each(people, showPersonMember), standing(by, r, people)
+	for i := range out.People {
+		if by.Guest && people[i].Person.No != by.No { // a guest knows the others by name only
+			out.People[i].Email = ""
+		}
+	}
 	out.Limits = shape.MediaLimits{Files: a.Rooms.Media.MaxFiles(), FileBytes: a.Rooms.Media.MaxFile()}
 	if out.Roles, err = a.roles(ctx, r); err != nil {
 		return out, err

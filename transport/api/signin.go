@@ -29,11 +29,11 @@ func signInRoutes() []route {
 		{method: "DELETE", path: "/sessions/{id}", where: everywhere, resource: "auth", write: true, role: agent.Admin,
 			handle: (*API).endSignIn, doc: doc{group: groupSignIn, answer: "204; 404 when it has ended"}},
 		{method: "GET", path: "/invitations", where: own, resource: "memberships", role: agent.Admin, handle: (*API).listInvitations,
-			doc: doc{group: groupSignIn, answer: "200 array of the open `{id, email, role, project_id, project_slug, room, created_by, " +
-				"created_by_name, created_at, expires_at}`. `room` is null unless the caller may read it"}},
+			doc: doc{group: groupSignIn, answer: "200 array of the open `{id, email, role, project_id, project_slug, room, room_role, created_by, " +
+				"created_by_name, created_at, expires_at}`. `room` is null unless the caller may read it; `room_role` (guest or user) is that of an account that it creates"}},
 		{method: "POST", path: "/invitations", where: own, resource: "memberships", write: true, role: agent.Admin,
 			handle: (*API).createInvitation,
-			doc: doc{group: groupSignIn, body: "`email`; optional `role` (absent: rooms only), `project_id` (absent: all projects) and `room_id` (a room that the caller manages)",
+			doc: doc{group: groupSignIn, body: "`email`; optional `role` (absent: rooms only), `project_id` (absent: all projects) and `room_id` (a room that the caller manages; a newcomer becomes a guest)",
 				answer: "201 the same and `url`, which works once within 7 days. A key also needs `users:write` in all projects, and " +
 					"the scopes of the role"}},
 		{method: "DELETE", path: "/invitations/{id}", where: own, resource: "memberships", write: true, role: agent.Admin,
@@ -124,7 +124,7 @@ func (a *API) endSignIn(w http.ResponseWriter, c *call) error {
 
 func showInvitation(l *account.Link) shape.Invitation {
 	out := shape.Invitation{ID: l.ID.String(), Email: l.Email, Role: optional.Of(string(l.Role)), ProjectSlug: optional.Of(l.Project),
-		CreatedBy: l.MadeBy, CreatedByName: l.Maker(), CreatedAt: shape.Time(l.CreatedAt), ExpiresAt: shape.Time(l.ExpiresAt)}
+		RoomRole: string(l.RoomRole()), CreatedBy: l.MadeBy, CreatedByName: l.Maker(), CreatedAt: shape.Time(l.CreatedAt), ExpiresAt: shape.Time(l.ExpiresAt)}
 	if l.ProjectID != nil {
 		out.ProjectID = optional.Of(l.ProjectID.String())
 	}

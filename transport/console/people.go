@@ -17,6 +17,7 @@ func peopleRoutes() []route {
 		show("/people/{id}", personPage),
 		dialog("/people/{id}/access", personAccessForm),
 		dialog("/people/{id}/rooms", personRoomsForm),
+		act("/people/{id}/promote", promoteGuest),
 		dialog("/people/{id}/hand-over", handOverForm),
 		act("/people/{id}/disable", switchPerson("disable", "enable", " is disabled and signed out.")),
 		act("/people/{id}/enable", switchPerson("enable", "disable", " is enabled again.")),
@@ -100,6 +101,7 @@ type personView struct {
 	Memberships    []membershipRow
 	Give, RoomRole []action
 	Links          []link
+	Rooms          []shape.Room // that they are in and the visitor may know of
 }
 
 func personPage(v *visit) (*page, error) {
@@ -121,6 +123,12 @@ func personPage(v *visit) (*page, error) {
 	}
 	if !isBuiltIn(data.Person) && v.managesRoomAdmins(id) == nil {
 		data.RoomRole = []action{{Label: "Change role…", URL: v.url("people", id, "rooms")}}
+	}
+	if data.Role == "guest" && v.may(http.MethodPut, path("people", id, "role")) && agent.MayMakeRoomUser(v.who) == nil {
+		data.RoomRole = append(data.RoomRole, action{Label: "Promote to user", URL: v.url("people", id, "promote"), Post: true})
+	}
+	if err := v.getIfAllowed(query("/rooms", "person", id, "include_archived", true), &data.Rooms); err != nil {
+		return nil, err
 	}
 	for _, l := range []struct{ label, api, page, by string }{{"Sessions", "/sessions", "sessions", "person_id"},
 		{"API keys", "/api-keys", "keys", "person_id"}, {"Activity", "/audit", "audit", "user_id"}} {
@@ -192,10 +200,17 @@ func personAccessForm(v *visit) (*form, error) {
 	}, cmp.Or(err, v.need(http.MethodPost, "/memberships"))
 }
 
+func promoteGuest(v *visit) (*page, error) {
+	var p shape.Person
+	err := v.call(http.MethodPut, path("people", v.PathValue("id"), "role"), map[string]any{"role": "user"}, &p)
+	return done(v.url("people", p.ID), p.Name+" is now a user."), err
+}
+
 func personRoomsForm(v *visit) (*form, error) {
 	p, back, err := v.personOfPath()
 	return &form{Title: "Role of " + p.Name + " in rooms", Verb: "Change role", Cancel: back, CLI: cli("people", "role", p.Email, p.Role),
 		Fields: []field{{Name: "role", Label: "Role", Kind: "radio", Value: p.Role, Required: true, Options: []option{
+			{"guest", "Guest", "Reads and posts in the rooms they are in, and changes nothing. Their room agents stop working."},
 			{"user", "User", "Sees public rooms and their own."},
 			{"admin", "Admin", "Reads and manages every room, private chats included. Gives no access to projects."}}}},
 		Do: func() (*page, error) {

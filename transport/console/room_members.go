@@ -37,7 +37,7 @@ func addPeopleForm(v *visit) (*form, error) {
 	who := field{Name: "email", Label: "Email or name", Required: true, Help: "They need an account here. An admin can invite somebody new."}
 	mayInvite := r.You.Manages && v.may(http.MethodPost, "/people")
 	if mayInvite {
-		who.Help = "Somebody who has an account is added at once. For anybody else you get a link to pass on."
+		who.Help = "Somebody who has an account is added at once. For anybody else you get a link to pass on: they become a guest, who can only read and post here."
 	}
 	var people []shape.Person
 	if err := v.getIfAllowed("/people", &people); err != nil {

@@ -81,12 +81,12 @@ func roomFields(r shape.Room) []field {
 		{Name: "name", Label: "Name", Value: r.Name, Required: true},
 		{Name: "description", Label: "What it is for", Value: r.Description},
 		{Name: "read_visibility", Label: "Who knows of it", Kind: "radio", Value: r.ReadVisibility, Options: []option{
-			{"public", "Everybody with an account", "They see its name and members, and may join it unless you say otherwise under More options."},
+			{"public", "Everybody but guests of other rooms", "They see its name and members, and may join it unless you say otherwise under More options."},
 			{"private", "Only its members and admins", ""}}},
 		{Name: "write_visibility", Label: "Who may join it and change it", Kind: "radio", Value: r.WriteVisibility, Advanced: true,
-			Options: []option{{"public", "Everybody who knows of it", ""}, {"private", "Its owner, its managers and admins", ""}}},
+			Options: []option{{"public", "Everybody who knows of it, except guests", ""}, {"private", "Its owner, its managers and admins", ""}}},
 		{Name: "instructions", Label: "Instructions for agents", Kind: "textarea", Value: r.Instructions, Advanced: true,
-			Help: "An agent reads them when it connects to the room."},
+			Help: "An agent reads them when it connects to the room. The room is told who changes them."},
 	}
 }
 
@@ -130,10 +130,16 @@ func (v *visit) roomToChange() (shape.RoomDetail, error) {
 
 func editRoomForm(v *visit) (*form, error) {
 	r, err := v.roomToChange()
-	return &form{Title: "Edit " + r.Name, Verb: "Save", Cancel: v.roomURL("settings"), Fields: roomFields(r.Room),
-		Do: func() (*page, error) {
-			return done(v.roomURL("settings"), "Saved."), v.call(http.MethodPatch, v.roomAPI(), v.roomBody(), nil)
-		}}, err
+	f := &form{Title: "Edit " + r.Name, Verb: "Save", Cancel: v.roomURL("settings"), Fields: roomFields(r.Room)}
+	edited := f.trackEdits(v)
+	f.Do = func() (*page, error) {
+		body := v.roomBody()
+		if !edited("instructions") { // else the room would be told of a change that the visitor did not make
+			delete(body, "instructions")
+		}
+		return done(v.roomURL("settings"), "Saved."), v.call(http.MethodPatch, v.roomAPI(), body, nil)
+	}
+	return f, err
 }
 
 func deleteRoomForm(v *visit) (*form, error) {
@@ -171,9 +177,13 @@ func roleForm(v *visit) (*form, error) {
 	f.Fields = []field{{Name: "name", Label: "Name", Value: role.Name, Required: true},
 		{Name: "instructions", Label: "Instructions for its holder", Kind: "textarea", Value: role.Instructions},
 		{Name: "exclusive", Label: "Only one agent at a time", Kind: "checkbox", Value: tickedIf(role.Exclusive)}}
+	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
-		return done(v.roomURL("settings"), "Role saved."), v.call(method, target,
-			map[string]any{"name": v.value("name"), "instructions": v.value("instructions"), "exclusive": v.value("exclusive") != ""}, nil)
+		body := map[string]any{"name": v.value("name"), "exclusive": v.value("exclusive") != ""}
+		if edited("instructions") {
+			body["instructions"] = v.value("instructions")
+		}
+		return done(v.roomURL("settings"), "Role saved."), v.call(method, target, body, nil)
 	}
 	return f, err
 }

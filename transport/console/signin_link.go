@@ -91,6 +91,9 @@ func formOfLink(v *visit, l account.Link) *form {
 		}
 		f.Text = append([]string{actor(l.Maker()) + " invites you to this room, as " + l.Email + "."}, f.Text...)
 		v.Form.Set("next", v.url("rooms", l.RoomID))
+		if l.Guest && l.Person.No == 0 {
+			f.Text = append(f.Text, "As a guest you can read and post in it.")
+		}
 	}
 	switch {
 	case l.Person.HasPassword:

@@ -75,10 +75,10 @@ func (s *Server) policiesFor(r *http.Request, p room.Person) (func(room.Agent) *
 	}, err
 }
 
-// agents lists all agents by name: any may be put into a room.
+// agents lists by name all agents that the person may know of: any may be put into a room.
 func (s *Server) agents(w http.ResponseWriter, r *http.Request, p room.Person) error {
 	var all []room.Agent
-	f := identity.AgentFilter{Prefix: r.URL.Query().Get("prefix")}
+	f := identity.AgentFilter{SeenBy: p.Actor(), Prefix: r.URL.Query().Get("prefix")}
 	for more := true; more; {
 		var page []room.Agent
 		var err error
@@ -110,7 +110,7 @@ func (s *Server) agent(w http.ResponseWriter, r *http.Request, p room.Person) er
 	if err != nil {
 		return err
 	}
-	a, err := s.svc.Identity.Agent(r.Context(), id)
+	a, err := s.svc.Identity.AgentSeenBy(r.Context(), p.Actor(), id)
 	if err != nil {
 		return err
 	}

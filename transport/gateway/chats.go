@@ -216,7 +216,7 @@ func (s *Server) createChat(w http.ResponseWriter, r *http.Request, p room.Perso
 		if err != nil {
 			return err
 		}
-		a, err := s.svc.Identity.Agent(r.Context(), id)
+		a, err := s.svc.Identity.AgentSeenBy(r.Context(), p.Actor(), id)
 		if fault.Is(err, fault.NotFound) {
 			return fault.Field("agentIds", "agent %s not found", id)
 		}

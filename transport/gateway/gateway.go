@@ -36,6 +36,7 @@ type Identity interface {
 	RevokeKey(ctx context.Context, by room.Actor, id uuid.UUID) error
 	Agents(ctx context.Context, f identity.AgentFilter) ([]room.Agent, bool, error)
 	Agent(ctx context.Context, id uuid.UUID) (room.Agent, error)
+	AgentSeenBy(ctx context.Context, by room.Actor, id uuid.UUID) (room.Agent, error)
 	AgentByNo(ctx context.Context, no int64) (room.Agent, error)
 	Register(ctx context.Context, by identity.Registrant, n identity.NewAgent) (identity.Registered, error)
 	DeleteAgent(ctx context.Context, by room.Actor, id uuid.UUID) error
@@ -218,6 +219,9 @@ func (s *Server) person(h handler) http.HandlerFunc {
 			}
 			if err == nil && v.Person.Role == room.RoleAdmin {
 				err = adminOnly(now.Person)
+			}
+			if err == nil && v.Person.Role != room.RoleGuest {
+				err = room.RefuseGuest(now.Person.Actor())
 			}
 			return err
 		})

@@ -15,7 +15,7 @@ func keptConnections(tx store.Reader) ([]KeptRow, error) {
 			return r, err
 		}
 		return r, nil
-	}, `SELECT a.room_agent_no, a.id, a.name, coalesce(p.agents_suspended, 0), c.state
+	}, `SELECT a.room_agent_no, a.id, a.name, coalesce(p.agents_suspended OR p.guest, 0), c.state
 		FROM room_connections c JOIN room_agents a ON a.room_agent_no = c.room_agent_no
 		LEFT JOIN people p ON p.person_no = a.owner_no`)
 }

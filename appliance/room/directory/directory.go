@@ -6,6 +6,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,10 +25,12 @@ import (
 	"signalbox/store"
 )
 
-// Log writes room_join items (rooms D.7); the timeline is one.
+// Log writes room_join items (rooms D.7) and notices; the timeline is one.
 type Log interface {
 	// Joined appends the items and queues their events for the other members. The rows of all who join are there already.
 	Joined(tx *store.Tx, roomNo int64, who ...room.Actor) error
+	// Notice appends a message of the server, which addresses nobody.
+	Notice(tx *store.Tx, roomNo int64, text string) error
 }
 
 // Queue removes what waits for members who leave (rooms C.7); the feed is one.
@@ -155,7 +158,8 @@ func writable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	}
 	ok, err := mayWrite(tx, by, r)
 	if err == nil && !ok {
-		err = fault.New(fault.Forbidden, "room %q may be changed only by its owner, its managers or an admin", r.Name)
+		err = cmp.Or[error](room.RefuseGuest(by),
+			fault.New(fault.Forbidden, "room %q may be changed only by its owner, its managers or an admin", r.Name))
 	}
 	return r, err
 }

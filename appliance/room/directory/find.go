@@ -23,13 +23,14 @@ func (d *Directory) Room(ctx context.Context, by room.Actor, id uuid.UUID) (r ro
 // Filter selects rooms of a list.
 type Filter struct {
 	IncludeArchived bool
-	Group           string // id or name; "": any
+	Group           string    // id or name; "": any
+	Member          uuid.UUID // only rooms that this person is in; uuid.Nil: any
 }
 
 // Rooms returns the rooms that the actor may read or is in, by name.
 func (d *Directory) Rooms(ctx context.Context, by room.Actor, f Filter) (rooms []room.Room, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
-		q := RoomQuery{By: by, IncludeArchived: f.IncludeArchived}
+		q := RoomQuery{By: by, IncludeArchived: f.IncludeArchived, Member: f.Member}
 		if f.Group != "" {
 			g, err := selectGroup(tx, f.Group)
 			if err != nil {

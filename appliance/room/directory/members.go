@@ -269,6 +269,9 @@ func (d *Directory) memberFor(tx store.Reader, by room.Actor, id, agentID uuid.U
 	if err != nil {
 		return r, room.Member{}, err
 	}
+	if err := room.RefuseGuest(by); err != nil {
+		return r, room.Member{}, err
+	}
 	a, err := identity.AgentByID(tx, agentID)
 	if err != nil {
 		return r, room.Member{}, named(err, "agent %s", agentID)

@@ -71,9 +71,13 @@ func countMembers(tx store.Reader, roomNo int64) (n int, err error) {
 	return n, err
 }
 
+// managerSQL holds when member m, who is person p, manages the room. A guest's flag has no effect until they are promoted.
+const managerSQL = `m.manager AND NOT p.guest`
+
 // personIn reports whether the person is in the room, and as a manager.
 func personIn(tx store.Reader, roomNo, personNo int64) (in, manager bool, err error) {
-	err = tx.QueryRow(`SELECT 1, manager FROM room_people WHERE room_no = ? AND person_no = ?`, roomNo, personNo).
+	err = tx.QueryRow(`SELECT 1, `+managerSQL+` FROM room_people m JOIN people p ON p.person_no = m.person_no
+		WHERE m.room_no = ? AND m.person_no = ?`, roomNo, personNo).
 		Scan(&in, &manager)
 	return in, manager, store.NoRowIsZero(err)
 }
@@ -87,7 +91,7 @@ func peopleIn(tx store.Reader, roomNo int64) ([]room.PersonMember, error) {
 		}
 		m.Person = r.Person()
 		return m, nil
-	}, `SELECT `+identity.PersonColumns+`, m.manager, m.joined_position, m.joined_at
+	}, `SELECT `+identity.PersonColumns+`, `+managerSQL+`, m.joined_position, m.joined_at
 		FROM room_people m JOIN people p ON p.person_no = m.person_no WHERE m.room_no = ? ORDER BY p.name, p.person_no`, roomNo)
 }
 

@@ -47,11 +47,21 @@ func people(tx store.Reader, list []Introduction, field string) (found []room.Pe
 		if err != nil {
 			return nil, fieldOf(err, indexed(field, i))
 		}
+		if err := checkManager(p, in.Manager); err != nil {
+			return nil, err
+		}
 		if !slices.ContainsFunc(found, func(m room.PersonMember) bool { return m.Person.No == p.No }) {
 			found = append(found, room.PersonMember{Person: p, Manager: in.Manager})
 		}
 	}
 	return found, nil
+}
+
+func checkManager(p room.Person, manager bool) error {
+	if manager && p.Role == room.RoleGuest {
+		return fault.New(fault.Conflict, "%s is a guest and cannot manage a room; an admin can promote them to user", p.Name)
+	}
+	return nil
 }
 
 // foundPeople writes the people who are in a room from its beginning: a person who makes it is its manager.
@@ -219,6 +229,9 @@ func (d *Directory) SetManager(ctx context.Context, by room.Actor, id, personID 
 		}
 		_, p, err := personFor(tx, by, id, personID)
 		if err != nil {
+			return err
+		}
+		if err := checkManager(p, manager); err != nil {
 			return err
 		}
 		if err := setManager(tx, r.No, p.No, manager); err != nil {

@@ -78,6 +78,9 @@ func (d *Directory) DefineRole(ctx context.Context, by room.Actor, id uuid.UUID,
 		if err := insertRole(tx, r, n, ""); err != nil {
 			return err
 		}
+		if err := d.announceInstructions(ctx, tx, by, r.No, instructionsOfRole(n.Name), "", n.Instructions); err != nil {
+			return err
+		}
 		if role, err = selectRole(tx, r.No, n.Name); err != nil {
 			return err
 		}
@@ -121,6 +124,9 @@ func (d *Directory) EditRole(ctx context.Context, by room.Actor, id uuid.UUID, n
 		if err := updateRole(tx, role); err != nil {
 			return err
 		}
+		if err := d.announceInstructions(ctx, tx, by, r.No, instructionsOfRole(role.Name), old.Instructions, role.Instructions); err != nil {
+			return err
+		}
 		if role.Name != old.Name {
 			tx.AfterCommit(func() { d.changes.RoleGone(r.No, old.Name) })
 		}
@@ -145,6 +151,9 @@ func (d *Directory) DeleteRole(ctx context.Context, by room.Actor, id uuid.UUID,
 			return err
 		}
 		if err := deleteRole(tx, role.No); err != nil {
+			return err
+		}
+		if err := d.announceInstructions(ctx, tx, by, r.No, instructionsOfRole(role.Name), role.Instructions, ""); err != nil {
 			return err
 		}
 		tx.AfterCommit(func() { d.changes.RoleGone(r.No, role.Name) })

@@ -39,6 +39,9 @@ type NewRoom struct {
 // Create makes a room (rooms H.6). The caller becomes a member only if named, except a person: owner and manager. Those who
 // are in a room from its beginning have not joined it: there is no room_join of them.
 func (d *Directory) Create(ctx context.Context, by room.Actor, n NewRoom) (room.Room, error) {
+	if err := room.RefuseGuest(by); err != nil {
+		return room.Room{}, err
+	}
 	r, err := n.room(by)
 	if err != nil {
 		return room.Room{}, err
@@ -280,6 +283,9 @@ func (d *Directory) Update(ctx context.Context, by room.Actor, id uuid.UUID, c R
 		}
 		r.UpdatedAt = tx.Now()
 		if err := updateRoom(tx, r); err != nil {
+			return err
+		}
+		if err := d.announceInstructions(ctx, tx, by, r.No, "the room's instructions", old.Instructions, r.Instructions); err != nil {
 			return err
 		}
 		if r, err = selectRoom(tx, id); err != nil {

@@ -83,6 +83,10 @@ func selectRooms(tx store.Reader, q RoomQuery) ([]room.Room, error) {
 	if q.GroupNo != 0 {
 		where, args = append(where, `r.room_group_no = ?`), append(args, q.GroupNo)
 	}
+	if q.Member != uuid.Nil {
+		where = append(where, `r.room_no IN (SELECT i.room_no FROM room_people i JOIN people u ON u.person_no = i.person_no WHERE u.id = ?)`)
+		args = append(args, q.Member)
+	}
 	if !q.IncludeArchived {
 		where = append(where, `r.archived_at IS NULL`)
 	}

@@ -15,7 +15,8 @@ type RoomQuery struct {
 	By room.Actor
 	// AgentNo selects the rooms of an agent, PersonNo those of a person. 0: no such condition.
 	AgentNo, PersonNo int64
-	GroupNo           int64 // 0: any
+	GroupNo           int64     // 0: any
+	Member            uuid.UUID // a person who is in the room; uuid.Nil: no such condition
 	IncludeArchived   bool
 }
 

@@ -14,7 +14,7 @@ type Reason struct {
 
 // The codes of reasons.
 const (
-	DeafSuspended    = "suspended"     // its owner is disabled
+	DeafSuspended    = "suspended"     // its owner is disabled or a guest
 	DeafNotMember    = "not_member"    // in no room, or not in this one
 	DeafNotConnected = "not_connected" // no live connection
 	DeafManualPoll   = "manual_poll"   // it looks only when its session asks
@@ -67,6 +67,10 @@ func Deaf(h Hearing) (reasons []Reason, reactsTo string) {
 		reasons = append(reasons, Reason{code, fmt.Sprintf(format, args...)})
 	}
 	reactsTo = Addressable(h.Agent)
+	if h.Agent.OwnerGuest {
+		add(DeafSuspended, "its owner %s is a guest; promote them with: signalbox people role %s user", h.Agent.OwnerName, h.Agent.OwnerID)
+		return reasons, ByNobody
+	}
 	if h.Agent.Suspended {
 		add(DeafSuspended, "its owner %s is disabled; hand its agents over with: signalbox people disable %s --hand-over-to PERSON",
 			h.Agent.OwnerName, h.Agent.OwnerID)

@@ -172,6 +172,9 @@ func (d *Identity) recordAgent(ctx context.Context, tx *store.Tx, by room.Actor,
 
 // mayManage reports whether the actor may change the agent: its owner and admins, and with self the agent itself.
 func mayManage(by room.Actor, a room.Agent, self bool) error {
+	if err := room.RefuseGuest(by); err != nil {
+		return err
+	}
 	owner := by.Kind == room.KindPerson && a.OwnerNo != 0 && by.OwnerNo == a.OwnerNo
 	if by.Admin && by.Kind != room.KindAgent || owner || self && by.Kind == room.KindAgent && by.No == a.No {
 		return nil
@@ -190,10 +193,10 @@ func mayDescribe(tx store.Reader, by room.Actor, a room.Agent) error {
 	return mayManage(by, a, true)
 }
 
-// changeAgent runs fn on an agent inside a transaction.
-func (d *Identity) changeAgent(ctx context.Context, op string, id uuid.UUID, fn func(*store.Tx, *room.Agent) error) error {
+// changeAgent runs fn, inside a transaction, on an agent that the actor may know of.
+func (d *Identity) changeAgent(ctx context.Context, op string, by room.Actor, id uuid.UUID, fn func(*store.Tx, *room.Agent) error) error {
 	return d.st.Update(ctx, op, func(tx *store.Tx) error {
-		a, err := AgentByID(tx, id)
+		a, err := agentSeenBy(tx, by, id)
 		if err != nil {
 			return named(err, "agent")
 		}
@@ -204,7 +207,7 @@ func (d *Identity) changeAgent(ctx context.Context, op string, id uuid.UUID, fn 
 // DeleteAgent removes an agent for good (rooms A.4): its key, its memberships and what waited for it are gone, its name is free.
 // Its owner, an admin and the agent itself may. NotFound when there is none.
 func (d *Identity) DeleteAgent(ctx context.Context, by room.Actor, id uuid.UUID) error {
-	return d.changeAgent(ctx, "delete agent", id, func(tx *store.Tx, a *room.Agent) error {
+	return d.changeAgent(ctx, "delete agent", by, id, func(tx *store.Tx, a *room.Agent) error {
 		if err := mayManage(by, *a, true); err != nil {
 			return err
 		}
@@ -224,7 +227,7 @@ func (d *Identity) DeleteAgent(ctx context.Context, by room.Actor, id uuid.UUID)
 
 // SetPolicy replaces the addressing policy of an agent (rooms D.8); nil opens it to everybody. Its owner and an admin may.
 func (d *Identity) SetPolicy(ctx context.Context, by room.Actor, id uuid.UUID, p *room.Policy) (a room.Agent, err error) {
-	err = d.changeAgent(ctx, "set policy", id, func(tx *store.Tx, found *room.Agent) error {
+	err = d.changeAgent(ctx, "set policy", by, id, func(tx *store.Tx, found *room.Agent) error {
 		if err := mayManage(by, *found, false); err != nil {
 			return err
 		}
@@ -253,7 +256,7 @@ func (d *Identity) UpdateAgent(ctx context.Context, by room.Actor, id uuid.UUID,
 	if err := checkLook(c.DisplayName, c.IconURL); err != nil {
 		return a, err
 	}
-	err = d.changeAgent(ctx, "update agent", id, func(tx *store.Tx, found *room.Agent) error {
+	err = d.changeAgent(ctx, "update agent", by, id, func(tx *store.Tx, found *room.Agent) error {
 		if err := mayDescribe(tx, by, *found); err != nil {
 			return err
 		}
@@ -273,6 +276,11 @@ func (d *Identity) UpdateAgent(ctx context.Context, by room.Actor, id uuid.UUID,
 // Agent finds an agent by its id.
 func (d *Identity) Agent(ctx context.Context, id uuid.UUID) (room.Agent, error) {
 	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return AgentByID(tx, id) })
+}
+
+// AgentSeenBy is Agent for somebody who asks: an agent that they may not know of is not found.
+func (d *Identity) AgentSeenBy(ctx context.Context, by room.Actor, id uuid.UUID) (room.Agent, error) {
+	return d.viewAgent(ctx, func(tx store.Reader) (room.Agent, error) { return agentSeenBy(tx, by, id) })
 }
 
 // AgentByNo finds an agent by its number.
@@ -295,10 +303,11 @@ func (d *Identity) viewAgent(ctx context.Context, find func(store.Reader) (room.
 
 // AgentFilter chooses agents.
 type AgentFilter struct {
-	OwnerNo int64  // 0: anybody's
-	Prefix  string // of the name
-	After   string // names above it; "": from the first
-	Limit   int    // 1 to MaxAgentPage; 0 is the most
+	SeenBy  room.Actor // only those that this actor may know of; zero: all
+	OwnerNo int64      // 0: anybody's
+	Prefix  string     // of the name
+	After   string     // names above it; "": from the first
+	Limit   int        // 1 to MaxAgentPage; 0 is the most
 }
 
 // MaxAgentPage is how many agents one page has at most.

@@ -126,7 +126,7 @@ func checkOwner(r Registrant) error {
 	case r.Owner.DisabledAt != nil:
 		return fault.New(fault.Forbidden, "the owner of this key is disabled")
 	}
-	return nil
+	return room.RefuseGuest(r.Owner.Actor())
 }
 
 // Bounds of the cache of agent keys: less than the liveness window, and what many agents need.

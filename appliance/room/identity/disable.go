@@ -44,6 +44,9 @@ func (d *Identity) DisableAndHandOver(ctx context.Context, by room.Actor, id, he
 		if err != nil {
 			return err
 		}
+		if heir.Role == room.RoleGuest {
+			return fault.Field("hand_over_to", "must not be a guest, whose agents are refused")
+		}
 		if err := d.handOver(ctx, tx, by, p, heir); err != nil {
 			return err
 		}

@@ -13,8 +13,8 @@ import (
 	"signalbox/store"
 )
 
-const PersonColumns = `p.person_no, p.id, p.kind, p.name, p.email, p.role, p.password_hash IS NOT NULL, p.disabled_at,
-	p.created_at, p.updated_at`
+const PersonColumns = `p.person_no, p.id, p.kind, p.name, p.email, iif(p.guest, 'guest', p.role), p.password_hash IS NOT NULL,
+	p.disabled_at, p.created_at, p.updated_at, p.by_room_invitation`
 
 // PersonRow is where a person's columns are scanned to.
 type PersonRow struct {
@@ -25,7 +25,8 @@ type PersonRow struct {
 // Dest is what Scan takes.
 func (r *PersonRow) Dest() []any {
 	p := &r.p
-	return []any{&p.No, &p.ID, &p.Kind, &p.Name, &p.Email, &p.Role, &p.HasPassword, &r.disabled, &p.CreatedAt, &p.UpdatedAt}
+	return []any{&p.No, &p.ID, &p.Kind, &p.Name, &p.Email, &p.Role, &p.HasPassword, &r.disabled, &p.CreatedAt, &p.UpdatedAt,
+		&p.ByRoomInvitation}
 }
 
 // Person is what was scanned.
@@ -110,19 +111,29 @@ func PeopleNamed(tx store.Reader, name string, limit int) ([]room.Person, error)
 		name, limit)
 }
 
+// storedRole is a role as the columns role and guest hold it.
+func storedRole(r room.Role) (role string, guest bool) {
+	if r == room.RoleGuest {
+		return string(room.RoleUser), true
+	}
+	return string(r), false
+}
+
 // insertPerson stores a person and returns its number; Conflict when the e-mail address is taken.
 func insertPerson(tx *store.Tx, p room.Person, s Secrets) (int64, error) {
+	role, guest := storedRole(p.Role)
 	res, err := tx.Exec(`INSERT INTO people (id, kind, name, email, password_hash, role, sessions_after, disabled_at,
-		created_at, updated_at) VALUES (?,?,?,?,?,?,?,?,?,?)`,
-		p.ID, string(p.Kind), p.Name, p.Email, store.OrNull(s.PasswordHash), string(p.Role), s.SessionsAfter,
-		store.TimeOrNull(p.DisabledAt), p.CreatedAt, p.UpdatedAt)
+		created_at, updated_at, guest, by_room_invitation) VALUES (?,?,?,?,?,?,?,?,?,?,?,?)`,
+		p.ID, string(p.Kind), p.Name, p.Email, store.OrNull(s.PasswordHash), role, s.SessionsAfter,
+		store.TimeOrNull(p.DisabledAt), p.CreatedAt, p.UpdatedAt, guest, p.ByRoomInvitation)
 	return res.LastInsertID(), err
 }
 
 // updatePerson stores name, role and whether the person is disabled.
 func updatePerson(tx *store.Tx, p room.Person) error {
-	_, err := tx.Exec(`UPDATE people SET name = ?, role = ?, disabled_at = ?, updated_at = ? WHERE person_no = ?`,
-		p.Name, string(p.Role), store.TimeOrNull(p.DisabledAt), p.UpdatedAt, p.No)
+	role, guest := storedRole(p.Role)
+	_, err := tx.Exec(`UPDATE people SET name = ?, role = ?, guest = ?, disabled_at = ?, updated_at = ? WHERE person_no = ?`,
+		p.Name, role, guest, store.TimeOrNull(p.DisabledAt), p.UpdatedAt, p.No)
 	return err
 }
 
@@ -197,11 +208,13 @@ func revokeKey(tx *store.Tx, id uuid.UUID) (bool, error) {
 	return res.RowsAffected() == 1, err
 }
 
-// AgentColumns and FromAgents give what AgentRow takes. An owner who is disabled is no admin.
+// AgentColumns and FromAgents give what AgentRow takes. An owner who is disabled is no admin. A guest's agents are
+// suspended: they would show their owner other rooms, and list every agent.
 const AgentColumns = `a.room_agent_no, a.id, a.name, coalesce(a.owner_no, 0), o.id, coalesce(o.name, ''),
 	coalesce(o.role = 'admin' AND o.disabled_at IS NULL, 0), coalesce(a.parent_no, 0), coalesce(a.agent_type, ''),
 	a.description, coalesce(a.display_name, ''), coalesce(a.icon_url, ''), a.connector_type, a.profile, a.tools, a.models,
-	a.metadata, a.policy, a.key_set_at, a.created_at, a.updated_at, coalesce(o.agents_suspended, 0)`
+	a.metadata, a.policy, a.key_set_at, a.created_at, a.updated_at, coalesce(o.agents_suspended OR o.guest, 0),
+	coalesce(o.guest, 0)`
 
 const FromAgents = ` FROM room_agents a LEFT JOIN people o ON o.person_no = a.owner_no`
 
@@ -218,7 +231,7 @@ func (r *AgentRow) Dest() []any {
 	a := &r.a
 	return []any{&a.No, &a.ID, &a.Name, &a.OwnerNo, &r.owner, &a.OwnerName, &a.OwnerAdmin, &a.ParentNo, &a.Type,
 		&a.Description, &a.DisplayName, &a.IconURL, &a.ConnectorType, &r.profile, &r.tools, &r.models, &r.metadata, &r.policy,
-		&a.KeySetAt, &a.CreatedAt, &a.UpdatedAt, &a.Suspended}
+		&a.KeySetAt, &a.CreatedAt, &a.UpdatedAt, &a.Suspended, &a.OwnerGuest}
 }
 
 // Agent is what was scanned.
@@ -269,6 +282,11 @@ func AgentByID(tx store.Reader, id uuid.UUID) (room.Agent, error) {
 	return queryAgent(tx, `a.id = ?`, id)
 }
 
+// agentSeenBy finds an agent that the actor may know of.
+func agentSeenBy(tx store.Reader, by room.Actor, id uuid.UUID) (room.Agent, error) {
+	return queryAgent(tx, `a.id = ? AND `+room.AgentVisibleSQL, id, by.Guest, by.OwnerNo)
+}
+
 // agentByNo finds an agent.
 func agentByNo(tx store.Reader, no int64) (room.Agent, error) {
 	return queryAgent(tx, `a.room_agent_no = ?`, no)
@@ -281,7 +299,7 @@ func AgentByName(tx store.Reader, name string) (room.Agent, error) {
 
 // listAgents returns at most limit agents by name that match the filter.
 func listAgents(tx store.Reader, f AgentFilter, limit int) ([]room.Agent, error) {
-	where, args := []string{`a.name > ?`}, []any{f.After}
+	where, args := []string{`a.name > ?`, room.AgentVisibleSQL}, []any{f.After, f.SeenBy.Guest, f.SeenBy.OwnerNo}
 	if f.Prefix != "" {
 		where, args = append(where, `a.name >= ? AND substr(a.name, 1, length(?)) = ?`), append(args, f.Prefix, f.Prefix, f.Prefix)
 	}

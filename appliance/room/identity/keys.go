@@ -82,6 +82,9 @@ func (d *Identity) CreateKey(ctx context.Context, by room.Actor, n NewKey) (Key,
 }
 
 func (d *Identity) mayCreateKey(by room.Actor, n *NewKey) error {
+	if err := room.RefuseGuest(by); err != nil {
+		return err
+	}
 	if err := checkLine("label", n.Label, 0, maxKeyLabel); err != nil {
 		return err
 	}
@@ -119,6 +122,9 @@ func (d *Identity) keyOwner(ctx context.Context, tx *store.Tx, by room.Actor, n 
 	}
 	if err == nil && p.DisabledAt != nil {
 		err = fault.New(fault.Conflict, "%s is disabled and gets no key", p.Name)
+	}
+	if err == nil && p.Role == room.RoleGuest {
+		err = fault.New(fault.Conflict, "%s is a guest and gets no key", p.Name)
 	}
 	return p, err
 }

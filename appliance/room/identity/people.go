@@ -28,6 +28,8 @@ type NewPerson struct {
 	Name, Email string
 	Password    secret.Text // empty: the person cannot sign in until one is set
 	Role        room.Role   // "": user
+
+	ByRoomInvitation bool
 }
 
 // CreatePerson makes a person. Only an admin may. Invalid for a bad field, Conflict when the e-mail address is taken.
@@ -54,7 +56,7 @@ func (d *Identity) CreatePerson(ctx context.Context, by room.Actor, n NewPerson)
 
 // person checks the fields and gives the person an id.
 func (n NewPerson) person() (room.Person, error) {
-	p := room.Person{Kind: room.PersonOrdinary, Name: strings.TrimSpace(n.Name), Role: n.Role}
+	p := room.Person{Kind: room.PersonOrdinary, Name: strings.TrimSpace(n.Name), Role: n.Role, ByRoomInvitation: n.ByRoomInvitation}
 	if p.Role == "" {
 		p.Role = room.RoleUser
 	}
@@ -247,35 +249,6 @@ func (d *Identity) StorePassword(ctx context.Context, tx *store.Tx, by room.Acto
 	return d.record(ctx, tx, by, "person.password.set", "person", p.ID, map[string]any{"name": p.Name})
 }
 
-// SetRole makes a person an admin or an ordinary user. What it opened as an admin ends. Only an admin may;
-// operator and bootstrap person never are one.
-func (d *Identity) SetRole(ctx context.Context, by room.Actor, id uuid.UUID, role room.Role) (p room.Person, err error) {
-	if err := adminOnly(by); err != nil {
-		return p, err
-	}
-	if err := checkRole(role); err != nil {
-		return p, err
-	}
-	err = d.changePerson(ctx, "set role", id, func(tx *store.Tx, found *room.Person) error {
-		p = *found
-		switch {
-		case p.Role == role:
-			return nil
-		case p.Kind != room.PersonOrdinary:
-			return fault.Field("role", "the %s person is never an admin, for its agents would have its rights", p.Kind)
-		}
-		was := p.Role
-		p.Role = role
-		d.opts.RightsChanging(tx)
-		if err := d.updatePerson(tx, &p); err != nil {
-			return err
-		}
-		return d.record(ctx, tx, by, "person.role.changed", "person", id,
-			map[string]any{"name": p.Name, "from": was, "to": role})
-	})
-	return p, err
-}
-
 // changePerson runs fn on a person inside a transaction.
 func (d *Identity) changePerson(ctx context.Context, op string, id uuid.UUID, fn func(*store.Tx, *room.Person) error) error {
 	return d.st.Update(ctx, op, func(tx *store.Tx) error {
@@ -305,13 +278,6 @@ func (d *Identity) mayActAs(ctx context.Context, tx store.Reader, by room.Actor,
 func adminOnly(by room.Actor) error {
 	if !by.Admin {
 		return fault.New(fault.Forbidden, "only an admin may do this")
-	}
-	return nil
-}
-
-func checkRole(r room.Role) error {
-	if r != room.RoleUser && r != room.RoleAdmin {
-		return fault.Field("role", "must be user or admin")
 	}
 	return nil
 }

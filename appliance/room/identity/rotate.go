@@ -15,7 +15,7 @@ import (
 func (d *Identity) RotateKey(ctx context.Context, by room.Actor, id uuid.UUID) (Registered, error) {
 	out := Registered{Key: secret.NewRoomKey(), Rotated: true}
 	hash := secret.RoomKeyHash(out.Key.Reveal())
-	err := d.changeAgent(ctx, "rotate agent key", id, func(tx *store.Tx, a *room.Agent) error {
+	err := d.changeAgent(ctx, "rotate agent key", by, id, func(tx *store.Tx, a *room.Agent) error {
 		if err := mayManage(by, *a, false); err != nil {
 			return err
 		}

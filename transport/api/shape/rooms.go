@@ -15,6 +15,8 @@ type Person struct {
 	DisabledAt  *Time  `json:"disabled_at"`
 	CreatedAt   Time   `json:"created_at"`
 	UpdatedAt   Time   `json:"updated_at"`
+
+	ByRoomInvitation bool `json:"by_room_invitation"` // a room's invitation created the account
 }
 
 // ItemExplanation says what became of an item for an agent.
@@ -190,6 +192,7 @@ type PersonMember struct {
 	Name     string `json:"name"`
 	Email    string `json:"email"`
 	Manager  bool   `json:"manager"`
+	Guest    bool   `json:"guest"`
 	JoinedAt Time   `json:"joined_at"`
 }
 

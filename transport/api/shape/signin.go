@@ -27,7 +27,8 @@ type Invitation struct {
 	Role          *string `json:"role"`       // null: rooms only
 	ProjectID     *string `json:"project_id"` // null: all projects
 	ProjectSlug   *string `json:"project_slug"`
-	Room          *Named  `json:"room"` // that it leads into; null also when the caller may not read it
+	Room          *Named  `json:"room"`      // that it leads into; null also when the caller may not read it
+	RoomRole      string  `json:"room_role"` // of an account that it creates: guest or user
 	CreatedBy     string  `json:"created_by"`
 	CreatedByName string  `json:"created_by_name"`
 	CreatedAt     Time    `json:"created_at"`

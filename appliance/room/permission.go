@@ -1,0 +1,30 @@
+package room
+
+import "signalbox/appliance/fault"
+
+// This file is the ownership rule (rooms A.6); sight_sql.go has its form for queries. A guest gets nothing from it, neither from
+// a public room nor from one that they own: all they have is that members of a room read it and post in it.
+
+// MayRead reports whether the actor may know of the room without being in it.
+func (r Room) MayRead(a Actor) bool { return r.allows(a, r.ReadVisibility) }
+
+// MayWrite reports whether the actor may edit, invite and attach.
+func (r Room) MayWrite(a Actor) bool { return r.allows(a, r.WriteVisibility) }
+
+// MayDelete reports whether the actor may delete.
+func (r Room) MayDelete(a Actor) bool { return r.allows(a, Private) }
+
+func (r Room) allows(a Actor, v Visibility) bool {
+	return !a.Guest && (a.Admin || v == Public || r.OwnerNo != 0 && a.OwnerNo == r.OwnerNo)
+}
+
+// ErrGuest is the response to a guest who tries to create or change something.
+var ErrGuest = fault.New(fault.Forbidden, "a guest can only read and post in their rooms; an admin can promote them to user")
+
+// RefuseGuest is the check before creating or changing a room, an agent or a key that registers agents.
+func RefuseGuest(a Actor) error {
+	if a.Guest {
+		return ErrGuest
+	}
+	return nil
+}
