@@ -855,7 +855,9 @@ CREATE TABLE archive_jobs (
   created_at        INTEGER NOT NULL,
   started_at        INTEGER,
   ended_at          INTEGER,
-  restore           INTEGER NOT NULL DEFAULT 0 CHECK (restore IN (0, 1, 2)) -- EVICT: 1 a person wants the content back, 2 it is back
+  restore           INTEGER NOT NULL DEFAULT 0 CHECK (restore IN (0, 1, 2)), -- EVICT: 1 a person wants the content back, 2 it is back
+  intent            INTEGER NOT NULL DEFAULT 0 CHECK (intent IN (0, 1, 2)), -- 1 stopped: it deletes nothing at the source, 2 resumed after that
+  evict_job_no      INTEGER REFERENCES archive_jobs (job_no) -- the evict that a move went on with
 ) STRICT;
 
 CREATE INDEX archive_jobs_open ON archive_jobs (state, job_no) WHERE state < 90;

@@ -79,10 +79,13 @@ func putInOrder(tx *store.Tx, list []Batch) error {
 	return nil
 }
 
-// batchesThrough reads the started batches of people that have nothing left to do.
+// batchesThrough reads the started batches of people that have nothing left to do. A paused one stays while the pause holds back
+// a purge, since a finished batch cannot be resumed.
 func batchesThrough(tx store.Reader) ([]Batch, error) {
 	return store.All(tx, scanBatch, batchSelect+`b WHERE state = 'started' AND operation <> 'policy'
-		AND NOT EXISTS (SELECT 1 FROM archive_batch_items i WHERE i.state IN ('queued', 'running') AND i.batch_no = b.batch_no)`)
+		AND NOT EXISTS (SELECT 1 FROM archive_batch_items i WHERE i.state IN ('queued', 'running') AND i.batch_no = b.batch_no)
+		AND NOT (paused AND EXISTS (SELECT 1 FROM archive_jobs j CROSS JOIN archive_batch_items i USING (job_no)
+			WHERE j.state < 90 AND i.batch_no = b.batch_no))`)
 }
 
 func selectSetbacks(tx store.Reader, since time.Time, limit int) ([]Setback, error) {

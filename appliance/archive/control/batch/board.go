@@ -45,7 +45,7 @@ func (it *Item) lane() lane { return lane{it.SourceNo, it.TargetNo, it.Request.O
 // not, or it would stop everything behind it. One that is tried again by itself does, or a broken line would start them all.
 func atWork(state pb.JobState, wait pb.WaitReason) bool {
 	if state != pb.JobState_JOB_STATE_WAITING {
-		return state != pb.JobState_JOB_STATE_MANUAL
+		return state != pb.JobState_JOB_STATE_MANUAL && state != pb.JobState_JOB_STATE_PENDING
 	}
 	switch wait {
 	case pb.WaitReason_WAIT_REASON_OPERATOR_HOLD, pb.WaitReason_WAIT_REASON_COMMAND_UNACKED, pb.WaitReason_WAIT_REASON_RETENTION,

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/store"
 )
@@ -67,14 +68,14 @@ type jobFacts struct {
 	wait      pb.WaitReason
 	detail    string // of its wait or its error
 	committed bool
+	intent    decide.Intent
 	followUp  int64 // the eviction that it went on with
 }
 
 func selectJob(tx store.Reader, no int64) (j jobFacts, err error) {
 	var raw []byte
-	err = tx.QueryRow(`SELECT id, operation, state, wait_reason, wait_detail, error, committed,
-			coalesce((SELECT min(c.job_no) FROM archive_jobs c WHERE c.parent_job_no = j.job_no), 0)
-		FROM archive_jobs j WHERE job_no = ?`, no).Scan(&j.id, &j.operation, &j.state, &j.wait, &j.detail, &raw, &j.committed, &j.followUp)
+	err = tx.QueryRow(`SELECT id, operation, state, wait_reason, wait_detail, error, committed, intent, coalesce(evict_job_no, 0)
+		FROM archive_jobs WHERE job_no = ?`, no).Scan(&j.id, &j.operation, &j.state, &j.wait, &j.detail, &raw, &j.committed, &j.intent, &j.followUp)
 	if err == nil && j.detail == "" {
 		failure := &pb.ErrorDetail{}
 		_, err = archive.ReadStored(raw, failure)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/store"
 )
 
@@ -42,6 +43,11 @@ func selectItems(tx store.Reader, batchNo int64, state ItemState, after int64, l
 
 func runningItems(tx store.Reader) ([]Item, error) {
 	return store.All(tx, scanItem, itemSelect+`WHERE state = 'running'`)
+}
+
+func itemsWithPendingJob(tx store.Reader) ([]Item, error) {
+	return store.All(tx, scanItem, itemSelect+`WHERE job_no IN (SELECT job_no FROM archive_jobs WHERE state < 90 AND state = ?)`,
+		int32(pb.JobState_JOB_STATE_PENDING))
 }
 
 const sqlDue = itemSelect + `WHERE state = 'queued' AND batch_no = ? AND source_daemon_no = ? AND target_daemon_no = ? AND operation = ?
@@ -128,6 +134,11 @@ func Drop(tx *store.Tx, batchNo, itemNo int64) (err error) {
 	} else {
 		_, err = tx.Exec(`DELETE FROM archive_batch_items WHERE item_no = ? AND +state = 'queued'`, itemNo)
 	}
+	return err
+}
+
+func deleteItem(tx *store.Tx, itemNo int64) error {
+	_, err := tx.Exec(`DELETE FROM archive_batch_items WHERE item_no = ?`, itemNo)
 	return err
 }
 

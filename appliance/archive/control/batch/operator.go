@@ -198,7 +198,8 @@ func (q *Queue) Start(ctx context.Context, ref, by string) error {
 	})
 }
 
-// Pause has no more items of the batch start, or lets them again, those that were put off at once. Jobs that run go on.
+// Pause has no more items of the batch start, or lets them again, those that were put off at once. Jobs that run go on,
+// but no move starts its evict and no trash is purged.
 func (q *Queue) Pause(ctx context.Context, ref string, paused bool) error {
 	return q.change(ctx, ref, []State{Previewed, Started}, func(tx *store.Tx, b *Batch) error {
 		if b.Paused = paused; paused {
@@ -208,7 +209,8 @@ func (q *Queue) Pause(ctx context.Context, ref string, paused bool) error {
 	})
 }
 
-// Cancel takes items out of the queue; without any, all that have no job, which ends the batch. Jobs that run go on.
+// Cancel takes items out of the queue; without any, all that have no job, which ends the batch. Copies under way
+// finish then, and no source is evicted that is not in the trash yet.
 func (q *Queue) Cancel(ctx context.Context, ref string, items []int64) error {
 	return q.change(ctx, ref, []State{Previewing, Previewed, Started}, func(tx *store.Tx, b *Batch) error {
 		if len(items) > 0 {
@@ -220,6 +222,9 @@ func (q *Queue) Cancel(ctx context.Context, ref string, items []int64) error {
 		b.State, b.EndedAt = Withdrawn, tx.Now()
 		no := b.No
 		tx.AfterCommit(func() { q.stopPreview(no) })
+		if _, err := q.keepSources(tx, b.No, "its batch was cancelled"); err != nil {
+			return err
+		}
 		return cancelItems(tx, b.No, 0)
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
@@ -28,9 +29,11 @@ type Previews interface {
 	Wait(ctx context.Context, id uuid.UUID) (preflight.Preview, error)
 }
 
-// Jobs starts jobs; *job.Engine is one.
+// Jobs starts and stops jobs; *job.Engine is one.
 type Jobs interface {
 	Start(ctx context.Context, previewID uuid.UUID, o job.StartOptions, by job.By) (uuid.UUID, error)
+	StartEvict(ctx context.Context, jobNo int64) error
+	KeepSource(tx *store.Tx, jobNo int64, why string) (bool, error)
 }
 
 // Inventory asks daemons what they hold; *inventory.Inventory is one.
@@ -118,6 +121,9 @@ func (q *Queue) Run(ctx context.Context) error {
 
 func (q *Queue) turn(ctx context.Context) (next time.Time, err error) {
 	if err := q.settle(ctx); err != nil {
+		return next, err
+	}
+	if err := q.startEvicts(ctx); err != nil {
 		return next, err
 	}
 	// Both are taken before the rows are read: work that ends in between counts twice for a moment, never not at all.
@@ -284,11 +290,14 @@ func (it *Item) follow(j jobFacts, now time.Time) bool {
 	case j.state == pb.JobState_JOB_STATE_CANCELLED:
 		it.end(Cancelled, "a person cancelled its job", now)
 	case j.state == pb.JobState_JOB_STATE_COMPLETED && it.Request.EvictAfter && j.operation == transferJob:
-		if j.followUp == 0 {
+		switch {
+		case j.followUp != 0:
+			it.JobNo = j.followUp
+		case j.intent == decide.Stopped:
+			it.end(Cancelled, "it is copied; the move was cancelled, so the source was not evicted", now)
+		default:
 			it.end(Failed, "its transfer was taken as completed by a person, so the source was not given up", now)
-			break
 		}
-		it.JobNo = j.followUp
 	case j.state == pb.JobState_JOB_STATE_COMPLETED, j.operation == evictJob && j.committed && j.wait == pb.WaitReason_WAIT_REASON_RETENTION:
 		it.end(Done, "", now)
 	default:

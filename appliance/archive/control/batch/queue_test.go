@@ -143,6 +143,7 @@ func TestAMoveIsDoneWhenTheSourceIsInTheTrash(t *testing.T) {
 	r.running("a b")
 	r.complete("")
 	r.exec(`INSERT INTO archive_jobs (id, operation, parent_job_no, title, request, state, created_at) SELECT randomblob(16), 3, job_no, title, '{}', 30, 0 FROM archive_jobs`)
+	r.exec(`UPDATE archive_jobs SET evict_job_no = (SELECT job_no FROM archive_jobs e WHERE e.parent_job_no = archive_jobs.job_no)`)
 	r.running("a b")
 	r.says(id, "a", Running, "its evict")
 	r.exec(`UPDATE archive_jobs SET state = 40, committed = 1, wait_reason = ? WHERE state < 90 AND title = 'a'`, int32(pb.WaitReason_WAIT_REASON_RETENTION))

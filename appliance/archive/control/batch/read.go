@@ -150,6 +150,9 @@ func (v *viewer) item(b *Batch, it Item) (ItemView, error) {
 		if j.state == pb.JobState_JOB_STATE_WAITING {
 			out.Why = "its " + archive.Word(j.operation) + " waits: " + strings.ReplaceAll(archive.Word(j.wait), "_", " ")
 		}
+		if j.state == pb.JobState_JOB_STATE_PENDING {
+			out.Why = "it is copied; its evict starts when the pause ends"
+		}
 		if j.detail != "" && (j.state == pb.JobState_JOB_STATE_WAITING || j.state == pb.JobState_JOB_STATE_MANUAL) {
 			out.Why += "; " + j.detail
 		}

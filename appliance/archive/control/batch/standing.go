@@ -15,7 +15,7 @@ func NewStanding(tx *store.Tx, by string) (Batch, error) {
 	return b, place(tx, &b, Place{})
 }
 
-// ResetStanding empties the queue of a policy whose rule is new.
+// ResetStanding gives the batch of a policy the title and hours of its new rule.
 func ResetStanding(tx *store.Tx, batchNo int64, title, hours string) error {
 	return changeStanding(tx, batchNo, func(b *Batch) { b.Title, b.Hours = title, hours })
 }
@@ -31,10 +31,7 @@ func changeStanding(tx *store.Tx, batchNo int64, change func(*Batch)) error {
 		return err
 	}
 	change(&b)
-	if err := updateBatch(tx, &b); err != nil {
-		return err
-	}
-	return Drop(tx, batchNo, 0)
+	return updateBatch(tx, &b)
 }
 
 // Add queues an item of a policy.

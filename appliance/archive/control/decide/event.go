@@ -14,6 +14,8 @@ type (
 	OperatorStart struct{}
 	// OperatorCancel: a person cancels.
 	OperatorCancel struct{}
+	// KeepSource: the move, batch or policy that the job belongs to was stopped. A copy goes on; an evict does not.
+	KeepSource struct{}
 	// OperatorGrant: a person grants a new allowance: of attempts at the step (OPERATOR_HOLD), or of sends
 	// (COMMAND_UNACKED).
 	OperatorGrant struct{ Attempts uint32 }
@@ -33,8 +35,11 @@ type (
 	}
 
 	// TargetChecked answers CheckTarget. Without a Code the target holds the content, complete and as it was last read; a
-	// retryable one means that it could not tell.
-	TargetChecked struct{ Code pb.ErrorCode }
+	// retryable one means that it could not tell. Unwanted: the policy that asked for the evict no longer does.
+	TargetChecked struct {
+		Code     pb.ErrorCode
+		Unwanted bool
+	}
 	// TargetDisconnected: the socket of the target has closed. It counts as online for a while yet.
 	TargetDisconnected struct{}
 	// TimePassed: a fact of the job that depends on time may have changed.
@@ -92,6 +97,7 @@ type (
 
 func (OperatorStart) event()      {}
 func (OperatorCancel) event()     {}
+func (KeepSource) event()         {}
 func (OperatorGrant) event()      {}
 func (OperatorResume) event()     {}
 func (OperatorAccept) event()     {}

@@ -27,6 +27,8 @@ func (c *change) advance(e Event) error {
 		return c.start()
 	case OperatorCancel:
 		return c.cancelJob()
+	case KeepSource:
+		return c.keepSource()
 	case OperatorGrant:
 		return c.grant(e)
 	case OperatorResume:
@@ -87,33 +89,6 @@ func (c *change) start() error {
 	c.do(Reserve{})
 	c.do(Audit{Started})
 	c.do(RunChecks{})
-	return nil
-}
-
-func (c *change) cancelJob() error {
-	j := &c.job
-	switch s := j.effective(); {
-	case j.State == pending || j.State == preflight:
-		// PENDING, PREFLIGHT | operator cancels | CANCELLED | release reservation
-		j.State, j.Code = cancelled, codeCancelled
-		for _, role := range j.roles() {
-			j.Party(role).Closed = true
-		}
-		c.do(Audit{CancelAsked})
-		c.do(Release{})
-		return nil
-	case s == cancelling:
-		return fault.New(fault.Conflict, "the job is being cancelled already")
-	case j.State == manual || terminal(j.State):
-		return c.refuse("cancelled")
-	case j.Committed && j.Operation == pb.JobOperation_JOB_OPERATION_EVICT && j.Restore == NoRestore:
-		return fault.New(fault.Conflict, "the job is committed: the content is in the trash, and `signalbox jobs restore %s` puts it back", j.ID)
-	case j.Committed:
-		return fault.New(fault.Conflict, "the job is committed: it can only go forward")
-	}
-	// ASSIGNING, RUNNING, STALLED, WAITING; not committed | operator cancels | CANCELLING (CANCELLED) | wind-down
-	c.do(Audit{CancelAsked})
-	c.startWindDown(cancelled, codeCancelled)
 	return nil
 }
 
@@ -180,6 +155,9 @@ func (c *change) resumeJob() error {
 	}
 	if bar, _ := j.ResumeBar(); bar != "" {
 		return fault.New(fault.Conflict, "%s", barWords[bar])
+	}
+	if j.evicts() && (j.Intent == Stopped || j.Code == codeCancelled) {
+		j.Intent = Confirmed
 	}
 	j.State, j.Kept, j.Wait, j.Code = waiting, running, waitReconcile, codeNone
 	c.do(Audit{Resumed})

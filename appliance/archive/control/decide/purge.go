@@ -31,6 +31,8 @@ func (c *change) targetChecked(e TargetChecked) error {
 	switch {
 	case !c.job.AwaitsTargetCheck():
 		return c.refuse("purged")
+	case e.Unwanted:
+		c.conflict(source, codeCancelled)
 	case archive.Retryable(e.Code):
 		c.wait(waitBackoff, e.Code)
 	case !c.job.VerifyFresh && c.job.Failures > 0:

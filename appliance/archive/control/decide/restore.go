@@ -77,6 +77,12 @@ func (c *change) restoreJob() error {
 	if j.Restore == Restoring && (j.State == running || j.State == stalled) {
 		return nil
 	}
+	c.beginRestore()
+	return nil
+}
+
+func (c *change) beginRestore() {
+	j := &c.job
 	wasHeld := j.State == manual
 	j.State, j.Kept, j.Wait, j.Code = running, noState, 0, codeNone
 	j.Restore, j.Committed, j.Failures, j.Allowance = max(j.Restore, Restoring), true, 0, archive.StepAttempts
@@ -92,7 +98,6 @@ func (c *change) restoreJob() error {
 			c.reconcile(c.rejoining(p))
 		}
 	}
-	return nil
 }
 
 // leaveOut ends all that is open with a participant, without waiting for its answer.

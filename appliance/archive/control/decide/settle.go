@@ -21,6 +21,9 @@ func (c *change) settle() {
 
 // settleOnce reports whether the job moved and is to be looked at again.
 func (c *change) settleOnce() bool {
+	if c.settleStoppedEvict() {
+		return true
+	}
 	j := &c.job
 	switch j.State {
 	case waiting:

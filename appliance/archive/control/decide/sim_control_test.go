@@ -107,7 +107,7 @@ func (c *control) advance(e Event) bool {
 		return false
 	}
 	c.log("  event %T%+v in %s(%s) -> %s(%s,%s)", e, e, stateText(j.State), stateText(j.Kept), stateText(next.State), stateText(next.Kept), next.Wait)
-	if e != (TargetChecked{}) || j.Restore != NoRestore {
+	if e != (TargetChecked{}) || j.Restore != NoRestore || j.Intent == Stopped {
 		c.noPurge(actions)
 	}
 	c.apply(next, actions)

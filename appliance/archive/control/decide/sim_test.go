@@ -42,7 +42,7 @@ func newSim(seed uint64, trace bool) *sim {
 		carrier = source
 	}
 	s.restore = s.rng.IntN(2) == 0
-	j := Job{ID: id, Operation: op, Carrier: carrier, State: pending, Cleanup: discardFiles, Allowance: archive.StepAttempts}
+	j := Job{ID: id, Operation: op, Carrier: carrier, State: pending, Cleanup: discardFiles, Allowance: archive.StepAttempts, SourceRestores: seed%4 != 0}
 	for _, r := range archive.Roles(op) {
 		j.Parties[r-1].Role = r
 	}
@@ -125,7 +125,7 @@ func (s *sim) checkTarget(faults bool) {
 	if faults {
 		found = []pb.ErrorCode{codeNone, codeBusy, codeNotFound}[s.rng.IntN(3)]
 	}
-	s.control.advance(TargetChecked{found})
+	s.control.advance(TargetChecked{Code: found})
 }
 
 func (s *sim) checks(faults bool) {
@@ -205,6 +205,8 @@ func (s *sim) fault(d *model, l *link) {
 		c.restart()
 	case n == 22 && s.rng.IntN(6) == 0:
 		c.advance(OperatorCancel{})
+	case n == 34 && c.db.job != nil && c.db.job.evicts() && s.rng.IntN(3) == 0:
+		c.advance(KeepSource{})
 	case n == 33:
 		c.advance(OperatorRestore{})
 	case n == 23:
@@ -411,7 +413,7 @@ func TestSimulation(t *testing.T) {
 		}
 		return
 	}
-	seeds := uint64(300)
+	seeds := uint64(1000)
 	if text := os.Getenv("ARCHIVE_SEEDS"); text != "" {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {

@@ -111,6 +111,7 @@ type Job struct {
 	ID          uuid.UUID
 	Operation   pb.JobOperation
 	Carrier     pb.ParticipantRole // executor of TRANSFER, by the route's kind
+	Move        bool               // a TRANSFER that an EVICT is to follow
 	Placeholder bool               // made for a job that only a daemon knew (archive 4.2 rows 2, 3)
 	Definition  string             // digest; "" before ASSIGNING and in a placeholder
 	Cleanup     pb.CleanupPolicy   // of the definition's policies
@@ -130,13 +131,15 @@ type Job struct {
 	Undone        bool    // a participant has undone its part, or may have
 	EndedByPerson bool    // terminal by an operator's decision
 	Restore       Restore // EVICT: whether a person wants the content back
+	Intent        Intent
 
 	// Facts that the caller looks up before each call.
-	RetentionOver bool   // EVICT: the time before PURGE is over
-	VerifyFresh   bool   // EVICT: the VERIFY evidence is younger than max_verify_age
-	RouteDown     bool   // the step TRANSFER is still to come and the route is not ready for it
-	OldCopy       bool   // control found that it runs an old copy of its database (archive 4.6)
-	Record        Record // needed to judge evidence only
+	RetentionOver  bool   // EVICT: the time before PURGE is over
+	VerifyFresh    bool   // EVICT: the VERIFY evidence is younger than max_verify_age
+	SourceRestores bool   // EVICT: the source offers RESTORE
+	RouteDown      bool   // the step TRANSFER is still to come and the route is not ready for it
+	OldCopy        bool   // control found that it runs an old copy of its database (archive 4.6)
+	Record         Record // needed to judge evidence only
 
 	Parties  [2]Participant // by role: source, target
 	Commands []Command      // all of the job, in the order they were made
@@ -312,6 +315,7 @@ const (
 	Started         Decision = "job.start"
 	CancelAsked     Decision = "job.cancel"
 	CancelWithdrawn Decision = "job.cancel_withdrawn" // a commit came first
+	EvictCancelled  Decision = "job.cancel_evict"     // its move, batch or policy was stopped
 	Resumed         Decision = "job.resume"
 	AcceptedAs      Decision = "job.complete" // accepted as completed
 	Abandoned       Decision = "job.abandon"

@@ -20,7 +20,7 @@ func (jt *jobTx) advice(d Detail) (term.Sentence, error) {
 	}
 	switch j.State {
 	case statePending:
-		return jt.does("Cancel it, as a job is started when it is made: %s.", "jobs cancel"), nil
+		return jt.does("Resume its batch or the queue. To keep the source instead: %s.", "jobs cancel"), nil
 	case stateRunning:
 		if c := heldBack(d); c != nil {
 			return jt.adviceHeld(d, c)

@@ -99,6 +99,7 @@ func (jt *jobTx) take(v decide.Job, c cause) error {
 	j.Revision, j.Sequence = int64(v.Revision), int64(v.Sequence)
 	j.Position, j.Attempt, j.Failures, j.Allowance = v.Completed, int(v.StepAttempt), int(v.Failures), int(v.Allowance)
 	j.Committed, j.Undone, j.ByPerson, j.Restore = v.Committed, v.Undone, v.EndedByPerson, v.Restore
+	j.Intent = v.Intent
 	switch {
 	case v.Code == codeNone:
 		j.Error = nil

@@ -100,6 +100,8 @@ type Parts struct {
 	OnEvidence func(tx *store.Tx, jobNo int64, step pb.JobStep) error
 	// MayPurge is asked before each PURGE, and may block as Preflight does. A retryable detail has the purge wait. May be nil.
 	MayPurge func(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error)
+	// Hold is asked in the transaction that would start the evict of a move, or command a PURGE. May be nil.
+	Hold func(tx store.Reader, j *Job) (Hold, error)
 }
 
 // Options of an Engine. Zero fields take the defaults.
@@ -161,6 +163,7 @@ type Engine struct {
 	people     People
 	onEvidence func(tx *store.Tx, jobNo int64, step pb.JobStep) error
 	mayPurge   func(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error)
+	hold       func(tx store.Reader, j *Job) (Hold, error)
 	clock      clock.Clock
 	observer   Observer
 	o          Options
@@ -181,7 +184,7 @@ func New(p Parts, o Options) *Engine {
 	o.setDefaults()
 	e := &Engine{st: p.Store, commands: p.Commands, daemons: p.Daemons, audit: p.Audit, hub: p.Hub, preflight: p.Preflight,
 		storage: p.Storage, routes: p.Routes, people: p.People, clock: o.Clock, observer: o.Observer, o: o, started: o.Clock.Now(),
-		onEvidence: p.OnEvidence, mayPurge: p.MayPurge}
+		onEvidence: p.OnEvidence, mayPurge: p.MayPurge, hold: p.Hold}
 	e.acks.init()
 	e.parts.init()
 	e.timer.init()

@@ -38,14 +38,17 @@ func parentOf(tx store.Reader, no int64) (*pb.JobDefinition, *pb.CommitEvidence,
 }
 
 // followUp makes the EVICT of a move: a job of its own, with this one as its parent. It has no preview: its preflight plans
-// afresh.
+// afresh. A transfer that is held after its end and completes a second time gets no second evict.
 func (jt *jobTx) followUp() error {
 	var req Request
 	if err := json.Unmarshal([]byte(jt.row.Request), &req); err != nil {
 		return fault.Wrap(fault.Internal, err, "the request of job %s cannot be read", jt.row.ID)
 	}
-	if !req.EvictAfter || jt.row.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER {
+	if !req.EvictAfter || jt.row.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER || jt.row.EvictNo != 0 {
 		return nil
+	}
+	if jt.row.Intent == decide.Stopped {
+		return jt.entry(EntryEvictDropped, 0, 0, nil)
 	}
 	next := Request{Operation: pb.JobOperation_JOB_OPERATION_EVICT, Source: req.Source, Target: req.Target,
 		ResourceID: req.ResourceID, Policies: req.Policies, Parent: jt.row.ID, MaxVerifyAge: req.MaxVerifyAge,
@@ -58,12 +61,36 @@ func (jt *jobTx) followUp() error {
 	if err := jt.entry(EntryMove, 0, 0, map[string]any{"evict_job": f.row.ID}); err != nil {
 		return err
 	}
-	if err := f.advance(decide.OperatorStart{}, cause{what: "the move goes on with giving up the source copy",
-		by: By{Principal: jt.row.CreatedBy}}); err != nil {
+	jt.row.EvictNo = f.row.No
+	if err := updateJob(jt.tx, &jt.row); err != nil {
 		return err
 	}
-	f.done()
-	return nil
+	return f.startEvict()
+}
+
+// startEvict leaves the evict of a move PENDING while its batch is paused.
+func (jt *jobTx) startEvict() error {
+	hold, err := jt.heldByOrigin()
+	if err == nil && hold.Why == "" {
+		err = jt.advance(decide.OperatorStart{}, cause{what: "the move goes on with giving up the source copy", by: By{Principal: jt.row.CreatedBy}})
+	}
+	jt.done()
+	return err
+}
+
+// StartEvict starts the evict of a move that a pause has left PENDING, unless it is paused again or was cancelled.
+func (e *Engine) StartEvict(ctx context.Context, jobNo int64) error {
+	return e.update(ctx, "job_start_evict", func(tx *store.Tx) error {
+		row, err := jobByNo(tx, jobNo)
+		if err != nil || row.State != statePending {
+			return err
+		}
+		jt, err := e.load(tx, row)
+		if err != nil {
+			return err
+		}
+		return jt.startEvict()
+	})
 }
 
 // expired reports whether a command gives something up on a proof that has become too old. A RELEASE past its commit point

@@ -59,6 +59,11 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 	switch j.State {
 	case statePending:
 		x.Summary, x.waitsFor = term.Say("The job was made and not started."), "a person"
+		if hold, err := jt.heldByOrigin(); err != nil {
+			return err
+		} else if hold.Why != "" {
+			x.Summary = term.Say("The evict of this move has not started: %s.", hold.Why)
+		}
 	case statePreflight:
 		x.Summary, x.waitsFor = term.Say("The preflight checks the content and the daemons afresh."), "the preflight"
 	case stateAssigning:
@@ -106,6 +111,9 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		if j.Placeholder {
 			x.say("%s does not know this job: only a daemon had it. It was abandoned there, and its files were left.", controlFirst)
 		}
+	}
+	if d.CancelEffect != "" {
+		x.say("%s", d.CancelEffect)
 	}
 	if jt.view.PurgeDue() && (j.State == stateWaiting || j.State == stateManual) {
 		x.say("The purge waits: nothing is deleted from the trash of daemon %s before the copy at daemon %s is proven again.",
@@ -213,6 +221,9 @@ func (jt *jobTx) explainManual(x *telling, d Detail, lastCopy bool) {
 	switch {
 	case jt.row.Restore == decide.Restoring:
 		x.Summary = term.Say("The job is held: the content could not be put back. Nothing is purged.")
+		return
+	case jt.view.Code == pb.ErrorCode_ERROR_CODE_CANCELLED && jt.view.Step() == pb.JobStep_JOB_STEP_PURGE:
+		x.Summary = term.Say("The job is held: its purge was called off. Restore the content, or resume the job to purge it.")
 		return
 	case lastCopy:
 		x.Summary = term.Say("The job is held: the copy at the target is missing or changed, so the trash may hold the last one.")

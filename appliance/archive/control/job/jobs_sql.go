@@ -19,14 +19,15 @@ const jobColumns = `job_no, id, operation, coalesce(parent_job_no, 0), coalesce(
 	coalesce(target_daemon_no, 0), coalesce(route_no, 0), title, request, placeholder, definition,
 	coalesce(definition_sha256, ''), state, kept_state, wait_reason, wait_detail, retry_at, outcome, error, revision,
 	last_sequence, plan_position, step_attempt, step_failures, step_allowance, committed, undone, progress,
-	overall_permille, moved_at, retain_until, restore, ended_by_person, created_by, created_at, started_at, ended_at`
+	overall_permille, moved_at, retain_until, restore, ended_by_person, created_by, created_at, started_at, ended_at,
+	intent, coalesce(evict_job_no, 0)`
 
 func scanJob(row *store.Row) (j Job, err error) {
 	err = row.Scan(&j.No, &j.ID, &j.Operation, &j.ParentNo, &j.SourceNo, &j.TargetNo, &j.RouteNo, &j.Title, &j.Request,
 		&j.Placeholder, &j.Definition, &j.Digest, &j.State, &j.Kept, &j.Wait, &j.WaitDetail, &j.RetryAt, &j.Outcome,
 		&j.Error, &j.Revision, &j.Sequence, &j.Position, &j.Attempt, &j.Failures, &j.Allowance, &j.Committed, &j.Undone,
 		&j.Progress, &j.Permille, &j.MovedAt, &j.RetainUntil, &j.Restore, &j.ByPerson, &j.CreatedBy, &j.CreatedAt, &j.StartedAt,
-		&j.EndedAt)
+		&j.EndedAt, &j.Intent, &j.EvictNo)
 	return j, err
 }
 
@@ -124,12 +125,12 @@ func updateJob(tx *store.Tx, j *Job) error {
 			placeholder = ?, definition = ?, definition_sha256 = ?, state = ?, kept_state = ?, wait_reason = ?, wait_detail = ?,
 			retry_at = ?, outcome = ?, error = ?, revision = ?, last_sequence = ?, plan_position = ?, step_attempt = ?,
 			step_failures = ?, step_allowance = ?, committed = ?, undone = ?, progress = ?, overall_permille = ?, moved_at = ?,
-			retain_until = ?, restore = ?, ended_by_person = ?, started_at = ?, ended_at = ?
+			retain_until = ?, restore = ?, ended_by_person = ?, started_at = ?, ended_at = ?, intent = ?, evict_job_no = ?
 		WHERE job_no = ?`, store.OrNull(j.SourceNo), store.OrNull(j.TargetNo), store.OrNull(j.RouteNo), j.Title, j.Placeholder,
 		store.BytesOrNull(j.Definition), store.OrNull(j.Digest), int32(j.State), int32(j.Kept), int32(j.Wait), j.WaitDetail, j.RetryAt,
 		int32(j.Outcome), store.BytesOrNull(j.Error), j.Revision, j.Sequence, j.Position, j.Attempt, j.Failures, j.Allowance,
 		j.Committed, j.Undone, store.BytesOrNull(j.Progress), j.Permille, j.MovedAt, j.RetainUntil, int(j.Restore), j.ByPerson, j.StartedAt,
-		j.EndedAt, j.No)
+		j.EndedAt, int(j.Intent), store.OrNull(j.EvictNo), j.No)
 	return err
 }
 

@@ -145,7 +145,7 @@ func (jt *jobTx) refresh() (err error) {
 	v.Position = decide.Position{Revision: uint64(j.Revision), Sequence: uint64(j.Sequence)}
 	v.Completed, v.StepAttempt, v.Failures, v.Allowance = j.Position, uint32(j.Attempt), uint32(j.Failures), uint32(j.Allowance)
 	v.Committed, v.Undone, v.EndedByPerson = j.Committed, j.Undone, j.ByPerson
-	v.Restore = j.Restore
+	v.Restore, v.Intent, v.Move = j.Restore, j.Intent, j.Asked().EvictAfter
 	v.OldCopy = !jt.hold.IsZero()
 	if v.Carrier, err = jt.carrier(); err != nil {
 		return err
@@ -192,6 +192,10 @@ func (jt *jobTx) lookUp(v *decide.Job) error {
 	}
 	if jt.row.Operation != pb.JobOperation_JOB_OPERATION_EVICT || jt.def == nil {
 		return nil
+	}
+	var err error
+	if v.SourceRestores, err = peerHas(jt.rtx, jt.row.SourceNo, archive.CapRestore); err != nil {
+		return err
 	}
 	now := jt.rtx.Now()
 	v.RetentionOver = !jt.row.RetainUntil.IsZero() && !now.Before(jt.row.RetainUntil)

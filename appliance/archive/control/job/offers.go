@@ -24,7 +24,12 @@ func (jt *jobTx) offers(d Detail) (all []Offer) {
 	if jt.view.MayRestore() == nil && (held || jt.row.Restore == decide.NoRestore) {
 		all = append(all, Offer{Name: "restore"})
 	}
-	if takes(decide.OperatorCancel{}) {
+	cancels := takes(decide.OperatorCancel{})
+	if jt.row.EvictNo != 0 {
+		_, err := jt.stoppableEvict()
+		cancels = err == nil
+	}
+	if cancels {
 		all = append(all, Offer{Name: "cancel"})
 	}
 	if !held {

@@ -216,15 +216,6 @@ func (e *Engine) create(tx *store.Tx, n newJob) (*jobTx, error) {
 		"by": n.by})
 }
 
-// Cancel ends a job that is not committed: nothing that it made stays, and the source is as it was. The job is CANCELLED
-// when every daemon has undone its part. Conflict names the state that does not allow it.
-func (e *Engine) Cancel(ctx context.Context, id uuid.UUID, reason string, by By) error {
-	if len(reason) > maxReason {
-		return fault.Field("reason", "must have at most %d bytes", maxReason)
-	}
-	return e.decision(ctx, id, decide.OperatorCancel{}, cause{what: "cancelled by an operator", reason: reason, by: by})
-}
-
 // Restore has the source of an EVICT put the content back from its trash; the job then ends as CANCELLED. The target is not
 // needed for it. Conflict says why there is nothing to put back.
 func (e *Engine) Restore(ctx context.Context, id uuid.UUID, reason string, by By) error {
@@ -236,11 +227,7 @@ func (e *Engine) Restore(ctx context.Context, id uuid.UUID, reason string, by By
 
 // mayRestore is decide's MayRestore with what the source has announced.
 func (jt *jobTx) mayRestore() error {
-	if err := jt.view.MayRestore(); err != nil {
-		return err
-	}
-	can, err := peerHas(jt.rtx, jt.row.SourceNo, archive.CapRestore)
-	if err != nil || can {
+	if err := jt.view.MayRestore(); err != nil || jt.view.SourceRestores {
 		return err
 	}
 	return fault.New(fault.Conflict, "daemon %s does not offer %s: upgrade it, and ask again once it has connected",
@@ -294,6 +281,9 @@ func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c 
 		jt, err := e.load(tx, row)
 		if err != nil {
 			return err
+		}
+		if ev == (decide.OperatorCancel{}) && row.EvictNo != 0 {
+			return jt.cancelChained(c)
 		}
 		if ev == (decide.OperatorRestore{}) {
 			if err := jt.mayRestore(); err != nil {

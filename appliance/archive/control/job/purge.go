@@ -71,17 +71,35 @@ func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 		if err != nil || !jt.view.AwaitsTargetCheck() || len(jt.cmds) != len(asked.cmds) {
 			return err
 		}
-		if found == nil {
-			if err := jt.entry(EntryKept, target.No, 0, map[string]any{"content_revision": revision}); err != nil {
-				return err
-			}
-		}
-		if err := jt.advance(decide.TargetChecked{Code: found.GetCode()}, cause{what: "the copy that stays was looked at", detail: found}); err != nil {
+		return jt.targetChecked(found, revision)
+	})
+}
+
+// targetChecked asks for a hold last of all, since a policy can be disabled while the target is being checked. A copy that is
+// lost matters more than a hold.
+func (jt *jobTx) targetChecked(found *pb.ErrorDetail, revision string) error {
+	hold, err := jt.heldByOrigin()
+	if err != nil {
+		return err
+	}
+	var ev decide.TargetChecked
+	switch lost := found != nil && !archive.Retryable(found.GetCode()); {
+	case lost:
+	case hold.Permanent:
+		found, ev.Unwanted = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_CANCELLED, Message: "the trash is not purged: " + hold.Why}, true
+	case hold.Why != "":
+		found = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: hold.Why}
+	case found == nil:
+		if err := jt.entry(EntryKept, jt.row.TargetNo, 0, map[string]any{"content_revision": revision}); err != nil {
 			return err
 		}
-		jt.done()
-		return nil
-	})
+	}
+	ev.Code = found.GetCode()
+	if err := jt.advance(ev, cause{what: "the copy that stays was looked at", detail: found}); err != nil {
+		return err
+	}
+	jt.done()
+	return nil
 }
 
 // StopPurges stops the purges that rest on the copies of a daemon whose socket has closed.

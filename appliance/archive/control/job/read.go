@@ -41,6 +41,7 @@ type Listed struct {
 	Job
 	Source, Target Peer      // zero where the job has none
 	Parent         uuid.UUID // uuid.Nil: none
+	Evict          uuid.UUID // that a move went on with; uuid.Nil: none
 	Step           pb.JobStep
 	Steps          int
 	Standstill     *Standstill // nil: none
@@ -134,6 +135,13 @@ func (e *Engine) listed(tx store.Reader, j Job) (l Listed, err error) {
 			return l, err
 		}
 		l.Parent = parent.ID
+	}
+	if j.EvictNo != 0 {
+		evict, err := jobByNo(tx, j.EvictNo)
+		if err != nil {
+			return l, err
+		}
+		l.Evict = evict.ID
 	}
 	plan := stepsOf(j.Operation)
 	l.Steps = len(plan)

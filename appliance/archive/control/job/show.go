@@ -28,6 +28,7 @@ type Detail struct {
 	Alerts       []registry.Alert // open ones
 	Explanation  Explanation
 	Offers       []Offer
+	CancelEffect string // a sentence about a cancel whose effect the state does not show; "" for none
 }
 
 // Side is one participant.
@@ -146,7 +147,7 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 	if d.Reservations, err = selectReservations(tx, row.No); err != nil {
 		return d, err
 	}
-	d.Offers = jt.offers(d)
+	d.Offers, d.CancelEffect = jt.offers(d), jt.cancelEffect(&d.Listed)
 	d.Explanation, err = jt.explain(d)
 	return d, err
 }

@@ -16,6 +16,7 @@ type Job struct {
 	ID          uuid.UUID
 	Operation   pb.JobOperation
 	ParentNo    int64
+	EvictNo     int64 // the evict that a move went on with
 	SourceNo    int64
 	TargetNo    int64
 	RouteNo     int64
@@ -48,6 +49,7 @@ type Job struct {
 	MovedAt     time.Time
 	RetainUntil time.Time // EVICT: earliest PURGE
 	Restore     decide.Restore
+	Intent      decide.Intent
 	ByPerson    bool // a person ended it
 	CreatedBy   string
 	CreatedAt   time.Time
@@ -180,6 +182,8 @@ const (
 	EntryMove      = "move"
 	EntryKept      = "kept"
 	EntryManual    = "manual"
+
+	EntryEvictDropped = "evict_dropped" // the move was cancelled, too late for its copy
 )
 
 // Preview is what the engine looks at of a preview's row.

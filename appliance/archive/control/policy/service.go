@@ -124,10 +124,16 @@ func (s *Service) Plan(ctx context.Context, ref string, fresh bool) (v View, pla
 			return v, plan, err
 		}
 	}
-	var p *Policy
+	var (
+		p     *Policy
+		trash []string
+	)
 	w, err := s.load(ctx, func(tx store.Reader, w *world) (err error) {
 		if p, err = w.find(ref); err == nil {
 			v, err = viewOf(tx, w, p)
+		}
+		if err == nil {
+			trash, err = trashNotes(tx, p)
 		}
 		return err
 	})
@@ -135,7 +141,7 @@ func (s *Service) Plan(ctx context.Context, ref string, fresh bool) (v View, pla
 		return v, plan, err
 	}
 	plan = w.plan(p)
-	plan.Notes = append(plan.Notes, failures...)
+	plan.Notes = append(append(plan.Notes, trash...), failures...)
 	return v, plan, nil
 }
 
@@ -216,9 +222,14 @@ func (s *Service) change(ctx context.Context, ref string, fn func(*store.Tx, *wo
 	})
 }
 
-// Replace gives a policy another rule, and makes it a dry run again. Jobs that run go on.
+// Replace gives a policy another rule, and makes it a dry run again, which stops it as Disable does.
 func (s *Service) Replace(ctx context.Context, ref string, r Rule) error {
-	return s.change(ctx, ref, func(tx *store.Tx, w *world, p *Policy) error { return setRule(tx, w, p, r) })
+	return s.change(ctx, ref, func(tx *store.Tx, w *world, p *Policy) error {
+		if err := setRule(tx, w, p, r); err != nil {
+			return err
+		}
+		return s.o.Queue.StopStanding(tx, p.No, "its policy was changed")
+	})
 }
 
 // Enable has the policy queue jobs. revision is that of the dry run which the person has seen; Conflict: the rule is another by now.
@@ -232,11 +243,12 @@ func (s *Service) Enable(ctx context.Context, ref string, revision int64) error 
 	})
 }
 
-// Disable takes the policy's items out of the queue. Jobs that run go on, and other policies still give up nothing that it needs.
+// Disable takes the policy's items out of the queue and cancels its evicts; those in the trash wait, see Hold. Copies under way
+// finish, and other policies still give up nothing that it needs.
 func (s *Service) Disable(ctx context.Context, ref string) error {
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
 		p.Enabled = false
-		return batch.Drop(tx, p.No, 0)
+		return s.o.Queue.StopStanding(tx, p.No, "its policy was disabled")
 	})
 }
 
@@ -269,11 +281,14 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 	})
 }
 
-// Remove deletes a policy. Copies stay, and jobs that run go on.
+// Remove deletes a policy. Copies stay, and it is stopped as by Disable.
 func (s *Service) Remove(ctx context.Context, ref string) error {
 	return s.update(ctx, func(tx *store.Tx, w *world) error {
 		p, err := w.find(ref)
 		if err != nil {
+			return err
+		}
+		if err := s.o.Queue.StopStanding(tx, p.No, "its policy was removed"); err != nil {
 			return err
 		}
 		if err := deletePolicy(tx, p.No); err != nil {

@@ -1,0 +1,101 @@
+package batch
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/store"
+)
+
+// keepSources has the running items of a batch evict nothing, and returns those that would have.
+func (q *Queue) keepSources(tx *store.Tx, batchNo int64, why string) (stopped []Item, err error) {
+	running, err := runningItems(tx)
+	if err != nil {
+		return nil, err
+	}
+	for _, it := range running {
+		if it.BatchNo != batchNo {
+			continue
+		}
+		if ok, err := q.o.Jobs.KeepSource(tx, it.JobNo, why); err != nil {
+			return nil, err
+		} else if ok {
+			stopped = append(stopped, it)
+		}
+	}
+	return stopped, nil
+}
+
+// StopStanding empties the queue of a policy and cancels its evicts that are not in the trash yet. Their items are deleted, since
+// a cancelled item would keep the policy from evicting that content once it is enabled again.
+func (q *Queue) StopStanding(tx *store.Tx, batchNo int64, why string) error {
+	stopped, err := q.keepSources(tx, batchNo, why)
+	if err != nil {
+		return err
+	}
+	for _, it := range stopped {
+		if err := deleteItem(tx, it.No); err != nil {
+			return err
+		}
+	}
+	return Drop(tx, batchNo, 0)
+}
+
+// Hold says which pause keeps an evict of the queue from starting or from purging.
+func Hold(tx store.Reader, j *job.Job) (job.Hold, error) {
+	id := j.Asked().Origin.Batch
+	if id == uuid.Nil {
+		return job.Hold{}, nil
+	}
+	starts := j.State == pb.JobState_JOB_STATE_PENDING
+	why, err := pausedBy(tx, id, starts, j.SourceNo, j.TargetNo)
+	return job.Hold{Why: why}, err
+}
+
+func pausedBy(tx store.Reader, batchID uuid.UUID, starts bool, daemons ...int64) (string, error) {
+	if paused, _, err := store.MetaNumber(tx, pausedKey); err != nil || paused != 0 {
+		return "the queue is paused", err
+	}
+	list, err := batchesBetween(tx, batchID, batchID) // none: the batch was pruned before the retention ended
+	if err != nil || len(list) > 0 && list[0].State == Started && list[0].Paused {
+		return "its batch is paused", err
+	}
+	if !starts {
+		return "", nil
+	}
+	machines, err := Machines(tx)
+	for _, no := range daemons {
+		if m := machines[no]; m != nil && m.Limit == 0 {
+			return fmt.Sprintf("the limit of daemon %s is 0", m.Name), err
+		}
+	}
+	return "", err
+}
+
+// startEvicts starts the second halves of moves that a pause has held back.
+func (q *Queue) startEvicts(ctx context.Context) error {
+	var due []int64
+	if err := q.o.Store.View(ctx, func(tx store.Reader) error {
+		waiting, err := itemsWithPendingJob(tx)
+		for _, it := range waiting {
+			if why, err := pausedBy(tx, it.Request.Origin.Batch, true, it.SourceNo, it.TargetNo); err != nil {
+				return err
+			} else if why == "" {
+				due = append(due, it.JobNo)
+			}
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	for _, no := range due {
+		if err := q.o.Jobs.StartEvict(ctx, no); err != nil {
+			return err
+		}
+	}
+	return nil
+}
