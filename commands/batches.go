@@ -204,7 +204,7 @@ func newBatchesQueueCommand(opts *options) *cobra.Command {
 func newBatchesPauseCommand(opts *options, paused bool) *cobra.Command {
 	verb, short, all := "resume", "Let a batch or the whole queue go on; a batch's items that were put off are tried at once", false
 	if paused {
-		verb, short = "pause", "Start no more jobs of a batch, or of the whole queue; those that run go on"
+		verb, short = "pause", "Start no more jobs of a batch, or of the whole queue, and purge none of its trash; jobs that run go on"
 	}
 	cmd := opts.batchCommand(verb+" [BATCH]", short, "", func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
 		return opts.changeBatch(ctx, c, b, verb, map[string]any{})
@@ -271,16 +271,20 @@ func newBatchesOrderCommand(opts *options) *cobra.Command {
 
 func newBatchesCancelCommand(opts *options) *cobra.Command {
 	var confirm confirmation
-	cmd := opts.batchCommand("cancel BATCH [ITEM...]", "Take a batch, or items of it, out of the queue; jobs that run go on", " --yes",
+	cmd := opts.batchCommand("cancel BATCH [ITEM...]", "Take a batch, or items of it, out of the queue; a cancelled batch finishes its running copies and evicts no more", " --yes",
 		func(ctx context.Context, c *client, b record[shape.Batch], items []string) error {
 			body, n := map[string]any{}, len(items)
 			if err := withItems(body, items); err != nil {
 				return err
 			}
+			evicts := ""
 			if n == 0 {
 				n = b.V.Counts["queued"].Items + b.V.Counts["new"].Items
+				if b.V.Operation == "move" || b.V.Operation == "evict" {
+					evicts = " Running items keep their sources; what is in the trash already is purged unless you restore it."
+				}
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Cancel %s of %s?", countOf(uint64(n), "item"), b.V.Title)); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Cancel %s of %s?%s", countOf(uint64(n), "item"), b.V.Title, evicts)); err != nil {
 				return err
 			}
 			return opts.changeBatch(ctx, c, b, "cancel", body)

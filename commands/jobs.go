@@ -149,6 +149,7 @@ func (o *options) showJob(j *shape.JobDetail) error {
 		[2]string{"resource", j.ResourceID}, [2]string{"route", text(j.RouteID)}, [2]string{"parent", text(j.ParentID)},
 		[2]string{"preview", text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", kept},
 		[2]string{"old versions", oldVersionsText(j.OldVersions)}, [2]string{"warning", restoreWarning(j)}, [2]string{"reason", text(j.Reason)},
+		[2]string{"cancel", text(j.CancelEffect)}, [2]string{"evict", text(j.EvictJobID)},
 		[2]string{"last movement", moved}, [2]string{"created", o.out.when(&j.CreatedAt)}, [2]string{"by", principalText(j.CreatedBy, j.CreatedByName)},
 		[2]string{"started", o.out.when(j.StartedAt)}, [2]string{"ended", o.out.when(j.EndedAt)})
 	if err != nil {
@@ -214,6 +215,9 @@ func (o *options) decideJob(ctx context.Context, c *client, id, verb string, bod
 		return o.out.object("job", j)
 	}
 	o.out.text("job %s is %s", j.V.ID, jobState(&j.V.Job))
+	if j.V.CancelEffect != nil {
+		o.out.text("%s", *j.V.CancelEffect)
+	}
 	if j.V.Explanation.NextAction != "" {
 		o.out.say("Next: %s", j.V.Explanation.NextAction)
 	}
@@ -237,9 +241,12 @@ func newJobsCancelCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "cancel JOB",
-		Short: "End a job that is not committed, and have the daemons undo their parts",
+		Short: "Stop a job and have the daemons undo their parts; a move keeps its source",
 		Long: `End a job that is not committed, and have the daemons undo their parts, one after the other. The source stays as it was, and of
-what the job made at the target nothing is left. A job that is committed cannot be cancelled; jobs restore takes an eviction back.`,
+what the job made at the target nothing is left.
+
+A move can be cancelled until its source is purged. If the copy is committed by then it stays, and the evict is dropped, cancelled
+or restored from the trash. Any other job that is committed cannot be cancelled; jobs restore takes an evict back.`,
 		Example: `  signalbox jobs cancel 0193a2b4c5d6 --reason 'wrong target' --yes
   signalbox jobs cancel 0193a2b4c5d6 --yes --json`,
 		Args:              cobra.ExactArgs(1),

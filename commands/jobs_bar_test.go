@@ -237,6 +237,7 @@ func TestStoryWords(t *testing.T) {
 		{"refused", `{"event":"progress","sequence":9,"code":"stale_lease","because":"the lease is over"}`, "refused event 9 of nas (progress): stale_lease; the lease is over"},
 		{"decision", `{"decision":"job.resolve","by":"key-1","reason":"disk lost"}`, "decided by key-1: job.resolve, because: disk lost"},
 		{"move", `{"evict_job":"0193"}`, "goes on with job 0193, which gives up the source copy"},
+		{"evict_dropped", `{}`, "the move was cancelled: the copy stays, and the source is not evicted"},
 		{"novel", `{"a":1}`, `novel nas {"a":1}`},
 		{"state", `[]`, "state []"},
 	} {

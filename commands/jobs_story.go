@@ -100,6 +100,11 @@ func entryText(e *shape.JobEntry) string {
 		s = strings.TrimSpace(at) + " holds its copy, complete and unchanged"
 	case "move":
 		s = "goes on with job " + d.EvictJob + ", which gives up the source copy"
+	case "evict_dropped":
+		s = "the move was cancelled: the copy stays, and the source is not evicted"
+		if d.EvictJob != "" {
+			s += " by job " + d.EvictJob
+		}
 	default:
 		return strings.TrimSpace(e.Event + at + " " + string(e.Detail))
 	}

@@ -7,6 +7,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/optional"
@@ -58,7 +59,7 @@ func showJob(l *job.Listed) shape.Job {
 	}
 	req := j.Asked()
 	out.ResourceID, out.RouteID, out.EvictAfter, out.Refresh = req.ResourceID, idOrNull(req.Route), req.EvictAfter, req.Refresh
-	out.Mend = req.Mend != ""
+	out.Mend, out.EvictJobID = req.Mend != "", idOrNull(l.Evict)
 	out.Reason, out.BatchID, out.PolicyID = optional.Of(req.Origin.Reason), idOrNull(req.Origin.Batch), idOrNull(req.Origin.Policy)
 	return out
 }
@@ -141,6 +142,7 @@ func showDetail(d *job.Detail) shape.JobDetail {
 	out := shape.JobDetail{Job: showJob(&d.Listed), PreviewID: idOrNull(d.Preview), Participants: each(d.Participants, showParticipant),
 		StepList: each(d.Steps, showStep), Commands: showCommands(d), Alerts: each(d.Alerts, showAlert),
 		Explanation: showExplained(&d.Explanation), Decisions: each(d.Offers, showOffer), OldVersions: showOldVersions(d)}
+	out.KeepsSource, out.CancelEffect = d.Intent == decide.Stopped, optional.Of(d.CancelEffect)
 	if d.Definition != nil {
 		out.Definition = shape.Opaque{Value: showMessage(d.Definition)}
 	}

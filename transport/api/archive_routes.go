@@ -98,7 +98,7 @@ func jobRoutes() []route {
 			"of a job or not. `generation` is of the connection that an attempt was made on"}),
 		read("/jobs/{id}/explain", (*API).explainJob, doc{answer: "200 `{summary, sentences, waits_for, next_action, commands, marked}`: every command of the job, as above. " +
 			"`marked` has `summary`, `sentences` and `next_action` again, each as a Sentence"}),
-		write("POST", "/jobs/{id}/cancel", (*API).cancelJob, doc{body: "optional `reason`", answer: "200 JobDetail; 409 in a state that does not allow it"}),
+		write("POST", "/jobs/{id}/cancel", (*API).cancelJob, doc{body: "optional `reason`", answer: "200 JobDetail; a move that is past its commit keeps the copy and the source, as `cancel_effect` says; 409 in a state that does not allow it"}),
 		write("POST", "/jobs/{id}/restore", (*API).restoreJob, doc{body: "optional `reason`", answer: "200 JobDetail of an eviction that puts its content back from the trash: `restore` is `asked`, later `done`, and the job ends as cancelled; 409 when there is nothing to put back"}),
 		write("POST", "/jobs/{id}/retry", (*API).retryJob, doc{body: "optional `attempts` to grant, of the step or of sends, 1..100", answer: "200 JobDetail; 409 in a state that does not allow it"}),
 		write("POST", "/jobs/{id}/resolve", (*API).resolveJob, doc{body: "`decision` resume, complete or abandon; `reason`, which the audit log keeps", answer: "200 JobDetail; 409 when the job is not held"}),

@@ -14,11 +14,11 @@ func batchRoutes() []route {
 		show("/batches/{id}", batchPage),
 		archiveDialog("/batches/{id}/start", startBatchForm),
 		archiveDialog("/batches/{id}/cancel", cancelBatchForm),
-		act("/batches/{id}/pause", changeBatch("pause", "The batch starts no more jobs. Those that run go on.")),
+		act("/batches/{id}/pause", changeBatch("pause", "The batch starts no more jobs and purges nothing. Jobs that run go on.")),
 		act("/batches/{id}/resume", changeBatch("resume", "The batch goes on.")),
 		act("/batches/{id}/move", changeBatch("move", "The order is changed.")),
 		act("/batches/{id}/retry", changeBatch("retry", "This is a new batch of what was not done.")),
-		act("/queue/pause", pauseQueue(true, "The queue starts no more jobs. Those that run go on.")),
+		act("/queue/pause", pauseQueue(true, "The queue starts no more jobs and purges nothing. Jobs that run go on.")),
 		act("/queue/resume", pauseQueue(false, "The queue goes on.")),
 		archiveDialog("/daemons/{id}/limit", daemonLimitForm),
 	}

@@ -102,10 +102,13 @@ func cancelBatchForm(v *visit) (*form, error) {
 	var b batchRow
 	err := v.get(path("batches", v.PathValue("id")), &b)
 	what, line := count(b.Left(), "item"), []any{"batches", "cancel", b.ID}
+	running := "Jobs that run go on."
 	if item := v.value("item"); item != "" {
 		what, line = "item "+clip(10, item), append(line, item)
+	} else if b.Operation == "move" || b.Operation == "evict" {
+		running = "Running items keep their sources. What is in the trash already is purged unless you restore it."
 	}
-	return &form{Title: "Cancel " + what + "?", Text: []string{sentence(b.Title), "Jobs that run go on."}, Verb: "Cancel " + what,
+	return &form{Title: "Cancel " + what + "?", Text: []string{sentence(b.Title), running}, Verb: "Cancel " + what,
 		Cancel: v.url("batches", b.ID), CLI: cli(line...), Do: func() (*page, error) { return changeBatch("cancel", "Cancelled "+what+".")(v) }}, err
 }
 

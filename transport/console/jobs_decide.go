@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"strings"
 
 	"signalbox/appliance/fault"
 	"signalbox/transport/api/shape"
@@ -27,7 +28,7 @@ func heldDecisions(j shape.JobDetail) []jobDecision {
 	switch {
 	case j.Operation == "adopt":
 		resume.Files = "The files are only read."
-	case j.EvictAfter:
+	case j.EvictAfter && !j.KeepsSource:
 		resume.Files = "What has arrived at the target is kept, and the rest follows. Once all is verified, the source's files go to its trash."
 		complete.Files = "Every file stays as it is. The move ends here: the source is not given up."
 	case j.Operation == "evict":
@@ -48,9 +49,19 @@ var (
 		Files: "The files move from the trash to their places. Nothing is replaced: if a name is taken, the job is held."}
 )
 
+// cancelOf says what is left for a cancel to do once a move can no longer undo its copy.
+func cancelOf(j shape.JobDetail) jobDecision {
+	d := cancelDecision
+	if j.EvictAfter && (j.Committed || j.State == "manual") {
+		d.Effect = "The move does not evict its source."
+		d.Files = "The copy at the target stays. The source keeps its files, or gets them back from the trash."
+	}
+	return d
+}
+
 // jobDecisions puts the server's into words. One that is barred is shown with the reason, and without a button.
 func jobDecisions(j shape.JobDetail) (all []jobDecision) {
-	known := append(heldDecisions(j), restoreDecision, cancelDecision)
+	known := append(heldDecisions(j), restoreDecision, cancelOf(j))
 	for _, offered := range j.Decisions {
 		i := slices.IndexFunc(known, func(d jobDecision) bool { return d.Name == offered.Name })
 		if i < 0 {
@@ -121,7 +132,7 @@ func jobDecisionForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: d.Verb + ": " + clip(80, row.Name()), Text: []string{row.Purpose() + ".", d.Effect, d.Files}, Verb: d.Verb, Danger: d.Final,
 		Fields: []field{{Name: "reason", Label: "Reason", Help: "Kept in the audit log."}}, Cancel: v.url("jobs", j.ID), CLI: cli("jobs", d.Name, j.ID)}
-	if d != cancelDecision && d != restoreDecision {
+	if d.Name != cancelDecision.Name && d != restoreDecision {
 		verb, body["decision"], f.Fields[0].Required = "resolve", d.Name, true
 		f.CLI = cli("jobs", "resolve", j.ID, "--"+d.Name, "--reason", "WHY")
 	}
@@ -131,7 +142,7 @@ func jobDecisionForm(v *visit) (*form, error) {
 	f.Do = func() (*page, error) {
 		body.set("reason", v.value("reason"))
 		err := v.call(http.MethodPost, path("jobs", j.ID, verb), body, &j)
-		return done(f.Cancel, "The job is now "+words(jobRow{j.Job}.Status())+"."), err
+		return done(f.Cancel, strings.TrimSpace("The job is now "+words(jobRow{j.Job}.Status())+". "+plain(j.CancelEffect))), err
 	}
 	return f, nil
 }

@@ -18,7 +18,7 @@ func policyRoutes() []route {
 		archiveDialog("/policies/{id}/enable", enablePolicyForm),
 		archiveDialog("/policies/{id}/{decision}", policyDecisionForm),
 		act("/policies/{id}/dry-run", changePolicy("dry-run", "The daemons were asked. This is the plan now.")),
-		act("/policies/{id}/disable", changePolicy("disable", "The policy queues no more jobs. Those that run go on.")),
+		act("/policies/{id}/disable", changePolicy("disable", "The policy queues no more jobs, and evicts and purges nothing. Running copies finish.")),
 		act("/policies/{id}/retry", changePolicy("retry", "What had failed is tried again.")),
 	}
 }
@@ -150,7 +150,7 @@ func policyDecisionForm(v *visit) (*form, error) {
 	f := &form{Danger: true, Cancel: v.url("policies", p.ID), CLI: cli("policies", decision, p.Name)}
 	switch decision {
 	case "remove":
-		f.Title, f.Verb, f.Text = "Remove "+p.Name+"?", "Remove policy", []string{"Copies stay, and jobs that run go on. Nothing keeps the copies any more."}
+		f.Title, f.Verb, f.Text = "Remove "+p.Name+"?", "Remove policy", []string{"Copies stay, and what the policy has in the trash waits for your decision. Nothing keeps the copies any more."}
 		f.Do = func() (*page, error) {
 			return done(v.url("policies"), "The policy is removed."), v.call(http.MethodDelete, v.policyPath(), nil, nil)
 		}

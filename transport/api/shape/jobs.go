@@ -57,6 +57,7 @@ type Job struct {
 	RouteID    *string       `json:"route_id"`
 	ParentID   *string       `json:"parent_id"`
 	EvictAfter bool          `json:"evict_after"`
+	EvictJobID *string       `json:"evict_job_id"` // the evict that a move went on with
 	Refresh    bool          `json:"refresh"`
 	Mend       bool          `json:"mend"`   // a refresh that replaces rotten files only
 	Reason     *string       `json:"reason"` // why it was made, unless a person asked for this very job
@@ -209,6 +210,9 @@ type JobDetail struct {
 	Explanation  ArchiveExplanation `json:"explanation"`
 	Decisions    []JobDecision      `json:"decisions"`
 	OldVersions  *OldVersions       `json:"old_versions"`
+	// KeepsSource: the job was cancelled, or its batch or policy stopped, and deletes nothing at the source whatever its state.
+	KeepsSource  bool    `json:"keeps_source"`
+	CancelEffect *string `json:"cancel_effect"` // what the cancel does, where the state does not show it
 }
 
 // OldVersions is where a refresh has put what it took out of the target's copy.
