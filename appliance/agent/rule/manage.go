@@ -208,7 +208,7 @@ func (s *Service) edit(ctx context.Context, op string, projectNo int64, id uuid.
 	return out, err
 }
 
-// Delete removes a rule. Its runs stay listed, and commands that it has issued go on.
+// Delete removes a rule. Its runs stay listed, and commands that an agent has taken go on.
 func (s *Service) Delete(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) error {
 	return s.o.Store.Update(ctx, "delete automation rule", func(tx *store.Tx) error {
 		r, err := ruleByID(tx, projectNo, id)
@@ -280,7 +280,9 @@ func (s *Service) replace(tx *store.Tx, r *Rule) error {
 		if !r.IsEnabled {
 			why = "the rule was turned off"
 		}
-		if err := s.endOpenRuns(tx, &old, why, old.Action != r.Action); err != nil {
+		// Following a refused retry would issue another, with recorded arguments, for a task that the rule may no longer match.
+		stopFollowing := old.Action != r.Action || r.IsEnabled && r.RecordedArguments
+		if err := s.endOpenRuns(tx, &old, why, stopFollowing); err != nil {
 			return err
 		}
 	}

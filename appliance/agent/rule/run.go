@@ -276,20 +276,36 @@ func (t turn) stop(why string) error {
 	return t.rearm(t.tx)
 }
 
-// endOpenRuns drops what a rule has seen and was about to do. With acting, it also stops following what it has done.
+// endOpenRuns drops what a rule has seen and was about to do, commands that no agent has taken included. With acting, it also stops
+// following what it has done.
 func (s *Service) endOpenRuns(tx *store.Tx, r *Rule, why string, acting bool) error {
 	runs, err := openRuns(tx, r.No)
 	for i := 0; err == nil && i < len(runs); i++ {
-		if t := (turn{s, tx, r, &runs[i]}); t.run.State == Waiting {
-			err = t.end(Skipped, why)
-		} else if acting {
-			err = t.end(Done, t.run.Outcome+"; then "+why)
-		}
+		err = turn{s, tx, r, &runs[i]}.callOff(why, acting)
 	}
 	if err != nil {
 		return err
 	}
 	return deleteWatches(tx, r.No)
+}
+
+func (t turn) callOff(why string, acting bool) error {
+	if t.run.State == Waiting {
+		return t.end(Skipped, why)
+	}
+	cmd, err := command.ByID(t.tx, t.run.ProjectNo, t.run.CommandID)
+	switch {
+	case err != nil && !fault.Is(err, fault.NotFound):
+		return err
+	case err == nil && cmd.Status == command.Pending:
+		if err := t.o.Commands.CancelIn(t.tx, cmd.No, "never handed to an agent: "+why); err != nil {
+			return err
+		}
+		return t.end(Skipped, why+" before an agent took its command")
+	case acting:
+		return t.end(Done, t.run.Outcome+"; then "+why)
+	}
+	return nil
 }
 
 func (t turn) message(title, detail string) Message {
