@@ -33,11 +33,11 @@ Its items are a batch with the policy's id, so batches pause, order and items wo
 	}
 	cmd.AddCommand(newPoliciesWriteCommand(opts, true), newPoliciesWriteCommand(opts, false), newPoliciesListCommand(opts), newPoliciesShowCommand(opts),
 		newPoliciesEnableCommand(opts),
-		opts.policyVerb("disable", "Have a policy queue no more jobs; those that run go on", ""),
+		opts.policyVerb("disable", "Have a policy queue no more jobs, and evict and purge nothing; running copies finish", ""),
 		opts.policyVerb("retry", "Have a policy try at once what has failed, or what a person has cancelled or taken back", ""),
 		opts.policyVerb("forget", "Have a policy forget content whose source was given up and of which no sound copy is left",
 			"Have policy %s no longer miss what it has lost?"),
-		opts.policyVerb("remove", "Remove a policy; copies stay, and jobs that run go on", "Remove policy %s? Nothing keeps its copies any more."))
+		opts.policyVerb("remove", "Remove a policy; copies stay, and what it has in the trash waits for your decision", "Remove policy %s? Nothing keeps its copies any more."))
 	return cmd
 }
 

@@ -30,7 +30,7 @@ func policyRoutes() []route {
 			answer: "201 Policy, not enabled; 409 for a taken name"}),
 		read(one, (*API).getArchivePolicy, doc{query: "The path takes a name, too", answer: "200 Policy"}),
 		write("PUT", one, (*API).replacePolicy, doc{body: "`rule`, whole", answer: "200 Policy with the next revision, no longer enabled"}),
-		write("DELETE", one, (*API).removePolicy, doc{answer: "204; copies stay, and jobs that run go on"}),
+		write("DELETE", one, (*API).removePolicy, doc{answer: "204; copies stay, its evicts are cancelled, and those in the trash are held instead of purged"}),
 		read(one+"/plan", planPolicy(false), doc{query: planQuery, answer: "200 `{policy, counts: {VERDICT: N}, work: [{operation, daemon, root, items, bytes}], notes, " +
 			"items: [{content, name, bytes, copies, at, verdict, why, step: null | {operation, source, target, root, reason}, retry_at, called_off}], next_cursor}`, by what the daemons told last; " +
 			"`called_off`: a person has cancelled its step, and `retry` allows it again"}),

@@ -188,6 +188,9 @@ var writes = []write{
 	{name: "a deleted schedule's agent answers", agent: agent.Online,
 		given: func(w *world) {
 			handedOver(w)
+			if err := w.ack(); err != nil { // or the deletion would cancel the command
+				w.t.Fatal(err)
+			}
 			if err := remove(w); err != nil {
 				w.t.Fatal(err)
 			}

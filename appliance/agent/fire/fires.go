@@ -20,6 +20,8 @@ import (
 type Commands interface {
 	// IssueIn issues a command inside the caller's transaction.
 	IssueIn(tx *store.Tx, p agent.Principal, r command.IssueRequest) (command.Issued, error)
+	// CancelIn cancels a command inside the caller's transaction.
+	CancelIn(tx *store.Tx, no int64, detail string) error
 	// Explain says where a command stands.
 	Explain(ctx context.Context, projectNo int64, id uuid.UUID) (command.Explanation, error)
 }

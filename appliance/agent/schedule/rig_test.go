@@ -188,6 +188,10 @@ func (l *ledger) StartFire(tx *store.Tx, f schedule.NewFire) (schedule.Fired, er
 	return schedule.Fired{FireID: f.FireID, Repeated: res.RowsAffected() == 0}, err
 }
 
+func (*ledger) DropBuffered(*store.Tx, int64) error { return nil }
+
+func (*ledger) CancelUnacknowledged(*store.Tx, int64, string) error { return nil }
+
 func (l *ledger) TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*schedule.Fired, error) {
 	n := 0
 	err := tx.QueryRow(`SELECT count(*) FROM fires WHERE fire_id = ? AND schedule_no = ?`, fireID, scheduleNo).Scan(&n)

@@ -86,6 +86,11 @@ func (s *Schedules) update(ctx context.Context, who agent.Principal, projectNo i
 		if err := s.change(tx, who, before, &row, action); err != nil {
 			return err
 		}
+		if patch.IsEnabled.Set && !patch.IsEnabled.To && !before.IsEnabled { // the circuit breaker disables, and leaves the fires
+			if err := s.stopFires(tx, row.No); err != nil {
+				return err
+			}
+		}
 		if out, err = show(tx, row); err == nil && !row.Ours() && patch.IsEnabled.Set {
 			out.Asked, err = s.askToSwitch(tx, who, &row, patch.IsEnabled.To)
 		}
@@ -111,12 +116,25 @@ func (s *Schedules) change(tx *store.Tx, who agent.Principal, before Schedule, r
 	if err := updateSchedule(tx, *row); err != nil {
 		return nameTaken(err)
 	}
+	if before.IsEnabled && !row.IsEnabled {
+		if err := s.stopFires(tx, row.No); err != nil {
+			return err
+		}
+	}
 	s.wakeAfter(tx)
 	return s.record(tx, who, action, row, map[string]any{"fields": fields})
 }
 
-// SetEnabled enables or disables a schedule; doing so again changes nothing. Enabling sets its failures back to 0, and slots
-// count from now on. Another scheduler is only asked: see Shown.Asked, and ask for the errors.
+// stopFires withdraws the fires of a disabled schedule that no agent has yet.
+func (s *Schedules) stopFires(tx *store.Tx, no int64) error {
+	if err := s.starter.DropBuffered(tx, no); err != nil {
+		return err
+	}
+	return s.starter.CancelUnacknowledged(tx, no, "the schedule was disabled")
+}
+
+// SetEnabled enables or disables a schedule; doing so again changes nothing. Disabling withdraws its waiting fires. Enabling sets
+// its failures back to 0, and slots count from now on. Another scheduler is only asked: see Shown.Asked, and ask for the errors.
 func (s *Schedules) SetEnabled(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, enabled bool) (Shown, error) {
 	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: agent.SetTo(enabled)}, switched(enabled))
 }
@@ -149,6 +167,9 @@ func (s *Schedules) Delete(ctx context.Context, who agent.Principal, projectNo i
 
 func (s *Schedules) delete(tx *store.Tx, who agent.Principal, row *Schedule) error {
 	if err := deleteSchedule(tx, row.No); err != nil {
+		return err
+	}
+	if err := s.starter.CancelUnacknowledged(tx, row.No, "the schedule was deleted"); err != nil {
 		return err
 	}
 	tx.Hint(func() { s.hub.Wake(Gone{}) })

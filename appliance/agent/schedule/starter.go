@@ -45,6 +45,10 @@ type Starter interface {
 	// TriggeredAs finds the fire that a trigger of the schedule made under the id; nil when nothing has the id. Conflict
 	// naming fire_id when it is that of another schedule's fire or of a slot's.
 	TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*Fired, error)
+	// DropBuffered ends the fires that wait for an agent, of a schedule that a user has disabled.
+	DropBuffered(tx *store.Tx, scheduleNo int64) error
+	// CancelUnacknowledged cancels the commands of the schedule's fires that no agent has acknowledged.
+	CancelUnacknowledged(tx *store.Tx, scheduleNo int64, why string) error
 }
 
 // fireSpace is the name space of the ids of slots' fires.

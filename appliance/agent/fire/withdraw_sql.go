@@ -1,0 +1,25 @@
+package fire
+
+import (
+	"signalbox/appliance/agent/command"
+	"signalbox/store"
+)
+
+// dropBuffered ends all buffered fires of a schedule, and returns how many.
+func dropBuffered(tx *store.Tx, scheduleNo int64, why Trouble) (int64, error) {
+	res, err := tx.Exec(`UPDATE fires SET status = ?, finished_at = ?, error_code = ?, error_message = ?
+		WHERE fire_no IN (SELECT fire_no FROM pending_fires WHERE schedule_no = ?)`, string(BufferExpired), tx.Now(), why.Code, why.Message, scheduleNo)
+	if err != nil {
+		return 0, err
+	}
+	n := res.RowsAffected()
+	_, err = tx.Exec(`DELETE FROM pending_fires WHERE schedule_no = ?`, scheduleNo)
+	return n, err
+}
+
+// unacknowledgedCommands starts from the open commands, which are few beside a schedule's history.
+func unacknowledgedCommands(tx store.Reader, scheduleNo int64) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT command_no FROM commands c INDEXED BY commands_open WHERE `+command.OpenCommands+`
+		AND action = ? AND acked_at IS NULL
+		AND EXISTS (SELECT 1 FROM fires f INDEXED BY fires_of_command WHERE f.command_no = c.command_no AND f.schedule_no = ?)`, actionFire, scheduleNo)
+}

@@ -1,0 +1,91 @@
+package fire_test
+
+import (
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/fire"
+	"signalbox/appliance/agent/schedule"
+)
+
+func (r *rig) schedules() *schedule.Schedules {
+	return schedule.NewSchedules(r.db, r.fires, r.cmds, r.log, r.hub, schedule.Options{Clock: r.clock})
+}
+
+func (r *rig) setEnabled(s schedule.Schedule, enabled bool) {
+	r.t.Helper()
+	if _, err := r.schedules().SetEnabled(r.t.Context(), agent.LocalPrincipal(), r.project.No, s.ID, enabled); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *rig) take(a agent.Agent, limit int) []command.Claimed {
+	r.t.Helper()
+	got, err := r.cmds.ClaimPending(r.t.Context(), agent.Peer{ProjectNo: r.project.No, ProjectID: r.project.ID, AgentNo: a.No, AgentID: a.ID,
+		Transport: agent.WebSocket, Session: "s"}, command.ClaimRequest{Limit: limit})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return got.Claimed
+}
+
+func TestDisablingDropsBufferedFires(t *testing.T) {
+	t.Parallel()
+	for _, tripped := range []bool{false, true} {
+		r := newRig(t)
+		a := r.agent("web", agent.Offline, "celery")
+		stopped, other := r.schedule("stopped", "celery", schedule.FireAll), r.schedule("other", "celery", schedule.FireAll)
+		dropped, kept := r.slots(stopped, 2), r.slot(other, start.Add(time.Hour))
+		if tripped {
+			r.exec(`UPDATE schedules SET is_enabled = 0, next_run_at = NULL, disabled_reason = 'circuit breaker' WHERE schedule_no = ?`, stopped.No)
+		}
+		r.setEnabled(stopped, false)
+		r.online(a)
+		r.run()
+		r.await(kept.FireID, fire.Delivered)
+		for _, f := range dropped {
+			if got := r.want(f.FireID, fire.BufferExpired); *got.ErrorCode != "schedule_disabled" || got.FinishedAt == nil {
+				t.Errorf("%+v", got)
+			}
+		}
+		if n := r.count(`SELECT count(*) FROM pending_fires`); n != 0 {
+			t.Errorf("%d fires are buffered", n)
+		}
+	}
+}
+
+// TestStoppedScheduleSendsNoCommand has one command that was sent without an acknowledgement, which a restart would send again, and
+// one that no agent has taken.
+func TestStoppedScheduleSendsNoCommand(t *testing.T) {
+	t.Parallel()
+	for name, stop := range map[string]func(*rig, schedule.Schedule){
+		"disabled": func(r *rig, s schedule.Schedule) { r.setEnabled(s, false) },
+		"deleted": func(r *rig, s schedule.Schedule) {
+			if _, err := r.schedules().Delete(r.t.Context(), agent.LocalPrincipal(), r.project.No, s.ID, false); err != nil {
+				r.t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			a := r.agent("web", agent.Online, "celery")
+			stopped, other := r.schedule("stopped", "celery", schedule.FireAll), r.schedule("other", "celery", schedule.FireAll)
+			fired, kept := r.slots(stopped, 2), r.slot(other, start)
+			r.take(a, 1)
+			stop(r, stopped)
+			if _, err := r.cmds.Rescue(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if got := r.take(a, 10); len(got) != 1 || got[0].Command.ID != *kept.CommandID {
+				t.Fatalf("the agent got %d commands, want only that of the other schedule", len(got))
+			}
+			if name == "disabled" { // the first had arrived after all
+				r.answer(*fired[0].CommandID, `{"status":"success"}`)
+				r.want(fired[0].FireID, fire.AckedSuccess)
+				r.want(fired[1].FireID, fire.Failed)
+			}
+		})
+	}
+}
