@@ -281,6 +281,7 @@ func newBatchesCancelCommand(opts *options) *cobra.Command {
 			if n == 0 {
 				n = b.V.Counts["queued"].Items + b.V.Counts["new"].Items
 				if b.V.Operation == "move" || b.V.Operation == "evict" {
+					n += b.V.Counts["running"].Items
 					evicts = " Running items keep their sources; what is in the trash already is purged unless you restore it."
 				}
 			}

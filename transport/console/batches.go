@@ -67,6 +67,16 @@ func (b batchRow) Through() int { return b.Items - b.Left() - b.Counts["running"
 // Left counts the items that have no job yet.
 func (b batchRow) Left() int { return b.Counts["new"].Items + b.Counts["queued"].Items }
 
+func (b batchRow) evicts() bool { return b.Operation == "move" || b.Operation == "evict" }
+
+// cancellable counts the items that a cancel of the batch stops.
+func (b batchRow) cancellable() int {
+	if b.evicts() {
+		return b.Left() + b.Counts["running"].Items
+	}
+	return b.Left()
+}
+
 func batchesPage(v *visit) (*page, error) {
 	var d struct {
 		Queue struct {
@@ -140,7 +150,7 @@ func (v *visit) batchActions(b batchRow) (actions []action) {
 	if undone := b.Counts["refused"].Items + b.Counts["failed"].Items + b.Counts["cancelled"].Items; undone > 0 && b.EndedAt != nil && !ofPolicy {
 		actions = append(actions, action{Label: "Preview " + count(undone, "item") + " again", Icon: "rotate-cw", URL: here + "/retry", Post: true})
 	}
-	if b.EndedAt == nil && b.Left() > 0 && !ofPolicy {
+	if b.EndedAt == nil && b.cancellable() > 0 && !ofPolicy {
 		actions = append(actions, action{Label: "Cancel…", URL: here + "/cancel"})
 	}
 	if actions = v.ifOperates(actions...); ofPolicy && b.EndedAt == nil {

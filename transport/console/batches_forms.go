@@ -101,11 +101,11 @@ func startBatchForm(v *visit) (*form, error) {
 func cancelBatchForm(v *visit) (*form, error) {
 	var b batchRow
 	err := v.get(path("batches", v.PathValue("id")), &b)
-	what, line := count(b.Left(), "item"), []any{"batches", "cancel", b.ID}
+	what, line := count(b.cancellable(), "item"), []any{"batches", "cancel", b.ID}
 	running := "Jobs that run go on."
 	if item := v.value("item"); item != "" {
 		what, line = "item "+clip(10, item), append(line, item)
-	} else if b.Operation == "move" || b.Operation == "evict" {
+	} else if b.evicts() {
 		running = "Running items keep their sources. What is in the trash already is purged unless you restore it."
 	}
 	return &form{Title: "Cancel " + what + "?", Text: []string{sentence(b.Title), running}, Verb: "Cancel " + what,
