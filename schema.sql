@@ -336,6 +336,16 @@ CREATE TABLE audit_log (
 
 CREATE INDEX audit_by_project ON audit_log (project_no, audit_no);
 
+-- Who made or changed what acts later. Written with the audit row of the act, and not subject to its retention.
+CREATE TABLE makers (
+  target_id BLOB    NOT NULL CHECK (length(target_id) = 16),
+  principal TEXT    NOT NULL,               -- "local", or the UUID of a person, an API key or a registration key; '': the server
+  created   INTEGER NOT NULL CHECK (created IN (0, 1)), -- 0: it only changed the target
+  acted_at  INTEGER NOT NULL,               -- of its last act
+  audit_no  INTEGER NOT NULL,               -- of that act; 0: older than the audit log
+  PRIMARY KEY (target_id, principal)
+) STRICT, WITHOUT ROWID;
+
 -- ---------------------------------------------------------------------------------------------------------------------
 -- Rooms: people, room agents, registration keys
 -- ---------------------------------------------------------------------------------------------------------------------

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/attention"
 	"signalbox/appliance/backup"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/maker"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
@@ -52,6 +53,7 @@ func apiServices(b *base, s *services) api.Services {
 		Schedules:     s.agents.schedules,
 		Presence:      s.agents,
 		Notifications: s.notifications.service,
+		Makers:        maker.New(b.db),
 		Audit:         b.auditLog.Bind(b.db),
 		System:        system{b, s},
 		Attention:     newAttention(b, s),

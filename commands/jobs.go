@@ -151,6 +151,7 @@ func (o *options) showJob(j *shape.JobDetail) error {
 		[2]string{"old versions", oldVersionsText(j.OldVersions)}, [2]string{"warning", restoreWarning(j)}, [2]string{"reason", text(j.Reason)},
 		[2]string{"cancel", text(j.CancelEffect)}, [2]string{"evict", text(j.EvictJobID)},
 		[2]string{"last movement", moved}, [2]string{"created", o.out.when(&j.CreatedAt)}, [2]string{"by", principalText(j.CreatedBy, j.CreatedByName)},
+		[2]string{"policy", jobPolicyText(j.Policy)},
 		[2]string{"started", o.out.when(j.StartedAt)}, [2]string{"ended", o.out.when(j.EndedAt)})
 	if err != nil {
 		return err

@@ -114,9 +114,35 @@ func (d *Directory) storeKey(tx *store.Tx, who Principal, k *APIKey, n NewAPIKey
 
 // ListAPIKeys returns the keys that are not revoked and that the principal may see, by name.
 func (d *Directory) ListAPIKeys(ctx context.Context, who Principal) ([]APIKey, error) {
+	return d.listKeys(ctx, who, false)
+}
+
+// ListRevokedAPIKeys is ListAPIKeys for the revoked ones.
+func (d *Directory) ListRevokedAPIKeys(ctx context.Context, who Principal) ([]APIKey, error) {
+	return d.listKeys(ctx, who, true)
+}
+
+// APIKey finds a key, revoked or not. NotFound for one that the principal may not see.
+func (d *Directory) APIKey(ctx context.Context, who Principal, id uuid.UUID) (k APIKey, err error) {
+	err = d.st.View(ctx, func(tx store.Reader) (err error) {
+		k, err = who.managedKey(tx, id, false)
+		return err
+	})
+	return k, err
+}
+
+func (p Principal) managedKey(tx store.Reader, id uuid.UUID, write bool) (APIKey, error) {
+	k, err := apiKeyByID(tx, id)
+	if err == nil && !p.manages(k, write) {
+		return APIKey{}, fault.New(fault.NotFound, "API key not found")
+	}
+	return k, named(err, "API key")
+}
+
+func (d *Directory) listKeys(ctx context.Context, who Principal, revoked bool) ([]APIKey, error) {
 	var out []APIKey
 	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		out, err = listAPIKeys(tx)
+		out, err = listAPIKeys(tx, revoked)
 		return err
 	})
 	return slices.DeleteFunc(out, func(k APIKey) bool { return !who.manages(k, false) }), err

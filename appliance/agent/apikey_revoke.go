@@ -5,7 +5,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
 	"signalbox/appliance/right"
 	"signalbox/store"
 )
@@ -25,12 +24,9 @@ func (d *Directory) RevokeAPIKeyAndHandOver(ctx context.Context, who Principal, 
 
 func (d *Directory) revokeKey(ctx context.Context, who Principal, id uuid.UUID, handOver bool) error {
 	return d.st.Update(ctx, "revoke api key", func(tx *store.Tx) error {
-		k, err := apiKeyByID(tx, id)
+		k, err := who.managedKey(tx, id, true)
 		if err != nil {
-			return named(err, "API key")
-		}
-		if !who.manages(k, true) {
-			return fault.New(fault.NotFound, "API key not found")
+			return err
 		}
 		right.Changing(tx, d.hub, AccessKey{})
 		r := revocation{d: d, tx: tx, who: who, key: k}

@@ -54,15 +54,15 @@ func apiKeyByID(tx store.Reader, id uuid.UUID) (APIKey, error) {
 	return row.key()
 }
 
-// listAPIKeys returns the keys that are not revoked, by name.
-func listAPIKeys(tx store.Reader) ([]APIKey, error) {
+// listAPIKeys returns the keys that are revoked, or those that are not, by name.
+func listAPIKeys(tx store.Reader, revoked bool) ([]APIKey, error) {
 	return store.List(tx, func(row *store.Row) (APIKey, error) {
 		var r apiKeyRow
 		if err := row.Scan(r.dest()...); err != nil {
 			return APIKey{}, err
 		}
 		return r.key()
-	}, selectAPIKeys+` WHERE k.revoked_at IS NULL ORDER BY k.name, k.api_key_no`)
+	}, selectAPIKeys+` WHERE (k.revoked_at IS NOT NULL) = ? ORDER BY k.name, k.api_key_no`, revoked)
 }
 
 // anyAPIKey reports whether a key was ever made.

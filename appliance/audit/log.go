@@ -16,7 +16,8 @@ type Log struct{ keys Keys }
 // New returns a log under the keys.
 func New(keys Keys) *Log { return &Log{keys: keys} }
 
-// Append adds one row at the end of the chain, in the caller's transaction. It costs one indexed read and two writes.
+// Append adds one row at the end of the chain, in the caller's transaction. It costs one indexed read and two writes,
+// and one more for an act whose maker is recorded.
 // An error is the store's, or Internal for an entry that misses what every entry has.
 func (l *Log) Append(tx *store.Tx, e Entry) error {
 	r, err := e.row()
@@ -34,6 +35,9 @@ func (l *Log) Append(tx *store.Tx, e Entry) error {
 	r.No, r.At, r.KeyID = no+1, tx.Now(), k.id
 	r.Mac = k.mac(&r, prev)
 	if err := insertAudit(tx, &r); err != nil {
+		return err
+	}
+	if err := noteMaker(tx, &r); err != nil {
 		return err
 	}
 	return setAuditHead(tx, l.keys.newMark(labelHead, r.No, r.Mac))

@@ -10,7 +10,7 @@ import (
 
 func showKey(k *agent.APIKey) shape.APIKey {
 	out := shape.APIKey{ID: k.ID.String(), Name: k.Name, Prefix: k.Prefix, Role: string(k.Role), Scopes: texts(k.Scopes), CreatedBy: k.CreatedBy,
-		CreatedAt: shape.Time(k.CreatedAt), ExpiresAt: maybe(k.ExpiresAt), LastUsedAt: maybe(k.LastUsedAt)}
+		CreatedAt: shape.Time(k.CreatedAt), ExpiresAt: maybe(k.ExpiresAt), LastUsedAt: maybe(k.LastUsedAt), RevokedAt: maybe(k.RevokedAt)}
 	if k.ProjectID != nil {
 		id := k.ProjectID.String()
 		out.ProjectID = &id
@@ -19,7 +19,14 @@ func showKey(k *agent.APIKey) shape.APIKey {
 }
 
 func (a *API) listKeys(w http.ResponseWriter, c *call) error {
-	keys, err := a.Directory.ListAPIKeys(c.Context(), c.who)
+	q, list := c.query(), a.Directory.ListAPIKeys
+	if q.flag("revoked", false) {
+		list = a.Directory.ListRevokedAPIKeys
+	}
+	if err := q.err(); err != nil {
+		return err
+	}
+	keys, err := list(c.Context(), c.who)
 	if err != nil {
 		return err
 	}

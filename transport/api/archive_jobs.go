@@ -9,6 +9,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/fault"
 	"signalbox/appliance/optional"
 	"signalbox/transport/api/shape"
 )
@@ -63,7 +64,25 @@ func (a *API) replyJob(w http.ResponseWriter, c *call, status int, s *Archive, i
 		return err
 	}
 	out.CreatedByName = names[out.CreatedBy]
+	if out.PolicyID != nil {
+		if out.Policy, err = a.policyOfJob(c, s, *out.PolicyID); err != nil {
+			return err
+		}
+	}
 	return reply(w, c, status, out)
+}
+
+// policyOfJob is nil for a policy that was removed. The job's reason still has its name.
+func (a *API) policyOfJob(c *call, s *Archive, id string) (*shape.JobPolicy, error) {
+	p, err := s.Policies.Show(c.Context(), id)
+	if fault.Is(err, fault.NotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	names, err := a.Directory.Names(c.Context(), p.CreatedBy)
+	return &shape.JobPolicy{ID: id, Name: p.Name, CreatedBy: p.CreatedBy, CreatedByName: names[p.CreatedBy]}, err
 }
 
 func (a *API) getJob(w http.ResponseWriter, c *call) error {

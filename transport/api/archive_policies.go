@@ -24,7 +24,7 @@ func policyRoutes() []route {
 	const one, planQuery = policiesBase + "/{id}", "`verdict` unmet, due, waiting or met; " + archivePage
 	return []route{
 		read(policiesBase, (*API).listPolicies, doc{answer: "200 array of Policy, oldest first: `{id, name, enabled, paused, revision, text, rule, daemons: {ID: NAME}, " +
-			"unmet, unmet_why, unmet_since, created_at, updated_at}`. Its batch has the same id"}),
+			"unmet, unmet_why, unmet_since, created_by, created_at, updated_at}`. Its batch has the same id"}),
 		write("POST", policiesBase, (*API).createPolicy, doc{body: "`name`; `rule: {source, select: {all, labels, categories, paths}, copies}` and in it optional `on` and `to`: " +
 			"[{daemon, root?}], `give_up: {seeded_seconds?, ratio?, retention_seconds?, allow_library_links?}`, `refresh`, `keep_free_bytes`, `hours`, `every_seconds` (3600)",
 			answer: "201 Policy, not enabled; 409 for a taken name"}),
@@ -121,7 +121,7 @@ func showPolicyRule(r *policy.Rule) shape.PolicyRule {
 func showArchivePolicy(v *policy.View) shape.ArchivePolicy {
 	out := shape.ArchivePolicy{ID: v.ID.String(), Name: v.Name, Enabled: v.Enabled, Paused: v.Paused, Revision: v.Revision, Text: v.Text, Rule: showPolicyRule(&v.Rule),
 		Daemons: map[string]string{}, Unmet: v.Unmet, UnmetWhy: optional.Of(v.UnmetWhy), UnmetSince: instant(v.UnmetSince), CreatedAt: shape.Time(v.CreatedAt),
-		UpdatedAt: shape.Time(v.UpdatedAt)}
+		UpdatedAt: shape.Time(v.UpdatedAt), CreatedBy: v.CreatedBy}
 	for id, name := range v.Names {
 		out.Daemons[id.String()] = name
 	}
@@ -198,7 +198,7 @@ func (a *API) enablePolicy(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := s.Policies.Enable(a.auditedPolicy(c, "enable", map[string]any{"revision": revision}), c.PathValue("id"), revision); err != nil {
+	if err := s.Policies.Enable(a.auditedPolicy(c, "enable", map[string]any{"revision": revision}), c.PathValue("id"), revision, c.who.ID); err != nil {
 		return err
 	}
 	return replyPolicy(w, c, http.StatusOK, s, c.PathValue("id"))

@@ -18,6 +18,7 @@ import (
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/backup"
+	"signalbox/appliance/maker"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
 	"signalbox/appliance/wake"
@@ -177,6 +178,7 @@ type Services struct {
 	Hub           *wake.Hub
 	Rooms         RoomServices
 	Notifications *notify.Service
+	Makers        *maker.Service
 	Archive       Archive // may be empty: then the routes of the archive plane answer that it is turned off
 }
 

@@ -58,7 +58,7 @@ const pageQuery = "`cursor`, `limit` 1..5000"
 
 // routes returns the table.
 func routes() []route {
-	return slices.Concat(systemRoutes(), backupRoutes(), keyRoutes(), signInRoutes(), projectRoutes(), membershipRoutes(),
+	return slices.Concat(systemRoutes(), backupRoutes(), keyRoutes(), setupRoutes(), signInRoutes(), projectRoutes(), membershipRoutes(),
 		agentRoutes(), commandRoutes(), issueRoutes(),
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(),
 		automationRoutes(), notificationRoutes(),
@@ -68,7 +68,7 @@ func routes() []route {
 
 // docGroups are the groups of docs/api.md, in its order.
 func docGroups() []string {
-	return []string{groupSystem, groupKeys, groupSignIn, groupProjects, groupMemberships, groupAgents, groupCommands, groupSchedules, groupFires,
+	return []string{groupSystem, groupKeys, groupSetups, groupSignIn, groupProjects, groupMemberships, groupAgents, groupCommands, groupSchedules, groupFires,
 		groupRecords, groupFailures, groupTrends, groupAutomation, groupNotifications, groupAudit, groupRooms, groupSaid,
 		groupRoomAgents, groupConnections, groupPeople, groupDaemons, groupCopies, groupRoutes, groupJobs, groupBatches, groupPolicies}
 }
@@ -115,7 +115,8 @@ func systemRoutes() []route {
 func keyRoutes() []route {
 	return []route{
 		{method: "GET", path: "/api-keys", where: own, resource: "auth", role: agent.Admin, handle: (*API).listKeys,
-			doc: doc{group: groupKeys, answer: "200 array of ApiKey, those not revoked"}},
+			doc: doc{group: groupKeys, query: "`revoked=true` lists the revoked ones instead, with `revoked_at`",
+				answer: "200 array of ApiKey, those not revoked"}},
 		{method: "POST", path: "/api-keys", where: own, resource: "auth", write: true, role: agent.Admin,
 			handle: (*API).createKey,
 			doc: doc{group: groupKeys, body: "`name`; `role` viewer, operator, admin or auditor (may be absent beside " +

@@ -126,6 +126,7 @@ type APIKey struct {
 	CreatedAt     Time     `json:"created_at"`
 	ExpiresAt     *Time    `json:"expires_at"`
 	LastUsedAt    *Time    `json:"last_used_at"`
+	RevokedAt     *Time    `json:"revoked_at,omitempty"`
 }
 
 // MintedAPIKey is a new key with its token, which is shown once.

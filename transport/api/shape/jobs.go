@@ -211,8 +211,9 @@ type JobDetail struct {
 	Decisions    []JobDecision      `json:"decisions"`
 	OldVersions  *OldVersions       `json:"old_versions"`
 	// KeepsSource: the job was cancelled, or its batch or policy stopped, and deletes nothing at the source whatever its state.
-	KeepsSource  bool    `json:"keeps_source"`
-	CancelEffect *string `json:"cancel_effect"` // what the cancel does, where the state does not show it
+	KeepsSource  bool       `json:"keeps_source"`
+	CancelEffect *string    `json:"cancel_effect"` // what the cancel does, where the state does not show it
+	Policy       *JobPolicy `json:"policy"`        // null unless a policy that still exists made the job
 }
 
 // OldVersions is where a refresh has put what it took out of the target's copy.

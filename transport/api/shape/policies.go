@@ -43,8 +43,17 @@ type ArchivePolicy struct {
 	Unmet      int               `json:"unmet"`   // pieces of content; 0 unless it is enabled
 	UnmetWhy   *string           `json:"unmet_why"`
 	UnmetSince *Time             `json:"unmet_since"`
+	CreatedBy  string            `json:"created_by"`
 	CreatedAt  Time              `json:"created_at"`
 	UpdatedAt  Time              `json:"updated_at"`
+}
+
+// JobPolicy is the policy that made a job. The job's own created_by is whoever had enabled the policy.
+type JobPolicy struct {
+	ID            string  `json:"id"`
+	Name          string  `json:"name"`
+	CreatedBy     string  `json:"created_by"`
+	CreatedByName *string `json:"created_by_name"`
 }
 
 // PolicyStep is a job that a policy wants.

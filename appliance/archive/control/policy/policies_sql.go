@@ -13,12 +13,12 @@ func selectPolicies(tx store.Reader) ([]*Policy, error) {
 	return store.All(tx, func(row *store.Row) (*Policy, error) {
 		p, rule := &Policy{}, ""
 		if err := row.Scan(&p.No, &p.ID, &p.Name, &rule, &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.ToldAt, &p.CreatedAt,
-			&p.UpdatedAt); err != nil {
+			&p.UpdatedAt, &p.CreatedBy); err != nil {
 			return nil, err
 		}
 		return p, store.FromJSON(rule, &p.Rule)
-	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, p.told_at, b.created_at, p.updated_at
-		FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
+	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, p.told_at, b.created_at, p.updated_at,
+		b.created_by FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
 }
 
 func anyEnabled(tx store.Reader) (found bool, err error) {

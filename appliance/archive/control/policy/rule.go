@@ -76,6 +76,7 @@ type Policy struct {
 	UnmetWhy   string
 	UnmetSince time.Time
 	ToldAt     time.Time
+	CreatedBy  string // id of a principal
 	CreatedAt  time.Time
 	UpdatedAt  time.Time
 }

@@ -233,13 +233,13 @@ func (s *Service) Replace(ctx context.Context, ref string, r Rule) error {
 }
 
 // Enable has the policy queue jobs. revision is that of the dry run which the person has seen; Conflict: the rule is another by now.
-func (s *Service) Enable(ctx context.Context, ref string, revision int64) error {
-	return s.change(ctx, ref, func(_ *store.Tx, _ *world, p *Policy) error {
+func (s *Service) Enable(ctx context.Context, ref string, revision int64, by string) error {
+	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
 		if revision != p.Revision {
 			return fault.New(fault.Conflict, "the policy is at revision %d, not %d: look at its dry run again", p.Revision, revision)
 		}
 		p.Enabled = true
-		return nil
+		return batch.RunAs(tx, p.No, by)
 	})
 }
 

@@ -1,0 +1,275 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/fault"
+	"signalbox/appliance/maker"
+	"signalbox/appliance/optional"
+	"signalbox/appliance/room/identity"
+	"signalbox/transport/api/shape"
+)
+
+const groupSetups = "What a key or user set up"
+
+// maxDisabled bounds the ids of one request.
+const maxDisabled = 10_000
+
+func setupRoutes() (out []route) {
+	list := doc{group: groupSetups, answer: "200 `{name, items, unknown, hidden}`: [what it set up](security.md#what-they-set-up) and what still acts, " +
+		"also after it was revoked or disabled. An item is `{kind, id, name, detail, project, by, last_changed_by, action, blocked}`; " +
+		"`hidden` counts those that the caller may not see"}
+	disable := doc{group: groupSetups, body: "`ids` of items, at most 10000. Each also needs the permission of its own route",
+		answer: "200 what is left, and `disabled`. An item that could not be disabled has `error`; an id that is not listed is ignored"}
+	for _, of := range []struct {
+		base, resource string
+		where          where
+		find           subjectFinder
+	}{
+		{"/api-keys", "auth", own, (*API).keyName},
+		{"/people", "users", everywhere, (*API).personName},
+		{"/registration-keys", roomsResource, everywhere, (*API).registrationKeyName},
+	} {
+		out = append(out,
+			route{method: "GET", path: of.base + "/{id}/setups", where: of.where, resource: of.resource, role: agent.Admin,
+				handle: of.find.list, doc: list},
+			route{method: "POST", path: of.base + "/{id}/setups/disable", where: of.where, resource: of.resource, write: true, role: agent.Admin,
+				handle: of.find.disable, doc: disable})
+		list, disable = doc{group: groupSetups, answer: "the same"}, doc{group: groupSetups, body: "the same", answer: "the same"}
+	}
+	return out
+}
+
+// subjectFinder returns the name of the key or user that a path names. NotFound unless the caller may see it.
+type subjectFinder func(*API, *call, uuid.UUID) (string, error)
+
+func (a *API) keyName(c *call, id uuid.UUID) (string, error) {
+	k, err := a.Directory.APIKey(c.Context(), c.who, id)
+	return k.Name, err
+}
+
+func (a *API) personName(c *call, id uuid.UUID) (string, error) {
+	p, err := a.Rooms.Identity.Person(c.Context(), id)
+	return p.Name, err
+}
+
+func (a *API) registrationKeyName(c *call, id uuid.UUID) (string, error) {
+	ctx, by, err := a.actor(c)
+	if err != nil {
+		return "", err
+	}
+	keys, err := a.Rooms.Identity.Keys(ctx, ownedBy(by), true)
+	if err != nil {
+		return "", err
+	}
+	at := slices.IndexFunc(keys, func(k identity.Key) bool { return k.ID == id })
+	if at < 0 {
+		return "", fault.New(fault.NotFound, "registration key not found")
+	}
+	return keys[at].Label, nil
+}
+
+// setupRoute says how the API reaches the things of one kind.
+type setupRoute struct {
+	path           string // of one of them, up to its id; {slug} is its project
+	resource       string
+	reader, writer agent.Role
+	patched        bool // PATCH disables it
+}
+
+var setupKinds = map[maker.Kind]setupRoute{
+	maker.APIKey:           {"/api-keys/", "auth", agent.Admin, agent.Admin, false},
+	maker.RegistrationKey:  {"/registration-keys/", roomsResource, agent.Admin, agent.Admin, false},
+	maker.Invitation:       {"/invitations/", "memberships", agent.Admin, agent.Admin, false},
+	maker.Channel:          {"/projects/{slug}/notifications/channels/", "notifications", agent.Viewer, agent.Admin, true},
+	maker.NotificationRule: {"/projects/{slug}/notifications/rules/", "notifications", agent.Viewer, agent.Admin, true},
+	maker.AutomationRule:   {"/projects/{slug}/rules/", "rules", agent.Viewer, agent.Operator, true},
+	maker.Schedule:         {"/projects/{slug}/schedules/", "schedules", agent.Viewer, agent.Operator, false},
+	maker.BulkRetry:        {"/projects/{slug}/bulk-retry-requests/", "commands", agent.Viewer, agent.Operator, false},
+	maker.Command:          {"/projects/{slug}/commands/", "commands", agent.Viewer, agent.Operator, false},
+	maker.Policy:           {policiesBase + "/", archiveResource, agent.Viewer, agent.Operator, false},
+	maker.Batch:            {"/batches/", archiveResource, agent.Viewer, agent.Operator, false},
+	maker.Job:              {"/jobs/", archiveResource, agent.Viewer, agent.Operator, false},
+	maker.Route:            {"/routes/", archiveResource, agent.Viewer, agent.Operator, false},
+	maker.Worker:           {"/projects/{slug}/agents/", "agents", agent.Viewer, agent.Admin, false},
+	maker.RoomAgent:        {"/room-agents/", roomsResource, agent.Viewer, agent.Admin, false},
+	maker.Person:           {"/people/", "users", agent.Viewer, agent.Admin, false},
+}
+
+// mayTouch decides what is listed and offered. Whether a thing is disabled is decided by its own route.
+func mayTouch(who agent.Principal, it *maker.Setup, write bool) bool {
+	k := setupKinds[it.Kind]
+	role, owns := k.reader, who.Personal() && it.OwnerID == who.PersonID
+	if write {
+		role = k.writer
+	}
+	if k.resource == roomsResource {
+		return mayInRooms(who, write, role) == nil && (owns || !who.Personal() || who.RoomAdmin)
+	}
+	return owns && who.Kind == agent.KindPerson || agent.Authorize(who, k.resource, write, role, it.ProjectID) == nil
+}
+
+// whyBlocked is empty for what the caller can disable here.
+func whyBlocked(who agent.Principal, it *maker.Setup) string {
+	switch {
+	case !mayTouch(who, it, true):
+		return "you lack the permission"
+	case it.ProjectArchived && strings.Contains(setupKinds[it.Kind].path, "{slug}"):
+		return "its project is archived; it acts again when the project is restored"
+	case it.Action == maker.Delete:
+		return "its buffered runs are still delivered unless you delete it"
+	case it.ID == who.PersonID:
+		return "this is your own account"
+	}
+	return ""
+}
+
+func showSetupAct(a *maker.Act) *shape.SetupAct {
+	if a == nil || a.Principal == "" {
+		return nil
+	}
+	return &shape.SetupAct{ID: a.Principal, Name: a.Name, Created: a.Created, At: shape.Time(a.At)}
+}
+
+func showSetup(who agent.Principal, it *maker.Setup) shape.Setup {
+	return shape.Setup{Kind: string(it.Kind), ID: it.ID.String(), Name: it.Name, Detail: it.Detail, Project: optional.Of(it.Project),
+		By: showSetupAct(&it.By), LastChangedBy: showSetupAct(it.Later), Action: string(it.Action), Blocked: optional.Of(whyBlocked(who, it))}
+}
+
+// setups returns the response for the subject of the path, and the items of it.
+func (find subjectFinder) setups(a *API, c *call) (out shape.Setups, items []maker.Setup, err error) {
+	id, err := c.pathID("id")
+	if err != nil {
+		return out, nil, err
+	}
+	if out.Name, err = find(a, c, id); err != nil {
+		return out, nil, err
+	}
+	r, err := a.Makers.SetUpBy(c.Context(), id, c.who.ID)
+	total := len(r.Setups) + len(r.Unknown)
+	hidden := func(it maker.Setup) bool { return !mayTouch(c.who, &it, false) }
+	show := func(it *maker.Setup) shape.Setup { return showSetup(c.who, it) }
+	items = slices.DeleteFunc(r.Setups, hidden)
+	out.Items, out.Unknown, out.Disabled = each(items, show), each(slices.DeleteFunc(r.Unknown, hidden), show), []shape.Setup{}
+	out.Hidden = total - len(out.Items) - len(out.Unknown)
+	return out, items, err
+}
+
+func (find subjectFinder) list(a *API, w http.ResponseWriter, c *call) error {
+	out, _, err := find.setups(a, c)
+	if err != nil {
+		return err
+	}
+	return reply(w, c, http.StatusOK, out)
+}
+
+// disable takes ids, so that nothing is disabled that the caller has not seen.
+func (find subjectFinder) disable(a *API, w http.ResponseWriter, c *call) error {
+	b, err := c.body()
+	if err != nil {
+		return err
+	}
+	defer b.release()
+	b.only("ids")
+	ids := b.ids("ids", maxDisabled)
+	if len(ids) == 0 && b.err() == nil {
+		b.bad("ids", "must name at least one item")
+	}
+	if err := b.err(); err != nil {
+		return err
+	}
+	_, items, err := find.setups(a, c)
+	if err != nil {
+		return err
+	}
+	items = slices.DeleteFunc(items, func(it maker.Setup) bool { return !slices.Contains(ids, it.ID) })
+	inner, failures := innerCaller{a, c, a.Client()}, map[string]string{}
+	for i := range items {
+		if why := inner.disable(&items[i]); why != "" {
+			failures[items[i].ID.String()] = why
+		}
+	}
+	out, _, err := find.setups(a, c)
+	if err != nil {
+		return err
+	}
+	// A route may only have asked somebody else, such as another scheduler. So a thing is disabled when it is no longer listed,
+	// except for a room agent, which is listed until its key is rotated but may keep a connection.
+	for i := range items {
+		tried := showSetup(c.who, &items[i])
+		why, failed := failures[tried.ID]
+		at := slices.IndexFunc(out.Items, func(left shape.Setup) bool { return left.ID == tried.ID })
+		switch {
+		case at >= 0 && failed:
+			out.Items[at].Error = &why
+		case at >= 0:
+			out.Items[at].Error = optional.Of(cmp.Or(optional.Value(out.Items[at].Blocked), "the request was accepted, but it is still active"))
+		case failed && items[i].Kind == maker.RoomAgent:
+			tried.Error = &why
+			out.Items = append(out.Items, tried)
+		default:
+			out.Disabled = append(out.Disabled, tried)
+		}
+	}
+	return reply(w, c, http.StatusOK, out)
+}
+
+// innerCaller calls other routes as the caller of a request, so that each checks permissions and writes its audit row as always.
+type innerCaller struct {
+	api    *API
+	outer  *call
+	client *Client
+}
+
+func (in innerCaller) call(method, path string, body any) error {
+	prove := func(context.Context) (agent.Principal, error) { return in.api.principal(in.outer.Request) }
+	return in.client.Call(in.outer.Context(), prove, method, path, body, nil)
+}
+
+// disable returns why it failed, or nothing.
+func (in innerCaller) disable(it *maker.Setup) string {
+	if why := whyBlocked(in.outer.who, it); why != "" {
+		return why
+	}
+	k := setupKinds[it.Kind]
+	path := strings.Replace(k.path, "{slug}", it.Project, 1) + it.ID.String()
+	var err error
+	switch {
+	case k.patched:
+		err = in.call(http.MethodPatch, path, map[string]any{"is_enabled": false})
+	case it.Action == maker.Revoke || it.Action == maker.Remove:
+		err = in.call(http.MethodDelete, path, nil)
+	default:
+		err = in.call(http.MethodPost, path+"/"+string(it.Action), nil)
+	}
+	if err == nil && it.Kind == maker.RoomAgent {
+		err = in.disconnect(it.ID)
+	}
+	if err == nil {
+		return ""
+	}
+	in.api.logTrouble(in.outer.Request, err, "not disabled")
+	return fault.Message(err)
+}
+
+// disconnect ends the connections of a room agent: a WebSocket would outlast the rotation of its key.
+func (in innerCaller) disconnect(id uuid.UUID) error {
+	g, err := in.api.Rooms.Identity.Agent(in.outer.Context(), id)
+	if err != nil {
+		return err
+	}
+	for _, info := range in.api.Rooms.Connections.List(g.No) {
+		if err := in.call(http.MethodDelete, "/connections/"+url.PathEscape(info.ConnectionID), nil); err != nil && !fault.Is(err, fault.NotFound) {
+			return err
+		}
+	}
+	return nil
+}
