@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/maker"
 	"signalbox/transport/api/shape"
 )
 
@@ -18,7 +20,15 @@ func newAPIKeysCommand(opts *options) *cobra.Command {
 		Short:   "Create, list and revoke API keys of operators",
 		Example: "  signalbox apikeys list",
 	}
-	cmd.AddCommand(newAPIKeysCreateCommand(opts), newAPIKeysListCommand(opts), newAPIKeysRevokeCommand(opts))
+	cmd.AddCommand(newAPIKeysCreateCommand(opts), newAPIKeysListCommand(opts), newAPIKeysRevokeCommand(opts),
+		newSetupsCommand(opts, "KEY", "a key", "signalbox apikeys setups deploy", func(cmd *cobra.Command, arg string) (*client, string, error) {
+			c, err := opts.newClient()
+			if err != nil {
+				return nil, "", err
+			}
+			id, err := resolveAPIKey(cmd, c, arg)
+			return c, apiPath("api-keys", id), err
+		}))
 	return cmd
 }
 
@@ -84,18 +94,19 @@ With --bind the key works in one project only: the one of --project, or the defa
 }
 
 func newAPIKeysListCommand(opts *options) *cobra.Command {
-	return &cobra.Command{
+	var revoked bool
+	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List API keys",
 		Example: `  signalbox apikeys list
-  signalbox apikeys list --json`,
+  signalbox apikeys list --revoked --json`,
 		RunE: runList(opts, listing[shape.APIKey]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.APIKey], error) {
 				c, err := opts.newClient()
 				if err != nil {
 					return nil, err
 				}
-				return fetchAll[shape.APIKey](cmd.Context(), c, "/api-keys", nil)
+				return fetchAll[shape.APIKey](cmd.Context(), c, "/api-keys", keysQuery(revoked))
 			},
 			header: []string{"NAME", "PREFIX", "ROLE", "PROJECT", "CREATED", "EXPIRES", "LAST USED", "ID"},
 			row: func(k shape.APIKey) []string {
@@ -104,11 +115,21 @@ func newAPIKeysListCommand(opts *options) *cobra.Command {
 			},
 		}),
 	}
+	cmd.Flags().BoolVar(&revoked, "revoked", false, "list the revoked keys instead")
+	return cmd
+}
+
+func keysQuery(revoked bool) url.Values {
+	if revoked {
+		return url.Values{"revoked": {"true"}}
+	}
+	return nil
 }
 
 func newAPIKeysRevokeCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	var handOver bool
+	var offer disableOffer
 	cmd := &cobra.Command{
 		Use:   "revoke KEY",
 		Short: "Revoke an API key for good, with the keys that it made",
@@ -117,9 +138,9 @@ func newAPIKeysRevokeCommand(opts *options) *cobra.Command {
 The API keys and registration keys that it made are revoked with it, and theirs, except the key that you call with.
 With --hand-over they go on, as made by you.
 
-Workers, room agents and people that it made stay: they belong to a project or a person. Those that the audit log
-knows are listed, each with the command that ends it.`,
+` + setupsHelp,
 		Example: `  signalbox apikeys revoke 91c4 --yes
+  signalbox apikeys revoke 91c4 --also-disable all --yes
   signalbox apikeys revoke 91c4 --hand-over --yes`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -131,13 +152,12 @@ knows are listed, each with the command that ends it.`,
 			if err != nil {
 				return err
 			}
-			query, also := url.Values{"hand_over": {"true"}}, ""
+			also := ""
 			if !handOver {
 				var keys []record[shape.APIKey]
 				if err := c.get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
 					return err
 				}
-				query = nil
 				if names := keysMadeBy(keys, id); len(names) > 0 {
 					also = fmt.Sprintf(" and the keys that it made (%s), except your own", oneLine(strings.Join(names, ", ")))
 				}
@@ -145,18 +165,48 @@ knows are listed, each with the command that ends it.`,
 			if err := confirm.ask(opts, fmt.Sprintf("Revoke API key %s%s? This cannot be undone.", id, also)); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, "/api-keys/"+id, query, nil, nil); err != nil {
-				return err
-			}
-			if also != "" && !opts.json {
-				opts.out.say("Revoked the key%s.", also)
-			}
-			return opts.tellRevoked(cmd.Context(), c, "API key", "api_key_id", id)
+			offer.noAsk = confirm.yes
+			return opts.revokeAPIKey(cmd.Context(), c, id, handOver, also, offer)
 		},
 	}
 	confirm.add(cmd)
+	offer.add(cmd)
 	cmd.Flags().BoolVar(&handOver, "hand-over", false, "keep the keys that it made, as made by you")
 	return cmd
+}
+
+// revokeAPIKey revokes a key and makes the offer. also names the keys that go with it.
+func (o *options) revokeAPIKey(ctx context.Context, c *client, id string, handOver bool, also string, offer disableOffer) error {
+	var (
+		me    shape.Who
+		left  offerResult
+		query url.Values
+	)
+	if handOver {
+		query = url.Values{"hand_over": {"true"}}
+	}
+	path := apiPath("api-keys", id)
+	own := c.get(ctx, "/whoami", nil, &me) == nil && me.Principal == id
+	if own { // afterwards it can do nothing, so the offer comes first, without what the revocation will end or hand over
+		offer.concern = func(s shape.Setup) bool {
+			settled := []maker.Kind{maker.APIKey, maker.RegistrationKey, maker.Invitation}
+			return !slices.Contains(settled, maker.Kind(s.Kind)) && (!handOver || s.By.ID == id)
+		}
+		left = offer.run(ctx, o, c, path)
+	}
+	if err := c.do(ctx, http.MethodDelete, path, query, nil, nil); err != nil {
+		return err
+	}
+	if !o.json {
+		if also != "" {
+			o.out.say("Revoked the key%s.", also)
+		}
+		o.out.text("API key %s revoked", id)
+	}
+	if !own {
+		left = offer.run(ctx, o, c, path)
+	}
+	return left.finish(o, field{"api_key_id", id}, field{"revoked", true})
 }
 
 // keysMadeBy names the keys of the list that descend from a key.
@@ -169,28 +219,31 @@ func keysMadeBy(keys []record[shape.APIKey], id string) (names []string) {
 	return names
 }
 
-// resolveAPIKey matches against the list: keys belong to no project, and the resolve route is a project's.
+// resolveAPIKey matches against the list: keys belong to no project, and the resolve route is a project's. Revoked keys count
+// only if no other matches, since a key's successor often has its name.
 func resolveAPIKey(cmd *cobra.Command, c *client, arg string) (string, error) {
 	if id, ok := fullID(arg); ok {
 		return id, nil
 	}
 	prefix := strings.ToLower(strings.ReplaceAll(arg, "-", ""))
-	var keys []record[shape.APIKey]
-	if err := c.get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
-		return "", err
-	}
-	var ids, candidates []string
-	for _, k := range keys {
-		if k.V.Name == arg || k.V.Prefix == arg || hexPrefix.MatchString(prefix) && strings.HasPrefix(strings.ReplaceAll(k.V.ID, "-", ""), prefix) {
-			ids = append(ids, k.V.ID)
-			candidates = append(candidates, k.V.ID+" "+k.V.Name)
+	for _, revoked := range []bool{false, true} {
+		var keys []record[shape.APIKey]
+		if err := c.get(cmd.Context(), "/api-keys", keysQuery(revoked), &keys); err != nil {
+			return "", err
+		}
+		var ids, candidates []string
+		for _, k := range keys {
+			if k.V.Name == arg || k.V.Prefix == arg || hexPrefix.MatchString(prefix) && strings.HasPrefix(strings.ReplaceAll(k.V.ID, "-", ""), prefix) {
+				ids = append(ids, k.V.ID)
+				candidates = append(candidates, k.V.ID+" "+k.V.Name)
+			}
+		}
+		if len(ids) == 1 {
+			return ids[0], nil
+		}
+		if len(ids) > 1 {
+			return "", ambiguous("API key", arg, candidates)
 		}
 	}
-	switch len(ids) {
-	case 0:
-		return "", notFound("no API key %q", arg)
-	case 1:
-		return ids[0], nil
-	}
-	return "", ambiguous("API key", arg, candidates)
+	return "", notFound("no API key %q", arg)
 }

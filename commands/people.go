@@ -28,7 +28,11 @@ email and password. A person is named by email, name, id or a unique beginning o
   signalbox people list`,
 	}
 	cmd.AddCommand(newPeopleCreateCommand(opts), newPeopleListCommand(opts), newPeopleShowCommand(opts), offersKeys(newPeoplePasswordCommand(opts)),
-		newPeopleResetCommand(opts), newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts))
+		newPeopleResetCommand(opts), newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts),
+		newSetupsCommand(opts, "PERSON", "a user", "signalbox people setups ben@example.com", func(cmd *cobra.Command, arg string) (*client, string, error) {
+			c, id, err := opts.clientAnd(cmd.Context(), kindPerson, arg)
+			return c, apiPath("people", id), err
+		}))
 	return cmd
 }
 
@@ -233,19 +237,19 @@ refused. A user also sees and changes public rooms, and has rooms and agents of 
 			return firstArg(opts.completePeople())(cmd, args, prefix)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.changePerson(cmd, args[0], http.MethodPut, "role", nil, map[string]any{"role": args[1]})
+			return opts.changePerson(cmd, args[0], http.MethodPut, "role", map[string]any{"role": args[1]})
 		},
 	}
 }
 
 // changePerson asks for a change and shows the person.
-func (o *options) changePerson(cmd *cobra.Command, arg, method, what string, query url.Values, body any) error {
+func (o *options) changePerson(cmd *cobra.Command, arg, method, what string, body any) error {
 	c, id, err := o.clientAnd(cmd.Context(), kindPerson, arg)
 	if err != nil {
 		return err
 	}
 	var p record[shape.Person]
-	if err := c.do(cmd.Context(), method, apiPath("people", id, what), query, body, &p); err != nil {
+	if err := c.do(cmd.Context(), method, apiPath("people", id, what), nil, body, &p); err != nil {
 		return err
 	}
 	return o.showPerson(p)
@@ -253,6 +257,7 @@ func (o *options) changePerson(cmd *cobra.Command, arg, method, what string, que
 
 func newPeopleDisableCommand(opts *options) *cobra.Command {
 	var heir string
+	var offer disableOffer
 	cmd := &cobra.Command{
 		Use:   "disable PERSON",
 		Short: "Shut out a person at once, with their keys and agents",
@@ -260,8 +265,11 @@ func newPeopleDisableCommand(opts *options) *cobra.Command {
 register nothing, until they are enabled again. Their rooms and what they said stay.
 
 With --hand-over-to the agents and registration keys go on instead, with the rights of their new owner. Their keys do not
-change: rotate or revoke those that the disabled person still holds.`,
+change: rotate or revoke those that the disabled person still holds.
+
+` + setupsHelp,
 		Example: `  signalbox people disable ben@example.com
+  signalbox people disable ben@example.com --also-disable notification_channel,schedule
   signalbox people disable ben@example.com --hand-over-to operator@localhost --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: firstArg(opts.completePeople()),
@@ -274,9 +282,23 @@ change: rotate or revoke those that the disabled person still holds.`,
 				}
 				query.Set("hand_over_to", id)
 			}
-			return opts.changePerson(cmd, args[0], http.MethodPost, "disable", query, nil)
+			c, id, err := opts.clientAnd(cmd.Context(), kindPerson, args[0])
+			if err != nil {
+				return err
+			}
+			var p record[shape.Person]
+			if err := c.do(cmd.Context(), http.MethodPost, apiPath("people", id, "disable"), query, nil, &p); err != nil {
+				return err
+			}
+			if !opts.json {
+				if err := opts.showPerson(p); err != nil {
+					return err
+				}
+			}
+			return offer.run(cmd.Context(), opts, c, apiPath("people", id)).finish(opts, field{"person", p})
 		},
 	}
+	offer.add(cmd)
 	cmd.Flags().StringVar(&heir, "hand-over-to", "", "who gets their agents and registration keys: email, name or id")
 	_ = cmd.RegisterFlagCompletionFunc("hand-over-to", opts.completePeople())
 	return cmd
@@ -291,7 +313,7 @@ func newPeopleEnableCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: firstArg(opts.completePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.changePerson(cmd, args[0], http.MethodPost, "enable", nil, nil)
+			return opts.changePerson(cmd, args[0], http.MethodPost, "enable", nil)
 		},
 	}
 }

@@ -268,3 +268,11 @@ func (o *options) showPolicyPlan(v *shape.PolicyPlan) error {
 	}
 	return nil
 }
+
+// jobPolicyText names the policy of a job and its maker; empty for nil.
+func jobPolicyText(p *shape.JobPolicy) string {
+	if p == nil {
+		return ""
+	}
+	return p.Name + ", created by " + principalText(p.CreatedBy, p.CreatedByName)
+}

@@ -140,6 +140,7 @@ func newRegistrationKeysListCommand(opts *options) *cobra.Command {
 
 func newRegistrationKeysRevokeCommand(opts *options) *cobra.Command {
 	var confirm confirmation
+	var offer disableOffer
 	cmd := &cobra.Command{
 		Use:   "revoke KEY",
 		Short: "Revoke a registration key for good; the agents it registered stay",
@@ -157,9 +158,14 @@ func newRegistrationKeysRevokeCommand(opts *options) *cobra.Command {
 			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("registration-keys", id), nil, nil, nil); err != nil {
 				return err
 			}
-			return opts.tellRevoked(cmd.Context(), c, "registration key", "registration_key_id", id)
+			if !opts.json {
+				opts.out.text("registration key %s revoked", id)
+			}
+			offer.noAsk = confirm.yes
+			return offer.run(cmd.Context(), opts, c, apiPath("registration-keys", id)).finish(opts, field{"registration_key_id", id}, field{"revoked", true})
 		},
 	}
 	confirm.add(cmd)
+	offer.add(cmd)
 	return cmd
 }

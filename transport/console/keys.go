@@ -43,6 +43,7 @@ func (v *visit) keyRow(k shape.APIKey) keyRow {
 	if v.may(http.MethodGet, "/audit") {
 		row.Actions = []action{{Label: "Activity", URL: query(v.url("audit"), "user_id", k.ID), Link: true}}
 	}
+	row.Actions = append(row.Actions, action{Label: "What it set up", URL: v.url("keys", k.ID, "setups"), Link: true})
 	if v.may(http.MethodDelete, path("api-keys", k.ID)) {
 		row.Actions = append(row.Actions, action{Label: "Revoke…", URL: v.url("keys", k.ID, "revoke")})
 	}
@@ -87,6 +88,7 @@ func keysPage(v *visit) (*page, error) {
 	if v.may(http.MethodPost, "/api-keys") && len(v.keyProjects()) > 0 {
 		p.Actions = []action{{Label: "New key…", URL: v.url("keys", "new"), Icon: "plus", Tone: "primary"}}
 	}
+	p.Actions = slices.Insert(p.Actions, 0, action{Label: "Revoked keys", URL: v.url("keys", "revoked"), Link: true})
 	return p, nil
 }
 
@@ -165,11 +167,14 @@ func revokeKeyForm(v *visit) (*form, error) {
 	}
 	name := keys[i].Name
 	f := &form{Title: "Revoke " + name + "?", Verb: "Revoke key", Danger: true, Confirm: name, Cancel: v.url("keys"),
-		CLI:  cli("apikeys", "revoke", id),
-		Text: []string{"Whatever uses this key stops working at once. This cannot be undone."},
+		CLI: cli("apikeys", "revoke", id),
+		Text: []string{"Whatever uses this key stops working at once. This cannot be undone.",
+			"Webhooks, schedules, policies and whatever else it set up go on. If there are any, you can disable them next."},
 		Do: func() (*page, error) {
-			return done(v.url("keys"), "Revoked "+name+"."),
-				v.call(http.MethodDelete, query(path("api-keys", id), "hand_over", v.value("hand_over")), nil, nil)
+			if err := v.call(http.MethodDelete, query(path("api-keys", id), "hand_over", v.value("hand_over")), nil, nil); err != nil {
+				return nil, err
+			}
+			return v.offerSetups(done(v.url("keys"), "Revoked "+name+"."), "keys", "api-keys", id), nil
 		}}
 	if made := v.keysMadeBy(keys, id); len(made) > 0 {
 		f.Text = append(f.Text, "This also revokes "+count(len(made), "key")+" made with it: "+clip(300, strings.Join(made, ", "))+".")
@@ -179,7 +184,7 @@ func revokeKeyForm(v *visit) (*form, error) {
 			Help: "Leave this off if the key has leaked. Agents and accounts made with it stay either way."}}
 	}
 	if id == v.who.ID {
-		f.Text = append(f.Text, "You signed in with this key, so you will be signed out.")
+		f.Text = append(f.Text, "You signed in with this key, so you will be signed out. To disable what it set up, do that first.")
 	}
 	return f, nil
 }

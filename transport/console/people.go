@@ -136,6 +136,9 @@ func personPage(v *visit) (*page, error) {
 			data.Links = append(data.Links, link{Label: l.label, URL: query(v.url(l.page), l.by, id)})
 		}
 	}
+	if v.may(http.MethodGet, path("people", id, "setups")) {
+		data.Links = append(data.Links, link{Label: "What they set up", URL: v.url("people", id, "setups")})
+	}
 	lead := sentence(v.accessText(memberships[id]))
 	if data.DisabledAt != nil {
 		lead = "Cannot sign in. Their API keys and room agents are refused."
@@ -172,7 +175,11 @@ func switchPerson(verb, undo, result string) handler {
 		if err := v.call(http.MethodPost, path("people", v.PathValue("id"), verb), nil, &p); err != nil {
 			return nil, err
 		}
-		return done(v.url("people", p.ID), p.Name+result).withUndo(v.url("people", p.ID, undo)), nil
+		next := done(v.url("people", p.ID), p.Name+result).withUndo(v.url("people", p.ID, undo))
+		if p.DisabledAt == nil {
+			return next, nil
+		}
+		return v.offerSetups(next, "people", "people", p.ID), nil
 	}
 }
 

@@ -31,7 +31,7 @@ func routes() []route {
 		projectRoutes(),
 		memberRoutes(),
 		peopleRoutes(),
-		keyRoutes(),
+		keyRoutes(), setupRoutes(),
 		auditRoutes(),
 		systemRoutes(),
 		[]route{

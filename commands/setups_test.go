@@ -1,0 +1,27 @@
+package commands
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/maker"
+	"signalbox/transport/api/shape"
+)
+
+func TestEveryKindOfSetupHasACommandThatEndsIt(t *testing.T) {
+	t.Parallel()
+	actions := map[maker.Kind]string{maker.APIKey: "revoke", maker.RegistrationKey: "revoke", maker.Invitation: "revoke", maker.Worker: "revoke",
+		maker.Schedule: "disable delete", maker.BulkRetry: "cancel", maker.Command: "cancel", maker.Batch: "cancel", maker.Job: "cancel restore",
+		maker.Route: "remove", maker.RoomAgent: "rotate"}
+	for _, kind := range maker.Kinds() {
+		for action := range strings.FieldsSeq(cmp.Or(actions[kind], "disable")) {
+			line := endCommand(shape.Setup{Kind: string(kind), Action: action, ID: uuid.NewString()})
+			if err := parseOnly(strings.Fields(line)[1:]); err != nil || setupGroups[kind] == "" {
+				t.Errorf("%s: %s: %v", kind, line, err)
+			}
+		}
+	}
+}
