@@ -40,7 +40,7 @@ const CapTorrentState = "backend.torrent_state"
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
 	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
-	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState,
+	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion,
 	CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapRestoreWarning}
 
 // CapScrub gates reports of copies, scrubs and mends.
@@ -57,6 +57,9 @@ const CapRootProblem = "backend.root_problem"
 
 // CapLimitAction gates the action and the mode of share limits.
 const CapLimitAction = "backend.limit_action"
+
+// CapLimitDeletion gates which categories and torrents a client deletes at a share limit.
+const CapLimitDeletion = "backend.limit_deletion"
 
 // CapRestoreWarning gates the warning in the evidence of RESTORE.
 const CapRestoreWarning = "resource.restore_warning"

@@ -318,8 +318,10 @@ type ContentTree struct {
 	// Hash over what content_revision leaves out of a plain tree: directories without their times, what cannot be carried,
 	// ownership, link texts and link groups. Empty or 64 lowercase hex digits; only with content.tree.
 	ShapeRevision string `protobuf:"bytes,13,opt,name=shape_revision,json=shapeRevision,proto3" json:"shape_revision,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The torrent client will delete the files when the torrent reaches its share limit; only with backend.limit_deletion.
+	DeletedAtLimit bool `protobuf:"varint,34,opt,name=deleted_at_limit,json=deletedAtLimit,proto3" json:"deleted_at_limit,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ContentTree) Reset() {
@@ -441,6 +443,13 @@ func (x *ContentTree) GetShapeRevision() string {
 		return x.ShapeRevision
 	}
 	return ""
+}
+
+func (x *ContentTree) GetDeletedAtLimit() bool {
+	if x != nil {
+		return x.DeletedAtLimit
+	}
+	return false
 }
 
 // TorrentFacts are facts of a torrent file.
@@ -1025,9 +1034,14 @@ type BackendTraits struct {
 	// A torrent can have an action of its own at its share limit. This and the next field need backend.limit_action.
 	LimitAction bool `protobuf:"varint,12,opt,name=limit_action,json=limitAction,proto3" json:"limit_action,omitempty"`
 	// A torrent can have a mode of its own for its share limits.
-	LimitMode     bool `protobuf:"varint,13,opt,name=limit_mode,json=limitMode,proto3" json:"limit_mode,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LimitMode bool `protobuf:"varint,13,opt,name=limit_mode,json=limitMode,proto3" json:"limit_mode,omitempty"`
+	// Categories whose own action at a share limit deletes files, whatever deletes_at_limit says. A subcategory that is in neither
+	// list inherits from its parent. This and the next field need backend.limit_deletion; names have 1 to 8192 bytes.
+	DeletingCategories []string `protobuf:"bytes,34,rep,name=deleting_categories,json=deletingCategories,proto3" json:"deleting_categories,omitempty"`
+	// Categories whose own action keeps the files.
+	KeepingCategories []string `protobuf:"bytes,35,rep,name=keeping_categories,json=keepingCategories,proto3" json:"keeping_categories,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *BackendTraits) Reset() {
@@ -1149,6 +1163,20 @@ func (x *BackendTraits) GetLimitMode() bool {
 		return x.LimitMode
 	}
 	return false
+}
+
+func (x *BackendTraits) GetDeletingCategories() []string {
+	if x != nil {
+		return x.DeletingCategories
+	}
+	return nil
+}
+
+func (x *BackendTraits) GetKeepingCategories() []string {
+	if x != nil {
+		return x.KeepingCategories
+	}
+	return nil
 }
 
 // StorageEntry is one configured directory of a client.
@@ -2249,7 +2277,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tlink_text\x18\x17 \x01(\tR\blinkText\x12\x1d\n" +
 	"\n" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
-	"\x04note\x18\x19 \x01(\tR\x04noteJ\x06\b\x84\a\x10\xe8\a\"\x9a\x05\n" +
+	"\x04note\x18\x19 \x01(\tR\x04noteJ\x06\b\x84\a\x10\xe8\a\"\xc4\x05\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +
@@ -2265,7 +2293,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	" \x03(\tR\vfilesBeside\x12,\n" +
 	"\x12files_beside_count\x18\v \x01(\rR\x10filesBesideCount\x12!\n" +
 	"\ftouched_last\x18\f \x01(\tR\vtouchedLast\x12%\n" +
-	"\x0eshape_revision\x18\r \x01(\tR\rshapeRevisionJ\x06\b\x84\a\x10\xe8\a\"\x95\x02\n" +
+	"\x0eshape_revision\x18\r \x01(\tR\rshapeRevision\x12(\n" +
+	"\x10deleted_at_limit\x18\" \x01(\bR\x0edeletedAtLimitJ\x06\b\x84\a\x10\xe8\a\"\x95\x02\n" +
 	"\fTorrentFacts\x12!\n" +
 	"\fmeta_version\x18\x01 \x01(\rR\vmetaVersion\x12\x1f\n" +
 	"\vpiece_bytes\x18\x02 \x01(\x04R\n" +
@@ -2321,7 +2350,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\fSeedingFacts\x12\x14\n" +
 	"\x05ratio\x18\x01 \x01(\x01R\x05ratio\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12%\n" +
-	"\x0euploaded_bytes\x18\x03 \x01(\x04R\ruploadedBytesJ\x06\b\x84\a\x10\xe8\a\"\x8f\x04\n" +
+	"\x0euploaded_bytes\x18\x03 \x01(\x04R\ruploadedBytesJ\x06\b\x84\a\x10\xe8\a\"\xef\x04\n" +
 	"\rBackendTraits\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x124\n" +
@@ -2338,7 +2367,9 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x10deletes_at_limit\x18\v \x01(\bR\x0edeletesAtLimit\x12!\n" +
 	"\flimit_action\x18\f \x01(\bR\vlimitAction\x12\x1d\n" +
 	"\n" +
-	"limit_mode\x18\r \x01(\bR\tlimitModeJ\x06\b\x84\a\x10\xe8\a\"\x8c\x04\n" +
+	"limit_mode\x18\r \x01(\bR\tlimitMode\x12/\n" +
+	"\x13deleting_categories\x18\" \x03(\tR\x12deletingCategories\x12-\n" +
+	"\x12keeping_categories\x18# \x03(\tR\x11keepingCategoriesJ\x06\b\x84\a\x10\xe8\a\"\x8c\x04\n" +
 	"\fStorageEntry\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x129\n" +
 	"\troot_kind\x18\x02 \x01(\x0e2\x1c.archive_control.v1.RootKindR\brootKind\x12\x1f\n" +

@@ -52,7 +52,13 @@ func (s *session) fit(m proto.Message) {
 		if m.Backend != nil && !s.accepts(archive.CapLimitAction) {
 			m.Backend.LimitAction, m.Backend.LimitMode = false, false
 		}
+		if m.Backend != nil && !s.accepts(archive.CapLimitDeletion) {
+			m.Backend.DeletingCategories, m.Backend.KeepingCategories = nil, nil
+		}
 	case *pb.ContentTree:
+		if m != nil && !s.accepts(archive.CapLimitDeletion) {
+			m.DeletedAtLimit = false
+		}
 		if m != nil && !s.accepts(archive.CapNotes) {
 			m.FilesBeside, m.FilesBesideCount, m.TouchedLast = nil, 0, ""
 		}

@@ -84,11 +84,13 @@ var hashedPassword = sync.OnceValue(func() string {
 	return base64.StdEncoding.EncodeToString(salt) + ":" + base64.StdEncoding.EncodeToString(key)
 })
 
+// qbittorrentProfile names a MigrationVersion that really existed. With a higher one, 5.3 skips the migration that moves the
+// settings of the web UI to where it reads them, and listens on port 8080 of every interface.
 func qbittorrentProfile(t testing.TB, dir string, port int, o Options) []string {
 	config := fmt.Sprintf(`[LegalNotice]
 Accepted=true
 [Meta]
-MigrationVersion=99
+MigrationVersion=8
 [Network]
 PortForwardingEnabled=false
 [BitTorrent]

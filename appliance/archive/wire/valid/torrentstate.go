@@ -28,6 +28,8 @@ func (c *checker) seeding(m *pb.SeedingFacts) { c.amount("ratio", m.Ratio) }
 func (c *checker) traits(m *pb.BackendTraits) {
 	c.size("kind", m.Kind, 1, 64)
 	c.size("version", m.Version, 0, 128)
+	c.sizes("deleting_categories", m.DeletingCategories, 1, 8192)
+	c.sizes("keeping_categories", m.KeepingCategories, 1, 8192)
 	chosen(c, "rereads", m.Rereads, pb.Reread_name)
 	chosen(c, "rereads_partial", m.RereadsPartial, pb.Reread_name)
 }
