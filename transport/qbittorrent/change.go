@@ -86,14 +86,21 @@ func (d *Driver) Arrange(ctx context.Context, handle string, a client.Add, c cli
 			return err
 		}
 	}
-	if len(c.Unwanted) == 0 {
+	if err := d.setPriority(ctx, handle, c.Wanted, "1"); err != nil {
+		return err
+	}
+	return d.setPriority(ctx, handle, c.Unwanted, "0")
+}
+
+func (d *Driver) setPriority(ctx context.Context, handle string, files []int, priority string) error {
+	if len(files) == 0 {
 		return nil
 	}
-	ids := make([]string, len(c.Unwanted))
-	for k, i := range c.Unwanted {
+	ids := make([]string, len(files))
+	for k, i := range files {
 		ids[k] = strconv.Itoa(i)
 	}
-	_, err := d.post(ctx, "torrents/filePrio", url.Values{"hash": {handle}, "id": {strings.Join(ids, "|")}, "priority": {"0"}})
+	_, err := d.post(ctx, "torrents/filePrio", url.Values{"hash": {handle}, "id": {strings.Join(ids, "|")}, "priority": {priority}})
 	return err
 }
 
@@ -103,8 +110,8 @@ func (d *Driver) Manage(ctx context.Context, t client.Torrent) error {
 	if err != nil {
 		return err
 	}
-	var categories map[string]struct{ SavePath string }
-	if err := d.getJSON(ctx, "torrents/categories", nil, torrenthttp.List, &categories); err != nil {
+	categories, err := d.categories(ctx)
+	if err != nil {
 		return err
 	}
 	dir := categories[t.Category].SavePath

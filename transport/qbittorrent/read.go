@@ -69,6 +69,10 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 		PutsAside   bool   `json:"use_unwanted_folder"`
 		AutoTMM     bool   `json:"auto_tmm_enabled"`
 		LimitAction int    `json:"max_ratio_act"`
+		ExcludesOn  bool   `json:"excluded_file_names_enabled"`
+		Excluded    string `json:"excluded_file_names"`
+		RunsAdded   bool   `json:"autorun_on_torrent_added_enabled"`
+		RunsDone    bool   `json:"autorun_enabled"`
 	}
 	if err := d.getJSON(ctx, "app/preferences", nil, 0, &p); err != nil {
 		return client.About{}, err
@@ -77,18 +81,22 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 	a := client.About{Name: d.peer.Name, Untried: slices.Compare(program, []int{5, 4, 0}) >= 0, Suffix: ".!qB", UnwantedDir: ".unwanted",
 		Renames: p.SuffixOn, PutsAside: p.PutsAside,
 		DownloadDir: p.SavePath, Diverts: true, Manages: p.AutoTMM,
+		ExcludesNames: p.ExcludesOn && strings.TrimSpace(p.Excluded) != "", Scripts: client.Scripts(p.RunsAdded, p.RunsDone, false),
 		Description: backend.Description{Kind: "qbittorrent", Version: version, PartfileFormat: "libtorrent",
 			Rereads: archivepb.Reread_REREAD_NOTHING, RereadsPartial: archivepb.Reread_REREAD_ALL,
 			NoV2Only: strings.HasPrefix(build.Libtorrent, "1."), NoIdleLimit: before(2, 9, 2),
 			LimitAction: slices.Compare(program, []int{5, 2, 0}) >= 0, LimitMode: slices.Compare(program, []int{5, 3, 0}) >= 0,
-			DeletesAtLimit: p.LimitAction == removeWithFiles}}
+			Deletion: backend.Deletion{Global: p.LimitAction == removeWithFiles}}}
 	if p.SuffixOn { // it would rename a file that is laid without
 		a.IncompleteSuffix = a.Suffix
 	}
 	if p.TempOn {
 		a.IncompleteDir = p.TempPath
 	}
-	return a, nil
+	if a.LimitAction {
+		a.Deletion.Deleting, a.Deletion.Keeping, err = d.categoryActions(ctx)
+	}
+	return a, err
 }
 
 // info is a torrent in torrents/info and in sync/maindata.
@@ -117,13 +125,17 @@ type info struct {
 	IdleLimit    float64 `json:"inactive_seeding_time_limit"`
 	LimitAction  string  `json:"share_limit_action"`
 	LimitMode    string  `json:"share_limits_mode"`
+	// The limits that apply: the torrent's own, its category's or the global ones.
+	MaxRatio float64 `json:"max_ratio"`
+	MaxTime  float64 `json:"max_seeding_time"`
+	MaxIdle  float64 `json:"max_inactive_seeding_time"`
 }
 
 // globalLimit stands for the client's own setting; -1 is none, as in backend.Limits.
 const globalLimit = -2
 
 func blankInfo() info {
-	return info{RatioLimit: globalLimit, TimeLimit: globalLimit, IdleLimit: globalLimit}
+	return info{RatioLimit: globalLimit, TimeLimit: globalLimit, IdleLimit: globalLimit, MaxRatio: -1, MaxTime: -1, MaxIdle: -1}
 }
 
 func (i *info) valid() bool {
@@ -150,6 +162,7 @@ func (i *info) torrent() client.Torrent {
 		Bytes: max(i.TotalSize, 0), WantedBytes: max(i.Size, 0), LeftBytes: i.Left, Settings: client.Settings{Category: i.Category},
 		Added: time.Unix(i.AddedOn, 0), Ratio: i.Ratio, SeedingSeconds: i.SeedingTime, UploadedBytes: i.Uploaded}
 	t.Complete = i.State == "uploading" || strings.HasSuffix(i.State, "UP") && t.Activity != client.Checking
+	t.Limited = max(i.MaxRatio, i.MaxTime, i.MaxIdle) >= 0
 	if i.Ratio < 0 { // its word for more than it counts
 		t.Ratio = 9999
 	}

@@ -48,6 +48,9 @@ func (d *Driver) Arrange(ctx context.Context, handle string, a client.Add, c cli
 	if len(c.Unwanted) > 0 {
 		args["files-unwanted"] = c.Unwanted
 	}
+	if len(c.Wanted) > 0 {
+		args["files-wanted"] = c.Wanted
+	}
 	if l := a.Limits; l != nil {
 		if args["seedRatioMode"] = mode(l.Ratio); mode(l.Ratio) == ownLimit {
 			args["seedRatioLimit"] = *l.Ratio

@@ -32,6 +32,9 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 		IncompleteOn  bool   `json:"incomplete-dir-enabled"`
 		IncompleteDir string `json:"incomplete-dir"`
 		Renames       *bool  `json:"rename-partial-files"`
+		RunsAdded     bool   `json:"script-torrent-added-enabled"`
+		RunsDone      bool   `json:"script-torrent-done-enabled"`
+		RunsSeeded    bool   `json:"script-torrent-done-seeding-enabled"`
 	}
 	if err := d.call(ctx, "session-get", arguments{}, torrenthttp.Small, &s); err != nil {
 		return client.About{}, err
@@ -45,6 +48,7 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 	}
 	d.version4.Store(s.RPC >= rpc4)
 	a := client.About{Name: d.peer.Name, Untried: s.RPC > rpcNewest, Suffix: ".part", DownloadDir: s.DownloadDir,
+		Scripts: client.Scripts(s.RunsAdded, s.RunsDone, s.RunsSeeded),
 		Description: backend.Description{Kind: "transmission", Version: version, SparseUnselected: true, NeedsPadding: true, IncompleteSuffix: ".part",
 			Rereads: archivepb.Reread_REREAD_ONE_PIECE, RereadsPartial: archivepb.Reread_REREAD_ALL,
 			NoHybrid: s.RPC < rpc4, NoV2Only: true, NoSeedingTimeLimit: true, CategoryAsLabel: true}}

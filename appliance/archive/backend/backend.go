@@ -99,8 +99,8 @@ type Description struct {
 	NoSeedingTimeLimit, NoIdleLimit bool
 	// LimitAction and LimitMode: a torrent can have Limits.Action, Limits.Mode.
 	LimitAction, LimitMode bool
-	// DeletesAtLimit: it deletes the files of a torrent that reaches its share limit, so AddStopped gives a torrent none.
-	DeletesAtLimit bool
+	// Deletion is where it deletes the files of a torrent that reaches its share limit; AddStopped gives a torrent none there.
+	Deletion Deletion
 	// CategoryAsLabel: it has no categories, and keeps one as JoinCategory does.
 	CategoryAsLabel bool
 }

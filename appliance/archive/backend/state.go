@@ -41,11 +41,12 @@ func (d Description) Traits() *archivepb.BackendTraits {
 	if !d.Client {
 		return nil
 	}
-	rereads := cmp.Or(d.Rereads, archivepb.Reread_REREAD_ALL)
+	rereads, deletion := cmp.Or(d.Rereads, archivepb.Reread_REREAD_ALL), d.Deletion.bounded()
 	return &archivepb.BackendTraits{Kind: d.Kind, Version: archive.Clip(d.Version, 128), Rereads: rereads,
 		RereadsPartial: cmp.Or(d.RereadsPartial, rereads), NoHybrid: d.NoHybrid, NoV2Only: d.NoV2Only, NeedsPadding: d.NeedsPadding,
 		NoSeedingTimeLimit: d.NoSeedingTimeLimit, NoIdleLimit: d.NoIdleLimit, CategoryAsLabel: d.CategoryAsLabel,
-		DeletesAtLimit: d.DeletesAtLimit, LimitAction: d.LimitAction, LimitMode: d.LimitMode}
+		DeletesAtLimit: deletion.Global, DeletingCategories: deletion.Deleting, KeepingCategories: deletion.Keeping,
+		LimitAction: d.LimitAction, LimitMode: d.LimitMode}
 }
 
 // Limits are share limits as backends write them into files of their own. An absent one is the client's global limit; -1 is none.

@@ -38,8 +38,6 @@ type Options struct {
 	Incomplete string
 	// AutoManage has qBittorrent manage new torrents automatically.
 	AutoManage bool
-	// LimitAction is what a mock of qBittorrent says it does at a share limit: 3 removes the torrent with its files.
-	LimitAction int
 	// Container makes a mock see Local as Client, and nothing else.
 	Container client.Mapping
 	// Prefix is a command that the real program is run under, such as "ip netns exec X".
@@ -180,6 +178,14 @@ func (p *Program) Await(t testing.TB, infohash string, want func(client.Torrent)
 	return got
 }
 
+// Eventually waits for something that the client does in its own time.
+func (p *Program) Eventually(t testing.TB, what string, done func() bool) {
+	t.Helper()
+	if !p.eventually(done) {
+		t.Fatalf("%s %s: timed out waiting for %s", p.Kind, p.Version, what)
+	}
+}
+
 func (p *Program) eventually(done func() bool) bool {
 	for deadline := time.Now().Add(time.Minute); !done(); <-p.Clock().NewTimer(50 * time.Millisecond).C() {
 		if time.Now().After(deadline) {
@@ -196,6 +202,14 @@ func (p *Program) Files(t testing.TB, infohash string) []client.File {
 	files, err := p.Driver.Files(t.Context(), got.Handle)
 	must(t, err)
 	return files
+}
+
+// Prefer changes qBittorrent's preferences.
+func (p *Program) Prefer(t testing.TB, preferences map[string]any) {
+	t.Helper()
+	text, err := json.Marshal(preferences)
+	must(t, err)
+	p.Do(t, "app/setPreferences", map[string]any{"json": string(text)})
 }
 
 // Do does what a person may do and a driver cannot. call is a route of qBittorrent below api/v2, whose field "torrents" may be

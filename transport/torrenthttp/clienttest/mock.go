@@ -42,7 +42,8 @@ type Mocked struct {
 
 	// Of qBittorrent: what sync/maindata told last, by session.
 	told       map[string]*maindata
-	categories map[string]bool
+	categories map[string]map[string]any
+	prefs      map[string]any // those that were changed, of Transmission too
 }
 
 // held is a torrent in a mock.
@@ -82,7 +83,7 @@ func Mock(t testing.TB, name string, o Options) *Program {
 		t.Fatalf("there is no mock of %q", name)
 	}
 	m := &Mocked{t: t, o: o, kind: kind, version: version, torrentsDir: path.Join(t.TempDir(), "torrents"), torrents: map[string]*held{},
-		told: map[string]*maindata{}, categories: map[string]bool{}}
+		told: map[string]*maindata{}, categories: map[string]map[string]any{}, prefs: map[string]any{}}
 	must(t, os.Mkdir(m.torrentsDir, 0o700))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m.mu.Lock()

@@ -91,14 +91,9 @@ func (m *Mocked) readQBittorrent(w http.ResponseWriter, r *http.Request, route s
 	case "app/buildInfo":
 		answer = map[string]any{"libtorrent": "2.0.11.0", "bitness": 64}
 	case "app/preferences":
-		answer = map[string]any{"save_path": m.seen(m.o.Downloads), "temp_path_enabled": m.o.Incomplete != "", "temp_path": m.seen(m.o.Incomplete),
-			"incomplete_files_ext": m.o.Incomplete != "", "auto_tmm_enabled": m.o.AutoManage, "max_ratio_act": m.o.LimitAction, "web_ui_api_key": APIKey}
+		answer = m.preferences()
 	case "torrents/categories":
-		all := map[string]any{}
-		for name := range m.categories {
-			all[name] = map[string]string{"name": name, "savePath": ""}
-		}
-		answer = all
+		answer = m.categories
 	case "torrents/info":
 		list := []any{}
 		for _, h := range m.named(strings.Split(r.FormValue("hashes"), "|"), r.FormValue("hashes") == "") {
@@ -171,6 +166,7 @@ func (m *Mocked) info(h *held) map[string]any {
 		info["inactive_seeding_time_limit"] = -2
 	}
 	maps.Copy(info, h.settings)
+	maps.Copy(info, m.effectiveLimits(h))
 	return info
 }
 
@@ -257,7 +253,7 @@ func (m *Mocked) addQBittorrent(w http.ResponseWriter, r *http.Request) {
 		return value == "true" || value == "" && otherwise
 	}
 	h.category, h.dir = r.FormValue("category"), cmp.Or(r.FormValue("savepath"), m.seen(m.o.Downloads))
-	m.categories[h.category] = true
+	m.addCategory(h.category)
 	h.labels = slices.Sorted(strings.FieldsFuncSeq(r.FormValue("tags"), func(c rune) bool { return c == ',' }))
 	if h.managed = set("", "", "autoTMM", m.o.AutoManage); h.managed {
 		h.dir = path.Join(m.seen(m.o.Downloads), h.category)
@@ -272,7 +268,13 @@ func (m *Mocked) addQBittorrent(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	stopped, unread := set("paused", "5.0", "stopped", false), set("skip_checking", "5.3", "seedMode", false)
+	if m.exclude(h) { // libtorrent has no seed mode for a selection
+		unread = false
+	}
 	h.steps = []func(){func() { h.hidden = true }, func() { h.busy = "checkingResumeData" }, func() {
+		for i := range h.names {
+			m.putAside(h, i)
+		}
 		switch {
 		case unread && !m.allThere(h):
 			h.broken = true

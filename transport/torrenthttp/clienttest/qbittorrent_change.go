@@ -2,10 +2,12 @@ package clienttest
 
 import (
 	"net/http"
+	"os"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // changeQBittorrent returns the status. What it tells of a torrent is out of date for one more answer.
@@ -70,6 +72,10 @@ func (m *Mocked) changeQBittorrent(r *http.Request, route string) int {
 				h.settings["share_limits_mode"] = mode
 			}
 		}
+	case "app/setPreferences":
+		return m.setPreferences(r)
+	case "torrents/createCategory":
+		return m.createCategory(r)
 	case "torrents/filePrio", "torrents/renameFile", "torrents/rename":
 		return m.changeFiles(r, route)
 	default:
@@ -77,6 +83,7 @@ func (m *Mocked) changeQBittorrent(r *http.Request, route string) int {
 	}
 	for _, h := range m.named(strings.Split(r.FormValue("hashes"), "|"), r.FormValue("hashes") == "all") {
 		change(h)
+		m.enforceLimits(h)
 	}
 	return http.StatusOK
 }
@@ -108,15 +115,22 @@ func (m *Mocked) changeFiles(r *http.Request, route string) int {
 			return http.StatusConflict
 		}
 		h.priorities[places[k]], _ = strconv.Atoi(r.FormValue("priority"))
+		was := h.unwanted[places[k]]
 		h.unwanted[places[k]] = h.priorities[places[k]] == 0
+		m.later = append(m.later, func() {}, func() {
+			m.putAside(h, places[k])
+			if name, _ := m.file(h, places[k]); was && !h.unwanted[places[k]] { // libtorrent opens it for writing and sets its size
+				_ = os.Chtimes(name, time.Time{}, time.Now())
+			}
+		})
 	}
 	return http.StatusOK
 }
 
 func (m *Mocked) setLimits(h *held, r *http.Request) {
-	for field, name := range map[string]string{"ratioLimit": "ratio_limit", "seedingTimeLimit": "seeding_time_limit", "inactiveSeedingTimeLimit": "inactive_seeding_time_limit"} {
-		if n, err := strconv.ParseFloat(r.FormValue(field), 64); err == nil && m.info(h)[name] != nil {
-			h.settings[name] = n
+	for field, f := range limitFields {
+		if n, err := strconv.ParseFloat(r.FormValue(field), 64); err == nil && m.info(h)[f.own] != nil {
+			h.settings[f.own] = n
 		}
 	}
 }

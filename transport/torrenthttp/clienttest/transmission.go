@@ -23,6 +23,8 @@ type rpcArguments struct {
 	Metainfo                       []byte
 	Dir                            string `json:"download-dir"`
 	Unwanted                       []int  `json:"files-unwanted"`
+	Wanted                         []int  `json:"files-wanted"`
+	DoneScript                     *bool  `json:"script-torrent-done-enabled"`
 	WithFiles                      bool   `json:"delete-local-data"`
 	Paused, Move                   bool
 	Location, Path, Name           string
@@ -70,6 +72,12 @@ func (m *Mocked) rpc(method string, a *rpcArguments, answer map[string]any) stri
 	case "session-get":
 		maps.Copy(answer, map[string]any{"version": m.version + " (bb6b5a062e)", "rpc-version": rpcVersions[m.version], "download-dir": m.seen(m.o.Downloads),
 			"config-dir": m.configDir(), "incomplete-dir-enabled": m.o.Incomplete != "", "incomplete-dir": m.seen(m.o.Incomplete)})
+		maps.Copy(answer, m.prefs)
+		return ""
+	case "session-set":
+		if a.DoneScript != nil {
+			m.prefs["script-torrent-done-enabled"] = *a.DoneScript
+		}
 		return ""
 	case "free-space":
 		if _, err := os.Stat(m.local(a.Path)); err == nil || m.quota {
@@ -165,6 +173,9 @@ func (h *held) set(a *rpcArguments) {
 	}
 	for i := range h.unwanted {
 		h.unwanted[i] = h.unwanted[i] || a.Unwanted != nil && (len(a.Unwanted) == 0 || slices.Contains(a.Unwanted, i))
+		if a.Wanted != nil && (len(a.Wanted) == 0 || slices.Contains(a.Wanted, i)) {
+			h.unwanted[i] = false
+		}
 		for priority, list := range map[int][]int{1: a.High, -1: a.Low} {
 			if list != nil && (len(list) == 0 || slices.Contains(list, i)) {
 				h.priorities[i] = priority

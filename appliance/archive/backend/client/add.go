@@ -61,7 +61,7 @@ func (b *Backend) AddStopped(ctx context.Context, a backend.Addition) (string, e
 	if err != nil {
 		return "", err
 	}
-	if about.DeletesAtLimit { // this may become the last copy
+	if deletes, _ := about.Deletion.In(a.Category); deletes { // this may become the last copy
 		e.Limits = backend.NoLimits()
 	} else if e.Limits != nil && e.Limits.Action == backend.ActionRemoveWithFiles {
 		e.Limits.Action = backend.ActionStop
@@ -253,7 +253,7 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 	}
 	err = b.poll(ctx, func(waited time.Duration) (bool, error) {
 		left, err := b.changes(ctx, v, a)
-		done := len(left.Unwanted)+len(left.Renames) == 0
+		done := len(left.Wanted)+len(left.Unwanted)+len(left.Renames) == 0
 		if err == nil && !done && waited > patience {
 			err = backend.Fail("UNSAFE_STATE", "%s does not take the selection or the names of the files of %q", v.about.Name, shown(v.m.Name))
 		}
@@ -263,9 +263,12 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 		return err
 	}
 	var t Torrent
-	if a.Reading == Trusted && len(c.Renames) == 0 {
+	switch {
+	case len(c.Wanted) > 0:
+		t, err = b.awaitReselection(ctx, handle)
+	case a.Reading == Trusted && len(c.Renames) == 0:
 		t, err = b.verdict(ctx, handle, true)
-	} else {
+	default:
 		t, err = b.idle(ctx, handle)
 	}
 	if err != nil {
@@ -275,21 +278,26 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 	if b.local(t.Dir) != b.local(a.Dir) || t.Managed || t.Activity == Running {
 		return backend.Fail("UNSAFE_STATE", "%s has not taken %q stopped and at its %s, as it was told", v.about.Name, shown(v.m.Name), shown(a.Dir))
 	}
-	if v.incomplete() >= 0 {
-		return nil
+	if v.incomplete() < 0 {
+		if err := b.convince(ctx, v); err != nil {
+			return err
+		}
 	}
-	return b.convince(ctx, v)
+	return b.awaitReturn(ctx, v, c.Wanted)
 }
 
-// changes compares the client's list of files with the view.
+// changes compares the client's list of files with the view, in both directions.
 func (b *Backend) changes(ctx context.Context, v *view, a Add) (c Changes, err error) {
 	list, err := b.clientsFiles(ctx, v)
 	if err != nil {
 		return c, err
 	}
-	for _, k := range a.Unwanted {
-		if list[k].Wanted {
+	for k, f := range list {
+		switch _, unwanted := slices.BinarySearch(a.Unwanted, k); {
+		case unwanted && f.Wanted:
 			c.Unwanted = append(c.Unwanted, k)
+		case !unwanted && !f.Wanted:
+			c.Wanted = append(c.Wanted, k)
 		}
 	}
 	for k, i := range v.listed() {

@@ -31,6 +31,8 @@ const (
 	TopicTorrentsDir      Topic = "torrent files"
 	TopicDownloadFolder   Topic = "download folder"
 	TopicShareLimit       Topic = "share limit"
+	TopicExcludedNames    Topic = "excluded file names"
+	TopicScripts          Topic = "scripts"
 )
 
 // Level is how bad a finding is.
@@ -85,6 +87,7 @@ func (b *Backend) Diagnose(ctx context.Context) []Finding {
 	b.diagnoseFolders(&f, a, list)
 	b.diagnoseTorrentFiles(ctx, &f, a, list)
 	diagnoseSettings(&f, a, list)
+	diagnoseHazards(&f, a, list)
 	return f
 }
 
@@ -221,9 +224,6 @@ func diagnoseSettings(f *findings, a *About, list []Torrent) {
 			"which fails a job that is reading them; torrents that arrive by a job are not managed", managed, a.Name)
 	} else {
 		f.add(TopicAutoManagement, Good, "%s moves no torrent by its category", a.Name)
-	}
-	if a.DeletesAtLimit {
-		f.add(TopicShareLimit, Warning, "%s deletes the files of a torrent that reaches its share limit, archived copies too; have it stop the torrent instead", a.Name)
 	}
 }
 

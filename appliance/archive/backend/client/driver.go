@@ -69,6 +69,24 @@ type About struct {
 	Diverts bool
 	// Manages: new torrents are managed automatically unless they are added otherwise.
 	Manages bool
+	// ExcludesNames: it deselects files of new torrents by their names.
+	ExcludesNames bool
+	// Scripts say when it runs a program of its user's.
+	Scripts []string
+}
+
+// Scripts makes About.Scripts.
+func Scripts(added, complete, seeded bool) (when []string) {
+	if added {
+		when = append(when, "when a torrent is added")
+	}
+	if complete {
+		when = append(when, "when a torrent is complete")
+	}
+	if seeded {
+		when = append(when, "when a torrent has finished seeding")
+	}
+	return when
 }
 
 // Activity is what a client does with a torrent.
@@ -124,6 +142,8 @@ type Torrent struct {
 	Managed bool
 	// Forced: it runs whatever the queue and its share limits say, until it is stopped.
 	Forced bool
+	// Limited: a share limit applies to it, its own or an inherited one. A client that never deletes files need not say.
+	Limited bool
 
 	// Bytes, WantedBytes and LeftBytes may count padding and whole pieces.
 	Bytes, WantedBytes, LeftBytes int64
@@ -161,15 +181,15 @@ type Add struct {
 	Reading  Reading
 	// Flat: the files lie in Dir itself, without the torrent's top folder.
 	Flat bool
-	// Unwanted are places in the list of Driver.Files.
+	// Unwanted are places in the list of Driver.Files, sorted.
 	Unwanted []int
 	Settings
 }
 
 // Changes are where a torrent that was added still differs from what it should be.
 type Changes struct {
-	// Unwanted are places in the list of Driver.Files.
-	Unwanted []int
+	// Wanted and Unwanted are the files to select and to deselect, as places in the list of Driver.Files.
+	Wanted, Unwanted []int
 	// Renames only tell the client the names that the files have. Nothing lies under a From.
 	Renames []Rename
 }

@@ -26,6 +26,7 @@ func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starte
 		"files of others keep their names":       filesOfOthersKeepTheirNames,
 		"diagnosis":                              diagnosis,
 		"selection with shared pieces":           selectionWithSharedPieces,
+		"scripts are reported":                   scriptsAreReported,
 	}} {
 		for name, test := range tests {
 			t.Run(name, func(t *testing.T) {
@@ -38,10 +39,15 @@ func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starte
 
 func TestInteropQBittorrent(t *testing.T) {
 	interop(t, clienttest.QBittorrent, map[string]func(*testing.T, starter){
-		"incomplete folder is never used":    incompleteFolderIsNeverUsed,
-		"layout and management are restored": layoutAndManagementAreRestored,
-		"forced torrent stays forced":        forcedTorrentStaysForced,
-		"partfile proves shared pieces":      partfileProvesSharedPieces,
+		"incomplete folder is never used":      incompleteFolderIsNeverUsed,
+		"layout and management are restored":   layoutAndManagementAreRestored,
+		"forced torrent stays forced":          forcedTorrentStaysForced,
+		"partfile proves shared pieces":        partfileProvesSharedPieces,
+		"copy outlives share limits":           copyOutlivesShareLimits,
+		"limits stay where nothing is deleted": limitsStayWhereNothingIsDeleted,
+		"excluded files are selected again":    excludedFilesAreSelectedAgain,
+		"excluded probe proves the path":       excludedProbeProvesThePath,
+		"coming deletion is reported":          torrentThatWillBeDeletedIsReported,
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
@@ -92,7 +93,8 @@ func (b *Backend) findsTorrent(ctx context.Context, dir, name string) (seen bool
 			err = gone
 		}
 	}()
-	if err := b.o.Driver.Add(ctx, Add{Metainfo: raw, Dir: dir, Reading: Trusted}); err != nil {
+	a := Add{Metainfo: raw, Dir: dir, Reading: Trusted, Settings: Settings{Limits: backend.NoLimits()}}
+	if err := b.o.Driver.Add(ctx, a); err != nil {
 		return false, err
 	}
 	if _, err := b.appeared(ctx, m); err != nil {
@@ -102,6 +104,13 @@ func (b *Backend) findsTorrent(ctx context.Context, dir, name string) (seen bool
 	bounded, cancel := context.WithTimeoutCause(ctx, time.Minute, Unavailable(TopicPathMap, "the torrent client is busy with checking, so the path map cannot be proven now"))
 	defer cancel()
 	t, err := b.verdict(bounded, m.V1Hex(), true)
+	if err != nil {
+		return false, err
+	}
+	files, err := b.o.Driver.Files(ctx, t.Handle)
+	if err == nil && len(files) == 1 && !files[0].Wanted {
+		t, err = b.recheckProbe(bounded, t.Handle, a)
+	}
 	return t.Activity == Stopped && t.Complete, err
 }
 

@@ -71,16 +71,3 @@ func TestUnquiesceAfterAStopThatDoesNotShowYet(t *testing.T) {
 		r.wantRunning(s)
 	})
 }
-
-func TestClientThatDeletesAtALimitGetsNone(t *testing.T) {
-	eachMock(t, "qb", func(t *testing.T, start starter) {
-		r := newRig(t, start, clienttest.Options{LimitAction: 3})
-		s := r.lay("")
-		a := s.at("")
-		a.ShareLimits = &archivepb.ShareLimits{Ratio: &archivepb.ShareLimit{Value: 2}}
-		r.add(a)
-		if l := r.says(s).Limits.Message(); !l.GetRatio().GetUnlimited() || !l.GetSeedingMinutes().GetUnlimited() {
-			t.Errorf("it has the limits %v", l)
-		}
-	})
-}

@@ -41,6 +41,9 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 	if h.SharedWith, err = b.sharedWith(ctx, v, o.Thorough, func(int) bool { return true }); err != nil {
 		return nil, err
 	}
+	if h.DeletedAtLimit, err = b.deletesAtLimit(ctx, &v.t); err != nil {
+		return nil, err
+	}
 	own := map[string]bool{}
 	var touched int64
 	for i := range v.files {

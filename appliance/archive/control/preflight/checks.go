@@ -241,6 +241,9 @@ func checkTarget(f *Facts) *pb.ErrorDetail {
 			fmt.Sprintf("daemon %s has a resource that agrees with this one in one identity and differs in another", f.Target.Name),
 			"resource_id", f.TargetResource.GetResource().GetResourceId())
 	}
+	if d := checkOutlivesLimit(f); d != nil {
+		return d
+	}
 	if d := checkRot(f); d != nil {
 		return d
 	}

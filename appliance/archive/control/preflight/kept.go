@@ -72,6 +72,9 @@ func (p *Preflight) earlier(ctx context.Context, target uuid.UUID, def *pb.JobDe
 
 // stillKept compares a tree with the copy that was verified. A daemon need not name the revision that it verified.
 func stillKept(daemon string, tree *Tree, id *pb.ResourceIdentity, requested archive.IndexSet, revision string) *pb.ErrorDetail {
+	if tree.Header.GetDeletedAtLimit() {
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, removeLimits, deletesCopy(daemon))
+	}
 	for index := range requested.All() {
 		switch f, ok := tree.find(index); {
 		case !ok:

@@ -313,6 +313,9 @@ func warnings(f *Facts) []string {
 			}
 		}
 	}
+	if text := f.doomed(); text != "" {
+		add("%s", text)
+	}
 	if text := f.undoWarning(); text != "" {
 		add("%s", text)
 	}

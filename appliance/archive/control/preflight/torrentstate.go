@@ -103,9 +103,8 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 		return
 	}
 	limits := proto.CloneOf(r.GetShareLimits())
-	if f.targetClient().GetDeletesAtLimit() {
+	if f.deletesAtLimit() {
 		limits = backend.NoLimits().Message()
-		f.unheld = append(f.unheld, f.targetText()+" deletes files when a share limit is reached, so the copy gets no limits there")
 	}
 	// Where a client has no such limit at all, a torrent without one loses nothing.
 	drop := func(l **pb.ShareLimit, what string) {
@@ -121,6 +120,49 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 		drop(&limits.IdleMinutes, "idle time")
 	}
 	d.ShareLimits, d.Stopped = f.carryAction(backend.LimitsOf(limits)).Message(), r.GetStopped()
+}
+
+// deletesAtLimit reports whether the target's client would delete the copy at a share limit, and notes why.
+func (f *Facts) deletesAtLimit() bool {
+	c, category := f.targetClient(), f.Destination.GetCategory()
+	deletes, by := backend.DeletionOf(c).In(category)
+	switch {
+	case deletes:
+		if by != "" {
+			by = " in the category " + quote(by)
+		}
+		f.unheld = append(f.unheld, f.targetText()+" deletes files when a share limit is reached"+by+", so the copy gets no limits there")
+	case category != "" && c.GetLimitAction() && !f.Target.Has(archive.CapLimitDeletion):
+		f.unheld = append(f.unheld, fmt.Sprintf("daemon %s is too old to tell whether %s deletes files at a share limit in the category %s; "+
+			"check that in the client, or upgrade the daemon", f.Target.Name, clientName(c), quote(category)))
+	}
+	return deletes
+}
+
+// doomed says that the target's client is set to delete the torrent that it has already; "" if it is not.
+func (f *Facts) doomed() string {
+	tree := f.TargetTree
+	if f.Operation == adopt {
+		tree = f.SourceTree
+	}
+	if tree == nil || !tree.Header.GetDeletedAtLimit() {
+		return ""
+	}
+	return deletesCopy(f.Target.Name)
+}
+
+func deletesCopy(daemon string) string {
+	return "the torrent client at daemon " + daemon + " will delete its copy when the torrent reaches its share limit"
+}
+
+const removeLimits = "remove the torrent's limits there, or have it stopped instead"
+
+// checkOutlivesLimit refuses to remove the source in favour of a copy that is going to be deleted.
+func checkOutlivesLimit(f *Facts) *pb.ErrorDetail {
+	if text := f.doomed(); text != "" && (f.Operation == evict || f.EvictAfter) {
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, removeLimits, text)
+	}
+	return nil
 }
 
 // carryAction fits the action and the mode of share limits to the target, and notes what changes.

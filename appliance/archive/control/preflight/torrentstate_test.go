@@ -53,6 +53,34 @@ func TestCopyGetsNoLimitWhereThatWouldDeleteIt(t *testing.T) {
 	}
 }
 
+func TestCategoryDecidesWhetherTheCopyGetsLimits(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, source, asked string
+		old, unlimited      bool
+		warning             string
+	}{
+		{"inherited", "tv/hd", "", false, true, `reached in the category "tv", so the copy gets no limits there`},
+		{"asked for", "films", "tv", false, true, `in the category "tv"`},
+		{"replaced", "tv", "films", false, false, ""},
+		{"overridden", "tv/keep", "", false, false, ""},
+		{"old daemon", "films", "", true, false, "too old to tell whether qBittorrent 5.3.0 deletes files"},
+	} {
+		f := towardsClient()
+		f.TargetStorage[0].Backend = &pb.BackendTraits{Kind: "qbittorrent", Version: "5.3.0", LimitAction: true}
+		if b := f.TargetStorage[0].Backend; !c.old {
+			f.Target.Capabilities = append(f.Target.Capabilities, archive.CapLimitDeletion)
+			b.DeletingCategories, b.KeepingCategories = []string{"tv"}, []string{"tv/keep"}
+		}
+		f.Resource.Category, f.Destination.Category, f.Resource.Labels = c.source, c.asked, nil
+		f.carryState(nil)
+		said := strings.Join(f.unheld, "\n")
+		if f.Destination.ShareLimits.GetSeedingMinutes().GetUnlimited() != c.unlimited || !strings.Contains(said, c.warning) || c.warning == "" && said != "" {
+			t.Errorf("%s: %v, %q", c.name, f.Destination.ShareLimits, said)
+		}
+	}
+}
+
 func TestWhatIsAskedForReplacesTheSourcesState(t *testing.T) {
 	t.Parallel()
 	f := towardsClient()

@@ -61,6 +61,9 @@ func (w *Worker) commit(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 		}
 		return nil, held(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend began to download after the start; it was stopped at once", "resource_id", resource)
 	}
+	if err := w.asPlanned(ctx, t.Job, tree, held); err != nil {
+		return nil, err
+	}
 	if err := w.committed(ctx, t.Job, tree); err != nil {
 		return nil, err
 	}
@@ -92,6 +95,9 @@ func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) err
 	}
 	tree, err := w.treeOf(ctx, t, resource)
 	if err != nil {
+		return err
+	}
+	if err := w.asPlanned(ctx, t.Job, tree, failure); err != nil {
 		return err
 	}
 	if verified := evidence.GetVerify().GetContentRevision(); tree.Header.GetContentRevision() != verified {

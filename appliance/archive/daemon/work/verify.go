@@ -257,6 +257,9 @@ func (w *Worker) verifyHeld(ctx context.Context, t *daemon.Task) (*pb.VerifyEvid
 		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content changed while it was read"+between(tree, again), "expected",
 			tree.Header.GetContentRevision(), "found", again.Header.GetContentRevision())
 	}
+	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT && again.Header.GetDeletedAtLimit() {
+		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, deletedAtLimit)
+	}
 	e := evidenceOf(result)
 	if err := w.confirm(ctx, t, again, result, content.Torrent != nil, e); err != nil {
 		return nil, err
