@@ -3,6 +3,7 @@ package appliance_test
 import (
 	"os"
 	"testing"
+	"time"
 
 	"signalbox/appliance/archive/backend"
 	torrents "signalbox/appliance/archive/backend/client"
@@ -33,6 +34,9 @@ func TestMoveIntoADeletingCategoryWithExcludedNames(t *testing.T) {
 	r, from, to := twoQBittorrents(t)
 	to.program.Prefer(t, map[string]any{"excluded_file_names_enabled": true, "excluded_file_names": "*.mkv", "use_unwanted_folder": true})
 	p := r.seed(from, "pack", torrenttest.V1, inHD)
+	for _, name := range []string{"pack/" + p.entries[0].Path, "pack"} { // old enough for a new mtime at the target to show
+		noError(t, os.Chtimes(from.Path("content", name), time.Time{}, time.Unix(1_500_000_000, 0)))
+	}
 	preview := r.copying("pack", nil)
 	r.warns(preview, `deletes files when a share limit is reached in the category "tv"`, true)
 	before := torrentState{Name: "pack", Category: "tv/hd", Labels: []string{}}

@@ -60,6 +60,9 @@ func (m *Mocked) changeQBittorrent(r *http.Request, route string) int {
 	case "torrents/setSuperSeeding":
 		change = func(h *held) { h.settings["super_seeding"] = r.FormValue("value") == "true" }
 	case "torrents/setShareLimits":
+		if r.FormValue("ratioLimit") == "" || r.FormValue("seedingTimeLimit") == "" || m.from("4.6") && r.FormValue("inactiveSeedingTimeLimit") == "" {
+			return http.StatusBadRequest
+		}
 		action, mode := r.FormValue("shareLimitAction"), r.FormValue("shareLimitsMode")
 		if m.from("5.2") && action == "" || m.from("5.3") && mode == "" {
 			return http.StatusBadRequest

@@ -283,7 +283,11 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 			return err
 		}
 	}
-	return b.awaitReturn(ctx, v, c.Wanted)
+	if err := b.awaitReturn(ctx, v, c.Wanted); err != nil {
+		return err
+	}
+	v.restoreMtimes(c.Wanted)
+	return nil
 }
 
 // changes compares the client's list of files with the view, in both directions.

@@ -42,6 +42,19 @@ func (b *Backend) awaitReturn(ctx context.Context, v *view, reselected []int) er
 	})
 }
 
+// restoreMtimes undoes what libtorrent does to a file that is selected again: it sets its size, and with that its mtime. The ctime
+// stays changed, so no earlier reading counts for the file. Errors are left to COMMIT, which compares the times with the manifest.
+func (v *view) restoreMtimes(reselected []int) {
+	listed := v.listed()
+	for _, k := range reselected {
+		f := &v.files[listed[k]]
+		name := path.Join(v.at.Dir, f.name)
+		if now, err := v.root.Lstat(name); err == nil && f.there && now.Size == f.stat.Size && now.MtimeNS != f.stat.MtimeNS {
+			_ = v.root.SetTime(name, f.stat.Mtime())
+		}
+	}
+}
+
 // recheckProbe is the verdict on a probe that the client has deselected.
 func (b *Backend) recheckProbe(ctx context.Context, handle string, a Add) (Torrent, error) {
 	if err := b.o.Driver.Arrange(ctx, handle, a, Changes{Wanted: []int{0}}); err != nil {

@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -164,14 +163,7 @@ func excludedFilesAreSelectedAgain(t *testing.T, start starter) {
 			r := newRig(t, start, clienttest.Options{Incomplete: t.TempDir()})
 			r.exclude(c.patterns)
 			s := r.lay("")
-			same := func() { // but for the mtime, which libtorrent changes
-				t.Helper()
-				for _, f := range files()[1:] {
-					if data, err := os.ReadFile(filepath.Join(r.dir, "show", f.Path)); !bytes.Equal(data, f.Data) {
-						t.Errorf("%s is not in its place: %v", f.Path, err)
-					}
-				}
-			}
+			same := untouched(t, r.dir+"/show/d")
 			a := s.at("")
 			if !c.want[0] {
 				r.p.Prefer(t, map[string]any{"use_unwanted_folder": false})

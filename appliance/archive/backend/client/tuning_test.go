@@ -44,7 +44,8 @@ func tuningIsRestored(t *testing.T, start starter) {
 		do("toggleFirstLastPiecePrio")
 		do("setSuperSeeding", "value", "true")
 		if r.p.Version >= "5.2" {
-			do("setShareLimits", "shareLimitAction", "Stop", "shareLimitsMode", "MatchAll")
+			do("setShareLimits", "shareLimitAction", "Stop", "shareLimitsMode", "MatchAll", "ratioLimit", "2.5", "seedingTimeLimit", "-1",
+				"inactiveSeedingTimeLimit", "-2")
 			want = append(want, `"share_limit_action":"Stop"`)
 		}
 		if r.p.Version >= "5.3" {

@@ -21,7 +21,8 @@ func torrentStateSamples() map[string]proto.Message {
 		"destination with a state": &pb.Destination{ContentRootId: "films", ShareLimits: limits, Stopped: true},
 		"root of a client": &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Backend: &pb.BackendTraits{Kind: "transmission",
 			Version: "3.00", Rereads: pb.Reread_REREAD_ALL, RereadsPartial: pb.Reread_REREAD_ALL, NoHybrid: true, NoV2Only: true, NeedsPadding: true,
-			NoSeedingTimeLimit: true, NoIdleLimit: true, CategoryAsLabel: true, DeletesAtLimit: true, LimitAction: true, LimitMode: true}},
+			NoSeedingTimeLimit: true, NoIdleLimit: true, CategoryAsLabel: true, DeletesAtLimit: true, LimitAction: true, LimitMode: true,
+			DeletingCategories: []string{"tv"}, KeepingCategories: []string{"tv/keep"}}},
 	}
 }
 

@@ -14,7 +14,7 @@ func treeSamples() map[string]proto.Message {
 	file.Path, file.Sha256, file.Ownership, file.LinkGroup, file.Note = `photos/Icon\x0d`, validtest.Hash(1), own, 1, "an odd name"
 	link.Kind, link.LinkText = pb.FileKind_FILE_KIND_SYMLINK, "/etc/localtime"
 	tree := validtest.Tree()
-	tree.ShapeRevision = validtest.Hash(2)
+	tree.ShapeRevision, tree.DeletedAtLimit = validtest.Hash(2), true
 	refresh := validtest.Definition()
 	refresh.Tree = &pb.TreePlan{SourceShapeRevision: validtest.Hash(2), AllDirectories: true, KeptDirectoriesSha256: validtest.Hash(5),
 		Refresh: &pb.Refresh{ResourceId: "tree:1", ContentRevision: validtest.Hash(3), ShapeRevision: validtest.Hash(4), Retired: refresh.Requested,
