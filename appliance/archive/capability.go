@@ -40,11 +40,21 @@ const CapTorrentState = "backend.torrent_state"
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
 	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
-	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion,
+	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapRestoreWarning}
 
 // CapScrub gates reports of copies, scrubs and mends.
 const CapScrub = "content.scrub"
+
+// CapSourceCheck says that RELEASE and PURGE prove the source's files to be those that were copied.
+const CapSourceCheck = "resource.source_check"
+
+// ConsentDetail is the detail of an error that names the consent which would lift it. AllowUnchecked is the consent to evict a
+// source that cannot be checked.
+const (
+	ConsentDetail  = "consent"
+	AllowUnchecked = "allow_unchecked"
+)
 
 // CapUnhashed gates what a list of resources says of those that it leaves out.
 const CapUnhashed = "inventory.unhashed"

@@ -1089,9 +1089,11 @@ type PurgeParams struct {
 	// Digest of the evidence of RELEASE: 64 lowercase hex digits.
 	ReleaseEvidenceSha256 string `protobuf:"bytes,1,opt,name=release_evidence_sha256,json=releaseEvidenceSha256,proto3" json:"release_evidence_sha256,omitempty"`
 	// Earliest time of the purge.
-	NotBefore     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NotBefore *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
+	// A user has confirmed that files which cannot be checked are removed too. Set only for a client with resource.source_check.
+	AllowUnchecked bool `protobuf:"varint,3,opt,name=allow_unchecked,json=allowUnchecked,proto3" json:"allow_unchecked,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PurgeParams) Reset() {
@@ -1136,6 +1138,13 @@ func (x *PurgeParams) GetNotBefore() *timestamppb.Timestamp {
 		return x.NotBefore
 	}
 	return nil
+}
+
+func (x *PurgeParams) GetAllowUnchecked() bool {
+	if x != nil {
+		return x.AllowUnchecked
+	}
+	return false
 }
 
 // RestoreParams are the parameters of RESTORE. It needs none: everything in the job's trash goes back.
@@ -1510,11 +1519,12 @@ const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\rReleaseParams\x12G\n" +
 	"\rtarget_commit\x18\x01 \x01(\v2\".archive_control.v1.CommitEvidenceR\ftargetCommit\x128\n" +
 	"\x18reverify_evidence_sha256\x18\x02 \x01(\tR\x16reverifyEvidenceSha256\x12:\n" +
-	"\x19expected_content_revision\x18\x03 \x01(\tR\x17expectedContentRevisionJ\x06\b\x84\a\x10\xe8\a\"\x88\x01\n" +
+	"\x19expected_content_revision\x18\x03 \x01(\tR\x17expectedContentRevisionJ\x06\b\x84\a\x10\xe8\a\"\xb1\x01\n" +
 	"\vPurgeParams\x126\n" +
 	"\x17release_evidence_sha256\x18\x01 \x01(\tR\x15releaseEvidenceSha256\x129\n" +
 	"\n" +
-	"not_before\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBeforeJ\x06\b\x84\a\x10\xe8\a\"<\n" +
+	"not_before\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x12'\n" +
+	"\x0fallow_unchecked\x18\x03 \x01(\bR\x0eallowUncheckedJ\x06\b\x84\a\x10\xe8\a\"<\n" +
 	"\rRestoreParams\x12#\n" +
 	"\rtakes_warning\x18\x01 \x01(\bR\ftakesWarningJ\x06\b\x84\a\x10\xe8\a\"o\n" +
 	"\x10CancelJobCommand\x12\x16\n" +

@@ -10,14 +10,14 @@ import (
 	"signalbox/store"
 )
 
-const journalColumns = `step, idx, name, root_id, temp_name, temp_root_id, method, device, inode, size, mtime_ns, sha256, state, detail`
+const journalColumns = `step, idx, name, root_id, temp_name, temp_root_id, method, device, inode, size, mtime_ns, sha256, state, detail, ctime_ns`
 
 func scanEntry(row *store.Row) (JournalEntry, error) {
 	var e JournalEntry
 	var step, method int32
 	var device, inode []byte
 	if err := row.Scan(&step, &e.Index, &e.Name, &e.RootID, &e.TempName, &e.TempRootID, &method, &device, &inode, &e.Size, &e.MtimeNs,
-		&e.SHA256, &e.State, &e.Detail); err != nil {
+		&e.SHA256, &e.State, &e.Detail, &e.CtimeNs); err != nil {
 		return e, err
 	}
 	e.Step, e.Method = pb.JobStep(step), pb.MaterializeMethod(method)
@@ -63,13 +63,13 @@ func journalSummary(tx store.Reader, job uuid.UUID) (*pb.JournalSummary, error) 
 // PutJournal inserts entries, or replaces those with the same key.
 func PutJournal(tx *store.Tx, job uuid.UUID, entries []JournalEntry) error {
 	for _, e := range entries {
-		if err := exec(tx, "INSERT INTO journal(job_id, "+journalColumns+`) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+		if err := exec(tx, "INSERT INTO journal(job_id, "+journalColumns+`) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 			ON CONFLICT(job_id, step, idx, name) DO UPDATE SET root_id = excluded.root_id, temp_name = excluded.temp_name,
 			temp_root_id = excluded.temp_root_id, method = excluded.method, device = excluded.device, inode = excluded.inode,
 			size = excluded.size, mtime_ns = excluded.mtime_ns, sha256 = excluded.sha256, state = excluded.state,
-			detail = excluded.detail`,
+			detail = excluded.detail, ctime_ns = excluded.ctime_ns`,
 			job, int64(e.Step), e.Index, e.Name, e.RootID, e.TempName, e.TempRootID, int64(e.Method), wide(e.Device), wide(e.Inode),
-			int64(e.Size), e.MtimeNs, e.SHA256, string(e.State), e.Detail); err != nil {
+			int64(e.Size), e.MtimeNs, e.SHA256, string(e.State), e.Detail, e.CtimeNs); err != nil {
 			return err
 		}
 	}

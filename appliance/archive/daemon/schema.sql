@@ -114,6 +114,7 @@ CREATE TABLE journal (
   sha256       TEXT    NOT NULL,
   state        TEXT    NOT NULL CHECK (state IN ('intent', 'built', 'published', 'rolled_back', 'trashed', 'removed')),
   detail       BLOB,
+  ctime_ns     INTEGER NOT NULL DEFAULT 0,
   PRIMARY KEY (job_id, step, idx, name)
 ) STRICT;
 

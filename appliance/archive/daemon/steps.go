@@ -137,6 +137,8 @@ type JournalEntry struct {
 	Inode   uint64
 	Size    uint64
 	MtimeNs int64
+	// CtimeNs is the ctime at which the file was known to be unchanged; 0: it has to be read to know.
+	CtimeNs int64
 	// SHA256 of the content where it is known: 64 hex digits or empty.
 	SHA256 string
 	State  JournalState

@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,13 +41,18 @@ func outcome(err error) error {
 	return err
 }
 
+// detailOf is what the error of a step that fails would be reported as; nil for one without a code.
+func detailOf(err error) *pb.ErrorDetail {
+	var step *daemon.StepError
+	if errors.As(outcome(err), &step) {
+		return step.Detail
+	}
+	return nil
+}
+
 // codeOf is the code that an error would be reported with.
 func codeOf(err error) pb.ErrorCode {
-	var step *daemon.StepError
-	if err = outcome(err); errors.As(err, &step) {
-		return step.Detail.GetCode()
-	}
-	return pb.ErrorCode_ERROR_CODE_INTERNAL
+	return cmp.Or(detailOf(err).GetCode(), pb.ErrorCode_ERROR_CODE_INTERNAL)
 }
 
 // ended reports whether the call is over because its context is: nothing that it made is taken back then, the next

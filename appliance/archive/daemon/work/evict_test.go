@@ -128,7 +128,7 @@ func TestEvict(t *testing.T) {
 		if int(e.GetTrashEntries()) != len(fileNames(listing(t, trash))) || e.GetTrashBytes() == 0 || e.GetSharedNamesKept() != 0 {
 			t.Errorf("evidence %v, trash %v", e, fileNames(listing(t, trash)))
 		}
-		// Somebody changed a file in the trash: it is not ours any more.
+		// Somebody changed a file in the trash: it holds the purge until it is moved out.
 		changed := filepath.Join(trash, "shows/a/first.bin")
 		if version == 0 {
 			changed = filepath.Join(trash, "shows/one.mkv")
@@ -142,18 +142,18 @@ func TestEvict(t *testing.T) {
 			}
 		}
 		must(t, os.Rename(taken, filepath.Join(r.src.dir, "taken back")))
+		_, err := r.run(purge)
+		held(t, err, pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT)
+		must(t, os.Rename(changed, filepath.Join(r.src.dir, "saved")))
 		r.steps(purge)
 		p := r.src.evidence[purge].GetPurge()
 		if p.GetEntriesSkippedChanged() != 2 || p.GetEntriesRemoved() != e.GetTrashEntries()-2 {
 			t.Errorf("evidence %v", p)
 		}
-		if left := fileNames(listing(t, trash)); len(left) != 1 {
+		if left := leftovers(t, r.src); len(left) != 0 {
 			t.Errorf("the trash holds %v", left)
 		}
 		r.close()
-		if b, _ := os.ReadFile(changed); string(b) != "precious" {
-			t.Errorf("the changed file is %q", b)
-		}
 		same(t, "copy", listing(t, r.dst.paths["content"]), copy)
 	}
 }
@@ -336,7 +336,7 @@ func TestPurgeWaitsForTheRetention(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := evicting(t, 0)
-			fake := clock.NewFake(time.Now().Add(time.Hour))
+			fake := clock.NewFake(time.Now().Add(year + time.Hour)) // later than the files, also when it is set back
 			r.src.options = func(o *work.Options) { o.Clock = fake }
 			r.def.Policies.TrashRetention = c.retention
 			r.start()

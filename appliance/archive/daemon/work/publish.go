@@ -165,6 +165,10 @@ func (m *build) publishFiles(ctx context.Context, files []*target) error {
 					}
 					break
 				}
+				// The rename has changed the ctime. Without the new one, a rollback reads the file.
+				if st, err := m.to.Lstat(f.final); err == nil && same(f.entry, st) {
+					f.entry.CtimeNs = st.CtimeNS
+				}
 				m.w.o.Reached("publish: file")
 			}
 			f.entry.State, f.done = daemon.Published, true

@@ -3,6 +3,7 @@ package work
 import (
 	"context"
 	"path"
+	"slices"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -12,7 +13,7 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// purge removes the trash of the job, entry by entry, and only what still is what was put there (archive 3.2).
+// purge removes the trash of the job, file by file, and only what is proven to be what was copied (archive 3.2).
 func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	if err := w.until(ctx, t); err != nil {
 		return nil, err
@@ -27,20 +28,27 @@ func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 	if err != nil {
 		return nil, err
 	}
-	e, sizes := &pb.PurgeEvidence{}, counted{}
+	byInode(files)
+	if err := w.checkTrash(ctx, t, files); err != nil {
+		return nil, err
+	}
+	e := &pb.PurgeEvidence{}
 	meter := newMeter(t, len(files), total(files), 0)
-	for _, f := range files {
+	for rest := files; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].Device == rest[0].Device && rest[n].Inode == rest[0].Inode {
+			n++
+		}
 		if err := t.Confirmed(ctx); err != nil {
 			return nil, err
 		}
-		r, err := w.root(f.RootID, "content root of the trash")
-		if err != nil {
+		if err := w.purgeFile(ctx, t.Job, rest[:n], e); err != nil {
 			return nil, err
 		}
-		if err := w.purgeOne(ctx, t, r, f, sizes, e); err != nil {
-			return nil, err
+		for _, f := range rest[:n] {
+			meter.file(f.Size, 0)
 		}
-		meter.file(f.Size, 0)
+		rest = rest[n:]
 	}
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Purge{Purge: e}}, w.purgeDirs(ctx, t.Job, files)
 }
@@ -97,36 +105,70 @@ func retained(t *daemon.Task, e *pb.ReleaseEvidence, now time.Time) time.Duratio
 // purging is the detail of an entry that PURGE is about to remove.
 const purging = "purging"
 
-func (w *Worker) purgeOne(ctx context.Context, t *daemon.Task, r *beneath.Root, entry daemon.JournalEntry, sizes counted, e *pb.PurgeEvidence) error {
-	if entry.State == daemon.Removed {
-		e.EntriesRemoved++
-		e.BytesFreed += sizes.once(entry)
-		return nil
-	}
-	st, there, err := found(r, entry.TempName)
+// purgeFile removes the names that one file has in the trash. They go together, because removing one changes the ctime of all.
+func (w *Worker) purgeFile(ctx context.Context, job *daemon.Job, names []daemon.JournalEntry, e *pb.PurgeEvidence) error {
+	r, err := w.root(names[0].RootID, "content root of the trash")
 	if err != nil {
 		return err
 	}
-	switch began := string(entry.Detail) == purging; {
-	case there && !same(entry, st), !there && !began:
-		// Another file now, or somebody took it out of the trash: not ours to remove, and not removed by us.
-		e.EntriesSkippedChanged++
-		return nil
-	case there:
-		// Said before it is done, so that a process that dies between the two is not taken for somebody else's hand.
-		entry.Detail = []byte(purging)
-		if err := t.Job.Journal.Put(ctx, entry); err != nil {
-			return err
+	var due []daemon.JournalEntry
+	removed := 0
+	for _, f := range names {
+		if f.State == daemon.Removed {
+			removed++
+			continue
 		}
-		if err := r.Unlink(entry.TempName); err != nil {
+		st, there, err := found(r, f.TempName)
+		switch {
+		case err != nil:
 			return err
+		case there && f.Index == thing && !same(f, st), !there && string(f.Detail) != purging:
+			// No longer the backend's own file, or somebody took it out of the trash: not ours to remove, and not removed by us.
+			e.EntriesSkippedChanged++
+		default:
+			f.Detail = []byte(purging)
+			due = append(due, f)
 		}
 	}
-	w.o.Reached("purge: effect")
-	entry.State = daemon.Removed
-	e.EntriesRemoved++
-	e.BytesFreed += sizes.once(entry)
-	return t.Job.Journal.Put(ctx, entry)
+	if err := w.unlinkChecked(ctx, job, r, due); err != nil {
+		return err
+	}
+	if removed += len(due); removed > 0 {
+		e.EntriesRemoved += uint32(removed)
+		e.BytesFreed += names[0].Size
+	}
+	return nil
+}
+
+// unlinkChecked removes the names of one file right after a last check of it.
+func (w *Worker) unlinkChecked(ctx context.Context, job *daemon.Job, r *beneath.Root, names []daemon.JournalEntry) error {
+	// Said before it is done, so that a process that dies between the two is not taken for somebody else's hand.
+	if err := putAll(ctx, job, names); err != nil {
+		return err
+	}
+	c := checker{w: w}
+	for i, f := range names {
+		st, there, err := found(r, f.TempName)
+		if err != nil {
+			return err
+		}
+		if there && f.Index != thing {
+			if ok, err := c.unchanged(ctx, r, f.TempName, f, st); err != nil {
+				return err
+			} else if !ok {
+				return w.holdEdited(ctx, job, slices.Clone(names[i:i+1]), "the purge has stopped, and the files that it deleted are in the copy. "+
+					"Restore the job to get the rest back")
+			}
+		}
+		if there {
+			if err := r.Unlink(f.TempName); err != nil {
+				return err
+			}
+		}
+		w.o.Reached("purge: effect")
+		names[i].State = daemon.Removed
+	}
+	return putAll(ctx, job, names)
 }
 
 // purgeDirs removes the emptied directories of the trash area.

@@ -42,7 +42,7 @@ func load(ctx context.Context, job *daemon.Job, step pb.JobStep) (entries, error
 
 // identify fills in what tells the file from every other.
 func identify(e daemon.JournalEntry, st beneath.Stat) daemon.JournalEntry {
-	e.Device, e.Inode, e.Size, e.MtimeNs = st.Dev, st.Ino, uint64(st.Size), st.MtimeNS
+	e.Device, e.Inode, e.Size, e.MtimeNs, e.CtimeNs = st.Dev, st.Ino, uint64(st.Size), st.MtimeNS, st.CtimeNS
 	return e
 }
 

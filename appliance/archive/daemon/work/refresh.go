@@ -89,7 +89,7 @@ func (m *build) openRefresh(ctx context.Context) error {
 			f := list.Entry(i)
 			name := finalName(m.job, f.GetPath())
 			if retired.Contains(f.GetIndex()) {
-				if err := m.toRetire(f, name); err != nil {
+				if err := m.toRetire(f, name, digestIn(tree, i, f)); err != nil {
 					return err
 				}
 			} else if f.GetKind() == pb.FileKind_FILE_KIND_DIRECTORY {
@@ -110,7 +110,17 @@ func (m *build) openRefresh(ctx context.Context) error {
 	return putAll(ctx, m.job, all)
 }
 
-func (m *build) toRetire(f *pb.FileEntry, name string) error {
+// digestIn is the digest that the backend has of a regular file, the i-th of the tree; "" if it has none.
+func digestIn(tree *backend.Tree, i int, f *pb.FileEntry) string {
+	if f.GetKind() == pb.FileKind_FILE_KIND_REGULAR && tree.Digest != nil {
+		if digest, known := tree.Digest(i); known {
+			return fmt.Sprintf("%x", digest)
+		}
+	}
+	return ""
+}
+
+func (m *build) toRetire(f *pb.FileEntry, name, digest string) error {
 	st, there, err := reached(m.to, name)
 	if err != nil {
 		return err
@@ -127,7 +137,7 @@ func (m *build) toRetire(f *pb.FileEntry, name string) error {
 		r.dirs = append(r.dirs, e)
 		return nil
 	}
-	e.Index, e.Detail = int64(f.GetIndex()), nil
+	e.Index, e.Detail, e.SHA256 = int64(f.GetIndex()), nil, digest
 	r.files, r.names[name] = append(r.files, e), true
 	if r.inodes[st.Ino] == 1 {
 		r.bytes += f.GetLogicalBytes()
@@ -197,18 +207,8 @@ func (m *build) retire(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, f := range r.files {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if _, unchanged, err := ours(m.to, f.Name, f); err != nil {
-			return err
-		} else if !unchanged {
-			return staleCopy(f.Name, f.Name+" has changed since the preview")
-		}
-		if err := m.to.RenameNoReplace(f.Name, m.to, f.TempName); err != nil {
-			return err
-		}
+	if err := m.trashOldVersions(ctx); err != nil {
+		return err
 	}
 	// The old versions are durable under their new names before anything takes their place.
 	if err := syncRetired(m.job, m.to, all); err != nil {
@@ -216,6 +216,31 @@ func (m *build) retire(ctx context.Context) error {
 	}
 	m.w.o.Reached("refresh: retired")
 	return removeEmpty(m.to, gone)
+}
+
+// trashOldVersions moves each retired file to the trash right after a last check that it is the one that the preview saw.
+func (m *build) trashOldVersions(ctx context.Context) error {
+	files, c := slices.Clone(m.refresh.files), checker{w: m.w}
+	byInode(files)
+	for _, f := range files {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		st, unchanged, err := ours(m.to, f.Name, f)
+		if unchanged && st.Mode.IsRegular() {
+			unchanged, err = c.unchanged(ctx, m.to, f.Name, f, st)
+		}
+		if err != nil {
+			return err
+		}
+		if !unchanged {
+			return staleCopy(f.Name, f.Name+" has changed since the preview")
+		}
+		if err := m.to.RenameNoReplace(f.Name, m.to, f.TempName); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // refreshTrash lists the directories that the trash of a refresh consists of.

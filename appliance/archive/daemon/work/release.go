@@ -67,6 +67,11 @@ func (w *Worker) release(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 	if err := w.trash(ctx, t, root, at.Dir, files, e); err != nil {
 		return nil, err
 	}
+	if left := editedFiles(files); len(left) > 0 {
+		return nil, held(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s changed during the release and stays in its place%s; the rest is "+
+			"in the trash. Restore the job and copy the content again, or move that file away and resume the job", left[0], othersToo(len(left))),
+			"path", left[0])
+	}
 	e.ReleasedAt = timestamppb.New(w.o.Clock.Now())
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Release{Release: e}}, nil
 }
@@ -114,29 +119,31 @@ func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon
 	if err := w.quiesceToRelease(ctx, t, resource); err != nil {
 		return nil, at, err
 	}
-	tree, err := w.treeOf(ctx, t, resource)
+	return w.proveSource(ctx, t)
+}
+
+// proveSource lists the files that are to be moved, proves that they are those that were copied, and journals them.
+func (w *Worker) proveSource(ctx context.Context, t *daemon.Task) (files []daemon.JournalEntry, at backend.Location, err error) {
+	tree, err := w.releasable(ctx, t)
 	if err != nil {
 		return nil, at, err
 	}
-	if revision := params.GetExpectedContentRevision(); tree.Header.GetContentRevision() != revision {
-		return nil, at, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since the preview"+touched(tree)+"; nothing was given up",
-			"expected", revision, "found", tree.Header.GetContentRevision())
+	copied, read, err := w.copiedFiles(ctx, t, tree)
+	if err == nil && read { // which may have taken hours
+		tree, err = w.releasable(ctx, t)
 	}
-	if shape := def.GetTree().GetSourceShapeRevision(); shape != "" && shape != tree.Header.GetShapeRevision() {
-		return nil, at, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "directories, links, modes or owners of the content have changed since the "+
-			"preview; nothing was given up", "expected", shape, "found", tree.Header.GetShapeRevision())
-	}
-	switch tree.Header.GetBackendState() {
-	case pb.BackendState_BACKEND_STATE_CHECKING, pb.BackendState_BACKEND_STATE_MOVING, pb.BackendState_BACKEND_STATE_DOWNLOADING:
-		return nil, at, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend is at work on the content", "state", tree.Header.GetBackendState().String())
-	}
-	if shared := tree.Header.GetSharedWith(); len(shared) > 0 {
-		return nil, at, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s also uses files of this content; nothing was given up", shared[0]),
-			"resource_id", shared[0])
+	if err != nil {
+		return nil, at, err
 	}
 	w.o.Reached("release: listed")
-	files, err = w.toRelease(t.Job, tree)
+	root, err := w.root(tree.Location.RootID, "content root of the resource")
 	if err != nil {
+		return nil, at, err
+	}
+	if files, err = toRelease(t.Job, root, tree); err != nil {
+		return nil, at, err
+	}
+	if err := w.asCopied(ctx, root, files, copied); err != nil {
 		return nil, at, err
 	}
 	padding, err := w.paddingToRelease(ctx, t.Job, tree)
@@ -144,15 +151,37 @@ func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon
 		return nil, at, err
 	}
 	files = append(files, padding...)
-	return files, tree.Location, w.intend(ctx, t.Job, tree, files)
+	return files, tree.Location, w.intend(ctx, t.Job, root, tree, files)
+}
+
+// releasable returns the tree of the source if it is as in the preview, at rest, and used by nothing else.
+func (w *Worker) releasable(ctx context.Context, t *daemon.Task) (*backend.Tree, error) {
+	def := t.Job.Definition
+	tree, err := w.treeOf(ctx, t, def.GetSource().GetResourceId())
+	if err != nil {
+		return nil, err
+	}
+	if revision := t.Execute.GetRelease().GetExpectedContentRevision(); tree.Header.GetContentRevision() != revision {
+		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since the preview"+touched(tree)+"; nothing was given up",
+			"expected", revision, "found", tree.Header.GetContentRevision())
+	}
+	if shape := def.GetTree().GetSourceShapeRevision(); shape != "" && shape != tree.Header.GetShapeRevision() {
+		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "directories, links, modes or owners of the content have changed since the "+
+			"preview; nothing was given up", "expected", shape, "found", tree.Header.GetShapeRevision())
+	}
+	switch tree.Header.GetBackendState() {
+	case pb.BackendState_BACKEND_STATE_CHECKING, pb.BackendState_BACKEND_STATE_MOVING, pb.BackendState_BACKEND_STATE_DOWNLOADING:
+		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend is at work on the content", "state", tree.Header.GetBackendState().String())
+	}
+	if shared := tree.Header.GetSharedWith(); len(shared) > 0 {
+		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s also uses files of this content; nothing was given up", shared[0]),
+			"resource_id", shared[0])
+	}
+	return tree, nil
 }
 
 // intend journals the files that are to be moved, and the directories that a RESTORE would have to make again.
-func (w *Worker) intend(ctx context.Context, job *daemon.Job, tree *backend.Tree, files []daemon.JournalEntry) error {
-	root, err := w.root(tree.Location.RootID, "content root of the resource")
-	if err != nil {
-		return err
-	}
+func (w *Worker) intend(ctx context.Context, job *daemon.Job, root *beneath.Root, tree *backend.Tree, files []daemon.JournalEntry) error {
 	if err := w.notKept(job, root, tree, files); err != nil {
 		return err
 	}
@@ -209,11 +238,7 @@ func (w *Worker) begun(ctx context.Context, t *daemon.Task) (int64, error) {
 
 // toRelease lists what is to be moved. Names that the files have elsewhere, in a library for one, stay and are counted, or
 // stop the step when the job does not allow them.
-func (w *Worker) toRelease(job *daemon.Job, tree *backend.Tree) ([]daemon.JournalEntry, error) {
-	r, err := w.root(tree.Location.RootID, "content root of the resource")
-	if err != nil {
-		return nil, err
-	}
+func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree) ([]daemon.JournalEntry, error) {
 	want, err := requestedSet(job)
 	if err != nil {
 		return nil, err
@@ -415,19 +440,22 @@ func (w *Worker) trashOne(r *beneath.Root, f *daemon.JournalEntry, made map[stri
 	if err != nil {
 		return err
 	}
-	if !there {
-		moved, in, err := found(r, f.TempName)
-		if err != nil {
-			return err
-		}
-		f.State = daemon.Trashed
-		if !in || !same(*f, moved) {
-			f.State = daemon.RolledBack // neither here nor there: somebody took it, and there is nothing to release
-		}
-		return nil
+	if string(f.Detail) == edited {
+		f.Detail = nil
 	}
-	if !same(*f, st) {
-		f.State = daemon.RolledBack // another file now: it stays
+	f.CtimeNs = 0 // PURGE reads the file, also where a rename leaves the ctime alone
+	if !there || !same(*f, st) {
+		_, moved, err := found(r, f.TempName)
+		switch {
+		case err != nil:
+			return err
+		case moved: // by an earlier call; PURGE finds out whether it was written to since
+			f.State = daemon.Trashed
+		case there:
+			f.State, f.Detail = daemon.RolledBack, []byte(edited)
+		default: // somebody took it, and there is nothing to release
+			f.State = daemon.RolledBack
+		}
 		return nil
 	}
 	if dir := path.Dir(f.TempName); !made[dir] {

@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -33,19 +34,12 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 		}
 	}
 	// Before the entry: a client that is given the torrent would download what is missing.
-	e, err := w.allBack(ctx, t.Job)
+	e, changed, err := w.allBack(ctx, t.Job)
 	if err != nil {
 		return nil, err
 	}
-	warning, err := w.restoreEntry(ctx, t.Job)
+	warning, err := w.resume(ctx, t.Job, changed)
 	if err != nil {
-		return nil, err
-	}
-	w.o.Reached("restore: entry")
-	if err := owe(ctx, t.Job, true); err != nil {
-		return nil, err
-	}
-	if err := w.wake(ctx, t.Job); err != nil {
 		return nil, err
 	}
 	for _, b := range bins {
@@ -55,8 +49,10 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 	}
 	if e == nil {
 		e, err = w.readBack(ctx, t)
-	} else if _, err = w.o.Backend.ContentTree(ctx, resource, backend.TreeOptions{CachedOnly: true}); backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_NOT_FOUND {
-		err = nil // the files need no reading; this only asks whether the entry is back
+	} else if len(changed) == 0 { // the files need no reading; this only asks whether the entry is back
+		if _, err = w.o.Backend.ContentTree(ctx, resource, backend.TreeOptions{CachedOnly: true}); backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_NOT_FOUND {
+			err = nil
+		}
 	}
 	if err != nil && backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 		err = failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "all that was in the trash is back, but the content or its torrent file is missing")
@@ -65,6 +61,27 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 		e.Warning = archive.Clip(warning, valid.MaxDetailValue)
 	}
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Restore{Restore: e}}, err
+}
+
+// resume gives the restored content back to its backend, in the state that it had. A torrent with edited files is not given
+// back: a client would download the originals over them.
+func (w *Worker) resume(ctx context.Context, job *daemon.Job, changed []string) (warning string, err error) {
+	if len(changed) > 0 {
+		warning = fmt.Sprintf("%s is back with its changes%s, which the copy lacks", changed[0], othersToo(len(changed)))
+		if id := job.Definition.GetSource().GetIdentity(); id.GetInfohashV1() != "" || id.GetInfohashV2() != "" {
+			return warning + "; the torrent was not added again, because a client would overwrite them. Its torrent file stays in " +
+				layout.TrashDir(job.ID.String()), nil
+		}
+	}
+	lost, err := w.restoreEntry(ctx, job)
+	if err != nil {
+		return "", err
+	}
+	w.o.Reached("restore: entry")
+	if err := owe(ctx, job, true); err != nil {
+		return "", err
+	}
+	return cmp.Or(warning, lost), w.wake(ctx, job)
 }
 
 // warningEntry is the name of the journal entry that has in Detail what the backend has not taken back: it says so only once.
@@ -269,17 +286,19 @@ func (w *Worker) restoredDir(job *daemon.Job, b *bin, dir string, released daemo
 	return former{dir: true, mode: w.dirMode(), uid: -1, gid: -1}, nil
 }
 
-// allBack makes sure that every file that the journal knows to be released is in its place. It has no evidence unless
-// all are the very files, unchanged; their disk may have another number by now.
-func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (*pb.RestoreEvidence, error) {
+// allBack makes sure that every file that the journal knows to be released is in its place. changed are those that the job was
+// held for: they count as they are. Without any, it has no evidence unless all are the very files, unchanged; their disk may
+// have another number by now.
+func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (e *pb.RestoreEvidence, changed []string, err error) {
 	files, err := recorded(ctx, job)
 	if err != nil || len(files) == 0 {
-		return nil, err
+		return nil, nil, err
 	}
 	root, err := w.root(files[0].RootID, "content root of the resource")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	changed = editedFiles(files)
 	files = slices.DeleteFunc(files, func(f daemon.JournalEntry) bool { return f.State == daemon.RolledBack })
 	var missing []string
 	var size uint64
@@ -287,24 +306,24 @@ func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (*pb.RestoreEvide
 	for _, f := range files {
 		st, there, err := found(root, f.Name)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		if !there || uint64(st.Size) != f.Size {
+		if !there || uint64(st.Size) != f.Size && string(f.Detail) != edited {
 			missing = append(missing, f.Name)
 		}
 		if !isLink(st) {
-			size += f.Size
+			size += uint64(st.Size)
 		}
 		unchanged = unchanged && st.Ino == f.Inode && st.MtimeNS == f.MtimeNs
 	}
 	if len(missing) > 0 {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, fmt.Sprintf("all that was in the trash is back, but %d of %d files are "+
+		return nil, nil, failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, fmt.Sprintf("all that was in the trash is back, but %d of %d files are "+
 			"missing or have another size, %s for one", len(missing), len(files), missing[0]), "path", missing[0])
 	}
-	if !unchanged {
-		return nil, nil
+	if !unchanged && len(changed) == 0 {
+		return nil, nil, nil
 	}
-	return &pb.RestoreEvidence{Files: uint32(len(files)), LogicalBytes: size}, nil
+	return &pb.RestoreEvidence{Files: uint32(len(files)), LogicalBytes: size}, changed, nil
 }
 
 // readBack gives the evidence where the journal cannot: the backend reads the content, which must be that of the job.

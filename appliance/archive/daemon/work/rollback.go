@@ -159,13 +159,15 @@ func (w *Worker) rollbackNames(ctx context.Context, job *daemon.Job) error {
 	if err := w.unlockMade(ctx, job, to, dirs); err != nil {
 		return err
 	}
+	byInode(files)
+	c := &checker{w: w}
 	for start := 0; start < len(files); start += batch {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		some := files[start:min(start+batch, len(files))]
 		for i, e := range some {
-			if err := takeBack(e, old[e.Name], from, to); err != nil {
+			if err := takeBack(ctx, c, e, old[e.Name], from, to); err != nil {
 				return err
 			}
 			some[i].State = daemon.RolledBack
@@ -217,14 +219,19 @@ func ours(r *beneath.Root, name string, e daemon.JournalEntry) (beneath.Stat, bo
 	return st, err == nil && there && holds(e, st), err
 }
 
-// takeBack removes both names that a file of the job may have: the final one when it still is the job's, and the one in the
-// work area. old says that the final name has the version from before a refresh.
-func takeBack(e daemon.JournalEntry, old bool, from, to *beneath.Root) error {
+// takeBack removes both names that a file of the job may have: the final one when it still is the job's and nobody has written
+// to it, and the one in the work area. old says that the final name has the version from before a refresh.
+func takeBack(ctx context.Context, c *checker, e daemon.JournalEntry, old bool, from, to *beneath.Root) error {
 	st, mine, err := ours(to, e.Name, e)
+	mine = mine && !old
+	// Padding and fragments have no digest: they are stand-ins for files that the job did not bring.
+	if mine && st.Mode.IsRegular() && e.SHA256 != "" {
+		mine, err = c.unchanged(ctx, to, e.Name, e, st)
+	}
 	if err != nil {
 		return err
 	}
-	if mine && !old {
+	if mine {
 		if err := giveBack(e, st, e.Name, from, to); err != nil {
 			return err
 		}

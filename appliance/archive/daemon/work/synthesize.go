@@ -182,7 +182,8 @@ func (w *Worker) paddingToRelease(ctx context.Context, job *daemon.Job, tree *ba
 		}
 		seen[name] = true
 		list = append(list, identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_RELEASE, Index: int64(f.GetIndex()), RootID: tree.Location.RootID,
-			Name: name, TempName: trashed, Method: pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME, State: daemon.Intent}, st))
+			Name: name, TempName: trashed, Method: pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME, State: daemon.Intent,
+			SHA256: digestOfZeros(f.GetLogicalBytes())}, st))
 	}
 	return list, nil
 }
