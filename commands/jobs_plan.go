@@ -19,7 +19,7 @@ type jobPlan struct {
 	evictAfter, acceptDrop, stopped, start, libraryLinks, copies bool
 	parent                                                       string
 	retention, maxVerifyAge, wait                                time.Duration
-	listFiles, watch, leaveOut, refresh                          bool
+	listFiles, watch, leaveOut, refresh, unchecked               bool
 	confirm                                                      confirmation
 	given                                                        func(flag string) bool
 }
@@ -96,11 +96,12 @@ func (p *jobPlan) addEviction(cmd *cobra.Command) {
 	durationVar(f, &p.retention, "retention", 0, "how long the files stay in the source's trash, from 0s to 90d (default 7d)")
 	durationVar(f, &p.maxVerifyAge, "max-verify-age", 0, "oldest reading of the target's copy that counts for release and purge, from 1s to 24h (default 24h)")
 	f.BoolVar(&p.libraryLinks, "allow-library-links", false, "also give up files that have further names elsewhere; those names stay")
+	f.BoolVar(&p.unchecked, "allow-unchecked", false, "evict even if the source's daemon is too old to check for edits made since the copy")
 }
 
 // checkEviction refuses those flags where they are out of range, or where nothing is given up.
 func (p *jobPlan) checkEviction(evicts bool) error {
-	for _, flag := range []string{"retention", "max-verify-age", "allow-library-links"} {
+	for _, flag := range []string{"retention", "max-verify-age", "allow-library-links", "allow-unchecked"} {
 		if p.given(flag) && !evicts {
 			return usagef("--%s: is for a move; add --evict-after", flag)
 		}

@@ -32,7 +32,13 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 		return err
 	}
 	// --yes is no consent to a loss, and whoever gives it wants no questions.
-	if preview.V.WantsConsent() && !only && !p.confirm.yes && o.stdio.InIsTerminal {
+	asks := !only && !p.confirm.yes && o.stdio.InIsTerminal
+	if preview.V.WantsUncheckedConsent() && asks {
+		if preview, err = o.consentUnchecked(ctx, c, p, r); err != nil {
+			return err
+		}
+	}
+	if preview.V.WantsConsent() && asks {
 		if preview, err = o.consent(ctx, c, p, r, &preview.V); err != nil {
 			return err
 		}

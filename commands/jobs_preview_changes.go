@@ -90,3 +90,13 @@ func (o *options) consent(ctx context.Context, c *client, p *jobPlan, r *jobRequ
 	}
 	return v, err
 }
+
+// consentUnchecked asks whether a daemon may evict files that it cannot check, and makes the preview that lets it.
+func (o *options) consentUnchecked(ctx context.Context, c *client, p *jobPlan, r *jobRequest) (v record[shape.Preview], err error) {
+	if err := p.confirm.ask(o, fmt.Sprintf("Daemon %s is too old to check that its files are still those that were copied, so an edit made since "+
+		"may be deleted. Evict without the check?", r.source.Name)); err != nil {
+		return v, err
+	}
+	r.body["allow_unchecked"] = true
+	return o.preview(ctx, c, r, p.wait)
+}

@@ -52,7 +52,7 @@ func (p *jobPlan) fill(body map[string]any) error {
 	}
 	set(body, "indices", p.indices)
 	for key, on := range map[string]bool{"evict_after": p.evictAfter, "accept_drop": p.acceptDrop, "allow_library_links": p.libraryLinks,
-		"leave_out": p.leaveOut, "refresh": p.refresh} {
+		"leave_out": p.leaveOut, "refresh": p.refresh, "allow_unchecked": p.unchecked} {
 		if on {
 			body[key] = true
 		}

@@ -244,9 +244,9 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 		archive.CapAnyDate: true, archive.CapNotes: true, archive.CapTree: true, archive.CapTorrentState: true, archive.CapPartfileExplode: true,
 		archive.CapUnhashed: true, archive.CapBackendProblem: h.o.Config.Backend.IsClient(), archive.CapRootProblem: h.o.Config.Backend.IsClient(),
 		archive.CapLimitAction: true, archive.CapRestoreWarning: h.o.Config.Role != "target",
-		archive.CapLimitDeletion: h.o.Config.Backend.IsClient(),
-		archive.CapStartsWhole:   h.o.Config.Backend.LibraryDir != "",
-		archive.CapEviction:      h.o.Config.Role != "target", archive.CapRestore: h.o.Config.Role != "target"} {
+		archive.CapLimitDeletion: h.o.Config.Backend.IsClient(), archive.CapSourceCheck: h.o.Config.Role != "target",
+		archive.CapStartsWhole: h.o.Config.Backend.LibraryDir != "",
+		archive.CapEviction:    h.o.Config.Role != "target", archive.CapRestore: h.o.Config.Role != "target"} {
 		if there {
 			list = append(list, name)
 		}

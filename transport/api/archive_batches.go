@@ -23,7 +23,7 @@ func batchRoutes() []route {
 	return []route{
 		write("POST", "/batches", (*API).previewBatch, doc{body: "`operation` transfer, move, refresh, adopt or evict; `source` and `target` daemon ids (adopt: no target; evict: " +
 			"optional, the daemon that keeps the copies); `select: {all, labels, categories, paths, names}` (≤10,000 names); optional `route` id, " +
-			"`destination: {root, dir, category, labels}`, `hours`, and as for one job `policies`, `max_verify_age_seconds`, `allow_library_links`, `leave_out`, `accept_drop`",
+			"`destination: {root, dir, category, labels}`, `hours`, and as for one job `policies`, `max_verify_age_seconds`, `allow_library_links`, `leave_out`, `accept_drop`, `allow_unchecked`",
 			answer: "202 Batch, whose preview is being made: `{id, operation, title, state: previewing|previewed|failed|started|finished|cancelled, paused, place, waits, hours, " +
 				"items, counts: {STATE: {items, bytes}}, preview: {files, carried_bytes, trashed_bytes, space: [{daemon, root, stays_bytes, passing_bytes, queued_bytes, " +
 				"keep_free_bytes, free_bytes, short_bytes, unfit_items}], conflicts, warnings: [{items, first, text, code?}]}, error, …}`; 503 while a daemon is offline"}),
@@ -60,11 +60,12 @@ func selection(b *body) (s batch.Selection) {
 
 func batchWish(b *body) batch.Wish {
 	b.only("operation", "source", "target", "select", "route", "destination", "hours", "policies", "max_verify_age_seconds", "allow_library_links",
-		"leave_out", "accept_drop")
+		"leave_out", "accept_drop", "allow_unchecked")
 	w := batch.Wish{Operation: batch.Operation(oneWord(b, "operation", []string{"transfer", "move", "refresh", "adopt", "evict"})),
 		Selection: selection(b), Hours: optional.Value(b.text("hours")),
 		Job: job.Request{Source: orNilID(b.id("source")), Target: orNilID(b.id("target")), Route: orNilID(b.id("route")), Policies: policies(b),
-			AllowLibraryLinks: b.is("allow_library_links"), LeaveOut: b.is("leave_out"), AcceptDrop: b.is("accept_drop")}}
+			AllowLibraryLinks: b.is("allow_library_links"), LeaveOut: b.is("leave_out"), AcceptDrop: b.is("accept_drop"),
+			AllowUnchecked: b.is("allow_unchecked")}}
 	if d := b.within("destination", "root", "dir", "category", "labels"); d != nil {
 		w.Dir = d.text("dir")
 		w.Job.Destination = &pb.Destination{ContentRootId: optional.Value(d.text("root")), Category: optional.Value(d.text("category")), Labels: d.texts("labels", 64)}

@@ -136,10 +136,11 @@ func (a *API) listPreviewFiles(w http.ResponseWriter, c *call) error {
 // jobRequest reads what an operator asks for.
 func jobRequest(b *body) (req job.Request, patterns []string) {
 	b.only("operation", "source", "target", "route", "files", "indices", "destination", "policies", "parent_job", "evict_after",
-		"max_verify_age_seconds", "allow_library_links", "accept_drop", "leave_out", "refresh")
+		"max_verify_age_seconds", "allow_library_links", "accept_drop", "leave_out", "refresh", "allow_unchecked")
 	word := oneWord(b, "operation", enumWords(pb.JobOperation(0).Descriptor()))
 	r := job.Request{Operation: pb.JobOperation(enumValue(pb.JobOperation(0).Descriptor(), word)), EvictAfter: b.is("evict_after"),
-		AllowLibraryLinks: b.is("allow_library_links"), AcceptDrop: b.is("accept_drop"), LeaveOut: b.is("leave_out"), Refresh: b.is("refresh")}
+		AllowLibraryLinks: b.is("allow_library_links"), AcceptDrop: b.is("accept_drop"), LeaveOut: b.is("leave_out"), Refresh: b.is("refresh"),
+		AllowUnchecked: b.is("allow_unchecked")}
 	patterns = b.texts("files", preflight.MaxPatterns)
 	if source := b.within("source", "daemon", "resource"); source != nil {
 		r.Source, r.ResourceID = orNilID(source.id("daemon")), source.required("resource")

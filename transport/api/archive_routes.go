@@ -81,6 +81,7 @@ func jobRoutes() []route {
 			"source); `route` id (transfer); `destination: {root, dir?, category?, labels?, preserve_layout?}` (transfer, adopt); `parent_job` (evict: the completed job that made the copy which stays); " +
 			"optional `files` (patterns as of a shell over whole paths, `**` for any directories; ≤100) or `indices` (such as `0-3,7`), `evict_after`, `max_verify_age_seconds`, `allow_library_links`, " +
 			"`leave_out` (consent to what a preview refuses with `error.details.consent` = `leave_out`), `refresh` (a transfer makes the copy at its destination equal to the source), " +
+			"`allow_unchecked` (consent to evict at a daemon that is too old to check the source; `error.details.consent` = `allow_unchecked`), " +
 			"`accept_drop`, `policies: {verify_level, sparse, partfile, conflict, stage_methods, materialize_methods, quiesce, activation, keep_free_bytes, trash_retention_seconds, cleanup}`",
 			answer: "202 Preview while it runs, 200 when it is done"}),
 		read("/job-previews/{id}", (*API).getPreview, doc{query: "`wait` 0..120 seconds (0)", answer: "202 or 200 Preview"}),

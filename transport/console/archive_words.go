@@ -14,6 +14,7 @@ import (
 const (
 	labelCopyBytes    = "Copy the bytes even where hard links would do"
 	labelLibraryLinks = "Also give up files that have other names elsewhere"
+	labelUnchecked    = "Evict even if the daemon is too old to check for edits"
 	labelLeaveStopped = "Do not start torrents at the target"
 	labelStart        = "Start torrents at the target even if they are stopped at the source"
 	labelAcceptDrop   = "Accept torrent pieces that nobody can verify"
@@ -25,6 +26,7 @@ var pageTerms = strings.NewReplacer(
 	term.CopyBytesByPolicy, inQuotes(labelCopyBytes),
 	term.CopyBytes, inQuotes(labelCopyBytes),
 	term.LibraryLinks, inQuotes(labelLibraryLinks),
+	term.AllowUnchecked, inQuotes(labelUnchecked),
 	term.DropPieces, inQuotes(labelAcceptDrop)+" and "+inQuotes(labelLeaveStopped),
 	term.LeaveStoppedPolicy, inQuotes(labelLeaveStopped),
 	term.LeaveStopped, inQuotes(labelLeaveStopped),

@@ -148,6 +148,7 @@ func giveUpFields() []field {
 	return []field{
 		{Name: "policies.trash_retention_seconds", Label: "Keep what is given up in the trash for", Placeholder: "7d", Help: "From 0s to 90d."},
 		{Name: "allow_library_links", Label: labelLibraryLinks + "; those names stay", Kind: "checkbox"},
+		{Name: "allow_unchecked", Label: labelUnchecked, Kind: "checkbox"},
 		{Name: "leave_out", Label: "Go on without files that cannot be carried; they stay at the source", Kind: "checkbox"},
 	}
 }
@@ -180,6 +181,7 @@ func (v *visit) jobOptions(givesUp bool) (body, destination members, err error) 
 	}
 	body.set("policies", policies)
 	body.set("allow_library_links", givesUp && v.value("allow_library_links") != "")
+	body.set("allow_unchecked", givesUp && v.value("allow_unchecked") != "")
 	body.set("accept_drop", v.value("accept_drop") != "")
 	body.set("leave_out", v.value("leave_out") != "")
 	return body, destination, a.err

@@ -12,6 +12,7 @@ const (
 	CopyBytes          = "--copy"
 	CopyBytesByPolicy  = "--copy (policies.stage_methods: copy_sparse)"
 	LibraryLinks       = "--allow-library-links"
+	AllowUnchecked     = "--allow-unchecked"
 	DropPieces         = "DROP: --accept-drop --leave-stopped"
 	LeaveStopped       = "--leave-stopped"
 	LeaveStoppedPolicy = "--leave-stopped, activation LEAVE_STOPPED"

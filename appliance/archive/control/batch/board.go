@@ -23,6 +23,8 @@ type Machine struct {
 	Working int // jobs that count against the limit, whoever started them
 	Open    int // all jobs that have not ended
 	Most    int // open jobs that it can have; 0: not known
+	// Unchecked: it is too old to check a source before it evicts it.
+	Unchecked bool
 }
 
 // board is all that decides whether an item may start, at one moment.

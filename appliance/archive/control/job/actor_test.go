@@ -57,7 +57,7 @@ func (a *actor) tryRegister() error {
 	req := &pb.RegisterRequest{ProtocolVersion: &pb.ProtocolVersion{Major: 2}, ClientId: a.id.String(), ClientName: a.name,
 		Role: pb.ClientRole_CLIENT_ROLE_SOURCE_AND_TARGET, ConnectionInstanceId: uuid.NewString(), StateEpoch: a.epoch.String(),
 		OfferedLimits: &pb.Limits{MaxEnvelopeBytes: 1 << 20, MaxChunkEntries: 500, MaxOutboundEnvelopes: 256, MaxOutboundBytes: 8 << 20,
-			MaxActiveCursors: 256}, Software: "test", LastGeneration: a.last, Capabilities: []string{archive.CapRestore}}
+			MaxActiveCursors: 256}, Software: "test", LastGeneration: a.last, Capabilities: []string{archive.CapRestore, archive.CapSourceCheck}}
 	for _, p := range a.jobs {
 		if !p.ended {
 			req.ActiveJobs = append(req.ActiveJobs, proto.CloneOf(p.cursor))

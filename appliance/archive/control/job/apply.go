@@ -336,6 +336,11 @@ func (jt *jobTx) execute(a decide.Execute) error {
 			return err
 		}
 	}
+	if purge := step.GetPurge(); purge != nil && jt.row.Asked().AllowUnchecked {
+		if purge.AllowUnchecked, err = peerHas(jt.rtx, jt.row.SourceNo, archive.CapSourceCheck); err != nil {
+			return err
+		}
+	}
 	return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_ExecuteStep{ExecuteStep: step}})
 }
 

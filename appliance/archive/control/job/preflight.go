@@ -86,6 +86,8 @@ type Request struct {
 	// MaxVerifyAge and AllowLibraryLinks are of the eviction basis; 0 means 24 h.
 	MaxVerifyAge      time.Duration
 	AllowLibraryLinks bool
+	// AllowUnchecked is the consent to evict a source that its daemon cannot check against what was copied.
+	AllowUnchecked bool
 	// EvictAfter makes a TRANSFER a move: when it is complete, an EVICT of the source follows.
 	EvictAfter bool
 	// AcceptDrop says that the operator accepts boundary pieces that nobody can verify (PartfileMode DROP).
@@ -120,6 +122,7 @@ type requestJSON struct {
 	Parent            *uuid.UUID      `json:"parent,omitempty"`
 	MaxVerifySeconds  int64           `json:"max_verify_seconds,omitempty"`
 	AllowLibraryLinks bool            `json:"allow_library_links,omitempty"`
+	AllowUnchecked    bool            `json:"allow_unchecked,omitempty"`
 	EvictAfter        bool            `json:"evict_after,omitempty"`
 	AcceptDrop        bool            `json:"accept_drop,omitempty"`
 	LeaveOut          bool            `json:"leave_out,omitempty"`
@@ -133,7 +136,7 @@ func (r Request) MarshalJSON() ([]byte, error) {
 	out := requestJSON{Operation: r.Operation.String(), Source: r.Source, Target: r.Target, ResourceID: r.ResourceID,
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
-		Mend: r.Mend, Origin: r.Origin}
+		AllowUnchecked: r.AllowUnchecked, Mend: r.Mend, Origin: r.Origin}
 	var err error
 	if r.Requested != nil {
 		if out.Requested, err = protojson.Marshal(r.Requested); err != nil {
@@ -164,7 +167,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 		return fault.Field("operation", "%q is no job operation", in.Operation)
 	}
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
-		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks,
+		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowUnchecked: in.AllowUnchecked,
 		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, Mend: in.Mend, Origin: in.Origin}
 	if in.Route != nil {
 		r.Route = *in.Route

@@ -90,6 +90,9 @@ func (jt *jobTx) targetChecked(found *pb.ErrorDetail, revision string) error {
 	case hold.Why != "":
 		found = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: hold.Why}
 	case found == nil:
+		if held, err := jt.holdUnchecked(); held || err != nil {
+			return err
+		}
 		if err := jt.entry(EntryKept, jt.row.TargetNo, 0, map[string]any{"content_revision": revision}); err != nil {
 			return err
 		}
@@ -142,7 +145,7 @@ func (jt *jobTx) alertPurge(out decide.Outcome) error {
 		why = "a command was never acknowledged"
 	case waitOperator:
 	default:
-		if jt.tx.Now().Sub(j.RetainUntil) < jt.e.o.RetryCap {
+		if jt.tx.Now().Sub(j.RetainUntil) < jt.e.o.RetryCap || jt.purgeCameLate(out) {
 			return nil
 		}
 	}

@@ -104,7 +104,7 @@ func TestRestoreIsRefusedWithoutATrash(t *testing.T) {
 	refused(id, "jobs cancel")
 	r.vault.step(id, verify)
 	r.nas.step(id, release)
-	r.exec(`DELETE FROM daemon_capabilities`)
+	r.exec(`DELETE FROM daemon_capabilities WHERE name = 'resource.restore'`)
 	refused(id, "daemon nas does not offer resource.restore")
 	r.pass(archive.DefaultTrashRetention)
 	r.proves(id)

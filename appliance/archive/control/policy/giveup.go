@@ -75,6 +75,10 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	if obstacle != (outcome{}) {
 		return obstacle
 	}
+	if pl.machines[source.DaemonNo].Unchecked {
+		return problemf("the source is not evicted: daemon %s is too old to check that its files are still those that were copied; upgrade it, "+
+			"or evict by hand", source.Daemon)
+	}
 	if o, held := pl.held(c, evict, 0); held {
 		return o
 	}

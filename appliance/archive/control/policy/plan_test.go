@@ -186,6 +186,7 @@ func TestPlan(t *testing.T) {
 		{"another policy's number", func(s *scene) { s.ripe(); s.policy(Rule{Source: idOf(box), Copies: 3}).Enabled = false }, Unmet, "-", "p2 keeps 3 copies, and 2 would stay"},
 		{"another policy's place", func(s *scene) { s.ripe(); s.policy(Rule{Source: idOf(attic), Copies: 1, On: at(box)}) }, Unmet, "-", "p2 wants a copy at box"},
 		{"another policy's copy first", func(s *scene) { s.ripe(); s.policy(Rule{Source: idOf(box), Copies: 1, On: at(shed)}) }, Waiting, "-", "until shed has"},
+		{"a daemon that cannot check its source", func(s *scene) { s.ripe(); s.machines[box].Unchecked = true }, Unmet, "-", "daemon box is too old to check"},
 		{"kept after the source", func(s *scene) { s.ripe(); s.giveUp(box); s.lose(cellar) }, Due, "transfer attic>cellar", "1 of 2"},
 		{"never back", func(s *scene) {
 			s.ripe()

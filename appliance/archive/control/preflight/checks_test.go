@@ -152,6 +152,13 @@ var variants = []variant{
 		f.Policies.ConflictPolicy = pb.ConflictPolicy_CONFLICT_POLICY_FAIL
 	}, pathConflict, "e1.mkv"},
 	{6, "directory taken, names free", good, func(f *Facts) { occupy(f, "Show/other.mkv", 7) }, ok, ""},
+	{6, "source was edited", goodEviction, func(f *Facts) { f.SourceTree.Files[1].Completed = 99 }, staleFingerprint, "e1.mkv\" at daemon seedbox is not what was copied"},
+	{6, "source has grown", goodEviction, func(f *Facts) { f.SourceTree.Files[1].Disk++ }, staleFingerprint, "e1.mkv"},
+	{20, "source cannot be checked", goodEviction, func(f *Facts) { f.Source.Capabilities = drop(f.Source.Capabilities, archive.CapSourceCheck) },
+		unsupported, "daemon seedbox is too old to check"},
+	{20, "and that is confirmed", goodEviction, func(f *Facts) {
+		f.AllowUnchecked, f.Source.Capabilities = true, drop(f.Source.Capabilities, archive.CapSourceCheck)
+	}, ok, ""},
 	{6, "keeper lost it", goodEviction, func(f *Facts) { f.TargetTree = nil }, unsafeState, "nas no longer has the content"},
 	{6, "keeper has a part", goodEviction, func(f *Facts) { f.TargetTree.Files[1].Completed = 99 }, unsafeState, "e1.mkv\" is not complete at daemon nas"},
 	{6, "source has more than was requested", goodEviction, func(f *Facts) { f.Requested = archive.Span(0, 2) }, unsafeState, "e2.mkv"},

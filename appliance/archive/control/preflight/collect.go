@@ -43,6 +43,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	f = &Facts{Operation: o.request.Operation, AcceptDrop: o.request.AcceptDrop, Parent: o.parent, Commit: o.commit,
 		MaxVerifyAge: o.request.MaxVerifyAge, AllowLibraryLinks: o.request.AllowLibraryLinks, LeaveOut: o.request.LeaveOut,
 		Refresh: o.request.Refresh, Mend: o.request.Mend, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
+	f.AllowUnchecked = o.request.AllowUnchecked
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge
 	}

@@ -104,6 +104,9 @@ func checkKept(f *Facts) *pb.ErrorDetail {
 		t, ok := f.TargetTree.find(s.Index)
 		if f.Requested.Contains(s.Index) && ok && t.Path == s.Path && t.Logical == s.Logical && t.complete() &&
 			t.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME {
+			if d := checkAsCopied(f, s); d != nil {
+				return d
+			}
 			continue
 		}
 		if ok && t.Path == s.Path && t.Disk > 0 && !t.complete() && f.Requested.Contains(s.Index) {
@@ -115,6 +118,29 @@ func checkKept(f *Facts) *pb.ErrorDetail {
 			fmt.Sprintf("daemon %s has file %s, which daemon %s does not keep: it would be lost", f.Source.Name, quote(s.Path), f.Target.Name), "path", s.Path)
 	}
 	return nil
+}
+
+// checkAsCopied refuses a file of a torrent that the source knows to differ from the torrent, which the copy matches. A torrent
+// client does not know of an edit; RELEASE reads the files to find that.
+func checkAsCopied(f *Facts, s *File) *pb.ErrorDetail {
+	if s.Kind != kindRegular || s.complete() && s.Disk <= s.Logical {
+		return nil
+	}
+	doubt := ""
+	if !s.complete() {
+		s, doubt = f.SourceTree.blame(s)
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "if it was edited, save the edited file elsewhere; then put the original back and evict again",
+		fmt.Sprintf("file %s at daemon %s is not what was copied: it does not match the torrent%s", quote(s.Path), f.Source.Name, doubt), "path", s.Path)
+}
+
+// unchecked reports a job that evicts, or ends in an evict, at a daemon that cannot prove its files to be those that were copied.
+func (f *Facts) unchecked() bool {
+	return (f.Operation == evict || f.EvictAfter) && !f.Source.Has(archive.CapSourceCheck)
+}
+
+func (f *Facts) uncheckedWarning() string {
+	return fmt.Sprintf("daemon %s is too old to check that its files are still those that were copied, so an edit made since may be deleted", f.Source.Name)
 }
 
 // checkRelease refuses what RELEASE would.

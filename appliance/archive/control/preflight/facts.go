@@ -105,6 +105,7 @@ type Facts struct {
 	Commit            *pb.CommitEvidence
 	MaxVerifyAge      time.Duration
 	AllowLibraryLinks bool
+	AllowUnchecked    bool
 
 	Mend string // the resource at the target whose rotten files are replaced; Refresh is set too
 	// SourceReport and TargetReport are what scrubs found of the two resources; nil: nothing.

@@ -36,6 +36,9 @@ func losses(f *Facts) (out []string) {
 		out = append(out, fmt.Sprintf("daemon %s is too old to keep empty directories, links, modes, owners and the times of directories; "+
 			"upgrade it to keep them", old.Name))
 	}
+	if f.unchecked() {
+		out = append(out, f.uncheckedWarning())
+	}
 	if !f.WithTree {
 		return out
 	}

@@ -93,7 +93,7 @@ func newRig(t testing.TB) *rig {
 	r := &rig{t: t, clock: clock.NewFake(begin)}
 	r.db = storetest.Open(t, r.clocked)
 	r.start()
-	r.s = r.daemon("seedbox", archive.CapHardlink, archive.CapEviction)
+	r.s = r.daemon("seedbox", archive.CapHardlink, archive.CapEviction, archive.CapSourceCheck)
 	r.n = r.daemon("nas", archive.CapHardlink)
 	r.s.roots = []*pb.StorageEntry{root("data", pb.RootKind_ROOT_KIND_CONTENT, "outbox"), root("outbox", pb.RootKind_ROOT_KIND_OUTBOX, "data")}
 	r.n.roots = []*pb.StorageEntry{root("archive", pb.RootKind_ROOT_KIND_CONTENT, "receive"), root("receive", pb.RootKind_ROOT_KIND_RECEIVE, "archive")}

@@ -196,10 +196,14 @@ func (f *Facts) omissions() (first *File, text string) {
 }
 
 // consentKey is the detail of a refusal that names the field of the request which would lift it.
-const consentKey = "consent"
+const consentKey = archive.ConsentDetail
 
 // checkConsent is the last check, so that nobody agrees to a job that cannot be done.
 func checkConsent(f *Facts) *pb.ErrorDetail {
+	if f.unchecked() && !f.AllowUnchecked {
+		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade it, or confirm with "+term.AllowUnchecked, f.uncheckedWarning(),
+			consentKey, archive.AllowUnchecked, "daemon", f.Source.Name, "capability", archive.CapSourceCheck)
+	}
 	if len(f.leftOut) == 0 || f.LeaveOut {
 		return nil
 	}
