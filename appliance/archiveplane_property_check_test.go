@@ -136,6 +136,7 @@ func (f *propFleet) check() {
 		}
 	}
 	f.world.mu.Lock()
+	f.world.keepsEveryEdit()
 	faults := f.world.faults
 	f.world.faults = nil
 	f.world.mu.Unlock()
@@ -205,6 +206,9 @@ func (f *propFleet) judge() {
 		p := f.world.effects(j.ID)
 		if p.purged() {
 			ends["of these purged"]++
+		}
+		if f.world.edited(j.ID) {
+			ends["of these edited"]++
 		}
 		committing := pb.JobStep_JOB_STEP_COMMIT
 		if j.Operation == pb.JobOperation_JOB_OPERATION_EVICT {

@@ -27,9 +27,10 @@ const (
 
 // TestArchivePlaneProperties lets two daemons work for one control, all of them real but for the work on files, while
 // messages are lost, repeated, delayed and reordered, connections end, processes die between any two writes, databases
-// fail, targets lose content and jobs are cancelled or restored; in every third run a daemon's database is also
-// deleted or replaced by an older copy. Then there is peace. No job may have left fewer than one complete copy, and every
-// job must come to its end with each effect brought about once.
+// fail, targets lose content, sources are edited at any moment and jobs are cancelled at any step or restored; in every third
+// run a daemon's database is also deleted or replaced by an older copy. Then there is peace. Whatever a user finished writing
+// before the last check must be in some copy, and every job must come to its end with each effect brought about once.
+// TestEditAtAnyMomentOfAnEvictSurvives in daemon/work shows the first of these for the work on real files.
 //
 // ARCHIVE_PROPERTY_SEED sets the first seed, ARCHIVE_PROPERTY_RUNS how many follow.
 func TestArchivePlaneProperties(t *testing.T) {

@@ -35,6 +35,9 @@ type propWorld struct {
 	changes int // of the content
 	faults  []string
 	lost    map[string]bool // content that the target had and has no more
+	written map[string]int  // by content: how many edits a user has finished at the source
+	copied  map[string]int  // how many of those were staged
+	cancels []uuid.UUID     // jobs that a user is about to cancel
 }
 
 // propJob is the ledger of one job.
@@ -52,7 +55,8 @@ type propJob struct {
 }
 
 func newPropWorld(seed uint64, c clock.Clock, moved func()) *propWorld {
-	return &propWorld{clock: c, moved: moved, rng: rand.New(rand.NewPCG(seed, 2)), jobs: map[uuid.UUID]*propJob{}, lost: map[string]bool{}}
+	return &propWorld{clock: c, moved: moved, rng: rand.New(rand.NewPCG(seed, 2)), jobs: map[uuid.UUID]*propJob{}, lost: map[string]bool{},
+		written: map[string]int{}, copied: map[string]int{}}
 }
 
 // job finds the ledger of a job; the caller holds mu.
@@ -138,6 +142,7 @@ func (s *propSteps) Run(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 	if held := s.look(p, t.Job, step, known); held != nil {
 		return nil, held
 	}
+	s.interfere(p)
 	if err := s.pause(ctx, t); err != nil {
 		return nil, err
 	}
@@ -156,6 +161,7 @@ func (s *propSteps) Run(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 	if err := s.decided(ctx, t); err != nil {
 		return nil, err
 	}
+	s.interfere(p)
 	if err := s.bringAbout(ctx, p, step); err != nil {
 		return nil, err
 	}
@@ -259,6 +265,9 @@ func (s *propSteps) bringAbout(ctx context.Context, p *propJob, step pb.JobStep)
 	if _, there := p.stands[step]; there {
 		p.note(s.d, "%s is found", step)
 		return nil
+	}
+	if err := s.w.handleEdits(p, step); err != nil {
+		return err
 	}
 	p.stands[step] = s.d.id
 	p.times[step]++
