@@ -201,8 +201,8 @@ func (o *olderTrash) acceptRest(ctx context.Context) error {
 	}
 	if latest != nil && !o.t.Execute.GetPurge().GetAllowUnchecked() {
 		return held(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, fmt.Sprintf("an older version filled this trash and recorded no digests, and its files cannot "+
-			"be shown to be those that were copied (the file touched last is %s); nothing was deleted. Restore the job and evict again, or resume it to "+
-			"delete them unchecked", latest.entry.Name), "path", latest.entry.Name, archive.ConsentDetail, archive.AllowUnchecked)
+			"be shown to be those that were copied (the file touched last is %s): one may have been edited. Nothing was deleted. Restore the job "+
+			"and evict again, or resume it to delete them unchecked", latest.entry.Name), "path", latest.entry.Name, archive.ConsentDetail, archive.AllowUnchecked)
 	}
 	for _, f := range rest {
 		f.accept("")
