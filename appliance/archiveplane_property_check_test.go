@@ -247,7 +247,7 @@ func (w *propWorld) effects(id uuid.UUID) propJob {
 	if p == nil {
 		return propJob{}
 	}
-	return propJob{stands: maps.Clone(p.stands), times: maps.Clone(p.times)}
+	return propJob{definition: p.definition, stands: maps.Clone(p.stands), times: maps.Clone(p.times)}
 }
 
 // compare holds the events and flags of both sides against each other.

@@ -49,6 +49,8 @@ func (w *propWorld) handleEdits(p *propJob, step pb.JobStep) error {
 	switch name := p.name(); {
 	case step == pb.JobStep_JOB_STEP_STAGE && p.times[step] == 0:
 		w.copied[name] = w.written[name]
+	case step == pb.JobStep_JOB_STEP_RELEASE && w.rng.IntN(3) == 0:
+		w.written[name]++ // between its check and the move into the trash
 	case step == pb.JobStep_JOB_STEP_PURGE && w.written[name] != w.copied[name]:
 		return &daemon.Held{Detail: valid.Detail(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the trash differs from the copy")}
 	}
@@ -110,14 +112,16 @@ func (w *propWorld) show(name string) {
 	}
 }
 
-// mishap has the target lose a copy now and then, or a person edit a source or change their mind.
+// mishap has the target lose a copy now and then, or a person edit a source in the trash or change their mind.
 func (f *propFleet) mishap() {
 	f.t.Helper()
 	switch list := f.jobs(); f.rng.IntN(6) {
 	case 0:
 		f.world.lose(fmt.Sprintf("content %02d", f.rng.IntN(propTransfers)))
 	case 3:
-		f.world.edit(fmt.Sprintf("content %02d", f.rng.IntN(propTransfers)))
+		if p := f.world.effects(list[len(list)-1].ID); p.times[pb.JobStep_JOB_STEP_RELEASE] > 0 {
+			f.world.edit(p.name())
+		}
 	case 1, 2:
 		if !f.crashed.Load() {
 			f.Attempt("POST", "/jobs/"+list[len(list)-1-f.rng.IntN(3)].ID.String()+"/restore")
