@@ -186,6 +186,8 @@ func (p *archiveControl) buildServices(log zerolog.Logger) {
 		OnRoutes: func(tx *store.Tx, link archive.Link, requestNo int64, list []*pb.RouteSnapshot) error {
 			return p.routes.OnRoutes(tx, link, requestNo, list)
 		},
+		OnListed: p.onListed,
+		OnAbsent: p.onAbsent,
 	})
 	p.buildCopies(log)
 	p.routes = route.NewRoutes(p.db, route.Options{

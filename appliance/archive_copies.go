@@ -42,6 +42,15 @@ func (p *archiveControl) buildCopies(log zerolog.Logger) {
 		})}
 }
 
+// onListed and onAbsent are hooks of the inventory, which is built before the copies.
+func (p *archiveControl) onListed(tx *store.Tx, d archive.DaemonRef, asked time.Time, list []*pb.ResourceSummary) error {
+	return p.copies.OnListed(tx, d, asked, list)
+}
+
+func (p *archiveControl) onAbsent(tx *store.Tx, daemonNo int64, asked time.Time, ids []string) error {
+	return p.copies.OnAbsent(tx, daemonNo, asked, ids)
+}
+
 func scrubResult(r *pb.CopyReport) string {
 	switch {
 	case r.GetRottenCount() > 0:

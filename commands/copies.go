@@ -64,6 +64,10 @@ func newCopiesListCommand(opts *options) *cobra.Command {
 		Long: `List content over all daemons, with a verdict and its reason. Content is safe with two complete copies on two daemons that are
 known to share neither bytes nor a disk, none rotten, and one read back lately. A torrent client's word is no evidence.
 
+A verification holds only for the files that it read. A copy is "changed" when a file has another size or mtime, or was missing:
+its verification no longer counts. It is "touched" when only an inode or ctime differs: it still counts, but no evict relies on
+it. Both are read again by a scrub.
+
 The server shows what daemons told last; --refresh asks them now. A daemon that was never asked is asked by itself.`,
 		Example: `  signalbox copies list --unsafe
   signalbox copies list holiday --refresh --json
@@ -249,6 +253,8 @@ func holders(c *shape.Content) string {
 	for _, x := range c.Copies {
 		if x.Verifying {
 			x.Daemon += " (verifying)"
+		} else if x.Change() != "" && x.RottenFiles == 0 {
+			x.Daemon += " (" + x.Change() + ")"
 		}
 		names = append(names, x.Daemon)
 	}
@@ -269,6 +275,8 @@ func (o *options) holderText(d *shape.Holder) string {
 	}
 	if !d.CanScrub {
 		text += "; it is unable to scrub and mend until it is upgraded"
+	} else if d.MissesWrites {
+		text += "; until it is upgraded, only a scrub notices files that were overwritten"
 	}
 	return text
 }

@@ -133,6 +133,11 @@ func (o *options) showCopies(r record[shape.Content]) error {
 			return err
 		}
 	}
+	for _, x := range c.Copies {
+		if x.Change() != "" && x.RottenFiles == 0 {
+			o.out.say("%s at %s: %s", x.Change(), oneLine(x.Daemon), oneLine(x.ChangeText()))
+		}
+	}
 	if c.Verdict == "rotten" {
 		o.out.say("`signalbox copies mend %s` replaces the rotten files from another copy", shortKey(c.Key))
 	} else if remedy := c.Remedy(); remedy != "" {
@@ -157,6 +162,8 @@ func copyState(x *shape.Copy) string {
 
 func (o *options) readBackText(x *shape.Copy) string {
 	switch {
+	case x.ReadAt == nil && x.Change() == "changed":
+		return "changed since"
 	case x.ReadAt == nil:
 		return "never"
 	case x.ReadByJob != nil:
@@ -171,6 +178,8 @@ func scrubText(x *shape.Copy) string {
 		return "unable: upgrade the daemon"
 	case !x.Online:
 		return "offline"
+	case x.ScrubQueued():
+		return "queued"
 	case s == nil:
 		return "when asked"
 	case s.Problem != nil:

@@ -38,7 +38,7 @@ const (
 const CapTorrentState = "backend.torrent_state"
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
-	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub,
+	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapRestoreWarning}
@@ -55,6 +55,9 @@ const (
 	ConsentDetail  = "consent"
 	AllowUnchecked = "allow_unchecked"
 )
+
+// CapReadState gates how the files of a resource differ from those that were last read.
+const CapReadState = "content.read_state"
 
 // CapUnhashed gates what a list of resources says of those that it leaves out.
 const CapUnhashed = "inventory.unhashed"

@@ -197,7 +197,7 @@ func (h *Host) worker(content backend.Backend, p *pb.Publishing) *work.Worker {
 	return work.New(work.Options{Name: c.Name, Carriers: h.carriers(), Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: daemon.HashCache(h.db),
 		Read: copyfile.NewBucket(h.o.Clock, c.Work.ReadRate.Bytes()), ReadRate: c.Work.ReadRate.Bytes(), Write: copyfile.NewBucket(h.o.Clock, rate),
 		FileMode: file, DirMode: dir, Group: group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached,
-		Committed: h.scrubs.Committed})
+		Committed: h.scrubs.Committed, Readings: h.scrubs})
 }
 
 // bits reads octal permission bits; 0 for daemonconfig.KeepMode.
@@ -243,7 +243,7 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 	for name, there := range map[string]bool{archive.CapSparse: sparse, archive.CapHardlink: hard, archive.CapReflink: clone,
 		archive.CapAnyDate: true, archive.CapNotes: true, archive.CapTree: true, archive.CapTorrentState: true, archive.CapPartfileExplode: true,
 		archive.CapUnhashed: true, archive.CapBackendProblem: h.o.Config.Backend.IsClient(), archive.CapRootProblem: h.o.Config.Backend.IsClient(),
-		archive.CapLimitAction: true, archive.CapRestoreWarning: h.o.Config.Role != "target",
+		archive.CapLimitAction: true, archive.CapReadState: true, archive.CapRestoreWarning: h.o.Config.Role != "target",
 		archive.CapLimitDeletion: h.o.Config.Backend.IsClient(), archive.CapSourceCheck: h.o.Config.Role != "target",
 		archive.CapStartsWhole: h.o.Config.Backend.LibraryDir != "",
 		archive.CapEviction:    h.o.Config.Role != "target", archive.CapRestore: h.o.Config.Role != "target"} {

@@ -26,10 +26,11 @@ func copyRoutes() []route {
 	return []route{
 		read("/copies", (*API).listCopies, doc{query: "`text`: part of the name, or beginning of the key; `daemon` id; `verdict`: any of rotten, incomplete, single, shared, unread, " +
 			"unproven, safe, separated by commas; " + maxAge + "; " + archivePage, answer: "200 list of Content, by name, and over all pages and verdicts `counts` by verdict, " +
-			"`unhashed` resources that have none yet, `max_age_seconds`, `daemons: [{id, name, online, can_scrub, listed_at, unhashed}]`. No daemon is asked"}),
+			"`unhashed` resources that have none yet, `max_age_seconds`, `daemons: [{id, name, online, can_scrub, misses_writes, listed_at, unhashed}]`. No daemon is asked"}),
 		read("/copies/{key}", (*API).getContent, doc{query: maxAge, answer: "200 Content: `{key, name, identity, bytes, files, verdict, reason, independent, copies: [Copy], " +
 			"pairs: [{a, b, shares_bytes, shares_disk: yes|no|unknown}]}`. Copy: `{daemon_id, daemon, online, can_scrub, resource_id, root, relative_dir, free_bytes, seen_at, " +
-			"complete, verifying, claimed, read_at, read_by_job, rotten_files, rotten_since, scrub: null | {running, done_bytes, total_bytes, ended_at, edited_files, problem, " +
+			"complete, verifying, claimed, read_at, read_by_job, since_read: null|changed|touched, changed_file, rotten_files, rotten_since, " +
+			"scrub: null | {running, done_bytes, total_bytes, ended_at, edited_files, problem, " +
 			"findings: [{path, kind: rotten|unreadable|edited|removed}]}}`"}),
 		write("POST", "/copies/scrub", (*API).scrubAll, doc{body: "optional `daemon` id, default all that are online and able; `in_hours`: only within `archive.scrub_hours`",
 			answer: "202 `{daemons: [{id, name, copies, bytes, unhashed, refusal}]}`: every copy that they have listed is read back; 409 or 503 when no daemon can"}),
@@ -91,7 +92,7 @@ func (a *API) listCopies(w http.ResponseWriter, c *call) error {
 	}
 	for _, m := range page.Machines {
 		out.Daemons = append(out.Daemons, shape.Holder{ID: m.ID.String(), Name: m.Name, Online: m.Online, CanScrub: m.CanScrub, ListedAt: instant(m.ListedAt),
-			Unhashed: m.Unhashed.Count()})
+			MissesWrites: !m.ChecksFiles, Unhashed: m.Unhashed.Count()})
 	}
 	return reply(w, c, http.StatusOK, out)
 }
@@ -245,7 +246,7 @@ func showCopies(list []*copies.Copy) []shape.Copy {
 func showCopy(x *copies.Copy) shape.Copy {
 	out := shape.Copy{DaemonID: x.DaemonID.String(), Daemon: x.Daemon, Online: x.Online, CanScrub: x.CanScrub, ResourceID: x.ResourceID,
 		Root: x.Summary.GetContentRootId(), RelativeDir: x.Summary.GetRelativeDir(), FreeBytes: x.FreeBytes, SeenAt: shape.Time(x.SeenAt),
-		Complete: x.Complete, Verifying: x.Verifying, Claimed: x.Claimed,
+		Complete: x.Complete, Verifying: x.Verifying, Claimed: x.Claimed, SinceRead: optional.Of(string(x.SinceRead)), ChangedFile: optional.Of(x.ChangedFile),
 		ReadAt: instant(x.ReadAt), ReadByJob: idOrNull(x.ReadBy), RottenFiles: x.Damaged, RottenSince: instant(x.DamagedSince)}
 	if r := x.Report; r != nil {
 		out.Scrub = &shape.Scrub{Running: r.GetScrubbing(), DoneBytes: r.GetDoneBytes(), TotalBytes: r.GetTotalBytes(), EndedAt: stampOrNull(r.GetEndedAt()),

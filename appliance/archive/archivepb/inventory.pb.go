@@ -24,6 +24,63 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// ReadState is how the files of a copy differ from those that a job or a scrub last read.
+type ReadState int32
+
+const (
+	// The client has no record of a reading of all of them.
+	ReadState_READ_STATE_UNSPECIFIED ReadState = 0
+	// Each has the size, mtime, inode and ctime that it had.
+	ReadState_READ_STATE_AS_READ ReadState = 1
+	// One has another inode or ctime, or cannot be examined.
+	ReadState_READ_STATE_TOUCHED ReadState = 2
+	// One was seen with another size or mtime, or missing.
+	ReadState_READ_STATE_CHANGED ReadState = 3
+)
+
+// Enum value maps for ReadState.
+var (
+	ReadState_name = map[int32]string{
+		0: "READ_STATE_UNSPECIFIED",
+		1: "READ_STATE_AS_READ",
+		2: "READ_STATE_TOUCHED",
+		3: "READ_STATE_CHANGED",
+	}
+	ReadState_value = map[string]int32{
+		"READ_STATE_UNSPECIFIED": 0,
+		"READ_STATE_AS_READ":     1,
+		"READ_STATE_TOUCHED":     2,
+		"READ_STATE_CHANGED":     3,
+	}
+)
+
+func (x ReadState) Enum() *ReadState {
+	p := new(ReadState)
+	*p = x
+	return p
+}
+
+func (x ReadState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ReadState) Descriptor() protoreflect.EnumDescriptor {
+	return file_archive_control_v1_inventory_proto_enumTypes[0].Descriptor()
+}
+
+func (ReadState) Type() protoreflect.EnumType {
+	return &file_archive_control_v1_inventory_proto_enumTypes[0]
+}
+
+func (x ReadState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ReadState.Descriptor instead.
+func (ReadState) EnumDescriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{0}
+}
+
 // FileEntry is one file of a resource.
 type FileEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -774,7 +831,16 @@ type ResourceSummary struct {
 	// A torrent client has it stopped, or had when it came from there.
 	Stopped bool `protobuf:"varint,18,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	// Absent where no torrent client counts. A change of it alone does not raise the inventory revision.
-	Seeding       *SeedingFacts `protobuf:"bytes,19,opt,name=seeding,proto3" json:"seeding,omitempty"`
+	Seeding *SeedingFacts `protobuf:"bytes,19,opt,name=seeding,proto3" json:"seeding,omitempty"`
+	// How the files differ from those that were last read. This and the following fields are sent only to a control that accepts
+	// content.read_state.
+	ReadState ReadState `protobuf:"varint,30,opt,name=read_state,json=readState,proto3,enum=archive_control.v1.ReadState" json:"read_state,omitempty"`
+	// The first file in that state, as in FileEntry; may be empty.
+	ChangedPath string `protobuf:"bytes,31,opt,name=changed_path,json=changedPath,proto3" json:"changed_path,omitempty"`
+	// Names the difference while read_state is TOUCHED or CHANGED.
+	ChangeId uint64 `protobuf:"varint,32,opt,name=change_id,json=changeId,proto3" json:"change_id,omitempty"`
+	// The latest time at which one of the files was written; absent if that is not known.
+	NewestMtime   *timestamppb.Timestamp `protobuf:"bytes,33,opt,name=newest_mtime,json=newestMtime,proto3" json:"newest_mtime,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -938,6 +1004,34 @@ func (x *ResourceSummary) GetStopped() bool {
 func (x *ResourceSummary) GetSeeding() *SeedingFacts {
 	if x != nil {
 		return x.Seeding
+	}
+	return nil
+}
+
+func (x *ResourceSummary) GetReadState() ReadState {
+	if x != nil {
+		return x.ReadState
+	}
+	return ReadState_READ_STATE_UNSPECIFIED
+}
+
+func (x *ResourceSummary) GetChangedPath() string {
+	if x != nil {
+		return x.ChangedPath
+	}
+	return ""
+}
+
+func (x *ResourceSummary) GetChangeId() uint64 {
+	if x != nil {
+		return x.ChangeId
+	}
+	return 0
+}
+
+func (x *ResourceSummary) GetNewestMtime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.NewestMtime
 	}
 	return nil
 }
@@ -2323,7 +2417,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xce\x06\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\x8b\b\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12#\n" +
@@ -2346,7 +2440,12 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\aproblem\x18\x10 \x01(\tR\aproblem\x12B\n" +
 	"\fshare_limits\x18\x11 \x01(\v2\x1f.archive_control.v1.ShareLimitsR\vshareLimits\x12\x18\n" +
 	"\astopped\x18\x12 \x01(\bR\astopped\x12:\n" +
-	"\aseeding\x18\x13 \x01(\v2 .archive_control.v1.SeedingFactsR\aseedingJ\x06\b\x84\a\x10\xe8\a\"m\n" +
+	"\aseeding\x18\x13 \x01(\v2 .archive_control.v1.SeedingFactsR\aseeding\x12<\n" +
+	"\n" +
+	"read_state\x18\x1e \x01(\x0e2\x1d.archive_control.v1.ReadStateR\treadState\x12!\n" +
+	"\fchanged_path\x18\x1f \x01(\tR\vchangedPath\x12\x1b\n" +
+	"\tchange_id\x18  \x01(\x04R\bchangeId\x12=\n" +
+	"\fnewest_mtime\x18! \x01(\v2\x1a.google.protobuf.TimestampR\vnewestMtimeJ\x06\b\x84\a\x10\xe8\a\"m\n" +
 	"\fSeedingFacts\x12\x14\n" +
 	"\x05ratio\x18\x01 \x01(\x01R\x05ratio\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12%\n" +
@@ -2462,7 +2561,12 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x11RouteSnapshotList\x12;\n" +
 	"\aentries\x18\x01 \x03(\v2!.archive_control.v1.RouteSnapshotR\aentriesJ\x06\b\x84\a\x10\xe8\a\"Q\n" +
 	"\vStorageList\x12:\n" +
-	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.StorageEntryR\aentriesJ\x06\b\x84\a\x10\xe8\aB1Z/signalbox/appliance/archive/archivepb;archivepbb\x06proto3"
+	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.StorageEntryR\aentriesJ\x06\b\x84\a\x10\xe8\a*o\n" +
+	"\tReadState\x12\x1a\n" +
+	"\x16READ_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12READ_STATE_AS_READ\x10\x01\x12\x16\n" +
+	"\x12READ_STATE_TOUCHED\x10\x02\x12\x16\n" +
+	"\x12READ_STATE_CHANGED\x10\x03B1Z/signalbox/appliance/archive/archivepb;archivepbb\x06proto3"
 
 var (
 	file_archive_control_v1_inventory_proto_rawDescOnce sync.Once
@@ -2476,92 +2580,96 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_inventory_proto_rawDescData
 }
 
+var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
-	(*FileEntry)(nil),             // 0: archive_control.v1.FileEntry
-	(*ContentTree)(nil),           // 1: archive_control.v1.ContentTree
-	(*TorrentFacts)(nil),          // 2: archive_control.v1.TorrentFacts
-	(*PartfileFacts)(nil),         // 3: archive_control.v1.PartfileFacts
-	(*ContentTotals)(nil),         // 4: archive_control.v1.ContentTotals
-	(*ResourceSummary)(nil),       // 5: archive_control.v1.ResourceSummary
-	(*SeedingFacts)(nil),          // 6: archive_control.v1.SeedingFacts
-	(*BackendTraits)(nil),         // 7: archive_control.v1.BackendTraits
-	(*StorageEntry)(nil),          // 8: archive_control.v1.StorageEntry
-	(*Publishing)(nil),            // 9: archive_control.v1.Publishing
-	(*InventoryQuery)(nil),        // 10: archive_control.v1.InventoryQuery
-	(*ResourceFilter)(nil),        // 11: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 12: archive_control.v1.InventoryChunk
-	(*Unhashed)(nil),              // 13: archive_control.v1.Unhashed
-	(*UnhashedResource)(nil),      // 14: archive_control.v1.UnhashedResource
-	(*ResourceList)(nil),          // 15: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 16: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 17: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 18: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 19: archive_control.v1.StorageList
-	(FileKind)(0),                 // 20: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 22: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 23: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 24: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 25: archive_control.v1.BackendState
-	(*ShareLimits)(nil),           // 26: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 27: archive_control.v1.Reread
-	(RootKind)(0),                 // 28: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 29: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 30: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 31: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 32: archive_control.v1.InventoryPurpose
-	(*ResourceIdentity)(nil),      // 33: archive_control.v1.ResourceIdentity
-	(*JobCursor)(nil),             // 34: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 35: archive_control.v1.RouteSnapshot
+	(ReadState)(0),                // 0: archive_control.v1.ReadState
+	(*FileEntry)(nil),             // 1: archive_control.v1.FileEntry
+	(*ContentTree)(nil),           // 2: archive_control.v1.ContentTree
+	(*TorrentFacts)(nil),          // 3: archive_control.v1.TorrentFacts
+	(*PartfileFacts)(nil),         // 4: archive_control.v1.PartfileFacts
+	(*ContentTotals)(nil),         // 5: archive_control.v1.ContentTotals
+	(*ResourceSummary)(nil),       // 6: archive_control.v1.ResourceSummary
+	(*SeedingFacts)(nil),          // 7: archive_control.v1.SeedingFacts
+	(*BackendTraits)(nil),         // 8: archive_control.v1.BackendTraits
+	(*StorageEntry)(nil),          // 9: archive_control.v1.StorageEntry
+	(*Publishing)(nil),            // 10: archive_control.v1.Publishing
+	(*InventoryQuery)(nil),        // 11: archive_control.v1.InventoryQuery
+	(*ResourceFilter)(nil),        // 12: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 13: archive_control.v1.InventoryChunk
+	(*Unhashed)(nil),              // 14: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 15: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 16: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 17: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 18: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 19: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 20: archive_control.v1.StorageList
+	(FileKind)(0),                 // 21: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 23: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 24: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 25: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 26: archive_control.v1.BackendState
+	(*ShareLimits)(nil),           // 27: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 28: archive_control.v1.Reread
+	(RootKind)(0),                 // 29: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 30: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 31: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 32: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 33: archive_control.v1.InventoryPurpose
+	(*ResourceIdentity)(nil),      // 34: archive_control.v1.ResourceIdentity
+	(*JobCursor)(nil),             // 35: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 36: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	20, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	21, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	22, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	23, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
-	24, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
-	2,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
-	0,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
-	3,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
-	4,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	25, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
-	24, // 10: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	25, // 11: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	21, // 12: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	26, // 13: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
-	6,  // 14: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
-	27, // 15: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	27, // 16: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	28, // 17: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	29, // 18: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	30, // 19: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	9,  // 20: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
-	7,  // 21: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	31, // 22: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	32, // 23: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	11, // 24: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	25, // 25: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	33, // 26: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	30, // 27: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	13, // 28: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	15, // 29: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	16, // 30: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	17, // 31: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	18, // 32: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	19, // 33: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	14, // 34: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	5,  // 35: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	1,  // 36: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	0,  // 37: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	34, // 38: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	35, // 39: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	8,  // 40: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	41, // [41:41] is the sub-list for method output_type
-	41, // [41:41] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	21, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	22, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	23, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	24, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	25, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	3,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
+	1,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
+	4,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
+	5,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
+	26, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	25, // 10: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	26, // 11: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	22, // 12: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	27, // 13: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	7,  // 14: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
+	0,  // 15: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
+	22, // 16: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	28, // 17: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	28, // 18: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	29, // 19: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	30, // 20: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	31, // 21: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	10, // 22: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	8,  // 23: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
+	32, // 24: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	33, // 25: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	12, // 26: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	26, // 27: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	34, // 28: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	31, // 29: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	14, // 30: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	16, // 31: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	17, // 32: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	18, // 33: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	19, // 34: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	20, // 35: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	15, // 36: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	6,  // 37: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	2,  // 38: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	1,  // 39: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	35, // 40: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	36, // 41: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	9,  // 42: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -2584,13 +2692,14 @@ func file_archive_control_v1_inventory_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_archive_control_v1_inventory_proto_goTypes,
 		DependencyIndexes: file_archive_control_v1_inventory_proto_depIdxs,
+		EnumInfos:         file_archive_control_v1_inventory_proto_enumTypes,
 		MessageInfos:      file_archive_control_v1_inventory_proto_msgTypes,
 	}.Build()
 	File_archive_control_v1_inventory_proto = out.File

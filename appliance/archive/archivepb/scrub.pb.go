@@ -247,9 +247,11 @@ type CopyReport struct {
 	// The first of both, rotten ones first; at most 200.
 	Findings []*FileFinding `protobuf:"bytes,10,rep,name=findings,proto3" json:"findings,omitempty"`
 	// Why the scrub does not get on, at most 1024 bytes.
-	Problem       string `protobuf:"bytes,11,opt,name=problem,proto3" json:"problem,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Problem string `protobuf:"bytes,11,opt,name=problem,proto3" json:"problem,omitempty"`
+	// The last change_id of the resource that a reading has ended. Sent only to a control that accepts content.read_state.
+	SettledChangeId uint64 `protobuf:"varint,22,opt,name=settled_change_id,json=settledChangeId,proto3" json:"settled_change_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CopyReport) Reset() {
@@ -357,6 +359,13 @@ func (x *CopyReport) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *CopyReport) GetSettledChangeId() uint64 {
+	if x != nil {
+		return x.SettledChangeId
+	}
+	return 0
 }
 
 // FileFinding is a file that is not as it was recorded.
@@ -639,7 +648,7 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\n" +
 	"scrub_rate\x18\x03 \x01(\x04R\tscrubRate\x12\x1f\n" +
 	"\vscrub_hours\x18\x04 \x01(\tR\n" +
-	"scrubHoursJ\x06\b\x84\a\x10\xe8\a\"\xcc\x03\n" +
+	"scrubHoursJ\x06\b\x84\a\x10\xe8\a\"\xf8\x03\n" +
 	"\n" +
 	"CopyReport\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12\x12\n" +
@@ -655,7 +664,8 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\fedited_count\x18\t \x01(\rR\veditedCount\x12;\n" +
 	"\bfindings\x18\n" +
 	" \x03(\v2\x1f.archive_control.v1.FileFindingR\bfindings\x12\x18\n" +
-	"\aproblem\x18\v \x01(\tR\aproblemJ\x06\b\x84\a\x10\xe8\a\"v\n" +
+	"\aproblem\x18\v \x01(\tR\aproblem\x12*\n" +
+	"\x11settled_change_id\x18\x16 \x01(\x04R\x0fsettledChangeIdJ\x06\b\x84\a\x10\xe8\a\"v\n" +
 	"\vFileFinding\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.archive_control.v1.FindingKindR\x04kind\x12\x16\n" +

@@ -39,6 +39,13 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapLimitAction) {
 			m.ShareLimits = backend.LimitsOf(m.ShareLimits).Numbers().Message()
 		}
+		if !s.accepts(archive.CapReadState) {
+			m.ReadState, m.ChangedPath, m.ChangeId, m.NewestMtime = 0, "", 0, nil
+		}
+	case *pb.CopyReport:
+		if !s.accepts(archive.CapReadState) {
+			m.SettledChangeId = 0
+		}
 	case *pb.StorageEntry:
 		if !s.accepts(archive.CapNotes) {
 			m.CannotStart = ""

@@ -139,9 +139,8 @@ func (t *stream) answer(ctx context.Context) error {
 		return refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "page_token: is beyond the end")
 	}
 	end := min(l.n, place.offset+int(max(t.query.GetPageSize(), 1)))
-	if doubter, ok := t.s.d.o.Inventory.(Doubter); ok && len(l.resources) > 0 {
-		routine := t.query.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING && len(t.query.GetResourceIds()) == 0
-		if err := doubter.Doubt(ctx, l.resources[place.offset:end], routine); err != nil {
+	if len(l.resources) > 0 {
+		if err := t.s.d.examine(ctx, l.resources[place.offset:end], t.query); err != nil {
 			return err
 		}
 	}
@@ -181,7 +180,7 @@ func (t *stream) view(ctx context.Context, at place) (*backend.Listing, error) {
 
 // Rescan lists the backend's resources and raises the inventory revision when they differ from the last list (archive 5.4).
 func (d *Daemon) Rescan(ctx context.Context) (*backend.Listing, uint64, error) {
-	list, err := d.o.Inventory.ListResources(ctx)
+	list, err := d.listResources(ctx)
 	if err != nil {
 		return nil, 0, err
 	}

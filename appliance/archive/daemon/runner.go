@@ -117,8 +117,9 @@ func (d *Daemon) nextWork(ctx context.Context, job uuid.UUID) (*work, error) {
 		if row.Ended {
 			if !row.Closing {
 				w = nil
+				return nil
 			}
-			return nil
+			return w.findRoute(tx)
 		}
 		if ok, err = w.findLease(tx); err != nil || !ok {
 			w = nil

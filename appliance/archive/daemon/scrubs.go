@@ -5,6 +5,7 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/store"
 )
 
@@ -18,6 +19,11 @@ type Scrubs interface {
 	GiveWay() (done func())
 	// Leave keeps scrubs off one resource until done is called: whoever hashes it would wait for their slow reading.
 	Leave(resourceID string) (done func())
+	// List calls list, and notes the copies that it lacks as missing.
+	List(ctx context.Context, list func(context.Context) (*backend.Listing, error)) (*backend.Listing, error)
+	// Check replaces the summaries of copies that were read by ones that say how their files differ since, and queues scrubs of
+	// those that do. For a routine query it may go by what it has seen lately.
+	Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error
 	// Report tells of every copy, and then of each change, until ctx ends or tell fails. tell returns when control has stored
 	// the reports.
 	Report(ctx context.Context, client string, tell func(*pb.CopyReports) (*pb.CopyReportsAck, error)) error
@@ -29,6 +35,28 @@ func (d *Daemon) giveWay(step pb.JobStep) (done func()) {
 		return func() {}
 	}
 	return d.o.Scrubs.GiveWay()
+}
+
+// listResources asks the backend.
+func (d *Daemon) listResources(ctx context.Context) (*backend.Listing, error) {
+	if d.o.Scrubs == nil {
+		return d.o.Inventory.ListResources(ctx)
+	}
+	return d.o.Scrubs.List(ctx, d.o.Inventory.ListResources)
+}
+
+// examine holds listed resources against the disk.
+func (d *Daemon) examine(ctx context.Context, list []*pb.ResourceSummary, q *pb.InventoryQuery) error {
+	routine := q.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING && len(q.GetResourceIds()) == 0
+	if doubter, ok := d.o.Inventory.(Doubter); ok {
+		if err := doubter.Doubt(ctx, list, routine); err != nil {
+			return err
+		}
+	}
+	if d.o.Scrubs == nil {
+		return nil
+	}
+	return d.o.Scrubs.Check(ctx, list, routine)
 }
 
 // Refreshing returns the resources in which a job may have exchanged files that it may still put back.
@@ -48,6 +76,9 @@ func (s *session) reportCopies() error {
 	return s.d.o.Scrubs.Report(s.ctx, s.d.machine.ClientID, func(m *pb.CopyReports) (*pb.CopyReportsAck, error) {
 		sequence++
 		m.Sequence = sequence
+		for _, r := range m.GetCopies() {
+			s.fit(r)
+		}
 		for {
 			if err := s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_CopyReports{CopyReports: m}}, Bulk, ""); err != nil {
 				return nil, err

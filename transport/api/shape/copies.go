@@ -42,9 +42,42 @@ type Copy struct {
 	Claimed     bool    `json:"claimed"`   // complete only by its torrent client's word
 	ReadAt      *Time   `json:"read_at"`
 	ReadByJob   *string `json:"read_by_job"` // null: by a scrub, or never
+	// SinceRead is "changed" if the reading has ended because a file has another size or mtime or was missing, and "touched" if
+	// only an inode or ctime differs. ChangedFile is the first such file, if it is known.
+	SinceRead   *string `json:"since_read"`
+	ChangedFile *string `json:"changed_file"`
 	RottenFiles int     `json:"rotten_files"`
 	RottenSince *Time   `json:"rotten_since"`
 	Scrub       *Scrub  `json:"scrub"`
+}
+
+// Change is SinceRead; "" for null.
+func (x Copy) Change() string {
+	if x.SinceRead == nil {
+		return ""
+	}
+	return *x.SinceRead
+}
+
+// ChangeText says in plain words what SinceRead means for the copy; "" for null.
+func (x Copy) ChangeText() string {
+	what := "a file"
+	if x.ChangedFile != nil {
+		what = *x.ChangedFile
+	}
+	switch x.Change() {
+	case "changed":
+		return what + " was modified or missing after the last verification, which no longer counts"
+	case "touched":
+		return what + " has a new inode or ctime, as after a remount or a new hard link; the copy still counts, but no evict relies on it " +
+			"until it is read again"
+	}
+	return ""
+}
+
+// ScrubQueued reports a copy that is to be read again because of a change, and whose daemon has not begun to.
+func (x Copy) ScrubQueued() bool {
+	return x.SinceRead != nil && x.Complete && x.RottenFiles == 0 && (x.Scrub == nil || !x.Scrub.Running)
 }
 
 // Scrub is what a daemon tells of reading one copy back.
@@ -92,8 +125,10 @@ type Holder struct {
 	Name     string `json:"name"`
 	Online   bool   `json:"online"`
 	CanScrub bool   `json:"can_scrub"`
-	ListedAt *Time  `json:"listed_at"` // when it last told all its resources
-	Unhashed int    `json:"unhashed"`  // resources that it left out then
+	// MissesWrites: it is too old to notice files that were written since they were read.
+	MissesWrites bool  `json:"misses_writes"`
+	ListedAt     *Time `json:"listed_at"` // when it last told all its resources
+	Unhashed     int   `json:"unhashed"`  // resources that it left out then
 }
 
 // ScrubOrder names the copies that are being read back, as they were before.

@@ -14,8 +14,8 @@ import (
 	"signalbox/appliance/archive/files/torrent"
 )
 
-// Doubt holds what the client says is complete against the names and sizes on disk, and replaces the summaries of the torrents
-// that lack something: a client goes on saying "100 %" of files that were deleted. It reads no content, and asks the client
+// Doubt holds what the client says is complete against the names and sizes on disk, and replaces the summaries by ones that say what
+// is lacking and when a file was last written: a client goes on saying "100 %" of files that were deleted. It reads no content, and asks the client
 // only where the files below a torrent's top are not just those that it has selected.
 //
 // A routine call looks only at the directories of a torrent whose files were walked within a day, so that idle disks may sleep.
@@ -33,30 +33,32 @@ func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary, 
 		if t == nil || m.ContentRevision != "" || m.ContentRootId == "" || m.SelectedBytes == 0 || m.CompletedSelectedBytes < m.SelectedBytes {
 			continue // its files are watched, or it claims nothing
 		}
-		lacking, err := b.lacking(ctx, t, m, routine)
+		own, err := b.ownFiles(ctx, t, m, routine)
 		if ctx.Err() != nil || backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_BACKEND_UNAVAILABLE {
 			return cmp.Or(context.Cause(ctx), err)
-		}
-		if err == nil && lacking == 0 {
-			continue
 		}
 		m = proto.CloneOf(m)
 		if list[i] = m; err != nil {
 			m.BackendState, m.Problem = archivepb.BackendState_BACKEND_STATE_ERROR, backend.Detail(err).GetMessage()
-		} else {
-			m.CompletedSelectedBytes, m.BackendState = m.SelectedBytes-min(lacking, m.SelectedBytes), t.state(false)
+		} else if m.NewestMtime = own.newest.Message(); own.lacking > 0 {
+			m.CompletedSelectedBytes, m.BackendState = m.SelectedBytes-min(own.lacking, m.SelectedBytes), t.state(false)
 		}
 	}
 	return nil
 }
 
-// lacking counts the selected bytes of a torrent for which there is no file of the right size.
-func (b *Backend) lacking(ctx context.Context, t *Torrent, m *archivepb.ResourceSummary, routine bool) (uint64, error) {
+// ownFiles is what the disk shows of the selected files of a torrent.
+type ownFiles struct {
+	lacking uint64 // bytes for which there is no file of the right size
+	newest  backend.NewestMtime
+}
+
+func (b *Backend) ownFiles(ctx context.Context, t *Torrent, m *archivepb.ResourceSummary, routine bool) (ownFiles, error) {
 	root, err := disk.FindRoot(b.o.Roots, m.ContentRootId)
 	if err != nil {
-		return 0, err
+		return ownFiles{}, err
 	}
-	var found outline
+	var found onDisk
 	top, own := strings.CutPrefix(t.Top, strings.TrimSuffix(t.Dir, "/")+"/")
 	if own = own && top != ""; own {
 		found, err = b.outlineAt(ctx, t.Handle, place{root.Dir, m.RelativeDir, top}, routine)
@@ -64,34 +66,36 @@ func (b *Backend) lacking(ctx context.Context, t *Torrent, m *archivepb.Resource
 	}
 	s, known := b.memory.shape(*t)
 	switch {
-	case own && found.bytes == m.SelectedBytes && (!known || s.wanted == outline{} || s.wanted == found):
-		return 0, nil
-	case own && known && s.outline != nil && *s.outline == found:
-		return s.lacking, nil
+	case own && found.bytes == m.SelectedBytes && (!known || s.wanted == outline{} || s.wanted == found.outline):
+		return ownFiles{newest: found.newest}, nil
+	case own && known && s.disk != nil && *s.disk == found:
+		return s.own, nil
 	}
 	v, err := b.describe(ctx, *t)
 	if err == nil {
 		err = v.look(ctx)
 	}
 	if err != nil {
-		return 0, err
+		return ownFiles{}, err
 	}
-	s.lacking = v.lacking()
+	s.own = v.own()
 	// Files that are there under other names lack no more once the client is told those, and the disk does not show that.
-	if own && known && (s.lacking == 0 || found.bytes < m.SelectedBytes) {
-		s.outline = &found
+	if own && known && (s.own.lacking == 0 || found.bytes < m.SelectedBytes) {
+		s.disk = &found
 		b.memory.keepShape(*t, s)
 	}
-	return s.lacking, nil
+	return s.own, nil
 }
 
-func (v *view) lacking() (n uint64) {
+func (v *view) own() (o ownFiles) {
 	for i, t := range v.m.Files {
-		if f := &v.files[i]; t.Kind == torrent.Regular && f.selected && f.regular().Size != t.Bytes {
-			n += uint64(t.Bytes)
+		if f := &v.files[i]; t.Kind == torrent.Regular && f.selected {
+			if o.newest.Add(f.regular()); f.regular().Size != t.Bytes {
+				o.lacking += uint64(t.Bytes)
+			}
 		}
 	}
-	return n
+	return o
 }
 
 // outline stands for the names and sizes of some files, in any order. Names are below Torrent.Dir.

@@ -144,6 +144,7 @@ func summarize(a *About, t *Torrent, s shape, at backend.Location, w *watch) *ar
 	}
 	if w.holdsFor(*t) {
 		m.ContentRevision, m.CompletedSelectedBytes, m.BackendState = w.revision, w.completed, t.state(w.complete)
+		m.NewestMtime = w.newest.Message()
 	}
 	if t.Activity == Broken {
 		m.Problem = a.Name + " does not find its files or cannot use them; see whether their disk is mounted"

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
 )
@@ -31,9 +32,9 @@ type shape struct {
 	files              uint32
 	logical, selected  uint64
 	wanted             outline // of the selected files; zero: their names are not known
-	// lacking is how many selected bytes were not on disk when the files there had this outline; nil: nobody has looked.
-	outline *outline
-	lacking uint64
+	// own is what was found of the torrent's files when those at its place were as in disk; nil: nobody has looked.
+	disk *onDisk
+	own  ownFiles
 }
 
 // watch is a torrent whose tree was asked for lately. A client does not notice that files change or vanish, and looking at
@@ -46,6 +47,7 @@ type watch struct {
 	revision  string                  // empty if there are more files than those
 	completed uint64
 	complete  bool
+	newest    backend.NewestMtime
 }
 
 const (
@@ -147,7 +149,8 @@ func (m *memory) looked(v *view, revision string, now time.Time) {
 	if v.t.Activity == Running && !v.t.Complete {
 		return // its files change all the time
 	}
-	w := &watch{t: v.t, at: now, root: v.root, files: map[string]beneath.Stat{}, completed: sum.CompletedSelected, complete: complete}
+	w := &watch{t: v.t, at: now, root: v.root, files: map[string]beneath.Stat{}, completed: sum.CompletedSelected, complete: complete,
+		newest: v.own().newest}
 	if len(v.files) <= maxWatchedEach {
 		w.revision = revision
 	}

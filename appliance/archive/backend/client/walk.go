@@ -6,6 +6,7 @@ import (
 	"path"
 	"time"
 
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
@@ -20,17 +21,23 @@ type place struct {
 	dir, top string
 }
 
+// onDisk stands for all the files at a place, also those that are not the torrent's.
+type onDisk struct {
+	outline
+	newest backend.NewestMtime
+}
+
 // walk is what was found at a place. Once kept it is never changed.
 type walk struct {
 	place
 	at    time.Time
-	found outline
+	found onDisk
 	// stamps are of the top and of all directories below it, by name below the root.
 	stamps map[string]hashcache.Key
 }
 
 // outlineAt is that of the files of a torrent as they are on disk.
-func (b *Backend) outlineAt(ctx context.Context, handle string, p place, routine bool) (outline, error) {
+func (b *Backend) outlineAt(ctx context.Context, handle string, p place, routine bool) (onDisk, error) {
 	now := b.o.Clock.Now()
 	if w := b.memory.walk(handle); routine && w.holds(p, now) {
 		return w.found, nil
@@ -76,6 +83,7 @@ func (w *walk) add(ctx context.Context, name string) error {
 	}
 	if st.Mode.IsRegular() {
 		w.found.add(name, st.Size)
+		w.found.newest.Add(st)
 	}
 	if !st.Mode.IsDir() {
 		return nil

@@ -91,6 +91,11 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	m.FileCount = uint32(t.FileCount)
 	m.BackendState = r.state(sum.complete)
 	m.PartialSelection = t.Selected < t.Logical
+	var newest backend.NewestMtime
+	for i := range s.files {
+		newest.Add(s.files[i].stat)
+	}
+	m.NewestMtime = newest.Message()
 	m.NotedCount, m.UncarriedCount = s.countNotes()
 	sum.shape, sum.odd = s.shape(), s.odd() != nil
 	if sum.known {

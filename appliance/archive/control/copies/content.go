@@ -84,6 +84,9 @@ type Copy struct {
 	// ReadAt is when every byte was last read back and found good; zero: never. ReadBy is the job that did, uuid.Nil for a scrub.
 	ReadAt time.Time
 	ReadBy uuid.UUID
+	// SinceRead is how its files differ from those that were read, and ChangedFile the first that does, if that is known.
+	SinceRead   Change
+	ChangedFile string
 	// Damaged counts the files that a scrub found rotten, since DamagedSince.
 	Damaged      int
 	DamagedSince time.Time
@@ -180,6 +183,9 @@ func (c *Content) Doubt(n int, keep func(*Copy) bool) string {
 		return "they are not known to be on different disks"
 	}
 	i := slices.IndexFunc(c.Copies, func(x *Copy) bool { return x.Sound() && keep(x) && x.Claimed })
+	if x := c.Copies[i]; x.SinceRead == Changed {
+		return x.ChangeText()
+	}
 	return fmt.Sprintf("only its torrent client says that the one at %s is complete (a scrub finds out)", c.Copies[i].Daemon)
 }
 

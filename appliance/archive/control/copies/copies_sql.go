@@ -14,15 +14,17 @@ func selectMachines(tx store.Reader) ([]*Machine, error) {
 	list, err := store.All(tx, func(row *store.Row) (*Machine, error) {
 		m := &Machine{hardware: &pb.Hardware{}, free: map[string]*uint64{}}
 		var hardware []byte
-		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Online, &m.CanScrub, &m.ListedAt, &hardware); err != nil {
+		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Online, &m.CanScrub, &m.ChecksFiles, &m.ListedAt, &hardware); err != nil {
 			return nil, err
 		}
 		_, err := archive.ReadStored(hardware, m.hardware)
 		return m, err
 	}, `SELECT d.daemon_no, d.id, d.name, d.online,
+			EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = ?),
 			EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = ?), v.committed_at, h.hardware
 		FROM daemons d LEFT JOIN daemon_views v ON v.daemon_no = d.daemon_no AND v.scope = ? LEFT JOIN daemon_hardware h ON h.daemon_no = d.daemon_no
-		WHERE d.forgotten_at IS NULL ORDER BY d.name, d.daemon_no`, archive.CapScrub, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES))
+		WHERE d.forgotten_at IS NULL ORDER BY d.name, d.daemon_no`, archive.CapScrub, archive.CapReadState,
+		int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES))
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +47,8 @@ const digestOf = `coalesce(nullif(r.infohash_v1, ''), nullif(r.infohash_v2, ''),
 
 const copySelect = `SELECT r.daemon_no, r.summary, r.seen_at, coalesce(c.verified_key, ''), c.verified_at, j.id, coalesce(c.verified_files, 0),
 		coalesce(c.verified_bytes, 0), coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, ''), coalesce(c.linked, 0), c.report,
-		c.scrubbed_at, c.rotten_since, coalesce(c.outdated, 0) > 0, coalesce(c.sent_key, ''), c.sent_at, coalesce(c.sent_bytes, 0)
+		c.scrubbed_at, c.rotten_since, coalesce(c.outdated, 0) > 0, coalesce(c.sent_key, ''), c.sent_at, coalesce(c.sent_bytes, 0),
+		coalesce(c.changed, 0)
 	FROM daemon_resources r LEFT JOIN archive_copies c ON c.daemon_no = r.daemon_no AND c.resource_id = r.resource_id
 		LEFT JOIN archive_jobs j ON j.job_no = c.verified_job_no
 	WHERE r.absent = 0`
@@ -68,7 +71,7 @@ func scanCopy(from *store.Row) (r row, err error) {
 	var summary, report []byte
 	if err := from.Scan(&r.daemonNo, &summary, &r.seenAt, &r.verifiedKey, &r.verifiedAt, &r.verifiedBy, &r.verifiedFiles, &r.verifiedBytes,
 		&r.origin.daemonNo, &r.origin.resource, &r.linked, &report, &r.scrubbedAt, &r.rottenSince, &r.outdated,
-		&r.sentKey, &r.sentAt, &r.sentBytes); err != nil {
+		&r.sentKey, &r.sentAt, &r.sentBytes, &r.changed); err != nil {
 		return r, err
 	}
 	r.summary = &pb.ResourceSummary{}
@@ -127,17 +130,18 @@ func exec(tx *store.Tx, query string, args ...any) error {
 	return err
 }
 
-// putReport stores a report; outdated has the inventory asked about the copy.
-func putReport(tx *store.Tx, daemonNo int64, r *pb.CopyReport, scrubbedAt time.Time, outdated bool) error {
+// putReport stores a report; outdated has the inventory asked about the copy. A reading that is not news stays as it is stored,
+// for it may have ended since.
+func putReport(tx *store.Tx, daemonNo int64, r *pb.CopyReport, scrubbedAt time.Time, news, outdated bool) error {
 	b, err := archive.Stored(r)
 	if err != nil {
 		return err
 	}
 	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, report, report_key, scrubbed_at, rotten_since, outdated)
 		VALUES (?1, ?2, ?3, ?4, ?5, iif(?6, ?7, NULL), ?8)
-		ON CONFLICT DO UPDATE SET report = ?3, report_key = ?4, scrubbed_at = ?5, rotten_since = iif(?6, coalesce(rotten_since, ?7), NULL),
-			outdated = outdated + ?8`,
-		daemonNo, r.GetResource().GetResourceId(), b, KeyOf(r.GetResource().GetIdentity()), scrubbedAt, r.GetRottenCount() > 0, tx.Now(), outdated)
+		ON CONFLICT DO UPDATE SET report = ?3, report_key = ?4, scrubbed_at = iif(?9, ?5, scrubbed_at), changed = iif(?9 AND ?5 IS NOT NULL, 0, changed),
+			rotten_since = iif(?6, coalesce(rotten_since, ?7), NULL), outdated = outdated + ?8`,
+		daemonNo, r.GetResource().GetResourceId(), b, KeyOf(r.GetResource().GetIdentity()), scrubbedAt, r.GetRottenCount() > 0, tx.Now(), outdated, news)
 }
 
 func putHardware(tx *store.Tx, daemonNo int64, h *pb.Hardware) error {
@@ -161,14 +165,14 @@ type reading struct {
 func putReading(tx *store.Tx, p place, r reading) error {
 	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, verified_key, verified_at, verified_job_no, verified_files, verified_bytes)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
-		ON CONFLICT DO UPDATE SET verified_key = ?3, verified_at = ?4, verified_job_no = ?5, verified_files = ?6, verified_bytes = ?7
+		ON CONFLICT DO UPDATE SET verified_key = ?3, verified_at = ?4, verified_job_no = ?5, verified_files = ?6, verified_bytes = ?7, changed = 0
 			WHERE verified_key <> ?3 OR verified_bytes <= ?7`, p.daemonNo, p.resource, r.key, r.at, r.jobNo, r.files, r.bytes)
 }
 
 // putSent notes that the bytes of a reading at a target all came from a source. A part does not replace more of the same content.
 func putSent(tx *store.Tx, source place, r reading) error {
 	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, sent_key, sent_at, sent_bytes) VALUES (?1, ?2, ?3, ?4, ?5)
-		ON CONFLICT DO UPDATE SET sent_key = ?3, sent_at = ?4, sent_bytes = ?5 WHERE sent_key <> ?3 OR sent_bytes <= ?5`,
+		ON CONFLICT DO UPDATE SET sent_key = ?3, sent_at = ?4, sent_bytes = ?5, changed = 0 WHERE sent_key <> ?3 OR sent_bytes <= ?5`,
 		source.daemonNo, source.resource, r.key, r.at, r.bytes)
 }
 
@@ -221,8 +225,11 @@ func selectBehind(tx store.Reader) ([]archive.DaemonRef, error) {
 		AND EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = d.daemon_no AND c.outdated > 0)`)
 }
 
+// jobCloses is how long after its VERIFY a job may still be removing its links.
+const jobCloses = 10 * time.Minute
+
 // markCurrent notes that the inventory has answered for a change, unless the answer is that the daemon or its client is still
-// hashing.
+// hashing, or that the files of a job that has just ended were touched: it may have been removing its links.
 func markCurrent(tx *store.Tx, daemonNo int64, c change) (current bool, err error) {
 	var b []byte
 	s := &pb.ResourceSummary{}
@@ -232,6 +239,11 @@ func markCurrent(tx *store.Tx, daemonNo int64, c change) (current bool, err erro
 	}
 	if _, err := archive.ReadStored(b, s); err != nil || unhashed(s) || s.GetBackendState() == pb.BackendState_BACKEND_STATE_CHECKING {
 		return false, err
+	}
+	if s.GetReadState() == stateTouched {
+		if k, err := selectKnown(tx, place{daemonNo, c.resource}, false); err != nil || tx.Now().Sub(k.verifiedAt) < jobCloses {
+			return false, err
+		}
 	}
 	return true, exec(tx, `UPDATE archive_copies SET outdated = 0 WHERE daemon_no = ? AND resource_id = ? AND outdated = ?`, daemonNo, c.resource, c.times)
 }

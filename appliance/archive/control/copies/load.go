@@ -20,8 +20,10 @@ type Machine struct {
 	Name     string
 	Online   bool
 	CanScrub bool
-	ListedAt time.Time          // when it last told all its resources; zero: never
-	Unhashed inventory.Unhashed // only in a Page
+	// ChecksFiles: it notices files that were written since they were read.
+	ChecksFiles bool
+	ListedAt    time.Time          // when it last told all its resources; zero: never
+	Unhashed    inventory.Unhashed // only in a Page
 
 	hardware *pb.Hardware
 	free     map[string]*uint64 // by root
@@ -40,6 +42,7 @@ type known struct {
 	sentKey                      string
 	sentAt                       time.Time
 	sentBytes                    int64
+	changed                      int
 }
 
 // Load returns all content, by name and key. A reading counts for maxAge; 0 is DefaultMaxAge.
@@ -147,22 +150,11 @@ func (r *row) copyAt(m *Machine, since time.Time, arriving map[arrival]bool) *Co
 		x.identity = r.report.GetResource().GetIdentity()
 	}
 	key, tree := KeyOf(x.identity), plain(x.identity)
-	whole := r.verifiedBytes >= int64(s.GetLogicalBytes()) || tree && r.verifiedFiles >= int64(s.GetFileCount())
-	if r.verifiedKey == key && whole {
-		x.ReadAt, x.ReadBy = r.verifiedAt, r.verifiedBy.UUID
-	}
-	if KeyOf(r.report.GetResource().GetIdentity()) == key && r.scrubbedAt.After(x.ReadAt) {
-		x.ReadAt, x.ReadBy = r.scrubbedAt, uuid.Nil
-	}
-	// Of a torrent that was removed and added again, other files were read.
-	stands := func(read time.Time) bool {
-		return tree || s.GetAddedAt() == nil || s.GetAddedAt().AsTime().Sub(read) <= clockSlack
-	}
-	if !stands(x.ReadAt) {
-		x.ReadAt, x.ReadBy = time.Time{}, uuid.Nil
-	}
-	// What a job has just proven stands until its daemon has hashed the torrent anew, as it does when the job's links go.
-	there := s.GetCompletedSelectedBytes() >= s.GetLogicalBytes() || unhashed(s) && r.outdated && !x.ReadAt.IsZero()
+	sentAt := r.weigh(x, key, tree)
+	// What was proven stands until its daemon has hashed the torrent anew, as it does when a ctime moves.
+	state, proven := stateOf(s, r.report), !x.ReadAt.IsZero() || !sentAt.IsZero()
+	rehashing := unhashed(s) && (r.outdated && !x.ReadAt.IsZero() || proven && (state == stateAsRead || state == stateTouched))
+	there := s.GetCompletedSelectedBytes() >= s.GetLogicalBytes() || rehashing
 	// An edit makes other content of a plain tree. A torrent stays the same, and lacks the file.
 	x.Complete = there && s.GetContentRootId() != "" && s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && !s.GetPartialSelection() &&
 		(tree || r.report.GetEditedCount() == 0 && s.GetLogicalBytes() > 0) // a magnet link has all of its no bytes
@@ -170,9 +162,40 @@ func (r *row) copyAt(m *Machine, since time.Time, arriving map[arrival]bool) *Co
 	x.Verifying = s.GetBackendState() == pb.BackendState_BACKEND_STATE_CHECKING || x.Complete && x.ReadAt.IsZero() && arriving[arrival{m.No, digest}]
 	x.Complete = x.Complete && !x.Verifying
 	// A daemon without a torrent client has hashed what it calls complete. Only a client counts seeding.
-	sent := r.sentKey == key && r.sentBytes >= int64(s.GetLogicalBytes()) && r.sentAt.After(since) && stands(r.sentAt)
-	x.Claimed = x.Complete && s.GetSeeding() != nil && !x.ReadAt.After(since) && !sent
+	x.Claimed = x.Complete && s.GetSeeding() != nil && !x.ReadAt.After(since) && !sentAt.After(since)
+	switch {
+	case !proven && (r.changed != unchanged || state == stateChanged):
+		x.SinceRead, x.ChangedFile = Changed, s.GetChangedPath()
+	case proven && state == stateTouched && !r.verifiedAt.After(r.seenAt):
+		x.SinceRead, x.ChangedFile = Touched, s.GetChangedPath()
+	}
 	return x
+}
+
+// weigh gives the copy the latest reading that still holds. It returns when a job last carried all of it to another daemon
+// and verified it there; zero if none did, or that no longer holds.
+func (r *row) weigh(x *Copy, key string, tree bool) (sentAt time.Time) {
+	s := r.summary
+	holds := func(read time.Time) bool {
+		switch stateOf(s, r.report) {
+		case stateChanged:
+			return read.After(r.seenAt)
+		case stateUnknown: // of a torrent that was removed and added again, other files may have been read
+			return tree || s.GetAddedAt() == nil || s.GetAddedAt().AsTime().Sub(read) <= clockSlack
+		}
+		return true
+	}
+	whole := r.verifiedBytes >= int64(s.GetLogicalBytes()) || tree && r.verifiedFiles >= int64(s.GetFileCount())
+	if r.verifiedKey == key && whole && holds(r.verifiedAt) {
+		x.ReadAt, x.ReadBy = r.verifiedAt, r.verifiedBy.UUID
+	}
+	if KeyOf(r.report.GetResource().GetIdentity()) == key && r.scrubbedAt.After(x.ReadAt) && holds(r.scrubbedAt) {
+		x.ReadAt, x.ReadBy = r.scrubbedAt, uuid.Nil
+	}
+	if !tree && r.sentKey == key && r.sentBytes >= int64(s.GetLogicalBytes()) && holds(r.sentAt) {
+		return r.sentAt
+	}
+	return time.Time{}
 }
 
 // unhashed reports a torrent of which its daemon does not know yet how much is there.

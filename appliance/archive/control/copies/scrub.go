@@ -77,7 +77,7 @@ func (s *Service) take(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) erro
 	worse := r.GetRottenCount() > before.GetRottenCount()
 	ended := r.GetEndedAt() != nil && !proto.Equal(r.GetEndedAt(), before.GetEndedAt())
 	changed := worse || ended && (r.GetEditedCount()+before.GetEditedCount()+before.GetRottenCount() > 0)
-	if err := putReport(tx, d.No, r, readAt, changed); err != nil {
+	if err := putReport(tx, d.No, r, readAt, !proto.Equal(r.GetReadAt(), before.GetReadAt()), changed); err != nil {
 		return err
 	}
 	if changed {

@@ -36,6 +36,9 @@ func (c *Content) verdict(now time.Time, maxAge time.Duration) (Verdict, string)
 	if n < 2 {
 		return c.alone(youngest)
 	}
+	if i := slices.IndexFunc(c.Copies, func(x *Copy) bool { return x.Sound() && x.SinceRead == Changed }); i >= 0 && now.Sub(youngest.ReadAt) > maxAge {
+		return Unread, fmt.Sprintf("%d copies, but %s", n, c.Copies[i].ChangeText())
+	}
 	if youngest.ReadAt.IsZero() {
 		return Unread, fmt.Sprintf("%d copies, but none was ever read back", n)
 	}

@@ -114,7 +114,7 @@ func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Q
 	r.Epoch, r.Revision, r.NextPage = link.Epoch, q.Revision, next
 	r.Entries += q.Entries
 	if r.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
-		if err := i.storeResources(tx, r, q, last); err != nil {
+		if err := i.storeResources(tx, link.Daemon, r, q, last); err != nil {
 			return err
 		}
 	}
@@ -129,7 +129,7 @@ func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Q
 }
 
 // storeResources replaces the rows of a page's resources.
-func (i *Inventory) storeResources(tx *store.Tx, r *Request, q *Query, last *pb.InventoryChunk) error {
+func (i *Inventory) storeResources(tx *store.Tx, d archive.DaemonRef, r *Request, q *Query, last *pb.InventoryChunk) error {
 	return useUp(tx, r.No, q.Chunks > 1, last, func(c *pb.InventoryChunk) error {
 		for _, s := range c.GetResources().GetEntries() {
 			if err := putResource(tx, &Resource{DaemonNo: r.DaemonNo, Summary: s, Revision: q.Revision, FirstQuery: r.FirstQuery,
@@ -137,7 +137,10 @@ func (i *Inventory) storeResources(tx *store.Tx, r *Request, q *Query, last *pb.
 				return err
 			}
 		}
-		return nil
+		if i.o.OnListed == nil {
+			return nil
+		}
+		return i.o.OnListed(tx, d, r.CreatedAt, c.GetResources().GetEntries())
 	})
 }
 
@@ -209,15 +212,17 @@ func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Que
 }
 
 // markAbsent marks the resources that the view should have shown and did not.
-func (i *Inventory) markAbsent(tx *store.Tx, r *Request) error {
+func (i *Inventory) markAbsent(tx *store.Tx, r *Request) (err error) {
+	var absent []string
 	if r.Full() {
-		_, err := markAbsent(tx, r.DaemonNo, r.FirstQuery)
+		absent, err = markAbsent(tx, r.DaemonNo, r.FirstQuery)
+	} else if ids := r.Query.GetResourceIds(); len(ids) > 0 && r.Query.GetFilter() == nil && r.NextPage == "" && r.Query.GetPageToken() == "" {
+		absent, err = markAbsentOnes(tx, r.DaemonNo, r.FirstQuery, ids)
+	}
+	if err != nil || i.o.OnAbsent == nil {
 		return err
 	}
-	if ids := r.Query.GetResourceIds(); len(ids) > 0 && r.Query.GetFilter() == nil && r.NextPage == "" && r.Query.GetPageToken() == "" {
-		return markAbsentOnes(tx, r.DaemonNo, r.FirstQuery, ids)
-	}
-	return nil
+	return i.o.OnAbsent(tx, r.DaemonNo, r.CreatedAt, absent)
 }
 
 // putTree points the tree of the resource to the chunks that have just become complete.

@@ -28,6 +28,10 @@ type Options struct {
 	Hub   *wake.Hub
 	// OnRoutes is given the complete answer of a ROUTES request, in the transaction that completes it. May be nil.
 	OnRoutes func(tx *store.Tx, link archive.Link, requestNo int64, routes []*pb.RouteSnapshot) error
+	// OnListed is given resources, and OnAbsent the IDs of those that an answer lacks, in the transaction that stores that. asked
+	// is when the request was made. Both may be nil.
+	OnListed func(tx *store.Tx, d archive.DaemonRef, asked time.Time, list []*pb.ResourceSummary) error
+	OnAbsent func(tx *store.Tx, daemonNo int64, asked time.Time, ids []string) error
 	// Upkeep runs retention in small slices beside other writes; nil: the ordinary store.
 	Upkeep store.Lane
 	// Observer may be nil.

@@ -127,21 +127,27 @@ func putResource(tx *store.Tx, v *Resource) error {
 	return err
 }
 
-// markAbsent marks the daemon's resources that no request with the query as its first, or a later one, saw; count says how many.
-func markAbsent(tx *store.Tx, daemonNo, firstQuery int64) (int64, error) {
-	res, err := tx.Exec(`UPDATE daemon_resources SET absent = 1 WHERE daemon_no = ? AND first_query < ? AND absent = 0`, daemonNo, firstQuery)
-	return res.RowsAffected(), err
+// markAbsent marks the daemon's resources that no request with the query as its first, or a later one, saw, and returns them.
+func markAbsent(tx *store.Tx, daemonNo, firstQuery int64) ([]string, error) {
+	ids, err := store.Column[string](tx, `SELECT resource_id FROM daemon_resources WHERE daemon_no = ? AND first_query < ? AND absent = 0`, daemonNo, firstQuery)
+	if err != nil {
+		return nil, err
+	}
+	return markAbsentOnes(tx, daemonNo, firstQuery, ids)
 }
 
 // markAbsentOnes does so for the named ones.
-func markAbsentOnes(tx *store.Tx, daemonNo, firstQuery int64, ids []string) error {
+func markAbsentOnes(tx *store.Tx, daemonNo, firstQuery int64, ids []string) (marked []string, err error) {
 	for _, id := range ids {
-		if _, err := tx.Exec(`UPDATE daemon_resources SET absent = 1 WHERE daemon_no = ? AND resource_id = ? AND first_query < ?`,
-			daemonNo, id, firstQuery); err != nil {
-			return err
+		res, err := tx.Exec(`UPDATE daemon_resources SET absent = 1 WHERE daemon_no = ? AND resource_id = ? AND first_query < ?`, daemonNo, id, firstQuery)
+		if err != nil {
+			return nil, err
+		}
+		if res.RowsAffected() > 0 {
+			marked = append(marked, id)
 		}
 	}
-	return nil
+	return marked, nil
 }
 
 // selectTree returns the tree of a resource.

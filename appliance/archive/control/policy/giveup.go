@@ -31,7 +31,9 @@ func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outco
 	}
 	stays := func(x *copies.Copy) bool { return x.DaemonNo != source.DaemonNo && x.Sound() }
 	online := func(x *copies.Copy) bool { return stays(x) && x.Online }
-	proven := func(x *copies.Copy) bool { return online(x) && pl.now.Sub(x.ReadAt) <= copies.DefaultMaxAge }
+	proven := func(x *copies.Copy) bool {
+		return online(x) && x.SinceRead == "" && pl.now.Sub(x.ReadAt) <= copies.DefaultMaxAge
+	}
 	first := func(is, isNot func(*copies.Copy) bool) *copies.Copy {
 		return c.Copies[slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return is(x) && !isNot(x) })]
 	}
@@ -98,6 +100,11 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 		unread = keeper
 	}
 	_, why := pl.due(c)
+	if unread != nil && unread.SinceRead == copies.Touched {
+		o := waitf("the source stays until the copy at %s has been read again: its files were touched after their verification", unread.Daemon)
+		o.retryAt = pl.now.Add(afterFailedLook)
+		return o
+	}
 	if unread != nil {
 		if o, held := pl.held(c, adopt, unread.DaemonNo); held {
 			return o

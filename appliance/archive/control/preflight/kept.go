@@ -9,7 +9,10 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	known "signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/fault"
+	"signalbox/store"
 )
 
 // CheckKept implements job.Preflight.
@@ -27,7 +30,7 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 	tree, d, err := (&collector{Preflight: p}).tree(ctx, &peer, kept.GetResourceId())
 	switch {
 	case d.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND:
-		return failure(d.GetCode(), "", fmt.Sprintf("daemon %s no longer has the content", peer.Name)), nil
+		return noLongerKept(&peer), nil
 	case d != nil || err != nil:
 		return d, err
 	}
@@ -40,7 +43,10 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("empty directories of the content at daemon %s were removed, renamed "+
 			"or added since the eviction began", peer.Name)), nil
 	}
-	if d == nil || d.GetDetails()["path"] != "" {
+	if d == nil {
+		return p.stillAsRead(ctx, &peer, kept.GetResourceId(), tree)
+	}
+	if d.GetDetails()["path"] != "" {
 		return d, nil
 	}
 	if was != nil {
@@ -52,6 +58,38 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 		d.Message = clip(d.GetMessage() + tree.touched())
 	}
 	return d, nil
+}
+
+// stillAsRead has a purge wait until a torrent is read again whose inodes or ctimes have changed since its verification: its
+// revision covers sizes and mtimes only. A daemon without a torrent client has hashed such files before it gave the tree.
+func (p *Preflight) stillAsRead(ctx context.Context, peer *Peer, resourceID string, tree *Tree) (d *pb.ErrorDetail, err error) {
+	if tree.plain() {
+		return nil, nil
+	}
+	q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: []string{resourceID}}
+	if _, d, err := (&collector{Preflight: p}).ask(ctx, peer, q); d != nil || err != nil {
+		return d, err
+	}
+	row, err := p.o.Inventory.Resource(ctx, peer.Ref.ID, resourceID)
+	if fault.Is(err, fault.NotFound) || err == nil && row.Absent {
+		return noLongerKept(peer), nil
+	}
+	if err != nil || row.Summary.GetSeeding() == nil {
+		return nil, err
+	}
+	err = p.store.View(ctx, func(tx store.Reader) error {
+		unsettled, err := known.Unsettled(tx, peer.Ref.No, row.Summary)
+		if unsettled {
+			d = failure(pb.ErrorCode_ERROR_CODE_BUSY, "", fmt.Sprintf("the files at daemon %s were touched after their verification, and must be "+
+				"read again first; a scrub is queued", peer.Name), "daemon", peer.Name)
+		}
+		return err
+	})
+	return d, err
+}
+
+func noLongerKept(peer *Peer) *pb.ErrorDetail {
+	return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "", fmt.Sprintf("daemon %s no longer has the content", peer.Name))
 }
 
 // earlier finds a stored tree of the content as it was verified: the target's, or else the source's, whose dates may differ.

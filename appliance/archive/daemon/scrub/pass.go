@@ -24,13 +24,14 @@ var errReplaced = errors.New("the copy was committed anew")
 type pass struct {
 	*Scrubber
 	*record
-	storing  context.Context // outlives an interruption
-	root     *beneath.Root
-	buf      []byte
-	savedAt  time.Time
-	newFiles bool // the files are to be stored too
-	alarmed  bool
-	tree     map[string]string // where the backend has each file, once one was lost
+	storing   context.Context // outlives an interruption
+	root      *beneath.Root
+	buf       []byte
+	savedAt   time.Time
+	newFiles  bool // the files are to be stored too
+	alarmed   bool
+	storeRead func(*store.Tx) error // stores the reading, once all was found good
+	tree      map[string]string     // where the backend has each file, once one was lost
 }
 
 // scrub reads a copy until reading ends. What is wrong with the copy goes into its record; an error is the database's.
@@ -94,7 +95,12 @@ func (p *pass) begin(ctx context.Context) error {
 		// A torrent can only be hashed whole, which may take longer than the hours last; its record needs no hashing.
 		tree, err = p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{CachedOnly: true})
 		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_BUSY {
-			p.Place, p.Problem = &place{Began: p.o.Clock.Now()}, ""
+			root, err := p.o.Roots.Root(p.Root)
+			if err != nil {
+				return err
+			}
+			p.Place, p.Problem, p.newFiles = &place{Began: p.o.Clock.Now()}, "", true
+			p.noteStats(root)
 			return p.save(paused)
 		}
 	}
@@ -121,6 +127,7 @@ func (p *pass) begin(ctx context.Context) error {
 		return err
 	}
 	next.Place, next.Gone, next.Problem = &place{Began: p.o.Clock.Now()}, false, ""
+	next.noteStats(root)
 	*p.record, p.newFiles = next, true
 	return p.save(paused)
 }
@@ -197,10 +204,30 @@ func (p *pass) progressed() error {
 func (p *pass) conclude() {
 	maps.DeleteFunc(p.Findings, func(_ string, f finding) bool { return f.Earlier })
 	// An edit of a plain tree that was there at the beginning is part of the identity, and its bytes were read like all others.
-	if !p.Partial && !p.Place.Spoilt {
+	if !p.Place.Spoilt && p.noteReading() && !p.Partial {
 		p.ReadAt = p.Place.Began
 	}
 	p.Place, p.EndedAt = nil, p.o.Clock.Now()
+}
+
+// noteReading has the files stored as read, and reports whether they still are those: a long scrub does not see a write into
+// a file that it has passed.
+func (p *pass) noteReading() bool {
+	files, known := p.readFiles()
+	if !known {
+		return true
+	}
+	d := p.compare(p.Root, files)
+	p.storeRead = func(tx *store.Tx) error {
+		r, err := selectReading(tx, p.id)
+		if err != nil {
+			return err
+		}
+		r.files = files
+		r.renew(p.Root, !p.Partial, d)
+		return p.storeReading(tx, r, true)
+	}
+	return d.state != changed
 }
 
 // outcome is how a run has ended.
@@ -221,6 +248,11 @@ func (p *pass) save(how outcome) error {
 			return err
 		}
 		p.changed(tx, p.id)
+		if p.storeRead != nil {
+			if err := p.storeRead(tx); err != nil {
+				return err
+			}
+		}
 		if p.newFiles {
 			return putFiles(tx, p.record)
 		}

@@ -68,6 +68,8 @@ type file struct {
 	Size   int64  `json:"s"`
 	Mtime  int64  `json:"t"`
 	SHA256 string `json:"h,omitempty"` // empty: only the torrent's pieces tell
+	// Began is how it was when the last scrub began.
+	Began fileStat `json:"b,omitzero"`
 }
 
 func (f *file) as(st beneath.Stat) bool {

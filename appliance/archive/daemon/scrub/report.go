@@ -92,14 +92,20 @@ func (s *Scrubber) gather(ctx context.Context, client string) (*pb.CopyReports, 
 		}
 		// A snapshot of its own: one from before the ID was taken might lack the change.
 		var c *record
+		var last *reading
 		if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			c, err = selectRecord(tx, id)
+			if c, err = selectRecord(tx, id); err == nil {
+				last, err = selectReading(tx, id)
+			}
 			return err
 		}); err != nil {
 			return nil, err
 		}
 		if c != nil {
 			r := c.report(client)
+			if !r.Gone {
+				r.SettledChangeId = last.SettledID
+			}
 			m.Copies, size = append(m.Copies, r), size+sizeOf(r)
 		}
 	}

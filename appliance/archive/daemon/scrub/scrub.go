@@ -64,8 +64,9 @@ type Scrubber struct {
 	calmAt   time.Duration // when, by Clock.Elapsed, the last of them has been over for long enough
 	stop     func()        // interrupts the scrub at work
 	untold   map[string]bool
-	reads    string          // the resource of the scrub at work
-	left     map[string]bool // resources that the daemon hashes for somebody who may wait
+	reads    string                   // the resource of the scrub at work
+	checked  map[string]time.Duration // when, by Clock.Elapsed, each copy was last compared with its reading
+	left     map[string]bool          // resources that the daemon hashes for somebody who may wait
 }
 
 var _ daemon.Scrubs = (*Scrubber)(nil)
@@ -95,7 +96,8 @@ const (
 // New makes a Scrubber.
 func New(o Options) *Scrubber {
 	return &Scrubber{o: o, limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
-		calmAt: o.Clock.Elapsed(), stop: func() {}, untold: map[string]bool{}, left: map[string]bool{}}
+		calmAt: o.Clock.Elapsed(), stop: func() {}, untold: map[string]bool{}, left: map[string]bool{},
+		checked: map[string]time.Duration{}}
 }
 
 func poke(c chan struct{}) {
@@ -186,7 +188,13 @@ func (s *Scrubber) turn(ctx context.Context, _ bool) (next time.Time, err error)
 	if left := calmAt - s.o.Clock.Elapsed(); left > opens.Sub(now) {
 		opens = now.Add(left)
 	}
-	c, err := s.choose(ctx, set, now, !set.never && !opens.After(now))
+	open := !set.never && !opens.After(now)
+	if open {
+		if err := s.queueDue(ctx); err != nil {
+			return next, err
+		}
+	}
+	c, err := s.choose(ctx, set, now, open)
 	if err != nil || c == nil {
 		if next = now.Add(lookEvery); opens.After(now) && opens.Before(next) {
 			next = opens

@@ -11,9 +11,10 @@ import (
 // removing names: only the time of change moves then, and without this the content would be read again to be known. Losing
 // some of it costs time only. It belongs to one goroutine.
 type inodes struct {
-	cache  hashcache.Cache // nil: nothing is carried
-	before []hashcache.Key
-	after  []hashcache.Key
+	cache    hashcache.Cache // nil: nothing is carried
+	readings Readings        // nil: none are kept
+	before   []hashcache.Key
+	after    []hashcache.Key
 }
 
 // changed notes one change of a file's inode.
@@ -39,6 +40,9 @@ func (n *inodes) flush(ctx context.Context) error {
 	})
 	if err == nil && len(known) > 0 {
 		err = n.cache.Put(ctx, known)
+	}
+	if err == nil && n.readings != nil {
+		err = n.readings.Relinked(ctx, n.before, n.after)
 	}
 	n.before, n.after = n.before[:0], n.after[:0]
 	return err

@@ -144,7 +144,7 @@ func (w *Worker) removeTree(ctx context.Context, r *beneath.Root, name string) e
 				return err
 			}
 		}
-		shared := &inodes{cache: w.o.Cache}
+		shared := &inodes{cache: w.o.Cache, readings: w.o.Readings}
 		payload := path.Join(name, layout.Payload)
 		err := r.ReadDir(payload, func(e beneath.Entry) error {
 			if err := ctx.Err(); err != nil {

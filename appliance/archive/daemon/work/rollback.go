@@ -48,8 +48,11 @@ func (w *Worker) Close(ctx context.Context, job *daemon.Job) error {
 	if err := w.wake(ctx, job); err != nil {
 		return outcome(err)
 	}
-	return outcome(w.removeTrees(ctx, job, "", pb.JobStep_JOB_STEP_STAGE, pb.JobStep_JOB_STEP_TRANSFER, pb.JobStep_JOB_STEP_MATERIALIZE,
-		pb.JobStep_JOB_STEP_VERIFY))
+	if err := w.removeTrees(ctx, job, "", pb.JobStep_JOB_STEP_STAGE, pb.JobStep_JOB_STEP_TRANSFER, pb.JobStep_JOB_STEP_MATERIALIZE,
+		pb.JobStep_JOB_STEP_VERIFY); err != nil {
+		return outcome(err)
+	}
+	return outcome(w.followSourceLinks(ctx, job))
 }
 
 // removeTrees removes the directories that the steps made for the job alone: the one of that name, or all when it is

@@ -86,7 +86,10 @@ func (s *staging) run(ctx context.Context) error {
 	if err := s.describe(ctx); err != nil {
 		return err
 	}
-	s.linked.cache = s.w.o.Cache
+	if err := s.noteSent(ctx); err != nil {
+		return err
+	}
+	s.linked.cache, s.linked.readings = s.w.o.Cache, s.w.o.Readings
 	if err := s.files(ctx); err != nil {
 		return err
 	}

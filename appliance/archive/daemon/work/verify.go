@@ -100,7 +100,10 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 			return nil, err
 		}
 	}
-	return e, w.confirm(ctx, t, tree, result, meta != nil, e)
+	if err := w.confirm(ctx, t, tree, result, meta != nil, e); err != nil {
+		return nil, err
+	}
+	return e, w.verified(ctx, tree, content, result)
 }
 
 // awaitAge lets the tick of the file system's clock pass in which MATERIALIZE has touched the files. The backend cannot take
@@ -272,7 +275,7 @@ func (w *Worker) verifyHeld(ctx context.Context, t *daemon.Task) (*pb.VerifyEvid
 			noteProven(t.Job, root, tree, result)
 		}
 	}
-	return e, nil
+	return e, w.verified(ctx, again, content, result)
 }
 
 // heldContent says what of a resource is to be proven.

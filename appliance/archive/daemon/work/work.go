@@ -63,6 +63,8 @@ type Options struct {
 	// Committed is told of content that COMMIT has made count, and for each file of its tree whether VERIFY has read it, with
 	// its digest if the job knows one. May be nil.
 	Committed func(ctx context.Context, tree *backend.Tree, proven func(i int) (digest string, read bool)) error
+	// Readings may be nil.
+	Readings Readings
 	// Reached is called at the named points of the work, for tests that end the process there; nil: nothing.
 	Reached func(point string)
 }

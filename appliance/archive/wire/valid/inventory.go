@@ -95,6 +95,11 @@ func (c *checker) summary(m *pb.ResourceSummary) {
 	c.size("problem", m.Problem, 0, MaxDetailValue)
 	optional(c, "share_limits", m.ShareLimits, (*checker).shareLimits)
 	optional(c, "seeding", m.Seeding, (*checker).seeding)
+	known(c, "read_state", m.ReadState, pb.ReadState_name)
+	if m.ChangedPath != "" {
+		c.spelled("changed_path", m.ChangedPath)
+	}
+	c.time("newest_mtime", m.NewestMtime)
 }
 
 // StorageEntry checks one root.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
@@ -18,6 +19,9 @@ func torrentStateSamples() map[string]proto.Message {
 	return map[string]proto.Message{
 		"seeded resource": &pb.ResourceSummary{Resource: resource, ShareLimits: limits, Stopped: true,
 			Seeding: &pb.SeedingFacts{Ratio: 1.5, Seconds: 60, UploadedBytes: 1000}},
+		"changed resource": &pb.ResourceSummary{Resource: resource, ReadState: pb.ReadState_READ_STATE_CHANGED, ChangedPath: "a/b", ChangeId: 7,
+			NewestMtime: &timestamppb.Timestamp{Seconds: 1e9}},
+		"settled change":           &pb.CopyReport{Resource: resource, SettledChangeId: 7},
 		"destination with a state": &pb.Destination{ContentRootId: "films", ShareLimits: limits, Stopped: true},
 		"root of a client": &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Backend: &pb.BackendTraits{Kind: "transmission",
 			Version: "3.00", Rereads: pb.Reread_REREAD_ALL, RereadsPartial: pb.Reread_REREAD_ALL, NoHybrid: true, NoV2Only: true, NeedsPadding: true,

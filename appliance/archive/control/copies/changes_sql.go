@@ -1,0 +1,44 @@
+package copies
+
+import (
+	"time"
+
+	"signalbox/appliance/archive"
+	"signalbox/store"
+)
+
+// selectKnown reads the readings of a copy, and its report if asked to.
+func selectKnown(tx store.Reader, p place, withReport bool) (k known, err error) {
+	var report []byte
+	if _, err := store.Found(tx.QueryRow(`SELECT verified_key, verified_at, verified_bytes, scrubbed_at, sent_key, sent_at, sent_bytes, changed,
+			iif(?, report, NULL) FROM archive_copies WHERE daemon_no = ? AND resource_id = ?`, withReport, p.daemonNo, p.resource).
+		Scan(&k.verifiedKey, &k.verifiedAt, &k.verifiedBytes, &k.scrubbedAt, &k.sentKey, &k.sentAt, &k.sentBytes, &k.changed, &report)); err != nil {
+		return k, err
+	}
+	k.report, err = readReport(report)
+	return k, err
+}
+
+// endReadings forgets the readings of a copy from before the time.
+func endReadings(tx *store.Tx, p place, before time.Time) error {
+	return exec(tx, `UPDATE archive_copies SET changed = ?4, verified_key = iif(verified_at < ?3, '', verified_key),
+			verified_at = iif(verified_at < ?3, NULL, verified_at), scrubbed_at = iif(scrubbed_at < ?3, NULL, scrubbed_at),
+			sent_key = iif(sent_at < ?3, '', sent_key)
+		WHERE daemon_no = ?1 AND resource_id = ?2 AND (verified_at < ?3 OR scrubbed_at < ?3 OR sent_key <> '' AND sent_at < ?3)`,
+		p.daemonNo, p.resource, before, readingEnded)
+}
+
+func setChanged(tx *store.Tx, p place, value int) error {
+	return exec(tx, `UPDATE archive_copies SET changed = ? WHERE daemon_no = ? AND resource_id = ?`, value, p.daemonNo, p.resource)
+}
+
+func isTorrent(tx store.Reader, p place) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_resources WHERE daemon_no = ? AND resource_id = ? AND infohash_v1 || infohash_v2 <> '')`,
+		p.daemonNo, p.resource).Scan(&is)
+	return is, err
+}
+
+func canScrub(tx store.Reader, daemonNo int64) (can bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, archive.CapScrub).Scan(&can)
+	return can, err
+}

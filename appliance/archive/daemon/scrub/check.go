@@ -1,0 +1,282 @@
+package scrub
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/store"
+)
+
+const (
+	// checkedFor is how long a comparison with the disk serves routine listings, so that idle disks may sleep.
+	checkedFor = 24 * time.Hour
+	// keepMissing is how long a copy that is gone is remembered.
+	keepMissing = 180 * 24 * time.Hour
+	// queueAtOnce bounds the copies that one turn compares before it reads.
+	queueAtOnce = 100
+	// unlocated stands for the digest of files whose place the backend cannot give.
+	unlocated = "unlocated"
+)
+
+// difference is how files on disk differ from those that were read.
+type difference struct {
+	state   pb.ReadState
+	path    string // the first file in that state
+	digest  string // of the files as they are
+	changed []int  // the files that are changed and were not void yet
+	lost    bool   // one of those is missing
+}
+
+// compare reads no content. A file that cannot be examined counts as touched: nothing is known against it, or for it.
+func (s *Scrubber) compare(rootID string, files []readFile) difference {
+	root, err := s.o.Roots.Root(rootID)
+	if err != nil {
+		root = nil
+	}
+	d, sum := difference{state: asRead}, sha256.New()
+	for i, f := range files {
+		state, now, lost := f.compare(root)
+		if state == changed && f.Size != void {
+			d.changed, d.lost = append(d.changed, i), d.lost || lost
+		}
+		if state > d.state {
+			d.state, d.path = state, f.path
+		}
+		fmt.Fprintln(sum, now.Size, now.Mtime, now.Inode, now.Ctime)
+	}
+	d.digest = fmt.Sprintf("%.12x", sum.Sum(nil))
+	return d
+}
+
+func (f *readFile) compare(root *beneath.Root) (state pb.ReadState, now fileStat, lost bool) {
+	examined := false
+	if root != nil {
+		st, err := root.Lstat(f.disk)
+		code := beneath.CodeOf(err)
+		now, examined = statOf(st), err == nil
+		lost = examined && !st.Mode.IsRegular() || beneath.IsNotFound(err) || code == beneath.PathUnsafe || code == beneath.PathConflict
+	}
+	switch {
+	case lost, f.Size == void, examined && (now.Size != f.Size || now.Mtime != f.Mtime):
+		return changed, now, lost
+	case now != f.fileStat:
+		return touched, now, false
+	}
+	return asRead, now, false
+}
+
+// List implements daemon.Scrubs.
+func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backend.Listing, error)) (*backend.Listing, error) {
+	// Read first: a copy that a job adds during the listing is not missing from it.
+	var expected map[string]int64
+	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		expected, err = selectExpected(tx)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	l, err := list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range l.Resources {
+		id := m.GetResource().GetResourceId()
+		if expected[id] > 0 && !archive.Identified(m.GetResource().GetIdentity()) && l.Former[id] == nil {
+			if err := s.recallIdentity(ctx, l, m); err != nil {
+				return nil, err
+			}
+		}
+		delete(expected, id)
+	}
+	if len(expected) == 0 {
+		return l, nil
+	}
+	return l, s.o.Store.Update(ctx, "scrub.missing", func(tx *store.Tx) error {
+		for id, version := range expected {
+			r, err := selectReading(tx, id)
+			if err == nil && r.version == version {
+				r.become(changed, "")
+				r.missingAt, r.Whole, r.Queued, r.Tree, r.due = tx.Now(), false, "", "", false
+				err = s.storeReading(tx, r, true)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return deleteMissing(tx, tx.Now().Add(-keepMissing))
+	})
+}
+
+// recallIdentity keeps a plain tree in the list while it is hashed again only because of new inodes or ctimes. The backend
+// does so too, but forgets at a restart, which is when disks are mounted anew.
+func (s *Scrubber) recallIdentity(ctx context.Context, l *backend.Listing, m *pb.ResourceSummary) error {
+	r, err := s.check(ctx, m)
+	if err != nil || r.Tree == "" || r.State == changed || r.Entries != m.GetFileCount() || r.bytes() != m.GetLogicalBytes() {
+		return err
+	}
+	was := proto.CloneOf(m)
+	was.Resource.Identity.TreeFingerprint, was.CompletedSelectedBytes = r.Tree, m.GetSelectedBytes()
+	if l.Former == nil {
+		l.Former = map[string]*pb.ResourceSummary{}
+	}
+	l.Former[r.id] = was
+	return nil
+}
+
+func (r *reading) bytes() (n uint64) {
+	for _, f := range r.files {
+		n += uint64(max(f.Size, 0))
+	}
+	return n
+}
+
+// Check implements daemon.Scrubs.
+func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error {
+	for i, m := range list {
+		var r *reading
+		err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+			r, err = selectReading(tx, m.GetResource().GetResourceId())
+			return err
+		})
+		if err == nil && r.version > 0 && m.GetContentRootId() != "" && !(routine && s.checkedLately(r, m)) {
+			r, err = s.check(ctx, m)
+		}
+		if err != nil {
+			return err
+		}
+		// Of files that no recorded reading covers nothing can be said.
+		if r.version > 0 && (r.Whole || r.State != asRead) {
+			m = proto.CloneOf(m)
+			m.ReadState, m.ChangedPath, m.ChangeId = r.State, r.Path, r.ChangeID
+			list[i] = m
+		}
+	}
+	return nil
+}
+
+func (s *Scrubber) checkedLately(r *reading, m *pb.ResourceSummary) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at, checked := s.checked[r.id]
+	return checked && s.o.Clock.Elapsed()-at < checkedFor && r.Listed == listedAs(m) && (r.State == asRead && whole(m) || r.State == changed && r.Queued != "")
+}
+
+func listedAs(m *pb.ResourceSummary) string {
+	return fmt.Sprint(m.GetContentRootId(), "/", m.GetRelativeDir(), " ", m.GetAddedAt().GetSeconds())
+}
+
+// whole reports a copy that has all that is selected of it. One that lacks something is not read before that is back.
+func whole(m *pb.ResourceSummary) bool {
+	return m.GetCompletedSelectedBytes() >= m.GetSelectedBytes() && m.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR &&
+		m.GetBackendState() != pb.BackendState_BACKEND_STATE_CHECKING
+}
+
+// check compares a listed copy with its reading, stores the result, and marks the copy for a scrub if it differs.
+func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, error) {
+	id := m.GetResource().GetIdentity()
+	isTorrent := id.GetInfohashV1() != "" || id.GetInfohashV2() != ""
+	return s.revise(ctx, m.GetResource().GetResourceId(), func(r *reading) (newFiles bool, err error) {
+		if r.version == 0 {
+			return false, nil
+		}
+		d := s.compare(r.Root, r.files)
+		if !isTorrent {
+			r.Listed = listedAs(m)
+		} else if d.lost || r.Listed != listedAs(m) {
+			if newFiles, err = s.locate(ctx, r, m, &d); err != nil {
+				return false, err
+			}
+		}
+		for _, i := range d.changed {
+			r.files[i].Size, newFiles = void, true
+		}
+		if !r.missingAt.IsZero() {
+			d.state = changed
+		}
+		switch r.become(d.state, d.path); {
+		case d.state != asRead && !whole(m) && isTorrent:
+			r.Queued = ""
+		case d.state != asRead && d.digest != r.Queued:
+			r.Queued, r.due = d.digest, true
+		case d.state == asRead && !isTorrent && archive.Identified(id) && r.bytes() == m.GetLogicalBytes():
+			r.Tree, r.Entries = id.GetTreeFingerprint(), m.GetFileCount()
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.checked[r.id] = s.o.Clock.Elapsed()
+		return newFiles, nil
+	})
+}
+
+// locate asks the backend where a torrent's files are, and compares those: a client may have moved or renamed them, or have
+// been given the torrent again over other files.
+func (s *Scrubber) locate(ctx context.Context, r *reading, m *pb.ResourceSummary, d *difference) (moved bool, err error) {
+	tree, err := s.o.Content.ContentTree(ctx, r.id, backend.TreeOptions{CachedOnly: true})
+	if ctx.Err() != nil || backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_BACKEND_UNAVAILABLE {
+		return false, err
+	}
+	if err != nil || tree.Location.RootID == "" {
+		if r.Listed != "" && r.Listed != listedAs(m) { // the files that were compared may not be the copy's any more
+			*d = difference{state: max(touched, r.State), digest: unlocated}
+		}
+		return false, nil
+	}
+	disk := map[string]string{}
+	for i, e := range regularFiles(tree) {
+		disk[e.GetPath()] = tree.Files.DiskPath(i)
+	}
+	for i := range r.files {
+		if f := &r.files[i]; disk[f.path] != f.disk && disk[f.path] != "" {
+			f.disk, moved = disk[f.path], true
+		}
+	}
+	if moved || r.Root != tree.Location.RootID {
+		*d = s.compare(tree.Location.RootID, r.files)
+	}
+	r.Root, r.Listed = tree.Location.RootID, listedAs(m)
+	return moved, nil
+}
+
+// queueDue asks for scrubs of the copies that listings have marked. It looks once more: a listing may have met a job between
+// its change of a link and its note of that.
+func (s *Scrubber) queueDue(ctx context.Context) error {
+	var ids []string
+	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		ids, err = selectDueReadings(tx, queueAtOnce)
+		return err
+	}); err != nil || len(ids) == 0 {
+		return err
+	}
+	for _, id := range ids {
+		if _, err := s.revise(ctx, id, func(r *reading) (bool, error) {
+			if r.State == touched && r.Queued != unlocated && s.compare(r.Root, r.files).state == asRead {
+				r.become(asRead, "")
+			}
+			return false, nil
+		}); err != nil {
+			return err
+		}
+	}
+	return s.o.Store.Update(ctx, "scrub.queue", func(tx *store.Tx) error {
+		for _, id := range ids {
+			due, err := takeDue(tx, id)
+			if err == nil && due {
+				err = want(tx, id, inHours)
+			}
+			if err != nil {
+				return err
+			}
+			s.changed(tx, id)
+		}
+		tx.Hint(func() { poke(s.work) }) // there may be more
+		return nil
+	})
+}

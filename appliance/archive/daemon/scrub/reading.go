@@ -1,0 +1,247 @@
+package scrub
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/hashcache"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/store"
+)
+
+const (
+	asRead  = pb.ReadState_READ_STATE_AS_READ
+	touched = pb.ReadState_READ_STATE_TOUCHED
+	changed = pb.ReadState_READ_STATE_CHANGED
+)
+
+// reading ties a copy's verification to the files that it read, whether a job or a scrub did (archive 11.4).
+type reading struct {
+	id      string
+	version int64
+	readingState
+	files []readFile
+}
+
+// readingState is a reading without its files.
+type readingState struct {
+	due       bool // a scrub is to be queued
+	missingAt time.Time
+
+	Root  string       `json:"root,omitempty"`
+	Whole bool         `json:"whole,omitempty"` // the files are all of the copy's
+	State pb.ReadState `json:"state"`
+	Path  string       `json:"path,omitempty"` // the first file in that state
+	// ChangeID names the difference that is open, and SettledID the last one that has ended. Listings and reports overtake each
+	// other, so control matches them by these.
+	ChangeID  uint64 `json:"change,omitempty"`
+	SettledID uint64 `json:"settled,omitempty"`
+	// Queued is the digest of the files' state for which a scrub was queued, so that one state is not read over and over.
+	Queued string `json:"queued,omitempty"`
+	// Listed is where the backend had the copy, and since when, as the files were last located.
+	Listed string `json:"listed,omitempty"`
+	// Tree and Entries are the identity and file count of a plain tree as it was listed with these files.
+	Tree    string `json:"tree,omitempty"`
+	Entries uint32 `json:"entries,omitempty"`
+}
+
+// readFile is a regular file that is not empty.
+type readFile struct {
+	path, disk string
+	fileStat
+}
+
+// fileStat leaves out the device, whose number may differ after every boot.
+type fileStat struct {
+	Size  int64 `json:"s"`
+	Mtime int64 `json:"t"`
+	Inode int64 `json:"i"`
+	Ctime int64 `json:"c"`
+}
+
+// void is the size of a file that was seen changed or missing. No file has it, so putting the old mtime back undoes nothing.
+const void = -1
+
+func statOf(st beneath.Stat) fileStat {
+	return fileStat{st.Size, st.MtimeNS, int64(st.Ino), st.CtimeNS}
+}
+
+// become sets the state, and opens or settles a difference.
+func (r *reading) become(state pb.ReadState, path string) {
+	r.State, r.Path = state, path
+	switch {
+	case state != asRead && r.ChangeID == 0:
+		r.ChangeID = rand.Uint64()>>1 | 1
+	case state == asRead && r.ChangeID != 0:
+		r.SettledID, r.ChangeID, r.Queued, r.due = r.ChangeID, 0, "", false
+	}
+}
+
+// renew notes a new reading of the files, and how they differ already.
+func (r *reading) renew(root string, whole bool, d difference) {
+	if r.Root != root {
+		r.Listed = ""
+	}
+	r.Root, r.Whole, r.missingAt, r.Tree, r.Queued, r.due = root, whole, time.Time{}, "", "", false
+	if r.become(d.state, d.path); d.state != asRead {
+		r.Queued, r.due = d.digest, true
+	}
+}
+
+// regularFiles yields the files of a tree that a reading is about, with their places in it.
+func regularFiles(tree *backend.Tree) func(func(int, *pb.FileEntry) bool) {
+	return func(yield func(int, *pb.FileEntry) bool) {
+		for i := range tree.Files.Len() {
+			if e := tree.Files.Entry(i); e.GetKind() == pb.FileKind_FILE_KIND_REGULAR && e.GetLogicalBytes() > 0 && !yield(i, e) {
+				return
+			}
+		}
+	}
+}
+
+// Verified records the files that a job has read and found good, by path, as they were when it opened them.
+func (s *Scrubber) Verified(ctx context.Context, tree *backend.Tree, read map[string]beneath.Stat) error {
+	return s.recordReading(ctx, tree, read, true)
+}
+
+// Staged records the files that a job is about to send, whose verification at the target will vouch for them. That may still
+// fail, so what is recorded of a file stays.
+func (s *Scrubber) Staged(ctx context.Context, tree *backend.Tree, sent func(index uint32) bool) error {
+	root, err := s.o.Roots.Root(tree.Location.RootID)
+	if err != nil {
+		return err
+	}
+	files := map[string]beneath.Stat{}
+	for i, e := range regularFiles(tree) {
+		if !sent(e.GetIndex()) {
+			continue
+		}
+		if st, err := root.Lstat(tree.Files.DiskPath(i)); err == nil { // STAGE reports the error
+			files[e.GetPath()] = st
+		}
+	}
+	return s.recordReading(ctx, tree, files, false)
+}
+
+func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read map[string]beneath.Stat, proven bool) error {
+	id := tree.Header.GetResource().GetResourceId()
+	_, err := s.revise(ctx, id, func(r *reading) (bool, error) {
+		if !proven && r.version > 0 && (r.Whole || r.State != asRead) {
+			return false, nil
+		}
+		before := make(map[string]fileStat, len(r.files))
+		for _, f := range r.files {
+			before[f.path] = f.fileStat
+		}
+		r.files = nil
+		whole := true
+		for i, e := range regularFiles(tree) {
+			was, recorded := before[e.GetPath()]
+			if st, ok := read[e.GetPath()]; ok && (proven || !recorded) {
+				was = statOf(st)
+			} else if !recorded || !e.GetSelected() && tree.Header.GetMetainfoAvailable() {
+				whole = false
+				continue
+			}
+			r.files = append(r.files, readFile{e.GetPath(), tree.Files.DiskPath(i), was})
+		}
+		r.renew(tree.Location.RootID, whole, s.compare(tree.Location.RootID, r.files))
+		return true, nil
+	})
+	return err
+}
+
+// Relinked follows files whose ctime has moved only because a job of this daemon added or removed a name.
+func (s *Scrubber) Relinked(ctx context.Context, before, after []hashcache.Key) error {
+	return s.o.Store.Update(ctx, "scrub.relinked", func(tx *store.Tx) error {
+		for i, k := range before {
+			if err := moveCtime(tx, k, after[i].CtimeNS); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Unlinked takes the ctime of files as they are now that the source of their job has removed its names for them.
+func (s *Scrubber) Unlinked(ctx context.Context, now []hashcache.Key) error {
+	return s.o.Store.Update(ctx, "scrub.unlinked", func(tx *store.Tx) error {
+		for _, k := range now {
+			if err := setCtime(tx, k); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// revise loads a reading, an empty one if there is none, and stores what change makes of it; change reports whether it has
+// altered the files. It looks at the disk outside the transaction, and so runs again if somebody else has written meanwhile.
+func (s *Scrubber) revise(ctx context.Context, id string, change func(*reading) (newFiles bool, err error)) (*reading, error) {
+	for {
+		var r *reading
+		if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+			if r, err = selectReading(tx, id); err == nil {
+				r.files, err = selectReadFiles(tx, id)
+			}
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		was := r.readingState
+		newFiles, err := change(r)
+		if err != nil || !newFiles && r.readingState == was {
+			return r, err
+		}
+		var stored bool
+		if err := s.o.Store.Update(ctx, "scrub.reading", func(tx *store.Tx) error {
+			now, err := selectReading(tx, id)
+			if stored = err == nil && now.version == r.version; !stored {
+				return err
+			}
+			return s.storeReading(tx, r, newFiles)
+		}); err != nil || stored {
+			return r, err
+		}
+	}
+}
+
+func (s *Scrubber) storeReading(tx *store.Tx, r *reading, newFiles bool) error {
+	if r.due {
+		tx.Hint(func() { poke(s.work) })
+	}
+	if err := putReading(tx, r); err != nil || !newFiles {
+		return err
+	}
+	return putReadFiles(tx, r)
+}
+
+// noteStats notes how the files are before a scrub reads any of them.
+func (c *record) noteStats(root *beneath.Root) {
+	c.files = slices.Clone(c.files)
+	for i := range c.files {
+		f := &c.files[i]
+		f.Began = fileStat{Size: void}
+		if st, err := root.Lstat(f.Disk); err == nil {
+			f.Began = statOf(st)
+		}
+	}
+}
+
+// readFiles gives the files as they were when the scrub began; false for one that an earlier version began.
+func (c *record) readFiles() (files []readFile, known bool) {
+	for _, f := range c.files {
+		if f.Size == 0 {
+			continue
+		}
+		if f.Began == (fileStat{}) {
+			return nil, false
+		}
+		files = append(files, readFile{f.Path, f.Disk, f.Began})
+	}
+	return files, true
+}

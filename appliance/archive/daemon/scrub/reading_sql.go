@@ -1,0 +1,90 @@
+package scrub
+
+import (
+	"encoding/json"
+	"time"
+
+	"signalbox/appliance/archive/backend/hashcache"
+	"signalbox/store"
+)
+
+// selectReading reads a reading without its files; its version is 0 if there is none.
+func selectReading(tx store.Reader, id string) (*reading, error) {
+	r := &reading{id: id}
+	var text string
+	ok, err := store.Found(tx.QueryRow(`SELECT version, state, due, missing_at FROM readings WHERE resource_id = ?`, id).
+		Scan(&r.version, &text, &r.due, &r.missingAt))
+	if !ok {
+		return r, err
+	}
+	return r, store.FromJSON(text, &r.readingState)
+}
+
+func selectReadFiles(tx store.Reader, id string) ([]readFile, error) {
+	return store.All(tx, func(row *store.Row) (f readFile, err error) {
+		err = row.Scan(&f.path, &f.disk, &f.Size, &f.Mtime, &f.Inode, &f.Ctime)
+		return f, err
+	}, `SELECT path, disk, size, mtime_ns, inode, ctime_ns FROM read_files WHERE resource_id = ? ORDER BY path`, id)
+}
+
+// selectExpected returns the copies that a listing should have, with the versions of their readings. One that was
+// missing is back if a scrub was queued for it.
+func selectExpected(tx store.Reader) (map[string]int64, error) {
+	all := map[string]int64{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var id string
+		var version int64
+		err := row.Scan(&id, &version)
+		all[id] = version
+		return err
+	}, `SELECT resource_id, version FROM readings WHERE missing_at IS NULL OR state ->> 'queued' IS NOT NULL
+		UNION ALL SELECT resource_id, 0 FROM copies WHERE resource_id NOT IN (SELECT resource_id FROM readings)`)
+}
+
+func selectDueReadings(tx store.Reader, limit int) ([]string, error) {
+	return store.Column[string](tx, `SELECT resource_id FROM readings WHERE due = 1 LIMIT ?`, limit)
+}
+
+// takeDue clears the mark for a scrub, and reports whether it was set.
+func takeDue(tx *store.Tx, id string) (bool, error) {
+	res, err := tx.Exec(`UPDATE readings SET due = 0, version = version + 1 WHERE resource_id = ? AND due = 1`, id)
+	return err == nil && res.RowsAffected() == 1, err
+}
+
+func putReading(tx *store.Tx, r *reading) error {
+	text, err := json.Marshal(r.readingState)
+	if err == nil {
+		_, err = tx.Exec(`INSERT INTO readings (resource_id, version, state, due, missing_at) VALUES (?1, 1, ?2, ?3, ?4)
+			ON CONFLICT DO UPDATE SET version = version + 1, state = ?2, due = ?3, missing_at = ?4`, r.id, string(text), r.due, r.missingAt)
+	}
+	return err
+}
+
+func putReadFiles(tx *store.Tx, r *reading) error {
+	_, err := tx.Exec(`DELETE FROM read_files WHERE resource_id = ?`, r.id)
+	for _, f := range r.files {
+		if err == nil {
+			_, err = tx.Exec(`INSERT INTO read_files (resource_id, path, disk, size, mtime_ns, inode, ctime_ns) VALUES (?, ?, ?, ?, ?, ?, ?)`,
+				r.id, f.path, f.disk, f.Size, f.Mtime, f.Inode, f.Ctime)
+		}
+	}
+	return err
+}
+
+func deleteMissing(tx *store.Tx, before time.Time) error {
+	_, err := tx.Exec(`DELETE FROM readings WHERE missing_at < ?`, before)
+	return err
+}
+
+// moveCtime gives a new ctime to the files that were read in exactly that state.
+func moveCtime(tx *store.Tx, k hashcache.Key, ctime int64) error {
+	_, err := tx.Exec(`UPDATE read_files SET ctime_ns = ? WHERE inode = ? AND size = ? AND mtime_ns = ? AND ctime_ns = ?`,
+		ctime, int64(k.Inode), k.Size, k.MtimeNS, k.CtimeNS)
+	return err
+}
+
+// setCtime gives the key's ctime to the files that were read with its inode, size and mtime.
+func setCtime(tx *store.Tx, k hashcache.Key) error {
+	_, err := tx.Exec(`UPDATE read_files SET ctime_ns = ? WHERE inode = ? AND size = ? AND mtime_ns = ?`, k.CtimeNS, int64(k.Inode), k.Size, k.MtimeNS)
+	return err
+}
