@@ -10,6 +10,7 @@ import (
 
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/torrenthttp/clienttest"
 )
 
@@ -98,8 +99,19 @@ func TestPolicyDoesNotBelieveAClient(t *testing.T) {
 		t.Fatal("the source is given up")
 	}
 
-	noError(t, os.Rename(away, file))
-	r.state(third, "pack")
+	// A file that was seen missing counts again once it was read.
+	bringBack := func() {
+		noError(t, os.Rename(away, file))
+		c := r.content("pack", "listed", func(shape.Content) bool { return true })
+		r.Do("POST", "/copies/"+c.Key+"/scrub", map[string]any{"daemon": third.ID}, 202, nil)
+		r.content("pack", "read again", func(c shape.Content) bool {
+			r.state(third, "pack")
+			return slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Daemon == "third" && x.Complete && x.ReadAt != nil })
+		})
+	}
+	r.Do("POST", path+"/disable", map[string]any{}, 200, nil) // or it would adopt that copy, and rest the eviction on it
+	bringBack()
+	r.Do("POST", path+"/enable", map[string]any{"revision": 1}, 200, nil)
 	var jobs struct{ Items []archiveJob }
 	r.Eventually("the eviction", func() bool {
 		r.Do("POST", path+"/retry", map[string]any{}, 200, nil)
@@ -119,6 +131,6 @@ func TestPolicyDoesNotBelieveAClient(t *testing.T) {
 	if len(trash(t, from.machine)) == 0 {
 		t.Fatal("the trash is empty")
 	}
-	noError(t, os.Rename(away, file))
+	bringBack()
 	r.hurry(id, "completed")
 }

@@ -42,8 +42,10 @@ func (s *Scrubber) scrub(ctx, reading context.Context, c *record) error {
 	case errors.Is(err, errReplaced):
 		return nil
 	case err == nil:
-		p.conclude()
-		err = p.save(ended)
+		if err = p.noteFindings(); err == nil {
+			p.conclude()
+			err = p.save(ended)
+		}
 	case reading.Err() != nil:
 		err = p.save(paused)
 	case errors.Is(err, errGone):
@@ -228,6 +230,21 @@ func (p *pass) noteReading() bool {
 		return p.storeReading(tx, r, true)
 	}
 	return d.state != changed
+}
+
+// noteFindings keeps files in which the scrub has found a fault from being queued again as they are.
+func (p *pass) noteFindings() error {
+	files, known := p.readFiles()
+	if !p.Place.Spoilt || !known || p.compare(p.Root, files).state != asRead {
+		return nil
+	}
+	_, err := p.revise(p.storing, p.id, func(r *reading) (bool, error) {
+		if d := p.compare(r.Root, r.files); d.state != asRead {
+			r.Queued, r.due = d.digest, false
+		}
+		return false, nil
+	})
+	return err
 }
 
 // outcome is how a run has ended.

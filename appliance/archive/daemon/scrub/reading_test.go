@@ -100,6 +100,7 @@ func TestARottenCopyIsNotReadOverAndOver(t *testing.T) {
 		r.flip("films/a", 0, 0)
 		r.link("films/a")
 		r.reads.Store(0)
+		r.scrubbed(id, "films/a ROTTEN")
 		for range 3 {
 			r.lists(touched, "films/a")
 			if got := r.after(day, id); got.RottenCount != 1 || r.reads.Load() != 4 {
