@@ -39,6 +39,7 @@ type holding string
 
 const (
 	inClients      holding = "in clients"
+	inRealClients  holding = "in real clients"
 	toADirectory   holding = "from a client to a directory"
 	withoutTorrent holding = "without a torrent"
 )
@@ -49,6 +50,13 @@ func twoDisks(t *testing.T, kind holding, prepare ...func(*holder)) *safeRig {
 	switch kind {
 	case inClients:
 		r.from, r.to = r.mocked("from", "transmission 4.0.6"), r.mocked("to", "qbittorrent 5.0.4")
+	case inRealClients:
+		installed := func(kind string) func(*machine) *clienttest.Program {
+			return func(m *machine) *clienttest.Program {
+				return clienttest.Real(t, kind, clienttest.Options{Downloads: m.Path("content", "")})
+			}
+		}
+		r.from, r.to = r.holder("from", installed(clienttest.Transmission)), r.holder("to", installed(clienttest.QBittorrent))
 	case toADirectory:
 		r.from, r.to = r.mocked("from", "transmission 4.0.6"), r.holder("to", nil)
 	default:
@@ -161,9 +169,11 @@ func (r *safeRig) removeTorrent(h *holder) {
 	})
 }
 
-func TestOverwrittenTorrentsAreNotSafe(t *testing.T) {
+func TestOverwrittenTorrentsAreNotSafe(t *testing.T) { overwrittenTorrents(t, inClients) }
+
+func overwrittenTorrents(t *testing.T, kind holding) {
 	t.Parallel()
-	r := newSafeRig(t, inClients)
+	r := newSafeRig(t, kind)
 	r.overwrite(r.from)
 	r.is("unproven [changed ]", "pack/c", "from")
 	r.overwrite(r.to)
@@ -176,12 +186,15 @@ func TestOverwrittenTorrentsAreNotSafe(t *testing.T) {
 	})
 }
 
-func TestATorrentThatIsAddedAgainIsNotSafe(t *testing.T) {
+func TestATorrentThatIsAddedAgainIsNotSafe(t *testing.T) { torrentAddedAgain(t, inClients) }
+
+func torrentAddedAgain(t *testing.T, kind holding) {
 	t.Parallel()
 	for _, seenMissing := range []bool{false, true} {
 		t.Run(fmt.Sprint("seen missing ", seenMissing), func(t *testing.T) {
 			t.Parallel()
-			r := newSafeRig(t, inClients)
+			r := newSafeRig(t, kind)
+			was, _ := r.to.program.Torrent(t, r.pack.hash)
 			if r.removeTorrent(r.to); seenMissing {
 				r.is("single []")
 			} else {
@@ -190,7 +203,7 @@ func TestATorrentThatIsAddedAgainIsNotSafe(t *testing.T) {
 					r.to.Put("content", "pack/"+e.Path, make([]byte, len(e.Data)))
 				}
 			}
-			r.to.program.Do(t, "torrents/add", map[string]any{"savepath": "/downloads", "skip_checking": "true",
+			r.to.program.Do(t, "torrents/add", map[string]any{"savepath": was.Dir, "skip_checking": "true",
 				"torrents": clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: "pack"}, r.pack.entries)})
 			r.becomes("unread [ changed]")
 			if r.scrubsBegin(); seenMissing {
