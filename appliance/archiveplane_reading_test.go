@@ -11,6 +11,7 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
+	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/config"
@@ -169,6 +170,13 @@ func (r *safeRig) removeTorrent(h *holder) {
 	})
 }
 
+// addUnchecked has a qBittorrent take the torrent as complete, and waits until it does.
+func (r *safeRig) addUnchecked(h *holder, dir string) {
+	h.program.Do(r.t, "torrents/add", map[string]any{"savepath": dir, "skip_checking": "true",
+		"torrents": clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: "pack"}, r.pack.entries)})
+	h.program.Await(r.t, r.pack.hash, func(t torrents.Torrent) bool { return t.Complete && t.Activity != torrents.Checking })
+}
+
 func TestOverwrittenTorrentsAreNotSafe(t *testing.T) { overwrittenTorrents(t, inClients) }
 
 func overwrittenTorrents(t *testing.T, kind holding) {
@@ -203,8 +211,7 @@ func torrentAddedAgain(t *testing.T, kind holding) {
 					r.to.Put("content", "pack/"+e.Path, make([]byte, len(e.Data)))
 				}
 			}
-			r.to.program.Do(t, "torrents/add", map[string]any{"savepath": was.Dir, "skip_checking": "true",
-				"torrents": clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: "pack"}, r.pack.entries)})
+			r.addUnchecked(r.to, was.Dir)
 			r.becomes("unread [ changed]")
 			if r.scrubsBegin(); seenMissing {
 				r.becomes("safe [ ]")
@@ -249,6 +256,17 @@ func TestAFileThatItsClientRenamesRaisesNoAlarm(t *testing.T) {
 	r.is("safe [ touched]")
 	r.scrubsBegin()
 	r.becomes("safe [ ]")
+}
+
+func TestATorrentThatIsAddedAgainElsewhereIsNotSafe(t *testing.T) {
+	t.Parallel()
+	r := newSafeRig(t, inClients)
+	r.removeTorrent(r.to)
+	for _, e := range r.pack.entries { // the files that were read stay where they are
+		r.to.Put("content", "elsewhere/pack/"+e.Path, make([]byte, len(e.Data)))
+	}
+	r.addUnchecked(r.to, "/downloads/elsewhere")
+	r.becomes("unread [ changed]")
 }
 
 func TestOverwrittenDirectoriesAreNotSafe(t *testing.T) {

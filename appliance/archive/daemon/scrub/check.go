@@ -166,11 +166,17 @@ func (s *Scrubber) checkedLately(r *reading, m *pb.ResourceSummary) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at, checked := s.checked[r.id]
-	return checked && s.o.Clock.Elapsed()-at < checkedFor && r.Listed == listedAs(m) && (r.State == asRead && whole(m) || r.State == changed && r.Queued != "")
+	return checked && s.o.Clock.Elapsed()-at < checkedFor && !r.relocated(m) &&
+		(r.State == asRead && whole(m) || r.State == changed && r.Queued != "")
 }
 
-func listedAs(m *pb.ResourceSummary) string {
-	return fmt.Sprint(m.GetContentRootId(), "/", m.GetRelativeDir(), " ", m.GetAddedAt().GetSeconds())
+// relocated reports a copy that the backend has in another place now, or was given again.
+func (r *reading) relocated(m *pb.ResourceSummary) bool {
+	return r.Root != m.GetContentRootId() || r.Dir != m.GetRelativeDir() || r.Added != 0 && r.Added != m.GetAddedAt().GetSeconds()
+}
+
+func (r *reading) located(m *pb.ResourceSummary) {
+	r.Root, r.Dir, r.Added = m.GetContentRootId(), m.GetRelativeDir(), m.GetAddedAt().GetSeconds()
 }
 
 // whole reports a copy that has all that is selected of it. One that lacks something is not read before that is back.
@@ -188,12 +194,10 @@ func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, 
 			return false, nil
 		}
 		d := s.compare(r.Root, r.files)
-		if !isTorrent {
-			r.Listed = listedAs(m)
-		} else if d.lost || r.Listed != listedAs(m) {
-			if newFiles, err = s.locate(ctx, r, m, &d); err != nil {
-				return false, err
-			}
+		if !isTorrent || !d.lost && !r.relocated(m) {
+			r.located(m)
+		} else if newFiles, err = s.locate(ctx, r, m, &d); err != nil {
+			return false, err
 		}
 		for _, i := range d.changed {
 			r.files[i].Size, newFiles = void, true
@@ -224,7 +228,7 @@ func (s *Scrubber) locate(ctx context.Context, r *reading, m *pb.ResourceSummary
 		return false, err
 	}
 	if err != nil || tree.Location.RootID == "" {
-		if r.Listed != "" && r.Listed != listedAs(m) { // the files that were compared may not be the copy's any more
+		if r.relocated(m) { // the files that were compared may not be the copy's any more
 			*d = difference{state: max(touched, r.State), digest: unlocated}
 		}
 		return false, nil
@@ -241,7 +245,8 @@ func (s *Scrubber) locate(ctx context.Context, r *reading, m *pb.ResourceSummary
 	if moved || r.Root != tree.Location.RootID {
 		*d = s.compare(tree.Location.RootID, r.files)
 	}
-	r.Root, r.Listed = tree.Location.RootID, listedAs(m)
+	r.located(m)
+	r.Root = tree.Location.RootID // it may have moved again since the listing
 	return moved, nil
 }
 

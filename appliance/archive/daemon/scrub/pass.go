@@ -226,7 +226,7 @@ func (p *pass) noteReading() bool {
 			return err
 		}
 		r.files = files
-		r.renew(p.Root, !p.Partial, d)
+		r.renew(backend.Location{RootID: p.Root, Dir: p.Dir}, !p.Partial, d)
 		return p.storeReading(tx, r, true)
 	}
 	return d.state != changed

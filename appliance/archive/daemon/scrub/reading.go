@@ -42,8 +42,9 @@ type readingState struct {
 	SettledID uint64 `json:"settled,omitempty"`
 	// Queued is the digest of the files' state for which a scrub was queued, so that one state is not read over and over.
 	Queued string `json:"queued,omitempty"`
-	// Listed is where the backend had the copy, and since when, as the files were last located.
-	Listed string `json:"listed,omitempty"`
+	// Dir is the directory below Root that the backend had the copy in, and Added since when, in Unix seconds; 0: not listed yet.
+	Dir   string `json:"dir,omitempty"`
+	Added int64  `json:"added,omitempty"`
 	// Tree and Entries are the identity and file count of a plain tree as it was listed with these files.
 	Tree    string `json:"tree,omitempty"`
 	Entries uint32 `json:"entries,omitempty"`
@@ -82,11 +83,9 @@ func (r *reading) become(state pb.ReadState, path string) {
 }
 
 // renew notes a new reading of the files, and how they differ already.
-func (r *reading) renew(root string, whole bool, d difference) {
-	if r.Root != root {
-		r.Listed = ""
-	}
-	r.Root, r.Whole, r.missingAt, r.Tree, r.Queued, r.due = root, whole, time.Time{}, "", "", false
+func (r *reading) renew(at backend.Location, whole bool, d difference) {
+	r.Root, r.Dir = at.RootID, at.Dir
+	r.Whole, r.missingAt, r.Tree, r.Queued, r.due = whole, time.Time{}, "", "", false
 	if r.become(d.state, d.path); d.state != asRead {
 		r.Queued, r.due = d.digest, true
 	}
@@ -149,7 +148,7 @@ func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read m
 			}
 			r.files = append(r.files, readFile{e.GetPath(), tree.Files.DiskPath(i), was})
 		}
-		r.renew(tree.Location.RootID, whole, s.compare(tree.Location.RootID, r.files))
+		r.renew(tree.Location, whole, s.compare(tree.Location.RootID, r.files))
 		return true, nil
 	})
 	return err

@@ -33,6 +33,7 @@ type state struct {
 	Tree     string             `json:"tree,omitempty"`
 	Name     string             `json:"name,omitempty"`
 	Root     string             `json:"root,omitempty"`
+	Dir      string             `json:"dir,omitempty"`
 	Bytes    int64              `json:"bytes,omitempty"`
 	Partial  bool               `json:"partial,omitempty"` // the files are not all of the torrent's
 	ReadAt   time.Time          `json:"read_at,omitzero"`
@@ -140,6 +141,7 @@ func (s *Scrubber) Committed(ctx context.Context, tree *backend.Tree, proven fun
 func (c *record) follow(root *beneath.Root, tree *backend.Tree, proven func(i int) (string, bool)) (unread int, err error) {
 	id := tree.Header.GetResource().GetIdentity()
 	c.V1, c.V2, c.Name, c.Root, c.Partial = id.GetInfohashV1(), id.GetInfohashV2(), id.GetDisplayName(), tree.Location.RootID, false
+	c.Dir = tree.Location.Dir
 	before := make(map[string]file, len(c.files))
 	for _, f := range c.files {
 		before[f.Path] = f
