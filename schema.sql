@@ -261,6 +261,7 @@ CREATE TABLE commands (
   timeout_seconds INTEGER CHECK (timeout_seconds > 0), -- NULL: agent.command_timeout
   task_finished_at INTEGER, -- of a retry: its task's finished_at when it was issued, which tells that failure from the next
   succeeded_late  INTEGER NOT NULL DEFAULT 0 CHECK (succeeded_late IN (0, 1)), -- the agent reported success after a timeout or cancel
+  on_hold         INTEGER NOT NULL DEFAULT 0, -- it was open at a restore, and nobody has chosen to run it
   CHECK ((status IN ('completed', 'failed', 'timeout', 'cancelled')) = (completed_at IS NOT NULL)),
   CHECK (status <> 'dispatched' OR dispatched_at IS NOT NULL)
 ) STRICT;
@@ -867,7 +868,8 @@ CREATE TABLE archive_jobs (
   ended_at          INTEGER,
   restore           INTEGER NOT NULL DEFAULT 0 CHECK (restore IN (0, 1, 2)), -- EVICT: 1 a person wants the content back, 2 it is back
   intent            INTEGER NOT NULL DEFAULT 0 CHECK (intent IN (0, 1, 2)), -- 1 stopped: it deletes nothing at the source, 2 resumed after that
-  evict_job_no      INTEGER REFERENCES archive_jobs (job_no) -- the evict that a move went on with
+  evict_job_no      INTEGER REFERENCES archive_jobs (job_no), -- the evict that a move went on with
+  held_at           INTEGER                 -- EVICT: it was open at a restore of the database then; see job.SQLOnHold
 ) STRICT;
 
 CREATE INDEX archive_jobs_open ON archive_jobs (state, job_no) WHERE state < 90;
@@ -1238,8 +1240,21 @@ CREATE TABLE archive_policies (
   unmet_why   TEXT    NOT NULL DEFAULT '',  -- of the first of them
   unmet_since INTEGER,
   told_at     INTEGER,                      -- when people were last told of that
-  updated_at  INTEGER NOT NULL
+  updated_at  INTEGER NOT NULL,
+  restored_at INTEGER                       -- of a restore of the database, until the source has listed its content since
 ) STRICT;
+
+-- Evictions that a policy found due after a restore of the database.
+CREATE TABLE archive_held_evictions (
+  id         BLOB    PRIMARY KEY NOT NULL CHECK (length(id) = 16),
+  batch_no   INTEGER NOT NULL REFERENCES archive_policies (batch_no) ON DELETE CASCADE,
+  content    TEXT    NOT NULL,
+  name       TEXT    NOT NULL,
+  state      TEXT    NOT NULL CHECK (state IN ('held', 'approved', 'skipped')),
+  changed_at INTEGER NOT NULL,
+  UNIQUE (content, batch_no)
+) STRICT;
+CREATE INDEX archive_held_evictions_open ON archive_held_evictions (batch_no, name) WHERE state = 'held';
 
 -- Content that a policy goes on keeping although a policy has given up its source.
 CREATE TABLE archive_given_up (
@@ -1350,8 +1365,11 @@ CREATE TABLE pending_fires (
   scheduled_for   INTEGER NOT NULL,
   enqueued_at     INTEGER NOT NULL,
   expires_at      INTEGER NOT NULL,
-  held            INTEGER NOT NULL DEFAULT 0 CHECK (held IN (0, 1)) -- it only waits for agents to come back after a start
+  held            INTEGER NOT NULL DEFAULT 0 CHECK (held IN (0, 1)), -- it only waits for agents to come back after a start
+  on_hold         INTEGER NOT NULL DEFAULT 0, -- it was due at a restore, and waits for a person
+  approved        INTEGER NOT NULL DEFAULT 0  -- a person chose to run it: catch_up does not apply
 ) STRICT;
+CREATE INDEX pending_fires_on_hold ON pending_fires (scheduled_for) WHERE on_hold = 1;
 CREATE INDEX pending_fires_held ON pending_fires (project_no, engine, enqueued_at) WHERE held = 1;
 CREATE INDEX pending_fires_replay ON pending_fires (project_no, engine, scheduled_for);
 CREATE INDEX pending_fires_expiry ON pending_fires (expires_at);
@@ -1535,6 +1553,7 @@ CREATE TABLE automation_runs (
   due_at     INTEGER,                       -- when it is looked at next
   acted_at   INTEGER,
   ended_at   INTEGER,
+  on_hold    INTEGER NOT NULL DEFAULT 0,    -- it was due at a restore, and nobody has chosen to run it
   CHECK ((state IN ('waiting', 'acting')) = (due_at IS NOT NULL)),
   CHECK ((due_at IS NULL) = (ended_at IS NOT NULL))
 ) STRICT;

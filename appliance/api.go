@@ -57,6 +57,7 @@ func apiServices(b *base, s *services) api.Services {
 		Audit:         b.auditLog.Bind(b.db),
 		System:        system{b, s},
 		Attention:     newAttention(b, s),
+		Held:          s.held,
 		Upkeep:        b.db,
 		Backups:       s.backups.directory,
 		Drill:         s.backups.verify,
@@ -102,6 +103,7 @@ func newAttention(b *base, s *services) *attention.Service {
 		Probes:        s.notifications.probes,
 		Notices:       s.doctor.noticed,
 		Connections:   s.rooms.connections,
+		Held:          s.held,
 	}
 	if b.cfg.Archive.Enabled {
 		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs, Copies: s.archive.copies,

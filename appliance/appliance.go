@@ -31,6 +31,8 @@ type Options struct {
 	Clock    clock.Clock    // nil: the system's
 	Getenv   func(string) string
 	Hooks    store.Hooks // failpoints of tests
+	// Restored says that the whole data directory was put back, which leaves no trace to notice.
+	Restored bool
 	// CheapHashes is for tests that sign people in and are about something else.
 	CheapHashes bool
 	// WriteTimeout is for tests that wait for it; see transport.Front.

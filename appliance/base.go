@@ -44,6 +44,7 @@ type base struct {
 	notices   *doctor.Notices
 	swallowed *prometheus.CounterVec
 
+	restored     bool          // see Options
 	cheapHashes  bool          // see Options
 	writeTimeout time.Duration // see Options
 
@@ -64,6 +65,7 @@ func newBase(o Options) *base {
 		registry:  prometheus.NewRegistry(),
 		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that their caller was not told of.", "module", "site"),
 
+		restored:     o.Restored,
 		cheapHashes:  o.CheapHashes,
 		writeTimeout: o.WriteTimeout,
 	}

@@ -19,7 +19,7 @@ type arrow struct{ from, not, except string }
 
 const (
 	ground  = "./appliance/fault ./appliance/rawjson ./appliance/clock ./appliance/wake ./appliance/optional"
-	domains = "./appliance/agent/... ./appliance/room/... ./appliance/archive/... ./appliance/notify/... ./appliance/attention ./appliance/maker ./appliance/doctor ./appliance/account ./appliance/audit ./appliance/right"
+	domains = "./appliance/agent/... ./appliance/room/... ./appliance/archive/... ./appliance/notify/... ./appliance/attention ./appliance/maker ./appliance/held ./appliance/doctor ./appliance/account ./appliance/audit ./appliance/right"
 	// outerWorld is what no domain knows: drivers, sockets, logs and the command line.
 	outerWorld = "./transport/... ./commands/... modernc.org/... net/http/... github.com/gorilla/... github.com/rs/... github.com/spf13/..."
 )

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/account"
+	"signalbox/appliance/held"
 	"signalbox/transport"
 	"signalbox/transport/api"
 )
@@ -20,6 +21,7 @@ func planes() []builder {
 		buildRooms, // gives a restored database its new epoch, so whoever reads the epoch comes later
 		buildAccounts,
 		buildArchive,
+		buildHeld,
 		buildBackups,
 		buildDoctor,
 		buildAPI,
@@ -38,6 +40,7 @@ type services struct {
 	rooms         *rooms
 	accounts      *account.Service
 	archive       *archiveControl
+	held          *held.Service
 	backups       *backups
 	doctor        *examiner
 	api           *api.API

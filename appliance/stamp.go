@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/held"
 	"signalbox/appliance/room/feed"
 	"signalbox/store"
 )
@@ -25,8 +26,8 @@ type stampContent struct {
 	Count    int64  `json:"starts"`
 }
 
-// noticeRestore notices a database that was restored and gives it a new epoch, and room agents new numbers. It must
-// end before anybody reads the epoch.
+// noticeRestore notices a database that was restored and gives it a new epoch, and room agents new numbers; buildHeld then
+// holds what came due. It must end before anybody reads the epoch.
 //
 // The order makes a crash anywhere harmless: the decision to recover is durable before the first step, the count
 // is raised when all is done, and the file is written last. A crash before that may have the next start do it
@@ -45,8 +46,14 @@ func (p *rooms) noticeRestore(ctx context.Context, f *feed.Feed) error {
 		return fmt.Errorf("stamp of the database: %w", err)
 	}
 	why := restoredBecause(p.db.Epoch(), inside, beside)
+	if p.restored {
+		why = "the server was started with --restored"
+	}
 	if why != "" {
 		p.log.Warn().Str("because", why).Msg("the database was restored: whoever resumes from a cursor is told of a gap")
+		if err := p.db.Update(ctx, "note restore", held.NoteRestore); err != nil {
+			return err
+		}
 		if err := p.db.NewEpoch(ctx); err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ import (
 )
 
 // serveAgain runs `serve` on a directory that has been served before, where no welcome tells that it is ready.
-func serveAgain(t *testing.T, data string) {
+func serveAgain(t *testing.T, data string, flags ...string) {
 	t.Helper()
 	schema, err := os.ReadFile("../schema.sql")
 	if err != nil {
@@ -36,7 +36,7 @@ func serveAgain(t *testing.T, data string) {
 	go func() {
 		opts := newOptions(Stdio{In: strings.NewReader(""), Out: io.Discard, Err: &talk,
 			Env: []string{"SIGNALBOX_DATA_DIR=" + data, "NOTIFY_SOCKET=" + address}}, Assets{Schema: string(schema), Version: "1.2.3"})
-		done <- opts.execute(ctx, []string{"serve", "--listen", "127.0.0.1:0", "--log-level", "warn"})
+		done <- opts.execute(ctx, append([]string{"serve", "--listen", "127.0.0.1:0", "--log-level", "warn"}, flags...))
 	}()
 	t.Cleanup(func() {
 		cancel()

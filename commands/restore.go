@@ -36,11 +36,15 @@ The present database is kept beside the new one as signalbox.db.before-restore-<
 it. A crash at any moment leaves the one or the other in place. Whatever was acknowledged after the backup is gone from
 the new one. That includes revocations: revoke again the keys and agents, and disable again the people, that you shut out since.
 
+What came due after the backup may have run already: scheduled runs, open commands, retries, evictions and purges. It is
+listed, and the server holds it until you run or skip it with ` + "`signalbox held`" + `.
+
 Run it as the user of the server. The master secret is not in a backup: it must be in /etc/signalbox/secret.key for
 the packaged service, and otherwise in secret.key in the data directory, unless it is configured.
 
 With --before-upgrade in the place of FILE, it goes back to the snapshot from before the last upgrade. It first says what
-that loses, also while the server runs. Start the old version afterwards.`,
+that loses, also while the server runs. Start the old version afterwards. If that version cannot hold work, the command
+skips what it can instead, and says what it cannot.`,
 		Example: `  signalbox restore /var/backups/signalbox.db --yes
   signalbox restore signalbox.db --data-dir /var/lib/signalbox --yes --json
   signalbox restore --before-upgrade`,
@@ -75,8 +79,15 @@ that loses, also while the server runs. Start the old version afterwards.`,
 			if err != nil {
 				return inUse(err, "stop the server first; nothing was changed")
 			}
-			if err := opts.showRestored(r); err != nil {
+			due := opts.forecast(cmd.Context(), r.Path, opts.now())
+			if err := opts.showRestored(r, due.field()); err != nil {
 				return err
+			}
+			if err := opts.sayHeld(due); err != nil {
+				return err
+			}
+			if len(due.Due) > 0 && !due.CanHold {
+				opts.out.say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
 			}
 			opts.sayAfterRestore(u)
 			return opts.restoreAttachments(cmd.Context(), u, args[0])

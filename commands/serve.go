@@ -19,7 +19,10 @@ import (
 )
 
 func newServeCommand(opts *options) *cobra.Command {
-	var settings settingFlags
+	var (
+		settings settingFlags
+		restored bool
+	)
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run the server",
@@ -30,18 +33,22 @@ Without any configuration it listens on loopback and keeps everything in the dat
 the first admin API key (admin.key), the admin socket, and, while it is ready, addresses.json.
 
 The first start of a new version may migrate the database. It takes a snapshot first, logs its progress every 5 s, and may
-be killed at any moment.`,
+be killed at any moment.
+
+After a restore, work that may have run since the backup is held: see ` + "`signalbox held`" + `. The server notices a restored
+database by itself. It cannot notice a snapshot of the whole directory or machine: start it once with --restored.`,
 		Example: `  signalbox serve
   signalbox serve --config /etc/signalbox/signalbox.toml
   signalbox serve --data-dir /var/lib/signalbox --listen 127.0.0.1:7800 --log-level debug`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runServe(cmd.Context(), opts, &settings) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runServe(cmd.Context(), opts, &settings, restored) },
 	}
 	settings.add(cmd)
+	cmd.Flags().BoolVar(&restored, "restored", false, "the whole data directory was put back from a snapshot: hold what may have run since")
 	return cmd
 }
 
-func runServe(ctx context.Context, opts *options, settings *settingFlags) error {
+func runServe(ctx context.Context, opts *options, settings *settingFlags, restored bool) error {
 	cfg, _, warnings, err := opts.loadConfig(settings)
 	if err != nil {
 		return &usageError{err: err}
@@ -55,7 +62,7 @@ func runServe(ctx context.Context, opts *options, settings *settingFlags) error 
 	started := putOffCollection()
 	defer started()
 	a, err := appliance.New(ctx, appliance.Options{Config: cfg, Schema: opts.assets.Schema, Version: version, Log: log,
-		LogLevel: level, Getenv: opts.stdio.env})
+		LogLevel: level, Getenv: opts.stdio.env, Restored: restored})
 	switch {
 	case store.InUse(err): // the key that may be there now is the other process's to tell of
 		return explainStart(err, cfg)

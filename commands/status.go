@@ -18,8 +18,9 @@ func newStatusCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show how the server is doing; exit code 8 when it is degraded",
-		Long: `Show how the server is doing, and what needs a person: data at risk, held jobs, failing tasks, waiting fires and
-commands, and whatever is offline. These leave the exit code at 0; it is 8 when the server itself is degraded.`,
+		Long: `Show how the server is doing, and what needs a person: data at risk, held jobs, work held after a restore, failing
+tasks, waiting fires and commands, and whatever is offline. These leave the exit code at 0; it is 8 when
+the server itself is degraded.`,
 		Example: `  signalbox status
   signalbox status --server https://signalbox.example.com --api-key-file admin.key --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -31,10 +32,15 @@ commands, and whatever is offline. These leave the exit code at 0; it is 8 when 
 			if err := c.get(cmd.Context(), "/status", nil, &s); err != nil {
 				return err
 			}
-			if opts.json {
+			first, err := heldOfStatus(cmd.Context(), c, s.V)
+			switch {
+			case err != nil:
+			case opts.json && first.Total > 0:
+				err = opts.out.document(field{"status", s}, field{"held", first})
+			case opts.json:
 				err = opts.out.object("status", s)
-			} else {
-				err = opts.showStatus(s.V)
+			default:
+				err = errors.Join(opts.showStatus(s.V), opts.showStatusHeld(first))
 			}
 			if err != nil {
 				return err

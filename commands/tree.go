@@ -51,6 +51,7 @@ var topCommands = map[string]func(*options) *cobra.Command{
 	"manifest":      newManifestCommand,
 	"backup":        newBackupCommand,
 	"restore":       newRestoreCommand,
+	"held":          newHeldCommand,
 	"upgrade":       newUpgradeCommand,
 	"db":            newDBCommand,
 	"bench":         newBenchCommand,

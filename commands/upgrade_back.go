@@ -55,6 +55,10 @@ func (o *options) restoreBeforeUpgrade(ctx context.Context, database string, con
 		o.out.say("Left out, because the old version refuses to start with them: %s. Stop the program that made them, such as Litestream.",
 			oneLine(strings.Join(w.Drops, ", ")))
 	}
+	due, err := o.prepareRollback(ctx, w)
+	if err != nil {
+		return err
+	}
 	if err := w.Busy(); err != nil {
 		return inUse(err, "stop the server first; nothing was changed")
 	}
@@ -66,7 +70,7 @@ func (o *options) restoreBeforeUpgrade(ctx context.Context, database string, con
 		return err
 	}
 	if err := o.showRestored(r, field{"before_upgrade", wayBackResult{Snapshot: w.Snapshot.Path,
-		LostSince: shape.Time(w.Snapshot.Taken), Lost: lost, Dropped: nonNil(w.Drops)}}); err != nil {
+		LostSince: shape.Time(w.Snapshot.Taken), Lost: lost, Dropped: nonNil(w.Drops)}}, due.field()); err != nil {
 		return err
 	}
 	o.out.say("install the version that ran before the upgrade, run its `config check`, and start it; a newer one would upgrade again")

@@ -59,6 +59,15 @@ func openVisit(ctx context.Context, path string) (*visit, error) {
 	return v, nil
 }
 
+// ReadCopy lets fn read a database that nobody writes to, of any version.
+func ReadCopy(ctx context.Context, path string, fn func(Reader) error) error {
+	v, err := openVisit(ctx, path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(fileLane{v.conn}.View(ctx, fn), v.close())
+}
+
 func hasLog(path string) bool {
 	_, err := os.Lstat(path + "-wal")
 	return !errors.Is(err, fs.ErrNotExist)

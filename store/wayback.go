@@ -26,6 +26,8 @@ type WayBack struct {
 	// Drops are the tables, indexes, triggers and views of others that the snapshot's program refuses, as "table name".
 	// Take leaves them out; the snapshot keeps them.
 	Drops []string
+	// Adapt are statements that Take runs on its copy of the snapshot. The caller may set them.
+	Adapt []string
 
 	path string
 	lock *fileLock
@@ -174,7 +176,7 @@ func (w *WayBack) Take(ctx context.Context, now time.Time) (Restored, error) {
 		kind, name, _ := strings.Cut(object, " ")
 		drops = append(drops, "DROP "+kind+" IF EXISTS "+quoteName(name))
 	}
-	return restoreLocked(ctx, w.Snapshot.Path, w.path, now, drops)
+	return restoreLocked(ctx, w.Snapshot.Path, w.path, now, append(drops, w.Adapt...))
 }
 
 // Close gives the lock back.

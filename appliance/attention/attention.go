@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/clock"
 	"signalbox/appliance/doctor"
+	"signalbox/appliance/held"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
@@ -53,6 +54,7 @@ const (
 	ChannelFailing notify.Trigger = "channel_failing"
 	DaemonPaused   notify.Trigger = "daemon_paused"
 	SetupFault     notify.Trigger = "setup_fault"
+	WorkHeld       notify.Trigger = "work_held"
 )
 
 // Concern is one cause that needs a person.
@@ -84,6 +86,7 @@ type Sources struct {
 	Probes        []notify.Probe
 	Notices       func() []doctor.Notice
 	Connections   *connection.Registry
+	Held          *held.Service
 	Archive       *Archive // nil: turned off
 }
 
@@ -133,6 +136,9 @@ func (l *List) cut(n int) {
 // List returns the concerns that the caller may know of.
 func (s *Service) List(ctx context.Context, q Query) (List, error) {
 	var first, rest List
+	if err := s.ofHeld(ctx, q, &first); err != nil {
+		return List{}, err
+	}
 	if q.Project == "" {
 		s.ofServer(q, &first)
 		if err := s.ofArchive(ctx, q, &first); err != nil {

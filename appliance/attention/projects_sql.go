@@ -42,7 +42,7 @@ type awaitedAgent struct {
 // Beside a single min(), SQLite takes bare columns from the row that has the minimum.
 const sqlAwaitedAgents = `SELECT a.id, a.name, a.state, a.offline_since, count(c.command_no), min(c.issued_at), c.id, c.timeout_at
 FROM agents a LEFT JOIN commands c INDEXED BY commands_open
-ON c.agent_no = a.agent_no AND c.status IN ('pending', 'dispatched') AND c.status <> 'dispatched'
+ON c.agent_no = a.agent_no AND c.status IN ('pending', 'dispatched') AND c.status <> 'dispatched' AND NOT c.on_hold
 WHERE a.project_no = ? AND a.revoked_at IS NULL GROUP BY a.name HAVING a.state = 'offline' OR count(c.command_no) > 0`
 
 // selectAwaitedAgents returns the agents that are offline or have pending commands.
@@ -65,9 +65,9 @@ type waitingFires struct {
 const (
 	sqlOldestFire = `SELECT p.engine, s.name, f.fire_id, p.held, p.enqueued_at, p.expires_at FROM pending_fires p
 CROSS JOIN fires f ON f.fire_no = p.fire_no CROSS JOIN schedules s ON s.schedule_no = p.schedule_no
-WHERE p.project_no = ? AND p.engine > ? AND s.deleted_at IS NULL ORDER BY p.engine, p.scheduled_for LIMIT 1`
+WHERE p.project_no = ? AND p.engine > ? AND NOT p.on_hold AND s.deleted_at IS NULL ORDER BY p.engine, p.scheduled_for LIMIT 1`
 	sqlCountFires = `SELECT count(*), count(DISTINCT schedule_no) FROM
-(SELECT schedule_no FROM pending_fires WHERE project_no = ? AND engine = ? LIMIT ?)`
+(SELECT schedule_no FROM pending_fires WHERE project_no = ? AND engine = ? AND NOT on_hold LIMIT ?)`
 )
 
 // selectWaitingFires counts up to limit fires of the first engine after the one named.

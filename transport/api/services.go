@@ -18,6 +18,7 @@ import (
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/backup"
+	"signalbox/appliance/held"
 	"signalbox/appliance/maker"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
@@ -172,6 +173,7 @@ type Services struct {
 	Refused       Refused
 	System        System
 	Attention     Attention
+	Held          *held.Service
 	Upkeep        Upkeep
 	Backups       backup.Directory
 	Drill         func(ctx context.Context, path string) (backup.Drilled, error) // "" is the newest of Backups

@@ -58,7 +58,7 @@ const pageQuery = "`cursor`, `limit` 1..5000"
 
 // routes returns the table.
 func routes() []route {
-	return slices.Concat(systemRoutes(), backupRoutes(), keyRoutes(), setupRoutes(), signInRoutes(), projectRoutes(), membershipRoutes(),
+	return slices.Concat(systemRoutes(), backupRoutes(), heldRoutes(), keyRoutes(), setupRoutes(), signInRoutes(), projectRoutes(), membershipRoutes(),
 		agentRoutes(), commandRoutes(), issueRoutes(),
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(),
 		automationRoutes(), notificationRoutes(),

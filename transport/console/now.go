@@ -67,7 +67,9 @@ func (v *visit) concernLines(a shape.Attention) concernLines {
 		if of := plain(c.Of); c.Name == nil || of != "failure" && of != "message" { // those begin with their name
 			l.Headline = capitalized(c.Title)
 		}
-		if c.Project != nil {
+		if c.Trigger == "work_held" {
+			l.leadTo("Review", v.url("held"))
+		} else if c.Project != nil {
 			v.leadIntoProject(&l, *c.Project)
 		} else {
 			v.leadElsewhere(&l)

@@ -21,7 +21,7 @@ func routes() []route {
 		failureRoutes(),
 		taskRoutes(),
 		bulkRetryRoutes(),
-		waitingRoutes(),
+		waitingRoutes(), heldRoutes(),
 		commandRoutes(),
 		roomRoutes(),
 		archiveRoutes(),

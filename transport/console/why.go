@@ -71,6 +71,8 @@ func (v *visit) whyCommand(e shape.CommandExplanation, c commandRow) *why {
 		}
 	case waits == "engine", waits == "retry_contract":
 		w.Advice = "Connect a worker of this engine with a current agent package, or cancel the command and send it to another agent."
+	case waits == "decision":
+		w.offer("Review held work", v.url("held"))
 	}
 	if w.Advice != "" {
 		w.offer("View agent", v.projectURL("agents", c.AgentID))
@@ -92,6 +94,9 @@ func (v *visit) whyFire(e shape.FireExplanation) *why {
 	w := newWhy(scheduleRun{e.Fire}.State().Tone(), e.Summary, e.Sentences, e.Next)
 	for _, c := range e.Candidates {
 		w.Candidates = append(w.Candidates, whyCandidate{c.Name, v.projectURL("agents", c.AgentID), c.Reason, c.Eligible})
+	}
+	if plain(e.WaitingFor) == "decision" {
+		w.offer("Review held work", v.url("held"))
 	}
 	if plain(e.WaitingFor) == "agent" && !slices.ContainsFunc(e.Candidates, func(c shape.FireCandidate) bool { return c.Eligible }) {
 		w.Advice = "Start one of your " + e.Fire.Engine + " workers, or connect a new one."

@@ -106,7 +106,7 @@ func (r *runner) turn(ctx context.Context) error {
 				return fmt.Errorf("bulk retry %d: %w", no, err)
 			}
 			delete(r.open, no)
-			if b.IsOpen && b.PausedAt == nil { // a resume marks it again
+			if b.IsOpen && b.PausedAt == nil && !b.Parent.OnHold { // a resume marks it again
 				r.open[no] = Open{No: no, ProjectNo: b.ProjectNo, Deadline: b.Parent.TimeoutAt}
 				r.watchProject(b.ProjectNo)
 			}
@@ -189,7 +189,7 @@ func (s *Service) advance(ctx context.Context, no int64) (b BulkRetry, err error
 	switch {
 	case b.Waiting() == 0 && b.InFlight == 0:
 		return s.settle(ctx, no, s.finish)
-	case b.PausedAt != nil:
+	case b.PausedAt != nil, b.Parent.OnHold:
 		return b, nil
 	case b.Parent.TimeoutAt.Before(now):
 		return s.settle(ctx, no, s.expire)

@@ -14,14 +14,14 @@ const commandColumns = `c.command_no, c.id, c.project_no, p.id, coalesce(c.agent
 	` + task.SQLIssuerName + `, c.action,
 	c.target_type, c.target_id, c.payload, coalesce(c.retry_engine, ''), c.idempotency_key, c.status, c.result, c.error,
 	c.issued_at, c.dispatched_at, c.acked_at, c.completed_at, c.timeout_at, c.source_ip, coalesce(c.parent_no, 0),
-	coalesce(c.timeout_seconds, 0)`
+	coalesce(c.timeout_seconds, 0), c.on_hold`
 
 const fromCommands = ` FROM commands c JOIN projects p ON p.project_no = c.project_no
 	LEFT JOIN agents a ON a.agent_no = c.agent_no`
 
 // handedCommands are the open commands whose deadline the sweep keeps: the parents of bulk retries have no agent, and their
 // deadline is that of the whole.
-const handedCommands = OpenCommands + ` AND agent_no IS NOT NULL`
+const handedCommands = ActiveCommands + ` AND agent_no IS NOT NULL`
 
 // latestDeadline is a command's own timeout after now (?2) or, when it has none, ?1.
 const latestDeadline = `coalesce(?2 + timeout_seconds * 1000000, ?1)`
@@ -31,6 +31,9 @@ const tooFarAhead = handedCommands + ` AND timeout_at > ?1 AND timeout_at > ` + 
 
 // OpenCommands is the condition of the partial indexes over open commands.
 const OpenCommands = `status IN ('pending', 'dispatched')`
+
+// ActiveCommands are the open commands that are not held after a restore.
+const ActiveCommands = OpenCommands + ` AND NOT on_hold`
 
 // redeliverable is agent.RedeliverableActions as an SQL list.
 var redeliverable = sqlList(RedeliverableActions())
@@ -59,7 +62,8 @@ func (r *commandRow) dest() []any {
 	c := &r.c
 	return []any{&c.No, &c.ID, &c.ProjectNo, &c.ProjectID, &c.AgentNo, &r.agentID, &c.IssuedBy, &c.IssuedByName, &c.Action,
 		&c.TargetType, &c.TargetID, &c.Payload, &c.RetryEngine, &c.IdempotencyKey, &c.Status, &c.Result, &c.Error,
-		&c.IssuedAt, &r.dispatched, &r.acked, &r.completed, &c.TimeoutAt, &c.SourceIP, &c.ParentNo, &r.timeoutSeconds}
+		&c.IssuedAt, &r.dispatched, &r.acked, &r.completed, &c.TimeoutAt, &c.SourceIP, &c.ParentNo, &r.timeoutSeconds,
+		&c.OnHold}
 }
 
 func (r *commandRow) command() Command {
@@ -109,7 +113,7 @@ func commandsWithPrefix(tx store.Reader, projectNo int64, from, to uuid.UUID, li
 // countCommands counts the open commands.
 func countCommands(tx store.Reader) (n Counts, err error) {
 	err = tx.QueryRow(`SELECT count(*) FILTER (WHERE status = 'pending'), count(*) FILTER (WHERE status = 'dispatched'),
-		min(dispatched_at) FILTER (WHERE status = 'dispatched' AND acked_at IS NULL)
+		min(dispatched_at) FILTER (WHERE status = 'dispatched' AND acked_at IS NULL AND NOT on_hold)
 		FROM commands WHERE `+OpenCommands).Scan(&n.Pending, &n.Dispatched, &n.OldestUnacked)
 	return n, err
 }
@@ -124,11 +128,11 @@ func selectDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, error)
 	const served = ` AND (retry_engine IS NULL AND NOT ? OR retry_engine IN (SELECT value FROM json_each(?)))
 		ORDER BY issued_at, command_no LIMIT ?`
 	out, err := queryDeliverable(tx, nil, `SELECT command_no, status FROM commands WHERE agent_no = ? AND parent_no IS NOT NULL
-		AND status = 'pending' AND timeout_at >= ?`+served, q.AgentNo, tx.Now(), q.OnlyRetries, engines, q.Limit)
+		AND status = 'pending' AND NOT on_hold AND timeout_at >= ?`+served, q.AgentNo, tx.Now(), q.OnlyRetries, engines, q.Limit)
 	if err != nil || len(out) == q.Limit {
 		return out, err
 	}
-	return queryDeliverable(tx, out, `SELECT command_no, status FROM commands WHERE agent_no = ? AND `+OpenCommands+`
+	return queryDeliverable(tx, out, `SELECT command_no, status FROM commands WHERE agent_no = ? AND `+ActiveCommands+`
 		AND parent_no IS NULL AND timeout_at >= ?
 		AND (status = 'pending' OR (? AND dispatched_at BETWEEN ? AND ? AND action IN `+redeliverable+`))`+served,
 		q.AgentNo, tx.Now(), q.Redispatch, q.SentAfter, q.SentUpTo, q.OnlyRetries, engines, q.Limit-len(out))
@@ -136,7 +140,7 @@ func selectDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, error)
 
 // pendingBeside reports whether another command waits for the agent.
 func pendingBeside(tx store.Reader, agentNo, commandNo int64) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands WHERE agent_no = ? AND `+OpenCommands+`
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands WHERE agent_no = ? AND `+ActiveCommands+`
 		AND status = 'pending' AND command_no <> ?)`, agentNo, commandNo).Scan(&found)
 	return found, err
 }
@@ -156,7 +160,7 @@ func queryDeliverable(tx store.Reader, out []DeliverableRow, text string, args .
 // nextDispatchedAt returns the earliest hand-over after the given time among the agent's dispatched rows of
 // redeliverable actions that live at least until interval after it; the zero time when there is none.
 func nextDispatchedAt(tx store.Reader, agentNo int64, after time.Time, interval time.Duration) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(dispatched_at) FROM commands WHERE agent_no = ? AND `+OpenCommands+`
+	err = tx.QueryRow(`SELECT min(dispatched_at) FROM commands WHERE agent_no = ? AND `+ActiveCommands+`
 		AND status = 'dispatched' AND action IN `+redeliverable+` AND dispatched_at > ? AND dispatched_at + ? <= timeout_at`,
 		agentNo, after, interval.Microseconds()).Scan(&at)
 	return at, err
@@ -193,7 +197,7 @@ func renewFires(tx *store.Tx, deadline time.Time) error {
 // strandedCommands lists dispatched, unacked commands of redeliverable actions whose deadline lies ahead of now and whose
 // last hand-over was to a WebSocket session.
 func strandedCommands(tx store.Reader, now time.Time, limit int) ([]int64, error) {
-	return store.Column[int64](tx, `SELECT c.command_no FROM commands c WHERE `+OpenCommands+` AND c.status = 'dispatched'
+	return store.Column[int64](tx, `SELECT c.command_no FROM commands c WHERE `+ActiveCommands+` AND c.status = 'dispatched'
 		AND c.timeout_at >= ? AND c.acked_at IS NULL AND c.action IN `+redeliverable+`
 		AND (SELECT d.transport FROM deliveries d WHERE d.command_no = c.command_no ORDER BY d.attempt DESC LIMIT 1) = 'ws'
 		ORDER BY c.timeout_at LIMIT ?`, now, limit)
@@ -201,7 +205,7 @@ func strandedCommands(tx store.Reader, now time.Time, limit int) ([]int64, error
 
 // agentsWithPending lists the agents above the number that have a pending command, by number.
 func agentsWithPending(tx store.Reader, above int64, limit int) ([]int64, error) {
-	return store.Column[int64](tx, `SELECT DISTINCT agent_no FROM commands WHERE `+OpenCommands+` AND status = 'pending'
+	return store.Column[int64](tx, `SELECT DISTINCT agent_no FROM commands WHERE `+ActiveCommands+` AND status = 'pending'
 		AND agent_no > ? ORDER BY agent_no LIMIT ?`, above, limit)
 }
 

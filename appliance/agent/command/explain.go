@@ -112,6 +112,9 @@ func explain(in explainInput) Explanation {
 		Sentences: []string{}, Candidates: []Candidate{}}}
 	e.issued()
 	switch {
+	case in.cmd.OnHold && !in.cmd.Status.Terminal():
+		e.onHold()
+		return e.out
 	case in.bulk.ParentNo == in.cmd.No && in.cmd.No != 0:
 		e.parent()
 		return e.out

@@ -275,6 +275,9 @@ const (
 
 // replayOf decides cases 2 to 6 of agents E.8.
 func replayOf(stored Command, now time.Time, window time.Duration) replayAction {
+	if stored.OnHold {
+		return replayReturn
+	}
 	switch stored.Status {
 	case Pending:
 		return replayDeliver

@@ -16,7 +16,7 @@ const sqlTasksStarted = `SELECT t.task_no, t.project_no, t.engine, t.task_id, t.
 		WHERE t.state = 'started' AND t.started_at < ?1 AND t.started_at >= ?2 AND (t.started_at > ?2 OR t.task_no > ?3)
 		AND p.is_active = 1 ORDER BY t.started_at, t.task_no LIMIT ?4`
 
-const sqlOpenTargets = `SELECT project_no, coalesce(target_id, '') FROM commands WHERE ` + OpenCommands + ` AND action = ?`
+const sqlOpenTargets = `SELECT project_no, coalesce(target_id, '') FROM commands WHERE ` + ActiveCommands + ` AND action = ?`
 
 // startedTasks lists tasks of active projects that began before the cutoff and are still started, by the time they
 // began, behind a place. The plus keeps it on the index of started tasks, which holds what runs now.

@@ -171,8 +171,14 @@ func (e *explanation) begin() {
 // buffered explains a fire that waits for an agent.
 func (e *explanation) buffered(agents []agentView) Explanation {
 	e.begin()
-	e.out.WaitingFor = WaitsForAgent
 	p := e.pending
+	if p.OnHold {
+		e.out.WaitingFor, e.out.Summary = command.WaitsForDecision, command.HeldSummary
+		e.out.Next = command.NextStep{What: "nothing, while it is held"}
+		e.say("%s", e.out.Summary)
+		return e.out
+	}
+	e.out.WaitingFor = WaitsForAgent
 	e.out.ExpiresAt = &p.ExpiresAt
 	w := waitFor(p.Engine, agents)
 	e.out.Summary = "It waits for an online agent of the project that lists the engine " + p.Engine + ": " + w.why + "."
@@ -184,7 +190,9 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 	}
 	e.say("%s", e.out.Summary)
 	e.out.Sentences = append(e.out.Sentences, w.hints...)
-	if p.Held {
+	if p.Approved {
+		e.say("A user chose to run it after a restore: it is handed over whatever catch_up says.")
+	} else if p.Held {
 		e.say("The server has just started: if an agent comes back in time, it is handed over whatever catch_up says.")
 	} else {
 		e.say("What its schedule's catch_up leaves out is dropped when an agent comes.")

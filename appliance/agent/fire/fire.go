@@ -46,6 +46,7 @@ const (
 	CodeCommand   = "command_failed"    // the command ended without an answer of the agent, for one because it could not be signed
 	CodeCancelled = "command_cancelled" // an operator cancelled the command
 	CodeRefused   = "issue_refused"     // the command could not be issued
+	CodeSkipped   = "skipped"           // it was held after a restore, and a person skipped it
 )
 
 // Limits of agents G.5, in characters.
@@ -67,6 +68,8 @@ type Pending struct {
 	EnqueuedAt   time.Time
 	ExpiresAt    time.Time
 	Held         bool // it only waits for agents to come back after a start
+	OnHold       bool // it was due at a restore, and waits for a person
+	Approved     bool // a person chose to run it after a restore
 }
 
 // Group is what replay looks at together: the buffered fires of one project and engine.

@@ -8,17 +8,17 @@ import (
 )
 
 const pendingColumns = `b.pending_fire_no, b.id, b.fire_no, b.schedule_no, b.project_no, b.engine, b.payload, b.scheduled_for,
-	b.enqueued_at, b.expires_at, b.held`
+	b.enqueued_at, b.expires_at, b.held, b.on_hold, b.approved`
 
 func pendingDest(p *Pending) []any {
 	return []any{&p.No, &p.ID, &p.FireNo, &p.ScheduleNo, &p.ProjectNo, &p.Engine, &p.Payload, &p.ScheduledFor, &p.EnqueuedAt, &p.ExpiresAt,
-		&p.Held}
+		&p.Held, &p.OnHold, &p.Approved}
 }
 
-// What a deleted schedule has left in the buffer is nobody's.
+// What a deleted schedule has left in the buffer is nobody's, and what is held after a restore is a person's.
 const (
 	goneSchedules = `(SELECT schedule_no FROM schedules WHERE deleted_at IS NOT NULL)`
-	livePending   = ` b.schedule_no NOT IN ` + goneSchedules
+	livePending   = ` NOT b.on_hold AND b.schedule_no NOT IN ` + goneSchedules
 )
 
 // A comparison of pairs would read all of the group that it leaves: SQLite takes only its first column to the index here.
@@ -70,7 +70,7 @@ func pendingBuffers(tx store.Reader, projectNo, scheduleNo int64) ([]Buffer, err
 		err := row.Scan(&b.Engine, &b.Fires, &b.Oldest, &b.Expiry)
 		return b, err
 	}, `SELECT engine, count(*), min(scheduled_for), min(expires_at) FROM pending_fires
-		WHERE `+where+` AND schedule_no NOT IN `+goneSchedules+` GROUP BY engine ORDER BY engine`, args...)
+		WHERE `+where+` AND NOT on_hold AND schedule_no NOT IN `+goneSchedules+` GROUP BY engine ORDER BY engine`, args...)
 }
 
 // pendingNextExpiry returns the earliest expires_at; the zero time when nothing is buffered.
@@ -96,7 +96,8 @@ func pendingExpired(tx store.Reader, now time.Time, limit int) ([]Pending, error
 
 // pendingBefore reports whether fires of the schedule wait in the buffer for the engine.
 func pendingBefore(tx store.Reader, scheduleNo int64, engine string) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM pending_fires WHERE schedule_no = ? AND engine = ?)`, scheduleNo, engine).Scan(&found)
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM pending_fires WHERE schedule_no = ? AND engine = ? AND NOT on_hold)`,
+		scheduleNo, engine).Scan(&found)
 	return found, err
 }
 
@@ -114,7 +115,7 @@ func pendingToReplay(tx *store.Tx, g Group, after Position, limit int) ([]Waitin
 }
 
 const sqlPendingToReplay = `SELECT ` + pendingColumns + `, f.fire_id, s.id, s.catch_up, b.pending_fire_no =
-		(SELECT n.pending_fire_no FROM pending_fires n WHERE n.schedule_no = b.schedule_no AND n.engine = b.engine
+		(SELECT n.pending_fire_no FROM pending_fires n WHERE n.schedule_no = b.schedule_no AND n.engine = b.engine AND NOT n.on_hold
 			ORDER BY n.scheduled_for DESC, n.pending_fire_no DESC LIMIT 1)
 	FROM pending_fires b JOIN fires f ON f.fire_no = b.fire_no JOIN schedules s ON s.schedule_no = b.schedule_no
 	WHERE b.project_no = ? AND b.engine = ? AND (b.scheduled_for, b.pending_fire_no) > (?, ?) AND` + livePending + `

@@ -182,7 +182,7 @@ func fireTargetAway(tx store.Reader, g Group, since time.Time) (found bool, err 
 
 // fireCommandsOpen counts the schedule.fire commands of an agent that have not ended.
 func fireCommandsOpen(tx store.Reader, agentNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM commands WHERE agent_no = ? AND `+command.OpenCommands+` AND action = 'schedule.fire'`, agentNo).Scan(&n)
+	err = tx.QueryRow(`SELECT count(*) FROM commands WHERE agent_no = ? AND `+command.ActiveCommands+` AND action = 'schedule.fire'`, agentNo).Scan(&n)
 	return n, err
 }
 

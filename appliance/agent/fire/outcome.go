@@ -5,6 +5,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/optional"
 	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
@@ -14,7 +15,7 @@ func (f *Fires) became(tx *store.Tx, from Status, fire Fire) error {
 	status := fire.Status
 	tx.AfterCommit(func() { f.opts.Observer.FireBecame(status) })
 	switch {
-	case !status.Finished():
+	case !status.Finished(), optional.Value(fire.ErrorCode) == CodeSkipped:
 		return nil
 	case !status.Bad():
 		return schedule.CountFailure(tx, fire.ScheduleNo, 0)
@@ -123,6 +124,9 @@ func (f *Fires) CommandEnded(tx *store.Tx, cmd command.Command) error {
 		}
 	case command.Cancelled:
 		why = Trouble{Code: CodeCancelled, Message: "the command was cancelled"}
+		if cmd.OnHold {
+			why = skipped
+		}
 	default:
 		return nil
 	}

@@ -42,7 +42,7 @@ const (
 
 // judge applies the schedule's catch_up (agents G.4 step 3).
 func (f *Fires) judge(w *Waiting) verdict {
-	if w.Held && !w.EnqueuedAt.Before(f.heldSince()) {
+	if w.Approved || w.Held && !w.EnqueuedAt.Before(f.heldSince()) {
 		return deliver
 	}
 	switch w.CatchUp {

@@ -22,6 +22,11 @@ const maxTargets = 3
 // caller's transaction. A fire that is there already is answered with what is stored. A command that cannot be issued makes
 // the fire failed: errors are the store's, and Conflict naming fire_id when somebody triggers under the id of another fire.
 func (f *Fires) StartFire(tx *store.Tx, n schedule.NewFire) (schedule.Fired, error) {
+	return f.start(tx, n, false)
+}
+
+// start is StartFire. With toBuffer the fire is buffered whether or not an agent could take it, and nobody is notified.
+func (f *Fires) start(tx *store.Tx, n schedule.NewFire, toBuffer bool) (schedule.Fired, error) {
 	switch stored, found, err := f.stored(tx, &n); {
 	case err != nil:
 		return schedule.Fired{}, err
@@ -40,6 +45,7 @@ func (f *Fires) StartFire(tx *store.Tx, n schedule.NewFire) (schedule.Fired, err
 	if err != nil {
 		return schedule.Fired{}, err
 	}
+	behind = behind || toBuffer
 	var cmd *command.Command
 	var why *Trouble
 	if !behind {

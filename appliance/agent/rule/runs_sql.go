@@ -15,7 +15,7 @@ u.rule_name, u.action, u.engine, u.subject, u.target, coalesce(u.agent_no, 0), u
 u.outcome, u.created_at, u.due_at, u.acted_at, u.ended_at,
 (SELECT id FROM commands WHERE command_no = (SELECT max(command_no) FROM automation_commands WHERE run_no = u.run_no))
 FROM automation_runs u`
-	sqlDueRun   = sqlRuns + ` WHERE u.due_at <= ? ORDER BY u.due_at, u.run_no LIMIT 1`
+	sqlDueRun   = sqlRuns + ` WHERE u.due_at <= ? AND NOT u.on_hold ORDER BY u.due_at, u.run_no LIMIT 1`
 	sqlOpenRuns = sqlRuns + ` INDEXED BY automation_runs_due WHERE u.due_at IS NOT NULL AND u.rule_no = ?`
 	sqlBeyond   = sqlRuns + ` WHERE u.rule_no = ? AND u.created_at > ? AND u.repeats > 0 LIMIT 1`
 	sqlAdmitted = `SELECT count(*), count(*) FILTER (WHERE state = 'skipped') FROM automation_runs WHERE rule_no = ? AND created_at > ?`
@@ -70,7 +70,7 @@ func runsQuery(projectNo, ruleNo int64, state string, page agent.Page) (string, 
 }
 
 func nextDue(tx store.Reader) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(due_at) FROM automation_runs WHERE due_at IS NOT NULL`).Scan(&at)
+	err = tx.QueryRow(`SELECT min(due_at) FROM automation_runs WHERE due_at IS NOT NULL AND NOT on_hold`).Scan(&at)
 	return at, err
 }
 
@@ -101,8 +101,11 @@ func insertRun(tx *store.Tx, u *Run) (added bool, err error) {
 depth, step, repeats, reason, state, outcome, created_at, due_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, ?, ?, '', ?, ?)
 ON CONFLICT DO NOTHING`, u.ID, u.ProjectNo, u.RuleNo, u.RuleName, u.Action, u.Engine, u.Subject, u.Target, store.OrNull(u.agentNo),
 		u.failedAt, u.depth, u.Reason, u.State, u.CreatedAt, u.DueAt)
+	if err != nil || res.RowsAffected() == 0 {
+		return false, err
+	}
 	u.No = res.LastInsertID()
-	return err == nil && res.RowsAffected() > 0, err
+	return true, holdIfBeforeRestore(tx, u)
 }
 
 func updateRun(tx *store.Tx, u *Run) error {

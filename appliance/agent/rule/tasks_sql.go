@@ -22,7 +22,7 @@ WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID)
 	return t, err
 }
 
-const sqlRetryUnanswered = `SELECT EXISTS (SELECT 1 FROM commands c INDEXED BY commands_deadline WHERE ` + command.OpenCommands + `
+const sqlRetryUnanswered = `SELECT EXISTS (SELECT 1 FROM commands c INDEXED BY commands_deadline WHERE ` + command.ActiveCommands + `
 AND project_no = ?1 AND action = 'retry_task' AND retry_engine = ?2
 AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = c.command_no AND d.claimed_at <= ?3)
 AND (payload ->> 'task_id' = ?4 OR ?5 IN ('', payload ->> 'task_name')))`

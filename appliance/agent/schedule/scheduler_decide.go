@@ -134,15 +134,21 @@ func (s *Scheduler) decideOne(tx *store.Tx, no int64, active bool, left *room) (
 		limits{grace: s.opts.Grace, most: s.opts.CatchUpMost, fires: left.fires, scan: max(left.scan, 2*s.opts.CatchUpMost)})
 	left.fires -= len(p.fires)
 	left.scan -= p.looked
+	return s.carryOut(tx, &row, p, s.starter.StartFire)
+}
+
+// carryOut stores a plan, with start making its fires, and returns how many of those were missed slots.
+func (s *Scheduler) carryOut(tx *store.Tx, row *Schedule, p plan, start func(*store.Tx, NewFire) (Fired, error)) (late int, err error) {
+	now := tx.Now()
 	if m := p.misfire; m != nil {
-		m.ScheduleNo, m.At = no, now
+		m.ScheduleNo, m.At = row.No, now
 		if err := insertMisfire(tx, *m); err != nil {
 			return 0, err
 		}
 		tx.AfterCommit(func() { s.opts.Observer.Misfired(row.ProjectID, m.Reason, m.Slots) })
 	}
 	for _, f := range p.fires {
-		fired, err := s.starter.StartFire(tx, NewFire{Schedule: row, Origin: f.origin, SlotAt: &f.slot, ScheduledFor: f.slot,
+		fired, err := start(tx, NewFire{Schedule: *row, Origin: f.origin, SlotAt: &f.slot, ScheduledFor: f.slot,
 			FireID: SlotFireID(row.ID, f.slot)})
 		if err != nil {
 			return 0, err
@@ -158,7 +164,7 @@ func (s *Scheduler) decideOne(tx *store.Tx, no int64, active bool, left *room) (
 		tx.AfterCommit(func() { s.opts.Observer.Fired(row.ProjectID, f.origin, now.Sub(f.slot), fired.Buffered) })
 	}
 	row.DecidedAt, row.NextRunAt = p.decidedAt, p.next
-	return late, setDecided(tx, row)
+	return late, setDecided(tx, *row)
 }
 
 // disable stops a schedule whose timing cannot be read any more, such as one of a time zone that the machine's database has

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/decide"
+	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/store"
 )
@@ -47,11 +48,12 @@ func selectBoard(tx store.Reader, routes []route.View, exceptNo int64) (*board, 
 			sourceNo, targetNo int64
 			state              pb.JobState
 			wait               pb.WaitReason
+			onHold             bool
 		)
-		err := row.Scan(&sourceNo, &targetNo, &state, &wait)
-		b.count(sourceNo, targetNo, atWork(state, wait))
+		err := row.Scan(&sourceNo, &targetNo, &state, &wait, &onHold)
+		b.count(sourceNo, targetNo, atWork(state, wait) && !onHold)
 		return err
-	}, `SELECT coalesce(source_daemon_no, 0), coalesce(target_daemon_no, 0), state, wait_reason FROM archive_jobs
+	}, `SELECT coalesce(source_daemon_no, 0), coalesce(target_daemon_no, 0), state, wait_reason, `+job.SQLOnHold+` FROM archive_jobs
 		WHERE state < 90 AND job_no <> ?`, exceptNo)
 }
 

@@ -81,6 +81,9 @@ func (jt *jobTx) heldStep(row command.Row) (string, error) {
 	if row.Kind != archive.ExecuteStep {
 		return "", nil
 	}
+	if why, err := jt.heldAfterRestore(row); err != nil || why != "" {
+		return why, err
+	}
 	if jt.expired(row) {
 		e, no := jt.e, jt.row.No
 		e.work.add(task{jobNo: no, kind: taskExpire})

@@ -73,6 +73,9 @@ func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outco
 // giveUp is the eviction of a source that is due, or the adoption that must come before it.
 func (pl *planner) giveUp(c *copies.Content) outcome {
 	source, g := pl.p.source(c), pl.p.Rule.GiveUp
+	if o, held := pl.heldAfterRestore(c); held {
+		return o
+	}
 	obstacle, unread := pl.spare(c, source)
 	if obstacle != (outcome{}) {
 		return obstacle
@@ -138,6 +141,9 @@ func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
 		return have < pl.p.Rule.Copies || slices.ContainsFunc(pl.p.Rule.On, func(p Place) bool { return p.Daemon == it.Request.Target })
 	case evict:
 		if due, _ := pl.due(c); !due || pl.p.source(c).ResourceID != it.Request.ResourceID {
+			return false
+		}
+		if _, held := pl.heldAfterRestore(c); held {
 			return false
 		}
 		obstacle, unread := pl.spare(c, pl.p.source(c))

@@ -23,6 +23,9 @@ func loadPolicies(tx store.Reader) (w *world, err error) {
 	if w.listed, err = selectListed(tx); err != nil {
 		return w, err
 	}
+	if w.restore.since, err = selectRestored(tx); err != nil {
+		return w, err
+	}
 	w.machines, err = batch.Machines(tx)
 	return w, err
 }
@@ -33,6 +36,9 @@ func (w *world) loadHistory(tx store.Reader, key string) (err error) {
 		return err
 	}
 	if w.givenUp, err = selectGivenUp(tx, key); err != nil {
+		return err
+	}
+	if w.restore.evictions, err = selectHeldStates(tx, key); err != nil {
 		return err
 	}
 	w.open, err = selectOpenJobs(tx)

@@ -99,6 +99,9 @@ func (s *Service) stale(w *world) (daemons []*batch.Machine, next time.Time) {
 				continue
 			}
 			at := lookAt(p, w.listed[m.No])
+			if w.listed[m.No].Before(w.restore.since[p.No]) {
+				at = w.now
+			}
 			if retry := s.failedLook[m.No].Add(min(afterFailedLook, p.Rule.Every)); retry.After(at) {
 				at = retry
 			}

@@ -68,6 +68,9 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 	if w, err = s.load(ctx, func(store.Reader, *world) error { return nil }); err != nil {
 		return next, err
 	}
+	if err := s.holdDue(ctx, w); err != nil {
+		return next, err
+	}
 	if daemons, next = s.stale(w); len(daemons) > 0 {
 		next = w.now.Add(firstLook)
 	}

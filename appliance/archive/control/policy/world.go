@@ -32,6 +32,7 @@ type world struct {
 	givenUp  map[string][]givenUp // by the key of the content
 	attempts map[string][]attempt // by that key, oldest first
 	open     map[string]openJob   // by each identity of the content
+	restore  restoreHolds
 
 	places map[spot]*copies.Content // made by the first look
 }

@@ -1,0 +1,25 @@
+package bulkretry
+
+import (
+	"fmt"
+
+	"signalbox/appliance/held"
+	"signalbox/store"
+)
+
+func setOpenWaits(tx *store.Tx, reason string) error {
+	_, err := tx.Exec(`UPDATE bulk_retries SET wait_reason = ? WHERE is_open = 1`, reason)
+	return err
+}
+
+func selectHeld(tx store.Reader) ([]held.Item, error) {
+	return store.All(tx, func(row *store.Row) (held.Item, error) {
+		it := held.Item{Kind: held.BulkRetry}
+		var left, total int
+		err := row.Scan(&it.No, &it.ID, &it.ProjectNo, &it.Name, &left, &total, &it.DueAt)
+		it.Detail = fmt.Sprintf("%d of %s left", left, countOf(total, "task"))
+		return it, err
+	}, `SELECT b.bulk_retry_no, c.id, b.project_no, b.engine, b.total - b.completed - b.failed - b.timed_out - b.refused - b.cancelled,
+			b.total, b.created_at
+		FROM bulk_retries b CROSS JOIN commands c ON c.command_no = b.command_no WHERE b.is_open = 1 AND c.on_hold`)
+}

@@ -1,0 +1,71 @@
+package job
+
+import (
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/control/decide"
+	"signalbox/appliance/held"
+	"signalbox/appliance/optional"
+	"signalbox/store"
+)
+
+// HeldWork holds, after a restore, the evictions that have not removed their source yet and the purges that are due. Such a job is
+// reconciled with its daemons as usual, so one that they have finished ends by itself. Only RELEASE and PURGE are not sent.
+func (e *Engine) HeldWork() held.Source { return heldJobs{e} }
+
+type heldJobs struct{ e *Engine }
+
+func (heldJobs) Hold(tx *store.Tx) error { return holdJobs(tx) }
+
+func (heldJobs) Held(tx store.Reader) ([]held.Item, error) { return selectHeldJobs(tx) }
+
+// Decide skips an eviction by cancelling it, and a purge by putting the content back.
+func (h heldJobs) Decide(tx *store.Tx, it held.Item, d held.Decision) error {
+	if on, err := jobOnHold(tx, it.No); err != nil {
+		return err
+	} else if !on {
+		return held.ErrGone
+	}
+	row, err := jobByNo(tx, it.No)
+	if err != nil {
+		return err
+	}
+	if d.Run {
+		tx.Hint(func() { h.e.hub.Wake(archive.DaemonKey(row.SourceNo)) })
+		return releaseJob(tx, row.No)
+	}
+	jt, err := h.e.load(tx, row)
+	if err != nil {
+		return err
+	}
+	var ev decide.Event = decide.OperatorCancel{}
+	if row.Committed {
+		if err := jt.mayRestore(); err != nil {
+			return err
+		}
+		ev = decide.OperatorRestore{}
+	}
+	by := By{Principal: optional.Value(d.By.UserID), SourceIP: optional.Value(d.By.SourceIP), UserAgent: optional.Value(d.By.UserAgent)}
+	if err := jt.advance(ev, cause{what: "a user skipped it after a restore of the server", by: by}); err != nil {
+		return err
+	}
+	if row.State == stateManual && jt.row.State != stateManual {
+		if err := jt.clearAlerts(); err != nil {
+			return err
+		}
+	}
+	jt.done()
+	return nil
+}
+
+// heldAfterRestore says why a step that removes content is not sent; "" if the job is not held.
+func (jt *jobTx) heldAfterRestore(row command.Row) (string, error) {
+	if row.Step != pb.JobStep_JOB_STEP_RELEASE && row.Step != pb.JobStep_JOB_STEP_PURGE {
+		return "", nil
+	}
+	if on, err := jobOnHold(jt.rtx, jt.row.No); err != nil || !on {
+		return "", err
+	}
+	return "The server's database was restored: the job is held until a user runs or skips it.", nil
+}

@@ -1,0 +1,40 @@
+package job
+
+import (
+	"signalbox/appliance/held"
+	"signalbox/store"
+)
+
+// SQLOnHold is true of a row of archive_jobs that is held after a restore. The hold ends by itself when the job is being taken
+// back, or when its daemon turns out to have removed the source: the retention then begins anew.
+const SQLOnHold = `(state < 90 AND held_at IS NOT NULL AND restore = 0 AND outcome = 0 AND (committed = 0 OR retain_until <= held_at) IS TRUE)`
+
+func holdJobs(tx *store.Tx) error {
+	_, err := tx.Exec(`UPDATE archive_jobs SET held_at = ? WHERE state < 90 AND operation = 3`, tx.Now())
+	return err
+}
+
+func releaseJob(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`UPDATE archive_jobs SET held_at = NULL WHERE job_no = ?`, no)
+	return err
+}
+
+func jobOnHold(tx store.Reader, no int64) (on bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE job_no = ? AND `+SQLOnHold+`)`, no).Scan(&on)
+	return on, err
+}
+
+func selectHeldJobs(tx store.Reader) ([]held.Item, error) {
+	return store.All(tx, func(row *store.Row) (held.Item, error) {
+		var committed bool
+		var daemon string
+		it := held.Item{Kind: held.Eviction}
+		err := row.Scan(&it.No, &it.ID, &it.Name, &committed, &daemon, &it.DueAt)
+		if it.Detail = "at " + daemon + "; skipping cancels the job"; committed {
+			it.Kind, it.Detail = held.Purge, "at "+daemon+"; skipping puts the content back"
+		}
+		return it, err
+	}, `SELECT job_no, id, title, committed, coalesce((SELECT name FROM daemons WHERE daemon_no = source_daemon_no), ''),
+			coalesce(retain_until, created_at)
+		FROM archive_jobs WHERE state < 90 AND `+SQLOnHold)
+}

@@ -1,0 +1,98 @@
+package commands
+
+import (
+	"context"
+	"time"
+
+	"signalbox/appliance/held"
+	"signalbox/store"
+	"signalbox/transport/api/shape"
+)
+
+// dueWork is what a backup has due, and so may have run since it was made.
+type dueWork struct {
+	held.Forecast
+	err     error // why it is not known
+	stopped bool  // it is stopped for a version that cannot hold it
+}
+
+func (o *options) forecast(ctx context.Context, path string, now time.Time) (due dueWork) {
+	due.err = store.ReadCopy(ctx, path, func(tx store.Reader) (err error) {
+		due.Forecast, err = held.ForecastOf(tx, now)
+		return err
+	})
+	return due
+}
+
+// field is the work in JSON; null if it is not known.
+func (w dueWork) field() field {
+	type item struct {
+		Kind    held.Kind  `json:"kind"`
+		Name    string     `json:"name"`
+		Detail  string     `json:"detail"`
+		DueAt   shape.Time `json:"due_at"`
+		Outcome string     `json:"outcome"`
+	}
+	if w.err != nil {
+		return field{"due", nil}
+	}
+	items := []item{}
+	for _, d := range w.Due {
+		items = append(items, item{d.Kind, d.Name, d.Detail, shape.Time(d.At), w.outcome(d)})
+	}
+	return field{"due", items}
+}
+
+func (w dueWork) outcome(d held.Due) string {
+	if w.stopped {
+		return d.Rollback
+	}
+	return "held"
+}
+
+// sayDue lists the work under a heading, on stderr like the other notes of a restore.
+func (o *options) sayDue(w dueWork, heading string) error {
+	var rows [][]string
+	for _, d := range w.Due {
+		rows = append(rows, []string{string(d.Kind), cut(d.Name, 60), o.out.when(new(shape.Time(d.At))), cut(d.Detail, 80), w.outcome(d)})
+	}
+	o.out.say("%s", heading)
+	return writeTable(o.stdio.Err, []string{"KIND", "NAME", "DUE", "DETAIL", "OUTCOME"}, rows)
+}
+
+// sayHeld lists what the server will hold.
+func (o *options) sayHeld(w dueWork) error {
+	const next = "after the start, see `signalbox held list`, then `signalbox held run` or `signalbox held skip`"
+	if w.err != nil {
+		o.out.say("the work that will be held cannot be listed (%s); %s", oneLine(w.err.Error()), next)
+		return nil
+	}
+	if len(w.Due) == 0 {
+		return nil
+	}
+	if err := o.sayDue(w, "This may have run since the backup. The server will hold it, and whatever else comes due before the start:"); err != nil {
+		return err
+	}
+	o.out.say(next)
+	return nil
+}
+
+// prepareRollback lists what is due in the snapshot. For a version that cannot hold it, the rollback stops as much as it can.
+func (o *options) prepareRollback(ctx context.Context, w *store.WayBack) (dueWork, error) {
+	due := o.forecast(ctx, w.Snapshot.Path, o.now())
+	if due.err != nil {
+		return due, due.err
+	}
+	if due.CanHold {
+		return due, o.sayHeld(due)
+	}
+	due.stopped, w.Adapt = true, due.Stop
+	if len(due.Due) == 0 {
+		return due, nil
+	}
+	if err := o.sayDue(due, "This may have run since the snapshot. The old version cannot hold it for a decision, so the rollback stops what it can:"); err != nil {
+		return due, err
+	}
+	o.out.say("Keep this list. What has not run yet you must start again yourself: `schedules trigger`, `policies enable`, a new command or retry.")
+	return due, nil
+}
