@@ -2,6 +2,7 @@ package appliance_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
+	"signalbox/appliance/held"
 	"signalbox/store"
 	"signalbox/store/storetest"
 	"signalbox/transport/agentclient"
@@ -57,6 +59,33 @@ func wantHeld(t *testing.T, s *appliancetest.Server, want ...string) map[string]
 		t.Fatalf("held: %q, want %q", got, want)
 	}
 	return ids
+}
+
+// wantForecast compares the kinds that restore lists for a backup, and those that are left after a rollback has stopped what it can.
+func wantForecast(t *testing.T, file string, now time.Time, want, wantLeft string) {
+	t.Helper()
+	stopped := filepath.Join(t.TempDir(), "stopped.db")
+	copyDatabase(t, file, stopped)
+	var f held.Forecast
+	kinds := func() string {
+		noError(t, store.ReadCopy(context.Background(), stopped, func(tx store.Reader) (err error) {
+			f, err = held.ForecastOf(tx, now)
+			return err
+		}))
+		var all []string
+		for _, d := range f.Due {
+			all = append(all, string(d.Kind))
+		}
+		return strings.Join(all, " ")
+	}
+	got := kinds()
+	db, err := sql.Open("sqlite", "file:"+stopped)
+	noError(t, err)
+	_, err = db.Exec(strings.Join(f.Stop, ";"))
+	noError(t, errors.Join(err, db.Close()))
+	if left := kinds(); got != want || left != wantLeft {
+		t.Errorf("the backup has %q due and %q after a rollback, want %q and %q", got, left, want, wantLeft)
+	}
 }
 
 func decideHeld(t *testing.T, s *appliancetest.Server, path string, want int, ids ...string) {
@@ -244,6 +273,7 @@ func TestRestoreHoldsRetries(t *testing.T) {
 			file := backUpServer(t, s)
 			s.Stop()
 			s.Clock.Advance(40 * time.Minute)
+			wantForecast(t, file, s.Now(), "bulk_retry rule_run", "bulk_retry") // which is past its deadline
 			restoreFile(t, s, file)
 			s.Restart()
 
@@ -311,16 +341,14 @@ func TestRestoreHoldsPurges(t *testing.T) {
 			r.start()
 			id, had := r.givenUp(nil)
 			early := backUpServer(t, r.Server)
+			wantForecast(t, early, time.Now().Add(2*time.Hour), "purge", "")
 			r.restartWith(func() { restoreFile(t, r.Server, early) })
 			wantHeld(t, r.Server) // it is not due yet
 			r.restartWith(func() {
 				r.endRetention()
 				restoreFile(t, r.Server, early)
 			})
-			r.Eventually("the held PURGE", func() bool {
-				_, body := r.Admin("GET", "/jobs/"+id+"/explain", nil)
-				return strings.Contains(string(body), "until a user runs or skips it")
-			})
+			r.awaitHold(id)
 			wantHeld(t, r.Server, "purge films")
 			if len(trash(t, r.nas)) == 0 {
 				t.Fatal("the trash was purged")
@@ -352,6 +380,7 @@ func TestRestoreHoldsEvictionsOfPolicies(t *testing.T) {
 		"copies": 1, "on": []any{map[string]any{"daemon": r.vault.ID}}, "keep_free_bytes": 1, "give_up": map[string]any{}}}, 201, nil)
 	r.Do("POST", path+"/enable", map[string]any{"revision": 1}, 200, nil)
 	file := backUpServer(t, r.Server)
+	wantForecast(t, file, time.Now(), "eviction", "")
 	evicted := func() string {
 		var jobs struct{ Items []archiveJob }
 		r.Eventually("an eviction", func() bool {
@@ -389,4 +418,45 @@ func TestRestoreHoldsEvictionsOfPolicies(t *testing.T) {
 	if _, err := os.Stat(r.nas.Path("content", "films")); !os.IsNotExist(err) {
 		t.Errorf("the source after the approved eviction: %v", err)
 	}
+}
+
+func TestRestoreHoldsAnEvictionThatHadBegun(t *testing.T) {
+	t.Parallel()
+	for _, verb := range []string{"run", "skip"} {
+		t.Run(verb, func(t *testing.T) {
+			t.Parallel()
+			r := newArchiveRig(t)
+			r.start()
+			r.nas.Put("content", "films/a", noise(1, 1000))
+			had := listing(t, r.nas.Path("content", ""))
+			copied := r.await(r.run("films", map[string]any{"policies": map[string]any{"keep_free_bytes": 1, "stage_methods": []string{"copy"}}}).ID, "completed")
+			r.rest()
+			preview := r.preview(r.evict(copied.ID, "films", nil))
+			reading := r.vault.hold("verify: read")
+			id := r.startJob(preview).ID
+			reading.await()
+			file := backUpServer(t, r.Server)
+			r.restartWith(func() { restoreFile(t, r.Server, file) })
+			reading.release()
+			r.awaitHold(id)
+			wantHeld(t, r.Server, "eviction films")
+			decideHeld(t, r.Server, "/archive/held/"+verb, 1)
+			if verb == "run" {
+				r.awaitWait(id, "retention")
+			} else {
+				r.await(id, "cancelled")
+				sameListing(t, listing(t, r.nas.Path("content", "")), had)
+			}
+			wantHeld(t, r.Server)
+		})
+	}
+}
+
+// awaitHold waits until the job has come to the step that a restore holds.
+func (r *archiveRig) awaitHold(id string) {
+	r.t.Helper()
+	r.Eventually("the held step", func() bool {
+		_, body := r.Admin("GET", "/jobs/"+id+"/explain", nil)
+		return strings.Contains(string(body), "until a user runs or skips it")
+	})
 }

@@ -46,7 +46,7 @@ func openVisit(ctx context.Context, path string) (*visit, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open database %s: %w", path, mapError(err)), db.Close())
 	}
-	v.conn = &conn{db: db, sc: sc}
+	v.conn = &conn{db: db, sc: sc, stmts: map[string]*stmt{}}
 	app, err1 := v.int64("PRAGMA application_id")
 	version, err2 := v.int64("PRAGMA user_version")
 	if err = mapError(errors.Join(err1, err2)); err == nil && (app != applicationID || version < firstVersion) {
