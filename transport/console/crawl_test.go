@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"slices"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
@@ -41,7 +42,8 @@ func TestEveryPageForEveryRole(t *testing.T) {
 			for _, fault := range browser.Faults(all) {
 				t.Error(fault)
 			}
-			if missed := browser.Unvisited(all); everyRole && c.data != "empty" && len(missed) > 0 {
+			missed := slices.DeleteFunc(browser.Unvisited(all), isHeldPage) // only a restored server leads there: see TestHeldWorkIsRunAndSkipped
+			if everyRole && c.data != "empty" && len(missed) > 0 {
 				t.Errorf("nothing leads to %q: link them, or add what they show to the sample shop", missed)
 			}
 		})

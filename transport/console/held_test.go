@@ -2,11 +2,18 @@ package console_test
 
 import (
 	"os"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/browser"
+	"signalbox/appliance/appliancetest/sample"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/console"
 )
+
+func isHeldPage(path string) bool { return strings.HasPrefix(path, "/held") }
 
 func TestHeldWorkIsRunAndSkipped(t *testing.T) {
 	t.Parallel()
@@ -25,6 +32,14 @@ func TestHeldWorkIsRunAndSkipped(t *testing.T) {
 	s.Restart()
 	var held shape.Held
 	s.Do("GET", "/held", nil, 200, &held)
+
+	pages := browser.Enter(t, sample.Open(t, s.URL(), s.Config.DataDir), s.URL()+console.Prefix, nil, "operator").Tour()
+	for _, fault := range browser.Faults(pages) {
+		t.Error(fault)
+	}
+	if slices.ContainsFunc(browser.Unvisited(pages), isHeldPage) {
+		t.Error("nothing leads to a page of held work")
+	}
 
 	viewer, v := signedIn(t, s, "viewer"), signedIn(t, s, "operator")
 	viewer.get("/held").shows("invoices", "<b>report</b>").lacks("Run", "Skip all")
