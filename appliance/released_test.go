@@ -43,6 +43,10 @@ var intendedChanges = map[string][]string{
 		// "normal" stood for "no priority".
 		`UPDATE commands SET payload = replace(payload, '"priority":"normal"', '"priority":null') WHERE status = 'pending'`,
 	},
+	"schema-31/server.db.gz": {
+		// An enabled policy's jobs run in the name of whoever enabled it.
+		`UPDATE archive_batches SET started_by = created_by WHERE operation = 'policy'`,
+	},
 }
 
 func TestReleasedDatabasesOpenWhole(t *testing.T) {
