@@ -106,8 +106,10 @@ func (r *report) endTest(e event) {
 		return
 	}
 	if e.Action == "skip" {
-		if reason := r.lastWords(e); !strings.HasSuffix(reason, ": "+needs.RootReason) {
-			r.skipped = append(r.skipped, fmt.Sprintf("%s %s: %s", e.Package, e.Test, reason))
+		// A script prints its own log after the reason.
+		wantsRoot := func(h event) bool { return h.Test == e.Test && strings.HasSuffix(h.Output, ": "+needs.RootReason+"\n") }
+		if !slices.ContainsFunc(r.held[e.Package], wantsRoot) {
+			r.skipped = append(r.skipped, fmt.Sprintf("%s %s: %s", e.Package, e.Test, r.lastWords(e)))
 		} else if !slices.Contains(r.needRoot, name) {
 			r.needRoot = append(r.needRoot, name)
 		}
