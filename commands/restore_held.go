@@ -62,7 +62,7 @@ func (o *options) sayDue(w dueWork, heading string) error {
 
 // sayHeld lists what the server will hold.
 func (o *options) sayHeld(w dueWork) error {
-	const next = "after the start, see `signalbox held list`, then `signalbox held run` or `signalbox held skip`"
+	const next = "after the start, see `signalbox held list`, then `signalbox held run ID` or `signalbox held skip ID`"
 	if w.err != nil {
 		o.out.say("the work that will be held cannot be listed (%s); %s", oneLine(w.err.Error()), next)
 		return nil
