@@ -1429,7 +1429,7 @@ CREATE TABLE bulk_retry_tasks (
   PRIMARY KEY (bulk_retry_no, position)
 ) STRICT;
 CREATE INDEX bulk_retry_tasks_open ON bulk_retry_tasks (bulk_retry_no, status, position) WHERE status IN ('waiting', 'issued');
-CREATE INDEX bulk_retry_tasks_of_task ON bulk_retry_tasks (task_id) WHERE status = 'waiting';
+CREATE INDEX bulk_retry_tasks_of_task ON bulk_retry_tasks (task_id) WHERE status IN ('waiting', 'cancelled');
 
 -- ---------------------------------------------------------------------------------------------------------------------
 -- Failed tasks in groups

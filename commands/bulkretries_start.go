@@ -93,6 +93,7 @@ func newBulkRetriesStartCommand(opts *options) *cobra.Command {
 		dryRun    bool
 		wait      bool
 		skip      bool
+		careful   bool
 		recorded  bool
 	)
 	cmd := &cobra.Command{
@@ -128,8 +129,8 @@ when some were not, 7 when it timed out.`,
 				return err
 			}
 			body := map[string]any{"filter": chosen, "max": most}
-			for name, on := range map[string]bool{"skip_retried": skip, "recorded_arguments": recorded} {
-				if on { // an older server knows neither
+			for name, on := range map[string]bool{"skip_retried": skip, "skip_unconfirmed": careful, "recorded_arguments": recorded} {
+				if on { // an older server knows none of them
 					body[name] = true
 				}
 			}
@@ -150,6 +151,10 @@ when some were not, 7 when it timed out.`,
 			}
 			if keys := plan.V.RejectedKeys; len(keys) > 0 {
 				return usagef("--%s: this server cannot choose tasks by it; nothing is retried", oneLine(keys[0]))
+			}
+			if n := plan.V.Unconfirmed; n > 0 {
+				opts.out.say("warning: an earlier retry of %s was never confirmed and may have run; --skip-unconfirmed leaves such tasks out",
+					count(n, "task", "tasks"))
 			}
 			if dryRun {
 				if opts.json {
@@ -173,7 +178,10 @@ when some were not, 7 when it timed out.`,
 				return err
 			}
 			delete(body, "dry_run")
-			body["confirm_count"] = plan.V.Count
+			// Tasks go on failing meanwhile, so the count binds only if somebody has looked at it or the server asks for it.
+			if !confirm.yes || cmd.Flags().Changed("count") || plan.V.MustConfirm {
+				body["confirm_count"] = plan.V.Count
+			}
 			if key != "" {
 				body["idempotency_key"] = key
 			} else if !plan.V.Until.Std().IsZero() {
@@ -197,6 +205,7 @@ when some were not, 7 when it timed out.`,
 	fs.IntVar(&most, "max", 1000, "most tasks to retry, 1 to 10000; the oldest are taken")
 	fs.IntVar(&exactly, "count", 0, "start only when exactly this many tasks match")
 	fs.BoolVar(&skip, "skip-retried", false, "also leave out tasks that were retried one by one")
+	fs.BoolVar(&careful, "skip-unconfirmed", false, "also leave out tasks whose retry an agent took and never confirmed")
 	fs.BoolVar(&recorded, "recorded-arguments", false, "where Celery has not kept a task's arguments, use the recorded ones unless they are masked or cut")
 	fs.BoolVar(&dryRun, "dry-run", false, "count and show the tasks, and retry none")
 	fs.BoolVar(&wait, "wait", false, "show the progress and wait for the end")

@@ -157,8 +157,12 @@ func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) err
 		return err
 	}
 	if req.task != nil {
-		if _, err := s.targetTask(ctx, o, *req.task); err != nil && !fault.Is(err, fault.Forbidden) {
+		task, err := s.targetTask(ctx, o, *req.task)
+		if err != nil && !fault.Is(err, fault.Forbidden) {
 			return err
+		}
+		if req.route == "retry-task" {
+			s.warnIfRetried(ctx, o, task)
 		}
 	}
 	c, offline, err := s.postCommand(ctx, req, f)

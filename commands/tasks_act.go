@@ -29,10 +29,24 @@ not end in time; 8 when an agent is offline and its commands stay pending.`
 func newTasksRetryCommand(opts *options) *cobra.Command {
 	b := taskBatch{action: "retry_task", things: "tasks", done: "retried"}
 	var retry retryFlags
+	var confirm confirmation
+	b.check = func(ctx context.Context, s *scope, tasks []taskOutcome) error {
+		again := 0
+		for _, t := range tasks {
+			if s.warnIfRetried(ctx, opts, taskRef{t.Engine, t.TaskID}) {
+				again++
+			}
+		}
+		if again == 0 || !opts.stdio.InIsTerminal {
+			return nil
+		}
+		return confirm.ask(opts, fmt.Sprintf("Run %s once more?", count(again, "retried task", "retried tasks")))
+	}
 	cmd := &cobra.Command{
 		Use:   "retry TASK...",
 		Short: "Run tasks again",
-		Long:  "Run tasks again. To choose them by a filter, see bulk-retries." + taskBatchLong,
+		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A task that was retried already gets a warning, and\n" +
+			"on a terminal you are asked." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
@@ -46,7 +60,28 @@ func newTasksRetryCommand(opts *options) *cobra.Command {
 	}
 	b.add(cmd, opts)
 	retry.add(cmd)
+	confirm.add(cmd)
 	return cmd
+}
+
+// warnIfRetried reports a retry of the task that is under way or has made a new task. One that kept the id says nothing about the
+// failure that the task has now. A caller who may not read tasks gets no warning.
+func (s *scope) warnIfRetried(ctx context.Context, o *options, task taskRef) bool {
+	var related shape.TaskRelated
+	if s.get(ctx, s.path("tasks", task.engine, task.taskID, "related"), nil, &related) != nil {
+		return false
+	}
+	for _, r := range related.Retries {
+		if made := text(r.NewTaskID); made != "" && made != task.taskID {
+			o.out.say("warning: %s was retried already, as %s; this runs it once more", oneLine(task.String()), oneLine(made))
+			return true
+		}
+		if !command.Status(r.Status).Terminal() {
+			o.out.say("warning: a retry of %s is under way; with this one it runs twice", oneLine(task.String()))
+			return true
+		}
+	}
+	return false
 }
 
 func newTasksCancelCommand(opts *options) *cobra.Command {
@@ -78,6 +113,8 @@ type taskBatch struct {
 	things, done string         // as in "2 of 3 tasks were not retried"
 	engine       string         // of bare ids
 	fields       map[string]any // of every request
+	// check, if set, may stop the batch once its tasks are known.
+	check func(context.Context, *scope, []taskOutcome) error
 }
 
 // taskOutcome is what became of one task of a batch.
@@ -105,6 +142,9 @@ func (b *taskBatch) run(cmd *cobra.Command, o *options, args []string) error {
 		return err
 	}
 	out, err := b.plan(ctx, o, s, args)
+	if err == nil && b.check != nil {
+		err = b.check(ctx, s, out)
+	}
 	if err != nil {
 		return err
 	}

@@ -13,4 +13,4 @@ UPDATE commands AS c SET
 WHERE c.action = 'retry_task';
 
 DROP INDEX bulk_retry_tasks_of_task;
-CREATE INDEX bulk_retry_tasks_of_task ON bulk_retry_tasks (task_id) WHERE status = 'waiting';
+CREATE INDEX bulk_retry_tasks_of_task ON bulk_retry_tasks (task_id) WHERE status IN ('waiting', 'cancelled');

@@ -22,9 +22,9 @@ func bulkRetryRoutes() []route {
 				"`priority`, `search`, `failure` (id of a group), `updated_before`, `since`, " +
 				"`until` (default: the moment of the request); other keys are dropped and audited. Tasks whose retry by another bulk retry is under " +
 				"way or has succeeded since they failed are left out. Optional `max` 1..10000 (1000), `agent_id`, `idempotency_key` 1..200, `dry_run`, " +
-				"`skip_retried`, `recorded_arguments`, `confirm_count`, which must be the number of tasks when that is above `agent.bulk_retry_confirm_above`. " +
+				"`skip_retried`, `skip_unconfirmed`, `recorded_arguments`, `confirm_count`, which must be the number of tasks when that is above `agent.bulk_retry_confirm_above`. " +
 				"Counts in the bulk bucket, unless it is a dry run",
-				answer: "202 BulkRetry; for a dry run 200 `{dry_run, count, more, must_confirm, engine, rejected_keys, left_out, until, waiting_for, " +
+				answer: "202 BulkRetry; for a dry run 200 `{dry_run, count, more, must_confirm, engine, rejected_keys, left_out, unconfirmed, until, waiting_for, " +
 					"tasks}`, with the first 20 tasks, and nothing is written; 400 for a filter that matches nothing or names tasks that cannot be retried; 409 with " +
 					"`count` when it must be confirmed, or when another request took tasks meanwhile"}},
 		{method: "GET", path: base, resource: "commands", role: agent.Viewer, handle: (*API).listBulkRetries,
@@ -89,7 +89,8 @@ func (a *API) startBulkRetry(w http.ResponseWriter, c *call) error {
 		p.RejectedKeys = []string{}
 	}
 	return reply(w, c, http.StatusOK, shape.BulkPlan{DryRun: true, Count: p.Count, More: p.More, MustConfirm: p.MustConfirm,
-		Engine: optional.Of(p.Engine), RejectedKeys: p.RejectedKeys, LeftOut: p.LeftOut, Until: shape.Time(p.Until), WaitingFor: optional.Of(p.WaitReason),
+		Engine: optional.Of(p.Engine), RejectedKeys: p.RejectedKeys, LeftOut: p.LeftOut, Unconfirmed: p.Unconfirmed,
+		Until: shape.Time(p.Until), WaitingFor: optional.Of(p.WaitReason),
 		Tasks: each(p.Tasks, func(t *bulkretry.Task) shape.PlannedTask {
 			return shape.PlannedTask{TaskID: t.TaskID, TaskName: t.Name, Engine: t.Engine, Queue: optional.Of(t.Queue), State: t.State,
 				FinishedAt: maybe(t.FinishedAt)}

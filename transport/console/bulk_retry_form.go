@@ -145,6 +145,9 @@ func bulkPlanText(plan shape.BulkPlan, about string) []string {
 	if plan.LeftOut > 0 {
 		text = append(text, "Skipping "+count(plan.LeftOut, "task")+" already retried or about to be.")
 	}
+	if plan.Unconfirmed > 0 {
+		text = append(text, "An earlier retry of "+count(plan.Unconfirmed, "task")+" was never confirmed. Where it did go through, the task runs twice.")
+	}
 	if plan.WaitingFor != nil {
 		text = append(text, sentence(plan.WaitingFor)+" The retry waits for a worker to connect.")
 	}

@@ -78,6 +78,7 @@ type Task struct {
 
 	Retried             bool // see task.SQLRetried
 	RetriedByBulkOrRule bool
+	Unconfirmed         bool // see task.SQLRetryUnconfirmed
 }
 
 // TaskRow is one task of a bulk retry.

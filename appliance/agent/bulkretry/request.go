@@ -52,6 +52,8 @@ type Request struct {
 	DryRun       bool
 	// SkipRetried also leaves out the tasks that were retried by a command of their own.
 	SkipRetried bool
+	// SkipUnconfirmed also leaves out the tasks whose retry an agent took and never confirmed.
+	SkipUnconfirmed bool
 	// RecordedArguments gives a task a second child with its recorded arguments when its agent lacks the original ones.
 	RecordedArguments bool
 
@@ -59,7 +61,7 @@ type Request struct {
 }
 
 // ParseRequest reads the body of POST /bulk-retry-requests: {filter, max?, agent_id?, idempotency_key?, dry_run?,
-// confirm_count?, skip_retried?, recorded_arguments?}. Keys of the filter that are not accepted are dropped and noted.
+// confirm_count?, skip_retried?, skip_unconfirmed?, recorded_arguments?}. Keys of the filter that are not accepted are dropped and noted.
 // Invalid names the field and the rule.
 func ParseRequest(body []byte) (r Request, err error) {
 	doc, err := rawjson.Parse(body)
@@ -115,6 +117,8 @@ func (r *Request) member(name string, v rawjson.Value) error {
 		return boolMember(name, v, &r.DryRun)
 	case "skip_retried":
 		return boolMember(name, v, &r.SkipRetried)
+	case "skip_unconfirmed":
+		return boolMember(name, v, &r.SkipUnconfirmed)
 	case "recorded_arguments":
 		return boolMember(name, v, &r.RecordedArguments)
 	default:
@@ -286,6 +290,9 @@ func (r *Request) digest() []byte {
 	text = append(append(text, " agent "...), r.AgentID.String()...)
 	if r.SkipRetried {
 		text = append(text, " skip_retried"...)
+	}
+	if r.SkipUnconfirmed {
+		text = append(text, " skip_unconfirmed"...)
 	}
 	if r.RecordedArguments {
 		text = append(text, " recorded_arguments"...)

@@ -16,18 +16,23 @@ type resolved struct {
 	tasks   []Task
 	more    bool // further ones match
 	leftOut int  // others match and are retried already
+	// unconfirmed counts the tasks that may have been retried already.
+	unconfirmed int
 }
 
 // add takes a task unless it is retried already; it is false when there is no room for it.
 func (f *resolved) add(t Task, r *Request) bool {
 	switch {
-	case t.RetriedByBulkOrRule, t.Retried && r.SkipRetried:
+	case t.RetriedByBulkOrRule, t.Retried && r.SkipRetried, t.Unconfirmed && r.SkipUnconfirmed:
 		f.leftOut++
 	case len(f.tasks) == r.Max:
 		f.more = true
 		return false
 	default:
 		f.tasks = append(f.tasks, t)
+		if t.Unconfirmed {
+			f.unconfirmed++
+		}
 	}
 	return true
 }

@@ -33,6 +33,7 @@ type Plan struct {
 	MustConfirm  bool   // a start needs confirm_count
 	RejectedKeys []string
 	LeftOut      int       // tasks that match too and are left out: see Task.Retried
+	Unconfirmed  int       // of Count: see Task.Unconfirmed
 	Until        time.Time // tasks first heard of at or after it do not match
 	WaitReason   string    // why nothing could be issued now; "": nothing keeps it
 }
@@ -83,7 +84,7 @@ func (s *Service) Start(ctx context.Context, p agent.Principal, r Request) (Star
 		return Started{}, s.refused(ctx, p, r, err)
 	}
 	plan := Plan{Count: len(tasks), More: found.more, Tasks: tasks[:min(len(tasks), planShown)], MustConfirm: len(tasks) > s.opts.ConfirmAbove,
-		RejectedKeys: r.RejectedKeys, LeftOut: found.leftOut, Until: r.until}
+		RejectedKeys: r.RejectedKeys, LeftOut: found.leftOut, Unconfirmed: found.unconfirmed, Until: r.until}
 	if len(tasks) > 0 {
 		plan.Engine = tasks[0].Engine
 		b := BulkRetry{ProjectNo: r.ProjectNo, Engine: plan.Engine}
@@ -98,8 +99,11 @@ func (s *Service) Start(ctx context.Context, p agent.Principal, r Request) (Star
 		return Started{Plan: plan}, nil
 	}
 	if n := r.ConfirmCount; n != nil && *n != plan.Count || n == nil && plan.MustConfirm {
-		return Started{}, fault.New(fault.Conflict, "the filter matches %d tasks: say so with confirm_count to retry them "+
-			"(needed above %d, agent.bulk_retry_confirm_above)", plan.Count, s.opts.ConfirmAbove).
+		why := fmt.Sprintf(": say so with confirm_count to retry them (needed above %d, agent.bulk_retry_confirm_above)", s.opts.ConfirmAbove)
+		if n != nil {
+			why = fmt.Sprintf(" now, not the %d that were confirmed (confirm_count): nothing is retried, count again", *n)
+		}
+		return Started{}, fault.New(fault.Conflict, "the filter matches %d tasks%s", plan.Count, why).
 			With("error", "confirm_count_required").With("count", plan.Count)
 	}
 	b, replayed, err := s.write(ctx, p, r, tasks, target, plan.WaitReason)

@@ -9,7 +9,9 @@ import (
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/held"
 )
 
 // retriers are all who can retry the failed task ENGINE:ID. Each leaves one command for the agent.
@@ -120,6 +122,13 @@ func TestARetryThatIsConfirmedAfterItsTimeoutCounts(t *testing.T) {
 			r.clock.Advance(2 * time.Minute)
 			must(r.o.Commands.SweepTimeouts(t.Context()))
 			r.expectRetried(ref, false, "without an answer")
+			q := r.bulkRequest(ref)
+			q.DryRun = true
+			warned := must(r.bulk.Start(t.Context(), admin, q)).Plan
+			q.SkipUnconfirmed = true
+			if careful := must(r.bulk.Start(t.Context(), admin, q)).Plan; warned.Unconfirmed != 1 || careful.Count != 0 {
+				t.Errorf("without an answer: %+v; skipping such tasks: %+v", warned, careful)
+			}
 			r.answer(taken, "t2")
 			r.expectRetried(ref, true, "after the late answer")
 		})
@@ -144,6 +153,49 @@ func TestABulkRetrySkipsWhatWasSettledWhileItWaited(t *testing.T) {
 			if b = must(r.bulk.Get(t.Context(), r.project.No, b.Parent.ID)); b.Refused != 1 {
 				t.Errorf("the bulk retry: %+v", b)
 			}
+		})
+	}
+}
+
+// A retry that was open in a backup may have run since.
+func TestARetryThatIsHeldOrSkippedAfterARestoreCounts(t *testing.T) {
+	t.Parallel()
+	const ref = "celery:t1"
+	for name, leaveOpen := range map[string]func(r *rig){
+		"command":       func(r *rig) { r.issueRetry(ref) },
+		"bulk, waiting": func(r *rig) { r.startBulk(ref) },
+		"bulk, issued":  func(r *rig) { r.startBulk(ref); r.supply() },
+		"rule":          func(r *rig) { r.clock.Advance(time.Minute) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := failedFor(t, name, ref)
+			leaveOpen(r)
+			r.update(held.NoteRestore)
+			work := held.New(r.db, r.o.Audit)
+			for i, source := range []held.Source{r.o.Commands.HeldWork(), r.bulk.HeldWork(), r.HeldWork()} {
+				if err := work.Add(t.Context(), fmt.Sprint(i), source); err != nil {
+					t.Fatal(err)
+				}
+			}
+			r.expectRetried(ref, true, "held")
+			items, _, err := work.List(t.Context())
+			if err != nil || len(items) != 1 {
+				t.Fatalf("held: %+v, %v", items, err)
+			}
+			if refused := must(work.Decide(t.Context(), items, held.Decision{By: audit.Entry{Result: audit.Success, Outcome: audit.Allow}})); len(refused) > 0 {
+				t.Fatalf("not skipped: %+v", refused)
+			}
+			r.expectRetried(ref, true, "skipped")
+
+			r.rule("name", "any", "backoff", "1s")
+			r.pass(time.Minute)
+			r.process = "late"
+			r.report(r.event("task.failed", ref, object{"worker": "celery@a"}))
+			r.pass(10 * time.Minute)
+			r.claim(0)
+			r.issueRetry(ref) // a user may know better
+			r.claim(1)
 		})
 	}
 }

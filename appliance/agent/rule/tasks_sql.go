@@ -35,7 +35,7 @@ func retryUnanswered(tx store.Reader, u *Run) (open bool, err error) {
 
 // A rule is more careful than task.SQLRetried: a retry that an agent has taken and not answered may have been carried out.
 // A start with a failure after it is over: it may be this attempt's, by another process's clock.
-const sqlRetriedSince = `SELECT ` + task.SQLWaitsInBulk + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + task.SQLRetriesOfTask + `
+const sqlRetriedSince = `SELECT ` + task.SQLReserved + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + task.SQLRetriesOfTask + `
 AND (c.` + command.OpenCommands + ` OR c.status <> 'failed' AND c.dispatched_at IS NOT NULL AND ` + task.SQLOfThisFailure + `)),
 EXISTS (SELECT 1 FROM events e WHERE e.task_no = t.task_no AND e.occurred_at > t.finished_at AND e.time_replaced = 0
 AND e.kind IN ('task.retried', 'task.started', iif(t.engine = 'celery', '', 'task.received'))

@@ -23,16 +23,26 @@ const SQLOfThisFailure = `(t.engine = 'celery' OR ` + sqlNewTaskID + ` <> t.task
 const SQLRetriedBy = SQLRetriesOfTask + ` AND (c.status IN ('pending', 'dispatched')
 OR (c.status = 'completed' OR c.succeeded_late) AND ` + SQLOfThisFailure + `)`
 
-// SQLWaitsInBulk holds when the task t waits for its turn in a bulk retry.
-const SQLWaitsInBulk = `EXISTS (SELECT 1 FROM bulk_retry_tasks r JOIN bulk_retries b ON b.bulk_retry_no = r.bulk_retry_no
-WHERE r.task_id = t.task_id AND r.status = 'waiting' AND b.project_no = t.project_no AND b.engine = t.engine AND b.command_no IS NOT NULL)`
+// SQLReserved holds when the task t waits for its turn in a bulk retry, or has a retry that was held after a restore and that
+// nobody has chosen to run. Such a retry may have run in the time that the database has lost, so skipping it does not free the task.
+const SQLReserved = `(EXISTS (SELECT 1 FROM bulk_retry_tasks r CROSS JOIN bulk_retries b ON b.bulk_retry_no = r.bulk_retry_no
+CROSS JOIN commands p ON p.command_no = b.command_no WHERE r.task_id = t.task_id AND r.status IN ('waiting', 'cancelled')
+AND b.project_no = t.project_no AND b.engine = t.engine
+AND (r.status = 'waiting' OR p.on_hold AND (t.engine = 'celery' OR r.finished_at IS t.finished_at)))
+OR EXISTS (SELECT 1 FROM commands c WHERE ` + SQLRetriesOfTask + ` AND c.on_hold AND c.status = 'cancelled' AND ` + SQLOfThisFailure + `)
+OR EXISTS (SELECT 1 FROM automation_runs u WHERE u.project_no = t.project_no AND u.engine = t.engine AND u.target = t.task_id
+AND u.on_hold AND u.action = 'retry' AND (t.engine = 'celery' OR u.failed_at IS t.finished_at)))`
 
 // SQLRetried holds when the task t has been retried or is about to be, by anybody.
-const SQLRetried = `(` + SQLWaitsInBulk + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + SQLRetriedBy + `))`
+const SQLRetried = `(` + SQLReserved + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + SQLRetriedBy + `))`
 
 // SQLRetriedByBulkOrRule is SQLRetried without the retries that somebody asked for one by one.
-const SQLRetriedByBulkOrRule = `(` + SQLWaitsInBulk + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + SQLRetriedBy + `
+const SQLRetriedByBulkOrRule = `(` + SQLReserved + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + SQLRetriedBy + `
 AND (c.parent_no IS NOT NULL OR EXISTS (SELECT 1 FROM automation_commands uc WHERE uc.command_no = c.command_no))))`
+
+// SQLRetryUnconfirmed holds when an agent took a retry of the task t and never said whether it has carried it out.
+const SQLRetryUnconfirmed = `EXISTS (SELECT 1 FROM commands c WHERE ` + SQLRetriesOfTask + ` AND c.dispatched_at IS NOT NULL
+AND (c.status IN ('timeout', 'cancelled') OR iif(json_valid(c.result), c.result ->> 'indeterminate', 0)) AND ` + SQLOfThisFailure + `)`
 
 // SQLNewTask is id and state of the task that the retry c made, each empty while it is not known.
 const SQLNewTask = `coalesce(CAST(` + sqlNewTaskID + ` AS TEXT), ''), coalesce((SELECT n.state FROM tasks n

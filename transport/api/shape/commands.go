@@ -39,6 +39,7 @@ type BulkPlan struct {
 	Engine       *string       `json:"engine"`
 	RejectedKeys []string      `json:"rejected_keys"`
 	LeftOut      int           `json:"left_out"`
+	Unconfirmed  int           `json:"unconfirmed"` // of Count: an agent took their retry and never confirmed it
 	Until        Time          `json:"until"`
 	WaitingFor   *string       `json:"waiting_for"`
 	Tasks        []PlannedTask `json:"tasks"`
