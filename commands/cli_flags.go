@@ -144,8 +144,26 @@ func (c *confirmation) ask(o *options, question string) error {
 	if !o.stdio.InIsTerminal || o.stdio.In == nil {
 		return usagef("%s Say so with --yes.", question)
 	}
+	return o.askOn(o.stdio.In, question)
+}
+
+// askIfAttended lets a script go on unasked. Where stdin held the command's input, the controlling terminal is asked instead.
+func (c *confirmation) askIfAttended(o *options, stdinUsed bool, question string) error {
+	if c.yes || o.stdio.InIsTerminal {
+		return c.ask(o, question)
+	}
+	if stdinUsed && o.stdio.OpenTerminal != nil {
+		if tty, err := o.stdio.OpenTerminal(); err == nil {
+			defer tty.Close()
+			return o.askOn(tty, oneLine(question))
+		}
+	}
+	return nil
+}
+
+func (o *options) askOn(terminal io.Reader, question string) error {
 	fmt.Fprintf(o.stdio.Err, "%s [y/N] ", question)
-	line, err := input.NewLines(o.stdio.In, 1024).Next()
+	line, err := input.NewLines(terminal, 1024).Next()
 	if err != nil && err != io.EOF {
 		return fmt.Errorf("read confirmation: %w", err)
 	}

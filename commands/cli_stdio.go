@@ -24,12 +24,15 @@ type Stdio struct {
 	IsTerminal   bool // Out is a terminal: relative times and indented JSON
 	InIsTerminal bool // In is a terminal: a confirmation may be asked for
 
+	// OpenTerminal opens the controlling terminal, for an answer while In holds data. Nil unless Err is a terminal.
+	OpenTerminal func() (io.ReadCloser, error)
+
 	Env []string // "NAME=value", like os.Environ; the last of equal names counts
 }
 
 // SystemStdio is the Stdio of the process.
 func SystemStdio() Stdio {
-	return Stdio{
+	s := Stdio{
 		In:           os.Stdin,
 		Out:          os.Stdout,
 		Err:          os.Stderr,
@@ -37,6 +40,10 @@ func SystemStdio() Stdio {
 		InIsTerminal: term.IsTerminal(int(os.Stdin.Fd())),
 		Env:          os.Environ(),
 	}
+	if term.IsTerminal(int(os.Stderr.Fd())) {
+		s.OpenTerminal = func() (io.ReadCloser, error) { return os.Open("/dev/tty") }
+	}
+	return s
 }
 
 // env returns the value of a variable, "" when it is unset.

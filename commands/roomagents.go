@@ -232,8 +232,7 @@ only null, which opens the agent; on a terminal you are asked first.`,
 			}
 			if file != "" && strings.TrimSpace(string(rules)) == "null" {
 				opts.warnOfPolicy(args[0], room.NullPolicyWarning)
-				confirm.yes = confirm.yes || !opts.stdio.InIsTerminal
-				if err := confirm.ask(opts, "Open "+args[0]+" to everybody?"); err != nil {
+				if err := confirm.askIfAttended(opts, file == "-" || file == "/dev/stdin", "Open "+args[0]+" to everybody?"); err != nil {
 					return err
 				}
 			}

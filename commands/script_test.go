@@ -152,6 +152,14 @@ func scriptRunTo(ts *testscript.TestScript, args []string, stdout, stderr io.Wri
 	if typed := ts.Getenv("TYPED"); typed != "" { // answers at a terminal, where nothing can be read ahead
 		stdio.In, stdio.InIsTerminal = iotest.OneByteReader(strings.NewReader(strings.ReplaceAll(typed, ",", "\n"))), true
 	}
+	if typed := ts.Getenv("TTY"); typed != "" { // an answer at the controlling terminal, or that there is none
+		stdio.OpenTerminal = func() (io.ReadCloser, error) {
+			if typed == "absent" {
+				return nil, os.ErrNotExist
+			}
+			return io.NopCloser(strings.NewReader(typed)), nil
+		}
+	}
 	opts := newOptions(stdio, Assets{Version: "1.2.3", ExampleConfig: "data_dir = \"signalbox-data\"\n"})
 	opts.retryDelay = time.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
