@@ -1,6 +1,7 @@
 package appliance_test
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -99,12 +100,25 @@ func (r *stopRig) bothHaveIt() {
 }
 
 // purgeWaits ends the retention, and checks that the trash stays for the reason.
-func (r *stopRig) purgeWaits(id, why string) {
+func (r *stopRig) purgeWaits(id, why, code, command string) {
 	r.t.Helper()
 	r.endRetention()
 	r.awaitJob(id, "waiting because "+why, func(j archiveJob) bool { return j.Waiting != nil && strings.Contains(j.Waiting.Detail, why) })
 	if n := len(trash(r.t, r.nas)); n != 2 {
 		r.t.Errorf("%d files in the trash", n)
+	}
+	if _, list := r.Admin("GET", "/jobs?state=waiting", nil); !strings.Contains(string(list), `"reason":"`+code+`"`) {
+		r.t.Errorf("the list lacks the reason %s: %s", code, list)
+	}
+	if _, job := r.Admin("GET", "/jobs/"+id, nil); strings.Contains(string(job), `"retry"`) {
+		r.t.Errorf("a retry is offered: %s", job)
+	}
+	_, explanation := r.Admin("GET", "/jobs/"+id+"/explain", nil)
+	for text, want := range map[string]bool{`"waits_for":"a person"`: true, "signalbox " + command: true, "signalbox jobs restore": true,
+		"jobs retry": false, "tried again": false, "(unavailable)": false} {
+		if strings.Contains(string(explanation), text) != want {
+			r.t.Errorf("has %q: want %t: %s", text, want, explanation)
+		}
 	}
 }
 
@@ -230,7 +244,7 @@ func TestStoppedBatchEvictsNothing(t *testing.T) {
 		r.Do("POST", batch+"/pause", map[string]any{}, 200, nil)
 		g.release()
 		r.awaitWait(evict, "retention")
-		r.purgeWaits(evict, "its batch is paused")
+		r.purgeWaits(evict, "its batch is paused", "batch_paused", "batches resume "+path.Base(batch))
 		r.Do("POST", batch+"/resume", map[string]any{}, 200, nil)
 		r.hurry(evict, "completed")
 	})
@@ -239,7 +253,7 @@ func TestStoppedBatchEvictsNothing(t *testing.T) {
 		r.moveInBatch(3600)
 		evict := r.awaitWait(r.newest("evict"), "retention").ID
 		r.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
-		r.purgeWaits(evict, "the queue is paused")
+		r.purgeWaits(evict, "the queue is paused", "queue_paused", "batches resume --all")
 		r.Do("PATCH", "/archive/queue", map[string]any{"paused": false}, 200, nil)
 		r.hurry(evict, "completed")
 	})
@@ -278,7 +292,7 @@ func TestStoppedPolicyEvictsNothing(t *testing.T) {
 		r := newStopRig(t)
 		evict := inTrash(r)
 		disable(r)
-		r.purgeWaits(evict, "policy keep is disabled")
+		r.purgeWaits(evict, "policy keep is disabled", "policy_disabled", "policies enable")
 		if _, plan := r.Admin("GET", stopPolicy+"/plan", nil); !strings.Contains(string(plan), "has 1 source in the trash") {
 			t.Errorf("the dry run does not say what enabling deletes: %s", plan)
 		}

@@ -53,6 +53,9 @@ func showJob(l *job.Listed) shape.Job {
 	case pb.JobState_JOB_STATE_CANCELLING:
 		out.Outcome = optional.Of(enumText(j.Outcome))
 	}
+	if h := l.PurgeHold; h.Code != "" {
+		out.Waiting, out.Error = &shape.JobWait{Reason: h.Code, Detail: h.Why, ReturnsTo: enumText(j.Kept)}, nil
+	}
 	if s := l.Standstill; s != nil {
 		out.Waiting = &shape.JobWait{Reason: s.Reason, Detail: s.Detail, ReturnsTo: out.State, RetryAt: instant(s.Until)}
 		out.Progress.BytesPerSecond = 0

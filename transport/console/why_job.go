@@ -20,7 +20,7 @@ var (
 
 	// By command line: the page that shows the same, and the button that does the same.
 	advisedPages = map[string]struct{ label, area string }{"daemons show": {"View daemon", "daemons"}, "routes test": {"View route", "routes"},
-		"jobs explain": {"View that job", "jobs"}}
+		"jobs explain": {"View that job", "jobs"}, "policies enable": {"View policy", "policies"}, "batches resume": {"View batch", "batches"}}
 	advisedButtons = map[string]string{"jobs retry": labelRetry, "jobs restore": restoreDecision.Verb, "jobs cancel": cancelDecision.Verb}
 )
 

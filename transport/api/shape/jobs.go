@@ -95,7 +95,13 @@ func (j *Job) Restored() bool { return j.Ended() && j.Restore != nil && *j.Resto
 
 // Held reports whether only a person can get the job on.
 func (j *Job) Held() bool {
-	return j.State == "manual" || j.Waiting != nil && j.Waiting.Reason == "operator_hold"
+	if j.Waiting != nil {
+		switch j.Waiting.Reason {
+		case "operator_hold", "policy_disabled", "batch_paused", "queue_paused":
+			return true
+		}
+	}
+	return j.State == "manual"
 }
 
 // Ended reports whether nothing more happens to the job.

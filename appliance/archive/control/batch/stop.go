@@ -52,28 +52,27 @@ func Hold(tx store.Reader, j *job.Job) (job.Hold, error) {
 		return job.Hold{}, nil
 	}
 	starts := j.State == pb.JobState_JOB_STATE_PENDING
-	why, err := pausedBy(tx, id, starts, j.SourceNo, j.TargetNo)
-	return job.Hold{Why: why}, err
+	return pausedBy(tx, id, starts, j.SourceNo, j.TargetNo)
 }
 
-func pausedBy(tx store.Reader, batchID uuid.UUID, starts bool, daemons ...int64) (string, error) {
+func pausedBy(tx store.Reader, batchID uuid.UUID, starts bool, daemons ...int64) (job.Hold, error) {
 	if paused, _, err := store.MetaNumber(tx, pausedKey); err != nil || paused != 0 {
-		return "the queue is paused", err
+		return job.Hold{Why: "the queue is paused", Code: job.QueuePaused}, err
 	}
 	list, err := batchesBetween(tx, batchID, batchID) // none: the batch was pruned before the retention ended
 	if err != nil || len(list) > 0 && list[0].State == Started && list[0].Paused {
-		return "its batch is paused", err
+		return job.Hold{Why: "its batch is paused", Code: job.BatchPaused}, err
 	}
 	if !starts {
-		return "", nil
+		return job.Hold{}, nil
 	}
 	machines, err := Machines(tx)
 	for _, no := range daemons {
 		if m := machines[no]; m != nil && m.Limit == 0 {
-			return fmt.Sprintf("the limit of daemon %s is 0", m.Name), err
+			return job.Hold{Why: fmt.Sprintf("the limit of daemon %s is 0", m.Name)}, err
 		}
 	}
-	return "", err
+	return job.Hold{}, err
 }
 
 // startEvicts starts the second halves of moves that a pause has held back.
@@ -82,9 +81,9 @@ func (q *Queue) startEvicts(ctx context.Context) error {
 	if err := q.o.Store.View(ctx, func(tx store.Reader) error {
 		waiting, err := itemsWithPendingJob(tx)
 		for _, it := range waiting {
-			if why, err := pausedBy(tx, it.Request.Origin.Batch, true, it.SourceNo, it.TargetNo); err != nil {
+			if hold, err := pausedBy(tx, it.Request.Origin.Batch, true, it.SourceNo, it.TargetNo); err != nil {
 				return err
-			} else if why == "" {
+			} else if hold.Why == "" {
 				due = append(due, it.JobNo)
 			}
 		}

@@ -83,6 +83,9 @@ func (jt *jobTx) routeID(d Detail) string {
 }
 
 func (jt *jobTx) adviceWait(d Detail) (term.Sentence, error) {
+	if d.PurgeHold.Code != "" {
+		return jt.advicePurgeHold(d.PurgeHold), nil
+	}
 	j := &jt.row
 	switch j.Wait {
 	case waitOffline:

@@ -89,8 +89,16 @@ func (e *Engine) KeepSource(tx *store.Tx, jobNo int64, why string) (bool, error)
 // Hold is why the batch or policy of an evict lets it neither start nor purge. The zero value holds nothing back.
 type Hold struct {
 	Why       string
-	Permanent bool // only a decision about the job itself ends it
+	Code      string // what a person has to undo for a purge to go on; "" for other holds
+	Permanent bool   // only a decision about the job itself ends it
 }
+
+// The codes of a Hold, which are also the reasons why its job waits.
+const (
+	PolicyDisabled = "policy_disabled"
+	BatchPaused    = "batch_paused"
+	QueuePaused    = "queue_paused"
+)
 
 func (jt *jobTx) heldByOrigin() (Hold, error) {
 	if jt.e.hold == nil {

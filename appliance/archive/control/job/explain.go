@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,7 +46,7 @@ func (jt *jobTx) explain(d Detail) (Explanation, error) {
 		return Explanation{}, err
 	}
 	if x.Summary.Code = stateText(jt.row.State); jt.row.State == stateWaiting {
-		x.Summary.Code = waitReason(jt.row.Wait)
+		x.Summary.Code = cmp.Or(d.PurgeHold.Code, waitReason(jt.row.Wait))
 	}
 	out := Explanation{Summary: x.Summary.String(), WaitsFor: x.waitsFor, NextAction: x.NextAction.String(), Marked: x.Marked}
 	for _, s := range x.Sentences {
@@ -115,7 +116,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 	if d.CancelEffect != "" {
 		x.say("%s", d.CancelEffect)
 	}
-	if jt.view.PurgeDue() && (j.State == stateWaiting || j.State == stateManual) {
+	if jt.view.PurgeDue() && d.PurgeHold.Code == "" && (j.State == stateWaiting || j.State == stateManual) {
 		x.say("The purge waits: nothing is deleted from the trash of daemon %s before the copy at daemon %s is proven again.",
 			jt.peers[j.SourceNo].Name, jt.peers[j.TargetNo].Name)
 	}
@@ -172,6 +173,10 @@ func heldBack(d Detail) *Sent {
 }
 
 func (jt *jobTx) explainWait(x *telling, d Detail, now time.Time) {
+	if h := d.PurgeHold; h.Code != "" {
+		x.Summary, x.waitsFor = term.Say("The retention is over, but the trash is not purged while %s.", h.Why), "a person"
+		return
+	}
 	j := &jt.row
 	switch j.Wait {
 	case waitOffline:

@@ -18,7 +18,7 @@ func (jt *jobTx) offers(d Detail) (all []Offer) {
 		return err == nil
 	}
 	held := jt.row.State == stateManual
-	if takes(decide.OperatorGrant{Attempts: 1}) {
+	if takes(decide.OperatorGrant{Attempts: 1}) && d.PurgeHold.Code == "" {
 		all = append(all, Offer{Name: "retry"})
 	}
 	if jt.view.MayRestore() == nil && (held || jt.row.Restore == decide.NoRestore) {

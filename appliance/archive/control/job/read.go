@@ -45,6 +45,7 @@ type Listed struct {
 	Step           pb.JobStep
 	Steps          int
 	Standstill     *Standstill // nil: none
+	PurgeHold      Hold        // what its due purge waits for; zero: nothing that a person has to undo
 }
 
 // Page is one page of a list; Next is empty on the last.
@@ -147,6 +148,9 @@ func (e *Engine) listed(tx store.Reader, j Job) (l Listed, err error) {
 	l.Steps = len(plan)
 	if j.Position < len(plan) && j.Definition != nil {
 		l.Step = j.Restore.Step(plan[j.Position])
+	}
+	if l.PurgeHold, err = e.purgeHold(tx, &l); err != nil {
+		return l, err
 	}
 	l.Standstill, err = e.standstill(tx, &l)
 	return l, err

@@ -98,7 +98,7 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 		return d, err
 	}
 	d.Definition = jt.def
-	if len(row.Error) > 0 && (row.State >= stateWaiting || row.Failures > 0) {
+	if len(row.Error) > 0 && d.PurgeHold.Code == "" && (row.State >= stateWaiting || row.Failures > 0) {
 		// A job that goes on shows its last failure only while that counts against the step.
 		if d.Error, err = parse(row.Error, &pb.ErrorDetail{}); err != nil {
 			return d, err

@@ -26,7 +26,7 @@ func Hold(tx store.Reader, j *job.Job) (job.Hold, error) {
 		case p.ID != asked.Origin.Policy:
 			continue
 		case !p.Enabled:
-			return job.Hold{Why: fmt.Sprintf("policy %s is disabled", p.Name)}, nil
+			return job.Hold{Why: fmt.Sprintf("policy %s is disabled", p.Name), Code: job.PolicyDisabled}, nil
 		case p.Rule.GiveUp == nil || p.Rule.Source != asked.Source:
 			return job.Hold{Why: fmt.Sprintf("policy %s no longer evicts from this daemon", p.Name), Permanent: true}, nil
 		}
