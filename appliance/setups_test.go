@@ -112,7 +112,7 @@ var setUpByLeakedKey = []string{
 	"schedule nightly +leaked",
 	"bulk_retry 1 celery task +leaked",
 	"worker web +leaked",
-	"room_agent cub +registration key laptop",
+	"room_agent cub +laptop",
 	"person cy ~leaked",
 	"person mal +leaked",
 }
@@ -182,11 +182,37 @@ func TestSetupsThatCannotBeDisabledSaySo(t *testing.T) {
 	r.NewProject("shop")
 	r.create("it", "leaked", `POST /api/v1/projects/shop/schedules {"name":"dormant",`+aSchedule+`}`)
 	r.Archive("shop")
+	after := r.disableAll("local", "/api/v1/api-keys/$leaked")
+	wantSetups(t, after.Items, "schedule dormant +leaked: its project is archived; it acts again when the project is restored")
+}
+
+func TestSetupsDropTheBufferedRunsThatTheCircuitBreakerLeft(t *testing.T) {
+	t.Parallel()
+	r := newAccessRig(t, appliancetest.Start(t, frozen()))
+	r.apiKey("leaked", "local", `"role":"admin"`)
 	r.create("it", "leaked", `POST /api/v1/projects/default/schedules {"name":"waiting",`+aSchedule+`}`)
 	r.try("leaked", "POST /api/v1/projects/default/schedules/$it/trigger")
-	after := r.disableAll("local", "/api/v1/api-keys/$leaked")
-	wantSetups(t, after.Items, "schedule dormant +leaked: its project is archived; it acts again when the project is restored",
-		"schedule waiting +leaked: its buffered runs are still delivered unless you delete it")
+	r.Stop()
+	r.Write(`UPDATE schedules SET is_enabled = 0, next_run_at = NULL`)
+	r.Restart()
+	wantSetups(t, r.disableAll("local", "/api/v1/api-keys/$leaked").Disabled, "schedule waiting +leaked")
+	if n := r.Count("SELECT count(*) FROM pending_fires"); n != 0 {
+		t.Errorf("%d runs are still buffered", n)
+	}
+}
+
+func TestOnlyAnEnabledRuleWarnsThatItWillStop(t *testing.T) {
+	t.Parallel()
+	r := newAccessRig(t, appliancetest.Start(t, frozen()))
+	r.apiKey("leaked", "local", `"role":"admin"`)
+	const rules = "/api/v1/projects/default/rules"
+	r.create("it", "leaked", "POST "+rules+` {"name":"again","trigger":"task_failed","action":"retry"}`)
+	r.want(204, "local", "DELETE /api/v1/api-keys/$leaked")
+	r.contains("local", "GET "+rules, "It will stop")
+	r.disableAll("local", "/api/v1/api-keys/$leaked")
+	if list := r.want(200, "local", "GET "+rules); strings.Contains(list, "It will stop") {
+		t.Errorf("a disabled rule warns: %s", list)
+	}
 }
 
 func TestACommandThatWaitsForItsWorkerIsASetup(t *testing.T) {

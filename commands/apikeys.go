@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/maker"
 	"signalbox/transport/api/shape"
 )
 
@@ -162,7 +161,7 @@ With --hand-over they go on, as made by you.
 					also = fmt.Sprintf(" and the keys that it made (%s), except your own", oneLine(strings.Join(names, ", ")))
 				}
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Revoke API key %s%s? This cannot be undone.", id, also)); err != nil {
+			if err := confirm.ask(opts, revokeQuestion(cmd.Context(), c, id, also)); err != nil {
 				return err
 			}
 			offer.noAsk = confirm.yes
@@ -173,6 +172,23 @@ With --hand-over they go on, as made by you.
 	offer.add(cmd)
 	cmd.Flags().BoolVar(&handOver, "hand-over", false, "keep the keys that it made, as made by you")
 	return cmd
+}
+
+// revokeQuestion names the key if it can be listed; if it cannot, the revocation says why.
+func revokeQuestion(ctx context.Context, c *client, id, also string) string {
+	name, revoked := id, false
+	for _, ofRevoked := range []bool{false, true} {
+		var keys []shape.APIKey
+		_ = c.get(ctx, "/api-keys", keysQuery(ofRevoked), &keys)
+		if i := slices.IndexFunc(keys, func(k shape.APIKey) bool { return k.ID == id }); i >= 0 {
+			name, revoked = principalText(id, &keys[i].Name), keys[i].RevokedAt != nil
+			break
+		}
+	}
+	if revoked && also == "" {
+		return fmt.Sprintf("API key %s is already revoked. Go on to what it set up?", name)
+	}
+	return fmt.Sprintf("Revoke API key %s%s? This cannot be undone.", name, also)
 }
 
 // revokeAPIKey revokes a key and makes the offer. also names the keys that go with it.
@@ -189,8 +205,7 @@ func (o *options) revokeAPIKey(ctx context.Context, c *client, id string, handOv
 	own := c.get(ctx, "/whoami", nil, &me) == nil && me.Principal == id
 	if own { // afterwards it can do nothing, so the offer comes first, without what the revocation will end or hand over
 		offer.concern = func(s shape.Setup) bool {
-			settled := []maker.Kind{maker.APIKey, maker.RegistrationKey, maker.Invitation}
-			return !slices.Contains(settled, maker.Kind(s.Kind)) && (!handOver || s.By.ID == id)
+			return outlivesRevocation(s) && (!handOver || s.By.ID == id)
 		}
 		left = offer.run(ctx, o, c, path)
 	}

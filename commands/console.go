@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -11,7 +10,6 @@ import (
 
 	"signalbox/appliance"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/api/userkeys"
 )
 
 func newConsoleCommand(opts *options) *cobra.Command {
@@ -89,7 +87,7 @@ password stays the same until it is used.`,
 }
 
 // makeLink prints a new link. user is the id of the user whose password it sets, if it does.
-func (o *options) makeLink(cmd *cobra.Command, c *client, path, user string, body any) (err error) {
+func (o *options) makeLink(cmd *cobra.Command, c *client, path, user string, body any) error {
 	var link record[shape.OneTimeLink]
 	if err := c.post(cmd.Context(), path, body, &link); err != nil {
 		return err
@@ -100,16 +98,13 @@ func (o *options) makeLink(cmd *cobra.Command, c *client, path, user string, bod
 			o.out.say("%s", o.browserAdvice())
 		}
 	}
-	fields := []field{{"link", link}}
 	if user != "" {
-		var keys userkeys.List
-		keys, err = o.reviewKeys(cmd, c, user)
-		fields = append(fields, field{"user_keys", keys})
+		return o.reviewKeys(cmd, c, user, field{"link", link})
 	}
 	if o.json {
-		return cmp.Or(o.out.document(fields...), err)
+		return o.out.document(field{"link", link})
 	}
-	return err
+	return nil
 }
 
 // printLink keeps stdout for the link alone.

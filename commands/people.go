@@ -212,11 +212,7 @@ never from the arguments, which other users of the machine can see.`,
 			if !opts.json {
 				opts.out.text("password of %s set", oneLine(args[0]))
 			}
-			keys, err := opts.reviewKeys(cmd, c, id)
-			if opts.json {
-				return cmp.Or(opts.out.document(field{"person_id", id}, field{"password_set", true}, field{"user_keys", keys}), err)
-			}
-			return err
+			return opts.reviewKeys(cmd, c, id, field{"person_id", id}, field{"password_set", true})
 		},
 	}
 }

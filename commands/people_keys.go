@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -18,24 +19,32 @@ const revokeKeysFlag = "revoke-keys"
 const keysHelp = `
 
 The user's API keys and registration keys keep working, so they are listed. On a terminal you are asked whether to revoke them
-now; --revoke-keys or --revoke-keys=false answers in advance.`
+now; --revoke-keys or --revoke-keys=false answers in advance. What the revoked keys set up goes on: it is listed, and on a
+terminal you are asked whether to disable it. In a script, add --also-disable.`
 
 // offersKeys prepares a command that resets a password for reviewKeys.
 func offersKeys(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().Bool(revokeKeysFlag, false, "also revoke the user's API keys and registration keys, at once")
+	new(disableOffer).add(cmd)
 	cmd.Long += keysHelp
 	return cmd
 }
 
 // reviewKeys follows a password reset: it lists the user's keys on stderr, and revokes them if that is wanted. The reset has
-// happened, so a failure is an error only where keys were to be revoked.
-func (o *options) reviewKeys(cmd *cobra.Command, c *client, user string) (userkeys.List, error) {
+// happened, so a failure is an error only where keys were to be revoked. own begins the command's JSON.
+func (o *options) reviewKeys(cmd *cobra.Command, c *client, user string, own ...field) error {
 	ctx := cmd.Context()
 	revoke, _ := cmd.Flags().GetBool(revokeKeysFlag)
 	l, err := userkeys.Of(user, func(path string, query url.Values, out any) error { return c.get(ctx, path, query, out) })
+	finish := func(err error) error {
+		if !o.json {
+			return err
+		}
+		return cmp.Or(o.out.document(append(own, field{"user_keys", l})...), err)
+	}
 	if err != nil {
 		if revoke {
-			return l, fmt.Errorf("no key was revoked: %w", err)
+			return finish(fmt.Errorf("no key was revoked: %w", err))
 		}
 		l.Gaps = append(l.Gaps, "their keys could not be listed: "+err.Error())
 	}
@@ -43,16 +52,18 @@ func (o *options) reviewKeys(cmd *cobra.Command, c *client, user string) (userke
 	if len(l.Keys) > 0 && !cmd.Flags().Changed(revokeKeysFlag) && !o.json && o.stdio.InIsTerminal {
 		revoke = new(confirmation).ask(o, "Revoke these keys now, with the keys made with them?") == nil
 	}
+	offer := *cmd.Flags().Lookup("also-disable").Value.(*disableOffer)
 	if !revoke {
-		return l, nil
+		if offer.flagged() {
+			o.out.say("warning: --also-disable had no effect, because no key was revoked; add --revoke-keys")
+		}
+		return finish(nil)
 	}
-	if err := o.revokeKeys(ctx, c, l.Keys); err != nil {
-		return l, err
+	left := o.revokeKeys(ctx, c, l.Keys, offer)
+	if left.err == nil && len(l.Gaps) > 0 {
+		left.err = exitf(ExitAuth, "some keys may still work: %s", strings.Join(l.Gaps, "; "))
 	}
-	if len(l.Gaps) > 0 {
-		return l, exitf(ExitAuth, "some keys may still work: %s", strings.Join(l.Gaps, "; "))
-	}
-	return l, nil
+	return left.finish(o, append(own, field{"user_keys", l})...)
 }
 
 func (o *options) listKeys(l userkeys.List) {
@@ -80,17 +91,36 @@ func (o *options) listKeys(l userkeys.List) {
 	}
 }
 
-func (o *options) revokeKeys(ctx context.Context, c *client, keys []userkeys.Key) error {
-	if len(keys) == 0 {
-		return nil
-	}
+// revokeKeys revokes the keys, and makes the offer for those that it could revoke.
+func (o *options) revokeKeys(ctx context.Context, c *client, keys []userkeys.Key, offer disableOffer) offerResult {
 	var caller shape.Who
-	if err := c.get(ctx, "/whoami", nil, &caller); err != nil {
+	if len(keys) > 0 {
+		if err := c.get(ctx, "/whoami", nil, &caller); err != nil {
+			return offerResult{err: err}
+		}
+	}
+	var (
+		revoked []string
+		left    offerResult
+		early   bool
+	)
+	err := userkeys.Revoke(keys, caller.Principal, func(path string) error {
+		if early = path == apiPath("api-keys", caller.Principal); early { // it goes last, and nothing can be done after it
+			offer.concern = outlivesRevocation
+			left = offer.runEach(ctx, o, c, append(revoked, path))
+		}
+		err := c.do(ctx, http.MethodDelete, path, nil, nil, nil)
+		if err == nil {
+			revoked = append(revoked, path)
+		}
 		return err
+	})
+	if len(revoked) > 0 {
+		o.out.say("Revoked %s.", count(len(revoked), "key", "keys"))
 	}
-	err := userkeys.Revoke(keys, caller.Principal, func(path string) error { return c.do(ctx, http.MethodDelete, path, nil, nil, nil) })
-	if err == nil {
-		o.out.say("Revoked %s. To see what a key set up, run its command above.", count(len(keys), "key", "keys"))
+	if !early {
+		left = offer.runEach(ctx, o, c, revoked)
 	}
-	return err
+	left.err = cmp.Or(err, left.err)
+	return left
 }

@@ -274,5 +274,9 @@ func jobPolicyText(p *shape.JobPolicy) string {
 	if p == nil {
 		return ""
 	}
-	return p.Name + ", created by " + principalText(p.CreatedBy, p.CreatedByName)
+	if p.CreatedByName == nil {
+		return p.Name + ", created by " + p.CreatedBy
+	}
+	creator := p.Creator()
+	return p.Name + ", created by " + principalText(p.CreatedBy, &creator)
 }

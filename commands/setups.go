@@ -16,15 +16,17 @@ import (
 )
 
 // setupsHelp is for each command that ends a key or a user.
-const setupsHelp = `What they created or changed goes on: notification channels and rules, automation rules, schedules, bulk retries, pending
-commands, archive policies, batches, jobs and routes, workers, room agents and users. All of it is listed, and on a terminal you
-are asked whether to disable it. In a script, use --also-disable. Run the command again at any time to see what is left.`
+const setupsHelp = `What they created or changed goes on: notification channels and rules, schedules, bulk retries, pending commands, archive
+policies, batches, jobs and routes, workers, room agents and users. An automation rule that they saved last stops itself when it
+next fires. All of it is listed, and on a terminal you are asked whether to disable it. In a script, use --also-disable. Run the
+command again at any time to see what is left.`
 
 // disableOffer lists what a key or a user has set up, and disables as much of it as --also-disable or the terminal says.
 type disableOffer struct {
 	kinds   []string                 // of the flag
 	noAsk   bool                     // --yes
 	concern func(s shape.Setup) bool // nil: everything that is listed
+	offered map[string]bool          // ids that were listed for another key already
 }
 
 func (d *disableOffer) add(cmd *cobra.Command) {
@@ -117,7 +119,36 @@ func (d *disableOffer) keep(r *offerResult, left shape.Setups) {
 	if d.concern != nil {
 		left.Items = slices.DeleteFunc(left.Items, func(s shape.Setup) bool { return !d.concern(s) })
 	}
+	offered := func(s shape.Setup) bool { return d.offered[s.ID] }
+	left.Items, left.Unknown = slices.DeleteFunc(left.Items, offered), slices.DeleteFunc(left.Unknown, offered)
 	r.left, r.disabled = &left, append(r.disabled, left.Disabled...)
+}
+
+// runEach is run for several keys, with one result. What two of them share is offered once.
+func (d disableOffer) runEach(ctx context.Context, o *options, c *client, paths []string) offerResult {
+	all, complete := offerResult{left: &shape.Setups{}}, true
+	d.offered = map[string]bool{}
+	for _, path := range paths {
+		r := d.run(ctx, o, c, path)
+		all.disabled, all.err = append(all.disabled, r.disabled...), cmp.Or(all.err, r.err)
+		if r.left == nil {
+			complete = false
+			continue
+		}
+		all.left.Add(*r.left)
+		for _, s := range slices.Concat(r.left.Items, r.left.Unknown) {
+			d.offered[s.ID] = true
+		}
+	}
+	if !complete && len(all.left.Items) == 0 {
+		all.left = nil
+	}
+	return all
+}
+
+// outlivesRevocation is false for what ends with the key that made it.
+func outlivesRevocation(s shape.Setup) bool {
+	return !slices.Contains([]maker.Kind{maker.APIKey, maker.RegistrationKey, maker.Invitation}, maker.Kind(s.Kind))
 }
 
 // disable goes on until everything that is wanted has been tried, since a policy or a move may start a job meanwhile. Requests
@@ -218,9 +249,9 @@ func (o *options) makerText(s shape.Setup) string {
 	if s.By.Created {
 		verb = "created"
 	}
-	line := verb + " by " + s.By.Name
+	line := verb + " by " + s.By.Who()
 	if l := s.LastChangedBy; l != nil {
-		line += ", last changed by " + l.Name + " " + o.out.when(&l.At)
+		line += ", last changed by " + l.Who() + " " + o.out.when(&l.At)
 	}
 	return line
 }

@@ -54,13 +54,13 @@ const (
 	Remove  Action = "remove"
 	Rotate  Action = "rotate"  // replace its key by one that nobody has
 	Restore Action = "restore" // bring evicted content back from the trash
-	Delete  Action = "delete"
 )
 
 // Act is a principal's part in a thing.
 type Act struct {
 	Principal string // "local", or the id of a user, an API key or a registration key
 	Name      string
+	Kind      string    // user, api_key or registration_key; "" for "local"
 	Created   bool      // false: it only changed the thing
 	At        time.Time // of its last act
 }
@@ -75,6 +75,7 @@ type Setup struct {
 	Project         string     // slug
 	ProjectArchived bool
 	OwnerID         uuid.UUID // the user whose permissions it has, or uuid.Nil
+	Guest           bool      // it is a guest's account
 	By              Act       // why it is listed; zero when its maker is unknown
 	Later           *Act      // the last change, if somebody else made that
 
@@ -125,12 +126,24 @@ func (s *Service) SetUpBy(ctx context.Context, subject uuid.UUID, caller string)
 	return out, err
 }
 
-// name fills in the names of the principals.
+// KindOf is the Kind of an Act by the principal.
+func (s *Service) KindOf(ctx context.Context, principal string) (kind string, err error) {
+	err = s.st.View(ctx, func(tx store.Reader) error {
+		kind, _, err = selectPrincipal(tx, principal)
+		return err
+	})
+	return kind, err
+}
+
+// name fills in who the principals and the listed users are.
 func (r *Report) name(tx store.Reader) (err error) {
 	for i := range r.Setups {
 		it := &r.Setups[i]
-		if it.By.Name, err = principalName(tx, it.By.Principal); err == nil && it.Later != nil {
-			it.Later.Name, err = principalName(tx, it.Later.Principal)
+		if it.By.Kind, it.By.Name, err = selectPrincipal(tx, it.By.Principal); err == nil && it.Later != nil {
+			it.Later.Kind, it.Later.Name, err = selectPrincipal(tx, it.Later.Principal)
+		}
+		if err == nil && it.Kind == Person {
+			it.Guest, err = isGuest(tx, it.ID)
 		}
 		if err != nil {
 			return err

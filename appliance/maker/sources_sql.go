@@ -49,7 +49,8 @@ var sources = []source{
 	{AutomationRule, Disable, `SELECT id, name, trigger, project_no, NULL, id, '', created_at FROM automation_rules
 		WHERE is_enabled AND stopped_at IS NULL`},
 	{Schedule, Disable, `SELECT id, name, task_name || ', ' || expression, ` + scheduleColumns + `is_enabled`},
-	{Schedule, Delete, `SELECT id, name, task_name || ', disabled, with buffered runs', ` + scheduleColumns + `NOT is_enabled
+	// The circuit breaker leaves buffered runs, which disabling drops.
+	{Schedule, Disable, `SELECT id, name, task_name || ', disabled, with buffered runs', ` + scheduleColumns + `NOT is_enabled
 		AND EXISTS (SELECT 1 FROM pending_fires b WHERE b.schedule_no = s.schedule_no)`},
 	{BulkRetry, Cancel, `SELECT c.id, b.total || ' ' || b.engine || iif(b.total = 1, ' task', ' tasks'), iif(b.paused_at IS NULL, '', 'paused'),
 		b.project_no, NULL, c.id, coalesce(c.issued_by, ''), b.created_at FROM bulk_retries b JOIN commands c USING (command_no) WHERE b.is_open = 1`},
@@ -129,9 +130,16 @@ func selectFamily(tx store.Reader, subject uuid.UUID, caller string) (family map
 	return family, recorded, err
 }
 
-// principalName is the name of a user or a key, or else the id itself.
-func principalName(tx store.Reader, id string) (name string, err error) {
-	err = tx.QueryRow(`SELECT coalesce((SELECT name FROM people WHERE id = unhex(?1, '-')), (SELECT name FROM api_keys WHERE id = unhex(?1, '-')),
-		(SELECT trim('registration key ' || label) FROM registration_keys WHERE id = unhex(?1, '-')), ?1)`, id).Scan(&name)
-	return name, err
+// selectPrincipal returns the kind and name of a user or a key, or else no kind and the id itself.
+func selectPrincipal(tx store.Reader, id string) (kind, name string, err error) {
+	err = tx.QueryRow(`SELECT 'user', name FROM people WHERE id = unhex(?1, '-')
+		UNION ALL SELECT 'api_key', name FROM api_keys WHERE id = unhex(?1, '-')
+		UNION ALL SELECT 'registration_key', label FROM registration_keys WHERE id = unhex(?1, '-')
+		UNION ALL SELECT '', ?1 LIMIT 1`, id).Scan(&kind, &name)
+	return kind, name, err
+}
+
+func isGuest(tx store.Reader, person uuid.UUID) (guest bool, err error) {
+	err = tx.QueryRow(`SELECT guest FROM people WHERE id = ?`, person).Scan(&guest)
+	return guest, err
 }

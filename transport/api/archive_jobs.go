@@ -82,7 +82,11 @@ func (a *API) policyOfJob(c *call, s *Archive, id string) (*shape.JobPolicy, err
 		return nil, err
 	}
 	names, err := a.Directory.Names(c.Context(), p.CreatedBy)
-	return &shape.JobPolicy{ID: id, Name: p.Name, CreatedBy: p.CreatedBy, CreatedByName: names[p.CreatedBy]}, err
+	if err != nil {
+		return nil, err
+	}
+	kind, err := a.Makers.KindOf(c.Context(), p.CreatedBy)
+	return &shape.JobPolicy{ID: id, Name: p.Name, CreatedBy: p.CreatedBy, CreatedByName: names[p.CreatedBy], CreatedByKind: kind}, err
 }
 
 func (a *API) getJob(w http.ResponseWriter, c *call) error {

@@ -124,8 +124,8 @@ func whyBlocked(who agent.Principal, it *maker.Setup) string {
 		return "you lack the permission"
 	case it.ProjectArchived && strings.Contains(setupKinds[it.Kind].path, "{slug}"):
 		return "its project is archived; it acts again when the project is restored"
-	case it.Action == maker.Delete:
-		return "its buffered runs are still delivered unless you delete it"
+	case it.Kind == maker.Person && who.RoomGuest && !it.Guest:
+		return "a guest may disable only other guests"
 	case it.ID == who.PersonID:
 		return "this is your own account"
 	}
@@ -136,7 +136,7 @@ func showSetupAct(a *maker.Act) *shape.SetupAct {
 	if a == nil || a.Principal == "" {
 		return nil
 	}
-	return &shape.SetupAct{ID: a.Principal, Name: a.Name, Created: a.Created, At: shape.Time(a.At)}
+	return &shape.SetupAct{ID: a.Principal, Name: a.Name, Kind: a.Kind, Created: a.Created, At: shape.Time(a.At)}
 }
 
 func showSetup(who agent.Principal, it *maker.Setup) shape.Setup {

@@ -146,7 +146,7 @@ func recoveryCodesForm(v *visit, me account.Visitor) (*form, error) {
 }
 
 // handout is a secret that is shown once.
-type handout struct{ Text, Secret, Warning, Done string }
+type handout struct{ Text, Secret, Warning, Done, Setups string }
 
 func (v *visit) recoveryCodes(codes []string) *page {
 	return &page{View: "handout", Title: "Save your recovery codes", Data: handout{Secret: strings.Join(codes, "\n"), Done: v.url("account"),

@@ -78,7 +78,9 @@ func inviteForm(v *visit) (*form, error) {
 			}
 			var made shape.Invitation
 			err := v.call(http.MethodPost, "/invitations", body, &made)
-			return v.handOutLink("Invitation ready", made.Email, made.URL, "7 days", v.url("invitations")), err
+			ready := v.handOutLink("Invitation ready", made.Email, made.URL, "7 days", v.url("invitations"))
+			ready.Lead = made.GuestNote()
+			return ready, err
 		}}, v.need(http.MethodPost, "/invitations")
 }
 
@@ -119,8 +121,10 @@ func resetLinkForm(v *visit) (*form, error) {
 			return nil, err
 		}
 		ready := v.handOutLink("Reset link ready", p.Email, made.URL, "24 hours", back)
+		h := ready.Data.(handout)
 		var err error
-		ready.Lead, err = revoke()
+		ready.Lead, h.Setups, err = revoke()
+		ready.Data = h
 		return ready, err
 	}
 	return f, err

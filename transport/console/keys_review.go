@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,8 +12,8 @@ import (
 )
 
 // offerKeys adds a user's keys to a form, each with a box to revoke it. The function that it returns revokes those that are
-// ticked and says how many; "" for none.
-func (v *visit) offerKeys(f *form, user string) (revoke func() (string, error), err error) {
+// ticked and says how many, "" for none, and where to review what they set up, "" for nothing.
+func (v *visit) offerKeys(f *form, user string) (revoke func() (said, setups string, err error), err error) {
 	l, err := userkeys.Of(user, func(path string, query url.Values, out any) error { return v.get(withQuery(path, query), out) })
 	if err != nil {
 		return nil, err
@@ -40,13 +41,13 @@ func (v *visit) offerKeys(f *form, user string) (revoke func() (string, error), 
 	for _, gap := range l.Gaps {
 		f.Text = append(f.Text, sentence(gap))
 	}
-	return func() (string, error) {
+	return func() (string, string, error) {
 		ticked := slices.DeleteFunc(slices.Clone(l.Keys), func(k userkeys.Key) bool { return !slices.Contains(v.PostForm["revoke"], k.ID) })
 		if len(ticked) == 0 {
-			return "", nil
+			return "", "", nil
 		}
-		return "Revoked " + count(len(ticked), "key") + ".",
-			userkeys.Revoke(ticked, v.who.ID, func(path string) error { return v.call(http.MethodDelete, path, nil, nil) })
+		err := userkeys.Revoke(ticked, v.who.ID, func(path string) error { return v.call(http.MethodDelete, path, nil, nil) })
+		return "Revoked " + count(len(ticked), "key") + ".", v.setupsOfKeys(ticked, f.Cancel), err
 	}, nil
 }
 
@@ -84,11 +85,8 @@ func reviewKeysForm(v *visit) (*form, error) {
 		f.Text = slices.Insert(f.Text, 0, "If somebody else may have used your account, revoke every key that you do not recognize.")
 	}
 	f.Do = func() (*page, error) {
-		revoked, err := revoke()
-		if revoked == "" {
-			revoked = "No key was revoked."
-		}
-		return done(f.Cancel, revoked), err
+		revoked, setups, err := revoke()
+		return done(cmp.Or(setups, f.Cancel), cmp.Or(revoked, "No key was revoked.")), err
 	}
 	return f, err
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"signalbox/transport/api/shape"
+	"signalbox/transport/api/userkeys"
 )
 
 func setupRoutes() []route {
@@ -28,17 +29,28 @@ func revokedKeysPage(v *visit) (*page, error) {
 }
 
 // setupsForm lists what a key or a user has set up, and disables what is ticked. Its arguments are the subject's group in the
-// console, the API and the command line.
+// console, the API and the command line. The id of the path may be several, joined by commas: see setupsOfKeys.
 func setupsForm(pages, resource, command string) func(*visit) (*form, error) {
 	return func(v *visit) (*form, error) {
 		id := v.PathValue("id")
 		var all shape.Setups
-		if err := v.get(path(resource, id, "setups"), &all); err != nil {
-			return nil, err
+		var routes []string
+		mayDisable := true
+		for _, subject := range slices.Compact(slices.Sorted(strings.SplitSeq(id, ","))) {
+			var one shape.Setups
+			list := setupsPath(resource, subject)
+			if err := v.get(list, &one); err != nil {
+				return nil, err
+			}
+			all.Add(one)
+			routes, mayDisable = append(routes, list+"/disable"), mayDisable && v.may(http.MethodPost, list+"/disable")
 		}
-		f := &form{Title: "What " + all.Name + " set up", View: "setups", Cancel: v.url(pages), CLI: cli(command, "setups", id)}
+		all.Name = cmp.Or(all.Name, "this key")
+		f := &form{Title: "What " + all.Name + " set up", View: "setups", Cancel: cmp.Or(v.wanted(), v.url(pages))}
+		if len(routes) == 1 && !strings.HasPrefix(id, registrationKeyPrefix) {
+			f.CLI = cli(command, "setups", id)
+		}
 		choices := field{Name: "ids", Kind: "checkboxes", Label: "Or choose"}
-		mayDisable := v.may(http.MethodPost, path(resource, id, "setups", "disable"))
 		var blocked []option
 		for _, s := range all.Items {
 			if o := setupOption(s); s.Blocked == nil && mayDisable {
@@ -51,7 +63,7 @@ func setupsForm(pages, resource, command string) func(*visit) (*form, error) {
 			Blocked, Unknown []option
 			Hidden           int
 		}{blocked, setupOptions(all.Unknown), all.Hidden}
-		if len(all.Items)+len(all.Unknown)+all.Hidden == 0 {
+		if all.Empty() {
 			f.Text = []string{"Nothing that " + all.Name + " created or changed is still active."}
 		}
 		if len(choices.Options) == 0 {
@@ -61,19 +73,57 @@ func setupsForm(pages, resource, command string) func(*visit) (*form, error) {
 		shown := field{Name: "shown", Kind: "hidden", Value: optionValues(choices.Options)}
 		f.Text = []string{"These were created or changed by " + all.Name + " and are still active. Tick those to disable."}
 		f.Fields, f.Verb, f.Danger = []field{everything, choices, shown}, "Disable", true
-		f.Do = func() (*page, error) { return v.disableSetups(path(resource, id, "setups", "disable"), f.Cancel) }
+		f.Do = func() (*page, error) { return v.disableSetups(routes, f.Cancel) }
 		return f, nil
 	}
 }
 
-func (v *visit) disableSetups(route, back string) (*page, error) {
+// registrationKeyPrefix marks the id of a registration key among those of API keys.
+const registrationKeyPrefix = "registration."
+
+func setupsPath(resource, subject string) string {
+	if id, ok := strings.CutPrefix(subject, registrationKeyPrefix); ok {
+		return path("registration-keys", id, "setups")
+	}
+	return path(resource, subject, "setups")
+}
+
+// setupsOfKeys is the address of one list of what the revoked ones among the keys set up, which leads on to next. It is "" when
+// nothing of that is active.
+func (v *visit) setupsOfKeys(keys []userkeys.Key, next string) string {
+	var subjects []string
+	for _, k := range keys {
+		subject := k.ID
+		if k.Kind == userkeys.RegistrationKey {
+			subject = registrationKeyPrefix + k.ID
+		}
+		if k.Revoked && v.hasSetups("api-keys", subject) {
+			subjects = append(subjects, subject)
+		}
+	}
+	if len(subjects) == 0 {
+		return ""
+	}
+	return query(v.url("keys", strings.Join(subjects, ","), "setups"), "next", next)
+}
+
+func (v *visit) hasSetups(resource, subject string) bool {
+	var all shape.Setups
+	return v.get(setupsPath(resource, subject), &all) == nil && !all.Empty()
+}
+
+func (v *visit) disableSetups(routes []string, back string) (*page, error) {
 	ids := v.PostForm["ids"]
 	if v.value("all") != "" { // all that the visitor saw, and nothing that has come since
 		ids = strings.Fields(v.value("shown"))
 	}
 	var left shape.Setups
-	if err := v.call(http.MethodPost, route, map[string]any{"ids": ids}, &left); err != nil {
-		return nil, err
+	for _, route := range routes { // each ignores the ids that are not its own
+		var one shape.Setups
+		if err := v.call(http.MethodPost, route, map[string]any{"ids": ids}, &one); err != nil {
+			return nil, err
+		}
+		left.Add(one)
 	}
 	text := "Disabled " + count(len(left.Disabled), "item") + "."
 	for _, s := range left.Disabled {
@@ -86,8 +136,8 @@ func (v *visit) disableSetups(route, back string) (*page, error) {
 			text += " Not disabled: " + s.KindText() + " " + s.Name + " (" + *s.Error + ")."
 		}
 	}
-	if len(left.Items)+len(left.Unknown)+left.Hidden > 0 {
-		back = v.here()
+	if !left.Empty() {
+		back = query(v.here(), "next", v.wanted())
 	}
 	return done(back, clip(1000, text)), nil
 }
@@ -120,9 +170,9 @@ func setupOption(s shape.Setup) option {
 		if s.By.Created {
 			verb = "created by "
 		}
-		facts = append(facts, verb+actor(s.By.Name))
+		facts = append(facts, verb+actor(s.By.Who()))
 		if l := s.LastChangedBy; l != nil {
-			facts = append(facts, "last changed by "+actor(l.Name))
+			facts = append(facts, "last changed by "+actor(l.Who()))
 		}
 		if s.Blocked != nil || s.Action != "disable" {
 			facts = append(facts, cmp.Or(plain(s.Blocked), "this will "+s.Effect()))
@@ -133,8 +183,7 @@ func setupOption(s shape.Setup) option {
 
 // offerSetups leads on to what a key or a user has set up, once it was revoked or disabled, if anything of that is still active.
 func (v *visit) offerSetups(p *page, pages, resource, id string) *page {
-	var all shape.Setups
-	if v.get(path(resource, id, "setups"), &all) == nil && len(all.Items)+len(all.Unknown)+all.Hidden > 0 {
+	if v.hasSetups(resource, id) {
 		p.redirect = v.url(pages, id, "setups")
 	}
 	return p

@@ -62,7 +62,7 @@ func (s *Service) show(tx store.Reader, r Rule) (out Shown, err error) {
 	if out.Warnings, err = warnings(tx, &r); err != nil {
 		return out, err
 	}
-	if _, err := maker(tx, &r); refused(err) && r.StoppedAt.IsZero() {
+	if _, err := maker(tx, &r); refused(err) && r.IsEnabled && r.StoppedAt.IsZero() {
 		out.Warnings = append(out.Warnings, "It will stop when it fires: "+fault.Message(err)+". Save it again to lend it your rights.")
 	}
 	if out.MadeByName, err = agent.NameOf(tx, r.MadeBy); err != nil {

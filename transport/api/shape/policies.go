@@ -54,6 +54,15 @@ type JobPolicy struct {
 	Name          string  `json:"name"`
 	CreatedBy     string  `json:"created_by"`
 	CreatedByName *string `json:"created_by_name"`
+	CreatedByKind string  `json:"created_by_kind"` // as of a SetupAct
+}
+
+// Creator is the kind and name of whoever created the policy.
+func (p JobPolicy) Creator() string {
+	if p.CreatedByName == nil {
+		return p.CreatedBy
+	}
+	return SetupAct{Kind: p.CreatedByKind, Name: *p.CreatedByName}.Who()
 }
 
 // PolicyStep is a job that a policy wants.

@@ -35,3 +35,14 @@ type Invitation struct {
 	ExpiresAt     Time    `json:"expires_at"`
 	URL           string  `json:"url,omitempty"` // only when it is made
 }
+
+// GuestNote tells the maker of a new invitation that it creates a guest, and why; "" if it does not.
+func (i Invitation) GuestNote() string {
+	switch {
+	case i.RoomRole != "guest":
+		return ""
+	case i.Room == nil:
+		return "A newcomer becomes a guest in rooms, because you are one."
+	}
+	return "A newcomer becomes a guest, who reads and posts in this room only."
+}
