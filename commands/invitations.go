@@ -90,6 +90,9 @@ With --room a newcomer becomes a guest, who reads and posts in that room only. P
 				return opts.out.object("invitation", made)
 			}
 			opts.printLink(shape.OneTimeLink{URL: made.V.URL, ExpiresAt: made.V.ExpiresAt})
+			if made.V.RoomRole == "guest" {
+				opts.out.say("%s", made.V.GuestNote())
+			}
 			return nil
 		},
 	}
@@ -115,7 +118,7 @@ func newInvitationsListCommand(opts *options) *cobra.Command {
 				}
 				return fetchAll[shape.Invitation](cmd.Context(), c, "/invitations", nil)
 			},
-			header: []string{"EMAIL", "ROLE", "PROJECT", "ROOM", "BY", "EXPIRES", "ID"},
+			header: []string{"EMAIL", "ROLE", "PROJECT", "ROOM", "BY", "EXPIRES", "ID", "CREATES"},
 			row: func(i shape.Invitation) []string {
 				role, project, room := "none", "-", "-"
 				if i.Role != nil {
@@ -124,10 +127,11 @@ func newInvitationsListCommand(opts *options) *cobra.Command {
 				if i.Room != nil {
 					room = i.Room.Name
 				}
+				creates := "full user"
 				if i.RoomRole == "guest" {
-					room += " (as a guest)"
+					creates = "guest"
 				}
-				return []string{i.Email, role, project, room, i.CreatedByName, opts.out.when(&i.ExpiresAt), i.ID}
+				return []string{i.Email, role, project, room, i.CreatedByName, opts.out.when(&i.ExpiresAt), i.ID, creates}
 			},
 		}),
 	}

@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/account"
 	"signalbox/appliance/fault"
+	"signalbox/appliance/room"
 )
 
 // pasteLinkForm takes the code of any one-time link, from the script or by hand.
@@ -91,9 +92,13 @@ func formOfLink(v *visit, l account.Link) *form {
 		}
 		f.Text = append([]string{actor(l.Maker()) + " invites you to this room, as " + l.Email + "."}, f.Text...)
 		v.Form.Set("next", v.url("rooms", l.RoomID))
-		if l.Guest && l.Person.No == 0 {
-			f.Text = append(f.Text, "As a guest you can read and post in it.")
+	}
+	if l.RoomRole() == room.RoleGuest && l.Person.No == 0 {
+		note := "In rooms you will be a guest, who reads and posts only where invited."
+		if l.Room != "" {
+			note = "As a guest you can read and post in it."
 		}
+		f.Text = append(f.Text, note)
 	}
 	switch {
 	case l.Person.HasPassword:
