@@ -54,7 +54,7 @@ func (s *Service) confirm(ctx context.Context, v Visitor, password secret.Text) 
 	}
 	_, err := s.p.People.CheckPassword(ctx, v.Person.Email, password, room.OriginOf(ctx).SourceIP)
 	if fault.Is(err, fault.Unauthenticated) {
-		return fault.Field(ConfirmField, "is not correct")
+		return fault.Field(ConfirmField, "the password is not correct")
 	}
 	return err
 }

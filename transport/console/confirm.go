@@ -24,7 +24,7 @@ func (v *visit) askAgain(f *form, onlyFor string) (*form, error) {
 		return f, err
 	}
 	proof := field{Name: account.ConfirmField, Kind: "password", Autocomplete: "current-password", Required: onlyFor == "",
-		Help: "To confirm that it is you."}
+		Help: "This confirms that it is you."}
 	switch me.Session.Kind {
 	case account.OfPerson:
 		proof.Label = "Your password"
