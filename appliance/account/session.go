@@ -167,7 +167,8 @@ func (s *Service) Sessions(ctx context.Context, owner uuid.UUID) (out []Session,
 	return out, err
 }
 
-// EndSession ends anybody's session, and its streams. The caller has checked the right to. NotFound when it has ended.
+// EndSession ends anybody's session, and its streams. The caller has checked the right to. NotFound when it has ended;
+// Forbidden when a guest names a session that is no guest's.
 func (s *Service) EndSession(ctx context.Context, who agent.Principal, id uuid.UUID) error {
 	return s.end(ctx, who, id, func(Session) bool { return true })
 }
@@ -190,6 +191,15 @@ func (s *Service) end(ctx context.Context, who agent.Principal, id uuid.UUID, ma
 		}
 		if err != nil {
 			return err
+		}
+		if who.RoomGuest {
+			owner, err := agent.PrincipalByID(tx, n.OwnerID.String())
+			if err != nil && !refused(err) {
+				return err
+			}
+			if !owner.RoomGuest {
+				return agent.MayMakeRoomUser(who)
+			}
 		}
 		right.Changing(tx, s.p.Hub, agent.AccessKey{})
 		if err := deleteSession(tx, id); err != nil {

@@ -21,7 +21,7 @@ func (a *API) showRoomAgent(seen sight, g *room.Agent, status room.Status, h exp
 	return shape.RoomAgent{ID: g.ID.String(), Name: g.Name, DisplayName: optional.Of(g.DisplayName), IconURL: optional.Of(g.IconURL),
 		Description: g.Description, Owner: showNamed(g.OwnerID, g.OwnerName), Type: optional.Of(g.Type), ConnectorType: g.ConnectorType,
 		ConnectionModel: string(g.Profile.ConnectionModel), Commands: g.Profile.Commands, Status: string(status), Connections: len(h.Connections),
-		Hearing: showHearing(h), Policy: shape.Opaque{Value: seen.policy(g)}, KeySetAt: shape.Time(g.KeySetAt), CreatedAt: shape.Time(g.CreatedAt),
+		Hearing: showHearing(seen.by, h), Policy: shape.Opaque{Value: seen.policy(g)}, KeySetAt: shape.Time(g.KeySetAt), CreatedAt: shape.Time(g.CreatedAt),
 		UpdatedAt: shape.Time(g.UpdatedAt)}
 }
 
@@ -112,7 +112,7 @@ func (a *API) agentDetail(c *call, g *room.Agent) (shape.RoomAgentDetail, error)
 			if members[i].Agent.No != g.No {
 				continue
 			}
-			m := a.showMember(&room.Room{No: ref.No, ID: ref.ID, Name: ref.Name}, &members[i], nil)
+			m := a.showMember(seen.by, &room.Room{No: ref.No, ID: ref.ID, Name: ref.Name}, &members[i], nil)
 			out.Rooms = append(out.Rooms, shape.AgentRoom{ID: ref.ID.String(), Name: ref.Name, Alias: m.Alias, Listening: m.Listening,
 				Status: m.Status, ReactsTo: m.ReactsTo, Deaf: m.Deaf})
 		}
@@ -286,7 +286,7 @@ func (a *API) deleteRoomAgent(w http.ResponseWriter, c *call) error {
 func showPolicy(seen sight, g *room.Agent) shape.AgentPolicy {
 	by := explain.Addressable(g)
 	return shape.AgentPolicy{AgentID: g.ID.String(), Addressable: by, OwnerOnly: by == explain.ByOwner,
-		OpenCommand: optional.Of(explain.OpenCommand(g)), Policy: shape.Opaque{Value: seen.policy(g)}, PolicyWarnings: g.Policy.Warnings()}
+		OpenCommand: openCommand(seen.by, g), Policy: shape.Opaque{Value: seen.policy(g)}, PolicyWarnings: g.Policy.Warnings()}
 }
 
 func (a *API) getPolicy(w http.ResponseWriter, c *call) error {

@@ -9,7 +9,6 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/explain"
 	"signalbox/transport/api/shape"
@@ -34,7 +33,7 @@ func (a *API) setArchived(w http.ResponseWriter, c *call, change func(context.Co
 
 // roomPolicy says of every agent of a room who of the others may address it.
 func (a *API) roomPolicy(w http.ResponseWriter, c *call) error {
-	ctx, _, r, err := a.inRoom(c)
+	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
 		return err
 	}
@@ -51,7 +50,7 @@ func (a *API) roomPolicy(w http.ResponseWriter, c *call) error {
 	}
 	out := each(members, func(m *room.Member) shape.RoomPolicy {
 		p := shape.RoomPolicy{AgentID: m.Agent.ID.String(), Name: m.Agent.Name, Addressable: explain.Addressable(&m.Agent),
-			OpenCommand: optional.Of(explain.OpenCommand(&m.Agent)), Senders: []shape.Admitted{}, PolicyWarnings: m.Agent.Policy.Warnings()}
+			OpenCommand: openCommand(by, &m.Agent), Senders: []shape.Admitted{}, PolicyWarnings: m.Agent.Policy.Warnings()}
 		for _, s := range senders {
 			if s.Kind != room.KindAgent || s.No != m.Agent.No {
 				p.Senders = append(p.Senders, shape.Admitted{Kind: string(s.Kind), ID: s.ID.String(), Name: s.Name,

@@ -77,19 +77,27 @@ func coveringAny(infos []connection.Info) []explain.Connection {
 	return out
 }
 
-func showHearing(h explain.Hearing) shape.Hearing {
-	reasons, reactsTo := explain.Deaf(h)
+// openCommand is nil for a guest, who cannot run it.
+func openCommand(reader room.Actor, g *room.Agent) *string {
+	if reader.Guest {
+		return nil
+	}
+	return optional.Of(explain.OpenCommand(g))
+}
+
+func showHearing(reader room.Actor, h explain.Hearing) shape.Hearing {
+	reasons, reactsTo := explain.Deaf(h, explain.Advice(!reader.Guest))
 	by := explain.Addressable(h.Agent)
-	return shape.Hearing{Addressable: by, OwnerOnly: by == explain.ByOwner, OpenCommand: optional.Of(explain.OpenCommand(h.Agent)),
+	return shape.Hearing{Addressable: by, OwnerOnly: by == explain.ByOwner, OpenCommand: openCommand(reader, h.Agent),
 		ReactsTo: reactsTo, Deaf: each(reasons, showReason), PolicyWarnings: h.Agent.Policy.Warnings()}
 }
 
 // showMember shows an agent in a room. holders are the roles that are held there, by agent.
-func (a *API) showMember(r *room.Room, m *room.Member, holders map[int64]string) shape.Member {
+func (a *API) showMember(reader room.Actor, r *room.Room, m *room.Member, holders map[int64]string) shape.Member {
 	conns := a.Rooms.Connections
 	return shape.Member{AgentID: m.Agent.ID.String(), Name: m.Agent.Name, Alias: optional.Of(m.Alias), Listening: m.Listening,
 		Role: optional.Of(holders[m.Agent.No]), Status: string(conns.Status(m.Agent.No, m.Agent.Profile.ConnectionModel, r.No)),
-		Hearing: showHearing(explain.Hearing{Agent: &m.Agent, Room: r, Member: true,
+		Hearing: showHearing(reader, explain.Hearing{Agent: &m.Agent, Room: r, Member: true,
 			Connections: covering(conns, m.Agent.No, r.No)}),
 		JoinedPosition: m.JoinedPosition, JoinedAt: shape.Time(m.JoinedAt)}
 }
@@ -137,7 +145,7 @@ func (a *API) detail(ctx context.Context, by room.Actor, r *room.Room) (shape.Ro
 		return out, err
 	}
 	holders := a.Rooms.Connections.RoleHolders(r.No)
-	out.Members = each(members, func(m *room.Member) shape.Member { return a.showMember(r, m, holders) })
+	out.Members = each(members, func(m *room.Member) shape.Member { return a.showMember(by, r, m, holders) })
 	out.People, out.You = each(people, showPersonMember), standing(by, r, people)
 	for i := range out.People {
 		if by.Guest && people[i].Person.No != by.No { // a guest knows the others by name only

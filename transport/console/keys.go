@@ -87,6 +87,8 @@ func keysPage(v *visit) (*page, error) {
 	}
 	if v.may(http.MethodPost, "/api-keys") && len(v.keyProjects()) > 0 {
 		p.Actions = []action{{Label: "New key…", URL: v.url("keys", "new"), Icon: "plus", Tone: "primary"}}
+	} else if len(rows) == 0 {
+		p.View = "keys-none"
 	}
 	p.Actions = slices.Insert(p.Actions, 0, action{Label: "Revoked keys", URL: v.url("keys", "revoked"), Link: true})
 	return p, nil

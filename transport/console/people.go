@@ -161,7 +161,8 @@ func (v *visit) personActions(p shape.Person) (actions []action) {
 		}
 	}
 	disabled, roomAdmin := p.DisabledAt != nil, v.managesRoomAdmins(p.ID) == nil
-	manages := v.may(http.MethodPost, path("people", p.ID, "disable")) && (p.Role != "admin" && !isBuiltIn(p) || roomAdmin)
+	manages := v.may(http.MethodPost, path("people", p.ID, "disable")) && (p.Role != "admin" && !isBuiltIn(p) || roomAdmin) &&
+		(p.Role == "guest" || !v.who.RoomGuest)
 	offer(manages && !disabled && v.may(http.MethodPost, path("people", p.ID, "password-link")), "Reset password…", "reset", false)
 	offer(manages && !disabled && p.Kind != "operator", "Disable", "disable", true)
 	offer(roomAdmin && disabled, "Hand over agents…", "hand-over", false)

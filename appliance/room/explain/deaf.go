@@ -60,20 +60,30 @@ type Hearing struct {
 	Connections []Connection // Covers: of the room; of any room
 }
 
+// Advice is whether a reason also names the command that fixes it. A guest could run none of those.
+type Advice bool
+
+func (a Advice) text(format string, args ...any) string {
+	if !a {
+		return ""
+	}
+	return "; " + fmt.Sprintf(format, args...)
+}
+
 // Deaf says why the agent would not react to a message, in the order in which one would look: membership, connection,
 // coverage, filter, policy. It also returns whom it would react to now.
-func Deaf(h Hearing) (reasons []Reason, reactsTo string) {
+func Deaf(h Hearing, advice Advice) (reasons []Reason, reactsTo string) {
 	add := func(code, format string, args ...any) {
 		reasons = append(reasons, Reason{code, fmt.Sprintf(format, args...)})
 	}
 	reactsTo = Addressable(h.Agent)
 	if h.Agent.OwnerGuest {
-		add(DeafSuspended, "its owner %s is a guest; promote them with: signalbox people role %s user", h.Agent.OwnerName, h.Agent.OwnerID)
+		add(DeafSuspended, "its owner %s is a guest%s", h.Agent.OwnerName, advice.text("promote them with: signalbox people role %s user", h.Agent.OwnerID))
 		return reasons, ByNobody
 	}
 	if h.Agent.Suspended {
-		add(DeafSuspended, "its owner %s is disabled; hand its agents over with: signalbox people disable %s --hand-over-to PERSON",
-			h.Agent.OwnerName, h.Agent.OwnerID)
+		add(DeafSuspended, "its owner %s is disabled%s", h.Agent.OwnerName,
+			advice.text("hand its agents over with: signalbox people disable %s --hand-over-to PERSON", h.Agent.OwnerID))
 		return reasons, ByNobody
 	}
 	if !h.Member {
@@ -121,7 +131,7 @@ func Deaf(h Hearing) (reasons []Reason, reactsTo string) {
 		if owner == "" {
 			owner = "its owner"
 		}
-		add(DeafOwnerOnly, "only %s can address it; open it to everybody with: %s", owner, OpenCommand(h.Agent))
+		add(DeafOwnerOnly, "only %s can address it%s", owner, advice.text("open it to everybody with: %s", OpenCommand(h.Agent)))
 	case BySome:
 		add(DeafPolicy, "its policy admits only some; show it with: signalbox roomagents policy %s", h.Agent.Name)
 	}

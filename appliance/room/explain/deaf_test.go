@@ -38,7 +38,7 @@ func TestDeaf(t *testing.T) {
 		{"polls by hand", Hearing{passive, plaza, true, nil}, DeafManualPoll, ByNobody, "asks"},
 		{"a passive one that listens after all", Hearing{passive, plaza, true, []Connection{live}}, "", ByEverybody, ""},
 	} {
-		reasons, to := Deaf(tt.h)
+		reasons, to := Deaf(tt.h, true)
 		var codes, texts []string
 		for _, r := range reasons {
 			codes, texts = append(codes, r.Code), append(texts, r.Text)

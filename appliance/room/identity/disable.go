@@ -19,7 +19,7 @@ func (d *Identity) SetDisabled(ctx context.Context, by room.Actor, id uuid.UUID,
 	}
 	err = d.changePerson(ctx, "disable person", id, func(tx *store.Tx, found *room.Person) error {
 		p = *found
-		if !disabled {
+		if !disabled || by.Guest { // a guest disables only those whom they could enable again
 			if err := d.mayActAs(ctx, tx, by, id); err != nil {
 				return err
 			}
