@@ -11,7 +11,7 @@ CREATE TABLE archive_held_evictions (
   batch_no   INTEGER NOT NULL REFERENCES archive_policies (batch_no) ON DELETE CASCADE,
   content    TEXT    NOT NULL,
   name       TEXT    NOT NULL,
-  state      TEXT    NOT NULL CHECK (state IN ('held', 'approved', 'skipped')),
+  state      TEXT    NOT NULL CHECK (state IN ('held', 'absent', 'approved', 'skipped')),
   changed_at INTEGER NOT NULL,
   UNIQUE (content, batch_no)
 ) STRICT;

@@ -89,7 +89,11 @@ func (j *Job) everAcked(p *Participant) bool {
 }
 
 // commitSent reports whether a COMMIT or RELEASE was ever sent to the participant (archive 4.2 row 4, 4.4).
+// A user who wants the content back has accepted the source's claim, even if a restored database has no row of the RELEASE.
 func (j *Job) commitSent(role pb.ParticipantRole) bool {
+	if role == source && j.Restore != NoRestore {
+		return true
+	}
 	return slices.ContainsFunc(j.Commands, func(r Command) bool {
 		return r.Role == role && r.Kind == archive.ExecuteStep && archive.Commits(r.Step) && (r.EverSent || r.Status == Accepted || r.Status == Closed)
 	})

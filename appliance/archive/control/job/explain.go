@@ -116,7 +116,9 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 	if d.CancelEffect != "" {
 		x.say("%s", d.CancelEffect)
 	}
-	if jt.view.PurgeDue() && d.PurgeHold.Code == "" && (j.State == stateWaiting || j.State == stateManual) {
+	if ended := jt.endedAtSource(); ended != "" {
+		x.say("%s", ended)
+	} else if jt.view.PurgeDue() && d.PurgeHold.Code == "" && (j.State == stateWaiting || j.State == stateManual) {
 		x.say("The purge waits: nothing is deleted from the trash of daemon %s before the copy at daemon %s is proven again.",
 			jt.peers[j.SourceNo].Name, jt.peers[j.TargetNo].Name)
 	}

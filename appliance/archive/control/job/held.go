@@ -5,13 +5,14 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
+	"signalbox/appliance/fault"
 	"signalbox/appliance/held"
 	"signalbox/appliance/optional"
 	"signalbox/store"
 )
 
 // HeldWork holds, after a restore, the evictions that have not removed their source yet and the purges that are due. Such a job is
-// reconciled with its daemons as usual, so one that they have finished ends by itself. Only RELEASE and PURGE are not sent.
+// reconciled with its daemons as usual, and their report that they went on with it makes it MANUAL. Only RELEASE and PURGE are not sent.
 func (e *Engine) HeldWork() held.Source { return heldJobs{e} }
 
 type heldJobs struct{ e *Engine }
@@ -20,7 +21,8 @@ func (heldJobs) Hold(tx *store.Tx) error { return holdJobs(tx) }
 
 func (heldJobs) Held(tx store.Reader) ([]held.Item, error) { return selectHeldJobs(tx) }
 
-// Decide skips an eviction by cancelling it, and a purge by putting the content back.
+// Decide skips an eviction by cancelling it, and a purge by putting the content back. If the source cannot do that, the content
+// stays in the trash and the job becomes MANUAL.
 func (h heldJobs) Decide(tx *store.Tx, it held.Item, d held.Decision) error {
 	if on, err := jobOnHold(tx, it.No); err != nil {
 		return err
@@ -40,20 +42,18 @@ func (h heldJobs) Decide(tx *store.Tx, it held.Item, d held.Decision) error {
 		return err
 	}
 	var ev decide.Event = decide.OperatorCancel{}
+	var detail *pb.ErrorDetail
 	if row.Committed {
-		if err := jt.mayRestore(); err != nil {
-			return err
-		}
 		ev = decide.OperatorRestore{}
+		if err := jt.mayRestore(); err != nil {
+			detail = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_MANUAL_REQUIRED,
+				Message: "a user skipped the purge after a restore of the server, and the content cannot be put back: " + fault.Message(err)}
+			ev = decide.ConflictSeen{Role: pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE, Code: detail.Code}
+		}
 	}
 	by := By{Principal: optional.Value(d.By.UserID), SourceIP: optional.Value(d.By.SourceIP), UserAgent: optional.Value(d.By.UserAgent)}
-	if err := jt.advance(ev, cause{what: "a user skipped it after a restore of the server", by: by}); err != nil {
+	if err := jt.advance(ev, cause{what: "a user skipped it after a restore of the server", detail: detail, by: by}); err != nil {
 		return err
-	}
-	if row.State == stateManual && jt.row.State != stateManual {
-		if err := jt.clearAlerts(); err != nil {
-			return err
-		}
 	}
 	jt.done()
 	return nil
@@ -68,4 +68,22 @@ func (jt *jobTx) heldAfterRestore(row command.Row) (string, error) {
 		return "", err
 	}
 	return "The server's database was restored: the job is held until a user runs or skips it.", nil
+}
+
+// endedAtSource explains a MANUAL eviction that its source has ended or no longer lists; "" for any other job. Neither report says
+// whether the trash was purged or put back.
+func (jt *jobTx) endedAtSource() string {
+	p := jt.view.Party(pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE)
+	if jt.row.State != stateManual || jt.row.Operation != pb.JobOperation_JOB_OPERATION_EVICT || p == nil {
+		return ""
+	}
+	const how = "it has purged the trash, or a user had the content put back or resolved the job."
+	daemon := jt.peers[jt.row.SourceNo].Name
+	switch {
+	case p.Reported != nil && p.Reported.State == stateCompleted:
+		return "Daemon " + daemon + " has ended the job: " + how
+	case p.Absent && jt.row.Committed:
+		return "Daemon " + daemon + " no longer lists the job. Unless its own database was lost, " + how
+	}
+	return ""
 }

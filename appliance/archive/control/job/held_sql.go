@@ -6,8 +6,10 @@ import (
 )
 
 // SQLOnHold is true of a row of archive_jobs that is held after a restore. The hold ends by itself when the job is being taken
-// back, or when its daemon turns out to have removed the source: the retention then begins anew.
-const SQLOnHold = `(state < 90 AND held_at IS NOT NULL AND restore = 0 AND outcome = 0 AND (committed = 0 OR retain_until <= held_at) IS TRUE)`
+// back, or when its daemon turns out to have removed the source: the retention then begins anew. A job in MANUAL (60), as when
+// its daemons report that they went on with it after the backup, can neither run nor be skipped; resuming it brings the hold back.
+const SQLOnHold = `(state < 90 AND state <> 60 AND held_at IS NOT NULL AND restore = 0 AND outcome = 0
+	AND (committed = 0 OR retain_until <= held_at) IS TRUE)`
 
 func holdJobs(tx *store.Tx) error {
 	_, err := tx.Exec(`UPDATE archive_jobs SET held_at = ? WHERE state < 90 AND operation = 3`, tx.Now())
@@ -31,7 +33,7 @@ func selectHeldJobs(tx store.Reader) ([]held.Item, error) {
 		it := held.Item{Kind: held.Eviction}
 		err := row.Scan(&it.No, &it.ID, &it.Name, &committed, &daemon, &it.DueAt)
 		if it.Detail = "at " + daemon + "; skipping cancels the job"; committed {
-			it.Kind, it.Detail = held.Purge, "at "+daemon+"; skipping puts the content back"
+			it.Kind, it.Detail = held.Purge, "at "+daemon+"; skipping puts back what is still in the trash"
 		}
 		return it, err
 	}, `SELECT job_no, id, title, committed, coalesce((SELECT name FROM daemons WHERE daemon_no = source_daemon_no), ''),

@@ -13,6 +13,7 @@ import (
 // The states of a held eviction.
 const (
 	evictionHeld     = "held"
+	evictionAbsent   = "absent" // held, and not listed: the source reports that it no longer has the content
 	evictionApproved = "approved"
 	evictionSkipped  = "skipped"
 )
@@ -92,14 +93,42 @@ func (w *world) toHold() (due []dueEviction, complete []int64) {
 	return due, complete
 }
 
-// holdDue holds what newer inventories show to be due. The write wakes the next plan.
+// presenceChanges returns the new state of each held eviction whose content has left its source, or is back. The hold is kept
+// meanwhile, because a disk may only be unmounted.
+func (w *world) presenceChanges() map[heldKey]string {
+	if len(w.restore.evictions) == 0 {
+		return nil
+	}
+	present, changes := map[heldKey]bool{}, map[heldKey]string{}
+	for _, p := range w.policies {
+		for _, c := range w.contents {
+			if key := (heldKey{p.No, c.Key}); w.restore.evictions[key] != "" {
+				present[key] = p.source(c) != nil
+			}
+		}
+	}
+	for key, state := range w.restore.evictions {
+		if state == evictionHeld && !present[key] {
+			changes[key] = evictionAbsent
+		} else if state == evictionAbsent && present[key] {
+			changes[key] = evictionHeld
+		}
+	}
+	return changes
+}
+
+// holdDue brings the held evictions up to date with newer inventories. The write wakes the next plan.
 func (s *Service) holdDue(ctx context.Context, w *world) error {
 	due, complete := w.toHold()
-	if len(due)+len(complete) == 0 {
+	changes := w.presenceChanges()
+	if len(due)+len(complete)+len(changes) == 0 {
 		return nil
 	}
 	return s.update(ctx, func(tx *store.Tx, _ *world) error {
 		if err := insertHeld(tx, due); err != nil {
+			return err
+		}
+		if err := setPresence(tx, changes); err != nil {
 			return err
 		}
 		return clearRestored(tx, complete)
@@ -114,7 +143,7 @@ func (pl *planner) heldAfterRestore(c *copies.Content) (outcome, bool) {
 		o := waitf("a user skipped its eviction after a restore; " + term.RetryPolicy + " allows it again")
 		o.calledOff = true
 		return o, true
-	case state == evictionHeld, state == "" && restored:
+	case state == evictionHeld, state == evictionAbsent, state == "" && restored:
 		return waitf("its eviction is held after a restore, until a user runs or skips it"), true
 	}
 	return outcome{}, false

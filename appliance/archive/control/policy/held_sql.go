@@ -69,6 +69,17 @@ func insertHeld(tx *store.Tx, due []dueEviction) error {
 	return nil
 }
 
+// setPresence leaves an eviction alone that a user has decided meanwhile.
+func setPresence(tx *store.Tx, states map[heldKey]string) error {
+	for key, state := range states {
+		if _, err := tx.Exec(`UPDATE archive_held_evictions SET state = ? WHERE content = ? AND batch_no = ? AND state IN ('held', 'absent')`,
+			state, key.content, key.policyNo); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func decideHeld(tx *store.Tx, id uuid.UUID, state string) error {
 	res, err := tx.Exec(`UPDATE archive_held_evictions SET state = ?, changed_at = ? WHERE id = ? AND state = 'held'`, state, tx.Now(), id)
 	if err == nil && res.RowsAffected() == 0 {
