@@ -52,6 +52,7 @@ func wantHeld(t *testing.T, s *appliancetest.Server, want ...string) map[string]
 	s.Do("GET", "/held", nil, 200, &all)
 	ids, got := map[string]string{}, []string{}
 	for _, it := range all.Items {
+		it.Name, _, _ = strings.Cut(it.Name, " state=") // the filter of a bulk retry ends with a time
 		got = append(got, it.Kind+" "+it.Name)
 		ids[it.Kind+" "+it.Name] = it.ID
 	}
@@ -79,13 +80,19 @@ func wantForecast(t *testing.T, file string, now time.Time, want, wantLeft strin
 		return strings.Join(all, " ")
 	}
 	got := kinds()
-	db, err := sql.Open("sqlite", "file:"+stopped)
-	noError(t, err)
-	_, err = db.Exec(strings.Join(f.Stop, ";"))
-	noError(t, errors.Join(err, db.Close()))
+	onDatabase(t, stopped, strings.Join(f.Stop, ";"))
 	if left := kinds(); got != want || left != wantLeft {
 		t.Errorf("the backup has %q due and %q after a rollback, want %q and %q", got, left, want, wantLeft)
 	}
+}
+
+// onDatabase runs statements on a database that no server has open.
+func onDatabase(t *testing.T, path, statements string) {
+	t.Helper()
+	db, err := sql.Open("sqlite", "file:"+path)
+	noError(t, err)
+	_, err = db.Exec(statements)
+	noError(t, errors.Join(err, db.Close()))
 }
 
 func decideHeld(t *testing.T, s *appliancetest.Server, path string, want int, ids ...string) {
@@ -273,7 +280,7 @@ func TestRestoreHoldsRetries(t *testing.T) {
 			file := backUpServer(t, s)
 			s.Stop()
 			s.Clock.Advance(40 * time.Minute)
-			wantForecast(t, file, s.Now(), "bulk_retry rule_run", "bulk_retry") // which is past its deadline
+			wantForecast(t, file, s.Now(), "bulk_retry rule_run", "")
 			restoreFile(t, s, file)
 			s.Restart()
 

@@ -64,8 +64,8 @@ func newFiresListCommand(opts *options) *cobra.Command {
 			},
 			header: []string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR"},
 			row: func(r shape.Fire) []string {
-				return []string{shortID(r.FireID), r.ScheduleName, r.Status, r.Origin, opts.out.when(&r.ScheduledFor),
-					dash(latencyText(r.LatencyMS)), dash(cut(text(r.ErrorMessage), 60))}
+				return []string{shortID(r.FireID), r.ScheduleName, r.StatusText(), r.Origin, opts.out.when(&r.ScheduledFor),
+					dash(latencyText(r.LatencyMS)), dash(cut(text(r.ErrorMessage), 64))}
 			},
 		}),
 	}
@@ -116,7 +116,7 @@ func newFiresShowCommand(opts *options) *cobra.Command {
 			v := f.V
 			return opts.out.facts(
 				[2]string{"fire", v.FireID}, [2]string{"schedule", v.ScheduleName + " (" + v.ScheduleID + ")"}, [2]string{"engine", v.Engine},
-				[2]string{"state", v.Status}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.out.when(&v.ScheduledFor)},
+				[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.out.when(&v.ScheduledFor)},
 				[2]string{"fired", opts.out.when(&v.FiredAt)}, [2]string{"acked", opts.out.when(v.AckedAt)},
 				[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.out.when(v.FinishedAt)},
 				[2]string{"command", text(v.CommandID)}, [2]string{"error", strings.TrimSpace(text(v.ErrorMessage) + " " + bracket(text(v.ErrorCode)))})

@@ -31,7 +31,7 @@ These commands cover all projects and the archive, unless you give --project.`,
 		newHeldDecideCommand(opts, "run", "Run held work that has not happened yet",
 			"Start the workers first: a command that no agent takes times out as usual."),
 		newHeldDecideCommand(opts, "skip", "Skip held work that has happened already, or is not wanted",
-			"Skipping a purge puts the content back from the trash. A policy leaves a skipped eviction out until `policies retry`."))
+			"Skipping a purge puts back what is still in the trash. A policy leaves a skipped eviction out until `policies retry`."))
 	return cmd
 }
 
@@ -59,7 +59,7 @@ func (o *options) fetchHeld(ctx context.Context, kind string) (*client, []shape.
 func (o *options) showHeld(items []shape.HeldItem) error {
 	var rows [][]string
 	for _, it := range items {
-		rows = append(rows, []string{it.ID, it.Kind, dash(text(it.Project)), cut(it.Name, 60), o.out.stamp(&it.DueAt), cut(it.Detail, 80)})
+		rows = append(rows, []string{it.ID, it.Kind, dash(text(it.Project)), cut(it.Name, 60), o.out.stamp(&it.DueAt), cut(it.Detail, 120)})
 	}
 	return o.out.table([]string{"HELD", "KIND", "PROJECT", "NAME", "DUE", "DETAIL"}, rows)
 }

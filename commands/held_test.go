@@ -62,6 +62,7 @@ func TestHeldWorkIsListedAndDecided(t *testing.T) {
 			})
 			if way == "restore" {
 				inDatabase(t, file, twoOverdueSchedules)
+				printed(t, r, ExitUsage, `will hold.*overdue-daily.*overdue-once.*Say so with --yes`, "restore", file)
 				printed(t, r, ExitOK, `will hold.*overdue-daily[^\n]*held\n.*overdue-once.*signalbox held list`, "restore", file, "--yes")
 				serveAgain(t, r.dir)
 			} else {
@@ -69,6 +70,7 @@ func TestHeldWorkIsListedAndDecided(t *testing.T) {
 				serveAgain(t, r.dir, "--restored")
 			}
 			printed(t, r, ExitOK, `2 items are held after a restore.*scheduled_run +default +overdue-once.*overdue-daily`, "status")
+			printed(t, r, ExitOK, `overdue-daily +buffered \(held\)`, "fires", "list")
 			var list struct{ Items []struct{ ID string } }
 			runJSON(t, r, ExitOK, &list, "held", "list")
 			printed(t, r, ExitUsage, "either IDs or --all", "held", "run")

@@ -72,6 +72,11 @@ skips what it can instead, and says what it cannot.`,
 			if err := refuseDirectory(args[0]); err != nil {
 				return err
 			}
+			if !confirm.yes {
+				if err := opts.previewHeld(cmd.Context(), args[0]); err != nil {
+					return err
+				}
+			}
 			if err := confirm.ask(opts, fmt.Sprintf("Put %s in the place of %s?", args[0], database)); err != nil {
 				return err
 			}

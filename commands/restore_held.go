@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"os"
 	"time"
 
 	"signalbox/appliance/held"
@@ -54,7 +55,7 @@ func (w dueWork) outcome(d held.Due) string {
 func (o *options) sayDue(w dueWork, heading string) error {
 	var rows [][]string
 	for _, d := range w.Due {
-		rows = append(rows, []string{string(d.Kind), cut(d.Name, 60), o.out.when(new(shape.Time(d.At))), cut(d.Detail, 80), w.outcome(d)})
+		rows = append(rows, []string{string(d.Kind), cut(d.Name, 60), o.out.when(new(shape.Time(d.At))), cut(d.Detail, 120), w.outcome(d)})
 	}
 	o.out.say("%s", heading)
 	return writeTable(o.stdio.Err, []string{"KIND", "NAME", "DUE", "DETAIL", "OUTCOME"}, rows)
@@ -74,6 +75,17 @@ func (o *options) sayHeld(w dueWork) error {
 		return err
 	}
 	o.out.say(next)
+	return nil
+}
+
+// previewHeld lists what a backup has due before the user confirms. A file that cannot be read is left to the checks of the restore.
+func (o *options) previewHeld(ctx context.Context, path string) error {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	if due := o.forecast(ctx, path, o.now()); due.err == nil {
+		return o.sayHeld(due)
+	}
 	return nil
 }
 

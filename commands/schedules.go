@@ -237,6 +237,8 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 			}
 			if enable {
 				opts.warn(r.V.Warnings)
+			} else if r.V.SentRuns > 0 {
+				opts.warn([]string{r.V.SentWarning()})
 			}
 			if opts.json {
 				return opts.out.object("schedule", r)
@@ -294,7 +296,7 @@ func newSchedulesDeleteCommand(opts *options) *cobra.Command {
 		Use:   "delete SCHEDULE",
 		Short: "Delete a schedule with the history of its fires",
 		Long: `Delete a schedule with the history of its fires. A schedule of another scheduler is deleted there too, through an online agent
-that lists the scheduler; --forget removes the record here alone.`,
+that lists the scheduler; --forget removes the record here alone. A run that was sent to an agent already may still run.`,
 		Example: `  signalbox schedules delete nightly --yes`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"modernc.org/sqlite"
 
@@ -87,9 +88,13 @@ func backup(source, path string, fill func(tmp string) error) error {
 	if err != nil {
 		return copyFailed(path, err)
 	}
-	tmp := f.Name()
+	tmp, began := f.Name(), time.Now()
 	if err = f.Close(); err == nil {
 		err = fill(tmp)
+	}
+	if err == nil {
+		err = execOnCopy(background, tmp, []string{fmt.Sprintf(`REPLACE INTO meta (key, value) VALUES ('%s', CAST('%d' AS BLOB))`,
+			metaBackupAt, began.UnixMicro())})
 	}
 	if err == nil {
 		err = standAlone(tmp)
@@ -214,4 +219,17 @@ func syncFile(path string) error {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close())
+}
+
+// metaBackupAt is the key under which a backup holds the time at which it was begun.
+const metaBackupAt = "backup_at"
+
+// TakeBackupTime returns when the backup that this database is was begun, in microseconds; 0 if it was copied in another way. It
+// removes the time, so that a later copy of the file does not claim it.
+func TakeBackupTime(tx *Tx) (int64, error) {
+	at, _, err := MetaNumber(tx, metaBackupAt)
+	if err == nil {
+		_, err = tx.Exec(`DELETE FROM meta WHERE key = ?`, metaBackupAt)
+	}
+	return at, err
 }

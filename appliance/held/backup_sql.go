@@ -37,11 +37,18 @@ var backupWork = []inBackup{
 		[]string{`UPDATE fires SET status = 'buffer_expired', finished_at = NOW, error_code = 'skipped', error_message = ` + rollbackWords + `
 			WHERE fire_no IN (SELECT fire_no FROM pending_fires)`, `DELETE FROM pending_fires`}, "skipped"},
 	// No version hands over a command that is past its deadline.
-	{Command, "commands", `SELECT action, coalesce(iif(action = 'schedule.fire', payload ->> 'schedule_name', NULL), target_id, ''), issued_at
-		FROM commands WHERE` + sqlOpen + ` AND agent_no IS NOT NULL AND parent_no IS NULL`,
+	{Command, "commands", `SELECT action, ` + SQLCommandSubject + `, issued_at
+		FROM commands c WHERE` + sqlOpen + ` AND agent_no IS NOT NULL AND parent_no IS NULL`,
 		[]string{`UPDATE commands SET timeout_at = min(timeout_at, issued_at, NOW - 1) WHERE` + sqlOpen}, "times out"},
-	{BulkRetry, "bulk_retries", `SELECT engine, 'tasks left: ' || (total - completed - failed - timed_out - refused - cancelled), created_at
-		FROM bulk_retries WHERE is_open`, nil, "times out, unless it is paused"},
+	{BulkRetry, "bulk_retries", `SELECT ` + SQLBulkRetryName + `,
+		'tasks left: ' || (total - completed - failed - timed_out - refused - cancelled), created_at FROM bulk_retries b WHERE is_open`,
+		[]string{`UPDATE commands SET status = 'cancelled', completed_at = NOW, error = ` + rollbackWords + `
+			WHERE` + sqlOpen + ` AND command_no IN (SELECT command_no FROM bulk_retries WHERE is_open)`,
+			`UPDATE bulk_retries AS b SET cancelled = cancelled + (SELECT count(*) FROM bulk_retry_tasks t
+				WHERE t.bulk_retry_no = b.bulk_retry_no AND t.status = 'waiting') WHERE is_open`,
+			`UPDATE bulk_retry_tasks SET status = 'cancelled', error = ` + rollbackWords + `
+				WHERE status = 'waiting' AND bulk_retry_no IN (SELECT bulk_retry_no FROM bulk_retries WHERE is_open)`,
+			`UPDATE bulk_retries SET is_open = 0, ended_at = NOW, wait_reason = NULL WHERE is_open`}, "cancelled"},
 	{RuleRun, "automation_runs", `SELECT rule_name, action || ' ' || subject, due_at FROM automation_runs WHERE` + sqlDueRuns,
 		[]string{`UPDATE automation_runs SET state = 'skipped', outcome = ` + rollbackWords + `, due_at = NULL, ended_at = NOW WHERE` + sqlDueRuns},
 		"skipped"},

@@ -72,6 +72,9 @@ var ErrGone = fault.New(fault.Conflict, "it is no longer held")
 // restore for which that source has held its work: a source that is turned off now holds its work when it is turned on.
 const metaRestored = "restored_at"
 
+// metaBackup is the key of the time at which the backup of the last restore was made; 0 if that is not known.
+const metaBackup = "restored_backup_at"
+
 // NoteRestore records that the database was restored. Until every source has held its work, each start tries again.
 func NoteRestore(tx *store.Tx) error {
 	last, _, err := store.MetaNumber(tx, metaRestored)
@@ -81,6 +84,13 @@ func NoteRestore(tx *store.Tx) error {
 	at := tx.Now().UnixMicro()
 	if at == last {
 		at++
+	}
+	made, err := store.TakeBackupTime(tx)
+	if err != nil {
+		return err
+	}
+	if err := store.SetMetaNumber(tx, metaBackup, made); err != nil {
+		return err
 	}
 	return store.SetMetaNumber(tx, metaRestored, at)
 }
@@ -149,6 +159,18 @@ func (s *Service) List(ctx context.Context) (all []Item, restoredAt time.Time, e
 	})
 	slices.SortStableFunc(all, func(a, b Item) int { return cmp.Or(a.DueAt.Compare(b.DueAt), cmp.Compare(a.Name, b.Name)) })
 	return all, restoredAt, err
+}
+
+// BackupAt is when the backup of the last restore was made; zero if that is not known.
+func (s *Service) BackupAt(ctx context.Context) (made time.Time, err error) {
+	err = s.st.View(ctx, func(tx store.Reader) error {
+		at, _, err := store.MetaNumber(tx, metaBackup)
+		if at != 0 {
+			made = time.UnixMicro(at).UTC()
+		}
+		return err
+	})
+	return made, err
 }
 
 // Refusal is an item whose source could not carry the decision out.

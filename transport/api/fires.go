@@ -16,7 +16,8 @@ const groupFires = "Fires"
 func fireRoutes() []route {
 	const base = "/projects/{slug}/fires"
 	const row = "`id`, `fire_id`, `schedule_id`, `schedule_name`, `engine`, `origin` slot, catch_up or trigger, `slot_at`, `command_id`, `status`, " +
-		"`scheduled_for`, `fired_at`, `acked_at`, `latency_ms`, `finished_at`, `error_code`, `error_message`"
+		"`scheduled_for`, `fired_at`, `acked_at`, `latency_ms`, `finished_at`, `error_code`, `error_message`; `held: true` if it is held " +
+		"after a restore, `sent: true` if it failed after it was sent and so may have run"
 	return []route{
 		{method: "GET", path: base, resource: "schedules", role: agent.Viewer, handle: (*API).listFires,
 			doc: doc{group: groupFires, query: "`status`, `schedule_id`, `since` (fired), " + pageQuery, answer: "200 list of Fire, newest first: " + row}},
@@ -28,7 +29,7 @@ func fireRoutes() []route {
 		{method: "GET", path: "/projects/{slug}/schedules/{id}/fires", resource: "schedules", role: agent.Viewer, handle: (*API).scheduleFires,
 			doc: doc{group: groupFires, query: "`limit` 1..1000, default 100", answer: "200 array of Fire, newest first"}},
 		{method: "GET", path: "/projects/{slug}/schedules/{id}/explain", resource: "schedules", role: agent.Viewer, handle: (*API).explainSchedule,
-			doc: doc{group: groupFires, answer: "200 `{schedule_id, name, summary, sentences, buffered, expires_at, next}`: when it fires next, how its last " +
+			doc: doc{group: groupFires, answer: "200 `{schedule_id, name, summary, sentences, buffered, held?, expires_at, next}`: when it fires next, how its last " +
 				"fires ended, what its buffered fires wait for"}},
 		{method: "GET", path: "/projects/{slug}/schedules/runs", resource: "schedules", role: agent.Viewer, handle: (*API).scheduleRuns,
 			doc: doc{group: groupFires, query: "`limit` 1..500 of each schedule, default 10", answer: "200 array of Fire, newest first, at most 5000"}},
@@ -53,7 +54,7 @@ func showFire(f *fire.Fire) shape.Fire {
 	out := shape.Fire{ID: f.ID.String(), FireID: f.FireID.String(), ScheduleID: f.ScheduleID.String(), ScheduleName: f.ScheduleName,
 		Engine: f.Engine, Origin: string(f.Origin), SlotAt: maybe(f.SlotAt), Status: string(f.Status), ScheduledFor: shape.Time(f.ScheduledFor),
 		FiredAt: shape.Time(f.FiredAt), AckedAt: maybe(f.AckedAt), LatencyMS: f.LatencyMS, FinishedAt: maybe(f.FinishedAt),
-		ErrorCode: f.ErrorCode, ErrorMessage: f.ErrorMessage}
+		ErrorCode: f.ErrorCode, ErrorMessage: f.ErrorMessage, Held: f.OnHold, Sent: f.Sent}
 	if f.CommandID != nil {
 		id := f.CommandID.String()
 		out.CommandID = &id
@@ -161,7 +162,7 @@ func (a *API) explainSchedule(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return reply(w, c, http.StatusOK, shape.ScheduleExplanation{ScheduleID: e.Schedule.ID.String(), Name: e.Schedule.Name,
-		Summary: e.Summary, Sentences: texts(e.Sentences), Buffered: e.Buffered, ExpiresAt: maybe(e.ExpiresAt),
+		Summary: e.Summary, Sentences: texts(e.Sentences), Buffered: e.Buffered, Held: e.Held, ExpiresAt: maybe(e.ExpiresAt),
 		Next: shape.NextStep{What: e.Next.What, At: maybe(e.Next.At)}})
 }
 

@@ -28,7 +28,7 @@ func heldRoutes() []route {
 	return []route{
 		{method: "GET", path: "/held", where: anywhere, role: agent.Viewer, handle: (*API).listHeld,
 			doc: doc{group: groupSystem, query: "`limit`: without it, all", answer: "200 `{items: [{id, kind, project, name, detail, due_at}], total, " +
-				"restored_at}`: [work held after a restore](backups.md#held-work), earliest first, as far as the caller may read it"}},
+				"restored_at, backup_at}`: [work held after a restore](backups.md#held-work), earliest first, as far as the caller may read it"}},
 		decide("/projects/{slug}/held/run", "commands", inProject, true, needs),
 		decide("/projects/{slug}/held/skip", "commands", inProject, false, needs),
 		decide("/archive/held/run", "archive", everywhere, true, ""),
@@ -50,7 +50,11 @@ func (a *API) listHeld(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	out := shape.Held{Items: []shape.HeldItem{}, RestoredAt: maybe(optional.Of(restoredAt))}
+	backupAt, err := a.Held.BackupAt(c.Context())
+	if err != nil {
+		return err
+	}
+	out := shape.Held{Items: []shape.HeldItem{}, RestoredAt: maybe(optional.Of(restoredAt)), BackupAt: maybe(optional.Of(backupAt))}
 	for _, it := range items {
 		var p agent.Project // none for the archive
 		if i := slices.IndexFunc(projects, func(p agent.Project) bool { return p.No == it.ProjectNo }); i >= 0 {

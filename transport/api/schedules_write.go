@@ -73,7 +73,10 @@ func (a *API) replyWarned(w http.ResponseWriter, c *call, status int, s *schedul
 		return err
 	}
 	out := shape.WrittenSchedule{Notes: texts(s.Notes(s.At)), Warnings: append(a.scheduleWarnings(c, s.Schedule), warnings...),
-		Asked: showAsked(s.Asked, status)}
+		Asked: showAsked(s.Asked, status), SentRuns: s.SentRuns}
+	if s.SentRuns > 0 {
+		out.Warnings = append(out.Warnings, out.SentWarning())
+	}
 	if s.Asked != nil {
 		if *s, _, err = a.Schedules.Get(c.Context(), c.project.No, s.ID); err != nil {
 			return err

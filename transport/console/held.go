@@ -43,6 +43,9 @@ func heldPage(v *visit) (*page, error) {
 	}
 	if p.Data = rows; all.Total > 0 {
 		p.Lead = count(all.Total, "item") + " may have run after the backup was made. Skip what has, and run the rest."
+		if all.BackupAt != nil {
+			p.Lead += " The backup was made at " + all.BackupAt.Std().UTC().Format(time.DateTime) + " UTC."
+		}
 	}
 	if all.Total > len(rows) {
 		p.Lead += " The first " + number(len(rows)) + " are shown."
@@ -91,7 +94,7 @@ func heldEffects(items []shape.HeldItem, verb string) []string {
 	case verb == "run":
 		return []string{"Work that has run since the backup runs a second time."}
 	case has("purge"):
-		text = append(text, "Skipping a purge puts the content back from the trash.")
+		text = append(text, "Skipping a purge puts back what is still in the trash.")
 	}
 	return text
 }

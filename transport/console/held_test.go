@@ -45,7 +45,7 @@ func TestHeldWorkIsRunAndSkipped(t *testing.T) {
 	viewer.get("/held").shows("invoices", "<b>report</b>").lacks("Run", "Skip all")
 	viewer.post("/held/run", "items", "3").is(409)
 	v.get("/").shows("3 items are held after a restore", "Review")
-	v.get("/held").shows("Scheduled run", "Run all", "Skip all")
+	v.get("/held").shows("Scheduled run", "Run all", "Skip all", "The backup was made at")
 	one := "/held/run?id=" + held.Items[1].ID
 	v.get(one).shows("Run scheduled run invoices?")
 	v.post(one, "items", "1").shows("Released 1 item to run.").lacks("invoices")

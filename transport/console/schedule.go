@@ -61,6 +61,8 @@ func (s *scheduleView) trimWhy() {
 		return line == "It has not fired yet." || strings.HasPrefix(line, "Of its last ") || strings.Contains(line, " Next runs: ")
 	})
 	switch state := s.State(); {
+	case s.Why.Held:
+		s.Why.Summary, s.Why.Next = "It has runs that are held after a restore.", shape.NextStep{}
 	case state == "waiting":
 		s.Why.Summary, s.Why.Next = "Its runs are waiting for an agent.", shape.NextStep{}
 	case state == "failing":
@@ -121,7 +123,8 @@ func switchSchedule(verb, undo string) handler {
 		if s.Pending {
 			return v.askedScheduler(s.Asked, s.Scheduler), nil
 		}
-		return done(v.back(v.projectURL("schedules", s.ID)), s.Name+" is "+verb+"d.").withUndo(v.projectURL("schedules", s.ID, undo)), nil
+		text := strings.TrimSpace(s.Name + " is " + verb + "d. " + s.SentWarning())
+		return done(v.back(v.projectURL("schedules", s.ID)), text).withUndo(v.projectURL("schedules", s.ID, undo)), nil
 	}
 }
 
@@ -150,7 +153,8 @@ func deleteScheduleForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	f := &form{Title: "Delete " + s.Name + "?", Confirm: s.Name, Verb: "Delete schedule", Danger: true,
-		Text:   []string{"This deletes the schedule, its run history and any runs that are waiting. To keep them, disable it instead."},
+		Text: []string{"This deletes the schedule, its run history and any runs that are waiting. To keep the history, disable it instead.",
+			"A run that was sent to an agent already may still run."},
 		Cancel: v.projectURL("schedules", s.ID), CLI: v.cli("schedules", "delete", short(s.ID))}
 	if s.Scheduler != schedule.Own {
 		f.Fields = []field{{Name: "forget", Kind: "checkbox", Label: "Only remove it from Signalbox",

@@ -14,6 +14,12 @@ var runStates = []runState{{"acked_success", "submitted"}, {"buffered", "waiting
 type scheduleRun struct{ shape.Fire }
 
 func (r scheduleRun) State() runState {
+	switch {
+	case r.Held:
+		return runState{Word: "held"}
+	case r.Sent:
+		return runState{Word: "may have run"}
+	}
 	for _, state := range runStates {
 		if state.status == r.Status {
 			return state

@@ -11,6 +11,7 @@ import (
 
 // why is what the partial "why" shows: the server's explanation of a command, fire, schedule, task, job or message.
 type why struct {
+	Held       bool // of a schedule: it has runs that are held after a restore
 	Summary    string
 	Tone       string
 	Next       shape.NextStep // if nobody acts
@@ -118,6 +119,10 @@ func (v *visit) whySchedule(slug, id string) (*why, error) {
 		w.Tone, w.Advice = "waits", "Start a worker for the schedule's engine."
 		w.offer("View "+count(e.Buffered, "waiting run"), query(v.url("p", slug, "fires"), "status", "buffered", "schedule_id", id))
 		w.offer("View agents", v.url("p", slug, "agents"))
+	}
+	if w.Held = e.Held > 0; w.Held {
+		w.Tone = "waits"
+		w.offer("Review held work", v.url("held"))
 	}
 	return w, nil
 }

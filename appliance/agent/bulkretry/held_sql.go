@@ -19,7 +19,8 @@ func selectHeld(tx store.Reader) ([]held.Item, error) {
 		err := row.Scan(&it.No, &it.ID, &it.ProjectNo, &it.Name, &left, &total, &it.DueAt)
 		it.Detail = fmt.Sprintf("%d of %s left", left, countOf(total, "task"))
 		return it, err
-	}, `SELECT b.bulk_retry_no, c.id, b.project_no, b.engine, b.total - b.completed - b.failed - b.timed_out - b.refused - b.cancelled,
+	}, `SELECT b.bulk_retry_no, c.id, b.project_no, `+held.SQLBulkRetryName+`,
+			b.total - b.completed - b.failed - b.timed_out - b.refused - b.cancelled,
 			b.total, b.created_at
 		FROM bulk_retries b CROSS JOIN commands c ON c.command_no = b.command_no WHERE b.is_open = 1 AND c.on_hold`)
 }

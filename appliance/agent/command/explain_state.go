@@ -186,6 +186,9 @@ func (e *explanation) ended() {
 			by = " " + *t.Detail
 		}
 		e.out.Summary = fmt.Sprintf("It was cancelled%s at %s.", by, e.when(at))
+		if d != nil {
+			e.out.Summary += " It had been sent already and may still run."
+		}
 	default:
 		e.out.Summary = fmt.Sprintf("It timed out at %s, %s after it was issued: %s.", e.when(at), took, e.whyTimeout(d))
 	}

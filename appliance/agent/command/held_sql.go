@@ -24,9 +24,7 @@ func selectHeld(tx store.Reader) ([]held.Item, error) {
 			it.Detail += " (sent before the backup)"
 		}
 		return it, err
-	}, `SELECT command_no, id, project_no, action,
-			coalesce(iif(action = 'schedule.fire', CAST(payload ->> 'schedule_name' AS TEXT), NULL), target_id, target_type),
-			status = 'dispatched', issued_at
+	}, `SELECT command_no, id, project_no, action, `+held.SQLCommandSubject+`, status = 'dispatched', issued_at
 		FROM commands c INDEXED BY commands_deadline WHERE `+OpenCommands+` AND on_hold AND agent_no IS NOT NULL
 		AND NOT EXISTS (SELECT 1 FROM bulk_retries b WHERE b.command_no = c.parent_no AND b.is_open)`)
 }

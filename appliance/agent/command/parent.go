@@ -53,12 +53,12 @@ func (c *Commands) SetResult(tx *store.Tx, cmd Command, result []byte) error {
 // CancelIn gives up a command inside the caller's transaction; one that has ended stays as it is.
 func (c *Commands) CancelIn(tx *store.Tx, no int64, detail string) error {
 	before, err := ByNo(tx, no)
-	if err != nil {
+	if err != nil || before.Status.Terminal() {
 		return err
 	}
-	next, err := before.Cancel(tx.Now())
+	next, err := cancelled(tx, before)
 	if err != nil {
-		return nil // it has ended
+		return err
 	}
 	if err := finishDeliveries(tx, no, tx.Now(), DeliverySuperseded, &detail); err != nil {
 		return err

@@ -85,7 +85,7 @@ func (c *Commands) Cancel(ctx context.Context, p agent.Principal, projectNo int6
 		if err != nil {
 			return notFoundAs(err, "command not found")
 		}
-		if cmd, err = before.Cancel(tx.Now()); err != nil {
+		if cmd, err = cancelled(tx, before); err != nil {
 			return err
 		}
 		reason := "the command was cancelled"

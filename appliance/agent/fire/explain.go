@@ -228,6 +228,9 @@ func (e *explanation) settled() Explanation {
 		e.out.Summary = fmt.Sprintf("The agent answered with a failure at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
 	case Failed:
 		e.out.Summary = fmt.Sprintf("It failed at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
+		if e.fire.Sent {
+			e.out.Summary += " A result from the agent would still correct that."
+		}
 	case BufferExpired:
 		e.out.Summary = fmt.Sprintf("It left the buffer without being handed over at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
 	default:

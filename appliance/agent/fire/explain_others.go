@@ -21,6 +21,7 @@ type ScheduleExplanation struct {
 	Summary   string
 	Sentences []string
 	Buffered  int
+	Held      int        // after a restore; they are not among the buffered
 	ExpiresAt *time.Time // when the first of the buffered fires expires
 	Next      command.NextStep
 }
@@ -47,6 +48,9 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 			return err
 		}
 		if buffers, err = pendingBuffers(tx, projectNo, e.Schedule.No); err != nil {
+			return err
+		}
+		if e.Held, err = countOnHold(tx, e.Schedule.No); err != nil {
 			return err
 		}
 		agents, err = views(tx, projectNo)
@@ -80,6 +84,9 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		e.say("Of its last %s: %s.", countOf(n, "fire"), tally(last))
 	} else {
 		e.say("It has not fired yet.")
+	}
+	if e.Held > 0 {
+		e.say("%s held after a restore, until a user runs or skips it: `signalbox held list`.", countOf(e.Held, "fire"))
 	}
 	if n := s.ConsecutiveFailures; n > 0 && s.IsEnabled && f.opts.BreakerThreshold > 0 {
 		e.say("%s in a row; at %d the circuit breaker disables it.", countOf(n, "failure"), f.opts.BreakerThreshold)
@@ -115,15 +122,18 @@ func (e *ScheduleExplanation) say(format string, args ...any) {
 
 // tally counts fires by status, in the order of a fire's life.
 func tally(fires []Fire) string {
-	var parts []string
-	for _, s := range Statuses() {
-		n := 0
-		for i := range fires {
-			if fires[i].Status == s {
-				n++
-			}
+	const held = "held"
+	counts := map[Status]int{}
+	for i := range fires {
+		if fires[i].OnHold {
+			counts[held]++
+		} else {
+			counts[fires[i].Status]++
 		}
-		if n > 0 {
+	}
+	var parts []string
+	for _, s := range append([]Status{held}, Statuses()...) {
+		if n := counts[s]; n > 0 {
 			parts = append(parts, itoa(n)+" "+string(s))
 		}
 	}

@@ -36,6 +36,8 @@ type Fire struct {
 	FinishedAt   *time.Time
 	ErrorCode    *string
 	ErrorMessage *string
+	OnHold       bool // it is buffered, and held after a restore
+	Sent         bool // it has failed, and its command had been sent to an agent: it may have run all the same
 }
 
 // Error codes of fires.

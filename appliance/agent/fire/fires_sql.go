@@ -13,7 +13,9 @@ import (
 
 const fireColumns = `f.fire_no, f.id, f.fire_id, f.schedule_no, s.id, s.name, f.project_no, s.engine, f.origin, f.slot_at,
 	coalesce(f.command_no, 0), f.command_id, f.status, f.scheduled_for, f.fired_at, f.acked_at, f.latency_ms, f.finished_at,
-	f.error_code, f.error_message`
+	f.error_code, f.error_message,
+	f.status = 'buffered' AND EXISTS (SELECT 1 FROM pending_fires h WHERE h.fire_no = f.fire_no AND h.on_hold),
+	f.status = 'failed' AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = f.command_no)`
 
 const fromFires = ` FROM fires f JOIN schedules s ON s.schedule_no = f.schedule_no`
 
@@ -31,7 +33,7 @@ func (r *fireRow) dest() []any {
 	f := &r.f
 	return []any{&f.No, &f.ID, &f.FireID, &f.ScheduleNo, &f.ScheduleID, &f.ScheduleName, &f.ProjectNo, &f.Engine, &f.Origin, &r.slot,
 		&f.CommandNo, &r.command, &f.Status, &f.ScheduledFor, &f.FiredAt, &r.acked, &f.LatencyMS, &r.finished,
-		&f.ErrorCode, &f.ErrorMessage}
+		&f.ErrorCode, &f.ErrorMessage, &f.OnHold, &f.Sent}
 }
 
 func (r *fireRow) fire() Fire {

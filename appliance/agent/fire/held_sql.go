@@ -28,3 +28,8 @@ func selectOnHold(tx store.Reader) ([]held.Item, error) {
 		FROM pending_fires b INDEXED BY pending_fires_on_hold CROSS JOIN fires f ON f.fire_no = b.fire_no
 		CROSS JOIN schedules s ON s.schedule_no = b.schedule_no WHERE b.on_hold = 1 AND s.deleted_at IS NULL`)
 }
+
+func countOnHold(tx store.Reader, scheduleNo int64) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM pending_fires WHERE schedule_no = ? AND on_hold`, scheduleNo).Scan(&n)
+	return n, err
+}

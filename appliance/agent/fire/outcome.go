@@ -126,6 +126,8 @@ func (f *Fires) CommandEnded(tx *store.Tx, cmd command.Command) error {
 		why = Trouble{Code: CodeCancelled, Message: "the command was cancelled"}
 		if cmd.OnHold {
 			why = skipped
+		} else if cmd.Error != nil {
+			why.Message = "its command was " + *cmd.Error
 		}
 	default:
 		return nil

@@ -25,3 +25,8 @@ func (f *Fires) CancelUnacknowledged(tx *store.Tx, scheduleNo int64, why string)
 	}
 	return err
 }
+
+// SentRuns implements schedule.Starter.
+func (*Fires) SentRuns(tx store.Reader, scheduleNo int64) (int, error) {
+	return countSentCommands(tx, scheduleNo)
+}

@@ -23,3 +23,10 @@ func unacknowledgedCommands(tx store.Reader, scheduleNo int64) ([]int64, error) 
 		AND action = ? AND acked_at IS NULL
 		AND EXISTS (SELECT 1 FROM fires f INDEXED BY fires_of_command WHERE f.command_no = c.command_no AND f.schedule_no = ?)`, actionFire, scheduleNo)
 }
+
+func countSentCommands(tx store.Reader, scheduleNo int64) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM commands c INDEXED BY commands_open WHERE `+command.OpenCommands+` AND action = ?
+		AND EXISTS (SELECT 1 FROM fires f INDEXED BY fires_of_command WHERE f.command_no = c.command_no AND f.schedule_no = ?)
+		AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = c.command_no)`, actionFire, scheduleNo).Scan(&n)
+	return n, err
+}

@@ -78,6 +78,9 @@ func TestStoppedScheduleSendsNoCommand(t *testing.T) {
 			if _, err := r.cmds.Rescue(t.Context()); err != nil {
 				t.Fatal(err)
 			}
+			if n := r.count(`SELECT count(*) FROM commands WHERE error = ?`, command.SentBeforeCancel); n != 1 {
+				t.Errorf("%d commands say that they were sent, want 1", n)
+			}
 			if got := r.take(a, 10); len(got) != 1 || got[0].Command.ID != *kept.CommandID {
 				t.Fatalf("the agent got %d commands, want only that of the other schedule", len(got))
 			}

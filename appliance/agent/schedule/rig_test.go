@@ -190,6 +190,8 @@ func (l *ledger) StartFire(tx *store.Tx, f schedule.NewFire) (schedule.Fired, er
 
 func (*ledger) DropBuffered(*store.Tx, int64) error { return nil }
 
+func (*ledger) SentRuns(store.Reader, int64) (int, error) { return 0, nil }
+
 func (*ledger) CancelUnacknowledged(*store.Tx, int64, string) error { return nil }
 
 func (l *ledger) TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*schedule.Fired, error) {

@@ -83,6 +83,12 @@ func (s *Schedules) update(ctx context.Context, who agent.Principal, projectNo i
 		if !row.Ours() {
 			row.IsEnabled = before.IsEnabled
 		}
+		var sent int
+		if patch.IsEnabled.Set && !row.IsEnabled {
+			if sent, err = s.starter.SentRuns(tx, row.No); err != nil {
+				return err
+			}
+		}
 		if err := s.change(tx, who, before, &row, action); err != nil {
 			return err
 		}
@@ -94,6 +100,7 @@ func (s *Schedules) update(ctx context.Context, who agent.Principal, projectNo i
 		if out, err = show(tx, row); err == nil && !row.Ours() && patch.IsEnabled.Set {
 			out.Asked, err = s.askToSwitch(tx, who, &row, patch.IsEnabled.To)
 		}
+		out.SentRuns = sent
 		return err
 	})
 	return out, err
@@ -130,7 +137,7 @@ func (s *Schedules) stopFires(tx *store.Tx, no int64) error {
 	if err := s.starter.DropBuffered(tx, no); err != nil {
 		return err
 	}
-	return s.starter.CancelUnacknowledged(tx, no, "the schedule was disabled")
+	return s.starter.CancelUnacknowledged(tx, no, "because the schedule was disabled")
 }
 
 // SetEnabled enables or disables a schedule; doing so again changes nothing. Disabling withdraws its waiting fires. Enabling sets
@@ -169,7 +176,7 @@ func (s *Schedules) delete(tx *store.Tx, who agent.Principal, row *Schedule) err
 	if err := deleteSchedule(tx, row.No); err != nil {
 		return err
 	}
-	if err := s.starter.CancelUnacknowledged(tx, row.No, "the schedule was deleted"); err != nil {
+	if err := s.starter.CancelUnacknowledged(tx, row.No, "because the schedule was deleted"); err != nil {
 		return err
 	}
 	tx.Hint(func() { s.hub.Wake(Gone{}) })

@@ -47,6 +47,8 @@ type Starter interface {
 	TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*Fired, error)
 	// DropBuffered ends the fires that wait for an agent, of a schedule that a user has disabled.
 	DropBuffered(tx *store.Tx, scheduleNo int64) error
+	// SentRuns counts the schedule's fires whose command was sent to an agent and is still open.
+	SentRuns(tx store.Reader, scheduleNo int64) (int, error)
 	// CancelUnacknowledged cancels the commands of the schedule's fires that no agent has acknowledged.
 	CancelUnacknowledged(tx *store.Tx, scheduleNo int64, why string) error
 }

@@ -15,6 +15,7 @@ type Held struct {
 	Items      []HeldItem `json:"items"`
 	Total      int        `json:"total"` // also those beyond the limit
 	RestoredAt *Time      `json:"restored_at"`
+	BackupAt   *Time      `json:"backup_at"` // null: not known
 }
 
 // HeldDecided is the response to running or skipping held work.

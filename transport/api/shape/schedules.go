@@ -1,6 +1,9 @@
 package shape
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"strconv"
+)
 
 // Fire is a fire (agents H.6) and what we know beside it.
 type Fire struct {
@@ -20,6 +23,19 @@ type Fire struct {
 	FinishedAt   *Time   `json:"finished_at"`
 	ErrorCode    *string `json:"error_code"`
 	ErrorMessage *string `json:"error_message"`
+	Held         bool    `json:"held,omitempty"` // it is buffered, and held after a restore
+	Sent         bool    `json:"sent,omitempty"` // it has failed, but was sent to an agent and may have run
+}
+
+// StatusText is the status with what qualifies it.
+func (f Fire) StatusText() string {
+	switch {
+	case f.Held:
+		return f.Status + " (held)"
+	case f.Sent:
+		return f.Status + " (sent)"
+	}
+	return f.Status
 }
 
 // FireCandidate is an agent, and whether it may take a fire.
@@ -60,6 +76,7 @@ type ScheduleExplanation struct {
 	Summary    string   `json:"summary"`
 	Sentences  []string `json:"sentences"`
 	Buffered   int      `json:"buffered"`
+	Held       int      `json:"held,omitempty"` // after a restore; not among the buffered
 	ExpiresAt  *Time    `json:"expires_at"`
 	Next       NextStep `json:"next"`
 }
@@ -151,6 +168,18 @@ type WrittenSchedule struct {
 	Asked
 	Notes    []string `json:"notes"`
 	Warnings []string `json:"warnings"`
+	SentRuns int      `json:"sent_runs,omitempty"` // the runs that disabling came too late for
+}
+
+// SentWarning is the sentence about SentRuns; "" if there are none.
+func (s WrittenSchedule) SentWarning() string {
+	switch s.SentRuns {
+	case 0:
+		return ""
+	case 1:
+		return "1 run was sent to an agent already and may still run."
+	}
+	return strconv.Itoa(s.SentRuns) + " runs were sent to an agent already and may still run."
 }
 
 // Asked is the command that a request has sent to another scheduler.
