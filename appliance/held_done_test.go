@@ -161,7 +161,7 @@ func TestDisablingAScheduleSaysThatASentRunMayStillRun(t *testing.T) {
 	path := "/projects/default/schedules/" + made.ID
 	s.Do("POST", path+"/trigger", map[string]any{}, 200, nil)
 	sent := command(t, ws)
-	wantInResponse(t, s, "POST", path+"/disable", `"sent_runs":1`, "sent to an agent already and may still run")
+	wantInResponse(t, s, "POST", path+"/disable?withdraw=true", `"sent_runs":1`, "sent to an agent already and may still run")
 	wantInResponse(t, s, "GET", "/projects/default/fires", "may still run", `"sent":true`)
 	wantInResponse(t, s, "GET", "/projects/default/commands/"+sent.ID, "may still run")
 }

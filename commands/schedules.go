@@ -218,7 +218,8 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 	if enable {
 		verb, short = "enable", "Enable a schedule: slots count from now"
 	}
-	return &cobra.Command{
+	var withdraw bool
+	cmd := &cobra.Command{
 		Use:     verb + " SCHEDULE",
 		Short:   short,
 		Example: "  signalbox schedules " + verb + " nightly",
@@ -229,7 +230,11 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 				return err
 			}
 			var r record[shape.WrittenSchedule]
-			if err := s.post(cmd.Context(), s.path("schedules", id, verb), nil, &r); err != nil {
+			var query url.Values
+			if withdraw {
+				query = url.Values{"withdraw": {"true"}}
+			}
+			if err := s.do(cmd.Context(), http.MethodPost, s.path("schedules", id, verb), query, nil, &r); err != nil {
 				return err
 			}
 			if err := unanswered(r.V.Asked); err != nil {
@@ -237,8 +242,11 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 			}
 			if enable {
 				opts.warn(r.V.Warnings)
-			} else if r.V.SentRuns > 0 {
-				opts.warn([]string{r.V.SentWarning()})
+			} else {
+				opts.warn(r.V.RunWarnings())
+			}
+			if r.V.WaitingRuns > 0 {
+				opts.out.say("To drop the runs that wait: signalbox schedules disable %s --withdraw", id)
 			}
 			if opts.json {
 				return opts.out.object("schedule", r)
@@ -247,6 +255,10 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 			return nil
 		},
 	}
+	if !enable {
+		cmd.Flags().BoolVar(&withdraw, "withdraw", false, "also drop the runs that came due already and wait for an agent")
+	}
+	return cmd
 }
 
 func newSchedulesTriggerCommand(opts *options) *cobra.Command {

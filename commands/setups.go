@@ -271,6 +271,9 @@ func endCommand(s shape.Setup) string {
 		verb = "delete"
 	}
 	line := "signalbox " + setupGroups[kind] + " " + verb + " " + s.ID
+	if kind == maker.Schedule {
+		line += " --withdraw"
+	}
 	if s.Project != nil && kind != maker.APIKey && kind != maker.Invitation {
 		line += " --project " + *s.Project
 	}

@@ -14,7 +14,7 @@ import (
 func TestEveryKindOfSetupHasACommandThatEndsIt(t *testing.T) {
 	t.Parallel()
 	actions := map[maker.Kind]string{maker.APIKey: "revoke", maker.RegistrationKey: "revoke", maker.Invitation: "revoke", maker.Worker: "revoke",
-		maker.Schedule: "disable delete", maker.BulkRetry: "cancel", maker.Command: "cancel", maker.Batch: "cancel", maker.Job: "cancel restore",
+		maker.Schedule: "disable", maker.BulkRetry: "cancel", maker.Command: "cancel", maker.Batch: "cancel", maker.Job: "cancel restore",
 		maker.Route: "remove", maker.RoomAgent: "rotate"}
 	for _, kind := range maker.Kinds() {
 		for action := range strings.FieldsSeq(cmp.Or(actions[kind], "disable")) {

@@ -49,7 +49,7 @@ var sources = []source{
 	{AutomationRule, Disable, `SELECT id, name, trigger, project_no, NULL, id, '', created_at FROM automation_rules
 		WHERE is_enabled AND stopped_at IS NULL`},
 	{Schedule, Disable, `SELECT id, name, task_name || ', ' || expression, ` + scheduleColumns + `is_enabled`},
-	// The circuit breaker leaves buffered runs, which disabling drops.
+	// A plain disable and the circuit breaker leave buffered runs, which disabling a setup withdraws.
 	{Schedule, Disable, `SELECT id, name, task_name || ', disabled, with buffered runs', ` + scheduleColumns + `NOT is_enabled
 		AND EXISTS (SELECT 1 FROM pending_fires b WHERE b.schedule_no = s.schedule_no)`},
 	{BulkRetry, Cancel, `SELECT c.id, b.total || ' ' || b.engine || iif(b.total = 1, ' task', ' tasks'), iif(b.paused_at IS NULL, '', 'paused'),

@@ -46,7 +46,8 @@ func scheduleRoutes() []route {
 			"200 Schedule and `warnings`, as of POST. Slots count from now when the timing changes or it is enabled", (*API).patchSchedule),
 		write("DELETE", "/{id}", "", "204, with its fires; `?forget=true` removes the record here alone"+asks, (*API).deleteSchedule),
 		write("POST", "/{id}/enable", "", "200 Schedule and `warnings`"+alike, enableSchedule(true)),
-		write("POST", "/{id}/disable", "", "200 Schedule and `warnings`, with `sent_runs` if runs were sent already and may still run"+alike,
+		write("POST", "/{id}/disable", "", "200 Schedule and `warnings`, with `waiting_runs` and `sent_runs` if runs came due already; "+
+			"`?withdraw=true` drops those that no agent has acknowledged"+alike,
 			enableSchedule(false)),
 		write("POST", "/{id}/trigger", "optional `fire_id`: a repeat with it answers with the same fire, at any time",
 			"200 Schedule and `fire`: `{fire_id, command_id, buffered, repeated}`, null for another scheduler's, which got a command. 409 for a "+

@@ -73,10 +73,8 @@ func (a *API) replyWarned(w http.ResponseWriter, c *call, status int, s *schedul
 		return err
 	}
 	out := shape.WrittenSchedule{Notes: texts(s.Notes(s.At)), Warnings: append(a.scheduleWarnings(c, s.Schedule), warnings...),
-		Asked: showAsked(s.Asked, status), SentRuns: s.SentRuns}
-	if s.SentRuns > 0 {
-		out.Warnings = append(out.Warnings, out.SentWarning())
-	}
+		Asked: showAsked(s.Asked, status), WaitingRuns: s.OpenRuns.Waiting, SentRuns: s.OpenRuns.Sent}
+	out.Warnings = append(out.Warnings, out.RunWarnings()...)
 	if s.Asked != nil {
 		if *s, _, err = a.Schedules.Get(c.Context(), c.project.No, s.ID); err != nil {
 			return err
@@ -201,7 +199,17 @@ func enableSchedule(enabled bool) handler {
 		if err != nil {
 			return err
 		}
-		s, err := a.Schedules.SetEnabled(c.Context(), c.who, c.project.No, id, enabled)
+		q := c.query()
+		withdraw := !enabled && q.flag("withdraw", false)
+		if err := q.err(); err != nil {
+			return err
+		}
+		var s schedule.Shown
+		if withdraw {
+			s, err = a.Schedules.Withdraw(c.Context(), c.who, c.project.No, id)
+		} else {
+			s, err = a.Schedules.SetEnabled(c.Context(), c.who, c.project.No, id, enabled)
+		}
 		if err != nil {
 			return err
 		}

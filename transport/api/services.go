@@ -81,6 +81,7 @@ type Schedules interface {
 	Delete(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, forget bool) (asked *uuid.UUID, err error)
 	Await(ctx context.Context, projectNo int64, commandID uuid.UUID) (done bool, err error)
 	SetEnabled(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, enabled bool) (schedule.Shown, error)
+	Withdraw(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (schedule.Shown, error)
 	Trigger(ctx context.Context, who agent.Principal, projectNo int64, id, fireID uuid.UUID) (schedule.Triggered, error)
 	Diff(ctx context.Context, p agent.Project, in schedule.Import) ([]schedule.ImportChange, error)
 	Apply(ctx context.Context, who agent.Principal, p agent.Project, in schedule.Import) ([]schedule.ImportChange, error)

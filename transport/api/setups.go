@@ -245,6 +245,8 @@ func (in innerCaller) disable(it *maker.Setup) string {
 	switch {
 	case k.patched:
 		err = in.call(http.MethodPatch, path, map[string]any{"is_enabled": false})
+	case it.Kind == maker.Schedule:
+		err = in.call(http.MethodPost, path+"/disable?withdraw=true", nil)
 	case it.Action == maker.Revoke || it.Action == maker.Remove:
 		err = in.call(http.MethodDelete, path, nil)
 	default:

@@ -123,7 +123,7 @@ func switchSchedule(verb, undo string) handler {
 		if s.Pending {
 			return v.askedScheduler(s.Asked, s.Scheduler), nil
 		}
-		text := strings.TrimSpace(s.Name + " is " + verb + "d. " + s.SentWarning())
+		text := strings.TrimSpace(s.Name + " is " + verb + "d. " + strings.Join(s.RunWarnings(), " "))
 		return done(v.back(v.projectURL("schedules", s.ID)), text).withUndo(v.projectURL("schedules", s.ID, undo)), nil
 	}
 }
@@ -153,7 +153,7 @@ func deleteScheduleForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	f := &form{Title: "Delete " + s.Name + "?", Confirm: s.Name, Verb: "Delete schedule", Danger: true,
-		Text: []string{"This deletes the schedule, its run history and any runs that are waiting. To keep the history, disable it instead.",
+		Text: []string{"This deletes the schedule, its run history and any runs that are waiting. To keep them, disable it instead.",
 			"A run that was sent to an agent already may still run."},
 		Cancel: v.projectURL("schedules", s.ID), CLI: v.cli("schedules", "delete", short(s.ID))}
 	if s.Scheduler != schedule.Own {

@@ -1,6 +1,9 @@
 package fire
 
-import "signalbox/store"
+import (
+	"signalbox/appliance/agent/schedule"
+	"signalbox/store"
+)
 
 // CodeDisabled is the error code of a buffered fire that was dropped because a user disabled its schedule.
 const CodeDisabled = "schedule_disabled"
@@ -26,7 +29,7 @@ func (f *Fires) CancelUnacknowledged(tx *store.Tx, scheduleNo int64, why string)
 	return err
 }
 
-// SentRuns implements schedule.Starter.
-func (*Fires) SentRuns(tx store.Reader, scheduleNo int64) (int, error) {
-	return countSentCommands(tx, scheduleNo)
+// OpenRuns implements schedule.Starter.
+func (*Fires) OpenRuns(tx store.Reader, scheduleNo int64) (schedule.OpenRuns, error) {
+	return countOpenRuns(tx, scheduleNo)
 }

@@ -2,6 +2,7 @@ package fire
 
 import (
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/schedule"
 	"signalbox/store"
 )
 
@@ -24,9 +25,11 @@ func unacknowledgedCommands(tx store.Reader, scheduleNo int64) ([]int64, error) 
 		AND EXISTS (SELECT 1 FROM fires f INDEXED BY fires_of_command WHERE f.command_no = c.command_no AND f.schedule_no = ?)`, actionFire, scheduleNo)
 }
 
-func countSentCommands(tx store.Reader, scheduleNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM commands c INDEXED BY commands_open WHERE `+command.OpenCommands+` AND action = ?
-		AND EXISTS (SELECT 1 FROM fires f INDEXED BY fires_of_command WHERE f.command_no = c.command_no AND f.schedule_no = ?)
-		AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = c.command_no)`, actionFire, scheduleNo).Scan(&n)
+func countOpenRuns(tx store.Reader, scheduleNo int64) (n schedule.OpenRuns, err error) {
+	err = tx.QueryRow(`SELECT count(*) FILTER (WHERE NOT sent) + (SELECT count(*) FROM pending_fires WHERE schedule_no = ?2), count(*) FILTER (WHERE sent)
+		FROM (SELECT EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = c.command_no) AS sent
+		FROM commands c INDEXED BY commands_open WHERE `+command.OpenCommands+` AND action = ?1
+		AND EXISTS (SELECT 1 FROM fires f INDEXED BY fires_of_command WHERE f.command_no = c.command_no AND f.schedule_no = ?2))`,
+		actionFire, scheduleNo).Scan(&n.Waiting, &n.Sent)
 	return n, err
 }

@@ -14,9 +14,9 @@ func (r *rig) schedules() *schedule.Schedules {
 	return schedule.NewSchedules(r.db, r.fires, r.cmds, r.log, r.hub, schedule.Options{Clock: r.clock})
 }
 
-func (r *rig) setEnabled(s schedule.Schedule, enabled bool) {
+func (r *rig) withdraw(s schedule.Schedule) {
 	r.t.Helper()
-	if _, err := r.schedules().SetEnabled(r.t.Context(), agent.LocalPrincipal(), r.project.No, s.ID, enabled); err != nil {
+	if _, err := r.schedules().Withdraw(r.t.Context(), agent.LocalPrincipal(), r.project.No, s.ID); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -31,7 +31,22 @@ func (r *rig) take(a agent.Agent, limit int) []command.Claimed {
 	return got.Claimed
 }
 
-func TestDisablingDropsBufferedFires(t *testing.T) {
+func TestDisablingLeavesBufferedFiresAndCountsThem(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	a := r.agent("web", agent.Offline, "celery")
+	s := r.schedule("s", "celery", schedule.FireAll)
+	fires := r.slots(s, 2)
+	got, err := r.schedules().SetEnabled(t.Context(), agent.LocalPrincipal(), r.project.No, s.ID, false)
+	if err != nil || got.OpenRuns != (schedule.OpenRuns{Waiting: 2}) {
+		t.Errorf("open runs: %+v, %v", got.OpenRuns, err)
+	}
+	r.online(a)
+	r.run()
+	r.await(fires[1].FireID, fire.Delivered)
+}
+
+func TestWithdrawingDropsBufferedFires(t *testing.T) {
 	t.Parallel()
 	for _, tripped := range []bool{false, true} {
 		r := newRig(t)
@@ -41,7 +56,7 @@ func TestDisablingDropsBufferedFires(t *testing.T) {
 		if tripped {
 			r.exec(`UPDATE schedules SET is_enabled = 0, next_run_at = NULL, disabled_reason = 'circuit breaker' WHERE schedule_no = ?`, stopped.No)
 		}
-		r.setEnabled(stopped, false)
+		r.withdraw(stopped)
 		r.online(a)
 		r.run()
 		r.await(kept.FireID, fire.Delivered)
@@ -61,7 +76,7 @@ func TestDisablingDropsBufferedFires(t *testing.T) {
 func TestStoppedScheduleSendsNoCommand(t *testing.T) {
 	t.Parallel()
 	for name, stop := range map[string]func(*rig, schedule.Schedule){
-		"disabled": func(r *rig, s schedule.Schedule) { r.setEnabled(s, false) },
+		"disabled": func(r *rig, s schedule.Schedule) { r.withdraw(s) },
 		"deleted": func(r *rig, s schedule.Schedule) {
 			if _, err := r.schedules().Delete(r.t.Context(), agent.LocalPrincipal(), r.project.No, s.ID, false); err != nil {
 				r.t.Fatal(err)

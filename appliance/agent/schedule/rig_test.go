@@ -190,7 +190,7 @@ func (l *ledger) StartFire(tx *store.Tx, f schedule.NewFire) (schedule.Fired, er
 
 func (*ledger) DropBuffered(*store.Tx, int64) error { return nil }
 
-func (*ledger) SentRuns(store.Reader, int64) (int, error) { return 0, nil }
+func (*ledger) OpenRuns(store.Reader, int64) (open schedule.OpenRuns, _ error) { return open, nil }
 
 func (*ledger) CancelUnacknowledged(*store.Tx, int64, string) error { return nil }
 

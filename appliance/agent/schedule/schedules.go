@@ -64,8 +64,8 @@ type Shown struct {
 	At              time.Time // when it was read
 	// Asked is the command that a call has just sent to the schedule's own scheduler, for Await; nil: none.
 	Asked *uuid.UUID
-	// SentRuns counts the runs that disabling came too late for: an agent may have them.
-	SentRuns int
+	// OpenRuns are those that may still happen after a call has disabled the schedule.
+	OpenRuns OpenRuns
 }
 
 // shownMisfires is how many misfires Get returns.

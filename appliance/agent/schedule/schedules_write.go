@@ -83,24 +83,19 @@ func (s *Schedules) update(ctx context.Context, who agent.Principal, projectNo i
 		if !row.Ours() {
 			row.IsEnabled = before.IsEnabled
 		}
-		var sent int
-		if patch.IsEnabled.Set && !row.IsEnabled {
-			if sent, err = s.starter.SentRuns(tx, row.No); err != nil {
-				return err
-			}
-		}
 		if err := s.change(tx, who, before, &row, action); err != nil {
 			return err
 		}
-		if patch.IsEnabled.Set && !patch.IsEnabled.To && !before.IsEnabled { // the circuit breaker disables, and leaves the fires
-			if err := s.stopFires(tx, row.No); err != nil {
+		var open OpenRuns
+		if patch.IsEnabled.Set && !row.IsEnabled {
+			if open, err = s.leaveRuns(tx, who, &row, patch.withdraw); err != nil {
 				return err
 			}
 		}
 		if out, err = show(tx, row); err == nil && !row.Ours() && patch.IsEnabled.Set {
 			out.Asked, err = s.askToSwitch(tx, who, &row, patch.IsEnabled.To)
 		}
-		out.SentRuns = sent
+		out.OpenRuns = open
 		return err
 	})
 	return out, err
@@ -123,25 +118,32 @@ func (s *Schedules) change(tx *store.Tx, who agent.Principal, before Schedule, r
 	if err := updateSchedule(tx, *row); err != nil {
 		return nameTaken(err)
 	}
-	if before.IsEnabled && !row.IsEnabled {
-		if err := s.stopFires(tx, row.No); err != nil {
-			return err
-		}
-	}
 	s.wakeAfter(tx)
 	return s.record(tx, who, action, row, map[string]any{"fields": fields})
 }
 
-// stopFires withdraws the fires of a disabled schedule that no agent has yet.
-func (s *Schedules) stopFires(tx *store.Tx, no int64) error {
-	if err := s.starter.DropBuffered(tx, no); err != nil {
-		return err
+// leaveRuns returns the runs of a disabled schedule that may still happen. withdraw first drops those that no agent has acknowledged.
+func (s *Schedules) leaveRuns(tx *store.Tx, who agent.Principal, row *Schedule, withdraw bool) (OpenRuns, error) {
+	open, err := s.starter.OpenRuns(tx, row.No)
+	if err != nil || !withdraw {
+		return open, err
 	}
-	return s.starter.CancelUnacknowledged(tx, no, "because the schedule was disabled")
+	if err := s.starter.DropBuffered(tx, row.No); err != nil {
+		return open, err
+	}
+	if err := s.starter.CancelUnacknowledged(tx, row.No, "because the schedule was disabled"); err != nil || open == (OpenRuns{}) {
+		return open, err
+	}
+	return OpenRuns{Sent: open.Sent}, s.record(tx, who, "schedule.runs_withdrawn", row, map[string]any{"waiting": open.Waiting, "sent": open.Sent})
 }
 
-// SetEnabled enables or disables a schedule; doing so again changes nothing. Disabling withdraws its waiting fires. Enabling sets
-// its failures back to 0, and slots count from now on. Another scheduler is only asked: see Shown.Asked, and ask for the errors.
+// Withdraw disables a schedule and drops its runs that came due already, which SetEnabled leaves to be delivered.
+func (s *Schedules) Withdraw(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (Shown, error) {
+	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: agent.SetTo(false), withdraw: true}, switched(false))
+}
+
+// SetEnabled enables or disables a schedule; doing so again changes nothing. Enabling sets its failures back to 0, and slots
+// count from now on. Another scheduler is only asked: see Shown.Asked, and ask for the errors.
 func (s *Schedules) SetEnabled(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, enabled bool) (Shown, error) {
 	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: agent.SetTo(enabled)}, switched(enabled))
 }

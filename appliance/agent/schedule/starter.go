@@ -47,8 +47,8 @@ type Starter interface {
 	TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*Fired, error)
 	// DropBuffered ends the fires that wait for an agent, of a schedule that a user has disabled.
 	DropBuffered(tx *store.Tx, scheduleNo int64) error
-	// SentRuns counts the schedule's fires whose command was sent to an agent and is still open.
-	SentRuns(tx store.Reader, scheduleNo int64) (int, error)
+	// OpenRuns counts the schedule's fires that may still run.
+	OpenRuns(tx store.Reader, scheduleNo int64) (OpenRuns, error)
 	// CancelUnacknowledged cancels the commands of the schedule's fires that no agent has acknowledged.
 	CancelUnacknowledged(tx *store.Tx, scheduleNo int64, why string) error
 }
@@ -60,4 +60,10 @@ var fireSpace = uuid.MustParse("6b1f2a6e-6a34-5d0c-9a53-2f3f0c2d9b41")
 // slot make one fire.
 func SlotFireID(schedule uuid.UUID, slot time.Time) uuid.UUID {
 	return uuid.NewSHA1(fireSpace, append(schedule[:], slot.UTC().Format(time.RFC3339Nano)...))
+}
+
+// OpenRuns counts the fires of a schedule that came due and have no result yet.
+type OpenRuns struct {
+	Waiting int // no agent has them
+	Sent    int
 }

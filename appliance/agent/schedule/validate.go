@@ -73,6 +73,8 @@ type Patch struct {
 	ExternalID agent.Change[*string]
 	Source     agent.Change[string]
 	SourceHash agent.Change[*string]
+
+	withdraw bool // see Schedules.Withdraw
 }
 
 func (p *Patch) apply(s *Schedule) {

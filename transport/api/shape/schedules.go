@@ -168,18 +168,23 @@ type WrittenSchedule struct {
 	Asked
 	Notes    []string `json:"notes"`
 	Warnings []string `json:"warnings"`
-	SentRuns int      `json:"sent_runs,omitempty"` // the runs that disabling came too late for
+	// The runs that came due before the schedule was disabled and may still happen.
+	WaitingRuns int `json:"waiting_runs,omitempty"`
+	SentRuns    int `json:"sent_runs,omitempty"`
 }
 
-// SentWarning is the sentence about SentRuns; "" if there are none.
-func (s WrittenSchedule) SentWarning() string {
-	switch s.SentRuns {
-	case 0:
-		return ""
-	case 1:
-		return "1 run was sent to an agent already and may still run."
+// RunWarnings are the sentences about WaitingRuns and SentRuns.
+func (s WrittenSchedule) RunWarnings() (list []string) {
+	say := func(n int, one, many, rest string) {
+		if n > 1 {
+			list = append(list, strconv.Itoa(n)+many+rest)
+		} else if n == 1 {
+			list = append(list, one+rest)
+		}
 	}
-	return strconv.Itoa(s.SentRuns) + " runs were sent to an agent already and may still run."
+	say(s.WaitingRuns, "1 run came", " runs came", " due already and will still go to an agent.")
+	say(s.SentRuns, "1 run was", " runs were", " sent to an agent already and may still run.")
+	return list
 }
 
 // Asked is the command that a request has sent to another scheduler.
