@@ -93,6 +93,8 @@ type Description struct {
 	Rereads, RereadsPartial archivepb.Reread
 	// IncompleteSuffix ends the names of files that it has only parts of.
 	IncompleteSuffix string
+	// AsideDir names the directory beside a file that it may move the file to while it takes a torrent; empty: it moves none.
+	AsideDir string
 	// NoHybrid and NoV2Only name the torrents that it refuses.
 	NoHybrid, NoV2Only bool
 	// NoSeedingTimeLimit and NoIdleLimit name the share limits that it cannot hold.

@@ -16,7 +16,11 @@ func (d *Daemon) performUndo(ctx context.Context, w *work) error {
 		return nil
 	}
 	kind, detail := pb.JobEventKind_JOB_EVENT_KIND_STEP_CANCELLED, (*pb.ErrorDetail)(nil)
-	if err != nil {
+	if err == nil {
+		if detail, err = leftInPlace(ctx, d.job(w).Journal); err != nil {
+			return err
+		}
+	} else {
 		detail, _ = detailOf(err)
 		var step *StepError
 		if errors.As(err, &step) && detail.GetRetryable() {

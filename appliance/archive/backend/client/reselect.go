@@ -43,7 +43,8 @@ func (b *Backend) awaitReturn(ctx context.Context, v *view, reselected []int) er
 }
 
 // restoreMtimes undoes what libtorrent does to a file that is selected again: it sets its size, and with that its mtime. The ctime
-// stays changed, so no earlier reading counts for the file. Errors are left to COMMIT, which compares the times with the manifest.
+// stays changed, so no earlier reading counts for the file, and VERIFY reads it again.
+// Errors are left to COMMIT, which compares the times with the manifest.
 func (v *view) restoreMtimes(reselected []int) {
 	listed := v.listed()
 	for _, k := range reselected {

@@ -113,6 +113,9 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 			x.say("%s does not know this job: only a daemon had it. It was abandoned there, and its files were left.", controlFirst)
 		}
 	}
+	if err := jt.explainLeft(x); err != nil {
+		return err
+	}
 	if d.CancelEffect != "" {
 		x.say("%s", d.CancelEffect)
 	}

@@ -125,6 +125,9 @@ func (w *Worker) unregister(ctx context.Context, job *daemon.Job) error {
 			return err
 		}
 	}
+	if err := w.reclaim(ctx, job, e.State == daemon.Intent); err != nil {
+		return err
+	}
 	e.State = daemon.RolledBack
 	return job.Journal.Put(ctx, e)
 }

@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// Undo implements daemon.Steps: it takes back what the job made and nobody else has touched since (archive 3.5,
+// Undo implements daemon.Steps: it takes back what the job made and nobody else has edited since (archive 3.5,
 // 7.6). Names of others stay.
 func (w *Worker) Undo(ctx context.Context, job *daemon.Job, cleanup pb.CleanupPolicy) error {
 	return outcome(w.undo(ctx, job, cleanup))
@@ -170,7 +170,14 @@ func (w *Worker) rollbackNames(ctx context.Context, job *daemon.Job) error {
 		}
 		some := files[start:min(start+batch, len(files))]
 		for i, e := range some {
-			if err := takeBack(ctx, c, e, old[e.Name], from, to); err != nil {
+			if !old[e.Name] { // else the final name has the version from before a refresh
+				if left, err := takeBack(ctx, c, job, e, from, to); err != nil {
+					return err
+				} else if left {
+					some[i].Detail = []byte(daemon.LeftInPlace)
+				}
+			}
+			if err := takeBackBuilt(e, from, to); err != nil {
 				return err
 			}
 			some[i].State = daemon.RolledBack
@@ -222,23 +229,28 @@ func ours(r *beneath.Root, name string, e daemon.JournalEntry) (beneath.Stat, bo
 	return st, err == nil && there && holds(e, st), err
 }
 
-// takeBack removes both names that a file of the job may have: the final one when it still is the job's and nobody has written
-// to it, and the one in the work area. old says that the final name has the version from before a refresh.
-func takeBack(ctx context.Context, c *checker, e daemon.JournalEntry, old bool, from, to *beneath.Root) error {
-	st, mine, err := ours(to, e.Name, e)
-	mine = mine && !old
-	// Padding and fragments have no digest: they are stand-ins for files that the job did not bring.
-	if mine && st.Mode.IsRegular() && e.SHA256 != "" {
-		mine, err = c.unchanged(ctx, to, e.Name, e, st)
+// takeBack removes the final name of a file if it still is the job's and nobody has written to it. It reports a file that stays.
+func takeBack(ctx context.Context, c *checker, job *daemon.Job, e daemon.JournalEntry, from, to *beneath.Root) (left bool, err error) {
+	st, there, err := reached(to, e.Name)
+	if err != nil || !there {
+		return false, err
 	}
-	if err != nil {
-		return err
-	}
-	if mine {
-		if err := giveBack(e, st, e.Name, from, to); err != nil {
-			return err
+	mine := holds(e, st)
+	// The digest decides, whatever the mtime. Padding and fragments have none: they are stand-ins for files that the job did not
+	// bring. In a refresh the old version can be the same inode, and only its mtime tells it from the new one.
+	if st.Mode.IsRegular() && e.SHA256 != "" && (mine || sameInode(e, st) && refreshOf(job) == nil) {
+		if mine, err = c.unchanged(ctx, to, e.Name, e, st); err != nil {
+			return false, err
 		}
 	}
+	if !mine {
+		return e.State == daemon.Published || sameInode(e, st), nil
+	}
+	return false, giveBack(e, st, e.Name, from, to)
+}
+
+// takeBackBuilt removes the name that a file has in the work area.
+func takeBackBuilt(e daemon.JournalEntry, from, to *beneath.Root) error {
 	if e.TempName == "" {
 		return nil
 	}

@@ -45,9 +45,9 @@ func (w *Worker) notSeededByOthers(ctx context.Context, job *daemon.Job) error {
 	}
 	var names []string
 	for _, e := range made {
-		if _, mine, err := ours(root, e.Name, e); err != nil {
+		if st, _, err := reached(root, e.Name); err != nil {
 			return err
-		} else if mine {
+		} else if sameInode(e, st) {
 			names = append(names, e.Name)
 		}
 	}

@@ -61,6 +61,9 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	if err != nil {
 		return nil, err
 	}
+	if err := w.restartAdd(ctx, t.Job); err != nil {
+		return nil, err
+	}
 	stood, err := w.awaitAge(ctx, t.Job, to, got.Manifest)
 	if err != nil {
 		return nil, err
@@ -86,6 +89,9 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	add := addition(t.Job, got.Manifest, metainfo)
 	add.Proven = result
 	resource, err := w.register(ctx, t.Job, add, meta)
+	if err == nil {
+		err = w.rereadAfterAdd(ctx, to, name, result)
+	}
 	if err != nil {
 		return nil, err
 	}
