@@ -244,7 +244,7 @@ func newJobsCancelCommand(opts *options) *cobra.Command {
 		Use:   "cancel JOB",
 		Short: "Stop a job and have the daemons undo their parts; a move keeps its source",
 		Long: `End a job that is not committed, and have the daemons undo their parts, one after the other. The source stays as it was, and of
-what the job made at the target nothing is left.
+what the job made at the target nothing is left, except files that were edited there since: jobs show names them.
 
 A move can be cancelled until its source is purged. If the copy is committed by then it stays, and the evict is dropped, cancelled
 or restored from the trash. Any other job that is committed cannot be cancelled; jobs restore takes an evict back.`,

@@ -90,6 +90,9 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 	if p.SuffixOn { // it would rename a file that is laid without
 		a.IncompleteSuffix = a.Suffix
 	}
+	if a.ExcludesNames { // it reads all of a torrent with such a name, and the preview cannot tell which has one
+		a.Rereads = archivepb.Reread_REREAD_ALL
+	}
 	if p.TempOn {
 		a.IncompleteDir = p.TempPath
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -162,6 +163,9 @@ func excludedFilesAreSelectedAgain(t *testing.T, start starter) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, start, clienttest.Options{Incomplete: t.TempDir()})
 			r.exclude(c.patterns)
+			if about, err := r.Describe(t.Context()); err != nil || about.Rereads != archivepb.Reread_REREAD_ALL {
+				t.Errorf("the preview is told %v, %v", about.Rereads, err)
+			}
 			s := r.lay("")
 			same := untouched(t, r.dir+"/show/d")
 			a := s.at("")
