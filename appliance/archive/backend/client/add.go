@@ -107,6 +107,7 @@ func (b *Backend) add(ctx context.Context, v *view, s Settings, proven *verify.R
 	if err := b.provePath(ctx, v.about, dir); err != nil {
 		return nil, err
 	}
+	v.halfAdded = found
 	if err := v.look(ctx); err != nil {
 		return nil, err
 	}

@@ -27,6 +27,8 @@ type view struct {
 	at    backend.Location
 	root  *beneath.Root
 	files []file // as in m
+	// halfAdded: the client may have put files aside that are still to be selected again.
+	halfAdded bool
 
 	partfile     beneath.Stat // zero: none
 	partfileName string
@@ -154,7 +156,7 @@ func (f *file) onDisk() string { return cmp.Or(f.alias, f.name) }
 // aliases are the other names that the client may have given to a file on disk.
 func (v *view) aliases(f *file) []string {
 	names := []string{f.name + v.about.Suffix}
-	if dir, base := path.Split(f.name); !f.selected && v.about.UnwantedDir != "" {
+	if dir, base := path.Split(f.name); (!f.selected || v.halfAdded) && v.about.UnwantedDir != "" {
 		aside := path.Join(dir, v.about.UnwantedDir, base)
 		names = append(names, aside, aside+v.about.Suffix)
 	}
