@@ -222,6 +222,7 @@ func (p *archiveControl) buildServices(log zerolog.Logger) {
 		People:    jobPeople{p.notify, log},
 
 		OnEvidence: p.copies.OnEvidence,
+		OnFailure:  p.copies.OnFailure,
 		Hold:       policy.Hold,
 		MayPurge: func(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error) {
 			return p.policies.MayPurge(ctx, jobNo)

@@ -376,7 +376,12 @@ type FileFinding struct {
 	// Required.
 	Kind FindingKind `protobuf:"varint,2,opt,name=kind,proto3,enum=archive_control.v1.FindingKind" json:"kind,omitempty"`
 	// The digest that it must have: 64 lowercase hex digits, or empty if only the torrent's pieces tell.
-	Sha256        string `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Sha256 string `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// Of a torrent's damaged file: its size, mtime, inode and ctime when the scrub began, in the daemon's own form and at most
+	// 64 bytes long. A mend replaces no other version. Only with content.read_state.
+	FoundState string `protobuf:"bytes,34,opt,name=found_state,json=foundState,proto3" json:"found_state,omitempty"`
+	// Beside found_state, the digest of the damaged bytes if the scrub took one.
+	FoundSha256   string `protobuf:"bytes,35,opt,name=found_sha256,json=foundSha256,proto3" json:"found_sha256,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,6 +433,20 @@ func (x *FileFinding) GetKind() FindingKind {
 func (x *FileFinding) GetSha256() string {
 	if x != nil {
 		return x.Sha256
+	}
+	return ""
+}
+
+func (x *FileFinding) GetFoundState() string {
+	if x != nil {
+		return x.FoundState
+	}
+	return ""
+}
+
+func (x *FileFinding) GetFoundSha256() string {
+	if x != nil {
+		return x.FoundSha256
 	}
 	return ""
 }
@@ -665,11 +684,14 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\bfindings\x18\n" +
 	" \x03(\v2\x1f.archive_control.v1.FileFindingR\bfindings\x12\x18\n" +
 	"\aproblem\x18\v \x01(\tR\aproblem\x12*\n" +
-	"\x11settled_change_id\x18\x16 \x01(\x04R\x0fsettledChangeIdJ\x06\b\x84\a\x10\xe8\a\"v\n" +
+	"\x11settled_change_id\x18\x16 \x01(\x04R\x0fsettledChangeIdJ\x06\b\x84\a\x10\xe8\a\"\xba\x01\n" +
 	"\vFileFinding\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.archive_control.v1.FindingKindR\x04kind\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\tR\x06sha256J\x06\b\x84\a\x10\xe8\a\"\x8e\x01\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\x12\x1f\n" +
+	"\vfound_state\x18\" \x01(\tR\n" +
+	"foundState\x12!\n" +
+	"\ffound_sha256\x18# \x01(\tR\vfoundSha256J\x06\b\x84\a\x10\xe8\a\"\x8e\x01\n" +
 	"\bHardware\x12\x1f\n" +
 	"\vboot_sha256\x18\x01 \x01(\tR\n" +
 	"bootSha256\x12%\n" +

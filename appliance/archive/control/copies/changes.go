@@ -15,7 +15,7 @@ type Change string
 
 // The changes. Both queue a scrub.
 const (
-	// Changed: a file has another size or mtime, or the copy was seen missing. The reading no longer counts.
+	// Changed: a file has another size or mtime, the copy was seen missing, or a step found other bytes. The reading no longer counts.
 	Changed Change = "changed"
 	// Touched: only an inode or ctime differs. The reading counts for the verdict, but justifies no eviction.
 	Touched Change = "touched"

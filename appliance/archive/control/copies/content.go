@@ -79,7 +79,8 @@ type Copy struct {
 	Complete bool
 	// Verifying: a job that has not committed it yet, or its torrent client, is reading it. It is not Complete meanwhile.
 	Verifying bool
-	// Claimed: it is Complete by its torrent client's word and the sizes of its files, and nobody has read it lately.
+	// Claimed: it is Complete by its torrent client's word and the sizes of its files, and nobody has read it lately; or
+	// the server has ordered a scrub because it doubts the copy.
 	Claimed bool
 	// ReadAt is when every byte was last read back and found good; zero: never. ReadBy is the job that did, uuid.Nil for a scrub.
 	ReadAt time.Time

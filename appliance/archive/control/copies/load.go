@@ -166,6 +166,8 @@ func (r *row) copyAt(m *Machine, since time.Time, arriving map[arrival]bool) *Co
 	switch {
 	case !proven && (r.changed != unchanged || state == stateChanged):
 		x.SinceRead, x.ChangedFile = Changed, s.GetChangedPath()
+		// Nor do a daemon's cached digests count against what only the server has noticed, such as a step's mismatch.
+		x.Claimed = x.Claimed || x.Complete && r.changed == scrubOrdered
 	case proven && state == stateTouched && !r.verifiedAt.After(r.seenAt):
 		x.SinceRead, x.ChangedFile = Touched, s.GetChangedPath()
 	}

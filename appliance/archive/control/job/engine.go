@@ -98,6 +98,8 @@ type Parts struct {
 	People    People
 	// OnEvidence is told of each completed step, in the transaction that stores its evidence. May be nil.
 	OnEvidence func(tx *store.Tx, jobNo int64, step pb.JobStep) error
+	// OnFailure is told of each step that fails or is held, in the transaction that stores its event. May be nil.
+	OnFailure func(tx *store.Tx, jobNo int64, step pb.JobStep, failure *pb.ErrorDetail) error
 	// MayPurge is asked before each PURGE, and may block as Preflight does. A retryable detail has the purge wait. May be nil.
 	MayPurge func(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error)
 	// Hold is asked in the transaction that would start the evict of a move, or command a PURGE. May be nil.
@@ -162,6 +164,7 @@ type Engine struct {
 	routes     Routes
 	people     People
 	onEvidence func(tx *store.Tx, jobNo int64, step pb.JobStep) error
+	onFailure  func(tx *store.Tx, jobNo int64, step pb.JobStep, failure *pb.ErrorDetail) error
 	mayPurge   func(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error)
 	hold       func(tx store.Reader, j *Job) (Hold, error)
 	clock      clock.Clock
@@ -184,7 +187,7 @@ func New(p Parts, o Options) *Engine {
 	o.setDefaults()
 	e := &Engine{st: p.Store, commands: p.Commands, daemons: p.Daemons, audit: p.Audit, hub: p.Hub, preflight: p.Preflight,
 		storage: p.Storage, routes: p.Routes, people: p.People, clock: o.Clock, observer: o.Observer, o: o, started: o.Clock.Now(),
-		onEvidence: p.OnEvidence, mayPurge: p.MayPurge, hold: p.Hold}
+		onEvidence: p.OnEvidence, onFailure: p.OnFailure, mayPurge: p.MayPurge, hold: p.Hold}
 	e.acks.init()
 	e.parts.init()
 	e.timer.init()

@@ -172,6 +172,11 @@ func (jt *jobTx) happened(p *Participant, m *pb.JobEvent) error {
 			return err
 		}
 	}
+	if notify := jt.e.onFailure; notify != nil && m.GetError() != nil {
+		if err := notify(jt.tx, jt.row.No, m.GetStep(), m.GetError()); err != nil {
+			return err
+		}
+	}
 	ev, err := decide.EventOf(p.Role, m, before)
 	if err != nil {
 		return err
