@@ -45,6 +45,9 @@ func (s *session) fit(m proto.Message) {
 	case *pb.CopyReport:
 		if !s.accepts(archive.CapReadState) {
 			m.SettledChangeId = 0
+			for _, f := range m.Findings {
+				f.FoundState, f.FoundSha256 = "", ""
+			}
 		}
 	case *pb.StorageEntry:
 		if !s.accepts(archive.CapNotes) {

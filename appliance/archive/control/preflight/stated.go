@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 
@@ -26,6 +27,11 @@ func planDigest(f *Facts) string {
 			fmt.Fprintln(h, r.GetFirst(), r.GetLast())
 		}
 		fmt.Fprintln(h)
+	}
+	for _, r := range f.mends() {
+		if r.GetFoundState() != "" { // a scrub after the preview may have found another version
+			fmt.Fprintln(h, cmp.Or(r.GetFoundSha256(), r.GetFoundState()))
+		}
 	}
 	if f.Operation == transfer {
 		fmt.Fprintln(h, f.linked().Empty() || f.profile().GetSupportsHardlink())

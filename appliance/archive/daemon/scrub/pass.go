@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/store"
 )
@@ -192,6 +193,12 @@ func (p *pass) found(f *file, kind pb.FindingKind) {
 	}
 	p.note(f, kind)
 	p.Place.Spoilt = true
+	// The revision of a plain tree covers its bytes; that of a torrent only sizes and mtimes.
+	if b := f.Began; archive.IsRot(kind) && !p.plain() && b.Size > 0 {
+		x := p.Findings[f.Path]
+		x.FoundState = daemon.FileState(beneath.Stat{Size: b.Size, MtimeNS: b.Mtime, Ino: uint64(b.Inode), CtimeNS: b.Ctime})
+		p.Findings[f.Path] = x
+	}
 }
 
 // progressed is called whenever the place is one to go on from.

@@ -148,8 +148,12 @@ func (p *pass) digest(ctx context.Context, f *file, good map[[2]uint64]string) e
 			return err
 		}
 	}
-	if hex.EncodeToString(sum.Sum(nil)) != f.SHA256 {
+	if got := hex.EncodeToString(sum.Sum(nil)); got != f.SHA256 {
 		p.found(f, p.blame(f))
+		if x := p.Findings[f.Path]; x.FoundState != "" {
+			x.FoundSHA256 = got
+			p.Findings[f.Path] = x
+		}
 	} else if o.stat.Nlink > 1 {
 		good[inode] = f.SHA256
 	}

@@ -47,6 +47,9 @@ type state struct {
 type finding struct {
 	Kind   pb.FindingKind `json:"kind"`
 	SHA256 string         `json:"sha256,omitempty"`
+	// FoundState and FoundSHA256 name the damaged version of a torrent's file, as in pb.FileFinding.
+	FoundState  string `json:"found_state,omitempty"`
+	FoundSHA256 string `json:"found_sha256,omitempty"`
 	// Earlier: the scrub that has begun has not found it again so far.
 	Earlier bool `json:"earlier,omitempty"`
 }

@@ -156,7 +156,8 @@ func (c *record) report(client string) *pb.CopyReport {
 			r.EditedCount++
 		}
 		if size < findingBytes && len(r.Findings) < valid.MaxFindings {
-			f := &pb.FileFinding{Path: path, Kind: c.Findings[path].Kind, Sha256: c.Findings[path].SHA256}
+			x := c.Findings[path]
+			f := &pb.FileFinding{Path: path, Kind: x.Kind, Sha256: x.SHA256, FoundState: x.FoundState, FoundSha256: x.FoundSHA256}
 			if size += sizeOf(f); size < findingBytes && valid.Message(f) == nil {
 				r.Findings = append(r.Findings, f)
 			}

@@ -1,12 +1,15 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
 )
 
 // mends reports a refresh that replaces rotten files and changes nothing else (archive 11.3).
@@ -30,6 +33,28 @@ func (m *build) provenGood() error {
 		}
 	}
 	return nil
+}
+
+// asScrubbed makes sure that a torrent's file is the damaged version that the preview spoke of, and not an edit that kept the
+// mtime. It returns the digest to compare if the file is touched later: the scrub's, else the one given.
+func (m *build) asScrubbed(ctx context.Context, path, name string, st beneath.Stat, digest string) (string, error) {
+	list := refreshOf(m.job).GetMends()
+	i := slices.IndexFunc(list, func(f *pb.FileFinding) bool { return f.GetPath() == path })
+	if i < 0 || list[i].GetFoundState() == "" {
+		return digest, nil
+	}
+	want := list[i].GetFoundSha256()
+	if list[i].GetFoundState() == daemon.FileState(st) {
+		return cmp.Or(want, digest), nil
+	}
+	if want != "" {
+		c := checker{w: m.w}
+		if got, err := c.digest(ctx, m.to, name, st); err != nil || got == want {
+			return want, err
+		}
+	}
+	return "", failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, name+" was written to or touched after the scrub that found it damaged, so "+
+		"nothing was replaced; if it was edited, save it elsewhere; then scrub the copy again and mend it", "path", name)
 }
 
 // stopSeeding has a torrent client let go of the rotten files. COMMIT starts it again; after a failure it stays stopped.

@@ -89,7 +89,7 @@ func (m *build) openRefresh(ctx context.Context) error {
 			f := list.Entry(i)
 			name := finalName(m.job, f.GetPath())
 			if retired.Contains(f.GetIndex()) {
-				if err := m.toRetire(f, name, digestIn(tree, i, f)); err != nil {
+				if err := m.toRetire(ctx, f, name, digestIn(tree, i, f)); err != nil {
 					return err
 				}
 			} else if f.GetKind() == pb.FileKind_FILE_KIND_DIRECTORY {
@@ -120,13 +120,16 @@ func digestIn(tree *backend.Tree, i int, f *pb.FileEntry) string {
 	return ""
 }
 
-func (m *build) toRetire(f *pb.FileEntry, name, digest string) error {
+func (m *build) toRetire(ctx context.Context, f *pb.FileEntry, name, digest string) error {
 	st, there, err := reached(m.to, name)
 	if err != nil {
 		return err
 	}
 	if !there {
 		return staleCopy(name, name+" is gone since the preview")
+	}
+	if digest, err = m.asScrubbed(ctx, f.GetPath(), name, st, digest); err != nil {
+		return err
 	}
 	e, r := described(retiredStep, m.toID, name, st), &m.refresh
 	if e.TempName, err = trashName(m.job, name); err != nil {

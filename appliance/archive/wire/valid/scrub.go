@@ -45,6 +45,8 @@ func (c *checker) fileFinding(m *pb.FileFinding) {
 	c.spelled("path", m.Path)
 	chosen(c, "kind", m.Kind, pb.FindingKind_name)
 	c.hashOrEmpty("sha256", m.Sha256)
+	c.size("found_state", m.FoundState, 0, 64)
+	c.hashOrEmpty("found_sha256", m.FoundSha256)
 }
 
 func (c *checker) hardware(m *pb.Hardware) {
