@@ -117,6 +117,11 @@ func (t *stream) answer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if t.query.GetScope() == pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE && place.revision == 0 {
+		if err := t.s.d.awaitUnstaged(ctx, t.query.GetResourceIds()[0]); err != nil {
+			return err
+		}
+	}
 	resources, err := t.view(ctx, place)
 	if err != nil {
 		return err

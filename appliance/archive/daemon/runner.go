@@ -21,6 +21,7 @@ import (
 // runner is the one goroutine that works for a job: whatever it does next starts only after the last has stopped (archive 3.5).
 type runner struct {
 	again  bool                    // look at the job once more before ending
+	failed bool                    // its last try
 	cancel context.CancelCauseFunc // of what it does now
 }
 
@@ -70,6 +71,9 @@ func (d *Daemon) run(job uuid.UUID, r *runner) {
 		if err == nil && w != nil {
 			err = d.perform(ctx, w)
 		}
+		d.mu.Lock()
+		r.failed = err != nil && ctx.Err() == nil
+		d.mu.Unlock()
 		switch {
 		case err == nil || ctx.Err() != nil:
 			failures = 0

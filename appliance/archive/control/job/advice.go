@@ -158,6 +158,10 @@ func (jt *jobTx) adviceFailed(d Detail) term.Sentence {
 	case pb.JobOperation_JOB_OPERATION_ADOPT:
 		return jt.does(again, "jobs preview adopt", target, resource)
 	case pb.JobOperation_JOB_OPERATION_EVICT:
+		if foundSourceEdited(d) {
+			return jt.does("If the file was edited, save the edited file elsewhere. Put the original back and evict again; a preview does not "+
+				"read the source, but a scrub is queued, and %s has its result.", "copies show", quoted(jt.row.Title))
+		}
 		return jt.does(again, "jobs preview evict", source, resource, "--job", asked.Parent.String())
 	}
 	return jt.does(again, "jobs preview transfer", source, resource, target)

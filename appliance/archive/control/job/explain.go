@@ -101,6 +101,9 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		jt.explainManual(x, d, lastCopy)
 	case stateCompleted, stateFailed, stateCancelled:
 		x.Summary, x.waitsFor = term.Say("The job is %s.", stateText(j.State)), "nothing"
+		if j.State == stateFailed {
+			x.Summary = term.Say("The job has failed.")
+		}
 		if j.Restore == decide.Restored {
 			x.say("The content is back in its place at daemon %s.", jt.peers[j.SourceNo].Name)
 			for _, s := range d.Steps {

@@ -116,6 +116,11 @@ func (p *collector) registryFacts(tx store.Reader, f *Facts, o order) error {
 		}
 		*side.into = peer
 	}
+	if f.Operation == evict {
+		var err error
+		f.ParentOpen, err = selectOpenAt(tx, o.request.Parent, f.Source.Ref.No)
+		return err
+	}
 	if f.Operation != transfer {
 		return nil
 	}

@@ -150,6 +150,10 @@ func checkRelease(f *Facts) *pb.ErrorDetail {
 			fmt.Sprintf("resource %s of daemon %s uses the same files", quote(shared[0]), f.Source.Name), "resource_id", shared[0])
 	}
 	if list := f.libraryLinks(); len(list) > 0 && !f.AllowLibraryLinks {
+		if f.ParentOpen { // the other names may be those that it staged
+			return failure(pb.ErrorCode_ERROR_CODE_BUSY, "try again",
+				fmt.Sprintf("daemon %s has not yet removed the files that job %s staged", f.Source.Name, f.ParentID))
+		}
 		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "allow library links ("+term.LibraryLinks+") if the other names are to stay",
 			fmt.Sprintf("file %s has %d names at daemon %s", quote(list[0].Path), list[0].Links, f.Source.Name), "path", list[0].Path)
 	}

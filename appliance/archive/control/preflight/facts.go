@@ -98,6 +98,7 @@ type Facts struct {
 	Previewed                        bool
 	PreviewedSource, PreviewedTarget string
 	PreviewedShape, PreviewedPlan    string
+	ParentOpen                       bool // the source had not acknowledged the end of the parent job when it was asked for its tree
 	Unattended                       bool // the eviction of a move, which has no preview
 
 	Parent            *pb.JobDefinition // EVICT

@@ -81,6 +81,13 @@ func selectParent(tx store.Reader, id uuid.UUID) (*pb.JobDefinition, *pb.CommitE
 	return def, step.GetCommit(), true, nil
 }
 
+// selectOpenAt reports whether a daemon is the source of a job and has yet to acknowledge its end.
+func selectOpenAt(tx store.Reader, id uuid.UUID, daemonNo int64) (open bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j JOIN archive_participants p ON p.job_no = j.job_no
+		WHERE j.id = ? AND p.daemon_no = ? AND p.role = ? AND p.closed = 0)`, id, daemonNo, int32(pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE)).Scan(&open)
+	return open, err
+}
+
 const previewSelect = `SELECT preview_no, id, operation, request, state, created_by, coalesce(source_content_revision, ''),
 		coalesce(target_content_revision, ''), draft, summary, warnings, error, coalesce(job_no, 0),
 		(SELECT j.id FROM archive_jobs j WHERE j.job_no = archive_previews.job_no), created_at, finished_at, plan_sha256
