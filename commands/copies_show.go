@@ -139,7 +139,8 @@ func (o *options) showCopies(r record[shape.Content]) error {
 		}
 	}
 	if c.Verdict == "rotten" {
-		o.out.say("`signalbox copies mend %s` replaces the rotten files from another copy", shortKey(c.Key))
+		o.out.say("`signalbox copies mend %s` replaces the rotten files from another copy; if you edited one of them (tags, for example), "+
+			"save it elsewhere first, since the edit is replaced too", shortKey(c.Key))
 	} else if remedy := c.Remedy(); remedy != "" {
 		o.out.say("%s", remedy)
 	}

@@ -69,8 +69,8 @@ func (x Copy) ChangeText() string {
 	case "changed":
 		return what + " was modified or missing after the last verification, which no longer counts"
 	case "touched":
-		return what + " has a new inode or ctime, as after a remount or a new hard link; the copy still counts, but no evict relies on it " +
-			"until it is read again"
+		return what + " has a new inode or ctime, as after a remount, a new hard link or an edit that kept the mtime; the copy still " +
+			"counts, but no evict relies on it until it is read again"
 	}
 	return ""
 }

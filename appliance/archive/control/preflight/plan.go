@@ -320,7 +320,9 @@ func warnings(f *Facts) []string {
 		add("%s", text)
 	}
 	if f.Operation == evict {
-		if n := len(f.libraryLinks()); n > 0 {
+		if n := len(f.libraryLinks()); n == 1 {
+			add("1 file has other names, which stay")
+		} else if n > 1 {
 			add("%d files have other names, which stay", n)
 		}
 		if f.Commit.GetContentRevision() != "" && f.TargetTree != nil && f.Commit.GetContentRevision() != f.TargetTree.Revision {
