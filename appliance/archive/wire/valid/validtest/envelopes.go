@@ -197,7 +197,8 @@ func Envelopes() map[string]*pb.Envelope {
 
 // Finding is a rotten file.
 func Finding() *pb.FileFinding {
-	return &pb.FileFinding{Path: "films/a", Kind: pb.FindingKind_FINDING_KIND_ROTTEN, Sha256: Hash(24)}
+	return &pb.FileFinding{Path: "films/a", Kind: pb.FindingKind_FINDING_KIND_ROTTEN, Sha256: Hash(24), FoundState: "0123456789abcdef",
+		FoundSha256: Hash(25)}
 }
 
 // Manifest is a manifest with files of every kind.
