@@ -79,7 +79,7 @@ func bareTaskIDs(engine string, args []string) (string, []string, error) {
 }
 
 func leftOutText(p *shape.BulkPlan) string {
-	return fmt.Sprintf("%d left out: their retry is under way or has succeeded since they failed", p.LeftOut)
+	return fmt.Sprintf("%d left out: their retry is under way, has succeeded or may have run", p.LeftOut)
 }
 
 func newBulkRetriesStartCommand(opts *options) *cobra.Command {
@@ -167,7 +167,7 @@ when some were not, 7 when it timed out.`,
 			}
 			if plan.V.Count == 0 && key == "" {
 				if n := plan.V.LeftOut; n > 0 {
-					return notFound("no task matches but %d whose retry is under way or has succeeded", n)
+					return notFound("no task matches but %d whose retry is under way, has succeeded or may have run", n)
 				}
 				return notFound("no task matches")
 			}

@@ -135,19 +135,20 @@ func (b *taskBatch) run(cmd *cobra.Command, o *options, args []string) error {
 	if err := b.settle(cmd, 0); err != nil {
 		return err
 	}
+	s, err := o.newScope(cmd.Context())
+	if err != nil {
+		return err
+	}
+	out, err := b.plan(cmd.Context(), o, s, args)
+	if err == nil && b.check != nil {
+		err = b.check(cmd.Context(), s, out)
+	}
+	if err != nil {
+		return err
+	}
+	// Signals are caught only from here on, so that Ctrl-C still ends a question.
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	s, err := o.newScope(ctx)
-	if err != nil {
-		return err
-	}
-	out, err := b.plan(ctx, o, s, args)
-	if err == nil && b.check != nil {
-		err = b.check(ctx, s, out)
-	}
-	if err != nil {
-		return err
-	}
 	spec, _ := command.LookupAction(b.action)
 	offline := false
 	for i, t := range out {

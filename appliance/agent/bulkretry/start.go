@@ -169,7 +169,7 @@ func (s *Service) admit(found resolved, target *command.Agent, r Request) error 
 		case r.DryRun:
 			return nil
 		case found.leftOut > 0:
-			return fault.Field("filter", "matches no task but %s whose retry is under way or has succeeded since it failed",
+			return fault.Field("filter", "matches no task but %s whose retry is under way, has succeeded or may have run",
 				countOf(found.leftOut, "task")).With("left_out", found.leftOut)
 		}
 		return fault.Field("filter", "matches no task")

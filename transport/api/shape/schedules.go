@@ -182,7 +182,7 @@ func (s WrittenSchedule) RunWarnings() (list []string) {
 			list = append(list, one+rest)
 		}
 	}
-	say(s.WaitingRuns, "1 run came", " runs came", " due already and will still go to an agent.")
+	say(s.WaitingRuns, "1 run came", " runs came", " due already and may still go to an agent.")
 	say(s.SentRuns, "1 run was", " runs were", " sent to an agent already and may still run.")
 	return list
 }
