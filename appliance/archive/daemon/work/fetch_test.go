@@ -158,7 +158,8 @@ func TestFetchReportsItsLastByte(t *testing.T) {
 			last := s.dst.progress[len(s.dst.progress)-1].GetBytes().GetLogicalDone()
 			delete(s.dst.hooks, "receive")
 			must(t, s.fetch(t.Context()))
-			if found := s.dst.progress[0].GetBytes().GetLogicalDone(); found != last || last == 0 {
+			// A failed write takes back the file's unflushed bytes, which may be all that had come.
+			if found := s.dst.progress[0].GetBytes().GetLogicalDone(); found != last || last == 0 && fault == nil {
 				t.Errorf("the last report has %d bytes, and the next try finds %d", last, found)
 			}
 		})
