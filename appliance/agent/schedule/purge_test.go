@@ -178,9 +178,18 @@ func TestThePurgeGoesOn(t *testing.T) {
 			<-gone
 		}
 	}
-	done := make(chan error, 1)
-	ctx, stop := context.WithCancel(t.Context())
-	go func() { done <- r.sched.RunPurge(ctx) }()
+	run := func() (stop func()) {
+		done := make(chan error, 1)
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { done <- r.sched.RunPurge(ctx) }()
+		return func() {
+			cancel()
+			if err := <-done; err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	stop := run()
 	await()
 	if n := r.count(countHistory); n != 0 {
 		t.Errorf("%d rows of the history are left", n)
@@ -191,13 +200,13 @@ func TestThePurgeGoesOn(t *testing.T) {
 		}
 	}
 	await()
-	c := r.create(define("c", schedule.Interval, "1s", ""))
-	r.update(func(tx *store.Tx) error {
-		// Before anybody can see that it is deleted: a hint of before may still be under way.
-		tx.AfterCommit(func() { commit.Arm(errOdd, 1) })
-		return schedule.DeleteSchedule(tx, c.No)
-	})
-	r.hub.Wake(schedule.Gone{})
+	// A hint that is still under way would end the pause after the failure, so a new loop takes this part.
+	stop()
+	if err := r.delete(r.create(define("c", schedule.Interval, "1s", "")).ID); err != nil {
+		t.Fatal(err)
+	}
+	commit.Arm(errOdd, 1)
+	stop = run()
 	if err := <-troubles; !fault.Is(err, fault.Unavailable) {
 		t.Errorf("trouble: %v", err)
 	}
@@ -205,7 +214,4 @@ func TestThePurgeGoesOn(t *testing.T) {
 	r.clock.Advance(10 * time.Second)
 	await()
 	stop()
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
 }
