@@ -13,7 +13,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/archiveconn"
 	"signalbox/transport/roomclient"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 )

@@ -13,7 +13,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 )

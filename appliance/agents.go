@@ -17,9 +17,9 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
-	"signalbox/appliance/secret"
 	"signalbox/transport/agentconn"
 )
 

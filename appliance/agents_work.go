@@ -6,9 +6,9 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/trend"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/loop"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/sliced"
 )
 
 func (p *agents) runners() []runner {

@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/attention"
 	"signalbox/appliance/backup"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/maker"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"

@@ -13,10 +13,10 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 	"signalbox/transport"
 )

@@ -19,7 +19,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // propWorld is everything outside the databases: what the steps of all jobs have brought about, at all machines. It does

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"signalbox/appliance/backup"
-	"signalbox/appliance/clock"
 	"signalbox/appliance/config"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

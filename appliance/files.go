@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"signalbox/appliance/input"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/secret"
 )
 
 // Names of the files in the data directory.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 )
 
 func TestSecretIsMadeOnceHoweverManyStart(t *testing.T) {

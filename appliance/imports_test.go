@@ -18,7 +18,7 @@ import (
 type arrow struct{ from, not, except string }
 
 const (
-	ground  = "./appliance/fault ./appliance/rawjson ./appliance/clock ./appliance/wake ./appliance/optional"
+	ground  = "./appliance/kit/fault ./appliance/kit/rawjson ./appliance/kit/clock ./appliance/kit/wake ./appliance/kit/optional"
 	domains = "./appliance/agent/... ./appliance/room/... ./appliance/archive/... ./appliance/notify/... ./appliance/attention ./appliance/maker ./appliance/held ./appliance/doctor ./appliance/account ./appliance/audit ./appliance/right"
 	// outerWorld is what no domain knows: drivers, sockets, logs and the command line.
 	outerWorld = "./transport/... ./commands/... modernc.org/... net/http/... github.com/gorilla/... github.com/rs/... github.com/spf13/..."
@@ -36,9 +36,9 @@ var arrows = []arrow{
 	{from: "./transport/agentwire/...", not: "./transport/session ./appliance/agent/... net/http/... github.com/gorilla/... github.com/rs/..."},
 	{from: "./transport/session/...", not: domains + " ./transport/agentconn ./transport/roomconn"},
 	{from: "./transport/notifysend/...", not: "./transport/api/... github.com/rs/..."},
-	{from: "./transport/certs", not: "./...", except: ground + " ./appliance/loop"},
+	{from: "./transport/certs", not: "./...", except: ground + " ./appliance/kit/loop"},
 	{from: "./appliance/config", not: "./appliance/agent/... ./store/..."},
-	{from: "./appliance/secret", not: "./store/... ./transport/... ./commands/..."},
+	{from: "./appliance/kit/secret", not: "./store/... ./transport/... ./commands/..."},
 
 	{from: "./appliance/agent/...", not: "./appliance/room/... ./appliance/archive/... ./appliance/notify/..."},
 	{from: "./appliance/room/...", not: "./appliance/agent/... ./appliance/archive/..."},

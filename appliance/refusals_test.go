@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/roomclient"

@@ -12,8 +12,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/roomclient"
 )
 

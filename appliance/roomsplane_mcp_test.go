@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // mcpHost keeps its session id whatever becomes of the server, as hosts do until they get a 404.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/roomclient"
 )
 

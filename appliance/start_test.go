@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store/storetest"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/store"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"

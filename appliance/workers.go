@@ -7,8 +7,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // runner is background work that keeps its own time and returns when its context ends. An error before that ends the appliance.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 

@@ -19,7 +19,7 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/backup"
 	"signalbox/appliance/config"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )

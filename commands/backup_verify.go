@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )

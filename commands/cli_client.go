@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // asked is a server that refuses every change, and keeps the fields that it was asked with.

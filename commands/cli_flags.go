@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // filters are the flags that list commands share. Each command registers the ones its route knows.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // errDuration is what is said of every duration that cannot be read.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // maxTextFile bounds a text that is read from a file or stdin: more than any text of a room may have.

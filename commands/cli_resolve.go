@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

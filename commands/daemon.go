@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance"
-	"signalbox/appliance/clock"
 	"signalbox/appliance/config"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 	"signalbox/transport"
 )

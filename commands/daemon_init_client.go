@@ -16,9 +16,9 @@ import (
 
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/secret"
 )
 
 // clientInit are the flags of daemon init about a torrent client.

@@ -16,10 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance"
-	"signalbox/appliance/clock"
 	"signalbox/appliance/doctor"
-	"signalbox/appliance/input"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/agentenv"
 	"signalbox/transport/doctorapi"
 	"signalbox/transport/doctorclient"

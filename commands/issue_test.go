@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
 

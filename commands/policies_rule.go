@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive/control/batch"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

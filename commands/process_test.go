@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentclient"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/room"
 	"signalbox/transport/api/shape"
 )

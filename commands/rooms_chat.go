@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // maxChatLine bounds one line of piped input.

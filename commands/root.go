@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // options is what all commands share: the global flags and the world they run in.

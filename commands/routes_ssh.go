@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/config"
-	"signalbox/appliance/hours"
+	"signalbox/appliance/kit/hours"
 	"signalbox/transport/api/shape"
 )
 

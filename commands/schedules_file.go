@@ -15,7 +15,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // maxScheduleFile bounds what is read of a file: the server takes 4 MiB.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 

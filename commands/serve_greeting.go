@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"signalbox/appliance"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 )
 
 // greetingFile in the data directory says that the first admin key was made by a start that never became ready, so that

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // curlTarget returns the base URL by which curl reaches the server on this machine, and the options that it needs, with a

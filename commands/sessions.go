@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/maker"
 	"signalbox/transport/api/shape"
 )

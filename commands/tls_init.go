@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance"
-	"signalbox/appliance/clock"
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/clock"
 	"signalbox/transport/certs"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

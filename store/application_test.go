@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

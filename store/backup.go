@@ -15,7 +15,7 @@ import (
 
 	"modernc.org/sqlite"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // backupSlicePages is how much of the database one slice copies: 1 MiB, one or two milliseconds of the writer.

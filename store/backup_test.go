@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Before every slice of the copy something happens that would keep it from ever ending.

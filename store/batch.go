@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // batch is the set of callers that share one COMMIT.

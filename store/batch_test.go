@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func TestFailedCommitAppliesNothing(t *testing.T) {

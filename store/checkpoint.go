@@ -11,7 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // lookEvery is how often the checkpointer looks at the log while commits happen. Without commits it sleeps.

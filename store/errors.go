@@ -7,7 +7,7 @@ import (
 
 	"modernc.org/sqlite"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // SQLite result codes that the mapping names. They are part of SQLite's file-format-like promise and never change

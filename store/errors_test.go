@@ -9,7 +9,7 @@ import (
 
 	"modernc.org/sqlite"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func TestFaultCodeCoversEverySQLiteCode(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // fileLock is the advisory lock that keeps two processes from serving one database. It lives beside the database, so

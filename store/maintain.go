@@ -7,7 +7,7 @@ import (
 
 	"modernc.org/sqlite"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // onRollback has fn called, on the connection's goroutine, whenever SQLite rolls the open transaction back, be it by a

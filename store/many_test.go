@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func TestManyRowsKeepTheirOrderAndShareValues(t *testing.T) {

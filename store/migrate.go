@@ -15,8 +15,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store/migrations"
 )
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // File is a database that no appliance serves, held under its lock for upkeep. Nothing is migrated, and only Vacuum

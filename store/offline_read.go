@@ -7,7 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // CompareSchema refuses a file whose schema a start would refuse. schema is the text of schema.sql, so the file must be of

@@ -19,8 +19,8 @@ import (
 	"github.com/rs/zerolog"
 	"modernc.org/sqlite"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 )
 
 // Options say what to open and how. Path and Schema are required; the rest has defaults.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func TestOpenModesAndSettings(t *testing.T) {

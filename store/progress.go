@@ -8,7 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 const (

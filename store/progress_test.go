@@ -10,7 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 func TestProgressIsToldWhileAScriptRuns(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // The kernel refuses a child's writes beyond the first MiB of a file: a large transaction fails, a small one would fit.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // readPool hands out the read connections. Each serves one View at a time. The one that came back last goes out first: it

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func TestViewIsASnapshot(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // suffixRehearsal marks the directory of a rehearsal's copy. Its name is fixed, so that killed ones do not add up.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // scriptGrows adds a megabyte.

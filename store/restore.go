@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // restoreTime names what restores of these tests keep.

@@ -4,7 +4,7 @@ import (
 	"database/sql"
 	"errors"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // ErrNoRow is what Row.Scan returns when there is no row: a NotFound.

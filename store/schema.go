@@ -9,7 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // compareSchema refuses a live schema that differs from schema.sql, with a diff: a script that was forgotten, or a

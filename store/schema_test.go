@@ -10,7 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 const litestreamTables = `CREATE TABLE _litestream_seq (id INTEGER PRIMARY KEY, seq INTEGER);

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Keys in table meta. Each value is what a snapshot's name adds to that of the database.

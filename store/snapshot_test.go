@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 )
 
 // programOf returns the options of a program whose schema has this version. Every migration changes the row of oldDatabase.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // metaCount is the key in table meta of the count that tells a restored database; it is kept in decimal digits. The other half

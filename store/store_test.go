@@ -9,7 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	_ "signalbox/appliance/appliancetest/ondisk"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 func TestMain(m *testing.M) {

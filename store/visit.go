@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"os"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // visit reads a server's database without its lock, served or not, and leaves no file behind.

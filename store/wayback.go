@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // lastStrictVersion is the last schema whose program refuses to start beside tables of others, such as Litestream's.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 func upgradeIn(t *testing.T, path string, version, year int) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 )
 
 const (

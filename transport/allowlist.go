@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Allowlist guards one surface by source address (agents I.3).

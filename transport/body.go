@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // The reasons of a 413 (agents I.2).

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Class is what one fault code means on each way out of the process.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Reasons for not being ready (agents H.7).

@@ -15,7 +15,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/session"
 )
 

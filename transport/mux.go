@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"net/http"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Router is what a surface adds its routes to: an http.ServeMux, or a guard in front of one.

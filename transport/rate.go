@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 )
 
 // Bounds of a rate bucket (agents I.1).

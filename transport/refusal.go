@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // Bounds of the audit rows written for refused peers (agents I.4).

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // ServiceManager tells systemd about the life of the service (sd_notify). Without a socket it does nothing.

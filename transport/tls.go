@@ -13,8 +13,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/input"
 )
 
 // certificateLook is how often, at most, the files are looked at for a change.

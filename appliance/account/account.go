@@ -14,15 +14,15 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/sliced"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
-	"signalbox/appliance/secret"
-	"signalbox/appliance/sliced"
-	"signalbox/appliance/wake"
 	"signalbox/store"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 )
 

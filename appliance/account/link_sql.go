@@ -3,7 +3,7 @@ package account
 import (
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )

@@ -10,11 +10,11 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 )
 

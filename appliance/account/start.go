@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 )
 
 // The parameters of RFC 6238 that every authenticator app understands: SHA-1, six digits, thirty seconds.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/right"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 	"unicode"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/store"
 )
 

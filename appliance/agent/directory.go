@@ -9,10 +9,10 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
-	"signalbox/appliance/secret"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

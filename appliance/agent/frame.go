@@ -3,7 +3,7 @@ package agent
 import (
 	"time"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // Frame is one authenticated frame of an agent (agents C.7): signature and replay guard have passed.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 

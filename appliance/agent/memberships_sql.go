@@ -3,7 +3,7 @@ package agent
 import (
 	"github.com/google/uuid"
 
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
 

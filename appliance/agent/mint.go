@@ -5,8 +5,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/store"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance"
-	"signalbox/appliance/clock"
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store/storetest"
 	"signalbox/transport"
 )

@@ -3,7 +3,7 @@ package appliancetest
 import (
 	"time"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // Hurry returns the system's clock with timers that take one part in so many of their time, and never more than most:

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // Jump is the system's clock, ahead of it by as much as a test has jumped. Its timers come due when that much time has

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
 )

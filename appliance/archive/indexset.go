@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
 )

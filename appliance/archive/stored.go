@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Stored is the stored form of a message; nil for none.

@@ -12,9 +12,9 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/clock"
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/held"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"

@@ -7,7 +7,7 @@ import (
 	"encoding/hex"
 	"hash"
 
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 )
 
 // Labels keep the three uses of the chain key, and the key itself, apart.

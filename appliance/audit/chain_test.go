@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 )
 
 func testKeys(s string) Keys { return NewKeys(secret.NewBytes([]byte(strings.Repeat(s, 32)))) }

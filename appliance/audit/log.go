@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
 

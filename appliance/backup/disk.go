@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // minReserve leaves room for the write-ahead log, which may grow while the copy is made.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 const (

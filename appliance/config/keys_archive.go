@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"signalbox/appliance/hours"
+	"signalbox/appliance/kit/hours"
 )
 
 // Archive is the [archive] section: the settings of the archive plane (archive 2.5, 2.6, 5.2).

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // checkLeftovers looks for quotes, spaces and the like in the settings that would take any text. Numbers, words and

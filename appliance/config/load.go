@@ -6,7 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // Files larger than these are not what they are taken for.

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // splitList parts entries at commas and line ends.

@@ -11,7 +11,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // readFile lays the TOML file over the defaults.

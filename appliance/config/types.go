@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // Duration is a length of time written with its unit ("60s", "1h30m", "2d").

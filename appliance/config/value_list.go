@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // Bounds of list settings: more than anyone writes by hand, few enough to scan on every request.

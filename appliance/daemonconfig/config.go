@@ -15,7 +15,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // SocketFile is the socket in the data directory on which a running daemon tells its status.

@@ -5,7 +5,7 @@ import (
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Accepted is what Accept did.

@@ -17,8 +17,8 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/verify"
 	"signalbox/appliance/daemonconfig"
-	"signalbox/appliance/input"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/qbittorrent"
 	"signalbox/transport/transmission"
 )

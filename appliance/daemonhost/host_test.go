@@ -21,7 +21,7 @@ import (
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/daemonconfig"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // silence is a way to control that never opens.

@@ -7,7 +7,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/daemonconfig"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 )
 
 // Client is a torrent client that is looked at without a daemon. It signs in once: qBittorrent bans who fails five times.

@@ -11,7 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // KeyFile is the daemon's private key for streams to other daemons, in its data directory. It needs no backup: control hands

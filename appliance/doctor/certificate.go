@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // expiresSoon is when to warn. A short-lived certificate is renewed later than that, so for it a sixth of its life counts.

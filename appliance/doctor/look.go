@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/store"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // NoticeLasts is how long a notice outlives its last sighting: a little more than the longest pause of a refused agent.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 func TestOnlyDropsInARowAtOneAgeAreNoticed(t *testing.T) {

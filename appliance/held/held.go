@@ -16,8 +16,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
 

@@ -14,8 +14,8 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/rawjson"
 	"signalbox/store"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/pattern"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/pattern"
 	"signalbox/store"
 )
 

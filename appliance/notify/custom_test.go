@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
 )
 

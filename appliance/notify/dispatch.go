@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 

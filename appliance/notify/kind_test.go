@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 )
 

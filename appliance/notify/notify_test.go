@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/secret"
 )
 
 // TestGrouping: the first speaks at once, what follows in the group time is told at its end, and then the group is new.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 

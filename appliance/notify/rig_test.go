@@ -17,10 +17,10 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/secret"
-	"signalbox/appliance/wake"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

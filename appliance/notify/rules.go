@@ -11,8 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/pattern"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/pattern"
 	"signalbox/store"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/loop"
-	"signalbox/appliance/pattern"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/pattern"
 	"signalbox/store"
 )
 

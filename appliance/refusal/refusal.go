@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // Reason says what is wrong and what to do about it. It never holds a credential.

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 )
 
 // Changing says, inside a transaction, that the rights held under the key may end with it. The hint alone would be too

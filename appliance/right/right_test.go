@@ -9,9 +9,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/right"
-	"signalbox/appliance/wake"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

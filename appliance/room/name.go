@@ -3,7 +3,7 @@ package room
 import (
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // maxName is the longest name of an agent, an alias, a role, a room or a person, in characters.

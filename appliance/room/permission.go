@@ -1,6 +1,6 @@
 package room
 
-import "signalbox/appliance/fault"
+import "signalbox/appliance/kit/fault"
 
 // This file is the ownership rule (rooms A.6); sight_sql.go has its form for queries. A guest gets nothing from it, neither from
 // a public room nor from one that they own: all they have is that members of a room read it and post in it.

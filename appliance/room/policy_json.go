@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // Limits of a policy. The protocol states none.

@@ -3,7 +3,7 @@ package room
 import (
 	"errors"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Refused is a refusal whose detail is an object with a code that clients read (rooms B.3, F.4, G.2).

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"unicode"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func TestParseTyped(t *testing.T) {

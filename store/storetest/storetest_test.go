@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

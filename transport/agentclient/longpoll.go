@@ -14,8 +14,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/rawjson"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentwire"
 )
 

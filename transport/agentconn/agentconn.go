@@ -15,7 +15,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentwire"
 )
 

@@ -15,10 +15,10 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/secret"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/wake"
 	"signalbox/transport"
 	"signalbox/transport/agentwire"
 )

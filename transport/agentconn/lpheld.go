@@ -1,7 +1,7 @@
 package agentconn
 
 import (
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/agentwire"
 )
 

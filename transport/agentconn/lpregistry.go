@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/agentwire"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/transport/agentwire"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Bounds of the bodies of uploads that are in memory at once. A body is held, with its frames and their parsed form, until

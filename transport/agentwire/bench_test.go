@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // benchBatch signs an event_batch of n events.

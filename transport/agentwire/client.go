@@ -3,7 +3,7 @@ package agentwire
 import (
 	"strconv"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // AppendHello appends the complete hello frame of an agent. Absent optional fields are left out; Host must be a JSON

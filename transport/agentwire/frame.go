@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"time"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // Version is the wire protocol version, the value of every frame's "v".

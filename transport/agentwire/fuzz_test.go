@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 func addFrames(f *testing.F) {

@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // Hello is what an agent says about itself when it connects (agents B.3). Nothing of it is signed; the bearer

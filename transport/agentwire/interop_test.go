@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // TestInteropCanonicalAgreesWithPython compares what we accept, and the canonical bytes, with Python's json module, which is

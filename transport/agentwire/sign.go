@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // Signer makes the signed frames of one session in one direction, with sequence numbers from 1. It is safe for

@@ -3,7 +3,7 @@ package agentwire
 import (
 	"time"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // ParseTime reads a frame timestamp (agents C.5). It is rawjson.ParseTime.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/rawjson"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/secret"
 )
 
 type vectors struct {

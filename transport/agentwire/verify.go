@@ -13,8 +13,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/rawjson"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/secret"
 )
 
 // The replay guard (agents C.6).

@@ -7,8 +7,8 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/optional"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
 

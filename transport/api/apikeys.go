@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

@@ -10,8 +10,8 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/job"
-	"signalbox/appliance/optional"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
 

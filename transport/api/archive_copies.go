@@ -13,8 +13,8 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
 	ways "signalbox/appliance/archive/control/route"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

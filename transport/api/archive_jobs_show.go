@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/files/layout"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

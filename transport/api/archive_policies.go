@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/control/policy"
-	"signalbox/appliance/optional"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
 

@@ -15,8 +15,8 @@ import (
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/control/registry"
 	ways "signalbox/appliance/archive/control/route"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 )
 
 // ArchiveDaemons knows the daemons; *registry.Registry is one.

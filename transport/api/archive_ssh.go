@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

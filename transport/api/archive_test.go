@@ -18,7 +18,7 @@ import (
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/control/registry"
 	ways "signalbox/appliance/archive/control/route"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

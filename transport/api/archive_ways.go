@@ -10,8 +10,8 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	ways "signalbox/appliance/archive/control/route"
-	"signalbox/appliance/hours"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/attention"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
 	"signalbox/transport/api/shape"
 )

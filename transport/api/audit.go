@@ -8,8 +8,8 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

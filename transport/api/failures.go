@@ -6,7 +6,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

@@ -11,9 +11,9 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/attention"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
 	"signalbox/appliance/held"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // lane lets one search at a time read the database. A filter that few rows pass reads on through a project's history, and the

@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // slowRecords answers searches only when it is told to.

@@ -8,7 +8,7 @@ import (
 	"net/http"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )

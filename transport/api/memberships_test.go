@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/optional"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )

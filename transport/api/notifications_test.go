@@ -10,8 +10,8 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/secret"
 	"signalbox/transport"
 	"signalbox/transport/notifysend"
 )

@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
-	"signalbox/appliance/secret"
 	"signalbox/transport/api/shape"
 )
 

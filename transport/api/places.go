@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // errBusy answers when there are too many streams or exports.

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport"
 )
 

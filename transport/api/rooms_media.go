@@ -4,7 +4,7 @@ import (
 	"mime/multipart"
 	"net/http"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/roomhttp"
 )

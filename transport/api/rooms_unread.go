@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
-	"signalbox/appliance/wake"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )

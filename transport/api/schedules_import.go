@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
 

@@ -19,10 +19,10 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/backup"
 	"signalbox/appliance/held"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/maker"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
-	"signalbox/appliance/wake"
 	"signalbox/transport/api/shape"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/maker"
-	"signalbox/appliance/optional"
 	"signalbox/appliance/room/identity"
 	"signalbox/transport/api/shape"
 )

@@ -7,7 +7,7 @@ import (
 
 	"signalbox/appliance/account"
 	"signalbox/appliance/agent"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/wake"
 )
 
 // streamPage is how many records are in memory at once: what a stream costs, however far behind its reader is.

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )

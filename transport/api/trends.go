@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/trend"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 

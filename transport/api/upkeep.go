@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/backup"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 	"signalbox/store/storetest"
 	"signalbox/transport"

@@ -26,7 +26,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 )
 
 const patience = 2 * time.Minute

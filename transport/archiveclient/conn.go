@@ -16,8 +16,8 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 )
 
 // urgentFrames bounds the lane of heartbeats and acknowledgements; a full one blocks the reader, which is what makes the

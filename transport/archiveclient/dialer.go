@@ -24,9 +24,9 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/secret"
 )
 
 // Subprotocol is what both ends speak.

@@ -11,10 +11,10 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/refusal"
-	"signalbox/appliance/wake"
 	"signalbox/transport"
 	"signalbox/transport/session"
 )

@@ -18,8 +18,8 @@ import (
 	"github.com/rs/zerolog"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/session"
 )
 

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // broken is a failure of the way between the daemons: see work.IsBroken.

@@ -17,7 +17,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 const (

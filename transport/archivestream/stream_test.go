@@ -14,7 +14,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/copyfile"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 const interrupted = "TRANSFER_INTERRUPTED"

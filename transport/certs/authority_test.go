@@ -14,7 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 var begin = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)

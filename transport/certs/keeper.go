@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/crypto/acme"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // Keeper picks the certificate of each handshake. ACME serves its names; Own or else Files serves all others. Each may be nil.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // maxAddresses bounds the certificates that are kept for single addresses; loopback alone has millions.

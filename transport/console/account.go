@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/account"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func accountRoutes() []route {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/agentenv"
 	"signalbox/transport/api/shape"
 )

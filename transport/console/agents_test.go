@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentclient"
 )
 

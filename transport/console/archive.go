@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 

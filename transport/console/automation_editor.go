@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/agent/rule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

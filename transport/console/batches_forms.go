@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive/control/batch"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

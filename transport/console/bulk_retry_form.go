@@ -12,9 +12,9 @@ import (
 
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/account"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/savedview"
-	"signalbox/appliance/wake"
 	"signalbox/transport"
 	"signalbox/transport/api"
 	"signalbox/transport/console/live"

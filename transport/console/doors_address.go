@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )

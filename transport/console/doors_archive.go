@@ -10,7 +10,7 @@ import (
 	"sync"
 	"unicode"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

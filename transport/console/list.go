@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 

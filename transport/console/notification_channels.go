@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/notifysend"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

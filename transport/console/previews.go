@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive/term"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

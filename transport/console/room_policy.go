@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/transport/api/shape"
 )

@@ -3,7 +3,7 @@ package console
 import (
 	"slices"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // routes returns the table.

@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/savedview"
 )
 

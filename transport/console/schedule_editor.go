@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 

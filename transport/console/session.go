@@ -9,9 +9,9 @@ import (
 
 	"signalbox/appliance/account"
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
-	"signalbox/appliance/secret"
 	"signalbox/transport"
 )
 

@@ -6,8 +6,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/account"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"signalbox/appliance/account"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/right"
 	"signalbox/transport"
 	"signalbox/transport/console/live"

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

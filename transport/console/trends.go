@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 

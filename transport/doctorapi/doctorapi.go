@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/transport"
 	"signalbox/transport/session"
 )

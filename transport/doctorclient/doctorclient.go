@@ -17,9 +17,9 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/clock"
 	"signalbox/appliance/doctor"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport"
 	"signalbox/transport/doctorapi"
 )

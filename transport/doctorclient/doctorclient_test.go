@@ -20,10 +20,10 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/clock"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/doctorapi"
 )
 

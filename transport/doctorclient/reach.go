@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"signalbox/appliance/doctor"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/doctorapi"
 )

@@ -9,10 +9,10 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/account"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
-	"signalbox/appliance/secret"
 	"signalbox/transport"
 	"signalbox/transport/roomhttp"
 )

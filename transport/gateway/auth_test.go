@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
-	"signalbox/appliance/secret"
 	"signalbox/transport/gateway"
 )
 

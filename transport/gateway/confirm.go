@@ -5,9 +5,9 @@ import (
 	"io"
 	"net/http"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
-	"signalbox/appliance/secret"
 	"signalbox/transport/roomhttp"
 )
 

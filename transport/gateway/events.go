@@ -15,11 +15,11 @@ import (
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
-	"signalbox/appliance/wake"
 	"signalbox/transport"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/timeline"
-	"signalbox/appliance/secret"
 	"signalbox/transport/gateway"
 )
 

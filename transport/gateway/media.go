@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/transport/roomhttp"
 )

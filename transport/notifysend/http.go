@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
 )
 

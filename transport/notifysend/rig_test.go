@@ -22,7 +22,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/goleak"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/notify"
 )
 

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/notify"
 )
 

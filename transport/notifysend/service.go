@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
 )
 

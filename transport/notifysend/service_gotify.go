@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 var gotify = service{form: "gotify://HOST[/PATH]/TOKEN", open: openGotify}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/secret"
 )
 
 // The headers of a webhook, as the Standard Webhooks specification names them.

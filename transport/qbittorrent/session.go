@@ -15,7 +15,7 @@ import (
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/torrenthttp"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
 	"signalbox/transport/roomhttp"

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/operation"
 	"signalbox/transport/roomhttp"

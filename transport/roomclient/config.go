@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/secret"
 )
 
 // What a client of revision 8 declares (rooms B.4).

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 )
 
 // Why a client gave up for good (rooms J.4).

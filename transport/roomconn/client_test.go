@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/roomclient"
 )
 

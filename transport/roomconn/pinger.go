@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/room/connection"
 )
 

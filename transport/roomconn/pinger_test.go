@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/transport/roomclient"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/room/connection"
 )
 

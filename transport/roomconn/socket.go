@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/transport"

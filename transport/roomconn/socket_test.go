@@ -13,10 +13,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/gorilla/websocket"
 
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
-	"signalbox/appliance/secret"
 	"signalbox/transport/roomclient"
 	"signalbox/transport/session"
 )

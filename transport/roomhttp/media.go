@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"time"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/room/media"
 )
 

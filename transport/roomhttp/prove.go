@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/transport"
 )

@@ -11,8 +11,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/room"
 	"signalbox/transport"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // FuzzReceive feeds strangers' bytes to the reader of uploads: it never fails but with an error for the caller, and what

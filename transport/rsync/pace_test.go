@@ -12,7 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/copyfile"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 func TestRunsShareALimit(t *testing.T) {

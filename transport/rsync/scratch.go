@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // scratch makes a directory for one run. The first call waits for the rsync of a killed daemon, which may write for a moment

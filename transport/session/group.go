@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 )
 
 // Options are the settings of one plane; all its sessions share them. Zero means the default named, except where zero

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // sweepGrain is the shortest pause between two rounds: what comes due within it is handled together, so ten thousand

@@ -10,7 +10,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // readBuffer is the per-socket buffer of incoming bytes. Larger messages are read past it, straight into a pooled

@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/torrenthttp"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

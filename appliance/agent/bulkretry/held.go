@@ -2,8 +2,8 @@ package bulkretry
 
 import (
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/fault"
 	"signalbox/appliance/held"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

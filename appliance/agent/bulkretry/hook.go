@@ -2,8 +2,8 @@ package bulkretry
 
 import (
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
 

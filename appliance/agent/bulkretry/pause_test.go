@@ -6,7 +6,7 @@ import (
 
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func (r *rig) setPaused(b bulkretry.BulkRetry, paused bool) {

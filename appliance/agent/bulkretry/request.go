@@ -10,9 +10,9 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // MaxTasks is the most tasks one bulk retry takes (agents E.9), DefaultMax what it takes when nothing is said.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/bulkretry"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // Hints about others, however often, do not hold up the look at all at the interval.

@@ -12,8 +12,8 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Supply issues the children that are due and that a session with the retry contracts of these engines could take. A session

@@ -6,9 +6,9 @@ import (
 	"unicode/utf8"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // Limits of a payload.

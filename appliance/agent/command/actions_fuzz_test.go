@@ -3,8 +3,8 @@ package command
 import (
 	"testing"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

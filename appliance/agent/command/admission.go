@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // enginePattern is what an engine name must match (agents E.5).

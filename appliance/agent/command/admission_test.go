@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func TestAdmission(t *testing.T) {

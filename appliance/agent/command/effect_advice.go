@@ -3,8 +3,8 @@ package command
 import (
 	"strings"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 )
 
 const bulkNeedsIDs = "the agent retries only the tasks named in filter.task_ids; `signalbox bulk-retries start --state failure` selects by a filter"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 )
 
 // explained is a command of each situation, at commandEpoch, with a deadline 40 s ahead, a window of 60 s and an

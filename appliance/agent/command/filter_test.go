@@ -3,7 +3,7 @@ package command
 import (
 	"testing"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 func TestTimesOfABulkFilterReachTheAgentInItsSpelling(t *testing.T) {

@@ -3,8 +3,8 @@ package command
 import (
 	"cmp"
 
-	"signalbox/appliance/fault"
 	"signalbox/appliance/held"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

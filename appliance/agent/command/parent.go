@@ -5,8 +5,8 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/optional"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 

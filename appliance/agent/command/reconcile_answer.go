@@ -6,8 +6,8 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 

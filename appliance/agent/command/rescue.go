@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 

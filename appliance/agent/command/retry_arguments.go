@@ -6,9 +6,9 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 

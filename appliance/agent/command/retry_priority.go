@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 

@@ -2,7 +2,7 @@ package command
 
 import (
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

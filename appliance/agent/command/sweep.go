@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 

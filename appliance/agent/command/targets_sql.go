@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

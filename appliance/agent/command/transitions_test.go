@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 var commandEpoch = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)

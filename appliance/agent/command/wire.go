@@ -3,8 +3,8 @@ package command
 import (
 	"strconv"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // appendTarget appends the target of a command frame in canonical JSON: type and id, the engine when the payload names one,

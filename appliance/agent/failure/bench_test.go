@@ -15,8 +15,8 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/rawjson"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

@@ -16,7 +16,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

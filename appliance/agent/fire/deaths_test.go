@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // write is one write of the fire path, or several that follow one another.

@@ -11,8 +11,8 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/rawjson"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 

@@ -10,9 +10,9 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/refusal"
-	"signalbox/appliance/wake"
 	"signalbox/store"
 )
 

@@ -2,8 +2,8 @@ package fire
 
 import (
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/fault"
 	"signalbox/appliance/held"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

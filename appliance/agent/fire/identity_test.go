@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // listed walks the list in pages of two and returns the fires' numbers. between is called with the last fire of each page.

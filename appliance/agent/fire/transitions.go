@@ -4,7 +4,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 )
 
 // Status is where a fire stands (agents G.5).

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"signalbox/appliance/pattern"
+	"signalbox/appliance/kit/pattern"
 	"signalbox/store"
 )
 

@@ -8,9 +8,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/hours"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/input"
 )
 
 // The triggers.

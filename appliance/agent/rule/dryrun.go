@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/trend"
-	"signalbox/appliance/pattern"
+	"signalbox/appliance/kit/pattern"
 	"signalbox/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

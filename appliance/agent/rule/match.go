@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/pattern"
+	"signalbox/appliance/kit/pattern"
 )
 
 // What makes a rule fire. Nothing here reads the database or the clock, so a dry run decides as the rule would.

@@ -6,8 +6,8 @@ import (
 
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // The agent in each Celery worker hears of all workers' tasks and dates them by its own clock.

@@ -10,8 +10,8 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
 	"signalbox/appliance/held"
+	"signalbox/appliance/kit/fault"
 )
 
 // retriers are all who can retry the failed task ENGINE:ID. Each leaves one command for the agent.

@@ -6,8 +6,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/hours"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/input"
 )
 
 // Rule is a definition with its state.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // reportedWithin is how long it may take until a worker's report shows that its pool was grown: agents renew it once a minute.

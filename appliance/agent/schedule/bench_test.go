@@ -17,8 +17,8 @@ import (
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/secret"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

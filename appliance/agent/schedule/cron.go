@@ -7,7 +7,7 @@ import (
 
 	"github.com/netresearch/go-cron"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // searchYears is how far ahead a cron expression must have a slot. 29 February on a given weekday may be 40 years away.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 )
 
 // A declared set comes from an application's Z4J_SCHEDULES or from `z4j-scheduler import`. Those clients write for

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 )
 
 // Bounds of an interval.

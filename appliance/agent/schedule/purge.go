@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/loop"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 

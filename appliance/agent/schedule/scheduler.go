@@ -9,10 +9,10 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/loop"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

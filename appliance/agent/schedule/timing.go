@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 )
 
 // Timing computes slots.

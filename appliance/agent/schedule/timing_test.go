@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // slotsOf lists the slots in (from, to], at most 200.

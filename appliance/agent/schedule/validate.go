@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // Limits of agents G.1, in characters, and of arguments in bytes of JSON.

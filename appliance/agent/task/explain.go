@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/optional"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 

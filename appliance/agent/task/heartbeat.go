@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // MaxName is the most characters of the name of a task that a command may submit.

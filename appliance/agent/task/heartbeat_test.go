@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 func readHeartbeatText(t *testing.T, text string) Heartbeat {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/optional"
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"sync"
 
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 )
 
 // maxTaskHints bounds the tasks remembered between transactions; with their names they take a few megabytes.

@@ -7,7 +7,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 )
 
 func TestAgentLossesShowsTheNewestFigures(t *testing.T) {

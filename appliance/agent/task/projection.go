@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // The states of a task (agents D.6). Success, failure and revoked are the terminal tier. No event sets rejected

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // TestProjectTaskTable walks every state × kind × order of times and compares with the rules of agents D.6 as

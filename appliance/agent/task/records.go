@@ -10,8 +10,8 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

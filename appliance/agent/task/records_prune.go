@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 

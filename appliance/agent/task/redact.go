@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // RedactedMask is what stands in place of a redacted value, as a JSON literal.

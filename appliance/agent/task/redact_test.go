@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 func TestRedactKeys(t *testing.T) {

@@ -7,11 +7,11 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/loop"
-	"signalbox/appliance/rawjson"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

@@ -3,7 +3,7 @@ package trend
 import (
 	"encoding/binary"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Journal rows and buckets are sequences of unsigned varints and of byte strings with their length in front.

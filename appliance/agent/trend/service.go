@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/roomclient"
 )

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func TestDetail(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Fail makes an error with a code of the daemon protocol, named without its prefix. The message is one sentence for a

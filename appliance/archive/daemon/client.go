@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 )
 
 const (

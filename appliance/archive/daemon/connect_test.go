@@ -13,7 +13,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 

@@ -15,11 +15,11 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/loop"
-	"signalbox/appliance/sliced"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/sliced"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

@@ -7,7 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/hours"
+	"signalbox/appliance/kit/hours"
 )
 
 // RouteFacts are what a route command looks at.

@@ -19,7 +19,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // withTrees connects a daemon that has read three real directories: plain, one with a pipe, and one it may not enter.

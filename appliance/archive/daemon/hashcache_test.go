@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive/backend/hashcache"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 

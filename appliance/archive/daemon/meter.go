@@ -10,7 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 

@@ -13,8 +13,8 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/copyfile"
-	"signalbox/appliance/hours"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

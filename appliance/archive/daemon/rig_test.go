@@ -22,7 +22,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 

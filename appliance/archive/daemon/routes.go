@@ -13,7 +13,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 

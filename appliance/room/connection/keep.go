@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

@@ -3,7 +3,7 @@ package connection
 import (
 	"fmt"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // The range of revisions the server serves (rooms B.4).

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 )
 

@@ -17,11 +17,11 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
-	"signalbox/appliance/wake"
 	"signalbox/store"
 )
 

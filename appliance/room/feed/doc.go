@@ -17,7 +17,7 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )

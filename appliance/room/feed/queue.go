@@ -3,7 +3,7 @@ package feed
 import (
 	"slices"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )

@@ -3,7 +3,7 @@ package feed
 import (
 	"context"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

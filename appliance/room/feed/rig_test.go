@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
 	"signalbox/appliance/room/feed/feedtest"

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 )
 
 // The limit on failed sign-ins. Those of one e-mail address from one network address stop guessing at one person, those

@@ -8,10 +8,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/room"
 )
 

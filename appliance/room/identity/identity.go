@@ -11,12 +11,12 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
-	"signalbox/appliance/secret"
-	"signalbox/appliance/wake"
 	"signalbox/store"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/crypto/argon2"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 )
 
 // Bounds of a password.

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 )
 
 func TestHashIsPHC(t *testing.T) {

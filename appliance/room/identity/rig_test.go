@@ -10,11 +10,11 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

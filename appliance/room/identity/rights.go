@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/right"
 	"signalbox/appliance/room"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
-	"signalbox/appliance/secret"
 	"signalbox/store"
 )
 

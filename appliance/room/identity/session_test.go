@@ -10,9 +10,9 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room/identity"
-	"signalbox/appliance/secret"
 )
 
 func (r *rig) cookie(name string) string {

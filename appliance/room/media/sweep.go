@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

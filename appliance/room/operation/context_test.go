@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/operation"

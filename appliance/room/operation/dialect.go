@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Clients were written against Switch or against Signalbox. Schemas show Switch's names, ours are taken as well, and

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room/directory"
 )
 

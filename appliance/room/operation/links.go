@@ -3,7 +3,7 @@ package operation
 import (
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room/directory"
 )
 

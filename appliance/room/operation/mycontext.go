@@ -3,8 +3,8 @@ package operation
 import (
 	"slices"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 )

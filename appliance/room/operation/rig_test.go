@@ -12,8 +12,10 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
@@ -21,8 +23,6 @@ import (
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/operation"
 	"signalbox/appliance/room/timeline"
-	"signalbox/appliance/secret"
-	"signalbox/appliance/wake"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

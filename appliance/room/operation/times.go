@@ -3,8 +3,8 @@ package operation
 import (
 	"time"
 
-	"signalbox/appliance/fault"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 )
 
 // instant reads an argument that is a time (rooms H.5): ISO 8601, UTC when it says no offset; the time of day, or its seconds,

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
 	"signalbox/store"

@@ -10,11 +10,11 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
 	"signalbox/appliance/room/timeline"
-	"signalbox/appliance/wake"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

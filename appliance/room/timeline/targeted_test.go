@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
 )

@@ -6,9 +6,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
-	"signalbox/appliance/wake"
 	"signalbox/store"
 )
 

@@ -9,7 +9,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // Time is an instant on the wire: ISO 8601 in UTC with Z, six fraction digits or none (agents H.1).

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net/url"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 	"signalbox/transport/roomclient"
 )
 

@@ -18,8 +18,8 @@ import (
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/qbittorrent"
 	"signalbox/transport/transmission"
 )

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/secret"
+	"signalbox/appliance/kit/secret"
 	"signalbox/transport/qbittorrent"
 	"signalbox/transport/torrenthttp/clienttest"
 	"signalbox/transport/transmission"

@@ -7,7 +7,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Mapping says that a directory of the client, as in a container, is another one on this machine. Both are absolute.

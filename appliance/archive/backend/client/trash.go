@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 )
 
 // maxEntryBytes has room for a long name for every file.

@@ -6,7 +6,7 @@ import (
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 )
 
 // Clients answer a call before they have done it, and qBittorrent tells of a torrent what it knew up to 1.5 s ago.

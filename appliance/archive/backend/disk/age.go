@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/backend/hashcache"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // A file system's clock moves in ticks. A file that is written again within the tick of its last change may keep its

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Key names one state of one file. Whatever changes the file changes its key: content, and also links, modes and owners,

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func digested(b byte) Value { return Value{SHA256: [32]byte{b}, Digested: true} }

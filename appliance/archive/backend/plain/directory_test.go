@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/archive/backend/backendtest"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // dirs is a backend on fresh directories.

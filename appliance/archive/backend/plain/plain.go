@@ -44,7 +44,7 @@ import (
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // Root is a content root.

@@ -10,7 +10,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 )
 
 // Quiesce implements backend.Backend: two looks at all files, QuietTime apart, must see the same, and no process may

@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/route"
-	"signalbox/appliance/hours"
+	"signalbox/appliance/kit/hours"
 )
 
 // Machine is a daemon as the queue sees it.

@@ -13,7 +13,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 

@@ -13,8 +13,8 @@ import (
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/hours"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/hours"
 	"signalbox/store"
 )
 

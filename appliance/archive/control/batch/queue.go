@@ -15,10 +15,10 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/control/route"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
-	"signalbox/appliance/sliced"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/sliced"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

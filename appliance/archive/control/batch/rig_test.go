@@ -16,8 +16,8 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/control/route"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

@@ -11,7 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // MaxTerms is the most labels, categories or paths of a Selection.

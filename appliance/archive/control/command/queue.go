@@ -13,10 +13,10 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/wire/frame"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/sliced"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/sliced"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/loop"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
 )

@@ -3,7 +3,7 @@ package decide
 import (
 	"github.com/google/uuid"
 
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
 )

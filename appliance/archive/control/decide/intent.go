@@ -2,7 +2,7 @@ package decide
 
 import (
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Intent is whether the job is still wanted; the values are those of the column archive_jobs.intent. A commit can overtake a

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
 )

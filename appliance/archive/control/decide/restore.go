@@ -5,7 +5,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Restore is how far an EVICT is with putting its content back; the values are those of the column archive_jobs.restore.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/loop"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 

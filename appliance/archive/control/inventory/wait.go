@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 

@@ -13,9 +13,9 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/hours"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

@@ -10,7 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func failing(code pb.ErrorCode) func(*pb.JobEvent) {

@@ -7,7 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Short names of the schema's values.

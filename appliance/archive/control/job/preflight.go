@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 )
 
 // Preflight finds out whether a job can be done, and how (archive 3.3). It is implemented above this package.

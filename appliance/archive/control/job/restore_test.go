@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // obeys has the daemon do all that it is told, and returns the steps among that.

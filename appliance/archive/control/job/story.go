@@ -9,10 +9,10 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/optional"
+	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
 

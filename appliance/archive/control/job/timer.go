@@ -9,10 +9,10 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // TestPreflightAfterAnUnknownOutcome: the write that had a job wait for its preflight was stored and nobody heard of it, so

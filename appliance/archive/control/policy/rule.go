@@ -21,8 +21,8 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/hours"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/hours"
 )
 
 const (

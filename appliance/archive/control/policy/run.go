@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 

@@ -15,9 +15,9 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

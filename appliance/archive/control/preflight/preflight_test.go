@@ -16,7 +16,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store/storetest"
 )
 

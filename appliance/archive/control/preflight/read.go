@@ -7,8 +7,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // MaxPatterns is the most patterns of one request.

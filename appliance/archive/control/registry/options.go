@@ -8,9 +8,9 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/input"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

@@ -13,9 +13,9 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

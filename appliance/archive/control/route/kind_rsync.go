@@ -5,7 +5,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // validLogin checks the ssh login of a new route, by the names that an operator knows.

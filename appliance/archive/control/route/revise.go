@@ -13,8 +13,8 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/hours"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/hours"
 	"signalbox/store"
 )
 

@@ -16,9 +16,9 @@ import (
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/archive/wire/frame"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

@@ -15,8 +15,8 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/wake"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
 

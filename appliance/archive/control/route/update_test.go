@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func TestUpdateRows(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/route"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 // hardware tells what the content roots lie on, as far as this process can see it.

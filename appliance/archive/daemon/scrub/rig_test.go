@@ -22,7 +22,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
 

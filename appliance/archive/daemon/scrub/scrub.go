@@ -18,9 +18,9 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/hours"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 

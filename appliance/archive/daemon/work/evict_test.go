@@ -19,7 +19,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // next forgets the job that is over: the machines keep their content.

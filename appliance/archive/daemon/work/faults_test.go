@@ -18,7 +18,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // elsewhere makes a root unable to link or rename from the others, as if it lay on another file system.

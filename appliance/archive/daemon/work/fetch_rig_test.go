@@ -20,7 +20,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 	"signalbox/transport/archiveclient"
 	"signalbox/transport/archiverelay"
 	"signalbox/transport/archivestream"

@@ -19,7 +19,7 @@ import (
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // TestMethods takes each list of methods on one file system, over two, and on one with clones.

@@ -15,7 +15,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/verify"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 )
 
 // Readings records which files a verification has read, so that it ends when they change (archive 11.4).

@@ -9,7 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // TestReleaseCountsFromItsOwnAttempt lets two days pass between two attempts: the content was verified anew before the

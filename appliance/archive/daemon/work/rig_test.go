@@ -25,7 +25,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // ahead is the system's clock an hour later: to it, files that a test has just made are old enough to be cached.

@@ -15,7 +15,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/layout"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/loop"
 )
 
 // lookAgain is how long TRANSFER waits before it looks again at a job directory that is not complete: network file

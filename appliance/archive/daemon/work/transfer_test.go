@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 const (

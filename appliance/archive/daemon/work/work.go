@@ -18,7 +18,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // Roots opens the daemon's configured directories. A root is valid until the daemon ends; both methods check that it is

@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 const (

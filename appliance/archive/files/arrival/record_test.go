@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 func TestARecordNeverClaimsTooMuch(t *testing.T) {

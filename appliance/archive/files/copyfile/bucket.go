@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // Bucket limits bytes per second over all who share it. A nil *Bucket does not limit. Safe for concurrent use.

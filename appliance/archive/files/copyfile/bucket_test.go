@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/copyfile"
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 func TestBucketHoldsTheRate(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"signalbox/appliance/archive/files/bencode"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func coded(code, format string, args ...any) *fault.Error {

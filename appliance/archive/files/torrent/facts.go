@@ -7,7 +7,7 @@ import (
 	"hash"
 
 	"signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Facts is the TorrentFacts message (archive 2.10). v1_layout_aligned is set for pure v2 as well: its files lie

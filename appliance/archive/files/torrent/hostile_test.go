@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 type dict = map[string]any

@@ -10,7 +10,7 @@ import (
 
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 func sample() []torrenttest.Entry {

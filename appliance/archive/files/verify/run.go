@@ -8,8 +8,8 @@ import (
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 )
 
 // Run reads the content and returns what it found. Bad content is a finding, not an error: see Result.Err. An error is

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // stages makes the hashes of a segment, each with a queue as long as there are buffers.

@@ -16,8 +16,8 @@ import (
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 )
 
 // File is one open file. *beneath.File is one. Stat is called before the first and after the last read: a difference

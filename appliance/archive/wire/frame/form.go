@@ -6,7 +6,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame/canonical"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Marshal returns m in the canonical protobuf JSON mapping: lowerCamelCase keys, symbolic enum names, no unset fields.

@@ -7,7 +7,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // TestErrorCodes holds every code to its line of archive 2.12.

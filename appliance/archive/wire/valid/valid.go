@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/fault"
+	"signalbox/appliance/kit/fault"
 )
 
 // Error is a field that breaks a rule.

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // These tests run on synctest's time, which is exact and costs nothing.

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 func parse(t *testing.T, text string) Hours {

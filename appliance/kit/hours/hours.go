@@ -10,7 +10,7 @@ import (
 	"errors"
 	"time"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/clock"
+	"signalbox/appliance/kit/clock"
 )
 
 // Loop sleeps until its work is due or hinted, and backs off after an error.

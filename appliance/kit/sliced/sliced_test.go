@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/loop"
-	"signalbox/appliance/sliced"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )

@@ -5,7 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"io/fs"
+	"../../.."
 	"os"
 	"path"
 	"regexp"
@@ -23,7 +23,7 @@ var answer = regexp.MustCompile(`\bresp?\.Body\b`)
 
 // ownReaders are the packages, and the functions as "package:name", that may use a rawReader, by the reason why.
 var ownReaders = map[string][]string{
-	"hands the bytes to this package": {"appliance/input", "appliance:readSecret", "transport/api:readBody", "transport/roomhttp:ReadJSON",
+	"hands the bytes to this package": {"appliance/kit/input", "appliance:readSecret", "transport/api:readBody", "transport/roomhttp:ReadJSON",
 		"transport/roomhttp:text", "transport/roommcp:decodeBody"},
 	"keeps what older versions stored working": {"appliance/agent/schedule:zone"},
 	"hands PATH on to the programs it starts":  {"transport/rsync:environment"},
@@ -44,7 +44,7 @@ func TestNothingReadsInputByItself(t *testing.T) {
 		}
 	}
 	files, seen := token.NewFileSet(), 0
-	err := fs.WalkDir(os.DirFS("../.."), ".", func(name string, entry fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS("../../.."), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -53,7 +53,7 @@ func TestNothingReadsInputByItself(t *testing.T) {
 		case path.Ext(name) != ".go", strings.HasSuffix(name, "_test.go"), strings.HasPrefix(name, "commands/bench"):
 			return nil
 		}
-		file, err := parser.ParseFile(files, "../../"+name, nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(files, "../../../"+name, nil, parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}

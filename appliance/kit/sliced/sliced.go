@@ -6,9 +6,9 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/clock"
-	"signalbox/appliance/fault"
-	"signalbox/appliance/loop"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 // JSONError says where a text stops being JSON, and why.

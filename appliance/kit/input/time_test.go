@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/rawjson"
+	"signalbox/appliance/kit/rawjson"
 )
 
 func TestTimesInTheirUsualSpellings(t *testing.T) {

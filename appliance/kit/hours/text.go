@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"signalbox/appliance/input"
+	"signalbox/appliance/kit/input"
 )
 
 const (
