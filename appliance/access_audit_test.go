@@ -11,8 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/sim/agentclient"
 )
 
 // TestEveryChangeLeavesAnAuditRow plays testdata/rights/audit.txt, which must account for every route that is no read and

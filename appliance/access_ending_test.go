@@ -15,7 +15,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/archiveconn"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 const registerHelper = `POST /agents {"name":"helper","overwrite":true,"integration_profile":{"connection_model":"always_on"}}`

@@ -14,8 +14,8 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // hello_ack holds integers (the client reads nothing else), and an agent that sends a heartbeat every 10 s

@@ -11,8 +11,8 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // Agents E.3, E.4: issue, frame, ack, result over WebSocket; what comes late or from others changes nothing.

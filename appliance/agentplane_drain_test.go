@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // Going down closes sockets with 1001 and answers parked polls at once, empty; what was acknowledged is there after the

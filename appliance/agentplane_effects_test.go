@@ -8,8 +8,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 func TestHelloOfADepartedProcessKeepsNoCommandFromTheWorker(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // The frames are shaped like those of Celery's and RQ's agents: no retry_count, and a stand-in where a name is missing.

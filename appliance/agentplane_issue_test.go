@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // Agents E.5, E.9: what is not admitted is refused with the status of its rule and leaves no row.

@@ -11,8 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // With Celery the process that sends a task tells its name and queue, and the worker tells its end. Either may be first.

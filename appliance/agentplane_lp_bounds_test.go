@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // A HEAD has no room for commands, so it must not claim any.

@@ -16,8 +16,8 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // heartbeatOf is a heartbeat to upload.

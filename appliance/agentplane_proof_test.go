@@ -7,8 +7,8 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // After a rotation an agent's token is still good and its HMAC secret is not: it connects and fails with its first frame.

@@ -9,8 +9,8 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // One slot comes due while the server sends its agents away, the other while it is down.

@@ -10,8 +10,8 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // Agents B.6: a full queue stops the reading and drops nothing; acknowledgements come in the order of arrival.

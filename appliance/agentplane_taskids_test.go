@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 func TestEveryRouteTakesEveryFormOfATaskID(t *testing.T) {

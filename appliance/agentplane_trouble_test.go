@@ -10,8 +10,8 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // stalled holds the writer back inside a commit until a write of the operation stands in the queue behind it. The

@@ -13,8 +13,8 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // The common inputs of agents C.9.

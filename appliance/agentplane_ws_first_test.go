@@ -11,7 +11,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // hello builds the text of a hello; payload replaces or adds members by their JSON text, "" removes one.

@@ -20,7 +20,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/transport/archiveclient"
-	"signalbox/transport/archivesim"
+	"signalbox/transport/sim/archivesim"
 )
 
 // liveHeap is the memory in use after a collection.

@@ -7,7 +7,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // An archived project takes no commands though its agents still have sessions for a moment: its bulk retries wait, say why

@@ -7,8 +7,8 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // The clock stands still, so no periodic look issues the children: only the claim itself can.

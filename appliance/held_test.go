@@ -18,9 +18,9 @@ import (
 	"signalbox/appliance/held"
 	"signalbox/store"
 	"signalbox/store/storetest"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/sim/agentclient"
 )
 
 const heldPath = "/projects/default/held/"

@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // hook is a real receiver of webhooks that refuses, stalls or takes what it is sent.

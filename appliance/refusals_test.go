@@ -12,9 +12,9 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/agentclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // sentencesAt joins the notes and sentences that the API has at the path.

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // What the rooms plane takes fits through the caps of the listeners too: a message and a document of the largest size

@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 func TestMediaHandlesAndLowerCaseBearer(t *testing.T) {

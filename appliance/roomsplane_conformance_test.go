@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/transport/roomclient/conformance"
+	"signalbox/transport/sim/roomclient/conformance"
 )
 
 // conform replays the vectors that a client can bring about and checks that each passes.

@@ -14,7 +14,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // positioned reads as the runtime of revision 9 does. It keeps a position and opens with start_at and start_from together.

@@ -18,7 +18,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/roomclient/conformance"
+	"signalbox/transport/sim/roomclient/conformance"
 )
 
 // fields is a frame, or the data of one.

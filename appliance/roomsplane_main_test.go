@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // registrationKey makes a key that registers agents of the operator.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // schemaOf is what is read of an operation's schema.

@@ -16,7 +16,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // refusing is an appliance with agents, rooms and connections that no refusal may change.

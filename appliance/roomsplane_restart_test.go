@@ -13,7 +13,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/fault"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // roleHolder is a client that got its room by a placement and holds a role there: nothing that it declares when it opens.

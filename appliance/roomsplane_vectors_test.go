@@ -16,7 +16,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // Vector 18: a restart with durable data, also after 20 minutes down. Sockets close with 1012, no gap, nothing is

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 func newBenchCommand(opts *options) *cobra.Command {

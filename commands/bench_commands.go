@@ -8,9 +8,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/sim/agentclient"
 )
 
 // commandsResult is what the round trips measured.

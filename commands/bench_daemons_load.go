@@ -18,7 +18,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/archiveclient"
-	"signalbox/transport/archivesim"
+	"signalbox/transport/sim/archivesim"
 )
 
 const (

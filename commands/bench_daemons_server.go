@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // benchServer is a server of a run's own.

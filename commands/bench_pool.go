@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // benchPool are the agents of a bench, and how to get rid of them.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"signalbox/transport/agentclient"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/agentclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 const (

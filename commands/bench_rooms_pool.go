@@ -14,7 +14,7 @@ import (
 
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // roomReceiver is one agent with one stream. It comes back with its cursor when the stream breaks.

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/roomclient"
-	"signalbox/transport/roomclient/conformance"
+	"signalbox/transport/sim/roomclient"
+	"signalbox/transport/sim/roomclient/conformance"
 )
 
 func newConformanceCommand(opts *options) *cobra.Command {

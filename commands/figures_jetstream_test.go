@@ -17,8 +17,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // jetStream is a client of a NATS server with one stream on disk: https://docs.nats.io/reference/reference-protocols/nats-protocol.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/agentclient"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/agentclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // The figures of the section Rooms of docs/performance.md.

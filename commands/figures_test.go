@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // The figures of docs/performance.md that need the real binary in a process of its own. Each runs once, whatever b.N

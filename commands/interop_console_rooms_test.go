@@ -14,7 +14,7 @@ import (
 
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // playRooms has people talk in browsers, in the room "yard" with an agent that answers "ping N" by "pong N".

@@ -17,8 +17,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 const litestreamVersion = "v0.5.18"

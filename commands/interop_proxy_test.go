@@ -29,7 +29,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // defaultProxyIdle is how long a stream stays quiet behind a proxy before the next event: longer than the 60 s after which

@@ -15,7 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // TestInteropUpgrade takes a server of the first release through an upgrade and back, with the real binaries, while a

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // fireLedger is what the agents of the loop know of fires.

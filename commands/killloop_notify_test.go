@@ -17,8 +17,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // taskFailure is the failure of a task of the name, which is a cause of its own.

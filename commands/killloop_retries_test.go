@@ -14,9 +14,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/sim/agentclient"
 )
 
 // maxRetryKills bounds the loop: each kill takes a bulk retry some way further.

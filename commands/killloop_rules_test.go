@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // killWhileARuleRetries reports failures for a rule, and kills the server when the first of their retries has reached an agent.

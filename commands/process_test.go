@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // process is the real binary with its data directory.

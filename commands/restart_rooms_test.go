@@ -17,7 +17,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // restartClients is how many clients are connected in `go test`; SIGNALBOX_CLIENTS sets another number, such as the

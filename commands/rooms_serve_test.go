@@ -11,7 +11,7 @@ import (
 
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // roomAgentClient is an agent that is connected to a room and answers what is addressed to it.

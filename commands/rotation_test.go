@@ -14,8 +14,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // TestRotation rotates the master secret of the real binary as docs/operations.md tells, and drops the old one in the end:

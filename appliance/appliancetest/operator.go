@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // Project is the project that the first start makes.

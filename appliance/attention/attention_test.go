@@ -15,9 +15,9 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/sim/agentclient"
 )
 
 const project = "/projects/default"

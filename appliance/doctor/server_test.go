@@ -18,10 +18,10 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/certs"
+	"signalbox/transport/sim/agentclient"
 )
 
 // watched is a server with a clock that stands still, and its log.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"signalbox/appliance/agent/command"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 // An agent may be back before the feed of its last session has ended. Nothing wakes that feed any more, so a command that was

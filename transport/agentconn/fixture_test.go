@@ -21,8 +21,8 @@ import (
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
 	"signalbox/transport"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/session"
+	"signalbox/transport/sim/agentclient"
 )
 
 // oneAgent is a directory of one agent whose hellos can be held back, and a router and command service without content.

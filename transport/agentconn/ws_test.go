@@ -14,9 +14,9 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/session"
+	"signalbox/transport/sim/agentclient"
 )
 
 // Two hellos of one worker slot may be written in one order and registered in the other. The connection that is left

@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
 )
 
 func TestAWaitingCommandIsExplainedAndCancelled(t *testing.T) {

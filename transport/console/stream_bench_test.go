@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
+	"signalbox/transport/sim/agentclient"
 )
 
 // BenchmarkIngestWithTenConsoles compares the most that ingest can do with and without ten live pages. A round takes about 20 s and

@@ -16,10 +16,10 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/transport/agentclient"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/console"
+	"signalbox/transport/sim/agentclient"
 )
 
 // liveTab is the stream of an open page.

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
 	"signalbox/store"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // A stream that reads the database may see an event of a room before the registry has been told that the agent has

@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // running is a client in its loop.

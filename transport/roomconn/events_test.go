@@ -16,7 +16,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/room"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // raw opens a stream and returns its response, byte by byte.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/clock"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // wheel is a pinger whose goroutine has ended: tests turn it.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 var dialers = map[string]dialer{"websocket": roomclient.Dial, "sse": roomclient.DialSSE}

@@ -31,8 +31,8 @@ import (
 	"signalbox/store"
 	"signalbox/store/storetest"
 	"signalbox/transport"
-	"signalbox/transport/roomclient"
 	"signalbox/transport/session"
+	"signalbox/transport/sim/roomclient"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

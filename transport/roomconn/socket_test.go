@@ -17,8 +17,8 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
-	"signalbox/transport/roomclient"
 	"signalbox/transport/session"
+	"signalbox/transport/sim/roomclient"
 )
 
 func TestStateIsFirstAndTheServersAnswer(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // FillRooms puts in the people and three rooms. In "releases", build-bot is connected and answers; review-bot is not.

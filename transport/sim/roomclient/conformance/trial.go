@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/loop"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // trial is one vector being replayed. Its methods end the vector when the server does not do what the rule says.

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // noParameters is vector 1.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // named is an Open of a client of revision 8 under a new connection id, or the one given.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // retained is how many events wait for an agent (rooms E.3).

@@ -14,7 +14,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // Agent is an agent that exists already.

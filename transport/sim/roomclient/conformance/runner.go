@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/roomclient"
+	"signalbox/transport/sim/roomclient"
 )
 
 // agent is one of the agents of a run.
