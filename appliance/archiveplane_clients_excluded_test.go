@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // excluding returns a rig whose target excludes pack/c and moves it to .unwanted.

@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // TestInteropTorrentMovesBetweenRealClients takes a whole torrent, and one whose selection shares pieces with another file, from

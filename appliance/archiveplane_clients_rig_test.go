@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/daemonconfig"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // holder is a machine with the torrent client that holds its content; program is nil for a directory.

@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // twoQBittorrents returns a rig with a route from the first to the second, whose category "tv" deletes files at a share limit.

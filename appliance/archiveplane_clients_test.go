@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // TestTorrentGoesThroughEveryPairOfBackends moves one torrent with a selection on a way that has each of the nine pairs once.

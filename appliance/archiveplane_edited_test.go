@@ -10,7 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 const editedTag = "a tag that no copy has"

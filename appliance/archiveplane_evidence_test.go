@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // copiesNow has the machines tell what they have.

@@ -11,7 +11,7 @@ import (
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // TestPolicyBetweenTorrentClients has a policy choose by label, keep a source that has not seeded enough, tell people of what it

@@ -17,7 +17,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // safeRig has a torrent that is safe at two holders. No scrub runs before scrubsBegin.

@@ -10,7 +10,7 @@ import (
 
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // content waits until the one piece of content of that name is as it should be.

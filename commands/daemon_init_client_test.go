@@ -12,7 +12,7 @@ import (
 
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/daemonconfig"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // clientHome is a machine on which a torrent client runs in a container.

@@ -14,7 +14,7 @@ import (
 
 	"signalbox/appliance/appliancetest/browser"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // TestInteropDoors pastes the console's lines for an MCP host, a NAS and a torrent client into a terminal that knows nothing of the

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/transport/rsync/rsynctest"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // seeder is a machine in a namespace of its own, with a real torrent client and a daemon.

@@ -16,7 +16,7 @@ import (
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // TestInteropTorrentOverEveryRoute moves a torrent between the real qBittorrent and the real Transmission, each in a network

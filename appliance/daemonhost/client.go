@@ -19,8 +19,8 @@ import (
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/qbittorrent"
-	"signalbox/transport/transmission"
+	"signalbox/transport/torrent/qbittorrent"
+	"signalbox/transport/torrent/transmission"
 )
 
 // maxSecretFile bounds a file that is taken for a password.

@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // withClient has the mock of a torrent client hold a machine's content.

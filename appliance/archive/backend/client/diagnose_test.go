@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/kit/clock"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 func wantFinding(t *testing.T, all []client.Finding, topic client.Topic, level client.Level, text string) {

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 func TestAFileUnderAnotherNameIsLacking(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/qbittorrent"
-	"signalbox/transport/torrenthttp/clienttest"
-	"signalbox/transport/transmission"
+	"signalbox/transport/torrent/qbittorrent"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
+	"signalbox/transport/torrent/transmission"
 )
 
 func TestRefusedPasswordIsNotRepeated(t *testing.T) { eachMock(t, "", refusedPasswordIsNotRepeated) }

@@ -21,7 +21,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/archive/files/verify"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 func TestRestoreNeedsOnlyTheTrash(t *testing.T)   { eachMock(t, "", restoreNeedsOnlyTheTrash) }

@@ -5,7 +5,7 @@ package client_test
 import (
 	"testing"
 
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starter)) {

@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/archive/wire/valid"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 func fill(p *clienttest.Program, n int) {

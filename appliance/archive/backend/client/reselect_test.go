@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 func TestInterruptedRestoreFindsAnExcludedFile(t *testing.T) {

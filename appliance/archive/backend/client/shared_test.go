@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 func TestFilesOfOthersKeepTheirNames(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 func (r *rig) tuning(s show) string {

@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/kit/clock"
-	"signalbox/transport/torrenthttp/clienttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 // library is a client's torrents of 20 files each, and a backend that counts what it does on their disk.

@@ -11,7 +11,7 @@ import (
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/transport/torrenthttp"
+	"signalbox/transport/torrent/torrenthttp"
 )
 
 // tuning has the names of torrents/info. A word that is empty is one that the version lacks.

@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/torrenthttp"
+	"signalbox/transport/torrent/torrenthttp"
 )
 
 // Options say where the client is and how to get in.

@@ -20,7 +20,7 @@ import (
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/transport/torrenthttp"
+	"signalbox/transport/torrent/torrenthttp"
 )
 
 var versionText = regexp.MustCompile(`^v?((\d{1,3})\.(\d{1,3})(?:\.(\d{1,3}))?[\w.]{0,20})$`)

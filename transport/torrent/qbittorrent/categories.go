@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/archive/backend"
-	"signalbox/transport/torrenthttp"
+	"signalbox/transport/torrent/torrenthttp"
 )
 
 // category is an entry of torrents/categories.

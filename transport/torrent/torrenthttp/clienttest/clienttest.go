@@ -20,8 +20,8 @@ import (
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/qbittorrent"
-	"signalbox/transport/transmission"
+	"signalbox/transport/torrent/qbittorrent"
+	"signalbox/transport/torrent/transmission"
 )
 
 // The kinds of clients.

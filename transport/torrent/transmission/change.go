@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/transport/torrenthttp"
+	"signalbox/transport/torrent/torrenthttp"
 )
 
 // nowhere, behind a directory, is where a torrent is added that Transmission must not look at. No version can be told not to

@@ -15,7 +15,7 @@ import (
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/transport/torrenthttp"
+	"signalbox/transport/torrent/torrenthttp"
 )
 
 // Add implements client.Driver. Fields that a version does not know are ignored, so those that were renamed go by both names.

@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/transport/torrenthttp"
+	"signalbox/transport/torrent/torrenthttp"
 )
 
 // tunedFields have one name in torrent-get and torrent-set, and another for people. A version leaves out those that it does not know.

@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/transport/torrenthttp"
+	"signalbox/transport/torrent/torrenthttp"
 )
 
 // Versions of the RPC protocol.
