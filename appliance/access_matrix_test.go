@@ -15,7 +15,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/archiveconn"
@@ -37,7 +37,7 @@ func everyDoor(c *config.Config) {
 // everyCaller makes the callers, and returns what each has in the words of routes.txt. "here" is the project of the paths.
 func (r *accessRig) everyCaller() map[string]string {
 	const admin, everywhere = "key viewer auditor operator admin ", " here unbound"
-	all := strings.Join(agent.AllScopes(), " ")
+	all := strings.Join(access.AllScopes(), " ")
 	has := map[string]string{"ann": "person", "root": "person admin-person", "ann_bot": "room-agent that-agent",
 		"root_bot": "room-agent", "registrant": "registrant", "worker": "worker", "scraper": "scraper"}
 	key := func(name, fields, words string) {
@@ -222,24 +222,24 @@ func TestDocsNameTheScopesThatExist(t *testing.T) {
 		text, err := os.ReadFile(page)
 		noError(t, err)
 		for _, named := range scope.FindAllString(strings.ReplaceAll(string(text), "**", ""), -1) {
-			if !slices.Contains(agent.AllScopes(), named) {
+			if !slices.Contains(access.AllScopes(), named) {
 				t.Errorf("%s names the scope %s, which no key can have", page, named)
 			}
 		}
 	}
 	manual, err := os.ReadFile("../docs/security.md")
 	noError(t, err)
-	for _, exists := range agent.AllScopes() {
+	for _, exists := range access.AllScopes() {
 		if !strings.Contains(string(manual), "`"+exists+"`") {
 			t.Errorf("security.md does not name the scope %s", exists)
 		}
 	}
-	row := func(role agent.Role) []string {
+	row := func(role access.Role) []string {
 		return scope.FindAllString(string(regexp.MustCompile(`\n\| `+string(role)+` \|.*`).Find(manual)), -1)
 	}
-	for role, told := range map[agent.Role][]string{agent.Viewer: row(agent.Viewer), agent.Admin: row(agent.Admin),
-		agent.Auditor: append(row(agent.Viewer), row(agent.Auditor)...), agent.Operator: append(row(agent.Viewer), row(agent.Operator)...)} {
-		if want := agent.DefaultScopes(role); !slices.Equal(told, want) {
+	for role, told := range map[access.Role][]string{access.Viewer: row(access.Viewer), access.Admin: row(access.Admin),
+		access.Auditor: append(row(access.Viewer), row(access.Auditor)...), access.Operator: append(row(access.Viewer), row(access.Operator)...)} {
+		if want := access.DefaultScopes(role); !slices.Equal(told, want) {
 			t.Errorf("security.md gives %s %v, want %v", role, told, want)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access/account"
 	"signalbox/transport/console"
 	"signalbox/transport/gateway"
 	"signalbox/transport/roomhttp"
@@ -19,7 +19,7 @@ func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
 		Upkeep:          b.db.Upkeep(),
 		People:          s.rooms.identity,
 		Rooms:           s.rooms.directory,
-		Directory:       s.agents.directory,
+		Directory:       s.access,
 		Audit:           b.auditLog,
 		Hub:             b.hub,
 		Clock:           b.clock,

@@ -3,11 +3,11 @@ package appliance
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
@@ -29,8 +29,8 @@ type agents struct {
 	notify  *notify.Service
 	metrics *agentMetrics
 	refused *refusal.Book
-	first   FirstRun
 
+	access      *access.Directory
 	directory   *agent.Directory
 	router      *task.Router
 	records     *task.Records
@@ -61,6 +61,7 @@ type agents struct {
 func buildAgents(ctx context.Context, b *base, s *services) (plane, error) {
 	p := &agents{
 		base:    b,
+		access:  s.access,
 		notify:  s.notifications.service,
 		metrics: newAgentMetrics(b.logOf("agent")),
 		refused: b.newRefusalBook("agent", "agent"),
@@ -100,8 +101,6 @@ func (p *agents) buildServices() (err error) {
 	p.directory = agent.NewDirectory(p.db, p.master, p.auditLog, p.hub, agent.DirectoryOptions{
 		OfflineTimeout: g.OfflineTimeout.Std(),
 		StalePruneDays: g.StalePruneDays,
-		Trouble:        p.trouble,
-		ProjectChanged: p.notify.ProjectChanged,
 	})
 	p.commands = command.New(p.db, p, p.auditLog, p.hub, command.Options{
 		Refused:               p.refused,
@@ -222,30 +221,8 @@ func (p *agents) buildSchedules() {
 	})
 }
 
-// prepare makes what a first start needs and tidies what a crash may have left.
+// prepare tidies what a crash may have left.
 func (p *agents) prepare(ctx context.Context) error {
-	made, err := p.directory.EnsureFirstProject(ctx)
-	if err != nil {
-		return fmt.Errorf("first project: %w", err)
-	}
-	if made {
-		p.first.Project = "default"
-	}
-	// The key's file comes before its row: a crash between the two leaves a file that the next start adopts.
-	fresh, err := p.directory.HasNoAPIKey(ctx)
-	if err != nil {
-		return fmt.Errorf("first API key: %w", err)
-	}
-	if fresh {
-		key, _, err := ensureSecret(filepath.Join(p.cfg.DataDir, AdminKeyFile), secret.NewAPIKey)
-		if err != nil {
-			return fmt.Errorf("first API key: %w", err)
-		}
-		if err := p.directory.EnsureAdminKey(ctx, key); err != nil {
-			return fmt.Errorf("first API key: %w", err)
-		}
-		p.first.AdminKey = key
-	}
 	if n, err := p.commands.Rescue(ctx); err != nil {
 		return fmt.Errorf("rescue commands: %w", err)
 	} else if n > 0 {

@@ -28,6 +28,7 @@ func (p *agents) buildTransports() error {
 		Refusals:  p.doors.refusals,
 		Refused:   p.refused,
 		Directory: p.directory,
+		Audit:     p.access.RecordRefusal,
 		Log:       p.log,
 	}
 	connMetrics, err := agentconn.NewMetrics(p.registry)

@@ -42,6 +42,7 @@ func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
 func apiServices(b *base, s *services) api.Services {
 	all := api.Services{
 		Accounts:      s.accounts,
+		Access:        s.access,
 		Directory:     s.agents.directory,
 		Commands:      s.agents.commands,
 		BulkRetries:   s.agents.bulkRetries,
@@ -97,6 +98,7 @@ func newAttention(b *base, s *services) *attention.Service {
 	src := attention.Sources{
 		Store:         b.db,
 		Clock:         b.clock,
+		Access:        s.access,
 		Directory:     s.agents.directory,
 		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
 		Notifications: s.notifications.service,

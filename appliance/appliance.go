@@ -140,4 +140,4 @@ func (a *Appliance) databaseFailed(err error) {
 }
 
 // FirstRun returns what this start made.
-func (a *Appliance) FirstRun() FirstRun { return a.services.agents.first }
+func (a *Appliance) FirstRun() FirstRun { return a.first }

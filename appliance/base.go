@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
@@ -31,11 +31,12 @@ type base struct {
 	version   string
 	schema    string // text of schema.sql
 	start     time.Time
+	first     FirstRun
 	log       zerolog.Logger
 	clock     clock.Clock
 	hub       *wake.Hub
 	registry  *prometheus.Registry // for transports, which register their own metrics
-	master    agent.SecretSet
+	master    access.SecretSet
 	db        *store.DB
 	auditLog  *audit.Log
 	sessions  *session.Group
@@ -124,7 +125,7 @@ func (b *base) openData(ctx context.Context, o Options, onFatal func(error), mig
 }
 
 // configuredMaster has no current secret if that is in the data directory.
-func configuredMaster(c *config.Config) (master agent.SecretSet) {
+func configuredMaster(c *config.Config) (master access.SecretSet) {
 	for _, p := range c.Secret.PreviousSecrets {
 		master.Previous = append(master.Previous, secret.NewBytes([]byte(p.Reveal())))
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
@@ -76,7 +76,7 @@ func (b *base) newNotices() *doctor.Notices {
 
 // hasAPIKey tells by the form of the credential, so that the right allowlist answers before it is looked up.
 func hasAPIKey(r *http.Request) bool {
-	credential, _ := agent.ParseBearer(r.Header.Get("Authorization"))
+	credential, _ := access.ParseBearer(r.Header.Get("Authorization"))
 	return strings.HasPrefix(credential, secret.APIKeyPrefix)
 }
 
@@ -88,11 +88,11 @@ func (p *examiner) allowlist(r *http.Request) *transport.Allowlist {
 }
 
 func (p *examiner) authenticate(r *http.Request) (err error) {
-	directory, header := p.services.agents.directory, r.Header.Get("Authorization")
+	header := r.Header.Get("Authorization")
 	if hasAPIKey(r) {
-		_, err = directory.AuthenticateAPIKey(r.Context(), header)
+		_, err = p.services.access.AuthenticateAPIKey(r.Context(), header)
 	} else {
-		_, err = directory.Authenticate(r.Context(), header)
+		_, err = p.services.agents.directory.Authenticate(r.Context(), header)
 	}
 	return err
 }
@@ -104,7 +104,7 @@ func (p *examiner) admit(r *http.Request) error {
 		return err
 	}
 	if denied := list.Check(addr); denied != nil {
-		if err := list.RecordDenied(r, p.doors.refusals, p.services.agents.directory.RecordRefusal); err != nil {
+		if err := list.RecordDenied(r, p.doors.refusals, p.services.access.RecordRefusal); err != nil {
 			p.log.Warn().Err(err).Msg("audit row of a refused address not written")
 		}
 		return denied

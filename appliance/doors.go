@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/config"
-	"signalbox/appliance/right"
 	"signalbox/transport"
 	"signalbox/transport/session"
 )
@@ -119,7 +119,7 @@ func (b *base) setAllowlists(c *config.Config) {
 	b.doors.agents.networks.Set(c.Server.AgentIPAllowlist)
 	b.doors.api.networks.Set(c.Server.APIIPAllowlist)
 	b.doors.people.networks.Set(c.Server.DashboardIPAllowlist)
-	b.hub.Wake(agent.AccessKey{})
+	b.hub.Wake(access.AccessKey{})
 	b.hub.Wake(allowlistsKey{})
 	b.closeDeniedSockets()
 }

@@ -131,7 +131,7 @@ func (a *Appliance) routes() *http.ServeMux {
 
 func (a *Appliance) addRoutes(mux transport.Router) {
 	a.readiness.Routes(mux)
-	r := router{base: a.base, unguarded: mux, recordRefusal: a.services.agents.directory.RecordRefusal}
+	r := router{base: a.base, unguarded: mux, recordRefusal: a.services.access.RecordRefusal}
 	for _, p := range a.planes {
 		if p.routes != nil {
 			p.routes(r)

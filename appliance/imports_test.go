@@ -19,7 +19,7 @@ type arrow struct{ from, not, except string }
 
 const (
 	ground  = "./appliance/kit/fault ./appliance/kit/rawjson ./appliance/kit/clock ./appliance/kit/wake ./appliance/kit/optional"
-	domains = "./appliance/agent/... ./appliance/room/... ./appliance/archive/... ./appliance/notify/... ./appliance/attention ./appliance/maker ./appliance/held ./appliance/doctor ./appliance/account ./appliance/audit ./appliance/right"
+	domains = "./appliance/agent/... ./appliance/room/... ./appliance/archive/... ./appliance/notify/... ./appliance/attention ./appliance/maker ./appliance/held ./appliance/doctor ./appliance/access/... ./appliance/audit"
 	// outerWorld is what no domain knows: drivers, sockets, logs and the command line.
 	outerWorld = "./transport/... ./commands/... modernc.org/... net/http/... github.com/gorilla/... github.com/rs/... github.com/spf13/..."
 )
@@ -40,6 +40,7 @@ var arrows = []arrow{
 	{from: "./appliance/config", not: "./appliance/agent/... ./store/..."},
 	{from: "./appliance/kit/secret", not: "./store/... ./transport/... ./commands/..."},
 
+	{from: "./appliance/access", not: domains, except: "./appliance/access/right ./appliance/audit"},
 	{from: "./appliance/agent/...", not: "./appliance/room/... ./appliance/archive/... ./appliance/notify/..."},
 	{from: "./appliance/room/...", not: "./appliance/agent/... ./appliance/archive/..."},
 	{from: "./appliance/archive/...", not: "./appliance/agent/... ./appliance/room/... ./appliance/config"},

@@ -6,7 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/held"
 	"signalbox/transport"
 	"signalbox/transport/api"
@@ -17,6 +18,7 @@ func planes() []builder {
 	return []builder{
 		buildTLS,
 		buildNotifications,
+		buildAccess,
 		buildAgents,
 		buildRooms, // gives a restored database its new epoch, so whoever reads the epoch comes later
 		buildAccounts,
@@ -36,6 +38,7 @@ type builder func(context.Context, *base, *services) (plane, error)
 type services struct {
 	certificates  *certificates
 	notifications *notifications
+	access        *access.Directory
 	agents        *agents
 	rooms         *rooms
 	accounts      *account.Service

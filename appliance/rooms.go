@@ -8,13 +8,13 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/account"
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/account"
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/appliance/refusal"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
@@ -105,7 +105,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 		OnDisable:      account.EndLinksOf,
 		MayActAs:       mayActAs,
 		Trouble:        p.trouble,
-		RightsChanging: func(tx *store.Tx) { right.Changing(tx, p.hub, agent.AccessKey{}) },
+		RightsChanging: func(tx *store.Tx) { right.Changing(tx, p.hub, access.AccessKey{}) },
 		// Closures, because the connections are made next, from the identities.
 		Suspended: func(agentNo int64, why string) { p.connections.Suspended(agentNo, why) },
 		Closed:    func(agentNo int64, why string) { p.connections.AgentClosed(agentNo, why) },
@@ -223,9 +223,9 @@ const eventSweepEvery = 30 * time.Second
 
 // mayActAs lets the rooms plane, which keeps passwords, respect the memberships of the task-queue plane.
 func mayActAs(tx store.Reader, principal string, person uuid.UUID) error {
-	who, err := agent.PrincipalByID(tx, principal)
+	who, err := access.PrincipalByID(tx, principal)
 	if err != nil {
 		return err
 	}
-	return agent.MayActAs(tx, who, person)
+	return access.MayActAs(tx, who, person)
 }

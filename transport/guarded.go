@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"signalbox/appliance/right"
+	"signalbox/appliance/access/right"
 )
 
 // Guarded serves a request for as long as a right lasts, which must be held under the request's context. When it ends, so

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/store"
 )
 
@@ -63,19 +64,19 @@ func queryAgents(tx store.Reader, query string, args ...any) ([]Agent, error) {
 }
 
 // agentByTokenHash finds an agent, also a revoked one, and its project.
-func agentByTokenHash(tx store.Reader, hash string) (Agent, Project, error) {
+func agentByTokenHash(tx store.Reader, hash string) (Agent, access.Project, error) {
 	var a agentRow
-	var p projectRow
-	err := tx.QueryRow(`SELECT `+agentColumns+`, `+projectColumns+FromAgents+
-		` WHERE a.token_hash = ?`, hash).Scan(append(a.dest(), p.dest()...)...)
+	var p access.ProjectRow
+	err := tx.QueryRow(`SELECT `+agentColumns+`, `+access.ProjectColumns+FromAgents+
+		` WHERE a.token_hash = ?`, hash).Scan(append(a.dest(), p.Dest()...)...)
 	if err != nil {
-		return Agent{}, Project{}, err
+		return Agent{}, access.Project{}, err
 	}
 	found, err := a.agent()
 	if err != nil {
-		return Agent{}, Project{}, err
+		return Agent{}, access.Project{}, err
 	}
-	project, err := p.project()
+	project, err := p.Project()
 	return found, project, err
 }
 
@@ -186,15 +187,15 @@ func RevokeAgent(tx *store.Tx, agentNo int64) (bool, error) {
 
 // setAgentOnline stores a hello of a live agent of an active project and reports whether there is one.
 func setAgentOnline(tx *store.Tx, agentNo int64, h Hello) (bool, error) {
-	engines, err := JSONList(h.Engines)
+	engines, err := access.JSONList(h.Engines)
 	if err != nil {
 		return false, err
 	}
-	schedulers, err := JSONList(h.Schedulers)
+	schedulers, err := access.JSONList(h.Schedulers)
 	if err != nil {
 		return false, err
 	}
-	features, err := JSONList(h.RuntimeFeatures)
+	features, err := access.JSONList(h.RuntimeFeatures)
 	if err != nil {
 		return false, err
 	}
@@ -236,7 +237,7 @@ func touchAgent(tx *store.Tx, agentNo int64) (promoted bool, err error) {
 
 // setAgentFeatures stores the runtime features that a live agent stated.
 func setAgentFeatures(tx *store.Tx, agentNo int64, features []string) error {
-	text, err := JSONList(features)
+	text, err := access.JSONList(features)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
@@ -28,25 +29,28 @@ var dirStart = time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC)
 
 func dirMaster(s string) secret.Bytes { return secret.NewBytes([]byte(strings.Repeat(s, 32))) }
 
+type accessDirectory = access.Directory
+
 // dirBench is a Directory on a database of its own, with one project "shop".
 type dirBench struct {
 	*agent.Directory
+	*accessDirectory
 	t    *testing.T
 	db   *store.DB
 	clk  *clock.Fake
 	hub  *wake.Hub
 	log  *audit.Log
-	shop agent.Project
-	who  agent.Principal
+	shop access.Project
+	who  access.Principal
 }
 
 func newDirBench(t *testing.T) *dirBench {
 	t.Helper()
 	clk := clock.NewFake(dirStart)
-	b := &dirBench{t: t, clk: clk, hub: wake.New(), who: agent.LocalPrincipal(),
+	b := &dirBench{t: t, clk: clk, hub: wake.New(), who: access.LocalPrincipal(),
 		db: storetest.Open(t, func(o *store.Options) { o.Clock = clk })}
-	b.use(agent.SecretSet{Current: dirMaster("a")}, 30)
-	p, err := b.CreateProject(t.Context(), b.who, agent.NewProject{Slug: "shop", Name: "Shop"})
+	b.use(access.SecretSet{Current: dirMaster("a")}, 30)
+	p, err := b.CreateProject(t.Context(), b.who, access.NewProject{Slug: "shop", Name: "Shop"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,10 +59,11 @@ func newDirBench(t *testing.T) *dirBench {
 }
 
 // use puts a Directory with other settings on the database, as a restart would.
-func (b *dirBench) use(s agent.SecretSet, pruneDays int) {
+func (b *dirBench) use(s access.SecretSet, pruneDays int) {
 	b.log = audit.New(s.AuditKeys())
-	b.Directory = agent.NewDirectory(b.db, s, b.log, b.hub,
-		agent.DirectoryOptions{StalePruneDays: pruneDays, Trouble: func(op string, err error) { b.t.Errorf("%s: %v", op, err) }})
+	b.Directory = agent.NewDirectory(b.db, s, b.log, b.hub, agent.DirectoryOptions{StalePruneDays: pruneDays})
+	b.accessDirectory = access.NewDirectory(b.db, s, b.log, b.hub,
+		access.Options{ActiveChanged: b.WakeProject, Trouble: func(op string, err error) { b.t.Errorf("%s: %v", op, err) }})
 }
 
 func (b *dirBench) mint(name string) (agent.Minted, agent.Peer) {
@@ -132,44 +137,6 @@ func dirWoken(w *wake.Watch) bool {
 	}
 }
 
-func TestProjectLife(t *testing.T) {
-	t.Parallel()
-	ctx := t.Context()
-	b := newDirBench(t)
-	if b.shop.Environment != "production" || b.shop.Timezone != "UTC" || b.shop.RetentionDays != 30 ||
-		b.shop.DefaultSchedulerOwner != "z4j-scheduler" || b.shop.AllowedSchedulers != nil || !b.shop.IsActive {
-		t.Errorf("defaults: %+v", b.shop)
-	}
-	_, err := b.CreateProject(ctx, b.who, agent.NewProject{Slug: "shop", Name: "Again"})
-	wantDirFault(t, err, fault.Conflict)
-	_, err = b.CreateProject(ctx, b.who, agent.NewProject{Slug: "-", Name: "Bad"})
-	wantDirFault(t, err, fault.Conflict)
-	_, err = b.CreateProject(ctx, b.who, agent.NewProject{Slug: "abc", Name: ""})
-	wantDirFault(t, err, fault.Invalid)
-
-	two, err := b.CreateProject(ctx, b.who, agent.NewProject{Slug: "two", Name: "Two", AllowedSchedulers: []string{"x"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	b.clk.Advance(time.Minute)
-	got, err := b.UpdateProject(ctx, b.who, "two", agent.ProjectPatch{Name: agent.SetTo("Deux"), Slug: agent.SetTo("deux")})
-	if err != nil || got.Name != "Deux" || got.Slug != "deux" || !slices.Equal(got.AllowedSchedulers, []string{"x"}) ||
-		!got.UpdatedAt.Equal(dirStart.Add(time.Minute)) {
-		t.Fatalf("%+v, %v", got, err)
-	}
-	stored, err := b.GetProject(ctx, "deux", false)
-	if err != nil || stored.ID != two.ID || !stored.CreatedAt.Equal(dirStart) || stored.Name != "Deux" {
-		t.Fatalf("%+v, %v", stored, err)
-	}
-	_, err = b.UpdateProject(ctx, b.who, "deux", agent.ProjectPatch{Slug: agent.SetTo("shop")})
-	wantDirFault(t, err, fault.Conflict)
-	_, err = b.UpdateProject(ctx, b.who, "deux", agent.ProjectPatch{RetentionDays: agent.SetTo(0)})
-	wantDirFault(t, err, fault.Invalid)
-	_, err = b.UpdateProject(ctx, b.who, "two", agent.ProjectPatch{})
-	wantDirFault(t, err, fault.NotFound)
-	b.wantAudits("project.created", "project.created", "project.updated")
-}
-
 func TestArchiveAndActivate(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -178,7 +145,7 @@ func TestArchiveAndActivate(t *testing.T) {
 	wantDirFault(t, b.ArchiveProject(ctx, b.who, "shop"), fault.Conflict) // the last active one
 	wantDirFault(t, b.ArchiveProject(ctx, b.who, "nope"), fault.NotFound)
 	wantDirFault(t, b.ArchiveProject(ctx, b.who, "NOT A SLUG"), fault.NotFound)
-	if _, err := b.CreateProject(ctx, b.who, agent.NewProject{Slug: "two", Name: "Two"}); err != nil {
+	if _, err := b.CreateProject(ctx, b.who, access.NewProject{Slug: "two", Name: "Two"}); err != nil {
 		t.Fatal(err)
 	}
 	w := b.hub.Watch(agent.AgentKey(p.AgentNo))
@@ -198,7 +165,7 @@ func TestArchiveAndActivate(t *testing.T) {
 	if _, err := b.GetProject(ctx, "shop", true); err != nil {
 		t.Error(err)
 	}
-	_, err = b.UpdateProject(ctx, b.who, "shop", agent.ProjectPatch{Name: agent.SetTo("x")})
+	_, err = b.UpdateProject(ctx, b.who, "shop", access.ProjectPatch{Name: access.SetTo("x")})
 	wantDirFault(t, err, fault.NotFound)
 	_, err = b.MintAgent(ctx, b.who, "shop", "two")
 	wantDirFault(t, err, fault.NotFound)
@@ -342,7 +309,7 @@ func TestTokensSurviveRotation(t *testing.T) {
 	ctx := t.Context()
 	b := newDirBench(t)
 	old, _ := b.mint("old")
-	b.use(agent.SecretSet{Current: dirMaster("b"), Previous: []secret.Bytes{dirMaster("z"), dirMaster("a")}}, 30)
+	b.use(access.SecretSet{Current: dirMaster("b"), Previous: []secret.Bytes{dirMaster("z"), dirMaster("a")}}, 30)
 	fresh, _ := b.mint("fresh")
 	for name, m := range map[string]agent.Minted{"old": old, "fresh": fresh} {
 		if id, err := b.Authenticate(ctx, "Bearer "+m.Token.Reveal()); err != nil || id.Agent.Name != name {
@@ -353,7 +320,7 @@ func TestTokensSurviveRotation(t *testing.T) {
 		t.Error("signing secret of the previous master")
 	}
 	b.wantAudits("project.created", "agent.token.minted", "agent.token.minted")
-	b.use(agent.SecretSet{Current: dirMaster("b")}, 30)
+	b.use(access.SecretSet{Current: dirMaster("b")}, 30)
 	_, err := b.Authenticate(ctx, "Bearer "+old.Token.Reveal())
 	wantDirFault(t, err, fault.Unauthenticated)
 }
@@ -362,7 +329,7 @@ func TestSecretsAreNotInTheFile(t *testing.T) {
 	t.Parallel()
 	b := newDirBench(t)
 	m, _ := b.mint("one")
-	_, key, err := b.CreateAPIKey(t.Context(), b.who, agent.NewAPIKey{Name: "ci", Role: agent.Viewer})
+	_, key, err := b.CreateAPIKey(t.Context(), b.who, access.NewAPIKey{Name: "ci", Role: access.Viewer})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -427,36 +394,4 @@ func TestResolve(t *testing.T) {
 	if got, err := b.ResolveAgents(ctx, b.shop.No, "one"); err != nil || got != nil {
 		t.Errorf("revoked: %v, %v", got, err)
 	}
-}
-
-func TestFirstProject(t *testing.T) {
-	t.Parallel()
-	ctx := t.Context()
-	b := newDirBench(t)
-	if created, err := b.EnsureFirstProject(ctx); created || err != nil {
-		t.Errorf("beside another: %v, %v", created, err)
-	}
-	b.db = storetest.Open(t)
-	b.use(agent.SecretSet{Current: dirMaster("a")}, 0)
-	for i := range 2 {
-		if created, err := b.EnsureFirstProject(ctx); created != (i == 0) || err != nil {
-			t.Errorf("%d: %v, %v", i, created, err)
-		}
-	}
-	if p, err := b.GetProject(ctx, "default", false); err != nil || p.Name != "Default" {
-		t.Errorf("%+v, %v", p, err)
-	}
-	b.wantAudits("project.created")
-}
-
-func TestRecordRefusal(t *testing.T) {
-	t.Parallel()
-	b := newDirBench(t)
-	ip := "192.0.2.9"
-	err := b.RecordRefusal(t.Context(), audit.Entry{Action: "auth.ip_denied", TargetType: "auth_surface", TargetID: &ip,
-		Result: audit.Failed, Outcome: audit.Deny, SourceIP: &ip})
-	if err != nil {
-		t.Fatal(err)
-	}
-	b.wantAudits("project.created", "auth.ip_denied")
 }

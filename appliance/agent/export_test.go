@@ -1,7 +1,4 @@
 package agent
 
-// Statements that tests run by themselves.
-var (
-	APIKeyByID = apiKeyByID
-	TouchAgent = touchAgent
-)
+// TouchAgent lets tests run the statement by itself.
+var TouchAgent = touchAgent

@@ -6,22 +6,6 @@ import (
 	"github.com/google/uuid"
 )
 
-// Project is a tenant: agents, events and commands belong to exactly one (agents A.1).
-type Project struct {
-	No                    int64 // key inside the database, never shown
-	ID                    uuid.UUID
-	Slug                  string
-	Name                  string
-	Description           *string
-	Environment           string
-	Timezone              string
-	RetentionDays         int
-	IsActive              bool // false: archived
-	DefaultSchedulerOwner string
-	AllowedSchedulers     []string // nil: unrestricted
-	CreatedAt, UpdatedAt  time.Time
-}
-
 // State is an agent's liveness as the dashboard shows it.
 type State string
 
@@ -109,32 +93,4 @@ type AgentWorker struct {
 	LastConnectAt time.Time
 	CreatedAt     time.Time
 	UpdatedAt     time.Time
-}
-
-// Role is what a principal may do inside its projects: viewer < operator < admin; auditor reads the audit log and what
-// a viewer reads.
-type Role string
-
-// The roles of agents H.1.
-const (
-	Viewer   Role = "viewer"
-	Operator Role = "operator"
-	Admin    Role = "admin"
-	Auditor  Role = "auditor"
-)
-
-// APIKey is a credential for REST and CLI. The key itself exists only as a hash.
-type APIKey struct {
-	ID         uuid.UUID
-	Name       string
-	Prefix     string
-	Role       Role
-	Scopes     []string
-	ProjectID  *uuid.UUID
-	PersonID   uuid.UUID // whose rights bound it: who made it, or the key that made it; uuid.Nil: nobody's
-	CreatedBy  string
-	CreatedAt  time.Time
-	ExpiresAt  *time.Time
-	LastUsedAt *time.Time
-	RevokedAt  *time.Time
 }

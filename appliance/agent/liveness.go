@@ -5,6 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
@@ -29,7 +32,7 @@ const (
 // its worker slot with it, in one transaction. It returns the connect time it wrote, which WorkerOffline needs back.
 // Unauthenticated when the agent was revoked meanwhile, ProjectInactive when its project was archived.
 func (d *Directory) MarkOnline(ctx context.Context, p Peer, h Hello) (connectedAt time.Time, err error) {
-	slot, err := newID()
+	slot, err := uuid.NewRandom()
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -165,7 +168,7 @@ func (d *Directory) PruneStale(ctx context.Context) (n int, err error) {
 			}
 			for _, a := range batch {
 				meta := map[string]any{"name": a.Name, "offline_days": d.opts.StalePruneDays}
-				if err := d.revoke(tx, Principal{}, a, "agent.pruned", meta); err != nil {
+				if err := d.revoke(tx, access.Principal{}, a, "agent.pruned", meta); err != nil {
 					return err
 				}
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -212,11 +213,11 @@ func TestPruneStale(t *testing.T) {
 	if _, err := b.SweepOffline(ctx); err != nil {
 		t.Fatal(err)
 	}
-	b.use(agent.SecretSet{Current: dirMaster("a")}, 0)
+	b.use(access.SecretSet{Current: dirMaster("a")}, 0)
 	if n, err := b.PruneStale(ctx); n != 0 || err != nil {
 		t.Fatalf("turned off: %d, %v", n, err)
 	}
-	b.use(agent.SecretSet{Current: dirMaster("a")}, 30)
+	b.use(access.SecretSet{Current: dirMaster("a")}, 30)
 	w := b.hub.Watch(agent.AgentKey(old.AgentNo))
 	defer w.Stop()
 	if n, err := b.PruneStale(ctx); n != 1 || err != nil || !dirWoken(w) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/store"
@@ -20,18 +21,18 @@ type Minted struct {
 
 // MintAgent creates an agent of an active project (agents A.4). NotFound for the project, Invalid for the name,
 // Conflict with details.name when a live agent has it.
-func (d *Directory) MintAgent(ctx context.Context, who Principal, slug, name string) (Minted, error) {
-	if err := checkLabel("name", name); err != nil {
+func (d *Directory) MintAgent(ctx context.Context, who access.Principal, slug, name string) (Minted, error) {
+	if err := access.CheckLabel("name", name); err != nil {
 		return Minted{}, err
 	}
-	id, err := newID()
+	id, err := uuid.NewRandom()
 	if err != nil {
 		return Minted{}, err
 	}
 	m := Minted{Token: secret.NewToken()}
 	hash := secret.TokenHash(d.secrets.Current.Reveal(), m.Token.Reveal())
 	err = d.st.Update(ctx, "mint agent", func(tx *store.Tx) error {
-		p, err := projectBySlug(tx, slug, false)
+		p, err := access.ProjectBySlug(tx, slug, false)
 		if err != nil {
 			return err
 		}
@@ -45,7 +46,7 @@ func (d *Directory) MintAgent(ctx context.Context, who Principal, slug, name str
 		if m.Agent.No, err = InsertAgent(tx, m.Agent, hash); err != nil {
 			return err
 		}
-		return d.record(tx, who, "agent.token.minted", p.No, "agent", id.String(), map[string]any{"name": name})
+		return access.Record(tx, d.log, who, "agent.token.minted", p.No, "agent", id.String(), map[string]any{"name": name})
 	})
 	if err != nil {
 		return Minted{}, err
@@ -55,7 +56,7 @@ func (d *Directory) MintAgent(ctx context.Context, who Principal, slug, name str
 }
 
 // mintedAgent is an agent nobody has heard of yet (agents A.1).
-func mintedAgent(p Project, id uuid.UUID, name string) Agent {
+func mintedAgent(p access.Project, id uuid.UUID, name string) Agent {
 	return Agent{
 		ID: id, ProjectNo: p.No, ProjectID: p.ID, Name: name, ProtocolVersion: "0", FrameworkAdapter: "unknown",
 		EngineAdapters: []string{}, SchedulerAdapters: []string{}, Capabilities: map[string][]string{},
@@ -66,49 +67,49 @@ func mintedAgent(p Project, id uuid.UUID, name string) Agent {
 // AgentSecret shows the signing secret that a live agent must be configured with now: the way on after the master secret was
 // rotated, when tokens go on and signing secrets do not (agents A.3). It leaves an audit row. NotFound for the
 // project, and for an agent that does not exist or is revoked.
-func (d *Directory) AgentSecret(ctx context.Context, who Principal, slug string, id uuid.UUID) (secret.Text, error) {
+func (d *Directory) AgentSecret(ctx context.Context, who access.Principal, slug string, id uuid.UUID) (secret.Text, error) {
 	var text secret.Text
 	err := d.st.Update(ctx, "show agent secret", func(tx *store.Tx) error {
-		p, err := projectBySlug(tx, slug, false)
+		p, err := access.ProjectBySlug(tx, slug, false)
 		if err != nil {
 			return err
 		}
 		a, err := AgentByID(tx, p.No, id)
 		if err != nil {
-			return named(err, "agent")
+			return fault.Named(err, "agent")
 		}
 		if a.RevokedAt != nil {
 			return fault.New(fault.NotFound, "agent: is revoked")
 		}
 		text = secret.HMACSecretText(secret.ProjectSecret(d.secrets.Current.Reveal(), p.ID))
-		return d.record(tx, who, "agent.secret.shown", p.No, "agent", id.String(), map[string]any{"name": a.Name})
+		return access.Record(tx, d.log, who, "agent.secret.shown", p.No, "agent", id.String(), map[string]any{"name": a.Name})
 	})
 	return text, err
 }
 
 // RevokeAgent ends an agent for good: its token is unknown from now on, its sessions are woken to end, its name is
 // free. Revoking it again changes nothing. NotFound for the project or the agent.
-func (d *Directory) RevokeAgent(ctx context.Context, who Principal, slug string, id uuid.UUID) error {
+func (d *Directory) RevokeAgent(ctx context.Context, who access.Principal, slug string, id uuid.UUID) error {
 	return d.st.Update(ctx, "revoke agent", func(tx *store.Tx) error {
-		p, err := projectBySlug(tx, slug, false)
+		p, err := access.ProjectBySlug(tx, slug, false)
 		if err != nil {
 			return err
 		}
 		a, err := AgentByID(tx, p.No, id)
 		if err != nil {
-			return named(err, "agent")
+			return fault.Named(err, "agent")
 		}
 		return d.revoke(tx, who, a, "agent.token.revoked", map[string]any{"name": a.Name})
 	})
 }
 
-func (d *Directory) revoke(tx *store.Tx, who Principal, a Agent, action string, meta map[string]any) error {
+func (d *Directory) revoke(tx *store.Tx, who access.Principal, a Agent, action string, meta map[string]any) error {
 	live, err := RevokeAgent(tx, a.No)
 	if err != nil || !live {
 		return err
 	}
 	d.wakeAfter(tx, a.No)
-	return d.record(tx, who, action, a.ProjectNo, "agent", a.ID.String(), meta)
+	return access.Record(tx, d.log, who, action, a.ProjectNo, "agent", a.ID.String(), meta)
 }
 
 // ListAgents returns the agents of the project by name, the live ones or all.
@@ -126,7 +127,7 @@ func (d *Directory) GetAgent(ctx context.Context, projectNo int64, id uuid.UUID)
 	var a Agent
 	err := d.st.View(ctx, func(tx store.Reader) (err error) {
 		a, err = AgentByID(tx, projectNo, id)
-		return named(err, "agent")
+		return fault.Named(err, "agent")
 	})
 	return a, err
 }
@@ -153,7 +154,7 @@ func (d *Directory) AgentWorkers(ctx context.Context, projectNo int64, id uuid.U
 		if id != uuid.Nil {
 			a, err := AgentByID(tx, projectNo, id)
 			if err != nil {
-				return named(err, "agent")
+				return fault.Named(err, "agent")
 			}
 			no = a.No
 		}
@@ -179,7 +180,7 @@ func ofAgent[T any](ctx context.Context, d *Directory, projectNo int64, id uuid.
 	err = d.st.View(ctx, func(tx store.Reader) error {
 		a, err := AgentByID(tx, projectNo, id)
 		if err != nil {
-			return named(err, "agent")
+			return fault.Named(err, "agent")
 		}
 		out, err = read(tx, a.No)
 		return err

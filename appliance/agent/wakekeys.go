@@ -4,11 +4,6 @@ package agent
 // archived or reactivated project.
 type AgentKey int64
 
-// AccessKey is what the rights of REST callers are held under: it is woken when an API key is revoked, a membership or a
-// person changed, a project archived or given another slug, or the allowlist reloaded.
-// These are rare, so one key serves all callers.
-type AccessKey struct{}
-
 // ProjectCommands is woken, with the project's number, after every committed change of a command of that project.
 type ProjectCommands int64
 

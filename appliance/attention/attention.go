@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/held"
@@ -80,6 +81,7 @@ type Concern struct {
 type Sources struct {
 	Store         store.Lane
 	Clock         clock.Clock
+	Access        *access.Directory
 	Directory     *agent.Directory
 	OfflineGrace  time.Duration // as for notifications
 	Notifications *notify.Service
@@ -101,13 +103,13 @@ func New(src Sources) *Service { return &Service{src: src, start: src.Clock.Now(
 
 // Query says who asks, and for what.
 type Query struct {
-	Who     agent.Principal
+	Who     access.Principal
 	InRooms *room.Actor // who that is in rooms; nil without a right to them
 	Project string      // slug: only what concerns this project
 }
 
 func (q Query) reads(resource string, project *uuid.UUID) bool {
-	return agent.Authorize(q.Who, resource, false, agent.Viewer, project) == nil
+	return access.Authorize(q.Who, resource, false, access.Viewer, project) == nil
 }
 
 // List is what needs a person: the gravest level first, and within a level what began last.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/held"
 )
 
@@ -27,14 +27,14 @@ func (s *Service) ofHeld(ctx context.Context, q Query, l *List) error {
 	if err != nil || len(items) == 0 {
 		return err
 	}
-	projects, err := s.src.Directory.ListProjects(ctx, true)
+	projects, err := s.src.Access.ListProjects(ctx, true)
 	if err != nil {
 		return err
 	}
 	items = slices.DeleteFunc(items, func(it held.Item) bool {
 		var id *uuid.UUID
 		slug := ""
-		if i := slices.IndexFunc(projects, func(p agent.Project) bool { return p.No == it.ProjectNo }); i >= 0 {
+		if i := slices.IndexFunc(projects, func(p access.Project) bool { return p.No == it.ProjectNo }); i >= 0 {
 			id, slug = &projects[i].ID, projects[i].Slug
 		}
 		return q.Project != "" && q.Project != slug || !q.reads(HeldResource(it), id) && !q.reads("home", nil)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/rule"
@@ -26,13 +27,13 @@ const (
 type survey struct {
 	*Service
 	tx      store.Reader
-	project agent.Project
+	project access.Project
 	query   Query
 	list    *List
 }
 
 func (s *Service) ofProjects(ctx context.Context, q Query, l *List) error {
-	projects, err := s.src.Directory.ListProjects(ctx, false)
+	projects, err := s.src.Access.ListProjects(ctx, false)
 	if err != nil {
 		return err
 	}

@@ -3,13 +3,13 @@ package notify
 import (
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/store"
 )
 
 // Said is what an automation rule has to say.
 type Said struct {
-	Project       agent.Project // number, id, slug and whether it is active
+	Project       access.Project // number, id, slug and whether it is active
 	RuleID        uuid.UUID
 	RuleName      string
 	Title, Detail string

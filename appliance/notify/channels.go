@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -32,9 +32,9 @@ type NewChannel struct {
 // ChannelPatch changes some fields of a channel. Settings are replaced as a whole: what is stored is not shown, so it
 // cannot be changed in parts.
 type ChannelPatch struct {
-	Name      agent.Change[string]
-	IsEnabled agent.Change[bool]
-	Settings  agent.Change[Settings]
+	Name      access.Change[string]
+	IsEnabled access.Change[bool]
+	Settings  access.Change[Settings]
 }
 
 // Made is a channel that was created or changed, with what is told this once.
@@ -72,7 +72,7 @@ func (s *Service) settle(m *Made, settings Settings) error {
 }
 
 // CreateChannel makes a channel. Invalid for a bad field, Conflict for a taken name or too many channels.
-func (s *Service) CreateChannel(ctx context.Context, who agent.Principal, projectNo int64, n NewChannel) (Made, error) {
+func (s *Service) CreateChannel(ctx context.Context, who access.Principal, projectNo int64, n NewChannel) (Made, error) {
 	if err := checkName(n.Name); err != nil {
 		return Made{}, err
 	}
@@ -103,7 +103,7 @@ func (s *Service) CreateChannel(ctx context.Context, who agent.Principal, projec
 }
 
 // UpdateChannel changes a channel. Turning it off gives up what waits for it. Errors as of CreateChannel, and NotFound.
-func (s *Service) UpdateChannel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, p ChannelPatch) (Made, error) {
+func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, p ChannelPatch) (Made, error) {
 	before, err := s.Channel(ctx, projectNo, id)
 	if err != nil {
 		return Made{}, err
@@ -165,7 +165,7 @@ func (s *Service) UpdateChannel(ctx context.Context, who agent.Principal, projec
 }
 
 // DeleteChannel removes a channel with its messages; rules that had only this one stay and tell nobody.
-func (s *Service) DeleteChannel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) error {
+func (s *Service) DeleteChannel(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) error {
 	return s.st.Update(ctx, "delete notification channel", func(tx *store.Tx) error {
 		c, err := selectChannel(tx, projectNo, id)
 		if err != nil {

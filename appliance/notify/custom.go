@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -36,7 +36,7 @@ func checkCustom(subject, text string) (string, error) {
 
 // Send puts a message in the caller's own words into the outbox of a channel. Invalid for a bad field; Conflict when the
 // channel is off or full, or the project is archived.
-func (s *Service) Send(ctx context.Context, who agent.Principal, p agent.Project, channel uuid.UUID, subject, text string) (n Notification, err error) {
+func (s *Service) Send(ctx context.Context, who access.Principal, p access.Project, channel uuid.UUID, subject, text string) (n Notification, err error) {
 	title, err := checkCustom(subject, text)
 	if err != nil {
 		return n, err
@@ -62,7 +62,7 @@ func (s *Service) Send(ctx context.Context, who agent.Principal, p agent.Project
 }
 
 // queue stores a message that no notification rule has composed.
-func (s *Service) queue(tx *store.Tx, p *agent.Project, channel, id uuid.UUID, b *body) (n Notification, err error) {
+func (s *Service) queue(tx *store.Tx, p *access.Project, channel, id uuid.UUID, b *body) (n Notification, err error) {
 	c, err := channelWithRoom(tx, p, channel)
 	if err != nil {
 		return n, err
@@ -78,7 +78,7 @@ func (s *Service) queue(tx *store.Tx, p *agent.Project, channel, id uuid.UUID, b
 }
 
 // channelWithRoom finds a channel that would send one more message.
-func channelWithRoom(tx *store.Tx, p *agent.Project, id uuid.UUID) (Channel, error) {
+func channelWithRoom(tx *store.Tx, p *access.Project, id uuid.UUID) (Channel, error) {
 	c, err := selectChannel(tx, p.No, id)
 	switch {
 	case err != nil:

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/notify"
 )
 
@@ -43,18 +43,18 @@ func TestRuleThatChanges(t *testing.T) {
 		_, err := g.s.UpdateRule(ctx, root, g.project.No, r.ID, p)
 		g.must(err)
 	}
-	change(notify.RulePatch{Trigger: agent.SetTo(notify.AgentOffline)})
+	change(notify.RulePatch{Trigger: access.SetTo(notify.AgentOffline)})
 	g.fails("second")
 	g.run(g.s.Run)
 	if m := g.out.await(1)[0]; m.Subject != "[one] task second failed: ValueError: no" {
 		t.Errorf("a rule about agents told %q", m.Subject)
 	}
-	change(notify.RulePatch{Trigger: agent.SetTo(notify.TaskFailed)})
+	change(notify.RulePatch{Trigger: access.SetTo(notify.TaskFailed)})
 	g.fails("third")
 	g.out.await(2)
 	g.settled(notify.Delivered, 2)
 	g.fails("third")
-	change(notify.RulePatch{Group: agent.SetTo(10 * time.Second)})
+	change(notify.RulePatch{Group: access.SetTo(10 * time.Second)})
 	g.clock.BlockUntil(1)
 	g.clock.Advance(time.Minute)
 	if m := g.out.await(3)[2]; m.Subject != "[one] 1 more of: task third failed: ValueError: no" {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
 )
@@ -198,14 +198,14 @@ func TestRulesFollowCommits(t *testing.T) {
 	ops := g.channel("ops")
 	r := g.rule("r", notify.TaskFailed, "a*", time.Minute, ops)
 	g.fails("b")
-	pattern := notify.RulePatch{Pattern: agent.SetTo("b?")}
+	pattern := notify.RulePatch{Pattern: access.SetTo("b?")}
 	_, err := g.s.UpdateRule(ctx, root, g.project.No, r.ID, pattern)
 	g.must(err)
 	g.fails("b", "b1")
-	_, err = g.s.UpdateRule(ctx, root, g.project.No, r.ID, notify.RulePatch{IsEnabled: agent.SetTo(false)})
+	_, err = g.s.UpdateRule(ctx, root, g.project.No, r.ID, notify.RulePatch{IsEnabled: access.SetTo(false)})
 	g.must(err)
 	g.fails("b1") // no group is left to count in
-	_, err = g.s.UpdateRule(ctx, root, g.project.No, r.ID, notify.RulePatch{IsEnabled: agent.SetTo(true)})
+	_, err = g.s.UpdateRule(ctx, root, g.project.No, r.ID, notify.RulePatch{IsEnabled: access.SetTo(true)})
 	g.must(err)
 	g.fails("b2")
 	g.must(g.s.DeleteRule(ctx, root, g.project.No, r.ID))
@@ -226,7 +226,7 @@ func TestChannelTurnedOff(t *testing.T) {
 	g.run(g.s.Run)
 	g.fails("a")
 	g.awaitAttempts(1)
-	_, err := g.s.UpdateChannel(ctx, root, g.project.No, ops.ID, notify.ChannelPatch{IsEnabled: agent.SetTo(false)})
+	_, err := g.s.UpdateChannel(ctx, root, g.project.No, ops.ID, notify.ChannelPatch{IsEnabled: access.SetTo(false)})
 	g.must(err)
 	if n := g.settled(notify.Dead, 1)[0]; *n.LastError != "the channel was turned off" {
 		t.Errorf("%+v", n)
@@ -251,7 +251,7 @@ func TestSealed(t *testing.T) {
 		}
 	}
 	old := g.master.Current
-	g.master = agent.SecretSet{Current: secret.NewBytes([]byte(strings.Repeat("n", 32))), Previous: []secret.Bytes{old}}
+	g.master = access.SecretSet{Current: secret.NewBytes([]byte(strings.Repeat("n", 32))), Previous: []secret.Bytes{old}}
 	if resealed, unreadable := g.serve(); resealed != 1 || unreadable != 0 {
 		t.Errorf("sealed again %d, unreadable %d", resealed, unreadable)
 	}

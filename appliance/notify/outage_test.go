@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/notify"
 )
 
@@ -145,7 +145,7 @@ func TestSettledChannel(t *testing.T) {
 	g.awaitTried(notify.OutcomeFailed)
 	g.sleepsFor(10 * time.Second)
 	g.out.answer(url("ops"), nil)
-	_, err := g.s.UpdateChannel(ctx, root, g.project.No, ops.ID, notify.ChannelPatch{Settings: agent.SetTo(webhookTo("ops"))})
+	_, err := g.s.UpdateChannel(ctx, root, g.project.No, ops.ID, notify.ChannelPatch{Settings: access.SetTo(webhookTo("ops"))})
 	g.must(err)
 	g.settled(notify.Delivered, 3)
 }
@@ -161,7 +161,7 @@ func TestTurnedOffWhileItArrives(t *testing.T) {
 	g.run(g.s.Run)
 	g.fails("a", "b")
 	g.out.awaitCalls(1)
-	_, err := g.s.UpdateChannel(ctx, root, g.project.No, ops.ID, notify.ChannelPatch{IsEnabled: agent.SetTo(false)})
+	_, err := g.s.UpdateChannel(ctx, root, g.project.No, ops.ID, notify.ChannelPatch{IsEnabled: access.SetTo(false)})
 	g.must(err)
 	g.settled(notify.Dead, 2)
 	close(release)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/sliced"
@@ -39,7 +40,7 @@ func notFound(err error) error {
 
 // Retry has a dead message sent again, under its id and with all its time, and ends the pause of its channel. Conflict when
 // it is not dead.
-func (s *Service) Retry(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (n Notification, err error) {
+func (s *Service) Retry(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (n Notification, err error) {
 	err = s.st.Update(ctx, "retry notification", func(tx *store.Tx) error {
 		var err error
 		if n, err = notificationByID(tx, projectNo, id); err != nil {
@@ -74,7 +75,7 @@ func (s *Service) Retry(ctx context.Context, who agent.Principal, projectNo int6
 // SendTest sends a real message through a channel, at once and one time, whether the channel is turned on or not. The
 // message and what became of it are kept in the outbox. That the receiver refuses is no error of SendTest: State and
 // LastError tell.
-func (s *Service) SendTest(ctx context.Context, who agent.Principal, p agent.Project, channel uuid.UUID) (Notification, error) {
+func (s *Service) SendTest(ctx context.Context, who access.Principal, p access.Project, channel uuid.UUID) (Notification, error) {
 	c, err := s.Channel(ctx, p.No, channel)
 	if err != nil {
 		return Notification{}, err

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/notify"
 )
 
@@ -16,7 +16,7 @@ func TestArchivedProjectIsSilent(t *testing.T) {
 	ops := g.channel("ops")
 	g.rule("failures", notify.TaskFailed, "", time.Hour, ops)
 	g.rule("trouble", notify.SystemTrouble, "", time.Hour, ops)
-	_, err := g.dir.CreateProject(ctx, root, agent.NewProject{Slug: "two", Name: "Two"})
+	_, err := g.access.CreateProject(ctx, root, access.NewProject{Slug: "two", Name: "Two"})
 	g.must(err)
 	g.out.answer(url("ops"), &notify.SendError{Msg: "no"})
 	g.run(g.s.Run)
@@ -24,7 +24,7 @@ func TestArchivedProjectIsSilent(t *testing.T) {
 	g.awaitTried(notify.OutcomeFailed)
 	g.sleepsFor(10 * time.Second)
 	g.fails("a") // within the silence
-	g.must(g.dir.ArchiveProject(ctx, root, "one"))
+	g.must(g.access.ArchiveProject(ctx, root, "one"))
 	if n := g.settled(notify.Dead, 1)[0]; *n.LastError != "the project was archived" {
 		t.Errorf("%+v", n)
 	}
@@ -39,9 +39,9 @@ func TestArchivedProjectIsSilent(t *testing.T) {
 	if told := direct(); len(told) != 0 {
 		t.Errorf("an archived project was told %q", told[0].Subject)
 	}
-	_, err = g.dir.ActivateProject(ctx, root, "one")
+	_, err = g.access.ActivateProject(ctx, root, "one")
 	g.must(err)
-	_, err = g.dir.UpdateProject(ctx, root, "one", agent.ProjectPatch{Slug: agent.SetTo("uno")})
+	_, err = g.access.UpdateProject(ctx, root, "one", access.ProjectPatch{Slug: access.SetTo("uno")})
 	g.must(err)
 	if told := direct(); len(told) != 1 || told[0].Subject != "[uno] Signalbox: the database takes no writes" {
 		t.Errorf("told %v", told)

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/goleak"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var (
 	ctx   = context.Background()
-	root  = agent.LocalPrincipal()
+	root  = access.LocalPrincipal()
 	start = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 )
 
@@ -132,12 +133,13 @@ type rig struct {
 	path    string
 	hub     *wake.Hub
 	log     *audit.Log
-	master  agent.SecretSet
+	master  access.SecretSet
 	out     *receiver
 	tried   noted
 	s       *notify.Service
+	access  *access.Directory
 	dir     *agent.Directory
-	project agent.Project
+	project access.Project
 	grace   time.Duration
 	commits chan struct{} // holds one when a transaction of the service ended
 	views   chan struct{} // holds one when a snapshot of the service ended
@@ -151,10 +153,10 @@ type rig struct {
 func newRig(t testing.TB) *rig {
 	t.Helper()
 	g := &rig{t: t, clock: clock.NewFake(start), path: filepath.Join(t.TempDir(), "signalbox.db"), out: newReceiver(),
-		master: agent.SecretSet{Current: secret.NewBytes(bytes.Repeat([]byte{7}, 32))}, grace: time.Minute, commits: make(chan struct{}, 1),
+		master: access.SecretSet{Current: secret.NewBytes(bytes.Repeat([]byte{7}, 32))}, grace: time.Minute, commits: make(chan struct{}, 1),
 		views: make(chan struct{}, 1), before: &storetest.Failpoint{}, after: &storetest.Failpoint{}, lost: &atomic.Bool{}}
 	g.open()
-	p, err := g.dir.CreateProject(ctx, root, agent.NewProject{Slug: "one", Name: "One"})
+	p, err := g.access.CreateProject(ctx, root, access.NewProject{Slug: "one", Name: "One"})
 	g.must(err)
 	g.project = p
 	return g
@@ -168,10 +170,10 @@ func (g *rig) open() {
 	g.hub = wake.New()
 	g.tried = noted{make(chan string, 1000)}
 	g.log = audit.New(g.master.AuditKeys())
-	g.dir = agent.NewDirectory(g.db, g.master, g.log, g.hub,
-		agent.DirectoryOptions{OfflineTimeout: 30 * time.Second, ProjectChanged: func(tx *store.Tx, p agent.Project) error {
-			return g.s.ProjectChanged(tx, p)
-		}})
+	g.dir = agent.NewDirectory(g.db, g.master, g.log, g.hub, agent.DirectoryOptions{OfflineTimeout: 30 * time.Second})
+	g.access = access.NewDirectory(g.db, g.master, g.log, g.hub, access.Options{ProjectChanged: func(tx *store.Tx, p access.Project) error {
+		return g.s.ProjectChanged(tx, p)
+	}})
 	g.serve()
 }
 

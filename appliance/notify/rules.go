@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/pattern"
 	"signalbox/store"
@@ -30,12 +30,12 @@ const (
 
 // RulePatch changes some fields of a rule.
 type RulePatch struct {
-	Name      agent.Change[string]
-	Trigger   agent.Change[Trigger]
-	Pattern   agent.Change[string]
-	Group     agent.Change[time.Duration]
-	IsEnabled agent.Change[bool]
-	Channels  agent.Change[[]uuid.UUID]
+	Name      access.Change[string]
+	Trigger   access.Change[Trigger]
+	Pattern   access.Change[string]
+	Group     access.Change[time.Duration]
+	IsEnabled access.Change[bool]
+	Channels  access.Change[[]uuid.UUID]
 }
 
 func (p *RulePatch) apply(r *Rule) (fields []string) {
@@ -126,7 +126,7 @@ func checkChannels(tx *store.Tx, r *Rule) error {
 
 // CreateRule makes a rule of the fields that r has; a zero Group is five minutes. Invalid for a bad field, Conflict for a
 // taken name or too many rules.
-func (s *Service) CreateRule(ctx context.Context, who agent.Principal, projectNo int64, r Rule) (Rule, error) {
+func (s *Service) CreateRule(ctx context.Context, who access.Principal, projectNo int64, r Rule) (Rule, error) {
 	r.ProjectNo, r.Channels = projectNo, slices.Clone(r.Channels)
 	if r.Group == 0 {
 		r.Group = DefaultGroup
@@ -166,7 +166,7 @@ func (s *Service) CreateRule(ctx context.Context, who agent.Principal, projectNo
 }
 
 // UpdateRule changes a rule. Errors as of CreateRule, and NotFound.
-func (s *Service) UpdateRule(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, p RulePatch) (r Rule, err error) {
+func (s *Service) UpdateRule(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, p RulePatch) (r Rule, err error) {
 	err = s.st.Update(ctx, "change notification rule", func(tx *store.Tx) error {
 		if r, err = selectRule(tx, projectNo, id); err != nil {
 			return unknown(err, "rule")
@@ -203,7 +203,7 @@ func (s *Service) UpdateRule(ctx context.Context, who agent.Principal, projectNo
 }
 
 // DeleteRule removes a rule with what it has collected and not told yet. Its messages stay.
-func (s *Service) DeleteRule(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) error {
+func (s *Service) DeleteRule(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) error {
 	return s.st.Update(ctx, "delete notification rule", func(tx *store.Tx) error {
 		r, err := selectRule(tx, projectNo, id)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -161,7 +161,7 @@ func (s *Service) reindex(tx *store.Tx) error {
 
 // ProjectChanged follows a project that was renamed, archived or activated, inside the transaction that does it. What an
 // archived one has collected is forgotten and what waits is given up; nothing is told of it from then on.
-func (s *Service) ProjectChanged(tx *store.Tx, p agent.Project) error {
+func (s *Service) ProjectChanged(tx *store.Tx, p access.Project) error {
 	if !p.IsActive {
 		if err := silenceProject(tx, p.No, "the project was archived"); err != nil {
 			return err
@@ -171,7 +171,7 @@ func (s *Service) ProjectChanged(tx *store.Tx, p agent.Project) error {
 }
 
 // record appends an audit row of what a principal did.
-func (s *Service) record(tx *store.Tx, who agent.Principal, action string, projectNo int64, targetType string, target uuid.UUID,
+func (s *Service) record(tx *store.Tx, who access.Principal, action string, projectNo int64, targetType string, target uuid.UUID,
 	metadata map[string]any) error {
 	meta, err := json.Marshal(metadata)
 	if err != nil {

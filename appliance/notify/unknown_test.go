@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
 	"signalbox/store"
@@ -67,7 +67,7 @@ func TestRulesAfterUnknownOutcomes(t *testing.T) {
 			ops := g.channel("ops")
 			r := g.rule("r", notify.TaskFailed, "old-*", time.Hour, ops)
 			g.unknown(tt.applied)
-			_, err := g.s.UpdateRule(ctx, root, g.project.No, r.ID, notify.RulePatch{Pattern: agent.SetTo("new-*")})
+			_, err := g.s.UpdateRule(ctx, root, g.project.No, r.ID, notify.RulePatch{Pattern: access.SetTo("new-*")})
 			wantUnknown(t, err)
 			g.unknown(tt.applied)
 			_, err = g.s.CreateRule(ctx, root, g.project.No, notify.Rule{Name: "s", Trigger: notify.TaskFailed, Pattern: "other-*",

@@ -14,7 +14,6 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentwire"
 )
@@ -34,8 +33,6 @@ type Directory interface {
 	TouchLongPoll(ctx context.Context, p agent.Peer) error
 	// StoreRuntimeFeatures keeps what a probe reported.
 	StoreRuntimeFeatures(ctx context.Context, p agent.Peer, features []string) error
-	// RecordRefusal writes the audit row of a refused peer.
-	RecordRefusal(ctx context.Context, e audit.Entry) error
 }
 
 // Router takes authentic frames and returns one outcome for each, when what it says is durable.

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
@@ -164,7 +165,7 @@ func (o *oneAgent) serve(t *testing.T) agentclient.Config {
 	}
 	gate := &Gate{Bucket: transport.NewRateBucket("agent-connect", 0, time.Minute, clock.System()),
 		Allow:    transport.NewAllowlist("agent", transport.NewNetworks(nil), nil),
-		Refusals: transport.NewRefusalWindow(clock.System(), time.Minute), Directory: o}
+		Refusals: transport.NewRefusalWindow(clock.System(), time.Minute), Directory: o, Audit: o.RecordRefusal}
 	key := secret.NewBytes(make([]byte, 32))
 	services := Services{Directory: o, Router: o, Commands: o, BulkRetries: o, Hub: wake.New(), Clock: clock.System(), Metrics: metrics}
 	secretOf := func(uuid.UUID) secret.Bytes { return key }
@@ -190,7 +191,7 @@ func (o *oneAgent) serve(t *testing.T) agentclient.Config {
 }
 
 func newOneAgent(online func(nth int) time.Time) *oneAgent {
-	project := agent.Project{No: 1, ID: uuid.New(), Slug: "p"}
+	project := access.Project{No: 1, ID: uuid.New(), Slug: "p"}
 	return &oneAgent{identity: agent.Identity{Project: project, Agent: agent.Agent{No: 1, ID: uuid.New()}}, online: online,
 		offline: make(chan time.Time, 8)}
 }

@@ -38,6 +38,7 @@ type Gate struct {
 	Refusals  *transport.RefusalWindow
 	Refused   *refusal.Book // tells the operator why
 	Directory Directory
+	Audit     func(context.Context, audit.Entry) error // writes the audit row of a refusal
 	Log       zerolog.Logger
 }
 
@@ -132,7 +133,7 @@ func (g *Gate) record(ctx context.Context, key string, e audit.Entry) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	if err := g.Directory.RecordRefusal(ctx, e); err != nil {
+	if err := g.Audit(ctx, e); err != nil {
 		g.Refusals.Release(claim)
 		g.Log.Warn().Err(err).Str("action", e.Action).Msg("audit row of a refusal not written")
 	}

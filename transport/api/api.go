@@ -9,11 +9,11 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/right"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
@@ -90,9 +90,9 @@ func (a *API) Routes(mux transport.Router) {
 type call struct {
 	*http.Request
 	route   route
-	who     agent.Principal
-	project agent.Project // of routes inside a project
-	right   *right.Right  // of routes that are held
+	who     access.Principal
+	project access.Project // of routes inside a project
+	right   *right.Right   // of routes that are held
 }
 
 // handler serves one route.

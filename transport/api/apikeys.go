@@ -3,12 +3,12 @@ package api
 import (
 	"net/http"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
-func showKey(k *agent.APIKey) shape.APIKey {
+func showKey(k *access.APIKey) shape.APIKey {
 	out := shape.APIKey{ID: k.ID.String(), Name: k.Name, Prefix: k.Prefix, Role: string(k.Role), Scopes: texts(k.Scopes), CreatedBy: k.CreatedBy,
 		CreatedAt: shape.Time(k.CreatedAt), ExpiresAt: maybe(k.ExpiresAt), LastUsedAt: maybe(k.LastUsedAt), RevokedAt: maybe(k.RevokedAt)}
 	if k.ProjectID != nil {
@@ -19,9 +19,9 @@ func showKey(k *agent.APIKey) shape.APIKey {
 }
 
 func (a *API) listKeys(w http.ResponseWriter, c *call) error {
-	q, list := c.query(), a.Directory.ListAPIKeys
+	q, list := c.query(), a.Access.ListAPIKeys
 	if q.flag("revoked", false) {
-		list = a.Directory.ListRevokedAPIKeys
+		list = a.Access.ListRevokedAPIKeys
 	}
 	if err := q.err(); err != nil {
 		return err
@@ -34,11 +34,11 @@ func (a *API) listKeys(w http.ResponseWriter, c *call) error {
 	for i := range keys {
 		ids = append(ids, keys[i].CreatedBy, keys[i].PersonID.String())
 	}
-	names, err := a.Directory.Names(c.Context(), ids...)
+	names, err := a.Access.Names(c.Context(), ids...)
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, each(keys, func(k *agent.APIKey) shape.APIKey {
+	return reply(w, c, http.StatusOK, each(keys, func(k *access.APIKey) shape.APIKey {
 		out := showKey(k)
 		out.CreatedByName, out.Person = names[k.CreatedBy], showNamed(k.PersonID, optional.Value(names[k.PersonID.String()]))
 		return out
@@ -55,7 +55,7 @@ func (a *API) createKey(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	n := agent.NewAPIKey{Name: b.required("name"), Role: agent.Role(optional.Value(b.text("role"))),
+	n := access.NewAPIKey{Name: b.required("name"), Role: access.Role(optional.Value(b.text("role"))),
 		Scopes: b.texts("scopes", maxScopes), ProjectID: b.id("project_id"), ExpiresInDays: b.int("expires_in_days")}
 	if !b.has("role") { // as agents H.7 has it: the key acts as its maker, held to its scopes
 		n.Role = c.who.In(n.ProjectID).Role
@@ -66,7 +66,7 @@ func (a *API) createKey(w http.ResponseWriter, c *call) error {
 	if err := b.err(); err != nil {
 		return err
 	}
-	k, text, err := a.Directory.CreateAPIKey(c.Context(), c.who, n)
+	k, text, err := a.Access.CreateAPIKey(c.Context(), c.who, n)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (a *API) createKey(w http.ResponseWriter, c *call) error {
 }
 
 func (a *API) listScopes(w http.ResponseWriter, c *call) error {
-	return reply(w, c, http.StatusOK, agent.AllScopes())
+	return reply(w, c, http.StatusOK, access.AllScopes())
 }
 
 func (a *API) revokeKey(w http.ResponseWriter, c *call) error {
@@ -83,9 +83,9 @@ func (a *API) revokeKey(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	q := c.query()
-	revoke := a.Directory.RevokeAPIKey
+	revoke := a.Access.RevokeAPIKey
 	if q.flag("hand_over", false) {
-		revoke = a.Directory.RevokeAPIKeyAndHandOver
+		revoke = a.Access.RevokeAPIKeyAndHandOver
 	}
 	if err := q.err(); err != nil {
 		return err

@@ -59,7 +59,7 @@ func (a *API) replyJob(w http.ResponseWriter, c *call, status int, s *Archive, i
 		return err
 	}
 	out := showDetail(&d)
-	names, err := a.Directory.Names(c.Context(), out.CreatedBy)
+	names, err := a.Access.Names(c.Context(), out.CreatedBy)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (a *API) policyOfJob(c *call, s *Archive, id string) (*shape.JobPolicy, err
 	if err != nil {
 		return nil, err
 	}
-	names, err := a.Directory.Names(c.Context(), p.CreatedBy)
+	names, err := a.Access.Names(c.Context(), p.CreatedBy)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/transport/api/shape"
@@ -100,7 +100,7 @@ func matchJobs(ctx context.Context, s *Archive, m *matcher) error {
 
 // matchDaemonCommands looks at the ids of commands to daemons, of whatever age.
 func matchDaemonCommands(ctx context.Context, s *Archive, m *matcher) error {
-	low, high, ok := agent.IDRange(m.text)
+	low, high, ok := access.IDRange(m.text)
 	if !ok {
 		return nil
 	}

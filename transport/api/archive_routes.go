@@ -1,6 +1,8 @@
 package api
 
-import "signalbox/appliance/agent"
+import (
+	"signalbox/appliance/access"
+)
 
 // archiveResource is the resource of the scopes of the archive plane.
 const archiveResource = "archive"
@@ -15,14 +17,14 @@ const (
 func archiveRead(group string) func(path string, handle handler, d doc) route {
 	return func(path string, handle handler, d doc) route {
 		d.group = group
-		return route{method: "GET", path: path, where: everywhere, resource: archiveResource, role: agent.Viewer, handle: handle, doc: d}
+		return route{method: "GET", path: path, where: everywhere, resource: archiveResource, role: access.Viewer, handle: handle, doc: d}
 	}
 }
 
 func archiveWrite(group string) func(method, path string, handle handler, d doc) route {
 	return func(method, path string, handle handler, d doc) route {
 		d.group = group
-		return route{method: method, path: path, where: everywhere, resource: archiveResource, write: true, role: agent.Operator, handle: handle, doc: d}
+		return route{method: method, path: path, where: everywhere, resource: archiveResource, write: true, role: access.Operator, handle: handle, doc: d}
 	}
 }
 
@@ -31,9 +33,9 @@ const archivePage = "`cursor`, `limit` clamped to the largest page"
 func daemonRoutes() []route {
 	read, write := archiveRead(groupDaemons), archiveWrite(groupDaemons)
 	forget := write("DELETE", "/daemons/{id}", (*API).forgetDaemon, doc{answer: "204; 409 while it is online, or an active job or a route names it. When it registers again it is known again"})
-	forget.role = agent.Admin
+	forget.role = access.Admin
 	token := write("POST", "/daemon-token", (*API).showDaemonToken, doc{answer: "200 `{token}`, which all daemons show to control; audited"})
-	token.role = agent.Admin
+	token.role = access.Admin
 	return []route{
 		read("/archive/resolve", (*API).resolveArchive, doc{query: "`kind` daemon, route, job, command (to a daemon) or resource; `text`: a whole name or id, or at least 4 hex digits of the beginning " +
 			"of an id; of a resource also a part of its name in any case, or of its infohash. `daemon` id: whose resource",

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/attention"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
@@ -33,7 +33,7 @@ func (a *API) listAttention(w http.ResponseWriter, c *call) error {
 func (a *API) concerns(c *call, project string) (shape.Attention, error) {
 	q := attention.Query{Who: c.who, Project: project}
 	switch {
-	case mayInRooms(c.who, false, agent.Viewer) != nil:
+	case mayInRooms(c.who, false, access.Viewer) != nil:
 	case c.who.Personal():
 		_, by, err := a.actor(c)
 		if err != nil {

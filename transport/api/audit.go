@@ -49,7 +49,7 @@ func (a *API) listAudit(w http.ResponseWriter, c *call) error {
 			}
 			records, err := a.Audit.List(c.Context(), f, before, p.Limit)
 			if err == nil {
-				names, err = a.Directory.Names(c.Context(), each(records, func(r *audit.Record) string { return optional.Value(r.UserID) })...)
+				names, err = a.Access.Names(c.Context(), each(records, func(r *audit.Record) string { return optional.Value(r.UserID) })...)
 			}
 			return records, err
 		},

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/kit/optional"
@@ -18,11 +19,11 @@ func automationRoutes() []route {
 	const base = "/projects/{slug}/rules"
 	read := func(method, path string, h handler, d doc) route {
 		d.group = groupAutomation
-		return route{method: method, path: path, resource: "rules", role: agent.Viewer, handle: h, doc: d}
+		return route{method: method, path: path, resource: "rules", role: access.Viewer, handle: h, doc: d}
 	}
 	write := func(method, path string, h handler, d doc) route {
 		rt := read(method, path, h, d)
-		rt.write, rt.role = true, agent.Operator
+		rt.write, rt.role = true, access.Operator
 		return rt
 	}
 	return []route{

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"path/filepath"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/backup"
 	"signalbox/transport/api/shape"
 )
@@ -14,12 +14,12 @@ import (
 // backupRoutes send no file. Only the one that takes a path is kept to the admin socket, like POST /backup.
 func backupRoutes() []route {
 	return []route{
-		{method: "GET", path: "/backups", where: everywhere, resource: "home", role: agent.Admin, handle: (*API).listBackups,
+		{method: "GET", path: "/backups", where: everywhere, resource: "home", role: access.Admin, handle: (*API).listBackups,
 			doc: doc{group: groupSystem, answer: "200 `{directory, items: [{name, path, size_bytes, created_at, scheduled}]}`, newest first"}},
-		{method: "POST", path: "/backups", where: everywhere, resource: "home", write: true, role: agent.Admin, handle: (*API).addBackup,
+		{method: "POST", path: "/backups", where: everywhere, resource: "home", write: true, role: access.Admin, handle: (*API).addBackup,
 			doc: doc{group: groupSystem, answer: "201 `{path, size_bytes, seconds}`, a checked copy with its attachments in `backup.dir`; " +
 				"409 when it would leave too little of the disk; 503 when it failed (nothing is left of it) or other upkeep is at work"}},
-		{method: "POST", path: "/backups/verify", where: everywhere, resource: "home", write: true, role: agent.Admin, local: true,
+		{method: "POST", path: "/backups/verify", where: everywhere, resource: "home", write: true, role: access.Admin, local: true,
 			handle: (*API).verifyBackup,
 			doc: doc{group: groupSystem, body: "optional `path`, absolute: a backup, or a directory to take the newest from (`backup.dir`)",
 				answer: "200 `{ok, problem, path, size_bytes, schema_version, agents, room_agents, rooms, audit_rows, attachments, " +

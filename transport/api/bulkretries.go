@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
@@ -17,7 +18,7 @@ import (
 func bulkRetryRoutes() []route {
 	const base = "/projects/{slug}/bulk-retry-requests"
 	return []route{
-		{method: "POST", path: base, resource: "commands", write: true, role: agent.Operator, handle: (*API).startBulkRetry,
+		{method: "POST", path: base, resource: "commands", write: true, role: access.Operator, handle: (*API).startBulkRetry,
 			doc: doc{group: groupCommands, body: "`filter` of `task_ids`, `engine`, `state` or `status` (default failure), `queue`, `name`, `worker`, " +
 				"`priority`, `search`, `failure` (id of a group), `updated_before`, `since`, " +
 				"`until` (default: the moment of the request); other keys are dropped and audited. Tasks whose retry by another bulk retry is under " +
@@ -27,22 +28,22 @@ func bulkRetryRoutes() []route {
 				answer: "202 BulkRetry; for a dry run 200 `{dry_run, count, more, must_confirm, engine, rejected_keys, left_out, unconfirmed, until, waiting_for, " +
 					"tasks}`, with the first 20 tasks, and nothing is written; 400 for a filter that matches nothing or names tasks that cannot be retried; 409 with " +
 					"`count` when it must be confirmed, or when another request took tasks meanwhile"}},
-		{method: "GET", path: base, resource: "commands", role: agent.Viewer, handle: (*API).listBulkRetries,
+		{method: "GET", path: base, resource: "commands", role: access.Viewer, handle: (*API).listBulkRetries,
 			doc: doc{group: groupCommands, query: "`open=true`, " + pageQuery, answer: "200 list of BulkRetry, newest first"}},
-		{method: "GET", path: base + "/{id}", resource: "commands", role: agent.Viewer, handle: (*API).getBulkRetry,
+		{method: "GET", path: base + "/{id}", resource: "commands", role: access.Viewer, handle: (*API).getBulkRetry,
 			doc: doc{group: groupCommands, answer: "200 BulkRetry: `{id, project_id, status, engine, agent_id, filter, total, waiting, in_flight, " +
 				"completed, failed, timeout, refused, cancelled, waiting_for, error, issued_by, created_at, ended_at, timeout_at, paused_at}`; " +
 				"`id` is that of its command"}},
-		{method: "GET", path: base + "/{id}/tasks", resource: "commands", role: agent.Viewer, handle: (*API).bulkRetryTasks,
+		{method: "GET", path: base + "/{id}/tasks", resource: "commands", role: access.Viewer, handle: (*API).bulkRetryTasks,
 			doc: doc{group: groupCommands, query: "`status`, " + pageQuery, answer: "200 list of `{position, task_id, task_name, status, " +
 				"command_id, agent_id, error, issued_at, ended_at, new_task_id, new_task_state}`, by position"}},
-		{method: "POST", path: base + "/{id}/cancel", resource: "commands", write: true, role: agent.Operator, handle: (*API).cancelBulkRetry,
+		{method: "POST", path: base + "/{id}/cancel", resource: "commands", write: true, role: access.Operator, handle: (*API).cancelBulkRetry,
 			doc: doc{group: groupCommands, answer: "200 BulkRetry: what no agent has taken is cancelled; 409 when it has ended"}},
-		{method: "POST", path: base + "/{id}/pause", resource: "commands", write: true, role: agent.Operator, handle: pauseBulkRetry(true),
+		{method: "POST", path: base + "/{id}/pause", resource: "commands", write: true, role: access.Operator, handle: pauseBulkRetry(true),
 			doc: doc{group: groupCommands, answer: "200 BulkRetry: no further task is handed over, and `timeout_at` does not count; 409 when it has ended"}},
-		{method: "POST", path: base + "/{id}/resume", resource: "commands", write: true, role: agent.Operator, handle: pauseBulkRetry(false),
+		{method: "POST", path: base + "/{id}/resume", resource: "commands", write: true, role: access.Operator, handle: pauseBulkRetry(false),
 			doc: doc{group: groupCommands, answer: "200 BulkRetry; 409 when it has ended"}},
-		{method: "GET", path: "/projects/{slug}/dead-letters", resource: "tasks", role: agent.Viewer, handle: (*API).listDeadLetters,
+		{method: "GET", path: "/projects/{slug}/dead-letters", resource: "tasks", role: access.Viewer, handle: (*API).listDeadLetters,
 			doc: doc{group: groupRecords, query: "`engine` (required), `queue`, `limit` 1..200 (100), `cursor`",
 				answer: "200 `{entries: [{task_id, task_name, queue, failed_at, error_excerpt, attempts}], next_cursor, total, engine}`, as an " +
 					"agent answers now; 409 with `candidates` when none can, 504 without an answer in 15 s, 502 when it failed"}},

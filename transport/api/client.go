@@ -11,13 +11,13 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport"
 )
 
 // Proof asks the database who a caller is now. It stands in for the bearer key, and for the API's allowlist.
-type Proof func(context.Context) (agent.Principal, error)
+type Proof func(context.Context) (access.Principal, error)
 
 // Client calls the routes from inside the process, with the same checks of rights and input and the same audit rows as over
 // HTTP. Call holds answers in memory, so it is not for streams or exports. Safe for concurrent use.
@@ -95,7 +95,7 @@ var errNoRoute = fault.New(fault.NotFound, "no such path")
 
 // Admits reports whether the table lets the principal into a route, without reading the database. project is the one that the
 // path names, if any. The handler may still refuse.
-func (c *Client) Admits(who agent.Principal, method, path string, project uuid.UUID) bool {
+func (c *Client) Admits(who access.Principal, method, path string, project uuid.UUID) bool {
 	rt, ok := c.route(method, path)
 	return ok && !rt.local && rt.authorize(who, project) == nil
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 )
 
@@ -78,7 +78,7 @@ func rightOf(rt route) string {
 	if rt.write {
 		verb = "write"
 	}
-	s := fmt.Sprintf("%s, `%s:%s`", rt.role, agent.ScopeResource(rt.resource), verb)
+	s := fmt.Sprintf("%s, `%s:%s`", rt.role, access.ScopeResource(rt.resource), verb)
 	if rt.where == everywhere {
 		s += ", all projects"
 	}

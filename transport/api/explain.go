@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/optional"
@@ -35,7 +35,7 @@ func (a *API) explainTask(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	if c.mayHere("workers", false, agent.Viewer) != nil {
+	if c.mayHere("workers", false, access.Viewer) != nil {
 		e.Candidates = nil
 	}
 	return reply(w, c, http.StatusOK, shape.TaskExplanation{Task: showTask(&e.Task), Summary: e.Summary, Sentences: texts(e.Sentences),

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/kit/optional"
@@ -15,16 +16,16 @@ const groupFailures = "Failures"
 func failureRoutes() []route {
 	const base = "/projects/{slug}/failures"
 	change := func(verb string, to failure.State, answer string) route {
-		return route{method: "POST", path: base + "/{id}/" + verb, resource: "failures", write: true, role: agent.Operator,
+		return route{method: "POST", path: base + "/{id}/" + verb, resource: "failures", write: true, role: access.Operator,
 			handle: setFailureState(to), doc: doc{group: groupFailures, answer: answer}}
 	}
 	return []route{
-		{method: "GET", path: base, resource: "failures", role: agent.Viewer, handle: (*API).listFailures,
+		{method: "GET", path: base, resource: "failures", role: access.Viewer, handle: (*API).listFailures,
 			doc: doc{group: groupFailures, query: "`state` open, resolved or ignored, `engine`, `task_name`, `since` (last seen), " + pageQuery,
 				answer: "200 list of FailureGroup, the last seen first: `id`, `project_id`, `fingerprint`, `catch_all`, `engine`, " +
 					"`task_name`, `exception_class`, `frames`, `state`, `state_by`, `state_at`, `reopened`, `failures`, " +
 					"`first_seen_at`, `last_seen_at`, `sample_task_id`, `sample_exception`"}},
-		{method: "GET", path: base + "/{id}", resource: "failures", role: agent.Viewer, handle: (*API).getFailure,
+		{method: "GET", path: base + "/{id}", resource: "failures", role: access.Viewer, handle: (*API).getFailure,
 			doc: doc{group: groupFailures, query: "`latest` 0..500, default 20",
 				answer: "200 FailureGroup, `sample_traceback` and `latest`, newest first: `{event_id, engine, task_id, occurred_at, " +
 					"task_name, task_state, retry}`, the last three of the task as it is now, or null; `in_common`, of the latest 500 failures: " +

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/rawjson"
@@ -59,8 +60,8 @@ func TestFailures(t *testing.T) {
 			t.Errorf("%s: %d %s", bad, got.status, got.body)
 		}
 	}
-	viewer := g.key(agent.NewAPIKey{Role: agent.Viewer})
-	operator := g.key(agent.NewAPIKey{Role: agent.Operator})
+	viewer := g.key(access.NewAPIKey{Role: access.Viewer})
+	operator := g.key(access.NewAPIKey{Role: access.Operator})
 	for _, c := range []struct{ key, path, want string }{
 		{viewer, "/resolve", `"forbidden"`},
 		{operator, "/resolve", `"state":"resolved","state_by":"key operator"`},

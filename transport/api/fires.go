@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/kit/optional"
@@ -19,19 +20,19 @@ func fireRoutes() []route {
 		"`scheduled_for`, `fired_at`, `acked_at`, `latency_ms`, `finished_at`, `error_code`, `error_message`; `held: true` if it is held " +
 		"after a restore, `sent: true` if it failed after it was sent and so may have run"
 	return []route{
-		{method: "GET", path: base, resource: "schedules", role: agent.Viewer, handle: (*API).listFires,
+		{method: "GET", path: base, resource: "schedules", role: access.Viewer, handle: (*API).listFires,
 			doc: doc{group: groupFires, query: "`status`, `schedule_id`, `since` (fired), " + pageQuery, answer: "200 list of Fire, newest first: " + row}},
-		{method: "GET", path: base + "/{id}", resource: "schedules", role: agent.Viewer, handle: (*API).getFire,
+		{method: "GET", path: base + "/{id}", resource: "schedules", role: access.Viewer, handle: (*API).getFire,
 			doc: doc{group: groupFires, answer: "200 Fire; `{id}` is its `id` or its `fire_id`"}},
-		{method: "GET", path: base + "/{id}/explain", resource: "schedules", role: agent.Viewer, handle: (*API).explainFire,
+		{method: "GET", path: base + "/{id}/explain", resource: "schedules", role: access.Viewer, handle: (*API).explainFire,
 			doc: doc{group: groupFires, answer: "200 `{fire, summary, sentences, waiting_for, candidates, next, expires_at}`; candidates are agents: " +
 				"`{agent_id, name, state, engines, declared, eligible, reason}`"}},
-		{method: "GET", path: "/projects/{slug}/schedules/{id}/fires", resource: "schedules", role: agent.Viewer, handle: (*API).scheduleFires,
+		{method: "GET", path: "/projects/{slug}/schedules/{id}/fires", resource: "schedules", role: access.Viewer, handle: (*API).scheduleFires,
 			doc: doc{group: groupFires, query: "`limit` 1..1000, default 100", answer: "200 array of Fire, newest first"}},
-		{method: "GET", path: "/projects/{slug}/schedules/{id}/explain", resource: "schedules", role: agent.Viewer, handle: (*API).explainSchedule,
+		{method: "GET", path: "/projects/{slug}/schedules/{id}/explain", resource: "schedules", role: access.Viewer, handle: (*API).explainSchedule,
 			doc: doc{group: groupFires, answer: "200 `{schedule_id, name, summary, sentences, buffered, held?, expires_at, next}`: when it fires next, how its last " +
 				"fires ended, what its buffered fires wait for"}},
-		{method: "GET", path: "/projects/{slug}/schedules/runs", resource: "schedules", role: agent.Viewer, handle: (*API).scheduleRuns,
+		{method: "GET", path: "/projects/{slug}/schedules/runs", resource: "schedules", role: access.Viewer, handle: (*API).scheduleRuns,
 			doc: doc{group: groupFires, query: "`limit` 1..500 of each schedule, default 10", answer: "200 array of Fire, newest first, at most 5000"}},
 	}
 }
@@ -40,12 +41,12 @@ func declaredRoutes() []route {
 	const path = "/projects/{slug}/agents/{id}/declared-engines"
 	const answer = "200 `{agent_id, engines, declared_by, declared_at, in_use}`"
 	return []route{
-		{method: "GET", path: path, resource: "agents", role: agent.Viewer, handle: (*API).getDeclared,
+		{method: "GET", path: path, resource: "agents", role: access.Viewer, handle: (*API).getDeclared,
 			doc: doc{group: groupAgents, answer: answer}},
-		{method: "PUT", path: path, resource: "agents", write: true, role: agent.Admin, handle: (*API).putDeclared,
+		{method: "PUT", path: path, resource: "agents", write: true, role: access.Admin, handle: (*API).putDeclared,
 			doc: doc{group: groupAgents, body: "`engines`: 1 to 16 names. They count for fires while the agent reports no inventory, as long-poll " +
 				"agents do not", answer: answer}},
-		{method: "DELETE", path: path, resource: "agents", write: true, role: agent.Admin, handle: (*API).deleteDeclared,
+		{method: "DELETE", path: path, resource: "agents", write: true, role: access.Admin, handle: (*API).deleteDeclared,
 			doc: doc{group: groupAgents, answer: "204 cleared, also when nothing is declared"}},
 	}
 }

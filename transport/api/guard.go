@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/transport"
@@ -35,13 +35,13 @@ func (a *API) admit(rt route, r *http.Request) (*call, error) {
 }
 
 // principal finds who asks: a Client's caller, the machine's administrator on the local socket, or else an API key.
-func (a *API) principal(r *http.Request) (agent.Principal, error) {
+func (a *API) principal(r *http.Request) (access.Principal, error) {
 	ctx := r.Context()
 	if prove, ok := ctx.Value(proofKey{}).(Proof); ok {
 		return prove(ctx)
 	}
 	if transport.IsLocalAdmin(ctx) {
-		who := agent.LocalPrincipal()
+		who := access.LocalPrincipal()
 		who.UserAgent = r.UserAgent()
 		return who, nil
 	}
@@ -49,12 +49,12 @@ func (a *API) principal(r *http.Request) (agent.Principal, error) {
 	if a.opts.Allow != nil {
 		if err := a.opts.Allow.Check(addr); err != nil {
 			a.recordDenied(r)
-			return agent.Principal{}, err
+			return access.Principal{}, err
 		}
 	}
-	who, err := a.Directory.AuthenticateAPIKey(ctx, r.Header.Get("Authorization"))
+	who, err := a.Access.AuthenticateAPIKey(ctx, r.Header.Get("Authorization"))
 	if err != nil {
-		return agent.Principal{}, err
+		return access.Principal{}, err
 	}
 	who.SourceIP, who.UserAgent = transport.AddrKey(addr), r.UserAgent()
 	return who, nil
@@ -65,7 +65,7 @@ func (a *API) recordDenied(r *http.Request) {
 	if a.opts.Refusals == nil {
 		return
 	}
-	if err := a.opts.Allow.RecordDenied(r, a.opts.Refusals, a.Directory.RecordRefusal); err != nil {
+	if err := a.opts.Allow.RecordDenied(r, a.opts.Refusals, a.Access.RecordRefusal); err != nil {
 		a.opts.Log.Warn().Err(err).Msg("audit row of a refused address not written")
 	}
 }
@@ -73,7 +73,7 @@ func (a *API) recordDenied(r *http.Request) {
 // place finds the project a route acts in, and checks the right to act there.
 func (a *API) place(rt route, c *call) error {
 	if rt.where == inProject {
-		p, err := a.Directory.GetProject(c.Context(), c.PathValue("slug"), rt.archived)
+		p, err := a.Access.GetProject(c.Context(), c.PathValue("slug"), rt.archived)
 		if fault.Is(err, fault.NotFound) {
 			return a.noProject(rt, c, err)
 		}
@@ -86,11 +86,11 @@ func (a *API) place(rt route, c *call) error {
 }
 
 // authorize checks what the table asks of a caller. project counts only for a route inside one.
-func (rt route) authorize(who agent.Principal, project uuid.UUID) error {
+func (rt route) authorize(who access.Principal, project uuid.UUID) error {
 	if who.RoomGuest && rt.createsInRooms() {
 		return room.ErrGuest
 	}
-	if who.Kind == agent.KindPerson && rt.personal() {
+	if who.Kind == access.KindPerson && rt.personal() {
 		return nil
 	}
 	var at *uuid.UUID
@@ -98,14 +98,14 @@ func (rt route) authorize(who agent.Principal, project uuid.UUID) error {
 	case anywhere:
 		return nil
 	case own:
-		return agent.AuthorizeSomewhere(who, rt.resource, rt.write, rt.role)
+		return access.AuthorizeSomewhere(who, rt.resource, rt.write, rt.role)
 	case inProject:
 		at = &project
 		if rt.resource == "" { // the handler knows the rest
-			return agent.Reaches(who, at)
+			return access.Reaches(who, at)
 		}
 	}
-	return agent.Authorize(who, rt.resource, rt.write, rt.role, at)
+	return access.Authorize(who, rt.resource, rt.write, rt.role, at)
 }
 
 // personal reports whether every person may use the route, whatever their memberships. Its handler holds them to what is theirs:
@@ -127,24 +127,24 @@ func (a *API) readmit(c *call) error {
 // noProject answers for a project that is archived or not there. Whoever would be refused if it were there gets that same
 // refusal, so that nobody finds out the slugs of others.
 func (a *API) noProject(rt route, c *call, missing error) error {
-	p, err := a.Directory.GetProject(c.Context(), c.PathValue("slug"), true)
+	p, err := a.Access.GetProject(c.Context(), c.PathValue("slug"), true)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
 	}
 	if rt.resource == "" { // resolve, whose right depends on the query
 		c.project = p
-		if c.mayHere("projects", false, agent.Viewer) == nil {
+		if c.mayHere("projects", false, access.Viewer) == nil {
 			return missing
 		}
 		_, _, refused := c.toResolve()
-		return cmp.Or(agent.Reaches(c.who, &p.ID), refused, missing)
+		return cmp.Or(access.Reaches(c.who, &p.ID), refused, missing)
 	}
-	return cmp.Or(agent.Authorize(c.who, rt.resource, rt.write, rt.role, &p.ID), missing)
+	return cmp.Or(access.Authorize(c.who, rt.resource, rt.write, rt.role, &p.ID), missing)
 }
 
 // mayHere checks a right in the project that depends on the request.
-func (c *call) mayHere(resource string, write bool, role agent.Role) error {
-	return agent.Authorize(c.who, resource, write, role, &c.project.ID)
+func (c *call) mayHere(resource string, write bool, role access.Role) error {
+	return access.Authorize(c.who, resource, write, role, &c.project.ID)
 }
 
 // countBulk counts a bulk action of the client's address. The local admin socket has no address and no limit.

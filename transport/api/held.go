@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/right"
 	"signalbox/transport"
 )
 
@@ -26,7 +26,7 @@ func (rt route) held() bool {
 // serveHeld is serve for a route that is held. The admission is the first proof of the right, so holding costs no read.
 func (a *API) serveHeld(rt route, w http.ResponseWriter, r *http.Request) (*call, error) {
 	var c *call
-	held, err := right.Hold(r.Context(), a.Hub, a.opts.Clock, agent.AccessKey{}, func(ctx context.Context) (time.Time, error) {
+	held, err := right.Hold(r.Context(), a.Hub, a.opts.Clock, access.AccessKey{}, func(ctx context.Context) (time.Time, error) {
 		admitted, err := a.admit(rt, r.WithContext(ctx))
 		if c == nil {
 			c = admitted

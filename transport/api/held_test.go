@@ -14,7 +14,7 @@ import (
 )
 
 func (g *rig) adminKeyPath() string {
-	who, err := g.directory.AuthenticateAPIKey(context.Background(), "Bearer "+g.admin)
+	who, err := g.access.AuthenticateAPIKey(context.Background(), "Bearer "+g.admin)
 	g.must(err)
 	return "/api-keys/" + who.ID
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/attention"
 	"signalbox/appliance/audit"
@@ -19,14 +19,14 @@ import (
 
 func heldRoutes() []route {
 	decide := func(path, resource string, at where, run bool, more string) route {
-		return route{method: "POST", path: path, where: at, resource: resource, write: true, role: agent.Operator, archived: at == inProject,
+		return route{method: "POST", path: path, where: at, resource: resource, write: true, role: access.Operator, archived: at == inProject,
 			handle: func(a *API, w http.ResponseWriter, c *call) error { return a.decideHeld(w, c, run) },
 			doc: doc{group: groupSystem, body: "`ids`, at most 1000, or `all: true`" + more,
 				answer: "200 `{decided, refused: [{id, name, reason}]}`; 404, and nothing is decided, if an id is not held there"}}
 	}
 	const needs = ". A scheduled run also needs `schedules:write`, and a command the role of its action"
 	return []route{
-		{method: "GET", path: "/held", where: anywhere, role: agent.Viewer, handle: (*API).listHeld,
+		{method: "GET", path: "/held", where: anywhere, role: access.Viewer, handle: (*API).listHeld,
 			doc: doc{group: groupSystem, query: "`limit`: without it, all", answer: "200 `{items: [{id, kind, project, name, detail, due_at}], total, " +
 				"restored_at, backup_at}`: [work held after a restore](backups.md#held-work), earliest first, as far as the caller may read it"}},
 		decide("/projects/{slug}/held/run", "commands", inProject, true, needs),
@@ -46,7 +46,7 @@ func (a *API) listHeld(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	projects, err := a.Directory.ListProjects(c.Context(), true)
+	projects, err := a.Access.ListProjects(c.Context(), true)
 	if err != nil {
 		return err
 	}
@@ -56,11 +56,11 @@ func (a *API) listHeld(w http.ResponseWriter, c *call) error {
 	}
 	out := shape.Held{Items: []shape.HeldItem{}, RestoredAt: maybe(optional.Of(restoredAt)), BackupAt: maybe(optional.Of(backupAt))}
 	for _, it := range items {
-		var p agent.Project // none for the archive
-		if i := slices.IndexFunc(projects, func(p agent.Project) bool { return p.No == it.ProjectNo }); i >= 0 {
+		var p access.Project // none for the archive
+		if i := slices.IndexFunc(projects, func(p access.Project) bool { return p.No == it.ProjectNo }); i >= 0 {
 			p = projects[i]
 		}
-		if agent.Authorize(c.who, attention.HeldResource(it), false, agent.Viewer, optional.Of(p.ID)) != nil {
+		if access.Authorize(c.who, attention.HeldResource(it), false, access.Viewer, optional.Of(p.ID)) != nil {
 			continue
 		}
 		if out.Total++; out.Total <= limit {
@@ -110,11 +110,11 @@ func (a *API) decideHeld(w http.ResponseWriter, c *call, run bool) error {
 	}
 	items = slices.DeleteFunc(items, func(it held.Item) bool { return it.ProjectNo != c.project.No || ids != nil && !ids[it.ID] })
 	for _, it := range items {
-		role := agent.Operator
+		role := access.Operator
 		if spec, ok := command.LookupAction(it.Action); ok {
 			role = spec.Role
 		}
-		if err := agent.Authorize(c.who, attention.HeldResource(it), true, role, optional.Of(c.project.ID)); err != nil {
+		if err := access.Authorize(c.who, attention.HeldResource(it), true, role, optional.Of(c.project.ID)); err != nil {
 			return err
 		}
 		delete(ids, it.ID)

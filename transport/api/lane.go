@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
@@ -128,7 +129,7 @@ type bulkRetriesInLane struct {
 	lane lane
 }
 
-func (b bulkRetriesInLane) Start(ctx context.Context, who agent.Principal, r bulkretry.Request) (bulkretry.Started, error) {
+func (b bulkRetriesInLane) Start(ctx context.Context, who access.Principal, r bulkretry.Request) (bulkretry.Started, error) {
 	return search(ctx, b.lane, func() (bulkretry.Started, error) { return b.BulkRetries.Start(ctx, who, r) })
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
@@ -17,7 +17,7 @@ func membershipRoutes() []route {
 	const body = "`person`: id, email or name; `role` viewer, operator, admin or auditor"
 	line := func(method, path string, at where, handle handler, d doc) route {
 		d.group = groupMemberships
-		return route{method: method, path: path, where: at, resource: "memberships", write: method != "GET", role: agent.Admin,
+		return route{method: method, path: path, where: at, resource: "memberships", write: method != "GET", role: access.Admin,
 			archived: method == "DELETE", handle: handle, doc: d}
 	}
 	return []route{
@@ -34,7 +34,7 @@ func membershipRoutes() []route {
 	}
 }
 
-func showMembership(m *agent.Membership) shape.Membership {
+func showMembership(m *access.Membership) shape.Membership {
 	return shape.Membership{PersonID: m.PersonID.String(), Name: m.Name, Email: m.Email, Disabled: m.Disabled,
 		ProjectID: idOrNull(optional.Value(m.ProjectID)), ProjectSlug: m.ProjectSlug, Role: string(m.Role),
 		CreatedAt: shape.Time(m.CreatedAt), UpdatedAt: shape.Time(m.UpdatedAt)}
@@ -49,7 +49,7 @@ func (c *call) projectID() *uuid.UUID {
 }
 
 func (a *API) listMemberships(w http.ResponseWriter, c *call) error {
-	all, err := a.Directory.Memberships(c.Context(), c.projectID())
+	all, err := a.Access.Memberships(c.Context(), c.projectID())
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func (a *API) setMembership(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	person, role := b.required("person"), agent.Role(b.required("role"))
+	person, role := b.required("person"), access.Role(b.required("role"))
 	if err := b.err(); err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (a *API) setMembership(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	m, err := a.Directory.SetMembership(c.Context(), c.who, p.ID, role, c.projectID())
+	m, err := a.Access.SetMembership(c.Context(), c.who, p.ID, role, c.projectID())
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (a *API) removeMembership(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := a.Directory.RemoveMembership(c.Context(), c.who, p.ID, c.projectID()); err != nil {
+	if err := a.Access.RemoveMembership(c.Context(), c.who, p.ID, c.projectID()); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

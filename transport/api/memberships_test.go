@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
@@ -25,7 +25,7 @@ type caller struct {
 func (g *rig) caller(id string) caller { return caller{g, g.api.Client(), id} }
 
 // person makes one with roles by project slug; "" is all projects.
-func (g *rig) person(name string, roles map[string]agent.Role) caller {
+func (g *rig) person(name string, roles map[string]access.Role) caller {
 	var p idOf
 	g.ok(http.StatusCreated, "POST", "/people", `{"name":"`+name+`","email":"`+name+`@example.org"}`, &p)
 	for slug, role := range roles {
@@ -45,7 +45,7 @@ func (c caller) do(method, path, body string) (int, string) {
 		in = json.RawMessage(body)
 	}
 	var out json.RawMessage
-	err := c.client.Call(c.g.t.Context(), func(ctx context.Context) (agent.Principal, error) { return c.g.directory.Principal(ctx, c.id) },
+	err := c.client.Call(c.g.t.Context(), func(ctx context.Context) (access.Principal, error) { return c.g.access.Principal(ctx, c.id) },
 		method, path, in, &out)
 	if err != nil {
 		return transport.ClassOf(err).Status, fault.Message(err)
@@ -85,18 +85,18 @@ func (c caller) key(body string) caller { return caller{c.g, c.client, c.makes("
 func TestEveryRouteAndMembership(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
-	for name, roles := range map[string]map[string]agent.Role{
-		"none": nil, "elsewhere": {"two": agent.Admin}, "mixed": {"one": agent.Viewer, "two": agent.Admin},
-		"both": {"one": agent.Operator, "": agent.Auditor}, "owner": {"one": agent.Admin, "": agent.Viewer}, "root": {"": agent.Admin},
+	for name, roles := range map[string]map[string]access.Role{
+		"none": nil, "elsewhere": {"two": access.Admin}, "mixed": {"one": access.Viewer, "two": access.Admin},
+		"both": {"one": access.Operator, "": access.Auditor}, "owner": {"one": access.Admin, "": access.Viewer}, "root": {"": access.Admin},
 	} {
 		p := g.person(name, roles)
 		g.ok(http.StatusOK, "PUT", "/people/"+p.id+"/role", `{"role":"admin"}`, nil) // of rooms, which must add nothing
-		who, err := g.directory.Principal(t.Context(), p.id)
+		who, err := g.access.Principal(t.Context(), p.id)
 		g.must(err)
 		for _, rt := range routes() {
 			want := rt.where == anywhere || rt.resource == "rooms" || strings.HasPrefix(rt.path, "/api-keys") || rt.method+rt.path == "GET/projects"
 			for slug, role := range roles {
-				want = want || (slug != "two" || rt.where != inProject) && mayCall(rt, role, agent.DefaultScopes(role), slug != "")
+				want = want || (slug != "two" || rt.where != inProject) && mayCall(rt, role, access.DefaultScopes(role), slug != "")
 			}
 			if got := p.client.Admits(who, rt.method, rt.url("one"), g.project.ID); got != want {
 				t.Errorf("%s %s by %s: admitted %v", rt.method, rt.path, name, got)
@@ -113,12 +113,12 @@ func TestPersonActsWithTheRoleOfEachProject(t *testing.T) {
 	g := newRig(t)
 	g.online()
 	g.person("nina", nil).gets(200, "GET", "/projects", "", "[]")
-	vera := g.person("vera", map[string]agent.Role{"two": agent.Viewer})
+	vera := g.person("vera", map[string]access.Role{"two": access.Viewer})
 	vera.gets(200, "GET", "/projects", "", `"two"`, `!"one"`)
 	vera.gets(403, "GET", "/projects/absent", "", vera.gets(403, "GET", "/projects/one", ""))
 	vera.gets(403, "POST", "/projects/two/commands", "{}", "role operator")
 
-	olga := g.person("olga", map[string]agent.Role{"one": agent.Operator, "two": agent.Admin, "": agent.Auditor})
+	olga := g.person("olga", map[string]access.Role{"one": access.Operator, "two": access.Admin, "": access.Auditor})
 	to := `{"agent_id":"` + g.agent.ID.String() + `",`
 	olga.gets(403, "POST", "/projects/one/commands", to+`"action":"purge_queue","payload":{"queue":"q","force":true}}`)
 	id := olga.makes("/projects/one/commands/cancel-task", to+`"engine":"celery","task_id":"t"}`)
@@ -133,13 +133,13 @@ func TestNoMemberGivesMoreThanTheyHave(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
 	local, nina := g.caller("local"), g.person("nina", nil)
-	ada := g.person("ada", map[string]agent.Role{"one": agent.Admin, "two": agent.Viewer})
+	ada := g.person("ada", map[string]access.Role{"one": access.Admin, "two": access.Viewer})
 	const admin = `{"person":"nina@example.org","role":"admin"}`
 	ada.gets(200, "POST", "/projects/one/memberships", admin)
 	ada.gets(422, "POST", "/projects/one/memberships", `{"person":"nina","role":"boss"}`, "role:")
 	ada.gets(422, "POST", "/projects/one/memberships", `{"person":"operator@localhost","role":"viewer"}`, "built in")
 	ada.gets(403, "POST", "/api-keys", `{"name":"k","role":"viewer"}`)
-	two, err := g.directory.GetProject(t.Context(), "two", false)
+	two, err := g.access.GetProject(t.Context(), "two", false)
 	g.must(err)
 	ada.gets(403, "POST", "/api-keys", `{"name":"k","role":"operator","project_id":"`+two.ID.String()+`"}`)
 
@@ -151,7 +151,7 @@ func TestNoMemberGivesMoreThanTheyHave(t *testing.T) {
 	ada.gets(404, "DELETE", "/api-keys/"+theirs.id, "")
 	ada.gets(200, "GET", "/projects/one/resolve?kind=apikey&prefix="+theirs.id, "", "!"+theirs.id)
 
-	root := g.person("root", map[string]agent.Role{"": agent.Admin})
+	root := g.person("root", map[string]access.Role{"": access.Admin})
 	root.gets(403, "PUT", "/people/"+root.id+"/role", `{"role":"admin"}`)
 	root.gets(403, "POST", "/people", `{"name":"x","email":"x@example.org","role":"admin"}`)
 	root.gets(403, "POST", "/people/"+nina.id+"/disable?hand_over_to="+root.id, "")
@@ -159,10 +159,10 @@ func TestNoMemberGivesMoreThanTheyHave(t *testing.T) {
 	root.gets(409, "DELETE", "/memberships/root", "")
 	root.gets(409, "POST", "/memberships", `{"person":"root","role":"viewer"}`)
 	root.gets(200, "POST", "/memberships", admin)
-	before, err := g.directory.Principal(t.Context(), root.id)
+	before, err := g.access.Principal(t.Context(), root.id)
 	g.must(err)
 	root.gets(200, "DELETE", "/memberships/root", "")
-	if _, err := g.directory.SetMembership(t.Context(), before, before.PersonID, agent.Admin, nil); !fault.Is(err, fault.Forbidden) {
+	if _, err := g.access.SetMembership(t.Context(), before, before.PersonID, access.Admin, nil); !fault.Is(err, fault.Forbidden) {
 		t.Errorf("a request admitted before the removal gave a membership: %v", err)
 	}
 }
@@ -170,7 +170,7 @@ func TestNoMemberGivesMoreThanTheyHave(t *testing.T) {
 func TestKeysShrinkAndEndWithTheirPerson(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
-	local, ada := g.caller("local"), g.person("ada", map[string]agent.Role{"": agent.Admin, "two": agent.Auditor})
+	local, ada := g.caller("local"), g.person("ada", map[string]access.Role{"": access.Admin, "two": access.Auditor})
 	parent, small := ada.key(`{"name":"parent","role":"admin"}`), ada.key(`{"name":"small","role":"operator","scopes":["tasks:write"]}`)
 	child := parent.key(`{"name":"child","role":"admin"}`)
 	small.gets(403, "GET", "/projects/one/agents", "")
@@ -200,7 +200,7 @@ func TestRoleEndsWhileTheBodyArrives(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
 	var key shape.MintedAPIKey
-	ada := g.person("ada", map[string]agent.Role{"": agent.Admin})
+	ada := g.person("ada", map[string]access.Role{"": access.Admin})
 	g.must(json.Unmarshal([]byte(ada.gets(200, "POST", "/api-keys", `{"name":"k","role":"admin"}`)), &key))
 	body, send := io.Pipe()
 	defer body.Close()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/notify"
@@ -24,35 +25,35 @@ func notificationRoutes() []route {
 		"job_failed, job_held, daemon_offline, route_broken or automation_stopped; " +
 		"`channels` (ids, 1..20); optional `pattern` of names with * and ?, `group_seconds` 10..86400 (300), `is_enabled` (true)"
 	return []route{
-		{method: "GET", path: base, resource: resource, role: agent.Viewer, handle: (*API).listNotifications,
+		{method: "GET", path: base, resource: resource, role: access.Viewer, handle: (*API).listNotifications,
 			doc: doc{group: groupNotifications, query: "`state` pending, delivered or dead; `channel_id`, " + pageQuery, answer: "200 list of Notification"}},
-		{method: "GET", path: base + "/{id}", resource: resource, role: agent.Viewer, handle: (*API).getNotification,
+		{method: "GET", path: base + "/{id}", resource: resource, role: access.Viewer, handle: (*API).getNotification,
 			doc: doc{group: groupNotifications, answer: "200 Notification and `body`, what webhooks carry"}},
-		{method: "POST", path: base + "/{id}/retry", resource: resource, write: true, role: agent.Operator, handle: (*API).retryNotification,
+		{method: "POST", path: base + "/{id}/retry", resource: resource, write: true, role: access.Operator, handle: (*API).retryNotification,
 			doc: doc{group: groupNotifications, answer: "200 Notification, pending again under its id; 409 when it is not dead"}},
-		{method: "GET", path: base + "/channels", resource: resource, role: agent.Viewer, handle: (*API).listChannels,
+		{method: "GET", path: base + "/channels", resource: resource, role: access.Viewer, handle: (*API).listChannels,
 			doc: doc{group: groupNotifications, answer: "200 array of NotificationChannel; settings are never shown"}},
-		{method: "POST", path: base + "/channels", resource: resource, write: true, role: agent.Admin, handle: (*API).createChannel,
+		{method: "POST", path: base + "/channels", resource: resource, write: true, role: access.Admin, handle: (*API).createChannel,
 			doc: doc{group: groupNotifications, body: "`name`, `kind` webhook, email or service, " + settings + "; optional `is_enabled` (true)",
 				answer: "201 NotificationChannel, `warnings`, and `signing_secret` when one was minted, which is shown this once; 409 for a taken name"}},
-		{method: "PATCH", path: base + "/channels/{id}", resource: resource, write: true, role: agent.Admin, handle: (*API).patchChannel,
+		{method: "PATCH", path: base + "/channels/{id}", resource: resource, write: true, role: access.Admin, handle: (*API).patchChannel,
 			doc: doc{group: groupNotifications, body: "any of `name`, `is_enabled`, `settings` (all of them anew)", answer: "200 as of POST"}},
-		{method: "DELETE", path: base + "/channels/{id}", resource: resource, write: true, role: agent.Admin, handle: (*API).deleteChannel,
+		{method: "DELETE", path: base + "/channels/{id}", resource: resource, write: true, role: access.Admin, handle: (*API).deleteChannel,
 			doc: doc{group: groupNotifications, answer: "204; its messages go with it"}},
-		{method: "POST", path: base + "/channels/{id}/test", resource: resource, write: true, role: agent.Operator, handle: (*API).testChannel,
+		{method: "POST", path: base + "/channels/{id}/test", resource: resource, write: true, role: access.Operator, handle: (*API).testChannel,
 			doc: doc{group: groupNotifications, answer: "200 Notification: a real message was sent, and `state` is delivered or dead with " +
 				"`last_error`; 20 a minute for each client address, then 429"}},
-		{method: "POST", path: base + "/channels/{id}/send", resource: resource, write: true, role: agent.Operator, handle: (*API).sendThroughChannel,
+		{method: "POST", path: base + "/channels/{id}/send", resource: resource, write: true, role: access.Operator, handle: (*API).sendThroughChannel,
 			doc: doc{group: groupNotifications, query: "`wait` 0..120 seconds (0) until it is delivered or dead",
 				body:   "`text` (≤10000 characters); optional `subject` (≤200; the text's first line)",
 				answer: "201 Notification, stored in the outbox; 409 when the channel is off or full; shares the limit of tests"}},
-		{method: "GET", path: base + "/rules", resource: resource, role: agent.Viewer, handle: (*API).listRules,
+		{method: "GET", path: base + "/rules", resource: resource, role: access.Viewer, handle: (*API).listRules,
 			doc: doc{group: groupNotifications, answer: "200 array of NotificationRule"}},
-		{method: "POST", path: base + "/rules", resource: resource, write: true, role: agent.Admin, handle: (*API).createRule,
+		{method: "POST", path: base + "/rules", resource: resource, write: true, role: access.Admin, handle: (*API).createRule,
 			doc: doc{group: groupNotifications, body: "`name`, " + rule, answer: "201 NotificationRule; 409 for a taken name"}},
-		{method: "PATCH", path: base + "/rules/{id}", resource: resource, write: true, role: agent.Admin, handle: (*API).patchRule,
+		{method: "PATCH", path: base + "/rules/{id}", resource: resource, write: true, role: access.Admin, handle: (*API).patchRule,
 			doc: doc{group: groupNotifications, body: "any of the fields of POST", answer: "200 NotificationRule"}},
-		{method: "DELETE", path: base + "/rules/{id}", resource: resource, write: true, role: agent.Admin, handle: (*API).deleteRule,
+		{method: "DELETE", path: base + "/rules/{id}", resource: resource, write: true, role: access.Admin, handle: (*API).deleteRule,
 			doc: doc{group: groupNotifications, answer: "204"}},
 	}
 }
@@ -212,7 +213,7 @@ func (a *API) patchChannel(w http.ResponseWriter, c *call) error {
 		}
 		for _, ch := range all {
 			if ch.ID == id {
-				p.Settings = agent.SetTo(a.channelSettings(b, ch.Kind))
+				p.Settings = access.SetTo(a.channelSettings(b, ch.Kind))
 			}
 		}
 	}
@@ -365,13 +366,13 @@ func (a *API) patchRule(w http.ResponseWriter, c *call) error {
 	change(b, "is_enabled", b.flag, &p.IsEnabled)
 	change(b, "group_seconds", b.seconds, &p.Group)
 	if t := b.text("trigger"); t != nil {
-		p.Trigger = agent.SetTo(notify.Trigger(*t))
+		p.Trigger = access.SetTo(notify.Trigger(*t))
 	}
 	if b.has("pattern") { // null takes it away
-		p.Pattern = agent.SetTo(optional.Value(b.text("pattern")))
+		p.Pattern = access.SetTo(optional.Value(b.text("pattern")))
 	}
 	if b.has("channels") {
-		p.Channels = agent.SetTo(b.ids("channels", maxListed))
+		p.Channels = access.SetTo(b.ids("channels", maxListed))
 	}
 	if err := b.err(); err != nil {
 		return err

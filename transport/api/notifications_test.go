@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
@@ -110,7 +110,7 @@ func TestNotificationRoutes(t *testing.T) {
 			t.Errorf("%s: %d %s", bad, got.status, got.body)
 		}
 	}
-	operator := g.key(agent.NewAPIKey{Role: agent.Operator})
+	operator := g.key(access.NewAPIKey{Role: access.Operator})
 	var sent struct {
 		ID        string  `json:"id"`
 		State     string  `json:"state"`

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/secret"
@@ -70,9 +70,9 @@ func (a *API) createPerson(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	if n.Role == room.RoleAdmin {
-		err = agent.MayMakeRoomAdmin(c.who)
+		err = access.MayMakeRoomAdmin(c.who)
 	} else if n.Role != room.RoleGuest {
-		err = agent.MayMakeRoomUser(c.who)
+		err = access.MayMakeRoomUser(c.who)
 	}
 	if err != nil {
 		return err
@@ -140,9 +140,9 @@ func (a *API) setPersonRole(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	var p room.Person
-	if err = agent.MayMakeRoomAdmin(c.who); err == nil {
+	if err = access.MayMakeRoomAdmin(c.who); err == nil {
 		p, err = a.Rooms.Identity.SetRole(ctx, by, id, role)
-	} else if role == room.RoleUser && agent.MayMakeRoomUser(c.who) == nil {
+	} else if role == room.RoleUser && access.MayMakeRoomUser(c.who) == nil {
 		p, err = a.Rooms.Identity.PromoteGuest(ctx, by, id)
 	}
 	if err != nil {
@@ -174,7 +174,7 @@ func (a *API) setDisabled(w http.ResponseWriter, c *call, disabled bool) error {
 	}
 	var p room.Person
 	if disabled && q.values.Has("hand_over_to") {
-		if agent.MayMakeRoomAdmin(c.who) != nil { // the agents keep their rooms, and get the rights of the heir
+		if access.MayMakeRoomAdmin(c.who) != nil { // the agents keep their rooms, and get the rights of the heir
 			return fault.New(fault.Forbidden, "hand_over_to: only an admin of rooms may give somebody's agents away")
 		}
 		p, err = a.Rooms.Identity.DisableAndHandOver(ctx, by, id, heir)

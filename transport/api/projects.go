@@ -3,14 +3,14 @@ package api
 import (
 	"net/http"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
 
-func showProject(p *agent.Project) shape.Project {
+func showProject(p *access.Project) shape.Project {
 	return shape.Project{ID: p.ID.String(), Slug: p.Slug, Name: p.Name, Description: p.Description,
 		Environment: p.Environment, Timezone: p.Timezone, RetentionDays: p.RetentionDays, IsActive: p.IsActive,
 		DefaultSchedulerOwner: p.DefaultSchedulerOwner, AllowedSchedulers: p.AllowedSchedulers,
@@ -25,17 +25,17 @@ func (a *API) listProjects(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	if archived {
-		if err := agent.Authorize(c.who, "projects", false, agent.Admin, nil); err != nil {
+		if err := access.Authorize(c.who, "projects", false, access.Admin, nil); err != nil {
 			return err
 		}
 	}
-	all, err := a.Directory.ListProjects(c.Context(), archived)
+	all, err := a.Access.ListProjects(c.Context(), archived)
 	if err != nil {
 		return err
 	}
 	out := make([]shape.Project, 0, len(all))
 	for i := range all {
-		if agent.Authorize(c.who, "projects", false, agent.Viewer, &all[i].ID) == nil {
+		if access.Authorize(c.who, "projects", false, access.Viewer, &all[i].ID) == nil {
 			out = append(out, showProject(&all[i]))
 		}
 	}
@@ -48,14 +48,14 @@ func (a *API) createProject(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	defer b.release()
-	n := agent.NewProject{Slug: b.required("slug"), Name: b.required("name"), Description: b.text("description"),
+	n := access.NewProject{Slug: b.required("slug"), Name: b.required("name"), Description: b.text("description"),
 		Environment: optional.Value(b.text("environment")), Timezone: optional.Value(b.text("timezone")),
 		RetentionDays: b.int("retention_days"), DefaultSchedulerOwner: optional.Value(b.text("default_scheduler_owner")),
 		AllowedSchedulers: b.texts("allowed_schedulers", maxSchedulers)}
 	if err := b.err(); err != nil {
 		return err
 	}
-	p, err := a.Directory.CreateProject(c.Context(), c.who, n)
+	p, err := a.Access.CreateProject(c.Context(), c.who, n)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (a *API) patchProject(w http.ResponseWriter, c *call) error {
 	if !c.project.IsActive {
 		return fault.New(fault.NotFound, "project not found")
 	}
-	var p agent.ProjectPatch
+	var p access.ProjectPatch
 	change(b, "slug", b.text, &p.Slug)
 	change(b, "name", b.text, &p.Name)
 	change(b, "environment", b.text, &p.Environment)
@@ -90,15 +90,15 @@ func (a *API) patchProject(w http.ResponseWriter, c *call) error {
 	change(b, "retention_days", b.int, &p.RetentionDays)
 	change(b, "default_scheduler_owner", b.text, &p.DefaultSchedulerOwner)
 	if b.has("description") {
-		p.Description = agent.SetTo(b.text("description"))
+		p.Description = access.SetTo(b.text("description"))
 	}
 	if b.has("allowed_schedulers") {
-		p.AllowedSchedulers = agent.SetTo(b.texts("allowed_schedulers", maxSchedulers))
+		p.AllowedSchedulers = access.SetTo(b.texts("allowed_schedulers", maxSchedulers))
 	}
 	if err := b.err(); err != nil {
 		return err
 	}
-	updated, err := a.Directory.UpdateProject(c.Context(), c.who, c.project.Slug, p)
+	updated, err := a.Access.UpdateProject(c.Context(), c.who, c.project.Slug, p)
 	if err != nil {
 		return err
 	}
@@ -106,9 +106,9 @@ func (a *API) patchProject(w http.ResponseWriter, c *call) error {
 }
 
 // change sets the field when the body has it. A null leaves what is there.
-func change[T any](_ *body, name string, read func(string) *T, field *agent.Change[T]) {
+func change[T any](_ *body, name string, read func(string) *T, field *access.Change[T]) {
 	if v := read(name); v != nil {
-		*field = agent.SetTo(*v)
+		*field = access.SetTo(*v)
 	}
 }
 
@@ -124,10 +124,10 @@ func (a *API) activateProject(w http.ResponseWriter, c *call, b *body) error {
 	if err := b.err(); err != nil {
 		return err
 	}
-	if err := agent.Authorize(c.who, "projects", true, agent.Admin, nil); err != nil {
+	if err := access.Authorize(c.who, "projects", true, access.Admin, nil); err != nil {
 		return err
 	}
-	p, err := a.Directory.ActivateProject(c.Context(), c.who, c.project.Slug)
+	p, err := a.Access.ActivateProject(c.Context(), c.who, c.project.Slug)
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func members(v rawjson.Value) (n int) {
 }
 
 func (a *API) archiveProject(w http.ResponseWriter, c *call) error {
-	if err := a.Directory.ArchiveProject(c.Context(), c.who, c.PathValue("slug")); err != nil {
+	if err := a.Access.ArchiveProject(c.Context(), c.who, c.PathValue("slug")); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 )
 
 // TestRefusals sends one bad input each and checks status, the field that the detail array names, and that the database
@@ -183,7 +183,7 @@ func TestEveryProblemIsNamed(t *testing.T) {
 func TestNobodyGivesMoreThanTheyHave(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
-	bound := g.key(agent.NewAPIKey{Role: agent.Admin, ProjectID: &g.project.ID})
+	bound := g.key(access.NewAPIKey{Role: access.Admin, ProjectID: &g.project.ID})
 	before := g.state()
 	for _, body := range []string{`{"name":"k","role":"admin"}`,
 		fmt.Sprintf(`{"name":"k","role":"viewer","project_id":%q}`, uuid.New())} {

@@ -17,7 +17,8 @@ import (
 	"github.com/rs/zerolog"
 	"go.uber.org/goleak"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
@@ -50,6 +51,7 @@ type rig struct {
 	clock     *clock.Fake
 	db        *store.DB
 	hub       *wake.Hub
+	access    *access.Directory
 	directory *agent.Directory
 	commands  *command.Commands
 	router    *task.Router
@@ -61,7 +63,7 @@ type rig struct {
 	api       *API
 	handler   http.Handler
 
-	project agent.Project
+	project access.Project
 	agent   agent.Agent
 	peer    agent.Peer
 	admin   string // a global admin's key
@@ -89,10 +91,11 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	t.Helper()
 	g := &rig{t: t, clock: clock.NewFake(start), hub: wake.New()}
 	g.db = storetest.Open(t, func(o *store.Options) { o.Clock = g.clock })
-	master := agent.SecretSet{Current: secret.NewBytes(bytes.Repeat([]byte{7}, 32))}
+	master := access.SecretSet{Current: secret.NewBytes(bytes.Repeat([]byte{7}, 32))}
 	log := audit.New(master.AuditKeys())
 	g.directory = agent.NewDirectory(g.db, master, log, g.hub,
 		agent.DirectoryOptions{})
+	g.access = access.NewDirectory(g.db, master, log, g.hub, access.Options{ActiveChanged: g.directory.WakeProject})
 	g.commands = command.New(g.db, &g.sessions, log, g.hub,
 		command.Options{Timeout: time.Minute, RedispatchWindow: 30 * time.Second, RedispatchMinInterval: 5 * time.Second,
 			Clock: g.clock})
@@ -118,7 +121,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 		fire.Options{Retention: time.Hour, ReplayInterval: time.Minute, Clock: g.clock})
 	g.schedules = schedule.NewSchedules(g.db, fires, g.commands, log, g.hub,
 		schedule.Options{Clock: g.clock, TriggerEvery: 5 * time.Second})
-	accounts, err := account.New(t.Context(), account.Parts{Store: g.db, Directory: g.directory, Audit: log, Hub: g.hub, Clock: g.clock})
+	accounts, err := account.New(t.Context(), account.Parts{Store: g.db, Directory: g.access, Audit: log, Hub: g.hub, Clock: g.clock})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +129,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.api = New(Services{Rules: rules, Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
+	g.api = New(Services{Rules: rules, Access: g.access, Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
 		Trends:   trend.New(g.db),
 		Audit:    log.Bind(g.db),
 		Presence: &g.sessions, System: fixedStatus{}, Attention: allIsWell{}, Upkeep: g.db, Backups: backup.Directory{DB: g.db}, Hub: g.hub, Rooms: g.buildRooms(log),
@@ -139,18 +142,18 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 }
 
 func (g *rig) seed() {
-	ctx, root := context.Background(), agent.LocalPrincipal()
+	ctx, root := context.Background(), access.LocalPrincipal()
 	var err error
-	g.project, err = g.directory.CreateProject(ctx, root, agent.NewProject{Slug: "one", Name: "One"})
+	g.project, err = g.access.CreateProject(ctx, root, access.NewProject{Slug: "one", Name: "One"})
 	g.must(err)
-	_, err = g.directory.CreateProject(ctx, root, agent.NewProject{Slug: "two", Name: "Two"})
+	_, err = g.access.CreateProject(ctx, root, access.NewProject{Slug: "two", Name: "Two"})
 	g.must(err)
 	m, err := g.directory.MintAgent(ctx, root, "one", "worker-1")
 	g.must(err)
 	g.agent = m.Agent
 	g.peer = agent.Peer{ProjectNo: g.project.No, ProjectID: g.project.ID, AgentNo: g.agent.No, AgentID: g.agent.ID,
 		Transport: agent.WebSocket, Session: "s-1"}
-	g.admin = g.key(agent.NewAPIKey{Role: agent.Admin})
+	g.admin = g.key(access.NewAPIKey{Role: access.Admin})
 }
 
 // online lets the agent say hello.
@@ -168,10 +171,10 @@ func (g *rig) online() {
 }
 
 // key makes an API key and returns it.
-func (g *rig) key(n agent.NewAPIKey) string {
+func (g *rig) key(n access.NewAPIKey) string {
 	g.t.Helper()
 	n.Name = "key " + string(n.Role)
-	_, text, err := g.directory.CreateAPIKey(context.Background(), agent.LocalPrincipal(), n)
+	_, text, err := g.access.CreateAPIKey(context.Background(), access.LocalPrincipal(), n)
 	g.must(err)
 	return text.Reveal()
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -160,7 +160,7 @@ func (a *API) speaker(c *call, as string) (context.Context, room.Actor, error) {
 	if c.who.Personal() {
 		return ctx, by, fault.New(fault.Forbidden, "as: people and their keys speak only for themselves")
 	}
-	if err := mayInRooms(c.who, true, agent.Admin); err != nil {
+	if err := mayInRooms(c.who, true, access.Admin); err != nil {
 		return ctx, by, fault.Wrap(fault.Forbidden, err, "as: only an admin speaks for others")
 	}
 	p, err := a.personNamed(ctx, as)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/explain"
@@ -143,7 +143,7 @@ func (a *API) match(c *call, kind string, m *matcher) error {
 		})
 	case "person":
 		m.anyCase = true
-		if !by.Admin && agent.Authorize(c.who, "users", false, agent.Viewer, nil) != nil {
+		if !by.Admin && access.Authorize(c.who, "users", false, access.Viewer, nil) != nil {
 			if by.Guest { // adds nobody to a room, so has nobody to look up
 				return nil
 			}
@@ -155,7 +155,7 @@ func (a *API) match(c *call, kind string, m *matcher) error {
 		}
 		return err
 	case "registration_key":
-		if err := mayInRooms(c.who, false, agent.Admin); err != nil {
+		if err := mayInRooms(c.who, false, access.Admin); err != nil {
 			return err
 		}
 		keys, err := a.Rooms.Identity.Keys(ctx, ownedBy(by), false)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 )
@@ -16,7 +16,7 @@ import (
 // decided for them. The context carries the caller to the audit rows.
 func (a *API) actor(c *call) (context.Context, room.Actor, error) {
 	from := room.Origin{Principal: c.who.ID, SourceIP: c.who.SourceIP, UserAgent: c.who.UserAgent}
-	if c.who.Kind == agent.KindAPIKey {
+	if c.who.Kind == access.KindAPIKey {
 		from.KeyName = c.who.Name
 	}
 	ctx := room.WithOrigin(c.Context(), from)
@@ -31,11 +31,11 @@ func (a *API) actor(c *call) (context.Context, room.Actor, error) {
 }
 
 // mayInRooms checks a right in rooms. Only keys need one.
-func mayInRooms(who agent.Principal, write bool, role agent.Role) error {
-	if who.Kind == agent.KindPerson {
+func mayInRooms(who access.Principal, write bool, role access.Role) error {
+	if who.Kind == access.KindPerson {
 		return nil
 	}
-	return agent.Authorize(who, roomsResource, write, role, nil)
+	return access.Authorize(who, roomsResource, write, role, nil)
 }
 
 // createsInRooms reports whether the route creates a room, an agent or a key. The services refuse that to guests; the guard

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 )
 
 func TestNoRoleInProjectsOpensAPrivateRoom(t *testing.T) {
@@ -30,10 +30,10 @@ func TestNoRoleInProjectsOpensAPrivateRoom(t *testing.T) {
 	}
 	nina.gets(200, "GET", "/rooms/"+den+"/messages", "", "whisper", `"name":"nina"`)
 
-	root := g.person("root", map[string]agent.Role{"": agent.Admin})
+	root := g.person("root", map[string]access.Role{"": access.Admin})
 	key := root.key(`{"name":"k","role":"admin"}`)
 	body := `{"name":"n","body":"b","request_id":"2","alias":"a","agent_ids":["` + bot + `"],"person_ids":["` + root.id + `"],"target_room_id":"` + bot + `"}`
-	for _, outsider := range []caller{g.person("vera", map[string]agent.Role{"": agent.Viewer}), root, key, key.key(`{"name":"k2","role":"admin"}`)} {
+	for _, outsider := range []caller{g.person("vera", map[string]access.Role{"": access.Viewer}), root, key, key.key(`{"name":"k2","role":"admin"}`)} {
 		for path, text := range lists {
 			outsider.gets(200, "GET", path, "", "!"+text, "!hideout")
 		}

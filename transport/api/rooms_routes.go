@@ -1,6 +1,8 @@
 package api
 
-import "signalbox/appliance/agent"
+import (
+	"signalbox/appliance/access"
+)
 
 // The groups of the rooms plane in docs/api.md.
 const (
@@ -14,11 +16,11 @@ const (
 func roomsRoutes() []route {
 	read := func(method, path string, handle handler, d doc) route {
 		d.group = groupRooms
-		return route{method: method, path: path, where: everywhere, resource: roomsResource, role: agent.Viewer, handle: handle, doc: d}
+		return route{method: method, path: path, where: everywhere, resource: roomsResource, role: access.Viewer, handle: handle, doc: d}
 	}
 	write := func(method, path string, handle handler, d doc) route {
 		d.group = groupRooms
-		return route{method: method, path: path, where: everywhere, resource: roomsResource, write: true, role: agent.Operator, handle: handle, doc: d}
+		return route{method: method, path: path, where: everywhere, resource: roomsResource, write: true, role: access.Operator, handle: handle, doc: d}
 	}
 	const visibilities = "`read_visibility` and `write_visibility` public or private"
 	return []route{
@@ -54,30 +56,30 @@ func roomsRoutes() []route {
 
 func saidRoutes() []route {
 	return []route{
-		{method: "GET", path: "/rooms/{id}/messages", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).listItems,
+		{method: "GET", path: "/rooms/{id}/messages", where: everywhere, resource: roomsResource, role: access.Viewer, handle: (*API).listItems,
 			doc: doc{group: groupSaid, query: "`after` or `before` a position, `limit` clamped to 200; neither: the newest. " +
 				"`thread`: any message of a thread, for only that thread. `wait`, with `after`: up to 120 seconds for an item to come",
 				answer: "200 `{items: [RoomItem], head, more, threads: [{id, position, sender_name, excerpt, replies}], epoch}`, oldest first; " +
 					"`threads` are those that the items begin or belong to"}},
-		{method: "POST", path: "/rooms/{id}/media", where: everywhere, resource: roomsResource, write: true, role: agent.Operator, handle: (*API).uploadMedia,
+		{method: "POST", path: "/rooms/{id}/media", where: everywhere, resource: roomsResource, write: true, role: access.Operator, handle: (*API).uploadMedia,
 			doc: doc{group: groupSaid, body: "multipart/form-data with parts named `files`", answer: "201 `{upload_ids}`, for a message; 403 when the caller is not in the room"}},
-		{method: "GET", path: "/rooms/{id}/media", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).downloadMedia,
+		{method: "GET", path: "/rooms/{id}/media", where: everywhere, resource: roomsResource, role: access.Viewer, handle: (*API).downloadMedia,
 			doc: doc{group: groupSaid, query: "`mxc` of an attachment", answer: "200 the file; 403 when the caller is not in the room"}},
-		{method: "GET", path: "/unread", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).listUnread,
+		{method: "GET", path: "/unread", where: everywhere, resource: roomsResource, role: access.Viewer, handle: (*API).listUnread,
 			doc: doc{group: groupSaid, query: "`wait`: up to 120 seconds for another answer than the one with this `mark`",
 				answer: "200 `{rooms: [{room_id, name, head, read, unread, mentions, last_mention}], mark}` of the caller's rooms; counts end at 100"}},
-		{method: "PUT", path: "/rooms/{id}/read", where: everywhere, resource: roomsResource, write: true, role: agent.Operator, handle: (*API).markRead,
+		{method: "PUT", path: "/rooms/{id}/read", where: everywhere, resource: roomsResource, write: true, role: access.Operator, handle: (*API).markRead,
 			doc: doc{group: groupSaid, body: "`position`", answer: "204; the caller's read mark never goes back"}},
-		{method: "POST", path: "/rooms/{id}/messages", where: everywhere, resource: roomsResource, write: true, role: agent.Operator, handle: (*API).say,
+		{method: "POST", path: "/rooms/{id}/messages", where: everywhere, resource: roomsResource, write: true, role: access.Operator, handle: (*API).say,
 			doc: doc{group: groupSaid, body: "`body`, `request_id` (idempotency key); optional `thread_id` (any message of the thread), `upload_ids` (`body` may then be empty), `as` (a person's email, name or id; admin): who speaks, " +
 				"otherwise the operator person. A body that begins with ! is a command",
 				answer: "201 `{item, repeated, statuses: [{agent_id, name, status, covering}], answers: [RoomItem]}`, `covering` counts the attached connections that cover the room; 200 when the request was known; 403 when the speaker is not in " +
 					"the room; 409 in an archived room, and for another body under the request id"}},
-		{method: "GET", path: "/rooms/{id}/messages/stream", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).streamItems,
+		{method: "GET", path: "/rooms/{id}/messages/stream", where: everywhere, resource: roomsResource, role: access.Viewer, handle: (*API).streamItems,
 			doc: doc{group: groupSaid, query: "`cursor`, `follow` (true); without `cursor`, `last`: begin with that many of the newest", answer: "200 NDJSON, see Streams"}},
-		{method: "GET", path: "/room-messages/{id}", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).getItem,
+		{method: "GET", path: "/room-messages/{id}", where: everywhere, resource: roomsResource, role: access.Viewer, handle: (*API).getItem,
 			doc: doc{group: groupSaid, answer: "200 RoomItem"}},
-		{method: "GET", path: "/rooms/messages/{id}/explain", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).explainItem,
+		{method: "GET", path: "/rooms/messages/{id}/explain", where: everywhere, resource: roomsResource, role: access.Viewer, handle: (*API).explainItem,
 			doc: doc{group: groupSaid, query: "`agent`: its id", answer: "200 `{item, agent, code, summary, sentences, queued: null | {sequence, kind, flag, at}, dropped_through, " +
 				"addressed: null | {value, rule, text}, deliveries: [{connection_id, generation, transport, outcome, at}], connections: [{connection_id, state, text}]}`. " +
 				"`code`: delivered, waiting, filtered, not_covered, gap, passed, offline, own_post, not_member, joined_late, not_for_it, dropped or not_kept"}},
@@ -87,11 +89,11 @@ func saidRoutes() []route {
 func roomAgentRoutes() []route {
 	read := func(path string, handle handler, d doc) route {
 		d.group = groupRoomAgents
-		return route{method: "GET", path: path, where: everywhere, resource: roomsResource, role: agent.Viewer, handle: handle, doc: d}
+		return route{method: "GET", path: path, where: everywhere, resource: roomsResource, role: access.Viewer, handle: handle, doc: d}
 	}
 	write := func(method, path string, handle handler, d doc) route {
 		d.group = groupRoomAgents
-		return route{method: method, path: path, where: everywhere, resource: roomsResource, write: true, role: agent.Admin, handle: handle, doc: d}
+		return route{method: method, path: path, where: everywhere, resource: roomsResource, write: true, role: access.Admin, handle: handle, doc: d}
 	}
 	return []route{
 		read("/room-agents", (*API).listRoomAgents, doc{query: "`room` id: the agents of this room as they stand there", answer: "200 array of RoomAgent, by name"}),
@@ -105,7 +107,7 @@ func roomAgentRoutes() []route {
 		read("/room-agents/{id}/policy", (*API).getPolicy, doc{answer: "200 `{agent_id, addressable, owner_only, open_command, policy}`, and `policy_warnings` if the rules admit more than they seem to"}),
 		write("PUT", "/room-agents/{id}/policy", (*API).setPolicy, doc{body: "`policy`: null (everybody) or `{rules: [{rooms, room_groups, users, agents, owner, owner_agents}]}`",
 			answer: "200 the same"}),
-		{method: "GET", path: "/registration-keys", where: everywhere, resource: roomsResource, role: agent.Admin, handle: (*API).listRegistrationKeys,
+		{method: "GET", path: "/registration-keys", where: everywhere, resource: roomsResource, role: access.Admin, handle: (*API).listRegistrationKeys,
 			doc: doc{group: groupRoomAgents, query: "`include_revoked=true`, `person_id`", answer: "200 array of `{id, kind, label, person: {id, name}, created_at, revoked_at}`"}},
 		write("POST", "/registration-keys", (*API).mintRegistrationKey, doc{body: "optional `kind` registration or bootstrap, `label`, `person_id` (who owns what it registers; default the operator)",
 			answer: "201 the key's row and `key`, which is shown this once"}),
@@ -115,11 +117,11 @@ func roomAgentRoutes() []route {
 
 func connectionRoutes() []route {
 	return []route{
-		{method: "GET", path: "/connections", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).listConnections,
+		{method: "GET", path: "/connections", where: everywhere, resource: roomsResource, role: access.Viewer, handle: (*API).listConnections,
 			doc: doc{group: groupConnections, query: "`agent`: id", answer: "200 array of Connection"}},
-		{method: "GET", path: "/connections/{id}", where: everywhere, resource: roomsResource, role: agent.Viewer, handle: (*API).getConnection,
+		{method: "GET", path: "/connections/{id}", where: everywhere, resource: roomsResource, role: access.Viewer, handle: (*API).getConnection,
 			doc: doc{group: groupConnections, answer: "200 Connection"}},
-		{method: "DELETE", path: "/connections/{id}", where: everywhere, resource: roomsResource, write: true, role: agent.Operator, handle: (*API).evictConnection,
+		{method: "DELETE", path: "/connections/{id}", where: everywhere, resource: roomsResource, write: true, role: access.Operator, handle: (*API).evictConnection,
 			doc: doc{group: groupConnections, answer: "204; its claims, placements and role are free, and a healthy client opens it again"}},
 	}
 }
@@ -127,13 +129,13 @@ func connectionRoutes() []route {
 func peopleRoutes() []route {
 	write := func(method, path string, handle handler, d doc) route {
 		d.group = groupPeople
-		return route{method: method, path: path, where: everywhere, resource: "users", write: true, role: agent.Admin, handle: handle, doc: d}
+		return route{method: method, path: path, where: everywhere, resource: "users", write: true, role: access.Admin, handle: handle, doc: d}
 	}
 	return []route{
-		{method: "GET", path: "/people", where: everywhere, resource: "users", role: agent.Viewer, handle: (*API).listPeople,
+		{method: "GET", path: "/people", where: everywhere, resource: "users", role: access.Viewer, handle: (*API).listPeople,
 			doc: doc{group: groupPeople, query: "`by_room_invitation=true`: only accounts that a room's invitation created", answer: "200 array of Person"}},
 		write("POST", "/people", (*API).createPerson, doc{body: "`name`, `email`; optional `password`, `role` guest, user or admin", answer: "201 Person; 409 for a taken email"}),
-		{method: "GET", path: "/people/{id}", where: everywhere, resource: "users", role: agent.Viewer, handle: (*API).getPerson,
+		{method: "GET", path: "/people/{id}", where: everywhere, resource: "users", role: access.Viewer, handle: (*API).getPerson,
 			doc: doc{group: groupPeople, answer: "200 Person"}},
 		write("PUT", "/people/{id}/password", (*API).setPassword, doc{body: "`password`", answer: "204; its sessions end"}),
 		write("PUT", "/people/{id}/role", (*API).setPersonRole, doc{body: "`role` guest, user or admin", answer: "200 Person"}),

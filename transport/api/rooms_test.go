@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/transport/api/shape"
@@ -153,7 +153,7 @@ func TestSay(t *testing.T) {
 		!strings.Contains(a.body, ben.Item.ID) || !strings.Contains(a.body, `"target_id":"`+p.ben.ID+`"`) {
 		t.Errorf("audit of speaking for Ben: %s", a.body)
 	}
-	operator := g.key(agent.NewAPIKey{Role: agent.Operator})
+	operator := g.key(access.NewAPIKey{Role: access.Operator})
 	if a := g.do(operator, "POST", path, `{"body":"hi","request_id":"r-2"}`); a.status != http.StatusCreated {
 		t.Errorf("an operator says: %d %s", a.status, a.body)
 	}
@@ -419,7 +419,7 @@ func TestResolve(t *testing.T) {
 			t.Errorf("%s: %+v, want %q", query, out.Matches, want)
 		}
 	}
-	viewer := g.key(agent.NewAPIKey{Role: agent.Viewer})
+	viewer := g.key(access.NewAPIKey{Role: access.Viewer})
 	if a := g.do(viewer, "GET", "/resolve?kind=registration_key&text=laptop", ""); a.status != http.StatusForbidden {
 		t.Errorf("registration keys for a viewer: %d", a.status)
 	}

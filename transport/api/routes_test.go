@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 )
 
 // url fills the placeholders of a route: an existing project, and ids that do not exist, so that no request of the
@@ -31,15 +31,15 @@ func TestRights(t *testing.T) {
 	type holder struct {
 		name   string
 		key    string
-		role   agent.Role
+		role   access.Role
 		scopes []string
 		bound  bool
 	}
 	var holders []holder
-	for _, role := range []agent.Role{agent.Viewer, agent.Auditor, agent.Operator, agent.Admin} {
-		for _, scopes := range [][]string{{"admin:*"}, agent.DefaultScopes(role), {"home:read", "projects:read", "agents:read",
+	for _, role := range []access.Role{access.Viewer, access.Auditor, access.Operator, access.Admin} {
+		for _, scopes := range [][]string{{"admin:*"}, access.DefaultScopes(role), {"home:read", "projects:read", "agents:read",
 			"commands:read", "tasks:read", "workers:read", "queues:read", "audit:read", "auth:read"}, {"notifications:write"}} {
-			n := agent.NewAPIKey{Role: role, Scopes: scopes}
+			n := access.NewAPIKey{Role: role, Scopes: scopes}
 			holders = append(holders, holder{"all projects", g.key(n), role, scopes, false})
 			n.ProjectID = &g.project.ID
 			holders = append(holders, holder{"bound", g.key(n), role, scopes, true})
@@ -77,7 +77,7 @@ func TestRights(t *testing.T) {
 }
 
 // mayCall is agents H.1 in another spelling than the code's.
-func mayCall(rt route, role agent.Role, scopes []string, bound bool) bool {
+func mayCall(rt route, role access.Role, scopes []string, bound bool) bool {
 	if rt.local {
 		return false // no key, whatever it may do
 	}
@@ -95,11 +95,11 @@ func mayCall(rt route, role agent.Role, scopes []string, bound bool) bool {
 	}
 	scoped := slices.Contains(scopes, "admin:*") || slices.Contains(scopes, resource+":write") ||
 		!rt.write && slices.Contains(scopes, resource+":read")
-	able := map[agent.Role][]agent.Role{
-		agent.Viewer:   {agent.Viewer, agent.Auditor, agent.Operator, agent.Admin},
-		agent.Operator: {agent.Operator, agent.Admin},
-		agent.Admin:    {agent.Admin},
-		agent.Auditor:  {agent.Auditor, agent.Admin},
+	able := map[access.Role][]access.Role{
+		access.Viewer:   {access.Viewer, access.Auditor, access.Operator, access.Admin},
+		access.Operator: {access.Operator, access.Admin},
+		access.Admin:    {access.Admin},
+		access.Auditor:  {access.Auditor, access.Admin},
 	}[rt.role]
 	return scoped && slices.Contains(able, role)
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/transport/api/shape"
 )
@@ -28,16 +28,16 @@ func scheduleRoutes() []route {
 		alike = ". Of another scheduler: as DELETE"
 	)
 	write := func(method, path, body, answer string, handle handler) route {
-		return route{method: method, path: schedulesBase + path, resource: "schedules", write: true, role: agent.Operator,
+		return route{method: method, path: schedulesBase + path, resource: "schedules", write: true, role: access.Operator,
 			handle: handle, doc: doc{group: groupSchedules, body: body, answer: answer}}
 	}
 	return []route{
-		{method: "GET", path: schedulesBase, resource: "schedules", role: agent.Viewer, handle: (*API).listSchedules,
+		{method: "GET", path: schedulesBase, resource: "schedules", role: access.Viewer, handle: (*API).listSchedules,
 			doc: doc{group: groupSchedules, query: "`engine`, `scheduler`, `source`, `enabled`, " + pageQuery,
 				answer: "200 list of Schedule, by name"}},
-		{method: "GET", path: schedulesBase + "/{id}", resource: "schedules", role: agent.Viewer, handle: (*API).getSchedule,
+		{method: "GET", path: schedulesBase + "/{id}", resource: "schedules", role: access.Viewer, handle: (*API).getSchedule,
 			doc: doc{group: groupSchedules, answer: "200 Schedule, `notes` and `misfires`, at most 20, newest first: `{at, first_slot, last_slot, slots, reason}`"}},
-		{method: "GET", path: schedulesBase + ":preview", resource: "schedules", role: agent.Viewer, handle: (*API).previewSchedule,
+		{method: "GET", path: schedulesBase + ":preview", resource: "schedules", role: access.Viewer, handle: (*API).previewSchedule,
 			doc: doc{group: groupSchedules, query: "`kind`, `expression`, `timezone`, `day_rule`; `schedule_id` supplies those left out; `limit` 1..100 (5)",
 				answer: "200 `{timezone, runs, notes}`: the next runs if this timing were saved now; 422 as of POST; 409 for another scheduler's"}},
 		write("POST", "", fields+", `scheduler`", "201 Schedule, `notes` on how its cron expression is read, and `warnings`, such as "+
@@ -58,7 +58,7 @@ func scheduleRoutes() []route {
 			"In the z4j clients' form a schedule fails alone, and `errors` has the reasons by index. Otherwise "+
 			"all or nothing; 409 for a schedule of another source unless `adopt`; 422 of `confirm_count`, with `count`, when `prune` would "+
 			"delete more than half of the source's schedules and it is not that number", importSchedules(true)),
-		{method: "POST", path: schedulesBase + ":diff", resource: "schedules", role: agent.Viewer, handle: importSchedules(false),
+		{method: "POST", path: schedulesBase + ":diff", resource: "schedules", role: access.Viewer, handle: importSchedules(false),
 			doc: doc{group: groupSchedules, body: set, answer: "200 `{changes, warnings, notes, insert, update, unchanged, delete}`: what `:import` would do; " +
 				"changes nothing, so the scope is `schedules:read`"}},
 		write("POST", ":resync", "", "202 `{agents_dispatched, schedulers_observed}`: every online agent is asked for the schedules of each "+

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
@@ -32,7 +32,7 @@ func (g *rig) schedule(name string) shape.Schedule {
 func TestScheduleRefusalsAreAudited(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
-	viewer := g.key(agent.NewAPIKey{Role: agent.Viewer})
+	viewer := g.key(access.NewAPIKey{Role: access.Viewer})
 	s := g.schedule("a")
 	base := "/projects/one/schedules"
 	for _, c := range []struct {

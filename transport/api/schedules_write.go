@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
@@ -138,17 +138,17 @@ func (a *API) patchSchedule(w http.ResponseWriter, c *call) error {
 	change(b, "is_enabled", b.flag, &p.IsEnabled)
 	change(b, "source", b.text, &p.Source)
 	if kind := b.text("kind"); kind != nil {
-		p.Kind = agent.SetTo(schedule.Kind(*kind))
+		p.Kind = access.SetTo(schedule.Kind(*kind))
 	}
 	if rule := b.text("day_rule"); rule != nil {
-		p.DayRule = agent.SetTo(schedule.DayRule(*rule))
+		p.DayRule = access.SetTo(schedule.DayRule(*rule))
 	}
 	if how := b.text("catch_up"); how != nil {
-		p.CatchUp = agent.SetTo(schedule.CatchUp(*how))
+		p.CatchUp = access.SetTo(schedule.CatchUp(*how))
 	}
-	for name, field := range map[string]*agent.Change[*string]{"queue": &p.Queue, "external_id": &p.ExternalID, "source_hash": &p.SourceHash} {
+	for name, field := range map[string]*access.Change[*string]{"queue": &p.Queue, "external_id": &p.ExternalID, "source_hash": &p.SourceHash} {
 		if b.has(name) {
-			*field = agent.SetTo(b.text(name))
+			*field = access.SetTo(b.text(name))
 		}
 	}
 	if err := b.err(); err != nil {
@@ -263,7 +263,7 @@ func (a *API) resyncSchedules(w http.ResponseWriter, c *call) error {
 // recordScheduleRefusal writes the audit row of a refused change of schedules (agents H.6). Refusals without a known
 // credential leave one row for an address and window, so that strangers do not fill the log.
 func (a *API) recordScheduleRefusal(r *http.Request, c *call, refused error) {
-	var who agent.Principal
+	var who access.Principal
 	var projectNo int64
 	if c != nil { // otherwise nobody knows who it was
 		who, projectNo = c.who, c.project.No
@@ -308,7 +308,7 @@ func (a *API) recordScheduleRefusal(r *http.Request, c *call, refused error) {
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), refusalTimeout)
 		defer cancel()
-		err = a.Directory.RecordRefusal(ctx, e)
+		err = a.Access.RecordRefusal(ctx, e)
 	}
 	if err != nil {
 		release()

@@ -6,7 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
@@ -28,15 +29,15 @@ import (
 
 // Commands issues, ends and explains commands; *command.Commands is one.
 type Commands interface {
-	Issue(ctx context.Context, who agent.Principal, r command.IssueRequest) (command.Issued, error)
-	Cancel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (command.Command, error)
+	Issue(ctx context.Context, who access.Principal, r command.IssueRequest) (command.Issued, error)
+	Cancel(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (command.Command, error)
 	Get(ctx context.Context, projectNo int64, id uuid.UUID) (command.Command, error)
 	List(ctx context.Context, projectNo int64, f command.Filter, page agent.Page) (agent.Stretch[command.Command], error)
 	Resolve(ctx context.Context, projectNo int64, prefix string) ([]uuid.UUID, error)
 	Deliveries(ctx context.Context, projectNo int64, id uuid.UUID) ([]command.Delivery, error)
 	Timeline(ctx context.Context, projectNo int64, id uuid.UUID) ([]command.Transition, error)
 	Explain(ctx context.Context, projectNo int64, id uuid.UUID) (command.Explanation, error)
-	ListDeadLetters(ctx context.Context, who agent.Principal, r command.DeadLetterRequest) (command.DeadLetters, error)
+	ListDeadLetters(ctx context.Context, who access.Principal, r command.DeadLetterRequest) (command.DeadLetters, error)
 	Head(ctx context.Context, projectNo int64) (command.StreamBounds, error)
 	StreamSince(ctx context.Context, projectNo, after int64, f command.StreamFilter, limit int) (command.StreamPage, error)
 	Counts(ctx context.Context) (command.Counts, error)
@@ -44,12 +45,12 @@ type Commands interface {
 
 // BulkRetries retries many tasks; *bulkretry.Service is one.
 type BulkRetries interface {
-	Start(ctx context.Context, who agent.Principal, r bulkretry.Request) (bulkretry.Started, error)
+	Start(ctx context.Context, who access.Principal, r bulkretry.Request) (bulkretry.Started, error)
 	Get(ctx context.Context, projectNo int64, id uuid.UUID) (bulkretry.BulkRetry, error)
 	List(ctx context.Context, projectNo int64, open bool, page agent.Page) ([]bulkretry.BulkRetry, error)
 	Tasks(ctx context.Context, projectNo int64, id uuid.UUID, status bulkretry.TaskStatus, after, limit int) ([]bulkretry.TaskRow, error)
-	SetPaused(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, paused bool) (bulkretry.BulkRetry, error)
-	Cancel(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (bulkretry.BulkRetry, error)
+	SetPaused(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, paused bool) (bulkretry.BulkRetry, error)
+	Cancel(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (bulkretry.BulkRetry, error)
 }
 
 // Records reads and deletes what agents reported; *task.Records is one.
@@ -76,16 +77,16 @@ type Schedules interface {
 	List(ctx context.Context, projectNo int64, f schedule.Filter, page schedule.Page) ([]schedule.Shown, error)
 	Get(ctx context.Context, projectNo int64, id uuid.UUID) (schedule.Shown, []schedule.Misfire, error)
 	Resolve(ctx context.Context, projectNo int64, text string) ([]uuid.UUID, error)
-	Create(ctx context.Context, who agent.Principal, p agent.Project, d schedule.Definition) (schedule.Shown, error)
-	Update(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, patch schedule.Patch) (schedule.Shown, error)
-	Delete(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, forget bool) (asked *uuid.UUID, err error)
+	Create(ctx context.Context, who access.Principal, p access.Project, d schedule.Definition) (schedule.Shown, error)
+	Update(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, patch schedule.Patch) (schedule.Shown, error)
+	Delete(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, forget bool) (asked *uuid.UUID, err error)
 	Await(ctx context.Context, projectNo int64, commandID uuid.UUID) (done bool, err error)
-	SetEnabled(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, enabled bool) (schedule.Shown, error)
-	Withdraw(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (schedule.Shown, error)
-	Trigger(ctx context.Context, who agent.Principal, projectNo int64, id, fireID uuid.UUID) (schedule.Triggered, error)
-	Diff(ctx context.Context, p agent.Project, in schedule.Import) ([]schedule.ImportChange, error)
-	Apply(ctx context.Context, who agent.Principal, p agent.Project, in schedule.Import) ([]schedule.ImportChange, error)
-	Resync(ctx context.Context, who agent.Principal, projectNo int64) (schedule.Resynced, error)
+	SetEnabled(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, enabled bool) (schedule.Shown, error)
+	Withdraw(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (schedule.Shown, error)
+	Trigger(ctx context.Context, who access.Principal, projectNo int64, id, fireID uuid.UUID) (schedule.Triggered, error)
+	Diff(ctx context.Context, p access.Project, in schedule.Import) ([]schedule.ImportChange, error)
+	Apply(ctx context.Context, who access.Principal, p access.Project, in schedule.Import) ([]schedule.ImportChange, error)
+	Resync(ctx context.Context, who access.Principal, projectNo int64) (schedule.Resynced, error)
 }
 
 // Fires shows and explains fires of schedules, and keeps what is declared of agents' engines; *fire.Fires does.
@@ -100,7 +101,7 @@ type Fires interface {
 	Warnings(ctx context.Context, projectNo int64, schedules ...schedule.Schedule) ([]string, error)
 	AgentNotes(ctx context.Context, projectNo int64, agentID uuid.UUID) ([]string, fire.Declaration, error)
 	Declaration(ctx context.Context, projectNo int64, agentID uuid.UUID) (fire.Declaration, error)
-	Declare(ctx context.Context, who agent.Principal, projectNo int64, agentID uuid.UUID, engines []string) (fire.Declaration, error)
+	Declare(ctx context.Context, who access.Principal, projectNo int64, agentID uuid.UUID, engines []string) (fire.Declaration, error)
 }
 
 var (
@@ -161,6 +162,7 @@ type Status struct {
 type Services struct {
 	Accounts      *account.Service
 	BulkRetries   BulkRetries
+	Access        *access.Directory
 	Directory     *agent.Directory
 	Commands      Commands
 	Records       Records

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/maker"
@@ -39,9 +39,9 @@ func setupRoutes() (out []route) {
 		{"/registration-keys", roomsResource, everywhere, (*API).registrationKeyName},
 	} {
 		out = append(out,
-			route{method: "GET", path: of.base + "/{id}/setups", where: of.where, resource: of.resource, role: agent.Admin,
+			route{method: "GET", path: of.base + "/{id}/setups", where: of.where, resource: of.resource, role: access.Admin,
 				handle: of.find.list, doc: list},
-			route{method: "POST", path: of.base + "/{id}/setups/disable", where: of.where, resource: of.resource, write: true, role: agent.Admin,
+			route{method: "POST", path: of.base + "/{id}/setups/disable", where: of.where, resource: of.resource, write: true, role: access.Admin,
 				handle: of.find.disable, doc: disable})
 		list, disable = doc{group: groupSetups, answer: "the same"}, doc{group: groupSetups, body: "the same", answer: "the same"}
 	}
@@ -52,7 +52,7 @@ func setupRoutes() (out []route) {
 type subjectFinder func(*API, *call, uuid.UUID) (string, error)
 
 func (a *API) keyName(c *call, id uuid.UUID) (string, error) {
-	k, err := a.Directory.APIKey(c.Context(), c.who, id)
+	k, err := a.Access.APIKey(c.Context(), c.who, id)
 	return k.Name, err
 }
 
@@ -81,31 +81,31 @@ func (a *API) registrationKeyName(c *call, id uuid.UUID) (string, error) {
 type setupRoute struct {
 	path           string // of one of them, up to its id; {slug} is its project
 	resource       string
-	reader, writer agent.Role
+	reader, writer access.Role
 	patched        bool // PATCH disables it
 }
 
 var setupKinds = map[maker.Kind]setupRoute{
-	maker.APIKey:           {"/api-keys/", "auth", agent.Admin, agent.Admin, false},
-	maker.RegistrationKey:  {"/registration-keys/", roomsResource, agent.Admin, agent.Admin, false},
-	maker.Invitation:       {"/invitations/", "memberships", agent.Admin, agent.Admin, false},
-	maker.Channel:          {"/projects/{slug}/notifications/channels/", "notifications", agent.Viewer, agent.Admin, true},
-	maker.NotificationRule: {"/projects/{slug}/notifications/rules/", "notifications", agent.Viewer, agent.Admin, true},
-	maker.AutomationRule:   {"/projects/{slug}/rules/", "rules", agent.Viewer, agent.Operator, true},
-	maker.Schedule:         {"/projects/{slug}/schedules/", "schedules", agent.Viewer, agent.Operator, false},
-	maker.BulkRetry:        {"/projects/{slug}/bulk-retry-requests/", "commands", agent.Viewer, agent.Operator, false},
-	maker.Command:          {"/projects/{slug}/commands/", "commands", agent.Viewer, agent.Operator, false},
-	maker.Policy:           {policiesBase + "/", archiveResource, agent.Viewer, agent.Operator, false},
-	maker.Batch:            {"/batches/", archiveResource, agent.Viewer, agent.Operator, false},
-	maker.Job:              {"/jobs/", archiveResource, agent.Viewer, agent.Operator, false},
-	maker.Route:            {"/routes/", archiveResource, agent.Viewer, agent.Operator, false},
-	maker.Worker:           {"/projects/{slug}/agents/", "agents", agent.Viewer, agent.Admin, false},
-	maker.RoomAgent:        {"/room-agents/", roomsResource, agent.Viewer, agent.Admin, false},
-	maker.Person:           {"/people/", "users", agent.Viewer, agent.Admin, false},
+	maker.APIKey:           {"/api-keys/", "auth", access.Admin, access.Admin, false},
+	maker.RegistrationKey:  {"/registration-keys/", roomsResource, access.Admin, access.Admin, false},
+	maker.Invitation:       {"/invitations/", "memberships", access.Admin, access.Admin, false},
+	maker.Channel:          {"/projects/{slug}/notifications/channels/", "notifications", access.Viewer, access.Admin, true},
+	maker.NotificationRule: {"/projects/{slug}/notifications/rules/", "notifications", access.Viewer, access.Admin, true},
+	maker.AutomationRule:   {"/projects/{slug}/rules/", "rules", access.Viewer, access.Operator, true},
+	maker.Schedule:         {"/projects/{slug}/schedules/", "schedules", access.Viewer, access.Operator, false},
+	maker.BulkRetry:        {"/projects/{slug}/bulk-retry-requests/", "commands", access.Viewer, access.Operator, false},
+	maker.Command:          {"/projects/{slug}/commands/", "commands", access.Viewer, access.Operator, false},
+	maker.Policy:           {policiesBase + "/", archiveResource, access.Viewer, access.Operator, false},
+	maker.Batch:            {"/batches/", archiveResource, access.Viewer, access.Operator, false},
+	maker.Job:              {"/jobs/", archiveResource, access.Viewer, access.Operator, false},
+	maker.Route:            {"/routes/", archiveResource, access.Viewer, access.Operator, false},
+	maker.Worker:           {"/projects/{slug}/agents/", "agents", access.Viewer, access.Admin, false},
+	maker.RoomAgent:        {"/room-agents/", roomsResource, access.Viewer, access.Admin, false},
+	maker.Person:           {"/people/", "users", access.Viewer, access.Admin, false},
 }
 
 // mayTouch decides what is listed and offered. Whether a thing is disabled is decided by its own route.
-func mayTouch(who agent.Principal, it *maker.Setup, write bool) bool {
+func mayTouch(who access.Principal, it *maker.Setup, write bool) bool {
 	k := setupKinds[it.Kind]
 	role, owns := k.reader, who.Personal() && it.OwnerID == who.PersonID
 	if write {
@@ -114,11 +114,11 @@ func mayTouch(who agent.Principal, it *maker.Setup, write bool) bool {
 	if k.resource == roomsResource {
 		return mayInRooms(who, write, role) == nil && (owns || !who.Personal() || who.RoomAdmin)
 	}
-	return owns && who.Kind == agent.KindPerson || agent.Authorize(who, k.resource, write, role, it.ProjectID) == nil
+	return owns && who.Kind == access.KindPerson || access.Authorize(who, k.resource, write, role, it.ProjectID) == nil
 }
 
 // whyBlocked is empty for what the caller can disable here.
-func whyBlocked(who agent.Principal, it *maker.Setup) string {
+func whyBlocked(who access.Principal, it *maker.Setup) string {
 	switch {
 	case !mayTouch(who, it, true):
 		return "you lack the permission"
@@ -139,7 +139,7 @@ func showSetupAct(a *maker.Act) *shape.SetupAct {
 	return &shape.SetupAct{ID: a.Principal, Name: a.Name, Kind: a.Kind, Created: a.Created, At: shape.Time(a.At)}
 }
 
-func showSetup(who agent.Principal, it *maker.Setup) shape.Setup {
+func showSetup(who access.Principal, it *maker.Setup) shape.Setup {
 	return shape.Setup{Kind: string(it.Kind), ID: it.ID.String(), Name: it.Name, Detail: it.Detail, Project: optional.Of(it.Project),
 		By: showSetupAct(&it.By), LastChangedBy: showSetupAct(it.Later), Action: string(it.Action), Blocked: optional.Of(whyBlocked(who, it))}
 }
@@ -230,7 +230,7 @@ type innerCaller struct {
 }
 
 func (in innerCaller) call(method, path string, body any) error {
-	prove := func(context.Context) (agent.Principal, error) { return in.api.principal(in.outer.Request) }
+	prove := func(context.Context) (access.Principal, error) { return in.api.principal(in.outer.Request) }
 	return in.client.Call(in.outer.Context(), prove, method, path, body, nil)
 }
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
@@ -169,7 +169,7 @@ func TestProjects(t *testing.T) {
 		t.Errorf("null does not clear: %s", a.body)
 	}
 
-	bound := g.key(agent.NewAPIKey{Role: agent.Admin, ProjectID: &g.project.ID})
+	bound := g.key(access.NewAPIKey{Role: access.Admin, ProjectID: &g.project.ID})
 	if a := g.do(bound, "DELETE", "/projects/one", ""); a.status != http.StatusForbidden {
 		t.Errorf("archive by a bound admin: %d", a.status)
 	}
@@ -249,7 +249,7 @@ func TestIssue(t *testing.T) {
 	if a := g.do(g.admin, "POST", "/projects/one/commands/"+c.ID+"/cancel", ""); a.status != http.StatusConflict {
 		t.Errorf("cancel again: %d", a.status)
 	}
-	operator := g.key(agent.NewAPIKey{Role: agent.Operator})
+	operator := g.key(access.NewAPIKey{Role: access.Operator})
 	purge := fmt.Sprintf(`{"agent_id":%q,"action":"purge_queue","payload":{"queue":"q"}}`, g.agent.ID)
 	if a := g.do(operator, "POST", "/projects/one/commands", purge); a.status != http.StatusForbidden {
 		t.Errorf("purge by an operator: %d", a.status)
@@ -424,7 +424,7 @@ func TestLocalAdmin(t *testing.T) {
 	var who shape.Who
 	g.must(json.NewDecoder(resp.Body).Decode(&who))
 	g.must(resp.Body.Close())
-	if who.Principal != "local" || who.Kind != "local" || who.Role != string(agent.Admin) || who.Scopes[0] != "admin:*" {
+	if who.Principal != "local" || who.Kind != "local" || who.Role != string(access.Admin) || who.Scopes[0] != "admin:*" {
 		t.Errorf("who: %+v", who)
 	}
 	for range 2 {

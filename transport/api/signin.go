@@ -5,8 +5,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/account"
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
@@ -15,28 +15,28 @@ const groupSignIn = "Sessions, invitations and links"
 
 func signInRoutes() []route {
 	return []route{
-		{method: "POST", path: "/console-links", where: everywhere, resource: "auth", write: true, role: agent.Admin, local: true,
+		{method: "POST", path: "/console-links", where: everywhere, resource: "auth", write: true, role: access.Admin, local: true,
 			handle: (*API).createConsoleLink,
 			doc: doc{group: groupSignIn, body: "optional `person_id`, and beside it `reset_two_factor`",
 				answer: "201 `{url, expires_at}`: works once within 15 minutes, and signs in as the machine's administrator or sets that person's password"}},
-		{method: "POST", path: "/people/{id}/password-link", where: everywhere, resource: "users", write: true, role: agent.Admin,
+		{method: "POST", path: "/people/{id}/password-link", where: everywhere, resource: "users", write: true, role: access.Admin,
 			handle: (*API).createPasswordLink,
 			doc: doc{group: groupSignIn, body: "optional `reset_two_factor`",
 				answer: "201 `{url, expires_at}`: works once within 24 hours; 403 when the person has rights that the caller lacks"}},
-		{method: "GET", path: "/sessions", where: everywhere, resource: "auth", role: agent.Admin, handle: (*API).listSignIns,
+		{method: "GET", path: "/sessions", where: everywhere, resource: "auth", role: access.Admin, handle: (*API).listSignIns,
 			doc: doc{group: groupSignIn, query: "`person_id`", answer: "200 array of the 1000 last used `{id, kind: person|api_key|local, " +
 				"owner_id, name, email, source_ip, user_agent, created_at, last_seen_at, expires_at}`"}},
-		{method: "DELETE", path: "/sessions/{id}", where: everywhere, resource: "auth", write: true, role: agent.Admin,
+		{method: "DELETE", path: "/sessions/{id}", where: everywhere, resource: "auth", write: true, role: access.Admin,
 			handle: (*API).endSignIn, doc: doc{group: groupSignIn, answer: "204; 404 when it has ended"}},
-		{method: "GET", path: "/invitations", where: own, resource: "memberships", role: agent.Admin, handle: (*API).listInvitations,
+		{method: "GET", path: "/invitations", where: own, resource: "memberships", role: access.Admin, handle: (*API).listInvitations,
 			doc: doc{group: groupSignIn, answer: "200 array of the open `{id, email, role, project_id, project_slug, room, room_role, created_by, " +
 				"created_by_name, created_at, expires_at}`. `room` is null unless the caller may read it; `room_role` (guest or user) is that of an account that it creates"}},
-		{method: "POST", path: "/invitations", where: own, resource: "memberships", write: true, role: agent.Admin,
+		{method: "POST", path: "/invitations", where: own, resource: "memberships", write: true, role: access.Admin,
 			handle: (*API).createInvitation,
 			doc: doc{group: groupSignIn, body: "`email`; optional `role` (absent: rooms only), `project_id` (absent: all projects) and `room_id` (a room that the caller manages; a newcomer becomes a guest)",
 				answer: "201 the same and `url`, which works once within 7 days. A key also needs `users:write` in all projects, and " +
 					"the scopes of the role"}},
-		{method: "DELETE", path: "/invitations/{id}", where: own, resource: "memberships", write: true, role: agent.Admin,
+		{method: "DELETE", path: "/invitations/{id}", where: own, resource: "memberships", write: true, role: access.Admin,
 			handle: (*API).revokeInvitation, doc: doc{group: groupSignIn, answer: "204; 404 when it has ended"}},
 	}
 }
@@ -149,7 +149,7 @@ func (a *API) createInvitation(w http.ResponseWriter, c *call) error {
 	}
 	defer b.release()
 	b.only("email", "role", "project_id", "room_id") // a misspelt project would mean all of them
-	n := account.NewInvitation{Email: b.required("email"), Role: agent.Role(optional.Value(b.text("role"))), ProjectID: b.id("project_id"),
+	n := account.NewInvitation{Email: b.required("email"), Role: access.Role(optional.Value(b.text("role"))), ProjectID: b.id("project_id"),
 		RoomID: optional.Value(b.id("room_id"))}
 	if err := b.err(); err != nil {
 		return err

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/transport/api/shape"
 )
 
@@ -82,12 +82,12 @@ func (c *call) toResolve() (kind, prefix string, err error) {
 	if err := q.err(); err != nil {
 		return "", "", err
 	}
-	resource, role := kind+"s", agent.Viewer
+	resource, role := kind+"s", access.Viewer
 	switch kind {
 	case "fire":
 		resource = "schedules"
 	case "apikey":
-		resource, role = "auth", agent.Admin
+		resource, role = "auth", access.Admin
 	}
 	return kind, prefix, c.mayHere(resource, false, role)
 }
@@ -105,6 +105,6 @@ func (a *API) resolveKind(c *call, kind, prefix string) ([]uuid.UUID, error) {
 	case "fire":
 		return a.Fires.Resolve(c.Context(), c.project.No, prefix)
 	default:
-		return a.Directory.ResolveAPIKeys(c.Context(), c.who, prefix)
+		return a.Access.ResolveAPIKeys(c.Context(), c.who, prefix)
 	}
 }

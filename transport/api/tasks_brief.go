@@ -3,6 +3,7 @@ package api
 import (
 	"net/http"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/optional"
@@ -11,7 +12,7 @@ import (
 
 // showRetry is nil for a caller who may read tasks but not commands.
 func (c *call) showRetry(r *task.RetryCommand) *shape.TaskRetry {
-	if r == nil || c.mayHere("commands", false, agent.Viewer) != nil {
+	if r == nil || c.mayHere("commands", false, access.Viewer) != nil {
 		return nil
 	}
 	return &shape.TaskRetry{CommandID: r.ID.String(), TaskID: r.TaskID, Status: r.Status, Error: optional.Of(r.Error), IssuedByName: r.By,

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
@@ -38,7 +38,7 @@ func TestBriefTasksWithGroupAndRetry(t *testing.T) {
 	if len(got.body) > 2000 || len(page.Items) != 2 || *page.Items[0].Exception != "Declined: no t-2" || *page.Items[1].Retry.NewTaskID != "t-3" {
 		t.Errorf("list %.2000s", got.body)
 	}
-	tasksOnly := g.key(agent.NewAPIKey{Role: agent.Viewer, Scopes: []string{"tasks:read"}})
+	tasksOnly := g.key(access.NewAPIKey{Role: access.Viewer, Scopes: []string{"tasks:read"}})
 	if got := g.do(tasksOnly, "GET", list, ""); got.status != 200 || strings.Contains(got.body, "command_id") {
 		t.Errorf("without commands:read: %s", got.body)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
@@ -24,13 +24,13 @@ const (
 func trendRoutes() []route {
 	const when = "`last` (default 24h) or `since`; `until`; `step` 1m, 10m, 1h or 6h (default: the finest that fits)"
 	return []route{
-		{method: "GET", path: "/projects/{slug}/trends", resource: "stats", role: agent.Viewer, handle: (*API).getTrend,
+		{method: "GET", path: "/projects/{slug}/trends", resource: "stats", role: access.Viewer, handle: (*API).getTrend,
 			doc: doc{group: groupTrends, query: when + "; `by` task, queue or worker; `name` of one of these; `sort` finished, " +
 				"failed, runtime or depth; `limit` 1..250 series, default 10",
 				answer: "200 `{from, until, step_seconds, counted_since, total, series, names}`; total and each series: `{name, " +
 					"finished, succeeded, failed, retried, failure_rate, p50_ms, p95_ms, max_depth, points: {finished, failed, " +
 					"retried, p50_ms, p95_ms, depth}}`. Depths are null without `queues:read`"}},
-		{method: "GET", path: "/projects/{slug}/trends/failures", resource: "failures", role: agent.Viewer,
+		{method: "GET", path: "/projects/{slug}/trends/failures", resource: "failures", role: access.Viewer,
 			handle: (*API).getFailureTrends,
 			doc: doc{group: groupTrends, query: when + "; `id` of a failure group, up to 500 times",
 				answer: "200 `{from, until, step_seconds, counted_since, groups: {id: [failures in each step]}}`"}},
@@ -61,7 +61,7 @@ func (a *API) getTrend(w http.ResponseWriter, c *call) error {
 	if err := q.err(); err != nil {
 		return err
 	}
-	noDepths := c.mayHere("queues", false, agent.Viewer)
+	noDepths := c.mayHere("queues", false, access.Viewer)
 	if noDepths != nil && ask.Order == trend.Deepest {
 		return noDepths
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 	"signalbox/store/storetest"
@@ -119,7 +119,7 @@ func TestBackupIsRefused(t *testing.T) {
 		}
 	}
 	target := filepath.Join(dir, "copy.db")
-	bound := g.key(agent.NewAPIKey{Role: agent.Admin, ProjectID: &g.project.ID})
+	bound := g.key(access.NewAPIKey{Role: access.Admin, ProjectID: &g.project.ID})
 	for key, status := range map[string]int{"": 401, g.admin: 403, bound: 403} {
 		for _, path := range []string{"/backup", "/db/check", "/db/vacuum"} {
 			if a := g.do(key, "POST", path, pathBody(target)); a.status != status {

@@ -8,7 +8,7 @@ import (
 	"github.com/boombuler/barcode/qr"
 	"github.com/google/uuid"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/fault"
 )
 

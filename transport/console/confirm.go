@@ -1,7 +1,7 @@
 package console
 
 import (
-	"signalbox/appliance/account"
+	"signalbox/appliance/access/account"
 )
 
 // confirmed runs do if the form holds the visitor's password, or what stands for it in a session without one. v.call does that

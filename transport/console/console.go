@@ -9,7 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/wake"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/archive"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
@@ -126,7 +126,7 @@ func words(x any) string { return strings.ReplaceAll(plain(x), "_", " ") }
 
 // actor is the name of whoever did something. The API calls the user of the admin socket or of a one-time link "local".
 func actor(name any) string {
-	if plain(name) == agent.KindLocal {
+	if plain(name) == access.KindLocal {
 		return "Local admin"
 	}
 	return plain(name)

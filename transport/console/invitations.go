@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
@@ -54,7 +54,7 @@ func inviteForm(v *visit) (*form, error) {
 	const allProjects, roomsOnly = "all", "none"
 	where := field{Name: "project_id", Label: "Project", Kind: "select", Required: true}
 	for _, p := range v.projects {
-		if agent.MayGiveMembership(v.who, agent.Viewer, new(uuid.MustParse(p.ID))) == nil {
+		if access.MayGiveMembership(v.who, access.Viewer, new(uuid.MustParse(p.ID))) == nil {
 			where.Options = append(where.Options, option{Value: p.ID, Label: p.Name})
 		}
 		if p.Slug == cmp.Or(v.value("project"), v.project.Slug) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
@@ -33,7 +33,7 @@ func (v *visit) keyRow(k shape.APIKey) keyRow {
 	if k.ProjectID != nil {
 		row.Project = cmp.Or(v.projectName(v.slugOfProject(k.ProjectID)), "an unavailable project")
 	}
-	switch usual := agent.DefaultScopes(agent.Role(k.Role)); {
+	switch usual := access.DefaultScopes(access.Role(k.Role)); {
 	case sameScopes(k.Scopes, usual):
 	case sameScopes(k.Scopes, withoutRooms(usual)):
 		row.Limits = "without rooms"
@@ -96,7 +96,7 @@ func keysPage(v *visit) (*page, error) {
 
 // keyProjects are the projects that the visitor can make a key for.
 func (v *visit) keyProjects() (choices []option) {
-	if agent.Reaches(v.who, nil) == nil {
+	if access.Reaches(v.who, nil) == nil {
 		choices = []option{{Label: "All projects"}}
 	}
 	for _, p := range v.projects {
@@ -109,7 +109,7 @@ func (v *visit) keyProjects() (choices []option) {
 func (v *visit) keyRoleField() field {
 	f := memberRoleField("viewer")
 	f.Options = slices.DeleteFunc(f.Options, func(o option) bool {
-		return v.who.Kind == agent.KindPerson && agent.AuthorizeSomewhere(v.who, "projects", false, agent.Role(o.Value)) != nil
+		return v.who.Kind == access.KindPerson && access.AuthorizeSomewhere(v.who, "projects", false, access.Role(o.Value)) != nil
 	})
 	return f
 }
@@ -126,7 +126,7 @@ func newKeyForm(v *visit) (*form, error) {
 			{Name: "scopes", Label: "Scopes", Advanced: true, Placeholder: "projects:read tasks:read",
 				Help: "Limits the key to these. Leave empty for all that the role allows."},
 		}}
-	if agent.Reaches(v.who, nil) == nil {
+	if access.Reaches(v.who, nil) == nil {
 		f.Fields = append(f.Fields, field{Name: "rooms", Kind: "checkbox", Label: "Include rooms",
 			Help: "A key for all projects can then read every chat that you can, private ones too. Admin keys always include rooms."})
 	}
@@ -143,7 +143,7 @@ func (v *visit) createKey() (*page, error) {
 	body := map[string]any{"name": v.value("name"), "role": v.value("role"), "project_id": optional.Of(v.value("project_id")),
 		"scopes": strings.Fields(strings.ReplaceAll(v.value("scopes"), ",", " "))}
 	if v.value("scopes")+v.value("rooms")+v.value("project_id") == "" { // a key for a board on a wall must not open private chats unasked
-		body["scopes"] = withoutRooms(agent.DefaultScopes(agent.Role(v.value("role"))))
+		body["scopes"] = withoutRooms(access.DefaultScopes(access.Role(v.value("role"))))
 	}
 	var address shape.Address
 	if err := cmp.Or(v.putDays(body, "expires_in_days"), v.get("/address", &address)); err != nil {
@@ -181,7 +181,7 @@ func revokeKeyForm(v *visit) (*form, error) {
 	if made := v.keysMadeBy(keys, id); len(made) > 0 {
 		f.Text = append(f.Text, "This also revokes "+count(len(made), "key")+" made with it: "+clip(300, strings.Join(made, ", "))+".")
 	}
-	if keys[i].Role == string(agent.Admin) { // no other makes keys
+	if keys[i].Role == string(access.Admin) { // no other makes keys
 		f.Fields = []field{{Name: "hand_over", Kind: "checkbox", Label: "Keep the API keys and registration keys made with it",
 			Help: "Leave this off if the key has leaked. Agents and accounts made with it stay either way."}}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access/account"
 	"signalbox/transport/api/userkeys"
 )
 

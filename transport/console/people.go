@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
@@ -124,7 +124,7 @@ func personPage(v *visit) (*page, error) {
 	if !isBuiltIn(data.Person) && v.managesRoomAdmins(id) == nil {
 		data.RoomRole = []action{{Label: "Change role…", URL: v.url("people", id, "rooms")}}
 	}
-	if data.Role == "guest" && v.may(http.MethodPut, path("people", id, "role")) && agent.MayMakeRoomUser(v.who) == nil {
+	if data.Role == "guest" && v.may(http.MethodPut, path("people", id, "role")) && access.MayMakeRoomUser(v.who) == nil {
 		data.RoomRole = append(data.RoomRole, action{Label: "Promote to user", URL: v.url("people", id, "promote"), Post: true})
 	}
 	if err := v.getIfAllowed(query("/rooms", "person", id, "include_archived", true), &data.Rooms); err != nil {
@@ -148,7 +148,7 @@ func personPage(v *visit) (*page, error) {
 }
 
 func (v *visit) managesRoomAdmins(id string) error {
-	return cmp.Or(v.need(http.MethodPut, path("people", id, "role")), agent.MayMakeRoomAdmin(v.who))
+	return cmp.Or(v.need(http.MethodPut, path("people", id, "role")), access.MayMakeRoomAdmin(v.who))
 }
 
 func (v *visit) personActions(p shape.Person) (actions []action) {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/transport/api/shape"
@@ -16,7 +16,7 @@ const policyRooms = 10
 
 func (v *visit) maySetPolicy(a shape.RoomAgent) bool {
 	mine := a.Owner != nil && a.Owner.ID == v.who.PersonID.String()
-	return v.may(http.MethodPut, path("room-agents", a.ID, "policy")) && (mine || v.who.RoomAdmin || v.who.Kind != agent.KindPerson && !v.who.Personal())
+	return v.may(http.MethodPut, path("room-agents", a.ID, "policy")) && (mine || v.who.RoomAdmin || v.who.Kind != access.KindPerson && !v.who.Personal())
 }
 
 // chosenPolicy admits the owner and those with these ids, in every room.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/account"
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
@@ -16,7 +16,7 @@ import (
 )
 
 // identify asks the database who visits, and in which session. The error is Unauthenticated for a stranger.
-func (c *Console) identify(ctx context.Context, r *http.Request) (who agent.Principal, session string, err error) {
+func (c *Console) identify(ctx context.Context, r *http.Request) (who access.Principal, session string, err error) {
 	me, err := c.authenticate(ctx, r)
 	switch {
 	case err != nil:

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"

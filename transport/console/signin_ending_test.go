@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 )

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/right"
 	"signalbox/transport"
 	"signalbox/transport/console/live"
 )
@@ -45,7 +45,7 @@ func serveStream(v *visit) (*page, error) {
 	}
 	ctx, unpark := transport.Parked(v.Context())
 	defer unpark()
-	held, err := right.Hold(ctx, v.c.Hub, v.c.Clock, agent.AccessKey{}, func(ctx context.Context) (time.Time, error) {
+	held, err := right.Hold(ctx, v.c.Hub, v.c.Clock, access.AccessKey{}, func(ctx context.Context) (time.Time, error) {
 		who, _, err := v.c.identify(ctx, v.Request)
 		return who.ExpiresAt, err
 	})

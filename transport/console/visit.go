@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
@@ -24,7 +24,7 @@ type visit struct {
 	pin      string // of the list that the browser shows: see pin.go
 	scripted bool   // asked by an open page, which stays
 
-	who      agent.Principal
+	who      access.Principal
 	session  string          // its id, no secret; "" for a stranger
 	projects []shape.Project // that the visitor can see
 	project  shape.Project   // of the path, else the one last visited; zero for a visitor without any
@@ -126,7 +126,7 @@ func (v *visit) pass(path string) (*page, error) {
 	return nil, v.c.client().Pass(v.w, v.Request, v.prove, path)
 }
 
-func (v *visit) prove(ctx context.Context) (agent.Principal, error) {
+func (v *visit) prove(ctx context.Context) (access.Principal, error) {
 	who, _, err := v.c.identify(ctx, v.Request)
 	return who, err
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/account"
+	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"

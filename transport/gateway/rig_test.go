@@ -14,13 +14,13 @@ import (
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/account"
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/account"
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
@@ -63,7 +63,7 @@ func newRig(t *testing.T, change ...func(*gateway.Options)) *rig {
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log := audit.New(audit.NewKeys(master))
 	f := feed.New(r.db, feed.Options{Clock: r.clk})
-	changing := func(tx *store.Tx) { right.Changing(tx, r.hub, agent.AccessKey{}) }
+	changing := func(tx *store.Tx) { right.Changing(tx, r.hub, access.AccessKey{}) }
 	r.people = identity.New(r.db, log, identity.Keys{Current: master},
 		identity.Options{Clock: r.clk, CheapHashes: true, RightsChanging: changing, OnDelete: func(tx *store.Tx, a room.Agent) error {
 			if err := r.dir.AgentDeleted(tx, a.No); err != nil {

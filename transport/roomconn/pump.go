@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"

@@ -5,14 +5,14 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
 // SetPaused pauses or resumes a bulk retry; one that is so already is left alone. Once a pause has returned no agent is handed
 // another task, and those that agents have are still counted. Conflict when it has ended.
-func (s *Service) SetPaused(ctx context.Context, p agent.Principal, projectNo int64, id uuid.UUID, paused bool) (b BulkRetry, err error) {
+func (s *Service) SetPaused(ctx context.Context, p access.Principal, projectNo int64, id uuid.UUID, paused bool) (b BulkRetry, err error) {
 	change, done := s.resume, "resumed"
 	if paused {
 		change, done = s.pause, "paused"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
@@ -38,7 +39,7 @@ type rig struct {
 	service *bulkretry.Service
 	step    *bulkretry.Stepper
 	live    sessions
-	project agent.Project
+	project access.Project
 	worker  agent.Agent
 	opts    bulkretry.Options
 	options []storetest.Option
@@ -60,7 +61,7 @@ type sessions map[uuid.UUID][]command.SessionInfo
 
 func (s sessions) Sessions(id uuid.UUID) []command.SessionInfo { return s[id] }
 
-var operator = agent.Principal{ID: "olga", Name: "olga", Role: agent.Operator}
+var operator = access.Principal{ID: "olga", Name: "olga", Role: access.Operator}
 
 func newRig(t testing.TB, options ...storetest.Option) *rig {
 	t.Helper()
@@ -69,9 +70,9 @@ func newRig(t testing.TB, options ...storetest.Option) *rig {
 		Clock: r.clock, Trouble: func(op string, err error) { t.Logf("%s: %v", op, err) }}
 	r.options = append(options, func(o *store.Options) { o.Clock = r.clock })
 	r.db = storetest.Open(t, r.options...)
-	r.project = agent.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC", RetentionDays: 30,
+	r.project = access.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC", RetentionDays: 30,
 		IsActive: true, DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: start, UpdatedAt: start}
-	r.update(func(tx *store.Tx) (err error) { r.project.No, err = agent.InsertProject(tx, r.project); return err })
+	r.update(func(tx *store.Tx) (err error) { r.project.No, err = access.InsertProject(tx, r.project); return err })
 	r.worker = r.agent("a")
 	r.connect(r.worker)
 	r.build()

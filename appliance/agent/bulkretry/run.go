@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
@@ -292,7 +293,7 @@ func (s *Service) issue(tx *store.Tx, b BulkRetry, targets []command.Standing) e
 		return err
 	}
 	// Children are due to whoever started the bulk retry.
-	by := agent.Principal{Kind: "bulk_retry", Role: agent.Operator}
+	by := access.Principal{Kind: "bulk_retry", Role: access.Operator}
 	if b.Parent.IssuedBy != nil {
 		by.ID = *b.Parent.IssuedBy
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/clock"
@@ -129,7 +130,7 @@ func (s *Service) Tasks(ctx context.Context, projectNo int64, id uuid.UUID, stat
 
 // Cancel gives up a bulk retry: tasks that wait and children that nobody took are cancelled, children that an agent has
 // go on and are still counted. Conflict when it has ended.
-func (s *Service) Cancel(ctx context.Context, p agent.Principal, projectNo int64, id uuid.UUID) (BulkRetry, error) {
+func (s *Service) Cancel(ctx context.Context, p access.Principal, projectNo int64, id uuid.UUID) (BulkRetry, error) {
 	if _, err := s.Get(ctx, projectNo, id); err != nil {
 		return BulkRetry{}, err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
@@ -56,8 +56,8 @@ type Started struct {
 // several engines and for task ids that are unknown or in another state (audited as command.bulk_retry.refused);
 // NotFound for the agent named; Conflict for an engine that cannot retry by reference, for a confirm_count that is missing
 // or differs ("count" in the details), for an idempotency key in use, and for tasks that another start took meanwhile.
-func (s *Service) Start(ctx context.Context, p agent.Principal, r Request) (Started, error) {
-	if p.Role != agent.Operator && p.Role != agent.Admin {
+func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Started, error) {
+	if p.Role != access.Operator && p.Role != access.Admin {
 		return Started{}, fault.New(fault.Forbidden, "bulk_retry needs the role operator")
 	}
 	if r.IdempotencyKey != nil && !r.DryRun {
@@ -187,7 +187,7 @@ func (s *Service) admit(found resolved, target *command.Agent, r Request) error 
 }
 
 // refused audits a request that was refused for its tasks, and returns why it was. A dry run leaves no trace.
-func (s *Service) refused(ctx context.Context, p agent.Principal, r Request, why error) error {
+func (s *Service) refused(ctx context.Context, p access.Principal, r Request, why error) error {
 	field, _ := fault.Details(why)["field"].(string)
 	if r.DryRun || !fault.Is(why, fault.Invalid) || field == "" {
 		return why
@@ -212,7 +212,7 @@ func (s *Service) refused(ctx context.Context, p agent.Principal, r Request, why
 }
 
 // write stores a bulk retry: its tasks in slices, its parent with the last of them.
-func (s *Service) write(ctx context.Context, p agent.Principal, r Request, tasks []Task, target *command.Agent, waits string) (
+func (s *Service) write(ctx context.Context, p access.Principal, r Request, tasks []Task, target *command.Agent, waits string) (
 	b BulkRetry, replayed bool, err error) {
 	f := r.Filter
 	f.Until = r.until
@@ -261,7 +261,7 @@ func wrapStart(err error) error {
 }
 
 // open gives a bulk retry its parent.
-func (s *Service) open(tx *store.Tx, p agent.Principal, r Request, b *BulkRetry, no int64) error {
+func (s *Service) open(tx *store.Tx, p access.Principal, r Request, b *BulkRetry, no int64) error {
 	project, err := command.SelectProject(tx, r.ProjectNo, "")
 	if err == nil && !project.Active {
 		err = fault.New(fault.NotFound, "project not found")

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/task"
 )
 
@@ -39,9 +39,9 @@ type ActionSpec struct {
 	// TargetField is the payload field whose value becomes target_id when the request names none; "task" stands for
 	// engine:task_id, "" for no target id.
 	TargetField string
-	Route       string     // path of its own route below /commands (agents E.9); "" has only the generic one
-	Role        agent.Role // least role that may issue it
-	Bulk        bool       // counts in the bulk rate bucket
+	Route       string      // path of its own route below /commands (agents E.9); "" has only the generic one
+	Role        access.Role // least role that may issue it
+	Bulk        bool        // counts in the bulk rate bucket
 	Fields      []ActionField
 	Open        bool // payload fields beside Fields are passed on as they are
 
@@ -76,7 +76,7 @@ var (
 const ratePattern = `^(?:0|[1-9]\d*(?:/[smh])?)$`
 
 var actionTable = []ActionSpec{
-	{Name: "retry_task", TargetType: "task", TargetField: "task", Route: "retry-task", Role: agent.Operator, EnginePath: "engine",
+	{Name: "retry_task", TargetType: "task", TargetField: "task", Route: "retry-task", Role: access.Operator, EnginePath: "engine",
 		EngineRequired: true, Capability: "retry_task", RetryFamily: true,
 		Doc: "run a task again",
 		Fields: []ActionField{fieldEngine, fieldTaskID,
@@ -91,47 +91,47 @@ var actionTable = []ActionSpec{
 			{Name: "eta_seconds", Kind: KindInt, Default: "null", Max: 86400, Doc: "delay in seconds"},
 			{Name: "priority", Kind: KindString, Default: "null", Max: 40, Doc: "priority; when absent, the one that the task was reported with, if any"},
 		}},
-	{Name: "cancel_task", TargetType: "task", TargetField: "task", Route: "cancel-task", Role: agent.Operator, EnginePath: "engine",
+	{Name: "cancel_task", TargetType: "task", TargetField: "task", Route: "cancel-task", Role: access.Operator, EnginePath: "engine",
 		EngineRequired: true, Capability: "cancel_task", Redeliverable: true,
 		Doc: "revoke a task", Fields: []ActionField{fieldEngine, fieldTaskID}},
-	{Name: "requeue_dead_letter", TargetType: "task", TargetField: "task", Route: "requeue-dead-letter", Role: agent.Operator,
+	{Name: "requeue_dead_letter", TargetType: "task", TargetField: "task", Route: "requeue-dead-letter", Role: access.Operator,
 		EnginePath: "engine", EngineRequired: true, Capability: "requeue_dead_letter",
 		Doc: "put a dead letter back into its queue", Fields: []ActionField{fieldEngine, fieldTaskID}},
-	{Name: "bulk_retry", TargetType: "bulk", Route: "bulk-retry", Role: agent.Operator, Bulk: true, EnginePath: "filter.engine",
+	{Name: "bulk_retry", TargetType: "bulk", Route: "bulk-retry", Role: access.Operator, Bulk: true, EnginePath: "filter.engine",
 		EngineRequired: true, Capability: "bulk_retry", RetryFamily: true,
 		Doc: "retry many tasks chosen by a filter",
 		Fields: []ActionField{
 			{Name: "filter", Kind: KindObject, Required: true, Doc: "engine (required), task_ids, state, status, queue, name, since, until; other keys are dropped"},
 			{Name: "max", Kind: KindInt, Default: "1000", Min: 1, Max: 10000, Doc: "most tasks to retry"},
 		}},
-	{Name: "purge_queue", TargetType: "queue", TargetField: "queue", Route: "purge-queue", Role: agent.Admin, Bulk: true, EnginePath: "engine",
+	{Name: "purge_queue", TargetType: "queue", TargetField: "queue", Route: "purge-queue", Role: access.Admin, Bulk: true, EnginePath: "engine",
 		Capability: "purge_queue", Doc: "delete every message of a queue",
 		Fields: []ActionField{fieldQueue,
 			{Name: "confirm_token", Kind: KindString, Default: "null", Min: 1, Max: 128, Doc: "confirmation bound to the observed depth"},
 			{Name: "observed_depth", Kind: KindInt, Max: 1<<53 - 1, NotSent: true, Doc: "depth you saw: the confirmation is computed from it"},
 			{Name: "force", Kind: KindBool, Default: "false", Doc: "purge whatever the depth is"},
 			fieldAnyOf}},
-	{Name: "restart_worker", TargetType: "worker", TargetField: "worker_name", Route: "restart-worker", Role: agent.Operator,
+	{Name: "restart_worker", TargetType: "worker", TargetField: "worker_name", Route: "restart-worker", Role: access.Operator,
 		EnginePath: "engine", Doc: "restart a worker", Fields: []ActionField{fieldWorker, fieldAnyOf}},
-	{Name: "pool_grow", TargetType: "worker", TargetField: "worker_name", Route: poolResize, Role: agent.Operator,
+	{Name: "pool_grow", TargetType: "worker", TargetField: "worker_name", Route: poolResize, Role: access.Operator,
 		EnginePath: "engine", Capability: "pool_grow", Doc: "add processes to a worker",
 		Fields: []ActionField{fieldWorker, fieldDelta, fieldAnyOf}},
-	{Name: "pool_shrink", TargetType: "worker", TargetField: "worker_name", Route: poolResize, Role: agent.Operator,
+	{Name: "pool_shrink", TargetType: "worker", TargetField: "worker_name", Route: poolResize, Role: access.Operator,
 		EnginePath: "engine", Capability: "pool_shrink", Doc: "remove processes from a worker",
 		Fields: []ActionField{fieldWorker, fieldDelta, fieldAnyOf}},
-	{Name: "add_consumer", TargetType: "worker", TargetField: "worker_name", Route: "add-consumer", Role: agent.Operator,
+	{Name: "add_consumer", TargetType: "worker", TargetField: "worker_name", Route: "add-consumer", Role: access.Operator,
 		EnginePath: "engine", Capability: "add_consumer", Doc: "let a worker consume a queue",
 		Fields: []ActionField{fieldWorker, fieldQueue, fieldAnyOf}},
-	{Name: "cancel_consumer", TargetType: "worker", TargetField: "worker_name", Route: "cancel-consumer", Role: agent.Operator,
+	{Name: "cancel_consumer", TargetType: "worker", TargetField: "worker_name", Route: "cancel-consumer", Role: access.Operator,
 		EnginePath: "engine", Capability: "cancel_consumer", Doc: "stop a worker consuming a queue",
 		Fields: []ActionField{fieldWorker, fieldQueue, fieldAnyOf}},
-	{Name: "rate_limit", TargetType: "task", TargetField: "task_name", Route: "rate-limit", Role: agent.Operator, EnginePath: "engine",
+	{Name: "rate_limit", TargetType: "task", TargetField: "task_name", Route: "rate-limit", Role: access.Operator, EnginePath: "engine",
 		Capability: "rate_limit", Doc: "limit how often a task may start",
 		Fields: []ActionField{fieldTaskName,
 			{Name: "rate", Kind: KindString, Required: true, Min: 1, Max: 20, Pattern: ratePattern, Doc: "0 for no limit, or a number with /s, /m or /h"},
 			{Name: "worker_name", Kind: KindString, Default: "null", Min: 1, Max: 200, Doc: "one worker; all when absent"},
 			fieldAnyOf}},
-	{Name: "submit_task", TargetType: "task", TargetField: "name", Role: agent.Operator, EnginePath: "engine",
+	{Name: "submit_task", TargetType: "task", TargetField: "name", Role: access.Operator, EnginePath: "engine",
 		Capability: "submit_task", Doc: "start a new task",
 		Fields: []ActionField{
 			{Name: "name", Kind: KindString, Required: true, Min: 1, Max: 500, Doc: "task name"},
@@ -141,33 +141,33 @@ var actionTable = []ActionSpec{
 			{Name: "eta", Kind: KindNumber, Default: "null", Doc: "POSIX seconds at which to run it"},
 			{Name: "priority", Kind: KindInt, Default: "null", Max: 255, Doc: "broker priority"},
 			fieldAnyOf}},
-	{Name: "reconcile_task", TargetType: "task", TargetField: "task", Role: agent.Operator, EnginePath: "engine", EngineRequired: true,
+	{Name: "reconcile_task", TargetType: "task", TargetField: "task", Role: access.Operator, EnginePath: "engine", EngineRequired: true,
 		Redeliverable: true,
 		Doc:           "ask the engine for the true state of a task", Fields: []ActionField{fieldTaskID, fieldEngine}},
-	{Name: "dlq.list", TargetType: "queue", TargetField: "queue", Role: agent.Viewer, EnginePath: "engine", EngineRequired: true,
+	{Name: "dlq.list", TargetType: "queue", TargetField: "queue", Role: access.Viewer, EnginePath: "engine", EngineRequired: true,
 		Capability: "list_dead_letters", Doc: "list dead letters",
 		Fields: []ActionField{fieldEngine,
 			{Name: "queue", Kind: KindString, Default: "null", Min: 1, Max: 200, Doc: "one queue; all when absent"},
 			{Name: "limit", Kind: KindInt, Default: "100", Min: 1, Max: 200, Doc: "most entries"},
 			{Name: "cursor", Kind: KindString, Default: "null", Max: 200, Pattern: `^[\x20-\x7e]*$`, Doc: "cursor of the page before"}}},
-	{Name: "schedule.fire", TargetType: "schedule", TargetField: "schedule_id", Role: agent.Operator, EnginePath: "engine",
+	{Name: "schedule.fire", TargetType: "schedule", TargetField: "schedule_id", Role: access.Operator, EnginePath: "engine",
 		Redeliverable: true, Open: true, Doc: "fire a schedule", Fields: []ActionField{fieldSchedID, fieldAnyOf}},
 	scheduleAction("schedule.trigger_now", "fire a schedule of an adapter now", true),
 	scheduleAction("schedule.trigger_now.via_scheduler", "fire a schedule now through its scheduler", true),
 	scheduleAction("schedule.enable", "enable a schedule of an adapter", true),
 	scheduleAction("schedule.disable", "disable a schedule of an adapter", true),
 	scheduleAction("schedule.delete", "delete a schedule of an adapter", false),
-	{Name: "schedule.resync", TargetType: "scheduler", TargetField: "scheduler", Role: agent.Operator, EnginePath: "engine",
+	{Name: "schedule.resync", TargetType: "scheduler", TargetField: "scheduler", Role: access.Operator, EnginePath: "engine",
 		ForScheduler: true, Redeliverable: true, Doc: "ask an adapter for all its schedules", Fields: []ActionField{fieldSched, fieldAnyOf}},
-	{Name: "schedule.external.activate", TargetType: "scheduler", Role: agent.Operator, EnginePath: "engine", Open: true,
+	{Name: "schedule.external.activate", TargetType: "scheduler", Role: access.Operator, EnginePath: "engine", Open: true,
 		Doc: "activate an external scheduler"},
-	{Name: "schedule.external.control", TargetType: "scheduler", Role: agent.Operator, EnginePath: "engine", Open: true,
+	{Name: "schedule.external.control", TargetType: "scheduler", Role: access.Operator, EnginePath: "engine", Open: true,
 		Doc: "control an external scheduler"},
 }
 
 func scheduleAction(name, doc string, redeliverable bool) ActionSpec {
 	verb := strings.Split(name, ".")[1]
-	return ActionSpec{Name: name, TargetType: "schedule", TargetField: "schedule_id", Role: agent.Operator, EnginePath: "engine",
+	return ActionSpec{Name: name, TargetType: "schedule", TargetField: "schedule_id", Role: access.Operator, EnginePath: "engine",
 		Capability: verb, ForScheduler: true, Redeliverable: redeliverable, Doc: doc,
 		Fields: []ActionField{fieldSched, fieldSchedID, fieldAnyOf}}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
 )
@@ -55,7 +55,7 @@ func TestClosedLists(t *testing.T) {
 		"schedule.enable=enable", "schedule.disable=disable", "schedule.delete=delete"}) {
 		t.Errorf("capabilities: %v", capable)
 	}
-	if a, _ := LookupAction("purge_queue"); a.Role != agent.Admin {
+	if a, _ := LookupAction("purge_queue"); a.Role != access.Admin {
 		t.Errorf("purge_queue needs %s", a.Role)
 	}
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
@@ -121,7 +121,7 @@ func countCommands(tx store.Reader) (n Counts, err error) {
 // selectDeliverable lists what a session may try to claim: the children of bulk retries, then the others, each in the
 // order of issue. Rows past their deadline are the sweep's.
 func selectDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, error) {
-	engines, err := agent.JSONList(q.RetryEngines)
+	engines, err := access.JSONList(q.RetryEngines)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -18,7 +19,7 @@ func commandFixture(t *testing.T, db *store.DB) (c Command) {
 	t.Helper()
 	err := db.Update(context.Background(), "set up", func(tx *store.Tx) error {
 		now := tx.Now()
-		project, err := agent.InsertProject(tx, agent.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC",
+		project, err := access.InsertProject(tx, access.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC",
 			RetentionDays: 30, IsActive: true, DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: now, UpdatedAt: now})
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
@@ -60,7 +61,7 @@ type DeadLetters struct {
 //
 // Errors: Invalid naming the field; Conflict with the candidates when no agent can answer; AdapterError for a failure that
 // the agent reports and for an answer that is none; Timeout when none comes.
-func (c *Commands) ListDeadLetters(ctx context.Context, p agent.Principal, r DeadLetterRequest) (DeadLetters, error) {
+func (c *Commands) ListDeadLetters(ctx context.Context, p access.Principal, r DeadLetterRequest) (DeadLetters, error) {
 	req, err := deadLetterCommand(r)
 	if err != nil {
 		return DeadLetters{}, err
@@ -140,7 +141,7 @@ func noCandidate(engine string, list []Standing) error {
 		With("engine", engine).With("candidates", candidates)
 }
 
-func (c *Commands) auditDeadLetters(tx *store.Tx, p agent.Principal, r DeadLetterRequest, cmd Command) error {
+func (c *Commands) auditDeadLetters(tx *store.Tx, p access.Principal, r DeadLetterRequest, cmd Command) error {
 	meta := appendAgentID([]byte(`{"agent_id":`), cmd)
 	meta = append(append(append(meta, `,"command_id":"`...), cmd.ID.String()...), '"')
 	meta = rawjson.AppendString(append(meta, `,"engine":`...), r.Engine)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
@@ -50,7 +51,7 @@ type Issued struct {
 // serve, Forbidden for a role below the action's, NotFound for an unknown or revoked agent, Conflict for a retry without
 // arguments on an engine that needs them and for an idempotency key in use, AgentOffline when the command was stored
 // but nobody is there to take it. Only AgentOffline returns the command beside the error.
-func (c *Commands) Issue(ctx context.Context, p agent.Principal, r IssueRequest) (Issued, error) {
+func (c *Commands) Issue(ctx context.Context, p access.Principal, r IssueRequest) (Issued, error) {
 	if err := c.resolveTargets(ctx, &r); err != nil {
 		return Issued{}, err
 	}
@@ -89,7 +90,7 @@ func (c *Commands) Issue(ctx context.Context, p agent.Principal, r IssueRequest)
 
 // IssueIn is Issue inside the caller's transaction, for commands that are due to something else than a request: the rules
 // and errors are those of Issue without Forbidden and AgentOffline, and the sessions are woken after the commit.
-func (c *Commands) IssueIn(tx *store.Tx, p agent.Principal, r IssueRequest) (Issued, error) {
+func (c *Commands) IssueIn(tx *store.Tx, p access.Principal, r IssueRequest) (Issued, error) {
 	d, err := newDraft(r)
 	if err != nil {
 		return Issued{}, err
@@ -160,7 +161,7 @@ func notFoundAs(err error, text string) error {
 }
 
 // issue answers a repeat or stores a new command.
-func (c *Commands) issue(tx *store.Tx, p agent.Principal, d *draft, target Agent) (Issued, error) {
+func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agent) (Issued, error) {
 	payload, err := c.normalise(tx, d, &target)
 	if err != nil {
 		return Issued{}, err
@@ -203,7 +204,7 @@ func (c *Commands) issue(tx *store.Tx, p agent.Principal, d *draft, target Agent
 	return Issued{Command: cmd}, nil
 }
 
-func (c *Commands) auditIssue(tx *store.Tx, p agent.Principal, d *draft, cmd Command) error {
+func (c *Commands) auditIssue(tx *store.Tx, p access.Principal, d *draft, cmd Command) error {
 	meta := append(appendAgentID([]byte(`{"agent_id":`), cmd), `,"idempotency_key":`...)
 	meta = appendOptional(meta, cmd.IdempotencyKey)
 	meta = append(meta, `,"target_id":`...)
@@ -227,7 +228,7 @@ func (c *Commands) auditIssue(tx *store.Tx, p agent.Principal, d *draft, cmd Com
 }
 
 // auditBy records what a principal did to a command.
-func (c *Commands) auditBy(tx *store.Tx, p agent.Principal, cmd Command, action string, meta []byte) error {
+func (c *Commands) auditBy(tx *store.Tx, p access.Principal, cmd Command, action string, meta []byte) error {
 	id := cmd.ID.String()
 	return c.log.Append(tx, p.Did(audit.Entry{ProjectNo: cmd.ProjectNo, Action: action, TargetType: "command",
 		TargetID: &id, Metadata: meta}))
@@ -296,8 +297,8 @@ func replayOf(stored Command, now time.Time, window time.Duration) replayAction 
 }
 
 // issuerName is the IssuedByName that reading the command back would give.
-func issuerName(p agent.Principal) *string {
-	if p.Kind != agent.KindPerson && p.Kind != agent.KindAPIKey {
+func issuerName(p access.Principal) *string {
+	if p.Kind != access.KindPerson && p.Kind != access.KindAPIKey {
 		return nil
 	}
 	return &p.Name

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
@@ -79,10 +80,10 @@ func TestRefusedIssuesLeaveNothing(t *testing.T) {
 	})
 	r.report(r.agent, map[string][]string{"celery": {"retry_task"}, "huey": {"retry_task", "retry_by_reference_v1"}})
 	operator := r.by
-	operator.Role = agent.Operator
+	operator.Role = access.Operator
 	for _, tc := range []struct {
 		name    string
-		by      agent.Principal
+		by      access.Principal
 		change  func(*command.IssueRequest)
 		action  string
 		payload string

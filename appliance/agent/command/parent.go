@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/optional"
@@ -12,7 +13,7 @@ import (
 
 // InsertParent stores the parent of a bulk retry: a bulk_retry command without an agent, which is handed to nobody and whose
 // deadline the sweep leaves alone. It is audited as any command is, and the dropped filter keys with it.
-func (c *Commands) InsertParent(tx *store.Tx, p agent.Principal, cmd Command, rejectedKeys []string) (Command, error) {
+func (c *Commands) InsertParent(tx *store.Tx, p access.Principal, cmd Command, rejectedKeys []string) (Command, error) {
 	spec, _ := LookupAction("bulk_retry")
 	cmd.Action, cmd.TargetType, cmd.Status, cmd.AgentNo = spec.Name, spec.TargetType, Pending, 0
 	cmd.IssuedBy, cmd.SourceIP, cmd.IssuedAt = optional.Of(agent.CutRunes(p.ID, 64)), optional.Of(p.SourceIP), tx.Now()
@@ -67,12 +68,12 @@ func (c *Commands) CancelIn(tx *store.Tx, no int64, detail string) error {
 }
 
 // AuditParent records what somebody did to a bulk retry.
-func (c *Commands) AuditParent(tx *store.Tx, p agent.Principal, parent Command, action string) error {
+func (c *Commands) AuditParent(tx *store.Tx, p access.Principal, parent Command, action string) error {
 	return c.auditBy(tx, p, parent, action, []byte("{}"))
 }
 
 // AuditRefusal records that a request for commands was refused, with what the entry tells beside.
-func (c *Commands) AuditRefusal(tx *store.Tx, p agent.Principal, projectNo int64, action, targetType string, metadata []byte) error {
+func (c *Commands) AuditRefusal(tx *store.Tx, p access.Principal, projectNo int64, action, targetType string, metadata []byte) error {
 	if metadata == nil {
 		metadata = []byte("{}")
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -35,12 +36,12 @@ func (c *Commands) List(ctx context.Context, projectNo int64, f Filter, page age
 // Resolve returns the ids of the project's commands that start with the hex digits of prefix, at most 10; none for what
 // is not a prefix (see IDRange).
 func (c *Commands) Resolve(ctx context.Context, projectNo int64, prefix string) (ids []uuid.UUID, err error) {
-	from, to, ok := agent.IDRange(prefix)
+	from, to, ok := access.IDRange(prefix)
 	if !ok {
 		return nil, nil
 	}
 	err = c.st.View(ctx, func(tx store.Reader) error {
-		ids, err = commandsWithPrefix(tx, projectNo, from, to, agent.MaxResolved)
+		ids, err = commandsWithPrefix(tx, projectNo, from, to, access.MaxResolved)
 		return err
 	})
 	return ids, err
@@ -79,7 +80,7 @@ func (c *Commands) withCommand(ctx context.Context, projectNo int64, id uuid.UUI
 
 // Cancel gives up a command that has not ended (audited). What the agent does with it already goes on; its result will
 // count as late. Conflict with the status when it has ended; NotFound when there is none.
-func (c *Commands) Cancel(ctx context.Context, p agent.Principal, projectNo int64, id uuid.UUID) (cmd Command, err error) {
+func (c *Commands) Cancel(ctx context.Context, p access.Principal, projectNo int64, id uuid.UUID) (cmd Command, err error) {
 	err = c.st.Update(ctx, "cancel command", func(tx *store.Tx) error {
 		before, err := ByID(tx, projectNo, id)
 		if err != nil {

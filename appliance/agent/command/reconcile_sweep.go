@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
@@ -84,7 +85,7 @@ func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, e
 	if len(due) == 0 {
 		return 0, nil
 	}
-	by := agent.Principal{Kind: "sweep", Name: "the appliance", Role: agent.Operator}
+	by := access.Principal{Kind: "sweep", Name: "the appliance", Role: access.Operator}
 	err = c.st.Update(ctx, "ask about started tasks", func(tx *store.Tx) error {
 		n = 0
 		for _, question := range due {

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strings"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -70,7 +70,7 @@ func (c *Commands) retryAsRecorded(tx *store.Tx, cmd Command) error {
 	if payload == nil {
 		return err
 	}
-	by := agent.Principal{ID: optional.Value(cmd.IssuedBy), SourceIP: optional.Value(cmd.SourceIP)}
+	by := access.Principal{ID: optional.Value(cmd.IssuedBy), SourceIP: optional.Value(cmd.SourceIP)}
 	_, err = c.IssueIn(tx, by, IssueRequest{ProjectNo: cmd.ProjectNo, AgentID: cmd.AgentID, Action: cmd.Action, Payload: payload,
 		Timeout: cmd.Timeout})
 	if fault.Is(err, fault.Invalid) || fault.Is(err, fault.Conflict) || fault.Is(err, fault.NotFound) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
@@ -31,9 +32,9 @@ type commandRig struct {
 	presence *knownSessions
 	counts   *commandCounts
 	cmds     *command.Commands
-	project  agent.Project
+	project  access.Project
 	agent    agent.Agent
-	by       agent.Principal
+	by       access.Principal
 }
 
 // watchedStore counts write transactions and lets a test act just before one.
@@ -117,7 +118,7 @@ func newCommandRig(t testing.TB, opts ...storetest.Option) *commandRig {
 	r := &commandRig{t: t, clock: clock.NewFake(rigStart), hub: wake.New(),
 		presence: &knownSessions{sessions: map[uuid.UUID][]command.SessionInfo{}},
 		counts:   &commandCounts{ended: map[command.Status]int{}, late: map[command.Status]int{}},
-		by:       agent.Principal{Kind: "local", ID: "local", Name: "local", Role: agent.Admin}}
+		by:       access.Principal{Kind: "local", ID: "local", Name: "local", Role: access.Admin}}
 	r.db = storetest.Open(t, append(opts, storetest.Option(func(o *store.Options) { o.Clock = r.clock }))...)
 	r.startService()
 	r.project = r.addProject("plant")
@@ -143,15 +144,15 @@ func (r *commandRig) setup(fn func(tx *store.Tx) error) {
 	}
 }
 
-func (r *commandRig) addProject(slug string) agent.Project {
-	p := agent.Project{ID: uuid.New(), Slug: slug, Name: slug, Environment: "production", Timezone: "UTC", RetentionDays: 30, IsActive: true,
+func (r *commandRig) addProject(slug string) access.Project {
+	p := access.Project{ID: uuid.New(), Slug: slug, Name: slug, Environment: "production", Timezone: "UTC", RetentionDays: 30, IsActive: true,
 		DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: r.clock.Now(), UpdatedAt: r.clock.Now()}
-	r.setup(func(tx *store.Tx) (err error) { p.No, err = agent.InsertProject(tx, p); return err })
+	r.setup(func(tx *store.Tx) (err error) { p.No, err = access.InsertProject(tx, p); return err })
 	return p
 }
 
 // addAgent mints an agent in a state, with an unreported inventory.
-func (r *commandRig) addAgent(p agent.Project, name string, state agent.State) agent.Agent {
+func (r *commandRig) addAgent(p access.Project, name string, state agent.State) agent.Agent {
 	a := agent.Agent{ID: uuid.New(), ProjectNo: p.No, ProjectID: p.ID, Name: name, ProtocolVersion: "0", FrameworkAdapter: "unknown",
 		State: agent.Unknown, Host: []byte("{}"), CreatedAt: r.clock.Now()}
 	hash := secret.TokenHash([]byte("x"), name+p.Slug)

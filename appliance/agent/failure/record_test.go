@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
@@ -111,7 +112,7 @@ func (g *rig) show(id uuid.UUID) (failure.Group, []failure.Failure) {
 
 func (g *rig) set(id uuid.UUID, to failure.State) failure.Group {
 	g.t.Helper()
-	group, err := g.service.SetState(ctx, agent.LocalPrincipal(), 1, id, to)
+	group, err := g.service.SetState(ctx, access.LocalPrincipal(), 1, id, to)
 	g.must(err)
 	return group
 }
@@ -222,10 +223,10 @@ func TestStates(t *testing.T) {
 	if got := strings.Join(actions, " "); got != "failure.reopened failure.ignored failure.resolved failure.resolved" {
 		t.Errorf("audit: %s", got)
 	}
-	if _, err := g.service.SetState(ctx, agent.LocalPrincipal(), 2, id, failure.Open); !fault.Is(err, fault.NotFound) {
+	if _, err := g.service.SetState(ctx, access.LocalPrincipal(), 2, id, failure.Open); !fault.Is(err, fault.NotFound) {
 		t.Errorf("from another project: %v", err)
 	}
-	if _, err := g.service.SetState(ctx, agent.LocalPrincipal(), 1, id, "gone"); !fault.Is(err, fault.Invalid) {
+	if _, err := g.service.SetState(ctx, access.LocalPrincipal(), 1, id, "gone"); !fault.Is(err, fault.Invalid) {
 		t.Errorf("to a state there is not: %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
@@ -92,7 +93,7 @@ func (s *Service) Show(ctx context.Context, projectNo int64, id uuid.UUID, limit
 // Resolve returns the ids of the project's groups that start with the hex digits of prefix, at most 10; none for what is
 // not a prefix.
 func (s *Service) Resolve(ctx context.Context, projectNo int64, prefix string) (ids []uuid.UUID, err error) {
-	from, to, ok := agent.IDRange(prefix)
+	from, to, ok := access.IDRange(prefix)
 	if !ok {
 		return nil, nil
 	}
@@ -105,7 +106,7 @@ func (s *Service) Resolve(ctx context.Context, projectNo int64, prefix string) (
 
 // SetState sets what people think of a group, with an audit row, and returns the group. A group that has the state already
 // is left alone. NotFound when there is no such group.
-func (s *Service) SetState(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, to State) (g Group, err error) {
+func (s *Service) SetState(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, to State) (g Group, err error) {
 	if !slices.Contains(States(), string(to)) {
 		return Group{}, fault.Field("state", "must be one of %v", States())
 	}
@@ -129,7 +130,7 @@ func (s *Service) SetState(ctx context.Context, who agent.Principal, projectNo i
 // actions are the audit actions by the state they lead to.
 var actions = map[State]string{Open: "failure.reopened", Resolved: "failure.resolved", Ignored: "failure.ignored"}
 
-func (s *Service) record(tx *store.Tx, who agent.Principal, g *Group, from State) error {
+func (s *Service) record(tx *store.Tx, who access.Principal, g *Group, from State) error {
 	meta, err := json.Marshal(map[string]any{"from": from, "engine": g.Engine, "task_name": g.TaskName, "exception_class": g.Class})
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode audit metadata")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
@@ -38,13 +39,13 @@ func turn(w *world) error { return w.fires.Turn(ctx) }
 var byHand = uuid.MustParse("3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10")
 
 func trigger(w *world) error {
-	_, err := w.sched.Trigger(ctx, agent.LocalPrincipal(), w.project.No, w.every.ID, byHand)
+	_, err := w.sched.Trigger(ctx, access.LocalPrincipal(), w.project.No, w.every.ID, byHand)
 	return err
 }
 
 // remove deletes the schedule, and so does a repeat.
 func remove(w *world) error {
-	_, err := w.sched.Delete(ctx, agent.LocalPrincipal(), w.project.No, w.every.ID, false)
+	_, err := w.sched.Delete(ctx, access.LocalPrincipal(), w.project.No, w.every.ID, false)
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -74,7 +75,7 @@ func timedOut(w *world) {
 
 func cancelled(w *world) {
 	handedOver(w)
-	if _, err := w.cmds.Cancel(ctx, agent.LocalPrincipal(), w.project.No, *w.fire.CommandID); err != nil {
+	if _, err := w.cmds.Cancel(ctx, access.LocalPrincipal(), w.project.No, *w.fire.CommandID); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -166,7 +167,7 @@ var writes = []write{
 		want: map[fire.Status]int{fire.AckedFailed: 1}, others: `SELECT consecutive_failures FROM schedules`},
 	{name: "a person cancels the command", agent: agent.Online, given: handedOver, writes: 1,
 		step: func(w *world) error {
-			_, err := w.cmds.Cancel(ctx, agent.LocalPrincipal(), w.project.No, *w.fire.CommandID)
+			_, err := w.cmds.Cancel(ctx, access.LocalPrincipal(), w.project.No, *w.fire.CommandID)
 			if fault.Is(err, fault.Conflict) { // it is cancelled already
 				return nil
 			}

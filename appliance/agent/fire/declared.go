@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
@@ -56,7 +57,7 @@ func declaration(tx store.Reader, projectNo int64, agentID uuid.UUID) (Declarati
 
 // Declare replaces what is declared of an agent's engines; none clears it (audited). Fires that wait for one of the engines
 // are replayed at once. Errors: Invalid naming field and rule, NotFound for an agent that is unknown or revoked.
-func (f *Fires) Declare(ctx context.Context, who agent.Principal, projectNo int64, agentID uuid.UUID, engines []string) (d Declaration, err error) {
+func (f *Fires) Declare(ctx context.Context, who access.Principal, projectNo int64, agentID uuid.UUID, engines []string) (d Declaration, err error) {
 	engines = slices.Clone(engines)
 	slices.Sort(engines)
 	engines = slices.Compact(engines)
@@ -93,14 +94,14 @@ func (f *Fires) Declare(ctx context.Context, who agent.Principal, projectNo int6
 	return d, err
 }
 
-func by(who agent.Principal) string {
+func by(who access.Principal) string {
 	if who.Name != "" {
 		return cut(who.Name, 200)
 	}
 	return who.ID
 }
 
-func (f *Fires) auditDeclared(tx *store.Tx, who agent.Principal, a agent.Agent, before, after []string) error {
+func (f *Fires) auditDeclared(tx *store.Tx, who access.Principal, a agent.Agent, before, after []string) error {
 	action := "agent.engines.declared"
 	if len(after) == 0 {
 		action = "agent.engines.cleared"

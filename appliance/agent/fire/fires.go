@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/clock"
@@ -19,7 +19,7 @@ import (
 // Commands is what Fires needs of the agent plane's commands; *agent.Commands is one.
 type Commands interface {
 	// IssueIn issues a command inside the caller's transaction.
-	IssueIn(tx *store.Tx, p agent.Principal, r command.IssueRequest) (command.Issued, error)
+	IssueIn(tx *store.Tx, p access.Principal, r command.IssueRequest) (command.Issued, error)
 	// CancelIn cancels a command inside the caller's transaction.
 	CancelIn(tx *store.Tx, no int64, detail string) error
 	// Explain says where a command stands.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
@@ -37,7 +38,7 @@ func TestWhatEndsAFire(t *testing.T) {
 		}
 	}
 	cancel := func(r *rig, id uuid.UUID) {
-		if _, err := r.cmds.Cancel(ctx, agent.LocalPrincipal(), r.project.No, id); err != nil {
+		if _, err := r.cmds.Cancel(ctx, access.LocalPrincipal(), r.project.No, id); err != nil {
 			r.t.Fatal(err)
 		}
 	}
@@ -105,7 +106,7 @@ func TestCommandsThatAreNoFires(t *testing.T) {
 	s := r.schedule("report", "celery", schedule.Skip)
 	got := r.slot(s, start)
 	// Somebody's own schedule.fire, even with the fire's id in it, is not the fire's command.
-	cmd, err := r.cmds.Issue(context.Background(), agent.LocalPrincipal(), command.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
+	cmd, err := r.cmds.Issue(context.Background(), access.LocalPrincipal(), command.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
 		Action: "schedule.fire", Payload: []byte(`{"schedule_id":"` + s.ID.String() + `","engine":"celery","fire_id":"` + got.FireID.String() + `"}`)})
 	if err != nil {
 		t.Fatal(err)

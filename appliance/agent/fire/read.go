@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -73,7 +74,7 @@ func (f *Fires) Runs(ctx context.Context, projectNo int64, perSchedule int) (fir
 
 // Resolve returns the fire_ids of the project that start with the hex digits of prefix, at most 10.
 func (f *Fires) Resolve(ctx context.Context, projectNo int64, prefix string) (ids []uuid.UUID, err error) {
-	from, to, ok := agent.IDRange(prefix)
+	from, to, ok := access.IDRange(prefix)
 	if !ok {
 		return nil, nil
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
@@ -57,7 +57,7 @@ func (f *Fires) judge(w *Waiting) verdict {
 }
 
 // replayer is who the commands of replay are issued by: the appliance.
-var replayer = agent.Principal{}
+var replayer = access.Principal{}
 
 // Position is where a fire stands in the order of replay.
 type Position struct {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
@@ -34,7 +35,7 @@ type rig struct {
 	hub     *wake.Hub
 	cmds    *command.Commands
 	fires   *fire.Fires
-	project agent.Project
+	project access.Project
 	counts  *counts
 	st      *counted
 	opts    fire.Options
@@ -96,9 +97,9 @@ func newRig(t testing.TB, change ...func(*rig)) *rig {
 		r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clock })
 	}
 	r.build()
-	r.project = agent.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC", RetentionDays: 30,
+	r.project = access.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC", RetentionDays: 30,
 		IsActive: true, DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: r.clock.Now(), UpdatedAt: r.clock.Now()}
-	r.update(func(tx *store.Tx) (err error) { r.project.No, err = agent.InsertProject(tx, r.project); return err })
+	r.update(func(tx *store.Tx) (err error) { r.project.No, err = access.InsertProject(tx, r.project); return err })
 	return r
 }
 

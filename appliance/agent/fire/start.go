@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
@@ -127,7 +127,7 @@ func (f *Fires) behind(tx *store.Tx, n *schedule.NewFire) (bool, error) {
 }
 
 // issue gives the fire to the best agent there is. Neither a command nor a trouble means that no agent is eligible.
-func (f *Fires) issue(tx *store.Tx, by agent.Principal, fire Fire, scheduleID uuid.UUID, engine string, payload []byte) (*command.Command, *Trouble, error) {
+func (f *Fires) issue(tx *store.Tx, by access.Principal, fire Fire, scheduleID uuid.UUID, engine string, payload []byte) (*command.Command, *Trouble, error) {
 	targets, err := f.targets(tx, Group{fire.ProjectNo, engine}, maxTargets)
 	if err != nil {
 		return nil, nil, err
@@ -149,7 +149,7 @@ func (f *Fires) issue(tx *store.Tx, by agent.Principal, fire Fire, scheduleID uu
 }
 
 // issueTo issues the schedule.fire command of agents G.3 for one agent.
-func (f *Fires) issueTo(tx *store.Tx, by agent.Principal, t Target, fire Fire, scheduleID uuid.UUID, payload []byte) (*command.Command, error) {
+func (f *Fires) issueTo(tx *store.Tx, by access.Principal, t Target, fire Fire, scheduleID uuid.UUID, payload []byte) (*command.Command, error) {
 	id := scheduleID.String()
 	key := "schedule:" + id + ":fire:" + fire.FireID.String()
 	issued, err := f.cmds.IssueIn(tx, by, command.IssueRequest{ProjectNo: fire.ProjectNo, AgentID: t.AgentID,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
@@ -80,7 +81,7 @@ func TestRouting(t *testing.T) {
 
 func (r *rig) declare(a agent.Agent, engines ...string) fire.Declaration {
 	r.t.Helper()
-	d, err := r.fires.Declare(context.Background(), agent.LocalPrincipal(), r.project.No, a.ID, engines)
+	d, err := r.fires.Declare(context.Background(), access.LocalPrincipal(), r.project.No, a.ID, engines)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -149,7 +150,7 @@ func TestACommandThatCannotBeIssuedFailsTheFire(t *testing.T) {
 	a := r.agent("a", agent.Online, "celery")
 	s := r.schedule("report", "celery", schedule.Skip)
 	key := "schedule:" + s.ID.String() + ":fire:" + schedule.SlotFireID(s.ID, start).String()
-	_, err := r.cmds.Issue(context.Background(), agent.LocalPrincipal(), command.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
+	_, err := r.cmds.Issue(context.Background(), access.LocalPrincipal(), command.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
 		Action: "restart_worker", Payload: []byte(`{"worker_name":"w"}`), IdempotencyKey: &key})
 	if err != nil {
 		t.Fatal(err)
@@ -182,7 +183,7 @@ func TestWithALongPollAgentAlone(t *testing.T) { // agents F.8
 		t.Errorf("%+v\n%s", e, text)
 	}
 	// It is nothing that the agent could be told in its name: a command that names it is admitted.
-	if _, err := r.cmds.Issue(context.Background(), agent.LocalPrincipal(), command.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
+	if _, err := r.cmds.Issue(context.Background(), access.LocalPrincipal(), command.IssueRequest{ProjectNo: r.project.No, AgentID: a.ID,
 		Action: "cancel_task", Payload: []byte(`{"engine":"celery","task_id":"t"}`)}); err != nil {
 		t.Error(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
@@ -16,7 +17,7 @@ func (r *rig) schedules() *schedule.Schedules {
 
 func (r *rig) withdraw(s schedule.Schedule) {
 	r.t.Helper()
-	if _, err := r.schedules().Withdraw(r.t.Context(), agent.LocalPrincipal(), r.project.No, s.ID); err != nil {
+	if _, err := r.schedules().Withdraw(r.t.Context(), access.LocalPrincipal(), r.project.No, s.ID); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -37,7 +38,7 @@ func TestDisablingLeavesBufferedFiresAndCountsThem(t *testing.T) {
 	a := r.agent("web", agent.Offline, "celery")
 	s := r.schedule("s", "celery", schedule.FireAll)
 	fires := r.slots(s, 2)
-	got, err := r.schedules().SetEnabled(t.Context(), agent.LocalPrincipal(), r.project.No, s.ID, false)
+	got, err := r.schedules().SetEnabled(t.Context(), access.LocalPrincipal(), r.project.No, s.ID, false)
 	if err != nil || got.OpenRuns != (schedule.OpenRuns{Waiting: 2}) {
 		t.Errorf("open runs: %+v, %v", got.OpenRuns, err)
 	}
@@ -78,7 +79,7 @@ func TestStoppedScheduleSendsNoCommand(t *testing.T) {
 	for name, stop := range map[string]func(*rig, schedule.Schedule){
 		"disabled": func(r *rig, s schedule.Schedule) { r.withdraw(s) },
 		"deleted": func(r *rig, s schedule.Schedule) {
-			if _, err := r.schedules().Delete(r.t.Context(), agent.LocalPrincipal(), r.project.No, s.ID, false); err != nil {
+			if _, err := r.schedules().Delete(r.t.Context(), access.LocalPrincipal(), r.project.No, s.ID, false); err != nil {
 				r.t.Fatal(err)
 			}
 		},

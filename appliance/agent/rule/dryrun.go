@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/kit/pattern"
@@ -39,14 +39,14 @@ type DryRun struct {
 }
 
 // DryRun replays the last week to a definition, and changes nothing. The caller must be allowed to read what the trigger is about.
-func (s *Service) DryRun(ctx context.Context, who agent.Principal, p agent.Project, c Change) (out DryRun, err error) {
+func (s *Service) DryRun(ctx context.Context, who access.Principal, p access.Project, c Change) (out DryRun, err error) {
 	r := Rule{project: p}
 	var causes []Example
 	err = s.o.Store.View(ctx, func(tx store.Reader) error {
 		if err := s.change(tx, &r, c); err != nil {
 			return err
 		}
-		if err := agent.Authorize(who, r.resource(), false, agent.Viewer, &p.ID); err != nil {
+		if err := access.Authorize(who, r.resource(), false, access.Viewer, &p.ID); err != nil {
 			return err
 		}
 		if r, err = s.withChannelNames(tx, r); err != nil {

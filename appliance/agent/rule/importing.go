@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"slices"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -22,7 +22,7 @@ type Import struct {
 }
 
 // Import makes the project's rules what the set says, by name: all of them or none.
-func (s *Service) Import(ctx context.Context, who agent.Principal, p agent.Project, in Import) (done []Imported, err error) {
+func (s *Service) Import(ctx context.Context, who access.Principal, p access.Project, in Import) (done []Imported, err error) {
 	if in.DryRun {
 		err = s.o.Store.View(ctx, func(tx store.Reader) error {
 			done, _, err = s.plan(tx, who, p, in)
@@ -47,7 +47,7 @@ func (s *Service) Import(ctx context.Context, who agent.Principal, p agent.Proje
 }
 
 // plan returns what an import does and the rule of each step, deletions first.
-func (s *Service) plan(tx store.Reader, who agent.Principal, p agent.Project, in Import) (steps []Imported, rules []Rule, err error) {
+func (s *Service) plan(tx store.Reader, who access.Principal, p access.Project, in Import) (steps []Imported, rules []Rule, err error) {
 	stored, err := rulesOf(tx, p.No)
 	if err != nil {
 		return nil, nil, err

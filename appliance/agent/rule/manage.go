@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
@@ -65,7 +66,7 @@ func (s *Service) show(tx store.Reader, r Rule) (out Shown, err error) {
 	if _, err := maker(tx, &r); refused(err) && r.IsEnabled && r.StoppedAt.IsZero() {
 		out.Warnings = append(out.Warnings, "It will stop when it fires: "+fault.Message(err)+". Save it again to lend it your rights.")
 	}
-	if out.MadeByName, err = agent.NameOf(tx, r.MadeBy); err != nil {
+	if out.MadeByName, err = access.NameOf(tx, r.MadeBy); err != nil {
 		return out, err
 	}
 	if out.Acted, _, err = actedSince(tx, r.No, tx.Now().Add(-time.Hour)); err != nil {
@@ -153,7 +154,7 @@ func (s *Service) change(tx store.Reader, r *Rule, c Change) (err error) {
 }
 
 // Create stores a new rule, which acts with the caller's rights.
-func (s *Service) Create(ctx context.Context, who agent.Principal, p agent.Project, c Change) (out Shown, err error) {
+func (s *Service) Create(ctx context.Context, who access.Principal, p access.Project, c Change) (out Shown, err error) {
 	err = s.o.Store.Update(ctx, "create automation rule", func(tx *store.Tx) error {
 		r := Rule{project: p}
 		if err := s.change(tx, &r, c); err != nil {
@@ -169,7 +170,7 @@ func (s *Service) Create(ctx context.Context, who agent.Principal, p agent.Proje
 }
 
 // Update changes a rule, which acts with the caller's rights from then on. To turn one off takes no rights but the route's.
-func (s *Service) Update(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, c Change) (Shown, error) {
+func (s *Service) Update(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, c Change) (Shown, error) {
 	return s.edit(ctx, "change automation rule", projectNo, id, func(tx *store.Tx, r *Rule) error {
 		if len(c) == 1 && c["is_enabled"] == false {
 			r.IsEnabled = false
@@ -183,7 +184,7 @@ func (s *Service) Update(ctx context.Context, who agent.Principal, projectNo int
 }
 
 // Reset lets a rule that its circuit breaker has stopped act again, with the caller's rights. Conflict when it is not stopped.
-func (s *Service) Reset(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (Shown, error) {
+func (s *Service) Reset(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (Shown, error) {
 	return s.edit(ctx, "reset automation rule", projectNo, id, func(tx *store.Tx, r *Rule) error {
 		if r.StoppedAt.IsZero() {
 			return fault.New(fault.Conflict, "automation rule %s is not stopped", r.Name)
@@ -209,7 +210,7 @@ func (s *Service) edit(ctx context.Context, op string, projectNo int64, id uuid.
 }
 
 // Delete removes a rule. Its runs stay listed, and commands that an agent has taken go on.
-func (s *Service) Delete(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) error {
+func (s *Service) Delete(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) error {
 	return s.o.Store.Update(ctx, "delete automation rule", func(tx *store.Tx) error {
 		r, err := ruleByID(tx, projectNo, id)
 		if err != nil {
@@ -219,7 +220,7 @@ func (s *Service) Delete(ctx context.Context, who agent.Principal, projectNo int
 	})
 }
 
-func (s *Service) remove(tx *store.Tx, who agent.Principal, r *Rule) error {
+func (s *Service) remove(tx *store.Tx, who access.Principal, r *Rule) error {
 	if err := s.endOpenRuns(tx, r, "the rule was deleted", true); err != nil {
 		return err
 	}
@@ -233,7 +234,7 @@ func (s *Service) remove(tx *store.Tx, who agent.Principal, r *Rule) error {
 }
 
 // save stores a rule as the caller's.
-func (s *Service) save(tx *store.Tx, who agent.Principal, r *Rule, did string) error {
+func (s *Service) save(tx *store.Tx, who access.Principal, r *Rule, did string) error {
 	if err := mayAct(who, r); err != nil {
 		return err
 	}
@@ -251,7 +252,7 @@ func (s *Service) save(tx *store.Tx, who agent.Principal, r *Rule, did string) e
 }
 
 // store writes a rule. What it has seen and what it was about to do go on only if it still watches for and does the same.
-func (s *Service) store(tx *store.Tx, who agent.Principal, r *Rule, did string) (err error) {
+func (s *Service) store(tx *store.Tx, who access.Principal, r *Rule, did string) (err error) {
 	if r.UpdatedAt = tx.Now(); r.No == 0 {
 		r.ID, r.CreatedAt = uuid.New(), tx.Now()
 		err = insertRule(tx, r)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
@@ -28,7 +29,7 @@ import (
 
 var (
 	start = time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC) // a Monday
-	admin = agent.LocalPrincipal()
+	admin = access.LocalPrincipal()
 	ops   = uuid.New()
 )
 
@@ -40,7 +41,7 @@ type rig struct {
 	clock   *clock.Fake
 	router  *task.Router
 	bulk    *bulkretry.Service
-	project agent.Project
+	project access.Project
 	worker  agent.Agent
 	options []storetest.Option
 	process string   // of the agent, which sends the next frames
@@ -62,10 +63,10 @@ func newRig(t testing.TB, options ...storetest.Option) *rig {
 	r := &rig{t: t, clock: clock.NewFake(start)}
 	r.options = append(options, func(o *store.Options) { o.Clock = r.clock })
 	r.db = storetest.Open(t, r.options...)
-	r.project = agent.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "Europe/Berlin",
+	r.project = access.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "Europe/Berlin",
 		RetentionDays: 30, IsActive: true, DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: start, UpdatedAt: start}
 	r.update(func(tx *store.Tx) (err error) {
-		r.project.No = must(agent.InsertProject(tx, r.project))
+		r.project.No = must(access.InsertProject(tx, r.project))
 		r.worker = agent.Agent{ID: uuid.New(), ProjectNo: r.project.No, ProjectID: r.project.ID, Name: "web-1", ProtocolVersion: "0",
 			FrameworkAdapter: "unknown", State: agent.Unknown, Host: []byte("{}"), CreatedAt: start}
 		r.worker.No, err = agent.InsertAgent(tx, r.worker, secret.TokenHash([]byte("x"), "web-1"))

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/input"
 )
@@ -22,7 +22,7 @@ type Rule struct {
 	CreatedAt  time.Time
 	UpdatedAt  time.Time
 
-	project agent.Project // number, id, slug, time zone and whether it is active
+	project access.Project // number, id, slug, time zone and whether it is active
 }
 
 // hours are those in which the rule fires.

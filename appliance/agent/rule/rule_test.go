@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
@@ -164,8 +165,8 @@ func TestRuleHasItsMakersPresentRights(t *testing.T) {
 	id := uuid.New()
 	r.exec(`INSERT INTO api_keys (id, name, prefix, key_hash, role, scopes, created_by, created_at)
 		VALUES (?, 'deploy', 'z', ?, 'operator', '["commands:write","tasks:read"]', 'local', 1)`, id, strings.Repeat("0", 64))
-	var key agent.Principal
-	r.update(func(tx *store.Tx) (err error) { key, err = agent.KeyPrincipal(tx, id); return err })
+	var key access.Principal
+	r.update(func(tx *store.Tx) (err error) { key, err = access.KeyPrincipal(tx, id); return err })
 	if _, err := r.Create(t.Context(), key, r.project, change("channels", toOps)); !fault.Is(err, fault.Forbidden) {
 		t.Errorf("a rule that tells, by a key that may not: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
@@ -110,15 +111,15 @@ func prune(ctx context.Context, st store.Lane, op string, before time.Time, look
 }
 
 // maker returns the principal of a rule with the rights that it has now, if these are enough.
-func maker(tx store.Reader, r *Rule) (agent.Principal, error) {
-	who, err := agent.PrincipalByID(tx, r.MadeBy)
+func maker(tx store.Reader, r *Rule) (access.Principal, error) {
+	who, err := access.PrincipalByID(tx, r.MadeBy)
 	if err == nil {
 		err = mayAct(who, r)
 	}
 	if !refused(err) {
 		return who, err
 	}
-	name, unread := agent.NameOf(tx, r.MadeBy)
+	name, unread := access.NameOf(tx, r.MadeBy)
 	if unread != nil {
 		return who, unread
 	}
@@ -151,7 +152,7 @@ func (t turn) take() error {
 	case RestartWorker:
 		return t.restart()
 	}
-	return t.act(func(agent.Principal) error {
+	return t.act(func(access.Principal) error {
 		told, refusal, err := t.tell(t.run.Reason, "")
 		switch {
 		case err != nil:
@@ -167,7 +168,7 @@ func (t turn) take() error {
 }
 
 // act calls do once the maker's rights and the budget allow it. Runs were admitted within the budget, but their waits differ.
-func (t turn) act(do func(who agent.Principal) error) error {
+func (t turn) act(do func(who access.Principal) error) error {
 	who, err := maker(t.tx, t.rule)
 	if refused(err) {
 		if err := t.end(Failed, fault.Message(err)); err != nil {
@@ -218,7 +219,7 @@ func (t turn) end(state, outcome string) error {
 }
 
 func (t turn) record(action string) error {
-	e := agent.Principal{ID: t.rule.MadeBy}.Did(audit.Entry{Action: action})
+	e := access.Principal{ID: t.rule.MadeBy}.Did(audit.Entry{Action: action})
 	if t.run.State == Failed {
 		e.Result, e.Outcome = audit.Failed, audit.Failure
 	}
@@ -347,7 +348,7 @@ func (t turn) giveUp(why string) error {
 // issue gives a command to the agent that reported the cause, or else, unless only that one will do, to any that can take it.
 // since is from when the run could have acted.
 func (t turn) issue(action string, payload []byte, onlyWitness bool, since time.Time, what string) error {
-	return t.act(func(who agent.Principal) error {
+	return t.act(func(who access.Principal) error {
 		agents, err := t.o.Commands.AbleIn(t.tx, t.run.ProjectNo, action, t.run.Engine)
 		if err != nil {
 			return err
@@ -368,7 +369,7 @@ func (t turn) issue(action string, payload []byte, onlyWitness bool, since time.
 	})
 }
 
-func (t turn) issueTo(who agent.Principal, agentID uuid.UUID, action string, payload []byte, what string) error {
+func (t turn) issueTo(who access.Principal, agentID uuid.UUID, action string, payload []byte, what string) error {
 	issued, err := t.o.Commands.IssueIn(t.tx, who, command.IssueRequest{ProjectNo: t.run.ProjectNo, AgentID: agentID, Action: action, Payload: payload})
 	if refused(err) {
 		return t.fail(fault.Message(err))

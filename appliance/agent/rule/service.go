@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/audit"
@@ -21,7 +21,7 @@ import (
 
 // Message is what a rule has to say.
 type Message struct {
-	Project       agent.Project // number, id and slug
+	Project       access.Project // number, id and slug
 	RuleID        uuid.UUID
 	RuleName      string
 	Title, Detail string
@@ -119,14 +119,14 @@ func (s *Service) rearm(tx *store.Tx) error {
 func (s *Service) wakeRuns() { s.o.Hub.Wake(runsDue{}) }
 
 // mayAct decides whether somebody may do by hand all that the rule does.
-func mayAct(who agent.Principal, r *Rule) error {
+func mayAct(who access.Principal, r *Rule) error {
 	project := &r.project.ID
-	err := agent.Authorize(who, r.resource(), false, agent.Viewer, project)
+	err := access.Authorize(who, r.resource(), false, access.Viewer, project)
 	if err == nil {
-		err = agent.Authorize(who, "commands", true, agent.Operator, project)
+		err = access.Authorize(who, "commands", true, access.Operator, project)
 	}
 	if err == nil && len(r.Channels) > 0 {
-		err = agent.Authorize(who, "notifications", true, agent.Operator, project)
+		err = access.Authorize(who, "notifications", true, access.Operator, project)
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
@@ -82,7 +83,7 @@ func BenchmarkTenThousandSchedules(b *testing.B) {
 			r.project.ID = uuid.New()
 			now := system.Now().Truncate(time.Second)
 			r.update(func(tx *store.Tx) (err error) {
-				if r.project.No, err = agent.InsertProject(tx, r.project); err != nil {
+				if r.project.No, err = access.InsertProject(tx, r.project); err != nil {
 					return err
 				}
 				no, err := agent.InsertAgent(tx, agent.Agent{ID: uuid.New(), ProjectNo: r.project.No, ProjectID: r.project.ID, Name: "web", ProtocolVersion: "2",

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/sliced"
@@ -23,7 +23,7 @@ type Triggered struct {
 // it answers with the fire that is there, whatever has become of the schedule since, and writes nothing. uuid.Nil makes a new
 // id. Errors: NotFound; Conflict for a disabled schedule, and naming fire_id for the id of another fire; RateLimited when it
 // was triggered a moment ago.
-func (s *Schedules) Trigger(ctx context.Context, who agent.Principal, projectNo int64, id, fireID uuid.UUID) (out Triggered, err error) {
+func (s *Schedules) Trigger(ctx context.Context, who access.Principal, projectNo int64, id, fireID uuid.UUID) (out Triggered, err error) {
 	named := fireID != uuid.Nil
 	if !named {
 		if fireID, err = uuid.NewRandom(); err != nil {
@@ -73,7 +73,7 @@ func (s *Schedules) Trigger(ctx context.Context, who agent.Principal, projectNo 
 	return out, err
 }
 
-func (s *Schedules) fireNow(tx *store.Tx, who agent.Principal, row *Schedule, fireID uuid.UUID, out *Triggered) error {
+func (s *Schedules) fireNow(tx *store.Tx, who access.Principal, row *Schedule, fireID uuid.UUID, out *Triggered) error {
 	fired, err := s.starter.StartFire(tx, NewFire{Schedule: *row, Origin: OriginTrigger, ScheduledFor: tx.Now(), FireID: fireID, By: who})
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ type Resynced struct {
 
 // Resync asks every online agent of the project that lists a scheduler adapter for all schedules of each
 // (agents G.6).
-func (s *Schedules) Resync(ctx context.Context, who agent.Principal, projectNo int64) (out Resynced, err error) {
+func (s *Schedules) Resync(ctx context.Context, who access.Principal, projectNo int64) (out Resynced, err error) {
 	err = s.st.Update(ctx, "resync schedules", func(tx *store.Tx) error {
 		out = Resynced{}
 		agents, err := scheduleControllers(tx, projectNo)

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/optional"
 )
 
@@ -18,7 +18,7 @@ var spelledOut = regexp.MustCompile(`^[\d,]+(?: [\d,]+){4}$`)
 
 // fromDeclared translates a declared schedule into our terms.
 func (d *Definition) fromDeclared() {
-	if d.Scheduler == agent.DefaultSchedulerOwner {
+	if d.Scheduler == access.DefaultSchedulerOwner {
 		d.Scheduler = Own
 	}
 	if d.Kind == "one_shot" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
@@ -37,7 +38,7 @@ var _ command.Hook = (*Schedules)(nil)
 //
 // The command names the schedule as its own scheduler does: by the external id, or by the name when there is none. No adapter
 // knows our id.
-func (s *Schedules) ask(tx *store.Tx, who agent.Principal, row *Schedule, action string) (*uuid.UUID, error) {
+func (s *Schedules) ask(tx *store.Tx, who access.Principal, row *Schedule, action string) (*uuid.UUID, error) {
 	agents, err := scheduleControllers(tx, row.ProjectNo)
 	if err != nil {
 		return nil, err
@@ -67,7 +68,7 @@ func (s *Schedules) ask(tx *store.Tx, who agent.Principal, row *Schedule, action
 
 // askToSwitch asks for a schedule to be enabled or disabled. It asks even if the record says so already, because the opposite
 // command may be on its way; but then it is no error that nobody can be asked.
-func (s *Schedules) askToSwitch(tx *store.Tx, who agent.Principal, row *Schedule, enabled bool) (*uuid.UUID, error) {
+func (s *Schedules) askToSwitch(tx *store.Tx, who access.Principal, row *Schedule, enabled bool) (*uuid.UUID, error) {
 	action := actionDisable
 	if enabled {
 		action = actionEnable
@@ -157,7 +158,7 @@ func (s *Schedules) follow(tx *store.Tx, cmd command.Command) error {
 	if err != nil {
 		return err
 	}
-	who := agent.Principal{ID: optional.Value(cmd.IssuedBy), SourceIP: optional.Value(cmd.SourceIP)}
+	who := access.Principal{ID: optional.Value(cmd.IssuedBy), SourceIP: optional.Value(cmd.SourceIP)}
 	for _, before := range rows {
 		row := before
 		if cmd.Action == actionDelete {

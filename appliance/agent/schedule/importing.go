@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -55,7 +55,7 @@ type ImportChange struct {
 
 // Diff tells what Apply would do, in the order of the set, deletions last. Errors are those of Apply, and that of the first
 // schedule that would fail: the published clients read no failures from a diff, so their dry run would look fine.
-func (s *Schedules) Diff(ctx context.Context, p agent.Project, in Import) (out []ImportChange, err error) {
+func (s *Schedules) Diff(ctx context.Context, p access.Project, in Import) (out []ImportChange, err error) {
 	if err := in.check(); err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (s *Schedules) Diff(ctx context.Context, p agent.Project, in Import) (out [
 // nothing. Errors: Invalid naming the schedule, field and rule; Conflict for a schedule of the same name that has another
 // source, unless Adopt is set; Invalid of confirm_count, with the count, when more than half of the source's schedules would be
 // deleted and the caller did not say how many.
-func (s *Schedules) Apply(ctx context.Context, who agent.Principal, p agent.Project, in Import) (out []ImportChange, err error) {
+func (s *Schedules) Apply(ctx context.Context, who access.Principal, p access.Project, in Import) (out []ImportChange, err error) {
 	if err := in.check(); err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func changes(steps []step) []ImportChange {
 	return out
 }
 
-func (s *Schedules) apply(tx *store.Tx, who agent.Principal, p agent.Project, st *step) error {
+func (s *Schedules) apply(tx *store.Tx, who access.Principal, p access.Project, st *step) error {
 	switch st.Action {
 	case ImportCreate:
 		row, err := s.create(tx, who, p, st.def)
@@ -186,7 +186,7 @@ func (in *Import) confirmed(steps []step) error {
 type setKey struct{ scheduler, name string }
 
 // plan compares the set with what is there.
-func (in *Import) plan(tx store.Reader, p agent.Project) ([]step, error) {
+func (in *Import) plan(tx store.Reader, p access.Project) ([]step, error) {
 	out := make([]step, len(in.Schedules))
 	held, prune := map[setKey]int{}, in.Prune
 	for i, d := range in.Schedules {
@@ -235,7 +235,7 @@ func (in *Import) plan(tx store.Reader, p agent.Project) ([]step, error) {
 }
 
 // compare checks one definition and decides what becomes of it.
-func (in *Import) compare(tx store.Reader, p agent.Project, st *step) error {
+func (in *Import) compare(tx store.Reader, p access.Project, st *step) error {
 	row := st.def.schedule()
 	if st.def.Source == "" {
 		return fault.Field("source", "is required where the set names none")

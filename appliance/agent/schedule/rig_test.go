@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
@@ -35,8 +35,8 @@ type rig struct {
 	runner  *schedule.Scheduler
 	opts    schedule.SchedulerOptions
 	counts  *counter
-	project agent.Project
-	by      agent.Principal
+	project access.Project
+	by      access.Principal
 	options []storetest.Option
 	purged  func(op string, err error) // told of trouble of the purge; nil fails nothing
 }
@@ -46,14 +46,14 @@ var start = time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
 func newRig(t testing.TB, options ...storetest.Option) *rig {
 	t.Helper()
 	r := &rig{t: t, clock: clock.NewFake(start), hub: wake.New(), starter: &ledger{}, issuer: &issuer{}, counts: &counter{missed: map[schedule.MisfireReason]int64{}},
-		by: agent.LocalPrincipal()}
+		by: access.LocalPrincipal()}
 	r.options = append(options, func(o *store.Options) { o.Clock = r.clock })
 	r.db = storetest.Open(t, r.options...)
 	r.opts = schedule.SchedulerOptions{Clock: r.clock, CatchUpRate: math.MaxInt, Observer: r.counts,
 		Trouble: func(op string, err error) { t.Logf("%s: %v", op, err) }}
-	r.project = agent.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC", RetentionDays: 30,
+	r.project = access.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "UTC", RetentionDays: 30,
 		IsActive: true, DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: start, UpdatedAt: start}
-	r.update(func(tx *store.Tx) (err error) { r.project.No, err = agent.InsertProject(tx, r.project); return err })
+	r.update(func(tx *store.Tx) (err error) { r.project.No, err = access.InsertProject(tx, r.project); return err })
 	r.restart()
 	return r
 }
@@ -206,7 +206,7 @@ func (l *ledger) TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (
 // issuer notes what commands were asked for.
 type issuer struct{ requests []command.IssueRequest }
 
-func (i *issuer) IssueIn(_ *store.Tx, _ agent.Principal, r command.IssueRequest) (command.Issued, error) {
+func (i *issuer) IssueIn(_ *store.Tx, _ access.Principal, r command.IssueRequest) (command.Issued, error) {
 	i.requests = append(i.requests, r)
 	return command.Issued{Command: command.Command{ID: uuid.New()}}, nil
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -314,7 +314,7 @@ func TestArchivedProjectFiresNothing(t *testing.T) {
 
 func (r *rig) setActive(active bool) {
 	r.project.IsActive = active
-	r.update(func(tx *store.Tx) error { return agent.UpdateProject(tx, r.project) })
+	r.update(func(tx *store.Tx) error { return access.UpdateProject(tx, r.project) })
 }
 
 // Run sleeps until the next slot, wakes for an earlier one, and reads nothing in between.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
@@ -19,7 +19,7 @@ import (
 
 // Issuer issues commands inside a transaction; *agent.Commands is one.
 type Issuer interface {
-	IssueIn(tx *store.Tx, p agent.Principal, r command.IssueRequest) (command.Issued, error)
+	IssueIn(tx *store.Tx, p access.Principal, r command.IssueRequest) (command.Issued, error)
 }
 
 // Options are the settings of Schedules.
@@ -114,7 +114,7 @@ func (s *Schedules) Resolve(ctx context.Context, projectNo int64, text string) (
 			ids = rows
 			return err
 		}
-		if from, to, ok := agent.IDRange(text); ok {
+		if from, to, ok := access.IDRange(text); ok {
 			ids, err = scheduleIDsBetween(tx, projectNo, from, to, 10)
 		}
 		return err
@@ -136,7 +136,7 @@ func show(tx store.Reader, row Schedule) (Shown, error) {
 }
 
 // record audits a change that a principal made.
-func (s *Schedules) record(tx *store.Tx, who agent.Principal, action string, row *Schedule, more map[string]any) error {
+func (s *Schedules) record(tx *store.Tx, who access.Principal, action string, row *Schedule, more map[string]any) error {
 	id := row.ID.String()
 	meta := map[string]any{"name": row.Name, "scheduler": row.Scheduler}
 	for k, v := range more {

@@ -5,14 +5,14 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
 // Create stores a schedule of the project. Errors: Invalid naming field and rule, also for a timing that never comes due;
 // Conflict for a taken name and for a scheduler that the project does not allow.
-func (s *Schedules) Create(ctx context.Context, who agent.Principal, p agent.Project, d Definition) (Shown, error) {
+func (s *Schedules) Create(ctx context.Context, who access.Principal, p access.Project, d Definition) (Shown, error) {
 	var out Schedule
 	err := s.st.Update(ctx, "create schedule", func(tx *store.Tx) (err error) {
 		out, err = s.create(tx, who, p, d)
@@ -21,7 +21,7 @@ func (s *Schedules) Create(ctx context.Context, who agent.Principal, p agent.Pro
 	return Shown{Schedule: out, At: out.CreatedAt}, err
 }
 
-func (s *Schedules) create(tx *store.Tx, who agent.Principal, p agent.Project, d Definition) (Schedule, error) {
+func (s *Schedules) create(tx *store.Tx, who access.Principal, p access.Project, d Definition) (Schedule, error) {
 	row := d.schedule()
 	if err := row.validate(); err != nil {
 		return row, err
@@ -46,7 +46,7 @@ func (s *Schedules) create(tx *store.Tx, who agent.Principal, p agent.Project, d
 }
 
 // allowed applies the project's list of schedulers (agents A.1). Ours is part of the appliance and needs no leave.
-func allowed(p agent.Project, scheduler string) error {
+func allowed(p access.Project, scheduler string) error {
 	if scheduler == Own || p.AllowedSchedulers == nil {
 		return nil
 	}
@@ -67,11 +67,11 @@ func nameTaken(err error) error {
 
 // Update changes fields of a schedule; a patch that changes nothing writes nothing. Slots count from now on when its timing
 // changes or it is enabled. IsEnabled is treated as by SetEnabled. Errors as of Create, and NotFound.
-func (s *Schedules) Update(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, patch Patch) (Shown, error) {
+func (s *Schedules) Update(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, patch Patch) (Shown, error) {
 	return s.update(ctx, who, projectNo, id, patch, "schedule.updated")
 }
 
-func (s *Schedules) update(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, patch Patch,
+func (s *Schedules) update(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, patch Patch,
 	action string) (out Shown, err error) {
 	err = s.st.Update(ctx, "update schedule", func(tx *store.Tx) error {
 		before, err := find(tx, projectNo, id)
@@ -102,7 +102,7 @@ func (s *Schedules) update(ctx context.Context, who agent.Principal, projectNo i
 }
 
 // change stores what differs between before and row, which is checked and settled.
-func (s *Schedules) change(tx *store.Tx, who agent.Principal, before Schedule, row *Schedule, action string) error {
+func (s *Schedules) change(tx *store.Tx, who access.Principal, before Schedule, row *Schedule, action string) error {
 	fields := differing(&before, row)
 	if len(fields) == 0 {
 		*row = before
@@ -123,7 +123,7 @@ func (s *Schedules) change(tx *store.Tx, who agent.Principal, before Schedule, r
 }
 
 // leaveRuns returns the runs of a disabled schedule that may still happen. withdraw first drops those that no agent has acknowledged.
-func (s *Schedules) leaveRuns(tx *store.Tx, who agent.Principal, row *Schedule, withdraw bool) (OpenRuns, error) {
+func (s *Schedules) leaveRuns(tx *store.Tx, who access.Principal, row *Schedule, withdraw bool) (OpenRuns, error) {
 	open, err := s.starter.OpenRuns(tx, row.No)
 	if err != nil || !withdraw {
 		return open, err
@@ -138,14 +138,14 @@ func (s *Schedules) leaveRuns(tx *store.Tx, who agent.Principal, row *Schedule, 
 }
 
 // Withdraw disables a schedule and drops its runs that came due already, which SetEnabled leaves to be delivered.
-func (s *Schedules) Withdraw(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID) (Shown, error) {
-	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: agent.SetTo(false), withdraw: true}, switched(false))
+func (s *Schedules) Withdraw(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (Shown, error) {
+	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: access.SetTo(false), withdraw: true}, switched(false))
 }
 
 // SetEnabled enables or disables a schedule; doing so again changes nothing. Enabling sets its failures back to 0, and slots
 // count from now on. Another scheduler is only asked: see Shown.Asked, and ask for the errors.
-func (s *Schedules) SetEnabled(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, enabled bool) (Shown, error) {
-	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: agent.SetTo(enabled)}, switched(enabled))
+func (s *Schedules) SetEnabled(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, enabled bool) (Shown, error) {
+	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: access.SetTo(enabled)}, switched(enabled))
 }
 
 // switched is the audit action of enabling or disabling.
@@ -159,7 +159,7 @@ func switched(enabled bool) string {
 // Delete removes a schedule with its fires: no read finds them when it returns, nothing of it fires any more, and its name is
 // free. The rows of a long history go afterwards, see RunPurge. Another scheduler is only asked, by the command that is
 // returned for Await, unless forget is set: then the record here goes and nobody is asked.
-func (s *Schedules) Delete(ctx context.Context, who agent.Principal, projectNo int64, id uuid.UUID, forget bool) (asked *uuid.UUID, err error) {
+func (s *Schedules) Delete(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, forget bool) (asked *uuid.UUID, err error) {
 	err = s.st.Update(ctx, "delete schedule", func(tx *store.Tx) error {
 		row, err := find(tx, projectNo, id)
 		if err != nil {
@@ -174,7 +174,7 @@ func (s *Schedules) Delete(ctx context.Context, who agent.Principal, projectNo i
 	return asked, err
 }
 
-func (s *Schedules) delete(tx *store.Tx, who agent.Principal, row *Schedule) error {
+func (s *Schedules) delete(tx *store.Tx, who access.Principal, row *Schedule) error {
 	if err := deleteSchedule(tx, row.No); err != nil {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -42,7 +42,7 @@ func TestTimingsAsPeopleWriteThem(t *testing.T) {
 			_, err := r.sched.Create(t.Context(), r.by, r.project, d)
 			wantFault(t, err, fault.Invalid, c.field)
 			_, err = r.sched.Update(t.Context(), r.by, r.project.No, s.ID,
-				schedule.Patch{Expression: agent.SetTo(c.expression), Timezone: agent.SetTo(c.zone)})
+				schedule.Patch{Expression: access.SetTo(c.expression), Timezone: access.SetTo(c.zone)})
 			wantFault(t, err, fault.Invalid, c.field)
 			_, err = r.sched.Diff(t.Context(), r.project, schedule.Import{Schedules: []schedule.Definition{d}})
 			wantFault(t, err, fault.Invalid, "schedules[0]."+c.field)

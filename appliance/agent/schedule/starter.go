@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/store"
 )
 
@@ -26,7 +26,7 @@ type NewFire struct {
 	SlotAt       *time.Time // nil for OriginTrigger
 	ScheduledFor time.Time  // the slot, or the time of the trigger
 	FireID       uuid.UUID  // never nil: for a slot it is SlotFireID, so that a repeat is recognised
-	By           agent.Principal
+	By           access.Principal
 }
 
 // Fired is what became of it.

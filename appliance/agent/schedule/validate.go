@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
 )
@@ -57,22 +57,22 @@ type Definition struct {
 
 // Patch changes some fields of a schedule. The scheduler of a schedule never changes.
 type Patch struct {
-	Name       agent.Change[string]
-	Engine     agent.Change[string]
-	Kind       agent.Change[Kind]
-	Expression agent.Change[string]
-	Timezone   agent.Change[string]
-	DayRule    agent.Change[DayRule]
-	TaskName   agent.Change[string]
-	Queue      agent.Change[*string]
-	Priority   agent.Change[string]
-	Args       agent.Change[[]byte]
-	Kwargs     agent.Change[[]byte]
-	CatchUp    agent.Change[CatchUp]
-	IsEnabled  agent.Change[bool]
-	ExternalID agent.Change[*string]
-	Source     agent.Change[string]
-	SourceHash agent.Change[*string]
+	Name       access.Change[string]
+	Engine     access.Change[string]
+	Kind       access.Change[Kind]
+	Expression access.Change[string]
+	Timezone   access.Change[string]
+	DayRule    access.Change[DayRule]
+	TaskName   access.Change[string]
+	Queue      access.Change[*string]
+	Priority   access.Change[string]
+	Args       access.Change[[]byte]
+	Kwargs     access.Change[[]byte]
+	CatchUp    access.Change[CatchUp]
+	IsEnabled  access.Change[bool]
+	ExternalID access.Change[*string]
+	Source     access.Change[string]
+	SourceHash access.Change[*string]
 
 	withdraw bool // see Schedules.Withdraw
 }
@@ -99,7 +99,7 @@ func (p *Patch) apply(s *Schedule) {
 	set(p.SourceHash, &s.SourceHash)
 }
 
-func set[T any](c agent.Change[T], field *T) {
+func set[T any](c access.Change[T], field *T) {
 	if c.Set {
 		*field = c.To
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
@@ -16,7 +17,7 @@ func TestAgentLossesShowsTheNewestFigures(t *testing.T) {
 	for _, n := range []string{"1", "5"} {
 		g.one(frame(t, task.FrameHeartbeat, "hb", `{"telemetry_loss":{"buffer_id":"b","runtime_id":"r","capacity_evicted_frames":`+n+`}}`))
 	}
-	master := agent.SecretSet{Current: secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))}
+	master := access.SecretSet{Current: secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))}
 	d := agent.NewDirectory(g.db, master, audit.New(master.AuditKeys()), g.hub,
 		agent.DirectoryOptions{})
 	losses := must[[]agent.AgentLoss](t)(d.AgentLosses(ctx, g.peer.ProjectNo, g.peer.AgentID))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
@@ -101,7 +102,7 @@ type Tree struct {
 type BulkDelete struct {
 	IDs    []uuid.UUID
 	Filter Filter
-	By     agent.Principal // for the audit log
+	By     access.Principal // for the audit log
 }
 
 // ProjectRetention is how many days a project keeps its records.

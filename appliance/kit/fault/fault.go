@@ -144,3 +144,11 @@ func Details(err error) map[string]any {
 	}
 	return map[string]any{}
 }
+
+// Named makes a NotFound that says what was not found, and passes any other error.
+func Named(err error, what string) error {
+	if Is(err, NotFound) {
+		return Wrap(NotFound, errors.Unwrap(err), "%s not found", what)
+	}
+	return err
+}

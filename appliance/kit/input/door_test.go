@@ -1,11 +1,11 @@
 package input
 
 import (
-	"../../.."
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io/fs"
 	"os"
 	"path"
 	"regexp"

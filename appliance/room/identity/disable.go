@@ -5,8 +5,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )

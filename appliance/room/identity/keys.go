@@ -7,9 +7,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )

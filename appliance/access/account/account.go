@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -31,7 +31,7 @@ type Parts struct {
 	Store, Upkeep store.Lane
 	People        *identity.Identity
 	Rooms         *directory.Directory
-	Directory     *agent.Directory
+	Directory     *access.Directory
 	Audit         *audit.Log
 	Hub           *wake.Hub
 	Clock         clock.Clock
@@ -99,7 +99,7 @@ func entry(action, targetType string, target uuid.UUID) audit.Entry {
 }
 
 // actingAs notes a principal as the origin of what follows.
-func actingAs(ctx context.Context, who agent.Principal) context.Context {
+func actingAs(ctx context.Context, who access.Principal) context.Context {
 	return room.WithOrigin(ctx, room.Origin{Principal: who.ID, SourceIP: who.SourceIP, UserAgent: who.UserAgent})
 }
 

@@ -9,9 +9,9 @@ import (
 
 	"go.uber.org/goleak"
 
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/wake"
-	"signalbox/appliance/right"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

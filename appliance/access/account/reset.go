@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
@@ -17,11 +17,11 @@ import (
 
 // PasswordLink makes a link by which a person chooses a new password, in place of earlier ones. Its maker could use it too,
 // so it is Forbidden to whoever has less than that person.
-func (s *Service) PasswordLink(ctx context.Context, who agent.Principal, person uuid.UUID, dropFactor bool) (Link, error) {
+func (s *Service) PasswordLink(ctx context.Context, who access.Principal, person uuid.UUID, dropFactor bool) (Link, error) {
 	return s.passwordLink(ctx, who, person, dropFactor, resetAge)
 }
 
-func (s *Service) passwordLink(ctx context.Context, who agent.Principal, person uuid.UUID, dropFactor bool, age time.Duration) (l Link, err error) {
+func (s *Service) passwordLink(ctx context.Context, who access.Principal, person uuid.UUID, dropFactor bool, age time.Duration) (l Link, err error) {
 	err = s.p.Store.Update(ctx, "make password link", func(tx *store.Tx) error {
 		p, err := identity.PersonByID(tx, person)
 		if fault.Is(err, fault.NotFound) {
@@ -98,7 +98,7 @@ func (s *Service) resetChannel(tx store.Reader) (mailChannel, error) {
 		return mailChannel{}, err
 	}
 	for _, c := range all {
-		who, err := agent.PrincipalByID(tx, c.setBy)
+		who, err := access.PrincipalByID(tx, c.setBy)
 		if err != nil && !refused(err) {
 			return c, err
 		}

@@ -1,4 +1,4 @@
-package agent
+package access
 
 import (
 	"slices"
@@ -7,6 +7,18 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
+)
+
+// Role is what a principal may do inside its projects: viewer < operator < admin; auditor reads the audit log and what
+// a viewer reads.
+type Role string
+
+// The roles of agents H.1.
+const (
+	Viewer   Role = "viewer"
+	Operator Role = "operator"
+	Admin    Role = "admin"
+	Auditor  Role = "auditor"
 )
 
 // scopeAll is the scope that implies every other.

@@ -1,4 +1,4 @@
-package agent_test
+package access_test
 
 import (
 	"slices"
@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/store"
@@ -19,7 +19,7 @@ func TestAPIKeyLife(t *testing.T) {
 	ctx := t.Context()
 	b := newDirBench(t)
 	days := 2
-	k, text, err := b.CreateAPIKey(ctx, b.who, agent.NewAPIKey{Name: "ci", Role: agent.Operator, ProjectID: &b.shop.ID,
+	k, text, err := b.CreateAPIKey(ctx, b.who, access.NewAPIKey{Name: "ci", Role: access.Operator, ProjectID: &b.shop.ID,
 		Scopes: []string{"tasks:write", "agents:read", "tasks:write"}, ExpiresInDays: &days})
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestAPIKeyLife(t *testing.T) {
 	}
 	header := "Bearer " + text.Reveal()
 	who, err := b.AuthenticateAPIKey(ctx, header)
-	if err != nil || who.Kind != "api_key" || who.ID != k.ID.String() || who.Role != agent.Operator || *who.ProjectID != b.shop.ID ||
+	if err != nil || who.Kind != "api_key" || who.ID != k.ID.String() || who.Role != access.Operator || *who.ProjectID != b.shop.ID ||
 		!slices.Equal(who.Scopes, k.Scopes) || who.Name != "ci" {
 		t.Fatalf("%+v, %v", who, err)
 	}
@@ -46,7 +46,7 @@ func TestAPIKeyLife(t *testing.T) {
 	_, err = b.AuthenticateAPIKey(ctx, header)
 	wantDirFault(t, err, fault.Unauthenticated)
 
-	forever, text2, err := b.CreateAPIKey(ctx, b.who, agent.NewAPIKey{Name: "all", Role: agent.Auditor})
+	forever, text2, err := b.CreateAPIKey(ctx, b.who, access.NewAPIKey{Name: "all", Role: access.Auditor})
 	if err != nil || forever.ExpiresAt != nil || !slices.Contains(forever.Scopes, "audit:read") {
 		t.Fatalf("%+v, %v", forever, err)
 	}
@@ -60,7 +60,7 @@ func TestAPIKeyLife(t *testing.T) {
 	}
 	admitted := b.who // before the revocation
 	admitted.ID = forever.ID.String()
-	_, _, late := b.CreateAPIKey(ctx, admitted, agent.NewAPIKey{Name: "late", Role: agent.Viewer})
+	_, _, late := b.CreateAPIKey(ctx, admitted, access.NewAPIKey{Name: "late", Role: access.Viewer})
 	wantDirFault(t, late, fault.Unauthenticated)
 	wantDirFault(t, b.RevokeAPIKey(ctx, b.who, uuid.New()), fault.NotFound)
 	_, err = b.AuthenticateAPIKey(ctx, "Bearer "+text2.Reveal())
@@ -75,19 +75,19 @@ func TestAPIKeyFields(t *testing.T) {
 	t.Parallel()
 	b := newDirBench(t)
 	zero, many, nowhere := 0, 3651, uuid.New()
-	for field, n := range map[string]agent.NewAPIKey{
-		"name":            {Role: agent.Viewer},
+	for field, n := range map[string]access.NewAPIKey{
+		"name":            {Role: access.Viewer},
 		"role":            {Name: "a", Role: "root"},
-		"scopes":          {Name: "a", Role: agent.Viewer, Scopes: []string{"all"}},
-		"expires_in_days": {Name: "a", Role: agent.Viewer, ExpiresInDays: &zero},
-		"project_id":      {Name: "a", Role: agent.Viewer, ProjectID: &nowhere},
+		"scopes":          {Name: "a", Role: access.Viewer, Scopes: []string{"all"}},
+		"expires_in_days": {Name: "a", Role: access.Viewer, ExpiresInDays: &zero},
+		"project_id":      {Name: "a", Role: access.Viewer, ProjectID: &nowhere},
 	} {
 		_, _, err := b.CreateAPIKey(t.Context(), b.who, n)
 		if !fault.Is(err, fault.Invalid) || !strings.HasPrefix(fault.Message(err), field+": ") {
 			t.Errorf("%s: got %v", field, err)
 		}
 	}
-	_, _, err := b.CreateAPIKey(t.Context(), b.who, agent.NewAPIKey{Name: "a", Role: agent.Viewer, ExpiresInDays: &many})
+	_, _, err := b.CreateAPIKey(t.Context(), b.who, access.NewAPIKey{Name: "a", Role: access.Viewer, ExpiresInDays: &many})
 	wantDirFault(t, err, fault.Invalid)
 	b.wantAudits("project.created")
 }
@@ -96,7 +96,7 @@ func TestLastUseIsWrittenOnceAMinute(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	b := newDirBench(t)
-	k, text, err := b.CreateAPIKey(ctx, b.who, agent.NewAPIKey{Name: "ci", Role: agent.Viewer})
+	k, text, err := b.CreateAPIKey(ctx, b.who, access.NewAPIKey{Name: "ci", Role: access.Viewer})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,9 +105,9 @@ func TestLastUseIsWrittenOnceAMinute(t *testing.T) {
 		if _, err := b.AuthenticateAPIKey(ctx, "Bearer "+text.Reveal()); err != nil {
 			t.Fatal(err)
 		}
-		var got agent.APIKey
+		var got access.APIKey
 		err := b.db.View(ctx, func(tx store.Reader) (err error) {
-			got, err = agent.APIKeyByID(tx, k.ID)
+			got, err = access.APIKeyByID(tx, k.ID)
 			return err
 		})
 		if err != nil || got.LastUsedAt == nil {
@@ -130,11 +130,11 @@ func TestKeysBoundToAProject(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	b := newDirBench(t)
-	global, _, err := b.CreateAPIKey(ctx, b.who, agent.NewAPIKey{Name: "global", Role: agent.Admin})
+	global, _, err := b.CreateAPIKey(ctx, b.who, access.NewAPIKey{Name: "global", Role: access.Admin})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, text, err := b.CreateAPIKey(ctx, b.who, agent.NewAPIKey{Name: "bound", Role: agent.Admin, ProjectID: &b.shop.ID})
+	_, text, err := b.CreateAPIKey(ctx, b.who, access.NewAPIKey{Name: "bound", Role: access.Admin, ProjectID: &b.shop.ID})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func TestKeysBoundToAProject(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, _, err = b.CreateAPIKey(ctx, bound, agent.NewAPIKey{Name: "escape", Role: agent.Viewer})
+	_, _, err = b.CreateAPIKey(ctx, bound, access.NewAPIKey{Name: "escape", Role: access.Viewer})
 	wantDirFault(t, err, fault.Forbidden)
 	wantDirFault(t, b.RevokeAPIKey(ctx, bound, global.ID), fault.NotFound)
 	if list, err := b.ListAPIKeys(ctx, bound); err != nil || len(list) != 1 || list[0].Name != "bound" {
@@ -155,7 +155,7 @@ func TestKeysBoundToAProject(t *testing.T) {
 	if ids, err := b.ResolveAPIKeys(ctx, b.who, prefix); err != nil || !slices.Equal(ids, []uuid.UUID{global.ID}) {
 		t.Errorf("%v, %v", ids, err)
 	}
-	child, _, err := b.CreateAPIKey(ctx, bound, agent.NewAPIKey{Name: "child", Role: agent.Viewer, ProjectID: &b.shop.ID})
+	child, _, err := b.CreateAPIKey(ctx, bound, access.NewAPIKey{Name: "child", Role: access.Viewer, ProjectID: &b.shop.ID})
 	if err != nil || child.CreatedBy != bound.ID {
 		t.Fatalf("%+v, %v", child, err)
 	}
@@ -184,12 +184,12 @@ func TestFirstAdminKey(t *testing.T) {
 	if fresh, err := b.HasNoAPIKey(ctx); err != nil || fresh {
 		t.Fatalf("%v, %v", fresh, err)
 	}
-	b.use(agent.SecretSet{Current: dirMaster("b"), Previous: []secret.Bytes{dirMaster("a")}}, 0)
+	b.use(access.SecretSet{Current: dirMaster("b"), Previous: []secret.Bytes{dirMaster("a")}})
 	who, err := b.AuthenticateAPIKey(ctx, "Bearer "+text.Reveal())
-	if err != nil || who.Role != agent.Admin || who.ProjectID != nil {
+	if err != nil || who.Role != access.Admin || who.ProjectID != nil {
 		t.Fatalf("%+v, %v", who, err)
 	}
-	if err := agent.Authorize(who, "projects", true, agent.Admin, nil); err != nil {
+	if err := access.Authorize(who, "projects", true, access.Admin, nil); err != nil {
 		t.Error(err)
 	}
 	id := uuid.MustParse(who.ID)

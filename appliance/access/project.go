@@ -1,4 +1,4 @@
-package agent
+package access
 
 import (
 	"cmp"
@@ -6,16 +6,33 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
-	"signalbox/appliance/right"
 	"signalbox/store"
 )
+
+// Project is a tenant: agents, events and commands belong to exactly one (agents A.1).
+type Project struct {
+	No                    int64 // key inside the database, never shown
+	ID                    uuid.UUID
+	Slug                  string
+	Name                  string
+	Description           *string
+	Environment           string
+	Timezone              string
+	RetentionDays         int
+	IsActive              bool // false: archived
+	DefaultSchedulerOwner string
+	AllowedSchedulers     []string // nil: unrestricted
+	CreatedAt, UpdatedAt  time.Time
+}
 
 // Defaults of a new project (agents A.1).
 const (
@@ -120,7 +137,7 @@ func (p *Project) Validate() error {
 		return fault.New(fault.Conflict,
 			"slug: must be 3..50 characters of a-z, 0-9 and hyphen, with no hyphen at either end").With("field", "slug")
 	}
-	if err := checkLabel("name", p.Name); err != nil {
+	if err := CheckLabel("name", p.Name); err != nil {
 		return err
 	}
 	if p.Description != nil {
@@ -161,8 +178,8 @@ func (p *Project) resolveZone() error {
 
 const ownerText = "must start with a-z and have at most 40 characters of a-z, 0-9, underscore and hyphen"
 
-// checkLabel checks a one-line name of 1..200 characters.
-func checkLabel(field, s string) error {
+// CheckLabel checks a one-line name of 1..200 characters.
+func CheckLabel(field, s string) error {
 	if n := utf8.RuneCountInString(s); n < 1 || n > maxNameLen {
 		return fault.Field(field, "must have 1..%d characters", maxNameLen)
 	}
@@ -223,7 +240,7 @@ func (d *Directory) CreateProject(ctx context.Context, who Principal, n NewProje
 }
 
 func (d *Directory) createProject(tx *store.Tx, who Principal, p *Project) error {
-	id, err := newID()
+	id, err := uuid.NewRandom()
 	if err != nil {
 		return err
 	}
@@ -231,7 +248,7 @@ func (d *Directory) createProject(tx *store.Tx, who Principal, p *Project) error
 	if p.No, err = InsertProject(tx, *p); err != nil {
 		return slugTaken(err, p.Slug)
 	}
-	return d.record(tx, who, "project.created", p.No, "project", p.ID.String(), map[string]any{"slug": p.Slug})
+	return Record(tx, d.log, who, "project.created", p.No, "project", p.ID.String(), map[string]any{"slug": p.Slug})
 }
 
 func slugTaken(err error, slug string) error {
@@ -271,22 +288,22 @@ func (d *Directory) GetProject(ctx context.Context, slug string, includeArchived
 		return p, fault.New(fault.NotFound, "project not found")
 	}
 	err := d.st.View(ctx, func(tx store.Reader) (err error) {
-		p, err = projectBySlug(tx, slug, includeArchived)
+		p, err = ProjectBySlug(tx, slug, includeArchived)
 		return err
 	})
 	return p, err
 }
 
-func projectBySlug(tx store.Reader, slug string, includeArchived bool) (Project, error) {
+func ProjectBySlug(tx store.Reader, slug string, includeArchived bool) (Project, error) {
 	if !ValidSlugPath(slug) {
 		return Project{}, fault.New(fault.NotFound, "project not found")
 	}
 	p, err := selectProjectBySlug(tx, slug)
 	if id, bad := uuid.Parse(slug); bad == nil && fault.Is(err, fault.NotFound) {
-		p, err = projectByID(tx, id) // the id that its JSON shows will do as well
+		p, err = ProjectByID(tx, id) // the id that its JSON shows will do as well
 	}
 	if err != nil {
-		return Project{}, named(err, "project")
+		return Project{}, fault.Named(err, "project")
 	}
 	if !p.IsActive && !includeArchived {
 		return Project{}, fault.New(fault.NotFound, "project not found")
@@ -308,7 +325,7 @@ func (d *Directory) ListProjects(ctx context.Context, includeArchived bool) ([]P
 func (d *Directory) UpdateProject(ctx context.Context, who Principal, slug string, patch ProjectPatch) (Project, error) {
 	var p Project
 	err := d.st.Update(ctx, "update project", func(tx *store.Tx) error {
-		before, err := projectBySlug(tx, slug, false)
+		before, err := ProjectBySlug(tx, slug, false)
 		if err != nil {
 			return err
 		}
@@ -335,7 +352,7 @@ func (d *Directory) UpdateProject(ctx context.Context, who Principal, slug strin
 			meta["previous_slug"] = before.Slug
 			right.Changing(tx, d.hub, AccessKey{})
 		}
-		return d.record(tx, who, "project.updated", p.No, "project", p.ID.String(), meta)
+		return Record(tx, d.log, who, "project.updated", p.No, "project", p.ID.String(), meta)
 	})
 	if err != nil {
 		return Project{}, err
@@ -347,7 +364,7 @@ func (d *Directory) UpdateProject(ctx context.Context, who Principal, slug strin
 // changes nothing. Conflict when it is the last active one.
 func (d *Directory) ArchiveProject(ctx context.Context, who Principal, slug string) error {
 	return d.st.Update(ctx, "archive project", func(tx *store.Tx) error {
-		p, err := projectBySlug(tx, slug, true)
+		p, err := ProjectBySlug(tx, slug, true)
 		if err != nil || !p.IsActive {
 			return err
 		}
@@ -370,7 +387,7 @@ func (d *Directory) ActivateProject(ctx context.Context, who Principal, slug str
 	var p Project
 	err := d.st.Update(ctx, "activate project", func(tx *store.Tx) error {
 		var err error
-		if p, err = projectBySlug(tx, slug, true); err != nil || p.IsActive {
+		if p, err = ProjectBySlug(tx, slug, true); err != nil || p.IsActive {
 			return err
 		}
 		p, err = d.setActive(tx, who, p, true, "project.updated")
@@ -390,20 +407,9 @@ func (d *Directory) setActive(tx *store.Tx, who Principal, p Project, active boo
 	if err := d.opts.ProjectChanged(tx, p); err != nil {
 		return p, err
 	}
-	agents, err := liveAgentNos(tx, p.No)
-	if err != nil {
+	if err := d.opts.ActiveChanged(tx, p); err != nil {
 		return p, err
 	}
-	d.wakeAfter(tx, agents...)
 	meta := map[string]any{"slug": p.Slug, "is_active": active}
-	return p, d.record(tx, who, action, p.No, "project", p.ID.String(), meta)
-}
-
-// newID makes a random UUID.
-func newID() (uuid.UUID, error) {
-	id, err := uuid.NewRandom()
-	if err != nil {
-		return id, fault.Wrap(fault.Internal, err, "make an id")
-	}
-	return id, nil
+	return p, Record(tx, d.log, who, action, p.No, "project", p.ID.String(), meta)
 }

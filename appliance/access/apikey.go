@@ -1,4 +1,4 @@
-package agent
+package access
 
 import (
 	"cmp"
@@ -10,11 +10,27 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/right"
 	"signalbox/store"
 )
+
+// APIKey is a credential for REST and CLI. The key itself exists only as a hash.
+type APIKey struct {
+	ID         uuid.UUID
+	Name       string
+	Prefix     string
+	Role       Role
+	Scopes     []string
+	ProjectID  *uuid.UUID
+	PersonID   uuid.UUID // whose rights bound it: who made it, or the key that made it; uuid.Nil: nobody's
+	CreatedBy  string
+	CreatedAt  time.Time
+	ExpiresAt  *time.Time
+	LastUsedAt *time.Time
+	RevokedAt  *time.Time
+}
 
 const (
 	maxKeyDays = 3650 // agents H.7
@@ -33,7 +49,7 @@ type NewAPIKey struct {
 }
 
 func (n *NewAPIKey) validate() error {
-	if err := checkLabel("name", n.Name); err != nil {
+	if err := CheckLabel("name", n.Name); err != nil {
 		return err
 	}
 	if err := checkRole(n.Role); err != nil {
@@ -74,7 +90,7 @@ func (d *Directory) CreateAPIKey(ctx context.Context, who Principal, n NewAPIKey
 
 // keyRecord makes the record of a key and the hash that proves it.
 func (d *Directory) keyRecord(n NewAPIKey, text secret.Text, by string) (APIKey, string, error) {
-	id, err := newID()
+	id, err := uuid.NewRandom()
 	if err != nil {
 		return APIKey{}, "", err
 	}
@@ -96,7 +112,7 @@ func (d *Directory) storeKey(tx *store.Tx, who Principal, k *APIKey, n NewAPIKey
 	var project int64
 	meta := map[string]any{"name": k.Name, "prefix": k.Prefix, "role": k.Role, "scopes": k.Scopes}
 	if k.ProjectID != nil {
-		p, err := projectByID(tx, *k.ProjectID)
+		p, err := ProjectByID(tx, *k.ProjectID)
 		if fault.Is(err, fault.NotFound) || err == nil && !p.IsActive {
 			return fault.Field("project_id", "must be the id of an active project")
 		}
@@ -109,7 +125,7 @@ func (d *Directory) storeKey(tx *store.Tx, who Principal, k *APIKey, n NewAPIKey
 	if err := insertAPIKey(tx, *k, hash); err != nil {
 		return err
 	}
-	return d.record(tx, who, "api_key.created", project, "api_key", k.ID.String(), meta)
+	return Record(tx, d.log, who, "api_key.created", project, "api_key", k.ID.String(), meta)
 }
 
 // ListAPIKeys returns the keys that are not revoked and that the principal may see, by name.
@@ -136,7 +152,7 @@ func (p Principal) managedKey(tx store.Reader, id uuid.UUID, write bool) (APIKey
 	if err == nil && !p.manages(k, write) {
 		return APIKey{}, fault.New(fault.NotFound, "API key not found")
 	}
-	return k, named(err, "API key")
+	return k, fault.Named(err, "API key")
 }
 
 func (d *Directory) listKeys(ctx context.Context, who Principal, revoked bool) ([]APIKey, error) {

@@ -5,10 +5,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 	"signalbox/store"
@@ -32,7 +32,7 @@ func (s *Service) Stage(ctx context.Context) (st Stage, err error) {
 // LocalLink makes a link for whoever is on the machine: one that signs in as its administrator, or, given a person, one that
 // sets their password.
 func (s *Service) LocalLink(ctx context.Context, person uuid.UUID, dropFactor bool) (l Link, err error) {
-	who := agent.LocalPrincipal()
+	who := access.LocalPrincipal()
 	if person != uuid.Nil {
 		return s.passwordLink(ctx, who, person, dropFactor, localLinkAge)
 	}
@@ -73,10 +73,10 @@ func (s *Service) CreateAdmin(ctx context.Context, v Visitor, name, email string
 		if err != nil {
 			return Entry{}, err
 		}
-		if err := s.grant(tx, v.Principal, p, agent.Admin, nil); err != nil {
+		if err := s.grant(tx, v.Principal, p, access.Admin, nil); err != nil {
 			return Entry{}, err
 		}
-		right.Changing(tx, s.p.Hub, agent.AccessKey{})
+		right.Changing(tx, s.p.Hub, access.AccessKey{})
 		if err := deleteSession(tx, v.Session.ID); err != nil {
 			return Entry{}, err
 		}
@@ -111,7 +111,7 @@ func (s *Service) claim(ctx context.Context, n identity.NewPerson) (c claimed, e
 }
 
 // settle returns the person of a claim, whom it makes or gives a first password on the sponsor's authority.
-func (s *Service) settle(ctx context.Context, tx *store.Tx, sponsor agent.Principal, c claimed) (room.Person, error) {
+func (s *Service) settle(ctx context.Context, tx *store.Tx, sponsor access.Principal, c claimed) (room.Person, error) {
 	if c.hash == "" {
 		return identity.StillProved(tx, c.proof.Person.ID, c.proof.Since)
 	}

@@ -6,10 +6,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 	"signalbox/store"
@@ -91,7 +91,7 @@ func (s *Service) Refresh(ctx context.Context, cookies ...string) (identity.Sess
 // admin of rooms.
 func (s *Service) HoldPerson(ctx context.Context, cookies ...string) (*right.Right, error) {
 	var first Visitor // set by the first proof, which runs alone
-	return right.Hold(ctx, s.p.Hub, s.p.Clock, agent.AccessKey{}, func(ctx context.Context) (time.Time, error) {
+	return right.Hold(ctx, s.p.Hub, s.p.Clock, access.AccessKey{}, func(ctx context.Context) (time.Time, error) {
 		v, err := s.AuthenticatePerson(ctx, cookies...)
 		switch {
 		case err != nil:

@@ -8,11 +8,11 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/right"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 	"signalbox/store"
@@ -53,9 +53,9 @@ type Session struct {
 // Visitor is whom a cookie proves.
 type Visitor struct {
 	Session   Session
-	Principal agent.Principal // ExpiresAt is the session's
-	Person    room.Person     // zero unless the session is a person's
-	since     time.Time       // as of identity.Proof
+	Principal access.Principal // ExpiresAt is the session's
+	Person    room.Person      // zero unless the session is a person's
+	since     time.Time        // as of identity.Proof
 }
 
 var errSignedOut = fault.New(fault.Unauthenticated, "not signed in")
@@ -99,7 +99,7 @@ func (s *Service) visitor(ctx context.Context, cookie string) (v Visitor, err er
 				return err
 			}
 		}
-		v.Principal, err = agent.PrincipalByID(tx, v.Session.owner())
+		v.Principal, err = access.PrincipalByID(tx, v.Session.owner())
 		if refused(err) && v.Session.Kind == OfKey {
 			return fault.New(fault.Unauthenticated, "the API key was revoked or has expired")
 		}
@@ -111,7 +111,7 @@ func (s *Service) visitor(ctx context.Context, cookie string) (v Visitor, err er
 // owner is the id of the session's principal.
 func (n Session) owner() string {
 	if n.Kind == OfLocal {
-		return agent.LocalPrincipal().ID
+		return access.LocalPrincipal().ID
 	}
 	return n.OwnerID.String()
 }
@@ -123,7 +123,7 @@ func (s *Service) touch(ctx context.Context, n Session) {
 	}
 	err := s.p.Store.Update(ctx, "touch session", func(tx *store.Tx) error {
 		if n.Kind == OfKey { // or the key of a board on a wall would look unused
-			if err := agent.TouchAPIKey(tx, n.OwnerID, tx.Now()); err != nil {
+			if err := access.TouchAPIKey(tx, n.OwnerID, tx.Now()); err != nil {
 				return err
 			}
 		}
@@ -169,7 +169,7 @@ func (s *Service) Sessions(ctx context.Context, owner uuid.UUID) (out []Session,
 
 // EndSession ends anybody's session, and its streams. The caller has checked the right to. NotFound when it has ended;
 // Forbidden when a guest names a session that is no guest's.
-func (s *Service) EndSession(ctx context.Context, who agent.Principal, id uuid.UUID) error {
+func (s *Service) EndSession(ctx context.Context, who access.Principal, id uuid.UUID) error {
 	return s.end(ctx, who, id, func(Session) bool { return true })
 }
 
@@ -183,7 +183,7 @@ func (s *Service) EndOwnSession(ctx context.Context, v Visitor, id uuid.UUID) er
 	})
 }
 
-func (s *Service) end(ctx context.Context, who agent.Principal, id uuid.UUID, may func(Session) bool) error {
+func (s *Service) end(ctx context.Context, who access.Principal, id uuid.UUID, may func(Session) bool) error {
 	return s.p.Store.Update(ctx, "end session", func(tx *store.Tx) error {
 		n, err := sessionByID(tx, id)
 		if fault.Is(err, fault.NotFound) || err == nil && !may(n) {
@@ -193,15 +193,15 @@ func (s *Service) end(ctx context.Context, who agent.Principal, id uuid.UUID, ma
 			return err
 		}
 		if who.RoomGuest {
-			owner, err := agent.PrincipalByID(tx, n.OwnerID.String())
+			owner, err := access.PrincipalByID(tx, n.OwnerID.String())
 			if err != nil && !refused(err) {
 				return err
 			}
 			if !owner.RoomGuest {
-				return agent.MayMakeRoomUser(who)
+				return access.MayMakeRoomUser(who)
 			}
 		}
-		right.Changing(tx, s.p.Hub, agent.AccessKey{})
+		right.Changing(tx, s.p.Hub, access.AccessKey{})
 		if err := deleteSession(tx, id); err != nil {
 			return err
 		}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
@@ -17,14 +17,14 @@ import (
 // NewInvitation asks for an invitation.
 type NewInvitation struct {
 	Email     string
-	Role      agent.Role // "": an account for rooms alone
-	ProjectID *uuid.UUID // nil: all projects
-	RoomID    uuid.UUID  // a room that it leads into, as a guest; or uuid.Nil
+	Role      access.Role // "": an account for rooms alone
+	ProjectID *uuid.UUID  // nil: all projects
+	RoomID    uuid.UUID   // a room that it leads into, as a guest; or uuid.Nil
 }
 
 // Invite makes an invitation, in place of an earlier one to the same address, project and room. Forbidden when it would give more
 // than its maker has.
-func (s *Service) Invite(ctx context.Context, who agent.Principal, n NewInvitation) (l Link, err error) {
+func (s *Service) Invite(ctx context.Context, who access.Principal, n NewInvitation) (l Link, err error) {
 	l = Link{Purpose: ForInvitation, Role: n.Role, ProjectID: n.ProjectID, RoomID: n.RoomID, MadeBy: who.ID, maker: who,
 		Guest: n.RoomID != uuid.Nil}
 	if l.Email, err = identity.CleanEmail(n.Email); err != nil {
@@ -63,7 +63,7 @@ func (s *Service) Invite(ctx context.Context, who agent.Principal, n NewInvitati
 
 // Invitations lists those that still work, in the projects whose members the principal may see, the newest first. Of a room that
 // the principal may not read they tell nothing.
-func (s *Service) Invitations(ctx context.Context, who agent.Principal) (out []Link, err error) {
+func (s *Service) Invitations(ctx context.Context, who access.Principal) (out []Link, err error) {
 	err = s.p.Store.View(ctx, func(tx store.Reader) error {
 		all, err := openInvitations(tx)
 		for _, l := range all {
@@ -86,7 +86,7 @@ func (s *Service) Invitations(ctx context.Context, who agent.Principal) (out []L
 }
 
 // RevokeInvitation ends an invitation. NotFound when it has ended, or is to a project that the principal does not manage.
-func (s *Service) RevokeInvitation(ctx context.Context, who agent.Principal, id uuid.UUID) error {
+func (s *Service) RevokeInvitation(ctx context.Context, who access.Principal, id uuid.UUID) error {
 	return s.p.Store.Update(ctx, "revoke invitation", func(tx *store.Tx) error {
 		l, err := invitationByID(tx, id)
 		if err == nil {
@@ -149,7 +149,7 @@ func (l *Link) checkRoom(tx store.Reader) (err error) {
 	if l.RoomID == uuid.Nil {
 		return nil
 	}
-	if l.host, err = inRooms(tx, l.maker, true, agent.Operator); err != nil {
+	if l.host, err = inRooms(tx, l.maker, true, access.Operator); err != nil {
 		return err
 	}
 	r, err := directory.Managed(tx, l.host, l.RoomID)
@@ -160,11 +160,11 @@ func (l *Link) checkRoom(tx store.Reader) (err error) {
 	return err
 }
 
-func (l *Link) hideRoomFrom(tx store.Reader, who agent.Principal) error {
+func (l *Link) hideRoomFrom(tx store.Reader, who access.Principal) error {
 	if l.RoomID == uuid.Nil {
 		return nil
 	}
-	by, err := inRooms(tx, who, false, agent.Viewer)
+	by, err := inRooms(tx, who, false, access.Viewer)
 	if err == nil {
 		_, err = directory.Readable(tx, by, l.RoomID)
 	}
@@ -175,9 +175,9 @@ func (l *Link) hideRoomFrom(tx store.Reader, who agent.Principal) error {
 }
 
 // inRooms is who a principal is in rooms. Only a key needs a right there.
-func inRooms(tx store.Reader, who agent.Principal, write bool, role agent.Role) (room.Actor, error) {
-	if who.Kind != agent.KindPerson {
-		if err := agent.Authorize(who, "rooms", write, role, nil); err != nil {
+func inRooms(tx store.Reader, who access.Principal, write bool, role access.Role) (room.Actor, error) {
+	if who.Kind != access.KindPerson {
+		if err := access.Authorize(who, "rooms", write, role, nil); err != nil {
 			return room.Actor{}, err
 		}
 	}

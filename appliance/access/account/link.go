@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
@@ -48,19 +48,19 @@ type Link struct {
 	NeedsFactor bool
 	// DropsFactor has a password link turn off two-factor authentication.
 	DropsFactor bool
-	Role        agent.Role // that an invitation gives; "": none
-	ProjectID   *uuid.UUID // where; nil: in all projects
-	Project     string     // its slug
-	RoomID      uuid.UUID  // that an invitation leads into, or uuid.Nil
-	Room        string     // its name
-	Guest       bool       // an account that the invitation creates is a guest's
-	MadeBy      string     // id of a principal
+	Role        access.Role // that an invitation gives; "": none
+	ProjectID   *uuid.UUID  // where; nil: in all projects
+	Project     string      // its slug
+	RoomID      uuid.UUID   // that an invitation leads into, or uuid.Nil
+	Room        string      // its name
+	Guest       bool        // an account that the invitation creates is a guest's
+	MadeBy      string      // id of a principal
 	CreatedAt   time.Time
 	ExpiresAt   time.Time
 
 	projectNo int64
 	since     time.Time // as of identity.Proof
-	maker     agent.Principal
+	maker     access.Principal
 	host      room.Actor // the maker in rooms
 }
 
@@ -101,7 +101,7 @@ func openLink(tx store.Reader, code secret.Text, purposes ...Purpose) (Link, err
 
 // check reads the link's person and maker, and refuses it unless the maker could make it now.
 func (l *Link) check(tx store.Reader) (err error) {
-	if l.maker, err = agent.PrincipalByID(tx, l.MadeBy); err != nil || l.Purpose == ForLocal {
+	if l.maker, err = access.PrincipalByID(tx, l.MadeBy); err != nil || l.Purpose == ForLocal {
 		return err
 	}
 	if l.Person, err = identity.PersonByEmail(tx, l.Email); store.NoRowIsZero(err) != nil {

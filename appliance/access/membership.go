@@ -1,4 +1,4 @@
-package agent
+package access
 
 import (
 	"context"
@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/right"
 	"signalbox/store"
 )
 
@@ -64,7 +64,7 @@ func MayMakeRoomUser(who Principal) error {
 func MayActAs(tx store.Reader, who Principal, person uuid.UUID) error {
 	p, err := personByID(tx, person)
 	if err != nil {
-		return named(err, "person")
+		return fault.Named(err, "person")
 	}
 	memberships, err := membershipsOf(tx, person)
 	if err != nil {
@@ -140,15 +140,15 @@ func (d *Directory) GiveMembership(tx *store.Tx, who Principal, person uuid.UUID
 func addMembership(tx *store.Tx, person uuid.UUID, role Role, project *uuid.UUID) error {
 	p, err := personByID(tx, person)
 	if err != nil {
-		return named(err, "person")
+		return fault.Named(err, "person")
 	}
 	if p.builtIn { // many speak as these two, and they cannot all be shut out
 		return fault.Field("person", "%s is built in and cannot be a member", p.name)
 	}
 	var in Project
 	if project != nil {
-		if in, err = projectByID(tx, *project); err != nil {
-			return named(err, "project")
+		if in, err = ProjectByID(tx, *project); err != nil {
+			return fault.Named(err, "project")
 		}
 	}
 	return insertMembership(tx, p.no, in.No, role)
@@ -163,7 +163,7 @@ func (d *Directory) RemoveMembership(ctx context.Context, who Principal, person 
 		}
 		m, err := membershipIn(tx, person, project)
 		if err != nil {
-			return named(err, "membership")
+			return fault.Named(err, "membership")
 		}
 		if err := mayTake(tx, taker, m); err != nil {
 			return err
@@ -192,5 +192,5 @@ func mayTake(tx store.Reader, who Principal, m Membership) error {
 func (d *Directory) membershipChanged(tx *store.Tx, who Principal, action string, m Membership, meta map[string]any) error {
 	right.Changing(tx, d.hub, AccessKey{})
 	meta["name"], meta["role"] = m.Name, m.Role
-	return d.record(tx, who, action, m.projectNo, "person", m.PersonID.String(), meta)
+	return Record(tx, d.log, who, action, m.projectNo, "person", m.PersonID.String(), meta)
 }

@@ -1,4 +1,4 @@
-package agent
+package access
 
 import (
 	"github.com/google/uuid"
@@ -6,22 +6,25 @@ import (
 	"signalbox/store"
 )
 
-const projectColumns = `p.project_no, p.id, p.slug, p.name, p.description, p.environment, p.timezone, p.retention_days,
+// ProjectColumns selects a ProjectRow from "projects p".
+const ProjectColumns = `p.project_no, p.id, p.slug, p.name, p.description, p.environment, p.timezone, p.retention_days,
 	p.is_active, p.default_scheduler_owner, p.allowed_schedulers, p.created_at, p.updated_at`
 
-// projectRow is where a project's columns are scanned to.
-type projectRow struct {
+// ProjectRow is where a project's columns are scanned to.
+type ProjectRow struct {
 	p       Project
 	allowed *string
 }
 
-func (r *projectRow) dest() []any {
+// Dest lists the scan targets of ProjectColumns.
+func (r *ProjectRow) Dest() []any {
 	p := &r.p
 	return []any{&p.No, &p.ID, &p.Slug, &p.Name, &p.Description, &p.Environment, &p.Timezone, &p.RetentionDays,
 		&p.IsActive, &p.DefaultSchedulerOwner, &r.allowed, &p.CreatedAt, &p.UpdatedAt}
 }
 
-func (r *projectRow) project() (Project, error) {
+// Project decodes the scanned row.
+func (r *ProjectRow) Project() (Project, error) {
 	if r.allowed != nil {
 		if err := store.FromJSON(*r.allowed, &r.p.AllowedSchedulers); err != nil {
 			return Project{}, err
@@ -31,32 +34,32 @@ func (r *projectRow) project() (Project, error) {
 }
 
 func scanProject(row *store.Row) (Project, error) {
-	var r projectRow
-	if err := row.Scan(r.dest()...); err != nil {
+	var r ProjectRow
+	if err := row.Scan(r.Dest()...); err != nil {
 		return Project{}, err
 	}
-	return r.project()
+	return r.Project()
 }
 
 // selectProjectBySlug finds a project, archived or not.
 func selectProjectBySlug(tx store.Reader, slug string) (Project, error) {
-	return scanProject(tx.QueryRow(`SELECT `+projectColumns+` FROM projects p WHERE p.slug = ?`, slug))
+	return scanProject(tx.QueryRow(`SELECT `+ProjectColumns+` FROM projects p WHERE p.slug = ?`, slug))
 }
 
-// projectByID finds a project, archived or not.
-func projectByID(tx store.Reader, id uuid.UUID) (Project, error) {
-	return scanProject(tx.QueryRow(`SELECT `+projectColumns+` FROM projects p WHERE p.id = ?`, id))
+// ProjectByID finds a project, archived or not.
+func ProjectByID(tx store.Reader, id uuid.UUID) (Project, error) {
+	return scanProject(tx.QueryRow(`SELECT `+ProjectColumns+` FROM projects p WHERE p.id = ?`, id))
 }
 
 // selectProjects returns projects by slug.
 func selectProjects(tx store.Reader, includeArchived bool) ([]Project, error) {
 	return store.List(tx, func(row *store.Row) (Project, error) {
-		var r projectRow
-		if err := row.Scan(r.dest()...); err != nil {
+		var r ProjectRow
+		if err := row.Scan(r.Dest()...); err != nil {
 			return Project{}, err
 		}
-		return r.project()
-	}, `SELECT `+projectColumns+` FROM projects p WHERE p.is_active = 1 OR ? ORDER BY p.slug`,
+		return r.Project()
+	}, `SELECT `+ProjectColumns+` FROM projects p WHERE p.is_active = 1 OR ? ORDER BY p.slug`,
 		includeArchived)
 }
 

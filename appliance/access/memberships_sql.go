@@ -1,4 +1,4 @@
-package agent
+package access
 
 import (
 	"github.com/google/uuid"

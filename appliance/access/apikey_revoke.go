@@ -1,11 +1,11 @@
-package agent
+package access
 
 import (
 	"context"
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/right"
+	"signalbox/appliance/access/right"
 	"signalbox/store"
 )
 
@@ -151,17 +151,17 @@ func (r revocation) record(action string, id uuid.UUID, meta map[string]any) err
 	}
 	var p Project
 	if k.ProjectID != nil {
-		if p, err = projectByID(r.tx, *k.ProjectID); err != nil {
+		if p, err = ProjectByID(r.tx, *k.ProjectID); err != nil {
 			return err
 		}
 	}
 	meta["name"], meta["prefix"] = k.Name, k.Prefix
-	return r.d.record(r.tx, r.who, action, p.No, "api_key", id.String(), meta)
+	return Record(r.tx, r.d.log, r.who, action, p.No, "api_key", id.String(), meta)
 }
 
 func (r revocation) recordRoomKeys(action string, ids []uuid.UUID, meta map[string]any) error {
 	for _, id := range ids {
-		if err := r.d.record(r.tx, r.who, action, 0, "registration_key", id.String(), meta); err != nil {
+		if err := Record(r.tx, r.d.log, r.who, action, 0, "registration_key", id.String(), meta); err != nil {
 			return err
 		}
 	}

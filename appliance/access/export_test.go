@@ -1,0 +1,4 @@
+package access
+
+// APIKeyByID lets tests run the statement by itself.
+var APIKeyByID = apiKeyByID
