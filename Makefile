@@ -53,7 +53,7 @@ PLAIN = $(shell grep '^[A-Z0-9]' .ci/plain-tests | paste -sd '|' -)
 CONCURRENT = $(if $(filter file,$(origin PKG)),$(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |"sync|"signalbox/store' .))),$(PKG))
 
 # What `test` and `race` run. The slowest packages come first, so that none of them is left to run alone at the end.
-PKG ?= ./appliance ./commands ./transport/console ./...
+PKG ?= ./appliance/e2e ./commands ./transport/console ./...
 
 # Lengths of the long loops; release-check has the long forms. Fuzzing counts inputs by
 # default: a run that is ended by time now and then fails for its own deadline, and for no input.
@@ -250,7 +250,7 @@ bench:
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) \
 	  $(REPORT) $(GOTEST) -json -tags interop -count=1 -parallel 8 \
-	  -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' ./commands/ ./transport/agentwire/ ./transport/rsync/ ./appliance/archive/backend/client/ ./appliance/
+	  -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' ./commands/ ./transport/agentwire/ ./transport/rsync/ ./appliance/archive/backend/client/ ./appliance/e2e/...
 
 ## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 20 and npm.
 ## Fewer: PAGES='^tasks|now' (names of pictures) or PAGES='/rooms /search?q=mail' (paths), WIDTHS='390 1280', SCHEMES=dark.

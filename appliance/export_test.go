@@ -1,24 +1,13 @@
 package appliance
 
 import (
-	"context"
-	"net/http"
+	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
-
-	"signalbox/transport"
+	"go.uber.org/goleak"
 )
 
-// Patterns lists the routes of the main listener.
-func (a *Appliance) Patterns() (all []string) {
-	a.addRoutes(transport.RouterFunc(func(pattern string, _ http.Handler) { all = append(all, pattern) }))
-	return all
-}
-
-// SweepStarted takes one turn of the worker that asks about tasks which have been running for long.
-func (a *Appliance) SweepStarted(ctx context.Context) (int, error) {
-	return a.services.agents.sweepStarted(ctx)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // Collector has every metric, also those without a sample yet.
 func (a *Appliance) Collector() prometheus.Collector { return a.registry }

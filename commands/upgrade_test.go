@@ -14,7 +14,7 @@ import (
 // releasedDataDir makes a data directory as 544f8da left it.
 func releasedDataDir(t *testing.T, dir string) {
 	t.Helper()
-	packed, err := os.Open("../appliance/testdata/released/schema-7/server.db.gz")
+	packed, err := os.Open("../appliance/e2e/testdata/released/schema-7/server.db.gz")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,44 @@
+//go:build interop
+
+package e2e
+
+import (
+	"testing"
+
+	"signalbox/appliance/archive/backend"
+	torrents "signalbox/appliance/archive/backend/client"
+	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
+)
+
+// TestInteropTorrentMovesBetweenRealClients takes a whole torrent, and one whose selection shares pieces with another file, from
+// qBittorrent to Transmission and back.
+func TestInteropTorrentMovesBetweenRealClients(t *testing.T) {
+	t.Parallel()
+	for name, unwanted := range map[string][]int{"whole": nil, "selection": {1}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newClientRig(t)
+			q := r.holder("q", func(m *machine) *clienttest.Program {
+				return clienttest.Real(t, clienttest.QBittorrent, clienttest.Options{Downloads: m.Path("content", "")})
+			})
+			tr := r.holder("tr", func(m *machine) *clienttest.Program {
+				return clienttest.Real(t, clienttest.Transmission, clienttest.Options{Downloads: m.Path("content", "")})
+			})
+			r.startAll()
+			state := torrentState{Name: name, Category: "films", Labels: []string{"keep", "zäh"}, PartialSelection: unwanted != nil,
+				ShareLimits: &backend.Limits{Ratio: new(2.5)}}
+			p := r.seed(q, name, torrenttest.V1, clienttest.Torrent{Unwanted: unwanted,
+				Settings: torrents.Settings{Category: state.Category, Labels: state.Labels, Limits: state.ShareLimits}})
+			for _, hop := range [][2]*holder{{q, tr}, {tr, q}} {
+				r.between(hop[0], hop[1])
+				r.move(hop[0], hop[1], r.copying(name, nil), state, state, unwanted != nil)
+				r.intact(hop[1], p)
+				hop[1].program.Await(t, p.hash, func(t torrents.Torrent) bool { return t.Complete && t.Activity == torrents.Running && t.LeftBytes == 0 })
+				if _, there := hop[0].program.Torrent(t, p.hash); there {
+					t.Errorf("%s still has the torrent", hop[0].program.Kind)
+				}
+			}
+		})
+	}
+}
