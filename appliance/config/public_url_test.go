@@ -41,7 +41,7 @@ func TestPublicURL(t *testing.T) {
 }
 
 func TestNoRouteCanBeAPrefix(t *testing.T) {
-	routes, err := os.ReadFile("../testdata/rights/routes.txt")
+	routes, err := os.ReadFile("../e2e/testdata/rights/routes.txt")
 	roots := regexp.MustCompile(`(?m)^\S+ +/(\w+)[/ ]`).FindAllSubmatch(routes, -1)
 	if len(roots) == 0 {
 		t.Fatalf("no routes: %v", err)
