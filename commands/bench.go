@@ -1,19 +1,20 @@
 package commands
 
 import (
+	"bufio"
+	"cmp"
 	"context"
-	"fmt"
+	"crypto/tls"
+	"errors"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/kit/secret"
-	"signalbox/transport/agentwire"
-	"signalbox/transport/sim/agentclient"
+	"signalbox/commands/bench"
 )
 
 func newBenchCommand(opts *options) *cobra.Command {
@@ -48,14 +49,10 @@ func interruptible(cmd *cobra.Command) *cobra.Command {
 
 // benchAgents are the settings of `bench agents`.
 type benchAgents struct {
-	agents    int
-	transport string
-	duration  time.Duration
-	batch     int
-	window    int
-	commands  int
-	url       string
-	envFiles  []string
+	bench.AgentOptions
+	agents   int
+	url      string
+	envFiles []string
 }
 
 func newBenchAgentsCommand(opts *options) *cobra.Command {
@@ -80,11 +77,11 @@ The authority of --ca-file counts for the connections of the agents too, also wh
 	}
 	f := cmd.Flags()
 	f.IntVar(&b.agents, "agents", 10, "agents to mint and connect")
-	f.StringVar(&b.transport, "transport", "ws", "ws or longpoll")
-	durationVar(f, &b.duration, "duration", 10*time.Second, "how long to ingest; 0 skips it")
-	f.IntVar(&b.batch, "batch", 1, "events in one event_batch; the published agent sends 1")
-	f.IntVar(&b.window, "window", 256, "ws: batches sent and not acknowledged, per agent; longpoll: batches in one upload (at most 500)")
-	f.IntVar(&b.commands, "commands", 200, "commands to issue after the ingest; 0 skips it")
+	f.StringVar(&b.Transport, "transport", "ws", "ws or longpoll")
+	durationVar(f, &b.Duration, "duration", 10*time.Second, "how long to ingest; 0 skips it")
+	f.IntVar(&b.Batch, "batch", 1, "events in one event_batch; the published agent sends 1")
+	f.IntVar(&b.Window, "window", 256, "ws: batches sent and not acknowledged, per agent; longpoll: batches in one upload (at most 500)")
+	f.IntVar(&b.Commands, "commands", 200, "commands to issue after the ingest; 0 skips it")
 	f.StringVar(&b.url, "agent-url", "", "base URL for the agents, when it differs from the server's own")
 	f.StringArrayVar(&b.envFiles, "agent-env", nil, "environment file of an existing agent, as agents mint prints it; repeat for more")
 	return cmd
@@ -94,33 +91,16 @@ func (b *benchAgents) check() error {
 	switch {
 	case b.agents < 1 || b.agents > 10000:
 		return usagef("--agents: must be 1 to 10000, got %d", b.agents)
-	case b.transport != "ws" && b.transport != "longpoll":
-		return usagef("--transport: must be ws or longpoll, got %q", b.transport)
-	case b.batch < 1 || b.batch > 5000:
-		return usagef("--batch: must be 1 to 5000, got %d", b.batch)
-	case b.window < 1 || (b.transport == "longpoll" && b.window > 500):
-		return usagef("--window: must be at least 1, and at most 500 over long-poll, got %d", b.window)
-	case b.duration < 0 || b.commands < 0:
+	case b.Transport != "ws" && b.Transport != "longpoll":
+		return usagef("--transport: must be ws or longpoll, got %q", b.Transport)
+	case b.Batch < 1 || b.Batch > 5000:
+		return usagef("--batch: must be 1 to 5000, got %d", b.Batch)
+	case b.Window < 1 || (b.Transport == "longpoll" && b.Window > 500):
+		return usagef("--window: must be at least 1, and at most 500 over long-poll, got %d", b.Window)
+	case b.Duration < 0 || b.Commands < 0:
 		return usagef("--duration and --commands: must not be negative")
 	}
 	return nil
-}
-
-// quantiles is a latency distribution in milliseconds.
-type quantiles struct {
-	P50 float64 `json:"p50_ms"`
-	P90 float64 `json:"p90_ms"`
-	P99 float64 `json:"p99_ms"`
-	Max float64 `json:"max_ms"`
-}
-
-func quantilesOf(h *hdrhistogram.Histogram) quantiles {
-	ms := func(us int64) float64 { return float64(us) / 1000 }
-	return quantiles{P50: ms(h.ValueAtQuantile(50)), P90: ms(h.ValueAtQuantile(90)), P99: ms(h.ValueAtQuantile(99)), Max: ms(h.Max())}
-}
-
-func (q quantiles) String() string {
-	return fmt.Sprintf("p50 %.2f ms, p90 %.2f ms, p99 %.2f ms, max %.2f ms", q.P50, q.P90, q.P99, q.Max)
 }
 
 func (b *benchAgents) run(ctx context.Context, opts *options) (err error) {
@@ -132,14 +112,14 @@ func (b *benchAgents) run(ctx context.Context, opts *options) (err error) {
 		return err
 	}
 	defer func() {
-		if e := pool.close(); err == nil {
+		if e := pool.Close(); err == nil {
 			err = e
 		}
 	}()
-	opts.out.say("%d agents over %s at %s", len(pool.configs), b.transport, pool.configs[0].URL)
-	fields := []field{{"agents", len(pool.configs)}, {"transport", b.transport}}
-	if b.duration > 0 {
-		res, err := b.ingest(ctx, pool.configs)
+	opts.out.say("%d agents over %s at %s", len(pool.Configs), b.Transport, pool.Configs[0].URL)
+	fields := []field{{"agents", len(pool.Configs)}, {"transport", b.Transport}}
+	if b.Duration > 0 {
+		res, err := b.Ingest(ctx, pool.Configs)
 		if err != nil {
 			return err
 		}
@@ -149,8 +129,8 @@ func (b *benchAgents) run(ctx context.Context, opts *options) (err error) {
 			opts.out.text("send to ack          %s", res.Latency)
 		}
 	}
-	if b.commands > 0 && pool.scope != nil {
-		res, err := b.roundTrips(ctx, pool)
+	if b.Commands > 0 {
+		res, err := b.RoundTrips(ctx, pool)
 		if err != nil {
 			return err
 		}
@@ -167,76 +147,89 @@ func (b *benchAgents) run(ctx context.Context, opts *options) (err error) {
 	return nil
 }
 
-// ingestResult is what the ingest measured.
-type ingestResult struct {
-	Acked     int64     `json:"acked_events"`
-	Accepted  int64     `json:"new_events"`
-	Seconds   float64   `json:"seconds"`
-	PerSecond float64   `json:"acked_events_per_second"`
-	Latency   quantiles `json:"send_to_ack"`
-}
-
-func (b *benchAgents) ingest(ctx context.Context, configs []agentclient.Config) (ingestResult, error) {
-	load := agentclient.Load{Batch: b.batch, Window: b.window, Data: agentclient.DefaultData, Engine: "celery"}
-	sessions := make([]benchSession, len(configs))
-	for i, cfg := range configs {
-		s, err := b.open(ctx, cfg)
-		if err != nil {
-			return ingestResult{}, fmt.Errorf("connect agent %d: %w", i+1, err)
-		}
-		sessions[i] = s
+// openPool mints the agents, or reads those that were given.
+func (b *benchAgents) openPool(ctx context.Context, opts *options) (*bench.AgentPool, error) {
+	tlsConfig, err := opts.benchTLS()
+	if err != nil {
+		return nil, err
 	}
-	rec := agentclient.NewRecorder()
-	timed, cancel := context.WithTimeout(ctx, b.duration)
-	defer cancel()
-	start := time.Now()
-	errs := make(chan error, len(sessions))
-	for _, s := range sessions {
-		go func() { errs <- s.run(timed, load, rec) }()
-	}
-	var failed error
-	for range sessions {
-		if err := <-errs; err != nil && failed == nil {
-			failed = err
-			cancel()
+	pool := &bench.AgentPool{Target: bench.Target{TLS: tlsConfig}}
+	for _, file := range b.envFiles {
+		if err := b.readEnv(pool, file); err != nil {
+			return nil, err
 		}
 	}
-	took := time.Since(start).Seconds()
-	if failed != nil {
-		return ingestResult{}, fmt.Errorf("ingest: %w", failed)
+	if len(b.envFiles) > 0 && b.Commands == 0 {
+		return pool, nil
 	}
-	acked := rec.Acked.Load()
-	return ingestResult{Acked: acked, Accepted: rec.Accepted.Load(), Seconds: took, PerSecond: float64(acked) / took,
-		Latency: quantilesOf(rec.Waited())}, nil
-}
-
-// benchSession is one connected agent of either transport.
-type benchSession struct {
-	ws *agentclient.WS
-	lp *agentclient.LP
-}
-
-func (s benchSession) run(ctx context.Context, load agentclient.Load, rec *agentclient.Recorder) error {
-	if s.ws != nil {
-		return load.RunWS(ctx, s.ws, rec)
+	s, err := opts.newScope(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return load.RunLP(ctx, s.lp, rec)
+	pool.Target.API, pool.Project = s.do, s.slug
+	if len(b.envFiles) > 0 {
+		return pool, nil
+	}
+	if pool.Target.URL = cmp.Or(b.url, opts.findBrainURL(s.client)); pool.Target.URL == "" {
+		return nil, usagef("--agent-url: needed, for the server's own address is not known here")
+	}
+	if err := pool.Create(ctx, b.agents); err != nil {
+		return nil, errors.Join(err, pool.Close())
+	}
+	return pool, nil
 }
 
-func (b *benchAgents) open(ctx context.Context, cfg agentclient.Config) (s benchSession, err error) {
-	if b.transport == "ws" {
-		s.ws, err = agentclient.DialWS(ctx, cfg)
-	} else {
-		if s.lp, err = agentclient.OpenLP(ctx, cfg); err == nil {
-			// Polls do not count as liveness, and commands for an agent that is not online are not counted as accepted.
-			_, err = s.lp.Upload(ctx, agentclient.Outgoing{Type: agentwire.TypeHeartbeat, ID: "hb_1", Payload: []byte(agentclient.Heartbeat)})
+// readEnv reads the file that `agents mint` printed.
+func (b *benchAgents) readEnv(pool *bench.AgentPool, path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return usagef("--agent-env: %w", err)
+	}
+	defer f.Close()
+	env := map[string]string{}
+	for lines := bufio.NewScanner(f); lines.Scan(); {
+		name, value, ok := strings.Cut(strings.TrimPrefix(strings.TrimSpace(lines.Text()), "export "), "=")
+		if ok && !strings.HasPrefix(name, "#") {
+			env[name] = strings.Trim(value, `'"`)
 		}
 	}
-	return s, err
+	for _, name := range []string{"Z4J_BRAIN_URL", "Z4J_TOKEN", "Z4J_HMAC_SECRET", "Z4J_AGENT_ID"} {
+		if env[name] == "" {
+			return usagef("--agent-env: %s: %s is missing", path, name)
+		}
+	}
+	err = pool.Add(env["Z4J_AGENT_ID"], cmp.Or(b.url, env["Z4J_BRAIN_URL"]), env["Z4J_TOKEN"], env["Z4J_HMAC_SECRET"])
+	if err != nil {
+		return usagef("--agent-env: %s: %w", path, err)
+	}
+	return nil
 }
 
-// benchSecret reads what `agents mint` printed.
-func benchSecret(token, hmacSecret string) (secret.Text, secret.Bytes, error) {
-	key, err := agentclient.DecodeSecret(hmacSecret)
-	return secret.NewText(token), key, err
+func (o *options) benchTLS() (*tls.Config, error) {
+	file := o.caFile
+	if file == "" {
+		file = o.stdio.env("SIGNALBOX_CA_FILE")
+	}
+	if file == "" {
+		return nil, nil
+	}
+	pool, err := readAuthorities(file)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
+}
+
+// benchTarget describes the server of c. The flag's value, if given, replaces its address for the simulated peers.
+func (o *options) benchTarget(c *client, flag, value string) (bench.Target, error) {
+	address := cmp.Or(value, o.findBrainURL(c))
+	if address == "" {
+		return bench.Target{}, usagef("%s: needed, for the server's own address is not known here", flag)
+	}
+	base, err := parseServer(address)
+	if err != nil {
+		return bench.Target{}, usagef("%s: %w", flag, err)
+	}
+	tlsConfig, err := o.benchTLS()
+	return bench.Target{API: c.do, URL: base.String(), TLS: tlsConfig, Timeout: c.timeout}, err
 }

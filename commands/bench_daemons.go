@@ -1,26 +1,27 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/commands/bench"
 )
 
 // benchDaemons are the settings of `bench daemons`.
 type benchDaemons struct {
-	daemons, jobs    int
-	duration         time.Duration
-	entries, files   int
-	progress, window int
-	own              bool
-	ownDir           string
-	tokenFile, url   string
-	// program is the binary of a server of its own; empty: this one.
-	program string
+	bench.DaemonOptions
+	own            bool
+	ownDir         string
+	tokenFile, url string
 }
 
 // maxBenchJobs keeps the requests that previews make of one daemon within what a server lets wait for it.
@@ -57,13 +58,13 @@ end, its daemons stay listed as offline, and its jobs stay listed as ended.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd.Context(), opts) },
 	}
 	f := cmd.Flags()
-	f.IntVar(&b.daemons, "daemons", 10, "daemons to simulate, an even number")
-	f.IntVar(&b.jobs, "jobs", 20, "jobs that run at a time; 0 skips them")
-	durationVar(f, &b.duration, "duration", 10*time.Second, "how long to start jobs; those that run are finished")
-	f.IntVar(&b.entries, "entries", 1000, "resources that each daemon lists; 0 skips them")
-	f.IntVar(&b.files, "files", 5000, "files of the one tree that each daemon tells; 0 skips it")
-	f.IntVar(&b.progress, "progress", 20, "PROGRESS events of each step")
-	f.IntVar(&b.window, "window", 1, "events of one job sent and not acknowledged")
+	f.IntVar(&b.Daemons, "daemons", 10, "daemons to simulate, an even number")
+	f.IntVar(&b.Jobs, "jobs", 20, "jobs that run at a time; 0 skips them")
+	durationVar(f, &b.Duration, "duration", 10*time.Second, "how long to start jobs; those that run are finished")
+	f.IntVar(&b.Entries, "entries", 1000, "resources that each daemon lists; 0 skips them")
+	f.IntVar(&b.Files, "files", 5000, "files of the one tree that each daemon tells; 0 skips it")
+	f.IntVar(&b.Progress, "progress", 20, "PROGRESS events of each step")
+	f.IntVar(&b.Window, "window", 1, "events of one job sent and not acknowledged")
 	f.BoolVar(&b.own, "own-server", false, "start a server for the run, and measure raw ceilings beside it")
 	f.StringVar(&b.ownDir, "dir", "", "where --own-server makes its directory; it tells which disk is measured")
 	f.StringVar(&b.tokenFile, "token-file", "", "file with the token of daemons (default: daemon.token in the data directory)")
@@ -73,20 +74,20 @@ end, its daemons stay listed as offline, and its jobs stay listed as ended.`,
 
 func (b *benchDaemons) check(opts *options) error {
 	switch {
-	case b.daemons < 2 || b.daemons > 1000 || b.daemons%2 != 0:
-		return usagef("--daemons: must be an even number from 2 to 1000, got %d", b.daemons)
-	case b.jobs < 0 || b.jobs > b.daemons/2*maxBenchJobs:
-		return usagef("--jobs: must be 0 to %d for each pair of daemons, got %d", maxBenchJobs, b.jobs)
-	case b.duration < 0:
+	case b.Daemons < 2 || b.Daemons > 1000 || b.Daemons%2 != 0:
+		return usagef("--daemons: must be an even number from 2 to 1000, got %d", b.Daemons)
+	case b.Jobs < 0 || b.Jobs > b.Daemons/2*maxBenchJobs:
+		return usagef("--jobs: must be 0 to %d for each pair of daemons, got %d", maxBenchJobs, b.Jobs)
+	case b.Duration < 0:
 		return usagef("--duration: must not be negative")
-	case b.entries < 0 || b.entries > 100_000:
-		return usagef("--entries: must be 0 to 100000, got %d", b.entries)
-	case b.files < 0 || b.files > inventory.MaxTreeFiles:
-		return usagef("--files: must be 0 to %d, got %d", inventory.MaxTreeFiles, b.files)
-	case b.progress < 0 || b.progress > 10_000:
-		return usagef("--progress: must be 0 to 10000, got %d", b.progress)
-	case b.window < 1 || b.window > 64:
-		return usagef("--window: must be 1 to 64, got %d", b.window)
+	case b.Entries < 0 || b.Entries > 100_000:
+		return usagef("--entries: must be 0 to 100000, got %d", b.Entries)
+	case b.Files < 0 || b.Files > inventory.MaxTreeFiles:
+		return usagef("--files: must be 0 to %d, got %d", inventory.MaxTreeFiles, b.Files)
+	case b.Progress < 0 || b.Progress > 10_000:
+		return usagef("--progress: must be 0 to 10000, got %d", b.Progress)
+	case b.Window < 1 || b.Window > 64:
+		return usagef("--window: must be 1 to 64, got %d", b.Window)
 	case b.own && (opts.server != "" || opts.dataDir != "" || opts.configFile != "" || b.tokenFile != "" || b.url != ""):
 		return usagef("--own-server: is not for use beside flags that name a server or its token")
 	case !b.own && b.ownDir != "":
@@ -101,48 +102,58 @@ func (b *benchDaemons) run(ctx context.Context, opts *options) (err error) {
 	}
 	at, dir := opts, ""
 	if b.own {
-		s, err := b.startServer(ctx, opts)
+		if dir, err = os.MkdirTemp(b.ownDir, "sb"); err != nil { // short, because it holds a socket
+			return usagef("--dir: %w", err)
+		}
+		s, err := bench.StartServer(ctx, dir)
 		if err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, s.stop()) }()
-		at, dir = s.opts, s.dir
+		defer func() { err = errors.Join(err, s.Stop()) }()
+		own := *opts
+		own.dataDir, own.stdio.Env = dir, nil
+		at = &own
 	}
-	l, err := b.newLoad(at)
+	c, err := at.newClient()
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, l.close()) }()
-	opts.out.say("%d simulated daemons at %s", b.daemons, l.endpoint)
-	r := &daemonsReport{}
-	if r.Registrations, err = l.connect(ctx); err != nil {
+	defer c.http.CloseIdleConnections()
+	l, err := b.newLoad(at, c)
+	if err != nil {
 		return err
 	}
-	if b.entries > 0 {
-		if r.Resources, err = l.inventory(ctx, map[string]any{"scope": "resources"}, b.entries); err != nil {
+	defer func() { err = errors.Join(err, l.Close()) }()
+	opts.out.say("%d simulated daemons at %s", b.Daemons, l.Target.URL)
+	r := &bench.DaemonsReport{}
+	if r.Registrations, err = l.Connect(ctx); err != nil {
+		return err
+	}
+	if b.Entries > 0 {
+		if r.Resources, err = l.ListResources(ctx); err != nil {
 			return err
 		}
 	}
-	if b.files > 0 {
-		if r.TreeFiles, err = l.inventory(ctx, map[string]any{"scope": "content_tree", "resource": treeResource}, b.files); err != nil {
+	if b.Files > 0 {
+		if r.TreeFiles, err = l.ListTree(ctx); err != nil {
 			return err
 		}
 	}
-	entryBytes := l.entryBytes()
-	if b.jobs > 0 && b.duration > 0 {
-		if err := l.openRoutes(ctx); err != nil {
+	entryBytes := l.EntryBytes()
+	if b.Jobs > 0 && b.Duration > 0 {
+		if err := l.OpenRoutes(ctx); err != nil {
 			return err
 		}
-		if err := l.work(ctx, r); err != nil {
+		if err := l.Work(ctx, r); err != nil {
 			return err
 		}
 	}
 	if dir != "" {
-		if r.Ceilings, err = b.ceilings(dir, entryBytes, l.eventBytes()); err != nil {
+		if r.Ceilings, err = b.Ceilings(dir, entryBytes, l.EventBytes()); err != nil {
 			return err
 		}
 	}
-	r.Trouble = l.recorder.Trouble.Load()
+	r.Trouble = l.Recorder.Trouble.Load()
 	if err := opts.showDaemonsReport(b, r); err != nil {
 		return err
 	}
@@ -152,61 +163,16 @@ func (b *benchDaemons) run(ctx context.Context, opts *options) (err error) {
 	return nil
 }
 
-// rate is how much of something was done in a time.
-type rate struct {
-	Count     int64   `json:"count"`
-	Seconds   float64 `json:"seconds"`
-	PerSecond float64 `json:"per_second"`
-}
-
-func rateOf(n int64, took time.Duration) rate {
-	return rate{n, took.Seconds(), float64(n) / max(took.Seconds(), 1e-9)}
-}
-
-// daemonsReport is what a run measured; what was skipped is nil.
-type daemonsReport struct {
-	Registrations *registrationsResult
-	Resources     *rate
-	TreeFiles     *rate
-	Jobs          *jobsResult
-	Commands      *commandsRate
-	Events        *eventsRate
-	Ceilings      *ceilings
-	Trouble       int64
-}
-
-type registrationsResult struct {
-	rate
-	Each quantiles `json:"dial_to_registered"`
-}
-
-type jobsResult struct {
-	rate
-	Preview quantiles `json:"preview"`
-	Run     quantiles `json:"start_to_closed"`
-}
-
-type commandsRate struct {
-	rate
-	Stored quantiles `json:"commit_to_stored_answer"`
-	Step   quantiles `json:"step_to_step"`
-}
-
-type eventsRate struct {
-	rate
-	ToAck quantiles `json:"send_to_ack"`
-}
-
-func (o *options) showDaemonsReport(b *benchDaemons, r *daemonsReport) error {
+func (o *options) showDaemonsReport(b *benchDaemons, r *bench.DaemonsReport) error {
 	if o.json {
-		return o.out.document(field{"daemons", b.daemons}, field{"parallel_jobs", b.jobs}, field{"progress", b.progress}, field{"window", b.window},
+		return o.out.document(field{"daemons", b.Daemons}, field{"parallel_jobs", b.Jobs}, field{"progress", b.Progress}, field{"window", b.Window},
 			field{"registrations", r.Registrations}, field{"resources", r.Resources}, field{"tree_files", r.TreeFiles}, field{"jobs", r.Jobs},
 			field{"commands", r.Commands}, field{"events", r.Events}, field{"ceilings", r.Ceilings}, field{"trouble", r.Trouble})
 	}
-	line := func(name string, q *rate) {
+	line := func(name string, q *bench.Rate) {
 		o.out.text("%-17s%d in %.2f s: %.0f/s", name, q.Count, q.Seconds, q.PerSecond)
 	}
-	line("registrations", &r.Registrations.rate)
+	line("registrations", &r.Registrations.Rate)
 	o.out.text("  each           %s", r.Registrations.Each)
 	if r.Resources != nil {
 		line("resources", r.Resources)
@@ -215,24 +181,47 @@ func (o *options) showDaemonsReport(b *benchDaemons, r *daemonsReport) error {
 		line("files of trees", r.TreeFiles)
 	}
 	if r.Jobs != nil {
-		line("jobs", &r.Jobs.rate)
+		line("jobs", &r.Jobs.Rate)
 		o.out.text("  preview        %s", r.Jobs.Preview)
 		o.out.text("  start to end   %s", r.Jobs.Run)
-		line("commands", &r.Commands.rate)
+		line("commands", &r.Commands.Rate)
 		o.out.text("  to stored ack  %s", r.Commands.Stored)
 		o.out.text("  step to step   %s", r.Commands.Step)
-		line("events", &r.Events.rate)
+		line("events", &r.Events.Rate)
 		o.out.text("  send to ack    %s", r.Events.ToAck)
 	}
 	if c := r.Ceilings; c != nil {
 		o.out.text("one sync         %s", c.Sync)
 		if r.TreeFiles != nil {
-			o.out.text("raw entries      %.0f/s, %d chunks for each sync: files of trees are %.3f of it", c.Entries, b.daemons, r.TreeFiles.PerSecond/c.Entries)
+			o.out.text("raw entries      %.0f/s, %d chunks for each sync: files of trees are %.3f of it", c.Entries, b.Daemons, r.TreeFiles.PerSecond/c.Entries)
 		}
 		if r.Events != nil {
-			o.out.text("raw events       %.0f/s, %d for each sync: events are %.3f of it", c.Events, b.eventsTogether(), r.Events.PerSecond/c.Events)
+			o.out.text("raw events       %.0f/s, %d for each sync: events are %.3f of it", c.Events, b.EventsTogether(), r.Events.PerSecond/c.Events)
 		}
 	}
 	o.out.text("trouble          %d", r.Trouble)
 	return nil
+}
+func (b *benchDaemons) newLoad(opts *options, c *client) (*bench.DaemonLoad, error) {
+	c.timeout = max(c.timeout, bench.DaemonTimeout)
+	target, err := opts.benchTarget(c, "--daemon-url", b.url)
+	if err != nil {
+		return nil, err
+	}
+	token := b.tokenFile
+	if token == "" {
+		if strings.HasPrefix(c.target, "http") {
+			return nil, usagef("--token-file: needed, for the token of daemons of a remote server is not known here")
+		}
+		cfg, err := opts.localConfig()
+		if err != nil {
+			return nil, err
+		}
+		token = filepath.Join(cfg.DataDir, appliance.DaemonTokenFile)
+	}
+	l, err := bench.NewDaemonLoad(&b.DaemonOptions, target, token, cmp.Or(opts.caFile, opts.stdio.env("SIGNALBOX_CA_FILE")))
+	if err != nil {
+		return nil, usagef("%w", err)
+	}
+	return l, nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/commands/bench"
 	"signalbox/transport/api/shape"
 )
 
@@ -18,13 +19,13 @@ func TestBenchDaemonsMeasures(t *testing.T) {
 	r := &run{dir: shortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	var doc struct {
-		Registrations registrationsResult
-		Resources     rate
-		TreeFiles     rate `json:"tree_files"`
-		Jobs          jobsResult
-		Commands      commandsRate
-		Events        eventsRate
-		Ceilings      *ceilings
+		Registrations bench.RegistrationsResult
+		Resources     bench.Rate
+		TreeFiles     bench.Rate `json:"tree_files"`
+		Jobs          bench.JobsResult
+		Commands      bench.CommandsRate
+		Events        bench.EventsRate
+		Ceilings      *bench.Ceilings
 		Trouble       int64
 	}
 	runJSON(t, r, ExitOK, &doc, "bench", "daemons", "--daemons", "4", "--jobs", "3", "--duration", "500ms", "--entries", "700",
@@ -66,18 +67,17 @@ func noRoutes(t *testing.T, r *run) {
 
 func TestBenchDaemonsWithAServerOfItsOwn(t *testing.T) {
 	t.Parallel()
-	r := newRun(t)
-	opts, out, talk := r.options("", false)
-	opts.dataDir = ""
 	dir := shortDir(t)
-	b := &benchDaemons{daemons: 2, jobs: 2, duration: 1, entries: 10, files: 10, progress: 2, window: 1, own: true, ownDir: dir,
-		program: buildBinary(t)}
-	if err := b.run(t.Context(), opts); err != nil {
-		t.Fatalf("%v: %s%s", err, out, talk)
+	cmd := exec.Command(buildBinary(t), "bench", "daemons", "--own-server", "--dir", dir, "--daemons", "2", "--jobs", "2",
+		"--duration", "1ms", "--entries", "10", "--files", "10", "--progress", "2")
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 	for _, want := range []string{"registrations    2 in ", "resources        20 in ", "files of trees   20 in ", "jobs ", "  step to step   p50 ",
 		"events ", "one sync ", "raw entries ", "raw events ", "trouble          0"} {
-		if !strings.Contains(out.String(), want) {
+		if !strings.Contains(string(out), want) {
 			t.Errorf("%q is missing in: %s", want, out)
 		}
 	}
@@ -123,26 +123,31 @@ func TestBenchDaemonsCleansUpAfterAnInterrupt(t *testing.T) {
 	r := &run{dir: shortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	opts, _, _ := r.options("", false)
-	b := &benchDaemons{daemons: 2, jobs: 2, duration: 1 << 40, progress: 1000, window: 1}
-	l, err := b.newLoad(opts)
+	b := &benchDaemons{DaemonOptions: bench.DaemonOptions{Daemons: 2, Jobs: 2, Duration: 1 << 40, Progress: 1000, Window: 1}}
+	c, err := opts.newClient()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.http.CloseIdleConnections()
+	l, err := b.newLoad(opts, c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	working := make(chan struct{})
-	l.recorder.OnEvent = func(total int64) {
+	l.Recorder.OnEvent = func(total int64) {
 		if total == 20 {
 			close(working)
 		}
 	}
-	if _, err := l.connect(t.Context()); err != nil {
+	if _, err := l.Connect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.openRoutes(t.Context()); err != nil {
+	if err := l.OpenRoutes(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- l.work(ctx, &daemonsReport{}) }()
+	go func() { ended <- l.Work(ctx, &bench.DaemonsReport{}) }()
 	select {
 	case err := <-ended:
 		t.Fatal(err)
@@ -152,7 +157,7 @@ func TestBenchDaemonsCleansUpAfterAnInterrupt(t *testing.T) {
 	if err := <-ended; err == nil {
 		t.Error("the work did not end with an error")
 	}
-	if err := l.close(); err != nil {
+	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
 	var jobs struct {

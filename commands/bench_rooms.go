@@ -7,27 +7,19 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/commands/bench"
 )
 
 // benchRooms are the settings of `bench rooms`.
 type benchRooms struct {
-	senders, rooms, receivers int
-	sse                       bool
-	duration                  time.Duration
-	rate                      float64
-	size                      int
-	storms, behind            int
-	url                       string
+	bench.RoomOptions
+	storms int
+	url    string
 }
 
-const (
-	// benchFounders is how many agents a room may begin with, and benchInvited how many are asked in afterwards, for each of
-	// whom all others get an event.
-	benchFounders = 5000
-	benchInvited  = 200
-	// maxBenchBehind keeps storms within what a server retains for an agent by default.
-	maxBenchBehind = 1900
-)
+// maxBenchBehind keeps storms within what a server retains for an agent by default.
+const maxBenchBehind = 1900
 
 func newBenchRoomsCommand(opts *options) *cobra.Command {
 	var b benchRooms
@@ -53,41 +45,41 @@ command fail. The load comes from this process: on the server's own machine it t
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd.Context(), opts) },
 	}
 	f := cmd.Flags()
-	f.IntVar(&b.senders, "senders", 4, "agents that post; at least one for each room")
-	f.IntVar(&b.rooms, "rooms", 1, "rooms to make")
-	f.IntVar(&b.receivers, "receivers", 100, "agents that are connected, in all rooms together")
-	f.BoolVar(&b.sse, "sse", false, "receive Server-Sent Events instead of over WebSocket")
-	durationVar(f, &b.duration, "duration", 10*time.Second, "how long to post; 0 skips it")
-	f.Float64Var(&b.rate, "rate", 0, "posts a second, of all senders together; 0: as fast as they are acknowledged")
-	f.IntVar(&b.size, "size", 100, "bytes of a message, about")
+	f.IntVar(&b.Senders, "senders", 4, "agents that post; at least one for each room")
+	f.IntVar(&b.Rooms, "rooms", 1, "rooms to make")
+	f.IntVar(&b.Receivers, "receivers", 100, "agents that are connected, in all rooms together")
+	f.BoolVar(&b.SSE, "sse", false, "receive Server-Sent Events instead of over WebSocket")
+	durationVar(f, &b.Duration, "duration", 10*time.Second, "how long to post; 0 skips it")
+	f.Float64Var(&b.Rate, "rate", 0, "posts a second, of all senders together; 0: as fast as they are acknowledged")
+	f.IntVar(&b.Size, "size", 100, "bytes of a message, about")
 	f.IntVar(&b.storms, "resume-storms", 0, "how often all receivers drop and come back")
-	f.IntVar(&b.behind, "behind", 100, "posts in each room that a storm's receivers come back to")
+	f.IntVar(&b.Behind, "behind", 100, "posts in each room that a storm's receivers come back to")
 	f.StringVar(&b.url, "agent-url", "", "base URL for the agents, when it differs from the server's own")
 	return cmd
 }
 
 func (b *benchRooms) check() error {
 	switch {
-	case b.rooms < 1 || b.rooms > 1000:
-		return usagef("--rooms: must be 1 to 1000, got %d", b.rooms)
-	case b.senders < b.rooms || b.senders > 1000:
-		return usagef("--senders: must be one for each room and at most 1000, got %d", b.senders)
-	case b.receivers < 0 || b.receivers > 10000:
-		return usagef("--receivers: must be 0 to 10000, got %d", b.receivers)
-	case share(b.receivers, b.rooms)+share(b.senders, b.rooms) > benchFounders+benchInvited:
-		return usagef("--rooms: a room gets at most %d agents, and these would have more; name more rooms", benchFounders+benchInvited)
-	case b.duration < 0:
+	case b.Rooms < 1 || b.Rooms > 1000:
+		return usagef("--rooms: must be 1 to 1000, got %d", b.Rooms)
+	case b.Senders < b.Rooms || b.Senders > 1000:
+		return usagef("--senders: must be one for each room and at most 1000, got %d", b.Senders)
+	case b.Receivers < 0 || b.Receivers > 10000:
+		return usagef("--receivers: must be 0 to 10000, got %d", b.Receivers)
+	case share(b.Receivers, b.Rooms)+share(b.Senders, b.Rooms) > bench.MaxFounders+bench.MaxInvited:
+		return usagef("--rooms: a room gets at most %d agents, and these would have more; name more rooms", bench.MaxFounders+bench.MaxInvited)
+	case b.Duration < 0:
 		return usagef("--duration: must not be negative")
-	case b.rate < 0:
+	case b.Rate < 0:
 		return usagef("--rate: must not be negative")
-	case b.size < 1 || b.size > 16<<10:
-		return usagef("--size: must be 1 to 16384, got %d", b.size)
+	case b.Size < 1 || b.Size > 16<<10:
+		return usagef("--size: must be 1 to 16384, got %d", b.Size)
 	case b.storms < 0 || b.storms > 100:
 		return usagef("--resume-storms: must be 0 to 100, got %d", b.storms)
-	case b.storms > 0 && b.receivers == 0:
+	case b.storms > 0 && b.Receivers == 0:
 		return usagef("--resume-storms: needs --receivers")
-	case b.behind < 0 || b.behind > maxBenchBehind:
-		return usagef("--behind: must be 0 to %d, got %d", maxBenchBehind, b.behind)
+	case b.Behind < 0 || b.Behind > maxBenchBehind:
+		return usagef("--behind: must be 0 to %d, got %d", maxBenchBehind, b.Behind)
 	}
 	return nil
 }
@@ -96,7 +88,7 @@ func (b *benchRooms) check() error {
 func share(n, parts int) int { return (n + parts - 1) / parts }
 
 func (b *benchRooms) transport() string {
-	if b.sse {
+	if b.SSE {
 		return "sse"
 	}
 	return "ws"
@@ -106,95 +98,65 @@ func (b *benchRooms) run(ctx context.Context, opts *options) (err error) {
 	if err := b.check(); err != nil {
 		return err
 	}
-	opts.out.say("registering %d agents", b.senders+b.receivers)
-	pool, err := b.openPool(ctx, opts)
+	opts.out.say("registering %d agents", b.Senders+b.Receivers)
+	c, err := opts.newClient()
+	if err != nil {
+		return err
+	}
+	target, err := opts.benchTarget(c, "--agent-url", b.url)
+	if err != nil {
+		return err
+	}
+	pool, err := b.OpenPool(ctx, target)
 	if err != nil {
 		return err
 	}
 	defer func() {
 		opts.out.say("deleting the rooms and agents of this run")
-		err = errors.Join(err, pool.close())
+		err = errors.Join(err, pool.Close())
 	}()
-	l := newRoomLoad(b, opts, pool)
-	defer l.stop()
-	opts.out.say("%d receivers over %s in %d rooms, %d senders, at %s", b.receivers, b.transport(), b.rooms, b.senders, pool.endpoint)
-	if err := l.connect(ctx); err != nil {
+	l := bench.NewRoomLoad(&b.RoomOptions, pool)
+	defer l.Stop()
+	opts.out.say("%d receivers over %s in %d rooms, %d senders, at %s", b.Receivers, b.transport(), b.Rooms, b.Senders, target.URL)
+	if err := l.Connect(ctx); err != nil {
 		return err
 	}
 	report := roomsReport{}
-	if b.duration > 0 {
-		if report.load, err = l.post(ctx); err != nil {
+	if b.Duration > 0 {
+		if report.load, err = l.Post(ctx); err != nil {
 			return err
 		}
 	}
 	for i := range b.storms {
-		if l.missing() > 0 {
+		if l.Missing() > 0 {
 			break // they would not come back to what they left
 		}
-		s, err := l.storm(ctx)
+		s, err := l.Storm(ctx)
 		if err != nil {
 			return fmt.Errorf("resume storm %d: %w", i+1, err)
 		}
 		report.storms = append(report.storms, s)
 	}
-	report.trouble = l.trouble()
+	report.trouble = l.Trouble()
 	if err := opts.showRoomsReport(b, &report); err != nil {
 		return err
 	}
-	return report.trouble.err()
+	if err := report.trouble.Err(); err != nil {
+		return exitf(ExitFailed, "%v", err)
+	}
+	return nil
 }
 
 // roomsReport is what a run measured.
 type roomsReport struct {
-	load    *roomLoadResult
-	storms  []stormResult
-	trouble roomTrouble
-}
-
-// roomLoadResult is what the senders and receivers measured.
-type roomLoadResult struct {
-	Posts struct {
-		Stored    int64     `json:"stored"`
-		Seconds   float64   `json:"seconds"`
-		PerSecond float64   `json:"per_second"`
-		ToAck     quantiles `json:"post_to_ack"`
-	} `json:"posts"`
-	Deliveries struct {
-		Received  int64     `json:"received"`
-		Seconds   float64   `json:"seconds"`
-		PerSecond float64   `json:"per_second"`
-		ToReceipt quantiles `json:"post_to_receipt"`
-	} `json:"deliveries"`
-}
-
-// stormResult is one storm: from the first that comes back until the last has all it missed.
-type stormResult struct {
-	Receivers int       `json:"receivers"`
-	Received  int64     `json:"received"`
-	Seconds   float64   `json:"seconds"`
-	PerSecond float64   `json:"per_second"`
-	Each      quantiles `json:"dial_to_caught_up"`
-}
-
-// roomTrouble counts what must not happen.
-type roomTrouble struct {
-	Gaps       int64 `json:"gaps"`
-	Missing    int64 `json:"missing"`
-	OutOfOrder int64 `json:"out_of_order"`
-	// Broken streams are no fault of delivery: their clients came back for the rest.
-	Broken int64 `json:"broken_streams"`
-}
-
-func (t roomTrouble) err() error {
-	if t.Gaps+t.Missing+t.OutOfOrder == 0 {
-		return nil
-	}
-	return exitf(ExitFailed, "%d gaps, %d deliveries missing, %d out of order", t.Gaps, t.Missing, t.OutOfOrder)
+	load    *bench.RoomLoadResult
+	storms  []bench.StormResult
+	trouble bench.RoomTrouble
 }
 
 func (o *options) showRoomsReport(b *benchRooms, r *roomsReport) error {
 	if o.json {
-		fields := []field{{"senders", b.senders}, {"rooms", b.rooms}, {"receivers", b.receivers}, {"transport", b.transport()}}
+		fields := []field{{"senders", b.Senders}, {"rooms", b.Rooms}, {"receivers", b.Receivers}, {"transport", b.transport()}}
 		if r.load != nil {
 			fields = append(fields, field{"posts", r.load.Posts}, field{"deliveries", r.load.Deliveries})
 		}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/commands/bench"
 )
 
 // nothingLeft checks that a run took away its agents and rooms.
@@ -31,14 +33,14 @@ func TestBenchRoomsMeasuresAndCleansUp(t *testing.T) {
 		var doc struct {
 			Transport string `json:"transport"`
 			Posts     struct {
-				Stored int64     `json:"stored"`
-				ToAck  quantiles `json:"post_to_ack"`
+				Stored int64           `json:"stored"`
+				ToAck  bench.Quantiles `json:"post_to_ack"`
 			} `json:"posts"`
 			Deliveries struct {
-				Received  int64     `json:"received"`
-				ToReceipt quantiles `json:"post_to_receipt"`
+				Received  int64           `json:"received"`
+				ToReceipt bench.Quantiles `json:"post_to_receipt"`
 			} `json:"deliveries"`
-			Storms                   []stormResult `json:"resume_storms"`
+			Storms                   []bench.StormResult `json:"resume_storms"`
 			Gaps, Missing, Broken    int64
 			OutOfOrder               int64 `json:"out_of_order"`
 			Senders, Receivers, Room int

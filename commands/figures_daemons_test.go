@@ -2,9 +2,12 @@ package commands
 
 import (
 	"fmt"
-	"os"
+	"path/filepath"
 	"testing"
 	"time"
+
+	"signalbox/appliance"
+	"signalbox/commands/bench"
 )
 
 // The figures of the section Archive of docs/performance.md that need the server's processor time.
@@ -23,20 +26,18 @@ func serveDaemons(b *testing.B, progress int) {
 	p.args = []string{"--log-level=warn"}
 	p.start()
 	b.Cleanup(p.stop)
-	opts := &options{stdio: Stdio{Out: os.Stdout, Err: os.Stderr}, dataDir: p.dir, now: time.Now, requestTimeout: time.Minute}
-	opts.out = &printer{stdio: opts.stdio, opts: opts}
-	s := &benchDaemons{daemons: 50, jobs: 20, duration: 10 * time.Second, entries: 1000, files: 2000, progress: progress, window: 1}
-	l, err := s.newLoad(opts)
+	s := &bench.DaemonOptions{Daemons: 50, Jobs: 20, Duration: 10 * time.Second, Entries: 1000, Files: 2000, Progress: progress, Window: 1}
+	l, err := bench.NewDaemonLoad(s, p.target(), filepath.Join(p.dir, appliance.DaemonTokenFile), "")
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() {
-		if err := l.close(); err != nil {
+		if err := l.Close(); err != nil {
 			b.Error(err)
 		}
 	})
 	pid := p.cmd.Process.Pid
-	report := &daemonsReport{}
+	report := &bench.DaemonsReport{}
 	// each runs a part of the load and returns the server's processor time in it.
 	each := func(part func() error) time.Duration {
 		before := usageOf(b, pid).cpu
@@ -47,24 +48,24 @@ func serveDaemons(b *testing.B, progress int) {
 	}
 	micros := func(d time.Duration, n int64) float64 { return float64(d.Microseconds()) / float64(max(n, 1)) }
 	idle := usageOf(b, pid).rss
-	cpu := each(func() (err error) { report.Registrations, err = l.connect(b.Context()); return err })
+	cpu := each(func() (err error) { report.Registrations, err = l.Connect(b.Context()); return err })
 	b.ReportMetric(micros(cpu, report.Registrations.Count), "cpu_us/registration")
-	b.ReportMetric(float64(usageOf(b, pid).rss-idle)/float64(s.daemons)/1024, "KiB/connection")
+	b.ReportMetric(float64(usageOf(b, pid).rss-idle)/float64(s.Daemons)/1024, "KiB/connection")
 	cpu = each(func() (err error) {
-		report.Resources, err = l.inventory(b.Context(), map[string]any{"scope": "resources"}, s.entries)
+		report.Resources, err = l.ListResources(b.Context())
 		return err
 	})
 	b.ReportMetric(micros(cpu, report.Resources.Count), "cpu_us/resource")
 	cpu = each(func() (err error) {
-		report.TreeFiles, err = l.inventory(b.Context(), map[string]any{"scope": "content_tree", "resource": treeResource}, s.files)
+		report.TreeFiles, err = l.ListTree(b.Context())
 		return err
 	})
 	b.ReportMetric(micros(cpu, report.TreeFiles.Count), "cpu_us/file")
-	if err := l.openRoutes(b.Context()); err != nil {
+	if err := l.OpenRoutes(b.Context()); err != nil {
 		b.Fatal(err)
 	}
-	cpu = each(func() error { return l.work(b.Context(), report) })
-	b.ReportMetric(micros(cpu, l.completed.Load())/1000, "cpu_ms/job")
+	cpu = each(func() error { return l.Work(b.Context(), report) })
+	b.ReportMetric(micros(cpu, l.Completed.Load())/1000, "cpu_ms/job")
 	b.ReportMetric(report.Events.PerSecond, "events/s")
 	b.ReportMetric(report.Commands.PerSecond, "commands/s")
 	b.ReportMetric(0, "ns/op")

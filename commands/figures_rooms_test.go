@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/commands/bench"
 	"signalbox/transport/sim/agentclient"
 	"signalbox/transport/sim/roomclient"
 )
@@ -23,42 +24,40 @@ import (
 
 // roomsProcess starts the binary and makes one room with a sender and so many receivers. Each of twins becomes another room of
 // the same agents.
-func roomsProcess(b *testing.B, receivers int, twins ...*benchRoom) (*process, *benchRoom) {
+func roomsProcess(b *testing.B, receivers int, twins ...*bench.Room) (*process, *bench.Room) {
 	b.Helper()
 	p := newProcess(b, buildBinary(b))
 	p.args = []string{"--server-max-payload-size=1MiB", "--log-level=warn"}
 	p.start()
 	b.Cleanup(p.stop)
-	opts := &options{stdio: Stdio{Out: os.Stdout, Err: os.Stderr}, dataDir: p.dir, now: time.Now, requestTimeout: time.Minute}
-	opts.out = &printer{stdio: opts.stdio, opts: opts}
-	pool, err := (&benchRooms{senders: 1, rooms: 1, receivers: receivers}).openPool(b.Context(), opts)
+	pool, err := (&bench.RoomOptions{Senders: 1, Rooms: 1, Receivers: receivers}).OpenPool(b.Context(), p.target())
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(pool.http.CloseIdleConnections)
+	b.Cleanup(pool.HTTP.CloseIdleConnections)
 	for _, twin := range twins {
-		twin.senders, twin.receivers = pool.rooms[0].senders, pool.rooms[0].receivers
-		if err := pool.makeRoom(b.Context(), twin, "twin"); err != nil {
+		twin.Senders, twin.Receivers = pool.Rooms[0].Senders, pool.Rooms[0].Receivers
+		if err := pool.MakeRoom(b.Context(), twin, "twin"); err != nil {
 			b.Fatal(err)
 		}
 	}
-	return p, pool.rooms[0]
+	return p, pool.Rooms[0]
 }
 
 // say posts one message and returns when it was acknowledged.
-func (r *benchRoom) say(b *testing.B) { r.sayAs(b, r.senders[0]) }
+func say(b *testing.B, r *bench.Room) { sayAs(b, r, r.Senders[0]) }
 
-func (r *benchRoom) sayAs(b *testing.B, from *roomclient.Config) {
+func sayAs(b *testing.B, r *bench.Room, from *roomclient.Config) {
 	err := from.Do(b.Context(), http.MethodPost, "/agents/"+from.AgentID.String()+"/message",
-		map[string]string{"room_id": r.id, "content": "the build of the main branch is green again, and the release can go out"}, nil, nil)
+		map[string]string{"room_id": r.ID, "content": "the build of the main branch is green again, and the release can go out"}, nil, nil)
 	if err != nil {
 		b.Error(err)
 	}
 }
 
 // sayAll posts n messages, so many at once.
-func (r *benchRoom) sayAll(b *testing.B, n, posters int) {
-	_ = inParallel(b.Context(), n, posters, func(context.Context, int) error { r.say(b); return nil })
+func sayAll(b *testing.B, r *bench.Room, n, posters int) {
+	_ = bench.InParallel(b.Context(), n, posters, func(context.Context, int) error { say(b, r); return nil })
 }
 
 func median(times []time.Duration) time.Duration {
@@ -75,18 +74,18 @@ func BenchmarkServeRoomsFanOut(b *testing.B) {
 	for _, receivers := range []int{1000, 5000} {
 		b.Run(fmt.Sprint(receivers), func(b *testing.B) {
 			const rounds, burst, posters = 15, 64, 16
-			twin := &benchRoom{}
+			twin := &bench.Room{}
 			p, room := roomsProcess(b, receivers, twin)
 			served := openSinks(b, room, nil)
 			raw := startRawWriter(b, receivers)
-			room.sayAll(b, 2, 1)
+			sayAll(b, room, 2, 1)
 			served.await(b, 2*receivers)
 			size := served.size()
 			var one, rawOne, bursts, rawBursts, acks []time.Duration
 			var cpu time.Duration
 			for range rounds {
 				begun := time.Now()
-				room.say(b)
+				say(b, room)
 				acks = append(acks, time.Since(begun))
 				served.await(b, receivers)
 				one = append(one, time.Since(begun))
@@ -95,15 +94,15 @@ func BenchmarkServeRoomsFanOut(b *testing.B) {
 			for range 3 {
 				before := usageOf(b, p.cmd.Process.Pid).cpu
 				begun := time.Now()
-				room.sayAll(b, burst, posters)
+				sayAll(b, room, burst, posters)
 				served.await(b, burst*receivers)
 				bursts = append(bursts, time.Since(begun))
 				cpu += usageOf(b, p.cmd.Process.Pid).cpu - before
 				rawBursts = append(rawBursts, raw.write(burst, size))
 			}
 			begun := time.Now()
-			_ = inParallel(b.Context(), burst, posters, func(_ context.Context, i int) error {
-				[]*benchRoom{twin, room}[i%2].say(b)
+			_ = bench.InParallel(b.Context(), burst, posters, func(_ context.Context, i int) error {
+				say(b, []*bench.Room{twin, room}[i%2])
 				return nil
 			})
 			served.await(b, burst*receivers)
@@ -124,7 +123,7 @@ func BenchmarkServeRoomsFanOut(b *testing.B) {
 
 // BenchmarkServeRoomsIdle is what idle connections cost: memory for each, and the processor time of their pings or beats.
 func BenchmarkServeRoomsIdle(b *testing.B) {
-	measure := func(b *testing.B, n int, connect func(*benchRoom)) {
+	measure := func(b *testing.B, n int, connect func(*bench.Room)) {
 		p, room := roomsProcess(b, n)
 		pid := p.cmd.Process.Pid
 		before := usageOf(b, pid)
@@ -138,15 +137,15 @@ func BenchmarkServeRoomsIdle(b *testing.B) {
 		b.ReportMetric(0, "ns/op")
 	}
 	b.Run("ws", func(b *testing.B) {
-		measure(b, idlePeers, func(room *benchRoom) { openSinks(b, room, nil) })
+		measure(b, idlePeers, func(room *bench.Room) { openSinks(b, room, nil) })
 	})
 	b.Run("sse", func(b *testing.B) {
-		measure(b, 1000, func(room *benchRoom) {
-			streams := make([]*roomclient.Stream, len(room.receivers))
-			err := inParallel(b.Context(), len(streams), 64, func(ctx context.Context, i int) (err error) {
+		measure(b, 1000, func(room *bench.Room) {
+			streams := make([]*roomclient.Stream, len(room.Receivers))
+			err := bench.InParallel(b.Context(), len(streams), 64, func(ctx context.Context, i int) (err error) {
 				o := roomclient.Current(uuid.NewString())
 				o.Scope, o.Protocol = "all", 7
-				streams[i], err = roomclient.DialSSE(ctx, room.receivers[i].config, o)
+				streams[i], err = roomclient.DialSSE(ctx, room.Receivers[i].Config, o)
 				return err
 			})
 			if err != nil {
@@ -165,7 +164,7 @@ func BenchmarkServeRoomsIdle(b *testing.B) {
 func BenchmarkServeRoomsResume(b *testing.B) {
 	const agents, behind, rounds = 1000, 100, 5
 	p, room := roomsProcess(b, agents)
-	room.sayAll(b, behind+50, 4)
+	sayAll(b, room, behind+50, 4)
 	from := int64(50)
 	var times []time.Duration
 	var cpu time.Duration
@@ -198,7 +197,7 @@ func BenchmarkServeRoomsPosts(b *testing.B) {
 			p, room := roomsProcess(b, receivers)
 			served := openSinks(b, room, nil)
 			raw := startRawWriter(b, receivers)
-			bare := *room.senders[0]
+			bare := *room.Senders[0]
 			bare.Endpoint = raw.url
 			acks := agentclient.NewHistogram()
 			var mu sync.Mutex
@@ -207,9 +206,9 @@ func BenchmarkServeRoomsPosts(b *testing.B) {
 				sent := time.Now()
 				if c.turns {
 					turn++
-					room.sayAs(b, room.receivers[turn%receivers].config)
+					sayAs(b, room, room.Receivers[turn%receivers].Config)
 				} else {
-					room.say(b)
+					say(b, room)
 				}
 				took := time.Since(sent)
 				mu.Lock()
@@ -220,7 +219,7 @@ func BenchmarkServeRoomsPosts(b *testing.B) {
 			syncOnce := appendAndSync(b)
 			for range rounds {
 				posts.run(b, p.cmd.Process.Pid, time.Second, c.posters, post)
-				raws.run(b, raw.pid, time.Second/2, 1, func() { room.sayAs(b, &bare) })
+				raws.run(b, raw.pid, time.Second/2, 1, func() { sayAs(b, room, &bare) })
 				syncs.run(b, os.Getpid(), time.Second/4, 1, syncOnce)
 			}
 			if c.turns {
@@ -229,7 +228,7 @@ func BenchmarkServeRoomsPosts(b *testing.B) {
 				served.await(b, receivers*int(posts.n.Load()))
 			}
 			raw.sinks.await(b, receivers*int(raws.n.Load()))
-			q := quantilesOf(acks)
+			q := bench.QuantilesOf(acks)
 			b.ReportMetric(posts.perSecond(), "posts/s")
 			b.ReportMetric(q.P50, "ack_p50_ms")
 			b.ReportMetric(q.P99, "ack_p99_ms")
@@ -250,7 +249,7 @@ type effort struct {
 
 func (t *effort) run(b *testing.B, pid int, d time.Duration, callers int, call func()) {
 	before, begun := usageOf(b, pid).cpu, time.Now()
-	_ = inParallel(b.Context(), callers, callers, func(context.Context, int) error {
+	_ = bench.InParallel(b.Context(), callers, callers, func(context.Context, int) error {
 		for time.Since(begun) < d {
 			call()
 			t.n.Add(1)

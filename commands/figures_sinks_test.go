@@ -19,6 +19,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/commands/bench"
 	"signalbox/transport/sim/roomclient"
 )
 
@@ -42,11 +43,11 @@ func newSinks(n int) *sinks {
 }
 
 // openSinks connects the receivers of a room, from a cursor or from the head.
-func openSinks(b *testing.B, room *benchRoom, from *int64) *sinks {
+func openSinks(b *testing.B, room *bench.Room, from *int64) *sinks {
 	b.Helper()
-	s := newSinks(len(room.receivers))
-	err := inParallel(b.Context(), len(room.receivers), 256, func(_ context.Context, i int) error {
-		c := room.receivers[i].config
+	s := newSinks(len(room.Receivers))
+	err := bench.InParallel(b.Context(), len(room.Receivers), 256, func(_ context.Context, i int) error {
+		c := room.Receivers[i].Config
 		o := roomclient.Current(uuid.NewString())
 		o.Scope, o.StartFrom = "all", from
 		u, err := url.Parse(c.SocketURL(&o))

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/commands/bench"
 	"signalbox/transport/sim/agentclient"
 )
 
@@ -71,16 +72,16 @@ func BenchmarkServeIngest(b *testing.B) {
 	for _, transport := range []string{"ws", "longpoll"} {
 		b.Run(transport, func(b *testing.B) {
 			p := figureProcess(b)
-			bench := &benchAgents{transport: transport, duration: 5 * time.Second, batch: 1, window: 256}
+			load := &bench.AgentOptions{Transport: transport, Duration: 5 * time.Second, Batch: 1, Window: 256}
 			if transport == "longpoll" {
-				bench.window = 100
+				load.Window = 100
 			}
 			var configs []agentclient.Config
 			for i := range 8 {
 				configs = append(configs, p.mint(fmt.Sprintf("agent-%d", i)).cfg)
 			}
 			before := usageOf(b, p.cmd.Process.Pid)
-			res, err := bench.ingest(b.Context(), configs)
+			res, err := load.Ingest(b.Context(), configs)
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -99,16 +100,11 @@ func BenchmarkServeCommands(b *testing.B) {
 	for _, transport := range []string{"ws", "longpoll"} {
 		b.Run(transport, func(b *testing.B) {
 			p := figureProcess(b)
-			m := p.mint("agent")
-			m.cfg.Capabilities = map[string][]string{"celery": {"cancel_task"}}
-			opts := &options{stdio: Stdio{Out: os.Stdout, Err: os.Stderr}, dataDir: p.dir, now: time.Now, requestTimeout: 30 * time.Second}
-			opts.out = &printer{stdio: opts.stdio, opts: opts}
-			s, err := opts.newScope(b.Context())
-			if err != nil {
+			pool := &bench.AgentPool{Target: p.target(), Project: "default"}
+			if err := pool.Create(b.Context(), 1); err != nil {
 				b.Fatal(err)
 			}
-			pool := &benchPool{scope: s, configs: []agentclient.Config{m.cfg}, ids: []string{m.id}}
-			res, err := (&benchAgents{transport: transport, commands: 500}).roundTrips(b.Context(), pool)
+			res, err := (&bench.AgentOptions{Transport: transport, Commands: 500}).RoundTrips(b.Context(), pool)
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -11,8 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"signalbox/transport/sim/agentclient"
 )
 
 // Each way to speak the wrong scheme, or to distrust the certificate, has its next step.
@@ -42,22 +40,27 @@ func TestBenchAgentsTrustTheGivenAuthorityOverTheSocketToo(t *testing.T) {
 	if err := os.WriteFile(path, block, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	envFile := filepath.Join(t.TempDir(), "agent.env")
+	env := "Z4J_BRAIN_URL=" + secure.URL + "\nZ4J_TOKEN=t\nZ4J_AGENT_ID=a\nZ4J_HMAC_SECRET=" + strings.Repeat("A", 43) + "=\n"
+	if err := os.WriteFile(envFile, []byte(env), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	byFlag := newOptions(Stdio{}, Assets{})
 	byFlag.caFile = path
 	byEnv := newOptions(Stdio{Env: []string{"SIGNALBOX_CA_FILE=" + path}}, Assets{})
 	for _, opts := range []*options{byFlag, byEnv} {
-		pool, err := (&benchAgents{}).prepare(opts, &benchPool{configs: make([]agentclient.Config, 1)})
-		if err != nil || pool.configs[0].TLS == nil || pool.configs[0].TLS.RootCAs == nil {
+		pool, err := (&benchAgents{envFiles: []string{envFile}}).openPool(t.Context(), opts)
+		if err != nil || pool.Configs[0].TLS == nil || pool.Configs[0].TLS.RootCAs == nil {
 			t.Errorf("the authority does not reach the agents: %v", err)
 			continue
 		}
-		resp, err := pool.configs[0].Client.Get(secure.URL)
+		resp, err := pool.Configs[0].Client.Get(secure.URL)
 		if err != nil {
 			t.Errorf("a server it signed is not trusted: %v", err)
 			continue
 		}
 		_ = resp.Body.Close()
-		pool.configs[0].Client.CloseIdleConnections()
+		pool.Configs[0].Client.CloseIdleConnections()
 	}
 }
 

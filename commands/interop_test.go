@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/commands/bench"
 	"signalbox/transport/api/shape"
 )
 
@@ -356,8 +357,8 @@ func (r *rig) checkBench() {
 		cmd.Stderr = &stderr
 		out, err := cmd.Output()
 		var doc struct {
-			Transport string       `json:"transport"`
-			Ingest    ingestResult `json:"ingest"`
+			Transport string             `json:"transport"`
+			Ingest    bench.IngestResult `json:"ingest"`
 			Commands  struct {
 				Issued int `json:"issued"`
 			} `json:"commands"`

@@ -1,10 +1,15 @@
 package commands
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
+	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,7 +20,9 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
+	"signalbox/commands/bench"
 	"signalbox/transport/sim/agentclient"
 )
 
@@ -281,4 +288,46 @@ func (p *process) mint(name string) mintedAgent {
 	}
 	return mintedAgent{id: m.Agent.ID, cfg: agentclient.Config{URL: p.baseURL(), Token: secret.NewText(m.Token), ProjectSecret: key,
 		Engines: []string{"celery"}, Capabilities: map[string][]string{"celery": {"cancel_task"}}}}
+}
+
+// target is the process as a load generator sees it. Its API is that of the local administrator.
+func (p *process) target() bench.Target {
+	cfg := config.Default()
+	cfg.DataDir = p.dir
+	client := &http.Client{Timeout: bench.DaemonTimeout, Transport: &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", cfg.AdminSocketPath())
+		},
+	}}
+	p.t.Cleanup(client.CloseIdleConnections)
+	api := func(ctx context.Context, method, path string, query url.Values, body, out any) error {
+		var sent bytes.Buffer
+		if body != nil {
+			if err := json.NewEncoder(&sent).Encode(body); err != nil {
+				return err
+			}
+		}
+		if len(query) > 0 {
+			path += "?" + query.Encode()
+		}
+		req, err := http.NewRequestWithContext(ctx, method, "http://signalbox/api/v1"+path, &sent)
+		if err != nil {
+			return err
+		}
+		req.Header.Set("Content-Type", "application/json")
+		resp, err := client.Do(req)
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		data, err := io.ReadAll(resp.Body)
+		switch {
+		case resp.StatusCode/100 != 2:
+			return fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, data)
+		case err != nil || out == nil:
+			return err
+		}
+		return json.Unmarshal(data, out)
+	}
+	return bench.Target{API: api, URL: p.baseURL(), Timeout: client.Timeout}
 }

@@ -5,14 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
-	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance"
+	"signalbox/commands/bench"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
 )
@@ -27,11 +30,10 @@ const soakPatience = 2 * time.Minute
 //   - four daemons run a job every 5 s, and list 200 resources each every minute
 //   - an operator reads a list every second
 type soakLoad struct {
-	scope   *scope
-	agents  []agentclient.Config
-	worker  *benchPool
-	rooms   *roomLoad
-	daemons *daemonLoad
+	agents      *bench.AgentPool
+	roomOptions bench.RoomOptions
+	rooms       *bench.RoomLoad
+	daemons     *bench.DaemonLoad
 
 	events, commands, reads atomic.Int64
 }
@@ -45,34 +47,32 @@ func newSoakLoad(t *testing.T, p *process) *soakLoad {
 		}
 	}
 	ctx := t.Context()
-	opts := &options{stdio: Stdio{Out: os.Stdout, Err: os.Stderr}, dataDir: p.dir, now: time.Now, requestTimeout: soakPatience}
-	opts.out = &printer{stdio: opts.stdio, opts: opts}
-	agents, err := (&benchAgents{agents: 4}).openPool(ctx, opts)
-	must(err)
-	l := &soakLoad{scope: agents.scope, agents: agents.configs[1:], worker: agents}
+	l := &soakLoad{agents: &bench.AgentPool{Target: p.target(), Project: "default"}}
+	must(l.agents.Create(ctx, 4))
 
-	rooms := &benchRooms{senders: 10, rooms: 10, receivers: 100, rate: 10, size: 200}
-	pool, err := rooms.openPool(ctx, opts)
+	l.roomOptions = bench.RoomOptions{Senders: 10, Rooms: 10, Receivers: 100, Rate: 10, Size: 200}
+	pool, err := l.roomOptions.OpenPool(ctx, p.target())
 	must(err)
-	l.rooms = newRoomLoad(rooms, opts, pool)
-	t.Cleanup(l.rooms.stop)
+	l.rooms = bench.NewRoomLoad(&l.roomOptions, pool)
+	t.Cleanup(l.rooms.Stop)
 
-	l.daemons, err = (&benchDaemons{daemons: 4, entries: 200, progress: 2, window: 1}).newLoad(opts)
+	l.daemons, err = bench.NewDaemonLoad(&bench.DaemonOptions{Daemons: 4, Entries: 200, Progress: 2, Window: 1},
+		p.target(), filepath.Join(p.dir, appliance.DaemonTokenFile), "")
 	must(err)
-	_, err = l.daemons.connect(ctx)
+	_, err = l.daemons.Connect(ctx)
 	must(err)
-	must(l.daemons.openRoutes(ctx))
+	must(l.daemons.OpenRoutes(ctx))
 	return l
 }
 
 func (l *soakLoad) String() string {
 	return fmt.Sprintf("%d events, %d commands, %d deliveries in rooms, %d jobs, %d lists read",
-		l.events.Load(), l.commands.Load(), l.rooms.received.Load(), l.daemons.completed.Load(), l.reads.Load())
+		l.events.Load(), l.commands.Load(), l.rooms.Received.Load(), l.daemons.Completed.Load(), l.reads.Load())
 }
 
 func (l *soakLoad) close() error {
-	l.rooms.stop()
-	return l.daemons.close()
+	l.rooms.Stop()
+	return l.daemons.Close()
 }
 
 // run returns after length, or at the first failure. Each part runs at least once.
@@ -104,21 +104,21 @@ func (l *soakLoad) run(ctx context.Context, length time.Duration) error {
 		every(5*time.Second, l.archive),
 	}
 	for i, transport := range []string{"ws", "ws", "longpoll"} {
-		s, err := (&benchAgents{transport: transport}).open(ctx, l.agents[i])
+		s, err := (&bench.AgentOptions{Transport: transport}).Open(ctx, l.agents.Configs[i+1])
 		if err != nil {
 			return fmt.Errorf("connect agent %d: %w", i, err)
 		}
-		if s.ws != nil {
-			defer s.ws.Close()
+		if s.WS != nil {
+			defer s.WS.Close()
 		}
 		parts = append(parts, every(240*time.Millisecond, func(ctx context.Context, n int) error { return l.report(ctx, s, i, n) }))
 	}
-	return inParallel(ctx, len(parts), len(parts), func(ctx context.Context, i int) error { return parts[i](ctx) })
+	return bench.InParallel(ctx, len(parts), len(parts), func(ctx context.Context, i int) error { return parts[i](ctx) })
 }
 
 // report sends the agent's nth batch, 24 events of eight tasks. An agent has a new name of tasks every second, a new
 // exception every 5 s, and a new queue and worker every minute.
-func (l *soakLoad) report(ctx context.Context, s benchSession, agent, n int) error {
+func (l *soakLoad) report(ctx context.Context, s bench.Session, agent, n int) error {
 	var events []agentclient.Event
 	for task := range 8 {
 		id := uuid.NewString()
@@ -134,19 +134,19 @@ func (l *soakLoad) report(ctx context.Context, s benchSession, agent, n int) err
 	}
 	id, payload := agentclient.BatchID(uint64(n+1)), agentclient.AppendEventBatch(nil, events)
 	defer l.events.Add(int64(len(events)))
-	if s.lp != nil {
-		up, err := s.lp.Upload(ctx, agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: id, Payload: payload})
+	if s.LP != nil {
+		up, err := s.LP.Upload(ctx, agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: id, Payload: payload})
 		if err == nil && up.Accepted != 1 {
 			err = fmt.Errorf("agent %d: batch %d: %+v", agent, n, up)
 		}
 		return err
 	}
-	s.ws.Deadline(time.Now().Add(soakPatience))
-	if err := s.ws.Send(agentwire.TypeEventBatch, id, payload); err != nil {
+	s.WS.Deadline(time.Now().Add(soakPatience))
+	if err := s.WS.Send(agentwire.TypeEventBatch, id, payload); err != nil {
 		return err
 	}
 	for {
-		f, err := s.ws.Receive()
+		f, err := s.WS.Receive()
 		if err != nil {
 			return fmt.Errorf("agent %d: batch %d: %w", agent, n, err)
 		}
@@ -164,7 +164,7 @@ func (l *soakLoad) report(ctx context.Context, s benchSession, agent, n int) err
 
 func (l *soakLoad) command(ctx context.Context, _ int) error {
 	defer l.commands.Add(1)
-	_, err := (&benchAgents{transport: "ws", commands: 1}).roundTrips(ctx, l.worker)
+	_, err := (&bench.AgentOptions{Transport: "ws", Commands: 1}).RoundTrips(ctx, l.agents)
 	return err
 }
 
@@ -175,26 +175,26 @@ func (l *soakLoad) read(ctx context.Context, n int) error {
 	if n%len(lists) == 0 {
 		query = url.Values{"state": {"failure"}}
 	}
-	return l.scope.get(ctx, l.scope.path(lists[n%len(lists)]), query, new(json.RawMessage))
+	return l.agents.Target.API(ctx, http.MethodGet, "/projects/default/"+lists[n%len(lists)], query, nil, new(json.RawMessage))
 }
 
 // talk connects the sockets, posts for a time, and drops them.
 func (l *soakLoad) talk(ctx context.Context, length time.Duration) error {
-	defer l.rooms.drop()
-	if err := l.rooms.connect(ctx); err != nil {
+	defer l.rooms.Drop()
+	if err := l.rooms.Connect(ctx); err != nil {
 		return err
 	}
-	l.rooms.b.duration = max(length, time.Second)
-	_, err := l.rooms.post(ctx)
-	return errors.Join(err, l.rooms.trouble().err())
+	l.roomOptions.Duration = max(length, time.Second)
+	_, err := l.rooms.Post(ctx)
+	return errors.Join(err, l.rooms.Trouble().Err())
 }
 
 func (l *soakLoad) archive(ctx context.Context, n int) error {
 	d := l.daemons
 	if n%12 == 0 {
-		if _, err := d.inventory(ctx, map[string]any{"scope": "resources"}, d.b.entries); err != nil {
+		if _, err := d.ListResources(ctx); err != nil {
 			return err
 		}
 	}
-	return d.job(ctx, d.pairs[n%len(d.pairs)])
+	return d.Job(ctx, n)
 }

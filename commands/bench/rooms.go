@@ -1,4 +1,4 @@
-package commands
+package bench
 
 import (
 	"bytes"
@@ -11,8 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"signalbox/transport/sim/agentclient"
 	"signalbox/transport/sim/roomclient"
@@ -30,23 +28,32 @@ const (
 	receiptShards = 8
 )
 
-// roomLoad is the load of one run.
-type roomLoad struct {
-	b       *benchRooms
-	pool    *roomsPool
-	timeout time.Duration // of one post
-	prefix  string        // of the text of every message
+// RoomOptions shape the load of room agents.
+type RoomOptions struct {
+	Senders, Rooms, Receivers int
+	SSE                       bool
+	Duration                  time.Duration
+	Rate                      float64 // posts per second; 0 is unlimited
+	Size                      int     // bytes per message
+	Behind                    int     // posts that each room gets while a storm's receivers are offline
+}
+
+// RoomLoad is the load of one run.
+type RoomLoad struct {
+	b       *RoomOptions
+	pool    *RoomPool
+	prefix  string // of the text of every message
 	padding string
 	mark    []byte // of a message of the run, in an event
 	epoch   time.Time
 
-	receivers []*roomReceiver
+	receivers []*RoomReceiver
 	ctx       context.Context // of the streams
 	fail      context.CancelCauseFunc
 	streams   sync.WaitGroup
 
 	goal     atomic.Int64
-	received atomic.Int64
+	Received atomic.Int64
 	reached  chan struct{}
 
 	acks     histogram
@@ -55,37 +62,15 @@ type roomLoad struct {
 	gaps, disorder, broken atomic.Int64
 }
 
-// histogram is one that many may record to.
-type histogram struct {
-	mu sync.Mutex
-	h  *hdrhistogram.Histogram
-}
-
-func (h *histogram) record(d time.Duration) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.h == nil {
-		h.h = agentclient.NewHistogram()
-	}
-	_ = h.h.RecordValue(min(max(d.Microseconds(), 1), h.h.HighestTrackableValue()))
-}
-
-func (h *histogram) mergeInto(all *hdrhistogram.Histogram) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.h != nil {
-		all.Merge(h.h)
-	}
-}
-
-func newRoomLoad(b *benchRooms, opts *options, pool *roomsPool) *roomLoad {
-	l := &roomLoad{b: b, pool: pool, timeout: opts.requestTimeout, prefix: pool.run + " ", epoch: time.Now(), reached: make(chan struct{}, 1)}
+// NewRoomLoad prepares a load on the rooms of the pool.
+func NewRoomLoad(b *RoomOptions, pool *RoomPool) *RoomLoad {
+	l := &RoomLoad{b: b, pool: pool, prefix: pool.run + " ", epoch: time.Now(), reached: make(chan struct{}, 1)}
 	l.mark = []byte(`"body":"` + l.prefix)
-	l.padding = strings.Repeat("x", max(b.size-len(l.prefix)-12, 0))
+	l.padding = strings.Repeat("x", max(b.Size-len(l.prefix)-12, 0))
 	l.ctx, l.fail = context.WithCancelCause(context.Background())
 	l.goal.Store(-1)
-	for _, room := range pool.rooms {
-		l.receivers = append(l.receivers, room.receivers...)
+	for _, room := range pool.Rooms {
+		l.receivers = append(l.receivers, room.Receivers...)
 	}
 	for i, v := range l.receivers {
 		v.load, v.receipts = l, &l.receipts[i%receiptShards]
@@ -93,24 +78,25 @@ func newRoomLoad(b *benchRooms, opts *options, pool *roomsPool) *roomLoad {
 	return l
 }
 
-// stop ends all streams.
-func (l *roomLoad) stop() {
+// Stop ends all streams.
+func (l *RoomLoad) Stop() {
 	l.fail(nil)
-	l.drop()
-	l.pool.http.CloseIdleConnections()
+	l.Drop()
+	l.pool.HTTP.CloseIdleConnections()
 }
 
-func (l *roomLoad) drop() {
-	_ = inParallel(context.Background(), len(l.receivers), benchDials, func(_ context.Context, i int) error {
+// Drop disconnects all receivers.
+func (l *RoomLoad) Drop() {
+	_ = InParallel(context.Background(), len(l.receivers), benchDials, func(_ context.Context, i int) error {
 		l.receivers[i].drop()
 		return nil
 	})
 	l.streams.Wait()
 }
 
-// connect opens the streams of all receivers and returns when each has begun.
-func (l *roomLoad) connect(ctx context.Context) error {
-	return inParallel(ctx, len(l.receivers), benchDials, func(ctx context.Context, i int) error {
+// Connect opens the streams of all receivers and returns when each has begun.
+func (l *RoomLoad) Connect(ctx context.Context) error {
+	return InParallel(ctx, len(l.receivers), benchDials, func(ctx context.Context, i int) error {
 		v := l.receivers[i]
 		v.revive()
 		if err := v.open(ctx); err != nil {
@@ -121,18 +107,18 @@ func (l *roomLoad) connect(ctx context.Context) error {
 	})
 }
 
-// post has the senders post for the duration, and returns when the receivers have got it all, or no more comes.
-func (l *roomLoad) post(ctx context.Context) (*roomLoadResult, error) {
+// Post has the senders post for the duration, and returns when the receivers have got it all, or no more comes.
+func (l *RoomLoad) Post(ctx context.Context) (*RoomLoadResult, error) {
 	begun := time.Now()
-	timed, cancel := context.WithTimeout(ctx, l.b.duration)
+	timed, cancel := context.WithTimeout(ctx, l.b.Duration)
 	defer cancel()
 	var all []func(context.Context) error
-	for _, room := range l.pool.rooms {
-		for _, s := range room.senders {
+	for _, room := range l.pool.Rooms {
+		for _, s := range room.Senders {
 			all = append(all, func(context.Context) error { return l.send(timed, room, s) })
 		}
 	}
-	err := inParallel(ctx, len(all), len(all), func(ctx context.Context, i int) error { return all[i](ctx) })
+	err := InParallel(ctx, len(all), len(all), func(ctx context.Context, i int) error { return all[i](ctx) })
 	posting := time.Since(begun)
 	if err != nil {
 		return nil, fmt.Errorf("post: %w", err)
@@ -140,8 +126,8 @@ func (l *roomLoad) post(ctx context.Context) (*roomLoadResult, error) {
 	if err := l.settle(ctx); err != nil {
 		return nil, err
 	}
-	r := &roomLoadResult{}
-	for _, room := range l.pool.rooms {
+	r := &RoomLoadResult{}
+	for _, room := range l.pool.Rooms {
 		r.Posts.Stored += room.stored.Load()
 		r.Deliveries.Received += room.received.Load()
 	}
@@ -153,15 +139,15 @@ func (l *roomLoad) post(ctx context.Context) (*roomLoadResult, error) {
 	for i := range l.receipts {
 		l.receipts[i].mergeInto(receipts)
 	}
-	r.Posts.ToAck, r.Deliveries.ToReceipt = quantilesOf(acks), quantilesOf(receipts)
+	r.Posts.ToAck, r.Deliveries.ToReceipt = QuantilesOf(acks), QuantilesOf(receipts)
 	return r, nil
 }
 
 // send posts until timed ends.
-func (l *roomLoad) send(timed context.Context, room *benchRoom, from *roomclient.Config) error {
+func (l *RoomLoad) send(timed context.Context, room *Room, from *roomclient.Config) error {
 	interval := time.Duration(0)
-	if l.b.rate > 0 {
-		interval = time.Duration(float64(l.b.senders) / l.b.rate * float64(time.Second))
+	if l.b.Rate > 0 {
+		interval = time.Duration(float64(l.b.Senders) / l.b.Rate * float64(time.Second))
 	}
 	next := time.Now()
 	if interval > 0 {
@@ -179,7 +165,7 @@ func (l *roomLoad) send(timed context.Context, room *benchRoom, from *roomclient
 }
 
 // pause returns false when the time is over.
-func (l *roomLoad) pause(ctx context.Context, d time.Duration) bool {
+func (l *RoomLoad) pause(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil && l.ctx.Err() == nil
 	}
@@ -195,8 +181,8 @@ func (l *roomLoad) pause(ctx context.Context, d time.Duration) bool {
 }
 
 // hold waits while the room's receivers are too far behind. It returns false when the time is over.
-func (l *roomLoad) hold(ctx context.Context, room *benchRoom) bool {
-	n := int64(len(room.receivers))
+func (l *RoomLoad) hold(ctx context.Context, room *Room) bool {
+	n := int64(len(room.Receivers))
 	behind := func() bool { return room.stored.Load()*n-room.received.Load() > benchHeld*n }
 	if !behind() {
 		return ctx.Err() == nil
@@ -216,10 +202,10 @@ func (l *roomLoad) hold(ctx context.Context, room *benchRoom) bool {
 }
 
 // say posts once. A negative time is not measured. It is not broken off: what is on its way may be stored.
-func (l *roomLoad) say(ctx context.Context, room *benchRoom, from *roomclient.Config, at time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.timeout)
+func (l *RoomLoad) say(ctx context.Context, room *Room, from *roomclient.Config, at time.Duration) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.pool.target.Timeout)
 	defer cancel()
-	body := map[string]string{"room_id": room.id, "content": l.prefix + strconv.FormatInt(int64(at), 10) + " " + l.padding}
+	body := map[string]string{"room_id": room.ID, "content": l.prefix + strconv.FormatInt(int64(at), 10) + " " + l.padding}
 	if err := from.Do(ctx, http.MethodPost, "/agents/"+from.AgentID.String()+"/message", body, nil, nil); err != nil {
 		return err
 	}
@@ -228,15 +214,15 @@ func (l *roomLoad) say(ctx context.Context, room *benchRoom, from *roomclient.Co
 }
 
 // expected is how many deliveries the acknowledged posts make.
-func (l *roomLoad) expected() (n int64) {
-	for _, room := range l.pool.rooms {
-		n += room.stored.Load() * int64(len(room.receivers))
+func (l *RoomLoad) expected() (n int64) {
+	for _, room := range l.pool.Rooms {
+		n += room.stored.Load() * int64(len(room.Receivers))
 	}
 	return n
 }
 
-// missing is how many of them have not come.
-func (l *roomLoad) missing() (n int64) {
+// Missing is how many of them have not come.
+func (l *RoomLoad) Missing() (n int64) {
 	for _, v := range l.receivers {
 		n += max(v.room.stored.Load()-v.got.Load(), 0)
 	}
@@ -244,16 +230,16 @@ func (l *roomLoad) missing() (n int64) {
 }
 
 // settle waits until everything expected has come, as long as anything comes.
-func (l *roomLoad) settle(ctx context.Context) error {
+func (l *RoomLoad) settle(ctx context.Context) error {
 	want := l.expected()
 	l.goal.Store(want)
 	silence := time.NewTicker(benchSettle)
 	defer silence.Stop()
-	for seen := int64(-1); l.received.Load() < want; {
+	for seen := int64(-1); l.Received.Load() < want; {
 		select {
 		case <-l.reached:
 		case <-silence.C:
-			now := l.received.Load()
+			now := l.Received.Load()
 			if now == seen {
 				return nil // what is missing is told in the report
 			}
@@ -267,49 +253,50 @@ func (l *roomLoad) settle(ctx context.Context) error {
 	return nil
 }
 
-// storm drops all receivers, posts, and has all come back at once.
-func (l *roomLoad) storm(ctx context.Context) (stormResult, error) {
-	l.drop()
-	err := inParallel(ctx, len(l.pool.rooms), benchParallel, func(ctx context.Context, i int) error {
-		room := l.pool.rooms[i]
-		for n := range l.b.behind {
+// Storm drops all receivers, posts, and has all come back at once.
+func (l *RoomLoad) Storm(ctx context.Context) (StormResult, error) {
+	l.Drop()
+	err := InParallel(ctx, len(l.pool.Rooms), benchParallel, func(ctx context.Context, i int) error {
+		room := l.pool.Rooms[i]
+		for n := range l.b.Behind {
 			if err := ctx.Err(); err != nil {
 				return context.Cause(ctx)
 			}
-			if err := l.say(ctx, room, room.senders[n%len(room.senders)], -1); err != nil {
+			if err := l.say(ctx, room, room.Senders[n%len(room.Senders)], -1); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		return stormResult{}, fmt.Errorf("post: %w", err)
+		return StormResult{}, fmt.Errorf("post: %w", err)
 	}
-	before, each := l.received.Load(), &histogram{}
+	before, each := l.Received.Load(), &histogram{}
 	begun := time.Now()
 	for _, v := range l.receivers {
 		v.caughtUp = func() { each.record(time.Since(v.dialed)) }
 	}
-	if err := l.connect(ctx); err != nil {
-		return stormResult{}, err
+	if err := l.Connect(ctx); err != nil {
+		return StormResult{}, err
 	}
 	if err := l.settle(ctx); err != nil {
-		return stormResult{}, err
+		return StormResult{}, err
 	}
-	r := stormResult{Receivers: len(l.receivers), Received: l.received.Load() - before, Seconds: time.Since(begun).Seconds()}
+	r := StormResult{Receivers: len(l.receivers), Received: l.Received.Load() - before, Seconds: time.Since(begun).Seconds()}
 	r.PerSecond = float64(r.Received) / r.Seconds
 	all := agentclient.NewHistogram()
 	each.mergeInto(all)
-	r.Each = quantilesOf(all)
+	r.Each = QuantilesOf(all)
 	return r, nil
 }
 
-func (l *roomLoad) trouble() roomTrouble {
-	return roomTrouble{Gaps: l.gaps.Load(), Missing: l.missing(), OutOfOrder: l.disorder.Load(), Broken: l.broken.Load()}
+// Trouble counts the delivery failures so far.
+func (l *RoomLoad) Trouble() RoomTrouble {
+	return RoomTrouble{Gaps: l.gaps.Load(), Missing: l.Missing(), OutOfOrder: l.disorder.Load(), Broken: l.broken.Load()}
 }
 
 // stamp finds out when a message of this run was posted; false for other messages.
-func (l *roomLoad) stamp(data []byte) (at time.Duration, ours bool) {
+func (l *RoomLoad) stamp(data []byte) (at time.Duration, ours bool) {
 	_, rest, ok := bytes.Cut(data, l.mark)
 	if !ok {
 		return 0, false

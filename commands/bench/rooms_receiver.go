@@ -1,4 +1,4 @@
-package commands
+package bench
 
 import (
 	"context"
@@ -14,12 +14,12 @@ import (
 	"signalbox/transport/sim/roomclient"
 )
 
-// roomReceiver is one agent with one stream. It comes back with its cursor when the stream breaks.
-type roomReceiver struct {
-	room     *benchRoom
-	config   *roomclient.Config
+// RoomReceiver is one agent with one stream. It comes back with its cursor when the stream breaks.
+type RoomReceiver struct {
+	room     *Room
+	Config   *roomclient.Config
 	id       string // of the connection
-	load     *roomLoad
+	load     *RoomLoad
 	receipts *histogram
 	got      atomic.Int64 // messages of the run
 
@@ -34,12 +34,12 @@ type roomReceiver struct {
 	caughtUp func() // to be called once, when nothing is missing; nil: was
 }
 
-func newRoomReceiver(room *benchRoom, c *roomclient.Config) *roomReceiver {
-	return &roomReceiver{room: room, config: c, id: uuid.NewString()}
+func newRoomReceiver(room *Room, c *roomclient.Config) *RoomReceiver {
+	return &RoomReceiver{room: room, Config: c, id: uuid.NewString()}
 }
 
 // open opens the stream, at the head the first time, and reads its connection_state.
-func (v *roomReceiver) open(ctx context.Context) error {
+func (v *RoomReceiver) open(ctx context.Context) error {
 	o := roomclient.Current(v.id)
 	o.Scope = "all"
 	if v.begun {
@@ -47,11 +47,11 @@ func (v *roomReceiver) open(ctx context.Context) error {
 	}
 	v.dialed = time.Now()
 	dial := roomclient.Dial
-	if v.load.b.sse {
+	if v.load.b.SSE {
 		dial = roomclient.DialSSE
 		o.Protocol = 7 // the last that clients without the socket spoke
 	}
-	s, err := dial(ctx, v.config, o)
+	s, err := dial(ctx, v.Config, o)
 	if err != nil {
 		return err
 	}
@@ -75,14 +75,14 @@ func (v *roomReceiver) open(ctx context.Context) error {
 }
 
 // revive lets a receiver that was dropped open its stream again.
-func (v *roomReceiver) revive() {
+func (v *RoomReceiver) revive() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.dropped = false
 }
 
 // drop cuts the stream; read then returns.
-func (v *roomReceiver) drop() {
+func (v *RoomReceiver) drop() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.dropped = true
@@ -92,7 +92,7 @@ func (v *roomReceiver) drop() {
 }
 
 // read takes events until the stream is dropped or the run over.
-func (v *roomReceiver) read() {
+func (v *RoomReceiver) read() {
 	l := v.load
 	for {
 		v.mu.Lock()
@@ -104,21 +104,21 @@ func (v *roomReceiver) read() {
 		}
 		l.broken.Add(1)
 		if e := v.open(l.ctx); e != nil && !v.over() {
-			l.fail(fmt.Errorf("receiver %s: its stream broke (%w) and did not open again: %w", v.config.AgentID, err, e))
+			l.fail(fmt.Errorf("receiver %s: its stream broke (%w) and did not open again: %w", v.Config.AgentID, err, e))
 			return
 		}
 	}
 }
 
 // over reports whether the stream is not to be opened again.
-func (v *roomReceiver) over() bool {
+func (v *RoomReceiver) over() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.dropped || v.load.ctx.Err() != nil
 }
 
 // follow takes what comes on one stream and returns how it ended.
-func (v *roomReceiver) follow(s *roomclient.Stream) error {
+func (v *RoomReceiver) follow(s *roomclient.Stream) error {
 	l := v.load
 	v.look()
 	for {
@@ -147,7 +147,7 @@ func (v *roomReceiver) follow(s *roomclient.Stream) error {
 }
 
 // take counts a message of the run.
-func (v *roomReceiver) take(data []byte) {
+func (v *RoomReceiver) take(data []byte) {
 	l := v.load
 	at, ours := l.stamp(data)
 	if !ours {
@@ -165,7 +165,7 @@ func (v *roomReceiver) take(data []byte) {
 		default:
 		}
 	}
-	if l.received.Add(1) == l.goal.Load() {
+	if l.Received.Add(1) == l.goal.Load() {
 		select {
 		case l.reached <- struct{}{}:
 		default:
@@ -174,7 +174,7 @@ func (v *roomReceiver) take(data []byte) {
 }
 
 // look tells a storm when nothing is missing any more.
-func (v *roomReceiver) look() {
+func (v *RoomReceiver) look() {
 	if v.caughtUp != nil && v.got.Load() >= v.room.stored.Load() {
 		v.caughtUp()
 		v.caughtUp = nil

@@ -1,4 +1,4 @@
-package commands
+package bench
 
 import (
 	"context"
@@ -13,11 +13,11 @@ import (
 	"signalbox/transport/sim/agentclient"
 )
 
-// commandsResult is what the round trips measured.
-type commandsResult struct {
+// CommandsResult is what the round trips measured.
+type CommandsResult struct {
 	Issued  int       `json:"issued"`
-	Receipt quantiles `json:"issue_to_receipt"`
-	Result  quantiles `json:"issue_to_result"`
+	Receipt Quantiles `json:"issue_to_receipt"`
+	Result  Quantiles `json:"issue_to_result"`
 }
 
 // benchCommandTimeout bounds one round trip; the published default of a command is 60 s.
@@ -26,12 +26,12 @@ const benchCommandTimeout = 60 * time.Second
 // resultLook is how often the server is asked whether it has stored the result: the API of the protocol has no other way.
 const resultLook = 2 * time.Millisecond
 
-// roundTrips issues commands to the first agent, one after the other. The agent answers at once, so what is measured is
+// RoundTrips issues commands to the first agent, one after the other. The agent answers at once, so what is measured is
 // the server and the way.
-func (b *benchAgents) roundTrips(ctx context.Context, pool *benchPool) (commandsResult, error) {
-	s, err := b.open(ctx, pool.configs[0])
+func (b *AgentOptions) RoundTrips(ctx context.Context, pool *AgentPool) (CommandsResult, error) {
+	s, err := b.Open(ctx, pool.Configs[0])
 	if err != nil {
-		return commandsResult{}, fmt.Errorf("connect: %w", err)
+		return CommandsResult{}, fmt.Errorf("connect: %w", err)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -44,19 +44,19 @@ func (b *benchAgents) roundTrips(ctx context.Context, pool *benchPool) (commands
 		}
 	}()
 	toReceipt, toResult := agentclient.NewHistogram(), agentclient.NewHistogram()
-	for range b.commands {
+	for range b.Commands {
 		got, done, err := roundTrip(ctx, pool, received)
 		if err != nil {
-			return commandsResult{}, err
+			return CommandsResult{}, err
 		}
 		_, _ = toReceipt.RecordValue(max(got.Microseconds(), 1)), toResult.RecordValue(max(done.Microseconds(), 1))
 	}
 	cancel(nil)
-	if s.ws != nil {
-		err = s.ws.Close()
+	if s.WS != nil {
+		err = s.WS.Close()
 	}
 	<-ended
-	return commandsResult{Issued: b.commands, Receipt: quantilesOf(toReceipt), Result: quantilesOf(toResult)}, err
+	return CommandsResult{Issued: b.Commands, Receipt: QuantilesOf(toReceipt), Result: QuantilesOf(toResult)}, err
 }
 
 // receipt is a command that reached its agent.
@@ -66,31 +66,31 @@ type receipt struct {
 }
 
 // roundTrip issues one command and returns the time to its receipt and to its stored result.
-func roundTrip(ctx context.Context, pool *benchPool, received <-chan receipt) (got, done time.Duration, err error) {
+func roundTrip(ctx context.Context, pool *AgentPool, received <-chan receipt) (got, done time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, benchCommandTimeout)
 	defer cancel()
 	body := map[string]any{"agent_id": pool.ids[0], "engine": "celery", "task_id": uuid.NewString()}
 	start := time.Now()
-	var cmd record[shape.Command]
-	if err := pool.scope.post(ctx, pool.scope.path("commands", "cancel-task"), body, &cmd); err != nil {
+	var cmd shape.Command
+	if err := pool.Target.API.post(ctx, pool.path("commands/cancel-task"), body, &cmd); err != nil {
 		return 0, 0, fmt.Errorf("issue: %w", err)
 	}
 	for arrived := false; !arrived; {
 		select {
 		case r := <-received:
-			arrived = r.id == cmd.V.ID // others waited for this agent before the bench
+			arrived = r.id == cmd.ID // others waited for this agent before the bench
 			got = r.at.Sub(start)
 		case <-ctx.Done():
-			return 0, 0, fmt.Errorf("command %s did not arrive: %w", cmd.V.ID, context.Cause(ctx))
+			return 0, 0, fmt.Errorf("command %s did not arrive: %w", cmd.ID, context.Cause(ctx))
 		}
 	}
-	for cmd.V.Status != "completed" {
+	for cmd.Status != "completed" {
 		select {
 		case <-time.After(resultLook):
 		case <-ctx.Done():
-			return 0, 0, fmt.Errorf("result of command %s was not stored: %w", cmd.V.ID, context.Cause(ctx))
+			return 0, 0, fmt.Errorf("result of command %s was not stored: %w", cmd.ID, context.Cause(ctx))
 		}
-		if err := pool.scope.get(ctx, pool.scope.path("commands", cmd.V.ID), nil, &cmd); err != nil {
+		if err := pool.Target.API.get(ctx, pool.path("commands/"+cmd.ID), nil, &cmd); err != nil {
 			return 0, 0, fmt.Errorf("look for the result: %w", err)
 		}
 	}
@@ -98,18 +98,18 @@ func roundTrip(ctx context.Context, pool *benchPool, received <-chan receipt) (g
 }
 
 // serve answers every command with an acknowledgement and a result until ctx ends.
-func (s benchSession) serve(ctx context.Context, received chan<- receipt) error {
-	if s.ws != nil {
+func (s Session) serve(ctx context.Context, received chan<- receipt) error {
+	if s.WS != nil {
 		return s.serveWS(ctx, received)
 	}
 	for ctx.Err() == nil {
-		cmds, err := s.lp.Poll(ctx, 30*time.Second, 50)
+		cmds, err := s.LP.Poll(ctx, 30*time.Second, 50)
 		at := time.Now()
 		if err != nil {
 			return unlessOver(ctx, err)
 		}
 		for _, c := range cmds {
-			if _, err := s.lp.Upload(ctx,
+			if _, err := s.LP.Upload(ctx,
 				agentclient.Outgoing{Type: agentwire.TypeCommandAck, ID: c.ID, Payload: []byte(agentclient.AckPayload)},
 				agentclient.Outgoing{Type: agentwire.TypeCommandResult, ID: c.ID, Payload: []byte(agentclient.ResultPayload(true, "{}", ""))}); err != nil {
 				return unlessOver(ctx, err)
@@ -120,9 +120,9 @@ func (s benchSession) serve(ctx context.Context, received chan<- receipt) error 
 	return nil
 }
 
-func (s benchSession) serveWS(ctx context.Context, received chan<- receipt) error {
+func (s Session) serveWS(ctx context.Context, received chan<- receipt) error {
 	for {
-		f, err := s.ws.Receive()
+		f, err := s.WS.Receive()
 		at := time.Now()
 		if err != nil {
 			return unlessOver(ctx, err)
@@ -132,8 +132,8 @@ func (s benchSession) serveWS(ctx context.Context, received chan<- receipt) erro
 		if typ != agentwire.TypeCommand {
 			continue
 		}
-		if err := errors.Join(s.ws.SendJSON(agentwire.TypeCommandAck, id, agentclient.AckPayload),
-			s.ws.SendJSON(agentwire.TypeCommandResult, id, agentclient.ResultPayload(true, "{}", ""))); err != nil {
+		if err := errors.Join(s.WS.SendJSON(agentwire.TypeCommandAck, id, agentclient.AckPayload),
+			s.WS.SendJSON(agentwire.TypeCommandResult, id, agentclient.ResultPayload(true, "{}", ""))); err != nil {
 			return unlessOver(ctx, err)
 		}
 		received <- receipt{id, at}
