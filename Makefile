@@ -209,12 +209,12 @@ tidy:
 
 ## kill: kill -9 the real binary KILLS times under load and compare it with the clients' ledgers
 kill:
-	SIGNALBOX_KILLS=$(KILLS) $(REPORT) $(GOTEST) -json -count=1 -timeout 3h -run '^TestKillLoop' ./commands/
+	SIGNALBOX_KILLS=$(KILLS) $(REPORT) $(GOTEST) -json -count=1 -timeout 3h -run '^TestKillLoop' ./commands/e2e
 
 ## soak: the real binary under a steady load of all planes for SOAK, and restarted under CLIENTS connected clients
 soak:
 	SIGNALBOX_SOAK=$(SOAK) SIGNALBOX_CLIENTS=$(CLIENTS) $(GO) test -count=1 -timeout 0 \
-	  -run '^(TestSoak|TestRestartUnderManyClients)$$' -v ./commands/
+	  -run '^(TestSoak|TestRestartUnderManyClients)$$' -v ./commands/e2e
 
 # The targets are found in the source: to be asked for its own, each package's tests would have to be linked.
 FUZZED = $(sort $(patsubst ./%/,%,$(dir $(shell grep -rl --include='*_test.go' '^func Fuzz' .))))
@@ -242,7 +242,7 @@ fuzz/%:
 bench:
 	GOBIN=$(CURDIR)/bin $(GO) install $(NATS_SERVER)
 	SIGNALBOX_NATS_SERVER=$(CURDIR)/bin/nats-server $(GO) test -run '^$$' -bench . -benchtime $(BENCHTIME) -benchmem ./...
-	$(GO) test -tags interop -run '^$$' -bench ConsoleInBrowser -benchtime 1x ./commands
+	$(GO) test -tags interop -run '^$$' -bench ConsoleInBrowser -benchtime 1x ./commands/e2e
 
 ## interop: published agents in a real Celery worker against the real binary, room clients behind nginx and Caddy, archive
 ## daemons across a network that loses packets, notifications through a real mail server, the console in Chromium;
@@ -250,7 +250,7 @@ bench:
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) \
 	  $(REPORT) $(GOTEST) -json -tags interop -count=1 -parallel 8 \
-	  -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' ./commands/ ./transport/agentwire/ ./transport/rsync/ ./appliance/archive/backend/client/ ./appliance/e2e/...
+	  -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' ./commands/... ./transport/agentwire/ ./transport/rsync/ ./appliance/archive/backend/client/ ./appliance/e2e/...
 
 ## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 20 and npm.
 ## Fewer: PAGES='^tasks|now' (names of pictures) or PAGES='/rooms /search?q=mail' (paths), WIDTHS='390 1280', SCHEMES=dark.

@@ -7,12 +7,14 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"signalbox/appliance/appliancetest"
 )
 
 // Replicas that start together all succeed, and share one agent in one file that their group may read.
 func TestMintIfMissingAtOnce(t *testing.T) {
 	t.Parallel()
-	data, path := shortDir(t), filepath.Join(t.TempDir(), "web.env")
+	data, path := appliancetest.ShortDir(t), filepath.Join(t.TempDir(), "web.env")
 	serveForTest(t, data)
 	var (
 		group sync.WaitGroup

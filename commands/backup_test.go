@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/store/storetest"
 )
 
@@ -25,7 +26,7 @@ func serveAgain(t *testing.T, data string, flags ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := filepath.Join(shortDir(t), "n")
+	address := filepath.Join(appliancetest.ShortDir(t), "n")
 	notify, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: address, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
@@ -63,7 +64,7 @@ func serveAgain(t *testing.T, data string, flags ...string) {
 // what was there before the restore is kept.
 func TestRestoredBackupIsServed(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	file := filepath.Join(t.TempDir(), "copy.db")
 	names := func(t *testing.T) string {
 		t.Helper()
@@ -117,7 +118,7 @@ func TestRestoredBackupIsServed(t *testing.T) {
 // Damage ends a check with exit code 1, and a damaged file is not restored.
 func TestDamageIsFound(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	file := filepath.Join(t.TempDir(), "copy.db")
 	t.Run("back up", func(t *testing.T) {
 		serveForTest(t, r.dir)
@@ -162,7 +163,7 @@ func TestDamageIsFound(t *testing.T) {
 
 func TestRestoreBringsAttachmentsBack(t *testing.T) {
 	t.Parallel()
-	r, from := &run{dir: shortDir(t)}, t.TempDir()
+	r, from := &run{dir: appliancetest.ShortDir(t)}, t.TempDir()
 	name := filepath.Join("2c", "f24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824")
 	kept := filepath.Join(from, "signalbox-20270301T020000Z.media", name)
 	file := filepath.Join(from, "signalbox-20270301T020000Z.db")
@@ -179,7 +180,7 @@ func TestRestoreBringsAttachmentsBack(t *testing.T) {
 // A server in a sandbox or a container has other files under the same names.
 func TestServerThatSeesOtherFilesIsNotTakenAtItsWord(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	socket, err := net.Listen("unix", filepath.Join(r.dir, "signalbox.sock"))
 	if err != nil {
 		t.Fatal(err)

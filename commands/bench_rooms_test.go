@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/commands/bench"
 )
 
@@ -27,7 +28,7 @@ func nothingLeft(t *testing.T, r *run) {
 
 func TestBenchRoomsMeasuresAndCleansUp(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	for _, transport := range []string{"ws", "sse"} {
 		var doc struct {
@@ -72,7 +73,7 @@ func TestBenchRoomsMeasuresAndCleansUp(t *testing.T) {
 
 func TestBenchRoomsForPeople(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	opts, out, talk := r.options("", false)
 	if got := opts.execute(t.Context(), []string{"bench", "rooms", "--receivers", "2", "--senders", "1", "--duration", "100ms",
@@ -105,7 +106,7 @@ func (i *interruptAt) Write(p []byte) (int, error) {
 // An interrupt leaves nothing behind, whether it comes while agents are registered or while they post.
 func TestBenchRoomsCleansUpAfterAnInterrupt(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	for _, word := range []string{"registering", "receivers over"} {
 		ctx, cancel := context.WithCancel(t.Context())

@@ -5,12 +5,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest"
 )
 
 // With the larger arguments the client is still writing when the refusal comes.
 func TestOversizedArgumentIsToldTheLimit(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	for _, size := range []int{9 << 10, 250 << 10, 2 << 20} {
 		opts, _, talk := r.options("", false)

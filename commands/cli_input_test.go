@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest"
+
 	"github.com/spf13/cobra"
 )
 
@@ -43,9 +45,9 @@ func (p typist) run(line, stdin string, code int, texts ...string) string {
 
 func TestWhatIsTypedAndPipedArrivesOrIsRefused(t *testing.T) {
 	t.Parallel()
-	data := shortDir(t)
+	data := appliancetest.ShortDir(t)
 	url := serveForTest(t, data)
-	p := typist{t, shortDir(t), []string{"SIGNALBOX_DATA_DIR=" + data}}
+	p := typist{t, appliancetest.ShortDir(t), []string{"SIGNALBOX_DATA_DIR=" + data}}
 	p.run("config check", "", ExitOK)
 	p.run("tasks list --since 2020-06-01T08:00+02 --until 1h", "", ExitOK)
 	p.run("rooms create \uFEFFplaza --description \uFEFFhere --json", "", ExitOK, `"plaza"`, `"here"`)
@@ -90,7 +92,7 @@ func TestWhatIsTypedAndPipedArrivesOrIsRefused(t *testing.T) {
 
 func TestPathsAndVariablesWrittenForAShellAreRefused(t *testing.T) {
 	t.Parallel()
-	dir := shortDir(t)
+	dir := appliancetest.ShortDir(t)
 	for _, c := range []struct{ env, line, want string }{
 		{"", "status --data-dir=~/box", "--data-dir: has a ~"},
 		{"", "backup ~/box.db", "FILE: has a ~"},
@@ -118,7 +120,7 @@ func TestNoCommandReplacesTheCheckOfItsArguments(t *testing.T) {
 
 func TestConfigCheckFindsWhatServeRefuses(t *testing.T) {
 	t.Parallel()
-	dir := shortDir(t)
+	dir := appliancetest.ShortDir(t)
 	p := typist{t, dir, []string{"SIGNALBOX_DATA_DIR=" + dir + "/new", "SIGNALBOX_LISTEN=127.0.0.1:0"}}
 	p.run("config check", "", ExitOK)
 	p.save("text", "hello")

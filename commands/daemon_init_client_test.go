@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"signalbox/appliance/appliancetest"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
@@ -23,7 +24,7 @@ type clientHome struct {
 }
 
 func newClientHome(t *testing.T, version string, o clienttest.Options) *clientHome {
-	h := &clientHome{t: t, dir: shortDir(t)}
+	h := &clientHome{t: t, dir: appliancetest.ShortDir(t)}
 	h.config, h.content = filepath.Join(h.dir, "box.toml"), filepath.Join(h.dir, "My Torrents")
 	if err := os.Mkdir(h.content, 0o755); err != nil {
 		t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"signalbox/appliance/appliancetest"
 )
 
 // printed runs a command, and compares its exit code and everything that it prints.
@@ -53,7 +55,7 @@ func TestHeldWorkIsListedAndDecided(t *testing.T) {
 	for _, way := range []string{"restore", "snapshot"} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()
-			r := &run{dir: shortDir(t)}
+			r := &run{dir: appliancetest.ShortDir(t)}
 			file := filepath.Join(t.TempDir(), "copy.db")
 			t.Run("before", func(t *testing.T) {
 				serveForTest(t, r.dir)
@@ -86,7 +88,7 @@ func TestHeldWorkIsListedAndDecided(t *testing.T) {
 
 func TestRollbackStopsWhatTheOldVersionWouldRepeat(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	releasedDataDir(t, r.dir)
 	database := filepath.Join(r.dir, "signalbox.db")
 	inDatabase(t, database, twoOverdueSchedules+`;

@@ -3,12 +3,13 @@ package commands
 import (
 	"testing"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/transport/api/shape"
 )
 
 func TestMembers(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	serveForTest(t, r.dir)
 	var done struct{}
 	runJSON(t, r, ExitOK, &done, "people", "create", "ben@example.com")

@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest"
 )
 
 // TestNotificationsSend: a script's text reaches a service, and the exit code is the service's verdict.
@@ -21,7 +23,7 @@ func TestNotificationsSend(t *testing.T) {
 		}
 	}))
 	t.Cleanup(ntfy.Close)
-	data := shortDir(t)
+	data := appliancetest.ShortDir(t)
 	serveForTest(t, data)
 	for _, c := range []struct {
 		line, stdin string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/roomclient"
@@ -102,7 +103,7 @@ func (a *roomAgentClient) hears(t *testing.T, want string) {
 // and each step can be explained.
 func TestRoomFromTheCommandLineToAnAgentAndBack(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	runJSON(t, r, ExitOK, &struct{}{}, "people", "create", "ben@example.com", "--name", "Ben")
 	runJSON(t, r, ExitOK, &struct{}{}, "rooms", "create", "plaza", "--person", "ben@example.com")

@@ -13,19 +13,14 @@ import (
 	"testing/iotest"
 	"time"
 
+	"signalbox/appliance/appliancetest"
+
 	"github.com/google/uuid"
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		if dir := built.Load(); dir != nil {
-			_ = os.RemoveAll(*dir)
-		}
-		os.Exit(code)
-	}))
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // TestScripts runs testdata/script, what holds against any server, against the fake. `signalbox ARG…` must exit with 0,
 // `exits CODE ARG…` with the code.
@@ -79,7 +74,7 @@ func runScripts(t *testing.T, dir string, start func(env *testscript.Env, data s
 		Dir: dir,
 		Setup: func(env *testscript.Env) error {
 			// Not below WORK: its path may be longer than a socket address.
-			data := shortDir(env.T().(testing.TB))
+			data := appliancetest.ShortDir(env.T().(testing.TB))
 			url, err := start(env, data)
 			if err != nil {
 				return err

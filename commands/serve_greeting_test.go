@@ -54,7 +54,7 @@ func TestFirstKeyIsToldAtTheFirstReadyStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	data := shortDir(t)
+	data := appliancetest.ShortDir(t)
 	for range 2 {
 		code, out, talk := serveOnce(t, data, "--listen", taken.Addr().String())
 		if code != ExitConflict || !strings.Contains(talk, "hint: choose another address with --listen") || out != "" {
@@ -82,7 +82,7 @@ func TestFirstKeyIsToldAtTheFirstReadyStart(t *testing.T) {
 
 func TestSecondServerOnADataDirectoryIsRefused(t *testing.T) {
 	t.Parallel()
-	data := shortDir(t)
+	data := appliancetest.ShortDir(t)
 	serveForTest(t, data)
 	code, _, talk := serveOnce(t, data, "--listen", "127.0.0.1:0")
 	if code != ExitConflict || !strings.Contains(talk, "in use by process ") || !strings.Contains(talk, "--data-dir") {

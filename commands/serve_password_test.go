@@ -1,19 +1,26 @@
 package commands
 
 import (
+	"database/sql"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest"
 )
 
 // The servers of most tests hash cheaply, so none of them would notice if serve did.
 func TestServeHashesPasswordsAtTheirFullCost(t *testing.T) {
 	t.Parallel()
-	data := shortDir(t)
+	data := appliancetest.ShortDir(t)
 	serveForTest(t, data)
 	typist{t, data, []string{"SIGNALBOX_DATA_DIR=" + data}}.run("people create a@example.com --password", "long enough word\n", ExitOK)
 	var stored string
-	db := openLedgerDB(t, filepath.Join(data, "signalbox.db"))
+	db, err := sql.Open("sqlite", "file:"+filepath.Join(data, "signalbox.db")+"?mode=ro&_pragma=busy_timeout(5000)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
 	if err := db.QueryRow(`SELECT password_hash FROM people WHERE email = 'a@example.com'`).Scan(&stored); err != nil {
 		t.Fatal(err)
 	}

@@ -14,21 +14,11 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
 )
-
-// shortDir is a temporary directory whose path leaves room for a socket address.
-func shortDir(t testing.TB) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "sb")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
-}
 
 // serveForTest runs `serve` in this process until the test ends. It returns the base URL once serve says it is ready.
 func serveForTest(t testing.TB, data string) (url string) {
@@ -80,7 +70,7 @@ func runJSON(t testing.TB, r *run, code int, doc any, args ...string) {
 // The way of a command from the command line to an agent and of its result and its events back.
 func TestCommandReachesAConnectedAgentAndItsResultIsShown(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	agent := connectAgent(t, r, "web-1")
 
@@ -146,7 +136,7 @@ func TestCommandReachesAConnectedAgentAndItsResultIsShown(t *testing.T) {
 
 func TestAgentSecretIsThatOfTheMint(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	var minted, shown struct {
 		HMACSecret string `json:"hmac_secret"`

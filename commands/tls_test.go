@@ -41,7 +41,7 @@ func withOwnAuthority(c *config.Config) { c.Server.TLSMode = config.TLSInternal 
 
 func TestTLSInitPreparesAServer(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(shortDir(t), "data")
+	dir := filepath.Join(appliancetest.ShortDir(t), "data")
 	tlsSays(t, dir, ExitNotFound, "tls ca", "signalbox tls init")
 	tlsSays(t, dir, ExitUsage, "tls init --name https://nas", "--name: ")
 	tlsSays(t, dir, ExitUsage, "tls init --server https://127.0.0.1:1", "run it on the server")
@@ -100,7 +100,7 @@ func TestCommandsFitTheOwnAuthority(t *testing.T) {
 
 func TestAnOverdueCertificateNeedsAPerson(t *testing.T) {
 	t.Parallel()
-	made := shortDir(t)
+	made := appliancetest.ShortDir(t)
 	tlsSays(t, made, ExitOK, "tls init --name nas.lan")
 	pair := filepath.Join(made, "tls", "server.key")
 	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now().Add((75*24-1)*time.Hour)),

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
@@ -147,7 +148,7 @@ type run struct {
 
 func newRun(t *testing.T) *run {
 	t.Helper()
-	dir := shortDir(t)
+	dir := appliancetest.ShortDir(t)
 	f := newFakeServer()
 	return &run{fake: f, dir: dir, url: f.listen(t, dir)}
 }

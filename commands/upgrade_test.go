@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"signalbox/appliance/appliancetest"
 )
 
 // releasedDataDir makes a data directory as 544f8da left it.
@@ -32,7 +34,7 @@ func releasedDataDir(t *testing.T, dir string) {
 
 func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 	t.Parallel()
-	r := &run{dir: shortDir(t)}
+	r := &run{dir: appliancetest.ShortDir(t)}
 	releasedDataDir(t, r.dir)
 	schema, err := os.ReadFile("../schema.sql")
 	if err != nil {

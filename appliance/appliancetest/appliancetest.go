@@ -250,3 +250,14 @@ func (s *Server) DatabasePath() string {
 
 // Appliance is the running appliance.
 func (s *Server) Appliance() *appliance.Appliance { return s.app }
+
+// ShortDir is a temporary directory whose path leaves room for a socket address.
+func ShortDir(t testing.TB) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "sb")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}

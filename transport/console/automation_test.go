@@ -31,7 +31,7 @@ func TestAutomationRuleFromCreationToDeletion(t *testing.T) {
 		t.Errorf("the manual has other lines than\n%s\n%v", lines, err)
 	}
 	// The interop tests try these lines on Celery. Their application makes the last depend on a variable.
-	app, err := os.ReadFile("../../commands/testdata/interop/app.py")
+	app, err := os.ReadFile("../../commands/e2e/testdata/interop/app.py")
 	for part := range strings.SplitSeq(lines, "\n\n") {
 		if err != nil || !strings.Contains(string(app), strings.TrimSpace(part)+"\n") {
 			t.Errorf("the application of the interop tests lacks\n%s\n%v", part, err)
