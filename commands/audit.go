@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -53,7 +54,7 @@ with the rows that belong to no project.`,
 			header: []string{"OCCURRED", "ACTION", "OUTCOME", "BY", "FROM", "TARGET", "METADATA"},
 			row: func(a shape.AuditEntry) []string {
 				return []string{opts.out.when(&a.OccurredAt), a.Action, dash(a.Outcome), dash(principalText(text(a.UserID), a.UserName)),
-					dash(text(a.SourceIP)), dash(a.TargetType) + "/" + dash(text(a.TargetID)), cut(jsonText(a.Metadata), 80)}
+					dash(text(a.SourceIP)), dash(a.TargetType) + "/" + dash(text(a.TargetID)), truncate.FitRunes(jsonText(a.Metadata), 80)}
 			},
 		}),
 	}

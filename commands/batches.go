@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -101,7 +102,7 @@ func newBatchesListCommand(opts *options) *cobra.Command {
 			},
 			header: []string{"ID", "TITLE", "STATE", "ITEMS", "CREATED"},
 			row: func(b shape.Batch) []string {
-				return []string{b.ID, cut(b.Title, 60), batchState(&b), batchCounts(&b), opts.out.when(&b.CreatedAt)}
+				return []string{b.ID, truncate.FitRunes(b.Title, 60), batchState(&b), batchCounts(&b), opts.out.when(&b.CreatedAt)}
 			},
 		}),
 	}
@@ -132,7 +133,7 @@ func newBatchesItemsCommand(opts *options) *cobra.Command {
 				},
 				header: []string{"ITEM", "NAME", "OPERATION", "SIZE", "STATE", "JOB", "WHY"},
 				row: func(it shape.BatchItem) []string {
-					return []string{itoa(it.Number), cut(it.Name, 60), it.Operation, sizeText(it.Bytes), it.State, dash(text(it.JobID)), dash(text(it.Why))}
+					return []string{itoa(it.Number), truncate.FitRunes(it.Name, 60), it.Operation, sizeText(it.Bytes), it.State, dash(text(it.JobID)), dash(text(it.Why))}
 				},
 			})(nil, nil)
 		})

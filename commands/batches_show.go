@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -161,7 +162,7 @@ func (o *options) showQueue(q record[shape.ArchiveQueue]) error {
 		machines = append(machines, []string{m.Name, onlineText(m.Online), itoa(m.Working), itoa(m.Limit)})
 	}
 	for i, b := range q.V.Batches {
-		batches = append(batches, []string{itoa(i + 1), shortID(b.ID), cut(b.Title, 60), batchCounts(&b), dash(text(b.Waits))})
+		batches = append(batches, []string{itoa(i + 1), shortID(b.ID), truncate.FitRunes(b.Title, 60), batchCounts(&b), dash(text(b.Waits))})
 	}
 	if err := o.out.table([]string{"DAEMON", "IS", "AT WORK", "LIMIT"}, machines); err != nil || len(batches) == 0 {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -72,7 +73,7 @@ func newBulkRetriesListCommand(opts *options) *cobra.Command {
 			},
 			header: []string{"ID", "ENGINE", "STATE", "STARTED", "PROGRESS"},
 			row: func(r shape.BulkRetry) []string {
-				return []string{r.ID, r.Engine, r.Status, opts.out.when(&r.CreatedAt), cut(bulkProgress(&r), 100)}
+				return []string{r.ID, r.Engine, r.Status, opts.out.when(&r.CreatedAt), truncate.FitRunes(bulkProgress(&r), 100)}
 			},
 		}),
 	}
@@ -140,7 +141,7 @@ to an agent and can be retried again; one that timed out was, and may have been 
 			table := make([][]string, 0, len(p.Items))
 			for _, r := range p.Items {
 				table = append(table, []string{itoa(r.V.Position), r.V.TaskID, r.V.TaskName, r.V.Status, dash(text(r.V.CommandID)),
-					cut(text(r.V.Error), 80)})
+					truncate.FitRunes(text(r.V.Error), 80)})
 			}
 			return opts.out.table([]string{"NO", "TASK", "NAME", "STATE", "COMMAND", "ERROR"}, table)
 		},

@@ -150,15 +150,6 @@ func printable(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// cut shortens a cell to n characters.
-func cut(s string, n int) string {
-	runes := []rune(s)
-	if len(runes) <= n {
-		return s
-	}
-	return string(runes[:n-1]) + "…"
-}
-
 // wireTime is RFC 3339 in UTC with the server's precision, always of one width.
 const wireTime = "2006-01-02T15:04:05.000000Z"
 

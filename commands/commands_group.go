@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -52,7 +53,7 @@ func newCommandsListCommand(opts *options) *cobra.Command {
 			header: []string{"ID", "ACTION", "TARGET", "STATE", "AGENT", "ISSUED", "ERROR"},
 			row: func(r shape.Command) []string {
 				return []string{r.ID, r.Action, targetText(r), r.Status, dash(names.of(text(r.AgentID))),
-					opts.out.when(&r.IssuedAt), cut(text(r.Error), 60)}
+					opts.out.when(&r.IssuedAt), truncate.FitRunes(text(r.Error), 60)}
 			},
 		}),
 	}

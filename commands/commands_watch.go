@@ -3,6 +3,7 @@ package commands
 import (
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -103,10 +104,10 @@ func (o *options) showTransition(rec *streamRecord) error {
 		oneLine(c.Action+" "+targetText(c))
 	switch msg := text(c.Error); {
 	case text(rec.Detail) != "":
-		line += ": " + cut(oneLine(text(rec.Detail)), 80)
+		line += ": " + truncate.FitRunes(oneLine(text(rec.Detail)), 80)
 	case msg != "" && rec.Status == c.Status && c.Terminal():
 		// The row is as it stands now: its error belongs to the last transition only.
-		line += ": " + cut(oneLine(msg), 80)
+		line += ": " + truncate.FitRunes(oneLine(msg), 80)
 	}
 	o.out.text("%s", line)
 	return nil

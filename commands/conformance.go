@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/sim/roomclient"
 	"signalbox/transport/sim/roomclient/conformance"
 )
@@ -134,7 +135,7 @@ func readAgentKey(pair string) (conformance.Agent, error) {
 	}
 	parsed, err := uuid.Parse(id)
 	if err != nil {
-		return conformance.Agent{}, usagef("--agent-key: %q is not the id of an agent", cut(oneLine(id), 40))
+		return conformance.Agent{}, usagef("--agent-key: %q is not the id of an agent", truncate.FitRunes(oneLine(id), 40))
 	}
 	key, err = cleanAPIKey("--agent-key", key)
 	return conformance.Agent{ID: parsed, Key: secret.NewText(key)}, err
@@ -221,7 +222,7 @@ func conformanceTrouble(server string, err error) error {
 // vector writes the line of one result, and under it what there is to say.
 func (p *printer) vector(r *conformance.Result) {
 	p.text("%2d  %-7s  %s", r.Number, r.Outcome, r.Name)
-	detail := cut(oneLine(r.Detail), 600)
+	detail := truncate.FitRunes(oneLine(r.Detail), 600)
 	switch {
 	case r.Rule != "":
 		p.text("             %s: %s", r.Rule, detail)

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -55,7 +56,7 @@ each; 7 when none answered within 15 seconds; 1 when the agent failed.`,
 			rows := make([][]string, 0, len(p.V.Entries))
 			for _, e := range p.V.Entries {
 				rows = append(rows, []string{e.TaskID, dash(text(e.TaskName)), dash(text(e.Queue)), number(e.Attempts),
-					dash(text(e.FailedAt)), cut(text(e.ErrorExcerpt), 80)})
+					dash(text(e.FailedAt)), truncate.FitRunes(text(e.ErrorExcerpt), 80)})
 			}
 			if err := opts.out.table([]string{"TASK", "NAME", "QUEUE", "ATTEMPTS", "FAILED", "ERROR"}, rows); err != nil {
 				return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -85,7 +86,7 @@ func newEventsListCommand(opts *options) *cobra.Command {
 func (o *options) eventTable(rows []shape.Event) error {
 	table := make([][]string, 0, len(rows))
 	for _, r := range rows {
-		table = append(table, []string{o.out.when(&r.OccurredAt), r.Kind, r.Engine, dash(r.TaskID), cut(string(r.Payload), 100)})
+		table = append(table, []string{o.out.when(&r.OccurredAt), r.Kind, r.Engine, dash(r.TaskID), truncate.FitRunes(string(r.Payload), 100)})
 	}
 	return o.out.table([]string{"OCCURRED", "KIND", "ENGINE", "TASK", "DATA"}, table)
 }
@@ -145,6 +146,6 @@ func (o *options) showEvent(rec *streamRecord) error {
 		return err
 	}
 	o.out.text("%s  %s  %s  %s  %s", o.out.stamp(&e.OccurredAt), pad(oneLine(e.Kind), 15), oneLine(e.Engine),
-		dash(oneLine(e.TaskID)), cut(oneLine(string(e.Payload)), 120))
+		dash(oneLine(e.TaskID)), truncate.FitRunes(oneLine(string(e.Payload)), 120))
 	return nil
 }

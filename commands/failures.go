@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -73,7 +74,7 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 					task = otherFailures
 				}
 				return []string{shortID(g.ID), g.State, itoa(g.Failures), opts.out.when(&g.LastSeenAt), task,
-					dash(g.ExceptionClass), cut(where, 60)}
+					dash(g.ExceptionClass), truncate.FitRunes(where, 60)}
 			},
 		}),
 	}
@@ -133,7 +134,7 @@ func sharesText(shares []shape.TaskShare) string {
 	for _, s := range shares {
 		parts = append(parts, fmt.Sprintf("%s (%d)", s.Name, s.Tasks))
 	}
-	return cut(strings.Join(parts, ", "), 120)
+	return truncate.FitRunes(strings.Join(parts, ", "), 120)
 }
 
 func (o *options) showFailure(g *shape.FailureDetail) error {

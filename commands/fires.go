@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -65,7 +66,7 @@ func newFiresListCommand(opts *options) *cobra.Command {
 			header: []string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR"},
 			row: func(r shape.Fire) []string {
 				return []string{shortID(r.FireID), r.ScheduleName, r.StatusText(), r.Origin, opts.out.when(&r.ScheduledFor),
-					dash(latencyText(r.LatencyMS)), dash(cut(text(r.ErrorMessage), 64))}
+					dash(latencyText(r.LatencyMS)), dash(truncate.FitRunes(text(r.ErrorMessage), 64))}
 			},
 		}),
 	}

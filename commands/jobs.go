@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -74,7 +75,7 @@ func newJobsListCommand(opts *options) *cobra.Command {
 			},
 			header: []string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"},
 			row: func(r shape.Job) []string {
-				return []string{r.ID, jobOperation(&r), cut(r.Title, 40), jobWay(&r), jobState(&r), dash(text(r.Step)),
+				return []string{r.ID, jobOperation(&r), truncate.FitRunes(r.Title, 40), jobWay(&r), jobState(&r), dash(text(r.Step)),
 					percent(r.Progress.OverallFraction), opts.out.when(&r.CreatedAt)}
 			},
 		}),

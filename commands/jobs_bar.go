@@ -5,8 +5,8 @@ import (
 	"math"
 	"strings"
 	"time"
-	"unicode/utf8"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -164,10 +164,10 @@ func (p *panel) counters(j *shape.Job, now time.Time) string {
 
 // fit cuts a line to a width.
 func fit(s string, width int) string {
-	if width < 1 || utf8.RuneCountInString(s) <= width {
+	if width < 1 {
 		return s
 	}
-	return cut(s, width)
+	return truncate.FitRunes(s, width)
 }
 
 // progressLine is a job's state on one line, for logs.

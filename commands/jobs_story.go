@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -73,7 +74,7 @@ func entryText(e *shape.JobEntry) string {
 			s += ", committed"
 		}
 	case "evidence":
-		s = "evidence of " + strings.ToUpper(d.Step) + " from" + at + ", sha256 " + cut(d.SHA256, 17)
+		s = "evidence of " + strings.ToUpper(d.Step) + " from" + at + ", sha256 " + truncate.FitRunes(d.SHA256, 17)
 	case "refused", "dropped":
 		s = fmt.Sprintf("%s event %d of%s (%s)", e.Event, d.Sequence, at, words(d.Event))
 		if d.Code != "" {

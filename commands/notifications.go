@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -61,8 +62,8 @@ func newNotificationsListCommand(opts *options) *cobra.Command {
 			},
 			header: []string{"ID", "STATE", "CHANNEL", "TRIGGER", "SUBJECT", "ATTEMPTS", "CREATED", "LAST ERROR"},
 			row: func(n shape.Notification) []string {
-				return []string{shortID(n.ID), n.State, n.ChannelName, n.Trigger, cut(n.Subject, 70), itoa(n.Attempts),
-					opts.out.when(&n.CreatedAt), dash(cut(text(n.LastError), 60))}
+				return []string{shortID(n.ID), n.State, n.ChannelName, n.Trigger, truncate.FitRunes(n.Subject, 70), itoa(n.Attempts),
+					opts.out.when(&n.CreatedAt), dash(truncate.FitRunes(text(n.LastError), 60))}
 			},
 		}),
 	}

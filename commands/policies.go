@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -252,7 +253,7 @@ func (o *options) showPolicyPlan(v *shape.PolicyPlan) error {
 		if d.RetryAt != nil && d.Verdict == "unmet" {
 			why += "; next try " + o.out.when(d.RetryAt)
 		}
-		rows = append(rows, []string{cut(d.Name, 50), sizeText(d.Bytes), dash(strings.Join(d.At, ", ")), d.Verdict, step, why})
+		rows = append(rows, []string{truncate.FitRunes(d.Name, 50), sizeText(d.Bytes), dash(strings.Join(d.At, ", ")), d.Verdict, step, why})
 	}
 	if len(rows) > 0 {
 		o.out.text("")

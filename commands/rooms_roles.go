@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -50,7 +51,7 @@ func (o *options) showRoles(roles []shape.Role) error {
 		for _, h := range r.HeldBy {
 			holders = append(holders, h.Name)
 		}
-		rows = append(rows, []string{r.Name, yesNo(r.Exclusive), dash(strings.Join(holders, ", ")), dash(cut(r.Instructions, 80))})
+		rows = append(rows, []string{r.Name, yesNo(r.Exclusive), dash(strings.Join(holders, ", ")), dash(truncate.FitRunes(r.Instructions, 80))})
 	}
 	return o.out.table([]string{"ROLE", "EXCLUSIVE", "HELD BY", "INSTRUCTIONS"}, rows)
 }

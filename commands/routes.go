@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -177,7 +178,7 @@ func newRoutesListCommand(opts *options) *cobra.Command {
 				if len(r.NotReadyBecause) > 0 {
 					why = r.NotReadyBecause[0]
 				}
-				return []string{r.Name, r.State, r.Source.Daemon + " → " + r.Target.Daemon, routeKindText(r), r.ID, cut(why, 80)}
+				return []string{r.Name, r.State, r.Source.Daemon + " → " + r.Target.Daemon, routeKindText(r), r.ID, truncate.FitRunes(why, 80)}
 			},
 		}),
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/agent/rule"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -133,8 +134,8 @@ func newAutomationRunsCommand(opts *options) *cobra.Command {
 			},
 			header: []string{"FIRED", "RULE", "STATE", "COMMAND", "BECAUSE", "OUTCOME"},
 			row: func(u shape.RuleRun) []string {
-				return []string{opts.out.when(&u.CreatedAt), u.RuleName, u.State, dash(shortID(text(u.CommandID))), cut(u.Reason, 120),
-					dash(cut(u.Outcome, 160))}
+				return []string{opts.out.when(&u.CreatedAt), u.RuleName, u.State, dash(shortID(text(u.CommandID))), truncate.FitRunes(u.Reason, 120),
+					dash(truncate.FitRunes(u.Outcome, 160))}
 			},
 		}),
 	}

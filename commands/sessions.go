@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -58,7 +59,7 @@ func newSessionsListCommand(opts *options) *cobra.Command {
 			},
 			header: []string{"WHO", "KIND", "ADDRESS", "CLIENT", "STARTED", "LAST SEEN", "ID"},
 			row: func(n shape.SignIn) []string {
-				return []string{cmp.Or(optional.Value(n.Email), n.Name), n.Kind, dash(n.SourceIP), dash(cut(n.UserAgent, 40)),
+				return []string{cmp.Or(optional.Value(n.Email), n.Name), n.Kind, dash(n.SourceIP), dash(truncate.FitRunes(n.UserAgent, 40)),
 					opts.out.when(&n.CreatedAt), opts.out.when(&n.LastSeenAt), n.ID}
 			},
 		}),

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/certs"
 )
@@ -69,7 +70,7 @@ func (o *options) showStatus(s shape.Status) error {
 	}
 	var table [][]string
 	for _, c := range s.Attention {
-		table = append(table, []string{c.Title, dash(cut(text(c.Name), 40)), dash(o.out.when(c.Since)), c.Next})
+		table = append(table, []string{c.Title, dash(truncate.FitRunes(text(c.Name), 40)), dash(o.out.when(c.Since)), c.Next})
 	}
 	if s.MoreAttention {
 		table = append(table, []string{"and more", "-", "-", "signalbox failures list; signalbox jobs list"})

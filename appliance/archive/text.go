@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"signalbox/appliance/kit/truncate"
 )
 
 // Word is a value of the schema as people and programs outside of the protocol read it: in lower case, without the prefix of
@@ -24,16 +25,7 @@ func EnumWord(d protoreflect.EnumDescriptor, n protoreflect.EnumNumber) string {
 }
 
 // Clip returns the longest prefix of s of at most n bytes that ends at a character, with bytes that are no UTF-8 replaced.
-func Clip(s string, n int) string {
-	s = strings.ToValidUTF8(s, "\uFFFD")
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
-}
+func Clip(s string, n int) string { return truncate.Bytes(strings.ToValidUTF8(s, "\uFFFD"), n) }
 
 // SizeText is a size in bytes for people: "44 B", "1.5 GiB".
 func SizeText(n uint64) string {

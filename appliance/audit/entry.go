@@ -10,6 +10,7 @@ package audit
 
 import (
 	"encoding/binary"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -17,6 +18,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/truncate"
 )
 
 // The outcomes of a row (agents H.7).
@@ -142,16 +144,5 @@ func cut(s *string, n int) *string {
 	if s == nil {
 		return nil
 	}
-	out := make([]rune, 0, min(len(*s), n))
-	for _, r := range input.Escape(*s) {
-		if len(out) == n {
-			break
-		}
-		if r == 0 {
-			r = utf8.RuneError
-		}
-		out = append(out, r)
-	}
-	t := string(out)
-	return &t
+	return new(strings.ReplaceAll(truncate.Runes(input.Escape(*s), n), "\x00", "\uFFFD"))
 }

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-	"unicode/utf8"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/pattern"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -211,29 +211,10 @@ func (o *Occurrence) sample() ([]byte, error) {
 }
 
 // cut keeps at most n characters, and makes the text valid UTF-8 without NUL.
-func cut(s string, n int) string {
-	s = strings.ReplaceAll(strings.ToValidUTF8(s, "\uFFFD"), "\x00", "\uFFFD")
-	count := 0
-	for i := range s {
-		if count == n-1 && utf8.RuneCountInString(s[i:]) > 1 {
-			return s[:i] + "…"
-		}
-		count++
-	}
-	return s
-}
+func cut(s string, n int) string { return truncate.FitRunes(storable(s), n) }
 
 // cutBytes keeps at most n bytes of whole characters.
-func cutBytes(s string, n int) string {
-	s = strings.ReplaceAll(strings.ToValidUTF8(s, "\uFFFD"), "\x00", "\uFFFD")
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
-}
+func cutBytes(s string, n int) string { return truncate.Bytes(storable(s), n) }
 
 // oneLine turns control characters into spaces, so that a text can stand in a header.
 func oneLine(s string) string {
@@ -243,4 +224,9 @@ func oneLine(s string) string {
 		}
 		return r
 	}, s))
+}
+
+// storable replaces what SQLite text cannot hold: invalid UTF-8 and NUL.
+func storable(s string) string {
+	return strings.ReplaceAll(strings.ToValidUTF8(s, "\uFFFD"), "\x00", "\uFFFD")
 }

@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"strconv"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 )
 
 // Limits of a policy. The protocol states none.
@@ -127,21 +127,13 @@ func checkMembers(path string, v rawjson.Value, names ...string) error {
 		given, known := seen[string(key)]
 		switch {
 		case !known:
-			return fault.Field(path, "has the unknown field %q", shorten(string(key), 64))
+			return fault.Field(path, "has the unknown field %q", truncate.Excerpt(string(key), 64))
 		case given:
 			return fault.Field(path+"."+string(key), "is given twice")
 		}
 		seen[string(key)] = true
 	}
 	return nil
-}
-
-// shorten cuts a text to so many runes.
-func shorten(s string, n int) string {
-	if utf8.RuneCountInString(s) <= n {
-		return s
-	}
-	return string([]rune(s)[:n]) + "…"
 }
 
 // MarshalJSON writes the policy with every field, as ParsePolicy reads it.

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/refusal"
 	"signalbox/transport"
 )
@@ -87,8 +88,8 @@ func (g *Gate) admitAddress(ctx context.Context, c caller) error {
 	surface := g.Allow.Surface()
 	g.record(ctx, ip, audit.Entry{Action: actionIPDenied, TargetType: "auth_surface", TargetID: &surface,
 		Result: "failed", Outcome: "deny", SourceIP: &ip, UserAgent: clip(c.userAgent, 256),
-		Metadata: metadata(map[string]string{"surface": surface, "reason": "global_allowlist", "ip": cutText(ip, 64),
-			"path": cutText(c.path, 200)})})
+		Metadata: metadata(map[string]string{"surface": surface, "reason": "global_allowlist", "ip": truncate.Runes(ip, 64),
+			"path": truncate.Runes(c.path, 200)})})
 	g.refused(c, agent.Identity{}, deniedAddress)
 	return refused
 }
@@ -117,7 +118,7 @@ func (g *Gate) authenticate(ctx context.Context, c caller, bearerRow bool) (agen
 		agentID := id.Agent.ID.String()
 		g.record(ctx, agentID, audit.Entry{Action: actionInactive, ProjectNo: id.Project.No, TargetType: "agent",
 			TargetID: &agentID, Result: "failed", Outcome: "deny", SourceIP: &ip, UserAgent: clip(c.userAgent, 256),
-			Metadata: metadata(map[string]string{"agent_id": agentID, "path": cutText(c.path, 200)})})
+			Metadata: metadata(map[string]string{"agent_id": agentID, "path": truncate.Runes(c.path, 200)})})
 		return id, projectInactive(id)
 	default:
 		return agent.Identity{}, err
@@ -147,21 +148,11 @@ func metadata(m map[string]string) []byte {
 	return b
 }
 
-// cutText cuts to n characters; clip does so and turns nothing into nil.
-func cutText(s string, n int) string {
-	for i := range s {
-		if n == 0 {
-			return s[:i]
-		}
-		n--
-	}
-	return s
-}
-
+// clip keeps the first n characters, and is nil for an empty text.
 func clip(s string, n int) *string {
 	if s == "" {
 		return nil
 	}
-	s = cutText(s, n)
+	s = truncate.Runes(s, n)
 	return &s
 }

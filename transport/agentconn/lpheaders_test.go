@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/kit/truncate"
 )
 
 func numbered(n int) []string {
@@ -136,7 +138,7 @@ func TestCutText(t *testing.T) {
 		n    int
 		want string
 	}{{"", 3, ""}, {"abc", 3, "abc"}, {"abcd", 3, "abc"}, {"äöüß", 3, "äöü"}, {"abc", 0, ""}} {
-		if got := cutText(c.text, c.n); got != c.want {
+		if got := truncate.Runes(c.text, c.n); got != c.want {
 			t.Errorf("%q cut to %d: %q", c.text, c.n, got)
 		}
 	}

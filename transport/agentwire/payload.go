@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 )
 
 // HelloAck is the answer to a hello (agents B.3).
@@ -27,7 +28,7 @@ func AppendHelloAck(dst []byte, now time.Time, a HelloAck) []byte {
 	dst = append(dst, `","ts":"`...)
 	dst = AppendTime(dst, now)
 	dst = append(dst, `","type":"hello_ack","payload":{"protocol_version":"`+ProtocolVersion+`","brain_version":`...)
-	dst = rawjson.AppendString(dst, cut(a.BrainVersion, 40))
+	dst = rawjson.AppendString(dst, truncate.Runes(a.BrainVersion, 40))
 	dst = append(dst, `,"agent_id":"`...)
 	dst = append(dst, a.AgentID.String()...)
 	dst = append(dst, `","project_id":"`...)
@@ -59,8 +60,8 @@ func AppendEventBatchAck(dst []byte, batchID string, received, accepted int) []b
 
 // AppendError appends the payload of an error frame in canonical form. A fatal error makes the agent end the session.
 func AppendError(dst []byte, code, message string, fatal bool) []byte {
-	dst = rawjson.AppendString(append(dst, `{"code":`...), cut(code, 80))
+	dst = rawjson.AppendString(append(dst, `{"code":`...), truncate.Runes(code, 80))
 	dst = strconv.AppendBool(append(dst, `,"fatal":`...), fatal)
-	dst = rawjson.AppendString(append(dst, `,"message":`...), cut(message, 8192))
+	dst = rawjson.AppendString(append(dst, `,"message":`...), truncate.Runes(message, 8192))
 	return append(dst, '}')
 }

@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 )
 
 // Signer makes the signed frames of one session in one direction, with sequence numbers from 1. It is safe for
@@ -104,18 +104,4 @@ var (
 )
 
 // CutID cuts a frame id to MaxIDLen characters.
-func CutID(id string) string { return cut(id, MaxIDLen) }
-
-// cut returns the first n characters of s.
-func cut(s string, n int) string {
-	if len(s) <= n || utf8.RuneCountInString(s) <= n {
-		return s
-	}
-	for i := range s {
-		if n == 0 {
-			return s[:i]
-		}
-		n--
-	}
-	return s
-}
+func CutID(id string) string { return truncate.Runes(id, MaxIDLen) }

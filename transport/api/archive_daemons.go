@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -104,7 +105,7 @@ func (a *API) dismissAlert(w http.ResponseWriter, c *call) error {
 	}
 	no, err := strconv.ParseInt(c.PathValue("id"), 10, 64)
 	if err != nil || no < 1 {
-		return fault.New(fault.NotFound, "no alert %s", cut(c.PathValue("id"), 40))
+		return fault.New(fault.NotFound, "no alert %s", truncate.Runes(c.PathValue("id"), 40))
 	}
 	if err := s.Daemons.Dismiss(a.audited(c, "alert.dismiss", "alert", nil), no); err != nil {
 		return err

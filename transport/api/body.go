@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport"
 )
 
@@ -87,7 +88,7 @@ func (b *body) only(names ...string) {
 	}
 	for key := range b.root.EachMember() {
 		if name := string(key); !allowed[name] && len(b.items) < 20 {
-			b.bad(cut(name, 64), "is not a field of this request")
+			b.bad(truncate.Runes(name, 64), "is not a field of this request")
 		}
 	}
 }

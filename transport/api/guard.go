@@ -180,17 +180,6 @@ func validation(items []transport.ValidationItem) *fault.Error {
 	return err.With("field", loc[len(loc)-1])
 }
 
-// cut keeps at most n characters.
-func cut(s string, n int) string {
-	for i := range s {
-		if n == 0 {
-			return s[:i]
-		}
-		n--
-	}
-	return s
-}
-
 // between reports whether the text has from low to high characters.
 func between(s string, low, high int) bool {
 	n := utf8.RuneCountInString(s)

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/kit/truncate"
 )
 
 // TestRefusals sends one bad input each and checks status, the field that the detail array names, and that the database
@@ -118,7 +119,7 @@ func TestRefusals(t *testing.T) {
 		{"GET", "/projects/one/audit?action_prefix=" + long(81), ``, 422, "query action_prefix"},
 		{"GET", "/audit?outcome=" + long(21), ``, 422, "query outcome"},
 	} {
-		name := c.method + " " + c.path + " " + cut(c.body, 80)
+		name := c.method + " " + c.path + " " + truncate.Runes(c.body, 80)
 		before := g.state()
 		a := g.do(g.admin, c.method, c.path, c.body)
 		if a.status != c.status {

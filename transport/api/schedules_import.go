@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -60,7 +61,7 @@ func (a *API) showImport(c *call, changes []schedule.ImportChange) shape.Importe
 			out.Notes = append(out.Notes, ch.Name+": "+note)
 		}
 		if ch.Err != nil {
-			out.Errors[i] = cut(ch.Name, 200) + ": " + fault.Message(ch.Err)
+			out.Errors[i] = truncate.Runes(ch.Name, 200) + ": " + fault.Message(ch.Err)
 		} else if ch.Action != schedule.ImportDelete {
 			kept = append(kept, ch.Schedule)
 		}

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
@@ -294,10 +295,10 @@ func (a *API) recordScheduleRefusal(r *http.Request, c *call, refused error) {
 		}
 		release = func() { a.opts.Refusals.Release(claim) }
 	}
-	meta := map[string]string{"method": r.Method, "path": cut(r.URL.Path, 200), "error": string(fault.CodeOf(refused)),
-		"message": cut(fault.Message(refused), 300)}
+	meta := map[string]string{"method": r.Method, "path": truncate.Runes(r.URL.Path, 200), "error": string(fault.CodeOf(refused)),
+		"message": truncate.Runes(fault.Message(refused), 300)}
 	if field, ok := fault.Details(refused)["field"].(string); ok {
-		meta["field"] = cut(field, 100)
+		meta["field"] = truncate.Runes(field, 100)
 	}
 	metadata, err := json.Marshal(meta)
 	if err == nil {

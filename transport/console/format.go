@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/archive"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
@@ -102,15 +103,7 @@ func instant(x any) *moment {
 }
 
 // clip keeps at most n characters, and marks the cut.
-func clip(n int, x any) string {
-	s := plain(x)
-	for i := range s {
-		if n--; n < 0 {
-			return s[:i] + "…"
-		}
-	}
-	return s
-}
+func clip(n int, x any) string { return truncate.Excerpt(plain(x), n) }
 
 // firstLine is as much of a text as a row can show.
 func firstLine(x any) string {

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
@@ -226,7 +226,7 @@ func (s *Server) createChat(w http.ResponseWriter, r *http.Request, p room.Perso
 		n.Agents, names = append(n.Agents, directory.Invitation{AgentID: id}), append(names, a.Name)
 	}
 	if n.Name == "" {
-		n.Name = shorten(strings.Join(names, ", "), maxRoomName)
+		n.Name = truncate.FitRunes(strings.Join(names, ", "), maxRoomName)
 	}
 	made, err := s.svc.Directory.Create(r.Context(), p.Actor(), n)
 	if err != nil {
@@ -250,14 +250,6 @@ func requestID(given *string) (string, error) {
 		err = fault.Field("requestId", "must not be empty")
 	}
 	return id, err
-}
-
-// shorten cuts a text to so many characters.
-func shorten(s string, most int) string {
-	if utf8.RuneCountInString(s) <= most {
-		return s
-	}
-	return string([]rune(s)[:most-1]) + "…"
 }
 
 // findChat finds the room of the path for somebody who is in it (rooms I).

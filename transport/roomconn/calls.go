@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/transport"
@@ -224,7 +225,7 @@ func (v *Server) closeConnection(c *call) (any, error) {
 	}
 	reason := "closed by the client"
 	if b.Reason != "" {
-		reason += ": " + clipBytes(b.Reason, maxDeclared)
+		reason += ": " + truncate.Bytes(b.Reason, maxDeclared)
 	}
 	return struct {
 		OK     bool `json:"ok"`

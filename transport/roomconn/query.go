@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room/connection"
 )
 
@@ -180,7 +181,7 @@ func parseDeclaration(q url.Values) (connection.Declaration, error) {
 		to   **string
 	}{{"client", &d.Artifact}, {"client_version", &d.Version}} {
 		if q.Has(p.name) {
-			v := clipBytes(input.Escape(q.Get(p.name)), maxDeclared)
+			v := truncate.Bytes(input.Escape(q.Get(p.name)), maxDeclared)
 			*p.to = &v
 		}
 	}
@@ -219,7 +220,7 @@ func (r *roomIDs) add(text string) uuid.UUID {
 		if r.spelt == nil {
 			r.spelt = map[uuid.UUID]string{}
 		}
-		r.spelt[id] = clipBytes(input.Escape(text), maxConnectionID)
+		r.spelt[id] = truncate.Bytes(input.Escape(text), maxConnectionID)
 	}
 	return id
 }
@@ -252,17 +253,7 @@ func parseRooms(list string) roomIDs {
 }
 
 // clipText bounds what a message repeats of a stranger's text.
-func clipText(s string) string { return clipBytes(s, 64) }
-
-func clipBytes(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
-}
+func clipText(s string) string { return truncate.Bytes(s, 64) }
 
 // wantsStream reports whether the request asks for Server-Sent Events (rooms G.1).
 func wantsStream(h http.Header) bool {

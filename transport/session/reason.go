@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-	"unicode/utf8"
 )
 
 // Reason says why a session ended. The first one wins and is recorded once. Values are metric labels by their String:
@@ -189,14 +188,3 @@ func closeReasonOf(err error) CloseError {
 
 // maxCloseText is what a control frame of 125 bytes leaves beside the two bytes of the code.
 const maxCloseText = 123
-
-func clipCloseText(text string) string {
-	if len(text) <= maxCloseText {
-		return text
-	}
-	cut := maxCloseText
-	for cut > 0 && !utf8.RuneStart(text[cut]) {
-		cut--
-	}
-	return text[:cut]
-}

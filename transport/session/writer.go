@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"signalbox/appliance/kit/truncate"
 )
 
 // writeChunk is the most that small frames are packed into before one Write. Larger frames go out by one vectored write
@@ -140,7 +142,7 @@ func (s *Session) writeEnd(w *packer, err error) {
 			number = code.Code
 		}
 		body := binary.BigEndian.AppendUint16(make([]byte, 0, 2+maxCloseText), uint16(number))
-		err = w.add(opClose, append(body, clipCloseText(text)...))
+		err = w.add(opClose, append(body, truncate.Bytes(text, maxCloseText)...))
 		if err == nil {
 			err = w.flush()
 		}

@@ -4,6 +4,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -37,7 +38,7 @@ func (s *Service) CommandAnswered(tx *store.Tx, cmd command.Command, success boo
 			text += ": " + *errText
 		}
 	}
-	text = cut(text, maxError)
+	text = truncate.Runes(text, maxError)
 	row.Error, row.Late = &text, row.Late || success
 	return updateBulkRetryTask(tx, row)
 }

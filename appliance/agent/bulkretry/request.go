@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 )
 
 // MaxTasks is the most tasks one bulk retry takes (agents E.9), DefaultMax what it takes when nothing is said.
@@ -122,7 +123,7 @@ func (r *Request) member(name string, v rawjson.Value) error {
 	case "recorded_arguments":
 		return boolMember(name, v, &r.RecordedArguments)
 	default:
-		return fault.Field(cut(name, 64), "is not a field of this request")
+		return fault.Field(truncate.Runes(name, 64), "is not a field of this request")
 	}
 	return nil
 }
@@ -162,7 +163,7 @@ func (r *Request) filter(v rawjson.Value) error {
 		switch {
 		case name != "task_ids" && !known && !isTime:
 			if len(r.RejectedKeys) < 50 {
-				r.RejectedKeys = append(r.RejectedKeys, cut(name, 64))
+				r.RejectedKeys = append(r.RejectedKeys, truncate.Runes(name, 64))
 			}
 			continue
 		case m.IsNull():
@@ -303,14 +304,6 @@ func (r *Request) digest() []byte {
 
 // plain reports whether a text can be stored and compared.
 func plain(s string) bool { return utf8.ValidString(s) && !slices.Contains([]byte(s), 0) }
-
-// cut shortens a text to n characters.
-func cut(s string, n int) string {
-	if utf8.RuneCountInString(s) <= n {
-		return s
-	}
-	return string([]rune(s)[:n])
-}
 
 // retryPayload is the payload of a child; the rest is known of the stored task.
 func retryPayload(engine, taskID string) []byte {

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
@@ -273,14 +274,14 @@ func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []command.
 		if len(list) > 0 {
 			reason = "no agent can retry tasks of " + b.Engine + " now: " + list[0].Reason
 		}
-		return nil, cut(reason, 500), nil
+		return nil, truncate.Runes(reason, 500), nil
 	}
 	for _, a := range list {
 		if a.No == b.AgentNo {
 			if a.Able {
 				return []command.Standing{a}, "", nil
 			}
-			return nil, cut("the agent that was named cannot take it now: "+a.Reason, 500), nil
+			return nil, truncate.Runes("the agent that was named cannot take it now: "+a.Reason, 500), nil
 		}
 	}
 	return nil, "the agent that was named is revoked", nil
@@ -322,7 +323,7 @@ func (s *Service) issue(tx *store.Tx, b BulkRetry, targets []command.Standing) e
 		case fault.Is(err, fault.NotFound): // the agent was revoked since, or the project archived: the next look tells
 			return nil
 		case fault.Is(err, fault.Invalid) || fault.Is(err, fault.Conflict):
-			text := cut(fault.Message(err), maxError)
+			text := truncate.Runes(fault.Message(err), maxError)
 			row.Status, row.Error = Refused, &text
 			if err := countBulkRetryTask(tx, b.No, Refused); err != nil {
 				return err
@@ -418,7 +419,7 @@ func (s *Service) expire(tx *store.Tx, b BulkRetry) error {
 	if b.WaitReason != "" {
 		text += ": " + b.WaitReason
 	}
-	text = cut(text, maxError)
+	text = truncate.Runes(text, maxError)
 	next.Error = &text
 	return s.commands.PutParent(tx, b.Parent, next, command.EventTimedOut, &text)
 }

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 )
 
 // Limits of a payload.
@@ -50,7 +50,7 @@ func (a *ActionSpec) Check(payload rawjson.Value) error {
 	if !a.Open {
 		for key := range payload.EachRawMember() {
 			if a.field(string(key)) == nil {
-				return fault.Field(agent.CutRunes(string(key), 64), "is not a field of %s", a.Name)
+				return fault.Field(truncate.Runes(string(key), 64), "is not a field of %s", a.Name)
 			}
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 )
 
 // enginePattern is what an engine name must match (agents E.5).
@@ -118,7 +118,7 @@ func (a *Agent) notOffered(spec *ActionSpec, adapter, reason, missing string, of
 	offered = append([]string{}, offered...)
 	slices.Sort(offered)
 	offered = slices.Compact(offered)
-	text := "agent " + a.Name + " does not report " + missing + "; it offers " + cmp.Or(agent.CutRunes(strings.Join(offered, ", "), 400), "none")
+	text := "agent " + a.Name + " does not report " + missing + "; it offers " + cmp.Or(truncate.Runes(strings.Join(offered, ", "), 400), "none")
 	if hint := capabilityHints[adapter+" "+spec.Capability]; hint != "" && reason == "capability_not_reported" {
 		text += "; " + hint
 	}

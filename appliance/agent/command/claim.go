@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -243,10 +244,7 @@ func shorten(s string) string {
 	if s == "" {
 		return "without a name"
 	}
-	if cut := agent.CutRunes(s, 60); cut != s {
-		return cut + "…"
-	}
-	return s
+	return truncate.Excerpt(s, 60)
 }
 
 // MarkSent records that the frames of these deliveries were given to the socket or the response.
@@ -268,7 +266,7 @@ func (c *Commands) MarkSent(ctx context.Context, deliveries ...int64) error {
 // not moved on meanwhile goes back to pending and wakes the agent's sessions; any other stays dispatched until its
 // result or its deadline. reason is for people.
 func (c *Commands) SendFailed(ctx context.Context, cl Claimed, reason string) error {
-	reason = agent.CutRunes(reason, maxErrorRunes)
+	reason = truncate.Runes(reason, maxErrorRunes)
 	c.flight.remove(cl.Command.AgentNo, cl.Command.No) // nobody can answer it
 	err := c.st.Update(ctx, "record a failed send", func(tx *store.Tx) error {
 		open, err := finishDelivery(tx, cl.DeliveryNo, tx.Now(), DeliverySendFailed, &reason)

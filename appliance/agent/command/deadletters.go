@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -219,7 +220,7 @@ func reported(v rawjson.Value, limit int) *string {
 	if !ok {
 		return nil
 	}
-	s = agent.CutRunes(s, limit)
+	s = truncate.Runes(s, limit)
 	return &s
 }
 

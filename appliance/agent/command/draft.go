@@ -8,11 +8,11 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -113,7 +113,7 @@ func (d *draft) naturalTarget() *string {
 		}
 		id = s
 	}
-	id = agent.CutRunes(id, maxTargetID)
+	id = truncate.Runes(id, maxTargetID)
 	return &id
 }
 
@@ -194,7 +194,7 @@ func (d *draft) describeTask(tx store.Reader, projectNo int64, set map[string][]
 	for _, name := range d.derived {
 		switch name {
 		case "task_name":
-			set[name] = rawjson.AppendString(nil, agent.CutRunes(task.Name, 500))
+			set[name] = rawjson.AppendString(nil, truncate.Runes(task.Name, 500))
 		case "original_had_args":
 			set[name] = strconv.AppendBool(nil, task.HadArgs)
 		case "priority":
@@ -226,7 +226,7 @@ func (d *draft) keepFilter(priorities []byte) []byte {
 		if name := string(key); bulkFilterKeys[name] {
 			keep[name] = filterValue(name, v)
 		} else if len(d.rejectedKeys) < 50 {
-			d.rejectedKeys = append(d.rejectedKeys, agent.CutRunes(name, 64))
+			d.rejectedKeys = append(d.rejectedKeys, truncate.Runes(name, 64))
 		}
 	}
 	slices.Sort(d.rejectedKeys)

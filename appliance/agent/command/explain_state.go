@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 )
 
 // pending explains a command that nobody has taken.
@@ -278,7 +279,7 @@ func because(reason *string) string {
 	if reason == nil || *reason == "" {
 		return ""
 	}
-	return ": " + agent.CutRunes(*reason, 200)
+	return ": " + truncate.Runes(*reason, 200)
 }
 
 func countOf(n int, noun string) string {

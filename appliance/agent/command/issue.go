@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -186,7 +187,7 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	}
 	now := tx.Now()
 	cmd := Command{ID: uuid.New(), ProjectNo: target.ProjectNo, ProjectID: target.ProjectID, AgentNo: target.No,
-		AgentID: target.ID, IssuedBy: optional.Of(agent.CutRunes(p.ID, 64)), IssuedByName: issuerName(p),
+		AgentID: target.ID, IssuedBy: optional.Of(truncate.Runes(p.ID, 64)), IssuedByName: issuerName(p),
 		Action: d.spec.Name, TargetType: d.targetType,
 		TargetID: d.targetID, Payload: payload, RetryEngine: d.retryEngine(), IdempotencyKey: d.req.IdempotencyKey,
 		ParentNo: d.req.ParentNo, Status: Pending, IssuedAt: now, Timeout: d.req.Timeout,

@@ -4,10 +4,10 @@ import (
 	"bytes"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -16,7 +16,7 @@ import (
 func (c *Commands) InsertParent(tx *store.Tx, p access.Principal, cmd Command, rejectedKeys []string) (Command, error) {
 	spec, _ := LookupAction("bulk_retry")
 	cmd.Action, cmd.TargetType, cmd.Status, cmd.AgentNo = spec.Name, spec.TargetType, Pending, 0
-	cmd.IssuedBy, cmd.SourceIP, cmd.IssuedAt = optional.Of(agent.CutRunes(p.ID, 64)), optional.Of(p.SourceIP), tx.Now()
+	cmd.IssuedBy, cmd.SourceIP, cmd.IssuedAt = optional.Of(truncate.Runes(p.ID, 64)), optional.Of(p.SourceIP), tx.Now()
 	cmd.IssuedByName = issuerName(p)
 	var err error
 	if cmd.No, err = insertCommand(tx, cmd); err != nil {

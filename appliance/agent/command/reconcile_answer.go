@@ -3,11 +3,11 @@ package command
 import (
 	"time"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -115,7 +115,7 @@ func (t *AskedTask) correction(state string, result rawjson.Value, asked time.Ti
 		c.FinishedAt = &at
 	}
 	if text, ok := result.Get("exception").Str(); ok && state == task.Failure {
-		text = agent.CutRunes(text, maxResultError)
+		text = truncate.Runes(text, maxResultError)
 		c.Exception = &text
 	}
 	return c

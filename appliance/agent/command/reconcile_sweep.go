@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -155,5 +155,5 @@ func whoAnswers(list []Standing, t *StartedTask) (Standing, bool) {
 
 // OpenTarget is the key of a target within its project.
 func OpenTarget(projectNo int64, targetID string) string {
-	return strconv.FormatInt(projectNo, 10) + " " + agent.CutRunes(targetID, maxTargetID)
+	return strconv.FormatInt(projectNo, 10) + " " + truncate.Runes(targetID, maxTargetID)
 }

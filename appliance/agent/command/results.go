@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -76,7 +77,7 @@ func parseResult(payload rawjson.Value) (r resultFrame, err error) {
 		r.result = v
 	}
 	if text, ok := payload.Get("error").Str(); ok {
-		text = agent.CutRunes(text, maxResultError)
+		text = truncate.Runes(text, maxResultError)
 		r.err = &text
 	}
 	return r, nil

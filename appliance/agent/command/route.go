@@ -5,9 +5,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 )
 
 // ParseRoute reads the body of one of the routes of agents E.9, such as "retry-task": the common fields
@@ -75,7 +75,7 @@ func ParseGeneric(body []byte) (IssueRequest, error) {
 				r.Payload, ok = append([]byte(nil), v.Raw()...), v.Kind() == rawjson.Object
 			}
 		default:
-			return IssueRequest{}, fault.Field(agent.CutRunes(string(key), 64), "is not a field of this request")
+			return IssueRequest{}, fault.Field(truncate.Runes(string(key), 64), "is not a field of this request")
 		}
 		if !ok {
 			return IssueRequest{}, fault.Field(string(key), "has the wrong type")

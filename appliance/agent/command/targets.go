@@ -6,11 +6,11 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -64,7 +64,7 @@ func resolveOneTask(tx store.Reader, projectNo int64, payload rawjson.Value, set
 	case err != nil:
 		return err
 	case ref.Engine == "":
-		return fault.Field("engine", "is required, because no task %s is known here", agent.CutRunes(text, maxTargetID))
+		return fault.Field("engine", "is required, because no task %s is known here", truncate.Runes(text, maxTargetID))
 	case ref.Engine != engine || ref.TaskID != text:
 		set["engine"], set["task_id"] = rawjson.AppendString(nil, ref.Engine), rawjson.AppendString(nil, ref.TaskID)
 	}

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/truncate"
 )
 
 // Events of a command's timeline.
@@ -119,7 +119,7 @@ func (c Command) Fail(text *string, result []byte, now time.Time) (Command, erro
 	c.Status = Failed
 	c.Result = result
 	if text != nil {
-		cut := agent.CutRunes(*text, maxErrorRunes)
+		cut := truncate.Runes(*text, maxErrorRunes)
 		c.Error = &cut
 	}
 	c.CompletedAt = &now

@@ -2,7 +2,6 @@ package failure
 
 import (
 	"strings"
-	"unicode/utf8"
 )
 
 // libraryDirs hold what an environment installs; what stands before them is where the environment happens to be.
@@ -195,15 +194,4 @@ func span(s string, in func(byte) bool) (n int) {
 		n++
 	}
 	return n
-}
-
-// clip cuts a text to at most n bytes, at the boundary of a character.
-func clip(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -207,8 +208,8 @@ func (c *counted) begin(tx *store.Tx) (err error) {
 }
 
 func sampleOf(f *task.FailedTask) Sample {
-	return Sample{TaskID: f.TaskID, Exception: clip(f.Exception, maxSampleException),
-		Traceback: clip(f.Traceback, maxSampleTraceback)}
+	return Sample{TaskID: f.TaskID, Exception: truncate.Bytes(f.Exception, maxSampleException),
+		Traceback: truncate.Bytes(f.Traceback, maxSampleTraceback)}
 }
 
 // room is how many more groups the project may have. That there is none is remembered for a while: only retention makes room,

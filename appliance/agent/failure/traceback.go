@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"signalbox/appliance/kit/truncate"
 )
 
 const (
@@ -177,7 +179,7 @@ func (t *trace) top() []string {
 
 // text is a frame as groups show it.
 func (f frame) text(place string) string {
-	return clip(place, maxNameBytes) + " in " + clip(f.function, maxNameBytes)
+	return truncate.Bytes(place, maxNameBytes) + " in " + truncate.Bytes(f.function, maxNameBytes)
 }
 
 // locals stands in the name of a class that a function made.

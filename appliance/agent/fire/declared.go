@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -96,7 +97,7 @@ func (f *Fires) Declare(ctx context.Context, who access.Principal, projectNo int
 
 func by(who access.Principal) string {
 	if who.Name != "" {
-		return cut(who.Name, 200)
+		return truncate.Runes(who.Name, 200)
 	}
 	return who.ID
 }

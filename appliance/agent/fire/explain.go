@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -282,7 +283,7 @@ func because(reason *string) string {
 	if reason == nil || *reason == "" {
 		return ""
 	}
-	return ": " + cut(*reason, 200)
+	return ": " + truncate.Runes(*reason, 200)
 }
 
 // wait is why fires of an engine wait.

@@ -2,9 +2,9 @@ package fire
 
 import (
 	"time"
-	"unicode/utf8"
 
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
 )
 
 // Status is where a fire stands (agents G.5).
@@ -84,7 +84,7 @@ func (f Fire) To(to Status, now time.Time, why *Trouble) (next Fire, ok bool) {
 	f.Status = to
 	f.ErrorCode, f.ErrorMessage, f.FinishedAt = nil, nil, nil
 	if why != nil {
-		f.ErrorCode, f.ErrorMessage = optional.Of(cut(why.Code, maxErrorCode)), optional.Of(cut(why.Message, maxErrorMessage))
+		f.ErrorCode, f.ErrorMessage = optional.Of(truncate.Runes(why.Code, maxErrorCode)), optional.Of(truncate.Runes(why.Message, maxErrorMessage))
 	}
 	if to.Finished() {
 		f.FinishedAt = &now
@@ -95,17 +95,4 @@ func (f Fire) To(to Status, now time.Time, why *Trouble) (next Fire, ok bool) {
 		f.AckedAt, f.LatencyMS = &now, &ms
 	}
 	return f, true
-}
-
-// cut returns the first n characters of s.
-func cut(s string, n int) string {
-	if len(s) <= n || utf8.RuneCountInString(s) <= n {
-		return s
-	}
-	i := 0
-	for range n {
-		_, size := utf8.DecodeRuneInString(s[i:])
-		i += size
-	}
-	return s[:i]
 }

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -100,7 +101,7 @@ func warnings(tx store.Reader, r *Rule) ([]string, error) {
 	case !slices.ContainsFunc(queues, func(q queue) bool { return q.measured }):
 		text = "No agent has reported the depth of such a queue, and the rule cannot fire until one does."
 	case len(blind) > 0:
-		text = "No agent has reported the depth of " + agent.CutRunes(strings.Join(blind, ", "), maxText) + ", and the rule cannot fire there until one does."
+		text = "No agent has reported the depth of " + truncate.Runes(strings.Join(blind, ", "), maxText) + ", and the rule cannot fire there until one does."
 	default:
 		return nil, nil
 	}
@@ -144,7 +145,7 @@ func (s *Service) change(tx store.Reader, r *Rule, c Change) (err error) {
 			}
 		}
 		if _, ok := names[id]; !ok {
-			return fault.Field("channels", "%q is no notification channel of this project", agent.CutRunes(given, 100))
+			return fault.Field("channels", "%q is no notification channel of this project", truncate.Runes(given, 100))
 		}
 		ids = append(ids, id)
 	}

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/pattern"
+	"signalbox/appliance/kit/truncate"
 )
 
 // What makes a rule fire. Nothing here reads the database or the clock, so a dry run decides as the rule would.
@@ -63,11 +63,11 @@ func (d *Definition) whyFailed(f *failed) string {
 	with := clause(" with ", f.class)
 	switch {
 	case d.Failures <= 1:
-		return fmt.Sprintf("task %s (%s) failed%s", agent.CutRunes(f.name, maxText), f.taskID, with)
+		return fmt.Sprintf("task %s (%s) failed%s", truncate.Runes(f.name, maxText), f.taskID, with)
 	case d.Action == RestartWorker:
 		return fmt.Sprintf("%d tasks failed on worker %s within %s, the last%s", d.Failures, f.worker, d.Within, cmp.Or(with, " now"))
 	}
-	return fmt.Sprintf("task %s failed %d times within %s, the last%s", agent.CutRunes(f.name, maxText), d.Failures, d.Within, cmp.Or(with, " now"))
+	return fmt.Sprintf("task %s failed %d times within %s, the last%s", truncate.Runes(f.name, maxText), d.Failures, d.Within, cmp.Or(with, " now"))
 }
 
 func (d *Definition) fitsQueue(engine, queue string) bool {

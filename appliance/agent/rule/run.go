@@ -10,12 +10,12 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -209,7 +209,7 @@ func (t turn) acted(what string) error {
 
 func (t turn) end(state, outcome string) error {
 	told := t.run.Action == Tell && state == Done // its audit row has just been written
-	t.run.State, t.run.Outcome, t.run.DueAt, t.run.EndedAt = state, agent.CutRunes(outcome, 1000), time.Time{}, t.tx.Now()
+	t.run.State, t.run.Outcome, t.run.DueAt, t.run.EndedAt = state, truncate.Runes(outcome, 1000), time.Time{}, t.tx.Now()
 	project, action := t.rule.project.ID, t.run.Action
 	t.tx.AfterCommit(func() { t.o.Ended(project, action, state) })
 	if err := updateRun(t.tx, t.run); err != nil || told {

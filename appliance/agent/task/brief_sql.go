@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -28,7 +29,7 @@ func scanBrief(row *store.Row) (b Brief, err error) {
 	var class, message string
 	var received sql.NullInt64
 	err = row.Scan(&b.ID, &b.Engine, &b.TaskID, &b.Name, &b.Queue, &b.State, &b.Worker, &class, &message, &b.RuntimeMS, &received, &b.CreatedAt)
-	b.Exception, b.ReceivedAt = cutChars(Headline(WithMessage(class, message)), briefChars), optionalTime(received)
+	b.Exception, b.ReceivedAt = truncate.Runes(Headline(WithMessage(class, message)), briefChars), optionalTime(received)
 	return b, err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -204,7 +205,7 @@ func (e *explanation) candidates(c consumers) {
 		add(w, true, "it is online; whether it takes from the queue is not reported")
 	}
 	for _, w := range c.others {
-		add(w, false, "it takes only from "+cutChars(strings.Join(w.Queues, ", "), 200))
+		add(w, false, "it takes only from "+truncate.Runes(strings.Join(w.Queues, ", "), 200))
 	}
 	for _, w := range c.gone {
 		add(w, false, "it was last heard"+atTime(w.LastHeartbeat))

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -96,7 +97,7 @@ func readHeartbeat(p rawjson.Value) Heartbeat {
 			continue
 		}
 		engine, what := string(key[:dot]), string(key[dot+1:])
-		if cutChars(engine, maxEngineChars) != engine {
+		if truncate.Runes(engine, maxEngineChars) != engine {
 			continue
 		}
 		switch what {
@@ -133,7 +134,7 @@ func readQueueDepths(out []QueueDepth, engine string, doc rawjson.Value) []Queue
 		}
 		name := string(key)
 		depth, ok := v.Int64()
-		if !ok || depth < 0 || depth > maxExactInt || name == "" || cutChars(name, maxRowNameChars) != name {
+		if !ok || depth < 0 || depth > maxExactInt || name == "" || truncate.Runes(name, maxRowNameChars) != name {
 			continue
 		}
 		out = append(out, QueueDepth{Engine: engine, Queue: name, Depth: depth})
@@ -147,7 +148,7 @@ func readWorkerDetails(out []WorkerDetails, engine string, doc rawjson.Value) []
 			break
 		}
 		name := string(key)
-		if v.Kind() != rawjson.Object || name == "" || cutChars(name, maxRowNameChars) != name {
+		if v.Kind() != rawjson.Object || name == "" || truncate.Runes(name, maxRowNameChars) != name {
 			continue
 		}
 		w := WorkerDetails{Engine: engine, Name: name, Queues: readQueueNames(v.Get("active_queues"))}

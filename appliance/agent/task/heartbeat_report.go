@@ -3,8 +3,8 @@ package task
 import (
 	"strings"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 )
 
 // MaxName is the most characters of the name of a task that a command may submit.
@@ -56,7 +56,7 @@ func readWorkerReport(details rawjson.Value) *WorkerReport {
 		for _, v := range registered.Each() {
 			entry, _ := v.Str()
 			name, _, _ := strings.Cut(entry, " [") // as in "mail.send [rate_limit=1/m]"
-			r.Tasks = append(r.Tasks, agent.CutRunes(name, MaxName))
+			r.Tasks = append(r.Tasks, truncate.Runes(name, MaxName))
 		}
 	}
 	return r

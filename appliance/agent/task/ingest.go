@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -210,7 +211,7 @@ func WithMessage(exception, message string) string {
 	case strings.HasPrefix(message, exception): // the message is what repr gives
 		return message
 	}
-	return cutChars(exception+": "+message, maxFailureChars)
+	return truncate.Runes(exception+": "+message, maxFailureChars)
 }
 
 func (w *ingest) noteEnd(row *taskRow, ev *ingestEvent) {

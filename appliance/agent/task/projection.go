@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"math"
 	"time"
-	"unicode/utf8"
 
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 )
 
 // The states of a task (agents D.6). Success, failure and revoked are the terminal tier. No event sets rejected
@@ -215,7 +215,7 @@ func readTaskEvent(kind, taskID string, at time.Time, data rawjson.Value) TaskEv
 		switch string(key) {
 		case "task_name":
 			e.Name, _ = v.Str()
-			e.Name = cutChars(e.Name, maxTaskNameChars)
+			e.Name = truncate.Runes(e.Name, maxTaskNameChars)
 		case "queue":
 			e.Queue = rowName(v)
 		case "worker":
@@ -283,7 +283,7 @@ func failureText(want bool, v rawjson.Value) *string {
 	if !ok {
 		s = string(v.Raw())
 	}
-	s = cutChars(s, maxFailureChars)
+	s = truncate.Runes(s, maxFailureChars)
 	return &s
 }
 
@@ -295,18 +295,4 @@ func readMillis(v rawjson.Value) *int64 {
 	}
 	n := int64(math.Round(f))
 	return &n
-}
-
-// cutChars cuts s to at most n characters.
-func cutChars(s string, n int) string {
-	if len(s) <= n || utf8.RuneCountInString(s) <= n {
-		return s
-	}
-	for i := range s {
-		if n == 0 {
-			return s[:i]
-		}
-		n--
-	}
-	return s
 }

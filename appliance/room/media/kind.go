@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"signalbox/appliance/kit/truncate"
 )
 
 const (
@@ -139,18 +141,10 @@ func CleanFilename(name string) string {
 		if len(ext) > 20 {
 			ext = ""
 		}
-		name = strings.TrimRight(cutRunes(name, maxFilename-len(ext)), ". ") + ext
+		name = strings.TrimRight(truncate.Bytes(name, maxFilename-len(ext)), ". ") + ext
 	}
 	if name == "" {
 		return "file"
 	}
 	return name
-}
-
-// cutRunes cuts s to at most n bytes without splitting a character.
-func cutRunes(s string, n int) string {
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
 }

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
@@ -100,7 +100,7 @@ func (r *request) shownRoles(id uuid.UUID, roomNo int64, defs []room.RoleDef) []
 	own, holds := r.svc.Connections.HeldRole(r.Agent.No)
 	list := make([]listedRole, len(defs))
 	for i, d := range defs {
-		role := listedRole{Name: d.Name, Exclusive: d.Exclusive, Preview: preview(d.Instructions), HeldBy: []holder{}}
+		role := listedRole{Name: d.Name, Exclusive: d.Exclusive, Preview: truncate.Runes(d.Instructions, previewLength), HeldBy: []holder{}}
 		isMine := holds && own.Room.No == roomNo && own.Role == d.Name
 		taken := false
 		for _, l := range leases {
@@ -128,13 +128,6 @@ func (r *request) where(l connection.Lease, id uuid.UUID) holder {
 		}
 	}
 	return h
-}
-
-func preview(s string) string {
-	if utf8.RuneCountInString(s) <= previewLength {
-		return s
-	}
-	return string([]rune(s)[:previewLength])
 }
 
 type shownRole struct {

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
 	"signalbox/store"
@@ -273,10 +274,4 @@ func said(err error) (string, error) {
 }
 
 // shorten keeps an echo of what was typed short.
-func shorten(s string) string {
-	const most = 80
-	if r := []rune(s); len(r) > most {
-		return string(r[:most]) + "…"
-	}
-	return s
-}
+func shorten(s string) string { return truncate.Excerpt(s, 80) }

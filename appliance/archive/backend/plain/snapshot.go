@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/kit/truncate"
 )
 
 // diskFile is one entry of a content tree with what the file system says about it.
@@ -119,13 +120,7 @@ func (s *snapshot) look(f *diskFile) error {
 	return nil
 }
 
-func shown(p string) string {
-	p = strings.ToValidUTF8(p, "\uFFFD")
-	if len(p) > 1000 {
-		p = strings.ToValidUTF8(p[:1000], "")
-	}
-	return p
-}
+func shown(p string) string { return truncate.Bytes(strings.ToValidUTF8(p, "\uFFFD"), 1000) }
 
 // stamp is a digest over everything about the files that the hash cache's keys hold: equal stamps mean that what is
 // known about the resource still holds.

@@ -4,12 +4,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/truncate"
 )
 
 const (
@@ -231,17 +231,7 @@ func failure(code pb.ErrorCode, next, message string, details ...string) *pb.Err
 }
 
 // clip makes a text fit a message or a detail: valid UTF-8 of at most 1024 bytes.
-func clip(s string) string {
-	s = strings.ToValidUTF8(s, "\uFFFD")
-	if len(s) <= 1024 {
-		return s
-	}
-	cut := 1021
-	for !utf8.RuneStart(s[cut]) {
-		cut--
-	}
-	return s[:cut] + "..."
-}
+func clip(s string) string { return truncate.FitBytes(strings.ToValidUTF8(s, "\uFFFD"), 1024) }
 
 // quote shows a path in a message, spelled as everywhere else.
 func quote(path string) string {

@@ -13,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	pb "signalbox/appliance/archive/archivepb"
+
+	"signalbox/appliance/kit/truncate"
 )
 
 // Limits of the syntax, in bytes.
@@ -50,17 +52,7 @@ func (e *Error) Details() map[string]string {
 }
 
 // text makes any bytes fit for a detail: valid UTF-8 of at most 1024 bytes.
-func text(s string) string {
-	s = strings.ToValidUTF8(s, "\uFFFD")
-	if len(s) <= 1024 {
-		return s
-	}
-	cut := 1021
-	for !utf8.RuneStart(s[cut]) {
-		cut--
-	}
-	return s[:cut] + "..."
-}
+func text(s string) string { return truncate.FitBytes(strings.ToValidUTF8(s, "\uFFFD"), 1024) }
 
 func quote(s string) string {
 	s = Raw(s) // or its escapes would be escaped again
