@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
@@ -286,7 +287,7 @@ func newBatchesCancelCommand(opts *options) *cobra.Command {
 					evicts = " Running items keep their sources; what is in the trash already is purged unless you restore it."
 				}
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Cancel %s of %s?%s", countOf(uint64(n), "item"), b.V.Title, evicts)); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Cancel %s of %s?%s", human.Count(uint64(n), "item"), b.V.Title, evicts)); err != nil {
 				return err
 			}
 			return opts.changeBatch(ctx, c, b, "cancel", body)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -222,7 +223,7 @@ func (o *options) runBatch(ctx context.Context, c *client, run *batchRun, p *job
 
 func (o *options) startBatch(ctx context.Context, c *client, run *batchRun, p *jobPlan, b record[shape.Batch]) error {
 	queued := b.V.Counts["queued"]
-	question := fmt.Sprintf("Queue %s, %s: %s?", countOf(uint64(queued.Items), "resource"), sizeText(queued.Bytes), b.V.Title)
+	question := fmt.Sprintf("Queue %s, %s: %s?", human.Count(uint64(queued.Items), "resource"), sizeText(queued.Bytes), b.V.Title)
 	if b.V.Operation == "move" || b.V.Operation == "evict" {
 		when := "when the retention is over"
 		if p != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
@@ -33,7 +34,7 @@ func batchState(b *shape.Batch) string {
 func (o *options) showBatch(b *shape.Batch) error {
 	v, toDo, carry, trash := &b.Preview, "", "", ""
 	if q := b.Counts["queued"]; q.Items > 0 {
-		toDo = countOf(uint64(q.Items), "resource") + ", " + sizeText(q.Bytes)
+		toDo = human.Count(uint64(q.Items), "resource") + ", " + sizeText(q.Bytes)
 	}
 	if b.State == "previewed" && v.Carried > 0 {
 		carry = sizeText(v.Carried)
@@ -63,7 +64,7 @@ func (o *options) showBatch(b *shape.Batch) error {
 	}
 	for _, s := range v.Space {
 		if s.Short > 0 {
-			o.out.text("warning: root %s of %s is %s short; %s will wait for room", oneLine(s.Root), oneLine(s.Daemon), sizeText(s.Short), countOf(uint64(s.Unfit), "item"))
+			o.out.text("warning: root %s of %s is %s short; %s will wait for room", oneLine(s.Root), oneLine(s.Daemon), sizeText(s.Short), human.Count(uint64(s.Unfit), "item"))
 		}
 	}
 	o.remarks("warning", v.Warnings)
@@ -135,7 +136,7 @@ func (o *options) watchBatch(ctx context.Context, c *client, b record[shape.Batc
 		if b.V.Counts["failed"].Items > 0 {
 			o.sayFailures(ctx, c, b.V.ID)
 		}
-		exit := exitf(ExitFailed, "%d of %s were not done", left, countOf(uint64(b.V.Items), "item"))
+		exit := exitf(ExitFailed, "%d of %s were not done", left, human.Count(uint64(b.V.Items), "item"))
 		exit.hint = fmt.Sprintf("`signalbox batches items %[1]s` says why, and `signalbox batches retry %[1]s` previews them again", shortID(b.V.ID))
 		return exit
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -154,7 +155,7 @@ when some were not, 7 when it timed out.`,
 			}
 			if n := plan.V.Unconfirmed; n > 0 {
 				opts.out.say("warning: an earlier retry of %s was never confirmed and may have run; --skip-unconfirmed leaves such tasks out",
-					count(n, "task", "tasks"))
+					human.Plural(n, "task", "tasks"))
 			}
 			if dryRun {
 				if opts.json {
@@ -174,7 +175,7 @@ when some were not, 7 when it timed out.`,
 			if !confirm.yes {
 				opts.out.say("%s", opts.planText(plan.V))
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Retry %s?", count(plan.V.Count, "task", "tasks"))); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Retry %s?", human.Plural(plan.V.Count, "task", "tasks"))); err != nil {
 				return err
 			}
 			delete(body, "dry_run")
@@ -213,7 +214,7 @@ when some were not, 7 when it timed out.`,
 	return cmd
 }
 
-func matching(n int) string { return count(n, "task matches", "tasks match") }
+func matching(n int) string { return human.Plural(n, "task matches", "tasks match") }
 
 func (o *options) planText(p shape.BulkPlan) string {
 	s := matching(p.Count)
@@ -238,7 +239,7 @@ func (o *options) showPlan(p shape.BulkPlan) error {
 	if p.More {
 		more = " (and more: the oldest are taken, see --max)"
 	}
-	o.out.text("would retry %s%s", count(p.Count, "task", "tasks"), more)
+	o.out.text("would retry %s%s", human.Plural(p.Count, "task", "tasks"), more)
 	if p.LeftOut > 0 {
 		o.out.text("%s", leftOutText(&p))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -161,7 +162,7 @@ func checkCounts(t *shape.ContentTotals, verdicts []string, unsafe bool) error {
 	case bad > 0:
 		return exitf(ExitFailed, "%d of %d not safe", bad, all)
 	case t.Unhashed > 0:
-		return exitf(ExitFailed, "%s not hashed yet, and so not known to be safe", countOf(uint64(t.Unhashed), "resource"))
+		return exitf(ExitFailed, "%s not hashed yet, and so not known to be safe", human.Count(uint64(t.Unhashed), "resource"))
 	case all == 0:
 		return notFound("no such content is known")
 	}
@@ -282,7 +283,7 @@ func (o *options) holderText(d *shape.Holder) string {
 }
 
 func unhashedText(n int) string {
-	return "it has yet to hash " + countOf(uint64(n), "resource") + ", which no list has until then"
+	return "it has yet to hash " + human.Count(uint64(n), "resource") + ", which no list has until then"
 }
 
 func shortKey(key string) string { return (&copies.Content{Key: key}).ShortKey() }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -187,9 +188,9 @@ func scrubsOutcome(before, now []shape.Copy) (waits bool, verdict error) {
 		case endOf(x).Equal(endOf(&was)):
 			waits = true
 		case x.RottenFiles > 0:
-			verdict = exitf(ExitFailed, "%s rotten at %s", countOf(uint64(x.RottenFiles), "file"), x.Daemon)
+			verdict = exitf(ExitFailed, "%s rotten at %s", human.Count(uint64(x.RottenFiles), "file"), x.Daemon)
 		case x.Scrub.EditedFiles > 0 && verdict == nil:
-			verdict = exitf(ExitFailed, "%s edited or removed at %s", countOf(uint64(x.Scrub.EditedFiles), "file"), x.Daemon)
+			verdict = exitf(ExitFailed, "%s edited or removed at %s", human.Count(uint64(x.Scrub.EditedFiles), "file"), x.Daemon)
 		}
 	}
 	return waits, verdict
@@ -236,6 +237,6 @@ remove them. The whole copy is read back afterwards.` + confirmLong,
 }
 
 func mendQuestion(r *jobRequest, v *shape.Preview) string {
-	return fmt.Sprintf("Replace %s of %s at %s from the copy at %s? What is rotten stays in its trash.", countOf(v.Summary.Transfer, "file"),
+	return fmt.Sprintf("Replace %s of %s at %s from the copy at %s? What is rotten stays in its trash.", human.Count(v.Summary.Transfer, "file"),
 		r.resource.Name, r.target.Name, r.source.Name)
 }

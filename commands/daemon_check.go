@@ -2,7 +2,6 @@ package commands
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
+	"signalbox/appliance/kit/human"
 )
 
 func daemonSocket(c *daemonconfig.Config) string {
@@ -71,14 +71,7 @@ func (o *options) showDaemonCheck(list []daemonhost.Finding) error {
 		}
 	}
 	if bad > 0 {
-		return exitf(ExitFailed, "%s to put right", count(bad, "finding", "findings"))
+		return exitf(ExitFailed, "%s to put right", human.Plural(bad, "finding", "findings"))
 	}
 	return nil
-}
-
-func count(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }

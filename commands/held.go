@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
@@ -135,7 +136,7 @@ func heldSummary(items []shape.HeldItem) string {
 	}
 	var parts []string
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
-		parts = append(parts, count(counts[kind], kind, strings.Replace(kind+"s", "retrys", "retries", 1)))
+		parts = append(parts, human.Plural(counts[kind], kind, strings.Replace(kind+"s", "retrys", "retries", 1)))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -184,13 +185,13 @@ func (o *options) decideHeld(ctx context.Context, c *client, verb string, items 
 			return err
 		}
 	} else {
-		o.out.text("%s %s", count(total.Decided, "item", "items"), map[string]string{"run": "released to run", "skip": "skipped"}[verb])
+		o.out.text("%s %s", human.Plural(total.Decided, "item", "items"), map[string]string{"run": "released to run", "skip": "skipped"}[verb])
 	}
 	for _, r := range total.Refused {
 		o.out.say("%s %s: %s", r.ID, oneLine(r.Name), oneLine(r.Reason))
 	}
 	if n := len(total.Refused); n > 0 {
-		return exitf(ExitConflict, "%s refused", count(n, "item was", "items were"))
+		return exitf(ExitConflict, "%s refused", human.Plural(n, "item was", "items were"))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -148,7 +149,7 @@ func (o *options) preview(ctx context.Context, c *client, r *jobRequest, wait ti
 // question names what is about to be done.
 func question(r *jobRequest, p *jobPlan, v *shape.Preview) string {
 	s := &v.Summary
-	what := fmt.Sprintf("%s (%s, %s)", r.resource.Name, countOf(s.Requested, "file"), sizeText(s.RequestedBytes))
+	what := fmt.Sprintf("%s (%s, %s)", r.resource.Name, human.Count(s.Requested, "file"), sizeText(s.RequestedBytes))
 	switch v.Operation {
 	case "adopt":
 		return fmt.Sprintf("Verify and take over %s at %s?", what, r.target.Name)
@@ -182,13 +183,6 @@ func (p *jobPlan) deleted() string {
 		return "at once"
 	}
 	return "after " + roughly(p.retention)
-}
-
-func countOf(n uint64, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 func (o *options) plannedTable(files []record[shape.PlannedFile]) error {
@@ -229,20 +223,20 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 		if files == 0 {
 			return ""
 		}
-		return countOf(files, "file") + ", " + sizeText(bytes)
+		return human.Count(files, "file") + ", " + sizeText(bytes)
 	}
 	count := func(n uint64) string {
 		if n == 0 {
 			return ""
 		}
-		return countOf(n, "file")
+		return human.Count(n, "file")
 	}
 	if v.Planned() {
 		facts = append(facts, refreshFacts(s.Refresh, s.LeftOut)...)
 		facts = append(facts, [2]string{"requested", amount(s.Requested, s.RequestedBytes)}, [2]string{"to carry", amount(s.Transfer, s.TransferBytes)},
-			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{"made anew", count(s.Synthesized)},
-			[2]string{"symbolic links", count(s.Symlinks)}, [2]string{"as hard links", count(s.HardLinks)}, [2]string{"left out", count(s.LeftOut)},
-			[2]string{"not requested", count(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
+			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{"made anew", human.Plural(s.Synthesized)},
+			[2]string{"symbolic links", human.Plural(s.Symlinks)}, [2]string{"as hard links", human.Plural(s.HardLinks)}, [2]string{"left out", human.Plural(s.LeftOut)},
+			[2]string{"not requested", human.Plural(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
 		facts = append(facts, arrivalFacts(s.Arrival)...)
 		if s.DroppedPieces > 0 {
 			facts = append(facts, [2]string{"pieces dropped", itoa(s.DroppedPieces)})

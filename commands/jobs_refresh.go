@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -60,5 +61,5 @@ func oldVersionsText(v *shape.OldVersions) string {
 	if v == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s, %s, in %s of root %s at %s, until you remove them", countOf(uint64(v.Files), "file"), sizeText(v.Bytes), v.Dir, v.Root, v.Daemon)
+	return fmt.Sprintf("%s, %s, in %s of root %s at %s, until you remove them", human.Count(uint64(v.Files), "file"), sizeText(v.Bytes), v.Dir, v.Root, v.Daemon)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/kit/human"
 )
 
 func newManifestCommand(opts *options) *cobra.Command {
@@ -104,7 +105,7 @@ func (o *options) showVerdict(v *verdict) error {
 		}
 	} else {
 		err := o.out.facts([2]string{"job", v.JobID}, [2]string{"attempt", fmt.Sprint(v.Attempt)}, [2]string{"manifest sha256", v.ManifestSHA256},
-			[2]string{"read and right", fmt.Sprintf("%s, %s", countOf(uint64(v.Files), "file"), sizeText(v.Bytes))})
+			[2]string{"read and right", fmt.Sprintf("%s, %s", human.Count(uint64(v.Files), "file"), sizeText(v.Bytes))})
 		if err != nil {
 			return err
 		}
@@ -119,7 +120,7 @@ func (o *options) showVerdict(v *verdict) error {
 			}
 		}
 		if v.ExtraNames > 0 {
-			o.out.say("not in the manifest and ignored: %s, such as %s", countOf(uint64(v.ExtraNames), "name"), oneLine(v.Extras[0]))
+			o.out.say("not in the manifest and ignored: %s, such as %s", human.Count(uint64(v.ExtraNames), "name"), oneLine(v.Extras[0]))
 		}
 	}
 	if v.OK {
@@ -128,7 +129,7 @@ func (o *options) showVerdict(v *verdict) error {
 		}
 		return nil
 	}
-	return exitf(ExitFailed, "the directory is not what its manifest says: %s", countOf(uint64(len(v.Problems)+v.MoreProblems), "problem"))
+	return exitf(ExitFailed, "the directory is not what its manifest says: %s", human.Count(uint64(len(v.Problems)+v.MoreProblems), "problem"))
 }
 
 // readingLine shows on a terminal how far the reading is; nil elsewhere.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/api/userkeys"
 )
@@ -116,7 +117,7 @@ func (o *options) revokeKeys(ctx context.Context, c *client, keys []userkeys.Key
 		return err
 	})
 	if len(revoked) > 0 {
-		o.out.say("Revoked %s.", count(len(revoked), "key", "keys"))
+		o.out.say("Revoked %s.", human.Plural(len(revoked), "key", "keys"))
 	}
 	if !early {
 		left = offer.runEach(ctx, o, c, revoked)

@@ -10,6 +10,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -122,7 +123,7 @@ func confirmPruning(o *options, confirm *confirmation, changes []shape.RuleChang
 	if len(names) == 0 {
 		return nil
 	}
-	return confirm.ask(o, fmt.Sprintf("Delete %s: %s?", count(len(names), "automation rule", "automation rules"), strings.Join(names, ", ")))
+	return confirm.ask(o, fmt.Sprintf("Delete %s: %s?", human.Plural(len(names), "automation rule", "automation rules"), strings.Join(names, ", ")))
 }
 
 func (o *options) showRuleChanges(changes []shape.RuleChange, dry bool) error {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -223,7 +224,7 @@ func (o *options) importSchedules(cmd *cobra.Command, path, verb string, flags *
 	}
 	err = s.post(cmd.Context(), s.path("schedules")+verb, body, &done)
 	if n, asked := unconfirmed(err); asked {
-		question := fmt.Sprintf("Delete %s, more than half of the source %v?", count(n, "schedule", "schedules"), body["source"])
+		question := fmt.Sprintf("Delete %s, more than half of the source %v?", human.Plural(n, "schedule", "schedules"), body["source"])
 		if err := flags.confirm.ask(o, question); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/maker"
 	"signalbox/transport/api/shape"
@@ -108,7 +109,7 @@ func (d *disableOffer) run(ctx context.Context, o *options, c *client, path stri
 	switch {
 	case r.err != nil:
 	case failed > 0:
-		r.err = exitf(ExitFailed, "%s could not be disabled", countOf(uint64(failed), "item"))
+		r.err = exitf(ExitFailed, "%s could not be disabled", human.Count(uint64(failed), "item"))
 	case r.left.Hidden > 0 && d.flagged():
 		r.err = exitf(ExitFailed, "what you may not see was not disabled")
 	}
@@ -237,7 +238,7 @@ func (o *options) sayStillActive(left *shape.Setups) {
 func (o *options) sayHidden(n int) {
 	if n > 0 {
 		o.out.say("warning: %s could not be listed, because you lack the permission. Run this command again as an admin.",
-			countOf(uint64(n), "more item"))
+			human.Count(uint64(n), "more item"))
 	}
 }
 

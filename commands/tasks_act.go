@@ -15,6 +15,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -40,7 +41,7 @@ func newTasksRetryCommand(opts *options) *cobra.Command {
 		if again == 0 || !opts.stdio.InIsTerminal {
 			return nil
 		}
-		return confirm.ask(opts, fmt.Sprintf("Run %s once more?", count(again, "retried task", "retried tasks")))
+		return confirm.ask(opts, fmt.Sprintf("Run %s once more?", human.Plural(again, "retried task", "retried tasks")))
 	}
 	cmd := &cobra.Command{
 		Use:   "retry TASK...",
@@ -95,7 +96,7 @@ func newTasksCancelCommand(opts *options) *cobra.Command {
   signalbox tasks cancel 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes --json`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := confirm.ask(opts, fmt.Sprintf("Cancel %s?", count(len(args), "task", "tasks"))); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Cancel %s?", human.Plural(len(args), "task", "tasks"))); err != nil {
 				return err
 			}
 			return b.run(cmd, opts, args)

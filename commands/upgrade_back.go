@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
@@ -95,9 +96,9 @@ func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]in
 		switch lost[l.key] = counts[i]; {
 		case counts[i] == 0:
 		case l.tally.Known:
-			shutOut = append(shutOut, count(int(counts[i]), l.one, l.many))
+			shutOut = append(shutOut, human.Plural(int(counts[i]), l.one, l.many))
 		default:
-			added = append(added, count(int(counts[i]), l.one, l.many))
+			added = append(added, human.Plural(int(counts[i]), l.one, l.many))
 		}
 	}
 	o.out.say("You lose everything since %s: %s.", since, strings.Join(append(added, "every change to what was there before"), ", "))

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 )
 
@@ -86,7 +87,7 @@ func (a *Archive) queue(ctx context.Context, since time.Time, add func(Concern))
 	}
 	setbacks, err := a.Batches.Setbacks(ctx, since, maxConcerns+1)
 	for _, s := range setbacks {
-		c := told(notify.BatchConcern(s.ID, s.Title), Failing, s.At, counted(int64(s.Failed), "item has failed", "items have failed"))
+		c := told(notify.BatchConcern(s.ID, s.Title), Failing, s.At, human.Plural(int64(s.Failed), "item has failed", "items have failed"))
 		c.Count = int64(s.Failed)
 		add(c)
 	}

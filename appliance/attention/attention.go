@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/google/uuid"
@@ -188,12 +187,4 @@ func (s *Service) ofServer(q Query, l *List) {
 func told(c notify.Concern, level Level, since time.Time, detail string) Concern {
 	return Concern{Kind: c.Trigger, Level: level, Of: c.Of, ID: c.ID, Name: c.Label, Title: c.Title, Detail: detail, Next: c.Next,
 		Count: 1, Since: since}
-}
-
-// counted is a number with the words that fit it.
-func counted(n int64, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return strconv.FormatInt(n, 10) + " " + many
 }

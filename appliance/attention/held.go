@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/held"
+	"signalbox/appliance/kit/human"
 )
 
 // HeldResource is the resource whose scopes let a caller see or decide the item.
@@ -41,7 +42,7 @@ func (s *Service) ofHeld(ctx context.Context, q Query, l *List) error {
 	})
 	if n := int64(len(items)); n > 0 {
 		l.add(Concern{Key: string(WorkHeld), Kind: WorkHeld, Level: Held, Project: q.Project, Count: n, Since: restoredAt,
-			Title:  counted(n, "item is", "items are") + " held after a restore",
+			Title:  human.Plural(n, "item is", "items are") + " held after a restore",
 			Detail: "This work may have run after the backup was made. It waits until you run or skip it.", Next: "signalbox held list"})
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -73,7 +74,7 @@ func (v survey) failures() error {
 	}
 	for _, g := range groups {
 		c := Concern{Kind: notify.TaskFailed, Level: Failing, Of: "failure", ID: g.id, Name: g.task, Title: g.task + " fails",
-			Detail: counted(g.failures, "failure", "failures"), Next: "signalbox failures show " + g.id.String(), Count: g.failures,
+			Detail: human.Plural(g.failures, "failure", "failures"), Next: "signalbox failures show " + g.id.String(), Count: g.failures,
 			Since: g.firstAt, LastAt: g.lastAt}
 		if g.fingerprint == failure.CatchAll {
 			c.Name, c.Title = "", "tasks fail in more ways than the project has failure groups"
@@ -84,7 +85,7 @@ func (v survey) failures() error {
 			c.Detail += " at " + g.frame
 		}
 		if g.reopened > 0 {
-			c.Detail += ", came back " + counted(g.reopened, "time", "times")
+			c.Detail += ", came back " + human.Plural(g.reopened, "time", "times")
 			if !g.byPerson {
 				c.Since = g.stateAt
 			}
@@ -103,7 +104,7 @@ func (v survey) agents() error {
 		offline := a.state == agent.Offline && min(now.Sub(a.offlineAt), now.Sub(v.start)) >= v.src.OfflineGrace
 		awaited := a.commands > 0 && (a.state != agent.Online || now.Sub(a.issuedAt) >= patience) && v.query.reads("commands", &v.project.ID)
 		c := Concern{Key: "agent-" + a.id.String(), Name: a.name, Level: Waiting, Count: 1}
-		waiting := counted(a.commands, "command waits", "commands wait")
+		waiting := human.Plural(a.commands, "command waits", "commands wait")
 		if awaited {
 			c.Level, c.Count, c.Until, c.Detail = Expiring, a.commands, a.timeoutAt, waiting+" for it"
 		}
@@ -137,13 +138,13 @@ func (v survey) fires() error {
 		if f.held { // the server has just started, and agents are on their way back
 			continue
 		}
-		waiting := counted(f.fires, "scheduled run waits", "scheduled runs wait")
+		waiting := human.Plural(f.fires, "scheduled run waits", "scheduled runs wait")
 		if f.fires > maxFires {
 			waiting = fmt.Sprintf("more than %d scheduled runs wait", maxFires)
 		}
 		detail := "schedule " + f.schedule
 		if f.schedules > 1 {
-			detail += " and " + counted(f.schedules-1, "other", "others")
+			detail += " and " + human.Plural(f.schedules-1, "other", "others")
 		}
 		v.add(Concern{Key: "fires-" + uuid.NewSHA1(v.project.ID, []byte(engine)).String(), Kind: notify.FireBuffered, Level: Expiring,
 			Of: "fire", ID: f.oldest, Name: f.schedule, Title: waiting + " for an online " + engine + " agent", Detail: detail,
@@ -179,7 +180,7 @@ func (v survey) queues() error {
 			Title: "no worker is known to take from queue " + q.Name, Detail: "its last worker is gone", Next: "signalbox workers",
 			Count: 1, Since: q.Since}
 		if q.PendingCount != nil {
-			c.Count, c.Detail = *q.PendingCount, counted(*q.PendingCount, "task waits", "tasks wait")+" in it"
+			c.Count, c.Detail = *q.PendingCount, human.Plural(*q.PendingCount, "task waits", "tasks wait")+" in it"
 		}
 		v.add(c)
 	}
@@ -190,7 +191,7 @@ func (v survey) channels() error {
 	channels, err := selectUndelivered(v.tx, v.project.No, v.tx.Now().Add(-overFor))
 	for _, c := range channels {
 		v.add(Concern{Key: "channel-" + c.id.String(), Kind: ChannelFailing, Level: Failing, Of: "notification", ID: c.oldest, Name: c.name,
-			Title: counted(c.notifications, "notification has", "notifications have") + " not reached " + c.name, Detail: c.lastError,
+			Title: human.Plural(c.notifications, "notification has", "notifications have") + " not reached " + c.name, Detail: c.lastError,
 			Next: "signalbox notifications show " + c.oldest.String(), Count: c.notifications, Since: c.since})
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 )
 
 // maxSubject is the longest subject, in characters.
@@ -50,9 +51,9 @@ func (s *Service) compose(g *Group, id uuid.UUID, now time.Time) (subject string
 	title, intro := newest.Title, newest.Title
 	switch {
 	case g.Key == "":
-		title = fmt.Sprintf("%s in other groups of rule %s", occurrences(g.Collected), g.RuleName)
+		title = fmt.Sprintf("%s in other groups of rule %s", human.Count(g.Collected, "occurrence"), g.RuleName)
 		intro = fmt.Sprintf("Rule %s: and %s in other groups, more than are told one by one. The newest: %s", g.RuleName,
-			occurrences(g.Collected), newest.Title)
+			human.Count(g.Collected, "occurrence"), newest.Title)
 	case g.IsTold:
 		title = fmt.Sprintf("%d more of: %s", g.Collected, newest.Title)
 		intro = fmt.Sprintf("%d more since the last message. The newest: %s", g.Collected, newest.Title)
@@ -78,13 +79,6 @@ func encodeBody(subject string, b *body) (string, []byte, error) {
 		return "", nil, fault.Wrap(fault.Internal, err, "encode a notification")
 	}
 	return subject, text, nil
-}
-
-func occurrences(n int64) string {
-	if n == 1 {
-		return "1 occurrence"
-	}
-	return fmt.Sprintf("%d occurrences", n)
 }
 
 // words is the body as plain text.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"signalbox/appliance/held"
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
 
@@ -17,7 +18,7 @@ func selectHeld(tx store.Reader) ([]held.Item, error) {
 		it := held.Item{Kind: held.BulkRetry}
 		var left, total int
 		err := row.Scan(&it.No, &it.ID, &it.ProjectNo, &it.Name, &left, &total, &it.DueAt)
-		it.Detail = fmt.Sprintf("%d of %s left", left, countOf(total, "task"))
+		it.Detail = fmt.Sprintf("%d of %s left", left, human.Count(total, "task"))
 		return it, err
 	}, `SELECT b.bulk_retry_no, c.id, b.project_no, `+held.SQLBulkRetryName+`,
 			b.total - b.completed - b.failed - b.timed_out - b.refused - b.cancelled,

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/kit/wake"
@@ -401,7 +402,7 @@ func (s *Service) finish(tx *store.Tx, b BulkRetry) error {
 		return s.commands.PutParent(tx, before, next, command.EventCompleted, nil)
 	}
 	text := fmt.Sprintf("%d of %s were not retried: %d failed, %d timed out, %d refused, %d cancelled", b.Total-b.Completed,
-		countOf(b.Total, "task"), b.Failed, b.TimedOut, b.Refused, b.Cancelled)
+		human.Count(b.Total, "task"), b.Failed, b.TimedOut, b.Refused, b.Cancelled)
 	next, err := before.Fail(&text, b.result(), now)
 	if err != nil {
 		return nil

@@ -169,10 +169,3 @@ func (b *BulkRetry) result() []byte {
 	}
 	return append(out, '}')
 }
-
-func countOf(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return strconv.Itoa(n) + " " + noun + "s"
-}

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
@@ -170,7 +171,7 @@ func (s *Service) admit(found resolved, target *command.Agent, r Request) error 
 			return nil
 		case found.leftOut > 0:
 			return fault.Field("filter", "matches no task but %s whose retry is under way, has succeeded or may have run",
-				countOf(found.leftOut, "task")).With("left_out", found.leftOut)
+				human.Count(found.leftOut, "task")).With("left_out", found.leftOut)
 		}
 		return fault.Field("filter", "matches no task")
 	}
@@ -279,7 +280,7 @@ func (s *Service) open(tx *store.Tx, p access.Principal, r Request, b *BulkRetry
 	}
 	taken, err := bulkRetryTaken(tx, no)
 	if err == nil && taken > 0 {
-		err = fault.New(fault.Conflict, "another bulk retry or a rule took %s of these meanwhile: nothing is started", countOf(taken, "task")).
+		err = fault.New(fault.Conflict, "another bulk retry or a rule took %s of these meanwhile: nothing is started", human.Count(taken, "task")).
 			With("error", "tasks_taken").With("count", taken)
 	}
 	if err != nil {

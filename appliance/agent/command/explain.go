@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
 
@@ -149,7 +150,7 @@ func (e *explanation) issued() {
 		by = *issuer
 	}
 	if e.bulk.ParentNo == e.cmd.No && e.cmd.No != 0 {
-		e.say("Bulk retry of %s was started by %s at %s.", countOf(e.bulk.Total, "task"), by, e.when(e.cmd.IssuedAt))
+		e.say("Bulk retry of %s was started by %s at %s.", human.Count(e.bulk.Total, "task"), by, e.when(e.cmd.IssuedAt))
 		return
 	}
 	if e.rule.name != "" {

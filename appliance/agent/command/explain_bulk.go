@@ -1,6 +1,10 @@
 package command
 
-import "fmt"
+import (
+	"fmt"
+
+	"signalbox/appliance/kit/human"
+)
 
 // parent explains the parent of a bulk retry, which is handed to nobody: its children are.
 func (e *explanation) parent() {
@@ -9,7 +13,7 @@ func (e *explanation) parent() {
 		e.ended()
 		e.counts()
 		if b.InFlight > 0 {
-			e.say("%s that an agent had taken may still be answered for: the counts follow.", countOf(b.InFlight, "child"))
+			e.say("%s that an agent had taken may still be answered for: the counts follow.", human.Count(b.InFlight, "child"))
 		}
 		return
 	}
@@ -43,5 +47,5 @@ func (e *explanation) parent() {
 func (e *explanation) counts() {
 	b := &e.bulk
 	e.say("Of %s, %d were retried, %d failed, %d timed out at their agent, %d were refused, %d were cancelled, %d are under way and %d wait.",
-		countOf(b.Total, "task"), b.Completed, b.Failed, b.TimedOut, b.Refused, b.Cancelled, b.InFlight, b.Waiting())
+		human.Count(b.Total, "task"), b.Completed, b.Failed, b.TimedOut, b.Refused, b.Cancelled, b.InFlight, b.Waiting())
 }

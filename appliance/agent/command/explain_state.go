@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 )
@@ -62,7 +63,7 @@ func (e *explanation) whyPending() (waits, summary string) {
 		return WaitsForEngine, fmt.Sprintf("It waits for agent %s to run the engine %s, which it does not report any more.", a.Name, engine)
 	}
 	return WaitsForRetryContract, fmt.Sprintf("It waits for a session of agent %s that states the retry contract of %s; none of its %s does.",
-		a.Name, engine, countOf(len(e.sessions), "session"))
+		a.Name, engine, human.Count(len(e.sessions), "session"))
 }
 
 // whyAbsent explains an agent without a session.
@@ -280,13 +281,6 @@ func because(reason *string) string {
 		return ""
 	}
 	return ": " + truncate.Runes(*reason, 200)
-}
-
-func countOf(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return strconv.Itoa(n) + " " + noun + "s"
 }
 
 func describeDelivery(d Delivery) string {

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
 
@@ -81,15 +82,15 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		e.Sentences = append(e.Sentences, w)
 	}
 	if n := len(last); n > 0 {
-		e.say("Of its last %s: %s.", countOf(n, "fire"), tally(last))
+		e.say("Of its last %s: %s.", human.Count(n, "fire"), tally(last))
 	} else {
 		e.say("It has not fired yet.")
 	}
 	if e.Held > 0 {
-		e.say("%s held after a restore, until a user runs or skips it: `signalbox held list`.", countOf(e.Held, "fire"))
+		e.say("%s held after a restore, until a user runs or skips it: `signalbox held list`.", human.Count(e.Held, "fire"))
 	}
 	if n := s.ConsecutiveFailures; n > 0 && s.IsEnabled && f.opts.BreakerThreshold > 0 {
-		e.say("%s in a row; at %d the circuit breaker disables it.", countOf(n, "failure"), f.opts.BreakerThreshold)
+		e.say("%s in a row; at %d the circuit breaker disables it.", human.Count(n, "failure"), f.opts.BreakerThreshold)
 	}
 	told := !s.Ours() // no agent takes what is not fired here
 	for i := range buffers {
@@ -101,11 +102,11 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		}
 		w := waitFor(b.Engine, agents)
 		if w.ready != "" {
-			e.say("%s buffered, and agent %s is online to take what catch_up (%s) leaves.", countOf(b.Fires, "fire"), w.ready, s.CatchUp)
+			e.say("%s buffered, and agent %s is online to take what catch_up (%s) leaves.", human.Count(b.Fires, "fire"), w.ready, s.CatchUp)
 			continue
 		}
 		e.say("%s buffered, waiting for an online agent that lists the engine %s: %s. The first expires at %s.",
-			countOf(b.Fires, "fire"), b.Engine, w.why, when(now, b.Expiry))
+			human.Count(b.Fires, "fire"), b.Engine, w.why, when(now, b.Expiry))
 		e.Sentences = append(e.Sentences, w.hints...)
 	}
 	if !told {
@@ -138,13 +139,6 @@ func tally(fires []Fire) string {
 		}
 	}
 	return strings.Join(parts, ", ")
-}
-
-func countOf(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return itoa(n) + " " + noun + "s"
 }
 
 // AgentNotes says what an operator should know of an agent and fires: that its inventory is not reported and which fires
@@ -181,7 +175,7 @@ func (f *Fires) AgentNotes(ctx context.Context, projectNo int64, agentID uuid.UU
 	if a.State == agent.Online {
 		for _, b := range buffers {
 			if !slices.Contains(d.Engines, b.Engine) {
-				notes = append(notes, fmt.Sprintf("%s of the engine %s buffered for want of an agent that lists it.", countOf(b.Fires, "fire"), b.Engine))
+				notes = append(notes, fmt.Sprintf("%s of the engine %s buffered for want of an agent that lists it.", human.Count(b.Fires, "fire"), b.Engine))
 			}
 		}
 	}

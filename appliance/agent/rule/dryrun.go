@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/pattern"
 	"signalbox/store"
 )
@@ -87,7 +88,7 @@ func (out *DryRun) spend(r *Rule, causes []Example) {
 	}
 	out.Fired, out.Examples = len(fired), fired[max(0, len(fired)-maxExamples):]
 	slices.Reverse(out.Examples)
-	times := counted(out.Fired, "time", "times")
+	times := human.Plural(out.Fired, "time", "times")
 	switch {
 	case out.Fired == 0:
 		out.Summary = "It would not have fired in the last week"

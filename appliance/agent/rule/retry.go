@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
@@ -39,7 +40,7 @@ func (t turn) retry() error {
 		return err
 	}
 	if before >= t.rule.Times {
-		return t.end(Skipped, "rules have retried it "+counted(before, "time", "times")+" already")
+		return t.end(Skipped, "rules have retried it "+human.Plural(before, "time", "times")+" already")
 	}
 	run.step = before + 1
 	what, due := fmt.Sprintf("retry %d of %d", run.step, t.rule.Times), run.CreatedAt.Add(t.rule.wait(run.step))

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/truncate"
@@ -250,7 +251,7 @@ func (t turn) strike(state, outcome string) error {
 	if r.Strikes++; r.Strikes < r.StopAfter {
 		return updateRule(t.tx, r)
 	}
-	return t.stop(fmt.Sprintf("%s in a row failed or did not help; the last: %s", counted(r.Strikes, "run", "runs"), t.run.Outcome))
+	return t.stop(fmt.Sprintf("%s in a row failed or did not help; the last: %s", human.Plural(r.Strikes, "run", "runs"), t.run.Outcome))
 }
 
 // stop is the circuit breaker.

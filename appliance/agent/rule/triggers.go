@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/pattern"
 	"signalbox/store"
@@ -298,7 +299,7 @@ func (x *firing) close() error {
 	run.repeats += x.beyond
 	run.Outcome = fmt.Sprintf("the budget of %d an hour was spent", x.rule.BudgetPerHour)
 	if run.repeats > 1 {
-		run.Outcome += "; the same for " + counted(run.repeats-1, "more cause", "more causes")
+		run.Outcome += "; the same for " + human.Plural(run.repeats-1, "more cause", "more causes")
 	}
 	if found {
 		return updateRun(x.tx, &run)

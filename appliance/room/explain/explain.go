@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/room"
 )
 
@@ -233,7 +234,7 @@ func (e *explanation) path(c *Connection) Path {
 	case !c.Attached:
 		p.State, p.Text = Waiting, fmt.Sprintf("has no stream attached; it resumes after %d.", c.Cursor)
 	default:
-		p.State, p.Text = Waiting, fmt.Sprintf("has read up to %d, %s behind it.", c.Cursor, count(e.Queued.Sequence-c.Cursor))
+		p.State, p.Text = Waiting, fmt.Sprintf("has read up to %d, %s behind it.", c.Cursor, human.Count(e.Queued.Sequence-c.Cursor, "number"))
 	}
 	return p
 }
@@ -300,13 +301,6 @@ func (e *explanation) missing() {
 	default:
 		e.end(NotKept, "No event of it is kept for %s, and no record says why.", e.Agent.Name)
 	}
-}
-
-func count(n int64) string {
-	if n == 1 {
-		return "1 number"
-	}
-	return fmt.Sprintf("%d numbers", n)
 }
 
 // stamp is a time in a sentence.

@@ -10,6 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/human"
 )
 
 // Machine is a daemon as the queue sees it.
@@ -114,7 +115,7 @@ func (b *board) blocked(batch *Batch, l lane, named uuid.UUID) string {
 		case m.Limit == 0:
 			return fmt.Sprintf("the limit of daemon %s is 0", m.Name)
 		case m.Working >= m.Limit:
-			return fmt.Sprintf("daemon %s is at its limit of %s", m.Name, counted(m.Limit, "job"))
+			return fmt.Sprintf("daemon %s is at its limit of %s", m.Name, human.Count(m.Limit, "job"))
 		case (l.operation == evictJob || batch.Operation == Move) && m.Most > 0 && m.Open >= m.roomForTrash():
 			return fmt.Sprintf("daemon %s has %d open jobs, and an eviction stays open until its trash is emptied (archive.max_active_jobs)", m.Name, m.Open)
 		}
@@ -158,11 +159,4 @@ func (b *board) waits(batch *Batch, it *Item) string {
 		return it.Detail
 	}
 	return fmt.Sprintf("%s; it is tried again %s", it.Detail, archive.TimeText(it.RetryAt, b.now))
-}
-
-func counted(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/human"
 )
 
 // judge fills in the pairs, the verdict and its reason.
@@ -93,14 +94,10 @@ func (x *Copy) RotText() string {
 }
 
 func ago(d time.Duration) string {
-	switch days := int(d / (24 * time.Hour)); {
-	case days < 1:
+	if d < 24*time.Hour {
 		return "within the last day"
-	case days == 1:
-		return "1 day ago"
-	default:
-		return fmt.Sprintf("%d days ago", days)
 	}
+	return human.Count(int(d/(24*time.Hour)), "day") + " ago"
 }
 
 func pair(copies []*Copy, i, j int) Pair {

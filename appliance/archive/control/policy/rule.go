@@ -23,6 +23,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/human"
 )
 
 const (
@@ -172,12 +173,7 @@ func (r *Rule) Text(name func(uuid.UUID) string) string {
 	return text
 }
 
-func copiesText(n int) string {
-	if n == 1 {
-		return "1 copy"
-	}
-	return fmt.Sprintf("%d copies", n)
-}
+func copiesText(n int) string { return human.Plural(n, "copy", "copies") }
 
 // spanText and ratioText round down, so that what is not reached never looks as if it were.
 func spanText(d time.Duration) string {

@@ -10,6 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/term"
+	"signalbox/appliance/kit/human"
 )
 
 // omission is why an entry that was asked for is left out.
@@ -217,12 +218,7 @@ func checkConsent(f *Facts) *pb.ErrorDetail {
 		consentKey, "leave_out", "path", first.Path, "left_out", fmt.Sprint(len(f.leftOut)))
 }
 
-func entryCount(n int) string {
-	if n == 1 {
-		return "1 entry"
-	}
-	return fmt.Sprintf("%d entries", n)
-}
+func entryCount(n int) string { return human.Plural(n, "entry", "entries") }
 
 // outdated is a participant without archive.CapTree; nil: there is none.
 func (f *Facts) outdated() *Peer {
